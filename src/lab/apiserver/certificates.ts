@@ -7,8 +7,29 @@ import { promisify } from "node:util";
 
 const run = promisify(execFile);
 
-/** Long enough for any lab, short enough that a forgotten key is worthless soon. */
-const DAYS = "30";
+/**
+ * When the lab's certificates are valid. The range is wide so that an agent whose clock a fault has moved
+ * still accepts the API server. Nothing outside the lab trusts them.
+ */
+export const VALIDITY = { from: new Date("1970-01-01T00:00:00Z"), until: new Date("2100-01-01T00:00:00Z") };
+
+/** For `openssl ca`, which unlike `req` and `x509` in OpenSSL 3.0 can set the start of the validity. */
+const CA_CONFIG = `[ca]
+default_ca = lab
+[lab]
+database = issued.txt
+new_certs_dir = .
+certificate = ca.crt
+private_key = ca.key
+serial = serial.txt
+rand_serial = yes
+unique_subject = no
+default_md = sha256
+policy = subject
+[subject]
+organizationName = optional
+commonName = supplied
+`;
 
 /** Certificates could not be made; the message says why and what to do. */
 export class CertificateError extends Error {
@@ -46,7 +67,7 @@ export interface Certificates {
 }
 
 /**
- * Makes a CA, a server certificate with the hosts as subject alternative names, and client certificates (P-256, 30 days) in a
+ * Makes a CA, a server certificate with the hosts as subject alternative names, and client certificates (P-256) in a
  * folder, which is created. Throws CertificateError when openssl is missing or fails.
  */
 export async function makeCertificates(
@@ -58,6 +79,7 @@ export async function makeCertificates(
   const names = hosts.map((host) => `${isIP(host) === 0 ? "DNS" : "IP"}:${host}`).join(",");
   await makeAuthority(folder);
   const server = await sign(folder, "server", "/CN=kilomesh-lab", [
+    ...LEAF,
     `subjectAltName=${names}`,
     `extendedKeyUsage=serverAuth${options.serverIsClient === true ? ",clientAuth" : ""}`,
   ]);
@@ -65,31 +87,20 @@ export async function makeCertificates(
   for (const { name, groups = [] } of options.clients ?? []) {
     const subject = `${groups.map((group) => `/O=${escaped(group)}`).join("")}/CN=${escaped(name)}`;
     clients[name] = await sign(folder, `client-${name.replaceAll(/[^\w.-]/g, "-")}`, subject, [
+      ...LEAF,
       "extendedKeyUsage=clientAuth",
     ]);
   }
   return { ca: await readFile(join(folder, "ca.crt"), "utf8"), server, clients };
 }
 
+const LEAF = ["basicConstraints=critical,CA:FALSE", "keyUsage=critical,digitalSignature"];
+
 async function makeAuthority(folder: string): Promise<void> {
-  const subject = ["-subj", "/CN=kilomesh-lab-ca", "-days", DAYS];
-  const use = [
-    "-addext",
-    "basicConstraints=critical,CA:TRUE",
-    "-addext",
-    "keyUsage=critical,keyCertSign,cRLSign",
-  ];
-  await openssl(folder, [
-    "req",
-    "-x509",
-    ...NEW_KEY,
-    ...subject,
-    ...use,
-    "-keyout",
-    "ca.key",
-    "-out",
-    "ca.crt",
-  ]);
+  await writeFile(join(folder, "ca.cnf"), CA_CONFIG);
+  await writeFile(join(folder, "issued.txt"), "");
+  const extensions = ["basicConstraints=critical,CA:TRUE", "keyUsage=critical,keyCertSign,cRLSign"];
+  await sign(folder, "ca", "/CN=kilomesh-lab-ca", extensions, ["-selfsign"]);
 }
 
 async function sign(
@@ -97,6 +108,7 @@ async function sign(
   name: string,
   subject: string,
   extensions: readonly string[],
+  flags: readonly string[] = [],
 ): Promise<KeyPair> {
   const files = {
     request: `${name}.csr`,
@@ -104,12 +116,12 @@ async function sign(
     key: `${name}.key`,
     cert: `${name}.crt`,
   };
-  const lines = ["basicConstraints=critical,CA:FALSE", "keyUsage=critical,digitalSignature", ...extensions];
-  await writeFile(join(folder, files.extensions), `${lines.join("\n")}\n`);
+  await writeFile(join(folder, files.extensions), `${extensions.join("\n")}\n`);
   await openssl(folder, ["req", ...NEW_KEY, "-subj", subject, "-keyout", files.key, "-out", files.request]);
-  const authority = ["-CA", "ca.crt", "-CAkey", "ca.key", "-CAcreateserial", "-days", DAYS];
+  const authority = ["-batch", "-notext", "-config", "ca.cnf", ...flags];
+  const dates = ["-startdate", asn1Time(VALIDITY.from), "-enddate", asn1Time(VALIDITY.until)];
   const input = ["-in", files.request, "-extfile", files.extensions];
-  await openssl(folder, ["x509", "-req", ...input, ...authority, "-out", files.cert]);
+  await openssl(folder, ["ca", ...authority, ...dates, ...input, "-out", files.cert]);
   const [cert, key] = await Promise.all(
     [files.cert, files.key].map((file) => readFile(join(folder, file), "utf8")),
   );
@@ -117,6 +129,11 @@ async function sign(
 }
 
 const NEW_KEY = ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes"];
+
+/** YYYYMMDDHHMMSSZ */
+function asn1Time(date: Date): string {
+  return date.toISOString().replaceAll(/[-:T]|\.\d+/g, "");
+}
 
 function escaped(text: string): string {
   return text.replaceAll(/[\\/]/g, "\\$&");

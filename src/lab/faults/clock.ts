@@ -1,6 +1,7 @@
 /** Clocks that are wrong: of an agent alone, by a library that is loaded before it. The agent knows nothing of it. */
 import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
+import { VALIDITY } from "../apiserver/certificates.ts";
 import { LabError } from "../errors.ts";
 import { type FaultKind, HOST, healOnce } from "./fault.ts";
 
@@ -26,7 +27,8 @@ export const CLOCK: FaultKind<ClockFault> = {
     },
   },
   required: ["host", "seconds"],
-  check: () => {
+  check: ({ seconds }) => {
+    checkOffset(seconds);
     findLibrary();
   },
   apply: async (lab, { host: name, seconds }) => {
@@ -51,6 +53,18 @@ export const CLOCK: FaultKind<ClockFault> = {
     });
   },
 };
+
+/** An agent that rejects the API server's certificate changes nothing, so the scenario would pass untested. */
+function checkOffset(seconds: number): void {
+  const { from, until } = VALIDITY;
+  const moved = Date.now() + seconds * 1000;
+  if (moved > from.getTime() && moved < until.getTime()) return;
+  const years = `${from.getUTCFullYear()} to ${until.getUTCFullYear()}`;
+  throw new LabError(
+    "scenario",
+    `cannot move a clock by ${seconds} s: the agent would reject the API server's certificate, valid from ${years}`,
+  );
+}
 
 function findLibrary(): string {
   const kinds = existsSync("/usr/lib") ? readdirSync("/usr/lib") : [];
