@@ -93,8 +93,8 @@ export class Daemon {
   }
 
   /** Asks the program to end and waits; kills it when it takes longer than `timeout` milliseconds. Idempotent. @default 5000 */
-  async stop(timeout = 5000): Promise<void> {
-    this.signal("SIGTERM");
+  async stop(timeout = 5000, signal: NodeJS.Signals = "SIGTERM"): Promise<void> {
+    this.signal(signal);
     const timer = setTimeout(() => this.signal("SIGKILL"), timeout);
     await this.ended;
     clearTimeout(timer);

@@ -1,6 +1,14 @@
 /** Errors of the lab. Every message says "cannot X: reason (value)"; `code` is stable. */
 
-export type LabErrorCode = "scenario" | "command" | "namespace" | "process" | "cni" | "timeout" | "missing";
+export type LabErrorCode =
+  | "scenario"
+  | "command"
+  | "namespace"
+  | "process"
+  | "cni"
+  | "timeout"
+  | "missing"
+  | "measurement";
 
 /** Base of all errors that the lab raises by itself. */
 export class LabError extends Error {
@@ -29,5 +37,15 @@ export class CommandError extends LabError {
     super("command", `cannot run ${what}: status ${status} (${output.trim() || "no output"})`);
     this.status = status;
     this.output = output;
+  }
+}
+
+/** A measurement that ended early or stalled. It says nothing about the path, and must not pass. */
+export class MeasurementError extends LabError {
+  readonly reason: string;
+
+  constructor(what: string, reason: string) {
+    super("measurement", `cannot measure: ${what} ${reason}`);
+    this.reason = reason;
   }
 }

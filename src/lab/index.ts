@@ -40,4 +40,4 @@ export { wireguardOfThisMachine } from "./preflight.ts";
 export { type MeshPlan, meshPrefixes, packetsInClear } from "./run/in-clear.ts";
 export type { Scenario } from "./scenario.ts";
 export { fingerprint, waitUntilStill } from "./still.ts";
-export type { StreamResult } from "./stream.ts";
+export type { StreamResult } from "./stream-result.ts";

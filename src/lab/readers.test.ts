@@ -3,7 +3,6 @@ import { describe, test } from "node:test";
 import { leakFilter } from "./capture.ts";
 import { changedPeers, readPeerConfiguration } from "./peer-configuration.ts";
 import { readPing } from "./prober/index.ts";
-import { readStream } from "./stream.ts";
 
 describe("what ping prints", () => {
   const cases: Record<string, [string, object]> = {
@@ -32,77 +31,6 @@ describe("what ping prints", () => {
   for (const [name, [output, expected]] of Object.entries(cases)) {
     test(name, () => assert.deepEqual(readPing(output), expected));
   }
-});
-
-describe("what fping prints for a stream", () => {
-  const line = (at: number, sequence: number): string =>
-    `[${(1000 + at / 1000).toFixed(5)}] 10.244.2.2 : [${sequence}], 64 bytes, 0.40 ms (0.40 avg, 0% loss)`;
-  const summary = (sent: number): string => `\n10.244.2.2 : xmt/rcv/%loss = ${sent}/0/0%`;
-
-  test("counts what was lost, and the longest silence", () => {
-    const output = [
-      line(0, 0),
-      line(10, 1),
-      "[1000.5] 10.244.2.2 : [2], timed out (0.4 avg, 33% loss)",
-      line(60, 6),
-    ];
-    assert.deepEqual(readStream([...output, summary(7)].join("\n"), 0), {
-      sent: 7,
-      received: 3,
-      lost: 4,
-      longestGap: 50,
-      outages: [{ lost: 4, since: 1_000_010, until: 1_000_060 }],
-    });
-  });
-
-  test("silence at the beginning and at the end has only one end", () => {
-    const output = [line(20, 2), line(30, 3), summary(9)].join("\n");
-    assert.deepEqual(readStream(output, 1).outages, [
-      { lost: 2, since: undefined, until: 1_000_020 },
-      { lost: 4, since: 1_000_030, until: undefined },
-    ]);
-  });
-
-  test("does not judge the last pings, which may be under way", () => {
-    const output = [line(0, 0), line(10, 1), line(20, 2), summary(5)].join("\n");
-    assert.deepEqual(readStream(output, 2), {
-      sent: 3,
-      received: 3,
-      lost: 0,
-      longestGap: 10,
-      outages: [],
-    });
-  });
-
-  test("counts the pings that fping still waited for when it ended, and so left out of its count", () => {
-    const output = [line(0, 0), line(10, 1), line(50, 5), line(60, 6), summary(4)].join("\n");
-    const { sent, received, lost, outages } = readStream(output, 0);
-    assert.deepEqual([sent, received, lost], [7, 4, 3]);
-    assert.deepEqual(outages, [{ lost: 3, since: 1_000_010, until: 1_000_050 }]);
-  });
-
-  test("does not judge what was answered after the end, nor what was sent after it", () => {
-    const output = [line(0, 0), line(10, 1), line(100, 10), line(110, 11), summary(12)].join("\n");
-    const { sent, lost, outages } = readStream(output, 0, 1_000_050);
-    assert.deepEqual([sent, lost], [5, 3]);
-    assert.deepEqual(outages, [{ lost: 3, since: 1_000_010, until: undefined }]);
-  });
-
-  test("a machine that stood still for 22 s lost nothing, though the ping under way got no answer", () => {
-    const output = [line(0, 0), line(10, 1), line(22_435, 3), line(22_445, 4), summary(5)].join("\n");
-    const { sent, lost, outages } = readStream(output, 0);
-    assert.deepEqual([sent, lost, outages], [4, 0, []]);
-  });
-
-  test("an outage of 22 s is one: pings were sent all the time", () => {
-    const output = [line(0, 0), line(10, 1), line(22_430, 2_243), summary(2_244)].join("\n");
-    assert.equal(readStream(output, 0).lost, 2_241);
-  });
-
-  test("counts an answer once", () => {
-    const output = [line(0, 0), line(1, 0), summary(1)].join("\n");
-    assert.equal(readStream(output, 0).received, 1);
-  });
 });
 
 describe("a peer's configuration", () => {

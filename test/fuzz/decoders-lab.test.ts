@@ -14,7 +14,7 @@ import { readPeerConfiguration } from "../../src/lab/peer-configuration.ts";
 import { readPing } from "../../src/lab/prober/path-probe.ts";
 import { readAnswer, readRequest } from "../../src/lab/prober/protocol.ts";
 import { readScenarioFile } from "../../src/lab/scenario-file/read.ts";
-import { readStream } from "../../src/lab/stream.ts";
+import { readStream } from "../../src/lab/stream-result.ts";
 import { assertGrowsWithInput, onlyTells } from "./limits.ts";
 import { damagedBytes, damagedText, NASTY_JSON, NASTY_YAML } from "./mutations.ts";
 import { rawNode, rawPeer } from "./objects.ts";
@@ -202,7 +202,10 @@ describe("what the lab reads", () => {
 
   it("of programs is read as far as it makes sense", () => {
     const ping = "64 bytes from 10.0.0.1: icmp_seq=1 ttl=64 time=0.05 ms";
-    const fping = "[1700000000.1] 10.0.0.1 : [0], 64 bytes, 0.05 ms (0.05 avg, 0% loss)";
+    const fping =
+      "[1700000000.1] 10.0.0.1 : [0], 64 bytes, 0.05 ms (0.05 avg, 0% loss)\n10.0.0.1 : xmt/rcv/%loss = 1/1/0%";
+    const window = { start: 1.7e12, end: 1.7e12 + 200, interrupted: 1.7e12 + 500 };
+    const timing = { interval: 10, timeout: 3000, maxPause: 1000 };
     const conf =
       "[Interface]\nAddress = 10.5.0.1/32\nMTU = 1420\n[Peer]\nPublicKey = x\nAllowedIPs = 10.0.0.0/8, fd00::/8";
     fc.assert(
@@ -212,7 +215,7 @@ describe("what the lab reads", () => {
         damagedText([conf]),
         (pinged, streamed, configured) => {
           readPing(pinged);
-          readStream(streamed, 0);
+          readStream(streamed, window, timing);
           readPeerConfiguration(configured, "KEY");
         },
       ),
@@ -225,7 +228,7 @@ describe("what the lab reads", () => {
     );
     assertGrowsWithInput(
       (size) => `${fping}\n`.repeat(size),
-      (text) => readStream(text, 0),
+      (text) => readStream(text, window, timing),
       500,
     );
   });

@@ -1,11 +1,13 @@
 /** One fault of a scenario: made while streams run, healed after its time, and what it cost. */
 import { setTimeout as sleep } from "node:timers/promises";
+import { MeasurementError } from "../errors.ts";
 import { applyFault, FAULTS, type Heal } from "../faults/index.ts";
 import type { LabHost } from "../host.ts";
 import type { Lab } from "../lab.ts";
 import type { Pod } from "../pod.ts";
 import { type Ends, type FaultStep, matchingPairs, milliseconds } from "../scenario-file/index.ts";
-import type { PingStream, StreamResult } from "../stream.ts";
+import type { PingStream } from "../stream.ts";
+import type { StreamResult } from "../stream-result.ts";
 import { defaultStreams } from "./choose-streams.ts";
 import type { FaultReport, StreamReport } from "./report-schema.ts";
 import { timeToRest } from "./rest.ts";
@@ -42,9 +44,7 @@ export async function runFault(lab: Lab, step: FaultStep, options: FaultOptions)
   }
   const lasted = Date.now() - began;
   await sleep(milliseconds(settle ?? DEFAULT_SETTLE), undefined, { signal });
-  const streams = await Promise.all(
-    running.map(async ({ ends, stream }) => streamReport(ends, await stream.stop(), began)),
-  );
+  const streams = await Promise.all(running.map((stream) => stopStream(stream, began)));
   const still = await timeToRest(lab.nodes, signal);
   return {
     fault,
@@ -98,27 +98,27 @@ function addressOf(end: Pod | LabHost): string {
   return (role?.kind === "peer" ? role.allowedIPs[0]?.split("/")[0] : undefined) ?? end.address;
 }
 
+async function stopStream({ ends, stream }: RunningStream, began: number): Promise<StreamReport> {
+  try {
+    return streamReport(ends, await stream.stop(), began);
+  } catch (error) {
+    if (!(error instanceof MeasurementError)) throw error;
+    return { ...ends, sent: 0, lost: 0, longestOutage: 0, recovered: false, error: error.reason };
+  }
+}
+
 /** @param began milliseconds since the epoch */
 export function streamReport(ends: Ends, result: StreamResult, began: number): StreamReport {
   const { sent, lost, outages } = result;
   const last = outages.at(-1);
-  const recovered = sent > 0 && (last === undefined || last.until !== undefined);
-  const lengths = outages.map((outage) => lengthOf(outage));
+  const recovered = last === undefined || last.until !== undefined;
   return {
     ...ends,
     sent,
     lost,
-    longestOutage: Math.round(Math.max(0, ...lengths)),
+    longestOutage: Math.max(0, ...outages.map(({ duration }) => duration)),
     recovered,
     ...(last?.until !== undefined &&
       last.until > began && { recoveredAfter: Math.round(last.until - began) }),
   };
-}
-
-/** Milliseconds between pings of a stream. */
-const PING_INTERVAL = 10;
-
-/** Silence without an answer at one of its ends is as long as its pings took. */
-function lengthOf({ since, until, lost }: StreamResult["outages"][number]): number {
-  return since === undefined || until === undefined ? lost * PING_INTERVAL : until - since;
 }

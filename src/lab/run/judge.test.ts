@@ -120,7 +120,7 @@ describe("what a fault costs", () => {
 
   test("a stream that ended with its host proves nothing", () => {
     assert.deepEqual(cost({}, stream({ sent: 0, lost: 0, longestOutage: 0 })), [
-      "stream of pod-b -> pod-a at reboot of a: one until the end / it ended with its host or pod",
+      "stream of pod-b -> pod-a at reboot of a: one until the end / it ended early",
     ]);
   });
 

@@ -85,7 +85,9 @@ function judgeStream(wanted: FaultExpect, fault: string, stream: StreamReport): 
   const what = (of: string): string => `${of} of ${stream.from} -> ${stream.to} at ${fault}`;
   const { maxLost, minLost, maxOutage, recovered = true } = wanted;
   if (stream.sent === 0) {
-    return [{ what: what("stream"), expected: "one until the end", seen: "it ended with its host or pod" }];
+    return [
+      { what: what("stream"), expected: "one until the end", seen: `it ${stream.error ?? "ended early"}` },
+    ];
   }
   const failures: Failure[] = [];
   if (maxLost !== undefined && stream.lost > maxLost)

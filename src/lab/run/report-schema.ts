@@ -85,7 +85,10 @@ const HOST = closed({
 const STREAM = closed({
   from: Type.String(),
   to: Type.String(),
-  sent: count("Pings, 100 a second; 0 when the stream ended before its time."),
+  sent: count("Pings, 100 a second; 0 when the measurement is invalid."),
+  error: optional(
+    text("Why the measurement is invalid: the sender ended early or stalled. This fails the scenario."),
+  ),
   lost: count("Of those."),
   longestOutage: number("Longest silence in milliseconds; 0 when nothing was lost."),
   recovered: Type.Boolean({ description: "Whether it was answered at the end." }),

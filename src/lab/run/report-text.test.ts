@@ -78,10 +78,10 @@ b          0.25     ·
 
 What each fault cost (100 pings a second):
 
-fault                                stream  lost                 longest outage  over after
-kill host=a process=wireguard-go     b -> a  13 of 500            0.14 s          0.15 s
-                                     c -> a  400 of 500           4.00 s          never
-                                     a -> c  ended with its host
+fault                                stream  lost          longest outage  over after
+kill host=a process=wireguard-go     b -> a  13 of 500     0.14 s          0.15 s
+                                     c -> a  400 of 500    4.00 s          never
+                                     a -> c  not measured
 annotate-node annotations={"a":"1"}  (none)
 
 What each host has at the end (all of it with -o json):

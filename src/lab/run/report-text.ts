@@ -64,7 +64,7 @@ function streamCells(stream: StreamReport | undefined): string[] {
   if (stream === undefined) return ["(none)", "", "", ""];
   const { from, to, sent, lost, longestOutage, recovered, recoveredAfter } = stream;
   const name = `${from} -> ${to}`;
-  if (sent === 0) return [name, "ended with its host", "", ""];
+  if (sent === 0) return [name, "not measured", "", ""];
   const after = recoveredAfter === undefined ? "" : seconds(recoveredAfter);
   return [name, `${lost} of ${sent}`, lost === 0 ? "" : seconds(longestOutage), recovered ? after : "never"];
 }

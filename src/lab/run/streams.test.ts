@@ -30,8 +30,8 @@ describe("what a stream says of a fault", () => {
 
   test("the longest outage, and when the last one was over", () => {
     const outages = [
-      { lost: 30, since: 1100, until: 1400 },
-      { lost: 2, since: 1500, until: 1530 },
+      { lost: 30, duration: 300, until: 1400 },
+      { lost: 2, duration: 30, until: 1530 },
     ];
     const result = { sent: 200, received: 168, lost: 32, longestGap: 300, outages };
     assert.deepEqual(streamReport(ends, result, 1000), {
@@ -44,8 +44,8 @@ describe("what a stream says of a fault", () => {
     });
   });
 
-  test("silence until the end is as long as its pings took, and not recovered from", () => {
-    const outages = [{ lost: 90, since: 1100, until: undefined }];
+  test("an outage that lasts until the end is not a recovery", () => {
+    const outages = [{ lost: 90, duration: 900, until: undefined }];
     const result = { sent: 100, received: 10, lost: 90, longestGap: 10, outages };
     assert.deepEqual(streamReport(ends, result, 1000), {
       ...ends,
@@ -54,10 +54,5 @@ describe("what a stream says of a fault", () => {
       longestOutage: 900,
       recovered: false,
     });
-  });
-
-  test("a stream that ended with its host has not recovered", () => {
-    const result = { sent: 0, received: 0, lost: 0, longestGap: 0, outages: [] };
-    assert.equal(streamReport(ends, result, 1000).recovered, false);
   });
 });
