@@ -5,18 +5,17 @@ set -eu
 
 CACHE=${KILOMESH_PROMTOOL_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/kilomesh/promtool}
 
+fail() {
+  echo "cannot provide promtool: $1; install promtool" >&2
+  exit 1
+}
+
 command -v promtool && exit 0
 if [ ! -x "$CACHE/promtool" ]; then
-  mkdir -p "$CACHE"
-  work=$(mktemp -d "$CACHE/fetch.XXXXXX")
-  trap 'rm -rf "$work"' EXIT
-  trap 'exit 1' INT TERM
-  download() { (cd "$work" && apt-get download -q -o APT::Sandbox::User=root prometheus >/dev/null 2>&1); }
-  download || { apt-get update -q >/dev/null 2>&1 && download; } || {
-    echo "cannot provide promtool: apt-get download prometheus failed (no network, or not Debian?); install promtool" >&2
-    exit 1
-  }
-  dpkg -x "$work"/prometheus_*.deb "$work/root"
-  mv "$work/root/usr/bin/promtool" "$CACHE/promtool"
+  # shellcheck source=scripts/packages.sh
+  . "$(dirname "$0")/packages.sh"
+  lock_cache "$CACHE"
+  unpack_debian prometheus
+  mv "$work/debian/usr/bin/promtool" "$CACHE/promtool"
 fi
 echo "$CACHE/promtool"

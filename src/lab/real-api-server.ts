@@ -32,11 +32,11 @@ const OTHER_PORT = 6444;
  */
 export async function startReal(options: RealOptions): Promise<ApiServer> {
   const { host, address, port, state, program, signal } = options;
-  const programs = await findPrograms(join(dirname(program), "../scripts/kubernetes.sh"));
+  const find = await findPrograms(join(dirname(program), "../scripts/kubernetes.sh"));
   const ports = [port, OTHER_PORT, ETCD_PORTS.etcd];
   const socketOf = await startRelays({ host, address, ports, state, program, signal });
   const cluster = await startKubernetes({
-    programs: { apiServer: programs.apiServer.path, etcd: programs.etcd.path },
+    programs: { apiServer: find("kube-apiserver").path, etcd: find("etcd").path },
     folder: state.folder("kubernetes"),
     address,
     ports: { api: port, ...ETCD_PORTS },

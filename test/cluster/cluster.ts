@@ -23,7 +23,7 @@ export interface ClusterOptions {
   readonly serviceRange?: string | undefined;
   /** Names of nodes whose kube-proxy writes iptables instead of nftables. @default none */
   readonly iptables?: readonly string[] | undefined;
-  /** Whether API server and etcd are the older ones that users still run; what nodes run is of the newest minor all the same. @default false */
+  /** Run the default Kubernetes on etcd 3.4, whichever versions the suite selects. @default false */
   readonly older?: boolean | undefined;
 }
 
@@ -67,7 +67,7 @@ export class RealCluster {
   /** Starts everything; resolves when all nodes have registered. It ends with its lab. */
   static async start(options: ClusterOptions): Promise<RealCluster> {
     await removeStaleCgroups();
-    const programs = await clusterPrograms();
+    const programs = await clusterPrograms(options.older);
     const state = options.lab.state.part(`cluster-${controlPlaneOf(options).name}`);
     const kubernetes = await startServers(options, state, programs);
     const cluster = new RealCluster(options, state, kubernetes, programs);
@@ -141,12 +141,11 @@ export class RealCluster {
     const folder = this.#state.folder("kubernetes");
     const start = async (program: string, user: string, flags: readonly string[]): Promise<void> => {
       const file = this.#state.write(`${program}.conf`, kubeconfigOf(this.kubernetes, user));
-      const command = [kube, program, `--kubeconfig=${file}`, "--leader-elect=false", ...flags];
+      const command = [`${kube}/${program}`, `--kubeconfig=${file}`, "--leader-elect=false", ...flags];
       await this.controlPlane.startDaemon(program, command);
     };
-    await start("kube-scheduler", SCHEDULER, this.#emulation());
+    await start("kube-scheduler", SCHEDULER, []);
     await start("kube-controller-manager", MANAGER, [
-      ...this.#emulation(),
       "--use-service-account-credentials",
       `--service-account-private-key-file=${folder}/service-account.key`,
       `--root-ca-file=${folder}/pki/ca.crt`,
@@ -154,18 +153,12 @@ export class RealCluster {
       `--cluster-cidr=${this.#options.podRange}`,
     ]);
   }
-
-  /** Lets controllers ask an older API server for nothing that it has not. */
-  #emulation(): readonly string[] {
-    const [major, minor] = this.programs.servers.olderApiServer.version.split(".");
-    return this.#options.older ? [`--emulated-version=${major}.${minor}`] : [];
-  }
 }
 
 async function startServers(
   options: ClusterOptions,
   state: Folder,
-  { servers }: ClusterPrograms,
+  { apiServer, etcd }: ClusterPrograms,
 ): Promise<Kubernetes> {
   const host = controlPlaneOf(options);
   const { address } = host;
@@ -173,11 +166,8 @@ async function startServers(
   const socketOf = await startRelays({ host, address, ports: [PORTS.api, PORTS.etcd], state, program });
   const folder = state.folder("kubernetes");
   const kubeletClient = `${folder}/pki/client-${KUBELET_CLIENT}`;
-  const [apiServer, etcd] = options.older
-    ? [servers.olderApiServer, servers.olderEtcd]
-    : [servers.apiServer, servers.etcd];
   return startKubernetes({
-    programs: { apiServer: apiServer.path, etcd: etcd.path },
+    programs: { apiServer, etcd },
     folder,
     address,
     ports: PORTS,

@@ -88,7 +88,7 @@ until ctr version >/dev/null 2>&1; do sleep 0.1; done
 for image in "$images"/*.tar; do
   ctr -n k8s.io images import "$image"
 done
-"$kube" kubelet --config="$folder/kubelet.yaml" $(cat "$folder/kubelet.flags") >>"$folder/kubelet.log" 2>&1 &
-"$kube" kube-proxy --config="$folder/kube-proxy.yaml" >>"$folder/kube-proxy.log" 2>&1 &
+"$kube/kubelet" --config="$folder/kubelet.yaml" $(cat "$folder/kubelet.flags") >>"$folder/kubelet.log" 2>&1 &
+"$kube/kube-proxy" --config="$folder/kube-proxy.yaml" >>"$folder/kube-proxy.log" 2>&1 &
 echo started
 wait

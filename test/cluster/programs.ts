@@ -1,13 +1,12 @@
-/** What real nodes run, and the images that they have. */
+/** The programs and images of a real cluster. */
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";
-import { findPrograms, type KubernetesPrograms } from "../../src/lab/kubernetes/index.ts";
-
-const run = promisify(execFile);
+import { findPrograms } from "../../src/lab/kubernetes/index.ts";
 
 export interface ClusterPrograms {
-  readonly servers: KubernetesPrograms;
-  /** Kubelet, kube-proxy, controller manager and scheduler in one program. */
+  readonly apiServer: string;
+  readonly etcd: string;
+  /** Folder with kubelet, kube-proxy, controller manager and scheduler. */
   readonly kube: string;
   /** Folder with containerd, its shim, ctr and runc. */
   readonly containerd: string;
@@ -15,28 +14,21 @@ export interface ClusterPrograms {
   readonly images: string;
 }
 
-let found: Promise<ClusterPrograms> | undefined;
+let imagesBuilt: Promise<unknown> | undefined;
 
-/** Finds the programs and makes the images, once. @throws when the programs were not built: `make test-cluster` does */
-export function clusterPrograms(): Promise<ClusterPrograms> {
-  found ??= provide();
-  return found;
-}
-
-async function provide(): Promise<ClusterPrograms> {
-  const script = "scripts/kubernetes.sh";
-  const [servers, nodes] = await Promise.all([
-    findPrograms(script),
-    run("sh", [script, "--present", "nodes"]).catch((cause: unknown) => {
-      throw new Error(`cannot find what nodes run: build it with ${script} nodes`, { cause });
-    }),
-  ]);
+/** Finds the programs, and builds the images once. @param older see `ClusterOptions` */
+export async function clusterPrograms(older = false): Promise<ClusterPrograms> {
+  const env = older ? { KILOMESH_KUBERNETES: "", KILOMESH_ETCD: "3.4" } : {};
+  const find = await findPrograms("scripts/kubernetes.sh", { nodes: true, env });
+  console.log(`# Kubernetes ${find("nodes").version} on etcd ${find("etcd").version}`);
   const images = `${process.cwd()}/.build/cluster-images`;
-  await run("test/cluster/images.sh", [images]);
-  const pathOf = (name: string): string => {
-    const path = new RegExp(`^${name} \\S+ (.+)$`, "m").exec(nodes.stdout)?.[1];
-    if (path === undefined) throw new Error(`cannot find ${name}: ${script} does not name it`);
-    return path;
+  imagesBuilt ??= promisify(execFile)("test/cluster/images.sh", [images]);
+  await imagesBuilt;
+  return {
+    apiServer: find("kube-apiserver").path,
+    etcd: find("etcd").path,
+    kube: find("nodes").path,
+    containerd: find("containerd").path,
+    images,
   };
-  return { servers, kube: pathOf("kube"), containerd: pathOf("containerd"), images };
 }

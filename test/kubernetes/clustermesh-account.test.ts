@@ -54,7 +54,7 @@ describe("kube-apiserver: the account of kg clustermesh", () => {
     const policy = join(folder, "policy.json");
     await writeFile(policy, JSON.stringify(AUDIT_POLICY));
     const flags = [`--audit-policy-file=${policy}`, `--audit-log-path=${join(folder, "audit.log")}`];
-    server = await startServer("newest", { flags });
+    server = await startServer({ flags });
     admin = createKubeClient({ config: configOf(server) });
     remote = await startCluster("b", 2);
     await admin.create(CUSTOM_RESOURCE_DEFINITIONS, PEER_CRD);

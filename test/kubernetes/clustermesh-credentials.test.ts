@@ -28,7 +28,7 @@ describe("the credential of a hub", () => {
   let admin: KubeClient;
   let hub: KubeClient;
   before(async () => {
-    server = await startServer("newest", { flags: ["--service-account-max-token-expiration=1h"] });
+    server = await startServer({ flags: ["--service-account-max-token-expiration=1h"] });
     admin = createKubeClient({ config: configOf(server) });
     await admin.create(CUSTOM_RESOURCE_DEFINITIONS, PEER_CRD);
     await makeHubAccount(admin);

@@ -17,7 +17,7 @@ import {
 } from "../../src/kube/index.ts";
 import { readAcceptance } from "../../src/mesh/index.ts";
 import { ACCOUNT, connectHub, makeHubAccount, refusalOf, until } from "./clustermesh-hub.ts";
-import { configOf, type Pair, type RealServer, startServer } from "./servers.ts";
+import { configOf, type RealServer, startServer } from "./servers.ts";
 
 const ACCEPT = { name: "clustermesh-accept", namespace: "kube-system" };
 
@@ -31,15 +31,14 @@ const NOT_ITS_OWN = /this Peer is not of ClusterMesh prod/;
 const WITHOUT_LABELS = /may only write Peers that carry the labels of ClusterMesh prod/;
 const NOT_ACCEPTED = /this cluster does not accept/;
 
-for (const pair of ["newest", "older on old etcd"] as const)
-  describe(`the guard of a cluster: ${pair}`, () => guard(pair));
+describe("the guard of a cluster", () => guard(pair));
 
 function guard(pair: Pair): void {
   let server: RealServer;
   let admin: KubeClient;
   let hub: KubeClient;
   before(async () => {
-    server = await startServer(pair);
+    server = await startServer();
     admin = createKubeClient({ config: configOf(server) });
     await admin.create(CUSTOM_RESOURCE_DEFINITIONS, PEER_CRD);
     await makeHubAccount(admin);

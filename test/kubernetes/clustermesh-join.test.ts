@@ -293,7 +293,7 @@ describe("clusters that join", () => {
   }
 
   async function cluster(name: string, podCIDR: string, wireguardIP: string): Promise<Joining> {
-    const server = await startServer("newest");
+    const server = await startServer();
     servers.push(server);
     const config = configOf(server);
     const client = createKubeClient({ config });

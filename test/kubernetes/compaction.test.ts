@@ -17,7 +17,7 @@ describe("kube-apiserver: compaction of etcd", () => {
   let server: RealServer;
   let client: KubeClient;
   before(async () => {
-    server = await startServer("newest");
+    server = await startServer();
     client = createKubeClient({ config: configOf(server) });
     await createNodes(client, ["a", "b", "c"]);
   });

@@ -26,7 +26,7 @@ describe("the embedded API server answers as kube-apiserver", () => {
     folder = await mkdtemp(join(tmpdir(), "kilomesh-differences-"));
     const { ca, server: tls } = await makeCertificates(folder);
     embedded = await startApiServer({ tls, tokens: { admin: { name: "admin", groups: [] } } });
-    real = await startServer("newest");
+    real = await startServer();
     const credentials = () => ({ ca, token: "admin" });
     configs = [{ server: embedded.url, source: "embedded", credentials }, configOf(real)];
     for (const config of configs) await installPeers(config);

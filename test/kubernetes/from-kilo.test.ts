@@ -43,7 +43,7 @@ describe("docs/from-kilo.md", () => {
 
   before(async () => {
     folder = await mkdtemp(join(tmpdir(), "kilomesh-from-kilo-"));
-    server = await startServer("newest");
+    server = await startServer();
     admin = createKubeClient({ config: configOf(server) });
     await writeFile(join(folder, "kubeconfig"), JSON.stringify(kubeconfigOf(server)));
     await admin.create(CUSTOM_RESOURCE_DEFINITIONS, PEER_CRD);

@@ -30,7 +30,7 @@ describe("helm on kube-apiserver", () => {
   let folder: string;
   before(async () => {
     folder = await mkdtemp(join(tmpdir(), "kilomesh-helm-"));
-    server = await startServer("newest");
+    server = await startServer();
     admin = createKubeClient({ config: configOf(server) });
     await writeFile(join(folder, "kubeconfig"), JSON.stringify(kubeconfigOf(server)));
   });

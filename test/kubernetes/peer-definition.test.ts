@@ -20,7 +20,7 @@ describe("kube-apiserver: the definition of Peers", () => {
   let client: KubeClient;
   const warnings: string[] = [];
   before(async () => {
-    server = await startServer("newest");
+    server = await startServer();
     const onWarning = (what: string, text: string) => warnings.push(`${what}: ${text}`);
     client = createKubeClient({ config: configOf(server), onWarning });
   });

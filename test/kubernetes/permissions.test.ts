@@ -27,7 +27,7 @@ describe("kube-apiserver: permissions", () => {
   const clients: KubeClient[] = [];
   before(async () => {
     const users = [{ name: KUBELET, groups: ["system:nodes"] }, { name: "reader" }, { name: "late" }];
-    server = await startServer("newest", { clients: users });
+    server = await startServer({ clients: users });
     admin = connect("admin");
     await admin.create(CUSTOM_RESOURCE_DEFINITIONS, PEER_CRD);
     await createNodes(admin, ["a", "b"]);

@@ -13,7 +13,7 @@ describe("kube-apiserver: killed, restarted, forgetful, restored", () => {
   let admin: KubeClient;
   const followed: Followed[] = [];
   before(async () => {
-    server = await startServer("newest");
+    server = await startServer();
     admin = createKubeClient({ config: configOf(server) });
   });
   afterEach(async () => {

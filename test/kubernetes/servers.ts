@@ -8,13 +8,19 @@ import {
   type ClientSubject,
   findPrograms,
   type Kubernetes,
-  type KubernetesPrograms,
   startHere,
   startKubernetes,
 } from "../../src/lab/kubernetes/index.ts";
 
-/** Which API server on which etcd. */
-export type Pair = "newest" | "newest on old etcd" | "older on old etcd";
+const find = await findPrograms("scripts/kubernetes.sh");
+const apiServer = find("kube-apiserver");
+const etcd = find("etcd");
+
+/** Minor version of the Kubernetes under test, which the suite selects. */
+export const MINOR = Number(apiServer.version.split(".")[1]);
+
+/** Whether etcd lacks the progress notifications that WatchList needs. */
+export const OLD_ETCD = etcd.version.startsWith("3.4.");
 
 export interface StartOptions {
   readonly clients?: readonly ClientSubject[];
@@ -34,11 +40,9 @@ export interface RealServer {
 /** Not the usual ports, so that nothing of the machine's own is met; below those that the kernel gives to clients. */
 const PORTS = { api: 16443, etcd: 12379, etcdPeer: 12380 };
 
-/** Starts a pair. @throws when a program is missing: `make test-apiserver` builds them */
-export async function startServer(pair: Pair, options: StartOptions = {}): Promise<RealServer> {
-  const programs = await findPrograms("scripts/kubernetes.sh");
+/** Starts kube-apiserver and etcd. */
+export async function startServer(options: StartOptions = {}): Promise<RealServer> {
   const folder = await mkdtemp(join(tmpdir(), "kilomesh-kubernetes-"));
-  const [apiServer, etcd] = chosen(programs, pair);
   const cluster = await startKubernetes({
     ...options,
     programs: { apiServer: apiServer.path, etcd: etcd.path },
@@ -90,17 +94,6 @@ export function kubeconfigOf({ cluster: { url, ca, clients } }: RealServer): obj
     clusters: [{ name: "c", cluster: { server: url, "certificate-authority-data": base64(ca) } }],
     users: [{ name: "u", user }],
   };
-}
-
-function chosen({ apiServer, olderApiServer, etcd, olderEtcd }: KubernetesPrograms, pair: Pair) {
-  switch (pair) {
-    case "newest":
-      return [apiServer, etcd] as const;
-    case "newest on old etcd":
-      return [apiServer, olderEtcd] as const;
-    case "older on old etcd":
-      return [olderApiServer, olderEtcd] as const;
-  }
 }
 
 /** Another one for each server: checkouts that test at once do not meet, and no client's own port is in the way of a restart. */

@@ -26,7 +26,7 @@ describe("kube-apiserver: tokens", () => {
   let admin: KubeClient;
   const files = new Map<string, string>();
   before(async () => {
-    server = await startServer("newest");
+    server = await startServer();
     readers = new NodeReaders(server);
     admin = createKubeClient({ config: configOf(server) });
     await createNodes(admin, ["a"]);

@@ -3,26 +3,25 @@ import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 import { createKubeClient, type KubeClient, type ListWatch, StatusError } from "../../src/kube/index.ts";
 import { count, createNodes, follow } from "./followed.ts";
-import { configOf, type Pair, type RealServer, startServer } from "./servers.ts";
+import { configOf, OLD_ETCD, type RealServer, startServer } from "./servers.ts";
 
 describe("kube-apiserver: WatchList", () => {
-  on(
-    "newest",
-    "one stream brings what is there and what comes, and again after an expired version",
-    async (place) => {
-      const { calls, one } = place;
-      await one.agrees();
-      assert.deepEqual(calls, ["watch-list"]);
-      await missSomething(place);
-      await one.agrees();
-      assert.equal(one.statuses.filter((kind) => kind === "synced").length, 2);
-      assert.ok(!one.statuses.includes("no-watch-list"));
-      assert.equal(one.statuses.filter((kind) => kind === "synced").length, 2);
-    },
-  );
-
-  for (const pair of ["newest on old etcd", "older on old etcd"] as const) {
-    on(pair, `${pair}: tried once; pages from then on, also after an expired version`, async (place) => {
+  if (!OLD_ETCD) {
+    on(
+      "one stream brings what is there and what comes, and again after an expired version",
+      async (place) => {
+        const { calls, one } = place;
+        await one.agrees();
+        assert.deepEqual(calls, ["watch-list"]);
+        await missSomething(place);
+        await one.agrees();
+        assert.equal(one.statuses.filter((kind) => kind === "synced").length, 2);
+        assert.ok(!one.statuses.includes("no-watch-list"));
+        assert.equal(one.statuses.filter((kind) => kind === "synced").length, 2);
+      },
+    );
+  } else {
+    on("old etcd: tried once; pages from then on, also after an expired version", async (place) => {
       const { calls, errors, one } = place;
       await one.agrees();
       assert.deepEqual(calls, ["watch-list", "page", "watch"]);
@@ -49,11 +48,11 @@ interface Place {
 }
 
 /** Declares a test on a server of its own, with a reflector that asks for WatchList and is counted. */
-function on(pair: Pair, title: string, test: (place: Place) => Promise<void>): void {
-  describe(pair, () => {
+function on(title: string, test: (place: Place) => Promise<void>): void {
+  describe("a reflector", () => {
     let server: RealServer;
     before(async () => {
-      server = await startServer(pair);
+      server = await startServer();
     });
     after(() => server?.close());
 

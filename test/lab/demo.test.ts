@@ -72,7 +72,7 @@ describe("a demo that stays up", () => {
     const [folder] = demo.leftovers;
     const keeper =
       process.env.LAB_API === "real"
-        ? `etcd-.* --data-dir=/tmp/${folder}/`
+        ? `etcd.* --data-dir=/tmp/${folder}/`
         : `node .*lab.cjs apiserver /tmp/${folder}/`;
     const server = execFileSync("pgrep", ["-f", `^[^ ]*${keeper}`])
       .toString()

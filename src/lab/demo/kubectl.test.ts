@@ -10,14 +10,15 @@ import { kubectlLines } from "./text.ts";
 const SCRIPT = "scripts/kubectl.sh";
 
 describe("the kubectl of the demo", () => {
-  const { PATH, KILOMESH_KUBECTL, KILOMESH_KUBECTL_CACHE } = process.env;
-  const kept = { PATH, KILOMESH_KUBECTL, KILOMESH_KUBECTL_CACHE };
+  const { PATH, KILOMESH_KUBECTL, KILOMESH_KUBECTL_CACHE, KUBEBUILDER_ASSETS } = process.env;
+  const kept = { PATH, KILOMESH_KUBECTL, KILOMESH_KUBECTL_CACHE, KUBEBUILDER_ASSETS };
   let folder: string;
 
   before(() => {
     folder = mkdtempSync(join(tmpdir(), "kubectl-"));
     mkdirSync(join(folder, "bin"));
     delete process.env.KILOMESH_KUBECTL;
+    delete process.env.KUBEBUILDER_ASSETS;
     process.env.KILOMESH_KUBECTL_CACHE = join(folder, "cache");
     process.env.PATH = `${join(folder, "bin")}:${kept.PATH}`;
   });

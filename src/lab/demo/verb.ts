@@ -32,7 +32,7 @@ Flags:
         kernel before wireguard-go (default auto)
   --api embedded|real
         the lab's own API server, in memory, or kube-apiserver on etcd, which scripts/kubernetes.sh
-        builds once (default embedded, or what the environment variable LAB_API says)
+        provides (default embedded, or what the environment variable LAB_API says)
 `;
 
 /** Runs the demo. Resolves to the exit status: 0 when all paths were ok (also when it was ended by a signal after that), 130 when it was stopped before, else 1. */

@@ -6,9 +6,9 @@
  * made lies in one folder. How a program is started is up to the caller: `startHere` does it on this machine, a lab on one of its hosts.
  *
  * There is no controller manager: nobody makes service accounts, collects garbage or approves certificates. The programs themselves come from
- * scripts/kubernetes.sh, which builds them once.
+ * scripts/kubernetes.sh, which fetches or builds them once.
  */
 export type { ClientSubject } from "../apiserver/certificates.ts";
 export { type AnotherServer, type Kubernetes, startKubernetes } from "./cluster.ts";
-export { findPrograms, type KubernetesPrograms } from "./programs.ts";
+export { findPrograms } from "./programs.ts";
 export { startHere } from "./start-here.ts";

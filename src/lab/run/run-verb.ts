@@ -36,7 +36,7 @@ Flags:
         who serves WireGuard, instead of what the file says
   --api embedded|real
         the lab's own API server, in memory, or kube-apiserver on etcd, which scripts/kubernetes.sh
-        builds once; instead of what the file says (which says it instead of LAB_API)
+        provides; instead of what the file says (which says it instead of LAB_API)
 `;
 
 /** Runs a scenario file. Resolves to the exit status. */

@@ -1,12 +1,13 @@
 // Command kube is what runs beside the API server of a real cluster, built from Kubernetes' own module for the tests: kubelet and kube-proxy of
 // the nodes, controller manager and scheduler. One program of four, because they share most of their code: a fourth of the size and of the
-// time to link, and nodes share its pages in memory. The first argument says which one it is.
+// time to link, and nodes share its pages in memory. The name it is called by selects the program.
 package main
 
 import (
 	"context"
 	"fmt"
 	"os"
+	"path/filepath"
 	_ "time/tzdata"
 
 	"github.com/spf13/cobra"
@@ -28,10 +29,10 @@ var programs = map[string]func() *cobra.Command{
 }
 
 func main() {
-	if len(os.Args) < 2 || programs[os.Args[1]] == nil {
-		fmt.Fprintln(os.Stderr, "usage: kube kube-controller-manager|kube-proxy|kube-scheduler|kubelet [FLAGS]")
+	program := programs[filepath.Base(os.Args[0])]
+	if program == nil {
+		fmt.Fprintln(os.Stderr, "call this through a link named kube-controller-manager, kube-proxy, kube-scheduler or kubelet")
 		os.Exit(2)
 	}
-	os.Args = os.Args[1:]
-	os.Exit(cli.Run(programs[os.Args[0]]()))
+	os.Exit(cli.Run(program()))
 }
