@@ -6,13 +6,19 @@ BIN := node_modules/.bin
 
 .PHONY: help
 help: ## this list
-	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-14s %s\n", $$1, $$2 }' Makefile
+	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-14s %s\n", $$1, $$2 }' Makefile
 
 .PHONY: check
-check: node_modules/.package-lock.json ## the gate, under 90 s: format, lint, types, dead code, import direction, unit tests
+check: lint unit ## lint and unit; needs no root
+
+.PHONY: lint
+lint: node_modules/.package-lock.json ## format, lint, types and dead code
 	$(BIN)/biome check --error-on-warnings
 	$(BIN)/tsc -p .
 	$(BIN)/knip
+
+.PHONY: unit
+unit: node_modules/.package-lock.json ## unit tests, seeded property tests, import rules and generated files
 	node scripts/suites.mjs unit
 
 .PHONY: fix
@@ -24,21 +30,27 @@ build: node_modules/.package-lock.json ## the programs, into dist/
 	node scripts/build.mjs
 
 .PHONY: test
-test: install check build ## everything: installs what is missing (root), the gate, then all suites in namespaces and the lab
-	node scripts/suites.mjs
+test: install build ## what CI runs (root): check, drivers, the lab, a real API server, e2e, kernel WireGuard. SUITES="a b": only those
+	node scripts/suites.mjs $(SUITES)
+
+.PHONY: test-full
+test-full: install build ## test, plus other Kubernetes versions, emulated machines and long faults (root). SUITES="a b": only those
+	node scripts/suites.mjs --full $(SUITES)
+
+.PHONY: e2e
+e2e: install build ## the chart in one real cluster: install, upgrade under traffic, uninstall (root)
+	node scripts/suites.mjs e2e
 
 .PHONY: test-apiserver
-test-apiserver: install build ## the contract suite on the embedded and on real API servers, and the lab on the newest; builds those once (13 min)
-	node scripts/suites.mjs contract kubernetes lab-real
+test-apiserver: install build ## the client, the CRDs and the lab on real API servers; builds Kubernetes 1.37 once (root)
+	node scripts/suites.mjs contract kubernetes kubernetes-1.37 etcd-3.4 lab-real
 
 .PHONY: test-cluster
-test-cluster: install build ## real clusters: kubelets, containerd, kube-proxy, the chart; the image for another processor; builds what nodes run once (5 min more than test-apiserver)
-	scripts/install.sh guest image
+test-cluster: install build ## real clusters on Kubernetes 1.37, which it builds once; cgroup v2; the image for another architecture (root)
 	node scripts/suites.mjs cluster cluster-v2 image
 
 .PHONY: test-kernel
-test-kernel: build ## drivers and demo on the WireGuard of Debian's kernel, in an emulated machine (root; installs qemu): 25 min
-	scripts/install.sh guest
+test-kernel: install build ## drivers and demo on the WireGuard of Debian's kernel, in an emulated machine (root; installs qemu)
 	node scripts/suites.mjs guest kernel-drivers kernel
 
 .PHONY: demo

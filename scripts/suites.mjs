@@ -1,164 +1,152 @@
-// The suites of this repository: which folders they test, and what they have to be kept apart from.
-// usage: node scripts/suites.mjs [NAME...]     runs them; default: all but unit, which `make check` runs, and those marked onlyNamed
-//        node scripts/suites.mjs --list        names those that are there
-import { spawnSync } from "node:child_process";
-import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { dirname, join } from "node:path";
+// Runs the suites of scripts/suites/table.mjs in parallel, and ends with "N passed, N failed".
+// usage: node scripts/suites.mjs [--full] [NAME...]     default: the suites of `make test`, or with --full all
+//        node scripts/suites.mjs --list
+// Each process logs to .build/logs. It goes on after a failure, so that one run reports all of them.
+import { execFileSync, spawn } from "node:child_process";
+import { once } from "node:events";
+import { closeSync, mkdirSync, openSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { availableParallelism } from "node:os";
+import { basename, dirname } from "node:path";
+import { readReport, reportFile, testFiles } from "./suites/files.mjs";
+import { schedule } from "./suites/schedule.mjs";
+import { KUBECTL, SUITES } from "./suites/table.mjs";
 
-const root = dirname(import.meta.dirname);
+/** Most tests wait half of the time. The limit is for memory, and for the kernel's shared neighbour table. */
+const SLOTS = Number(process.env.JOBS || Math.min(2 * availableParallelism(), 6));
 
-/** Suites on the kernel of an emulated machine. */
-const IN_GUEST = {
-  unshare: ["--net", "--mount", "--fork", "--kill-child"],
-  hide: "/run/wireguard",
-  guest: true,
-  minutes: 60,
-  env: { KILOMESH_BUILT: "1", KILOMESH_DEVICES: "kernel", KILOMESH_LAB_PATIENCE: "6" },
-  onlyNamed: true,
-};
+/** The loss meter's error when the machine paused (src/lab/stream-result.ts). It says nothing about the product. */
+const STALLED = /stalled: it sent \d+ of \d+ pings/;
 
-/**
- * A suite whose folder does not exist is not there yet and is left out. `unshare`: options of unshare(1) for a suite that needs
- * namespaces of its own; `hide`: a folder that is an empty tmpfs inside them, so that sockets of the host are neither seen nor made.
- * `kubectl`: a new enough one has to be on the PATH. `env`: variables of its tests, where the caller has not set them.
- * `kubernetes`: needs API servers and etcds that are built first, which takes minutes once; `nodes`: what real nodes run, too.
- * `guest`: it runs on the kernel of an emulated machine (scripts/guest), whose tests find dist/ built. `leaveOut`: files of its folders that
- * have nothing to do with what it is about. `minutes`: how long it may take
- * before it counts as hung, where that is not what scripts/test.mjs has for all. `onlyNamed`: it needs more than scripts/install.sh
- * installs without arguments, so it runs only where it is named.
- */
-export const SUITES = {
-  unit: { folders: ["src", "test/house", "test/fuzz"] },
-  linux: { folders: ["test/linux"], unshare: ["--net", "--mount"] },
-  "linux-device": {
-    folders: ["test/linux-device"],
-    unshare: ["--net", "--mount", "--fork", "--kill-child"],
-    hide: "/run/wireguard",
-  },
-  apiserver: { folders: ["test/apiserver"] },
-  contract: { folders: ["test/contract"] },
-  clustermesh: { folders: ["test/clustermesh"], kubectl: true },
-  oracle: { folders: ["test/oracle"] },
-  fuzz: { folders: ["test/fuzz"], env: { FUZZ: "30" } },
-  charts: { folders: ["test/charts"] },
-  docs: { folders: ["test/docs"], kubectl: true },
-  kubernetes: { folders: ["test/kubernetes"], kubernetes: true },
-  lab: { folders: ["test/lab"], kubectl: true },
-  "lab-real": {
-    folders: ["test/lab"],
-    kubectl: true,
-    kubernetes: true,
-    env: { LAB_API: "real" },
-    onlyNamed: true,
-  },
-  cluster: { folders: ["test/cluster"], kubectl: true, kubernetes: true, nodes: true, onlyNamed: true },
-  "cluster-v2": { folders: ["test/cluster-v2"], kubernetes: true, nodes: true, onlyNamed: true },
-  image: { folders: ["test/image"], onlyNamed: true },
-  faults: { folders: ["test/faults"] },
-  "fault-table": { folders: ["test/fault-table"] },
-  "fault-table-long": { folders: ["test/fault-table-long"], onlyNamed: true },
-  guest: { folders: ["test/guest"], onlyNamed: true },
-  kernel: { folders: ["test/kernel"], ...IN_GUEST },
-  "kernel-drivers": {
-    folders: ["test/linux", "test/linux-device"],
-    ...IN_GUEST,
-    // Firewalls are tested on the machine's own kernel only, to save time (docs/decisions/0015).
-    leaveOut: [
-      "test/linux-device/firewall.test.ts",
-      "test/linux-device/foreign-firewalls.test.ts",
-      "test/linux-device/hung.test.ts",
-      "test/linux-device/packets.test.ts",
-      "test/linux-device/start.test.ts",
-      "test/linux-device/stay-clean.test.ts",
-    ],
-  },
-};
+const children = new Set();
+process.chdir(dirname(import.meta.dirname));
+for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"]) process.once(signal, interrupt);
+process.exitCode = await main(process.argv.slice(2));
 
-/** Where a suite leaves its counts, as `{"passed":N,"failed":N}`. A skipped test counts as failed. */
-export function countsFile(suite) {
-  return join(root, ".build", `${suite}.counts`);
-}
-
-if (process.argv[1] === import.meta.filename) process.exit(main(process.argv.slice(2)));
-
-function main(args) {
-  if (args[0] !== "--list") return runAll(args);
-  for (const name of Object.keys(SUITES).filter(isPresent)) console.log(name);
-  return 0;
-}
-
-function isPresent(name) {
-  return SUITES[name].folders.every((folder) => existsSync(join(root, folder)));
-}
-
-function runsUnnamed(name) {
-  return name !== "unit" && !SUITES[name].onlyNamed;
-}
-
-function runAll(named) {
-  const unknown = named.find((name) => !(name in SUITES));
-  if (unknown !== undefined) {
-    console.error(`cannot run suite ${unknown}: no such suite (there are ${Object.keys(SUITES).join(", ")})`);
-    return 2;
+async function main(args) {
+  const all = Object.keys(SUITES);
+  if (args.includes("--list")) {
+    console.log(all.join("\n"));
+    return 0;
   }
-  const others = Object.keys(SUITES).filter((name) => runsUnnamed(name) && isPresent(name));
-  const results = (named.length > 0 ? named : others).map(runOne);
-  if (results.length > 1) summarize(results);
-  const ok = results.length > 0 && results.every(({ failed }) => failed === 0);
-  return ok ? 0 : 1;
-}
-
-function environmentOf(suite) {
-  const env = { ...suite.env, ...process.env };
-  return suite.kubectl ? withKubectl(env) : env;
-}
-
-/** The environment with the folder of a new enough kubectl first on its PATH; as it is where there is none to be had: tests say so. */
-function withKubectl(env) {
-  const found = spawnSync("sh", [join(root, "scripts/kubectl.sh")], {
-    encoding: "utf8",
-    stdio: ["ignore", "pipe", "inherit"],
-  });
-  const path = found.stdout.trim();
-  return found.status === 0 ? { ...env, PATH: `${dirname(path)}:${env.PATH}` } : env;
-}
-
-/** Builds what is missing; whether all of it is there now. */
-function hasKubernetes({ nodes }) {
-  const script = join(root, "scripts/kubernetes.sh");
-  return (
-    spawnSync("sh", [script, ...(nodes ? ["nodes"] : [])], { stdio: ["ignore", "ignore", "inherit"] })
-      .status === 0
+  const named = args.filter((word) => word !== "--full");
+  const unknown = named.find((name) => !all.includes(name));
+  if (unknown !== undefined) return usage(`there is no suite ${unknown} (choose from ${all.join(", ")})`);
+  if (!(SLOTS >= 1)) return usage(`JOBS must be a positive number, not ${process.env.JOBS}`);
+  const isWholeRun = named.length === 0;
+  if (isWholeRun && process.getuid() !== 0)
+    return usage("network namespaces need root; `make check` does not");
+  const names = all.filter((name) =>
+    isWholeRun ? args.includes("--full") || !SUITES[name].full : named.includes(name),
   );
+
+  mkdirSync(".build/logs", { recursive: true });
+  const jobs = jobsOf(names);
+  const before = isWholeRun ? traces() : [];
+  await schedule(jobs, SLOTS, runJob);
+  const leftovers = isWholeRun ? traces().filter((line) => !before.includes(line)) : [];
+  return summarize(jobs, leftovers);
 }
 
-function summarize(results) {
-  console.log("");
-  for (const { name, passed, failed } of results) console.log(`${name}: ${passed} passed, ${failed} failed`);
-  const sum = (field) => results.reduce((total, result) => total + result[field], 0);
-  console.log(`${sum("passed")} passed, ${sum("failed")} failed`);
+function usage(message) {
+  console.error(`cannot run the tests: ${message}`);
+  return 2;
 }
 
-function runOne(name) {
-  rmSync(countsFile(name), { force: true });
-  console.log(`\n== suite ${name} (${SUITES[name].folders.join(", ")})`);
-  if (SUITES[name].kubernetes && !hasKubernetes(SUITES[name])) return refused(name);
-  const script = join(root, "scripts/test.mjs");
-  const run = spawnSync(process.execPath, [script, name, ...SUITES[name].folders], {
-    cwd: root,
-    stdio: "inherit",
-    env: environmentOf(SUITES[name]),
+/** One job for each distinct setup command, then one for each test process. */
+function jobsOf(names) {
+  const commands = new Set(names.flatMap((name) => SUITES[name].needs ?? []));
+  const setup = [...commands].map((command) => {
+    const name = `setup+${command.replaceAll(/scripts\/|KILOMESH_/g, "").replaceAll(/[^\w.]+/g, "-")}`;
+    // One at a time, because several of them use apt.
+    return { suite: "setup", name, command, lock: "setup", weight: 2, after: [] };
   });
-  const counts = existsSync(countsFile(name))
-    ? JSON.parse(readFileSync(countsFile(name), "utf8"))
-    : { passed: 0, failed: 0 };
-  const failed = run.status === 0 ? counts.failed : Math.max(counts.failed, 1);
-  return { name, passed: counts.passed, failed };
+  const tests = names.flatMap((suite) => {
+    const { needs = [], split } = SUITES[suite];
+    const job = {
+      ...SUITES[suite],
+      suite,
+      name: suite,
+      after: setup.filter(({ command }) => needs.includes(command)),
+    };
+    const files = split ? testFiles(job) : [];
+    if (files.length <= 1) return [job];
+    return files.map((file) => ({ ...job, name: `${suite}+${basename(file, ".test.ts")}`, paths: [file] }));
+  });
+  return [...setup, ...tests];
 }
 
-/** A suite that cannot run counts as one failure, also for those who read the counts only. */
-function refused(name) {
-  mkdirSync(dirname(countsFile(name)), { recursive: true });
-  writeFileSync(countsFile(name), `${JSON.stringify({ passed: 0, failed: 1 })}\n`);
-  return { name, passed: 0, failed: 1 };
+async function runJob(job) {
+  const started = performance.now();
+  const log = `.build/logs/${job.name}.log`;
+  writeFileSync(log, "");
+  let result = await attempt(job, log);
+  if (result.failures.length > 0 && result.failures.every((line) => STALLED.test(line))) {
+    console.log(`${job.name}: a loss measurement stalled; repeating once`);
+    result = await attempt(job, log);
+  }
+  job.result = { ...result, seconds: (performance.now() - started) / 1000 };
+  const ok = result.failures.length === 0;
+  if (!ok) process.stdout.write(readFileSync(log));
+  console.log(`${ok ? "ok  " : "FAIL"} ${duration(job.result.seconds)}  ${job.name}`);
+}
+
+async function attempt(job, log) {
+  const missing = job.after.find(({ result }) => result.failures.length > 0);
+  if (missing !== undefined) return { passed: 0, failures: [`not run, because ${missing.command} failed`] };
+  rmSync(reportFile(job.name), { force: true });
+  const [program, ...args] =
+    job.command === undefined
+      ? [process.execPath, "scripts/test.mjs", job.name, ...job.paths]
+      : ["sh", "-c", job.command];
+  const env = { ...job.defaults, ...process.env, ...job.env, KILOMESH_BUILT: "1" };
+  if (job.needs?.includes(KUBECTL)) env.PATH = `${dirname(output(KUBECTL))}:${env.PATH}`;
+  const file = openSync(log, "a");
+  // Linux may share the CPU by session, and every daemon of a lab has its own. A job must not get less.
+  const child = spawn(program, args, { env, stdio: ["ignore", file, file], detached: true });
+  closeSync(file);
+  children.add(child);
+  const [status, signal] = await once(child, "exit");
+  children.delete(child);
+  const report = readReport(job.name);
+  if (status !== 0 && report.failures.length === 0)
+    report.failures.push(`ended with ${signal ?? status}; see ${log}`);
+  return report;
+}
+
+function interrupt(signal) {
+  for (const { pid } of children) process.kill(-pid, signal);
+  process.kill(process.pid, signal);
+}
+
+function summarize(jobs, leftovers) {
+  const sum = (some, of) => some.reduce((total, { result }) => total + of(result), 0);
+  console.log(
+    `\nFinished in ${duration(process.uptime()).trim()}. Suites, with the summed time of their processes:`,
+  );
+  for (const suite of new Set(jobs.map((job) => job.suite))) {
+    const own = jobs.filter((job) => job.suite === suite);
+    const failed = sum(own, ({ failures }) => failures.length);
+    const counts = `${sum(own, ({ passed }) => passed)} passed, ${failed} failed`;
+    const outcome = own[0].command !== undefined && failed === 0 ? "ok" : counts;
+    console.log(`${duration(sum(own, ({ seconds }) => seconds))}  ${suite}: ${outcome}`);
+  }
+  const failures = [
+    ...jobs.flatMap(({ name, result }) => result.failures.map((line) => `${name}: ${line}`)),
+    ...leftovers.map((line) => `left behind: ${line}`),
+  ];
+  for (const line of failures) console.log(`\nFAILED ${line}`);
+  console.log(`\n${sum(jobs, ({ passed }) => passed)} passed, ${failures.length} failed`);
+  return failures.length === 0 ? 0 : 1;
+}
+
+function traces() {
+  return output("scripts/suites/traces.sh").split("\n").filter(Boolean);
+}
+
+function output(script) {
+  return execFileSync(script, { encoding: "utf8" }).trim();
+}
+
+function duration(seconds) {
+  return `${seconds.toFixed(0).padStart(5)} s`;
 }

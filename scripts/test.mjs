@@ -1,11 +1,13 @@
-// Runs the tests of one suite in one process: bundles every *.test.ts below the given folders, then node's own runner.
-// usage: node scripts/test.mjs NAME FOLDER... [-- FILTER]     (FILTER: part of a file's path)
+// Bundles test files and runs them in one process with Node's test runner.
+// usage: node scripts/test.mjs NAME PATH... [-- FILTER]     PATH: a file or folder; FILTER: part of a file's path
+// NAME names the files in .build. If it is SUITE or SUITE+PART, that suite's namespaces and time limit apply.
 // Ends with "NAME: N passed, N failed". No test at all, a skipped test and a test that is left "to do" are failures.
 import { spawnSync } from "node:child_process";
-import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
-import { dirname, join, relative } from "node:path";
+import { existsSync, mkdirSync, rmSync } from "node:fs";
+import { dirname, join, relative, resolve } from "node:path";
 import { build } from "esbuild";
-import { countsFile, SUITES } from "./suites.mjs";
+import { readReport, reportFile, testFiles } from "./suites/files.mjs";
+import { BUILD, SUITES } from "./suites/table.mjs";
 
 /** On two slow cores, and beside others, the longest suite was seen to take 20; one that takes twice that hangs. */
 const USUAL_LIMIT_MINUTES = 40;
@@ -23,36 +25,48 @@ exit $status`;
 
 const root = dirname(import.meta.dirname);
 const [suite, ...rest] = process.argv.slice(2);
-const limitMinutes = SUITES[suite]?.minutes ?? USUAL_LIMIT_MINUTES;
+process.chdir(root);
+const settings = SUITES[suite?.split("+")[0]] ?? {};
+const limitMinutes = settings.minutes ?? USUAL_LIMIT_MINUTES;
 const split = rest.indexOf("--");
-const folders = split < 0 ? rest : rest.slice(0, split);
+const paths = split < 0 ? rest : rest.slice(0, split);
 const filter = split < 0 ? "" : (rest[split + 1] ?? "");
-if (suite === undefined || folders.length === 0) {
-  console.error("usage: node scripts/test.mjs NAME FOLDER... [-- FILTER]");
+if (suite === undefined || paths.length === 0) {
+  console.error("usage: node scripts/test.mjs NAME PATH... [-- FILTER]");
   process.exit(2);
 }
 
-const files = folders
-  .flatMap((folder) => testFiles(join(root, folder)))
-  .filter((file) => relative(root, file).includes(filter))
-  .filter((file) => !SUITES[suite]?.leaveOut?.includes(relative(root, file)))
-  .sort();
+const missing = paths.find((path) => !existsSync(path));
+if (missing !== undefined) {
+  console.error(`cannot run suite ${suite}: ${missing} does not exist`);
+  process.exit(2);
+}
+
+const files = testFiles({ ...settings, paths }).filter((file) => file.includes(filter));
+/** The suites that these files belong to, for a run under another name. */
+const owners = Object.values(SUITES).filter((other) =>
+  other.paths?.some((own) => files.some((file) => isBelow(file, own))),
+);
 const bundle = join(root, ".build", `${suite}.test.mjs`);
-const report = join(root, ".build", `${suite}.report`);
+const report = join(root, reportFile(suite));
 mkdirSync(dirname(bundle), { recursive: true });
-for (const old of [countsFile(suite), report]) rmSync(old, { force: true });
+rmSync(report, { force: true });
 if (files.length === 0) {
-  console.error(`cannot run suite ${suite}: no *.test.ts below ${folders.join(", ")} matches "${filter}"`);
-  process.exit(conclude({ passed: 0, failed: 0 }, 1));
+  console.error(`cannot run suite ${suite}: no *.test.ts below ${paths.join(", ")} matches "${filter}"`);
+  process.exit(conclude(1));
 }
 await bundleTests();
-if (SUITES[suite]?.guest) buildPrograms();
+if (process.env.KILOMESH_BUILT === undefined && owners.some(({ needs }) => needs?.includes(BUILD)))
+  buildPrograms();
 const status = runTests();
-process.exit(conclude(readReport(), status));
+process.exit(conclude(status));
 
 async function bundleTests() {
   await build({
-    stdin: { contents: files.map((file) => `import ${JSON.stringify(file)};`).join("\n"), resolveDir: root },
+    stdin: {
+      contents: files.map((file) => `import ${JSON.stringify(resolve(file))};`).join("\n"),
+      resolveDir: root,
+    },
     outfile: bundle,
     bundle: true,
     platform: "node",
@@ -65,12 +79,11 @@ async function bundleTests() {
   });
 }
 
-/** In a guest that takes ten times as long. */
 function buildPrograms() {
   const build = spawnSync(process.execPath, [join(root, "scripts/build.mjs")], {
     stdio: ["ignore", "ignore", "inherit"],
   });
-  if (build.status !== 0) process.exit(conclude({ passed: 0, failed: 0 }, 1));
+  if (build.status !== 0) process.exit(conclude(1));
 }
 
 function runTests() {
@@ -98,13 +111,13 @@ function reporter(name, destination) {
   return [`--test-reporter=${name}`, `--test-reporter-destination=${destination}`];
 }
 
-/** The command that puts the tests into namespaces of their own, for folders that say so in SUITES. */
+/** The command that puts the tests into namespaces of their own, if their suite asks for that. */
 function isolation() {
-  const isolated = SUITES[suite]?.guest ? SUITES[suite] : Object.values(SUITES).find(needsIsolation);
+  const isolated = [settings, ...owners].find(({ unshare }) => unshare !== undefined);
   if (isolated === undefined) return [];
   if (process.getuid() !== 0) {
     console.error(`cannot run suite ${suite}: it makes network namespaces and needs root (run it with sudo)`);
-    process.exit(conclude({ passed: 0, failed: 0 }, 1));
+    process.exit(conclude(1));
   }
   const hide = isolated.hide === undefined ? "" : `mount -t tmpfs tmpfs ${isolated.hide} || exit 1`;
   if (isolated.hide !== undefined) mkdirSync(isolated.hide, { recursive: true });
@@ -114,38 +127,15 @@ function isolation() {
   return isolated.guest ? [...guest, ...namespaces] : namespaces;
 }
 
-function needsIsolation({ unshare, folders: known }) {
-  return unshare !== undefined && folders.some((folder) => known.some((own) => isBelow(folder, own)));
-}
-
 function isBelow(folder, own) {
   return !relative(own, folder).startsWith("..");
 }
 
-/** One line per test that ended, written as it ended: what a crash leaves is still counted. */
-function readReport() {
-  const lines = existsSync(report) ? readFileSync(report, "utf8").split("\n") : [];
-  const passed = lines.filter((line) => line === "pass").length;
-  return { passed, failed: lines.filter((line) => line !== "" && line !== "pass").length };
-}
-
-/** Prints and keeps the counts; the exit code is 0 only when something ran and nothing of it failed. */
-function conclude({ passed, failed }, exitCode) {
-  if (passed + failed === 0) console.error(`suite ${suite}: no test ran`);
-  const unwell = exitCode !== 0 || passed + failed === 0;
-  const counts = { passed, failed: unwell ? Math.max(failed, 1) : failed };
-  writeFileSync(countsFile(suite), `${JSON.stringify(counts)}\n`);
-  console.log(`${suite}: ${counts.passed} passed, ${counts.failed} failed`);
-  return counts.failed === 0 ? 0 : 1;
-}
-
-function testFiles(folder) {
-  if (!existsSync(folder)) return [];
-  const found = [];
-  for (const entry of readdirSync(folder)) {
-    const path = join(folder, entry);
-    if (statSync(path).isDirectory()) found.push(...testFiles(path));
-    else if (entry.endsWith(".test.ts")) found.push(path);
-  }
-  return found;
+/** Prints the counts. The exit code is 0 only if tests ran and none of them failed. */
+function conclude(exitCode) {
+  const { passed, failures } = readReport(suite);
+  if (passed + failures.length === 0) console.error(`suite ${suite}: no test ran`);
+  const failed = Math.max(failures.length, exitCode !== 0 || passed === 0 ? 1 : 0);
+  console.log(`${suite}: ${passed} passed, ${failed} failed`);
+  return failed === 0 ? 0 : 1;
 }

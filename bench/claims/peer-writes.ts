@@ -24,7 +24,7 @@ const ROUNDS = 3;
 const NODES = 250;
 
 const measured = once(async () => {
-  const server = await startServer("newest");
+  const server = await startServer();
   const client = createKubeClient({ config: configOf(server) });
   try {
     await client.create(CUSTOM_RESOURCE_DEFINITIONS, PEER_CRD);

@@ -21,7 +21,7 @@ const run = once(async (): Promise<Run> => {
     maxBuffer: 1 << 26,
   });
   writeFileSync(LOG, `${stdout}${stderr}`);
-  const [, summary = "", failed] = /^cluster: (\d+ passed, (\d+) failed)$/m.exec(stdout) ?? [];
+  const [, summary = "", failed] = /^(\d+ passed, (\d+) failed)$/m.exec(stdout) ?? [];
   if (failed === undefined) throw new Error(`the tests gave no result (${LOG})`);
   return { figures: readFigures(), summary, failed: Number(failed) };
 });

@@ -11,6 +11,7 @@ import { startLab, stopLab } from "./lab.ts";
 import { connectLaptop, peer } from "./laptop.ts";
 import { BUSYBOX } from "./node-files.ts";
 import { answersTo, pings, removeProbes } from "./pods.ts";
+import { readAudits, refused } from "./rights.ts";
 import { CLUSTER } from "./scenario.ts";
 import { ownAnnotations, putForeignFiles, readyNodes, traces } from "./traces.ts";
 import { sumOf, Traffic } from "./traffic.ts";
@@ -197,6 +198,12 @@ describe("the mesh in a real cluster", () => {
     changed.push(...(await ownAnnotations(cluster)));
     keepFigure("tracesLeft", changed.length);
     assert.deepEqual(changed, []);
+  });
+
+  it("the API server denied no request of the chart's service accounts", () => {
+    const events = readAudits([lab.state.part("cluster-api").path]);
+    assert.ok(events.length > 0);
+    assert.deepEqual(refused(events), []);
   });
 
   async function tellsOfBadPeer(prefix: string): Promise<void> {

@@ -13,7 +13,6 @@ describe("a demo of joined clusters that stays up", () => {
   let demo: RunningDemo;
 
   before(async () => {
-    execFileSync(process.execPath, ["scripts/build.mjs"], { stdio: "ignore" });
     demo = new RunningDemo("--clusters");
     await demo.prints(/logs: /);
   });

@@ -1,6 +1,5 @@
 /** Three clusters that one ClusterMesh joins: with real agents, the real controller, and all that lies between them. */
 import assert from "node:assert/strict";
-import { execFileSync } from "node:child_process";
 import { after, before, describe, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import {
@@ -42,7 +41,6 @@ describe("joined clusters", () => {
   let joined: JoinedClusters;
 
   before(async () => {
-    execFileSync(process.execPath, ["scripts/build.mjs"], { stdio: "ignore" });
     ({ lab, sides, joined } = await startJoined(PATIENCE));
   });
 

@@ -1,7 +1,7 @@
 /** How often a property is tried, and from which seed. */
 import type fc from "fast-check";
 
-/** Few runs in `make check`; the suite `fuzz` sets a factor (scripts/suites.mjs). Any whole number from 1 by hand: FUZZ=100. */
+/** Few runs in `make check`; the suite `fuzz` sets a factor (scripts/suites/table.mjs). Any whole number from 1 by hand: FUZZ=100. */
 const FACTOR = wholeNumber("FUZZ") ?? 1;
 
 /** One seed for all properties of a run, so that a failure in CI is repeated by FUZZ_SEED=<seed>; the report of a failure also names its path. */

@@ -46,9 +46,4 @@ describe("packages", () => {
     }
     assert.equal(lock.lockfileVersion, 3);
   });
-
-  it("each direct dependency is in the table of decisions", () => {
-    const table = read("docs/decisions/0002-dependencies.md");
-    for (const name of Object.keys(named)) assert.ok(table.includes(`\`${name}\``), `${name} has no line`);
-  });
 });

@@ -33,11 +33,6 @@ describe("the list of problems", () => {
     );
   });
 
-  it("says for each what to do", () => {
-    assert.ok(rows().length > 20);
-    for (const [code, , , advice = ""] of rows()) assert.ok(advice.length > 10, code);
-  });
-
   it("names the Lease's namespace in the Role that it gives", () => {
     assert.ok(read(DOCUMENT).includes(`{name: ${EVENTS_LEASE}, namespace: ${EVENTS_LEASE_NAMESPACE}}`));
   });

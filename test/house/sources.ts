@@ -2,9 +2,6 @@
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { dirname, join, normalize } from "node:path";
 
-/** Folders of code and tests that are written by hand. */
-export const CODE = ["src", "bin", "bench", "test", "scripts"];
-
 /** All files below a folder whose name ends so, sorted. Empty when there is no such folder. */
 export function filesBelow(folder: string, endings: readonly string[]): string[] {
   if (!existsSync(folder)) return [];

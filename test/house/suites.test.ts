@@ -1,7 +1,7 @@
 /** The runner of the suites: what must fail, fails. */
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
-import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { describe, it } from "node:test";
 
 const BEGIN = 'import { test } from "node:test";\n';
@@ -36,20 +36,71 @@ describe("scripts/test.mjs", () => {
   });
 });
 
+describe("scripts/suites.mjs", () => {
+  const passing = `${BEGIN} test("a", () => {});`;
+  const throwing = (message: string) => `${BEGIN} test("b", () => { throw new Error("${message}"); });`;
+
+  it("sums up the processes of a suite, and runs a shared setup command once, before them", () => {
+    const needs = ["sleep 0.2; mkdir ready"];
+    const suites = { one: { paths: ["test"], split: true, needs }, two: { command: "test -d ready", needs } };
+    assert.match(runSuites(suites, [passing, passing]), /\n2 passed, 0 failed\nexit 0$/);
+  });
+
+  it("counts failed tests, commands and setup, and the suites that could not run", () => {
+    const suites = {
+      one: { paths: ["test"], split: true },
+      two: { command: "exit 3" },
+      three: { command: "true", needs: ["false"] },
+    };
+    const output = runSuites(suites, [throwing("wrong"), passing]);
+    assert.match(output, /FAILED three: not run, because false failed\n\n1 passed, 4 failed\nexit 1$/);
+    assert.doesNotMatch(output, /repeating/);
+  });
+
+  it("repeats a stalled measurement once, and fails if it stalls again", () => {
+    const output = runSuites({ one: { paths: ["test"] } }, [throwing("stalled: it sent 1 of 200 pings")]);
+    assert.equal(output.match(/^one: 0 passed, 1 failed$/gm)?.length, 2);
+    assert.match(output, /\n0 passed, 1 failed\nexit 1$/);
+  });
+
+  it("keeps apart suites that share a lock or exceed the slots", () => {
+    for (const limit of [{ lock: "x" }, { weight: 100 }]) {
+      const suite = { command: "mkdir busy && sleep 0.2 && rmdir busy", ...limit };
+      assert.match(runSuites({ one: suite, two: suite }, []), /exit 0$/);
+    }
+  });
+});
+
+/** Runs a copy of the runner with another table of suites, and returns its output and exit code. */
+function runSuites(suites: object, tests: readonly string[]): string {
+  const root = mkdtempSync(".build/runner-");
+  cpSync("scripts", `${root}/scripts`, { recursive: true });
+  const table = `export const KUBECTL = "", BUILD = "", SUITES = ${JSON.stringify(suites)};`;
+  writeFileSync(`${root}/scripts/suites/table.mjs`, table);
+  mkdirSync(`${root}/test`);
+  for (const [index, source] of tests.entries()) writeFileSync(`${root}/test/${index}.test.ts`, source);
+  const args = [`${root}/scripts/suites.mjs`, ...Object.keys(suites)];
+  const { status, stdout } = spawnSync(process.execPath, args, {
+    env: { PATH: process.env.PATH },
+    encoding: "utf8",
+  });
+  rmSync(root, { recursive: true });
+  return `${stdout}exit ${status}`;
+}
+
 function run(name: string, source: string): { status: number | null; passed: number; failed: number } {
   const folder = `.build/house-fixture-${name}`;
   mkdirSync(folder, { recursive: true });
   writeFileSync(`${folder}/fixture.test.ts`, source);
   const { NODE_TEST_CONTEXT: _, ...env } = process.env;
   const suite = `house-fixture-${name}`;
-  const counts = `.build/${suite}.counts`;
-  const { status } = spawnSync(process.execPath, ["scripts/test.mjs", suite, folder], {
+  const { status, stdout } = spawnSync(process.execPath, ["scripts/test.mjs", suite, folder], {
     env,
-    stdio: "ignore",
+    encoding: "utf8",
   });
-  const { passed, failed } = JSON.parse(readFileSync(counts, "utf8"));
+  const [, passed = Number.NaN, failed = Number.NaN] =
+    /(\d+) passed, (\d+) failed\n$/.exec(stdout)?.map(Number) ?? [];
   rmSync(folder, { recursive: true });
-  for (const product of ["counts", "report", "test.mjs"])
-    rmSync(`.build/${suite}.${product}`, { force: true });
+  for (const product of ["report", "test.mjs"]) rmSync(`.build/${suite}.${product}`, { force: true });
   return { status, passed, failed };
 }

@@ -1,20 +1,16 @@
 /** The programs on the newer versions of Node.js that people have: each knows other options, and refuses to start with one that it does not. */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { after, before, describe, test } from "node:test";
+import { after, describe, test } from "node:test";
 
 /** With long-term support, beyond the one of the image. */
 const VERSIONS = ["22.24.0", "24.24.0"];
 
 describe("the programs on newer versions of Node.js", () => {
   const work = mkdtempSync(join(tmpdir(), "kilomesh-nodes-"));
-  before(() => {
-    if (!existsSync("dist/kg.cjs"))
-      execFileSync(process.execPath, ["scripts/build.mjs"], { stdio: "ignore" });
-  });
   after(() => rmSync(work, { recursive: true, force: true }));
 
   for (const version of VERSIONS) {

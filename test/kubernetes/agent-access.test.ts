@@ -1,6 +1,5 @@
 /** Agents under exactly the rights of their chart, on the host and at the API server: enough, and none that they do not use. */
 import assert from "node:assert/strict";
-import { execFileSync } from "node:child_process";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -31,7 +30,6 @@ const ONLY_WITH_OLDER = ["list nodes", "list peers.kilo.squat.ai", "list configm
 describe("the rights of agents", () => {
   let lab: Lab;
   before(async () => {
-    execFileSync(process.execPath, ["scripts/build.mjs"], { stdio: "ignore" });
     lab = await Lab.start(twoPlaces("access"), {
       program: join(process.cwd(), "dist/lab.cjs"),
       kg: [...AS_IN_ITS_POD, join(process.cwd(), "bin/kg")],

@@ -8,6 +8,7 @@ import { EVENTS_LEASE, EVENTS_LEASE_NAMESPACE } from "../../src/mesh/index.ts";
 import { objectsOf, renderChart } from "../charts/render.ts";
 import { createStrictly, pathOf } from "./created.ts";
 import { configOf, type RealServer, startServer } from "./servers.ts";
+import { HAS_POLICIES, MINOR } from "./versions.ts";
 
 const NAMESPACE = "kube-system";
 const ACCOUNT = "kilomesh";
@@ -54,7 +55,9 @@ describe("charts on kube-apiserver", () => {
       "dashboard.enabled": true,
       webhook: { enabled: true, replicas: 2 },
     };
-    const objects = objectsOf(renderChart({ chart: "kilomesh", release: ACCOUNT, values }));
+    const objects = objectsOf(
+      renderChart({ chart: "kilomesh", release: ACCOUNT, values, kubernetes: `1.${MINOR}.0` }),
+    );
     assert.ok(objects.length > 10, `${objects.length} objects`);
     for (const object of objects) await createStrictly(server, object);
     const wrong = { ...objects[0], metadata: { name: "wrong", namespace: NAMESPACE }, nonsense: 1 };
@@ -64,70 +67,80 @@ describe("charts on kube-apiserver", () => {
     );
   });
 
-  it("an agent changes the annotations of its own Node, and nothing else of any", async () => {
-    const agent = connect(await tokenOnNode("a"));
-    const key = { "kilo.squat.ai/key": "k" };
-    await untilInForce(() => change(agent, "b", { annotations: key }));
-    await agent.patch(NODES, "a", { metadata: { annotations: key } }, { kind: "merge" });
-    await assert.rejects(change(agent, "b", { annotations: key }), /the agent of a may not change Node b/);
-    await assert.rejects(change(agent, "a", { labels: { place: "away" } }), /annotations only/);
-    await assert.rejects(
-      change(agent, "a", { annotations: { "example.com/note": "x" } }),
-      /that it writes itself/,
-    );
-    await assert.rejects(
-      change(agent, "a", { annotations: { "example.com/note": null } }),
-      /that it writes itself/,
-    );
-    const leader = { "kilo.squat.ai/leader": "true" };
-    await assert.rejects(change(agent, "a", { annotations: leader }), /that it writes itself/);
-    const taints = [{ key: "x", effect: "NoSchedule" }];
-    await assert.rejects(
-      agent.patch(NODES, "a", { spec: { taints } }, { kind: "merge" }),
-      /annotations only/,
-    );
-    await change(agent, "a", { annotations: { "kilo.squat.ai/key": null } });
-    await change(admin, "b", { annotations: key });
-  });
+  if (HAS_POLICIES) {
+    it("an agent changes the annotations of its own Node, and nothing else of any", async () => {
+      const agent = connect(await tokenOnNode("a"));
+      const key = { "kilo.squat.ai/key": "k" };
+      await untilInForce(() => change(agent, "b", { annotations: key }));
+      await agent.patch(NODES, "a", { metadata: { annotations: key } }, { kind: "merge" });
+      await assert.rejects(change(agent, "b", { annotations: key }), /the agent of a may not change Node b/);
+      await assert.rejects(change(agent, "a", { labels: { place: "away" } }), /annotations only/);
+      await assert.rejects(
+        change(agent, "a", { annotations: { "example.com/note": "x" } }),
+        /that it writes itself/,
+      );
+      await assert.rejects(
+        change(agent, "a", { annotations: { "example.com/note": null } }),
+        /that it writes itself/,
+      );
+      const leader = { "kilo.squat.ai/leader": "true" };
+      await assert.rejects(change(agent, "a", { annotations: leader }), /that it writes itself/);
+      const taints = [{ key: "x", effect: "NoSchedule" }];
+      await assert.rejects(
+        agent.patch(NODES, "a", { spec: { taints } }, { kind: "merge" }),
+        /annotations only/,
+      );
+      await change(agent, "a", { annotations: { "kilo.squat.ai/key": null } });
+      await change(admin, "b", { annotations: key });
+    });
 
-  it("a kubelet changes its Node, but not what an administrator decides about the mesh", async () => {
-    const kubelet = createKubeClient({ config: configOf(server, KUBELET) });
-    clients.push(kubelet);
-    await change(admin, "a", { annotations: { "kilo.squat.ai/location": "home" } });
-    const leader = { "kilo.squat.ai/leader": "true" };
-    await untilInForce(() => change(kubelet, "a", { annotations: leader }));
-    const refusal = /by which an administrator decides/;
-    await assert.rejects(change(kubelet, "a", { annotations: { "kilo.squat.ai/location": "x" } }), refusal);
-    await assert.rejects(change(kubelet, "a", { annotations: { "kilo.squat.ai/location": null } }), refusal);
-    const status = { metadata: { annotations: leader } };
-    await assert.rejects(kubelet.patchStatus(NODES, "a", status, { kind: "merge" }), refusal);
-    const place = { "node-restriction.kubernetes.io/place": "x" };
-    await assert.rejects(change(kubelet, "a", { labels: place }), /is not allowed to modify labels/);
-    const conditions = [{ type: "Ready", status: "True" }];
-    await kubelet.patchStatus(NODES, "a", { status: { conditions } }, { kind: "merge" });
-    await change(kubelet, "a", { annotations: { "example.com/by": "kubelet", "kilo.squat.ai/key": "k" } });
-  });
+    it("a kubelet changes its Node, but not what an administrator decides about the mesh", async () => {
+      const kubelet = createKubeClient({ config: configOf(server, KUBELET) });
+      clients.push(kubelet);
+      await change(admin, "a", { annotations: { "kilo.squat.ai/location": "home" } });
+      const leader = { "kilo.squat.ai/leader": "true" };
+      await untilInForce(() => change(kubelet, "a", { annotations: leader }));
+      const refusal = /by which an administrator decides/;
+      await assert.rejects(change(kubelet, "a", { annotations: { "kilo.squat.ai/location": "x" } }), refusal);
+      await assert.rejects(
+        change(kubelet, "a", { annotations: { "kilo.squat.ai/location": null } }),
+        refusal,
+      );
+      const status = { metadata: { annotations: leader } };
+      await assert.rejects(kubelet.patchStatus(NODES, "a", status, { kind: "merge" }), refusal);
+      const place = { "node-restriction.kubernetes.io/place": "x" };
+      await assert.rejects(change(kubelet, "a", { labels: place }), /is not allowed to modify labels/);
+      const conditions = [{ type: "Ready", status: "True" }];
+      await kubelet.patchStatus(NODES, "a", { status: { conditions } }, { kind: "merge" });
+      await change(kubelet, "a", { annotations: { "example.com/by": "kubelet", "kilo.squat.ai/key": "k" } });
+    });
 
-  it("agents go on checking in with a token of an older API server, which names no node", async () => {
-    const agent = connect(await tokenFor(ACCOUNT));
-    const checkIn = { "kilo.squat.ai/last-seen": "1796083200", "kilomesh.io/agent": "1 1796083200" };
-    await change(agent, "b", { annotations: checkIn });
-    const more = { ...checkIn, "kilo.squat.ai/endpoint": "203.0.113.9:51820" };
-    await assert.rejects(change(agent, "b", { annotations: more }), /may check in and nothing else/);
-    const less = { "example.com/note": null };
-    await assert.rejects(change(agent, "b", { annotations: less }), /may check in and nothing else/);
-  });
+    it("agents go on checking in with a token of an older API server, which names no node", async () => {
+      const agent = connect(await tokenFor(ACCOUNT));
+      const checkIn = { "kilo.squat.ai/last-seen": "1796083200", "kilomesh.io/agent": "1 1796083200" };
+      await change(agent, "b", { annotations: checkIn });
+      const more = { ...checkIn, "kilo.squat.ai/endpoint": "203.0.113.9:51820" };
+      await assert.rejects(change(agent, "b", { annotations: more }), /may check in and nothing else/);
+      const less = { "example.com/note": null };
+      await assert.rejects(change(agent, "b", { annotations: less }), /may check in and nothing else/);
+    });
 
-  it("an agent makes the Lease for Events, and no other that somebody may want to lead by", async () => {
-    const agent = connect(await tokenFor(ACCOUNT));
-    let count = 0;
-    const make = (name: string) => {
-      return agent.create(LEASES, { metadata: { name } }, { namespace: EVENTS_LEASE_NAMESPACE });
-    };
-    await untilInForce(() => make(`program-${count++}`));
-    await assert.rejects(make("kube-scheduler"), /kilomesh-events, and no other/);
-    await make(EVENTS_LEASE);
-  });
+    it("an agent makes the Lease for Events, and no other that somebody may want to lead by", async () => {
+      const agent = connect(await tokenFor(ACCOUNT));
+      let count = 0;
+      const make = (name: string) => {
+        return agent.create(LEASES, { metadata: { name } }, { namespace: EVENTS_LEASE_NAMESPACE });
+      };
+      await untilInForce(() => make(`program-${count++}`));
+      await assert.rejects(make("kube-scheduler"), /kilomesh-events, and no other/);
+      await make(EVENTS_LEASE);
+    });
+  } else {
+    it("without admission policies, RBAC alone lets an agent annotate its Node", async () => {
+      await change(connect(await tokenOnNode("a")), "a", { annotations: { "kilo.squat.ai/key": "k" } });
+      assert.equal((await admin.get(NODES, "a")).metadata.annotations?.["kilo.squat.ai/key"], "k");
+    });
+  }
 
   it("helm test finds the agents, under exactly its account", async () => {
     const client = connect(await tokenFor(`${ACCOUNT}-test`));

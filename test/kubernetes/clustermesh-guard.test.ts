@@ -31,9 +31,9 @@ const NOT_ITS_OWN = /this Peer is not of ClusterMesh prod/;
 const WITHOUT_LABELS = /may only write Peers that carry the labels of ClusterMesh prod/;
 const NOT_ACCEPTED = /this cluster does not accept/;
 
-describe("the guard of a cluster", () => guard(pair));
+describe("the guard of a cluster", guard);
 
-function guard(pair: Pair): void {
+function guard(): void {
   let server: RealServer;
   let admin: KubeClient;
   let hub: KubeClient;

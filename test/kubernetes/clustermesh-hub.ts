@@ -15,6 +15,7 @@ import {
   StatusError,
 } from "../../src/kube/index.ts";
 import { configOf, type RealServer } from "./servers.ts";
+import { HAS_POLICIES } from "./versions.ts";
 
 export const ACCOUNT: HubAccount = { mesh: "prod", namespace: "kube-system", joinedBy: "uid/hub/prod" };
 
@@ -24,7 +25,7 @@ const TAKEN_UP_WITHIN = 60_000;
 /** Makes the account and its guard. */
 export async function makeHubAccount(admin: KubeClient): Promise<void> {
   const user = userName({ namespace: ACCOUNT.namespace, name: accountName(ACCOUNT.mesh) });
-  const guard = guardObjects({ ...ACCOUNT, user });
+  const guard = HAS_POLICIES ? guardObjects({ ...ACCOUNT, user }) : [];
   for (const placed of [...guard, ...accountObjects(ACCOUNT)]) await create(admin, placed);
 }
 

@@ -34,6 +34,7 @@ import {
 import { makeControllerAccount, startController } from "./clustermesh-controller.ts";
 import { refusalOf, until } from "./clustermesh-hub.ts";
 import { configOf, type RealServer, startServer } from "./servers.ts";
+import { HAS_POLICIES } from "./versions.ts";
 
 const RBAC = { group: "rbac.authorization.k8s.io", version: "v1" };
 const ADMISSION = { group: "admissionregistration.k8s.io", version: "v1", namespaced: false };
@@ -49,7 +50,7 @@ const KINDS: readonly Resource<KubeObject>[] = [
   { ...RBAC, plural: "rolebindings", kind: "RoleBinding", namespaced: true },
   { ...ADMISSION, plural: "validatingadmissionpolicies", kind: "ValidatingAdmissionPolicy" },
   { ...ADMISSION, plural: "validatingadmissionpolicybindings", kind: "ValidatingAdmissionPolicyBinding" },
-];
+].filter(({ group }) => HAS_POLICIES || group !== ADMISSION.group);
 
 describe("clusters that join", () => {
   const servers: RealServer[] = [];
@@ -228,7 +229,9 @@ describe("clusters that join", () => {
         shown,
         /^0 Networks:\n {2}a:\n {4}pods 10\.1\.0\.0\/24 \(pod CIDRs of its nodes; CAUTION: /,
       );
-      assert.match(shown, /Would be done:\n {2}b: ValidatingAdmissionPolicy clustermesh-clusters\n/);
+      if (HAS_POLICIES)
+        assert.match(shown, /Would be done:\n {2}b: ValidatingAdmissionPolicy clustermesh-clusters\n/);
+      else assert.match(shown, /b has no guard: its API server has no ValidatingAdmissionPolicy/);
       assert.match(await run("join", ...services), /^1 .*Go on\? \[y\/N\] Nothing was changed\.\n$/s);
       assert.deepEqual(await everything(), untouched);
       assert.match(await run("join", reached), /^1 kgctl: cannot join: .*10\.96\.0\.0\/12/);

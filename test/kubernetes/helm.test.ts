@@ -19,6 +19,7 @@ import {
 } from "../../src/kube/index.ts";
 import { peerSpec } from "../contract/kube/workplace.ts";
 import { configOf, kubeconfigOf, type RealServer, startServer } from "./servers.ts";
+import { HAS_POLICIES } from "./versions.ts";
 
 const run = promisify(execFile);
 const PLACE = { namespace: "kube-system" };
@@ -87,15 +88,18 @@ describe("helm on kube-apiserver", () => {
     assert.ok(await admin.get(PEERS, "lap"));
   });
 
-  it("and so does kubectl, by the label that all the rest has", async () => {
-    const kubectl = join(dirname(program()), "kubectl");
-    const manifest = [`--kubeconfig=${join(folder, "kubeconfig")}`, "-f", "deploy/kubeadm.yaml"];
-    await run(kubectl, ["apply", "--server-side", "--force-conflicts", ...manifest]);
-    assert.deepEqual(await command(), ["kg"]);
-    await run(kubectl, ["delete", "--selector", "app.kubernetes.io/name=kilomesh", ...manifest]);
-    await assert.rejects(admin.get(DAEMON_SETS, "kilomesh", PLACE), isNotFound);
-    assert.ok(await admin.get(PEERS, "lap"));
-  });
+  // The plain manifests contain admission policies; older clusters install with helm.
+  if (HAS_POLICIES) {
+    it("and so does kubectl, by the label that all the rest has", async () => {
+      const kubectl = join(dirname(program()), "kubectl");
+      const manifest = [`--kubeconfig=${join(folder, "kubeconfig")}`, "-f", "deploy/kubeadm.yaml"];
+      await run(kubectl, ["apply", "--server-side", "--force-conflicts", ...manifest]);
+      assert.deepEqual(await command(), ["kg"]);
+      await run(kubectl, ["delete", "--selector", "app.kubernetes.io/name=kilomesh", ...manifest]);
+      await assert.rejects(admin.get(DAEMON_SETS, "kilomesh", PLACE), isNotFound);
+      assert.ok(await admin.get(PEERS, "lap"));
+    });
+  }
 
   async function helm(verb: "install" | "upgrade", chart: string, ...more: readonly string[]): Promise<void> {
     await run(program(), [verb, "kilomesh", chart, ...common(), ...more]);

@@ -14,6 +14,7 @@ import {
 } from "../../src/kube/index.ts";
 import { eventually, peerSpec } from "../contract/kube/workplace.ts";
 import { configOf, type RealServer, startServer } from "./servers.ts";
+import { MINOR } from "./versions.ts";
 
 describe("kube-apiserver: the definition of Peers", () => {
   let server: RealServer;
@@ -108,7 +109,13 @@ describe("kube-apiserver: the definition of Peers", () => {
       if (made !== undefined) await client.delete(PEERS, "new");
       assert.equal(made, undefined);
     });
-    await client.patch(PEERS, "old", { metadata: { labels: { a: "b" } } }, { kind: "merge" });
+    const label = () => client.patch(PEERS, "old", { metadata: { labels: { a: "b" } } }, { kind: "merge" });
+    if (MINOR < 30) {
+      // Without validation ratcheting, the key has to be corrected first.
+      await assert.rejects(label(), /422.*must be a WireGuard public key/);
+      await client.patch(PEERS, "old", { spec: peerSpec() }, { kind: "merge" });
+    }
+    await label();
     const status = { conditions: [CONDITION] };
     const told = await client.patchStatus(PEERS, "old", { status }, { kind: "merge" });
     assert.deepEqual(told.status, status);

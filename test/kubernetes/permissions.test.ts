@@ -17,6 +17,7 @@ import {
 import { eventually } from "../contract/kube/workplace.ts";
 import { createNodes } from "./followed.ts";
 import { configOf, type RealServer, startServer } from "./servers.ts";
+import { MINOR } from "./versions.ts";
 
 const KUBELET = "system:node:a";
 const RBAC = "/apis/rbac.authorization.k8s.io/v1";
@@ -84,11 +85,14 @@ describe("kube-apiserver: permissions", () => {
   it("a kubelet's certificate alone is not enough for an agent: it reads its own Node only, and says what to allow", async () => {
     const kubelet = connect(KUBELET);
     assert.equal((await kubelet.get(NODES, "a")).metadata.name, "a");
-    await denied(
-      kubelet.list(NODES),
-      /cannot list nodes: 403 .*only its own Node.*resources \["nodes"\], verbs \["list"\]/,
-    );
-    await denied(kubelet.get(NODES, "b"), /only its own Node/);
+    // Before AuthorizeNodeWithSelectors was on by default, a kubelet could read all Nodes.
+    if (MINOR >= 32) {
+      await denied(
+        kubelet.list(NODES),
+        /cannot list nodes: 403 .*only its own Node.*resources \["nodes"\], verbs \["list"\]/,
+      );
+      await denied(kubelet.get(NODES, "b"), /only its own Node/);
+    }
     await denied(kubelet.list(PEERS), /apiGroups \["kilo.squat.ai"\]/);
   });
 

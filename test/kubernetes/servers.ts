@@ -12,16 +12,6 @@ import {
   startKubernetes,
 } from "../../src/lab/kubernetes/index.ts";
 
-const find = await findPrograms("scripts/kubernetes.sh");
-const apiServer = find("kube-apiserver");
-const etcd = find("etcd");
-
-/** Minor version of the Kubernetes under test, which the suite selects. */
-export const MINOR = Number(apiServer.version.split(".")[1]);
-
-/** Whether etcd lacks the progress notifications that WatchList needs. */
-export const OLD_ETCD = etcd.version.startsWith("3.4.");
-
 export interface StartOptions {
   readonly clients?: readonly ClientSubject[];
   readonly flags?: readonly string[];
@@ -42,6 +32,8 @@ const PORTS = { api: 16443, etcd: 12379, etcdPeer: 12380 };
 
 /** Starts kube-apiserver and etcd. */
 export async function startServer(options: StartOptions = {}): Promise<RealServer> {
+  const find = await findPrograms("scripts/kubernetes.sh");
+  const [apiServer, etcd] = [find("kube-apiserver"), find("etcd")];
   const folder = await mkdtemp(join(tmpdir(), "kilomesh-kubernetes-"));
   const cluster = await startKubernetes({
     ...options,

@@ -1,12 +1,16 @@
-/** WatchList where it is served, and where it is promised and then answered with an ERROR event: on an etcd without progress notifications. */
+/** WatchList where it is served, where it is switched off, and where it fails because etcd is too old. */
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 import { createKubeClient, type KubeClient, type ListWatch, StatusError } from "../../src/kube/index.ts";
 import { count, createNodes, follow } from "./followed.ts";
-import { configOf, OLD_ETCD, type RealServer, startServer } from "./servers.ts";
+import { configOf, type RealServer, startServer } from "./servers.ts";
+import { MINOR, OLD_ETCD } from "./versions.ts";
+
+/** The default of the WatchList feature gate. */
+const ENABLED = MINOR === 32 || MINOR >= 34;
 
 describe("kube-apiserver: WatchList", () => {
-  if (!OLD_ETCD) {
+  if (ENABLED && !OLD_ETCD) {
     on(
       "one stream brings what is there and what comes, and again after an expired version",
       async (place) => {
@@ -21,14 +25,14 @@ describe("kube-apiserver: WatchList", () => {
       },
     );
   } else {
-    on("old etcd: tried once; pages from then on, also after an expired version", async (place) => {
+    on("not served: tried once; pages from then on, also after an expired version", async (place) => {
       const { calls, errors, one } = place;
       await one.agrees();
       assert.deepEqual(calls, ["watch-list", "page", "watch"]);
       const [refusal] = errors;
-      assert.ok(refusal instanceof StatusError && refusal.isWatchEvent, String(refusal));
-      assert.equal(refusal.status, 500);
-      assert.match(refusal.message, /RequestWatchProgress is disabled/);
+      assert.ok(refusal instanceof StatusError, String(refusal));
+      assert.deepEqual([refusal.status, refusal.isWatchEvent], ENABLED ? [500, true] : [422, false]);
+      assert.match(refusal.message, ENABLED ? /RequestWatchProgress is disabled/ : /sendInitialEvents/);
       await missSomething(place);
       await one.agrees();
       assert.equal(one.statuses.filter((kind) => kind === "synced").length, 2);

@@ -1,6 +1,6 @@
 /** Ten bad objects at once, on a mesh of real hosts and agents: the good ones do not notice, and people read what is wrong. */
 import assert from "node:assert/strict";
-import { execFile, execFileSync } from "node:child_process";
+import { execFile } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
@@ -120,7 +120,6 @@ describe("ten bad objects at once", () => {
   let pods: Pod[];
 
   before(async () => {
-    execFileSync(process.execPath, ["scripts/build.mjs"], { stdio: "ignore" });
     lab = await Lab.start(TWO_PLACES, {
       program: join(process.cwd(), "dist/lab.cjs"),
       kg: [join(process.cwd(), "bin/kg")],

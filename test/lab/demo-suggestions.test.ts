@@ -43,7 +43,6 @@ describe("what the demo suggests", () => {
   const ended = new AbortController();
 
   before(async () => {
-    execFileSync(process.execPath, ["scripts/build.mjs"], { stdio: "ignore" });
     lab = await Lab.start(DEMO, {
       program: join(process.cwd(), "dist/lab.cjs"),
       kg: [join(process.cwd(), "bin/kg")],

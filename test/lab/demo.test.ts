@@ -5,10 +5,6 @@ import { after, before, describe, test } from "node:test";
 import { wireguardOfThisMachine } from "../../src/lab/index.ts";
 import { RunningDemo } from "./running-demo.ts";
 
-before(() => {
-  execFileSync(process.execPath, ["scripts/build.mjs"], { stdio: "ignore" });
-});
-
 test("Ctrl-C while it starts is heeded at once, at whatever step", async (t) => {
   for (const step of ["network namespaces", "API ?server", "kg on every node", "waiting for paths"]) {
     const demo = new RunningDemo();

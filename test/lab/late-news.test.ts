@@ -1,6 +1,5 @@
 /** Agents that hear of each other late, as on a busy machine: `lab run` judges the mesh, not the way to it. */
 import assert from "node:assert/strict";
-import { execFileSync } from "node:child_process";
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
@@ -26,7 +25,6 @@ https.request = (...call) => {
 const preload = join(process.cwd(), ".build", `late-news.${process.pid}.cjs`);
 
 before(() => {
-  execFileSync(process.execPath, ["scripts/build.mjs"], { stdio: "ignore" });
   mkdirSync(join(process.cwd(), ".build"), { recursive: true });
   writeFileSync(preload, PRELOAD);
 });

@@ -126,7 +126,7 @@ function spawnLab(): ChildProcess {
   return spawn(process.execPath, [PROGRAM], { stdio: ["ignore", "pipe", "inherit"] });
 }
 
-const PROGRAM = join(process.cwd(), ".build", "lab-to-kill.mjs");
+const PROGRAM = join(process.cwd(), ".build", `lab-to-kill.${process.pid}.mjs`);
 
 async function bundled(): Promise<void> {
   await build({

@@ -6,7 +6,7 @@ import { readdirSync } from "node:fs";
 import { describe, test } from "node:test";
 import { wireguardOfThisMachine } from "../../src/lab/index.ts";
 import type { Report } from "../../src/lab/run/report-schema.ts";
-import { lab } from "./run-lab.ts";
+import { lab, report } from "./run-lab.ts";
 
 const TWO = `
 name: two
@@ -16,6 +16,29 @@ hosts:
 `;
 
 describe("lab run", () => {
+  test("reports all paths of the demo example as ok, and peers by name", async () => {
+    const { looks, hosts } = await report("demo");
+    assert.deepEqual(
+      looks.map(({ stage, ok, paths }) => [stage, ok, paths.length]),
+      [["before", 110, 110]],
+    );
+    const home = hosts.find(({ name }) => name === "home-1");
+    assert.deepEqual(
+      home?.wireguard[0]?.peers.map(({ name }) => name),
+      ["laptop", "north-1", "south-1"],
+    );
+    const north = home?.wireguard[0]?.peers.find(({ name }) => name === "north-1");
+    assert.equal(north?.endpoint, "203.0.113.11:51820");
+    assert.deepEqual(
+      north?.allowedIPs.filter((prefix) => prefix.startsWith("10.244.")),
+      ["10.244.1.0/24", "10.244.2.0/24"],
+    );
+    assert.ok(
+      home?.routes.some(({ destination, link }) => destination === "10.244.4.0/24" && link === "kilo0"),
+    );
+    assert.ok(home?.sets.some(({ table }) => table === "inet kilomesh"));
+  });
+
   test("ends with 1 when what is expected does not hold, and says what", async () => {
     const { status, stdout } = await lab(
       ["run", "-"],

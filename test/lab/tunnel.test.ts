@@ -1,6 +1,5 @@
 /** Agents beside `kg tunnel`, as the chart has them: what replacing either of them costs. */
 import assert from "node:assert/strict";
-import { execFileSync } from "node:child_process";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -29,7 +28,6 @@ describe("a mesh whose tunnels run beside the agents", () => {
   const startTunnel = (host: LabHost) => host.startDaemon("tunnel", [kg, "tunnel"]);
 
   before(async () => {
-    execFileSync(process.execPath, ["scripts/build.mjs"], { stdio: "ignore" });
     lab = await Lab.start(twoPlaces("tunnel"), { program: join(process.cwd(), "dist/lab.cjs"), kg: [kg] });
     // The agents are first: they wait for the link.
     const [pods] = await Promise.all([

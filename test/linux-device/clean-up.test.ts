@@ -16,7 +16,7 @@ import { parsePrefix } from "../../src/ip/index.ts";
 import { createCniFile } from "../../src/linux/index.ts";
 import { NFT_TABLE, POLICY_TABLE, ROUTE_PROTOCOL, RULE_PRIORITY } from "../../src/mesh/index.ts";
 import { type DeviceKind, KINDS } from "./kinds.ts";
-import { buildPrograms, type Outcome, runKg } from "./program.ts";
+import { type Outcome, runKg } from "./program.ts";
 import { assertSandbox, run } from "./sandbox.ts";
 
 const HOST = "t-clean";
@@ -42,7 +42,6 @@ function describeCleanUp(kind: DeviceKind): void {
 
     before(async () => {
       assertSandbox();
-      buildPrograms();
       mkdirSync(cni);
       mkdirSync(join(folder, "state"));
       writeFileSync(key, KEY, { mode: 0o600 });

@@ -1,5 +1,5 @@
 /** The program as it is built, run as people run it. */
-import { execFileSync, spawn } from "node:child_process";
+import { spawn } from "node:child_process";
 import { join } from "node:path";
 
 export interface Outcome {
@@ -10,12 +10,6 @@ export interface Outcome {
 }
 
 export const KG = join(process.cwd(), "dist/kg.cjs");
-
-/** Builds `dist/`, unless KILOMESH_BUILT says that it is there: in a guest that takes long. */
-export function buildPrograms(): void {
-  if (process.env.KILOMESH_BUILT !== undefined) return;
-  execFileSync(process.execPath, ["scripts/build.mjs"], { stdio: "ignore" });
-}
 
 export interface RunOptions {
   /** A command that it is started by. */

@@ -5,7 +5,7 @@ import { createServer, type Server } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
-import { buildPrograms, KG, runKg } from "./program.ts";
+import { KG, runKg } from "./program.ts";
 import { assertSandbox, run } from "./sandbox.ts";
 
 /** Any but root. */
@@ -72,7 +72,6 @@ describe("a start that cannot succeed", { concurrency: true }, () => {
   before(async () => {
     assertSandbox();
     run("ip link set lo up");
-    buildPrograms();
     chmodSync(folder, 0o755);
     copyFileSync(KG, program);
     writeFileSync(join(folder, "malformed"), "clusters: [{\n");

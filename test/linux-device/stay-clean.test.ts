@@ -7,7 +7,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { kubeconfigOf, startCluster, type TestCluster } from "../clustermesh/clusters.ts";
-import { buildPrograms, KG } from "./program.ts";
+import { KG } from "./program.ts";
 import { assertSandbox, run, until } from "./sandbox.ts";
 
 const PORT = 11_107;
@@ -21,7 +21,6 @@ describe("kg clean-up --wait", () => {
   before(async () => {
     assertSandbox();
     run("ip link set lo up");
-    buildPrograms();
     cluster = await startCluster("a", 1, 1);
   });
   after(async () => {

@@ -8,7 +8,7 @@ import { createDeviceDriver } from "../../src/linux/index.ts";
 import { processOfDevice } from "../../src/linux/wireguard/process.ts";
 import { socketPath } from "../../src/linux/wireguard/uapi-client.ts";
 import { KINDS } from "./kinds.ts";
-import { buildPrograms, KG } from "./program.ts";
+import { KG } from "./program.ts";
 import { assertSandbox, succeeds, until } from "./sandbox.ts";
 
 const LINK = "t-tunnel";
@@ -21,7 +21,6 @@ describe("kg tunnel", () => {
   const running: ChildProcess[] = [];
   before(() => {
     assertSandbox();
-    buildPrograms();
   });
   after(() => {
     for (const tunnel of running) tunnel.kill("SIGKILL");

@@ -2,28 +2,11 @@
 import assert from "node:assert/strict";
 import { readdirSync } from "node:fs";
 import { describe, test } from "node:test";
-import { REPORT_SCHEMA, type Report } from "../../src/lab/run/report-schema.ts";
-import { mistakesOf, pathText } from "../../src/lab/scenario-file/index.ts";
-import { lab } from "./run-lab.ts";
+import { report } from "../lab/run-lab.ts";
 
 const FOLDER = "docs/examples/lab";
 
-/** Runs an example, and gives its report, whose shape is the published one. */
-async function report(name: string): Promise<Report> {
-  const { status, stdout, stderr } = await lab(["run", `${FOLDER}/${name}.yaml`, "-o", "json"]);
-  assert.notEqual(stdout, "", stderr);
-  const seen = JSON.parse(stdout) as Report;
-  const misshapen = mistakesOf(REPORT_SCHEMA, seen).map(
-    ({ path, message }) => `${pathText(path)} ${message}`,
-  );
-  assert.deepEqual(misshapen, []);
-  assert.deepEqual([seen.failures, seen.error], [[], undefined]);
-  assert.deepEqual([status, seen.ok], [0, true]);
-  assert.doesNotMatch(stdout, /privateKey|presharedKey/);
-  return seen;
-}
-
-test("every example is run here", () => {
+test("every example is run here, or for the demo in test/lab/run.test.ts", () => {
   const names = readdirSync(FOLDER).map((file) => file.replace(/\.yaml$/, ""));
   assert.deepEqual(names.sort(), [...EXAMPLES].sort());
 });
@@ -39,29 +22,6 @@ const EXAMPLES = [
 ];
 
 describe("the example", () => {
-  test("demo: every path is ok, and who has which peer is told by name", async () => {
-    const { looks, hosts } = await report("demo");
-    assert.deepEqual(
-      looks.map(({ stage, ok, paths }) => [stage, ok, paths.length]),
-      [["before", 110, 110]],
-    );
-    const home = hosts.find(({ name }) => name === "home-1");
-    assert.deepEqual(
-      home?.wireguard[0]?.peers.map(({ name }) => name),
-      ["laptop", "north-1", "south-1"],
-    );
-    const north = home?.wireguard[0]?.peers.find(({ name }) => name === "north-1");
-    assert.equal(north?.endpoint, "203.0.113.11:51820");
-    assert.deepEqual(
-      north?.allowedIPs.filter((prefix) => prefix.startsWith("10.244.")),
-      ["10.244.1.0/24", "10.244.2.0/24"],
-    );
-    assert.ok(
-      home?.routes.some(({ destination, link }) => destination === "10.244.4.0/24" && link === "kilo0"),
-    );
-    assert.ok(home?.sets.some(({ table }) => table === "inet kilomesh"));
-  });
-
   test("leader-dies: its agent costs nothing, its power something, and all is as before", async () => {
     const { faults, looks } = await report("leader-dies");
     const [agent, power] = faults;

@@ -1,0 +1,29 @@
+// The files that a test process reads and writes. Paths are relative to the repository's root.
+import { existsSync, readdirSync, readFileSync, statSync } from "node:fs";
+import { join } from "node:path";
+
+/** The test files at or below `paths`, sorted. */
+export function testFiles({ paths, leaveOut = [] }) {
+  return paths
+    .flatMap((path) =>
+      statSync(path).isDirectory()
+        ? readdirSync(path, { recursive: true }).map((name) => join(path, name))
+        : path,
+    )
+    .filter((file) => file.endsWith(".test.ts") && !leaveOut.includes(file))
+    .sort();
+}
+
+/** scripts/reporter.mjs appends a line as each test ends, so the results before a crash still count. */
+export function reportFile(name) {
+  return `.build/${name}.report`;
+}
+
+/** The number of tests that passed, and a line for each that did not. */
+export function readReport(name) {
+  const lines = existsSync(reportFile(name)) ? readFileSync(reportFile(name), "utf8").split("\n") : [];
+  return {
+    passed: lines.filter((line) => line === "pass").length,
+    failures: lines.filter((line) => line !== "" && line !== "pass"),
+  };
+}

@@ -1,0 +1,132 @@
+// The test suites, in the order in which they start: long ones first, so that short ones fill the gaps.
+//
+//   paths     test files, or folders of them; `leaveOut` names exceptions
+//   command   a shell command to run instead of test files
+//   full      part of `make test-full` only
+//   split     one process per file, for tests that mostly wait
+//   weight    how many of the runner's slots a process takes (default 1)
+//   lock      processes with the same lock run one at a time, because they share a folder in .build
+//   needs     shell commands that provide programs; each runs once, before the suite
+//   env       variables for the tests; `defaults` are those that the caller may override
+//   unshare   flags of unshare(1), for a suite that needs its own namespaces
+//   hide      a folder that is an empty tmpfs in those namespaces
+//   guest     run on Debian's kernel in an emulated machine (scripts/guest)
+//   minutes   after which a process counts as hung
+import { spawnSync } from "node:child_process";
+
+/** The runner puts the kubectl that this prints on the PATH of the suites that need it. */
+export const KUBECTL = "scripts/kubectl.sh";
+export const BUILD = "node scripts/build.mjs";
+const HELM = "scripts/helm.sh";
+const GUEST = "scripts/install.sh guest && scripts/guest/image.sh";
+const API_SERVER = "scripts/kubernetes.sh";
+const NODES = "scripts/kubernetes.sh nodes";
+
+const SANDBOX = { unshare: ["--net", "--mount", "--fork", "--kill-child"], hide: "/run/wireguard" };
+
+const IN_GUEST = {
+  ...SANDBOX,
+  guest: true,
+  lock: "guest",
+  weight: 3,
+  minutes: 60,
+  needs: [BUILD, GUEST],
+  env: { KILOMESH_DEVICES: "kernel" },
+  defaults: { KILOMESH_LAB_PATIENCE: "6" },
+};
+
+const LAB = { split: true, needs: [BUILD, KUBECTL] };
+
+export const SUITES = {
+  lint: { command: "make --no-print-directory lint", weight: 2 },
+  unit: { paths: ["src", "test/house", "test/fuzz"], weight: 2, defaults: { FUZZ_SEED: "20261217" } },
+  e2e: {
+    paths: ["test/cluster/mesh.test.ts"],
+    needs: [BUILD, KUBECTL, HELM, NODES],
+    weight: 2,
+    lock: "cluster",
+  },
+  "fault-table": { ...LAB, paths: ["test/fault-table"] },
+  lab: { ...LAB, paths: ["test/lab"] },
+  "kernel-smoke": { ...(hasKernelWireguard() ? LAB : IN_GUEST), paths: ["test/kernel-smoke"] },
+  kubernetes: onApiServer({}),
+  clustermesh: { ...LAB, paths: ["test/clustermesh"] },
+  contract: { paths: ["test/contract"] },
+  "linux-device": { ...SANDBOX, paths: ["test/linux-device"], needs: [BUILD], split: true },
+  linux: { paths: ["test/linux"], needs: [BUILD], unshare: ["--net", "--mount"] },
+  apiserver: { paths: ["test/apiserver"], needs: [HELM] },
+  docs: { paths: ["test/docs"], needs: [BUILD, KUBECTL, HELM] },
+  charts: { paths: ["test/charts"], needs: [HELM, "scripts/promtool.sh"] },
+  oracle: { paths: ["test/oracle"] },
+
+  "fault-table-long": { ...LAB, full: true, paths: ["test/fault-table-long"] },
+  examples: { ...LAB, full: true, paths: ["test/examples"] },
+  cluster: {
+    full: true,
+    paths: ["test/cluster"],
+    // The hub in two-clusters.test.ts runs the default version on the old etcd.
+    needs: [
+      BUILD,
+      KUBECTL,
+      HELM,
+      `KILOMESH_KUBERNETES=1.37 ${NODES}`,
+      `KILOMESH_KUBERNETES= KILOMESH_ETCD=3.4 ${NODES}`,
+    ],
+    env: { KILOMESH_KUBERNETES: "1.37" },
+    weight: 2,
+    lock: "cluster",
+  },
+  "lab-real": {
+    full: true,
+    paths: ["test/lab"],
+    split: true,
+    weight: 2,
+    needs: [BUILD, KUBECTL, API_SERVER],
+    env: { LAB_API: "real" },
+  },
+  "kubernetes-1.29": {
+    ...onApiServer({ KILOMESH_KUBERNETES: "1.29" }),
+    full: true,
+    // 1.29 has no admission policies, and the embedded API server imitates newer versions.
+    leaveOut: ["test/kubernetes/clustermesh-guard.test.ts", "test/kubernetes/differences.test.ts"],
+  },
+  "kubernetes-1.37": { ...onApiServer({ KILOMESH_KUBERNETES: "1.37" }), full: true },
+  "etcd-3.4": {
+    ...onApiServer({ KILOMESH_ETCD: "3.4" }),
+    full: true,
+    paths: ["test/kubernetes/contract.test.ts", "test/kubernetes/watch-list.test.ts"],
+  },
+  faults: { ...LAB, full: true, paths: ["test/faults"] },
+  fuzz: { full: true, paths: ["test/fuzz"], weight: 2, defaults: { FUZZ: "30" } },
+  demos: {
+    full: true,
+    command: "bin/lab demo --once && bin/lab demo --clusters --once --api=real",
+    needs: [BUILD, API_SERVER],
+    weight: 3,
+    defaults: { KILOMESH_LAB_PATIENCE: "3" },
+  },
+  image: { full: true, paths: ["test/image"], needs: [BUILD, "scripts/install.sh image"], weight: 2 },
+  guest: { full: true, paths: ["test/guest"], needs: [GUEST], weight: 2, lock: "guest" },
+  "cluster-v2": { full: true, paths: ["test/cluster-v2"], needs: [GUEST, NODES], weight: 3, lock: "guest" },
+  "kernel-drivers": {
+    ...IN_GUEST,
+    full: true,
+    paths: ["test/linux", "test/linux-device"],
+    // These do not depend on the kind of WireGuard device, and emulation is slow.
+    leaveOut: ["firewall", "foreign-firewalls", "hung", "packets", "start", "stay-clean"].map(
+      (name) => `test/linux-device/${name}.test.ts`,
+    ),
+  },
+  // Five hosts in one emulated machine need two cores to themselves.
+  kernel: { ...IN_GUEST, full: true, paths: ["test/kernel"], weight: 4 },
+};
+
+/** @param env selects versions, as scripts/kubernetes.sh describes */
+function onApiServer(env) {
+  const provide = [...Object.entries(env).map((variable) => variable.join("=")), API_SERVER].join(" ");
+  return { paths: ["test/kubernetes"], split: true, needs: [BUILD, KUBECTL, HELM, provide], env };
+}
+
+function hasKernelWireguard() {
+  return spawnSync("unshare", ["--net", "ip", "link", "add", "probe", "type", "wireguard"]).status === 0;
+}
