@@ -34,10 +34,14 @@ import {
 import { makeControllerAccount, startController } from "./clustermesh-controller.ts";
 import { refusalOf, until } from "./clustermesh-hub.ts";
 import { configOf, type RealServer, startServer } from "./servers.ts";
-import { HAS_POLICIES } from "./versions.ts";
+import { HAS_POLICIES, MINOR } from "./versions.ts";
 
 const RBAC = { group: "rbac.authorization.k8s.io", version: "v1" };
 const ADMISSION = { group: "admissionregistration.k8s.io", version: "v1", namespaced: false };
+
+/** Without the ServiceCIDR API these clusters do not reveal their Service range, and join asks for it. */
+const HAS_SERVICE_CIDRS = MINOR >= 33;
+const ASKS_FOR_RANGE = /cannot join a: .*give --services a=CIDR/;
 
 /** Everything of which a join makes some. */
 const KINDS: readonly Resource<KubeObject>[] = [
@@ -94,8 +98,16 @@ describe("clusters that join", () => {
     const plan = (ofA: Joining["networks"], ofB: Joining["networks"]) =>
       planJoin({ ...input(), hub: { ...a, networks: ofA }, others: [{ ...b, networks: ofB }] });
     const none = { services: [] };
-    await assert.rejects(plan({}, {}), /10\.96\.0\.0\/12.*of their own.*--services a=none --services b=none/);
-    await assert.rejects(plan({}, none), /where b has services of its own; --services a=none/);
+    await assert.rejects(
+      plan({}, {}),
+      HAS_SERVICE_CIDRS
+        ? /10\.96\.0\.0\/12.*of their own.*--services a=none --services b=none/
+        : ASKS_FOR_RANGE,
+    );
+    await assert.rejects(
+      plan({}, none),
+      HAS_SERVICE_CIDRS ? /where b has services of its own; --services a=none/ : ASKS_FOR_RANGE,
+    );
     const { clusters } = await plan(none, none);
     assert.deepEqual(clusters[1]?.entry.allowedNetworks, ["10.2.0.0/24", "10.200.1.0/24"]);
   });
@@ -234,7 +246,10 @@ describe("clusters that join", () => {
       else assert.match(shown, /b has no guard: its API server has no ValidatingAdmissionPolicy/);
       assert.match(await run("join", ...services), /^1 .*Go on\? \[y\/N\] Nothing was changed\.\n$/s);
       assert.deepEqual(await everything(), untouched);
-      assert.match(await run("join", reached), /^1 kgctl: cannot join: .*10\.96\.0\.0\/12/);
+      assert.match(
+        await run("join", reached),
+        HAS_SERVICE_CIDRS ? /^1 kgctl: cannot join: .*10\.96\.0\.0\/12/ : ASKS_FOR_RANGE,
+      );
       assert.match(
         await run("join"),
         /^1 kgctl: cannot join b: .* somebody else for the hub; give --server b=URL/,
