@@ -56,7 +56,7 @@ async function withStaleNode(mesh: DemoMesh): Promise<void> {
   await node.kg?.kill();
   await waitUntilLeftOut(mesh);
   await sleep(2_000);
-  for (const stream of streams) await stream.stop();
+  for (const stream of streams) await stream.discard();
   await node.startKg();
   await waitUntilReady(node);
   await mesh.waitForAllPaths();

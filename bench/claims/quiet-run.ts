@@ -161,7 +161,7 @@ export async function deleteLink(mesh: DemoMesh, node: string): Promise<void> {
   const stream = await mesh.stream(node, "north-1");
   await applyFault(mesh.lab, { fault: "delete-link", host: node });
   await mesh.waitForAllPaths();
-  await stream.stop();
+  await stream.discard();
 }
 
 /** Stops every agent for so long that all nodes look stale, and starts them again. */

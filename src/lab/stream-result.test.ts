@@ -100,8 +100,18 @@ describe("reading a ping stream", () => {
     }
   });
 
-  test("rejects a sender that keeps pausing briefly", () => {
-    assert.match(invalid(simulate([["up", 10_000]], 500)), /^stalled: it sent 21 of 1000 pings/);
+  test("rejects a sender that keeps pausing briefly, even if its average rate is fine", () => {
+    const healthy: Phase = ["up", 30_000];
+    const stutter: Phase[] = [
+      ["paused", 600],
+      ["dropped", 10],
+    ];
+    assert.match(invalid(simulate([healthy, ...stutter, ...stutter, healthy])), /^stalled: /);
+  });
+
+  test("a path that dies during a short pause at the end has not recovered", () => {
+    const { outages } = valid(simulate([UP, ["paused", 900], ["dropped", 0]]));
+    assert.deepEqual(outages, [{ lost: 1, duration: 908, until: undefined }]);
   });
 
   test("rejects output without a summary", () => {

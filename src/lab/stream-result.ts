@@ -70,17 +70,12 @@ export function readStream(
     sequence: Math.max(Number(total), last.sequence + 1),
     sentAt: window.interrupted,
   };
-  const spans = [...pairs([first, ...inWindow, next]), [first, next] as const];
-  for (const [from, to] of spans) {
-    const count = to.sequence - from.sequence;
-    const elapsed = Math.round(to.sentAt - from.sentAt);
-    if (elapsed > count * timing.interval * MAX_SLOWDOWN + timing.maxPause) {
-      const due = Math.round(elapsed / timing.interval);
-      return { invalid: `stalled: it sent ${count} of ${due} pings in ${elapsed} ms` };
-    }
-  }
-  const share = (window.end - last.sentAt) / (next.sentAt - last.sentAt);
-  const sent = last.sequence + 1 + Math.floor((next.sequence - last.sequence) * share);
+  const stall = findStall(first, [...inWindow, next], timing);
+  if (stall !== undefined) return { invalid: stall };
+  const rest = window.end - last.sentAt;
+  const unprinted = Math.floor(((next.sequence - last.sequence) * rest) / (next.sentAt - last.sentAt));
+  // A ping that was due in the window counts even if it left late: the path may have died meanwhile.
+  const sent = last.sequence + 1 + Math.max(unprinted, rest > timing.interval ? 1 : 0);
   if (sent === 0) return { invalid: "ended before its first ping" };
   const counted = replies.filter(({ sequence }) => sequence < sent);
   return summarize(counted, sent, first.sentAt, window.end);
@@ -89,6 +84,24 @@ export function readStream(
 /** Whether a ping sent after `time` has been answered. */
 export function hasReplySince(output: string, time: number): boolean {
   return readReplies(output).some(({ sentAt }) => sentAt > time);
+}
+
+/** Describes the first stretch, of any length, in which too few pings were sent. */
+function findStall(
+  first: Ping,
+  pings: readonly Ping[],
+  { interval, maxPause }: StreamTiming,
+): string | undefined {
+  let onTime = first;
+  for (const ping of pings) {
+    const count = ping.sequence - onTime.sequence;
+    const elapsed = Math.round(ping.sentAt - onTime.sentAt);
+    const behind = elapsed - count * interval * MAX_SLOWDOWN;
+    if (behind > maxPause)
+      return `stalled: it sent ${count} of ${Math.round(elapsed / interval)} pings in ${elapsed} ms`;
+    if (behind <= 0) onTime = ping;
+  }
+  return undefined;
 }
 
 function summarize(replies: readonly Reply[], sent: number, start: number, end: number): StreamResult {

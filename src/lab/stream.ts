@@ -68,6 +68,11 @@ export class PingStream {
     if ("invalid" in result) throw new MeasurementError(fping.name, result.invalid);
     return result;
   }
+
+  /** Ends a stream that only generated traffic. */
+  discard(): Promise<void> {
+    return this.#fping.kill();
+  }
 }
 
 async function waitForReply(fping: Daemon, since: number, timeout: number, poll: number): Promise<void> {

@@ -213,7 +213,8 @@ export class FaultMesh {
       await happen();
       await this.repaired(ways.through);
     } finally {
-      await Promise.all([...through, ...elsewhere].map(async (running) => running.end()));
+      // An invalid measurement fails below; here it would replace the error of the fault itself.
+      await Promise.allSettled([...through, ...elsewhere].map(async (running) => running.end()));
     }
     const allowed = TABLE[fault].through + (ways.own ?? 0);
     const failures: string[] = [];

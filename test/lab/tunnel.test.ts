@@ -62,7 +62,7 @@ describe("a mesh whose tunnels run beside the agents", () => {
     const again = await waitForPaths(allPairs([north, south]), { deadline: 60_000 });
     assert.equal(describeFailures(again), "");
     const silence = Date.now() - since;
-    await next.stop();
+    await next.discard();
     assert.ok(silence < LONGEST_SILENCE_MS, `${silence} ms`);
   });
 });
