@@ -1,7 +1,7 @@
 #!/bin/sh
 # Installs what building, tests and demo need and this machine lacks: Debian packages, by apt-get, asked only for those missing.
 # Checks Node.js too, which has to be there already. Exit code 1 with a message when something cannot be had.
-# usage: scripts/install.sh [guest] [image]      guest: what make test-kernel needs beside that; image: images for other architectures
+# usage: scripts/install.sh [guest] [image] [go]      guest: what make test-kernel needs beside that; image: images for other architectures
 set -eu
 
 OLDEST_NODE=20.19
@@ -25,9 +25,10 @@ esac
 for part in "$@"; do
   case $part in
     guest) PACKAGES="$PACKAGES $PACKAGES_guest" ;;
+    go) command -v go >/dev/null || [ -x /usr/local/go/bin/go ] || PACKAGES="$PACKAGES golang-go" ;;
     image) PACKAGES="$PACKAGES $PACKAGES_image" ;;
     *)
-      echo "usage: scripts/install.sh [guest] [image]" >&2
+      echo "usage: scripts/install.sh [guest] [image] [go]" >&2
       exit 2
       ;;
   esac

@@ -7,15 +7,26 @@ import { once } from "node:events";
 import { closeSync, mkdirSync, openSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import { basename, dirname } from "node:path";
-import { readReport, reportFile, testFiles } from "./suites/files.mjs";
+import { environmentOf, readReport, reportFile, testFiles } from "./suites/process.mjs";
 import { schedule } from "./suites/schedule.mjs";
-import { KUBECTL, SUITES } from "./suites/table.mjs";
+import { SUITES } from "./suites/table.mjs";
 
 /** Most tests wait half of the time. The limit is for memory, and for the kernel's shared neighbour table. */
 const SLOTS = Number(process.env.JOBS || Math.min(2 * availableParallelism(), 6));
 
-/** The loss meter's error when the machine paused (src/lab/stream-result.ts). It says nothing about the product. */
+/** Enough to build Kubernetes on two slow cores beside the tests. */
+const COMMAND_TIMEOUT = "60m";
+
+/** The loss meter's error when its sender paused (src/lab/stream-result.ts). */
 const STALLED = /stalled: it sent \d+ of \d+ pings/;
+
+// Virtual machines are sometimes paused as a whole. This process is idle, so a late timer shows it.
+let machinePauses = 0;
+let lastTick = Date.now();
+setInterval(() => {
+  if (Date.now() - lastTick > 1000) machinePauses += 1;
+  lastTick = Date.now();
+}, 100).unref();
 
 const children = new Set();
 process.chdir(dirname(import.meta.dirname));
@@ -61,7 +72,7 @@ function jobsOf(names) {
     return { suite: "setup", name, command, lock: "setup", weight: 2, after: [] };
   });
   const tests = names.flatMap((suite) => {
-    const { needs = [], split } = SUITES[suite];
+    const { needs = [], alone = [], split } = SUITES[suite];
     const job = {
       ...SUITES[suite],
       suite,
@@ -70,18 +81,29 @@ function jobsOf(names) {
     };
     const files = split ? testFiles(job) : [];
     if (files.length <= 1) return [job];
-    return files.map((file) => ({ ...job, name: `${suite}+${basename(file, ".test.ts")}`, paths: [file] }));
+    return files.map((file) => ({
+      ...job,
+      name: `${suite}+${basename(file, ".test.ts")}`,
+      paths: [file],
+      ...(alone.includes(file) && { weight: Infinity }),
+    }));
   });
-  return [...setup, ...tests];
+  // Waiting for an idle machine costs least at the end.
+  return [...setup, ...tests.sort((a, b) => (a.weight === Infinity) - (b.weight === Infinity))];
 }
 
 async function runJob(job) {
   const started = performance.now();
   const log = `.build/logs/${job.name}.log`;
   writeFileSync(log, "");
+  console.log(`start         ${job.name}`);
+  const pausesBefore = machinePauses;
   let result = await attempt(job, log);
-  if (result.failures.length > 0 && result.failures.every((line) => STALLED.test(line))) {
-    console.log(`${job.name}: a loss measurement stalled; repeating once`);
+  const onlyStalled = result.failures.length > 0 && result.failures.every((line) => STALLED.test(line));
+  if (onlyStalled && machinePauses > pausesBefore) {
+    console.log(
+      `${job.name}: the machine paused during a measurement; repeating once after:\n${result.failures.join("\n")}`,
+    );
     result = await attempt(job, log);
   }
   job.result = { ...result, seconds: (performance.now() - started) / 1000 };
@@ -97,9 +119,8 @@ async function attempt(job, log) {
   const [program, ...args] =
     job.command === undefined
       ? [process.execPath, "scripts/test.mjs", job.name, ...job.paths]
-      : ["sh", "-c", job.command];
-  const env = { ...job.defaults, ...process.env, ...job.env, KILOMESH_BUILT: "1" };
-  if (job.needs?.includes(KUBECTL)) env.PATH = `${dirname(output(KUBECTL))}:${env.PATH}`;
+      : ["timeout", "--verbose", "--kill-after=10", COMMAND_TIMEOUT, "sh", "-c", job.command];
+  const env = job.command === undefined ? { ...process.env, KILOMESH_BUILT: "1" } : environmentOf(job);
   const file = openSync(log, "a");
   // Linux may share the CPU by session, and every daemon of a lab has its own. A job must not get less.
   const child = spawn(program, args, { env, stdio: ["ignore", file, file], detached: true });
@@ -140,11 +161,7 @@ function summarize(jobs, leftovers) {
 }
 
 function traces() {
-  return output("scripts/suites/traces.sh").split("\n").filter(Boolean);
-}
-
-function output(script) {
-  return execFileSync(script, { encoding: "utf8" }).trim();
+  return execFileSync("bash", ["scripts/suites/traces.sh"], { encoding: "utf8" }).split("\n").filter(Boolean);
 }
 
 function duration(seconds) {

@@ -1,12 +1,12 @@
 // Bundles test files and runs them in one process with Node's test runner.
 // usage: node scripts/test.mjs NAME PATH... [-- FILTER]     PATH: a file or folder; FILTER: part of a file's path
-// NAME names the files in .build. If it is SUITE or SUITE+PART, that suite's namespaces and time limit apply.
+// NAME names the files in .build. If it is SUITE or SUITE+PART, that suite's variables, namespaces and time limit apply.
 // Ends with "NAME: N passed, N failed". No test at all, a skipped test and a test that is left "to do" are failures.
 import { spawnSync } from "node:child_process";
 import { existsSync, mkdirSync, rmSync } from "node:fs";
 import { dirname, join, relative, resolve } from "node:path";
 import { build } from "esbuild";
-import { readReport, reportFile, testFiles } from "./suites/files.mjs";
+import { environmentOf, readReport, reportFile, testFiles } from "./suites/process.mjs";
 import { BUILD, SUITES } from "./suites/table.mjs";
 
 /** On two slow cores, and beside others, the longest suite was seen to take 20; one that takes twice that hangs. */
@@ -96,7 +96,7 @@ function runTests() {
   ];
   const [command, ...args] = [...isolation(), ...node];
   const run = spawnSync(command, args, {
-    cwd: root,
+    env: environmentOf(settings),
     stdio: "inherit",
     timeout: limitMinutes * 60_000,
     killSignal: "SIGKILL",

@@ -3,7 +3,7 @@
 //   paths     test files, or folders of them; `leaveOut` names exceptions
 //   command   a shell command to run instead of test files
 //   full      part of `make test-full` only
-//   split     one process per file, for tests that mostly wait
+//   split     one process per file, for tests that mostly wait; files listed in `alone` run with nothing beside them
 //   weight    how many of the runner's slots a process takes (default 1)
 //   lock      processes with the same lock run one at a time, because they share a folder in .build
 //   needs     shell commands that provide programs; each runs once, before the suite
@@ -19,6 +19,8 @@ export const KUBECTL = "scripts/kubectl.sh";
 export const BUILD = "node scripts/build.mjs";
 const HELM = "scripts/helm.sh";
 const GUEST = "scripts/install.sh guest && scripts/guest/image.sh";
+/** Building the image would install Go by itself, but could then collide with another user of apt. */
+const GO = "scripts/install.sh go";
 const API_SERVER = "scripts/kubernetes.sh";
 const NODES = "scripts/kubernetes.sh nodes";
 
@@ -37,17 +39,20 @@ const IN_GUEST = {
 
 const LAB = { split: true, needs: [BUILD, KUBECTL] };
 
+/** It recognizes namespaces by inode number, and another lab would reuse those numbers at once. */
+const LEFTOVERS = "test/lab/leftovers.test.ts";
+
 export const SUITES = {
   lint: { command: "make --no-print-directory lint", weight: 2 },
   unit: { paths: ["src", "test/house", "test/fuzz"], weight: 2, defaults: { FUZZ_SEED: "20261217" } },
   e2e: {
     paths: ["test/cluster/mesh.test.ts"],
-    needs: [BUILD, KUBECTL, HELM, NODES],
+    needs: [BUILD, KUBECTL, HELM, GO, NODES],
     weight: 2,
     lock: "cluster",
   },
   "fault-table": { ...LAB, paths: ["test/fault-table"] },
-  lab: { ...LAB, paths: ["test/lab"] },
+  lab: { ...LAB, paths: ["test/lab"], alone: [LEFTOVERS] },
   "kernel-smoke": { ...(hasKernelWireguard() ? LAB : IN_GUEST), paths: ["test/kernel-smoke"] },
   kubernetes: onApiServer({}),
   clustermesh: { ...LAB, paths: ["test/clustermesh"] },
@@ -69,6 +74,7 @@ export const SUITES = {
       BUILD,
       KUBECTL,
       HELM,
+      GO,
       `KILOMESH_KUBERNETES=1.37 ${NODES}`,
       `KILOMESH_KUBERNETES= KILOMESH_ETCD=3.4 ${NODES}`,
     ],
@@ -79,6 +85,7 @@ export const SUITES = {
   "lab-real": {
     full: true,
     paths: ["test/lab"],
+    alone: [LEFTOVERS],
     split: true,
     weight: 2,
     needs: [BUILD, KUBECTL, API_SERVER],
@@ -105,9 +112,15 @@ export const SUITES = {
     weight: 3,
     defaults: { KILOMESH_LAB_PATIENCE: "3" },
   },
-  image: { full: true, paths: ["test/image"], needs: [BUILD, "scripts/install.sh image"], weight: 2 },
+  image: { full: true, paths: ["test/image"], needs: [BUILD, GO, "scripts/install.sh image"], weight: 2 },
   guest: { full: true, paths: ["test/guest"], needs: [GUEST], weight: 2, lock: "guest" },
-  "cluster-v2": { full: true, paths: ["test/cluster-v2"], needs: [GUEST, NODES], weight: 3, lock: "guest" },
+  "cluster-v2": {
+    full: true,
+    paths: ["test/cluster-v2"],
+    needs: [GUEST, GO, NODES],
+    weight: 3,
+    lock: "guest",
+  },
   "kernel-drivers": {
     ...IN_GUEST,
     full: true,
@@ -117,8 +130,8 @@ export const SUITES = {
       (name) => `test/linux-device/${name}.test.ts`,
     ),
   },
-  // Five hosts in one emulated machine need two cores to themselves.
-  kernel: { ...IN_GUEST, full: true, paths: ["test/kernel"], weight: 4 },
+  // Five hosts in one emulated machine are slow enough by themselves.
+  kernel: { ...IN_GUEST, full: true, paths: ["test/kernel"], weight: Infinity },
 };
 
 /** @param env selects versions, as scripts/kubernetes.sh describes */

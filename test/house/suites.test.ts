@@ -57,10 +57,14 @@ describe("scripts/suites.mjs", () => {
     assert.doesNotMatch(output, /repeating/);
   });
 
-  it("repeats a stalled measurement once, and fails if it stalls again", () => {
-    const output = runSuites({ one: { paths: ["test"] } }, [throwing("stalled: it sent 1 of 200 pings")]);
-    assert.equal(output.match(/^one: 0 passed, 1 failed$/gm)?.length, 2);
+  it("repeats a stalled measurement only if the machine paused, and only once", () => {
+    const stall = `echo "fail stalled: it sent 1 of 200 pings" | tee .build/one.report`;
+    // The runner is the parent of timeout(1), which is the parent of this shell.
+    const pause = "runner=$(ps -o ppid= $PPID); kill -STOP $runner; sleep 1.2; kill -CONT $runner; sleep 0.2";
+    const output = runSuites({ one: { command: `${pause}; echo attempt; ${stall}` } }, []);
+    assert.equal(output.match(/^attempt$/gm)?.length, 2);
     assert.match(output, /\n0 passed, 1 failed\nexit 1$/);
+    assert.doesNotMatch(runSuites({ one: { command: stall } }, []), /repeating/);
   });
 
   it("keeps apart suites that share a lock or exceed the slots", () => {

@@ -1,6 +1,16 @@
-// The files that a test process reads and writes. Paths are relative to the repository's root.
+// What goes into a test process, and what it reports. Paths are relative to the repository's root.
+import { execFileSync } from "node:child_process";
 import { existsSync, readdirSync, readFileSync, statSync } from "node:fs";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
+import { KUBECTL } from "./table.mjs";
+
+/** The variables for a suite's tests or command. */
+export function environmentOf({ defaults, env, needs = [] }) {
+  const all = { ...defaults, ...process.env, ...env };
+  if (needs.includes(KUBECTL))
+    all.PATH = `${dirname(execFileSync(KUBECTL, { encoding: "utf8" }))}:${all.PATH}`;
+  return all;
+}
 
 /** The test files at or below `paths`, sorted. */
 export function testFiles({ paths, leaveOut = [] }) {
