@@ -101,10 +101,10 @@ describe("kubectl", () => {
 
   const laptop = () => server.get({ apiVersion: "kilo.squat.ai/v1alpha1", kind: "Peer", name: "laptop" });
 
-  it("is 1.35, the one that is tested with", async () => {
+  it("is one of the pinned versions, and reads the version of the server", async () => {
     assert.match(
       await ok("version"),
-      /Client Version: v1\.35\.\d+[\s\S]*Server Version: v1\.35\.0\+kilomesh-lab/,
+      /Client Version: v1\.3[45]\.\d+[\s\S]*Server Version: v1\.35\.0\+kilomesh-lab/,
     );
   });
 

@@ -16,7 +16,7 @@ export type VersionInfo = Readonly<
   >
 >;
 
-/** 1.35 is the kubectl this server is tested with; the suffix tells a reader that it is no real cluster. */
+/** 1.35 is the newest kubectl this server is tested with; the suffix tells a reader that it is no real cluster. */
 export const VERSION: VersionInfo = {
   major: "1",
   minor: "35",
