@@ -5,7 +5,13 @@ import net from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, it } from "node:test";
-import { CLIENT, TEST_CA } from "./certificates.test-kit.ts";
+import {
+  CLIENT,
+  INTERMEDIATE_CA,
+  SERVER_OF_INTERMEDIATE,
+  SIBLING_CA,
+  TEST_CA,
+} from "./certificates.test-kit.ts";
 import { clientRig, NODE, rejects } from "./client.test-kit.ts";
 import { KubeError, ProtocolError, StatusError, TlsError, UnreachableError } from "./errors.ts";
 import { createFakeClock } from "./fake-clock.test-kit.ts";
@@ -157,6 +163,37 @@ describe("client: credentials", () => {
     await connect(server, { serverName: "kube.test" }).get(NODES, "a");
     await connect(server, { insecureSkipTlsVerify: true, credentials: () => ({}) }).get(NODES, "a");
     await assert.rejects(connect(server, { serverName: "other.test" }).get(NODES, "a"), TlsError);
+  });
+
+  it("an IP address as tls-server-name is checked against the certificate and not sent as SNI", async () => {
+    const sent = new Set();
+    const server = await serve(
+      (_request, response) => {
+        sent.add(Reflect.get(response.socket ?? {}, "servername"));
+        sendJson(response, 200, NODE);
+      },
+      { identity: SERVER_OF_INTERMEDIATE },
+    );
+    const credentials = () => ({ ca: INTERMEDIATE_CA });
+    for (const serverName of ["10.96.0.1", "fd00::1"]) {
+      const client = connect(server, { serverName, credentials });
+      assert.deepEqual(await client.get(NODES, "a"), NODE);
+      await client.get(NODES, "a");
+    }
+    assert.equal(server.connections, 2, "each client reuses its connection");
+    assert.deepEqual([...sent], [false]);
+    const wrong = connect(server, { serverName: "10.96.0.2", credentials });
+    await rejects(wrong.get(NODES, "a"), TlsError, "ERR_TLS_CERT_ALTNAME_INVALID", []);
+  });
+
+  it("an intermediate certificate works as the cluster CA, and vouches only for what it signed", async () => {
+    for (const chain of ["", INTERMEDIATE_CA]) {
+      const identity = { ...SERVER_OF_INTERMEDIATE, certificate: SERVER_OF_INTERMEDIATE.certificate + chain };
+      const server = await serve((_request, response) => sendJson(response, 200, NODE), { identity });
+      const get = (ca: string) => connect(server, { credentials: () => ({ ca }) }).get(NODES, "a");
+      assert.deepEqual(await get(INTERMEDIATE_CA), NODE);
+      await assert.rejects(get(SIBLING_CA), TlsError);
+    }
   });
 });
 

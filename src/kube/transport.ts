@@ -1,7 +1,8 @@
 /** HTTP to one API server: one keep-alive agent, every wait bounded, every failure told. Knows nothing of Kubernetes' objects. */
 import http from "node:http";
 import https from "node:https";
-import { createSecureContext, type SecureContext } from "node:tls";
+import { isIP } from "node:net";
+import { checkServerIdentity, createSecureContext, type SecureContext } from "node:tls";
 import type { Clock } from "./clock.ts";
 import type { ClusterConfig, Credentials } from "./cluster-config.ts";
 import { connectionError } from "./connection-error.ts";
@@ -110,7 +111,9 @@ class NodeTransport implements Transport {
       timeout: IDLE_TIMEOUT_MS,
       autoSelectFamilyAttemptTimeout: ADDRESS_TIMEOUT_MS,
     };
-    this.#agent = this.#isTls ? new https.Agent(connections) : new http.Agent(connections);
+    this.#agent = this.#isTls
+      ? new https.Agent({ ...connections, ...serverIdentity(config.serverName) })
+      : new http.Agent(connections);
   }
 
   async open(call: Call): Promise<Answer> {
@@ -202,7 +205,9 @@ class NodeTransport implements Transport {
   #trustOf({ ca, cert, key }: Omit<Trust, "secureContext">): Trust {
     const last = this.#trust;
     if (last !== undefined && last.ca === ca && last.cert === cert && last.key === key) return last;
-    this.#trust = { ca, cert, key, secureContext: createSecureContext({ ca, cert, key }) };
+    // Like kubectl, trust a cluster CA that is an intermediate certificate without asking for its root.
+    const secureContext = createSecureContext({ ca, cert, key, allowPartialTrustChain: ca !== undefined });
+    this.#trust = { ca, cert, key, secureContext };
     return this.#trust;
   }
 
@@ -231,10 +236,19 @@ class NodeTransport implements Transport {
       ...target,
       // Beside its context: the agent tells by their texts which connections a request may use.
       ...this.#trustOf({ ca: ca ?? usualRoots(), cert: certificate, key }),
-      servername: this.#config.serverName,
       rejectUnauthorized: this.#config.insecureSkipTlsVerify !== true,
     };
   }
+}
+
+/** The options for a kubeconfig's `tls-server-name`. SNI cannot carry an IP address, so that is only checked against the certificate. */
+function serverIdentity(name: string | undefined): https.AgentOptions {
+  if (name === undefined || name === "") return {};
+  if (isIP(name) === 0) return { servername: name };
+  return {
+    servername: "",
+    checkServerIdentity: (_host, certificate) => checkServerIdentity(name, certificate),
+  };
 }
 
 /** Certificates, and what OpenSSL made of them. */
