@@ -1,10 +1,10 @@
 # kg and kgctl with the programs that they start, for linux/amd64 and linux/arm64:
 #   docker buildx build --platform linux/amd64,linux/arm64 -t NAME:TAG .
 # What is in it, and why, says scripts/image/root.sh. Without Docker: scripts/image/build.sh.
-FROM node:20-bookworm AS root
+FROM node:24-trixie AS root
 WORKDIR /kilomesh
 COPY package.json package-lock.json ./
-RUN npm ci --no-audit --no-fund
+RUN npm ci --ignore-scripts --no-audit --no-fund
 COPY . .
 RUN scripts/image/root.sh /image
 

@@ -9,9 +9,10 @@ OLDEST_NODE=20.19
 # containernetworking-plugins: attach the lab's pods; iputils-ping, fping, tcpdump, conntrack: look at packets;
 # iperf3: streams of make bench; iptables, faketime: the lab's delays (queues that nftables lacks in some kernels) and clocks;
 # procps, util-linux: sysctl, unshare; openssl: certificates of test servers; gcc, libc6-dev: the netlink addon;
-# python3: the routing model that the topology is compared with; ca-certificates, make: what the rest leans on.
+# python3: the routing model that the topology is compared with; ca-certificates, make: what the rest leans on;
+# debian-archive-keyring: verifies the packages of the image; git: builds the last release for the compatibility tests.
 PACKAGES="wireguard-go wireguard-tools nftables iproute2 containernetworking-plugins iputils-ping fping tcpdump conntrack
-iperf3 iptables faketime procps util-linux openssl gcc libc6-dev python3 ca-certificates make"
+iperf3 iptables faketime procps util-linux openssl gcc libc6-dev python3 ca-certificates make debian-archive-keyring git"
 
 # qemu-system-x86: the emulated machine, whose kernel is fetched by scripts/guest/image.sh and not installed; kmod: its modules.
 PACKAGES_guest="qemu-system-x86 kmod"

@@ -1,7 +1,7 @@
 #!/bin/sh
 # Makes the root filesystem of the container image: kg and kgctl with the programs that they start, and no others.
 #   /opt/kilomesh        our own: bin/ and dist/ as in the checkout
-#   /usr/bin/node        from the npm package of the Node.js project, because Debian 12 has 18 and we need 20.19
+#   /usr/bin/node        from the npm package of the Node.js project, because Debian 13 has 20
 #   nft, wireguard-go    what the drivers of src/linux start
 #   openssl              signs the certificate of kg webhook
 #   /opt/cni/bin         the CNI plugins that the CNI file of kg names, for an installer to copy to the host: linked statically, since they have to
@@ -12,8 +12,10 @@
 # there is none. ARCHITECTURE=arm64 or amd64 in the environment, if it shall not be this machine's, takes a cross compiler and qemu-user-static too.
 set -eu
 
-NODE=20.20.2
-PACKAGES="nftables wireguard-go openssl busybox-static libstdc++6"
+NODE=24.24.0
+# Debian 13, for nft 1.1.3: older versions crash on the sets that it writes, and hosts have it.
+DEBIAN=trixie
+PACKAGES="nftables wireguard-go openssl busybox-static libstdc++6 base-files"
 PROGRAMS="/usr/sbin/nft /usr/bin/wireguard-go /usr/bin/openssl"
 APPLETS="sh readlink dirname cp mv mkdir rm ls cat sleep"
 
@@ -37,36 +39,16 @@ work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 trap 'exit 1' INT TERM
 debian=$work/debian
-mkdir -p "$work/lists/partial"
+. "$ROOT/scripts/debian.sh"
 
-# What runs, links and looks up packages of the wanted architecture; for this machine's own, that is what it has.
-tools='' emulator='' apt_options=''
+# The compiler prefix and the emulator, for another architecture.
+tools='' emulator=''
 if [ "$ARCHITECTURE" != "$HERE" ]; then
   tools=$machine-linux-gnu- emulator=qemu-$machine-static
   for tool in "${tools}gcc" "$emulator"; do
     command -v "$tool" >/dev/null || fail "$tool is missing (run scripts/install.sh image)"
   done
-  # Lists of its own: nothing changes for this machine's packages.
-  apt_options="-o APT::Architecture=$ARCHITECTURE -o APT::Architectures=$ARCHITECTURE -o Dir::State::status=/dev/null -o Dir::State::lists=$work/lists
-    -o Dir::Cache::pkgcache= -o Dir::Cache::srcpkgcache="
 fi
-
-download_packages() {
-  # shellcheck disable=SC2046,SC2086  # lists of words
-  (cd "$work" && apt-get $apt_options download -q -o APT::Sandbox::User=root $(with_dependencies $PACKAGES 2>"$work/complaint") >/dev/null 2>>"$work/complaint")
-}
-
-with_dependencies() {
-  # shellcheck disable=SC2086  # a list of words
-  apt-cache $apt_options depends --recurse --no-recommends --no-suggests --no-conflicts --no-breaks --no-replaces --no-enhances "$@" |
-    sed -n 's/^\([a-z0-9][^: ]*\)$/\1/p' | sort -u
-}
-
-unpack_packages() {
-  # shellcheck disable=SC2086  # a list of words
-  download_packages || { apt-get $apt_options update -q >/dev/null 2>&1 && download_packages; } || fail "apt-get download failed: $(cat "$work/complaint")"
-  for package in "$work"/*.deb; do dpkg -x "$package" "$debian"; done
-}
 
 unpack_node() {
   (cd "$work" && npm pack --silent "$node_package@$NODE" >/dev/null) || fail "npm pack $node_package@$NODE failed"
@@ -84,21 +66,33 @@ build_plugins() {
 # take FILE [NAME]: a program of Debian's packages, where it was or as NAME.
 take() {
   install -D -m 755 "$debian$1" "$TARGET${2:-$1}"
+  echo ".$1" >>"$work/taken"
 }
 
 # Every library that the programs are linked with, as the loader of the packages finds them.
 take_libraries() {
-  libraries=$(find "$debian/lib" "$debian/usr/lib" -maxdepth 1 -name '*-linux-gnu*' | paste -sd :)
-  loader=$(find "$debian/lib" -name 'ld-linux*' | head -n 1)
+  libraries=$debian/usr/lib/$machine-linux-gnu
+  loader=$(find "$libraries" -name 'ld-linux*')
   for program in /usr/bin/node $PROGRAMS; do
     $emulator "$loader" --inhibit-cache --library-path "$libraries" --list "$TARGET$program" >"$work/list" || fail "$program lacks a library"
     sed -n "s|.*=> \($debian/[^ ]*\) .*|\1|p" "$work/list"
   done | grep -v '/ld-linux' | sort -u | while read -r library; do
-    install -D -m 755 "$library" "$TARGET/usr/lib/${library##*/}"
+    take "${library#"$debian"}" "/usr/lib/${library##*/}"
   done
   # The programs name the loader by its path of old.
   name=$(readelf -l "$TARGET/usr/bin/node" | sed -n 's/.*interpreter: \(.*\)\]/\1/p')
   install -D -m 755 "$loader" "$TARGET$name"
+}
+
+# Lets SBOM tools and vulnerability scanners see which packages the files came from.
+record_packages() {
+  install -D -m 644 "$debian/usr/lib/os-release" "$TARGET/etc/os-release"
+  mkdir -p "$TARGET/var/lib/dpkg/status.d"
+  for package in "$work"/apt/archives/*.deb; do
+    dpkg-deb --fsys-tarfile "$package" | tar -t >"$work/list"
+    grep -qxFf "$work/taken" "$work/list" || continue
+    dpkg-deb --field "$package" >"$TARGET/var/lib/dpkg/status.d/$(dpkg-deb --field "$package" Package)"
+  done
 }
 
 # What licences ask for.
@@ -113,7 +107,8 @@ take_notices() {
 
 # It takes no second; so what is in the image is never older than the checkout.
 CC=${tools}gcc node "$ROOT/scripts/build.mjs" "$work/dist" >/dev/null || fail "scripts/build.mjs failed"
-unpack_packages
+# shellcheck disable=SC2086  # a list of words
+unpack_release "$DEBIAN" "$ARCHITECTURE" "$debian" $PACKAGES
 unpack_node
 mkdir -p "$TARGET/usr/bin" "$TARGET/etc" "$TARGET/opt/bin" "$TARGET/tmp" "$TARGET/run" "$TARGET/var"
 ln -s usr/bin "$TARGET/bin"
@@ -122,9 +117,10 @@ ln -s ../run "$TARGET/var/run"
 "${tools}strip" -s -o "$TARGET/usr/bin/node" "$work/node/bin/node"
 for program in $PROGRAMS; do take "$program"; done
 build_plugins
-take /bin/busybox /usr/bin/busybox
+take /usr/bin/busybox
 for applet in $APPLETS; do ln -s busybox "$TARGET/usr/bin/$applet"; done
 take_libraries
+record_packages
 take_notices
 echo 'root:x:0:0:root:/:/bin/sh' >"$TARGET/etc/passwd"
 for program in kg kgctl; do

@@ -18,6 +18,7 @@ import { spawnSync } from "node:child_process";
 export const KUBECTL = "scripts/kubectl.sh";
 export const BUILD = "node scripts/build.mjs";
 const HELM = "scripts/helm.sh";
+const NFT = "scripts/nft.sh bookworm && scripts/nft.sh trixie";
 const GUEST = "scripts/install.sh guest && scripts/guest/image.sh";
 /** Building the image would install Go by itself, but could then collide with another user of apt. */
 const GO = "scripts/install.sh go";
@@ -57,7 +58,7 @@ export const SUITES = {
   kubernetes: onApiServer({}),
   clustermesh: { ...LAB, paths: ["test/clustermesh"] },
   contract: { paths: ["test/contract"] },
-  "linux-device": { ...SANDBOX, paths: ["test/linux-device"], needs: [BUILD], split: true },
+  "linux-device": { ...SANDBOX, paths: ["test/linux-device"], needs: [BUILD, NFT], split: true },
   linux: { paths: ["test/linux"], needs: [BUILD], unshare: ["--net", "--mount"] },
   apiserver: { paths: ["test/apiserver"], needs: [HELM] },
   docs: { paths: ["test/docs"], needs: [BUILD, KUBECTL, HELM] },
@@ -126,7 +127,7 @@ export const SUITES = {
     full: true,
     paths: ["test/linux", "test/linux-device"],
     // These do not depend on the kind of WireGuard device, and emulation is slow.
-    leaveOut: ["firewall", "foreign-firewalls", "hung", "packets", "start", "stay-clean"].map(
+    leaveOut: ["firewall", "foreign-firewalls", "hung", "nft-versions", "packets", "start", "stay-clean"].map(
       (name) => `test/linux-device/${name}.test.ts`,
     ),
   },

@@ -169,6 +169,20 @@ describe("a host that refuses", () => {
     await stage.agent.stop();
   });
 
+  it("the CNI file waits for the firewall, and neither is logged as written before it is", async () => {
+    const stage = new Stage();
+    stage.host.failWhen((operation) => (/firewall/.test(operation) ? new Error("nft crashed") : undefined));
+    stage.agent.start();
+    await stage.advance(3_000);
+    assert.equal(stage.host.counters.cniWrites, 0);
+    assert.doesNotMatch(JSON.stringify(stage.lines), /"written"/);
+    stage.host.failWhen(undefined);
+    await stage.advance(30_000);
+    assert.equal(stage.host.counters.cniWrites, 1);
+    assert.ok(stage.lines.some(({ firewall, cni }) => firewall === "written" && cni === "written"));
+    await stage.agent.stop();
+  });
+
   it("K-62: a firewall that cannot be written stops neither WireGuard nor routes, also of nodes that come later", async () => {
     const stage = new Stage();
     stage.host.failWhen((operation) =>

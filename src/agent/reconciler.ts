@@ -3,7 +3,7 @@
  * Everything is looked at anew in each pass, so a pass that was lost, or that failed half-way, needs no memory to be made good.
  */
 import { type Address, networkOf } from "../ip/index.ts";
-import { type HostFacts, isPortTaken } from "../linux/index.ts";
+import { type ApplyFailure, type HostFacts, isPortTaken } from "../linux/index.ts";
 import {
   type AnnotationPatch,
   type DiscoveredAddresses,
@@ -124,7 +124,7 @@ export class Reconciler {
       plan,
       patch,
       failures: failures.map((failure) => failure.message),
-      changes: changed ? changes : undefined,
+      changes: changed ? withoutFailedWrites(changes, failures) : undefined,
       hasTunnel: unlikePlanned.length === 0 || (await this.#hasTunnel(plan)),
       moved: this.#hasMoved(discovered.external),
       lost: this.#lost(addressesOf(facts)),
@@ -201,6 +201,13 @@ export class Reconciler {
       resolve,
     };
   }
+}
+
+/** Keeps the log from reporting a table or CNI file as written when it was not. */
+function withoutFailedWrites(changes: HostChanges, failures: readonly ApplyFailure[]): HostChanges {
+  if (failures.some(({ part, subject }) => part === "firewall" && subject !== "read"))
+    return { ...changes, firewall: undefined, cni: undefined };
+  return failures.some(({ part }) => part === "cni") ? { ...changes, cni: undefined } : changes;
 }
 
 function locationOf({ links, discovered }: Surroundings): OwnHost["location"] {

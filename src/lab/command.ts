@@ -45,7 +45,9 @@ export async function execute(
   command: readonly string[],
   options: CommandOptions = {},
 ): Promise<CommandResult> {
-  return executeHere([...enterCommand(site), ...command], options);
+  // Node.js gives a child a socket as standard input, and some versions of nft read only files and pipes.
+  const pipe = command[0] === "nft" && options.input !== undefined ? ["sh", "-c", 'cat | "$@"', "sh"] : [];
+  return executeHere([...enterCommand(site), ...pipe, ...command], options);
 }
 
 /** Runs a command in the lab's own namespaces, whatever its status. */

@@ -192,7 +192,7 @@ class HostInMemory implements MemoryHost {
     this.#applyFirewall(changes.firewall, failures);
     this.#applyRoutes(changes.removeRoutes, failures, (route, text) => this.kernel.removeRoute(route, text));
     this.#applyRules(changes.removeRules, failures, (rule, text) => this.kernel.removeRule(rule, text));
-    this.#writeCni(changes.cni);
+    if (!failures.some(({ part }) => part === "firewall")) this.#writeCni(changes.cni);
     if (this.kernel.mutations > before || failures.length > 0) this.#applies++;
     return failures;
   }

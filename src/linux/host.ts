@@ -1,6 +1,8 @@
 /** The host driver: what a host has and shall have, put together from netlink and the drivers of device, firewall and CNI file. */
 import {
   type CniState,
+  type Firewall,
+  type FirewallChange,
   type ForwardedPacket,
   type HostChanges,
   type HostState,
@@ -67,6 +69,8 @@ class Host implements HostDriver {
   #wantedPlaces: ReadonlySet<string> = new Set();
   /** Calls of the device and firewall drivers; the socket counts its own. */
   #driverCalls = 0;
+  /** A crash of nft during the last read. `apply` reports it, also if the table can be written. */
+  #readCrash: ApplyFailure | undefined;
 
   constructor(options: HostOptions) {
     this.#links = options.links;
@@ -85,7 +89,7 @@ class Host implements HostDriver {
     // What cannot be read counts as missing: writing it anew either mends it or fails with the reason, and the rest converges.
     const [device, firewall, cni] = await Promise.all([
       this.#device.read(),
-      this.#firewall.read().catch(() => undefined),
+      this.#readFirewall(),
       this.#cni?.read().catch(() => undefined),
     ]);
     const links = LinksByRole.read(this.#socket, this.#links);
@@ -144,15 +148,10 @@ class Host implements HostDriver {
     this.#guard(failures, "route", () => this.#setRoutes(changes, hasMesh, failures));
     this.#guard(failures, "rule", () => this.#addRules(changes, failures));
     const { firewall, cni } = changes;
-    if (firewall !== undefined) {
-      await this.#attempt(failures, "firewall", firewall.kind, signal, async () => {
-        await this.#firewall.apply(firewall, signal);
-        this.#driverCalls++;
-      });
-    }
+    const hasFirewall = firewall === undefined || (await this.#applyFirewall(firewall, failures, signal));
     this.#guard(failures, "route", () => this.#removeRoutes(changes, failures));
     this.#guard(failures, "rule", () => this.#removeRules(changes, failures));
-    if (cni !== undefined) await this.#writeCni(cni, failures, signal);
+    if (cni !== undefined && hasFirewall) await this.#writeCni(cni, failures, signal);
     return failures;
   }
 
@@ -220,6 +219,25 @@ class Host implements HostDriver {
     if (!configured && isPortTaken(failures.at(-1)))
       await this.#configure({ ...change, listenPort: undefined }, name, failures, signal);
     return configured;
+  }
+
+  async #readFirewall(): Promise<Firewall | undefined> {
+    this.#readCrash = undefined;
+    try {
+      return await this.#firewall.read();
+    } catch (error) {
+      const failure = failureOf("firewall", "read", error);
+      if (failure.code === "FIREWALL_CRASHED") this.#readCrash = failure;
+      return undefined;
+    }
+  }
+
+  #applyFirewall(change: FirewallChange, failures: ApplyFailure[], signal: AbortSignal): Promise<boolean> {
+    if (this.#readCrash !== undefined) failures.push(this.#readCrash);
+    return this.#attempt(failures, "firewall", change.kind, signal, async () => {
+      await this.#firewall.apply(change, signal);
+      this.#driverCalls++;
+    });
   }
 
   #applyTunnel(change: LinkChange, failures: ApplyFailure[]): void {

@@ -5,6 +5,7 @@ import type { CniState, Firewall, Route, Rule, SetName } from "./host-state.ts";
 
 /**
  * Order of work: mesh link and device, tunnel, routes and rules to set, firewall, then routes and rules to remove.
+ * The CNI file comes last, and waits if the firewall could not be written: it lets pods start, and they need the firewall.
  * New ways stand before old ones go. Absent parts are not touched at all.
  */
 export interface HostChanges {

@@ -103,6 +103,8 @@ export interface Firewall {
   readonly seesHalves?: true | undefined;
   /** The only link by which forwarded packets may leave to `remote_internal`. Undefined: no guard (node takes no part). */
   readonly remoteInternalLink?: LinkRole | undefined;
+  /** Only on a table read from the host: it works, but is in an earlier format and has to be replaced. */
+  readonly outdated?: true | undefined;
 }
 
 /** kg's part of the CNI file: ranges for host-local and the MTU of pods' links. */

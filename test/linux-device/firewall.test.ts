@@ -28,7 +28,7 @@ function installWitness(): void {
   const script = `#!/bin/sh
 echo "$*" >> ${log}
 if [ "$1" = -f ] && [ -e ${disturbance} ]; then sh ${disturbance}; rm ${disturbance}; fi
-exec /usr/sbin/nft "$@"
+cat | /usr/sbin/nft "$@"
 `;
   writeFileSync(nft, script);
   chmodSync(nft, 0o755);

@@ -50,7 +50,8 @@ function namespaceOf(pid: number, kind: string): string | undefined {
 
 /** Runs one command line (no quotes) and returns what it prints. Throws when it fails. */
 export function run(line: string, input = ""): string {
-  const [program = "", ...words] = line.split(" ");
+  // Some versions of nft refuse the socket that Node.js gives them as standard input.
+  const [program = "", ...words] = line === "nft -f -" ? ["sh", "-c", `cat | ${line}`] : line.split(" ");
   return execFileSync(program, words, { encoding: "utf8", input, stdio: ["pipe", "pipe", "pipe"] });
 }
 

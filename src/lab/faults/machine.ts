@@ -36,10 +36,9 @@ export function tryRule(purpose: string, family: "ip" | "bridge", rule: string, 
   const text = tableText(`${family} probe`, [
     { hook: "type filter hook forward priority 0;", rules: [rule] },
   ]);
-  const { status, stderr } = spawnSync("unshare", ["--net", "nft", "-f", "-"], {
+  const { status, stderr } = spawnSync("unshare", ["--net", "nft", text], {
     env: BASE_ENVIRONMENT,
     encoding: "utf8",
-    input: text,
   });
   if (status === 0) return;
   throw lacking(

@@ -17,7 +17,7 @@ import { FirewallError } from "./errors.ts";
 import { lookForForeignDrops } from "./foreign.ts";
 import { ForeignWatch } from "./foreign-watch.ts";
 import { parseListing, readFirewall } from "./listing.ts";
-import { firstLine, runProgram } from "./nft.ts";
+import { firstLine, loadRules, runProgram } from "./nft.ts";
 import { renderElements, renderRemoval, renderTable } from "./render.ts";
 import { guardOf, hasIPv6, TABLE_FAMILY } from "./rules.ts";
 
@@ -166,7 +166,7 @@ class NftablesDriver implements FirewallDriver {
     // A transaction that is broken off may have been done or not.
     this.#known = undefined;
     await this.#drift.own(async () => {
-      const { status, complaint } = await runProgram(this.#nft, ["-f", "-"], text, signal);
+      const { status, complaint } = await loadRules(this.#nft, text, signal);
       if (status === 0) return;
       throw new FirewallError(
         "FIREWALL_REFUSED",

@@ -51,7 +51,8 @@ export function readFirewall(
     for (const more of OPTIONAL) {
       const firewall: Firewall = { sets, remoteInternalLink, ...more };
       const chains = fixedChains(shapeOf(firewall, nameOf));
-      if (JSON.stringify(chains.map(wantedChain).sort(byText)) === seen) return firewall;
+      if (JSON.stringify(chains.map(wantedChain).sort(byText)) !== seen) continue;
+      return hasOutdatedSets(entries) ? { ...firewall, outdated: true } : firewall;
     }
   }
   return undefined;
@@ -113,7 +114,7 @@ function readSets(entries: readonly ListingEntry[]): Record<SetName, readonly Pr
 }
 
 function readSet(entry: ListingEntry | undefined, family: Family): Prefix[] | undefined {
-  if (entry === undefined || entry.type !== (family === 4 ? "ipv4_addr" : "ipv6_addr")) return undefined;
+  if (entry === undefined || !isAddressType(entry.type, family)) return undefined;
   if (!isInterval(entry.flags)) return undefined;
   const elements = entry.elem ?? [];
   if (!Array.isArray(elements)) return undefined;
@@ -124,6 +125,24 @@ function readSet(entry: ListingEntry | undefined, family: Family): Prefix[] | un
     prefixes.push(...read);
   }
   return prefixes;
+}
+
+function isAddressType(type: unknown, family: Family): boolean {
+  if (type === `ipv${family}_addr`) return true;
+  const payload = field(field(type, "typeof"), "payload");
+  return field(payload, "protocol") === (family === 4 ? "ip" : "ip6") && field(payload, "field") === "daddr";
+}
+
+/**
+ * Whether a set was declared with `type`, as Kilomesh 0.1.0 did. nft 1.1.3 lists `typeof` as an expression. nft 1.0.6 lists both forms
+ * as a type name, but it has then shown that it can read the table.
+ */
+function hasOutdatedSets(entries: readonly ListingEntry[]): boolean {
+  const [major = 0, minor = 0, patch = 0] = `${plain(of(entries, "metainfo")[0]?.version)}`
+    .split(".")
+    .map(Number);
+  const listsTypeof = major * 10_000 + minor * 100 + patch >= 1_01_03;
+  return listsTypeof && of(entries, "set").some(({ type }) => typeof type === "string");
 }
 
 /** nft 1.1.4 writes one flag without a list (netfilter bug 1806). */

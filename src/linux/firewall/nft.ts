@@ -18,7 +18,7 @@ export interface Outcome {
   readonly complaint: string;
 }
 
-/** Runs a program to its end. Throws `FirewallError` when it cannot be started or does not end in time, and the signal's reason. */
+/** Runs a program to its end. Throws `FirewallError` when it cannot be started, crashes or does not end in time, and the signal's reason. */
 export function runProgram(
   program: string,
   words: readonly string[],
@@ -44,11 +44,12 @@ export function runProgram(
     child.on("error", (cause) => {
       failure ??= new FirewallError("FIREWALL_REFUSED", `cannot start ${program}: ${cause.message}`, cause);
     });
-    child.on("close", (status) => {
+    child.on("close", (status, killedBy) => {
       clearTimeout(timer);
       signal?.removeEventListener("abort", onAbort);
       if (failure !== undefined) reject(failure);
-      else resolve({ status: status ?? -1, output: Buffer.concat(chunks).toString(), complaint });
+      else if (status === null) reject(crash([program, ...words].join(" "), killedBy));
+      else resolve({ status, output: Buffer.concat(chunks).toString(), complaint });
     });
     // A child that could not be started for want of file descriptors has no pipes.
     child.stdout?.on("data", (chunk: Buffer) => {
@@ -66,6 +67,15 @@ export function runProgram(
   });
 }
 
+/** Runs `nft -f -`. Throws as `runProgram` does. */
+export async function loadRules(nft: string, text: string, signal?: AbortSignal): Promise<Outcome> {
+  const outcome = await runProgram(nft, ["-f", "-"], text, signal);
+  if (!outcome.complaint.includes("Not a regular file")) return outcome;
+  // Node.js gives a child a socket as standard input, and some versions of nft read only files and pipes. The here-document is one of
+  // these, and `exec` keeps nft our direct child, so that its crash is seen and a timeout ends it.
+  return runProgram("sh", ["-c", 'exec "$0" -f - <<END\n$(cat)\nEND', nft], text, signal);
+}
+
 /** The first line of a complaint that says something. */
 export function firstLine(complaint: string): string {
   return (
@@ -74,6 +84,14 @@ export function firstLine(complaint: string): string {
       .map((line) => line.trim())
       .find((line) => line !== "") ?? "no reason given"
   );
+}
+
+function crash(command: string, signal: NodeJS.Signals | null): FirewallError {
+  const hint =
+    signal === "SIGSEGV"
+      ? "; it may be older than another program that writes firewall rules on this host"
+      : "";
+  return new FirewallError("FIREWALL_CRASHED", `cannot run ${command}: it crashed (${signal})${hint}`);
 }
 
 function timeout(program: string): FirewallError {

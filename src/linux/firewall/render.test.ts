@@ -58,7 +58,13 @@ test("golden: the whole table", () => {
 
 function set(name: string, type: string, elements?: string): string[] {
   const list = elements === undefined ? [] : [`    elements = { ${elements} }`];
-  return [`  set ${name} {`, `    type ${type}_addr`, "    flags interval", ...list, "  }"];
+  return [
+    `  set ${name} {`,
+    `    typeof ${type === "ipv4" ? "ip" : "ip6"} daddr`,
+    "    flags interval",
+    ...list,
+    "  }",
+  ];
 }
 
 test("K-61: packets for the encapsulation device are taken from nodes of the own location alone, and tunnels of others to other addresses work", () => {
@@ -111,8 +117,8 @@ test("the number of lines does not depend on the size of the mesh (S-14)", () =>
 
 test("IPv6 has rules only while a set holds an IPv6 prefix (K-93)", () => {
   const rules = (texts: string[]) =>
-    text(renderTable(firewallWith({ keep_source: texts }, "mesh"), nameOf)).filter((line) =>
-      line.includes("ip6 "),
+    text(renderTable(firewallWith({ keep_source: texts }, "mesh"), nameOf)).filter(
+      (line) => line.includes("ip6 ") && !line.includes("typeof"),
     );
   assert.equal(rules(["10.0.0.0/8"]).length, 0);
   assert.equal(rules(["10.0.0.0/8", "fd00::/8"]).length, 5);

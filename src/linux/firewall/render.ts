@@ -39,7 +39,8 @@ function renderSet(name: string, family: Family, prefixes: readonly Prefix[]): s
   const elements = ofFamily(prefixes, family);
   return [
     `  set ${name} {`,
-    `    type ${family === 4 ? "ipv4_addr" : "ipv6_addr"}`,
+    // Not `type ipv4_addr`: nft 1.1.3 stores that in a form which crashes nft 1.0.6, and the host may have the older one.
+    `    typeof ${family === 4 ? "ip" : "ip6"} daddr`,
     "    flags interval",
     ...(elements.length === 0 ? [] : [`    elements = { ${elements.join(", ")} }`]),
     "  }",

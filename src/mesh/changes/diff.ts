@@ -95,7 +95,7 @@ function diffFirewall(
     actual?.guardsTunnel === wanted.guardsTunnel &&
     actual?.hidesNodes === wanted.hidesNodes &&
     actual?.seesHalves === wanted.seesHalves;
-  if (actual === undefined || !isShaped) {
+  if (actual === undefined || actual.outdated || !isShaped) {
     return { kind: "replace", firewall: wanted };
   }
   const sets = SET_NAMES.map((set) => diffSet(set, wanted, actual)).filter((change) => change !== undefined);

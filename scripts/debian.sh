@@ -1,0 +1,32 @@
+# Sourced: unpacks packages of a given Debian release, whatever this machine runs. apt gets its own state, so the
+# machine's packages and lists stay as they are. Needs a function `fail MESSAGE` and a temporary folder $work.
+# DEBIAN_MIRROR: a server with /debian and /debian-security, instead of Debian's own.
+
+# unpack_release RELEASE ARCHITECTURE FOLDER PACKAGE...: with their dependencies. The .deb files stay in $work/apt/archives.
+unpack_release() (
+  release=$1 architecture=$2 folder=$3
+  shift 3
+  mirror=${DEBIAN_MIRROR:-http://deb.debian.org}
+  keyring=/usr/share/keyrings/debian-archive-keyring.gpg
+  [ -e $keyring ] || fail "$keyring is missing (install debian-archive-keyring)"
+  mkdir -p "$work/apt/lists/partial" "$work/apt/archives/partial"
+  cat >"$work/apt/sources.list" <<END
+deb [signed-by=$keyring] $mirror/debian $release main
+deb [signed-by=$keyring] $mirror/debian-security $release-security main
+END
+  cat >"$work/apt/apt.conf" <<END
+#clear APT::Architectures;
+#clear APT::Update;
+#clear APT::Default-Release;
+APT { Architecture "$architecture"; Architectures { "$architecture"; }; Sandbox::User "$(id -un)"; };
+Acquire { Languages "none"; Retries "3"; };
+Debug::NoLocking "true";
+Dir { State "$work/apt"; State::status "/dev/null"; Cache "$work/apt"; };
+Dir::Etc { SourceList "$work/apt/sources.list"; SourceParts "/dev/null"; Preferences "/dev/null"; PreferencesParts "/dev/null"; };
+END
+  {
+    apt-get -c "$work/apt/apt.conf" update --error-on=any &&
+      apt-get -c "$work/apt/apt.conf" install --yes --download-only --no-install-recommends "$@"
+  } >"$work/apt/log" 2>&1 || fail "apt-get could not fetch $* of Debian $release: $(tail -n 5 "$work/apt/log")"
+  for package in "$work"/apt/archives/*.deb; do dpkg -x "$package" "$folder"; done
+)
