@@ -130,6 +130,8 @@ spec:
         app.kubernetes.io/instance: clustermesh
     spec:
       serviceAccountName: clustermesh
+      nodeSelector:
+        kubernetes.io/os: linux
       # Replicas on one node end together.
       topologySpreadConstraints:
         - maxSkew: 1

@@ -309,6 +309,8 @@ spec:
       # Names of endpoints are looked up as the node does: the cluster's DNS may be behind the mesh.
       dnsPolicy: Default
       priorityClassName: system-node-critical
+      nodeSelector:
+        kubernetes.io/os: linux
       tolerations:
         - operator: Exists
       securityContext:
@@ -415,7 +417,7 @@ spec:
       app.kubernetes.io/name: kilomesh
       app.kubernetes.io/instance: kilomesh
       app.kubernetes.io/component: tunnel
-  # A new one means new sessions, so you say when: delete the pod.
+  # A restart drops the node's WireGuard sessions, so a pod is replaced only when you delete it.
   updateStrategy:
     type: OnDelete
   template:
@@ -431,6 +433,8 @@ spec:
       dnsPolicy: Default
       terminationGracePeriodSeconds: 5
       priorityClassName: system-node-critical
+      nodeSelector:
+        kubernetes.io/os: linux
       tolerations:
         - operator: Exists
       securityContext:
@@ -504,7 +508,9 @@ spec:
         || (name in variables.before && variables.before[name] == variables.after[name]))
         && variables.before.all(name, !(name.startsWith("kilo.squat.ai/") || name.startsWith("kilomesh.io/")) || name in variables.own
         || name in variables.after)
-      message: a kubelet may not change the annotations by which an administrator decides about the mesh
+      message: >-
+        a kubelet may not change the annotations by which an administrator decides about the mesh;
+        if your nodes set their own annotations, as on Talos, set the Kilomesh chart value nodeGuard.kubelets=false
 ---
 # Source: kilomesh/templates/node-guard.yaml
 # RBAC cannot say "its own Node": this does, by the node that the API server has put into the pod's token. So a node that was broken into can

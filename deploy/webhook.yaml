@@ -125,6 +125,8 @@ spec:
         app.kubernetes.io/component: webhook
     spec:
       serviceAccountName: kilomesh-webhook
+      nodeSelector:
+        kubernetes.io/os: linux
       securityContext:
         runAsNonRoot: true
         runAsUser: 65532
@@ -181,7 +183,6 @@ webhooks:
         scope: Cluster
     admissionReviewVersions: [v1]
     sideEffects: None
-    # The mesh does without the webhook, and the webhook's pod not without the mesh.
     failurePolicy: Ignore
     timeoutSeconds: 3
   - name: clustermeshes.kilo.squat.ai
@@ -195,6 +196,5 @@ webhooks:
         scope: Namespaced
     admissionReviewVersions: [v1]
     sideEffects: None
-    # The mesh does without the webhook, and the webhook's pod not without the mesh.
     failurePolicy: Ignore
     timeoutSeconds: 3

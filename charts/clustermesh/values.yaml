@@ -35,7 +35,7 @@ resources:
   limits: {cpu: 500m, memory: 256Mi}
   requests: {cpu: 10m, memory: 64Mi}
 
-# Only nodes with these labels get the controller.
+# Only Linux nodes with these labels get the controller.
 nodeSelector: {}
 # As in the spec of a pod, as the next two.
 tolerations: []

@@ -52,10 +52,13 @@ cni:
   # The plugins bridge, host-local, loopback and portmap are put here where they are missing. What others put there stays.
   pluginFolder: /opt/cni/bin
 
-# Where the kernel has no WireGuard, wireguard-go runs in a DaemonSet of its own, so that replacing the agent loses no packet. It is updated only
-# when you delete its pod: each one costs that node's sessions, some seconds. false: all nodes have WireGuard in their kernel.
+# Where the kernel has no WireGuard, wireguard-go runs in a DaemonSet of its own, so that replacing the agent loses no packet.
+# false: all nodes have WireGuard in their kernel.
 tunnel:
   enabled: true
+  # Restarting a tunnel pod interrupts a node without kernel WireGuard for some seconds. KeepImage: an upgrade keeps the installed image tag, and
+  # restarts the pods only if their other settings change. RollingUpdate: they follow image.tag. OnDelete: a pod is updated when you delete it.
+  updateStrategy: KeepImage
   # Of each pod.
   resources:
     requests: {cpu: 10m, memory: 48Mi}
@@ -73,7 +76,7 @@ agent:
   # Of each pod.
   resources:
     requests: {cpu: 10m, memory: 64Mi}
-  # How many nodes at once get a new agent. Their packets flow on meanwhile.
+  # How many nodes at once get a new agent. Their packets flow on meanwhile. Also limits a rolling update of the tunnel pods.
   maxUnavailable: 10%
 
 # Of the pods of both DaemonSets, as the next five.
@@ -81,7 +84,7 @@ priorityClassName: system-node-critical
 # A node without an agent has no way to the others, so all taints are tolerated.
 tolerations:
   - operator: Exists
-# Only nodes with these labels take part.
+# Only Linux nodes with these labels take part.
 nodeSelector: {}
 # As in the spec of a pod.
 affinity: {}
@@ -109,13 +112,15 @@ cleanUp:
 # The API server lets each agent change the annotations of its own Node and nothing else. From Kubernetes 1.30 on.
 nodeGuard:
   enabled: true
-  # Kubelets may not change annotations by which you decide, as leader and location. false: where you set these by a kubelet's kubeconfig, as some
-  # installers of nodes do.
+  # Kubelets may not change annotations by which you decide, as leader and location. false: where you set these by a kubelet's kubeconfig, as
+  # Talos does.
   kubelets: true
 
-# Refuses Peers and ClusterMeshes that cannot work before they are stored, and says why. While it is away they are taken: docs/webhook.md
+# Refuses Peers and ClusterMeshes that cannot work before they are stored, and says why: docs/webhook.md
 webhook:
   enabled: false
+  # While the webhook is unreachable, Ignore accepts objects unchecked and Fail, which Kilo uses, refuses them.
+  failurePolicy: Ignore
   # One is enough; more share the certificate.
   replicas: 1
   # Of each pod.

@@ -13,6 +13,7 @@ const CLUSTERS = { chart: "clustermesh", release: "clustermesh", namespace: "kil
 const MANIFESTS: Readonly<Record<string, Rendering>> = {
   "deploy/kubeadm.yaml": { ...MESH, valuesFile: "charts/kilomesh/kubeadm.yaml" },
   "deploy/k3s.yaml": { ...MESH, valuesFile: "charts/kilomesh/k3s.yaml" },
+  "deploy/talos.yaml": { ...MESH, valuesFile: "charts/kilomesh/talos.yaml" },
   "deploy/clustermesh.yaml": CLUSTERS,
   "deploy/webhook.yaml": { ...MESH, values: { "webhook.enabled": true }, only: "webhook.yaml" },
 };

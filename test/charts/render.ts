@@ -1,9 +1,10 @@
 /** What helm makes of our charts: as text, and as objects. */
 import { execFileSync } from "node:child_process";
+import { resolve } from "node:path";
 import { loadAll } from "js-yaml";
 
 export interface Rendering {
-  /** Folder below `charts/`. */
+  /** Folder below `charts/`, or an absolute path. */
   readonly chart: string;
   readonly release: string;
   /** @default kube-system */
@@ -42,7 +43,7 @@ export function renderChart(rendering: Rendering): string {
   const args = [
     "template",
     release,
-    `charts/${chart}`,
+    resolve("charts", chart),
     "--namespace",
     namespace,
     ...file,

@@ -100,7 +100,7 @@ describe("charts on kube-apiserver", () => {
       await change(admin, "a", { annotations: { "kilo.squat.ai/location": "home" } });
       const leader = { "kilo.squat.ai/leader": "true" };
       await untilInForce(() => change(kubelet, "a", { annotations: leader }));
-      const refusal = /by which an administrator decides/;
+      const refusal = /a kubelet may not change the annotations.*nodeGuard\.kubelets=false/;
       await assert.rejects(change(kubelet, "a", { annotations: { "kilo.squat.ai/location": "x" } }), refusal);
       await assert.rejects(
         change(kubelet, "a", { annotations: { "kilo.squat.ai/location": null } }),

@@ -23,6 +23,7 @@ import { HAS_POLICIES } from "./versions.ts";
 
 const run = promisify(execFile);
 const PLACE = { namespace: "kube-system" };
+const TUNNEL = "kilomesh-tunnel";
 const { name: CRD } = PEER_CRD.metadata;
 
 describe("helm on kube-apiserver", () => {
@@ -71,15 +72,30 @@ describe("helm on kube-apiserver", () => {
     assert.deepEqual(await command(), ["kg"]);
   });
 
-  it("waits for new agents alone when told so, and else for tunnels too, which nobody replaces", async () => {
-    const one = { desiredNumberScheduled: 1, currentNumberScheduled: 1, numberReady: 1, numberAvailable: 1 };
-    for (const [name, updatedNumberScheduled] of Object.entries({ kilomesh: 1, "kilomesh-tunnel": 0 })) {
-      const { generation: observedGeneration } = (await admin.get(DAEMON_SETS, name, PLACE)).metadata;
-      const status = { ...one, numberMisscheduled: 0, observedGeneration, updatedNumberScheduled };
-      await admin.patchStatus(DAEMON_SETS, name, { status }, { kind: "merge", ...PLACE });
+  it("replaces a tunnel image that runs nowhere", async () => {
+    const { container, strategy } = await upgradeTunnel("image.tag=1");
+    assert.deepEqual([container.image, strategy], ["kilomesh/kg:1", "RollingUpdate"]);
+  });
+
+  it("leaves running tunnel pods alone when the image tag or the log level changes", async () => {
+    await admin.patchStatus(DAEMON_SETS, TUNNEL, { status: { numberReady: 1 } }, { kind: "merge", ...PLACE });
+    const before = await upgradeTunnel("image.tag=1");
+    assert.deepEqual(await upgradeTunnel("image.tag=2,agent.logLevel=debug"), before);
+    const { stdout } = await run(program(), ["get", "notes", "kilomesh", ...common().slice(0, 2)]);
+    assert.match(stdout, /keep the image kilomesh\/kg:1/);
+  });
+
+  it("applies other settings to the tunnel, and a new image when asked", async () => {
+    const { container } = await upgradeTunnel("image.tag=2,mesh.interface=wg1");
+    assert.deepEqual([container.image, container.args[0]], ["kilomesh/kg:1", "--interface=wg1"]);
+    for (const [values, ...expected] of [
+      ["image.tag=2,tunnel.updateStrategy=RollingUpdate", "kilomesh/kg:2", "RollingUpdate"],
+      ["image.tag=3,tunnel.updateStrategy=OnDelete", "kilomesh/kg:3", "OnDelete"],
+      ["image.tag=4,image.repository=moved/kg", "moved/kg:4", "RollingUpdate"],
+    ] as const) {
+      const tunnel = await upgradeTunnel(values);
+      assert.deepEqual([tunnel.container.image, tunnel.strategy], expected);
     }
-    await helm("upgrade", "charts/kilomesh", "--wait=legacy", "--timeout=30s");
-    await assert.rejects(helm("upgrade", "charts/kilomesh", "--wait", "--timeout=3s"), /kilomesh-tunnel/);
   });
 
   it("leaves the definition and all Peers when it removes the rest", async () => {
@@ -103,6 +119,16 @@ describe("helm on kube-apiserver", () => {
 
   async function helm(verb: "install" | "upgrade", chart: string, ...more: readonly string[]): Promise<void> {
     await run(program(), [verb, "kilomesh", chart, ...common(), ...more]);
+  }
+
+  async function upgradeTunnel(values: string) {
+    await helm("upgrade", "charts/kilomesh", `--set-string=${values}`);
+    const { metadata, spec } = JSON.parse(JSON.stringify(await admin.get(DAEMON_SETS, TUNNEL, PLACE)));
+    return {
+      generation: metadata.generation,
+      strategy: spec.updateStrategy.type,
+      container: spec.template.spec.containers[0],
+    };
   }
 
   /** The chart with a definition that knew less. */

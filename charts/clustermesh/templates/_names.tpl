@@ -21,9 +21,18 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 
 {{- define "clustermesh.labels" -}}
 {{ include "clustermesh.selector" . }}
-app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
+app.kubernetes.io/version: {{ include "clustermesh.labelValue" .Chart.AppVersion | quote }}
 app.kubernetes.io/managed-by: {{ .Release.Service }}
-helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
+helm.sh/chart: {{ include "clustermesh.labelValue" (printf "%s-%s" .Chart.Name .Chart.Version) }}
+{{- end -}}
+
+{{- /* A version may be long, or carry build metadata after a "+" as Flux's do. A label may not. */ -}}
+{{- define "clustermesh.labelValue" -}}
+{{ . | replace "+" "_" | trunc 63 | trimAll "-_." }}
+{{- end -}}
+
+{{- define "clustermesh.nodeSelector" -}}
+nodeSelector: {{- merge (dict) (.Values.nodeSelector | default dict) (dict "kubernetes.io/os" "linux") | toYaml | nindent 2 }}
 {{- end -}}
 
 {{- define "clustermesh.subjects" -}}

@@ -11,9 +11,18 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 
 {{- define "kilomesh.labels" -}}
 {{ include "kilomesh.selector" . }}
-app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
+app.kubernetes.io/version: {{ include "kilomesh.labelValue" .Chart.AppVersion | quote }}
 app.kubernetes.io/managed-by: {{ .Release.Service }}
-helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
+helm.sh/chart: {{ include "kilomesh.labelValue" (printf "%s-%s" .Chart.Name .Chart.Version) }}
+{{- end -}}
+
+{{- /* A version may be long, or carry build metadata after a "+" as Flux's do. A label may not. */ -}}
+{{- define "kilomesh.labelValue" -}}
+{{ . | replace "+" "_" | trunc 63 | trimAll "-_." }}
+{{- end -}}
+
+{{- define "kilomesh.nodeSelector" -}}
+nodeSelector: {{- merge (dict) (.Values.nodeSelector | default dict) (dict "kubernetes.io/os" "linux") | toYaml | nindent 2 }}
 {{- end -}}
 
 {{- define "kilomesh.image" -}}
@@ -25,9 +34,6 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 priorityClassName: {{ .Values.priorityClassName }}
 {{- with .Values.imagePullSecrets }}
 imagePullSecrets: {{- toYaml . | nindent 2 }}
-{{- end }}
-{{- with .Values.nodeSelector }}
-nodeSelector: {{- toYaml . | nindent 2 }}
 {{- end }}
 {{- with .Values.affinity }}
 affinity: {{- toYaml . | nindent 2 }}

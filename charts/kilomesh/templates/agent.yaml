@@ -29,6 +29,7 @@ spec:
       # Names of endpoints are looked up as the node does: the cluster's DNS may be behind the mesh.
       dnsPolicy: Default
       {{- include "kilomesh.placement" . | nindent 6 }}
+      {{- include "kilomesh.nodeSelector" . | nindent 6 }}
       {{- with include "kilomesh.everywhere" . }}{{ . | nindent 6 }}{{ end }}
       securityContext:
         seccompProfile: {type: RuntimeDefault}

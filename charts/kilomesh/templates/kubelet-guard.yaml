@@ -29,7 +29,9 @@ spec:
         || (name in variables.before && variables.before[name] == variables.after[name]))
         && variables.before.all(name, !(name.startsWith("kilo.squat.ai/") || name.startsWith("kilomesh.io/")) || name in variables.own
         || name in variables.after)
-      message: a kubelet may not change the annotations by which an administrator decides about the mesh
+      message: >-
+        a kubelet may not change the annotations by which an administrator decides about the mesh;
+        if your nodes set their own annotations, as on Talos, set the Kilomesh chart value nodeGuard.kubelets=false
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding

@@ -46,6 +46,7 @@ spec:
   serviceAccountName: {{ $name }}-test
   restartPolicy: Never
   {{- include "kilomesh.placement" . | nindent 2 }}
+  {{- include "kilomesh.nodeSelector" . | nindent 2 }}
   {{- include "kilomesh.alive" . | nindent 2 }}
   securityContext:
     runAsNonRoot: true

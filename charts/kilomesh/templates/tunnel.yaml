@@ -1,4 +1,5 @@
 {{- if .Values.tunnel.enabled }}
+{{- $update := include "kilomesh.tunnelUpdate" . | fromJson }}
 # Serves WireGuard where the kernel has none, and waits where it has.
 apiVersion: apps/v1
 kind: DaemonSet
@@ -11,9 +12,18 @@ spec:
   selector:
     matchLabels: {{- include "kilomesh.selector" . | nindent 6 }}
       app.kubernetes.io/component: tunnel
-  # A new one means new sessions, so you say when: delete the pod.
+  {{- if $update.rolling }}
+  # There is no readiness probe, so this is what stops a rollout of pods that crash.
+  minReadySeconds: 5
+  updateStrategy:
+    type: RollingUpdate
+    rollingUpdate:
+      maxUnavailable: {{ .Values.agent.maxUnavailable }}
+  {{- else }}
+  # A restart drops the node's WireGuard sessions, so a pod is replaced only when you delete it.
   updateStrategy:
     type: OnDelete
+  {{- end }}
   template:
     metadata:
       # Without versions: they alone are no reason to replace pods.
@@ -29,17 +39,22 @@ spec:
       dnsPolicy: Default
       terminationGracePeriodSeconds: 5
       {{- include "kilomesh.placement" . | nindent 6 }}
+      {{- if $update.selectsOS }}
+      {{- include "kilomesh.nodeSelector" . | nindent 6 }}
+      {{- else if .Values.nodeSelector }}
+      nodeSelector: {{- toYaml .Values.nodeSelector | nindent 8 }}
+      {{- end }}
       {{- with include "kilomesh.everywhere" . }}{{ . | nindent 6 }}{{ end }}
       securityContext:
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: tunnel
-          image: {{ include "kilomesh.image" . }}
+          image: {{ $update.image }}
           imagePullPolicy: {{ .Values.image.pullPolicy }}
           command: [kg, tunnel]
           args:
             - --interface={{ .Values.mesh.interface }}
-            - --log-level={{ .Values.agent.logLevel }}
+            - --log-level={{ $update.logLevel }}
           resources: {{- toYaml .Values.tunnel.resources | nindent 12 }}
           securityContext: {{- include "kilomesh.confined" . | nindent 12 }}
               # Makes the link.

@@ -52,6 +52,7 @@ spec:
       # Pods lose their network while it runs.
       hostNetwork: true
       {{- include "kilomesh.placement" . | nindent 6 }}
+      {{- include "kilomesh.nodeSelector" . | nindent 6 }}
       {{- include "kilomesh.alive" . | nindent 6 }}
       securityContext:
         runAsNonRoot: true

@@ -90,9 +90,7 @@ spec:
       {{- with .Values.imagePullSecrets }}
       imagePullSecrets: {{- toYaml . | nindent 8 }}
       {{- end }}
-      {{- with .Values.nodeSelector }}
-      nodeSelector: {{- toYaml . | nindent 8 }}
-      {{- end }}
+      {{- include "kilomesh.nodeSelector" . | nindent 6 }}
       securityContext:
         runAsNonRoot: true
         runAsUser: 65532
@@ -157,8 +155,7 @@ webhooks:
         scope: {{ last . }}
     admissionReviewVersions: [v1]
     sideEffects: None
-    # The mesh does without the webhook, and the webhook's pod not without the mesh.
-    failurePolicy: Ignore
+    failurePolicy: {{ $.Values.webhook.failurePolicy | default "Ignore" }}
     timeoutSeconds: 3
   {{- end }}
 {{- end }}

@@ -384,6 +384,8 @@ spec:
     spec:
       serviceAccountName: hub-joiner
       priorityClassName: high
+      nodeSelector:
+        kubernetes.io/os: linux
       # Replicas on one node end together.
       topologySpreadConstraints:
         - maxSkew: 1

@@ -907,7 +907,7 @@ spec:
       app.kubernetes.io/name: kilomesh
       app.kubernetes.io/instance: net
       app.kubernetes.io/component: tunnel
-  # A new one means new sessions, so you say when: delete the pod.
+  # A restart drops the node's WireGuard sessions, so a pod is replaced only when you delete it.
   updateStrategy:
     type: OnDelete
   template:
@@ -1056,7 +1056,6 @@ webhooks:
         scope: Cluster
     admissionReviewVersions: [v1]
     sideEffects: None
-    # The mesh does without the webhook, and the webhook's pod not without the mesh.
     failurePolicy: Ignore
     timeoutSeconds: 3
   - name: clustermeshes.kilo.squat.ai
@@ -1070,7 +1069,6 @@ webhooks:
         scope: Namespaced
     admissionReviewVersions: [v1]
     sideEffects: None
-    # The mesh does without the webhook, and the webhook's pod not without the mesh.
     failurePolicy: Ignore
     timeoutSeconds: 3
 ---
@@ -1223,7 +1221,9 @@ spec:
         || (name in variables.before && variables.before[name] == variables.after[name]))
         && variables.before.all(name, !(name.startsWith("kilo.squat.ai/") || name.startsWith("kilomesh.io/")) || name in variables.own
         || name in variables.after)
-      message: a kubelet may not change the annotations by which an administrator decides about the mesh
+      message: >-
+        a kubelet may not change the annotations by which an administrator decides about the mesh;
+        if your nodes set their own annotations, as on Talos, set the Kilomesh chart value nodeGuard.kubelets=false
 ---
 # Source: kilomesh/templates/node-guard.yaml
 # RBAC cannot say "its own Node": this does, by the node that the API server has put into the pod's token. So a node that was broken into can

@@ -192,6 +192,8 @@ spec:
       # Names of endpoints are looked up as the node does: the cluster's DNS may be behind the mesh.
       dnsPolicy: Default
       priorityClassName: system-node-critical
+      nodeSelector:
+        kubernetes.io/os: linux
       tolerations:
         - operator: Exists
       securityContext:
@@ -332,6 +334,8 @@ spec:
   serviceAccountName: kilomesh-test
   restartPolicy: Never
   priorityClassName: system-node-critical
+  nodeSelector:
+    kubernetes.io/os: linux
   tolerations:
     - {key: node-role.kubernetes.io/control-plane, operator: Exists}
     # A node without a CNI file.

@@ -1,0 +1,31 @@
+{{- /*
+How the tunnel DaemonSet is updated, as JSON.
+
+Restarting a tunnel pod drops its node's WireGuard sessions. OnDelete avoids that, but Helm 4's --wait then waits for pods that nothing
+replaces. So KeepImage uses RollingUpdate, and copies from the installed DaemonSet what would otherwise restart the pods for no good reason:
+the image tag, the log level, and the absence of the OS selector in chart 0.1.0.
+
+`lookup` finds nothing under `helm template`. The strategy is then OnDelete.
+*/ -}}
+{{- define "kilomesh.tunnelUpdate" -}}
+{{- $strategy := .Values.tunnel.updateStrategy | default "KeepImage" -}}
+{{- $update := dict "rolling" (eq $strategy "RollingUpdate") "image" (include "kilomesh.image" .) "logLevel" .Values.agent.logLevel "selectsOS" true -}}
+{{- if and (eq $strategy "KeepImage") (lookup "apps/v1" "DaemonSet" .Release.Namespace "") -}}
+  {{- $_ := set $update "rolling" true -}}
+  {{- $installed := lookup "apps/v1" "DaemonSet" .Release.Namespace (printf "%s-tunnel" (include "kilomesh.name" .)) -}}
+  {{- /* An image that runs nowhere is not worth keeping, and another repository may mean that the old one is going away. */ -}}
+  {{- if dig "status" "numberReady" 0 $installed -}}
+    {{- $pod := $installed.spec.template.spec -}}
+    {{- range $pod.containers -}}
+      {{- if and (eq .name "tunnel") (hasPrefix (printf "%s:" $.Values.image.repository) .image) -}}
+        {{- $_ := set $update "image" .image -}}
+        {{- $_ := set $update "selectsOS" (hasKey ($pod.nodeSelector | default dict) "kubernetes.io/os") -}}
+        {{- range .args -}}
+          {{- if hasPrefix "--log-level=" . }}{{ $_ := set $update "logLevel" (trimPrefix "--log-level=" .) }}{{ end -}}
+        {{- end -}}
+      {{- end -}}
+    {{- end -}}
+  {{- end -}}
+{{- end -}}
+{{- toJson $update -}}
+{{- end -}}

@@ -1,0 +1,504 @@
+# Made from charts/ by a test. kubectl apply --server-side -f THIS-FILE
+---
+# Source: kilomesh/templates/account.yaml
+# Who the agents are, and what they may do: AGENT_ACCESS in src/kube/access.ts, compared by a test.
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: kilomesh
+  namespace: kube-system
+  labels:
+    app.kubernetes.io/name: kilomesh
+    app.kubernetes.io/instance: kilomesh
+    app.kubernetes.io/version: "0.1.0"
+---
+# Source: kilomesh/templates/crds.yaml
+# Made from src/kube/crds.ts.
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
+  name: peers.kilo.squat.ai
+  annotations:
+    helm.sh/resource-policy: keep
+spec:
+  group: kilo.squat.ai
+  scope: Cluster
+  names:
+    kind: Peer
+    listKind: PeerList
+    plural: peers
+    singular: peer
+    shortNames:
+      - kp
+  versions:
+    - name: v1alpha1
+      served: true
+      storage: true
+      subresources:
+        status: {}
+      additionalPrinterColumns:
+        - name: Accepted
+          type: string
+          jsonPath: .status.conditions[?(@.type=='Accepted')].status
+        - name: Allowed IPs
+          type: string
+          jsonPath: .spec.allowedIPs
+        - name: Public Key
+          type: string
+          jsonPath: .spec.publicKey
+        - name: Reason
+          type: string
+          jsonPath: .status.conditions[?(@.type=='Accepted')].reason
+          priority: 1
+        - name: Endpoint IP
+          type: string
+          jsonPath: .spec.endpoint.dnsOrIP.ip
+          priority: 1
+        - name: Endpoint DNS
+          type: string
+          jsonPath: .spec.endpoint.dnsOrIP.dns
+          priority: 1
+        - name: Port
+          type: integer
+          jsonPath: .spec.endpoint.port
+          priority: 1
+        - name: Keepalive
+          type: integer
+          jsonPath: .spec.persistentKeepalive
+          priority: 1
+        - name: Age
+          type: date
+          jsonPath: .metadata.creationTimestamp
+      schema:
+        openAPIV3Schema:
+          type: object
+          description: 'A WireGuard peer that is no node of the cluster: a laptop, a server, another cluster.'
+          required:
+            - spec
+          properties:
+            apiVersion:
+              type: string
+            kind:
+              type: string
+            metadata:
+              type: object
+            spec:
+              type: object
+              description: What the mesh must know of the peer.
+              required:
+                - allowedIPs
+                - publicKey
+              properties:
+                allowedIPs:
+                  type: array
+                  description: Networks behind the peer, as CIDRs. The mesh routes them to it and takes packets from them.
+                  items:
+                    type: string
+                endpoint:
+                  type: object
+                  description: Where the peer is reached first. Without it the peer must begin.
+                  required:
+                    - dnsOrIP
+                    - port
+                  properties:
+                    dnsOrIP:
+                      type: object
+                      description: A DNS name or an IP address.
+                      properties:
+                        dns:
+                          type: string
+                          description: A DNS name.
+                        ip:
+                          type: string
+                          description: An IPv4 or IPv6 address.
+                    port:
+                      type: integer
+                      format: int32
+                      description: UDP port, 1 to 65535.
+                      maximum: 65535
+                persistentKeepalive:
+                  type: integer
+                  description: Seconds between keepalive packets that the peer sends; 0 is off. Needed behind NAT.
+                presharedKey:
+                  type: string
+                  description: Optional preshared key, base64 of 32 bytes.
+                publicKey:
+                  type: string
+                  description: The peer's WireGuard public key, base64 of 32 bytes.
+                  x-kubernetes-validations:
+                    - rule: self.matches('^\\s*([A-Za-z0-9+/][\\r\\n]*){43}=\\s*$')
+                      message: 'must be a WireGuard public key: 32 bytes in base64, as `wg pubkey` prints it'
+            status:
+              type: object
+              description: What the mesh makes of the peer. Handshakes and traffic are metrics.
+              properties:
+                conditions:
+                  type: array
+                  description: What holds and what does not, each with a reason, as other objects of Kubernetes have it.
+                  x-kubernetes-list-type: map
+                  x-kubernetes-list-map-keys:
+                    - type
+                  items:
+                    type: object
+                    required:
+                      - type
+                      - status
+                      - reason
+                      - message
+                      - lastTransitionTime
+                    properties:
+                      type:
+                        type: string
+                      status:
+                        type: string
+                      reason:
+                        type: string
+                      message:
+                        type: string
+                      lastTransitionTime:
+                        type: string
+                        format: date-time
+                      observedGeneration:
+                        type: integer
+                        format: int64
+---
+# Source: kilomesh/templates/account.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: kilomesh
+  labels:
+    app.kubernetes.io/name: kilomesh
+    app.kubernetes.io/instance: kilomesh
+    app.kubernetes.io/version: "0.1.0"
+rules:
+  - {apiGroups: [""], resources: [nodes], verbs: [list, watch, patch]}
+  - {apiGroups: [kilo.squat.ai], resources: [peers], verbs: [list, watch]}
+  - {apiGroups: [kilo.squat.ai], resources: [peers/status], verbs: [patch]}
+---
+# Source: kilomesh/templates/account.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: kilomesh
+  labels:
+    app.kubernetes.io/name: kilomesh
+    app.kubernetes.io/instance: kilomesh
+    app.kubernetes.io/version: "0.1.0"
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: kilomesh}
+subjects:
+  - {kind: ServiceAccount, name: kilomesh, namespace: kube-system}
+---
+# Source: kilomesh/templates/account.yaml
+# One agent of the mesh writes Events: who holds this Lease.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: kilomesh-events-lease
+  namespace: kube-system
+  labels:
+    app.kubernetes.io/name: kilomesh
+    app.kubernetes.io/instance: kilomesh
+    app.kubernetes.io/version: "0.1.0"
+rules:
+  - {apiGroups: [coordination.k8s.io], resources: [leases], verbs: [create]}
+  - {apiGroups: [coordination.k8s.io], resources: [leases], resourceNames: [kilomesh-events], verbs: [get, patch]}
+---
+# Source: kilomesh/templates/account.yaml
+# What this cluster accepts from others.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: kilomesh-accept
+  namespace: kube-system
+  labels:
+    app.kubernetes.io/name: kilomesh
+    app.kubernetes.io/instance: kilomesh
+    app.kubernetes.io/version: "0.1.0"
+rules:
+  - {apiGroups: [""], resources: [configmaps], resourceNames: [clustermesh-accept], verbs: [list, watch]}
+---
+# Source: kilomesh/templates/account.yaml
+# Events of Nodes and Peers: objects without a namespace have theirs in this one.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: kilomesh-events
+  namespace: default
+  labels:
+    app.kubernetes.io/name: kilomesh
+    app.kubernetes.io/instance: kilomesh
+    app.kubernetes.io/version: "0.1.0"
+rules:
+  - {apiGroups: [""], resources: [events], verbs: [list, create, patch]}
+---
+# Source: kilomesh/templates/account.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: kilomesh-events-lease
+  namespace: kube-system
+  labels:
+    app.kubernetes.io/name: kilomesh
+    app.kubernetes.io/instance: kilomesh
+    app.kubernetes.io/version: "0.1.0"
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: kilomesh-events-lease}
+subjects:
+  - {kind: ServiceAccount, name: kilomesh, namespace: kube-system}
+---
+# Source: kilomesh/templates/account.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: kilomesh-accept
+  namespace: kube-system
+  labels:
+    app.kubernetes.io/name: kilomesh
+    app.kubernetes.io/instance: kilomesh
+    app.kubernetes.io/version: "0.1.0"
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: kilomesh-accept}
+subjects:
+  - {kind: ServiceAccount, name: kilomesh, namespace: kube-system}
+---
+# Source: kilomesh/templates/account.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: kilomesh-events
+  namespace: default
+  labels:
+    app.kubernetes.io/name: kilomesh
+    app.kubernetes.io/instance: kilomesh
+    app.kubernetes.io/version: "0.1.0"
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: kilomesh-events}
+subjects:
+  - {kind: ServiceAccount, name: kilomesh, namespace: kube-system}
+---
+# Source: kilomesh/templates/agent.yaml
+# The agent of each node. Stopping or replacing it leaves links, routes and rules standing.
+apiVersion: apps/v1
+kind: DaemonSet
+metadata:
+  name: kilomesh
+  namespace: kube-system
+  labels:
+    app.kubernetes.io/name: kilomesh
+    app.kubernetes.io/instance: kilomesh
+    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/component: agent
+spec:
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: kilomesh
+      app.kubernetes.io/instance: kilomesh
+      app.kubernetes.io/component: agent
+  updateStrategy:
+    type: RollingUpdate
+    rollingUpdate:
+      maxUnavailable: 10%
+  template:
+    metadata:
+      # Without versions: they alone are no reason to replace pods.
+      labels:
+        app.kubernetes.io/name: kilomesh
+        app.kubernetes.io/instance: kilomesh
+        app.kubernetes.io/component: agent
+    spec:
+      serviceAccountName: kilomesh
+      hostNetwork: true
+      # Names of endpoints are looked up as the node does: the cluster's DNS may be behind the mesh.
+      dnsPolicy: Default
+      priorityClassName: system-node-critical
+      nodeSelector:
+        kubernetes.io/os: linux
+      tolerations:
+        - operator: Exists
+      securityContext:
+        seccompProfile: {type: RuntimeDefault}
+      initContainers:
+        - name: install-cni
+          image: kilomesh/kg:0.1.0
+          imagePullPolicy: IfNotPresent
+          command: [kg, install-cni]
+          securityContext:
+            runAsUser: 0
+            privileged: false
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            # Where SELinux enforces, other types than this one may not write to folders of the host. Ignored where there is none.
+            seLinuxOptions: {type: spc_t, level: s0}
+            capabilities:
+              drop: [ALL]
+              # Some installers give the CNI folders to another user, and root without this may not write there then.
+              add: [DAC_OVERRIDE]
+          volumeMounts:
+            - {name: state, mountPath: /var/lib/kilo}
+            - {name: cni-plugins, mountPath: /host/opt/cni/bin}
+      containers:
+        - name: kg
+          image: kilomesh/kg:0.1.0
+          imagePullPolicy: IfNotPresent
+          command: [kg]
+          args:
+            - --hostname=$(NODE_NAME)
+            - --master=https://localhost:7445
+            - --encapsulate=never
+            - --subnet=10.4.0.0/16
+            - --mesh-granularity=location
+            - --topology-label=topology.kubernetes.io/region
+            - --port=51820
+            - --mtu=auto
+            - --interface=kilo0
+            - --cni=true
+            - --wireguard=kernel
+            - --accept-namespace=kube-system
+            - --listen=:1107
+            - --log-level=info
+          env:
+            - name: NODE_NAME
+              valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
+          ports:
+            - {name: metrics, containerPort: 1107, protocol: TCP}
+          # Ready: the mesh of this node is as it shall be. A roll-out waits for that.
+          readinessProbe:
+            httpGet: {path: /readyz, port: metrics}
+            periodSeconds: 5
+          livenessProbe:
+            httpGet: {path: /livez, port: metrics}
+            initialDelaySeconds: 10
+            periodSeconds: 20
+            timeoutSeconds: 5
+            failureThreshold: 5
+          resources:
+            requests:
+              cpu: 10m
+              memory: 64Mi
+          securityContext:
+            runAsUser: 0
+            privileged: false
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            # Where SELinux enforces, other types than this one may not write to folders of the host. Ignored where there is none.
+            seLinuxOptions: {type: spc_t, level: s0}
+            capabilities:
+              drop: [ALL]
+              # Links, addresses, routes, rules, nftables, WireGuard; and the CNI file, as above.
+              add: [NET_ADMIN, DAC_OVERRIDE]
+          volumeMounts:
+            - {name: state, mountPath: /var/lib/kilo}
+            - {name: cni-config, mountPath: /etc/cni/net.d}
+      volumes:
+        # The private key.
+        - name: state
+          hostPath: {path: /var/lib/kilo, type: DirectoryOrCreate}
+        - name: cni-config
+          hostPath: {path: /etc/cni/net.d, type: DirectoryOrCreate}
+        - name: cni-plugins
+          hostPath: {path: /opt/cni/bin, type: DirectoryOrCreate}
+---
+# Source: kilomesh/templates/node-guard.yaml
+# RBAC cannot say "its own Node": this does, by the node that the API server has put into the pod's token. So a node that was broken into can
+# announce nothing in another's name.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: kilomesh-own-node
+  labels:
+    app.kubernetes.io/name: kilomesh
+    app.kubernetes.io/instance: kilomesh
+    app.kubernetes.io/version: "0.1.0"
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    resourceRules:
+      - {apiGroups: [""], apiVersions: [v1], operations: [UPDATE], resources: [nodes]}
+  matchConditions:
+    - name: an-agent
+      expression: request.userInfo.username == "system:serviceaccount:kube-system:kilomesh"
+  variables:
+    - name: nodes
+      expression: >-
+        "authentication.kubernetes.io/node-name" in request.userInfo.extra ? request.userInfo.extra["authentication.kubernetes.io/node-name"] : []
+    - name: own
+      expression: >-
+        ["kilo.squat.ai/endpoint", "kilo.squat.ai/internal-ip", "kilo.squat.ai/key", "kilo.squat.ai/last-seen",
+        "kilo.squat.ai/wireguard-ip", "kilo.squat.ai/discovered-endpoints", "kilo.squat.ai/granularity",
+        "kilo.squat.ai/cni-compatibility-ip", "kilomesh.io/agent"]
+    - name: before
+      expression: "has(oldObject.metadata.annotations) ? oldObject.metadata.annotations : {}"
+    - name: after
+      expression: "has(object.metadata.annotations) ? object.metadata.annotations : {}"
+    # Tokens of an API server before 1.30 name no node, and are used for up to an hour after its upgrade. Without check-ins all nodes would be gone
+    # for each other until then; anything else waits for the next token.
+    - name: checksIn
+      expression: >-
+        size(variables.nodes) == 0 && variables.after.all(name, name in ["kilo.squat.ai/last-seen", "kilomesh.io/agent"]
+        || (name in variables.before && variables.before[name] == variables.after[name]))
+        && variables.before.all(name, name in variables.after)
+  validations:
+    - expression: request.name in variables.nodes || variables.checksIn
+      messageExpression: >-
+        size(variables.nodes) == 0 ? "an agent whose token names no node may check in and nothing else: restart its pod"
+        : "the agent of " + variables.nodes[0] + " may not change Node " + request.name
+    - expression: >-
+        variables.after.all(name, name in variables.own
+        || (name in variables.before && variables.before[name] == variables.after[name]))
+        && variables.before.all(name, name in variables.own || name in variables.after)
+      message: an agent may change the annotations that it writes itself, and no others
+    - expression: >-
+        object.spec == oldObject.spec
+        && has(object.metadata.labels) == has(oldObject.metadata.labels)
+        && (!has(object.metadata.labels) || object.metadata.labels == oldObject.metadata.labels)
+        && has(object.metadata.finalizers) == has(oldObject.metadata.finalizers)
+        && (!has(object.metadata.finalizers) || object.metadata.finalizers == oldObject.metadata.finalizers)
+        && has(object.metadata.ownerReferences) == has(oldObject.metadata.ownerReferences)
+        && (!has(object.metadata.ownerReferences) || object.metadata.ownerReferences == oldObject.metadata.ownerReferences)
+      message: an agent may change annotations only
+---
+# Source: kilomesh/templates/node-guard.yaml
+# RBAC cannot name what does not exist yet. Who could make any Lease in kube-system could keep another program there from leading.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: kilomesh-own-lease
+  labels:
+    app.kubernetes.io/name: kilomesh
+    app.kubernetes.io/instance: kilomesh
+    app.kubernetes.io/version: "0.1.0"
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    resourceRules:
+      - {apiGroups: [coordination.k8s.io], apiVersions: [v1], operations: [CREATE], resources: [leases]}
+  matchConditions:
+    - name: an-agent
+      expression: request.userInfo.username == "system:serviceaccount:kube-system:kilomesh"
+  validations:
+    - expression: object.metadata.name == "kilomesh-events"
+      message: an agent may make the Lease kilomesh-events, and no other
+---
+# Source: kilomesh/templates/node-guard.yaml
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: kilomesh-own-node
+  labels:
+    app.kubernetes.io/name: kilomesh
+    app.kubernetes.io/instance: kilomesh
+    app.kubernetes.io/version: "0.1.0"
+spec:
+  policyName: kilomesh-own-node
+  validationActions: [Deny]
+---
+# Source: kilomesh/templates/node-guard.yaml
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: kilomesh-own-lease
+  labels:
+    app.kubernetes.io/name: kilomesh
+    app.kubernetes.io/instance: kilomesh
+    app.kubernetes.io/version: "0.1.0"
+spec:
+  policyName: kilomesh-own-lease
+  validationActions: [Deny]
