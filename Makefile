@@ -82,5 +82,5 @@ clean: ## removes what was built, not node_modules
 
 # npm writes this file last; it is older than the lock after a pull that changed a dependency.
 node_modules/.package-lock.json: package-lock.json
-	npm ci --no-audit --no-fund
+	npm ci --ignore-scripts --no-audit --no-fund
 	@touch $@

@@ -103,6 +103,8 @@ take_notices() {
   done
   install -D -m 644 "$work/node/LICENSE" "$TARGET/usr/share/doc/nodejs/copyright"
   install -D -m 644 "$ROOT/LICENSE" "$TARGET/usr/share/doc/kilomesh/copyright"
+  for program in kg kgctl; do cp -r "$work/dist/notices/$program/." "$TARGET/usr/share/doc/kilomesh"; done
+  install -D -m 644 "$ROOT/package.json" "$TARGET/opt/kilomesh/package.json"
 }
 
 # It takes no second; so what is in the image is never older than the checkout.

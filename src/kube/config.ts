@@ -1,7 +1,7 @@
 /** Chooses between kubeconfig and in-cluster credentials, as Kilo's flags `--kubeconfig` and `--master` do (kilo.md §1.1). */
 import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
-import { resolve } from "node:path";
+import { basename, resolve } from "node:path";
 import { createSecureContext } from "node:tls";
 import type { ClusterConfig, ConfigHost } from "./cluster-config.ts";
 import { ConfigError } from "./errors.ts";
@@ -27,7 +27,7 @@ export const thisHost: ConfigHost = {
 export const thisTerminal: ConfigHost = {
   ...thisHost,
   run: ({ command, args, env, folder }) =>
-    execFileSync(command.includes("/") ? resolve(folder, command) : command, args, {
+    execFileSync(basename(command) !== command ? resolve(folder, command) : command, args, {
       env: { ...process.env, ...env },
       encoding: "utf8",
       stdio: ["inherit", "pipe", "inherit"],

@@ -45,6 +45,7 @@ export function missingPackages(wireguard: WireguardKind): string[] {
 
 /** @throws LabError `missing` that says what to do */
 export function checkMachine(wireguard: WireguardKind): void {
+  if (process.platform !== "linux") throw new LabError("missing", "cannot build a lab: it needs Linux");
   if (process.getuid?.() !== 0) {
     throw new LabError("missing", "cannot build a lab: network namespaces need root (run it with sudo)");
   }
@@ -88,7 +89,8 @@ function checkKernelWireguard(): void {
 /** Makes a WireGuard link in an empty network of its own, which ends with the command. Loads the module where there is one. Gives what was said against it. */
 function kernelComplaint(): string | undefined {
   const probe = ["--net", "ip", "link", "add", "wg0", "type", "wireguard"];
-  const { status, stderr } = spawnSync("unshare", probe, { env: BASE_ENVIRONMENT, encoding: "utf8" });
+  const { status, stderr, error } = spawnSync("unshare", probe, { env: BASE_ENVIRONMENT, encoding: "utf8" });
+  if (error !== undefined) return error.message;
   return status === 0 ? undefined : stderr.trim().replaceAll(/\s+/g, " ");
 }
 

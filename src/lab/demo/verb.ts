@@ -1,4 +1,5 @@
 /** The verb `lab demo`: flags, signals, exit status. */
+import { realpathSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { parseArgs } from "node:util";
 import { type ApiKind, isApiKind } from "../api-server.ts";
@@ -50,7 +51,8 @@ export async function demo(args: readonly string[]): Promise<number> {
   for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) process.on(signal, () => ended.abort());
 
   // The bundle stands in dist/, the other programs beside it.
-  const program = process.argv[1] ?? "";
+  // npm installs the program as a symbolic link.
+  const program = realpathSync(process.argv[1] ?? "");
   const run = flags.clusters ? runClustersDemo : runDemo;
   const running = run({
     once: flags.once,

@@ -1,4 +1,5 @@
 /** The verb `lab run`: flags, signals, exit status. */
+import { realpathSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { parseArgs } from "node:util";
 import { type ApiKind, apiOfEnvironment, isApiKind } from "../api-server.ts";
@@ -90,7 +91,8 @@ async function runFile(flags: Flags): Promise<number> {
   if (api === undefined) return STATUS.usage;
   const served = flags.wireguard ?? plan.wireguard;
   // The bundle stands in dist/, the other programs beside it.
-  const program = process.argv[1] ?? "";
+  // npm installs the program as a symbolic link.
+  const program = realpathSync(process.argv[1] ?? "");
   const toTerminal = (text: string): void => void process.stderr.write(text);
   try {
     const report = await runScenario(plan, {

@@ -26,8 +26,8 @@ export class AddonError extends Error {
 let loaded: NetlinkPort | undefined;
 
 /**
- * The native port. Looked for in this order: the file named by the environment variable KILOMESH_NETLINK, `netlink.node` beside
- * the running program, `dist/netlink.node` below the working directory. Throws AddonError.
+ * The native port. Looked for in this order: the file named by the environment variable KILOMESH_NETLINK, `netlink.node` or
+ * the npm package's `netlink-ARCH.node` beside the running program, `dist/netlink.node` below the working directory. Throws AddonError.
  */
 export function nativePort(): NetlinkPort {
   loaded ??= loadPort(addonPath());
@@ -50,19 +50,23 @@ export function loadPort(path: string): NetlinkPort {
 }
 
 function addonPath(): string {
+  if (process.platform !== "linux")
+    throw new AddonError("cannot configure this host's network: that needs Linux");
   const named = process.env.KILOMESH_NETLINK;
   if (named !== undefined && named !== "") return resolve(named);
   const program = process.argv[1];
   const places = [
     ...(program !== undefined && existsSync(program)
-      ? [join(dirname(realpathSync(program)), "netlink.node")]
+      ? ["netlink.node", `netlink-${process.arch}.node`].map((name) =>
+          join(dirname(realpathSync(program)), name),
+        )
       : []),
     join(process.cwd(), "dist", "netlink.node"),
   ];
   const found = places.find((place) => existsSync(place));
   if (found !== undefined) return found;
   throw new AddonError(
-    `cannot load the netlink addon: no file at ${places.join(" or ")} (run \`make build\`)`,
+    `cannot load the netlink addon: no file at ${places.join(" or ")} (install gcc, then build the npm package again or run \`make build\`)`,
   );
 }
 

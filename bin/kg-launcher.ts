@@ -1,0 +1,24 @@
+/**
+ * `kg` as npm installs it. It is a Node.js script, so that `kg plan` runs on any system. The daemons are handed to bin/kg for its
+ * memory options where Node.js can replace its own process; a waiting parent would cost more memory than the options save.
+ */
+import { existsSync } from "node:fs";
+import { createRequire } from "node:module";
+import { delimiter, dirname, join } from "node:path";
+
+type Execve = (file: string, args: readonly string[], env: NodeJS.ProcessEnv) => never;
+
+const SHELL = "/bin/sh";
+const ONE_SHOT = ["plan", "help", "version", "--help", "-h", "--version"];
+
+const args = process.argv.slice(2);
+const execve: Execve | undefined = Reflect.get(process, "execve");
+const isDaemon = !args.slice(0, 2).some((arg) => ONE_SHOT.includes(arg));
+
+if (isDaemon && process.platform === "linux" && execve !== undefined && existsSync(SHELL)) {
+  const PATH = [process.env.PATH || "/usr/bin:/bin", dirname(process.execPath)].join(delimiter);
+  execve(SHELL, [SHELL, join(__dirname, "../bin/kg"), ...args], { ...process.env, PATH });
+}
+// As in bin/kg. libuv reads it when the thread pool is first used.
+process.env.UV_THREADPOOL_SIZE = "12";
+createRequire(__filename)("./kg.cjs");
