@@ -72,6 +72,15 @@ prove: install build ## measures the claims: make prove WHAT=mesh, holds, cluste
 bench: install build ## what agents and their mesh cost, under 10 min: make bench, or some parts: make bench WHAT=traffic. RECORD=1 keeps it
 	node scripts/bench.mjs $(WHAT)
 
+.PHONY: release
+release: node_modules/.package-lock.json ## images with SBOMs, charts, manifests and the npm package, into dist/release. REGISTRY=HOST/PATH
+	@scripts/install.sh image go
+	scripts/release.sh build
+
+.PHONY: publish
+publish: ## uploads what make release built. REGISTRY=HOST/PATH
+	scripts/release.sh publish
+
 .PHONY: install
 install: ## Debian packages that are missing (root); make test, demo, prove and bench do it by themselves
 	@scripts/install.sh
