@@ -2,10 +2,9 @@
 # machine's packages and lists stay as they are. Needs a function `fail MESSAGE` and a temporary folder $work.
 # DEBIAN_MIRROR: a server with /debian and /debian-security, instead of Debian's own.
 
-# unpack_release RELEASE ARCHITECTURE FOLDER PACKAGE...: with their dependencies. The .deb files stay in $work/apt/archives.
-unpack_release() (
-  release=$1 architecture=$2 folder=$3
-  shift 3
+# configure_apt RELEASE ARCHITECTURE: writes $work/apt/apt.conf.
+configure_apt() {
+  release=$1 architecture=$2
   mirror=${DEBIAN_MIRROR:-http://deb.debian.org}
   keyring=/usr/share/keyrings/debian-archive-keyring.gpg
   [ -e $keyring ] || fail "$keyring is missing (install debian-archive-keyring)"
@@ -24,6 +23,13 @@ Debug::NoLocking "true";
 Dir { State "$work/apt"; State::status "/dev/null"; Cache "$work/apt"; };
 Dir::Etc { SourceList "$work/apt/sources.list"; SourceParts "/dev/null"; Preferences "/dev/null"; PreferencesParts "/dev/null"; };
 END
+}
+
+# unpack_release RELEASE ARCHITECTURE FOLDER PACKAGE...: with their dependencies. The .deb files stay in $work/apt/archives.
+unpack_release() (
+  configure_apt "$1" "$2"
+  folder=$3
+  shift 3
   {
     apt-get -c "$work/apt/apt.conf" update --error-on=any &&
       apt-get -c "$work/apt/apt.conf" install --yes --download-only --no-install-recommends "$@"

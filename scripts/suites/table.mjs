@@ -24,6 +24,8 @@ const GUEST = "scripts/install.sh guest && scripts/guest/image.sh";
 const GO = "scripts/install.sh go";
 const API_SERVER = "scripts/kubernetes.sh";
 const NODES = "scripts/kubernetes.sh nodes";
+const LAST_RELEASE = "scripts/last-release.sh";
+const LAST_IMAGE = `${LAST_RELEASE} image`;
 
 const SANDBOX = { unshare: ["--net", "--mount", "--fork", "--kill-child"], hide: "/run/wireguard" };
 
@@ -48,7 +50,7 @@ export const SUITES = {
   unit: { paths: ["src", "test/house", "test/fuzz"], weight: 2, defaults: { FUZZ_SEED: "20261217" } },
   e2e: {
     paths: ["test/cluster/mesh.test.ts"],
-    needs: [BUILD, KUBECTL, HELM, GO, NODES],
+    needs: [BUILD, KUBECTL, HELM, GO, NODES, LAST_IMAGE],
     weight: 2,
     lock: "cluster",
   },
@@ -56,6 +58,13 @@ export const SUITES = {
   lab: { ...LAB, paths: ["test/lab"], alone: [LEFTOVERS] },
   "kernel-smoke": { ...(hasKernelWireguard() ? LAB : IN_GUEST), paths: ["test/kernel-smoke"] },
   kubernetes: onApiServer({}),
+  compatibility: {
+    paths: ["test/compatibility"],
+    split: true,
+    weight: 2,
+    needs: [BUILD, HELM, API_SERVER, LAST_RELEASE],
+  },
+  package: { paths: ["test/package"], weight: 2, needs: [KUBECTL] },
   clustermesh: { ...LAB, paths: ["test/clustermesh"] },
   contract: { paths: ["test/contract"] },
   "linux-device": { ...SANDBOX, paths: ["test/linux-device"], needs: [BUILD, NFT], split: true },
@@ -64,6 +73,10 @@ export const SUITES = {
   docs: { paths: ["test/docs"], needs: [BUILD, KUBECTL, HELM] },
   charts: { paths: ["test/charts"], needs: [HELM, "scripts/promtool.sh"] },
   oracle: { paths: ["test/oracle"] },
+  workflows: {
+    command: '"$(scripts/tool.sh actionlint)" .github/workflows/*',
+    needs: ["scripts/tool.sh actionlint"],
+  },
 
   "fault-table-long": { ...LAB, full: true, paths: ["test/fault-table-long"] },
   examples: { ...LAB, full: true, paths: ["test/examples"] },
@@ -76,6 +89,7 @@ export const SUITES = {
       KUBECTL,
       HELM,
       GO,
+      LAST_IMAGE,
       `KILOMESH_KUBERNETES=1.37 ${NODES}`,
       `KILOMESH_KUBERNETES= KILOMESH_ETCD=3.4 ${NODES}`,
     ],
@@ -114,6 +128,7 @@ export const SUITES = {
     defaults: { KILOMESH_LAB_PATIENCE: "3" },
   },
   image: { full: true, paths: ["test/image"], needs: [BUILD, GO, "scripts/install.sh image"], weight: 2 },
+  release: { full: true, paths: ["test/release"], needs: [GO, HELM, "scripts/install.sh image"], weight: 2 },
   guest: { full: true, paths: ["test/guest"], needs: [GUEST], weight: 2, lock: "guest" },
   "cluster-v2": {
     full: true,

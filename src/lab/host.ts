@@ -20,6 +20,8 @@ export interface HostContext {
 }
 
 export interface KgOptions {
+  /** Runs another build of `kg` on this host. @default the lab's */
+  readonly command?: readonly string[] | undefined;
   readonly flags?: readonly string[] | undefined;
   readonly environment?: Readonly<Record<string, string>> | undefined;
 }
@@ -117,7 +119,7 @@ export class LabHost {
     if (this.#kg?.running) throw new LabError("process", `cannot start kg on ${this.name}: it runs already`);
     this.#kgOptions = options;
     this.#kgWanted = true;
-    this.#kg = await this.startDaemon("kg", [...this.#context.kg, ...this.kgFlags], options.environment);
+    this.#kg = await this.startDaemon("kg", [...this.kgCommand, ...this.kgFlags], options.environment);
     return this.#kg;
   }
 
@@ -128,7 +130,7 @@ export class LabHost {
 
   /** Command line of `kg`, without flags. */
   get kgCommand(): readonly string[] {
-    return this.#context.kg;
+    return this.#kgOptions.command ?? this.#context.kg;
   }
 
   /** The flags with which `kg` was started last, or would be. */

@@ -1,7 +1,7 @@
 /** Installing, upgrading and removing the chart, as people do. */
 import { execFile } from "node:child_process";
-import { readdirSync } from "node:fs";
 import { promisify } from "node:util";
+import { RELEASED } from "../compatibility/released.ts";
 import type { RealCluster } from "./cluster.ts";
 
 const RELEASE = "kilomesh";
@@ -40,16 +40,19 @@ export async function installLikeKubeadm(cluster: RealCluster, ...values: readon
   await installChart(cluster, chart, [`--values=${chart}/kubeadm.yaml`, ...settings(values)]);
 }
 
-/** As `install`, with the chart of the last release. */
+/** As `install`, with the chart and the image of the last release. */
 export function installLastVersion(cluster: RealCluster): Promise<void> {
-  const [chart = "none"] = readdirSync(LAST_VERSION);
-  return installChart(cluster, `${LAST_VERSION}/${chart}`, settings([serverOf(cluster)]));
+  return installChart(
+    cluster,
+    `${RELEASED}/charts/kilomesh`,
+    settings([serverOf(cluster), "image.tag=released"]),
+  );
 }
 
-/** Upgrades it in the words of docs/install.md, and waits until every agent is a new one. */
-export async function upgrade(cluster: RealCluster): Promise<void> {
+/** Upgrades it as docs/install.md says, with Helm's default wait. */
+export async function upgrade(cluster: RealCluster, ...values: readonly string[]): Promise<void> {
   const words = ["upgrade", RELEASE, `${CHARTS}/kilomesh`, "--reset-then-reuse-values"];
-  await helm(cluster, NAMESPACE, ...words, ...WAIT_FOR_AGENTS);
+  await helm(cluster, NAMESPACE, ...words, ...WAIT, ...settings([...IMAGE, ...values]));
 }
 
 /** Asks the agent of every node whether its mesh stands. */
@@ -70,17 +73,12 @@ export async function installController(cluster: RealCluster, ...values: readonl
 
 const CHARTS = `${process.cwd()}/charts`;
 
-/** One chart, as `helm package` makes it. */
-const LAST_VERSION = `${process.cwd()}/test/cluster/last-version`;
-
 const PATIENCE = "--timeout=5m";
 const WAIT = ["--wait", PATIENCE];
-/** Helm's newer way waits for new tunnels too, and these come only when somebody deletes the old ones. */
-const WAIT_FOR_AGENTS = ["--wait=legacy", PATIENCE];
 
 /** @param flags for helm, beside those for the image */
 async function installChart(cluster: RealCluster, chart: string, flags: readonly string[]): Promise<void> {
-  const all = [...WAIT_FOR_AGENTS, ...settings(IMAGE), ...flags];
+  const all = [...WAIT, ...settings(IMAGE), ...flags];
   await helm(cluster, NAMESPACE, "upgrade", "--install", RELEASE, chart, ...all);
 }
 

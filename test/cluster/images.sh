@@ -1,6 +1,7 @@
 #!/bin/sh
 # Makes the images that the nodes of a real cluster have before anything runs, as docker archives in a folder:
 #   kilomesh.local/kilomesh:test   as people get it
+#   kilomesh.local/kilomesh:released   the last release
 #   kilomesh.local/busybox:test    sleeps: for the sandbox of each pod, and for pods of the tests
 # Old ones are replaced whole: a node of another suite may import them just now.
 # usage: test/cluster/images.sh FOLDER
@@ -20,4 +21,6 @@ cp "$work/kilomesh/usr/bin/busybox" "$work/busybox/bin/busybox"
 for applet in sh sleep httpd nc ip ping hostname cat echo; do ln -s busybox "$work/busybox/bin/$applet"; done
 "$ROOT/scripts/image/archive.sh" "$work/busybox" kilomesh.local/busybox:test "$work/busybox.tar" \
   '{"Entrypoint":["/bin/sleep","2147483647"],"Env":["PATH=/bin"]}'
-mv "$work/kilomesh.tar" "$work/busybox.tar" "$FOLDER"
+released=$("$ROOT/scripts/last-release.sh" image)
+ln -s "$released/image.tar" "$work/released.tar"
+mv "$work"/*.tar "$FOLDER"

@@ -43,23 +43,22 @@ describe("the mesh in a real cluster", () => {
     );
   });
 
+  it("pods of all places reach each other", async () => {
+    traffic = await Traffic.start(cluster);
+    await allPodsConnect();
+  });
+
+  it("upgrading chart and image from the last release loses no packet", async () => {
+    await losesNothing("lostInUpgrade", () => upgrade(cluster));
+    assert.deepEqual([await imageTags("agent"), await imageTags("tunnel")], [["test"], ["released"]]);
+  });
+
   it("the CNI plugins that were installed run without any library of the host", async () => {
     const script = `cd "$(mktemp -d)" && trap 'rm -rf "$PWD"' EXIT && cp /opt/cni/bin/* . && for plugin in bridge host-local loopback portmap; do
       CNI_COMMAND=VERSION chroot . /$plugin </dev/null || exit; done`;
     const answers = await lab.host("north-1").run(["sh", "-c", script]);
     assert.equal(answers.match(/"cniVersion"/g)?.length, 4);
   });
-
-  it("pods of all places reach each other", async () => {
-    traffic = await Traffic.start(cluster);
-    for (const from of traffic.probes) {
-      for (const to of traffic.probes)
-        await until(`${from.node} reaches ${to.node}`, () => pings(from, to.address));
-    }
-  });
-
-  it("upgrading the chart from the last version loses no packet", () =>
-    losesNothing("lostInUpgrade", () => upgrade(cluster)));
 
   it("pods reach services and the API server by their service addresses", async () => {
     const nodes = traffic.probes.map(({ node }) => node).sort();
@@ -88,6 +87,13 @@ describe("the mesh in a real cluster", () => {
       await cluster.kubectl(["logs", name]);
     }
     await test(cluster);
+  });
+
+  // Only now: without its keepalive, the node behind NAT would not reconnect to a restarted peer until it had something to send.
+  it("the tunnel pods get the new image when asked", async () => {
+    await upgrade(cluster, "tunnel.updateStrategy=RollingUpdate");
+    assert.deepEqual(await imageTags("tunnel"), ["test"]);
+    await allPodsConnect();
   });
 
   it("a laptop reaches pods and services of all places", async () => {
@@ -205,6 +211,22 @@ describe("the mesh in a real cluster", () => {
     assert.ok(events.length > 0);
     assert.deepEqual(refused(events), []);
   });
+
+  async function allPodsConnect() {
+    for (const from of traffic.probes) {
+      for (const to of traffic.probes)
+        await until(`${from.node} reaches ${to.node}`, () => pings(from, to.address));
+    }
+  }
+
+  async function imageTags(component: string) {
+    const flags = [
+      `--selector=app.kubernetes.io/component=${component}`,
+      "--output=jsonpath={.items[*].spec.containers[0].image}",
+    ];
+    const images = await cluster.kubectl([...IN_NAMESPACE, "get", "pods", ...flags]);
+    return [...new Set(images.match(/(?<=:)\w+/g))];
+  }
 
   async function tellsOfBadPeer(prefix: string): Promise<void> {
     const publicKey = Buffer.alloc(32, 101).toString("base64");
