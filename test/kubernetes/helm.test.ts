@@ -14,6 +14,7 @@ import {
   DAEMON_SETS,
   isNotFound,
   type KubeClient,
+  NODES,
   PEER_CRD,
   PEERS,
 } from "../../src/kube/index.ts";
@@ -98,6 +99,26 @@ describe("helm on kube-apiserver", () => {
     }
   });
 
+  it("replaces a tunnel image whose rollout is stuck", async () => {
+    const status = { currentNumberScheduled: 10, updatedNumberScheduled: 1, numberReady: 9 };
+    await admin.patchStatus(DAEMON_SETS, TUNNEL, { status }, { kind: "merge", ...PLACE });
+    assert.equal(
+      (await upgradeTunnel("image.tag=5,image.repository=moved/kg")).container.image,
+      "moved/kg:5",
+    );
+  });
+
+  it("adds the OS selector to running tunnels only if there is a node that needs it", async () => {
+    const merge = { kind: "merge", ...PLACE } as const;
+    await admin.patchStatus(DAEMON_SETS, TUNNEL, { status: { updatedNumberScheduled: 10 } }, merge);
+    await admin.patch(DAEMON_SETS, TUNNEL, { spec: { template: { spec: { nodeSelector: null } } } }, merge);
+    assert.equal((await upgradeTunnel("image.repository=moved/kg")).nodeSelector, undefined);
+    await admin.create(NODES, { metadata: { name: "w", labels: { "kubernetes.io/os": "windows" } } });
+    assert.deepEqual((await upgradeTunnel("image.repository=moved/kg")).nodeSelector, {
+      "kubernetes.io/os": "linux",
+    });
+  });
+
   it("leaves the definition and all Peers when it removes the rest", async () => {
     await run(program(), ["uninstall", "kilomesh", ...common()]);
     await assert.rejects(admin.get(DAEMON_SETS, "kilomesh", PLACE), isNotFound);
@@ -126,6 +147,7 @@ describe("helm on kube-apiserver", () => {
     const { metadata, spec } = JSON.parse(JSON.stringify(await admin.get(DAEMON_SETS, TUNNEL, PLACE)));
     return {
       generation: metadata.generation,
+      nodeSelector: spec.template.spec.nodeSelector,
       strategy: spec.updateStrategy.type,
       container: spec.template.spec.containers[0],
     };

@@ -13,8 +13,10 @@ the image tag, the log level, and the absence of the OS selector in chart 0.1.0.
 {{- if and (eq $strategy "KeepImage") (lookup "apps/v1" "DaemonSet" .Release.Namespace "") -}}
   {{- $_ := set $update "rolling" true -}}
   {{- $installed := lookup "apps/v1" "DaemonSet" .Release.Namespace (printf "%s-tunnel" (include "kilomesh.name" .)) -}}
-  {{- /* An image that runs nowhere is not worth keeping, and another repository may mean that the old one is going away. */ -}}
-  {{- if dig "status" "numberReady" 0 $installed -}}
+  {{- $ready := dig "status" "numberReady" 0 $installed | int -}}
+  {{- $scheduled := dig "status" "currentNumberScheduled" 0 $installed | int -}}
+  {{- /* The image of an unfinished rollout may be broken. Another repository may mean that the old one is going away. */ -}}
+  {{- if and $ready (eq $scheduled (dig "status" "updatedNumberScheduled" 0 $installed | int)) -}}
     {{- $pod := $installed.spec.template.spec -}}
     {{- range $pod.containers -}}
       {{- if and (eq .name "tunnel") (hasPrefix (printf "%s:" $.Values.image.repository) .image) -}}
@@ -23,6 +25,12 @@ the image tag, the log level, and the absence of the OS selector in chart 0.1.0.
         {{- range .args -}}
           {{- if hasPrefix "--log-level=" . }}{{ $_ := set $update "logLevel" (trimPrefix "--log-level=" .) }}{{ end -}}
         {{- end -}}
+      {{- end -}}
+    {{- end -}}
+    {{- /* A pod on a Windows node never gets ready, so there the selector is worth a restart. */ -}}
+    {{- if and (not $update.selectsOS) (lt $ready $scheduled) -}}
+      {{- range (lookup "v1" "Node" "" "").items -}}
+        {{- if ne (dig "labels" "kubernetes.io/os" "linux" .metadata) "linux" }}{{ $_ := set $update "selectsOS" true }}{{ end -}}
       {{- end -}}
     {{- end -}}
   {{- end -}}

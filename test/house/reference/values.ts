@@ -9,7 +9,7 @@ export function valuesPage(): string {
   return page(
     "Values of the charts",
     "charts/*/values.yaml",
-    "Helm refuses a value that is not listed here, or of another form.",
+    "Helm refuses a value that is not listed here, or of another form. A parent chart may also pass `global` and `enabled`.",
     ...Object.entries(CHARTS).flatMap(([chart, title]) => chartParts(chart, title)),
   );
 }
