@@ -13,6 +13,9 @@
 //   guest     run on Debian's kernel in an emulated machine (scripts/guest)
 //   minutes   after which a process counts as hung
 import { spawnSync } from "node:child_process";
+import { homedir } from "node:os";
+
+const CACHE = process.env.XDG_CACHE_HOME || `${homedir()}/.cache`;
 
 /** The runner puts the kubectl that this prints on the PATH of the suites that need it. */
 export const KUBECTL = "scripts/kubectl.sh";
@@ -62,7 +65,9 @@ export const SUITES = {
     paths: ["test/compatibility"],
     split: true,
     weight: 2,
-    needs: [BUILD, HELM, API_SERVER, LAST_RELEASE],
+    needs: [BUILD, HELM, API_SERVER, LAST_RELEASE, NFT],
+    // The release cannot write rules with every nft, so it gets the version that its image had.
+    env: { PATH: `${CACHE}/kilomesh/nft/bookworm:${process.env.PATH}` },
   },
   package: { paths: ["test/package"], weight: 2, needs: [KUBECTL] },
   clustermesh: { ...LAB, paths: ["test/clustermesh"] },
