@@ -4,7 +4,7 @@
  */
 import { existsSync } from "node:fs";
 import { createRequire } from "node:module";
-import { delimiter, dirname, join } from "node:path";
+import { join } from "node:path";
 
 type Execve = (file: string, args: readonly string[], env: NodeJS.ProcessEnv) => never;
 
@@ -16,8 +16,10 @@ const execve: Execve | undefined = Reflect.get(process, "execve");
 const isDaemon = !args.slice(0, 2).some((arg) => ONE_SHOT.includes(arg));
 
 if (isDaemon && process.platform === "linux" && execve !== undefined && existsSync(SHELL)) {
-  const PATH = [process.env.PATH || "/usr/bin:/bin", dirname(process.execPath)].join(delimiter);
-  execve(SHELL, [SHELL, join(__dirname, "../bin/kg"), ...args], { ...process.env, PATH });
+  execve(SHELL, [SHELL, join(__dirname, "../bin/kg"), ...args], {
+    ...process.env,
+    KILOMESH_NODE: process.execPath,
+  });
 }
 // As in bin/kg. libuv reads it when the thread pool is first used.
 process.env.UV_THREADPOOL_SIZE = "12";

@@ -6,6 +6,7 @@ export const KG_NODE_FLAGS = [
   "--v8-pool-size=1",
   "--optimize-for-size",
   "--no-opt",
+  "--no-maglev",
   "--max-semi-space-size=1",
 ] as const;
 

@@ -44,7 +44,7 @@ describe("claims", () => {
     ] as const) {
       const [common, ...own] = flags;
       assert.ok(read("bin/kg").includes(`\n${verb}) set -- ${own.join(" ")} "$bundle" "$@" ;;\n`), verb);
-      assert.ok(read("bin/kg").includes(`\nexec node ${common} "$@"\n`));
+      assert.ok(read("bin/kg").includes(`node}" ${common} "$@"\n`));
     }
   });
 

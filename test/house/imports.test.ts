@@ -59,7 +59,8 @@ describe("import direction", () => {
     const wrong = filesBelow("bin", [".ts"]).flatMap((file) => {
       const own = `src/${basename(file, ".ts")}/`;
       const paths = relativeImports(file);
-      assert.ok(paths.length > 0, `${file} imports nothing`);
+      // The launcher loads a bundle instead.
+      assert.ok(paths.length > 0 || file === "bin/kg-launcher.ts", `${file} imports nothing`);
       return paths.filter((path) => !path.startsWith(own) && !/^src\/[a-z]+\/index\.ts$/.test(path));
     });
     assert.deepEqual(wrong, []);

@@ -30,16 +30,19 @@ for (const version of ["20.19.0", "22.24.0", "24.24.0", "26.15.1"]) {
 
     test("gives npm's kg the memory options, if it has process.execve", () => {
       const probe = join(folder, "probe.cjs");
-      writeFileSync(probe, 'process.on("exit", () => console.log(process.execArgv));');
+      writeFileSync(probe, 'process.on("exit", () => console.log(process.version, process.execArgv));');
       const output = run(
         "env",
         `NODE_OPTIONS=--require=${probe}`,
+        `PATH=${process.env.PATH}`,
+        `${folder}/node_modules/${name}/bin/node`,
         "dist/kg-launcher.cjs",
         "tunnel",
         "--log-level=info",
         "--help",
       );
       assert.match(output, /^Usage:/);
+      assert.ok(output.includes(`v${version}`), "it stays on this Node.js, whatever is on the PATH");
       assert.equal(output.includes("--optimize-for-size"), !version.startsWith("20."));
     });
 
