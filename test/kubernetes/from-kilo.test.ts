@@ -66,14 +66,17 @@ describe("docs/from-kilo.md", () => {
     const { affinity } = await schedulingOf("kilo");
     assert.match(JSON.stringify(affinity), /"key":"kilomesh","operator":"DoesNotExist"/);
     for (const name of ["kilomesh", "kilomesh-tunnel"])
-      assert.deepEqual((await schedulingOf(name)).nodeSelector, { kilomesh: "yes" });
+      assert.deepEqual((await schedulingOf(name)).nodeSelector, {
+        kilomesh: "yes",
+        "kubernetes.io/os": "linux",
+      });
     assert.equal((await admin.get(NODES, "a")).metadata.labels?.kilomesh, "yes");
   });
 
   it("at the end Kilo is gone, the chart is on all nodes, and has the definition of Peers", async () => {
     await type(commands[3] ?? "");
     await assert.rejects(admin.get(DAEMON_SETS, "kilo", PLACE), isNotFound);
-    assert.equal((await schedulingOf("kilomesh")).nodeSelector, undefined);
+    assert.deepEqual((await schedulingOf("kilomesh")).nodeSelector, { "kubernetes.io/os": "linux" });
     const { metadata } = await admin.get(CUSTOM_RESOURCE_DEFINITIONS, PEER_CRD.metadata.name);
     assert.equal(metadata.annotations?.["meta.helm.sh/release-name"], "kilomesh");
   });
