@@ -9,11 +9,11 @@
 #   KUBEBUILDER_ASSETS          a folder with kube-apiserver and etcd
 #   KILOMESH_KUBERNETES_CACHE   default: ~/.cache/kilomesh/kubernetes
 # The first source that has the version wins: KUBEBUILDER_ASSETS, conda-forge if micromamba is installed,
-# or a build of the Go modules in test/kubernetes.
+# or a build of the Go modules in scripts/kubernetes.
 set -eu
 
 ROOT=$(cd "$(dirname "$0")/.." && pwd)
-SOURCES=$ROOT/test/kubernetes
+SOURCES=$ROOT/scripts/kubernetes
 CACHE=${KILOMESH_KUBERNETES_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/kilomesh/kubernetes}
 ASSETS=${KUBEBUILDER_ASSETS:-}
 MINOR=${KILOMESH_KUBERNETES:-}
@@ -55,12 +55,12 @@ version_of() {
 # version_in FILE MODULE: the version that a Go module file requires.
 version_in() {
   sed -n "s|^\(require\)\{0,1\}[[:space:]]*$2 v\([0-9][0-9.]*\).*|\2|p" "$SOURCES/$1" | head -n 1 | grep . ||
-    fail "test/kubernetes/$1 does not require $2"
+    fail "scripts/kubernetes/$1 does not require $2"
 }
 
 # build OUTPUT MODULE_FILE [LINKER_FLAGS]. Leaving out debug information saves a seventh of the time.
 build() {
-  echo "building $1 from test/kubernetes/$2; this takes minutes, once" >&2
+  echo "building $1 from scripts/kubernetes/$2; this takes minutes, once" >&2
   (
     # shellcheck source=scripts/go.sh
     . "$ROOT/scripts/go.sh"

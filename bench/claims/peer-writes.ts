@@ -12,7 +12,7 @@ import {
   PEER_CRD,
   PEERS,
 } from "../../src/kube/index.ts";
-import { configOf, startServer } from "../../test/kubernetes/servers.ts";
+import { configOf, startServer } from "../../test/integration/kube/real/servers.ts";
 import type { Claim } from "./claim.ts";
 import { once } from "./once.ts";
 

@@ -1,7 +1,7 @@
-/** Real clusters: what their tests measure (test/cluster). They run once, for all claims. */
+/** Real clusters: what their tests measure (test/e2e/cluster). They run once, for all claims. */
 import { spawnSync } from "node:child_process";
 import { rmSync, writeFileSync } from "node:fs";
-import { FIGURES_FILE, type Figures, readFigures } from "../../test/cluster/figures.ts";
+import { FIGURES_FILE, type Figures, readFigures } from "../../test/e2e/cluster/figures.ts";
 import type { Claim, ClaimKind } from "./claim.ts";
 import { once } from "./once.ts";
 

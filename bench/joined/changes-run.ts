@@ -1,8 +1,8 @@
 /** Nodes and clusters that come, change and go, and what that does to the others. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { applyFault, CLUSTER_RANGES, waitUntilClosed } from "../../src/lab/index.ts";
-import { forgetNode, registerNode, tracesOn } from "../../test/clustermesh/objects.ts";
-import { MEMBERS } from "../../test/clustermesh/start-joined.ts";
+import { forgetNode, registerNode, tracesOn } from "../../test/integration/clustermesh/objects.ts";
+import { MEMBERS } from "../../test/integration/clustermesh/start-joined.ts";
 import { type Device, deviceOf } from "../claims/demo-mesh.ts";
 import type { ClusterName, JoinedMesh } from "./joined-mesh.ts";
 

@@ -10,7 +10,7 @@ import {
   type Side,
   waitForPaths,
 } from "../../src/lab/index.ts";
-import { type JoinedLab, startJoined } from "../../test/clustermesh/start-joined.ts";
+import { type JoinedLab, startJoined } from "../../test/integration/clustermesh/start-joined.ts";
 
 export type ClusterName = keyof typeof CLUSTER_RANGES;
 

@@ -2,7 +2,7 @@
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { LEASE } from "../../src/clustermesh/index.ts";
-import { HUB } from "../../test/clustermesh/start-joined.ts";
+import { HUB } from "../../test/integration/clustermesh/start-joined.ts";
 import type { JoinedMesh } from "./joined-mesh.ts";
 
 const NAMESPACE = "clustermesh";

@@ -1,7 +1,7 @@
 /** What pings lose while clusters, credentials and controllers come and go. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { applyFault } from "../../src/lab/index.ts";
-import { HUB } from "../../test/clustermesh/start-joined.ts";
+import { HUB } from "../../test/integration/clustermesh/start-joined.ts";
 import type { JoinedMesh } from "./joined-mesh.ts";
 
 /** Within a cluster and across, from and to the one whose API server goes away, which has its nodes behind NAT. */

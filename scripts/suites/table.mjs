@@ -46,48 +46,52 @@ const IN_GUEST = {
 const LAB = { split: true, needs: [BUILD, KUBECTL] };
 
 /** It recognizes namespaces by inode number, and another lab would reuse those numbers at once. */
-const LEFTOVERS = "test/lab/leftovers.test.ts";
+const LEFTOVERS = "test/e2e/mesh/lab/leftovers.test.ts";
 
 export const SUITES = {
   lint: { command: "make --no-print-directory lint", weight: 2 },
-  unit: { paths: ["src", "test/house", "test/fuzz"], weight: 2, defaults: { FUZZ_SEED: "20261217" } },
+  unit: {
+    paths: ["src", "test/repo/checks", "test/property/fuzz"],
+    weight: 2,
+    defaults: { FUZZ_SEED: "20261217" },
+  },
   e2e: {
-    paths: ["test/cluster/mesh.test.ts"],
+    paths: ["test/e2e/cluster/mesh.test.ts"],
     needs: [BUILD, KUBECTL, HELM, GO, NODES, LAST_IMAGE],
     weight: 2,
     lock: "cluster",
   },
-  "fault-table": { ...LAB, paths: ["test/fault-table"] },
-  lab: { ...LAB, paths: ["test/lab"], alone: [LEFTOVERS] },
-  "kernel-smoke": { ...(hasKernelWireguard() ? LAB : IN_GUEST), paths: ["test/kernel-smoke"] },
+  "fault-table": { ...LAB, paths: ["test/e2e/mesh/fault-table"] },
+  lab: { ...LAB, paths: ["test/e2e/mesh/lab"], alone: [LEFTOVERS] },
+  "kernel-smoke": { ...(hasKernelWireguard() ? LAB : IN_GUEST), paths: ["test/e2e/platform/kernel-smoke"] },
   kubernetes: onApiServer({}),
   compatibility: {
-    paths: ["test/compatibility"],
+    paths: ["test/e2e/release/compatibility"],
     split: true,
     weight: 2,
     needs: [BUILD, HELM, API_SERVER, LAST_RELEASE, NFT],
     // The release cannot write rules with every nft, so it gets the version that its image had.
     env: { PATH: `${CACHE}/kilomesh/nft/bookworm:${process.env.PATH}` },
   },
-  package: { paths: ["test/package"], weight: 2, needs: [KUBECTL] },
-  clustermesh: { ...LAB, paths: ["test/clustermesh"] },
-  contract: { paths: ["test/contract"] },
-  "linux-device": { ...SANDBOX, paths: ["test/linux-device"], needs: [BUILD, NFT], split: true },
-  linux: { paths: ["test/linux"], needs: [BUILD], unshare: ["--net", "--mount"] },
-  apiserver: { paths: ["test/apiserver"], needs: [HELM] },
-  docs: { paths: ["test/docs"], needs: [BUILD, KUBECTL, HELM] },
-  charts: { paths: ["test/charts"], needs: [HELM, "scripts/promtool.sh"] },
-  oracle: { paths: ["test/oracle"] },
+  package: { paths: ["test/e2e/release/package"], weight: 2, needs: [KUBECTL] },
+  clustermesh: { ...LAB, paths: ["test/integration/clustermesh"] },
+  contract: { paths: ["test/integration/kube/contract"] },
+  "linux-device": { ...SANDBOX, paths: ["test/integration/linux/device"], needs: [BUILD, NFT], split: true },
+  linux: { paths: ["test/integration/linux/host"], needs: [BUILD], unshare: ["--net", "--mount"] },
+  apiserver: { paths: ["test/integration/lab/apiserver"], needs: [HELM] },
+  docs: { paths: ["test/repo/docs"], needs: [BUILD, KUBECTL, HELM] },
+  charts: { paths: ["test/repo/charts"], needs: [HELM, "scripts/promtool.sh"] },
+  oracle: { paths: ["test/property/oracle"] },
   workflows: {
     command: '"$(scripts/tool.sh actionlint)" .github/workflows/*',
     needs: ["scripts/tool.sh actionlint"],
   },
 
-  "fault-table-long": { ...LAB, full: true, paths: ["test/fault-table-long"] },
-  examples: { ...LAB, full: true, paths: ["test/examples"] },
+  "fault-table-long": { ...LAB, full: true, paths: ["test/e2e/mesh/fault-table-long"] },
+  examples: { ...LAB, full: true, paths: ["test/integration/lab/examples"] },
   cluster: {
     full: true,
-    paths: ["test/cluster"],
+    paths: ["test/e2e/cluster"],
     // The hub in two-clusters.test.ts runs the default version on the old etcd.
     needs: [
       BUILD,
@@ -104,7 +108,7 @@ export const SUITES = {
   },
   "lab-real": {
     full: true,
-    paths: ["test/lab"],
+    paths: ["test/e2e/mesh/lab"],
     alone: [LEFTOVERS],
     split: true,
     weight: 2,
@@ -115,16 +119,19 @@ export const SUITES = {
     ...onApiServer({ KILOMESH_KUBERNETES: "1.29" }),
     full: true,
     // 1.29 has no admission policies, and the embedded API server imitates newer versions.
-    leaveOut: ["test/kubernetes/clustermesh-guard.test.ts", "test/kubernetes/differences.test.ts"],
+    leaveOut: [
+      "test/integration/kube/real/clustermesh-guard.test.ts",
+      "test/integration/kube/real/differences.test.ts",
+    ],
   },
   "kubernetes-1.37": { ...onApiServer({ KILOMESH_KUBERNETES: "1.37" }), full: true },
   "etcd-3.4": {
     ...onApiServer({ KILOMESH_ETCD: "3.4" }),
     full: true,
-    paths: ["test/kubernetes/contract.test.ts", "test/kubernetes/watch-list.test.ts"],
+    paths: ["test/integration/kube/real/contract.test.ts", "test/integration/kube/real/watch-list.test.ts"],
   },
-  faults: { ...LAB, full: true, paths: ["test/faults"] },
-  fuzz: { full: true, paths: ["test/fuzz"], weight: 2, defaults: { FUZZ: "30" } },
+  faults: { ...LAB, full: true, paths: ["test/integration/lab/faults"] },
+  fuzz: { full: true, paths: ["test/property/fuzz"], weight: 2, defaults: { FUZZ: "30" } },
   demos: {
     full: true,
     command: "bin/lab demo --once && bin/lab demo --clusters --once --api=real",
@@ -132,12 +139,22 @@ export const SUITES = {
     weight: 3,
     defaults: { KILOMESH_LAB_PATIENCE: "3" },
   },
-  image: { full: true, paths: ["test/image"], needs: [BUILD, GO, "scripts/install.sh image"], weight: 2 },
-  release: { full: true, paths: ["test/release"], needs: [GO, HELM, "scripts/install.sh image"], weight: 2 },
-  guest: { full: true, paths: ["test/guest"], needs: [GUEST], weight: 2, lock: "guest" },
+  image: {
+    full: true,
+    paths: ["test/e2e/platform/image"],
+    needs: [BUILD, GO, "scripts/install.sh image"],
+    weight: 2,
+  },
+  release: {
+    full: true,
+    paths: ["test/e2e/release/publish"],
+    needs: [GO, HELM, "scripts/install.sh image"],
+    weight: 2,
+  },
+  guest: { full: true, paths: ["test/integration/lab/guest"], needs: [GUEST], weight: 2, lock: "guest" },
   "cluster-v2": {
     full: true,
-    paths: ["test/cluster-v2"],
+    paths: ["test/e2e/platform/cluster-v2"],
     needs: [GUEST, GO, NODES],
     weight: 3,
     lock: "guest",
@@ -145,20 +162,20 @@ export const SUITES = {
   "kernel-drivers": {
     ...IN_GUEST,
     full: true,
-    paths: ["test/linux", "test/linux-device"],
+    paths: ["test/integration/linux/host", "test/integration/linux/device"],
     // These do not depend on the kind of WireGuard device, and emulation is slow.
     leaveOut: ["firewall", "foreign-firewalls", "hung", "nft-versions", "packets", "start", "stay-clean"].map(
-      (name) => `test/linux-device/${name}.test.ts`,
+      (name) => `test/integration/linux/device/${name}.test.ts`,
     ),
   },
   // Five hosts in one emulated machine are slow enough by themselves.
-  kernel: { ...IN_GUEST, full: true, paths: ["test/kernel"], weight: Infinity },
+  kernel: { ...IN_GUEST, full: true, paths: ["test/e2e/platform/kernel"], weight: Infinity },
 };
 
 /** @param env selects versions, as scripts/kubernetes.sh describes */
 function onApiServer(env) {
   const provide = [...Object.entries(env).map((variable) => variable.join("=")), API_SERVER].join(" ");
-  return { paths: ["test/kubernetes"], split: true, needs: [BUILD, KUBECTL, HELM, provide], env };
+  return { paths: ["test/integration/kube/real"], split: true, needs: [BUILD, KUBECTL, HELM, provide], env };
 }
 
 function hasKernelWireguard() {

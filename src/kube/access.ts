@@ -1,6 +1,6 @@
 /**
  * What each program of ours may do at an API server: all that it uses, and nothing else. The charts, the accounts that kgctl makes, and the
- * lab's users have their roles from here or are compared with it (test/house/charts.test.ts).
+ * lab's users have their roles from here or are compared with it (test/repo/checks/charts.test.ts).
  */
 import { ACCEPT_CONFIG_MAP, ACCEPT_NAMESPACE, EVENTS_LEASE, EVENTS_LEASE_NAMESPACE } from "../mesh/index.ts";
 

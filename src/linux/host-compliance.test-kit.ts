@@ -1,6 +1,6 @@
 /**
  * What every host driver promises, as tests: run against the twin (host-memory.test.ts) and, in network namespaces, against the kernel
- * (test/linux/host.test.ts). A subject is a host with a private link that carries 10.0.0.1/24 and fd00::1/64, and no mesh link.
+ * (test/integration/linux/host/host.test.ts). A subject is a host with a private link that carries 10.0.0.1/24 and fd00::1/64, and no mesh link.
  */
 import assert from "node:assert/strict";
 import { afterEach, beforeEach, describe, it } from "node:test";

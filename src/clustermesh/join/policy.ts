@@ -1,7 +1,7 @@
 /**
  * What the API server of a cluster itself refuses to a hub, since a bad one must not be trusted (W28): every Peer that is not of its mesh, whether it
  * would make, change, relabel or delete it, and every prefix that the cluster does not accept. The rule is that of `readAcceptance` in `mesh`, in CEL;
- * test/kubernetes compares the two.
+ * test/integration/kube/real compares the two.
  *
  * Two policies, because one with a parameter does nothing while the ConfigMap is missing: then everything is accepted, but only in Peers of the mesh.
  */

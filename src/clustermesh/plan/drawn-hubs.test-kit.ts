@@ -6,7 +6,7 @@ import { meshIdOf } from "./identity.ts";
 import type { ClusterId, ClustersPlan, ClusterView, PlanInput } from "./model.ts";
 import { address, entry, idOf, key, mesh, node, view } from "./plan.test-kit.ts";
 
-/** Few enough for `make check`; the values are few too, so each run meets many cases. For a night: FUZZ=1000, as in test/fuzz. */
+/** Few enough for `make check`; the values are few too, so each run meets many cases. For a night: FUZZ=1000, as in test/property/fuzz. */
 export const RUNS = { numRuns: 25 * Number(process.env.FUZZ ?? 1) };
 
 export const CLUSTERS = ["a", "b", "c", "d"] as const;

@@ -1,4 +1,4 @@
-/** One bad object harms only itself: what random meshes found (test/fuzz). */
+/** One bad object harms only itself: what random meshes found (test/property/fuzz). */
 import assert from "node:assert/strict";
 import test from "node:test";
 import { f3, K3, KP, key, node, p1, peer } from "../fixtures.test-kit.ts";

@@ -1,0 +1,96 @@
+/** Installing, upgrading and removing the chart, as people do. */
+import { execFile } from "node:child_process";
+import { promisify } from "node:util";
+import { RELEASED } from "../release/compatibility/released.ts";
+import type { RealCluster } from "./cluster.ts";
+
+const RELEASE = "kilomesh";
+const NAMESPACE = "kube-system";
+
+/** For kubectl. */
+export const IN_NAMESPACE = ["--namespace", NAMESPACE];
+export const AGENTS = `daemonset/${RELEASE}`;
+
+const IMAGE = ["image.repository=kilomesh.local/kilomesh", "image.tag=test", "image.pullPolicy=Never"];
+
+/** Installs the mesh, or again what is missing of it, and waits until every pod of it is ready. @param values `name=value`, as for --set */
+export function install(cluster: RealCluster, ...values: readonly string[]): Promise<void> {
+  return installChart(cluster, `${CHARTS}/kilomesh`, settings([serverOf(cluster), ...values]));
+}
+
+/** As `install`, with the values for kubeadm's clusters, and what these have for kube-proxy: a kubeconfig that each pod completes by its own account. */
+export async function installLikeKubeadm(cluster: RealCluster, ...values: readonly string[]): Promise<void> {
+  const account = "/var/run/secrets/kubernetes.io/serviceaccount";
+  const server = { server: cluster.kubernetes.url, "certificate-authority": `${account}/ca.crt` };
+  const kubeconfig = {
+    apiVersion: "v1",
+    kind: "Config",
+    clusters: [{ name: "default", cluster: server }],
+    users: [{ name: "default", user: { tokenFile: `${account}/token` } }],
+    contexts: [{ name: "default", context: { cluster: "default", user: "default" } }],
+    "current-context": "default",
+  };
+  await cluster.apply({
+    apiVersion: "v1",
+    kind: "ConfigMap",
+    metadata: { name: "kube-proxy", namespace: NAMESPACE },
+    data: { "kubeconfig.conf": JSON.stringify(kubeconfig) },
+  });
+  const chart = `${CHARTS}/kilomesh`;
+  await installChart(cluster, chart, [`--values=${chart}/kubeadm.yaml`, ...settings(values)]);
+}
+
+/** As `install`, with the chart and the image of the last release. */
+export function installLastVersion(cluster: RealCluster): Promise<void> {
+  return installChart(
+    cluster,
+    `${RELEASED}/charts/kilomesh`,
+    settings([serverOf(cluster), "image.tag=released"]),
+  );
+}
+
+/** Upgrades it as docs/install.md says, with Helm's default wait. */
+export async function upgrade(cluster: RealCluster, ...values: readonly string[]): Promise<void> {
+  const words = ["upgrade", RELEASE, `${CHARTS}/kilomesh`, "--reset-then-reuse-values"];
+  await helm(cluster, NAMESPACE, ...words, ...WAIT, ...settings([...IMAGE, ...values]));
+}
+
+/** Asks the agent of every node whether its mesh stands. */
+export async function test(cluster: RealCluster): Promise<void> {
+  await helm(cluster, NAMESPACE, "test", RELEASE, PATIENCE);
+}
+
+/** Removes it, and waits until that is done. */
+export async function uninstall(cluster: RealCluster): Promise<void> {
+  await helm(cluster, NAMESPACE, "uninstall", RELEASE, ...WAIT);
+}
+
+/** Installs the controller that joins clusters, and waits until it runs. */
+export async function installController(cluster: RealCluster, ...values: readonly string[]): Promise<void> {
+  const chart = ["install", "clustermesh", `${CHARTS}/clustermesh`, "--create-namespace"];
+  await helm(cluster, "kilo-system", ...chart, ...WAIT, ...settings([...IMAGE, ...values]));
+}
+
+const CHARTS = `${process.cwd()}/charts`;
+
+const PATIENCE = "--timeout=5m";
+const WAIT = ["--wait", PATIENCE];
+
+/** @param flags for helm, beside those for the image */
+async function installChart(cluster: RealCluster, chart: string, flags: readonly string[]): Promise<void> {
+  const all = [...WAIT, ...settings(IMAGE), ...flags];
+  await helm(cluster, NAMESPACE, "upgrade", "--install", RELEASE, chart, ...all);
+}
+
+function serverOf({ kubernetes }: RealCluster): string {
+  return `api.server=${kubernetes.url}`;
+}
+
+function settings(values: readonly string[]): string[] {
+  return values.flatMap((value) => ["--set", value]);
+}
+
+async function helm(cluster: RealCluster, namespace: string, ...args: readonly string[]): Promise<void> {
+  const { stdout } = await promisify(execFile)("sh", ["scripts/helm.sh"]);
+  await cluster.run(stdout.trim(), [`--namespace=${namespace}`, ...args]);
+}

@@ -1,0 +1,122 @@
+/** One pod on every node, which serves the node's name over HTTP; and its network, to ping from. */
+import { execute, run, type Site } from "../../../src/lab/command.ts";
+import type { LabHost } from "../../../src/lab/index.ts";
+import { type RealCluster, until } from "./cluster.ts";
+import { BUSYBOX } from "./node-files.ts";
+
+export interface ProbePod {
+  readonly name: string;
+  readonly node: string;
+  readonly address: string;
+  /** The pod's network with the files of its host. */
+  readonly site: Site;
+}
+
+const LABELS = { app: "probe" };
+const PROBE_PORT = 8080;
+
+const PROBES = {
+  apiVersion: "apps/v1",
+  kind: "DaemonSet",
+  metadata: { name: "probe", namespace: "default" },
+  spec: {
+    selector: { matchLabels: LABELS },
+    template: {
+      metadata: { labels: LABELS },
+      spec: {
+        tolerations: [{ operator: "Exists" }],
+        terminationGracePeriodSeconds: 1,
+        containers: [
+          {
+            name: "probe",
+            image: BUSYBOX,
+            imagePullPolicy: "Never",
+            command: ["sh", "-c", `echo $NODE >/www/index.html; exec httpd -f -p ${PROBE_PORT} -h /www`],
+            env: [{ name: "NODE", valueFrom: { fieldRef: { fieldPath: "spec.nodeName" } } }],
+          },
+        ],
+      },
+    },
+  },
+};
+
+interface PodObject {
+  readonly metadata: { readonly name: string };
+  readonly spec: { readonly nodeName: string };
+  readonly status: {
+    readonly podIP?: string;
+    readonly containerStatuses?: readonly { readonly ready: boolean; readonly containerID?: string }[];
+  };
+}
+
+/** They are one service, too, at port 80. */
+const SERVICE = {
+  apiVersion: "v1",
+  kind: "Service",
+  metadata: { name: "probe", namespace: "default" },
+  spec: { selector: LABELS, ports: [{ port: 80, targetPort: PROBE_PORT }] },
+};
+
+/** Makes them where they are not there yet, and waits until one runs on each node. */
+export async function startProbes(cluster: RealCluster): Promise<readonly ProbePod[]> {
+  await cluster.apply(PROBES, SERVICE);
+  let probes: readonly ProbePod[] = [];
+  await until("a pod runs on each node", async () => {
+    const found = await Promise.all((await readyPods(cluster)).map((pod) => probeOf(cluster, pod)));
+    probes = found.filter((probe) => probe !== undefined);
+    return probes.length === cluster.hosts.length;
+  });
+  return probes;
+}
+
+/** Removes them, and waits until they are gone. */
+export async function removeProbes(cluster: RealCluster): Promise<void> {
+  await cluster.kubectl(["delete", "daemonset,service", "probe", "--cascade=foreground", "--wait"]);
+}
+
+async function readyPods({ kubernetes }: RealCluster): Promise<readonly PodObject[]> {
+  const path = "/api/v1/namespaces/default/pods?labelSelector=app%3Dprobe";
+  const { items } = (await kubernetes.expect("GET", path)) as { items: readonly PodObject[] };
+  return items.filter((pod) => pod.status.containerStatuses?.every(({ ready }) => ready));
+}
+
+/** Undefined where it does not run: after a reboot its Node object tells of the old container for a while. */
+async function probeOf(cluster: RealCluster, pod: PodObject): Promise<ProbePod | undefined> {
+  const node = pod.spec.nodeName;
+  const id = pod.status.containerStatuses?.[0]?.containerID?.replace("containerd://", "") ?? "";
+  const site = await networkOf(cluster, cluster.lab.host(node), id);
+  return site && { name: pod.metadata.name, node, address: pod.status.podIP ?? "", site };
+}
+
+/** A process on the host that has entered the container's network and nothing else of it, so that the machine's tools run there. */
+async function networkOf(
+  { programs }: RealCluster,
+  host: LabHost,
+  container: string,
+): Promise<Site | undefined> {
+  const tasks = await host.run([`${programs.containerd}/ctr`, "-n", "k8s.io", "tasks", "ls"]);
+  const inner = new RegExp(`^${container}\\s+(\\d+)\\s+RUNNING`, "m").exec(tasks)?.[1];
+  if (inner === undefined) return undefined;
+  const holder = await host.startDaemon("probe", ["nsenter", "-t", inner, "-n", "--", "sleep", "infinity"]);
+  return { name: `a pod on ${host.name}`, pid: holder.pid, guests: host.site.guests };
+}
+
+/** Whether one ping from a pod or host is answered within two seconds. */
+export async function pings({ site }: Pick<ProbePod, "site">, address: string): Promise<boolean> {
+  return (await execute(site, ["ping", "-c", "1", "-W", "2", address])).status === 0;
+}
+
+/** So many that each of a handful of endpoints, chosen by chance, answers one of them: a miss in a million runs. */
+const REQUESTS = 60;
+
+/** Each request by a connection of its own, as kube-proxy chooses once for each. */
+const ASK = `for (let i = 0; i < ${REQUESTS}; i += 1)
+  require("node:http").get(process.argv[1], { agent: false, timeout: 5000 }, (reply) => reply.pipe(process.stdout))
+    .on("timeout", function () { this.destroy(); })
+    .on("error", (error) => console.log(error.message));`;
+
+/** The different answers that a pod or host gets from a URL, sorted; reasons where there is none. */
+export async function answersTo({ site }: Pick<ProbePod, "site">, url: string): Promise<readonly string[]> {
+  const lines = (await run(site, [process.execPath, "-e", ASK, url])).trim().split("\n");
+  return [...new Set(lines)].sort();
+}

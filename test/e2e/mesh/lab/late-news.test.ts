@@ -1,0 +1,53 @@
+/** Agents that hear of each other late, as on a busy machine: `lab run` judges the mesh, not the way to it. */
+import assert from "node:assert/strict";
+import { mkdirSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { after, before, test } from "node:test";
+import { apiOfEnvironment } from "../../../../src/lab/api-server.ts";
+import { runScenario } from "../../../../src/lab/run/run.ts";
+import { planOf } from "../../../../src/lab/scenario-file/index.ts";
+
+/** Milliseconds by which what a kg writes into its Node is late: probes of paths begin within some hundred. */
+const LATE = 2000;
+
+/** Loaded into every kg before its program. */
+const PRELOAD = `
+const https = require("node:https");
+const { request } = https;
+https.request = (...call) => {
+  const made = request(...call);
+  const end = made.end.bind(made);
+  if (made.method === "PATCH") made.end = (...last) => (setTimeout(end, ${LATE}, ...last), made);
+  return made;
+};
+`;
+
+const preload = join(process.cwd(), ".build", `late-news.${process.pid}.cjs`);
+
+before(() => {
+  mkdirSync(join(process.cwd(), ".build"), { recursive: true });
+  writeFileSync(preload, PRELOAD);
+});
+
+after(() => rmSync(preload, { force: true }));
+
+test("what a host sends to another one's LAN before their agents know each other is not called a leak", async () => {
+  const plan = planOf({
+    name: "late news",
+    places: [
+      { name: "north", lan: "10.1.0.0/24", hosts: [{ name: "north-1", public: "203.0.113.11" }] },
+      { name: "south", lan: "10.2.0.0/24", hosts: [{ name: "south-1", public: "203.0.113.21" }] },
+    ],
+  });
+  const { error, failures, looks } = await runScenario(plan, {
+    program: join(process.cwd(), "dist/lab.cjs"),
+    kg: ["env", `NODE_OPTIONS=--require=${preload}`, join(process.cwd(), "bin/kg")],
+    api: apiOfEnvironment(process.env),
+    wireguard: "userspace",
+    steps: { begin: () => undefined, note: () => undefined, end: () => undefined },
+    signal: new AbortController().signal,
+    show: async () => undefined,
+  });
+  assert.deepEqual([error, failures], [undefined, []]);
+  assert.ok((looks[0]?.took ?? 0) > LATE / 2, "they called each other before");
+});

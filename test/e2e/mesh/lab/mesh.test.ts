@@ -1,0 +1,170 @@
+import assert from "node:assert/strict";
+import { after, before, describe, test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import {
+  allPairs,
+  applyFault,
+  crossPairs,
+  describeFailures,
+  fingerprint,
+  Lab,
+  type PathEnd,
+  waitForPaths,
+  waitUntilStill,
+} from "../../../../src/lab/index.ts";
+import { THREE_PLACES, threePlacesPlans } from "./stand-in.ts";
+import { standInOptions } from "./support.ts";
+
+const MESH_PREFIXES = ["10.244.0.0/16", "10.4.0.0/16"];
+
+describe("a lab of three places", () => {
+  let lab: Lab;
+  let pods: PathEnd[];
+
+  before(async () => {
+    lab = await Lab.start(THREE_PLACES, await standInOptions(threePlacesPlans()));
+    await lab.startKg([]);
+    pods = await lab.addPodOnEveryNode();
+  });
+
+  after(() => lab?.stop());
+
+  test("every pod reaches every pod and every node's internal address", async () => {
+    const nodes = await Promise.all(lab.nodes.map((node) => lab.hostEnd(node)));
+    const paths = [...allPairs(pods), ...crossPairs(pods, nodes)];
+    const checked = await waitForPaths(paths, { deadline: 60_000 });
+    assert.equal(describeFailures(checked), "");
+    assert.equal(checked.length, 15);
+  });
+
+  test("pods have the MTU and an address of the range that the CNI file says", () => {
+    assert.deepEqual(
+      pods.map((pod) => [pod.address, pod.mtu]),
+      [
+        ["10.244.1.2", 1420],
+        ["10.244.2.2", 1420],
+        ["10.244.3.2", 1420],
+      ],
+    );
+  });
+
+  test("a packet that is too long for the pod's link is refused, not fragmented", async () => {
+    const [from, to] = pods;
+    assert.ok(from !== undefined && to !== undefined);
+    const result = await from.prober.pings(to.address, 1421, 300);
+    assert.equal(result.ok, false);
+    assert.match(result.reason ?? "", /too long/);
+  });
+
+  test("a stream through the mesh loses nothing while nothing happens, and shows a cut", async () => {
+    const [pod] = lab.host("n1").pods;
+    assert.ok(pod !== undefined);
+    const quiet = await lab.stream(pod, "10.244.2.2");
+    await sleep(1000);
+    const undisturbed = await quiet.stop();
+    assert.equal(undisturbed.lost, 0);
+    assert.ok(undisturbed.sent >= 30, `only ${undisturbed.sent} pings`);
+
+    const stream = await lab.stream(pod, "10.244.2.2");
+    const since = Date.now();
+    const heal = await applyFault(lab, { fault: "drop", from: "n1", protocol: "udp" });
+    await sleep(500);
+    await heal();
+    const lasted = Date.now() - since;
+    await sleep(500);
+    const disturbed = await stream.stop();
+    assert.ok(
+      disturbed.lost >= 20 && disturbed.lost <= lasted / 10 + 20,
+      `lost ${disturbed.lost} in ${lasted} ms`,
+    );
+    assert.ok(
+      disturbed.longestGap >= 400 && disturbed.longestGap < lasted + 1000,
+      `gap ${disturbed.longestGap}`,
+    );
+  });
+
+  test("a cut host is unreachable while cut and reachable again after", async () => {
+    const [from, to] = pods;
+    assert.ok(from !== undefined && to !== undefined);
+    const heal = await applyFault(lab, { fault: "cut", host: "s1" });
+    assert.equal((await from.prober.pings(to.address, 1420, 500)).ok, false);
+    await heal();
+    const [checked] = await waitForPaths([{ from, to }], { deadline: 60_000 });
+    assert.equal(checked?.result.ok, true);
+  });
+
+  test("between places no mesh address is seen, and the capture would have seen one", async () => {
+    const capture = await lab.captureLeaks(MESH_PREFIXES);
+    await waitForPaths(allPairs(pods), { deadline: 60_000 });
+    assert.deepEqual(capture.packets(), []);
+    await lab
+      .host("n1")
+      .run(["ip", "route", "add", "10.244.99.0/24", "via", "192.0.2.1", "dev", "eth0", "onlink"]);
+    await lab.host("n1").execute(["ping", "-c", "1", "-W", "0.2", "10.244.99.1"]);
+    const leaks = await capture.stop();
+    assert.match(leaks.join("\n"), /203\.0\.113\.11 > 10\.244\.99\.1/);
+  });
+
+  test("the node behind NAT is seen as its router, at the port that it uses", async () => {
+    const endpoints = await lab.host("n1").run(["wg", "show", "kilo0", "endpoints"]);
+    assert.match(endpoints, /198\.51\.100\.7:51820/);
+  });
+
+  test("hosts do not see each other's files, processes or names", async () => {
+    const seen = await lab
+      .host("n1")
+      .run(["sh", "-c", "hostname; ls /run/wireguard; ls /etc/cni/net.d; ls -d /etc/kubernetes"]);
+    assert.equal(seen, "n1\nkilo0.sock\n10-kilo.conflist\n/etc/kubernetes\n");
+    assert.equal(lab.host("n1").processes("wireguard-go").length, 1);
+  });
+
+  test("a host at rest looks the same, and differs after a change", async () => {
+    await waitUntilStill(lab.nodes, { quiet: 400 });
+    const n1 = lab.host("n1");
+    const before = await fingerprint(n1);
+    for (let look = 0; look < 10; look += 1) assert.equal(await fingerprint(n1), before);
+    await n1.run(["ip", "route", "add", "10.99.0.0/24", "dev", "kilo0"]);
+    assert.notEqual(await fingerprint(n1), before);
+  });
+
+  test("wireguard-go is killed on one host only", async () => {
+    assert.equal(lab.host("s1").signalProcesses("wireguard-go", "SIGKILL"), 1);
+    // Its end takes its device down, for which it may have to wait.
+    for (
+      const deadline = Date.now() + 15_000;
+      lab.host("s1").processes("wireguard-go").length > 0;
+      await sleep(50)
+    )
+      assert.ok(Date.now() < deadline, "it lives");
+    assert.equal(lab.host("n1").processes("wireguard-go").length, 1);
+    await lab.host("s1").restartKg();
+    // Not h1: it is behind NAT and keeps its old session for 15 s before it calls again; `kg` does better, the stand-in does not.
+    const checked = await waitForPaths(allPairs(pods.slice(0, 2)), { deadline: 60_000 });
+    assert.equal(describeFailures(checked), "");
+  });
+
+  test("a host that lost power comes back with its disk, its kg and its pods", async () => {
+    const h1 = lab.host("h1");
+    await h1.run(["sh", "-c", "echo kept >/var/lib/kilo/mark; echo gone >/run/mark"]);
+    await h1.reboot();
+    assert.equal(
+      await h1
+        .run(["sh", "-c", "cat /var/lib/kilo/mark; ls /run"])
+        .then((text) => /kept/.test(text) && !/mark/.test(text)),
+      true,
+    );
+    const ends = lab.nodes.flatMap((node) => node.pods);
+    const checked = await waitForPaths(allPairs(ends), { deadline: 60_000 });
+    assert.equal(describeFailures(checked), "");
+  });
+
+  test("a pod that is removed gives its address back", async () => {
+    const n1 = lab.host("n1");
+    const extra = await n1.addPod("extra");
+    assert.match(extra.address, /^10\.244\.1\.\d+$/);
+    const leases = "/var/lib/cni/networks/kilo";
+    assert.ok((await n1.run(["ls", leases])).includes(extra.address));
+    await n1.removePod("extra");
+    assert.ok(!(await n1.run(["ls", leases])).includes(extra.address));
+  });
+});

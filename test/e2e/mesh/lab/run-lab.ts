@@ -1,0 +1,42 @@
+/** Runs the built `lab` program to its end. */
+import assert from "node:assert/strict";
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { REPORT_SCHEMA, type Report } from "../../../../src/lab/run/report-schema.ts";
+import { mistakesOf, pathText } from "../../../../src/lab/scenario-file/index.ts";
+
+interface Run {
+  readonly status: number | null;
+  readonly stdout: string;
+  readonly stderr: string;
+}
+
+export async function lab(args: readonly string[], input = "", environment = {}): Promise<Run> {
+  const env = { ...process.env, ...environment };
+  const child = spawn(process.execPath, ["dist/lab.cjs", ...args], { env });
+  const run = { stdout: "", stderr: "" };
+  child.stdout.on("data", (data: Buffer) => {
+    run.stdout += data.toString();
+  });
+  child.stderr.on("data", (data: Buffer) => {
+    run.stderr += data.toString();
+  });
+  child.stdin.end(input);
+  const [status] = (await once(child, "close")) as [number | null];
+  return { status, ...run };
+}
+
+/** Runs an example, and gives its report, whose shape is the published one. */
+export async function report(name: string): Promise<Report> {
+  const { status, stdout, stderr } = await lab(["run", `docs/examples/lab/${name}.yaml`, "-o", "json"]);
+  assert.notEqual(stdout, "", stderr);
+  const seen = JSON.parse(stdout) as Report;
+  const misshapen = mistakesOf(REPORT_SCHEMA, seen).map(
+    ({ path, message }) => `${pathText(path)} ${message}`,
+  );
+  assert.deepEqual(misshapen, []);
+  assert.deepEqual([seen.failures, seen.error], [[], undefined]);
+  assert.deepEqual([status, seen.ok], [0, true]);
+  assert.doesNotMatch(stdout, /privateKey|presharedKey/);
+  return seen;
+}

@@ -1,0 +1,119 @@
+/** A rollout from the last release's agents to today's and back, under traffic. The tests build on each other. */
+import assert from "node:assert/strict";
+import { after, before, describe, test } from "node:test";
+import {
+  allPairs,
+  connectPeers,
+  DEMO,
+  DEMO_KG_FLAGS,
+  Lab,
+  type LabHost,
+  type Path,
+  waitUntilStill,
+} from "../../../../src/lab/index.ts";
+import { eventually, PATIENCE } from "../../mesh/fault-table/mesh.ts";
+import {
+  assertExtends,
+  assertIncludes,
+  assertNoLoss,
+  assertPaths,
+  CURRENT,
+  httpGet,
+  metricTypes,
+  RELEASED,
+} from "./released.ts";
+
+const PORT = 1107;
+
+describe("agents of the last release and today's", () => {
+  let lab: Lab;
+  let paths: Path[];
+  let stored: unknown;
+  let metrics: string[];
+
+  before(async () => {
+    lab = await Lab.start(DEMO, { program: `${CURRENT}/dist/lab.cjs`, kg: [`${RELEASED}/bin/kg`] });
+    const [pods] = await Promise.all([
+      lab.addPodOnEveryNode(PATIENCE),
+      lab.startKg([...DEMO_KG_FLAGS, "--wireguard=userspace"]),
+    ]);
+    await assertPaths(allPairs(pods));
+    paths = allPairs([...pods, ...(await connectPeers(lab, DEMO_KG_FLAGS))]);
+    await assertPaths(paths);
+    await waitUntilStill(lab.nodes);
+    stored = await storedState();
+    metrics = await metricTypes(lab.host("north-1"), PORT);
+  });
+  after(() => lab?.stop());
+
+  test("upgrading a leader in one location and a follower in another loses no packet", () =>
+    rollOut(CURRENT, "north-1", "south-2"));
+
+  test("upgrading the rest loses no packet", () => rollOut(CURRENT, "north-2", "south-1", "home-1"));
+
+  test("keys, CNI files, links, routes, annotations and Peers are unchanged", async () => {
+    assertExtends(await storedState(), stored);
+  });
+
+  test("metrics and HTTP routes are still served", async () => {
+    const node = lab.host("north-1");
+    assertIncludes(await metricTypes(node, PORT), metrics);
+    for (const path of ["/health", "/livez", "/readyz"])
+      assert.notEqual(await httpGet(node, PORT, path), undefined, path);
+  });
+
+  test("rolling some back loses no packet", () => rollOut(RELEASED, "north-1", "south-2"));
+
+  test("each version hands a location over to the other", async () => {
+    for (const name of ["north-2", "south-2"]) {
+      await lab.controlPlane.patchNode(name, {
+        metadata: { annotations: { "kilo.squat.ai/leader": "true" } },
+      });
+      await eventually(`${name} leads`, async () =>
+        /^kilo_leader 1$/m.test((await httpGet(lab.host(name), PORT, "/metrics")) ?? ""),
+      );
+    }
+    await waitUntilStill(lab.nodes);
+    // The laptop's static file still names the former leaders.
+    await assertPaths(paths.filter(({ from, to }) => from.name !== "laptop" && to.name !== "laptop"));
+  });
+
+  test("today's clean-up removes what the released agent left", async () => {
+    const node = lab.host("south-2");
+    const traces = () =>
+      node.run(["sh", "-c", "ip link; ip route show table all; nft list tables; ls /etc/cni/net.d"]);
+    await node.stopKg();
+    assert.match(await traces(), /kilo0.*kilomesh.*10-kilo/s);
+    await node.run([`${CURRENT}/bin/kg`, "clean-up", ...node.kgFlags]);
+    assert.doesNotMatch(await traces(), /kilo|unreachable/);
+  });
+
+  async function rollOut(version: string, ...names: readonly string[]) {
+    await assertNoLoss(lab, async () => {
+      for (const name of names) await replaceAgent(lab.host(name), version);
+      await waitUntilStill(lab.nodes);
+    });
+    await assertPaths(paths);
+  }
+
+  async function replaceAgent(node: LabHost, version: string) {
+    await node.stopKg();
+    await node.startKg({ ...node.kgOptions, command: [`${version}/bin/kg`] });
+    await eventually(
+      `${node.name} is ready`,
+      async () => (await httpGet(node, PORT, "/readyz")) !== undefined,
+    );
+    assert.ok((await node.run(["ps", "-ewwo", "args"])).includes(`${version}/bin/../dist/`));
+  }
+
+  async function storedState() {
+    const script =
+      "sha256sum /var/lib/kilo/key; cat /etc/cni/net.d/*; ip -4 -o addr; ip -4 route show table all; ip rule; wg show all allowed-ips | sort";
+    const { items } = await lab.controlPlane.objects();
+    const changing = /^(resourceVersion|managedFields|status)$|\/(last-seen|agent|discovered-endpoints)$/;
+    return {
+      hosts: await Promise.all(lab.nodes.map((node) => node.run(["sh", "-ec", script]))),
+      objects: JSON.parse(JSON.stringify(items, (key, value) => (changing.test(key) ? undefined : value))),
+    };
+  }
+});

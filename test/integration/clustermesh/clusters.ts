@@ -1,0 +1,297 @@
+/** For tests of the controller: clusters that are embedded API servers, with nodes as their agents describe them, and a hub that joins them. */
+import { createHash } from "node:crypto";
+import { Controller } from "../../../src/clustermesh/controller/controller.ts";
+import { createControllerMetrics } from "../../../src/clustermesh/controller/metrics.ts";
+import {
+  CLUSTER_MESH_CRD,
+  CLUSTER_MESHES,
+  type ClusterEntry,
+  type ClusterMeshObject,
+  createHeldPeerReader,
+} from "../../../src/clustermesh/index.ts";
+import {
+  type Clock,
+  type ClusterConfig,
+  createKubeClient,
+  PEER_CRD,
+  systemClock,
+} from "../../../src/kube/index.ts";
+import {
+  type Access,
+  type ApiObject,
+  type ApiServer,
+  type Certificates,
+  type JsonMap,
+  startApiServer,
+  type User,
+} from "../../../src/lab/apiserver/index.ts";
+import { createLogger } from "../../../src/telemetry/index.ts";
+
+const NAMESPACE = "kilo";
+const MESH = { apiVersion: "kilo.squat.ai/v1alpha1", kind: "ClusterMesh", namespace: NAMESPACE } as const;
+const PEER = { apiVersion: "kilo.squat.ai/v1alpha1", kind: "Peer" } as const;
+
+/** Longest wait for something that has to come; a busy machine needs some of it. */
+const PATIENCE_MS = 30_000;
+
+export interface TestCluster {
+  readonly name: string;
+  /** The second byte of its addresses: pods in 10.N.0.0/16, tunnel addresses in 100.64.N.0/24. */
+  readonly number: number;
+  readonly api: ApiServer;
+  /** Of its own CA; without them it speaks in clear. */
+  readonly certificates?: Certificates | undefined;
+  /** Tokens that are taken; the controller gets the one of the kubeconfig. */
+  readonly tokens: Record<string, User>;
+  /** What nobody may do there: `patch peers`; or not by one token: `first list nodes`. */
+  readonly refuses: Set<string>;
+  /** `USER VERB RESOURCE` of every request; the user is named after the token. */
+  readonly asked: string[];
+  /** Called with each, before it is answered. */
+  onRequest: (request: string) => void;
+  /** Names of its Peers. */
+  peers(): string[];
+  peer(name: string): ApiObject | undefined;
+  addNode(name: string, more?: Readonly<Record<string, string>>): void;
+  removeNode(name: string): void;
+}
+
+/** A cluster as a mesh names it. */
+export interface Member {
+  readonly cluster: TestCluster;
+  /** @default the cluster's own name */
+  readonly entry?: string;
+  /** @default the cluster's own name */
+  readonly secret?: string;
+}
+
+export interface Hub extends TestCluster {
+  /** Writes the Secret with the kubeconfig of a cluster. */
+  putSecret(cluster: TestCluster, more?: { token?: string; name?: string; namespace?: string }): void;
+  /** Makes a mesh, or changes its members. */
+  putMesh(name: string, members: readonly Member[], namespace?: string): void;
+  /** Asks for its end, as `kubectl delete` does. */
+  removeMesh(name: string): Promise<void>;
+  mesh(name: string): ClusterMeshObject | undefined;
+}
+
+export interface Running {
+  readonly log: string[];
+  stop(): Promise<void>;
+  /** The value of a metric without labels, or the highest of all that it has. */
+  metric(name: string): number;
+  /** Turns writing on and off, as the Lease does. */
+  lead(leading: boolean): void;
+}
+
+/** Whose a token is. */
+export function userOf(token: string): User {
+  return { name: token, groups: ["system:masters"] };
+}
+
+/** Starts a cluster with nodes `NAME-1` … */
+export async function startCluster(
+  name: string,
+  number: number,
+  nodes = 2,
+  { certificates, port }: { certificates?: Certificates | undefined; port?: number } = {},
+): Promise<TestCluster> {
+  const tokens: Record<string, User> = { first: userOf("first") };
+  const asked: string[] = [];
+  const authorizer = ({ user, verb, resource }: Access) => {
+    const request = `${verb} ${resource}`;
+    asked.push(`${user.name} ${request}`);
+    cluster.onRequest(request);
+    return !cluster.refuses.has(request) && !cluster.refuses.has(`${user.name} ${request}`);
+  };
+  const api = await startApiServer({
+    tokens,
+    authorizer,
+    objects: [json(PEER_CRD)],
+    bookmarkInterval: 1_000,
+    ...(certificates === undefined ? {} : { tls: certificates.server }),
+    ...(port === undefined ? {} : { port }),
+  });
+  const cluster: TestCluster = {
+    ...{ name, number, api, certificates, tokens, asked, refuses: new Set<string>() },
+    onRequest: () => {},
+    peers: () => api.list(PEER.apiVersion, PEER.kind).map(({ metadata }) => metadata.name ?? ""),
+    peer: (peer) => api.get({ ...PEER, name: peer }),
+    addNode(node, annotations = {}) {
+      api.put(nodeObject(cluster, node, annotations));
+    },
+    removeNode(node) {
+      api.delete({ apiVersion: "v1", kind: "Node", name: node });
+    },
+  };
+  for (let index = 1; index <= nodes; index++) cluster.addNode(`${name}-${index}`);
+  return cluster;
+}
+
+/** Starts the cluster with the ClusterMeshes. */
+export async function startHub(name: string, number: number, nodes = 2): Promise<Hub> {
+  const cluster = await startCluster(name, number, nodes);
+  const { api } = cluster;
+  api.put(json(CLUSTER_MESH_CRD));
+  api.put({ apiVersion: "v1", kind: "Namespace", metadata: { name: NAMESPACE } });
+  return {
+    ...cluster,
+    putSecret(remote, { token = "first", name: secret = remote.name, namespace = NAMESPACE } = {}) {
+      const data = { kubeconfig: Buffer.from(kubeconfigOf(remote, token)).toString("base64") };
+      api.put({ apiVersion: "v1", kind: "Secret", metadata: { name: secret, namespace }, data });
+    },
+    putMesh(mesh, members, namespace = NAMESPACE) {
+      const clusters = members.map((member) => entryOf(member, member.cluster.name === name));
+      const { apiVersion, kind } = MESH;
+      const before = api.get({ apiVersion, kind, namespace, name: mesh });
+      const metadata = { ...before?.metadata, name: mesh, namespace };
+      api.put(json({ ...before, apiVersion, kind, metadata, spec: { clusters } }));
+    },
+    async removeMesh(mesh) {
+      const client = createKubeClient({ config: configOf(cluster) });
+      await client.delete(CLUSTER_MESHES, mesh, { namespace: NAMESPACE });
+      client.close();
+    },
+    mesh: (mesh) => api.get({ ...MESH, name: mesh }) as ClusterMeshObject | undefined,
+  };
+}
+
+/** Runs a controller in this process. */
+export function runController(
+  hub: TestCluster,
+  { leading = true, clock = systemClock, random = Math.random } = {},
+): Running {
+  const log: string[] = [];
+  const config = configOf(hub);
+  const connect = (to: ClusterConfig) => createKubeClient({ config: to });
+  const client = connect(config);
+  const metrics = createControllerMetrics();
+  let mayWrite = leading;
+  const controller = new Controller({
+    config,
+    hub: client,
+    mayWrite: () => mayWrite,
+    surroundings: {
+      ...{ clock, random, connect, acceptNamespace: "kube-system" },
+      lookUp: async () => ["127.0.0.1"],
+      log: createLogger({ level: "info", write: (line) => void log.push(line) }),
+      metrics,
+      readPeer: createHeldPeerReader(),
+    },
+  });
+  controller.start();
+  return {
+    log,
+    metric(name) {
+      const lines = metrics.registry.render().split("\n");
+      const found = lines.filter((line) => line.startsWith(`kilomesh_clustermesh_${name}`));
+      return Math.max(...found.map((line) => Number(line.split(" ").at(-1))));
+    },
+    lead(now) {
+      mayWrite = now;
+      if (now) controller.takeOver();
+    },
+    async stop() {
+      await controller.stop();
+      client.close();
+    },
+  };
+}
+
+/** Waits until it is so; the message says what was there instead. */
+export async function until<T>(what: string, look: () => T, isSo: (seen: T) => boolean): Promise<T> {
+  const deadline = Date.now() + PATIENCE_MS;
+  for (;;) {
+    const seen = look();
+    if (isSo(seen)) return seen;
+    if (Date.now() > deadline)
+      throw new Error(`${what}: still ${JSON.stringify(seen)} after ${PATIENCE_MS} ms`);
+    await sleep(20);
+  }
+}
+
+export function sleep(milliseconds: number): Promise<void> {
+  return new Promise((resolve) => setTimeout(resolve, milliseconds));
+}
+
+/** Time that runs so many times as fast, for what takes minutes. */
+export function fastClock(times: number): Clock {
+  const start = systemClock.now();
+  const begun = systemClock.elapsed();
+  const elapsed = () => (systemClock.elapsed() - begun) * times;
+  return {
+    elapsed,
+    now: () => start + elapsed(),
+    after: (milliseconds, callback) => systemClock.after(milliseconds / times, callback),
+  };
+}
+
+/** A key that is always the same for a text. */
+export function keyOf(text: string): string {
+  return createHash("sha256").update(text).digest("base64");
+}
+
+function configOf({ api }: TestCluster): ClusterConfig {
+  return { server: api.url, source: "the hub", credentials: () => ({ token: "first" }) };
+}
+
+function nodeObject(
+  cluster: TestCluster,
+  name: string,
+  annotations: Readonly<Record<string, string>>,
+): JsonMap {
+  const index = Number(name.split("-").at(-1));
+  const { number } = cluster;
+  const kilo = {
+    key: keyOf(name),
+    "wireguard-ip": `100.64.${number}.${index}/24`,
+    granularity: "full",
+    endpoint: `198.51.${number}.${index}:51820`,
+    "internal-ip": `192.168.${number}.${index}/24`,
+    "last-seen": String(Math.floor(Date.now() / 1000)),
+    ...annotations,
+  };
+  return {
+    apiVersion: "v1",
+    kind: "Node",
+    metadata: {
+      name,
+      annotations: Object.fromEntries(
+        Object.entries(kilo).map(([key, value]) => [`kilo.squat.ai/${key}`, value]),
+      ),
+    },
+    spec: { podCIDR: `10.${number}.${index}.0/24`, podCIDRs: [`10.${number}.${index}.0/24`] },
+    status: {
+      addresses: [
+        { type: "InternalIP", address: `192.168.${number}.${index}` },
+        { type: "ExternalIP", address: `198.51.${number}.${index}` },
+      ],
+    },
+  };
+}
+
+function entryOf(
+  { cluster, entry: name = cluster.name, secret = cluster.name }: Member,
+  local: boolean,
+): ClusterEntry {
+  const { number } = cluster;
+  const allowedNetworks = [`10.${number}.0.0/16`, `100.64.${number}.0/24`, `10.${100 + number}.0.0/16`];
+  return local
+    ? { name, local, allowedNetworks }
+    : { name, allowedNetworks, kubeconfigSecretRef: { name: secret, key: "kubeconfig" } };
+}
+
+export function kubeconfigOf({ api, certificates }: TestCluster, token: string): string {
+  const ca = certificates && Buffer.from(certificates.ca).toString("base64");
+  return JSON.stringify({
+    "current-context": "c",
+    contexts: [{ name: "c", context: { cluster: "c", user: "u" } }],
+    clusters: [{ name: "c", cluster: { server: api.url, "certificate-authority-data": ca } }],
+    users: [{ name: "u", user: { token } }],
+  });
+}
+
+/** As it goes over the wire: without what is undefined. */
+function json(value: unknown): JsonMap {
+  return JSON.parse(JSON.stringify(value));
+}

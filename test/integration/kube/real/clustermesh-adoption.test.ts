@@ -1,0 +1,101 @@
+/** Peers of the old operator on a real API server, which knows whose each field is. */
+import assert from "node:assert/strict";
+import { after, before, describe, it } from "node:test";
+import { applyPeer, removePeer, type Target } from "../../../../src/clustermesh/controller/write-peer.ts";
+import { PEER_LABELS, readHeldPeer } from "../../../../src/clustermesh/index.ts";
+import {
+  CUSTOM_RESOURCE_DEFINITIONS,
+  createKubeClient,
+  isNotFound,
+  type KubeClient,
+  PEER_CRD,
+  PEERS,
+  type RawObject,
+} from "../../../../src/kube/index.ts";
+import { until } from "./clustermesh-hub.ts";
+import { configOf, type RealServer, startServer } from "./servers.ts";
+
+const KEY = `${"A".repeat(42)}E=`;
+const LABELS = { [PEER_LABELS.mesh]: "m", [PEER_LABELS.source]: "a" };
+const ENDPOINT = { dnsOrIP: { ip: "203.0.113.1" }, port: 51820 };
+
+describe("kube-apiserver: Peers of the old operator", () => {
+  let server: RealServer;
+  let client: KubeClient;
+  let target: Target;
+  before(async () => {
+    server = await startServer();
+    client = createKubeClient({ config: configOf(server) });
+    target = { client, signal: new AbortController().signal, read: readHeldPeer };
+    await client.create(CUSTOM_RESOURCE_DEFINITIONS, PEER_CRD);
+    await until("Peers are served", () =>
+      client.list(PEERS).then(
+        () => true,
+        () => false,
+      ),
+    );
+  });
+  after(async () => {
+    client?.close();
+    await server?.close();
+  });
+
+  it("are taken over with their fields: what is left out later goes, what somebody else added stays", async () => {
+    const spec = {
+      allowedIPs: ["10.1.0.0/24"],
+      publicKey: KEY,
+      endpoint: ENDPOINT,
+      persistentKeepalive: 0,
+    };
+    const old = await client.create(
+      PEERS,
+      { metadata: { name: "p", labels: LABELS }, spec },
+      { fieldManager: "manager" },
+    );
+    const byHand = { spec: { presharedKey: KEY } };
+    await client.patch(PEERS, "p", byHand, { kind: "merge", fieldManager: "kubectl-edit" });
+
+    const { endpoint: _, ...roaming } = spec;
+    const wanted = wantedPeer("p", { ...roaming, persistentKeepalive: 25 });
+    const held = await applyPeer(target, wanted, true);
+    assert.equal(held.text, wanted.text);
+    const found = await client.get(PEERS, "p");
+    assert.equal(found.metadata.uid, old.metadata.uid);
+    assert.deepEqual(found.spec, { ...roaming, persistentKeepalive: 25, presharedKey: KEY });
+    assert.deepEqual(managersOf(found), ["kilomesh-clustermesh Apply", "kubectl-edit Update"]);
+  });
+
+  it("an apply that changes nothing is no write", async () => {
+    const wanted = wantedPeer("q", { allowedIPs: ["10.2.0.0/24"], publicKey: KEY, persistentKeepalive: 0 });
+    await applyPeer(target, wanted, false);
+    const { resourceVersion } = (await client.get(PEERS, "q")).metadata;
+    await applyPeer(target, wanted, false);
+    assert.equal((await client.get(PEERS, "q")).metadata.resourceVersion, resourceVersion);
+  });
+
+  it("are deleted only as long as they are whose they were", async () => {
+    const wanted = wantedPeer("r", { allowedIPs: ["10.3.0.0/24"], publicKey: KEY, persistentKeepalive: 0 });
+    const held = await applyPeer(target, wanted, false);
+    const taken = { metadata: { labels: { [PEER_LABELS.owner]: "other" } } };
+    await client.patch(PEERS, "r", taken, { kind: "merge" });
+    assert.equal((await removePeer(target, held))?.owner, "other");
+    const now = readHeldPeer((await client.get(PEERS, "r")) as Parameters<typeof readHeldPeer>[0]);
+    assert.equal(await removePeer(target, now), undefined);
+    await assert.rejects(client.get(PEERS, "r"), isNotFound);
+    assert.equal(await removePeer(target, now), undefined, "it is gone, whoever did it");
+  });
+});
+
+function wantedPeer(name: string, spec: Readonly<Record<string, unknown>>) {
+  const labels = { ...LABELS, [PEER_LABELS.owner]: "u" };
+  const peer = readHeldPeer({ metadata: { name, labels }, spec });
+  if (peer.publicKey === undefined) throw new TypeError("the key is none");
+  return { name, publicKey: peer.publicKey, text: peer.text };
+}
+
+function managersOf(object: RawObject): string[] {
+  const { managedFields = [] } = object.metadata as {
+    managedFields?: { manager: string; operation: string }[];
+  };
+  return managedFields.map(({ manager, operation }) => `${manager} ${operation}`).sort();
+}

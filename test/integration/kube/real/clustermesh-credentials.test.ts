@@ -1,0 +1,101 @@
+/** How long the hub of a ClusterMesh can prove who it is, on a real API server that gives tokens of an hour at the most. */
+import assert from "node:assert/strict";
+import { after, before, describe, it } from "node:test";
+import {
+  accountKubeconfig,
+  accountName,
+  credentialLife,
+  renewCredential,
+  TOKEN_SECONDS,
+} from "../../../../src/clustermesh/index.ts";
+import {
+  CUSTOM_RESOURCE_DEFINITIONS,
+  createKubeClient,
+  type KubeClient,
+  NODES,
+  PEER_CRD,
+  parseClusterConfig,
+  SERVICE_ACCOUNTS,
+  StatusError,
+} from "../../../../src/kube/index.ts";
+import { ACCOUNT, connectHub, connectWith, makeHubAccount, refusalOf, tokenOf } from "./clustermesh-hub.ts";
+import { configOf, type RealServer, startServer } from "./servers.ts";
+
+const HOUR = 3_600;
+
+describe("the credential of a hub", () => {
+  let server: RealServer;
+  let admin: KubeClient;
+  let hub: KubeClient;
+  before(async () => {
+    server = await startServer({ flags: ["--service-account-max-token-expiration=1h"] });
+    admin = createKubeClient({ config: configOf(server) });
+    await admin.create(CUSTOM_RESOURCE_DEFINITIONS, PEER_CRD);
+    await makeHubAccount(admin);
+    hub = await connectHub(server, admin);
+  });
+  after(async () => {
+    hub?.close();
+    admin?.close();
+    await server?.close();
+  });
+
+  it("lasts as long as the server allows, whatever is asked for, and says so itself", async () => {
+    const now = Date.now() / 1_000;
+    const { token, endsAt } = await tokenOf(admin, TOKEN_SECONDS);
+    assert.ok(endsAt - now <= HOUR + 60, `${endsAt - now} s`);
+    const life = credentialLife({ credentials: () => ({ token }) });
+    assert.ok(Math.abs((life.endsAt ?? 0) - endsAt) <= 1);
+    assert.deepEqual(
+      [life.account?.namespace, life.account?.name],
+      [ACCOUNT.namespace, accountName(ACCOUNT.mesh)],
+    );
+  });
+
+  it("is renewed at half of its life by the account itself, and the new one is good", async () => {
+    const kubeconfig = kubeconfigWith((await tokenOf(admin)).token);
+    const now = Math.floor(Date.now() / 1_000);
+    const early = await renewCredential({ client: hub, kubeconfig, now: now + HOUR / 2 - 60 });
+    assert.equal(early.kubeconfig, undefined);
+    assert.ok(Math.abs((early.dueAt ?? 0) - (now + HOUR / 2)) <= 5);
+    const due = await renewCredential({ client: hub, kubeconfig, now: now + HOUR / 2 + 60 });
+    assert.ok(due.kubeconfig !== undefined && due.kubeconfig !== kubeconfig);
+    const renewed = createKubeClient({
+      config: parseClusterConfig(due.kubeconfig, "the renewed kubeconfig"),
+    });
+    try {
+      assert.equal(await refusalOf(renewed.list(NODES)), undefined);
+    } finally {
+      renewed.close();
+    }
+  });
+
+  it("that has ended is refused, also for its renewal", async () => {
+    const name = accountName(ACCOUNT.mesh);
+    const account = await admin.get(SERVICE_ACCOUNTS, name, { namespace: ACCOUNT.namespace });
+    const now = Math.floor(Date.now() / 1_000);
+    const token = server.cluster.signToken({
+      namespace: ACCOUNT.namespace,
+      account: name,
+      uid: account.metadata.uid ?? "",
+      issuedAt: now - 2 * HOUR,
+      expiresAt: now - HOUR,
+    });
+    const late = connectWith(server, token);
+    try {
+      const renewal = renewCredential({ client: late, kubeconfig: kubeconfigWith(token), now });
+      await assert.rejects(renewal, (error) => {
+        assert.ok(error instanceof StatusError && error.status === 401, String(error));
+        return !error.message.includes(token);
+      });
+    } finally {
+      late.close();
+    }
+  });
+
+  function kubeconfigWith(token: string): string {
+    const { url, ca } = server.cluster;
+    const { namespace } = ACCOUNT;
+    return accountKubeconfig({ server: url, ca, account: accountName(ACCOUNT.mesh), namespace, token });
+  }
+});

@@ -1,0 +1,364 @@
+/** Joining and leaving, between two real API servers. */
+import assert from "node:assert/strict";
+import { mkdtemp, rm, writeFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { after, before, describe, it } from "node:test";
+import { kgctl, processIo } from "../../../../src/cli/index.ts";
+import {
+  CLUSTER_MESH_CRD,
+  CLUSTER_MESHES,
+  credentialLife,
+  type JoinInput,
+  type Joining,
+  type Member,
+  planJoin,
+  planLeave,
+  type Step,
+} from "../../../../src/clustermesh/index.ts";
+import { parsePrefix } from "../../../../src/ip/index.ts";
+import {
+  CUSTOM_RESOURCE_DEFINITIONS,
+  createKubeClient,
+  type KubeClient,
+  type KubeObject,
+  NODES,
+  PEER_CRD,
+  PEERS,
+  parseClusterConfig,
+  type Resource,
+  SECRETS,
+  SERVICE_ACCOUNTS,
+  systemClock,
+} from "../../../../src/kube/index.ts";
+import { makeControllerAccount, startController } from "./clustermesh-controller.ts";
+import { refusalOf, until } from "./clustermesh-hub.ts";
+import { configOf, type RealServer, startServer } from "./servers.ts";
+import { HAS_POLICIES, MINOR } from "./versions.ts";
+
+const RBAC = { group: "rbac.authorization.k8s.io", version: "v1" };
+const ADMISSION = { group: "admissionregistration.k8s.io", version: "v1", namespaced: false };
+
+/** Without the ServiceCIDR API these clusters do not reveal their Service range, and join asks for it. */
+const HAS_SERVICE_CIDRS = MINOR >= 33;
+const ASKS_FOR_RANGE = /cannot join a: .*give --services a=CIDR/;
+
+/** Everything of which a join makes some. */
+const KINDS: readonly Resource<KubeObject>[] = [
+  SERVICE_ACCOUNTS,
+  SECRETS,
+  PEERS,
+  { ...RBAC, plural: "clusterroles", kind: "ClusterRole", namespaced: false },
+  { ...RBAC, plural: "clusterrolebindings", kind: "ClusterRoleBinding", namespaced: false },
+  { ...RBAC, plural: "roles", kind: "Role", namespaced: true },
+  { ...RBAC, plural: "rolebindings", kind: "RoleBinding", namespaced: true },
+  { ...ADMISSION, plural: "validatingadmissionpolicies", kind: "ValidatingAdmissionPolicy" },
+  { ...ADMISSION, plural: "validatingadmissionpolicybindings", kind: "ValidatingAdmissionPolicyBinding" },
+].filter(({ group }) => HAS_POLICIES || group !== ADMISSION.group);
+
+describe("clusters that join", () => {
+  const servers: RealServer[] = [];
+  const clients: KubeClient[] = [];
+  let a: Joining;
+  let b: Joining;
+  let untouched: readonly string[];
+  before(async () => {
+    a = await cluster("a", "10.1.0.0/24", "10.200.0.1/24");
+    b = await cluster("b", "10.2.0.0/24", "10.200.1.1/24");
+    await makeControllerAccount(serverOf(a));
+    await a.client.create(CUSTOM_RESOURCE_DEFINITIONS, CLUSTER_MESH_CRD);
+    await until("the definitions", async () => {
+      const asked = [a.client.list(CLUSTER_MESHES), a.client.list(PEERS), b.client.list(PEERS)];
+      return (await Promise.allSettled(asked)).every(({ status }) => status === "fulfilled");
+    });
+    untouched = await everything();
+  });
+  after(async () => {
+    for (const client of clients) client.close();
+    for (const server of servers) await server.close();
+  });
+
+  it("are looked at first, and nothing is made by that", async () => {
+    const { clusters, steps } = await planJoin(input());
+    const [of = { networks: [] }] = clusters;
+    assert.ok(of.networks !== "kept");
+    assert.deepEqual(
+      of.networks.map(({ kind, prefixes, from }) => [kind, prefixes.map(({ text }) => text).join(), from]),
+      [
+        ["pods", "10.1.0.0/24", "pod CIDRs of its nodes"],
+        ["tunnels", "10.200.0.0/24", "tunnel addresses of its nodes"],
+        ["services", "10.113.0.0/16", "given"],
+      ],
+    );
+    assert.match(steps.map(({ text }) => text).join("\n"), /b: ClusterRole clustermesh-prod\n/);
+    assert.deepEqual(await everything(), untouched);
+  });
+
+  it("whose services overlap are told so before anything is made", async () => {
+    const plan = (ofA: Joining["networks"], ofB: Joining["networks"]) =>
+      planJoin({ ...input(), hub: { ...a, networks: ofA }, others: [{ ...b, networks: ofB }] });
+    const none = { services: [] };
+    await assert.rejects(
+      plan({}, {}),
+      HAS_SERVICE_CIDRS
+        ? /10\.96\.0\.0\/12.*of their own.*--services a=none --services b=none/
+        : ASKS_FOR_RANGE,
+    );
+    await assert.rejects(
+      plan({}, none),
+      HAS_SERVICE_CIDRS ? /where b has services of its own; --services a=none/ : ASKS_FOR_RANGE,
+    );
+    const { clusters } = await plan(none, none);
+    assert.deepEqual(clusters[1]?.entry.allowedNetworks, ["10.2.0.0/24", "10.200.1.0/24"]);
+  });
+
+  it("leave alone what somebody else made under the name", async () => {
+    const metadata = { name: "clustermesh-prod", namespace: "kube-system" };
+    await b.client.create(SERVICE_ACCOUNTS, { metadata });
+    await assert.rejects(
+      planJoin(input()),
+      /ServiceAccount kube-system\/clustermesh-prod there was not made by kgctl/,
+    );
+    const annotations = { "kilomesh.io/joined-by": "x/y/prod" };
+    await b.client.patch(
+      SERVICE_ACCOUNTS,
+      metadata.name,
+      { metadata: { annotations } },
+      { ...metadata, kind: "merge" },
+    );
+    await assert.rejects(planJoin(input()), /belongs to another hub \(x\/y\/prod\)/);
+    await runAll(await planLeave({ ...input(), leaving: [b], patienceMs: 0, clock: systemClock }));
+    await b.client.delete(SERVICE_ACCOUNTS, metadata.name, metadata);
+  });
+
+  it("get an account, a guard, a kubeconfig that works from the hub, and a ClusterMesh; twice changes nothing", async () => {
+    const said = await runAll((await planJoin(input())).steps);
+    assert.match(said, /its token is good until 20/);
+    const mesh = await a.client.get(CLUSTER_MESHES, "prod", { namespace: "kilo-system" });
+    assert.deepEqual(
+      mesh.spec?.clusters.map(({ name, local, allowedNetworks }) => [name, local, allowedNetworks.join()]),
+      [
+        ["a", true, "10.1.0.0/24,10.200.0.0/24,10.113.0.0/16"],
+        ["b", false, "10.2.0.0/24,10.200.1.0/24,10.112.0.0/16"],
+      ],
+    );
+    const hub = createKubeClient({ config: await storedConfig() });
+    clients.push(hub);
+    await until("the role", async () => (await refusalOf(hub.list(NODES))) === undefined);
+
+    const made = await everything();
+    const known = { hub: { ...a, networks: {} }, others: [{ ...b, networks: {} }] };
+    const again = await planJoin({ ...input(), ...known });
+    assert.equal(again.clusters[1]?.networks, "kept");
+    await runAll(again.steps);
+    assert.deepEqual(await everything(), made);
+  });
+
+  it("of which one leaves a larger mesh leave the others in it", async () => {
+    const namespace = "kilo-system";
+    const mesh = await a.client.get(CLUSTER_MESHES, "prod", { namespace });
+    const ref = { name: "c", key: "kubeconfig" };
+    const c = { name: "c", kubeconfigSecretRef: ref, allowedNetworks: ["10.3.0.0/16"] };
+    const clusters = [...(mesh.spec?.clusters ?? []), c];
+    await a.client.patch(CLUSTER_MESHES, "prod", { spec: { clusters } }, { kind: "merge", namespace });
+    await runAll(await planLeave({ ...input(), leaving: [b], patienceMs: 0, clock: systemClock }));
+    const left = await a.client.get(CLUSTER_MESHES, "prod", { namespace });
+    assert.deepEqual(
+      left.spec?.clusters.map(({ name }) => name),
+      ["a", "c"],
+    );
+    const isGuardOfHub = (text: string) => text.startsWith("a ValidatingAdmissionPolicy");
+    const stays = (await everything()).filter((text) => !isGuardOfHub(text));
+    assert.deepEqual(stays, untouched);
+    await a.client.delete(CLUSTER_MESHES, "prod", { namespace });
+    await runAll((await planJoin(input())).steps);
+  });
+
+  it("and leave are as if they had never joined, also when no controller removes the Peers", async () => {
+    const { uid } = (await a.client.get(CLUSTER_MESHES, "prod", { namespace: "kilo-system" })).metadata;
+    const labels = { "kilo-clustermesh.io/mesh": "prod", "kilo-clustermesh.io/source-cluster": "a" };
+    const spec = { publicKey: `${"A".repeat(42)}E=`, allowedIPs: ["10.1.0.0/24"] };
+    const owned = { ...labels, "kilomesh.io/owner": uid ?? "" };
+    await b.client.create(PEERS, { metadata: { name: "ours", labels: owned }, spec });
+    await b.client.create(PEERS, {
+      metadata: { name: "theirs", labels: { ...owned, "kilomesh.io/owner": "x" } },
+      spec,
+    });
+    const finalizers = ["kilo-clustermesh.io/cleanup"];
+    await a.client.patch(
+      CLUSTER_MESHES,
+      "prod",
+      { metadata: { finalizers } },
+      { kind: "merge", namespace: "kilo-system" },
+    );
+
+    const leave = () => planLeave({ ...input(), leaving: [b], patienceMs: 100, clock: systemClock });
+    assert.match(await runAll(await leave()), /no controller removed 1,/);
+    await b.client.delete(PEERS, "theirs");
+    assert.deepEqual(await everything(), untouched);
+    assert.deepEqual((await a.client.list(CLUSTER_MESHES)).items, []);
+    assert.deepEqual(await leave(), [], "nothing is left to do");
+  });
+
+  it("are served by the controller with what the join gave it, guard included, and it cleans up when they leave", async () => {
+    const folder = await mkdtemp(join(tmpdir(), "kilomesh-join-"));
+    await runAll((await planJoin(input())).steps);
+    const controller = await startController(serverOf(a), a.client, folder);
+    const namesIn = async ({ client }: Member) => {
+      return (await client.list(PEERS)).items.map(({ metadata }) => metadata.name).join();
+    };
+    try {
+      await until(
+        "Peers",
+        async () => `${await namesIn(a)} ${await namesIn(b)}` === "prod--b--b1 prod--a--a1",
+      );
+      const said = await runAll(
+        await planLeave({ ...input(), leaving: [b], patienceMs: 60_000, clock: systemClock }),
+      );
+      assert.doesNotMatch(said, /no controller/);
+      assert.deepEqual(await everything(), untouched);
+      assert.doesNotMatch(controller.output(), /403|orbidden/);
+    } catch (error) {
+      throw new Error(`${String(error)}\n${controller.output()}`, { cause: error });
+    } finally {
+      await controller.stop();
+      await rm(folder, { recursive: true });
+    }
+  });
+
+  it("by kgctl: shown first, asked about, done, told of, and undone", async () => {
+    const folder = await mkdtemp(join(tmpdir(), "kilomesh-kgctl-"));
+    try {
+      const file = join(folder, "config");
+      await writeFile(file, kubeconfigOf([a, b]));
+      const run = (verb: string, ...flags: string[]) =>
+        program(["clustermesh", verb, `--kubeconfig=${file}`, "--context=a", "--context=b", ...flags]);
+      const reached = `--server=b=${b.config.server}`;
+      const services = ["--services=a=10.113.0.0/16", "--services=b=10.112.0.0/16", reached];
+
+      const shown = await run("join", "--dry-run", ...services);
+      assert.match(
+        shown,
+        /^0 Networks:\n {2}a:\n {4}pods 10\.1\.0\.0\/24 \(pod CIDRs of its nodes; CAUTION: /,
+      );
+      if (HAS_POLICIES)
+        assert.match(shown, /Would be done:\n {2}b: ValidatingAdmissionPolicy clustermesh-clusters\n/);
+      else assert.match(shown, /b has no guard: its API server has no ValidatingAdmissionPolicy/);
+      assert.match(await run("join", ...services), /^1 .*Go on\? \[y\/N\] Nothing was changed\.\n$/s);
+      assert.deepEqual(await everything(), untouched);
+      assert.match(
+        await run("join", reached),
+        HAS_SERVICE_CIDRS ? /^1 kgctl: cannot join: .*10\.96\.0\.0\/12/ : ASKS_FOR_RANGE,
+      );
+      assert.match(
+        await run("join"),
+        /^1 kgctl: cannot join b: .* somebody else for the hub; give --server b=URL/,
+      );
+
+      assert.match(
+        await run("join", "--yes", ...services),
+        /^0 .*done {2}a: ClusterMesh kilo-system\/clusters of a, b\n$/s,
+      );
+      const told = await run("status");
+      assert.match(told, /^1 ClusterMesh kilo-system\/clusters of a, b: nothing is known yet/);
+      assert.match(told, /b: good until 20.*, renewed at half of its life/);
+      assert.match(await run("leave", "--yes", "--patience=1ms"), /^0 /);
+      assert.deepEqual(await everything(), untouched);
+    } finally {
+      await rm(folder, { recursive: true });
+    }
+  });
+
+  function serverOf({ config }: Member): RealServer {
+    const found = servers.find(({ cluster }) => cluster.url === config.server);
+    assert.ok(found !== undefined);
+    return found;
+  }
+
+  function input(): JoinInput {
+    const controller = { namespace: "kilo-system", name: "clustermesh" };
+    return {
+      hub: a,
+      others: [b],
+      namespace: "kilo-system",
+      name: "prod",
+      kiloNamespace: "kube-system",
+      controller,
+    };
+  }
+
+  async function storedConfig() {
+    const secret = await a.client.get(SECRETS, "clustermesh-prod-b", { namespace: "kilo-system" });
+    const text = Buffer.from(secret.data?.kubeconfig ?? "", "base64").toString("utf8");
+    const config = parseClusterConfig(text, "the Secret");
+    assert.ok((credentialLife(config).endsAt ?? 0) > Date.now() / 1_000 + 6 * 86_400);
+    assert.equal(secret.metadata.annotations?.["kilomesh.io/rejoin"], "join b");
+    return config;
+  }
+
+  /** Names of all objects of those kinds in both clusters. */
+  async function everything(): Promise<readonly string[]> {
+    const found: string[] = [];
+    for (const { name, client } of [a, b]) {
+      for (const resource of KINDS) {
+        const { items } = await client.list(resource);
+        found.push(
+          ...items.map(({ metadata }) => `${name} ${resource.kind} ${metadata.namespace}/${metadata.name}`),
+        );
+      }
+    }
+    return found.sort();
+  }
+
+  async function cluster(name: string, podCIDR: string, wireguardIP: string): Promise<Joining> {
+    const server = await startServer();
+    servers.push(server);
+    const config = configOf(server);
+    const client = createKubeClient({ config });
+    clients.push(client);
+    await client.create(CUSTOM_RESOURCE_DEFINITIONS, PEER_CRD);
+    const annotations = {
+      "kilo.squat.ai/wireguard-ip": wireguardIP,
+      "kilo.squat.ai/key": Buffer.alloc(32, name).toString("base64"),
+      "kilo.squat.ai/force-endpoint": `203.0.113.${name === "a" ? 1 : 2}:51820`,
+      "kilo.squat.ai/last-seen": String(Math.floor(Date.now() / 1_000)),
+    };
+    const spec = { podCIDR, podCIDRs: [podCIDR] };
+    await client.create(NODES, { metadata: { name: `${name}1`, annotations }, spec } as KubeObject);
+    const services = [parsePrefix(name === "a" ? "10.113.0.0/16" : "10.112.0.0/16")].flatMap(
+      (prefix) => prefix ?? [],
+    );
+    return { name, client, config, server: config.server, networks: { services }, rejoin: `join ${name}` };
+  }
+});
+
+/** Exit code and all that was said. */
+async function program(args: readonly string[]): Promise<string> {
+  let said = "";
+  const say = (text: string) => {
+    said += text;
+  };
+  const io = { ...processIo(), stdout: say, stderr: say, line: async () => "" };
+  return `${await kgctl(args, io)} ${said}`;
+}
+
+function kubeconfigOf(members: readonly Member[]): string {
+  const base64 = (text: string | undefined) => Buffer.from(text ?? "").toString("base64");
+  const entries = members.map(({ name, config }) => {
+    const { ca, certificate, key } = config.credentials();
+    const cluster = { server: config.server, "certificate-authority-data": base64(ca) };
+    const user = { "client-certificate-data": base64(certificate), "client-key-data": base64(key) };
+    return { name, cluster, user, context: { cluster: name, user: name } };
+  });
+  return JSON.stringify({
+    clusters: entries.map(({ name, cluster }) => ({ name, cluster })),
+    users: entries.map(({ name, user }) => ({ name, user })),
+    contexts: entries.map(({ name, context }) => ({ name, context })),
+  });
+}
+
+async function runAll(steps: readonly Step[]): Promise<string> {
+  const said: string[] = [];
+  for (const step of steps) said.push((await step.run()) ?? "");
+  return said.join("\n");
+}

@@ -1,0 +1,57 @@
+/** The ClusterMesh definition on the embedded server: all that needs no CEL. test/integration/kube/real/cluster-mesh-definition.test.ts has the rest. */
+import assert from "node:assert/strict";
+import { after, before, describe, it } from "node:test";
+import { CLUSTER_MESH_CRD } from "../../../../src/clustermesh/index.ts";
+import { type ApiServer, startApiServer } from "../../../../src/lab/apiserver/index.ts";
+import { patch, send } from "./client.ts";
+
+const MESHES = "/apis/kilo.squat.ai/v1alpha1/namespaces/default/clustermeshes";
+
+describe("ClusterMesh on the embedded server", () => {
+  let server: ApiServer;
+  before(async () => {
+    server = await startApiServer({ objects: [JSON.parse(JSON.stringify(CLUSTER_MESH_CRD))] });
+  });
+  after(() => server.close());
+
+  const member = (name: string) => ({ name, allowedNetworks: ["10.0.0.0/16"] });
+  const mesh = (name: string, clusters: readonly object[]) => ({ metadata: { name }, spec: { clusters } });
+
+  it("takes one, writes the defaults into it, and keeps its status apart", async () => {
+    const made = await send(
+      server,
+      "POST",
+      MESHES,
+      mesh("good", [{ ...member("a"), local: true }, member("b")]),
+    );
+    assert.equal(made.status, 201, String(made.body.message));
+    const port = { wireguardPort: 51820 };
+    assert.deepEqual(made.body.spec, {
+      clusters: [
+        { ...member("a"), local: true, ...port },
+        { ...member("b"), local: false, ...port },
+      ],
+    });
+    const status = { clustersReady: "1/2", clusters: [{ name: "a", registeredPeers: 1, skippedNodes: 0 }] };
+    const told = await patch(server, "merge-patch+json", `${MESHES}/good/status`, { status });
+    assert.equal(told.status, 200, String(told.body.message));
+    assert.deepEqual(told.body.status, status);
+  });
+
+  for (const [field, clusters] of Object.entries<object[]>({
+    "spec.clusters": [member("a")],
+    "spec.clusters[1].name": [member("a"), member("B")],
+    "spec.clusters[1].allowedNetworks": [member("a"), { name: "b" }],
+    "spec.clusters[0].wireguardPort": [{ ...member("a"), wireguardPort: 0 }, member("b")],
+    "spec.clusters[0].kubeconfigSecretRef.key": [
+      { ...member("a"), kubeconfigSecretRef: { name: "s" } },
+      member("b"),
+    ],
+  })) {
+    it(`refuses a bad ${field} by that name`, async () => {
+      const { status, body } = await send(server, "POST", MESHES, mesh("bad", clusters));
+      assert.equal(status, 422);
+      assert.ok(String(body.message).includes(`${field}: `), String(body.message));
+    });
+  }
+});

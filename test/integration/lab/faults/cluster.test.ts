@@ -1,0 +1,314 @@
+/** Faults of agents, hosts and the cluster's objects, with a stand-in for kg that tells what it sees. */
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { after, before, describe, test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import { applyFault, fingerprint, Lab, LabError, type Scenario } from "../../../../src/lab/index.ts";
+import { labProgram } from "../../../e2e/mesh/lab/support.ts";
+import { ADDRESS, duringFault, reaches } from "./plain-hosts.ts";
+
+const SCENARIO: Scenario = {
+  name: "small-cluster",
+  places: [
+    {
+      name: "cloud",
+      lan: "10.1.0.0/24",
+      hosts: [
+        { name: "c1", public: ADDRESS.c1, role: { kind: "node", podCIDR: "10.244.1.0/24" } },
+        { name: "c2", public: ADDRESS.c2, role: { kind: "node", podCIDR: "10.244.2.0/24" } },
+      ],
+    },
+  ],
+  hosts: [
+    { name: "api", public: "203.0.113.2", role: { kind: "control-plane" } },
+    { name: "a", public: ADDRESS.a },
+  ],
+};
+
+/** Has a key, tells its clock and when it is asked to end, and lives on. */
+const STAND_IN = `
+const fs = require("node:fs");
+const key = "/var/lib/kilo/key";
+if (!fs.existsSync(key)) fs.writeFileSync(key, require("node:crypto").randomBytes(32).toString("base64"));
+const begun = [Date.now(), performance.now()];
+setTimeout(() => {
+  const told = { now: Date.now(), wall: Date.now() - begun[0], monotonic: performance.now() - begun[1] };
+  fs.writeFileSync("/run/told.new", JSON.stringify(told));
+  fs.renameSync("/run/told.new", "/run/told." + process.pid);
+}, 300);
+process.on("SIGTERM", () => {
+  fs.appendFileSync("/run/asked-to-end", "x");
+  process.exit(0);
+});
+setInterval(() => fs.writeFileSync("/run/beat", ""), 20);
+`;
+
+interface Told {
+  readonly now: number;
+  /** Milliseconds of 300. */
+  readonly wall: number;
+  readonly monotonic: number;
+}
+
+describe("faults of a cluster", () => {
+  let lab: Lab;
+
+  before(async () => {
+    const kg = [process.execPath, "-e", STAND_IN, "--"];
+    lab = await Lab.start(SCENARIO, { program: await labProgram(), kg, api: "embedded" });
+    await lab.startKg(["--flag"]);
+  });
+
+  after(() => lab?.stop());
+
+  const file = (host: string, path: string): string | undefined => {
+    try {
+      return readFileSync(`/proc/${lab.host(host).site.pid}/root${path}`, "utf8");
+    } catch {
+      return undefined;
+    }
+  };
+
+  /** Whether kg does something within so many milliseconds; one that was started just now needs some hundred. */
+  const beats = async (host: string, patience = 10_000): Promise<boolean> => {
+    await lab.host(host).execute(["rm", "-f", "/run/beat"]);
+    for (let waited = 0; waited < patience; waited += 50) {
+      await sleep(50);
+      if (file(host, "/run/beat") !== undefined) return true;
+    }
+    return false;
+  };
+
+  /** What the kg that runs now tells. */
+  const told = async (host: string): Promise<Told> => {
+    for (let tries = 0; tries < 200; tries += 1) {
+      const text = file(host, `/run/told.${ownPid(lab.host(host).kg?.pid)}`);
+      if (text !== undefined) return JSON.parse(text) as Told;
+      await sleep(20);
+    }
+    assert.fail("kg tells nothing");
+  };
+
+  test("kill ends kg without a word and leaves it ended until it is healed", async () => {
+    await lab.host("c1").execute(["rm", "-f", "/run/asked-to-end"]);
+    await duringFault(lab, { fault: "kill", host: "c1" }, async () => {
+      assert.equal(lab.host("c1").kg?.running, false);
+      assert.equal(file("c1", "/run/asked-to-end"), undefined);
+      assert.equal(await beats("c2"), true);
+    });
+    assert.equal(await beats("c1"), true);
+  });
+
+  test("stop asks kg to end, and healing starts it with the same flags", async () => {
+    await duringFault(lab, { fault: "stop", host: "c1" }, async () => {
+      assert.equal(lab.host("c1").kg?.running, false);
+      assert.equal(file("c1", "/run/asked-to-end"), "x");
+    });
+    assert.equal(await beats("c1"), true);
+    assert.equal(lab.host("c1").kgFlags.at(-1), "--flag");
+  });
+
+  test("pause stops kg in the middle of what it does, and healing lets it go on", async () => {
+    const pid = lab.host("c1").kg?.pid;
+    await duringFault(lab, { fault: "pause", host: "c1" }, async () => {
+      assert.equal(await beats("c1", 400), false);
+      assert.equal(await beats("c2"), true);
+    });
+    assert.equal(await beats("c1"), true);
+    assert.equal(lab.host("c1").kg?.pid, pid);
+  });
+
+  test("of other processes: paused and killed by name, on that host only, and kg stays paused when they are killed", async () => {
+    for (const host of ["c1", "c2"]) await lab.host(host).startDaemon("sleep", ["sleep", "1000"]);
+    const healKg = await applyFault(lab, { fault: "pause", host: "c1" });
+    const [pid] = lab.host("c1").processes("sleep");
+    const heal = await applyFault(lab, { fault: "pause", host: "c1", process: "sleep" });
+    assert.equal(stateOf(pid), "T");
+    await heal();
+    assert.notEqual(stateOf(pid), "T");
+    await applyFault(lab, { fault: "kill", host: "c1", process: "sleep" });
+    assert.deepEqual(lab.host("c1").processes("sleep"), []);
+    assert.equal(lab.host("c2").processes("sleep").length, 1);
+    assert.equal(await beats("c1", 400), false);
+    await healKg();
+    assert.equal(await beats("c1"), true);
+    await assert.rejects(
+      applyFault(lab, { fault: "kill", host: "c1", process: "sleep" }),
+      /no such process runs/,
+    );
+    assert.equal(lab.host("c2").signalProcesses("sleep", "SIGKILL"), 1);
+  });
+
+  test("reboot takes processes and network state, and keeps the disk", async () => {
+    const key = file("c1", "/var/lib/kilo/key");
+    const others = await fingerprint(lab.host("c2"));
+    await lab.host("c1").run(["ip", "route", "add", "10.9.0.0/24", "via", "10.1.0.12"]);
+    const heal = await applyFault(lab, { fault: "reboot", host: "c1" });
+    await heal();
+    assert.doesNotMatch(await lab.host("c1").run(["ip", "route"]), /10\.9\.0\.0/);
+    assert.equal(file("c1", "/var/lib/kilo/key"), key);
+    assert.equal(await beats("c1"), true);
+    assert.equal(await fingerprint(lab.host("c2")), others);
+    assert.equal(await reaches(lab, "a", ADDRESS.c1), true);
+  });
+
+  for (const seconds of [3600, -86_400]) {
+    test(`clock moves that of kg by ${seconds} s, not the host's, and times are measured right`, async () => {
+      await duringFault(lab, { fault: "clock", host: "c1", seconds }, async () => {
+        const { now, wall, monotonic } = await told("c1");
+        const off = (now - Date.now()) / 1000 - seconds;
+        assert.ok(Math.abs(off) < 10, `${off} s off`);
+        assert.ok(wall >= 299 && wall < 3000 && monotonic >= 299 && monotonic < 3000, `${wall} ${monotonic}`);
+        const host = Number(await lab.host("c1").run(["date", "+%s"]));
+        assert.ok(Math.abs(host - Date.now() / 1000) < 10);
+      });
+      const { now } = await told("c1");
+      assert.ok(Math.abs(now - Date.now()) < 10_000);
+    });
+  }
+
+  test("key gives a node another one, and healing gives the old one back", async () => {
+    const key = file("c1", "/var/lib/kilo/key");
+    const other = file("c2", "/var/lib/kilo/key");
+    const pid = lab.host("c1").kg?.pid;
+    await duringFault(lab, { fault: "key", host: "c1" }, async () => {
+      assert.equal(await beats("c1"), true);
+      assert.notEqual(file("c1", "/var/lib/kilo/key"), key);
+      assert.notEqual(lab.host("c1").kg?.pid, pid);
+    });
+    assert.equal(file("c1", "/var/lib/kilo/key"), key);
+    assert.equal(file("c2", "/var/lib/kilo/key"), other);
+    assert.equal(await beats("c1"), true);
+    await assert.rejects(applyFault(lab, { fault: "key", host: "a" }), /it has none/);
+  });
+
+  test("address gives a host and its Node object another one, over reboots, and healing the old one", async () => {
+    const external = async (): Promise<unknown> => {
+      const { status } = (await lab.controlPlane.api.expect("GET", "/api/v1/nodes/c1")) as {
+        status: { addresses: { type: string; address: string }[] };
+      };
+      return status.addresses.find(({ type }) => type === "ExternalIP")?.address;
+    };
+    await duringFault(lab, { fault: "address", host: "c1", address: "203.0.113.99" }, async () => {
+      assert.equal(await reaches(lab, "a", ADDRESS.c1), false);
+      assert.equal(await reaches(lab, "a", "203.0.113.99"), true);
+      assert.equal(await reaches(lab, "c1", ADDRESS.a), true);
+      assert.equal(await external(), "203.0.113.99");
+      await lab.host("c1").reboot();
+      assert.equal(await reaches(lab, "a", "203.0.113.99"), true);
+    });
+    assert.equal(await reaches(lab, "a", ADDRESS.c1), true);
+    assert.equal(await external(), ADDRESS.c1);
+    await assert.rejects(applyFault(lab, { fault: "address", host: "c1", address: ADDRESS.a }), /it is used/);
+  });
+
+  describe("api-away", () => {
+    /** What a request from a node says: a status, or why there was none. */
+    const ask = async (timeout = 700): Promise<string> => {
+      const script = `fetch("https://203.0.113.2:6443/readyz", { signal: AbortSignal.timeout(${timeout}) })
+        .then((reply) => console.log(reply.status), (error) => console.log(error.cause?.code ?? error.name))
+        .then(() => process.exit())`;
+      const environment = { NODE_TLS_REJECT_UNAUTHORIZED: "0" };
+      return (await lab.host("c1").run([process.execPath, "-e", script], { environment })).trim();
+    };
+    const usual = async (): Promise<string> => {
+      const said = await ask(5000);
+      assert.match(said, /^\d+$/);
+      return said;
+    };
+
+    test("refused: refuses new connections, ends those that are there, keeps objects and the lab's own way in", async () => {
+      const before = await usual();
+      const idle = await lab
+        .host("c1")
+        .startDaemon("idle", [
+          process.execPath,
+          "-e",
+          'require("node:net").connect(6443, "203.0.113.2").on("connect", () => console.log("connected")).on("error", (e) => { console.log(e.code); process.exit(3); })',
+        ]);
+      for (const deadline = Date.now() + 15_000; !/connected/.test(idle.tail()); await sleep(50))
+        assert.ok(Date.now() < deadline, "it does not connect");
+      await duringFault(lab, { fault: "api-away" }, async () => {
+        assert.equal(await idle.ended, 3);
+        assert.match(idle.tail(), /ECONNRESET/);
+        assert.equal(await ask(5000), "ECONNREFUSED");
+        assert.equal(await reaches(lab, "c1", "203.0.113.2"), true);
+        await lab.controlPlane.patchNode("c1", { metadata: { labels: { changed: "meanwhile" } } });
+      });
+      assert.equal(await usual(), before);
+    });
+
+    test("dropped: nothing comes back", async () => {
+      await duringFault(lab, { fault: "api-away", how: "dropped" }, async () => {
+        assert.equal(await ask(), "TimeoutError");
+      });
+      await usual();
+    });
+
+    test("frozen: connections are accepted, and nothing is answered", async () => {
+      await duringFault(lab, { fault: "api-away", how: "frozen" }, async () => {
+        assert.equal(await ask(), "TimeoutError");
+      });
+      await usual();
+    });
+  });
+
+  test("api-away by killing, and api-compact, are refused where the objects would be lost", async () => {
+    await assert.rejects(applyFault(lab, { fault: "api-away", how: "killed" }), LabError);
+    await assert.rejects(applyFault(lab, { fault: "api-compact" }), LabError);
+  });
+
+  describe("Node objects", () => {
+    interface Node {
+      readonly metadata: { readonly uid: string; readonly annotations?: Readonly<Record<string, string>> };
+      readonly spec: { readonly podCIDR: string };
+    }
+    const node = async (name: string): Promise<Node | undefined> => {
+      const { status, body } = await lab.controlPlane.api.send("GET", `/api/v1/nodes/${name}`);
+      return status === 200 ? (body as Node) : undefined;
+    };
+
+    test("annotate-node writes and removes, and healing writes what was there", async () => {
+      await lab.controlPlane.patchNode("c1", { metadata: { annotations: { kept: "1", old: "2" } } });
+      const spec = { fault: "annotate-node", host: "c1", annotations: { old: null, other: "3" } } as const;
+      await duringFault(lab, spec, async () => {
+        assert.deepEqual((await node("c1"))?.metadata.annotations, { kept: "1", other: "3" });
+      });
+      assert.deepEqual((await node("c1"))?.metadata.annotations, { kept: "1", old: "2" });
+    });
+
+    test("delete-node deletes, and healing registers it anew without what was written to it", async () => {
+      const before = await node("c1");
+      await duringFault(lab, { fault: "delete-node", host: "c1" }, async () => {
+        assert.equal(await node("c1"), undefined);
+        assert.notEqual(await node("c2"), undefined);
+        assert.equal(await beats("c1"), true);
+      });
+      const after = await node("c1");
+      assert.equal(after?.spec.podCIDR, "10.244.1.0/24");
+      assert.notEqual(after?.metadata.uid, before?.metadata.uid);
+      assert.equal(after?.metadata.annotations?.old, undefined);
+    });
+
+    test("replace-node registers it anew with another pod range, and healing with the old one", async () => {
+      const before = await node("c1");
+      await duringFault(lab, { fault: "replace-node", host: "c1", podCIDR: "10.244.77.0/24" }, async () => {
+        const during = await node("c1");
+        assert.equal(during?.spec.podCIDR, "10.244.77.0/24");
+        assert.notEqual(during?.metadata.uid, before?.metadata.uid);
+      });
+      assert.equal((await node("c1"))?.spec.podCIDR, "10.244.1.0/24");
+      await assert.rejects(applyFault(lab, { fault: "replace-node", host: "a" }), /it is no node/);
+    });
+  });
+});
+
+/** As ps shows it: S sleeps, T is stopped. */
+function stateOf(pid: number | undefined): string | undefined {
+  return readFileSync(`/proc/${pid}/stat`, "utf8").split(") ").at(-1)?.[0];
+}
+
+/** The process id of a process in its own namespace. */
+function ownPid(pid: number | undefined): string | undefined {
+  return /^NSpid:.*\t(\d+)$/m.exec(readFileSync(`/proc/${pid}/status`, "utf8"))?.[1];
+}

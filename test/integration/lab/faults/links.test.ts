@@ -1,0 +1,93 @@
+import assert from "node:assert/strict";
+import { after, before, describe, test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import { applyFault, type Lab } from "../../../../src/lab/index.ts";
+import { ADDRESS, duringFault, pictureOf, plainLab, reaches } from "./plain-hosts.ts";
+
+describe("faults of links", () => {
+  let lab: Lab;
+
+  before(async () => {
+    lab = await plainLab();
+  });
+
+  after(() => lab?.stop());
+
+  const carrier = async (host: string, link: string): Promise<boolean> =>
+    (await lab.host(host).run(["ip", "-o", "link", "show", link])).includes("LOWER_UP");
+
+  describe("cut", () => {
+    test("takes the carrier of all cables, keeps addresses, and leaves other hosts alone", async () => {
+      await duringFault(lab, { fault: "cut", host: "c1" }, async () => {
+        assert.equal(await carrier("c1", "eth0"), false);
+        assert.equal(await carrier("c1", "eth1"), false);
+        assert.match(await lab.host("c1").run(["ip", "-o", "addr"]), /203\.0\.113\.11\/32/);
+        assert.equal(await reaches(lab, "a", ADDRESS.c1), false);
+        assert.equal(await reaches(lab, "a", ADDRESS.c2), true);
+      });
+      assert.equal(await reaches(lab, "a", ADDRESS.c1), true);
+    });
+
+    test("of one cable leaves the other", async () => {
+      await duringFault(lab, { fault: "cut", host: "c1", link: "internet" }, async () => {
+        assert.equal(await reaches(lab, "a", ADDRESS.c1), false);
+        assert.equal(await reaches(lab, "c2", ADDRESS.c1lan), true);
+      });
+      await duringFault(lab, { fault: "cut", host: "c1", link: "lan" }, async () => {
+        assert.equal(await reaches(lab, "a", ADDRESS.c1), true);
+        assert.equal(await reaches(lab, "c2", ADDRESS.c1lan), false);
+      });
+    });
+
+    test("of a place cuts off all behind its NAT and leaves them each other", async () => {
+      await duringFault(lab, { fault: "cut", host: "home" }, async () => {
+        assert.equal(await reaches(lab, "h1", ADDRESS.a), false);
+        assert.equal(await reaches(lab, "h1", ADDRESS.h2), true);
+      });
+    });
+
+    test("outlasts a reboot, and an address that changes meanwhile is there when it is healed", async () => {
+      const heal = await applyFault(lab, { fault: "cut", host: "b" });
+      await applyFault(lab, { fault: "reboot", host: "b" });
+      const healAddress = await applyFault(lab, { fault: "address", host: "b", address: "203.0.113.99" });
+      assert.equal(await carrier("b", "eth0"), false);
+      await heal();
+      assert.equal(await reaches(lab, "a", "203.0.113.99"), true);
+      await healAddress();
+      assert.equal(await reaches(lab, "a", "203.0.113.99"), false);
+      assert.equal(await reaches(lab, "a", ADDRESS.b), true);
+    });
+
+    test("of a cable that a host has not is refused", async () => {
+      await assert.rejects(applyFault(lab, { fault: "cut", host: "a", link: "lan" }), /it has no such link/);
+    });
+  });
+
+  test("flap takes the carrier again and again, and healing leaves it there", async () => {
+    const seen: boolean[] = [];
+    await duringFault(lab, { fault: "flap", host: "b", down: 100, up: 100 }, async () => {
+      for (let look = 0; look < 40; look += 1) {
+        seen.push(await carrier("b", "eth0"));
+        await sleep(20);
+      }
+      assert.equal(await reaches(lab, "a", ADDRESS.c1), true);
+    });
+    const changes = seen.filter((up, index) => index > 0 && up !== seen[index - 1]).length;
+    assert.ok(changes >= 4, `${changes} changes of carrier`);
+    await sleep(300);
+    assert.equal(await carrier("b", "eth0"), true);
+    assert.equal(await reaches(lab, "a", ADDRESS.b), true);
+  });
+
+  test("delete-link deletes that link at once, and healing it does nothing", async () => {
+    await lab.host("a").run(["ip", "link", "add", "kilo0", "type", "bridge"]);
+    const before = await pictureOf(lab);
+    const heal = await applyFault(lab, { fault: "delete-link", host: "a" });
+    const after = await pictureOf(lab);
+    assert.ok(before.a?.includes("kilo0") && !after.a?.includes("kilo0"));
+    assert.equal(after.b, before.b);
+    await heal();
+    assert.deepEqual(await pictureOf(lab), after);
+    await assert.rejects(applyFault(lab, { fault: "delete-link", host: "a" }), /Cannot find device/);
+  });
+});

@@ -1,0 +1,30 @@
+import assert from "node:assert/strict";
+import { describe, test } from "node:test";
+import { checkFault } from "../../../../src/lab/faults/index.ts";
+import { tryRule } from "../../../../src/lab/faults/machine.ts";
+import { type FaultSpec, LabError } from "../../../../src/lab/index.ts";
+
+describe("what faults need of the machine", () => {
+  test("is here", () => {
+    const specs: FaultSpec[] = [
+      { fault: "loss", from: "a", percent: 1 },
+      { fault: "loss", from: "a", percent: 1, way: "lan" },
+      { fault: "delay", from: "a", milliseconds: 1 },
+      { fault: "clock", host: "a", seconds: 1 },
+      { fault: "nat-kind", place: "home", kind: "full-cone" },
+    ];
+    for (const spec of specs) checkFault(spec);
+  });
+
+  test("and what the kernel refuses is named, with what it lacks", () => {
+    assert.throws(
+      () => tryRule("do that", "ip", "nonsense drop", "CONFIG_NFT_NONSENSE"),
+      (error) =>
+        error instanceof LabError &&
+        error.code === "missing" &&
+        /^cannot do that: this kernel refuses "nonsense drop": .*needs CONFIG_NFT_NONSENSE/.test(
+          error.message,
+        ),
+    );
+  });
+});

@@ -1,0 +1,162 @@
+/** Kinds of NAT, measured from outside in the terms of RFC 4787: two addresses with two ports each look at one host behind it. */
+import assert from "node:assert/strict";
+import { after, before, describe, test } from "node:test";
+import { applyFault, type FaultSpec, type Lab } from "../../../../src/lab/index.ts";
+import { ADDRESS, duringFault, FORWARDED, plainLab, reaches } from "./plain-hosts.ts";
+import { UdpEnd } from "./udp-end.ts";
+
+/** The port of both hosts behind the NAT. */
+const INSIDE = 5000;
+
+describe("NAT", () => {
+  let lab: Lab;
+  const ends: Record<string, UdpEnd> = {};
+  const end = (name: string): UdpEnd => ends[name] ?? assert.fail(name);
+
+  before(async () => {
+    lab = await plainLab();
+    const sockets = [
+      ["h1", "h1", INSIDE],
+      ["h2", "h2", INSIDE],
+      ["h1 forwarded", "h1", FORWARDED],
+      ["a1", "a", 1001],
+      ["a2", "a", 1002],
+      ["b1", "b", 1001],
+    ] as const;
+    for (const [name, host, port] of sockets) ends[name] = await UdpEnd.open(lab, host, port);
+  });
+
+  after(async () => {
+    for (const open of Object.values(ends)) await open.close();
+    await lab?.stop();
+  });
+
+  let texts = 0;
+  const text = (): string => {
+    texts += 1;
+    return `text${texts}`;
+  };
+
+  /** Sends from a host inside, and tells which port it has outside. */
+  const portOutside = async (from: string, to: string, address: string, port: number): Promise<number> => {
+    const words = text();
+    end(from).send(address, port, words);
+    const got = await end(to).get(words);
+    assert.ok(got !== undefined, `${from} does not reach ${to}`);
+    return got.port;
+  };
+
+  /** Whether what is sent to a port of the NAT arrives at a host inside. */
+  const comesIn = async (
+    from: string,
+    port: number,
+    to: string,
+    address: string = ADDRESS.home,
+  ): Promise<boolean> => {
+    const words = text();
+    end(from).send(address, port, words);
+    return (await end(to).get(words)) !== undefined;
+  };
+
+  const cases = {
+    "full-cone": { mapping: "independent", sameAddress: true, otherAddress: true },
+    "address-restricted": { mapping: "independent", sameAddress: true, otherAddress: false },
+    "port-restricted": { mapping: "independent", sameAddress: false, otherAddress: false },
+    symmetric: { mapping: "dependent", sameAddress: false, otherAddress: false },
+  } as const;
+
+  for (const [kind, expected] of Object.entries(cases)) {
+    const spec = { fault: "nat-kind", place: "home", kind } as FaultSpec;
+
+    test(`${kind}: maps ${expected.mapping} of the destination, filters as its name says`, async () => {
+      await duringFault(lab, spec, async () => {
+        const port = await portOutside("h1", "a1", ADDRESS.a, 1001);
+        assert.equal(await comesIn("a1", port, "h1"), true);
+        assert.equal(await comesIn("a2", port, "h1"), expected.sameAddress);
+        assert.equal(await comesIn("b1", port, "h1"), expected.otherAddress);
+
+        const toOtherPort = await portOutside("h1", "a2", ADDRESS.a, 1002);
+        const toOtherAddress = await portOutside("h1", "b1", ADDRESS.b, 1001);
+        const ports = new Set([port, toOtherPort, toOtherAddress]);
+        assert.equal(ports.size, expected.mapping === "independent" ? 1 : 3);
+        assert.equal(await comesIn("b1", toOtherAddress, "h1"), true);
+      });
+    });
+  }
+
+  for (const kind of ["full-cone", "address-restricted"] as const) {
+    test(`${kind}: two hosts with the same port have two ports outside, each for all destinations`, async () => {
+      await duringFault(lab, { fault: "nat-kind", place: "home", kind }, async () => {
+        const first = await portOutside("h1", "a1", ADDRESS.a, 1001);
+        const second = await portOutside("h2", "b1", ADDRESS.b, 1001);
+        assert.equal(first, INSIDE);
+        assert.notEqual(second, first);
+        assert.equal(await portOutside("h2", "a1", ADDRESS.a, 1001), second);
+        assert.equal(await portOutside("h1", "b1", ADDRESS.b, 1001), first);
+        assert.equal(await comesIn("a1", second, "h2"), true);
+        assert.equal(await comesIn("a1", first, "h1"), true);
+        assert.equal(await comesIn("a1", first, "h2"), false);
+      });
+    });
+  }
+
+  test("an answer within a mapping that an outsider used first keeps it", async () => {
+    await duringFault(lab, { fault: "nat-kind", place: "home", kind: "full-cone" }, async () => {
+      const port = await portOutside("h1", "a1", ADDRESS.a, 1001);
+      assert.equal(await comesIn("b1", port, "h1"), true);
+      assert.equal(await portOutside("h1", "b1", ADDRESS.b, 1001), port);
+    });
+  });
+
+  test("with a forwarded port cannot be built: nft reads no port without a protocol", async () => {
+    assert.equal(await comesIn("b1", FORWARDED, "h1 forwarded"), true);
+    assert.equal(await comesIn("b1", FORWARDED + 1, "h1 forwarded"), false);
+  });
+
+  test("that forgets lets nothing in until the host inside sends again", async () => {
+    const port = await portOutside("h1", "a1", ADDRESS.a, 1001);
+    assert.equal(await comesIn("a1", port, "h1"), true);
+    await duringFault(lab, { fault: "nat-forget", place: "home" }, async () => {
+      assert.equal(await comesIn("a1", port, "h1"), false);
+      const again = await portOutside("h1", "a1", ADDRESS.a, 1001);
+      assert.equal(await comesIn("a1", again, "h1"), true);
+    });
+  });
+
+  test("with another address sends from that, and nothing reaches the old one", async () => {
+    const port = await portOutside("h1", "a1", ADDRESS.a, 1001);
+    await duringFault(lab, { fault: "nat-address", place: "home", address: "198.51.100.99" }, async () => {
+      assert.equal(await comesIn("a1", port, "h1"), false);
+      const words = text();
+      end("h1").send(ADDRESS.a, 1001, words);
+      assert.equal((await end("a1").get(words))?.from, "198.51.100.99");
+      assert.equal(await comesIn("a1", port, "h1", "198.51.100.99"), true);
+      assert.equal(await reaches(lab, "b", ADDRESS.a), true);
+    });
+    assert.equal(await portOutside("h1", "a1", ADDRESS.a, 1001), port);
+  });
+
+  test("of two faults each healed alone leaves the other", async () => {
+    const kind = await applyFault(lab, { fault: "nat-kind", place: "home", kind: "symmetric" });
+    const address = await applyFault(lab, { fault: "nat-address", place: "home", address: "198.51.100.99" });
+    const isNow = (): unknown => {
+      const nat = lab.underlay.natOf("home");
+      return [nat?.address, nat?.kind];
+    };
+    await kind();
+    assert.deepEqual(isNow(), ["198.51.100.99", undefined]);
+    await address();
+    assert.deepEqual(isNow(), [ADDRESS.home, undefined]);
+  });
+
+  test("is refused where there is none, and for an address that somebody has", async () => {
+    await assert.rejects(
+      applyFault(lab, { fault: "nat-kind", place: "cloud", kind: "symmetric" }),
+      /no such place has one/,
+    );
+    await assert.rejects(
+      applyFault(lab, { fault: "nat-address", place: "home", address: ADDRESS.a }),
+      /it is used/,
+    );
+  });
+});

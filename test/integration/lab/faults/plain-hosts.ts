@@ -1,0 +1,117 @@
+/** What tests of faults share: hosts without any mesh, and the picture of a whole lab that a healed fault has to leave as it was. */
+import assert from "node:assert/strict";
+import { execFile } from "node:child_process";
+import { setTimeout as sleep } from "node:timers/promises";
+import { promisify } from "node:util";
+import { applyFault, type FaultSpec, type Heal, Lab, type Scenario } from "../../../../src/lab/index.ts";
+import { labProgram } from "../../../e2e/mesh/lab/support.ts";
+
+/** UDP port that leads from the NAT to `h1`. */
+export const FORWARDED = 7000;
+
+/** Two machines on the internet, a cloud of two with public addresses, and a home of two behind NAT. */
+export const PLAIN_HOSTS: Scenario = {
+  name: "plain-hosts",
+  places: [
+    {
+      name: "cloud",
+      lan: "10.1.0.0/24",
+      hosts: [
+        { name: "c1", public: "203.0.113.11" },
+        { name: "c2", public: "203.0.113.12" },
+      ],
+    },
+    {
+      name: "home",
+      lan: "192.168.1.0/24",
+      nat: { address: "198.51.100.7", forwards: [{ port: FORWARDED, host: "h1" }] },
+      hosts: [{ name: "h1" }, { name: "h2" }],
+    },
+  ],
+  hosts: [
+    { name: "a", public: "203.0.113.101" },
+    { name: "b", public: "203.0.113.102" },
+  ],
+};
+
+export const ADDRESS = {
+  a: "203.0.113.101",
+  b: "203.0.113.102",
+  c1: "203.0.113.11",
+  c2: "203.0.113.12",
+  c1lan: "10.1.0.11",
+  c2lan: "10.1.0.12",
+  h1: "192.168.1.11",
+  h2: "192.168.1.12",
+  home: "198.51.100.7",
+} as const;
+
+export async function plainLab(): Promise<Lab> {
+  return Lab.start(PLAIN_HOSTS, { program: await labProgram(), kg: ["false"] });
+}
+
+/** Whether a ping gets its answer within two seconds: right after a cable is plugged in, a neighbour that did not answer is asked again after one. */
+export async function reaches(lab: Lab, from: string, to: string, bytes = 64): Promise<boolean> {
+  const size = String(bytes - 28);
+  const ping = ["ping", "-c", "1", "-W", "2", "-M", "do", "-s", size, to];
+  return (await lab.host(from).execute(ping)).status === 0;
+}
+
+/** Links, addresses, routes, rules and firewalls of every host, every router and the internet. Left out are the numbers of links, which
+ * a reboot changes, and what follows a link's state late by itself. */
+export async function pictureOf(lab: Lab): Promise<Record<string, string>> {
+  const names = lab.underlay.blueprint.namespaces.map(({ name }) => name);
+  const look =
+    "ip -o link | sed 's/^[0-9]*: //; s/@if[0-9]*//; s/NO-CARRIER,//; s/ state .*//'; ip -o -4 addr; ip -4 route show table all | sort; ip rule; nft -s list ruleset";
+  const pictures = names.map(async (name) => {
+    const pid = String(lab.underlay.namespace(name).pid);
+    const { stdout } = await promisify(execFile)("nsenter", ["-t", pid, "-n", "--", "sh", "-c", look]);
+    return [name, stdout] as const;
+  });
+  return Object.fromEntries(await Promise.all(pictures));
+}
+
+/** Does a fault, looks what it does, heals it twice, and demands the lab that was there before. */
+export async function duringFault(lab: Lab, spec: FaultSpec, look: () => Promise<void>): Promise<void> {
+  const before = await settled(lab);
+  const heal: Heal = await applyFault(lab, spec);
+  try {
+    await look();
+  } finally {
+    await heal();
+    await heal();
+  }
+  assert.deepEqual(differences(before, await settled(lab)), []);
+}
+
+/** The picture once it stays the same: links tell their state a moment after they have it. */
+async function settled(lab: Lab): Promise<Record<string, string>> {
+  let last = await pictureOf(lab);
+  for (let look = 0; look < 20; look += 1) {
+    await sleep(150);
+    const now = await pictureOf(lab);
+    if (differences(last, now).length === 0) return now;
+    last = now;
+  }
+  return last;
+}
+
+/** Stays on a router after the first fault within its LAN. */
+const EMPTY_CHAIN = /^table bridge faults \{\n\tchain forward \{\n.*hook forward .*\n\t\}\n\}\n/m;
+
+/** Lines that one picture has and the other has not. */
+function differences(one: Record<string, string>, other: Record<string, string>): string[] {
+  const linesOf = (picture: Record<string, string>): string[] =>
+    Object.entries(picture).flatMap(([name, text]) =>
+      text
+        .replace(EMPTY_CHAIN, "")
+        .split("\n")
+        .map((line) => `${name}: ${line}`),
+    );
+  const before = linesOf(one);
+  const after = linesOf(other);
+  return [
+    ...before.filter((line) => !after.includes(line)).map((line) => `- ${line}`),
+    ...after.filter((line) => !before.includes(line)).map((line) => `+ ${line}`),
+  ];
+}

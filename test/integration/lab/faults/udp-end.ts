@@ -1,0 +1,72 @@
+/** A UDP socket on a host of the lab, in the test's hands: sends what it is told to, and keeps what it gets. */
+import { type ChildProcess, spawn } from "node:child_process";
+import { once } from "node:events";
+import { createInterface } from "node:readline";
+import { setTimeout as sleep } from "node:timers/promises";
+import type { Lab } from "../../../../src/lab/index.ts";
+
+export interface Datagram {
+  readonly from: string;
+  readonly port: number;
+  readonly text: string;
+  /** Milliseconds since the epoch, as the host saw it. */
+  readonly at: number;
+}
+
+/** Lines in: `ADDRESS PORT TEXT`; a last @ of the text gets the time after it. Lines out: the same and the time, for each datagram. With `echo` it sends back what it gets. */
+const PROGRAM = `
+const [port, echo] = process.argv.slice(1);
+const socket = require("node:dgram").createSocket({ type: "udp4", recvBufferSize: 4 << 20 });
+socket.on("message", (data, { address, port }) => {
+  console.log(address, port, data.toString(), Date.now());
+  if (echo) socket.send(data, port, address);
+});
+socket.bind(Number(port), () => console.log("ready"));
+require("node:readline").createInterface({ input: process.stdin }).on("line", (line) => {
+  const [address, port, text] = line.split(" ");
+  socket.send(text.replace(/@$/, "@" + Date.now()), Number(port), address);
+});
+`;
+
+export class UdpEnd {
+  readonly received: Datagram[] = [];
+  readonly #child: ChildProcess;
+
+  private constructor(child: ChildProcess) {
+    this.#child = child;
+  }
+
+  static async open(lab: Lab, host: string, port: number, echo = false): Promise<UdpEnd> {
+    const node = [process.execPath, "-e", PROGRAM, String(port), ...(echo ? ["echo"] : [])];
+    const child = spawn("nsenter", ["-t", String(lab.host(host).site.pid), "-n", "--", ...node], {
+      stdio: ["pipe", "pipe", "inherit"],
+    });
+    const end = new UdpEnd(child);
+    const lines = createInterface({ input: child.stdout });
+    await once(lines, "line");
+    lines.on("line", (line) => {
+      const [from = "", fromPort, text = "", at] = line.split(" ");
+      end.received.push({ from, port: Number(fromPort), text, at: Number(at) });
+    });
+    return end;
+  }
+
+  send(address: string, port: number, text: string): void {
+    this.#child.stdin?.write(`${address} ${port} ${text}\n`);
+  }
+
+  /** The datagram with this text, or undefined when it has not come in two seconds. */
+  async get(text: string): Promise<Datagram | undefined> {
+    for (let tries = 0; tries < 200; tries += 1) {
+      const found = this.received.find((datagram) => datagram.text === text);
+      if (found !== undefined) return found;
+      await sleep(10);
+    }
+    return undefined;
+  }
+
+  async close(): Promise<void> {
+    this.#child.kill("SIGKILL");
+    if (this.#child.exitCode === null && this.#child.signalCode === null) await once(this.#child, "exit");
+  }
+}

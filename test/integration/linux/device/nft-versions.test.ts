@@ -1,0 +1,128 @@
+/** The agent's nft and the host's can differ, and each reads what the other wrote to the kernel. */
+import assert from "node:assert/strict";
+import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { after, before, beforeEach, describe, test } from "node:test";
+import { firewallWith, prefixList } from "../../../../src/linux/firewall/compliance.test-kit.ts";
+import { renderTable } from "../../../../src/linux/firewall/render.ts";
+import { createCniFile, createFirewallDriver, createHost, LinkRoles } from "../../../../src/linux/index.ts";
+import { diffHost } from "../../../../src/mesh/index.ts";
+import { fakeDevice } from "../host/fake-device.ts";
+import { assertSandbox, run } from "./sandbox.ts";
+
+const OLD = run("scripts/nft.sh bookworm").trim();
+const NEW = run("scripts/nft.sh trixie").trim();
+const VERSIONS = Object.entries({ "1.0.6": OLD, "1.1.3": NEW });
+
+const FIREWALL = firewallWith(
+  { keep_source: ["10.2.0.0/16", "fd00:2::/64"], remote_internal: ["10.1.0.7/32"] },
+  "mesh",
+);
+const FOREIGN_TABLE = `table inet other {
+  set banned { type ipv4_addr; elements = { 192.0.2.1 }; }
+  chain forward { type filter hook forward priority 0; policy drop; }
+}`;
+
+describe("two versions of nft on one host", () => {
+  const folder = mkdtempSync(join(tmpdir(), "kilomesh-nft-"));
+  const cniFile = join(folder, "10-kilo.conflist");
+  const links = new LinkRoles({ mesh: "kilo0" });
+
+  before(() => {
+    assertSandbox();
+    for (const [version, path] of VERSIONS) assert.ok(run(`${path}/nft --version`).includes(version));
+  });
+  beforeEach(() => {
+    run(`${NEW}/nft flush ruleset`);
+    rmSync(cniFile, { force: true });
+  });
+  after(() => {
+    run(`${NEW}/nft flush ruleset`);
+    rmSync(folder, { recursive: true });
+  });
+
+  /** The first reconcile of an agent that has the nft in `path`. */
+  async function reconcile(path: string) {
+    const firewall = createFirewallDriver({ links, path });
+    const host = createHost({
+      links,
+      device: fakeDevice("kilo0"),
+      firewall,
+      cni: createCniFile({ path: cniFile }),
+    });
+    try {
+      const cni = { ranges: prefixList(["10.2.1.0/24"]), mtu: 1420 };
+      const actual = await host.read();
+      const changes = diffHost({ routes: [], rules: [], firewall: FIREWALL, cni }, actual, { now: 0 });
+      const failures = await host.apply(changes, new AbortController().signal);
+      return {
+        found: actual.firewall?.sets,
+        change: changes.firewall?.kind,
+        failures: failures.map(({ message }) => message),
+      };
+    } finally {
+      host.close();
+    }
+  }
+
+  async function assertBothAdoptTheTable() {
+    for (const [, path] of VERSIONS) {
+      assert.match(run(`${path}/nft list ruleset`), /typeof ip6 daddr/);
+      assert.deepEqual(await reconcile(path), { found: FIREWALL.sets, change: undefined, failures: [] });
+    }
+  }
+
+  for (const [version, path] of VERSIONS) {
+    test(`both read the table that the agent wrote with ${version}`, async () => {
+      assert.deepEqual((await reconcile(path)).failures, []);
+      await assertBothAdoptTheTable();
+    });
+
+    test(`the image's nft works beside a named set that the host wrote with ${version}`, async (t) => {
+      run(`${path}/nft ${FOREIGN_TABLE}`);
+      assert.deepEqual((await reconcile(NEW)).failures, []);
+      const driver = createFirewallDriver({ links, path: NEW });
+      t.after(() => driver.close());
+      assert.deepEqual(await driver.read(), FIREWALL);
+      assert.deepEqual(await driver.foreignForwardDrops(), ["table inet other chain forward (policy drop)"]);
+    });
+
+    test(`a table whose sets ${version} declared with "type" is recognized and replaced once`, async () => {
+      const earlier = renderTable(FIREWALL, () => "kilo0")
+        .replaceAll("typeof ip daddr", "type ipv4_addr")
+        .replaceAll("typeof ip6 daddr", "type ipv6_addr");
+      run(`${path}/nft ${earlier}`);
+      assert.deepEqual(await reconcile(NEW), { found: FIREWALL.sets, change: "replace", failures: [] });
+      await assertBothAdoptTheTable();
+    });
+  }
+
+  test("an nft that refuses a socket as standard input gets the rules another way", async () => {
+    const refusal = `[ "$1" = -f ] && [ -S /dev/stdin ] && echo 'Error: Not a regular file: "/dev/stdin"' >&2 && exit 1`;
+    writeFileSync(join(folder, "nft"), `#!/bin/sh\n${refusal}\nexec ${OLD}/nft "$@"\n`, { mode: 0o755 });
+    assert.deepEqual((await reconcile(folder)).failures, []);
+    await assertBothAdoptTheTable();
+  });
+
+  test("a crash of nft is reported as one, and no CNI file is written", async () => {
+    run(`${NEW}/nft ${FOREIGN_TABLE}`);
+    assert.match((await reconcile(OLD)).failures.join(), /nft -f -: it crashed \(SIGSEGV\); it may be older/);
+    assert.equal(existsSync(cniFile), false);
+  });
+
+  test("a crash while listing does not pass for an empty ruleset", async (t) => {
+    writeFileSync(join(folder, "nft"), `#!/bin/sh\n[ "$1" = -f ] || kill -KILL $$\nexec ${NEW}/nft "$@"\n`, {
+      mode: 0o755,
+    });
+    assert.match(
+      (await reconcile(folder)).failures.join(),
+      /list table inet kilomesh: it crashed \(SIGKILL\)$/,
+    );
+    assert.equal(existsSync(cniFile), true, "the table was written all the same");
+    const driver = createFirewallDriver({ links, path: folder });
+    t.after(() => driver.close());
+    await assert.rejects(driver.remove(), { code: "FIREWALL_CRASHED" });
+    await assert.rejects(driver.foreignForwardDrops(), { code: "FIREWALL_CRASHED" });
+  });
+});

@@ -1,0 +1,126 @@
+/** WireGuard devices in a kernel: two that talk, for each kind that this kernel serves; and what only one kind has. */
+import assert from "node:assert/strict";
+import { existsSync, readFileSync, readlinkSync } from "node:fs";
+import { before, describe, test } from "node:test";
+import { wireguardOfThisMachine } from "../../../../src/lab/index.ts";
+import { generateKey, publicKeyOf } from "../../../../src/linux/key-file.ts";
+import { createDeviceDriver } from "../../../../src/linux/wireguard/driver.ts";
+import { processOfDevice } from "../../../../src/linux/wireguard/process.ts";
+import { socketPath } from "../../../../src/linux/wireguard/uapi-client.ts";
+import { KINDS } from "./kinds.ts";
+import { assertSandbox, run, runAll, succeeds, until } from "./sandbox.ts";
+import { describeTwoDevices, farKey, handshakeAfter, NEAR } from "./two-devices.ts";
+
+const signal = new AbortController().signal;
+const inKernel = wireguardOfThisMachine() === "kernel";
+
+test("public keys are those of wg pubkey", () => {
+  for (let count = 0; count < 20; count++) {
+    const privateKey = generateKey();
+    assert.equal(publicKeyOf(privateKey), run("wg pubkey", privateKey.revealText()).trim());
+  }
+});
+
+for (const kind of KINDS) describeTwoDevices(kind, kind === "userspace" ? userspaceOnly : undefined);
+
+function userspaceOnly(): void {
+  test("adoption starts no process, and --create-interface=false ends none", async () => {
+    const pid = await processOfDevice("knear");
+    assert.ok(pid !== undefined);
+    const driver = await createDeviceDriver({ name: "knear", create: false });
+    await driver.ensure(signal);
+    await driver.remove();
+    assert.equal(await processOfDevice("knear"), pid);
+    await driver.apply(NEAR, signal);
+  });
+
+  test("wireguard-go is killed: started again, its stale socket replaced, and every peer of the new device is called at once", async () => {
+    const driver = await createDeviceDriver({ name: "knear" });
+    const pid = await processOfDevice("knear");
+    assert.ok(pid !== undefined);
+    process.kill(pid, "SIGKILL");
+    await until("the link to vanish", async () => !succeeds("ip link show knear"), 2_000);
+    assert.ok(existsSync(socketPath("knear")), "the socket is left behind");
+    assert.equal(await driver.read(), undefined);
+    const took = await handshakeAfter(driver, async () => {
+      await driver.ensure(signal);
+      await driver.apply(NEAR, signal);
+      runAll(`
+      ip addr add 10.4.0.1/24 dev knear
+      ip link set knear up`);
+      assert.equal(await driver.renew([farKey], signal), 1);
+    });
+    console.log(`# killed wireguard-go: from the restart to the handshake ${took.toFixed(0)} ms`);
+    assert.ok(took < 2_000);
+    run("ping -c 1 -W 2 10.4.0.2");
+  });
+}
+
+describe("userspace devices", () => {
+  before(assertSandbox);
+
+  test("one outlives its maker, shares no pipe with it, and is gone with its socket when it is removed", async () => {
+    const driver = await createDeviceDriver({ name: "t-alone", mode: "userspace" });
+    await driver.ensure(signal);
+    const pid = await processOfDevice("t-alone");
+    assert.ok(pid !== undefined);
+    const session = readFileSync(`/proc/${pid}/stat`, "utf8").split(") ")[1]?.split(" ")[3];
+    assert.equal(Number(session), pid, "it leads a session of its own");
+    for (const fd of [0, 1, 2]) assert.equal(readlinkSync(`/proc/${pid}/fd/${fd}`), "/dev/null");
+    await driver.remove();
+    assert.equal(await processOfDevice("t-alone"), undefined);
+    assert.ok(!existsSync(socketPath("t-alone")));
+  });
+
+  test("wireguard-go is not installed: an error at the start names the package", async () => {
+    const program = run("which wireguard-go").trim();
+    const left = await createDeviceDriver({ name: "knear", mode: "userspace" });
+    await left.ensure(signal);
+    run(`mount --bind /dev/null ${program}`);
+    try {
+      const missing = {
+        code: "TOOL_MISSING",
+        message: /^cannot find wireguard-go: .*apt-get install wireguard-go/,
+      };
+      for (const mode of inKernel ? (["userspace"] as const) : (["auto", "userspace"] as const))
+        await assert.rejects(createDeviceDriver({ name: "t-none", mode }), missing);
+      assert.equal((await createDeviceDriver({ name: "knear" })).kind, "userspace", "served already");
+      await createDeviceDriver({ name: "t-none", create: false });
+      const cleaner = await createDeviceDriver({ name: "knear", mustBeMakeable: false });
+      assert.deepEqual(await cleaner.remove(), ["WireGuard link knear (userspace)"]);
+    } finally {
+      run(`umount ${program}`);
+    }
+  });
+});
+
+describe("kernel devices", () => {
+  before(assertSandbox);
+
+  if (inKernel) {
+    test("auto makes the device in the kernel, and needs no wireguard-go for it", async () => {
+      const program = run("which wireguard-go").trim();
+      run(`mount --bind /dev/null ${program}`);
+      try {
+        const driver = await createDeviceDriver({ name: "t-auto", mode: "auto" });
+        assert.equal(driver.kind, "kernel");
+        await driver.ensure(signal);
+        assert.match(run("ip -details link show t-auto"), /^ +wireguard/m);
+        assert.deepEqual(await driver.remove(), ["WireGuard link t-auto (kernel)"]);
+      } finally {
+        run(`umount ${program}`);
+      }
+    });
+  } else {
+    test("a kernel without WireGuard: an error at the start says what to do (K-67)", async () => {
+      const options = { name: "t-kernel", mode: "kernel" } as const;
+      await assert.rejects(createDeviceDriver(options), {
+        code: "DEVICE_NO_KERNEL",
+        message: /^cannot make t-kernel: .*not available in this kernel; .*package wireguard-go/,
+      });
+      const driver = await createDeviceDriver({ ...options, mustBeMakeable: false });
+      assert.deepEqual(await driver.remove(), [], "clean-up needs no module");
+      driver.close();
+    });
+  }
+});

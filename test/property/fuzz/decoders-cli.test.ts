@@ -1,0 +1,154 @@
+/** What a user gives to kg: arguments, and objects in files. */
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { describe, it } from "node:test";
+import fc from "fast-check";
+import { parseDuration } from "../../../src/cli/duration.ts";
+import { InputError, UsageError } from "../../../src/cli/errors.ts";
+import { parseFlags } from "../../../src/cli/flags.ts";
+import { KG_FLAGS } from "../../../src/cli/kg-flags.ts";
+import { readDocuments } from "../../../src/cli/objects/documents.ts";
+import { readPlanFlags } from "../../../src/cli/plan/flags.ts";
+import { readNow } from "../../../src/cli/plan/time.ts";
+import { BEHIND_NAT, kg, MISTAKES, TWO_PLACES } from "../../../src/cli/program.test-kit.ts";
+import { ListenError, parseListen } from "../../../src/telemetry/http.ts";
+import { parseLogLevel } from "../../../src/telemetry/log.ts";
+import { assertGrowsWithInput, onlyThrows } from "./limits.ts";
+import { damagedText, NASTY_JSON, NASTY_YAML } from "./mutations.ts";
+import { rawNode, rawPeer } from "./objects.ts";
+import { runs } from "./runs.ts";
+
+const EXAMPLES = [TWO_PLACES, BEHIND_NAT, MISTAKES].map((path) => readFileSync(path, "utf8"));
+
+/** Longer than this a timer of Node's fires at once, again and again. */
+const LONGEST_TIMER_MS = 2 ** 31 - 1;
+
+describe("arguments", () => {
+  it("that are damaged are read, or refused with a UsageError", () => {
+    const samples = [
+      "--subnet=10.4.0.0/16",
+      "--resync-period=30s",
+      "--mtu=auto",
+      "--local=false",
+      "--service-cidr=10.96.0.0/12,fd00::/8",
+      "-h",
+      "--port=51820",
+      "--",
+    ];
+    fc.assert(
+      fc.property(fc.array(damagedText(samples), { maxLength: 4 }), (args) => {
+        onlyThrows(() => parseFlags(KG_FLAGS, args), UsageError);
+        onlyThrows(() => readPlanFlags(["-f", "-", "--hostname", "a", ...args]), UsageError);
+      }),
+      runs(150),
+    );
+  });
+
+  it("that are periods fit a timer", () => {
+    for (const text of ["600h", "10000000h", `${"9".repeat(400)}h`]) {
+      assert.throws(() => parseFlags(KG_FLAGS, [`--resync-period=${text}`]), UsageError, text);
+    }
+    fc.assert(
+      fc.property(damagedText(["30s", "1m30s", "1.5h", "300ms"]), (text) => {
+        const milliseconds = parseDuration(text);
+        assert.ok(milliseconds === undefined || !Number.isNaN(milliseconds));
+        const flags = onlyThrows(() => parseFlags(KG_FLAGS, [`--resync-period=${text}`]), UsageError);
+        assert.ok(flags === undefined || flags.values.resyncPeriod <= LONGEST_TIMER_MS);
+      }),
+      runs(150),
+    );
+  });
+
+  it("that are times, addresses and levels are read or refused", () => {
+    fc.assert(
+      fc.property(
+        damagedText(["2026-01-31T12:00:00Z", "1700000000", ":1107", "[::1]:1107", "info"]),
+        (text) => {
+          const now = onlyThrows(() => readNow(text), UsageError);
+          assert.ok(now === undefined || Number.isSafeInteger(now));
+          const listen = onlyThrows(() => parseListen(text), ListenError);
+          assert.ok(listen === undefined || listen.port <= 65_535);
+          parseLogLevel(text);
+        },
+      ),
+      runs(150),
+    );
+  });
+});
+
+describe("objects in files", () => {
+  it("that are damaged YAML are documents, or refused with an InputError", () => {
+    let read = 0;
+    fc.assert(
+      fc.property(damagedText(EXAMPLES), (text) => {
+        read += onlyThrows(() => readDocuments("x", text), InputError)?.length ?? 0;
+      }),
+      runs(
+        40,
+        EXAMPLES.map((example): [string] => [example]),
+      ),
+    );
+    assert.ok(read > 0, "nothing could be read: the property looks at nothing");
+    for (const text of [...NASTY_JSON, ...NASTY_YAML]) onlyThrows(() => readDocuments("x", text), InputError);
+    assertGrowsWithInput(
+      (size) => "kind: A\n---\n".repeat(size),
+      (text) => readDocuments("x", text),
+      400,
+    );
+  });
+
+  it("of any content end kg plan with one of its codes, in few words, and without a preshared key", async () => {
+    const secret = "c2VjcmV0c2VjcmV0c2VjcmV0c2VjcmV0c2VjcmV0MTI=";
+    const objects = fc
+      .array(fc.oneof(rawNode("a1"), rawNode("b1"), rawPeer("lap")), { maxLength: 3 })
+      .map((list) => {
+        const typed = list.map((object) => {
+          const isPeer = object.metadata.name === "lap";
+          const spec = isPeer ? { ...Object(object.spec), presharedKey: secret } : object.spec;
+          return {
+            apiVersion: isPeer ? "kilo.squat.ai/v1alpha1" : "v1",
+            kind: isPeer ? "Peer" : "Node",
+            ...object,
+            spec,
+          };
+        });
+        return JSON.stringify({ kind: "List", apiVersion: "v1", items: typed });
+      });
+    const text = fc.oneof(
+      fc.constantFrom(...NASTY_YAML),
+      damagedText([...EXAMPLES, `presharedKey: ${secret}`]),
+      objects,
+    );
+    await fc.assert(
+      fc.asyncProperty(text, fc.constantFrom("text", "json"), async (input, output) => {
+        const { status, stderr, stdout } = await kg(
+          ["plan", "-f", "-", "--hostname", "a1", "-o", output],
+          input,
+        );
+        assert.ok([0, 1, 2, 3].includes(status), `exit code ${status}`);
+        assert.ok(stderr.length < 10_000, `${stderr.length} characters of complaint`);
+        assert.doesNotMatch(stdout + stderr, /c2VjcmV0c2VjcmV0/);
+        assert.doesNotMatch(stderr, /at .*\.ts:\d+/, "a stack is shown");
+      }),
+      runs(30),
+    );
+  });
+
+  it("that are a damaged ClusterMesh end kg clustermesh plan with one of its codes, in few words", async () => {
+    const folder = "docs/examples/clustermesh";
+    const mesh = readFileSync(`${folder}/mesh.yaml`, "utf8");
+    const others = ["--cluster", `cluster-a=${folder}/a.yaml`, "--cluster", `cluster-b=${folder}/b.yaml`];
+    const codes = new Set<number>();
+    await fc.assert(
+      fc.asyncProperty(fc.oneof(fc.constantFrom(...NASTY_YAML), damagedText([mesh])), async (input) => {
+        const { status, stderr } = await kg(["clustermesh", "plan", "-f", "-", ...others], input);
+        codes.add(status);
+        assert.ok([0, 1, 2, 3].includes(status), `exit code ${status}`);
+        assert.ok(stderr.length < 10_000, `${stderr.length} characters of complaint`);
+        assert.doesNotMatch(stderr, /at .*\.ts:\d+/, "a stack is shown");
+      }),
+      runs(30, [[mesh]]),
+    );
+    assert.ok(codes.has(0), "nothing could be planned: the property looks at nothing");
+  });
+});

@@ -1,0 +1,135 @@
+/** What nodes, Peers and ClusterMesh objects of other clusters say: whoever owns one of them may be hostile. */
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+import fc from "fast-check";
+import { planClusters, readHeldPeer } from "../../../src/clustermesh/plan/index.ts";
+import { hub, key, node, pair, peersOf } from "../../../src/clustermesh/plan/plan.test-kit.ts";
+import { assertGrowsWithInput } from "./limits.ts";
+import { damagedText, NASTY_JSON } from "./mutations.ts";
+import { runs } from "./runs.ts";
+
+const HEARD = JSON.stringify({ [key(1)]: { IP: "203.0.113.7", Port: 51820, Zone: "" } });
+const TEXTS = [
+  HEARD,
+  "203.0.113.1:51820",
+  "[2001:db8::1]:1",
+  "node.example:51820",
+  "10.1.255.1/24",
+  "10.1.1.0/24",
+  key(1),
+];
+const NAMES = [
+  "key",
+  "wireguard-ip",
+  "clustermesh-endpoint",
+  "force-endpoint",
+  "discovered-endpoints",
+  "granularity",
+  "location",
+  "internal-ip",
+];
+
+/** A hub in which cluster `a` is damaged: `b` and `c` are as they should be. */
+function damaged(annotations: Readonly<Record<string, string>>, pods: string, address: string) {
+  const sound = { name: "a1", key: key(1), pods: ["10.1.1.0/24"], wireguardIP: "10.1.255.1/24" };
+  return hub({
+    a: {
+      networks: ["10.1.0.0/16"],
+      nodes: [node({ ...sound, pods: [pods], internal: [address], external: [address], annotations })],
+    },
+    b: {
+      networks: ["10.2.0.0/16"],
+      nodes: [
+        node({
+          ...sound,
+          name: "b1",
+          key: key(2),
+          pods: ["10.2.1.0/24"],
+          wireguardIP: "10.2.255.1/24",
+          external: ["203.0.113.2"],
+        }),
+      ],
+    },
+    c: {
+      networks: ["10.3.0.0/16"],
+      nodes: [
+        node({
+          ...sound,
+          name: "c1",
+          key: key(3),
+          pods: ["10.3.1.0/24"],
+          wireguardIP: "10.3.255.1/24",
+          external: ["203.0.113.3"],
+        }),
+      ],
+    },
+  });
+}
+
+describe("a damaged node of one cluster", () => {
+  it("is carried or left out, and changes nothing between the others", () => {
+    const whole = peersOf(pair(damaged({}, "10.1.1.0/24", "192.168.1.1"), "b", "c"));
+    const text = damagedText(TEXTS);
+    fc.assert(
+      fc.property(
+        fc.dictionary(fc.constantFrom(...NAMES), text),
+        text,
+        text,
+        (annotations, pods, address) => {
+          const input = damaged(annotations, pods, address);
+          assert.deepEqual(peersOf(pair(input, "b", "c")), whole);
+          for (const { message } of planClusters(input).meshes.get("kilo/mesh")?.members[0]?.exported
+            ?.skipped ?? []) {
+            assert.ok(message.length < 1000, "a message of any length");
+          }
+        },
+      ),
+      runs(100),
+    );
+  });
+
+  it("costs what it is long, however many addresses and entries it has", () => {
+    const make = (size: number) => {
+      const heard = Object.fromEntries(
+        Array.from({ length: size }, (_, i) => [key(i), { IP: "203.0.113.7", Port: 1 }]),
+      );
+      const addresses = Array.from({ length: size }, (_, i) => `192.168.${(i >> 8) & 255}.${i & 255}`);
+      const many = node({
+        name: "a1",
+        key: key(1),
+        wireguardIP: "10.1.255.1/24",
+        internal: addresses,
+        annotations: {
+          "discovered-endpoints": JSON.stringify(heard),
+          "allowed-location-ips": addresses.join(),
+        },
+      });
+      return hub({
+        a: { networks: ["10.1.0.0/16", "10.244.0.0/16"], nodes: [many] },
+        b: { networks: ["10.2.0.0/16"] },
+      });
+    };
+    assertGrowsWithInput(make, (input) => planClusters(input), 5_000);
+    const [peer] = peersOf(pair(make(100_000), "a", "b"));
+    assert.ok((peer?.allowedIPs.length ?? 0) < 30, "a Peer with as many addresses as its node says");
+  });
+});
+
+describe("a Peer that stands in a cluster", () => {
+  it("may hold anything", () => {
+    for (const spec of NASTY_JSON) readHeldPeer({ metadata: { name: "x" }, spec });
+    fc.assert(
+      fc.property(
+        fc.dictionary(
+          fc.constantFrom("allowedIPs", "endpoint", "publicKey", "persistentKeepalive"),
+          fc.jsonValue(),
+        ),
+        (spec) => {
+          const { text } = readHeldPeer({ metadata: { name: "x" }, spec });
+          assert.equal(readHeldPeer(JSON.parse(text)).text, text);
+        },
+      ),
+      runs(200),
+    );
+  });
+});

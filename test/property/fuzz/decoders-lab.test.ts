@@ -1,0 +1,290 @@
+/** What clients send to the embedded API server, and what files and programs tell the lab. */
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { request as httpRequest } from "node:http";
+import { describe, it } from "node:test";
+import fc from "fast-check";
+import { projectNode } from "../../../src/kube/project-node.ts";
+import { startApiServer } from "../../../src/lab/apiserver/index.ts";
+import { jsonPath } from "../../../src/lab/apiserver/json-path.ts";
+import { pictureOf } from "../../../src/lab/demo/picture-of-objects.ts";
+import { readQuestion, writeAnswer } from "../../../src/lab/dns/message.ts";
+import { LabError } from "../../../src/lab/errors.ts";
+import { readPeerConfiguration } from "../../../src/lab/peer-configuration.ts";
+import { readPing } from "../../../src/lab/prober/path-probe.ts";
+import { readAnswer, readRequest } from "../../../src/lab/prober/protocol.ts";
+import { readScenarioFile } from "../../../src/lab/scenario-file/read.ts";
+import { readStream } from "../../../src/lab/stream-result.ts";
+import { assertGrowsWithInput, onlyTells } from "./limits.ts";
+import { damagedBytes, damagedText, NASTY_JSON, NASTY_YAML } from "./mutations.ts";
+import { rawNode, rawPeer } from "./objects.ts";
+import { runs } from "./runs.ts";
+
+const DISCOVERED = JSON.stringify({ AAAA: { IP: "203.0.113.1", Port: 1 } });
+
+const MOST_BYTES = 500_000;
+
+const PATHS = [
+  "/api/v1/nodes",
+  "/api/v1/nodes/a",
+  "/api/v1/nodes/a/status",
+  "/api/v1/namespaces/default/secrets/b",
+  "/apis/kilo.squat.ai/v1alpha1/peers",
+  "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/x",
+  "/openapi/v3",
+  "/lab/stats",
+  "/version",
+];
+const QUERIES = [
+  "labelSelector=a%3Db,c+in+(d,e),!f",
+  "labelSelector=toString",
+  "fieldSelector=metadata.name%3Da",
+  "fieldSelector=metadata.__proto__%3Da",
+  "limit=2&continue=eyJyZXZpc2lvbiI6MSwiYWZ0ZXIiOiJhIn0",
+  "resourceVersion=1&resourceVersionMatch=Exact",
+  "fieldManager=x&dryRun=All&fieldValidation=Strict&force=true",
+];
+const TYPES = [
+  "application/json",
+  "application/yaml",
+  "application/merge-patch+json",
+  "application/json-patch+json",
+  "application/strategic-merge-patch+json",
+  "application/apply-patch+yaml",
+];
+const BODIES = [
+  '{"apiVersion":"v1","kind":"Node","metadata":{"name":"a","labels":{"x":"y"}},"spec":{"podCIDR":"10.0.0.0/24"}}',
+  '[{"op":"add","path":"/__proto__/polluted","value":true},{"op":"replace","path":"/metadata/labels","value":{}}]',
+  '[{"op":"copy","from":"/metadata/toString","path":"/spec/x"},{"op":"test","path":"/spec/taints/0","value":1}]',
+  '[{"op":"move","from":"","path":"/spec"},{"op":"remove","path":"/metadata"}]',
+  '{"metadata":{"__proto__":{"polluted":true},"annotations":{"a":null}},"constructor":{"prototype":{"polluted":true}}}',
+  '{"spec":{"$patch":"replace","taints":[{"key":"k","$patch":"delete"}],"$deleteFromPrimitiveList/podCIDRs":["a"]}}',
+];
+
+/** Each body as each kind of patch of a node that is there. */
+const EVERY_PATCH: [Asked][] = [...BODIES, ...NASTY_JSON, ...NASTY_YAML].flatMap((body) => {
+  return TYPES.map((type): [Asked] => [
+    { method: "PATCH", path: "/api/v1/nodes/a", query: "fieldManager=x", type, body },
+  ]);
+});
+
+describe("the embedded API server", () => {
+  it("answers whatever is asked with what it serves or a Status, never with an error of its own, and stays clean", async () => {
+    const node = {
+      apiVersion: "v1",
+      kind: "Node",
+      metadata: { name: "a" },
+      spec: { taints: [{ key: "k", effect: "NoSchedule" }] },
+    };
+    const server = await startApiServer({ objects: [node], maxBody: MOST_BYTES });
+    const body = fc.oneof(
+      damagedText(BODIES),
+      fc.constantFrom(...NASTY_JSON, "a: &a [*a]", "x".repeat(2 * MOST_BYTES)),
+      fc
+        .oneof(rawNode("a"), rawPeer("p"))
+        .map((object) => JSON.stringify({ apiVersion: "v1", kind: "Node", ...object })),
+      fc.json(),
+    );
+    const asked = fc.record({
+      method: fc.constantFrom("GET", "POST", "PUT", "PATCH", "DELETE", "HEAD", "OPTIONS"),
+      path: fc.oneof(fc.constantFrom(...PATHS), damagedText(PATHS)),
+      query: fc.oneof(fc.constantFrom("", ...QUERIES), damagedText(QUERIES)),
+      type: fc.constantFrom(...TYPES),
+      body,
+    });
+    try {
+      await fc.assert(
+        fc.asyncProperty(asked, async (what) => {
+          const { status, text } = await send(server.url, what);
+          assert.ok(status >= 200 && status < 500, `${status} ${text.slice(0, 300)}`);
+          assert.equal(({} as Record<string, unknown>).polluted, undefined, "Object.prototype was changed");
+        }),
+        runs(100, EVERY_PATCH),
+      );
+      const alive = await send(server.url, {
+        method: "GET",
+        path: "/api/v1/nodes",
+        query: "",
+        type: "application/json",
+        body: "",
+      });
+      assert.equal(alive.status, 200);
+    } finally {
+      await server.close();
+    }
+  });
+
+  it("does not pass for a label what every object of JavaScript has", async () => {
+    const server = await startApiServer({
+      objects: [{ apiVersion: "v1", kind: "Node", metadata: { name: "a" } }],
+    });
+    try {
+      const query = "labelSelector=toString";
+      const { text } = await send(server.url, {
+        method: "GET",
+        path: "/api/v1/nodes",
+        query,
+        type: "",
+        body: "",
+      });
+      assert.deepEqual(JSON.parse(text).items, []);
+    } finally {
+      await server.close();
+    }
+  });
+
+  it("follows printer columns' paths of any text", () => {
+    fc.assert(
+      fc.property(
+        damagedText(['.status.conditions[?(@.type=="Ready")].status', ".spec.a\\.b[0]", "[*]['x']"]),
+        fc.jsonValue(),
+        (path, value) => {
+          for (const found of jsonPath(value as never, path)) assert.notEqual(typeof found, "function");
+        },
+      ),
+      runs(100),
+    );
+  });
+});
+
+describe("the lab's name server", () => {
+  it("finds the question in anything, or none, and answers within the size that was asked for", () => {
+    const question = Buffer.from("123401000001000000000000016103636f6d0000010001", "hex");
+    fc.assert(
+      fc.property(
+        damagedBytes([Uint8Array.from(question)]),
+        fc.array(fc.ipV4(), { maxLength: 40 }),
+        (message, addresses) => {
+          const asked = readQuestion(message);
+          if (asked === undefined) return;
+          const answer = writeAnswer(asked, 0, addresses, 512);
+          assert.ok(answer.length <= Math.max(512, 12 + asked.bytes.length));
+        },
+      ),
+      runs(100),
+    );
+    assert.equal(readQuestion(Uint8Array.from(question))?.name, "a.com");
+  });
+});
+
+describe("the lab's picture of a mesh", () => {
+  it("is drawn whatever stands in annotations", () => {
+    fc.assert(
+      fc.property(
+        fc.array(fc.oneof(rawNode("a"), rawNode("b")), { maxLength: 2 }),
+        damagedText([DISCOVERED, "null"]),
+        (nodes, text) => {
+          const objects = nodes.map(projectNode("topology.kubernetes.io/region")).map((node) => {
+            const annotations = { ...node.metadata.annotations, "kilo.squat.ai/discovered-endpoints": text };
+            return { apiVersion: "v1", kind: "Node", ...node, metadata: { ...node.metadata, annotations } };
+          });
+          pictureOf(objects as never, "10.4.0.0/16");
+        },
+      ),
+      runs(60),
+    );
+  });
+});
+
+describe("what the lab reads", () => {
+  const scenario = readFileSync("docs/examples/lab/leader-dies.yaml", "utf8");
+
+  it("of scenario files is a scenario, or a LabError that names the place", () => {
+    fc.assert(
+      fc.property(damagedText([scenario]), (text) => {
+        onlyTells(() => readScenarioFile("x", text, () => []), LabError);
+      }),
+      runs(40, [[scenario]]),
+    );
+    for (const text of [...NASTY_JSON, ...NASTY_YAML])
+      onlyTells(() => readScenarioFile("x", text, () => []), LabError);
+  });
+
+  it("of programs is read as far as it makes sense", () => {
+    const ping = "64 bytes from 10.0.0.1: icmp_seq=1 ttl=64 time=0.05 ms";
+    const fping =
+      "[1700000000.1] 10.0.0.1 : [0], 64 bytes, 0.05 ms (0.05 avg, 0% loss)\n10.0.0.1 : xmt/rcv/%loss = 1/1/0%";
+    const window = { start: 1.7e12, end: 1.7e12 + 200, interrupted: 1.7e12 + 500 };
+    const timing = { interval: 10, timeout: 3000, maxPause: 1000 };
+    const conf =
+      "[Interface]\nAddress = 10.5.0.1/32\nMTU = 1420\n[Peer]\nPublicKey = x\nAllowedIPs = 10.0.0.0/8, fd00::/8";
+    fc.assert(
+      fc.property(
+        damagedText([ping, "From 10.0.0.9 icmp_seq=1 Frag needed"]),
+        damagedText([fping]),
+        damagedText([conf]),
+        (pinged, streamed, configured) => {
+          readPing(pinged);
+          readStream(streamed, window, timing);
+          readPeerConfiguration(configured, "KEY");
+        },
+      ),
+      runs(100),
+    );
+    assertGrowsWithInput(
+      (size) => "AllowedIPs = 10.0.0.0/8\n".repeat(size),
+      (text) => readPeerConfiguration(text, "KEY"),
+      500,
+    );
+    assertGrowsWithInput(
+      (size) => `${fping}\n`.repeat(size),
+      (text) => readStream(text, window, timing),
+      500,
+    );
+  });
+
+  it("of its probers is a message of theirs, or none", () => {
+    const request = JSON.stringify({ id: 1, kind: "pings", to: "10.0.0.1", mtu: 1420, timeout: 100 });
+    const answer = JSON.stringify({ id: 1, kind: "http", status: 200, body: "x" });
+    fc.assert(
+      fc.property(damagedText([request, answer]), (line) => {
+        for (const message of [readRequest(line), readAnswer(line)]) {
+          assert.ok(message === undefined || Number.isSafeInteger(message.id));
+        }
+      }),
+      runs(100),
+    );
+    assert.equal(readRequest(request)?.kind, "pings");
+    assert.equal(readAnswer(answer)?.kind, "http");
+    for (const line of NASTY_JSON) assert.equal(readRequest(line), undefined);
+  });
+});
+
+interface Asked {
+  readonly method: string;
+  readonly path: string;
+  readonly query: string;
+  readonly type: string;
+  readonly body: string;
+}
+
+/** Characters that no client can put into a request line are left out. */
+function send(
+  url: string,
+  { method, path, query, type, body }: Asked,
+): Promise<{ status: number; text: string }> {
+  const target = `/${path}?${query}`
+    .replace(/^\/\//, "/")
+    .replaceAll(/[^\x21-\xff]/g, "%")
+    .slice(0, 8_000);
+  const isBodiless = method === "GET" || method === "HEAD";
+  return new Promise((resolve, reject) => {
+    const headers = type === "" ? {} : { "content-type": type };
+    const sent = httpRequest(url, { method, path: target, headers, agent: false }, (response) => {
+      let text = "";
+      response.setEncoding("utf8");
+      response.on("data", (part: string) => {
+        text += part;
+        // A watch has no end of its own.
+        if (/[?&]watch=/.test(target)) response.destroy();
+      });
+      response.on("close", () => resolve({ status: response.statusCode ?? 0, text }));
+    });
+    sent.on("error", (error: NodeJS.ErrnoException) => {
+      // Too large a body is refused before it was sent.
+      if (body.length > MOST_BYTES) resolve({ status: 413, text: "" });
+      else reject(error);
+    });
+    sent.end(isBodiless ? undefined : body);
+  });
+}

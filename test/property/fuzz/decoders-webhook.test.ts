@@ -1,0 +1,59 @@
+/** What the webhook is sent, and what stands in its Secret and caBundle: whoever reaches the port may send anything. */
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+import fc from "fast-check";
+import { issueCertificate } from "../../../src/webhook/issue.ts";
+import { PEER_REVIEWERS } from "../../../src/webhook/peer-reviewer.ts";
+import { ReviewError, readReview } from "../../../src/webhook/read-review.ts";
+import { reviewRequest } from "../../../src/webhook/review.ts";
+import { readBundle, whyRenew, withAuthority } from "../../../src/webhook/trust.ts";
+import { onlyThrows } from "./limits.ts";
+import { damagedText, NASTY_JSON } from "./mutations.ts";
+import { runs } from "./runs.ts";
+
+const SPEC = {
+  publicKey: `${"A".repeat(42)}E=`,
+  allowedIPs: ["10.0.0.0/8"],
+  endpoint: { dnsOrIP: { ip: "1.2.3.4", dns: "a.example" }, port: 1 },
+};
+const OBJECT = { apiVersion: "kilo.squat.ai/v1alpha1", kind: "Peer", metadata: { name: "a" }, spec: SPEC };
+const REVIEW = JSON.stringify({
+  apiVersion: "admission.k8s.io/v1",
+  kind: "AdmissionReview",
+  request: {
+    uid: "u",
+    operation: "UPDATE",
+    kind: { group: "kilo.squat.ai", version: "v1alpha1", kind: "Peer" },
+    object: OBJECT,
+    oldObject: OBJECT,
+  },
+});
+
+describe("what the webhook reads", () => {
+  it("a damaged review is answered, or refused with a ReviewError", () => {
+    let answered = 0;
+    fc.assert(
+      fc.property(fc.oneof(damagedText([REVIEW]), fc.constantFrom(...NASTY_JSON)), (text) => {
+        const request = onlyThrows(() => readReview(text), ReviewError);
+        if (request === undefined) return;
+        assert.equal(reviewRequest(request, PEER_REVIEWERS).uid, request.uid);
+        answered += 1;
+      }),
+      runs(200, [[REVIEW]]),
+    );
+    assert.ok(answered > 0, "nothing was answered: the property looks at nothing");
+  });
+
+  it("of a damaged bundle what can be read stays, and the authority is in it in any case", async () => {
+    const [pair, other] = [await issueCertificate(["a.b.svc"]), await issueCertificate(["a.b.svc"])];
+    const [authority] = readBundle(pair.authority);
+    fc.assert(
+      fc.property(damagedText([`${other.authority}${pair.authority}`]), (text) => {
+        const bundle = readBundle(withAuthority(text, pair.authority, Date.now()));
+        assert.ok(bundle.some((one) => one.fingerprint256 === authority?.fingerprint256));
+        assert.notEqual(whyRenew({ ...pair, certificate: text }, ["a.b.svc"], Date.now()), undefined);
+      }),
+      runs(100),
+    );
+  });
+});

@@ -1,0 +1,165 @@
+/** A mesh as agents see it: nasty objects, any options, and what each host knows of itself. */
+import fc from "fast-check";
+import { type Address, parseAddress } from "../../../src/ip/index.ts";
+import type { RawObject } from "../../../src/kube/objects.ts";
+import { projectNode } from "../../../src/kube/project-node.ts";
+import { projectPeer } from "../../../src/kube/project-peer.ts";
+import { address, key, learned, meshOptions, NOW, prefix } from "../../../src/mesh/fixtures.test-kit.ts";
+import {
+  AGENT_ANNOTATION,
+  ANNOTATIONS,
+  agentAnnotation,
+  type HostState,
+  type MeshOptions,
+  type Plan,
+  type PlanInput,
+  planHost,
+} from "../../../src/mesh/index.ts";
+import { rawNodes, rawPeers } from "./objects.ts";
+
+export interface FuzzMesh {
+  readonly nodes: readonly RawObject[];
+  readonly peers: readonly RawObject[];
+  readonly options: Partial<MeshOptions>;
+  /** What every host knows: one list, since it is the same agent's view that is varied. */
+  readonly facts: Pick<PlanInput, "own" | "gap" | "heardAt" | "checkIns">;
+}
+
+export interface FuzzMeshLimits {
+  /** @default 7 */
+  readonly nodes?: number;
+  /** @default 4 */
+  readonly peers?: number;
+}
+
+const REGION = "topology.kubernetes.io/region";
+
+/** Random meshes of nasty objects. Half of them have only agents of ours. */
+export function fuzzMeshes(limits: FuzzMeshLimits = {}): fc.Arbitrary<FuzzMesh> {
+  return fc
+    .record({
+      nodes: rawNodes(limits.nodes ?? 7),
+      peers: rawPeers(limits.peers ?? 4),
+      allOurs: fc.boolean(),
+      options: fuzzOptions(),
+      facts: ownFacts(),
+    })
+    .map(({ allOurs, nodes, ...mesh }) => ({ ...mesh, nodes: allOurs ? nodes.map(madeOurs) : nodes }));
+}
+
+/** The mesh as the API server's answers are kept: projected. */
+export function inputOf(mesh: FuzzMesh, hostname: string): PlanInput {
+  return {
+    hostname,
+    now: NOW,
+    nodes: mesh.nodes.map(projectNode(REGION)),
+    peers: mesh.peers.map(projectPeer),
+    options: meshOptions(mesh.options),
+    resolve: resolveFuzzName,
+    ...mesh.facts,
+  };
+}
+
+/** The plan of one host. */
+export function planOf(mesh: FuzzMesh, hostname: string): Plan {
+  return planHost(inputOf(mesh, hostname));
+}
+
+/** All hosts, and one that has no Node object. */
+export function hostnames({ nodes }: FuzzMesh): string[] {
+  return [...nodes.map(({ metadata }) => metadata.name), "nobody"];
+}
+
+/** A host on which nothing was ever done. */
+export const NOTHING: HostState = { routes: [], rules: [] };
+
+const NAMES: Readonly<Record<string, readonly string[]>> = {
+  "node.example": ["203.0.113.9"],
+  "many.example": ["203.0.113.21", "203.0.113.20", "2001:db8::20"],
+  "peer.example": ["10.0.0.2"],
+};
+
+function resolveFuzzName(name: string): readonly Address[] | undefined {
+  return NAMES[name]?.map(parseAddress).filter((found) => found !== undefined);
+}
+
+function fuzzOptions(): fc.Arbitrary<Partial<MeshOptions>> {
+  const subnet = fc.constantFrom(
+    "10.4.0.0/16",
+    "10.4.0.0/16",
+    "10.4.0.0/30",
+    "10.4.0.0/32",
+    "10.244.0.0/16",
+    "fd00:4::/64",
+  );
+  return fc.record({
+    subnet: subnet.map(prefix),
+    granularity: fc.constantFrom("location", "full", "cross"),
+    encapsulate: fc.constantFrom("never", "crosssubnet", "always"),
+    compatibility: fc.constantFrom("none", "none", "flannel", "cilium"),
+    local: fc.boolean(),
+    cni: fc.boolean(),
+    routeInternalIP: fc.boolean(),
+    serviceCIDRs: fc
+      .subarray(["10.96.0.0/12", "10.4.0.0/24", "fd00:96::/112"])
+      .map((texts) => texts.map(prefix)),
+  });
+}
+
+function ownFacts(): fc.Arbitrary<FuzzMesh["facts"]> {
+  const heard = fc.constantFrom(
+    "10.244.1.9:7",
+    "192.168.1.7:7",
+    "10.5.0.9:7",
+    "203.0.113.30:7",
+    "[2001:db8::9]:7",
+  );
+  const session = fc
+    .record({
+      number: fc.integer({ min: 1, max: 13 }),
+      from: heard,
+      age: fc.constantFrom(5, 100, 500, -5, -500),
+    })
+    .map(({ number, from, age }) => learned(key(number), from, age));
+  const own = fc.record(
+    {
+      mtu: fc.constant(1420),
+      learned: fc.uniqueArray(session, { maxLength: 4, selector: ({ publicKey }) => publicKey }),
+      addresses: fc
+        .subarray(["10.0.0.1", "10.0.0.2", "203.0.113.1", "fd00:1::1"])
+        .map((texts) => texts.map(address)),
+      connected: fc
+        .subarray(["10.0.0.0/24", "203.0.113.0/24", "10.5.0.0/24", "10.4.0.0/16", "fd00:1::/64"])
+        .map((texts) => texts.map(prefix)),
+      apiServer: fc
+        .subarray(["10.0.0.1", "203.0.113.99", "10.5.0.5", "10.244.0.5"])
+        .map((texts) => texts.map(address)),
+    },
+    { requiredKeys: ["mtu", "learned"], noNullPrototype: true },
+  );
+  const gap = fc.record({
+    gapStart: fc.constantFrom(NOW - 600, NOW - 70, NOW),
+    listedAt: fc.constantFrom(NOW, NOW - 59, NOW - 61),
+  });
+  const checkIn = fc.tuple(
+    fc.constantFrom("n0", "n1", "n10", "N3"),
+    fc.constantFrom(NOW, NOW - 59, NOW - 61, NOW + 500),
+  );
+  return fc.record(
+    {
+      own,
+      gap,
+      heardAt: fc.constantFrom(NOW, NOW - 30, NOW - 3600, NOW + 60),
+      checkIns: fc.array(checkIn, { maxLength: 4 }).map((entries) => new Map(entries)),
+    },
+    { requiredKeys: ["own"], noNullPrototype: true },
+  );
+}
+
+/** The same node with an agent of ours that has checked in last. */
+function madeOurs(node: RawObject): RawObject {
+  const annotations = node.metadata.annotations ?? {};
+  const lastSeen = Number(annotations[ANNOTATIONS.lastSeen] ?? NOW);
+  const ours = { ...annotations, [AGENT_ANNOTATION]: agentAnnotation("1.0.0", lastSeen) };
+  return { ...node, metadata: { ...node.metadata, annotations: ours } };
+}

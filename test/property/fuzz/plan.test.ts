@@ -1,0 +1,176 @@
+/** What holds for the plan of any host in any mesh, whatever people write into objects. */
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+import fc from "fast-check";
+import { containsAddress, familyBits, hostPrefix } from "../../../src/ip/index.ts";
+import { type HostState, type Plan, planPeer, routeKey } from "../../../src/mesh/index.ts";
+import { type FuzzMesh, fuzzMeshes, hostnames, inputOf, planOf } from "./meshes.ts";
+import { runs } from "./runs.ts";
+
+describe("the plan of any host", () => {
+  it("is the same whatever the order of objects and of what was heard", () => {
+    fc.assert(
+      fc.property(fuzzMeshes(), fc.infiniteStream(fc.nat()), (mesh, salts) => {
+        const shuffled = <Item>(items: readonly Item[]): Item[] => {
+          const salted = items.map((item) => ({ item, salt: salts.next().value }));
+          return salted.sort((a, b) => a.salt - b.salt).map(({ item }) => item);
+        };
+        const own = { ...mesh.facts.own, learned: shuffled(mesh.facts.own.learned) };
+        const other = {
+          ...mesh,
+          nodes: shuffled(mesh.nodes),
+          peers: shuffled(mesh.peers),
+          facts: { ...mesh.facts, own },
+        };
+        for (const hostname of hostnames(mesh)) {
+          assert.deepEqual(planOf(other, hostname), planOf(mesh, hostname));
+        }
+      }),
+      runs(25),
+    );
+  });
+
+  it("has no prefix and no key on two peers, and not the device's own key", () => {
+    everyPlan(({ state, topology }) => {
+      const peers = state.mesh?.device.peers ?? [];
+      assertUnique(peers.flatMap(({ allowedIPs }) => allowedIPs.map(({ text }) => text)));
+      assertUnique(peers.map(({ publicKey }) => publicKey));
+      assert.ok(peers.every(({ publicKey }) => publicKey !== topology.ownNode?.publicKey));
+    });
+  });
+
+  it("gives a peer no prefix of its own host, unless a conflict about it is told", () => {
+    everyPlan(({ state, topology, problems }) => {
+      const { ownNode, wireguardIP } = topology;
+      if (ownNode === undefined) return;
+      const internal = ownNode.internalIPs.map(({ address }) => hostPrefix(address));
+      const tunnel = wireguardIP === undefined ? [] : [hostPrefix(wireguardIP.address)];
+      const own = new Set([...ownNode.podCIDRs, ...internal, ...tunnel].map(({ text }) => text));
+      for (const { allowedIPs } of state.mesh?.device.peers ?? []) {
+        for (const { text } of allowedIPs.filter((prefix) => own.has(prefix.text))) {
+          const told = problems.some(
+            ({ reason, message }) =>
+              (reason === "duplicate-prefix" || reason === "subnet-overlaps") && message.includes(text),
+          );
+          assert.ok(told, `${text} is this host's own, and nobody is told`);
+        }
+      }
+    });
+  });
+
+  it("has routes that a kernel takes: one of a kind, of one family, by links that are there, never a default route", () => {
+    everyPlan(({ state, topology }) => {
+      assertUnique(state.routes.map(routeKey));
+      for (const { kind, destination, gateway, source, link } of state.routes) {
+        assert.ok(destination.length > 0, destination.text);
+        for (const other of [gateway, source]) {
+          assert.ok(other === undefined || other.family === destination.family, destination.text);
+        }
+        assert.equal(link === undefined, kind === "unreachable", destination.text);
+        assert.ok(link !== "mesh" || topology.leader, `${destination.text} by a link that is down`);
+      }
+      for (const { from, to } of state.rules) {
+        assert.ok(from === undefined || to === undefined || from.family === to.family);
+      }
+    });
+  });
+
+  it("leads no address of the host itself away, and no host to itself", () => {
+    everyPlan(({ state, topology }) => {
+      const own = new Set(topology.ownNode?.internalIPs.map(({ address }) => address.text));
+      for (const { destination, gateway, table, kind } of state.routes) {
+        if (table !== 254 || kind === "unreachable") continue;
+        const isHost = destination.length === familyBits(destination.family);
+        assert.ok(!isHost || !own.has(destination.base.text), `own address ${destination.text}`);
+        assert.ok(
+          !isHost || gateway?.text !== destination.base.text,
+          `gateway of itself ${destination.text}`,
+        );
+        assert.ok(
+          gateway === undefined || !own.has(gateway.text),
+          `own address is a gateway of ${destination.text}`,
+        );
+      }
+    });
+  });
+
+  it("routes only what a peer holds, and to no peer what holds its endpoint", () => {
+    everyPlan(({ state }) => {
+      const peers = state.mesh?.device.peers ?? [];
+      const held = new Set(peers.flatMap(({ allowedIPs }) => allowedIPs.map(({ text }) => text)));
+      const routed = routedIntoMesh(state);
+      for (const text of routed) assert.ok(held.has(text), `${text} is routed, and no peer holds it`);
+      for (const { endpoint, allowedIPs } of peers) {
+        if (endpoint === undefined) continue;
+        const around = allowedIPs.filter((prefix) => containsAddress(prefix, endpoint.address));
+        for (const { text } of around) assert.ok(!routed.has(text), `${text} holds its tunnel's endpoint`);
+      }
+    });
+  });
+
+  it("gives each segment a tunnel address of its own in the subnet, the same on every host", () => {
+    fc.assert(
+      fc.property(fuzzMeshes(), (mesh) => {
+        const subnet = inputOf(mesh, "").options.subnet;
+        const byHost = hostnames(mesh).map((hostname) => planOf(mesh, hostname).topology.segments);
+        for (const segments of byHost) {
+          assertUnique(segments.map(({ tunnelAddress }) => tunnelAddress.text));
+          assert.ok(segments.every(({ tunnelAddress }) => containsAddress(subnet, tunnelAddress)));
+          const numbers = segments.map(({ name, tunnelAddress }) => [name, tunnelAddress.text]);
+          assert.deepEqual(
+            numbers,
+            byHost[0]?.map(({ name, tunnelAddress }) => [name, tunnelAddress.text]),
+          );
+        }
+      }),
+      runs(15),
+    );
+  });
+
+  it("is bounded: by the number of prefixes, not by products of objects, and no message quotes more than a line", () => {
+    everyPlan(({ state, problems }, mesh) => {
+      const prefixes = JSON.stringify([mesh.nodes, mesh.peers]).split("/").length;
+      const size = mesh.nodes.length + mesh.peers.length + prefixes;
+      // A hole in a prefix that the guard closes leaves one prefix for each bit between the two.
+      assert.ok(state.routes.length <= 128 * size, `${state.routes.length} routes`);
+      assert.ok(state.rules.length <= 4 * size, `${state.rules.length} rules`);
+      for (const { message } of problems) assert.ok(message.length <= 600, `${message.length} characters`);
+    });
+  });
+
+  it("of a laptop never routes a tunnel's endpoint into that tunnel", () => {
+    fc.assert(
+      fc.property(fuzzMeshes(), (mesh) => {
+        for (const { metadata } of mesh.peers) {
+          for (const { endpoint, allowedIPs } of planPeer(inputOf(mesh, "n0"), metadata.name)?.peers ?? []) {
+            const around = allowedIPs.filter(
+              (prefix) =>
+                prefix.length > 0 && endpoint !== undefined && containsAddress(prefix, endpoint.address),
+            );
+            assert.deepEqual(around, []);
+          }
+        }
+      }),
+      runs(15),
+    );
+  });
+});
+
+/** Holds for the plan of every host of every mesh. */
+function everyPlan(holds: (plan: Plan, mesh: FuzzMesh, hostname: string) => void): void {
+  fc.assert(
+    fc.property(fuzzMeshes(), (mesh) => {
+      for (const hostname of hostnames(mesh)) holds(planOf(mesh, hostname), mesh, hostname);
+    }),
+    runs(15),
+  );
+}
+
+function routedIntoMesh({ routes }: HostState): Set<string> {
+  return new Set(routes.filter(({ link }) => link === "mesh").map(({ destination }) => destination.text));
+}
+
+function assertUnique(texts: readonly string[]): void {
+  const twice = texts.filter((text, i) => texts.indexOf(text) !== i);
+  assert.deepEqual(twice, []);
+}

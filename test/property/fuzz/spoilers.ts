@@ -1,0 +1,128 @@
+/** What goes wrong in a cluster whose truth is known: objects that say something else, hosts that are down, Peers that claim too much. */
+import fc from "fast-check";
+import { key, NOW, peer } from "../../../src/mesh/fixtures.test-kit.ts";
+import { AGENT_ANNOTATION, ANNOTATIONS, agentAnnotation, type NodeObject } from "../../../src/mesh/index.ts";
+import type { Objects } from "./places.ts";
+
+/** Changes objects. */
+export interface Spoiler {
+  /** What goes wrong, for the report of a counterexample. */
+  readonly what: string;
+  readonly spoil: (objects: Objects) => Objects;
+}
+
+/** One to five things that went wrong. None moves a host to another site: that a site is one network is the word of whoever labels it. */
+export function spoilers(): fc.Arbitrary<readonly Spoiler[]> {
+  return fc.array(spoiler(), { minLength: 1, maxLength: 5 });
+}
+
+/** The objects after all of it. */
+export function spoiled(objects: Objects, spoilers: readonly Spoiler[]): Objects {
+  return spoilers.reduce((before, { spoil }) => spoil(before), objects);
+}
+
+function spoiler(): fc.Arbitrary<Spoiler> {
+  const which = fc.nat(7);
+  const annotation = fc.constantFrom<readonly [string, string | undefined]>(
+    [ANNOTATIONS.key, undefined],
+    [ANNOTATIONS.key, key(1)],
+    [ANNOTATIONS.key, key(2)],
+    [ANNOTATIONS.endpoint, undefined],
+    [ANNOTATIONS.forceEndpoint, "203.0.113.1:51820"],
+    [ANNOTATIONS.forceEndpoint, "203.0.113.99:51820"],
+    [ANNOTATIONS.forceEndpoint, "10.244.0.5:51820"],
+    [ANNOTATIONS.forceEndpoint, "10.4.0.1:51820"],
+    [ANNOTATIONS.forceEndpoint, "-"],
+    [ANNOTATIONS.forceEndpoint, "gone.example:51820"],
+    [ANNOTATIONS.forceInternalIP, "-"],
+    [ANNOTATIONS.forceInternalIP, "10.244.1.5/32"],
+    [ANNOTATIONS.forceInternalIP, "10.4.0.1/32"],
+    [ANNOTATIONS.allowedLocationIPs, "10.244.0.0/16"],
+    [ANNOTATIONS.allowedLocationIPs, "10.244.1.0/24,203.0.113.0/24"],
+    [ANNOTATIONS.allowedLocationIPs, "10.0.0.0/8"],
+    [ANNOTATIONS.leader, ""],
+    [ANNOTATIONS.granularity, "full"],
+    [ANNOTATIONS.granularity, "location"],
+    [ANNOTATIONS.persistentKeepalive, "10"],
+    [ANNOTATIONS.lastSeen, "0"],
+  );
+  const podCIDR = fc.constantFrom(undefined, "10.244.0.0/24", "10.244.1.0/24", "10.244.0.0/16", "x");
+  const age = fc.constantFrom(61, 3_600, 86_400);
+  return fc.oneof(
+    fc.tuple(which, annotation).map(([i, [name, text]]) => {
+      return onNode(i, `${name} is ${text}`, (node) => annotated(node, { [name]: text }));
+    }),
+    fc.tuple(which, age).map(([i, seconds]) => {
+      return onNode(i, `stale for ${seconds} s`, (node) => annotated(node, lastSeenOf(node, NOW - seconds)));
+    }),
+    fc.tuple(which, podCIDR).map(([i, text]) => {
+      return onNode(i, `pod CIDR ${text}`, (node) => ({ ...node, spec: { podCIDR: text } }));
+    }),
+    which.map((i) => ({
+      what: `node ${i} is deleted`,
+      spoil: ({ nodes, peers }: Objects) => ({ nodes: nodes.filter((_, j) => i !== j), peers }),
+    })),
+    greedyPeer(),
+  );
+}
+
+/** A Peer that claims addresses of the mesh, the Internet or other Peers. */
+function greedyPeer(): fc.Arbitrary<Spoiler> {
+  const claims = fc.constantFrom(
+    "0.0.0.0/0",
+    "10.0.0.0/8",
+    "10.244.0.0/16",
+    "10.244.1.0/24",
+    "10.244.1.5/32",
+    "10.4.0.0/16",
+    "10.4.0.1/32",
+    "203.0.113.0/24",
+    "203.0.113.1/32",
+    "10.0.0.1/32",
+    "10.5.0.0/24",
+    "10.5.0.0/16",
+  );
+  return fc
+    .record({
+      number: fc.integer({ min: 1, max: 20 }),
+      allowedIPs: fc.array(claims, { maxLength: 3 }),
+      ip: fc.constantFrom(undefined, "203.0.113.1", "198.51.100.7", "10.5.0.7"),
+      persistentKeepalive: fc.constantFrom(0, 25),
+    })
+    .map(({ number, allowedIPs, ip, persistentKeepalive }): Spoiler => {
+      const endpoint = ip === undefined ? {} : { endpoint: { dnsOrIP: { ip }, port: 51820 } };
+      const added = peer(`p${number}`, {
+        publicKey: key(number),
+        allowedIPs,
+        persistentKeepalive,
+        ...endpoint,
+      });
+      return {
+        what: `Peer ${JSON.stringify(added)}`,
+        spoil: ({ nodes, peers }) => {
+          return { nodes, peers: [...peers.filter(({ metadata }) => metadata.name !== `p${number}`), added] };
+        },
+      };
+    });
+}
+
+function onNode(which: number, what: string, change: (node: NodeObject) => NodeObject): Spoiler {
+  return {
+    what: `node ${which}: ${what}`,
+    spoil: ({ nodes, peers }) => {
+      return { nodes: nodes.map((node, i) => (i === which % nodes.length ? change(node) : node)), peers };
+    },
+  };
+}
+
+function annotated(node: NodeObject, texts: Readonly<Record<string, string | undefined>>): NodeObject {
+  const merged = Object.entries({ ...node.metadata.annotations, ...texts });
+  const present = merged.filter((entry): entry is [string, string] => entry[1] !== undefined);
+  return { ...node, metadata: { ...node.metadata, annotations: Object.fromEntries(present) } };
+}
+
+function lastSeenOf({ metadata }: NodeObject, seconds: number): Record<string, string> {
+  const isOurs = metadata.annotations?.[AGENT_ANNOTATION] !== undefined;
+  const checkIn = { [ANNOTATIONS.lastSeen]: String(seconds) };
+  return isOurs ? { ...checkIn, [AGENT_ANNOTATION]: agentAnnotation("test", seconds) } : checkIn;
+}

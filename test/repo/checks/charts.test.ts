@@ -1,0 +1,108 @@
+/** The charts say what the code says: definitions, permissions, versions. That deploy/ is what helm renders is seen to by test/repo/charts. */
+import assert from "node:assert/strict";
+import { writeFileSync } from "node:fs";
+import { describe, it } from "node:test";
+import { dump, load, loadAll } from "js-yaml";
+import {
+  type Access,
+  type AccessRule,
+  AGENT_ACCESS,
+  CHECK_ACCESS,
+  CLEAN_UP_ACCESS,
+  CONTROLLER_ACCESS,
+  PEER_CRD,
+  WEBHOOK_ACCESS,
+} from "../../../src/kube/index.ts";
+import { EVENTS_LEASE, OWN_ANNOTATIONS } from "../../../src/mesh/index.ts";
+import { filesBelow, read } from "./sources.ts";
+
+interface Role {
+  readonly kind: string;
+  readonly metadata: { readonly name: string; readonly namespace?: string };
+  readonly rules: readonly AccessRule[];
+}
+
+interface Policy {
+  readonly kind: string;
+  readonly spec: { readonly variables?: readonly { readonly name: string; readonly expression: string }[] };
+}
+
+/** Helm leaves it when the chart is removed: Peers would go with it. */
+const KEPT = { "helm.sh/resource-policy": "keep" };
+
+const UPDATE = "UPDATE_GOLDEN=1 node scripts/test.mjs house test/repo/checks -- charts";
+
+describe("the charts", () => {
+  it(`charts/kilomesh/files/peers.yaml is the definition of the code (${UPDATE})`, () => {
+    const file = "charts/kilomesh/files/peers.yaml";
+    const definition = { ...PEER_CRD, metadata: { ...PEER_CRD.metadata, annotations: KEPT } };
+    const text = `# Made from src/kube/crds.ts.\n${dump(definition, { lineWidth: -1, noRefs: true })}`;
+    if (process.env.UPDATE_GOLDEN !== undefined) writeFileSync(file, text);
+    assert.equal(read(file), text);
+  });
+
+  it("the agent may do what src/kube/access.ts says, and nothing else", () => {
+    assert.deepEqual(accessIn("deploy/kubeadm.yaml"), sorted(AGENT_ACCESS));
+  });
+
+  it("the API server lets it write the annotations that it writes, and no others", () => {
+    const policies = loadAll(read("deploy/kubeadm.yaml")) as Policy[];
+    const lists = policies
+      .flatMap(({ kind, spec }) => (kind === "ValidatingAdmissionPolicy" ? (spec.variables ?? []) : []))
+      .filter(({ name }) => name === "own");
+    assert.deepEqual(
+      lists.map(({ expression }) => JSON.parse(expression)),
+      [OWN_ANNOTATIONS, OWN_ANNOTATIONS],
+      "for the agent, and for the kubelet",
+    );
+  });
+
+  it("and make the one Lease that they compete for", () => {
+    assert.ok(read("deploy/kubeadm.yaml").includes(`object.metadata.name == "${EVENTS_LEASE}"`));
+  });
+
+  it("so may the accounts that exist while the chart is tested or removed", () => {
+    const rendered = new Map(
+      accessIn("test/golden/charts/kilomesh.yaml").map(({ name, rules }) => [name, rules]),
+    );
+    assert.deepEqual(rendered.get("kilomesh-test"), CHECK_ACCESS);
+    assert.deepEqual(rendered.get("kilomesh-clean-up"), CLEAN_UP_ACCESS);
+  });
+
+  it("so may the controller of clusters", () => {
+    assert.deepEqual(accessIn("deploy/clustermesh.yaml"), sorted(CONTROLLER_ACCESS));
+  });
+
+  it("so may the webhook", () => {
+    assert.deepEqual(accessIn("deploy/webhook.yaml"), sorted(WEBHOOK_ACCESS));
+  });
+
+  it("have the version of the program", () => {
+    const { version } = JSON.parse(read("package.json"));
+    const charts = filesBelow("charts", ["Chart.yaml"]);
+    assert.ok(charts.length > 0, "no charts found");
+    for (const chart of charts) {
+      const { appVersion } = load(read(chart)) as { appVersion: string };
+      assert.equal(appVersion, version, chart);
+    }
+  });
+});
+
+/** What the roles of a rendered chart allow. */
+function accessIn(file: string): Access[] {
+  const roles = (loadAll(read(file)) as Role[]).filter(
+    ({ kind }) => kind === "Role" || kind === "ClusterRole",
+  );
+  return sorted(
+    roles.map(({ metadata: { name, namespace }, rules }) => ({
+      name,
+      ...(namespace === undefined ? {} : { namespace }),
+      rules,
+    })),
+  );
+}
+
+function sorted(access: readonly Access[]): Access[] {
+  const place = ({ name, namespace = "" }: Access) => `${namespace}/${name}`;
+  return [...access].sort((a, b) => (place(a) < place(b) ? -1 : 1));
+}

@@ -1,0 +1,59 @@
+/** docs/reference is what the code has. */
+import assert from "node:assert/strict";
+import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { describe, it } from "node:test";
+import { KG, KGCTL } from "../../../src/cli/index.ts";
+import { CLUSTER_MESH_CRD } from "../../../src/clustermesh/index.ts";
+import { PEER_CRD } from "../../../src/kube/index.ts";
+import { AGENT_ANNOTATION, ANNOTATION_MEANINGS, ANNOTATIONS } from "../../../src/mesh/index.ts";
+import { annotationsPage } from "./reference/annotations.ts";
+import { definitionsPage } from "./reference/definitions.ts";
+import { UPDATE } from "./reference/markdown.ts";
+import { metricsPage } from "./reference/metrics.ts";
+import { programPage } from "./reference/programs.ts";
+import { valuesPage } from "./reference/values.ts";
+import { filesBelow } from "./sources.ts";
+
+const PAGES: Readonly<Record<string, () => string>> = {
+  "annotations.md": annotationsPage,
+  "kg.md": () =>
+    programPage(
+      KG,
+      "The agent of a node, and what belongs to it. `kg help VERB` prints the same in a terminal.",
+    ),
+  "kgctl.md": () =>
+    programPage(KGCTL, "For administrators, from outside. `kgctl help VERB` prints the same in a terminal."),
+  "metrics.md": metricsPage,
+  "objects.md": () => definitionsPage([PEER_CRD, CLUSTER_MESH_CRD]),
+  "values.md": valuesPage,
+};
+
+describe("docs/reference", () => {
+  for (const [name, make] of Object.entries(PAGES)) {
+    it(`${name} says what the code says (${UPDATE})`, () => {
+      const file = `docs/reference/${name}`;
+      const text = make();
+      if (process.env.UPDATE_GOLDEN !== undefined) writeFileSync(file, text);
+      assert.equal(existsSync(file) ? readFileSync(file, "utf8") : "", text);
+    });
+  }
+
+  it("has no other page, and no cell of a table is without words", () => {
+    const files = filesBelow("docs/reference", [".md"]);
+    assert.deepEqual(
+      files,
+      Object.keys(PAGES).map((name) => `docs/reference/${name}`),
+    );
+    const wordless = files
+      .flatMap((file) => readFileSync(file, "utf8").split("\n"))
+      .filter((line) => /^\| `.*\|\s+\|$/.test(line));
+    assert.deepEqual(wordless, []);
+  });
+
+  it("each annotation of Nodes has its meaning", () => {
+    assert.deepEqual(
+      ANNOTATION_MEANINGS.map(({ annotation }) => annotation).sort(),
+      [...Object.values(ANNOTATIONS), AGENT_ANNOTATION].sort(),
+    );
+  });
+});
