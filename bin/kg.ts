@@ -1,9 +1,11 @@
 /** kg: the agent and its verbs. */
-import { faultText, main, processIo } from "../src/cli/index.ts";
+
+import { main, processIo } from "../src/cli/index.ts";
+import { errorStack } from "../src/runtime/index.ts";
 
 // Node.js would print the source line first, which in a bundle is all of it.
 process.on("uncaughtException", (fault) => {
-  process.stderr.write(`kg: fault of the program: ${faultText(fault)}\n`);
+  process.stderr.write(`kg: fault of the program: ${errorStack(fault)}\n`);
   process.exit(1);
 });
 

@@ -1,9 +1,11 @@
 /** kgctl: what an administrator does with meshes, from outside. */
-import { faultText, kgctl, processIo } from "../src/cli/index.ts";
+
+import { kgctl, processIo } from "../src/cli/index.ts";
+import { errorStack } from "../src/runtime/index.ts";
 
 // Node.js would print the source line first, which in a bundle is all of it.
 process.on("uncaughtException", (fault) => {
-  process.stderr.write(`kgctl: fault of the program: ${faultText(fault)}\n`);
+  process.stderr.write(`kgctl: fault of the program: ${errorStack(fault)}\n`);
   process.exit(1);
 });
 

@@ -1,7 +1,7 @@
 # Made from charts/ by a test. kubectl apply --server-side -f THIS-FILE
 ---
 # Source: kilomesh/templates/account.yaml
-# Who the agents are, and what they may do: AGENT_ACCESS in src/kube/access.ts, compared by a test.
+# Who the agents are, and what they may do: AGENT_ACCESS in src/api/permissions.ts, compared by a test.
 apiVersion: v1
 kind: ServiceAccount
 metadata:
@@ -13,7 +13,7 @@ metadata:
     app.kubernetes.io/version: "0.1.0"
 ---
 # Source: kilomesh/templates/crds.yaml
-# Made from src/kube/crds.ts.
+# Made from src/api/crds.ts.
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:

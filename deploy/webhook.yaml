@@ -1,7 +1,7 @@
 # Made from charts/ by a test. kubectl apply --server-side -f THIS-FILE
 ---
 # Source: kilomesh/templates/webhook.yaml
-# Who the webhook is, and what it may do: WEBHOOK_ACCESS in src/kube/access.ts, compared by a test.
+# Who the webhook is, and what it may do: WEBHOOK_ACCESS in src/api/permissions.ts, compared by a test.
 apiVersion: v1
 kind: ServiceAccount
 metadata:

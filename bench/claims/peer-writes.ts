@@ -1,7 +1,7 @@
 /** How fast a real API server takes Peers, written as the controller writes them: server-side apply, so many at once as it allows itself. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { Lane } from "../../src/clustermesh/controller/lane.ts";
+import { PEER_CRD } from "../../src/api/index.ts";
 import { applyPeer } from "../../src/clustermesh/controller/write-peer.ts";
 import { planClusters, readHeldPeer } from "../../src/clustermesh/index.ts";
 import { fleet } from "../../src/clustermesh/plan/fleet.test-kit.ts";
@@ -9,9 +9,9 @@ import {
   CUSTOM_RESOURCE_DEFINITIONS,
   createKubeClient,
   type KubeClient,
-  PEER_CRD,
   PEERS,
 } from "../../src/kube/index.ts";
+import { Semaphore } from "../../src/runtime/index.ts";
 import { configOf, startServer } from "../../test/integration/kube/real/servers.ts";
 import type { Claim } from "./claim.ts";
 import { once } from "./once.ts";
@@ -36,7 +36,7 @@ const measured = once(async () => {
     for (const { targets } of plan?.members.slice(1) ?? []) {
       const peers = [...(targets.get("c0")?.peers.values() ?? [])];
       const begun = performance.now();
-      await new Lane(AT_ONCE).runAll(peers, async (peer) => void (await applyPeer(target, peer, false)));
+      await new Semaphore(AT_ONCE).runAll(peers, async (peer) => void (await applyPeer(target, peer, false)));
       rates.push(peers.length / ((performance.now() - begun) / 1000));
     }
     return { rates, version: server.version };

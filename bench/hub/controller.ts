@@ -3,7 +3,8 @@ import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promi
 import { Controller } from "../../src/clustermesh/controller/controller.ts";
 import { createControllerMetrics } from "../../src/clustermesh/controller/metrics.ts";
 import { createHeldPeerReader } from "../../src/clustermesh/index.ts";
-import { type ClusterConfig, createKubeClient, type KubeClient, systemClock } from "../../src/kube/index.ts";
+import { type ClusterConfig, createKubeClient, type KubeClient } from "../../src/kube/index.ts";
+import { systemClock } from "../../src/runtime/index.ts";
 import { createLogger } from "../../src/telemetry/index.ts";
 import { wantedCore } from "../readings.ts";
 import { answer } from "./asked.ts";

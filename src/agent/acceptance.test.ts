@@ -1,6 +1,7 @@
 /** What the agent hears of what its cluster accepts, and what it does with it. */
 import assert from "node:assert/strict";
 import { afterEach, beforeEach, describe, it, mock } from "node:test";
+import { watchAcceptance } from "../api/index.ts";
 import {
   type ConfigMapObject,
   type ListPageOptions,
@@ -8,7 +9,6 @@ import {
   StatusError,
   type WatchEvent,
   type WatchOptions,
-  watchAcceptance,
 } from "../kube/index.ts";
 import { CLUSTERMESH_LABELS, readAcceptance } from "../mesh/index.ts";
 import { createLogger } from "../telemetry/index.ts";

@@ -1,7 +1,7 @@
 /** For tests: agents that share one API server, and what they tell it of problems. */
 import { mock } from "node:test";
-import type { Clock } from "../kube/index.ts";
 import { type NodeObject, peerProblem } from "../mesh/index.ts";
+import type { Clock } from "../runtime/index.ts";
 import { createLogger } from "../telemetry/index.ts";
 import type { candidatesOf } from "./candidates.ts";
 import { keyOf, nodeOf, peerOf } from "./cluster.test-kit.ts";

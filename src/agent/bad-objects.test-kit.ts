@@ -1,7 +1,8 @@
 /** A small mesh of good objects, one more that is bad, and what the hosts of the good ones make of it. */
 import assert from "node:assert/strict";
+import { projectNode, projectPeer } from "../api/index.ts";
 import { type Prefix, subtractPrefixes } from "../ip/index.ts";
-import { projectNode, projectPeer, type RawObject } from "../kube/index.ts";
+import type { RawObject } from "../kube/index.ts";
 import {
   AGENT_ANNOTATION,
   type HostState,

@@ -1,7 +1,8 @@
 /** The agent's view of the API server: nodes, Peers, and the own Node to write. */
+
+import { type AcceptanceSource, projectNode, watchAcceptance } from "../api/index.ts";
 import type { Address } from "../ip/index.ts";
 import {
-  type AcceptanceSource,
   type Change,
   createKubeClient,
   createReflector,
@@ -9,11 +10,9 @@ import {
   loadClusterConfig,
   NODES,
   PEERS,
-  projectNode,
   type Reflector,
   type ReflectorStatus,
   sameValue,
-  watchAcceptance,
 } from "../kube/index.ts";
 import type { NodeObject } from "../mesh/index.ts";
 import { createWarnOnce, type Logger, type WarnOnce } from "../telemetry/index.ts";

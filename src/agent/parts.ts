@@ -1,6 +1,7 @@
 /** What the agent is put together from. Each part is an interface, so that tests give twins. */
+
+import type { AcceptanceSource } from "../api/index.ts";
 import type { Address } from "../ip/index.ts";
-import type { AcceptanceSource } from "../kube/index.ts";
 import type { HostDriver } from "../linux/index.ts";
 import type { ForwardedPacket, NodeObject } from "../mesh/index.ts";
 import type { Logger } from "../telemetry/index.ts";

@@ -1,17 +1,16 @@
 /** Writes the conditions of Peers, when they change and at no other time. */
+
 import {
-  type Clock,
   isConflict,
   isForbidden,
   isNotFound,
   type KubeClient,
   PEERS,
-  pause,
   type RawObject,
   Retries,
   StatusError,
-  withinLimit,
 } from "../kube/index.ts";
+import { type Clock, sleep, withTimeout } from "../runtime/index.ts";
 import { ACCEPTED, saysAlready, type WantedStatus, type WatchedPeer } from "./peer-verdict.ts";
 
 /** A verdict of a moment (a Peer is being changed, an agent has just started) is not worth a write. */
@@ -106,7 +105,7 @@ export class PeerStatusWriter {
         rest += this.#retries.failed(error, clock.elapsed());
         onFailure(error, rest);
       }
-      await pause(clock, rest, signal).catch(() => {});
+      await sleep(clock, rest, signal).catch(() => {});
     }
   }
 
@@ -132,7 +131,7 @@ export class PeerStatusWriter {
     const body = { metadata: { uid }, status: { conditions: [condition] } };
     this.#resting.set(name, clock.elapsed() + AGAIN_MS);
     try {
-      const stored: RawObject = await withinLimit(
+      const stored: RawObject = await withTimeout(
         { clock, milliseconds: WRITE_TIMEOUT_MS, signal },
         (limited) => client.patchStatus(PEERS, name, body, { kind: "merge", signal: limited }),
       );

@@ -1,5 +1,6 @@
 /** What the mesh makes of each Peer, in one condition, and which Peers do not say it yet. Pure. */
-import { projectPeer, type RawObject } from "../kube/index.ts";
+import { projectPeer } from "../api/index.ts";
+import type { RawObject } from "../kube/index.ts";
 import type { PeerObject, ProblemReason } from "../mesh/index.ts";
 import { eventReason, type NamedProblem } from "./named-problems.ts";
 

@@ -5,14 +5,12 @@
  */
 import { randomBytes } from "node:crypto";
 import {
-  type Clock,
   createElector,
   createEventKeeper,
   type Elector,
   type EventKeeper,
   isForbidden,
   type KubeClient,
-  systemClock,
 } from "../kube/index.ts";
 import {
   EVENTS_COMPONENT,
@@ -21,6 +19,7 @@ import {
   type NodeObject,
   type Topology,
 } from "../mesh/index.ts";
+import { type Clock, systemClock } from "../runtime/index.ts";
 import { createWarnOnce, type Logger, type WarnOnce } from "../telemetry/index.ts";
 import { candidatesOf } from "./candidates.ts";
 import type { AgentMetrics } from "./metrics.ts";

@@ -2,8 +2,9 @@
  * What this agent writes into its own Node: annotations when they differ, and a check-in 30 s after the last write (kilo.md §2.3, §2.4).
  * Writes run beside the passes, one at a time: an API server that does not answer delays no pass (B19).
  */
-import { systemClock, withinLimit } from "../kube/index.ts";
+
 import { type AnnotationPatch, checkInPatch, type NodeObject } from "../mesh/index.ts";
+import { systemClock, withTimeout } from "../runtime/index.ts";
 import { createWarnOnce, type WarnOnce } from "../telemetry/index.ts";
 import { OwnNode } from "./own-node.ts";
 import type { AgentParts } from "./parts.ts";
@@ -108,7 +109,7 @@ export class Publisher {
     this.#heardMeanwhile = false;
     const limit = { clock: systemClock, milliseconds: WRITE_TIMEOUT_MS, signal: this.#abort.signal };
     try {
-      await withinLimit(limit, (signal) => parts.patchOwnNode(annotations, signal));
+      await withTimeout(limit, (signal) => parts.patchOwnNode(annotations, signal));
     } catch (error) {
       if (this.#abort.signal.aborted) return;
       parts.metrics.errors.add(1, { event: kind === "checkin" ? "checkin" : "local" });

@@ -10,16 +10,8 @@ import {
   LinkRoles,
   loadOrCreateKey,
 } from "../linux/index.ts";
-import {
-  createLogger,
-  healthPage,
-  type Logger,
-  metricsPage,
-  type Resources,
-  serveHttp,
-  stopSignal,
-  withResources,
-} from "../telemetry/index.ts";
+import { type Resources, stopSignal, withResources } from "../runtime/index.ts";
+import { createLogger, healthPage, type Logger, metricsPage, serveHttp } from "../telemetry/index.ts";
 import { Agent } from "./agent.ts";
 import { firstContact } from "./first-contact.ts";
 import { ForwardWatch } from "./forward-watch.ts";

@@ -23,7 +23,6 @@ import type { Program } from "./verb.ts";
 import { version } from "./version.ts";
 import { webhook } from "./webhook.ts";
 
-export { faultText } from "./fault.ts";
 export { type Io, processIo } from "./io.ts";
 
 /** The agent's program. docs/reference/kg.md is made of it. */

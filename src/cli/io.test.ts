@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { Writable } from "node:stream";
 import { describe, it } from "node:test";
 import { setImmediate } from "node:timers/promises";
-import { faultText } from "./fault.ts";
+import { errorStack } from "../runtime/index.ts";
 import { processIo } from "./io.ts";
 
 describe("output", () => {
@@ -37,16 +37,16 @@ describe("output", () => {
 describe("a fault of the program", () => {
   it("is told with its stack and causes, without source lines and fields", () => {
     const cause = Object.assign(new TypeError("inner"), { token: "SECRET" });
-    const text = faultText(new Error("outer", { cause }));
+    const text = errorStack(new Error("outer", { cause }));
     assert.match(text, /^Error: outer\n {4}at .*\ncaused by TypeError: inner\n {4}at /s);
     assert.doesNotMatch(text, /SECRET/);
-    assert.equal(faultText("thrown text"), "thrown text");
+    assert.equal(errorStack("thrown text"), "thrown text");
   });
 
   it("ends although its causes turn in a circle", () => {
     const error = new Error("round");
     error.cause = error;
-    assert.equal(faultText(error).match(/Error: round/g)?.length, 8);
+    assert.equal(errorStack(error).match(/Error: round/g)?.length, 8);
   });
 });
 

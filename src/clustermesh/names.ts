@@ -19,7 +19,7 @@ export const FIELD_MANAGER = "kilomesh-clustermesh";
 export const CONFIRM_REMOVAL = "kilomesh.io/confirm-removal";
 
 /** The old operator's Lease. Ours holds it too, so that old and new never run at once. */
-export { CONTROLLER_LEASE as LEASE } from "../kube/index.ts";
+export { CONTROLLER_LEASE as LEASE } from "../api/index.ts";
 
 /**
  * Annotation of a ClusterMesh: the clusters that may hold Peers of it, also those whose entries are gone, as `local` or `SECRET/KEY` with blanks

@@ -5,6 +5,7 @@ import net from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, it } from "node:test";
+import { createFakeClock } from "../runtime/fake-clock.test-kit.ts";
 import {
   CLIENT,
   INTERMEDIATE_CA,
@@ -14,7 +15,6 @@ import {
 } from "./certificates.test-kit.ts";
 import { clientRig, NODE, rejects } from "./client.test-kit.ts";
 import { KubeError, ProtocolError, StatusError, TlsError, UnreachableError } from "./errors.ts";
-import { createFakeClock } from "./fake-clock.test-kit.ts";
 import { LEASES, NODES, PEERS } from "./resources.ts";
 import { sendJson, sendStatus } from "./scripted-server.test-kit.ts";
 

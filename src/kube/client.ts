@@ -1,4 +1,6 @@
 /** The verbs: get, list, watch, create, patch, delete. One call of ours is one request, unless the server asks to come again. */
+
+import { type Clock, sleep, systemClock } from "../runtime/index.ts";
 import type {
   CallOptions,
   DeleteOptions,
@@ -10,7 +12,6 @@ import type {
   WatchOptions,
   WriteOptions,
 } from "./call-options.ts";
-import { type Clock, pause, systemClock } from "./clock.ts";
 import type { ClusterConfig } from "./cluster-config.ts";
 import { ProtocolError } from "./errors.ts";
 import { fieldsOf } from "./fields.ts";
@@ -285,7 +286,7 @@ class Client implements KubeClient {
       if (wait === undefined || tries === TRIES) {
         throw statusErrorOfAnswer(operation, { ...answer, source: this.#transport.source });
       }
-      await pause(this.#clock, wait, options.signal);
+      await sleep(this.#clock, wait, options.signal);
     }
   }
 }

@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import fc from "fast-check";
+import { createFakeClock, type FakeClock } from "../runtime/fake-clock.test-kit.ts";
 import { createElector, type Elector } from "./elector.ts";
-import { createFakeClock, type FakeClock } from "./fake-clock.test-kit.ts";
 import { AWAY, createMemoryServer, FORBIDDEN, type MemoryServer } from "./memory-server.test-kit.ts";
 import type { LeaseObject } from "./objects.ts";
 import { LEASES } from "./resources.ts";

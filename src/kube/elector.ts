@@ -1,12 +1,12 @@
 /** One of several: candidates compete for a Lease, and who holds it leads. Times are those that Kubernetes' own controllers use. */
+
+import { type Clock, sleep, systemClock, withTimeout } from "../runtime/index.ts";
 import { backoff, pauseUntilGranted } from "./backoff.ts";
 import type { KubeClient } from "./client.ts";
-import { type Clock, pause, systemClock } from "./clock.ts";
 import { isConflict, isForbidden, isNotFound } from "./errors.ts";
 import { LeaseSight } from "./lease-sight.ts";
 import type { LeaseObject } from "./objects.ts";
 import { LEASES } from "./resources.ts";
-import { withinLimit } from "./time-limit.ts";
 
 /** After so long without a sign of the holder others may take the Lease: a crash costs this and one look. */
 const LEASE_MS = 15_000;
@@ -122,7 +122,7 @@ class LeaseElector implements Elector {
         }
       }
       this.#tell();
-      await pause(this.#clock, this.leading ? Math.min(rest, this.#msLeft) : rest, signal).catch(() => {});
+      await sleep(this.#clock, this.leading ? Math.min(rest, this.#msLeft) : rest, signal).catch(() => {});
       this.#tell();
     }
     await this.#release();
@@ -239,7 +239,7 @@ class LeaseElector implements Elector {
     act: (signal: AbortSignal) => Promise<T>,
   ): Promise<T> {
     const reason = new LeaseTimeoutError(milliseconds);
-    return withinLimit({ clock: this.#clock, milliseconds, reason, signal }, act);
+    return withTimeout({ clock: this.#clock, milliseconds, reason, signal }, act);
   }
 }
 

@@ -1,10 +1,10 @@
 /** Events that stand, on a server in memory and a clock that the test moves. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import { createFakeClock } from "../runtime/fake-clock.test-kit.ts";
 import { StatusError } from "./errors.ts";
 import { createEventKeeper, type EventKeeper } from "./event-keeper.ts";
 import { eventName, type WantedEvent } from "./event-text.ts";
-import { createFakeClock } from "./fake-clock.test-kit.ts";
 import { AWAY, createMemoryServer, FORBIDDEN } from "./memory-server.test-kit.ts";
 import type { EventObject } from "./objects.ts";
 import { EVENTS } from "./resources.ts";

@@ -1,13 +1,13 @@
 /** Keeps Events true: writes the warnings that stand, says of others that they are over, and is never a flood. */
+
+import { type Clock, sleep, systemClock, withTimeout } from "../runtime/index.ts";
 import { backoff, pauseUntilGranted } from "./backoff.ts";
 import type { KubeClient } from "./client.ts";
-import { type Clock, pause, systemClock } from "./clock.ts";
 import { isConflict, isForbidden, isNotFound, StatusError } from "./errors.ts";
 import { type DueEvent, EventBook, timesOf } from "./event-book.ts";
 import { EVENT_NAMESPACE, eventObject, type WantedEvent } from "./event-text.ts";
 import type { EventObject } from "./objects.ts";
 import { EVENTS } from "./resources.ts";
-import { withinLimit } from "./time-limit.ts";
 
 /** How often is looked what is due. A look costs microseconds. */
 const LOOK_MS = 1_000;
@@ -115,7 +115,7 @@ class Keeper implements EventKeeper {
           : LOOK_MS + backoff(failures, error, this.#random);
         this.#options.onFailure?.(error, rest);
       }
-      await pause(this.#clock, rest, signal).catch(() => {});
+      await sleep(this.#clock, rest, signal).catch(() => {});
     }
     this.#book.clear();
   }
@@ -176,7 +176,7 @@ class Keeper implements EventKeeper {
 
   #limited<T>(signal: AbortSignal, act: (signal: AbortSignal) => Promise<T>): Promise<T> {
     const limit = { milliseconds: WRITE_TIMEOUT_MS, reason: new EventTimeoutError() };
-    return withinLimit({ clock: this.#clock, ...limit, signal }, act);
+    return withTimeout({ clock: this.#clock, ...limit, signal }, act);
   }
 }
 

@@ -7,29 +7,24 @@
  * is what its projection returns. Every error says what was tried, why it failed and what to do. Objects are as the server sent them: this
  * room decides nothing about the mesh.
  */
-export * from "./acceptance.ts";
-export * from "./access.ts";
+
 export * from "./call-options.ts";
 export * from "./client.ts";
-export * from "./clock.ts";
 export * from "./cluster-config.ts";
 export { conditionsSchema } from "./conditions-schema.ts";
 export { loadClusterConfig, parseClusterConfig, thisTerminal } from "./config.ts";
-export * from "./crds.ts";
 export * from "./definition.ts";
 export * from "./elector.ts";
 export * from "./errors.ts";
 export * from "./event-keeper.ts";
 export type { WantedEvent } from "./event-text.ts";
+export { type Fields, fieldsOf } from "./fields.ts";
 export { fileReason } from "./file-reason.ts";
 export type { Change } from "./kept.ts";
 export * from "./objects.ts";
-export { projectNode } from "./project-node.ts";
-export { projectPeer } from "./project-peer.ts";
 export * from "./reflector.ts";
 export * from "./reflector-options.ts";
 export * from "./resources.ts";
-export { Retries } from "./retries.ts";
+export { REFUSALS_THAT_COUNT, Retries } from "./retries.ts";
 export { sameValue } from "./same-value.ts";
-export { withinLimit } from "./time-limit.ts";
 export { isOlderVersion } from "./version-order.ts";

@@ -1,5 +1,5 @@
 /** A WatchList that stands still: the server does not know it, and the initial list would never end. */
-import type { Clock } from "./clock.ts";
+import type { Clock } from "../runtime/index.ts";
 
 /** Longest silence inside an initial list before ordinary pages are tried; a slow line sends something within it. */
 const INITIAL_SILENCE_MS = 30_000;

@@ -1,6 +1,7 @@
 /** For tests: an API server that is a map, with the versions, conflicts and merge patches of a real one. Many clients may share it. */
+
+import type { Clock } from "../runtime/index.ts";
 import type { KubeClient } from "./client.ts";
-import type { Clock } from "./clock.ts";
 import { StatusError, UnreachableError } from "./errors.ts";
 import type { KubeObject } from "./objects.ts";
 import type { Resource } from "./resources.ts";

@@ -1,6 +1,6 @@
 /** Reads the body of an answer as a whole, bounded in size and time. */
 import type { IncomingMessage } from "node:http";
-import type { Clock } from "./clock.ts";
+import type { Clock } from "../runtime/index.ts";
 import { ProtocolError } from "./errors.ts";
 import { GatheredBytes } from "./gathered-bytes.ts";
 

@@ -1,6 +1,7 @@
 /** What a reflector takes, tells and offers. */
+
+import type { Clock } from "../runtime/index.ts";
 import type { ListWatch } from "./client.ts";
-import type { Clock } from "./clock.ts";
 import type { Change } from "./kept.ts";
 import type { KubeObject, RawObject } from "./objects.ts";
 import type { Resource } from "./resources.ts";

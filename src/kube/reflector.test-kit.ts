@@ -1,6 +1,7 @@
 /** For tests of the reflector: one that stands on a fake client and a fake clock. */
+
+import { createFakeClock } from "../runtime/fake-clock.test-kit.ts";
 import { StatusError, UnreachableError } from "./errors.ts";
-import { createFakeClock } from "./fake-clock.test-kit.ts";
 import { createFakeListWatch } from "./fake-list-watch.test-kit.ts";
 import type { RawObject } from "./objects.ts";
 import { createReflector } from "./reflector.ts";

@@ -1,6 +1,7 @@
 /** Keeps a complete picture of one resource: list, then watch, and again whenever the server forgets where we were. */
+
+import { type Clock, sleep, systemClock } from "../runtime/index.ts";
 import { DEFAULT_PAGE_SIZE } from "./client.ts";
-import { type Clock, pause, systemClock } from "./clock.ts";
 import { isExpired, StatusError } from "./errors.ts";
 import { NoWatchList, watchSilence } from "./initial-silence.ts";
 import { Kept } from "./kept.ts";
@@ -104,7 +105,7 @@ class ListWatchReflector<T, Raw extends KubeObject> implements Reflector<T> {
       if (pass.healthy && pass.error === undefined) continue;
       const retryInMs = retries.failed(pass.error, this.#clock.elapsed());
       if (pass.error !== undefined) this.#tell({ kind: "failed", error: pass.error, retryInMs });
-      await pause(this.#clock, retryInMs, signal).catch(() => {});
+      await sleep(this.#clock, retryInMs, signal).catch(() => {});
     }
   }
 

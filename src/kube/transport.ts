@@ -3,7 +3,7 @@ import http from "node:http";
 import https from "node:https";
 import { isIP } from "node:net";
 import { checkServerIdentity, createSecureContext, type SecureContext } from "node:tls";
-import type { Clock } from "./clock.ts";
+import type { Clock } from "../runtime/index.ts";
 import type { ClusterConfig, Credentials } from "./cluster-config.ts";
 import { connectionError } from "./connection-error.ts";
 import { ConfigError, ProtocolError } from "./errors.ts";

@@ -1,6 +1,6 @@
 /** Reads the stream of a watch: one JSON event a line, bookmarks, ERROR events, and silence. */
 import type { IncomingMessage } from "node:http";
-import type { Clock } from "./clock.ts";
+import type { Clock } from "../runtime/index.ts";
 import { ProtocolError } from "./errors.ts";
 import { LineSplitter } from "./lines.ts";
 import { isNamed } from "./named.ts";

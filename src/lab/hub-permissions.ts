@@ -5,7 +5,7 @@ import {
   CONTROLLER_ACCESS,
   CONTROLLER_NAMESPACE,
   MEMBER_ACCESS,
-} from "../kube/index.ts";
+} from "../api/index.ts";
 import { HUB_NAMESPACE } from "./mesh-of-clusters.ts";
 import { allowEverywhere, allowIn, type Permission } from "./rbac.ts";
 

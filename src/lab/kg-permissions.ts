@@ -1,5 +1,5 @@
 /** What `kg` may do in a lab with a real API server: what its chart gives it. Pure. */
-import { AGENT_ACCESS } from "../kube/index.ts";
+import { AGENT_ACCESS } from "../api/index.ts";
 import { allowEverywhere, allowIn, type Permission } from "./rbac.ts";
 
 /** The group of all agents. */

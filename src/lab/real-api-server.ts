@@ -1,6 +1,6 @@
 /** kube-apiserver and etcd, as processes on the control plane's host. */
 import { dirname, join } from "node:path";
-import { PEER_CRD } from "../kube/index.ts";
+import { PEER_CRD } from "../api/index.ts";
 import type { ApiAdmin, ApiServer } from "./api-server.ts";
 import type { LabHost } from "./host.ts";
 import { AGENTS, KG_PERMISSIONS } from "./kg-permissions.ts";

@@ -1,6 +1,6 @@
 /** The hidden verb `lab apiserver FILE`: the embedded API server as a process of its own, in the network of the control plane's host. */
 import { readFileSync } from "node:fs";
-import { PEER_CRD } from "../kube/index.ts";
+import { PEER_CRD } from "../api/index.ts";
 import { type JsonMap, startApiServer } from "./apiserver/index.ts";
 import type { ApiServerSettings } from "./embedded-api-server.ts";
 

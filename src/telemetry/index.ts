@@ -6,9 +6,9 @@
  * no raw bytes are ever shown; lines, remembered problems and label sets are bounded. It decides nothing: names of metrics and
  * messages belong to those who use it.
  */
+
 export * from "./http.ts";
 export * from "./log.ts";
 export * from "./metrics.ts";
 export * from "./process-metrics.ts";
-export * from "./resources.ts";
 export * from "./warn-once.ts";

@@ -3,8 +3,8 @@
  * who empties the Secret gets a new certificate, and a caBundle that a deployment tool emptied is written again. Neither is made here: an account that may
  * make Secrets can have the API server put the token of any other account into one (decision 17).
  */
+
 import {
-  type Clock,
   createReflector,
   isConflict,
   type KubeClient,
@@ -15,8 +15,8 @@ import {
   Retries,
   SECRETS,
   type SecretObject,
-  systemClock,
 } from "../kube/index.ts";
+import { type Clock, systemClock } from "../runtime/index.ts";
 import { createWarnOnce, type Logger, type WarnOnce } from "../telemetry/index.ts";
 import { type Issued, issueCertificate } from "./issue.ts";
 import type { ServingPair } from "./server.ts";

@@ -1,5 +1,7 @@
 /** What is wrong with a Peer, in the words of the agents that would read it. */
-import { PEERS, projectPeer, type RawObject } from "../kube/index.ts";
+
+import { projectPeer } from "../api/index.ts";
+import { PEERS, type RawObject } from "../kube/index.ts";
 import { type PeerObject, type ProblemReason, peerFacts, whyPeerNotReady } from "../mesh/index.ts";
 import type { Finding, Reviewers } from "./review.ts";
 

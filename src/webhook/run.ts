@@ -1,15 +1,7 @@
 /** Runs the webhook until it is told to stop. */
 import { createKubeClient, loadClusterConfig } from "../kube/index.ts";
-import {
-  createLogger,
-  healthPage,
-  type Logger,
-  metricsPage,
-  type Resources,
-  serveHttp,
-  stopSignal,
-  withResources,
-} from "../telemetry/index.ts";
+import { type Resources, stopSignal, withResources } from "../runtime/index.ts";
+import { createLogger, healthPage, type Logger, metricsPage, serveHttp } from "../telemetry/index.ts";
 import { CertificateFilesWatch } from "./certificate-files.ts";
 import { createWebhookMetrics } from "./metrics.ts";
 import type { WebhookSettings } from "./options.ts";

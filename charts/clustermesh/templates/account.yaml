@@ -1,5 +1,5 @@
 {{- $name := include "clustermesh.fullname" . }}
-# Who the controller is, and what it may do here: CONTROLLER_ACCESS in src/kube/access.ts, compared by a test. What it may do in the other clusters
+# Who the controller is, and what it may do here: CONTROLLER_ACCESS in src/api/permissions.ts, compared by a test. What it may do in the other clusters
 # is in their hands: `kgctl clustermesh join` makes an account there.
 {{- if .Values.serviceAccount.create }}
 apiVersion: v1

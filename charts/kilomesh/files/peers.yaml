@@ -1,4 +1,4 @@
-# Made from src/kube/crds.ts.
+# Made from src/api/crds.ts.
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:

@@ -1,4 +1,4 @@
-# Who the agents are, and what they may do: AGENT_ACCESS in src/kube/access.ts, compared by a test.
+# Who the agents are, and what they may do: AGENT_ACCESS in src/api/permissions.ts, compared by a test.
 apiVersion: v1
 kind: ServiceAccount
 metadata:

@@ -8,7 +8,7 @@ metadata:
   labels: {{- include "kilomesh.labels" . | nindent 4 }}
   annotations: {{- include "kilomesh.test" "-2" | nindent 4 }}
 ---
-# CHECK_ACCESS in src/kube/access.ts
+# CHECK_ACCESS in src/api/permissions.ts
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:

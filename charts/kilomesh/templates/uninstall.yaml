@@ -10,7 +10,7 @@ metadata:
   labels: {{- include "kilomesh.labels" . | nindent 4 }}
   annotations: {{- include "kilomesh.uninstall" "-2" | nindent 4 }}
 ---
-# CLEAN_UP_ACCESS in src/kube/access.ts
+# CLEAN_UP_ACCESS in src/api/permissions.ts
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:

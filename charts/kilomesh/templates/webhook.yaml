@@ -1,6 +1,6 @@
 {{- if .Values.webhook.enabled }}
 {{- $name := printf "%s-webhook" (include "kilomesh.name" .) }}
-# Who the webhook is, and what it may do: WEBHOOK_ACCESS in src/kube/access.ts, compared by a test.
+# Who the webhook is, and what it may do: WEBHOOK_ACCESS in src/api/permissions.ts, compared by a test.
 apiVersion: v1
 kind: ServiceAccount
 metadata:

@@ -1,6 +1,6 @@
 /** `kgctl clustermesh leave`. */
 import { planLeave } from "../../clustermesh/index.ts";
-import { systemClock } from "../../kube/index.ts";
+import { systemClock } from "../../runtime/index.ts";
 import { EXIT, UsageError } from "../errors.ts";
 import { periodFlag, repeatedFlag } from "../flag-kinds.ts";
 import { parseFlagsOnly } from "../flags.ts";

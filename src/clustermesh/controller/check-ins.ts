@@ -1,6 +1,7 @@
 /** Who of a cluster's nodes is alive: Kilo's agents check in every 30 s, by an annotation (kilo.md §2.4). */
-import type { Clock } from "../../kube/index.ts";
+
 import { FRESH_SECONDS } from "../../mesh/index.ts";
+import type { Clock } from "../../runtime/index.ts";
 
 const FRESH_MS = FRESH_SECONDS * 1000;
 

@@ -1,15 +1,13 @@
 /** One API server of one cluster: a client, and what is known of its nodes and Peers. */
+import { type AcceptanceWatch, projectNode, watchAcceptance } from "../../api/index.ts";
 import {
-  type AcceptanceWatch,
   type ClusterConfig,
   createReflector,
   type KubeClient,
   NODES,
-  projectNode,
   type RawObject,
   type Reflector,
   type ReflectorStatus,
-  watchAcceptance,
 } from "../../kube/index.ts";
 import {
   AGENT_ANNOTATION,

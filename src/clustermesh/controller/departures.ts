@@ -1,5 +1,5 @@
 /** Clusters that a mesh leaves, until nothing of it is left there, or nobody can do anything about it. */
-import type { Clock } from "../../kube/index.ts";
+import type { Clock } from "../../runtime/index.ts";
 import type { ClusterId } from "../plan/index.ts";
 
 /**

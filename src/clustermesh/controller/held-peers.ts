@@ -1,12 +1,13 @@
 /** The Peers of one cluster, as far as known: what its API server says, and what we wrote since it said so. */
+
 import {
-  type Clock,
   createReflector,
   type ListWatch,
   PEERS,
   type Reflector,
   type ReflectorStatus,
 } from "../../kube/index.ts";
+import type { Clock } from "../../runtime/index.ts";
 import type { HeldPeer, RawPeer, WantedPeer } from "../plan/index.ts";
 
 export interface HeldPeersOptions {

@@ -6,17 +6,16 @@ import {
   isForbidden,
   isNotFound,
   type KubeClient,
-  pause,
   type ReflectorStatus,
 } from "../../kube/index.ts";
 import type { NodeObject } from "../../mesh/index.ts";
+import { Semaphore, sleep } from "../../runtime/index.ts";
 import { type CredentialLife, credentialLife } from "../credentials/index.ts";
 import type { ClusterId, ClusterView, HeldPeer, Problem } from "../plan/index.ts";
 import type { ClusterSight } from "../status/input.ts";
 import { Connection } from "./connection.ts";
 import { type ForeignKeys, foreignKeys } from "./foreign-keys.ts";
 import type { HeldPeers } from "./held-peers.ts";
-import { Lane } from "./lane.ts";
 import type { Owners } from "./owners.ts";
 import { type Found, type SecretKey, SecretWatch } from "./secret-watch.ts";
 import { ServerAddress } from "./server-address.ts";
@@ -56,7 +55,7 @@ interface Doubt {
 export class MemberCluster {
   readonly id: ClusterId;
   /** For what is written there. */
-  readonly lane = new Lane(WRITES_AT_ONCE);
+  readonly lane = new Semaphore(WRITES_AT_ONCE);
   readonly #options: MemberClusterOptions;
   readonly #secret: SecretWatch | undefined;
   readonly #token: TokenKeeper | undefined;
@@ -273,7 +272,7 @@ export class MemberCluster {
       } catch (error) {
         doubt.error = error;
       }
-      await pause(this.#options.surroundings.clock, ASK_AGAIN_MS);
+      await sleep(this.#options.surroundings.clock, ASK_AGAIN_MS);
     }
     return undefined;
   }

@@ -1,5 +1,6 @@
 /** Old and new controllers must never run at once: they would undo each other's Peers. */
-import { isForbidden, type KubeClient, LEASES, type LeaseObject, pause } from "../../kube/index.ts";
+import { isForbidden, type KubeClient, LEASES, type LeaseObject } from "../../kube/index.ts";
+import { sleep } from "../../runtime/index.ts";
 import type { Logger } from "../../telemetry/index.ts";
 import { LEASE } from "../names.ts";
 import type { Surroundings } from "./surroundings.ts";
@@ -37,7 +38,7 @@ export async function refuseSecondController({
       namespaces: [...before.keys()],
       seconds: LOOK_AGAIN_MS / 1000,
     });
-    await pause(clock, LOOK_AGAIN_MS);
+    await sleep(clock, LOOK_AGAIN_MS);
     for (const [where, { metadata, spec }] of await othersHeld(client, namespace)) {
       if (before.get(where)?.metadata.resourceVersion === metadata.resourceVersion) continue;
       throw new OtherControllerError(

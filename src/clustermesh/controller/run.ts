@@ -2,23 +2,15 @@
 import { randomBytes } from "node:crypto";
 import { lookup } from "node:dns/promises";
 import { hostname } from "node:os";
-import {
-  createElector,
-  createKubeClient,
-  type Elector,
-  loadClusterConfig,
-  systemClock,
-} from "../../kube/index.ts";
+import { createElector, createKubeClient, type Elector, loadClusterConfig } from "../../kube/index.ts";
+import { type Resources, stopSignal, systemClock, withResources } from "../../runtime/index.ts";
 import {
   createLogger,
   healthPage,
   type Logger,
   metricsPage,
   type Page,
-  type Resources,
   serveHttp,
-  stopSignal,
-  withResources,
 } from "../../telemetry/index.ts";
 import { LEASE } from "../names.ts";
 import { createHeldPeerReader } from "../plan/index.ts";

@@ -1,5 +1,7 @@
 /** What the controller needs of the world, so that tests can give it another one. */
-import type { Clock, ClusterConfig, KubeClient } from "../../kube/index.ts";
+
+import type { ClusterConfig, KubeClient } from "../../kube/index.ts";
+import type { Clock } from "../../runtime/index.ts";
 import type { Logger } from "../../telemetry/index.ts";
 import type { HeldPeer, RawPeer } from "../plan/index.ts";
 import type { ControllerMetrics } from "./metrics.ts";

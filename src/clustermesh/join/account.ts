@@ -2,13 +2,8 @@
  * The account by which the hub of a ClusterMesh works in another cluster, and what it may do there: read nodes, write Peers, read what is accepted,
  * and renew its own token (clustermesh-operator.md §14.3, less what only the old operator uses; W27).
  */
-import {
-  type AccessRule,
-  type KubeObject,
-  MEMBER_ACCESS,
-  type Resource,
-  SERVICE_ACCOUNTS,
-} from "../../kube/index.ts";
+import { type AccessRule, MEMBER_ACCESS } from "../../api/index.ts";
+import { type KubeObject, type Resource, SERVICE_ACCOUNTS } from "../../kube/index.ts";
 import { ACCEPT_NAMESPACE } from "../../mesh/index.ts";
 import { JOINED_BY, PEER_LABELS } from "../names.ts";
 import { CLUSTER_ROLE_BINDINGS, CLUSTER_ROLES, ROLE_BINDINGS, ROLES } from "./resources.ts";

@@ -1,14 +1,14 @@
 /** Takes clusters out of a mesh, and with them everything that joining made. */
+
 import {
-  type Clock,
   isNotFound,
   type KubeClient,
   KubeError,
   PEERS,
-  pause,
   type RawObject,
   StatusError,
 } from "../../kube/index.ts";
+import { type Clock, sleep } from "../../runtime/index.ts";
 import { idOfEntry, ledgerOf, ledgerPatch } from "../controller/ledger.ts";
 import { CLUSTER_MESHES } from "../crd.ts";
 import type { ClusterMeshObject } from "../mesh-object.ts";
@@ -250,7 +250,7 @@ class Patience {
     for (;;) {
       const left = await look();
       if (left.length === 0 || this.#clock.elapsed() >= this.#endsAt) return left;
-      await pause(this.#clock, LOOK_MS, signal);
+      await sleep(this.#clock, LOOK_MS, signal);
     }
   }
 }

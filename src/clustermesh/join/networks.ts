@@ -1,6 +1,8 @@
 /** Which networks a cluster has, as far as it says so itself. What it does not say is left open, never guessed. */
+
+import { projectNode } from "../../api/index.ts";
 import { mergePrefixes, networkOf, type Prefix, parseInterfaceAddress, parsePrefix } from "../../ip/index.ts";
-import { isForbidden, isNotFound, type KubeClient, NODES, projectNode } from "../../kube/index.ts";
+import { isForbidden, isNotFound, type KubeClient, NODES } from "../../kube/index.ts";
 import { ANNOTATIONS, annotationsOf, type NodeObject } from "../../mesh/index.ts";
 import { PODS, SERVICE_CIDRS } from "./resources.ts";
 

@@ -2,7 +2,9 @@
  * Contexts that lead to another cluster than their name says. What a join makes in a cluster is named after the mesh alone, so under a wrong name another
  * member would lose its account, or get the kubeconfig of a third.
  */
-import { NODES, projectNode } from "../../kube/index.ts";
+
+import { projectNode } from "../../api/index.ts";
+import { NODES } from "../../kube/index.ts";
 import type { ClusterEntry, ClusterMeshObject } from "../mesh-object.ts";
 import { canBe } from "../plan/index.ts";
 import { JoinError } from "./errors.ts";

@@ -9,7 +9,7 @@ import {
   CONTROLLER_ACCESS,
   MEMBER_ACCESS,
   WEBHOOK_ACCESS,
-} from "../../../src/kube/index.ts";
+} from "../../../src/api/index.ts";
 import type { Folder } from "../../../src/lab/state-folder.ts";
 import { type AuditEvent, readAudit, refusedCalls, unusedGrants } from "../../integration/kube/real/audit.ts";
 

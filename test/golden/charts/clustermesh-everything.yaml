@@ -19,7 +19,7 @@ spec:
       app.kubernetes.io/instance: hub
 ---
 # Source: clustermesh/templates/account.yaml
-# Who the controller is, and what it may do here: CONTROLLER_ACCESS in src/kube/access.ts, compared by a test. What it may do in the other clusters
+# Who the controller is, and what it may do here: CONTROLLER_ACCESS in src/api/permissions.ts, compared by a test. What it may do in the other clusters
 # is in their hands: `kgctl clustermesh join` makes an account there.
 apiVersion: v1
 kind: ServiceAccount

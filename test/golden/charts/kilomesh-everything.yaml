@@ -20,7 +20,7 @@ spec:
       app.kubernetes.io/component: webhook
 ---
 # Source: kilomesh/templates/account.yaml
-# Who the agents are, and what they may do: AGENT_ACCESS in src/kube/access.ts, compared by a test.
+# Who the agents are, and what they may do: AGENT_ACCESS in src/api/permissions.ts, compared by a test.
 apiVersion: v1
 kind: ServiceAccount
 metadata:
@@ -34,7 +34,7 @@ metadata:
     helm.sh/chart: kilomesh-0.1.0
 ---
 # Source: kilomesh/templates/webhook.yaml
-# Who the webhook is, and what it may do: WEBHOOK_ACCESS in src/kube/access.ts, compared by a test.
+# Who the webhook is, and what it may do: WEBHOOK_ACCESS in src/api/permissions.ts, compared by a test.
 apiVersion: v1
 kind: ServiceAccount
 metadata:
@@ -388,7 +388,7 @@ data:
     }
 ---
 # Source: kilomesh/templates/crds.yaml
-# Made from src/kube/crds.ts.
+# Made from src/api/crds.ts.
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
@@ -1393,7 +1393,7 @@ metadata:
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
 ---
 # Source: kilomesh/templates/test.yaml
-# CHECK_ACCESS in src/kube/access.ts
+# CHECK_ACCESS in src/api/permissions.ts
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -1414,7 +1414,7 @@ rules:
   - {apiGroups: [""], resources: [pods], verbs: [list]}
 ---
 # Source: kilomesh/templates/uninstall.yaml
-# CLEAN_UP_ACCESS in src/kube/access.ts
+# CLEAN_UP_ACCESS in src/api/permissions.ts
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:

@@ -1,6 +1,6 @@
 ---
 # Source: kilomesh/templates/account.yaml
-# Who the agents are, and what they may do: AGENT_ACCESS in src/kube/access.ts, compared by a test.
+# Who the agents are, and what they may do: AGENT_ACCESS in src/api/permissions.ts, compared by a test.
 apiVersion: v1
 kind: ServiceAccount
 metadata:
@@ -273,7 +273,7 @@ metadata:
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
 ---
 # Source: kilomesh/templates/test.yaml
-# CHECK_ACCESS in src/kube/access.ts
+# CHECK_ACCESS in src/api/permissions.ts
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:

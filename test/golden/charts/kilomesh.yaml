@@ -1,6 +1,6 @@
 ---
 # Source: kilomesh/templates/account.yaml
-# Who the agents are, and what they may do: AGENT_ACCESS in src/kube/access.ts, compared by a test.
+# Who the agents are, and what they may do: AGENT_ACCESS in src/api/permissions.ts, compared by a test.
 apiVersion: v1
 kind: ServiceAccount
 metadata:
@@ -14,7 +14,7 @@ metadata:
     helm.sh/chart: kilomesh-0.1.0
 ---
 # Source: kilomesh/templates/crds.yaml
-# Made from src/kube/crds.ts.
+# Made from src/api/crds.ts.
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
@@ -702,7 +702,7 @@ metadata:
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
 ---
 # Source: kilomesh/templates/test.yaml
-# CHECK_ACCESS in src/kube/access.ts
+# CHECK_ACCESS in src/api/permissions.ts
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -723,7 +723,7 @@ rules:
   - {apiGroups: [""], resources: [pods], verbs: [list]}
 ---
 # Source: kilomesh/templates/uninstall.yaml
-# CLEAN_UP_ACCESS in src/kube/access.ts
+# CLEAN_UP_ACCESS in src/api/permissions.ts
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:

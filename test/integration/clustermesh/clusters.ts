@@ -1,5 +1,6 @@
 /** For tests of the controller: clusters that are embedded API servers, with nodes as their agents describe them, and a hub that joins them. */
 import { createHash } from "node:crypto";
+import { PEER_CRD } from "../../../src/api/index.ts";
 import { Controller } from "../../../src/clustermesh/controller/controller.ts";
 import { createControllerMetrics } from "../../../src/clustermesh/controller/metrics.ts";
 import {
@@ -9,13 +10,7 @@ import {
   type ClusterMeshObject,
   createHeldPeerReader,
 } from "../../../src/clustermesh/index.ts";
-import {
-  type Clock,
-  type ClusterConfig,
-  createKubeClient,
-  PEER_CRD,
-  systemClock,
-} from "../../../src/kube/index.ts";
+import { type ClusterConfig, createKubeClient } from "../../../src/kube/index.ts";
 import {
   type Access,
   type ApiObject,
@@ -25,6 +20,7 @@ import {
   startApiServer,
   type User,
 } from "../../../src/lab/apiserver/index.ts";
+import { type Clock, systemClock } from "../../../src/runtime/index.ts";
 import { createLogger } from "../../../src/telemetry/index.ts";
 
 const NAMESPACE = "kilo";

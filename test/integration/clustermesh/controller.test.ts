@@ -1,7 +1,8 @@
 /** The controller with API servers of the lab: what it writes where, what it leaves alone, and what it does when something is away. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { type Clock, PEER_CRD, systemClock } from "../../../src/kube/index.ts";
+import { PEER_CRD } from "../../../src/api/index.ts";
+import { type Clock, systemClock } from "../../../src/runtime/index.ts";
 import { fastClock, keyOf, sleep, until, userOf } from "./clusters.ts";
 import { hasPeers, joining, putPeer, readyOf, specOf, warnings } from "./joining.ts";
 

@@ -4,7 +4,8 @@ import { it } from "node:test";
 import { HeldPeers } from "../../../src/clustermesh/controller/held-peers.ts";
 import { readHeldPeer } from "../../../src/clustermesh/plan/index.ts";
 import { createFakeListWatch } from "../../../src/kube/fake-list-watch.test-kit.ts";
-import { type RawObject, systemClock } from "../../../src/kube/index.ts";
+import type { RawObject } from "../../../src/kube/index.ts";
+import { systemClock } from "../../../src/runtime/index.ts";
 import { keyOf } from "./clusters.ts";
 
 function peer(name: string, allowedIP: string, publicKey = ""): RawObject {

@@ -9,7 +9,8 @@ import {
   standingOf,
 } from "../../../src/clustermesh/index.ts";
 import { parsePrefix } from "../../../src/ip/index.ts";
-import { createKubeClient, type KubeClient, SECRETS, systemClock } from "../../../src/kube/index.ts";
+import { createKubeClient, type KubeClient, SECRETS } from "../../../src/kube/index.ts";
+import { systemClock } from "../../../src/runtime/index.ts";
 import type { TestCluster } from "./clusters.ts";
 import { joining, putPeer } from "./joining.ts";
 import { proxyByToken } from "./proxy.ts";

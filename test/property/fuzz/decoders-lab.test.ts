@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import { request as httpRequest } from "node:http";
 import { describe, it } from "node:test";
 import fc from "fast-check";
-import { projectNode } from "../../../src/kube/project-node.ts";
+import { projectNode } from "../../../src/api/index.ts";
 import { startApiServer } from "../../../src/lab/apiserver/index.ts";
 import { jsonPath } from "../../../src/lab/apiserver/json-path.ts";
 import { pictureOf } from "../../../src/lab/demo/picture-of-objects.ts";

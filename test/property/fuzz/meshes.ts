@@ -1,9 +1,8 @@
 /** A mesh as agents see it: nasty objects, any options, and what each host knows of itself. */
 import fc from "fast-check";
+import { projectNode, projectPeer } from "../../../src/api/index.ts";
 import { type Address, parseAddress } from "../../../src/ip/index.ts";
 import type { RawObject } from "../../../src/kube/objects.ts";
-import { projectNode } from "../../../src/kube/project-node.ts";
-import { projectPeer } from "../../../src/kube/project-peer.ts";
 import { address, key, learned, meshOptions, NOW, prefix } from "../../../src/mesh/fixtures.test-kit.ts";
 import {
   AGENT_ANNOTATION,

@@ -12,7 +12,7 @@ import {
   CONTROLLER_ACCESS,
   PEER_CRD,
   WEBHOOK_ACCESS,
-} from "../../../src/kube/index.ts";
+} from "../../../src/api/index.ts";
 import { EVENTS_LEASE, OWN_ANNOTATIONS } from "../../../src/mesh/index.ts";
 import { filesBelow, read } from "./sources.ts";
 
@@ -36,12 +36,12 @@ describe("the charts", () => {
   it(`charts/kilomesh/files/peers.yaml is the definition of the code (${UPDATE})`, () => {
     const file = "charts/kilomesh/files/peers.yaml";
     const definition = { ...PEER_CRD, metadata: { ...PEER_CRD.metadata, annotations: KEPT } };
-    const text = `# Made from src/kube/crds.ts.\n${dump(definition, { lineWidth: -1, noRefs: true })}`;
+    const text = `# Made from src/api/crds.ts.\n${dump(definition, { lineWidth: -1, noRefs: true })}`;
     if (process.env.UPDATE_GOLDEN !== undefined) writeFileSync(file, text);
     assert.equal(read(file), text);
   });
 
-  it("the agent may do what src/kube/access.ts says, and nothing else", () => {
+  it("the agent may do what src/api/permissions.ts says, and nothing else", () => {
     assert.deepEqual(accessIn("deploy/kubeadm.yaml"), sorted(AGENT_ACCESS));
   });
 

@@ -2,9 +2,9 @@
 import assert from "node:assert/strict";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { describe, it } from "node:test";
+import { PEER_CRD } from "../../../src/api/index.ts";
 import { KG, KGCTL } from "../../../src/cli/index.ts";
 import { CLUSTER_MESH_CRD } from "../../../src/clustermesh/index.ts";
-import { PEER_CRD } from "../../../src/kube/index.ts";
 import { AGENT_ANNOTATION, ANNOTATION_MEANINGS, ANNOTATIONS } from "../../../src/mesh/index.ts";
 import { annotationsPage } from "./reference/annotations.ts";
 import { definitionsPage } from "./reference/definitions.ts";

@@ -12,12 +12,6 @@ export function filesBelow(folder: string, endings: readonly string[]): string[]
     .sort();
 }
 
-/** The folders directly below `src`. */
-export function rooms(): string[] {
-  const entries = readdirSync("src", { withFileTypes: true });
-  return entries.filter((entry) => entry.isDirectory()).map((entry) => entry.name);
-}
-
 /** What a source text imports or exports from, types included, as written; also `import("…")` with a literal. */
 export function importsOf(text: string): string[] {
   const code = withoutComments(text);

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { AGENT_ACCESS } from "../../../../src/kube/index.ts";
+import { AGENT_ACCESS } from "../../../../src/api/index.ts";
 import { allPairs, DEMO_KG_FLAGS, describeFailures, Lab, waitForPaths } from "../../../../src/lab/index.ts";
 import { twoPlaces } from "../../../e2e/mesh/lab/two-places.ts";
 import { readAudit, refusedCalls, unusedGrants } from "./audit.ts";

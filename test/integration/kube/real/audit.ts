@@ -1,6 +1,6 @@
 /** What an API server was asked for, by its audit log (audit.k8s.io/v1), held against what was granted. */
 import { readFileSync } from "node:fs";
-import type { Access } from "../../../../src/kube/index.ts";
+import type { Access } from "../../../../src/api/index.ts";
 
 /** An event of the audit log, as far as it is looked at. */
 export interface AuditEvent {

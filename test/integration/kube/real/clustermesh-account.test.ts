@@ -4,15 +4,14 @@ import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
+import { CONTROLLER_ACCESS, PEER_CRD } from "../../../../src/api/index.ts";
 import { CLUSTER_MESHES, LEASE } from "../../../../src/clustermesh/index.ts";
 import {
-  CONTROLLER_ACCESS,
   CUSTOM_RESOURCE_DEFINITIONS,
   createKubeClient,
   EVENTS,
   type KubeClient,
   LEASES,
-  PEER_CRD,
   PEERS,
   SECRETS,
 } from "../../../../src/kube/index.ts";

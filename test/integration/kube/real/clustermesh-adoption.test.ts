@@ -1,6 +1,7 @@
 /** Peers of the old operator on a real API server, which knows whose each field is. */
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
+import { PEER_CRD } from "../../../../src/api/index.ts";
 import { applyPeer, removePeer, type Target } from "../../../../src/clustermesh/controller/write-peer.ts";
 import { PEER_LABELS, readHeldPeer } from "../../../../src/clustermesh/index.ts";
 import {
@@ -8,7 +9,6 @@ import {
   createKubeClient,
   isNotFound,
   type KubeClient,
-  PEER_CRD,
   PEERS,
   type RawObject,
 } from "../../../../src/kube/index.ts";

@@ -1,6 +1,7 @@
 /** How long the hub of a ClusterMesh can prove who it is, on a real API server that gives tokens of an hour at the most. */
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
+import { PEER_CRD } from "../../../../src/api/index.ts";
 import {
   accountKubeconfig,
   accountName,
@@ -13,7 +14,6 @@ import {
   createKubeClient,
   type KubeClient,
   NODES,
-  PEER_CRD,
   parseClusterConfig,
   SERVICE_ACCOUNTS,
   StatusError,

@@ -1,6 +1,7 @@
 /** W28: what a cluster refuses to the hub of a ClusterMesh, on a real API server, with a hub that tries everything. */
 import assert from "node:assert/strict";
 import { after, before, beforeEach, describe, it } from "node:test";
+import { PEER_CRD } from "../../../../src/api/index.ts";
 import { PEER_LABELS } from "../../../../src/clustermesh/index.ts";
 import { parsePrefix } from "../../../../src/ip/index.ts";
 import {
@@ -11,7 +12,6 @@ import {
   type KubeClient,
   type KubeObject,
   NODES,
-  PEER_CRD,
   PEERS,
   SECRETS,
 } from "../../../../src/kube/index.ts";

@@ -4,6 +4,7 @@ import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
+import { PEER_CRD } from "../../../../src/api/index.ts";
 import { kgctl, processIo } from "../../../../src/cli/index.ts";
 import {
   CLUSTER_MESH_CRD,
@@ -23,14 +24,13 @@ import {
   type KubeClient,
   type KubeObject,
   NODES,
-  PEER_CRD,
   PEERS,
   parseClusterConfig,
   type Resource,
   SECRETS,
   SERVICE_ACCOUNTS,
-  systemClock,
 } from "../../../../src/kube/index.ts";
+import { systemClock } from "../../../../src/runtime/index.ts";
 import { makeControllerAccount, startController } from "./clustermesh-controller.ts";
 import { refusalOf, until } from "./clustermesh-hub.ts";
 import { configOf, type RealServer, startServer } from "./servers.ts";

@@ -5,11 +5,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { isDeepStrictEqual } from "node:util";
+import { PEER_CRD } from "../../../../src/api/index.ts";
 import {
   type ClusterConfig,
   CUSTOM_RESOURCE_DEFINITIONS,
   createKubeClient,
-  PEER_CRD,
   PEERS,
 } from "../../../../src/kube/index.ts";
 import { type ApiServer, makeCertificates, startApiServer } from "../../../../src/lab/apiserver/index.ts";

@@ -6,6 +6,7 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { promisify } from "node:util";
+import { PEER_CRD } from "../../../../src/api/index.ts";
 import {
   CUSTOM_RESOURCE_DEFINITIONS,
   createKubeClient,
@@ -13,7 +14,6 @@ import {
   isNotFound,
   type KubeClient,
   NODES,
-  PEER_CRD,
 } from "../../../../src/kube/index.ts";
 import { configOf, kubeconfigOf, type RealServer, startServer } from "./servers.ts";
 

@@ -8,6 +8,7 @@ import { after, before, describe, it } from "node:test";
 import { promisify } from "node:util";
 import { load } from "js-yaml";
 import { cleanUpEverywhere } from "../../../../src/agent/index.ts";
+import { PEER_CRD } from "../../../../src/api/index.ts";
 import {
   CUSTOM_RESOURCE_DEFINITIONS,
   createKubeClient,
@@ -15,7 +16,6 @@ import {
   isNotFound,
   type KubeClient,
   NODES,
-  PEER_CRD,
   PEERS,
 } from "../../../../src/kube/index.ts";
 import { peerSpec } from "../contract/kube/workplace.ts";

@@ -1,13 +1,13 @@
 /** Our CustomResourceDefinition on a server that checks it: accepted, enforced field by field, and gone and come again under a reflector. */
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
+import { PEER_CRD } from "../../../../src/api/index.ts";
 import {
   CUSTOM_RESOURCE_DEFINITIONS,
   createKubeClient,
   createReflector,
   isNotFound,
   type KubeClient,
-  PEER_CRD,
   PEERS,
   type Resource,
   StatusError,

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
+import { PEER_CRD } from "../../../../src/api/index.ts";
 import {
   CUSTOM_RESOURCE_DEFINITIONS,
   createKubeClient,
@@ -9,7 +10,6 @@ import {
   type KubeClient,
   LEASES,
   NODES,
-  PEER_CRD,
   PEERS,
   SECRETS,
   StatusError,

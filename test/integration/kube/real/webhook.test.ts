@@ -7,17 +7,16 @@ import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { connect } from "node:tls";
+import { PEER_CRD, WEBHOOK_ACCESS } from "../../../../src/api/index.ts";
 import { CLUSTER_MESH_CRD, CLUSTER_MESHES, type ClusterEntry } from "../../../../src/clustermesh/index.ts";
 import {
   CUSTOM_RESOURCE_DEFINITIONS,
   createKubeClient,
   type KubeClient,
   type KubeObject,
-  PEER_CRD,
   PEERS,
   SECRETS,
   StatusError,
-  WEBHOOK_ACCESS,
 } from "../../../../src/kube/index.ts";
 import { peerSpec } from "../contract/kube/workplace.ts";
 import { makeObjects, type RunningProgram, startKg, writeKubeconfig } from "./account-program.ts";

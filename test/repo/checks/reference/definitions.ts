@@ -5,7 +5,7 @@ import { code, page, table } from "./markdown.ts";
 export function definitionsPage(definitions: readonly CustomResourceDefinition[]): string {
   return page(
     "Peer and ClusterMesh",
-    "src/kube/crds.ts and src/clustermesh/crd.ts",
+    "src/api/crds.ts and src/clustermesh/crd.ts",
     "`kubectl explain peer.spec` and `kubectl explain clustermesh.spec` say the same. A field with a star has to be there.",
     ...definitions.flatMap(definitionParts),
   );

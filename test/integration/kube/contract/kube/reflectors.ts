@@ -1,10 +1,10 @@
 /** Reflectors on a server that restarts, forgets and is away. */
 import assert from "node:assert/strict";
 import { after, afterEach, before, describe, it } from "node:test";
+import { projectNode } from "../../../../../src/api/index.ts";
 import {
   createReflector,
   NODES,
-  projectNode,
   type Reflector,
   type ReflectorOptions,
 } from "../../../../../src/kube/index.ts";

@@ -1,5 +1,6 @@
 /** The server and client of one group of contract tests, with names and a label that nobody else uses. */
 import { randomBytes } from "node:crypto";
+import { PEER_CRD } from "../../../../../src/api/index.ts";
 import {
   type ClusterConfig,
   CUSTOM_RESOURCE_DEFINITIONS,
@@ -9,7 +10,6 @@ import {
   type KubeClient,
   type KubeObject,
   NODES,
-  PEER_CRD,
   PEERS,
   type RawObject,
   type Resource,

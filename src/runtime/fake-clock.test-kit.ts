@@ -1,12 +1,12 @@
-/** For tests: a clock that stands still until it is moved. */
+/** A clock that advances only when the test says so. */
 import type { Clock } from "./clock.ts";
 
 export interface FakeClock extends Clock {
-  /** Milliseconds from now to each waiting callback, in order. */
+  /** The remaining delays of the pending timers, shortest first. */
   readonly waiting: readonly number[];
-  /** Moves time on; callbacks run in order, and promises settle after each. */
+  /** Fires due timers in order, and lets promises settle after each. */
   advance(milliseconds: number): Promise<void>;
-  /** Sets the clock forward, or back: no timer notices, and time that elapsed stays. */
+  /** Shifts the wall clock. Timers and monotonic time are not affected. */
   set(milliseconds: number): void;
   /** Lets promises settle without moving time. */
   settle(): Promise<void>;

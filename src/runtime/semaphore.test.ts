@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { Lane } from "./lane.ts";
+import { Semaphore } from "./semaphore.ts";
 
 test("many writes to one cluster are begun in order, as many at a time as there is room for", async () => {
-  const lane = new Lane(3);
+  const lane = new Semaphore(3);
   const done: number[] = [];
   let [running, most] = [0, 0];
   const items = Array.from({ length: 20 }, (_, number) => number);
@@ -20,7 +20,7 @@ test("many writes to one cluster are begun in order, as many at a time as there 
 });
 
 test("a single change to a cluster waits for one new Peer of each other pair, not for as many as fit at once", async () => {
-  const lane = new Lane(8);
+  const lane = new Semaphore(8);
   let written = 0;
   const write = async () => {
     await nextTurn();
@@ -36,7 +36,7 @@ test("a single change to a cluster waits for one new Peer of each other pair, no
 });
 
 test("a write that fails is told after all others were tried, and leaves its place", async () => {
-  const lane = new Lane(2);
+  const lane = new Semaphore(2);
   const done: number[] = [];
   const all = lane.runAll([1, 2, 3, 4], async (number) => {
     if (number === 2) throw new Error("refused");

@@ -1,7 +1,8 @@
 /** What is kept of a Peer: its spec, in both shapes of the endpoint (src/mesh, PeerObject; report K-89). */
+
+import type { RawObject } from "../kube/index.ts";
+import { type Fields, fieldsOf } from "../kube/index.ts";
 import { CLUSTERMESH_LABELS, type PeerObject } from "../mesh/index.ts";
-import { type Fields, fieldsOf } from "./fields.ts";
-import type { RawObject } from "./objects.ts";
 
 type PeerSpec = NonNullable<PeerObject["spec"]>;
 type PeerEndpoint = NonNullable<PeerSpec["endpoint"]>;

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import { sameValue } from "../kube/index.ts";
 import { projectNode } from "./project-node.ts";
 import { projectPeer } from "./project-peer.ts";
-import { sameValue } from "./same-value.ts";
 
 describe("projection of a Node", () => {
   const project = projectNode("topology.kubernetes.io/region");

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { createLogger } from "./log.ts";
-import { withResources } from "./resources.ts";
+import { createLogger } from "../telemetry/index.ts";
+import { withResources } from "./lifecycle.ts";
 
-describe("what a program holds", () => {
-  it("is given back last first after a start that fails, also behind something that cannot be", async () => {
+describe("withResources", () => {
+  it("releases in reverse order after a failed start, even if a release fails", async () => {
     const lines: string[] = [];
     const released: string[] = [];
     const log = createLogger({ write: (line) => void lines.push(line) });
@@ -19,6 +19,6 @@ describe("what a program holds", () => {
     });
     await assert.rejects(run, /no start/);
     assert.deepEqual(released, ["last", "first"]);
-    assert.match(lines.join(""), /cannot give back.*stuck later.*cannot give back.*stuck at once/s);
+    assert.match(lines.join(""), /cannot release.*stuck later.*cannot release.*stuck at once/s);
   });
 });

@@ -3,14 +3,13 @@ import type { IncomingMessage } from "node:http";
 import { PassThrough } from "node:stream";
 import { describe, it } from "node:test";
 import fc from "fast-check";
-import { loadClusterConfig } from "./config.ts";
-import { ConfigError, KubeError } from "./errors.ts";
-import { createFakeClock } from "./fake-clock.test-kit.ts";
-import { projectNode } from "./project-node.ts";
-import { projectPeer } from "./project-peer.ts";
-import { NODES } from "./resources.ts";
-import { parseRetryAfter, statusErrorOfAnswer } from "./status.ts";
-import { readWatch } from "./watch.ts";
+import { projectNode, projectPeer } from "../../../src/api/index.ts";
+import { loadClusterConfig } from "../../../src/kube/config.ts";
+import { ConfigError, KubeError } from "../../../src/kube/errors.ts";
+import { NODES } from "../../../src/kube/resources.ts";
+import { parseRetryAfter, statusErrorOfAnswer } from "../../../src/kube/status.ts";
+import { readWatch } from "../../../src/kube/watch.ts";
+import { createFakeClock } from "../../../src/runtime/fake-clock.test-kit.ts";
 
 const OPERATION = { verb: "watch", resource: NODES } as const;
 

@@ -1,12 +1,12 @@
 /** The definition of Peers, as data: the chart, the embedded API server and `kubectl apply` take it from here. */
-import { conditionsSchema } from "./conditions-schema.ts";
 import {
   type CustomResourceDefinition,
+  conditionsSchema,
   defineResource,
   type JsonSchema,
+  PEERS,
   type ValidationRule,
-} from "./definition.ts";
-import { PEERS } from "./resources.ts";
+} from "../kube/index.ts";
 
 /**
  * A key of which no agent can make a peer. In Kilo's form of base64, which lets lines end anywhere, and with the blanks around it that ours take. The other

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import type { JsonSchema } from "../kube/index.ts";
+import { PEERS } from "../kube/index.ts";
 import { PEER_CRD } from "./crds.ts";
-import type { JsonSchema } from "./definition.ts";
-import { PEERS } from "./resources.ts";
 
 describe("the Peer CRD", () => {
   const version = PEER_CRD.spec.versions[0];

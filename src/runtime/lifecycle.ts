@@ -1,10 +1,13 @@
-/** How a program that serves ends: it is told to stop, and gives back what it holds. */
-import type { Logger } from "./log.ts";
+/** Shutdown of a long-running process. */
+import type { Logger } from "../telemetry/index.ts";
 
-/** What has to be given back at the end, last first. */
+/** Cleanup functions. They run in reverse order. */
 export type Resources = (() => Promise<void> | void)[];
 
-/** Runs something, and gives back what it has taken by then, also when it fails. What cannot be given back is logged, and keeps nothing else. */
+/**
+ * Calls `run`, then releases the resources it registered, even if it failed. A failed release is logged and
+ * does not prevent the others.
+ */
 export async function withResources<T>(log: Logger, run: (resources: Resources) => Promise<T>): Promise<T> {
   const resources: Resources = [];
   try {
@@ -14,13 +17,13 @@ export async function withResources<T>(log: Logger, run: (resources: Resources) 
       try {
         await release();
       } catch (error) {
-        log.warn("cannot give back", { error });
+        log.warn("cannot release a resource during shutdown", { error });
       }
     }
   }
 }
 
-/** Resolves to SIGTERM or SIGINT, whichever comes first from now on. */
+/** Resolves on the next SIGTERM or SIGINT. */
 export function stopSignal(): Promise<NodeJS.Signals> {
   return new Promise((resolve) => {
     process.once("SIGTERM", resolve);

@@ -1,8 +1,9 @@
 /** What is kept of a Node: about 1 kB of 10, the parts that the mesh reads (src/mesh, NodeObject). */
+
+import type { RawObject } from "../kube/index.ts";
+import { fieldsOf } from "../kube/index.ts";
 import type { NodeObject } from "../mesh/index.ts";
-import { fieldsOf } from "./fields.ts";
 import { createInterner, type Intern } from "./interner.ts";
-import type { RawObject } from "./objects.ts";
 
 /** Annotations that are kept: Kilo's (kilo.md §2.1) and our own. */
 const KEPT_PREFIXES = ["kilo.squat.ai/", "kilomesh.io/"] as const;

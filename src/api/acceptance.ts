@@ -2,15 +2,11 @@
  * What a cluster accepts from others (W28): one ConfigMap, watched by name, so that thousands of agents cost the API server one connection each
  * and a word when it changes. Without it, or without the permission to read it, everything is accepted, and the log says so once.
  */
+
+import type { ConfigMapObject, ListWatch, Reflector, ReflectorStatus } from "../kube/index.ts";
+import { CONFIG_MAPS, createReflector, isForbidden, isNotFound, REFUSALS_THAT_COUNT } from "../kube/index.ts";
 import { ACCEPT_CONFIG_MAP, type Acceptance, readAcceptance } from "../mesh/index.ts";
 import { createWarnOnce, type Logger, type WarnOnce } from "../telemetry/index.ts";
-import type { ListWatch } from "./client.ts";
-import { isForbidden, isNotFound } from "./errors.ts";
-import type { ConfigMapObject } from "./objects.ts";
-import { createReflector } from "./reflector.ts";
-import type { Reflector, ReflectorStatus } from "./reflector-options.ts";
-import { CONFIG_MAPS } from "./resources.ts";
-import { REFUSALS_THAT_COUNT } from "./retries.ts";
 
 export interface AcceptanceSource {
   /**

@@ -1,0 +1,6 @@
+/** Kilomesh's use of the Kubernetes API: the Peer CRD, required permissions, and the objects it caches. */
+export * from "./acceptance.ts";
+export * from "./crds.ts";
+export * from "./permissions.ts";
+export { projectNode } from "./project-node.ts";
+export { projectPeer } from "./project-peer.ts";

@@ -1,0 +1,23 @@
+/** Text for values that were thrown. */
+
+/** Guards against a circular chain of causes. */
+const MAX_CAUSES = 8;
+
+/**
+ * The stacks of an error and its causes, for internal errors. Node.js itself would also print the source
+ * line, which is the whole bundle, and other fields, which may hold secrets.
+ */
+export function errorStack(error: unknown): string {
+  const parts: string[] = [];
+  let current = error;
+  while (current instanceof Error && parts.length < MAX_CAUSES) {
+    parts.push(current.stack ?? `${current.name}: ${current.message}`);
+    current = current.cause;
+  }
+  if (parts.length === 0) parts.push(String(error));
+  return parts.join("\ncaused by ");
+}
+
+export function errorMessage(error: unknown): string {
+  return error instanceof Error ? error.message : String(error);
+}
