@@ -32,7 +32,7 @@ async function main(verb: string | undefined, rest: readonly string[]): Promise<
       return schemaVerb(rest);
     }
     case "prober": {
-      const { runProber } = await import("../src/lab/prober/index.ts");
+      const { runProber } = await import("../src/lab/probes/prober/index.ts");
       await runProber();
       return 0;
     }

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { placeHosts } from "./addressing.ts";
 import { nodeObject } from "./cluster-objects.ts";
-import type { HostSpec } from "./scenario.ts";
+import { placeHosts } from "./scenario/addressing.ts";
+import type { HostSpec } from "./scenario/scenario.ts";
 
 const ROLE = { kind: "node", podCIDR: "10.244.1.0/24" } as const;
 

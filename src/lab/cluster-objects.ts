@@ -1,6 +1,6 @@
 /** The Node and Peer objects of a scenario, as kubelets, the controller manager and an administrator would make them. Pure. */
-import { type PlacedHost, reachesBy } from "./addressing.ts";
-import type { NodeRole, PeerRole } from "./scenario.ts";
+import { type PlacedHost, reachesBy } from "./scenario/addressing.ts";
+import type { NodeRole, PeerRole } from "./scenario/scenario.ts";
 
 /** An object as it is sent to an API server. */
 export interface ApiObject {

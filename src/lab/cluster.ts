@@ -2,7 +2,7 @@
 import type { ControlPlane } from "./control-plane.ts";
 import { LabError } from "./errors.ts";
 import type { LabHost } from "./host.ts";
-import type { HostRole } from "./scenario.ts";
+import type { HostRole } from "./scenario/scenario.ts";
 
 export class Cluster {
   /** Undefined where the scenario has only one. */

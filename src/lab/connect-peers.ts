@@ -7,8 +7,8 @@ import { CommandError, LabError } from "./errors.ts";
 import { connectPeer } from "./external-peer.ts";
 import type { LabHost } from "./host.ts";
 import type { Lab } from "./lab.ts";
-import type { PathEnd } from "./paths.ts";
 import { patient } from "./patience.ts";
+import type { PathEnd } from "./probes/paths.ts";
 
 /** Milliseconds that the nodes may take to publish themselves. */
 const PUBLISH_TIMEOUT = 20_000;

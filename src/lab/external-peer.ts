@@ -4,8 +4,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { runIp } from "./command.ts";
 import { LabError } from "./errors.ts";
 import type { LabHost } from "./host.ts";
-import type { PathEnd } from "./paths.ts";
 import { changedPeers, type PeerConfiguration, readPeerConfiguration } from "./peer-configuration.ts";
+import type { PathEnd } from "./probes/paths.ts";
 
 const LINK = "wg0";
 

@@ -1,11 +1,11 @@
 /** A host of the lab: commands, `kg`, pods and processes on it. */
 import { readdirSync, readFileSync, readlinkSync } from "node:fs";
-import type { PlacedHost } from "./addressing.ts";
 import { type CommandOptions, type CommandResult, execute, run, type Site } from "./command.ts";
 import { Daemon } from "./daemon.ts";
 import { LabError } from "./errors.ts";
 import { Pod } from "./pod.ts";
-import { Prober } from "./prober/index.ts";
+import { Prober } from "./probes/prober/index.ts";
+import type { PlacedHost } from "./scenario/addressing.ts";
 import type { Underlay } from "./underlay.ts";
 
 /** What all hosts of a lab share. */

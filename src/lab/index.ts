@@ -9,7 +9,7 @@
  * wireguard-go unless the kernel serves WireGuard; for streams of pings fping, for captures tcpdump; for some faults iptables, conntrack or
  * faketime. What is missing is named before anything is built, with its Debian package. `kubectl` is for people and tests only.
  */
-export type { Capture } from "./capture.ts";
+
 export type { Cluster } from "./cluster.ts";
 export { connectPeers } from "./connect-peers.ts";
 export { CLUSTER_RANGES, CLUSTERS } from "./demo/clusters-scenario.ts";
@@ -21,6 +21,10 @@ export type { LabHost } from "./host.ts";
 export { type JoinedClusters, joinClusters } from "./join-clusters.ts";
 export { keepPeersConnected } from "./keep-peers.ts";
 export { Lab, type LabOptions } from "./lab.ts";
+export { patient } from "./patience.ts";
+export type { Pod } from "./pod.ts";
+export { wireguardOfThisMachine } from "./preflight.ts";
+export type { Capture } from "./probes/capture.ts";
 export {
   allPairs,
   type CheckedPath,
@@ -33,11 +37,8 @@ export {
   waitForAnswers,
   waitForPaths,
   waitUntilClosed,
-} from "./paths.ts";
-export { patient } from "./patience.ts";
-export type { Pod } from "./pod.ts";
-export { wireguardOfThisMachine } from "./preflight.ts";
+} from "./probes/paths.ts";
+export { fingerprint, waitUntilStill } from "./probes/still.ts";
+export type { StreamResult } from "./probes/stream-result.ts";
 export { type MeshPlan, meshPrefixes, packetsInClear } from "./run/in-clear.ts";
-export type { Scenario } from "./scenario.ts";
-export { fingerprint, waitUntilStill } from "./still.ts";
-export type { StreamResult } from "./stream-result.ts";
+export type { Scenario } from "./scenario/scenario.ts";

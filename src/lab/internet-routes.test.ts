@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
-import { INTERNET, makeBlueprint } from "./blueprint.ts";
 import { internetRoutes } from "./internet-routes.ts";
+import { INTERNET, makeBlueprint } from "./scenario/blueprint.ts";
 
 describe("routes of the internet", () => {
   const { links } = makeBlueprint({

@@ -1,6 +1,7 @@
 /** The routes of the internet, as lines of `ip -batch`: one to every public address, and those that let only shorter packets pass. Pure. */
-import type { LinkPlan } from "./blueprint.ts";
+
 import { towards } from "./ipv6.ts";
+import type { LinkPlan } from "./scenario/blueprint.ts";
 
 /** How long IPv4 packets may be that pass the internet to and from an uplink. */
 export interface PathMtu {

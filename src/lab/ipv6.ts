@@ -1,7 +1,8 @@
 /** What public IPv6 addresses add to routers and links: single addresses, and next hops that are on the link. Lines of `ip -batch`, and rules. Pure. */
-import { type PlacedHost, reachesBy } from "./addressing.ts";
+
 import { GATEWAY6, ROUTER6 } from "./internet-addresses.ts";
-import type { Place } from "./scenario.ts";
+import { type PlacedHost, reachesBy } from "./scenario/addressing.ts";
+import type { Place } from "./scenario/scenario.ts";
 
 /** The IPv6 side of an uplink. */
 export interface Uplink6 {

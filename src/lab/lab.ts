@@ -1,8 +1,6 @@
 /** The lab itself: a scenario made real, and everything that can be done to it. */
-import type { PlacedHost } from "./addressing.ts";
+
 import { type ApiKind, apiOfEnvironment } from "./api-server.ts";
-import { INTERNET } from "./blueprint.ts";
-import { Capture, leakFilter } from "./capture.ts";
 import { Cluster } from "./cluster.ts";
 import type { Site } from "./command.ts";
 import { ControlPlane } from "./control-plane.ts";
@@ -10,12 +8,15 @@ import { NameServer } from "./dns/name-server.ts";
 import { LabError } from "./errors.ts";
 import { LabHost } from "./host.ts";
 import { HUB_USER } from "./hub-permissions.ts";
-import type { PathEnd } from "./paths.ts";
 import type { Pod } from "./pod.ts";
 import { checkMachine, requireProgram } from "./preflight.ts";
-import type { Scenario } from "./scenario.ts";
+import { Capture, leakFilter } from "./probes/capture.ts";
+import type { PathEnd } from "./probes/paths.ts";
+import { PingStream } from "./probes/stream.ts";
+import type { PlacedHost } from "./scenario/addressing.ts";
+import { INTERNET } from "./scenario/blueprint.ts";
+import type { Scenario } from "./scenario/scenario.ts";
 import { StateFolder } from "./state-folder.ts";
-import { PingStream } from "./stream.ts";
 import { Underlay } from "./underlay.ts";
 
 export interface LabOptions {

@@ -1,7 +1,8 @@
 /** The nftables rules of a place's router, as text for `nft -f`. Pure. */
-import type { PlacedHost } from "./addressing.ts";
+
 import { ScenarioError } from "./errors.ts";
-import type { Nat, Place } from "./scenario.ts";
+import type { PlacedHost } from "./scenario/addressing.ts";
+import type { Nat, Place } from "./scenario/scenario.ts";
 
 /**
  * A stateful router: the LAN hides behind the public address, and nothing new comes in from the uplink but what is forwarded, and what the

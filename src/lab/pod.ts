@@ -2,7 +2,7 @@
 import { attach, detach, waitForNetwork } from "./cni.ts";
 import { run, type Site } from "./command.ts";
 import { LabError } from "./errors.ts";
-import { Prober } from "./prober/index.ts";
+import { Prober } from "./probes/prober/index.ts";
 
 export class Pod {
   readonly name: string;

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
-import { leakFilter } from "./capture.ts";
 import { changedPeers, readPeerConfiguration } from "./peer-configuration.ts";
-import { readPing } from "./prober/index.ts";
+import { leakFilter } from "./probes/capture.ts";
+import { readPing } from "./probes/prober/index.ts";
 
 describe("what ping prints", () => {
   const cases: Record<string, [string, object]> = {

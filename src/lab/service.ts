@@ -6,8 +6,8 @@
 import { addressAt, parsePrefix } from "../ip/index.ts";
 import { LabError } from "./errors.ts";
 import type { LabHost } from "./host.ts";
-import type { PathEnd } from "./paths.ts";
 import type { Pod } from "./pod.ts";
+import type { PathEnd } from "./probes/paths.ts";
 
 export interface ServiceOptions {
   /** Name of the cluster. */

@@ -1,5 +1,10 @@
 /** Underlay: a blueprint made real. Namespaces, cables and routers; knows nothing of Kubernetes or WireGuard. */
 import { createHash } from "node:crypto";
+import { run, runIp, runIpApart } from "./command.ts";
+import { LabError } from "./errors.ts";
+import { internetRoutes, type PathMtu } from "./internet-routes.ts";
+import { DISK_FOLDERS, NAMESPACE_INIT, Namespace } from "./namespace.ts";
+import { natRules } from "./nat-rules.ts";
 import {
   type Blueprint,
   INTERNET,
@@ -8,13 +13,8 @@ import {
   makeBlueprint,
   type NamespacePlan,
   uplink,
-} from "./blueprint.ts";
-import { run, runIp, runIpApart } from "./command.ts";
-import { LabError } from "./errors.ts";
-import { internetRoutes, type PathMtu } from "./internet-routes.ts";
-import { DISK_FOLDERS, NAMESPACE_INIT, Namespace } from "./namespace.ts";
-import { natRules } from "./nat-rules.ts";
-import type { Nat, Scenario } from "./scenario.ts";
+} from "./scenario/blueprint.ts";
+import type { Nat, Scenario } from "./scenario/scenario.ts";
 import type { StateFolder } from "./state-folder.ts";
 
 /** Numbers of routing tables from here on: above those that Linux names and those that people use. */

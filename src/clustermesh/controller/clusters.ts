@@ -1,7 +1,7 @@
 /** The clusters that the meshes name, each with its own connection. */
 import { hostPrefix } from "../../ip/index.ts";
 import { type ClusterConfig, type KubeClient, sameValue } from "../../kube/index.ts";
-import { type ClusterMeshObject, DEFAULT_TOPOLOGY_LABEL } from "../mesh-object.ts";
+import { type ClusterMeshObject, DEFAULT_TOPOLOGY_LABEL } from "../api/mesh-object.ts";
 import type { ClusterId, ClusterView, HeldPeer } from "../plan/index.ts";
 import { ledgerOf } from "./ledger.ts";
 import { MemberCluster } from "./member-cluster.ts";

@@ -1,6 +1,6 @@
 /** A confirmed removal is good for one time: left standing, it would let the next bad look empty all others. */
-import type { ClusterMeshObject } from "../mesh-object.ts";
-import { CONFIRM_REMOVAL } from "../names.ts";
+import type { ClusterMeshObject } from "../api/mesh-object.ts";
+import { CONFIRM_REMOVAL } from "../api/names.ts";
 import { confirmedNames } from "../plan/index.ts";
 
 /** A merge patch that takes these names out of the annotation, and the annotation with the last one. */

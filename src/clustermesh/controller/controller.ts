@@ -1,7 +1,7 @@
 /** The controller: reads all clusters, asks the plan, and has each pair of clusters make it so. */
 import { type ClusterConfig, createReflector, type KubeClient, type Reflector } from "../../kube/index.ts";
-import { CLUSTER_MESHES } from "../crd.ts";
-import type { ClusterMeshObject } from "../mesh-object.ts";
+import { CLUSTER_MESHES } from "../api/crd.ts";
+import type { ClusterMeshObject } from "../api/mesh-object.ts";
 import { type ClusterId, type ClustersPlan, type HeldPeer, planClusters } from "../plan/index.ts";
 import { Clusters } from "./clusters.ts";
 import { EventWriter } from "./events.ts";

@@ -1,8 +1,8 @@
 /** Writes events of ClusterMeshes: each is told once, and lost when it cannot be written; status says the same. */
 import { randomBytes } from "node:crypto";
 import { EVENTS, type EventObject, type KubeClient } from "../../kube/index.ts";
-import type { ClusterMeshObject } from "../mesh-object.ts";
-import { CLUSTER_MESH_GROUP, CLUSTER_MESH_VERSION, PEER_LABELS } from "../names.ts";
+import type { ClusterMeshObject } from "../api/mesh-object.ts";
+import { CLUSTER_MESH_GROUP, CLUSTER_MESH_VERSION, PEER_LABELS } from "../api/names.ts";
 import { type ClusterId, namespaceOf } from "../plan/index.ts";
 import type { MeshEvent } from "../status/index.ts";
 import type { Remains } from "./departures.ts";

@@ -1,5 +1,5 @@
 /** Sets the gauges to what is true at the moment somebody asks. */
-import type { ClusterMeshObject } from "../mesh-object.ts";
+import type { ClusterMeshObject } from "../api/mesh-object.ts";
 import { type ClustersPlan, meshIdOf, type PairPlan } from "../plan/index.ts";
 import { credentialProblems } from "../status/index.ts";
 import type { Clusters } from "./clusters.ts";

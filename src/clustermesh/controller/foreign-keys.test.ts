@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { describe, it } from "node:test";
-import { PEER_LABELS } from "../names.ts";
+import { PEER_LABELS } from "../api/names.ts";
 import { type HeldPeer, readHeldPeer } from "../plan/index.ts";
 import { foreignKeys } from "./foreign-keys.ts";
 import { Owners } from "./owners.ts";

@@ -1,5 +1,5 @@
 /** Whose Peer holds an address or a key in a cluster now. */
-import type { ClusterMeshObject } from "../mesh-object.ts";
+import type { ClusterMeshObject } from "../api/mesh-object.ts";
 import { type ClusterId, type HeldPeer, meshIdOf, type PeerOwner } from "../plan/index.ts";
 import type { HeldPeers } from "./held-peers.ts";
 import type { Owners } from "./owners.ts";

@@ -1,6 +1,6 @@
 /** What is kept of a ClusterMesh: all that says something, without the server's own notes of who wrote what. */
 import { sameValue } from "../../kube/index.ts";
-import type { ClusterMeshObject } from "../mesh-object.ts";
+import type { ClusterMeshObject } from "../api/mesh-object.ts";
 
 export function keptMesh({ metadata, spec, status }: ClusterMeshObject): ClusterMeshObject {
   const { name, namespace, uid, generation, resourceVersion } = metadata;

@@ -3,8 +3,8 @@
  * Peers again; so it stands in an annotation of the mesh, from before the first Peer is written until the last one is gone.
  */
 import { onceFor } from "../../mesh/index.ts";
-import type { ClusterEntry, ClusterMeshObject } from "../mesh-object.ts";
-import { CLUSTERS, FINALIZER } from "../names.ts";
+import type { ClusterEntry, ClusterMeshObject } from "../api/mesh-object.ts";
+import { CLUSTERS, FINALIZER } from "../api/names.ts";
 import { type ClusterId, clusterIdOf, namespaceOf } from "../plan/index.ts";
 
 export function idOfEntry({ metadata }: ClusterMeshObject, entry: ClusterEntry): ClusterId {

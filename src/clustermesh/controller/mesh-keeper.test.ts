@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { createLogger } from "../../telemetry/index.ts";
-import type { ClusterMeshObject, ClusterMeshStatus } from "../mesh-object.ts";
-import { CLUSTERS, FINALIZER } from "../names.ts";
+import type { ClusterMeshObject, ClusterMeshStatus } from "../api/mesh-object.ts";
+import { CLUSTERS, FINALIZER } from "../api/names.ts";
 import { MeshKeeper } from "./mesh-keeper.ts";
 
 describe("a mesh that is deleted while one of its clusters is gone for good", () => {

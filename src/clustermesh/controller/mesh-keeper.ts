@@ -7,9 +7,9 @@ import {
   Retries,
   sameValue,
 } from "../../kube/index.ts";
-import { CLUSTER_MESHES } from "../crd.ts";
-import type { ClusterMeshObject, ClusterMeshStatus } from "../mesh-object.ts";
-import { CLUSTER_MESH_GROUP, CLUSTER_MESH_VERSION, FIELD_MANAGER } from "../names.ts";
+import { CLUSTER_MESHES } from "../api/crd.ts";
+import type { ClusterMeshObject, ClusterMeshStatus } from "../api/mesh-object.ts";
+import { CLUSTER_MESH_GROUP, CLUSTER_MESH_VERSION, FIELD_MANAGER } from "../api/names.ts";
 import type { ClusterId } from "../plan/index.ts";
 import { withdrawalPatch } from "./confirmation.ts";
 import { Departures, type Remains } from "./departures.ts";

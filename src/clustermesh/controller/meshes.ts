@@ -1,6 +1,6 @@
 /** All ClusterMesh objects: each is kept by itself, and told what is known of it. */
 import type { KubeClient } from "../../kube/index.ts";
-import type { ClusterMeshObject, ClusterMeshStatus } from "../mesh-object.ts";
+import type { ClusterMeshObject, ClusterMeshStatus } from "../api/mesh-object.ts";
 import { type ClusterId, type ClustersPlan, confirmedNames, type MeshPlan, meshIdOf } from "../plan/index.ts";
 import { meshEvents, meshStatus } from "../status/index.ts";
 import type { Clusters } from "./clusters.ts";

@@ -2,7 +2,7 @@
 import { isForbidden, type KubeClient, LEASES, type LeaseObject } from "../../kube/index.ts";
 import { sleep } from "../../runtime/index.ts";
 import type { Logger } from "../../telemetry/index.ts";
-import { LEASE } from "../names.ts";
+import { LEASE } from "../api/names.ts";
 import type { Surroundings } from "./surroundings.ts";
 
 /** A holder renews its Lease every 2 s: one that has not done so within this time is not there any more. Clocks do not matter that way. */

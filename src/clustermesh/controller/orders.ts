@@ -1,5 +1,5 @@
 /** From the plan, and from what stands, to what each cluster shall hold for each member of each mesh. */
-import type { ClusterEntry, ClusterMeshObject } from "../mesh-object.ts";
+import type { ClusterEntry, ClusterMeshObject } from "../api/mesh-object.ts";
 import {
   type ClusterId,
   type ClustersPlan,

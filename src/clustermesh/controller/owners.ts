@@ -1,5 +1,5 @@
 /** Whose a Peer is, as far as this hub knows. */
-import type { ClusterMeshObject } from "../mesh-object.ts";
+import type { ClusterMeshObject } from "../api/mesh-object.ts";
 import type { ClusterId, HeldPeer } from "../plan/index.ts";
 import { ledgerOf } from "./ledger.ts";
 

@@ -12,7 +12,7 @@ import {
   type Page,
   serveHttp,
 } from "../../telemetry/index.ts";
-import { LEASE } from "../names.ts";
+import { LEASE } from "../api/names.ts";
 import { createHeldPeerReader } from "../plan/index.ts";
 import { Controller } from "./controller.ts";
 import { installDefinition } from "./install-definition.ts";

@@ -9,8 +9,8 @@ import {
   SECRETS,
   type SecretObject,
 } from "../../kube/index.ts";
+import type { ACCESS_REASONS } from "../api/reasons.ts";
 import type { Problem } from "../plan/index.ts";
-import type { ACCESS_REASONS } from "../reasons.ts";
 import type { Surroundings } from "./surroundings.ts";
 
 export interface SecretKey {

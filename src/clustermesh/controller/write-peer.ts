@@ -1,6 +1,6 @@
 /** The two writes: a Peer as it shall stand, and one that shall be gone. */
 import { isForbidden, isNotFound, type KubeClient, PEERS, type RawObject } from "../../kube/index.ts";
-import { FIELD_MANAGER } from "../names.ts";
+import { FIELD_MANAGER } from "../api/names.ts";
 import { endpointPatch, type HeldPeer, type RawPeer, type WantedPeer } from "../plan/index.ts";
 
 /** One cluster to write to. */

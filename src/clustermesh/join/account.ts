@@ -5,7 +5,7 @@
 import { type AccessRule, MEMBER_ACCESS } from "../../api/index.ts";
 import { type KubeObject, type Resource, SERVICE_ACCOUNTS } from "../../kube/index.ts";
 import { ACCEPT_NAMESPACE } from "../../mesh/index.ts";
-import { JOINED_BY, PEER_LABELS } from "../names.ts";
+import { JOINED_BY, PEER_LABELS } from "../api/names.ts";
 import { CLUSTER_ROLE_BINDINGS, CLUSTER_ROLES, ROLE_BINDINGS, ROLES } from "./resources.ts";
 
 export interface HubAccount {

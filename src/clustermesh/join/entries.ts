@@ -1,7 +1,7 @@
 /** What each cluster gets as its entry in the ClusterMesh, and whether a controller would take the whole. */
 import { overlaps, type Prefix, parsePrefix } from "../../ip/index.ts";
 import { isNotFound, PEERS } from "../../kube/index.ts";
-import type { ClusterEntry, ClusterMeshObject } from "../mesh-object.ts";
+import type { ClusterEntry, ClusterMeshObject } from "../api/mesh-object.ts";
 import { meshIdOf, planClusters } from "../plan/index.ts";
 import { JoinError } from "./errors.ts";
 import { isMesh, type Member, type MeshPlace } from "./members.ts";

@@ -1,9 +1,9 @@
 /** Makes clusters members of a mesh: an account with a guard in each, its kubeconfig on the hub, and the ClusterMesh itself. */
 import { isNotFound, StatusError } from "../../kube/index.ts";
-import { CLUSTER_MESHES } from "../crd.ts";
+import { CLUSTER_MESHES } from "../api/crd.ts";
+import type { ClusterMeshObject } from "../api/mesh-object.ts";
+import { CLUSTER_UID, REJOIN } from "../api/names.ts";
 import { accountKubeconfig, TOKEN_SECONDS } from "../credentials/index.ts";
-import type { ClusterMeshObject } from "../mesh-object.ts";
-import { CLUSTER_UID, REJOIN } from "../names.ts";
 import {
   accountName,
   accountObjects,

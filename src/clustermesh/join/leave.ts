@@ -9,10 +9,10 @@ import {
   StatusError,
 } from "../../kube/index.ts";
 import { type Clock, sleep } from "../../runtime/index.ts";
+import { CLUSTER_MESHES } from "../api/crd.ts";
+import type { ClusterMeshObject } from "../api/mesh-object.ts";
+import { PEER_LABELS } from "../api/names.ts";
 import { idOfEntry, ledgerOf, ledgerPatch } from "../controller/ledger.ts";
-import { CLUSTER_MESHES } from "../crd.ts";
-import type { ClusterMeshObject } from "../mesh-object.ts";
-import { PEER_LABELS } from "../names.ts";
 import type { ClusterId } from "../plan/index.ts";
 import { accountObjects, type HubAccount, type Placed, secretAccess } from "./account.ts";
 import { JoinError } from "./errors.ts";

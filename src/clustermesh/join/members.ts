@@ -1,7 +1,7 @@
 /** Clusters as whoever joins them has them: by contexts of a kubeconfig, with rights to make accounts. */
 import { type ClusterConfig, isNotFound, type KubeClient } from "../../kube/index.ts";
-import { CLUSTER_MESHES } from "../crd.ts";
-import type { ClusterMeshObject } from "../mesh-object.ts";
+import { CLUSTER_MESHES } from "../api/crd.ts";
+import type { ClusterMeshObject } from "../api/mesh-object.ts";
 import { JoinError } from "./errors.ts";
 import { NAMESPACES } from "./resources.ts";
 

@@ -1,6 +1,6 @@
 /** Objects that a join makes and a leave removes. Whose they are is written on them, and what is another's is left alone. */
 import { isNotFound, type KubeClient, type KubeObject } from "../../kube/index.ts";
-import { JOINED_BY } from "../names.ts";
+import { JOINED_BY } from "../api/names.ts";
 import type { Placed } from "./account.ts";
 import { JoinError } from "./errors.ts";
 

@@ -7,7 +7,7 @@
  */
 import { PEERS } from "../../kube/index.ts";
 import { ACCEPT_CONFIG_MAP } from "../../mesh/index.ts";
-import { PEER_LABELS } from "../names.ts";
+import { PEER_LABELS } from "../api/names.ts";
 import { accountName, type HubAccount, marked, type Placed } from "./account.ts";
 import { ADMISSION_POLICIES, ADMISSION_POLICY_BINDINGS } from "./resources.ts";
 

@@ -1,7 +1,7 @@
 /** What the hub keeps of each cluster that joined: a Secret with its kubeconfig, and which cluster that is for. */
 import { type KubeObject, SECRETS } from "../../kube/index.ts";
-import type { ClusterMeshObject } from "../mesh-object.ts";
-import { CLUSTER_UID, JOINED_BY, PEER_LABELS } from "../names.ts";
+import type { ClusterMeshObject } from "../api/mesh-object.ts";
+import { CLUSTER_UID, JOINED_BY, PEER_LABELS } from "../api/names.ts";
 import { accountName, type HubAccount, marked, type Placed } from "./account.ts";
 import type { Member, MeshPlace } from "./members.ts";
 

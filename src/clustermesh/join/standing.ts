@@ -1,8 +1,8 @@
 /** A mesh as its hub knows it, for people: the object with its status, and how long the hub can still reach each member. */
 import { ConfigError, isForbidden, isNotFound, parseClusterConfig, SECRETS } from "../../kube/index.ts";
+import type { ClusterEntry, ClusterMeshObject } from "../api/mesh-object.ts";
+import { REJOIN } from "../api/names.ts";
 import { credentialLife } from "../credentials/index.ts";
-import type { ClusterEntry, ClusterMeshObject } from "../mesh-object.ts";
-import { REJOIN } from "../names.ts";
 import { type Member, meshesOf } from "./members.ts";
 
 export interface MeshStanding {

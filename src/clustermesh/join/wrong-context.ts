@@ -5,7 +5,7 @@
 
 import { projectNode } from "../../api/index.ts";
 import { NODES } from "../../kube/index.ts";
-import type { ClusterEntry, ClusterMeshObject } from "../mesh-object.ts";
+import type { ClusterEntry, ClusterMeshObject } from "../api/mesh-object.ts";
 import { canBe } from "../plan/index.ts";
 import { JoinError } from "./errors.ts";
 import { clusterUid, type Member, type MeshPlace } from "./members.ts";

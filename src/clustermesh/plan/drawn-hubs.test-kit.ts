@@ -1,7 +1,7 @@
 /** Hubs drawn from so few names and addresses that they meet all the time. For tests only. */
 import fc from "fast-check";
 import type { NodeObject } from "../../mesh/index.ts";
-import type { ClusterMeshObject } from "../mesh-object.ts";
+import type { ClusterMeshObject } from "../api/mesh-object.ts";
 import { meshIdOf } from "./identity.ts";
 import type { ClusterId, ClustersPlan, ClusterView, PlanInput } from "./model.ts";
 import { address, entry, idOf, key, mesh, node, view } from "./plan.test-kit.ts";

@@ -9,7 +9,7 @@ import {
   type SocketEndpoint,
   socketEndpoint,
 } from "../../wireguard/index.ts";
-import { CLUSTERMESH_ENDPOINT } from "../names.ts";
+import { CLUSTERMESH_ENDPOINT } from "../api/names.ts";
 import { addressTexts } from "./node-size.ts";
 
 /**

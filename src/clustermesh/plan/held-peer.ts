@@ -1,6 +1,6 @@
 /** Peers as they stand in a cluster, in the form in which they are compared with wanted ones. */
 import { parsePublicKey } from "../../wireguard/index.ts";
-import { PEER_LABELS } from "../names.ts";
+import { PEER_LABELS } from "../api/names.ts";
 import type { HeldPeer } from "./model.ts";
 import { type PeerWords, peerText } from "./peer-text.ts";
 

@@ -1,5 +1,5 @@
 /** By what meshes and clusters are told apart. */
-import type { ClusterEntry, ClusterMeshObject } from "../mesh-object.ts";
+import type { ClusterEntry, ClusterMeshObject } from "../api/mesh-object.ts";
 import type { ClusterId, MeshId } from "./model.ts";
 
 /**

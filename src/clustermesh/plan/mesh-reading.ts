@@ -8,7 +8,7 @@ import {
   DEFAULT_TOPOLOGY_LABEL,
   MOST_CLUSTERS,
   MOST_NETWORKS,
-} from "../mesh-object.ts";
+} from "../api/mesh-object.ts";
 import { clusterIdOf, meshIdOf, namespaceOf } from "./identity.ts";
 import type { ClusterId, MeshId, Problem } from "./model.ts";
 

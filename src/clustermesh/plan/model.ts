@@ -3,8 +3,8 @@
 import type { Address, Prefix } from "../../ip/index.ts";
 import type { Acceptance, NodeObject } from "../../mesh/index.ts";
 import type { PublicKey } from "../../wireguard/index.ts";
-import type { ClusterMeshObject } from "../mesh-object.ts";
-import type { BLOCK_REASONS, MeshReason } from "../reasons.ts";
+import type { ClusterMeshObject } from "../api/mesh-object.ts";
+import type { BLOCK_REASONS, MeshReason } from "../api/reasons.ts";
 import type { Memory } from "./memory.ts";
 
 /** Names a cluster among all that the hub knows: `local`, or `NAMESPACE/SECRET/KEY` of its kubeconfig. Entry names are no identity (W23). */

@@ -1,7 +1,7 @@
 /** Which meshes can be planned, with the old operator's own cases (clustermesh-operator.md §17, validation.mesh). */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import type { ClusterEntry, ClusterMeshObject } from "../mesh-object.ts";
+import type { ClusterEntry, ClusterMeshObject } from "../api/mesh-object.ts";
 import { entry, type MeshSketch, mesh } from "./plan.test-kit.ts";
 import { planClusters } from "./plan.ts";
 

@@ -1,5 +1,5 @@
 /** The one text form of a Peer: the body of a server-side apply, and what wanted and standing Peers are compared by. */
-import { CLUSTER_MESH_GROUP, CLUSTER_MESH_VERSION, PEER_LABELS } from "../names.ts";
+import { CLUSTER_MESH_GROUP, CLUSTER_MESH_VERSION, PEER_LABELS } from "../api/names.ts";
 
 /** What a Peer says. Undefined labels and parts are left out of the text. */
 export interface PeerWords {

@@ -2,7 +2,7 @@
 import { type Address, parseAddress } from "../../ip/index.ts";
 import type { NodeObject } from "../../mesh/index.ts";
 import { type PublicKey, publicKeyFromBytes } from "../../wireguard/index.ts";
-import type { ClusterEntry, ClusterMeshObject, ClusterMeshStatus } from "../mesh-object.ts";
+import type { ClusterEntry, ClusterMeshObject, ClusterMeshStatus } from "../api/mesh-object.ts";
 import type { ClusterId, ClusterView, PairPlan, PlanInput, WantedPeer } from "./model.ts";
 import { planClusters } from "./plan.ts";
 

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { readAcceptance } from "../../mesh/index.ts";
-import type { ClusterMeshStatus } from "../mesh-object.ts";
+import type { ClusterMeshStatus } from "../api/mesh-object.ts";
 import {
   A,
   A1,

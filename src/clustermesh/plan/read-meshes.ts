@@ -1,5 +1,5 @@
 /** All meshes of the hub, read: which can be planned, and why the others wait. */
-import type { ClusterMeshObject } from "../mesh-object.ts";
+import type { ClusterMeshObject } from "../api/mesh-object.ts";
 import { confirmedNames } from "./confirmed.ts";
 import { meshIdOf, namespaceOf } from "./identity.ts";
 import type { Memory } from "./memory.ts";

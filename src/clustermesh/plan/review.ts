@@ -1,5 +1,5 @@
 /** One ClusterMesh by itself, as an admission webhook looks at it: by the rules that decide later whether it can be planned. */
-import type { ClusterMeshObject } from "../mesh-object.ts";
+import type { ClusterMeshObject } from "../api/mesh-object.ts";
 import { Memory } from "./memory.ts";
 import { faultsOf, type MeshFault } from "./mesh-reading.ts";
 import { readMeshes } from "./read-meshes.ts";

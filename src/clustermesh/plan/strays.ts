@@ -1,6 +1,6 @@
 /** Peers of a mesh that stand where none of their source belong any more. */
 import { containsPrefix, parsePrefix } from "../../ip/index.ts";
-import type { ClusterMeshObject } from "../mesh-object.ts";
+import type { ClusterMeshObject } from "../api/mesh-object.ts";
 import type { HeldPeer, MeshPlan } from "./model.ts";
 import { allowedIPsOf } from "./peer-text.ts";
 

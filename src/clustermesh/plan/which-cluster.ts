@@ -1,7 +1,7 @@
 /** Whether a kubeconfig leads to the cluster that it should. */
 import { containsPrefix, type Prefix, parsePrefix } from "../../ip/index.ts";
 import type { NodeObject } from "../../mesh/index.ts";
-import type { ClusterEntry } from "../mesh-object.ts";
+import type { ClusterEntry } from "../api/mesh-object.ts";
 
 /**
  * Whether a cluster with these nodes can be the one that an entry means. No two clusters of a mesh have the same networks, so those of pods tell them

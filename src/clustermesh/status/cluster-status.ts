@@ -1,9 +1,9 @@
 /** What is said of one member. */
 import { parsePrefix } from "../../ip/index.ts";
-import type { ClusterEntry, ClusterStatus, Condition, TargetStatus } from "../mesh-object.ts";
-import { CONFIRM_REMOVAL } from "../names.ts";
+import type { ClusterEntry, ClusterStatus, Condition, TargetStatus } from "../api/mesh-object.ts";
+import { CONFIRM_REMOVAL } from "../api/names.ts";
+import { BLOCK_REASONS } from "../api/reasons.ts";
 import type { MemberPlan, MeshPlan, Problem } from "../plan/model.ts";
-import { BLOCK_REASONS } from "../reasons.ts";
 import { ConditionMaker } from "./conditions.ts";
 import type { PairWork, StatusInput } from "./input.ts";
 import { optional } from "./optional.ts";

@@ -1,6 +1,6 @@
 /** Conditions as Kubernetes has them: the time of a transition is that of `status`, whatever reason and message do. */
-import type { Condition } from "../mesh-object.ts";
-import type { MeshReason } from "../reasons.ts";
+import type { Condition } from "../api/mesh-object.ts";
+import type { MeshReason } from "../api/reasons.ts";
 import { shortened } from "./text.ts";
 
 /** What a condition says, before it is known since when. */

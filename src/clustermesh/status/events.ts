@@ -1,7 +1,7 @@
 /** Events of a ClusterMesh: what `kubectl describe` tells of a change, once. */
-import type { ClusterMeshObject, ClusterMeshStatus, ClusterStatus, Condition } from "../mesh-object.ts";
-import { CLUSTER_MESH_GROUP, CLUSTER_MESH_VERSION } from "../names.ts";
-import { BLOCK_REASONS, NODE_REASONS } from "../reasons.ts";
+import type { ClusterMeshObject, ClusterMeshStatus, ClusterStatus, Condition } from "../api/mesh-object.ts";
+import { CLUSTER_MESH_GROUP, CLUSTER_MESH_VERSION } from "../api/names.ts";
+import { BLOCK_REASONS, NODE_REASONS } from "../api/reasons.ts";
 
 /** As events.k8s.io has it. */
 export interface MeshEvent {

@@ -1,5 +1,5 @@
 /** What the controller knows of its own work, for status, conditions, events and metrics. */
-import type { ClusterMeshObject } from "../mesh-object.ts";
+import type { ClusterMeshObject } from "../api/mesh-object.ts";
 import type { MeshPlan, Problem } from "../plan/model.ts";
 
 /** What `meshStatus` makes a status of. Names are those of entries. */

@@ -1,7 +1,7 @@
 /** The status of a ClusterMesh. */
-import type { ClusterMeshStatus, ClusterStatus, Condition } from "../mesh-object.ts";
+import type { ClusterMeshStatus, ClusterStatus, Condition } from "../api/mesh-object.ts";
+import type { MeshReason } from "../api/reasons.ts";
 import type { MeshPlan } from "../plan/model.ts";
-import type { MeshReason } from "../reasons.ts";
 import { clusterStatus } from "./cluster-status.ts";
 import { ConditionMaker, type Finding } from "./conditions.ts";
 import type { StatusInput } from "./input.ts";

@@ -1,5 +1,5 @@
 /** What was left out, gathered by reason: how many, and the first of them. */
-import type { StatusProblem } from "../mesh-object.ts";
+import type { StatusProblem } from "../api/mesh-object.ts";
 import type { Problem } from "../plan/model.ts";
 import { shortened } from "./text.ts";
 

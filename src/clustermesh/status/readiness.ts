@@ -1,5 +1,5 @@
 /** Whether the Peers of one member stand where they should: the first thing that is wrong, the cause before what follows from it. */
-import { CLUSTERMESH_ENDPOINT } from "../names.ts";
+import { CLUSTERMESH_ENDPOINT } from "../api/names.ts";
 import type { MemberPlan } from "../plan/model.ts";
 import type { Finding } from "./conditions.ts";
 import type { StatusInput } from "./input.ts";

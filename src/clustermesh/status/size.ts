@@ -1,5 +1,5 @@
 /** A status that its object can hold. */
-import type { ClusterMeshStatus, ClusterStatus, TargetStatus } from "../mesh-object.ts";
+import type { ClusterMeshStatus, ClusterStatus, TargetStatus } from "../api/mesh-object.ts";
 
 /**
  * Characters of JSON. etcd takes 1.5 MB for a whole object, and spec, metadata and who owns which field need their part. 50 clusters with all their

@@ -1,6 +1,6 @@
 /** A mesh of three clusters whose Peers all stand; each test says what is otherwise. */
 import type { PublicKey } from "../../wireguard/index.ts";
-import type { ClusterMeshObject, ClusterMeshStatus, Condition } from "../mesh-object.ts";
+import type { ClusterMeshObject, ClusterMeshStatus, Condition } from "../api/mesh-object.ts";
 import type { ClusterExport, MemberPlan, MeshPlan, PairPlan, WantedPeer } from "../plan/model.ts";
 import type { ClusterSight, PairWork, StatusInput } from "./input.ts";
 

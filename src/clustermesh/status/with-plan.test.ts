@@ -1,7 +1,7 @@
 /** Plan and status feed each other: what one decided, the other records, and the next plan keeps. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import type { ClusterMeshObject } from "../mesh-object.ts";
+import type { ClusterMeshObject } from "../api/mesh-object.ts";
 import { meshIdOf, type PlanInput, planClusters } from "../plan/index.ts";
 import { entry, key, mesh, node, view } from "../plan/plan.test-kit.ts";
 import { meshStatus } from "./mesh-status.ts";

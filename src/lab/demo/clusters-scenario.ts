@@ -1,6 +1,6 @@
 /** Three clusters on one internet, as different as clusters are: what `make demo-clusters` joins. */
 import type { ClusterRanges } from "../mesh-of-clusters.ts";
-import type { HostSpec, Scenario } from "../scenario.ts";
+import type { HostSpec, Scenario } from "../scenario/scenario.ts";
 
 /** Seconds between keepalives of what is behind NAT: below the 30 s after which routers forget UDP flows. */
 const KEEPALIVE = 10;

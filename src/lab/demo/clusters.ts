@@ -11,7 +11,7 @@ import {
   describeFailures,
   waitForPaths,
   waitUntilClosed,
-} from "../paths.ts";
+} from "../probes/paths.ts";
 import { CLUSTER_RANGES, CLUSTERS } from "./clusters-scenario.ts";
 import {
   closedText,

@@ -13,7 +13,7 @@ import {
   describeFailures,
   type Path,
   waitForPaths,
-} from "../paths.ts";
+} from "../probes/paths.ts";
 import { generateKeyPair } from "../wireguard-keys.ts";
 import { pathSummary, pathTable } from "./path-table.ts";
 import { drawPicture } from "./picture.ts";

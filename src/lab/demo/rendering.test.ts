@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
 import type { ApiObject } from "../cluster-objects.ts";
-import type { CheckedPath } from "../paths.ts";
-import type { Prober } from "../prober/index.ts";
+import type { CheckedPath } from "../probes/paths.ts";
+import type { Prober } from "../probes/prober/index.ts";
 import { stepsUntil, terminalSteps } from "../steps.ts";
 import { pathSummary, pathTable } from "./path-table.ts";
 import { drawPicture } from "./picture.ts";

@@ -1,5 +1,5 @@
 /** The demo: two clouds of two nodes each, a node at home behind NAT, and a laptop that calls in from a café. */
-import type { Scenario } from "../scenario.ts";
+import type { Scenario } from "../scenario/scenario.ts";
 
 /** Seconds between keepalives of what is behind NAT or has no endpoint: below the 30 s after which routers forget UDP flows. */
 const KEEPALIVE = 10;

@@ -1,7 +1,7 @@
 /** What all demos have in common: a lab that is built before one's eyes, shown, and taken down again, however it ends. */
 import { LabError } from "../errors.ts";
 import { Lab, type LabOptions } from "../lab.ts";
-import type { Scenario } from "../scenario.ts";
+import type { Scenario } from "../scenario/scenario.ts";
 import { type Steps, stepsUntil } from "../steps.ts";
 import { unlessAborted } from "../unless-aborted.ts";
 

@@ -2,7 +2,7 @@
 import type { Cluster } from "../cluster.ts";
 import { LabError } from "../errors.ts";
 import type { ClusterRanges } from "../mesh-of-clusters.ts";
-import { allPairs, crossPairs, type Path, type PathEnd } from "../paths.ts";
+import { allPairs, crossPairs, type Path, type PathEnd } from "../probes/paths.ts";
 import { serveService } from "../service.ts";
 
 export interface Side {

@@ -2,7 +2,7 @@
 import { delimiter, dirname } from "node:path";
 import type { LabHost } from "../host.ts";
 import type { Lab } from "../lab.ts";
-import type { Scenario } from "../scenario.ts";
+import type { Scenario } from "../scenario/scenario.ts";
 
 export function demoIntroduction(scenario: Scenario): string {
   const places = (scenario.places ?? []).map((place) => {

@@ -1,9 +1,9 @@
 /** Cables that are pulled, links that come and go, links that somebody deletes. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { INTERNET, type LinkPlan } from "../blueprint.ts";
 import { runIp } from "../command.ts";
 import { LabError } from "../errors.ts";
 import type { Lab } from "../lab.ts";
+import { INTERNET, type LinkPlan } from "../scenario/blueprint.ts";
 import { type FaultKind, HOST, healOnce, NOTHING_TO_HEAL, type ParameterSchema } from "./fault.ts";
 
 /** Which cables of a host: all of them, or the one to the internet or to its LAN. */

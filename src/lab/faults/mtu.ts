@@ -1,5 +1,5 @@
 /** Networks on the way that take only shorter packets, and say so or not. */
-import { INTERNET } from "../blueprint.ts";
+import { INTERNET } from "../scenario/blueprint.ts";
 import { type FaultKind, healOnce } from "./fault.ts";
 import { addRouterRules } from "./router-rules.ts";
 

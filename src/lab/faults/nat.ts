@@ -1,7 +1,7 @@
 /** NATs that change, forget, or get another address; hosts that get another public address. */
 import type { Lab } from "../lab.ts";
 import { requireProgram } from "../preflight.ts";
-import { NAT_KINDS, type Nat, type NatKind } from "../scenario.ts";
+import { NAT_KINDS, type Nat, type NatKind } from "../scenario/scenario.ts";
 import { type FaultKind, type Heal, healOnce, NOTHING_TO_HEAL, type ParameterSchema } from "./fault.ts";
 
 export interface NatKindFault {

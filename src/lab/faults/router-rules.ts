@@ -2,9 +2,10 @@
  * Firewall rules of faults on routers. They stand in a chain that stays: a kernel that loses any chain of a network throws away all
  * packets that wait in a queue there, and other faults have some.
  */
-import { faultsTable } from "../blueprint.ts";
+
 import { run } from "../command.ts";
 import type { Namespace } from "../namespace.ts";
+import { faultsTable } from "../scenario/blueprint.ts";
 import { type Heal, healOnce } from "./fault.ts";
 
 /** A chain for faults on a router: of what it forwards, of what it bridges, or of what it says itself. */

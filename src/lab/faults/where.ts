@@ -2,10 +2,11 @@
  * Where packets of a host can be got at on their way: the router next to the host, where its packets still have (and those for it have
  * again) the address by which it is told from others.
  */
-import { INTERNET } from "../blueprint.ts";
+
 import { LabError } from "../errors.ts";
 import type { Lab } from "../lab.ts";
 import type { Namespace } from "../namespace.ts";
+import { INTERNET } from "../scenario/blueprint.ts";
 
 /** Packets from one host, at one router. */
 export interface Flow {

@@ -1,5 +1,5 @@
 /** Which paths have a stream of pings while a fault lasts. Pure. */
-import type { Ends } from "../scenario-file/index.ts";
+import type { Ends } from "../scenario/file/index.ts";
 
 /** Streams without being asked for: each is a process that sends and reads 100 packets a second, and a laptop has few cores. */
 const DEFAULT_STREAMS = 6;

@@ -1,5 +1,5 @@
 /** Which paths a scenario wants to be ok, and which not. Pure. */
-import { type Ends, type Expect, pathMatcher } from "../scenario-file/index.ts";
+import { type Ends, type Expect, pathMatcher } from "../scenario/file/index.ts";
 
 export interface ExpectedPaths {
   /** All patterns that say so. */

@@ -1,7 +1,7 @@
 /** The further objects of a scenario, created or merged into those that are there. */
 import type { ApiAdmin } from "../api-server.ts";
 import { LabError } from "../errors.ts";
-import type { RunPlan } from "../scenario-file/index.ts";
+import type { RunPlan } from "../scenario/file/index.ts";
 
 type ExtraObject = RunPlan["objects"][number];
 

@@ -1,7 +1,7 @@
 /** Which packets of a capture between places are the mesh's own, outside of WireGuard. Pure. */
 import { containsAddress, parseAddress, parsePrefix } from "../../ip/index.ts";
-import { natAddresses } from "../addressing.ts";
-import type { RunPlan } from "../scenario-file/index.ts";
+import { natAddresses } from "../scenario/addressing.ts";
+import type { RunPlan } from "../scenario/file/index.ts";
 import { subnetOf } from "./topology-flags.ts";
 
 /** The part of a plan by which the mesh's own addresses and ports are known. */

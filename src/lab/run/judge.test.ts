@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
-import type { Expect, FaultStep } from "../scenario-file/index.ts";
+import type { Expect, FaultStep } from "../scenario/file/index.ts";
 import { judge } from "./judge.ts";
 import type { FaultReport, PathLook, Report, StreamReport } from "./report-schema.ts";
 

@@ -5,7 +5,7 @@ import {
   type FaultStep,
   milliseconds,
   pathMatcher,
-} from "../scenario-file/index.ts";
+} from "../scenario/file/index.ts";
 import { type ExpectedPaths, expectedPaths } from "./expected-paths.ts";
 import type {
   Failure,

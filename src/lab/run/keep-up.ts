@@ -3,7 +3,7 @@
 import { stayUp } from "../demo/stay-up.ts";
 import type { LabHost } from "../host.ts";
 import type { Lab } from "../lab.ts";
-import type { RunPlan } from "../scenario-file/index.ts";
+import type { RunPlan } from "../scenario/file/index.ts";
 import { textTable } from "./text-table.ts";
 import { subnetOf, topologyFlagsOf } from "./topology-flags.ts";
 

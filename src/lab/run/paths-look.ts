@@ -8,8 +8,8 @@ import {
   type Path,
   type PathEnd,
   waitForPaths,
-} from "../paths.ts";
-import type { Ends } from "../scenario-file/index.ts";
+} from "../probes/paths.ts";
+import type { Ends } from "../scenario/file/index.ts";
 import type { PathLook } from "./report-schema.ts";
 
 export interface AllEnds {

@@ -1,7 +1,7 @@
 /** A scenario file from disk or standard input, read and judged. */
 import { createReadStream } from "node:fs";
 import { LabError } from "../errors.ts";
-import { planOf, type RunPlan, readScenarioFile, unfitParts } from "../scenario-file/index.ts";
+import { planOf, type RunPlan, readScenarioFile, unfitParts } from "../scenario/file/index.ts";
 
 /** A scenario of 250 hosts with every key has some 200 kB. */
 const MOST_BYTES = 1_000_000;

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
-import { planOf } from "../scenario-file/index.ts";
+import { planOf } from "../scenario/file/index.ts";
 import { readCounter } from "./applies.ts";
 import { packetsInClear } from "./in-clear.ts";
 import { readWarnings } from "./log-warnings.ts";

@@ -1,6 +1,6 @@
 /** The shape of the report that `lab run -o json` prints. What is published (docs/lab-report.schema.json) is this object. */
 import Type, { type Static, type TSchema } from "typebox";
-import { closed } from "../scenario-file/index.ts";
+import { closed } from "../scenario/file/index.ts";
 
 /** Changes when a field changes its meaning or goes; new fields do not change it. */
 export const REPORT_VERSION = 1;

@@ -1,7 +1,7 @@
 /** Whether a mesh comes to rest. */
 import { LabError } from "../errors.ts";
 import type { LabHost } from "../host.ts";
-import { waitUntilStill } from "../still.ts";
+import { waitUntilStill } from "../probes/still.ts";
 
 /** Milliseconds from now to the last change of any host that is up; undefined when they still change after 30 s. */
 export async function timeToRest(

@@ -1,15 +1,15 @@
 /** Runs a scenario: builds it, looks, breaks it, looks again, and judges. */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { ApiKind } from "../api-server.ts";
-import type { Capture } from "../capture.ts";
 import { connectPeers } from "../connect-peers.ts";
 import { LabError } from "../errors.ts";
 import { checkFault, type Heal } from "../faults/index.ts";
 import { keepPeersConnected } from "../keep-peers.ts";
 import { Lab, type LabOptions } from "../lab.ts";
-import type { PathEnd } from "../paths.ts";
 import { requireProgram } from "../preflight.ts";
-import type { Ends, FaultStep, RunPlan } from "../scenario-file/index.ts";
+import type { Capture } from "../probes/capture.ts";
+import type { PathEnd } from "../probes/paths.ts";
+import type { Ends, FaultStep, RunPlan } from "../scenario/file/index.ts";
 import { type Steps, stepsUntil } from "../steps.ts";
 import { unlessAborted } from "../unless-aborted.ts";
 import { appliesAtRest } from "./applies.ts";

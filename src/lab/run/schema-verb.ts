@@ -1,5 +1,5 @@
 /** The verb `lab schema`: prints what is published. */
-import { SCENARIO_SCHEMA } from "../scenario-file/index.ts";
+import { SCENARIO_SCHEMA } from "../scenario/file/index.ts";
 import { REPORT_SCHEMA } from "./report-schema.ts";
 
 const SCHEMAS: Readonly<Record<string, object>> = { scenario: SCENARIO_SCHEMA, report: REPORT_SCHEMA };

@@ -4,7 +4,7 @@ import { LabError } from "../errors.ts";
 import type { LabHost } from "../host.ts";
 import type { Lab } from "../lab.ts";
 import { lastWords } from "../last-words.ts";
-import { podNames, type RunPlan } from "../scenario-file/index.ts";
+import { podNames, type RunPlan } from "../scenario/file/index.ts";
 
 export interface StartOptions {
   readonly wireguard: "userspace" | "kernel";

@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 import { isDeepStrictEqual } from "node:util";
-import { leakFilter } from "../../../src/lab/capture.ts";
 import type { Lab, LabHost } from "../../../src/lab/index.ts";
+import { leakFilter } from "../../../src/lab/probes/capture.ts";
 import { AGENTS, IN_NAMESPACE, install, installLastVersion, test, uninstall, upgrade } from "./chart.ts";
 import { RealCluster, until } from "./cluster.ts";
 import { type Figures, keepFigure } from "./figures.ts";

@@ -4,7 +4,7 @@ import { describe, it } from "node:test";
 import { readPlan } from "../../../src/lab/run/read-plan.ts";
 import { REPORT_SCHEMA } from "../../../src/lab/run/report-schema.ts";
 import { schemaText } from "../../../src/lab/run/schema-verb.ts";
-import { SCENARIO_SCHEMA } from "../../../src/lab/scenario-file/index.ts";
+import { SCENARIO_SCHEMA } from "../../../src/lab/scenario/file/index.ts";
 import { filesBelow, read } from "./sources.ts";
 
 describe("published schemas", () => {

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { apiOfEnvironment } from "../../../../src/lab/api-server.ts";
 import { runScenario } from "../../../../src/lab/run/run.ts";
-import { planOf } from "../../../../src/lab/scenario-file/index.ts";
+import { planOf } from "../../../../src/lab/scenario/file/index.ts";
 
 /** Milliseconds by which what a kg writes into its Node is late: probes of paths begin within some hundred. */
 const LATE = 2000;

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { REPORT_SCHEMA, type Report } from "../../../../src/lab/run/report-schema.ts";
-import { mistakesOf, pathText } from "../../../../src/lab/scenario-file/index.ts";
+import { mistakesOf, pathText } from "../../../../src/lab/scenario/file/index.ts";
 
 interface Run {
   readonly status: number | null;

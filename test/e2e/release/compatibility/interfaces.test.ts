@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, test } from "node:test";
 import { REPORT_SCHEMA } from "../../../../src/lab/run/report-schema.ts";
-import { mistakesOf } from "../../../../src/lab/scenario-file/index.ts";
+import { mistakesOf } from "../../../../src/lab/scenario/file/index.ts";
 import { objectsOf, renderChart } from "../../../repo/charts/render.ts";
 import { assertExtends, assertIncludes, CURRENT, RELEASED, run } from "./released.ts";
 

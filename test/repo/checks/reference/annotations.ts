@@ -1,5 +1,5 @@
 /** Page for annotations, from the lists beside the code that reads them. */
-import { CLUSTERMESH_ANNOTATIONS } from "../../../../src/clustermesh/names.ts";
+import { CLUSTERMESH_ANNOTATIONS } from "../../../../src/clustermesh/api/names.ts";
 import { ANNOTATION_MEANINGS, OWN_ANNOTATIONS } from "../../../../src/mesh/index.ts";
 import { code, page, table } from "./markdown.ts";
 

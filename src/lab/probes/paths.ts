@@ -1,6 +1,6 @@
 /** Paths: who reaches whom. A path is ok when a ping, a don't-fragment ping of the full pod MTU and a TCP transfer of 1 MB succeed. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { patient } from "./patience.ts";
+import { patient } from "../patience.ts";
 import type { Prober } from "./prober/index.ts";
 
 /** One end of paths: something with an address and a prober behind it. */

@@ -7,7 +7,7 @@ export const CLUSTER_MESH_VERSION = "v1alpha1";
 export const FINALIZER = "kilo-clustermesh.io/cleanup";
 
 /** Agents go by them too, so they stand in `mesh`. */
-export { CLUSTERMESH_LABELS as PEER_LABELS } from "../mesh/index.ts";
+export { CLUSTERMESH_LABELS as PEER_LABELS } from "../../mesh/index.ts";
 
 /** Node annotation that only clustermesh reads: where other clusters reach the node. */
 export const CLUSTERMESH_ENDPOINT = "kilo.squat.ai/clustermesh-endpoint";
@@ -19,7 +19,7 @@ export const FIELD_MANAGER = "kilomesh-clustermesh";
 export const CONFIRM_REMOVAL = "kilomesh.io/confirm-removal";
 
 /** The old operator's Lease. Ours holds it too, so that old and new never run at once. */
-export { CONTROLLER_LEASE as LEASE } from "../api/index.ts";
+export { CONTROLLER_LEASE as LEASE } from "../../api/index.ts";
 
 /**
  * Annotation of a ClusterMesh: the clusters that may hold Peers of it, also those whose entries are gone, as `local` or `SECRET/KEY` with blanks

@@ -1,9 +1,9 @@
 /** What a hub would do, from objects alone: planned and compared as the controller does it, without a cluster. */
-import { type Acceptance, FRESH_SECONDS, lastSeenOf, type NodeObject } from "../mesh/index.ts";
-import { type ForeignKeys, foreignKeys } from "./controller/foreign-keys.ts";
-import { Holders } from "./controller/holders.ts";
-import { Owners } from "./controller/owners.ts";
-import type { ClusterMeshObject } from "./mesh-object.ts";
+import { type Acceptance, FRESH_SECONDS, lastSeenOf, type NodeObject } from "../../mesh/index.ts";
+import type { ClusterMeshObject } from "../api/mesh-object.ts";
+import { type ForeignKeys, foreignKeys } from "../controller/foreign-keys.ts";
+import { Holders } from "../controller/holders.ts";
+import { Owners } from "../controller/owners.ts";
 import {
   type ClusterId,
   type ClusterView,
@@ -22,7 +22,7 @@ import {
   readHeldPeer,
   strayFinder,
   wishOf,
-} from "./plan/index.ts";
+} from "./index.ts";
 
 /** What a cluster has. */
 export interface ClusterObjects {

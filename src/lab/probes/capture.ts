@@ -1,10 +1,10 @@
 /** Packets on a wire, to prove what is on it and what is not. */
 import { readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Site } from "./command.ts";
-import { Daemon } from "./daemon.ts";
-import { LabError } from "./errors.ts";
-import { patient } from "./patience.ts";
+import type { Site } from "../command.ts";
+import { Daemon } from "../daemon.ts";
+import { LabError } from "../errors.ts";
+import { patient } from "../patience.ts";
 
 export interface CaptureOptions {
   /** The namespace whose links are looked at; `internet` sees everything that passes between places. */

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { describe, test } from "node:test";
-import { DEMO, DEMO_KG_FLAGS } from "../demo/scenario.ts";
+import { DEMO, DEMO_KG_FLAGS } from "../../demo/scenario.ts";
 import { unfitParts } from "./fit.ts";
 import { planOf, podNames } from "./plan.ts";
 import { readScenarioFile } from "./read.ts";

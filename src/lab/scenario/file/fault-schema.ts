@@ -1,6 +1,6 @@
 /** The faults of a scenario, as they stand in a file: each kind of the catalogue with its parameters, and how it is watched. */
 import Type, { type Static } from "typebox";
-import { FAULTS, type FaultSpec, faultSchemas } from "../faults/index.ts";
+import { FAULTS, type FaultSpec, faultSchemas } from "../../faults/index.ts";
 import { FAULT_EXPECT } from "./expect-schema.ts";
 import { closed, duration, pathPattern } from "./parts.ts";
 

@@ -1,7 +1,14 @@
 /** What addresses of a scenario may be: hosts' own, each once. What breaks a rule here would be built, and then nobody would reach it. Pure. */
-import { containsAddress, isLocal, isPublic, lastAddress, type Prefix, parseAddress } from "../ip/index.ts";
-import { ScenarioError } from "./errors.ts";
-import { INTERNET_ADDRESS, NAME_SERVER_ADDRESS } from "./internet-addresses.ts";
+import {
+  containsAddress,
+  isLocal,
+  isPublic,
+  lastAddress,
+  type Prefix,
+  parseAddress,
+} from "../../ip/index.ts";
+import { ScenarioError } from "../errors.ts";
+import { INTERNET_ADDRESS, NAME_SERVER_ADDRESS } from "../internet-addresses.ts";
 
 /** @throws ScenarioError when one is no IPv4 address of a host, or used twice */
 export function checkAddresses(addresses: readonly string[]): void {

@@ -1,5 +1,5 @@
 /** A scenario file read: text into what the schema describes, or all its mistakes at once. */
-import { LabError } from "../errors.ts";
+import { LabError } from "../../errors.ts";
 import { mistakesOf } from "./check.ts";
 import { Mistake, pathText } from "./mistake.ts";
 import { SCENARIO_SCHEMA, type ScenarioFile } from "./schema.ts";

@@ -1,8 +1,9 @@
 /** Blueprint: a scenario as network namespaces and the links between them, with the commands that configure each. Pure. */
+
+import { INTERNET_ADDRESS, NAME_SERVER_ADDRESS } from "../internet-addresses.ts";
+import { behindRouter, outwards, ownOf, STATEFUL_RULES6, towards, type Uplink6 } from "../ipv6.ts";
+import { natRules } from "../nat-rules.ts";
 import { lanOf, natAddresses, type PlacedHost, placeHosts, reachesBy, routerAddress } from "./addressing.ts";
-import { INTERNET_ADDRESS, NAME_SERVER_ADDRESS } from "./internet-addresses.ts";
-import { behindRouter, outwards, ownOf, STATEFUL_RULES6, towards, type Uplink6 } from "./ipv6.ts";
-import { natRules } from "./nat-rules.ts";
 import type { Place, Scenario } from "./scenario.ts";
 
 export interface Blueprint {

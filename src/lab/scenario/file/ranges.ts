@@ -1,5 +1,5 @@
 /** Ranges of pods and peers: what is given out by default is nobody else's, and pods have room. Pure. */
-import { containsPrefix, type Prefix, parsePrefix } from "../../ip/index.ts";
+import { containsPrefix, type Prefix, parsePrefix } from "../../../ip/index.ts";
 import { type KeyPath, Mistake } from "./mistake.ts";
 import { isNode, planOf } from "./plan.ts";
 import type { ScenarioFile } from "./schema.ts";

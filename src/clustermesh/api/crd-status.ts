@@ -2,7 +2,7 @@
  * The schema of a ClusterMesh's status. Without it the server would drop what we write there. Nothing in it is restricted beyond its type: a
  * status that is refused is one that nobody reads.
  */
-import { conditionsSchema, type JsonSchema } from "../kube/index.ts";
+import { conditionsSchema, type JsonSchema } from "../../kube/index.ts";
 
 export function statusSchema(): JsonSchema {
   return {

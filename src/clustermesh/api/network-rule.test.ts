@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import fc from "fast-check";
-import { parsePrefix } from "../ip/index.ts";
+import { parsePrefix } from "../../ip/index.ts";
 import { LONGEST_NETWORK, NETWORK_RULE } from "./network-rule.ts";
 
 /** What the rule uses of CEL reads the same in JavaScript, so the very rule is tested here. */

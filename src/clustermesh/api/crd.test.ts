@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import type { JsonSchema } from "../kube/index.ts";
+import type { JsonSchema } from "../../kube/index.ts";
 import { CLUSTER_MESH_CRD } from "./crd.ts";
 
 describe("the ClusterMesh definition", () => {

@@ -1,5 +1,5 @@
 /** Which hosts make up which cluster of a scenario. Pure. */
-import { ScenarioError } from "./errors.ts";
+import { ScenarioError } from "../errors.ts";
 import type { HostSpec, Scenario } from "./scenario.ts";
 
 /** @throws ScenarioError when a host has its role in a cluster that does not exist or is not named, or one has two control planes */

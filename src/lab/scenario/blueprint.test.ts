@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
+import { DEMO } from "../demo/scenario.ts";
+import { ScenarioError } from "../errors.ts";
 import { makeBlueprint } from "./blueprint.ts";
-import { DEMO } from "./demo/scenario.ts";
-import { ScenarioError } from "./errors.ts";
 import type { Scenario } from "./scenario.ts";
 
 const API = { kind: "control-plane" } as const;

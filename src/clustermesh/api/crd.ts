@@ -4,7 +4,7 @@ import {
   defineResource,
   type JsonSchema,
   type Resource,
-} from "../kube/index.ts";
+} from "../../kube/index.ts";
 import { statusSchema } from "./crd-status.ts";
 import { type ClusterMeshObject, MOST_CLUSTERS, MOST_NETWORKS } from "./mesh-object.ts";
 import { CLUSTER_MESH_GROUP, CLUSTER_MESH_VERSION } from "./names.ts";

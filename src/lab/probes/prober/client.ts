@@ -2,9 +2,9 @@
 import { type ChildProcessByStdio, spawn } from "node:child_process";
 import { createInterface } from "node:readline";
 import type { Readable, Writable } from "node:stream";
-import { BASE_ENVIRONMENT } from "../command.ts";
-import { LabError } from "../errors.ts";
-import { patient } from "../patience.ts";
+import { BASE_ENVIRONMENT } from "../../command.ts";
+import { LabError } from "../../errors.ts";
+import { patient } from "../../patience.ts";
 import {
   type Answer,
   type Hello,

@@ -3,7 +3,7 @@
  * is refused by every older server; ours has to be taken from 1.28 on. One expression for all forms of IPv6 would cost three times what a server
  * grants for 8,192 networks, so gaps and groups are looked at one after the other: two thirds of it, by the validation of Kubernetes 1.28.15.
  */
-import type { ValidationRule } from "../kube/index.ts";
+import type { ValidationRule } from "../../kube/index.ts";
 
 const BYTE = "(25[0-5]|(2[0-4]|1[0-9]|[1-9]?)[0-9])";
 const V4 = `^(${BYTE}[.]){3}${BYTE}/(3[0-2]|[12]?[0-9])$`;

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { PEER_LABELS } from "./names.ts";
-import { A1, B1, entry, key, mesh, node } from "./plan/plan.test-kit.ts";
+import { PEER_LABELS } from "../api/names.ts";
+import { A1, B1, entry, key, mesh, node } from "./plan.test-kit.ts";
 import { type ClusterObjects, type MeshPreview, previewMeshes } from "./preview.ts";
 
 const MESH = mesh({ clusters: [entry("a", ["10.1.0.0/16"]), entry("b", ["10.2.0.0/16"])] });

@@ -1,7 +1,8 @@
 /** Whether the parts of a scenario file fit together: names that are used exist, addresses lie where they should. Pure. */
+
+import { ScenarioError } from "../../errors.ts";
+import { type Named, namesIn } from "../../faults/index.ts";
 import { makeBlueprint } from "../blueprint.ts";
-import { ScenarioError } from "../errors.ts";
-import { type Named, namesIn } from "../faults/index.ts";
 import { type KeyPath, Mistake, unknownName } from "./mistake.ts";
 import { pathMistakes } from "./path-ends.ts";
 import { hostsOf, isNode, planOf } from "./plan.ts";

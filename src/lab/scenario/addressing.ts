@@ -1,6 +1,7 @@
 /** Where every host of a scenario stands and which addresses it has. Pure. */
 
-import { addressAt, containsAddress, type Prefix, parseAddress, parsePrefix } from "../ip/index.ts";
+import { addressAt, containsAddress, type Prefix, parseAddress, parsePrefix } from "../../ip/index.ts";
+import { ScenarioError } from "../errors.ts";
 import {
   checkAddresses,
   checkHostAddress,
@@ -9,7 +10,6 @@ import {
   checkPublicAddresses6,
 } from "./address-checks.ts";
 import { checkClusters } from "./cluster-checks.ts";
-import { ScenarioError } from "./errors.ts";
 import type { HostSpec, Place, Scenario } from "./scenario.ts";
 
 /** A host with all that the scenario left to be worked out. */

@@ -1,9 +1,9 @@
 /** Stillness: a mesh at rest is one whose hosts have not changed for a while. Looked at from outside, not asked of the agents. */
 import { createHash } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
-import { LabError } from "./errors.ts";
-import type { LabHost } from "./host.ts";
-import { patient } from "./patience.ts";
+import { LabError } from "../errors.ts";
+import type { LabHost } from "../host.ts";
+import { patient } from "../patience.ts";
 
 export interface StillOptions {
   /** Milliseconds without a change, more on a slower machine (`patient`). @default 1000: an agent debounces for 500 at the most */
