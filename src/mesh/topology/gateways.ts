@@ -11,11 +11,7 @@ export interface LocationRules {
 }
 
 /** Where packets for a node go inside its location; undefined when it has no address of this family there. */
-export function gatewayOf(
-  node: NodeFacts,
-  family: Family,
-  compatibility: Compatibility,
-): Address | undefined {
+export function nextHop(node: NodeFacts, family: Family, compatibility: Compatibility): Address | undefined {
   if (compatibility === "none") return internalIPOf(node, family);
   const podBase = node.podCIDRs.find((prefix) => prefix.family === family)?.base;
   if (compatibility === "flannel") return podBase;

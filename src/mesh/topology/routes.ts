@@ -14,7 +14,7 @@ import type { ReadyNode } from "../facts/readiness.ts";
 import type { LinkRole } from "../host-state.ts";
 import { MAIN_TABLE, POLICY_TABLE } from "../names.ts";
 import { onceFor } from "../once-for.ts";
-import { gatewayOf, internalIPOf, isEncapsulated, type LocationRules } from "./gateways.ts";
+import { internalIPOf, isEncapsulated, type LocationRules, nextHop } from "./gateways.ts";
 import type { Segment, Topology } from "./topology.ts";
 import { nearSegments, tunnelledSegments } from "./tunnels.ts";
 
@@ -227,7 +227,7 @@ class Router implements WantedRouting {
   }
 
   #gateway(node: ReadyNode, family: Family): Address | undefined {
-    return gatewayOf(node, family, this.#location.compatibility);
+    return nextHop(node, family, this.#location.compatibility);
   }
 
   /** Packets of the host itself carry its internal IP through a tunnel, not the tunnel address (report K-33). */
