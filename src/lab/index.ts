@@ -10,19 +10,18 @@
  * faketime. What is missing is named before anything is built, with its Debian package. `kubectl` is for people and tests only.
  */
 
-export type { Cluster } from "./cluster.ts";
-export { connectPeers } from "./connect-peers.ts";
+export type { Cluster } from "./control-plane/cluster.ts";
+export { type JoinedClusters, joinClusters } from "./control-plane/join-clusters.ts";
 export { CLUSTER_RANGES, CLUSTERS } from "./demo/clusters-scenario.ts";
 export { DEMO, DEMO_KG_FLAGS } from "./demo/scenario.ts";
 export { crossesBorder, pathsAmong, type Side, startSide } from "./demo/sides.ts";
 export { LabError, ScenarioError } from "./errors.ts";
 export { applyFault, type FaultSpec, type Heal } from "./faults/index.ts";
-export type { LabHost } from "./host.ts";
-export { type JoinedClusters, joinClusters } from "./join-clusters.ts";
-export { keepPeersConnected } from "./keep-peers.ts";
+export type { LabHost } from "./hosts/host.ts";
+export { connectPeers } from "./hosts/peers/connect.ts";
+export { keepPeersConnected } from "./hosts/peers/keep-peers.ts";
+export type { Pod } from "./hosts/pod.ts";
 export { Lab, type LabOptions } from "./lab.ts";
-export { patient } from "./patience.ts";
-export type { Pod } from "./pod.ts";
 export { wireguardOfThisMachine } from "./preflight.ts";
 export type { Capture } from "./probes/capture.ts";
 export {
@@ -42,3 +41,4 @@ export { fingerprint, waitUntilStill } from "./probes/still.ts";
 export type { StreamResult } from "./probes/stream-result.ts";
 export { type MeshPlan, meshPrefixes, packetsInClear } from "./run/in-clear.ts";
 export type { Scenario } from "./scenario/scenario.ts";
+export { patient } from "./wait.ts";

@@ -1,14 +1,15 @@
 /** The lab itself: a scenario made real, and everything that can be done to it. */
 
-import { type ApiKind, apiOfEnvironment } from "./api-server.ts";
-import { Cluster } from "./cluster.ts";
-import type { Site } from "./command.ts";
-import { ControlPlane } from "./control-plane.ts";
-import { NameServer } from "./dns/name-server.ts";
+import { type ApiKind, apiOfEnvironment } from "./control-plane/api-server.ts";
+import { Cluster } from "./control-plane/cluster.ts";
+import { ControlPlane } from "./control-plane/control-plane.ts";
+import { HUB_USER } from "./control-plane/hub-permissions.ts";
 import { LabError } from "./errors.ts";
-import { LabHost } from "./host.ts";
-import { HUB_USER } from "./hub-permissions.ts";
-import type { Pod } from "./pod.ts";
+import type { Site } from "./hosts/command.ts";
+import { LabHost } from "./hosts/host.ts";
+import type { Pod } from "./hosts/pod.ts";
+import { NameServer } from "./network/dns/name-server.ts";
+import { Underlay } from "./network/underlay.ts";
 import { checkMachine, requireProgram } from "./preflight.ts";
 import { Capture, leakFilter } from "./probes/capture.ts";
 import type { PathEnd } from "./probes/paths.ts";
@@ -17,7 +18,6 @@ import type { PlacedHost } from "./scenario/addressing.ts";
 import { INTERNET } from "./scenario/blueprint.ts";
 import type { Scenario } from "./scenario/scenario.ts";
 import { StateFolder } from "./state-folder.ts";
-import { Underlay } from "./underlay.ts";
 
 export interface LabOptions {
   /** Path of the built `lab` program; its hidden verbs run inside the lab. */

@@ -2,9 +2,9 @@
 import { spawnSync } from "node:child_process";
 import { accessSync, constants } from "node:fs";
 import { join } from "node:path";
-import { PLUGIN_FOLDERS } from "./cni.ts";
-import { BASE_ENVIRONMENT } from "./command.ts";
 import { LabError } from "./errors.ts";
+import { PLUGIN_FOLDERS } from "./hosts/cni.ts";
+import { BASE_ENVIRONMENT } from "./hosts/command.ts";
 
 /** Programs that every lab needs, and the Debian packages that have them. */
 const PROGRAMS: Readonly<Record<string, string>> = {

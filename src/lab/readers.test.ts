@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
-import { changedPeers, readPeerConfiguration } from "./peer-configuration.ts";
 import { leakFilter } from "./probes/capture.ts";
 import { readPing } from "./probes/prober/index.ts";
 
@@ -31,61 +30,6 @@ describe("what ping prints", () => {
   for (const [name, [output, expected]] of Object.entries(cases)) {
     test(name, () => assert.deepEqual(readPing(output), expected));
   }
-});
-
-describe("a peer's configuration", () => {
-  const text = `[Interface]
-# PrivateKey = (only laptop has it)
-Address = 10.5.0.1/32
-MTU = 1420
-
-# Node north-1, leader of location:north
-[Peer]
-AllowedIPs = 10.244.1.0/24, 10.4.0.1/32
-Endpoint = 203.0.113.11:51820
-PersistentKeepalive = 10
-PublicKey = AAAA=
-`;
-
-  test("is taken apart into what wg and ip need", () => {
-    assert.deepEqual(readPeerConfiguration(text, "KEY="), {
-      device: [
-        "[Interface]",
-        "PrivateKey = KEY=",
-        "[Peer]",
-        "AllowedIPs = 10.244.1.0/24, 10.4.0.1/32",
-        "Endpoint = 203.0.113.11:51820",
-        "PersistentKeepalive = 10",
-        "PublicKey = AAAA=",
-        "",
-      ].join("\n"),
-      addresses: ["10.5.0.1/32"],
-      mtu: 1420,
-      allowedIPs: ["10.244.1.0/24", "10.4.0.1/32"],
-    });
-  });
-
-  test("gets an interface when it has none, and loses comments and placeholders", () => {
-    const read = readPeerConfiguration("# for a laptop\n[Peer]\nPublicKey = AAAA= # hub\n", "KEY=");
-    assert.equal(read.device, "[Interface]\nPrivateKey = KEY=\n[Peer]\nPublicKey = AAAA=\n");
-    const replaced = readPeerConfiguration("[Interface]\nPrivateKey = (yours)\nMTU = 1380\n", "KEY=");
-    assert.equal(replaced.device, "[Interface]\nPrivateKey = KEY=\n");
-    assert.equal(replaced.mtu, 1380);
-  });
-
-  test("touches only the peers that differ when it changes", () => {
-    const peer = (key: string, allowed: string): string =>
-      `[Peer]\nPublicKey = ${key}\nEndpoint = 203.0.113.11:51820\nAllowedIPs = ${allowed}\nPersistentKeepalive = 10\n`;
-    const from = `[Interface]\nPrivateKey = KEY=\n${peer("A=", "10.1.0.0/24")}${peer("B=", "10.2.0.0/24")}${peer("C=", "10.3.0.0/24")}`;
-    const to = `[Interface]\nPrivateKey = KEY=\n${peer("A=", "10.1.0.0/24")}${peer("B=", "10.2.0.0/24, 10.4.0.0/24")}[Peer]\nPublicKey = D=\n`;
-    assert.deepEqual(changedPeers(from, from), []);
-    assert.equal(
-      changedPeers(from, to).join(" "),
-      "peer C= remove" +
-        " peer B= endpoint 203.0.113.11:51820 persistent-keepalive 10 allowed-ips 10.2.0.0/24,10.4.0.0/24" +
-        " peer D= persistent-keepalive off allowed-ips ",
-    );
-  });
 });
 
 test("the leak filter knows private and mesh addresses and what is allowed", () => {

@@ -1,6 +1,6 @@
 /** A bare HTTP client for these tests: requests, and watches whose events are awaited one by one. */
 import { type IncomingMessage, request } from "node:http";
-import type { ApiServer, JsonMap } from "../../../../src/lab/apiserver/index.ts";
+import type { ApiServer, JsonMap } from "../../../../src/lab/control-plane/fake/index.ts";
 
 /** An answer with its decoded body. */
 export interface Answered {

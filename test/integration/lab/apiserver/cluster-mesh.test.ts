@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 import { CLUSTER_MESH_CRD } from "../../../../src/clustermesh/index.ts";
-import { type ApiServer, startApiServer } from "../../../../src/lab/apiserver/index.ts";
+import { type ApiServer, startApiServer } from "../../../../src/lab/control-plane/fake/index.ts";
 import { patch, send } from "./client.ts";
 
 const MESHES = "/apis/kilo.squat.ai/v1alpha1/namespaces/default/clustermeshes";

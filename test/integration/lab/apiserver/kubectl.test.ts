@@ -5,7 +5,11 @@ import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
-import { type ApiServer, makeCertificates, startApiServer } from "../../../../src/lab/apiserver/index.ts";
+import {
+  type ApiServer,
+  makeCertificates,
+  startApiServer,
+} from "../../../../src/lab/control-plane/fake/index.ts";
 import { PEER_CRD } from "./peer-crd.ts";
 
 const KEY = "GY5aT1N9dTR/nJnT1N2f4ClZWVj0jOAld0r8ysWLyjg=";

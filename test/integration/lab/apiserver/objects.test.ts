@@ -7,7 +7,7 @@ import {
   type ApiServer,
   type JsonMap,
   startApiServer,
-} from "../../../../src/lab/apiserver/index.ts";
+} from "../../../../src/lab/control-plane/fake/index.ts";
 import { patch, send } from "./client.ts";
 import { PEER_CRD } from "./peer-crd.ts";
 

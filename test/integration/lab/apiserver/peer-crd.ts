@@ -1,5 +1,5 @@
 /** The Peer CRD as Kilo ships it (kilo.md §3.1): a fixture, so that these tests do not depend on the chart. */
-import type { JsonMap } from "../../../../src/lab/apiserver/index.ts";
+import type { JsonMap } from "../../../../src/lab/control-plane/fake/index.ts";
 
 /** `peers.kilo.squat.ai`, cluster scope, no status, no printer columns. */
 export const PEER_CRD: JsonMap = {

@@ -1,7 +1,11 @@
 /** What this server once took and no cluster takes; found by sending the same requests to a real one (test/integration/kube/real/differences.test.ts). */
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
-import { type ApiServer, type JsonMap, startApiServer } from "../../../../src/lab/apiserver/index.ts";
+import {
+  type ApiServer,
+  type JsonMap,
+  startApiServer,
+} from "../../../../src/lab/control-plane/fake/index.ts";
 import { patch, send } from "./client.ts";
 import { PEER_CRD } from "./peer-crd.ts";
 

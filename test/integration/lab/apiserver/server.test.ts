@@ -14,7 +14,7 @@ import {
   ListenError,
   makeCertificates,
   startApiServer,
-} from "../../../../src/lab/apiserver/index.ts";
+} from "../../../../src/lab/control-plane/fake/index.ts";
 import { patch, send, Watcher } from "./client.ts";
 
 const NODES = "/api/v1/nodes";

@@ -1,7 +1,11 @@
 /** Watches over HTTP: where they start, what they send, how they end. */
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
-import { type ApiServer, type JsonMap, startApiServer } from "../../../../src/lab/apiserver/index.ts";
+import {
+  type ApiServer,
+  type JsonMap,
+  startApiServer,
+} from "../../../../src/lab/control-plane/fake/index.ts";
 import { send, Watcher } from "./client.ts";
 
 const NODES = "/api/v1/nodes";
