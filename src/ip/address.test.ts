@@ -12,7 +12,7 @@ import {
 } from "./address.ts";
 import { anyAddress } from "./arbitraries.test-kit.ts";
 
-/** Spellings that some tools accept and others read as another address, or refuse (libraries.md §4). */
+/** Malformed text, and spellings that different tools read as different addresses. */
 const REJECTED = [
   "",
   " ",
@@ -89,17 +89,17 @@ const REJECTED = [
 
 describe("parseAddress", () => {
   for (const text of REJECTED) {
-    it(`refuses ${JSON.stringify(text)}`, () => assert.equal(parseAddress(text), undefined));
+    it(`rejects ${JSON.stringify(text)}`, () => assert.equal(parseAddress(text), undefined));
   }
 
-  it("reads the corners of IPv4", () => {
+  it("parses IPv4 boundary values", () => {
     assert.equal(parseAddress("0.0.0.0")?.value, 0);
     assert.equal(parseAddress("255.255.255.255")?.value, 2 ** 32 - 1);
     assert.equal(parseAddress("128.0.0.1")?.text, "128.0.0.1");
     assert.equal(parseAddress("1.2.3.4")?.value, 0x01020304);
   });
 
-  it("reads the corners of IPv6", () => {
+  it("parses IPv6 boundary values", () => {
     assert.equal(parseAddress("::")?.value, 0n);
     assert.equal(parseAddress("ffff:ffff:ffff:ffff:ffff:ffff:ffff:ffff")?.value, 2n ** 128n - 1n);
     assert.equal(parseAddress("1:2:3:4:5:6:7::")?.value, 0x00010002000300040005000600070000n);
@@ -107,10 +107,10 @@ describe("parseAddress", () => {
     assert.equal(parseAddress("1:2:3:4:5:6:1.2.3.4")?.value, 0x00010002000300040005000601020304n);
   });
 
-  it("leaves an IPv4-mapped address IPv6", () => assert.equal(parseAddress("::ffff:10.0.0.1")?.family, 6));
+  it("keeps an IPv4-mapped address as IPv6", () => assert.equal(parseAddress("::ffff:10.0.0.1")?.family, 6));
 });
 
-describe("the canonical text (RFC 5952)", () => {
+describe("canonical text (RFC 5952)", () => {
   const table: readonly [written: string, canonical: string][] = [
     ["2001:db8:0:0:1:0:0:1", "2001:db8::1:0:0:1"],
     ["2001:0db8::0001", "2001:db8::1"],
@@ -137,8 +137,8 @@ describe("the canonical text (RFC 5952)", () => {
   }
 });
 
-describe("addresses, whatever they are", () => {
-  it("come back from their text and from their bytes", () => {
+describe("arbitrary addresses", () => {
+  it("round-trip through text and bytes", () => {
     fc.assert(
       fc.property(anyAddress(), (address) => {
         assert.deepEqual(parseAddress(address.text), address);
@@ -148,7 +148,7 @@ describe("addresses, whatever they are", () => {
     );
   });
 
-  it("are equal exactly when their texts are, and ordered totally", () => {
+  it("are equal exactly when their texts are equal, and have a total order", () => {
     fc.assert(
       fc.property(anyAddress(), anyAddress(), anyAddress(), (a, b, c) => {
         assert.equal(compareAddresses(a, b) === 0, a.text === b.text);
@@ -175,7 +175,7 @@ describe("addresses, whatever they are", () => {
     );
   });
 
-  it("are never read from what node:net calls no address", () => {
+  it("parse exactly when node:net accepts them, except for zones", () => {
     fc.assert(
       fc.property(fc.string({ unit: fc.constantFrom(..."0123456789abcdefF.:%/x ") }), (text) => {
         const address = parseAddress(text);
@@ -188,13 +188,13 @@ describe("addresses, whatever they are", () => {
 });
 
 describe("numbers and bytes", () => {
-  it("refuses a number that the family has not", () => {
+  it("rejects a number outside the range of the family", () => {
     assert.throws(() => makeAddress(4, 2n ** 32n), RangeError);
     assert.throws(() => makeAddress(6, 2n ** 128n), RangeError);
     assert.throws(() => makeAddress(4, -1n), RangeError);
   });
 
-  it("reads 4 or 16 bytes only", () => {
+  it("accepts only 4 or 16 bytes", () => {
     for (const length of [0, 1, 3, 5, 8, 15, 17]) {
       assert.equal(addressFromBytes(new Uint8Array(length)), undefined);
     }

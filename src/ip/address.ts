@@ -1,8 +1,8 @@
 /**
- * IP addresses: strict parsing, one canonical text, total order.
+ * IP addresses with strict parsing, one canonical text and a total order.
  *
- * Only the usual spellings are accepted: dotted quads without leading zeros, and RFC 4291 text for IPv6.
- * Octal, hexadecimal, short forms and zones are refused, because tools disagree on what they mean.
+ * The parser accepts dotted quads without leading zeros and RFC 4291 text for IPv6. It rejects octal,
+ * hexadecimal, short forms and zones, because tools disagree on what they mean.
  */
 
 export type Family = 4 | 6;
@@ -14,31 +14,27 @@ const ZERO = 0x30;
 const DOT = 0x2e;
 
 /**
- * An address. `text` is canonical (RFC 5952 for IPv6), so two addresses are equal exactly when their texts are.
- * Of IPv4 the value is a number: each bigint is an object of its own, and a mesh compares addresses all the time.
+ * `text` is canonical (RFC 5952 for IPv6), so two addresses are equal exactly when their texts are. IPv4
+ * values are numbers because every bigint is a heap allocation, and planning compares many addresses.
  */
 export type Address =
   | { readonly family: 4; readonly value: number; readonly text: string }
   | { readonly family: 6; readonly value: bigint; readonly text: string };
 
-/** Number of bits of an address of this family. */
 export function familyBits(family: Family): 32 | 128 {
   return family === 4 ? 32 : 128;
 }
 
-/** Parses an address; undefined when the text is not one. An IPv4-mapped IPv6 address stays IPv6. */
+/** Returns undefined for invalid text. An IPv4-mapped IPv6 address stays IPv6. */
 export function parseAddress(text: string): Address | undefined {
   const v4 = parseV4(text);
-  // Its text is written anew, although it is the same: a part of a large text would keep all of that in memory.
+  // Format the text again: V8 substrings keep the whole source string in memory.
   if (v4 !== undefined) return makeV4(v4);
   const v6 = parseV6(text);
   return v6 === undefined ? undefined : makeV6(v6);
 }
 
-/**
- * Builds an address from its number.
- * @throws RangeError when the value does not fit the family: a fault of the caller, never of input
- */
+/** @throws RangeError if the value does not fit the family. Do not pass unvalidated input. */
 export function makeAddress(family: Family, value: number | bigint): Address {
   if (value < 0 || value >= 2 ** familyBits(family)) {
     throw new RangeError(`cannot make an IPv${family} address: out of range (${value})`);
@@ -84,7 +80,7 @@ export function compareAddresses(a: Address, b: Address): number {
   return a.value < b.value ? -1 : a.value > b.value ? 1 : 0;
 }
 
-/** Digit by digit: a large mesh reads some 50,000 addresses in each pass. */
+/** Avoids regular expressions and splitting: a large mesh parses about 50,000 addresses per reconcile. */
 function parseV4(text: string): number | undefined {
   let value = 0;
   let dots = 0;
@@ -98,7 +94,7 @@ function parseV4(text: string): number | undefined {
       continue;
     }
     const isDigit = digit >= 0 && digit <= 9;
-    // A zero stands alone: no leading ones.
+    // `byte === 0` means that this digit follows a leading zero.
     if (!isDigit || byte === 0) return undefined;
     byte = byte < 0 ? digit : byte * 10 + digit;
     if (byte > 255) return undefined;
@@ -119,7 +115,7 @@ function parseV6(text: string): bigint | undefined {
   return groups.reduce((value, group) => (value << 16n) | BigInt(group), 0n);
 }
 
-/** Groups between colons; the last one may be a dotted quad, where `quadAllowed`. */
+/** Parses colon-separated groups. With `quadAllowed`, the last one may be a dotted quad. */
 function parseGroups(text: string, quadAllowed: boolean): number[] | undefined {
   if (text === "") return [];
   const parts = text.split(":");
@@ -140,7 +136,10 @@ function formatV4(value: number): string {
   return `${value >>> 24}.${(value >>> 16) & 255}.${(value >>> 8) & 255}.${value & 255}`;
 }
 
-/** RFC 5952: lower case, no leading zeros, the first longest run of two or more zero groups shortened; IPv4-mapped with a dotted quad (§5). */
+/**
+ * Formats as RFC 5952 requires: lower case, no leading zeros, `::` for the first longest run of two or more
+ * zero groups, and a dotted quad for IPv4-mapped addresses.
+ */
 function formatV6(value: bigint): string {
   if (value >> 32n === MAPPED) return `::ffff:${formatV4(Number(value & 0xffffffffn))}`;
   const groups: number[] = [];

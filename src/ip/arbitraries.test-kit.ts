@@ -1,9 +1,9 @@
-/** What the property tests of prefixes draw from. For tests only. */
+/** fast-check generators for addresses and prefixes. */
 import fc from "fast-check";
 import { type Address, type Family, familyBits, makeAddress } from "./address.ts";
 import { makePrefix, type Prefix } from "./prefix.ts";
 
-/** Any address; numbers with few bits set are as likely as dense ones, so that runs of zeros are common. */
+/** Half of the values have few bits set, so that runs of zeros are common. */
 export function anyAddress(): fc.Arbitrary<Address> {
   return fc.constantFrom<Family>(4, 6).chain((family) => {
     const highest = (1n << BigInt(familyBits(family))) - 1n;
@@ -14,17 +14,16 @@ export function anyAddress(): fc.Arbitrary<Address> {
   });
 }
 
-/** Any prefix of either family. */
 export function anyPrefix(): fc.Arbitrary<Prefix> {
   return anyAddress().chain((address) =>
     fc.integer({ min: 0, max: familyBits(address.family) }).map((length) => makePrefix(address, length)),
   );
 }
 
-/** Bits that a crowded prefix may leave open: 16 addresses, so that a test can look at each. */
+/** The size of the test networks in host bits: 16 addresses, few enough to check each one. */
 const CROWDED_BITS = 4;
 
-/** Prefixes inside one network of 16 addresses (10.0.0.0/28 or fd00::/124): they meet, nest and repeat all the time. */
+/** Prefixes inside 10.0.0.0/28 or fd00::/124, so that they often overlap, nest and repeat. */
 export function crowdedPrefix(): fc.Arbitrary<Prefix> {
   return fc
     .tuple(

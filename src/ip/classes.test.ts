@@ -3,7 +3,7 @@ import { describe, it } from "node:test";
 import { type Address, parseAddress } from "./address.ts";
 import { isLocal, isPublic, isPublicForKilo } from "./classes.ts";
 
-describe("a loopback, link-local, multicast or unspecified address names no host to others (K-24)", () => {
+describe("loopback, link-local, multicast and unspecified addresses are local", () => {
   const local = [
     "0.0.0.0",
     "127.0.0.1",
@@ -24,7 +24,7 @@ describe("a loopback, link-local, multicast or unspecified address names no host
     "ffff::",
   ];
   for (const text of local) {
-    it(text, () => {
+    it(`${text} is local`, () => {
       assert.equal(isLocal(address(text)), true);
       assert.equal(isPublic(address(text)), false);
     });
@@ -43,10 +43,10 @@ describe("a loopback, link-local, multicast or unspecified address names no host
     "fd00::1",
     "2001:db8::1",
   ];
-  for (const text of reachable) it(`but not ${text}`, () => assert.equal(isLocal(address(text)), false));
+  for (const text of reachable) it(`${text} is not local`, () => assert.equal(isLocal(address(text)), false));
 });
 
-describe("172.16.0.0/12 is wrongly classified (K-31)", () => {
+describe("the boundaries of private ranges", () => {
   const table: readonly [text: string, ours: boolean, kilo: boolean][] = [
     ["172.15.255.1", true, true],
     ["172.15.255.255", true, true],
@@ -80,7 +80,7 @@ describe("172.16.0.0/12 is wrongly classified (K-31)", () => {
     ["203.0.113.5", true, true],
   ];
   for (const [text, ours, kilo] of table) {
-    it(`${text}: public here ${ours}, for Kilo ${kilo}`, () => {
+    it(`${text}: isPublic is ${ours}, isPublicForKilo is ${kilo}`, () => {
       assert.equal(isPublic(address(text)), ours);
       assert.equal(isPublicForKilo(address(text)), kilo);
     });

@@ -1,10 +1,10 @@
-/** What kind of address it is: who can reach it. */
+/** Classifies addresses as local, private or public. */
 import type { Address } from "./address.ts";
 import { containsAddress, lastAddress, type Prefix, parsePrefix } from "./prefix.ts";
 
 /**
- * Addresses that never name a host to others: unspecified, loopback, link-local, multicast, broadcast (report K-24), and IPv4-mapped
- * ones (RFC 4291 §2.5.5.2), which stand for an IPv4 address inside one host and are on no wire.
+ * Addresses that cannot identify a host to other hosts: unspecified, loopback, link-local, multicast,
+ * broadcast and IPv4-mapped (RFC 4291 §2.5.5.2).
  */
 const LOCAL = tableOf(
   "0.0.0.0/8",
@@ -19,8 +19,8 @@ const LOCAL = tableOf(
 );
 
 /**
- * Private by RFC 1918 and RFC 4193, carrier-grade NAT (RFC 6598), benchmarking (RFC 2544): report K-31; and IPv4's reserved class E
- * (RFC 1112), which no Internet router carries.
+ * Ranges that the Internet does not route: private (RFC 1918, RFC 4193), carrier-grade NAT (RFC 6598),
+ * benchmarking (RFC 2544) and class E (RFC 1112).
  */
 const NOT_PUBLIC = tableOf(
   "10.0.0.0/8",
@@ -32,25 +32,32 @@ const NOT_PUBLIC = tableOf(
   "fc00::/7",
 );
 
-/** What Kilo calls private (kilo.md §4): contract where a leader is chosen in a mixed mesh. */
+/**
+ * The ranges that Kilo treats as private. Leader election must use them while Kilo agents are in the mesh.
+ */
 const KILO_PRIVATE = tableOf("10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "fd00::/16");
 
-/** Whether no other host can reach this address, or it names no single host. */
+/** Whether the address is unusable as the address of a remote host. */
 export function isLocal(address: Address): boolean {
   return isIn(LOCAL, address);
 }
 
-/** Whether the address can be reached across the Internet. Addresses for documentation count as public: they stand for such. */
+/** Whether the address is routable on the Internet. Documentation ranges count as public. */
 export function isPublic(address: Address): boolean {
   return !isLocal(address) && !isIn(NOT_PUBLIC, address);
 }
 
-/** Kilo's own judgement, which differs for 100.64.0.0/10, 198.18.0.0/15 and most of fc00::/7, and knows no local ones (kilo.md §4, B15). */
+/**
+ * Kilo's definition of public. Unlike `isPublic`, it includes 100.64.0.0/10, 198.18.0.0/15, class E, most of
+ * fc00::/7 and all local addresses.
+ */
 export function isPublicForKilo(address: Address): boolean {
   return !isIn(KILO_PRIVATE, address);
 }
 
-/** Prefixes of both families; those of IPv4 as numbers, first and last: a hub asks about 100,000 addresses when it starts. */
+/**
+ * IPv4 prefixes are stored as numeric ranges for speed: a large mesh classifies 100,000 addresses at startup.
+ */
 interface Table {
   readonly v4: readonly { readonly first: number; readonly last: number }[];
   readonly v6: readonly Prefix[];
@@ -69,7 +76,7 @@ function isIn({ v4, v6 }: Table, address: Address): boolean {
 function tableOf(...texts: readonly string[]): Table {
   const prefixes = texts.map((text) => {
     const prefix = parsePrefix(text);
-    if (prefix === undefined) throw new Error(`cannot build the table of classes: not a prefix (${text})`);
+    if (prefix === undefined) throw new Error(`invalid prefix in an address class table: ${text}`);
     return prefix;
   });
   const range = (prefix: Prefix) => ({

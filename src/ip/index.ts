@@ -1,9 +1,8 @@
 /**
- * ip: addresses, prefixes, sets and an index of prefixes, for both families.
+ * IPv4 and IPv6 addresses, prefixes, prefix sets and a prefix index. This module is pure.
  *
- * Promises: parsing is strict (whatever tools read differently is refused with `undefined`, never guessed and never thrown); every
- * value has one canonical text (RFC 5952, host bits cleared), so texts can be compared and used as keys; every order is total and the
- * same on every host; nothing here is slower than O(n log n). It knows of no links, nodes or files. Pure.
+ * Parsers return `undefined` for invalid or ambiguous text and never throw. Every value has one canonical
+ * text, which can be compared and used as a key. Every order is total and the same on all hosts.
  */
 export * from "./address.ts";
 export * from "./classes.ts";

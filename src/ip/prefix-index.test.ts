@@ -15,31 +15,31 @@ describe("PrefixIndex", () => {
     entry("fd00::/8", "v6"),
   ]);
 
-  it("gives the longest match first", () => {
+  it("returns the longest match first", () => {
     assert.deepEqual(values(index.covering(prefix("10.244.1.7/32"))), ["a1", "peer", "exit"]);
     assert.deepEqual(values(index.covering(prefix("10.244.9.0/24"))), ["peer", "exit"]);
     assert.deepEqual(values(index.covering(prefix("192.0.2.1/32"))), ["exit"]);
     assert.deepEqual(values(index.covering(prefix("2001:db8::/32"))), []);
   });
 
-  it("names every owner of the same prefix, in the order given", () => {
+  it("returns all entries with the same prefix in insertion order", () => {
     assert.deepEqual(values(index.covering(prefix("10.244.2.0/24"))), ["a2", "b1", "peer", "exit"]);
     assert.deepEqual(values(index.within(prefix("10.244.2.0/24"))), ["a2", "b1"]);
   });
 
-  it("gives what lies inside", () => {
+  it("returns the entries inside a prefix", () => {
     assert.deepEqual(values(index.within(prefix("10.244.0.0/16"))), ["peer", "a1", "a2", "b1"]);
     assert.deepEqual(values(index.within(prefix("::/0"))), ["v6"]);
     assert.deepEqual(values(index.within(prefix("10.244.1.0/25"))), []);
   });
 
-  it("answers nothing when empty", () => {
+  it("returns nothing when empty", () => {
     const empty = createPrefixIndex<string>([]);
     assert.deepEqual(empty.covering(prefix("10.0.0.0/8")), []);
     assert.deepEqual(empty.within(prefix("0.0.0.0/0")), []);
   });
 
-  it("agrees with a look at every entry", () => {
+  it("agrees with a linear scan", () => {
     fc.assert(
       fc.property(fc.array(crowdedPrefix(), { maxLength: 30 }), crowdedPrefix(), (prefixes, asked) => {
         const entries = prefixes.map((p, i): PrefixEntry<number> => [p, i]);
@@ -59,7 +59,7 @@ describe("PrefixIndex", () => {
     );
   });
 
-  it("finds the owners of 5,000 nested prefixes by few comparisons", () => {
+  it("looks up 5,000 nested prefixes quickly", () => {
     const base = prefix("10.0.0.0/8");
     const entries = Array.from({ length: 5000 }, (_, i): PrefixEntry<number> => {
       const address = prefix(`10.${i >> 8}.${i & 255}.0/24`).base;
@@ -68,10 +68,7 @@ describe("PrefixIndex", () => {
     const built = createPrefixIndex<number>([[base, -1], ...entries]);
     const started = performance.now();
     for (const [p, i] of entries) assert.deepEqual(values(built.covering(p)), [i, -1]);
-    assert.ok(
-      performance.now() - started < 2000,
-      "5,000 questions take far less than a scan of each by each",
-    );
+    assert.ok(performance.now() - started < 2000, "5,000 lookups must be much faster than a quadratic scan");
   });
 });
 

@@ -32,10 +32,11 @@ describe("mergePrefixes", () => {
     ],
   ];
   for (const [given, merged] of table) {
-    it(`makes [${merged}] of [${given}]`, () => assert.deepEqual(texts(mergePrefixes(parse(given))), merged));
+    it(`merges [${given}] into [${merged}]`, () =>
+      assert.deepEqual(texts(mergePrefixes(parse(given))), merged));
   }
 
-  it("covers exactly the same addresses, by the shortest list, in order", () => {
+  it("returns the shortest sorted list that covers the same addresses", () => {
     const everyAddress = crowdedAddresses();
     fc.assert(
       fc.property(fc.array(crowdedPrefix(), { maxLength: 24 }), (prefixes) => {
@@ -52,7 +53,7 @@ describe("mergePrefixes", () => {
     );
   });
 
-  it("gives the same list for any order, and itself for its own result", () => {
+  it("ignores input order and is idempotent", () => {
     fc.assert(
       fc.property(
         fc.array(crowdedPrefix(), { maxLength: 24 }).chain((list) =>
@@ -74,7 +75,7 @@ describe("mergePrefixes", () => {
 });
 
 describe("subtractPrefixes", () => {
-  it("leaves exactly the addresses outside the holes, in as few prefixes as a merge gives", () => {
+  it("returns the fewest prefixes that cover the addresses outside the holes", () => {
     const everyAddress = crowdedAddresses();
     const list = fc.array(crowdedPrefix(), { maxLength: 12 });
     fc.assert(
@@ -90,7 +91,7 @@ describe("subtractPrefixes", () => {
     );
   });
 
-  it("takes one address out of a network", () => {
+  it("removes one address from a network", () => {
     const [network] = parse(["10.0.0.0/30"]);
     assert.ok(network);
     assert.deepEqual(texts(subtractPrefixes(network, parse(["10.0.0.1/32"]))), [
@@ -101,13 +102,13 @@ describe("subtractPrefixes", () => {
 });
 
 describe("uniquePrefixes", () => {
-  it("drops repeats, keeps overlaps and the order of first appearance", () => {
+  it("drops duplicates and keeps overlaps, in order of first appearance", () => {
     const given = parse(["10.5.0.1/24", "10.0.0.0/8", "10.5.0.9/24", "10.5.0.0/32", "10.0.0.0/8"]);
     assert.deepEqual(texts(uniquePrefixes(given)), ["10.5.0.0/24", "10.0.0.0/8", "10.5.0.0/32"]);
   });
 });
 
-/** The fewest aligned blocks that cover exactly the marked places: a block that is wholly marked is one, else its halves. */
+/** Counts the fewest aligned blocks that cover exactly the marked addresses. */
 function fewestPrefixes(marked: readonly boolean[]): number {
   if (marked.every((mark) => mark)) return 1;
   if (marked.length === 1) return 0;

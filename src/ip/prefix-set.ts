@@ -1,4 +1,6 @@
-/** Sets of prefixes, as sorted lists without overlap: the form in which an nftables interval set holds them. */
+/**
+ * Set operations on prefixes. An nftables interval set needs the merged form: sorted and without overlaps.
+ */
 import {
   comparePrefixes,
   containsPrefix,
@@ -38,12 +40,12 @@ function joinSiblings(sorted: Prefix[]): void {
   }
 }
 
-/** What is left of a prefix without the holes: the fewest prefixes, sorted, without overlap. */
+/** Returns the shortest sorted list of prefixes that covers `prefix` except for the holes. */
 export function subtractPrefixes(prefix: Prefix, holes: readonly Prefix[]): Prefix[] {
-  const met = holes.filter((hole) => overlaps(prefix, hole));
-  if (met.length === 0) return [prefix];
-  if (met.some((hole) => containsPrefix(hole, prefix))) return [];
-  return halvesOf(prefix).flatMap((half) => subtractPrefixes(half, met));
+  const overlapping = holes.filter((hole) => overlaps(prefix, hole));
+  if (overlapping.length === 0) return [prefix];
+  if (overlapping.some((hole) => containsPrefix(hole, prefix))) return [];
+  return halvesOf(prefix).flatMap((half) => subtractPrefixes(half, overlapping));
 }
 
 function halvesOf(prefix: Prefix): Prefix[] {

@@ -60,20 +60,20 @@ const REJECTED = [
 
 describe("parsePrefix", () => {
   for (const text of REJECTED) {
-    it(`refuses ${JSON.stringify(text)}`, () => {
+    it(`rejects ${JSON.stringify(text)}`, () => {
       assert.equal(parsePrefix(text), undefined);
       assert.equal(parseInterfaceAddress(text), undefined);
     });
   }
 
-  it("clears host bits, so that what the kernel reads back is equal (S-02)", () => {
+  it("clears host bits, as the kernel does", () => {
     assert.equal(parsePrefix("10.5.0.1/24")?.text, "10.5.0.0/24");
     assert.equal(parsePrefix("10.5.0.1/0")?.text, "0.0.0.0/0");
     assert.equal(parsePrefix("2001:DB8::1/64")?.text, "2001:db8::/64");
     assert.equal(parsePrefix("ffff::ffff/127")?.text, "ffff::fffe/127");
   });
 
-  it("keeps the host bits of an interface's address", () => {
+  it("keeps the host bits of an interface address", () => {
     const address = parseInterfaceAddress("10.0.0.5/24");
     assert.equal(address?.text, "10.0.0.5/24");
     assert.ok(address !== undefined);
@@ -81,15 +81,15 @@ describe("parsePrefix", () => {
   });
 });
 
-describe("parts of a prefix", () => {
-  it("has a last address", () => {
+describe("addresses of a prefix", () => {
+  it("lastAddress sets all host bits", () => {
     assert.equal(lastAddress(prefix("10.4.0.0/16")).text, "10.4.255.255");
     assert.equal(lastAddress(prefix("0.0.0.0/0")).text, "255.255.255.255");
     assert.equal(lastAddress(prefix("fd00::/127")).text, "fd00::1");
     assert.equal(lastAddress(prefix("10.0.0.1/32")).text, "10.0.0.1");
   });
 
-  it("counts addresses from its base, and ends", () => {
+  it("addressAt counts from the base and stays inside the prefix", () => {
     assert.equal(addressAt(prefix("10.4.0.0/16"), 1)?.text, "10.4.0.1");
     assert.equal(addressAt(prefix("10.4.0.0/16"), 65535)?.text, "10.4.255.255");
     assert.equal(addressAt(prefix("10.4.0.0/16"), 65536), undefined);
@@ -97,7 +97,7 @@ describe("parts of a prefix", () => {
     assert.equal(addressAt(prefix("fd00::/64"), 2 ** 40)?.text, "fd00::100:0:0");
   });
 
-  it("refuses a length that the family has not", () => {
+  it("a length outside the range of the family is rejected", () => {
     const address = hostPrefix(prefix("10.0.0.1/32").base).base;
     for (const length of [-1, 33, 1.5, Number.NaN]) {
       assert.throws(() => makePrefix(address, length), RangeError);
@@ -106,12 +106,12 @@ describe("parts of a prefix", () => {
   });
 });
 
-describe("prefixes, whatever they are", () => {
-  it("come back from their text", () => {
+describe("arbitrary prefixes", () => {
+  it("round-trip through text", () => {
     fc.assert(fc.property(anyPrefix(), (p) => assert.deepEqual(parsePrefix(p.text), p)));
   });
 
-  it("have no host bits, and hold their first and last address", () => {
+  it("have no host bits, and contain their first and last address", () => {
     fc.assert(
       fc.property(anyPrefix(), (p) => {
         assert.equal(makePrefix(lastAddress(p), p.length).text, p.text);
@@ -121,7 +121,7 @@ describe("prefixes, whatever they are", () => {
     );
   });
 
-  it("contain an address exactly when their leading bits are its own", () => {
+  it("contain an address exactly when the leading bits match", () => {
     fc.assert(
       fc.property(anyPrefix(), anyAddress(), (p, address) => {
         const sameBits =
@@ -162,7 +162,7 @@ describe("prefixes, whatever they are", () => {
     );
   });
 
-  it("stand before everything inside them", () => {
+  it("sort before the prefixes inside them", () => {
     fc.assert(
       fc.property(anyPrefix(), fc.nat(), (outer, more) => {
         const bits = familyBits(outer.family);
@@ -175,7 +175,7 @@ describe("prefixes, whatever they are", () => {
   });
 });
 
-it("families never mix: 0.0.0.0/0 holds no IPv6 address", () => {
+it("0.0.0.0/0 contains no IPv6 address", () => {
   const v6 = addressFromBytes(new Uint8Array(16));
   const v4 = parseAddress("0.0.0.0");
   assert.ok(v6 !== undefined && v4 !== undefined);

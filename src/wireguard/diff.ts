@@ -1,66 +1,64 @@
-/** The smallest change that makes a device what it shall be, without harm to any session that lives. */
+/** Computes the smallest change that configures a device without disturbing live sessions. */
 import { comparePrefixes, type Prefix } from "../ip/index.ts";
-import type { DeviceChange, PeerChange, PeerRemoval, PeerSetting } from "./changes.ts";
 import {
+  type AppliedPeer,
+  type DeviceChange,
   type DeviceConfig,
   type DeviceContacts,
   type DeviceStatus,
   EMPTY_DEVICE,
+  type PeerChange,
   type PeerConfig,
-  type PeerContact,
+  type PeerRemoval,
+  type PeerSetting,
   type PeerStatus,
+  sessionLives,
 } from "./device.ts";
 import { sameEndpoint } from "./endpoint.ts";
-import { type PublicKey, type SecretKey, someKey } from "./key.ts";
-import { gainersFirst } from "./move-order.ts";
-import { sessionLives } from "./session.ts";
+import { nonZeroKey, type PublicKey, type SecretKey } from "./key.ts";
 
-/** What tells a living session from a dead one, and a new wish from an old one. */
 export interface DiffContext {
-  /** Unix seconds, of the clock that the device's handshakes are told in. */
+  /** Unix seconds, on the clock that the device uses for handshake times. */
   readonly now: number;
-  /** The configuration that was applied before; undefined after a start. */
+  /** The last applied configuration. Undefined after a restart. */
   readonly previous?: DeviceContacts | undefined;
 }
 
 /**
- * What has to be sent so that `actual` becomes `wanted`; undefined `actual` is a device just made.
+ * Returns the change that turns `actual` into `desired`. An undefined `actual` is a new device.
  *
- * - Only peers that differ are named, with only the fields that differ; all fields of all peers are compared (report S-01), allowed
- *   IPs as sets (S-02), private keys as WireGuard clamps them. Applied once, the next change is empty.
- * - The endpoint of a living session is the device's own (K-01): see `endpointToWrite`.
- * - A prefix that moves from one peer to another has an owner all the time: the peer that gains it comes before the one that loses it,
- *   removals come last, and a peer that only loses what another takes is not named at all. When peers swap prefixes in a ring, the first
- *   of them holds on to what is taken from it later in the same change.
- *
- * - A peer that holds nothing in vain gets what it lacks, and keeps the rest all the time.
- *
- * Expects what `DeviceConfig` promises: peers unique by key, no prefix on two of them.
+ * - The change contains only the peers and fields that differ. Allowed IPs are compared as sets, and private
+ *   keys in clamped form. After it is applied, the next diff is empty.
+ * - An endpoint learned during a live session is kept (see `endpointToWrite`).
+ * - A prefix that moves between peers always has an owner. The gaining peer is updated before the losing
+ *   one, and removals come last. A peer that only loses prefixes to other peers is not updated at all. If
+ *   peers swap prefixes in a cycle, the first one keeps its old prefix until a later update takes it.
+ * - A peer that has no obsolete prefix gets its new prefixes added, so it never loses the others.
  */
 export function diffDevice(
-  wanted: DeviceConfig,
+  desired: DeviceConfig,
   actual: DeviceStatus | undefined,
   context: DiffContext,
 ): DeviceChange {
   const device = actual ?? EMPTY_DEVICE;
-  const change: Writable<DeviceChange> = { peers: diffPeers(wanted, device, context) };
-  const privateKey = someKey(wanted.privateKey);
+  const change: Writable<DeviceChange> = { peers: diffPeers(desired, device, context) };
+  const privateKey = nonZeroKey(desired.privateKey);
   if (privateKey !== undefined && !samePrivateKey(privateKey, device.privateKey))
     change.privateKey = privateKey;
-  if (wanted.listenPort !== 0 && wanted.listenPort !== device.listenPort) {
-    change.listenPort = wanted.listenPort;
+  if (desired.listenPort !== 0 && desired.listenPort !== device.listenPort) {
+    change.listenPort = desired.listenPort;
   }
   return change;
 }
 
 type Writable<T> = { -readonly [Key in keyof T]: T[Key] };
 
-function diffPeers(wanted: DeviceConfig, device: DeviceStatus, context: DiffContext): PeerChange[] {
+function diffPeers(desired: DeviceConfig, device: DeviceStatus, context: DiffContext): PeerChange[] {
   const present = byKey(device.peers);
   const previous = byKey(context.previous?.peers ?? []);
-  const owners = ownersOf(wanted.peers);
+  const owners = ownersOf(desired.peers);
   const settings: PeerSetting[] = [];
-  for (const peer of wanted.peers) {
+  for (const peer of desired.peers) {
     const status = present.get(peer.publicKey);
     const setting =
       status === undefined
@@ -68,73 +66,73 @@ function diffPeers(wanted: DeviceConfig, device: DeviceStatus, context: DiffCont
         : update(peer, status, previous.get(peer.publicKey), owners, context.now);
     if (setting !== undefined) settings.push(setting);
   }
-  const kept = byKey(wanted.peers);
+  const kept = byKey(desired.peers);
   const removals = device.peers
     .filter((peer) => !kept.has(peer.publicKey))
     .map((peer): PeerRemoval => ({ kind: "remove", publicKey: peer.publicKey }));
-  return [...withoutGaps(settings, present, owners), ...removals];
+  return [...orderWithoutGaps(settings, present, owners), ...removals];
 }
 
-function addition(wanted: PeerConfig): PeerSetting {
+function addition(desired: PeerConfig): PeerSetting {
   const setting: Writable<PeerSetting> = {
     kind: "add",
-    publicKey: wanted.publicKey,
-    allowedIPs: wanted.allowedIPs,
-    persistentKeepalive: wanted.persistentKeepalive,
+    publicKey: desired.publicKey,
+    allowedIPs: desired.allowedIPs,
+    persistentKeepalive: desired.persistentKeepalive,
   };
-  const presharedKey = someKey(wanted.presharedKey);
+  const presharedKey = nonZeroKey(desired.presharedKey);
   if (presharedKey !== undefined) setting.presharedKey = presharedKey;
-  if (wanted.endpoint !== undefined) setting.endpoint = wanted.endpoint;
+  if (desired.endpoint !== undefined) setting.endpoint = desired.endpoint;
   return setting;
 }
 
-/** Undefined when the peer is what it shall be. */
+/** Returns undefined if the peer needs no change. */
 function update(
-  wanted: PeerConfig,
+  desired: PeerConfig,
   status: PeerStatus,
-  previous: PeerContact | undefined,
+  previous: AppliedPeer | undefined,
   owners: ReadonlyMap<string, PublicKey>,
   now: number,
 ): PeerSetting | undefined {
-  const setting: Writable<PeerSetting> = { kind: "update", publicKey: wanted.publicKey };
-  const presharedKey = someKey(wanted.presharedKey);
-  const endpoint = endpointToWrite(wanted, status, previous, now);
-  if (!sameSecret(presharedKey, someKey(status.presharedKey))) setting.presharedKey = presharedKey ?? null;
+  const setting: Writable<PeerSetting> = { kind: "update", publicKey: desired.publicKey };
+  const presharedKey = nonZeroKey(desired.presharedKey);
+  const endpoint = endpointToWrite(desired, status, previous, now);
+  if (!sameSecret(presharedKey, nonZeroKey(status.presharedKey))) setting.presharedKey = presharedKey ?? null;
   if (endpoint !== undefined) setting.endpoint = endpoint;
-  const isHeldInVain = status.allowedIPs.some((prefix) => !owners.has(prefix.text));
-  if (isHeldInVain || lacksAny(wanted, status)) setting.allowedIPs = wanted.allowedIPs;
-  if (setting.allowedIPs !== undefined && !isHeldInVain) setting.onlyAdds = true;
-  if (wanted.persistentKeepalive !== status.persistentKeepalive) {
-    setting.persistentKeepalive = wanted.persistentKeepalive;
+  const hasObsoletePrefix = status.allowedIPs.some((prefix) => !owners.has(prefix.text));
+  if (hasObsoletePrefix || lacksAny(desired, status)) setting.allowedIPs = desired.allowedIPs;
+  if (setting.allowedIPs !== undefined && !hasObsoletePrefix) setting.onlyAdds = true;
+  if (desired.persistentKeepalive !== status.persistentKeepalive) {
+    setting.persistentKeepalive = desired.persistentKeepalive;
   }
   return Object.keys(setting).length > 2 ? setting : undefined;
 }
 
 /**
- * The endpoint to write to a peer that exists; undefined leaves the device's alone. It is written when it differs and
- * the device has none, or the wish itself changed since the last configuration, or no session lives that could have learned a better one.
- * A peer that the last configuration did not have says nothing about a changed wish.
+ * Returns the endpoint to write to an existing peer, if any. The device's endpoint may have been learned
+ * through NAT or roaming, so it is kept while the session is alive, unless the configured endpoint changed. A
+ * peer that is missing from the previous configuration does not count as changed.
  */
 function endpointToWrite(
-  wanted: PeerConfig,
+  desired: PeerConfig,
   status: PeerStatus,
-  previous: PeerContact | undefined,
+  previous: AppliedPeer | undefined,
   now: number,
 ): PeerConfig["endpoint"] {
-  if (wanted.endpoint === undefined || sameEndpoint(wanted.endpoint, status.endpoint)) return undefined;
-  const wishChanged = previous !== undefined && !sameEndpoint(wanted.endpoint, previous.endpoint);
+  if (desired.endpoint === undefined || sameEndpoint(desired.endpoint, status.endpoint)) return undefined;
+  const configChanged = previous !== undefined && !sameEndpoint(desired.endpoint, previous.endpoint);
   const leaveAlone =
-    status.endpoint !== undefined && !wishChanged && sessionLives(status.latestHandshake, now);
-  return leaveAlone ? undefined : wanted.endpoint;
+    status.endpoint !== undefined && !configChanged && sessionLives(status.latestHandshake, now);
+  return leaveAlone ? undefined : desired.endpoint;
 }
 
-function lacksAny(wanted: PeerConfig, status: PeerStatus): boolean {
-  const held = new Set(status.allowedIPs.map((prefix) => prefix.text));
-  return wanted.allowedIPs.some((prefix) => !held.has(prefix.text));
+function lacksAny(desired: PeerConfig, status: PeerStatus): boolean {
+  const existing = new Set(status.allowedIPs.map((prefix) => prefix.text));
+  return desired.allowedIPs.some((prefix) => !existing.has(prefix.text));
 }
 
-/** Puts settings in an order, and lists in a form, in which no prefix that is wanted and was held is ever without a peer. */
-function withoutGaps(
+/** Orders and extends the settings so that a moving prefix has an owner after every step. */
+function orderWithoutGaps(
   settings: readonly PeerSetting[],
   present: ReadonlyMap<PublicKey, PeerStatus>,
   owners: ReadonlyMap<string, PublicKey>,
@@ -144,20 +142,20 @@ function withoutGaps(
       const owner = owners.get(prefix.text);
       return owner !== undefined && owner !== peer;
     });
-  const settled = new Set<PublicKey>();
+  const applied = new Set<PublicKey>();
   return gainersFirst(settings, lostBy, owners).map((setting) => {
-    settled.add(setting.publicKey);
+    applied.add(setting.publicKey);
     if (setting.allowedIPs === undefined || setting.onlyAdds === true) return setting;
     const takenLater = lostBy(setting.publicKey).filter((prefix) => {
       const owner = owners.get(prefix.text);
-      return owner !== undefined && !settled.has(owner);
+      return owner !== undefined && !applied.has(owner);
     });
     if (takenLater.length === 0) return setting;
     return { ...setting, allowedIPs: [...setting.allowedIPs, ...takenLater].sort(comparePrefixes) };
   });
 }
 
-function byKey<Peer extends PeerContact>(peers: readonly Peer[]): Map<PublicKey, Peer> {
+function byKey<Peer extends AppliedPeer>(peers: readonly Peer[]): Map<PublicKey, Peer> {
   return new Map(peers.map((peer) => [peer.publicKey, peer]));
 }
 
@@ -171,6 +169,49 @@ function sameSecret(a: SecretKey | undefined, b: SecretKey | undefined): boolean
   return a === undefined ? b === undefined : a.equals(b);
 }
 
-function samePrivateKey(wanted: SecretKey, actual: SecretKey | undefined): boolean {
-  return wanted.clamped().equals(someKey(actual)?.clamped());
+function samePrivateKey(desired: SecretKey, actual: SecretKey | undefined): boolean {
+  return desired.clamped().equals(nonZeroKey(actual)?.clamped());
+}
+
+/**
+ * Orders settings so that a peer that gains a prefix precedes the peer that loses it, and otherwise keeps
+ * their order. In a cycle, the peer that was listed first comes last.
+ *
+ * @param lostBy the prefixes that a peer has now and that move to other peers
+ * @param owners the desired owner of each prefix, by prefix text
+ */
+export function gainersFirst(
+  settings: readonly PeerSetting[],
+  lostBy: (peer: PublicKey) => readonly Prefix[],
+  owners: ReadonlyMap<string, PublicKey>,
+): PeerSetting[] {
+  const byKey = new Map(settings.map((setting) => [setting.publicKey, setting]));
+  const gainersFrom = (loser: PeerSetting): PeerSetting[] => {
+    const keys = new Set(lostBy(loser.publicKey).map((prefix) => owners.get(prefix.text)));
+    return [...keys].flatMap((key) => (key === undefined ? [] : (byKey.get(key) ?? [])));
+  };
+  return postOrder(settings, gainersFrom);
+}
+
+/**
+ * Puts each item after its dependencies. Iterative, because renumbering makes a chain as long as the mesh.
+ */
+function postOrder<Item>(items: readonly Item[], dependsOn: (item: Item) => readonly Item[]): Item[] {
+  const entered = new Set<Item>();
+  const finished = new Set<Item>();
+  const stack = [...items].reverse();
+  for (let item = stack.at(-1); item !== undefined; item = stack.at(-1)) {
+    if (entered.has(item)) {
+      stack.pop();
+      finished.add(item);
+      continue;
+    }
+    entered.add(item);
+    stack.push(
+      ...dependsOn(item)
+        .filter((dependency) => !entered.has(dependency))
+        .reverse(),
+    );
+  }
+  return [...finished];
 }

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { formatEndpoint, isDnsName, parseEndpoint, parsePort, sameEndpoint } from "./endpoint.ts";
 
-describe("parseEndpoint (kilo.md §2.1, §5.7)", () => {
+describe("parseEndpoint", () => {
   const accepted: readonly [text: string, kind: "address" | "name", canonical: string][] = [
     ["10.0.0.0:1000", "address", "10.0.0.0:1000"],
     ["[ff50::10]:1000", "address", "[ff50::10]:1000"],
@@ -14,7 +14,7 @@ describe("parseEndpoint (kilo.md §2.1, §5.7)", () => {
     ["1a.example:80", "name", "1a.example:80"],
   ];
   for (const [text, kind, canonical] of accepted) {
-    it(`reads ${text}`, () => {
+    it(`parses ${text}`, () => {
       const parsed = parseEndpoint(text);
       assert.ok(parsed !== undefined);
       assert.equal(parsed.kind, kind);
@@ -23,7 +23,7 @@ describe("parseEndpoint (kilo.md §2.1, §5.7)", () => {
     });
   }
 
-  const refused = [
+  const rejected = [
     "",
     "-",
     ":1000",
@@ -54,12 +54,12 @@ describe("parseEndpoint (kilo.md §2.1, §5.7)", () => {
     `${"a.".repeat(126)}aa:80`,
     "http://example.com:80",
   ];
-  for (const text of refused) {
-    it(`refuses ${JSON.stringify(text)}`, () => assert.equal(parseEndpoint(text), undefined));
+  for (const text of rejected) {
+    it(`rejects ${JSON.stringify(text)}`, () => assert.equal(parseEndpoint(text), undefined));
   }
 });
 
-it("names have labels of at most 63 and at most 253 characters", () => {
+it("DNS names have at most 253 characters, and at most 63 per label", () => {
   assert.equal(isDnsName("a".repeat(63)), true);
   assert.equal(isDnsName(`${"a.".repeat(126)}a`), true);
   assert.equal(isDnsName(`${"a.".repeat(126)}aa`), false);

@@ -1,4 +1,4 @@
-/** Endpoints: where a peer is reached, as an address or as a name that still has to be resolved. */
+/** Peer endpoints: a port with an address, or with a DNS name that still has to be resolved. */
 import { type Address, parseAddress } from "../ip/index.ts";
 
 /** An endpoint as written in an annotation or a Peer. A `name` is lower-case and resolved by the agent. */
@@ -10,8 +10,8 @@ export type Endpoint =
 export type SocketEndpoint = Extract<Endpoint, { kind: "address" }>;
 
 /**
- * Parses `1.2.3.4:51820`, `[fd00::1]:51820` or `host.example:51820` as Kilo does (kilo.md §2.1): port 1..65535, a name is a
- * lower-case RFC 1123 subdomain of at most 253 characters. Undefined for anything else.
+ * Parses `1.2.3.4:51820`, `[fd00::1]:51820` or `host.example:51820` as Kilo does. Returns undefined for
+ * anything else.
  */
 export function parseEndpoint(text: string): Endpoint | undefined {
   const colon = text.lastIndexOf(":");
@@ -28,7 +28,6 @@ export function parseEndpoint(text: string): Endpoint | undefined {
   return isDnsName(host) ? { kind: "name", name: host, port } : undefined;
 }
 
-/** A socket endpoint from its parts. */
 export function socketEndpoint(address: Address, port: number): SocketEndpoint {
   return { kind: "address", address, port };
 }
@@ -40,13 +39,12 @@ export function formatEndpoint(endpoint: Endpoint): string {
   return `${host}:${endpoint.port}`;
 }
 
-/** Whether both are the same endpoint (or both none). */
 export function sameEndpoint(a: Endpoint | undefined, b: Endpoint | undefined): boolean {
   if (a === undefined || b === undefined) return a === b;
   return formatEndpoint(a) === formatEndpoint(b);
 }
 
-/** Whether a text is a lower-case RFC 1123 subdomain. A text of digits and dots only is a mistyped address, not a name. */
+/** Whether the text is a lower-case RFC 1123 subdomain. Digits and dots alone count as a mistyped address. */
 export function isDnsName(text: string): boolean {
   if (text.length > 253 || /^[\d.]+$/.test(text)) return false;
   return text.split(".").every((label) => /^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/.test(label));

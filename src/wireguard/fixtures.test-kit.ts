@@ -1,25 +1,25 @@
-/** Keys, prefixes and peers that tests write in short. For tests only. */
+/** Builders for keys, prefixes, peers and devices in tests. */
 import assert from "node:assert/strict";
 import { type Prefix, parsePrefix } from "../ip/index.ts";
 import type { DeviceConfig, DeviceStatus, PeerConfig, PeerStatus } from "./device.ts";
 import { parseEndpoint, type SocketEndpoint } from "./endpoint.ts";
 import { type PublicKey, publicKeyFromBytes, SecretKey } from "./key.ts";
 
-/** The time of every test, in Unix seconds. */
+/** The current time in tests, in Unix seconds. */
 export const NOW = 1_800_000_000;
 
-/** The public key with this number; different for every whole number from 1. */
+/** Returns a distinct public key for each positive integer. */
 export function key(number: number): PublicKey {
-  const made = publicKeyFromBytes(bytes(number));
-  assert.ok(made !== undefined);
-  return made;
+  const result = publicKeyFromBytes(bytes(number));
+  assert.ok(result !== undefined);
+  return result;
 }
 
-/** A secret key with this number; 0 is the key of zeros. */
+/** Returns a distinct secret key for each integer. 0 gives the all-zero key. */
 export function secret(number: number): SecretKey {
-  const made = SecretKey.fromBytes(bytes(number));
-  assert.ok(made !== undefined);
-  return made;
+  const result = SecretKey.fromBytes(bytes(number));
+  assert.ok(result !== undefined);
+  return result;
 }
 
 export function prefixes(...texts: readonly string[]): Prefix[] {
@@ -48,10 +48,10 @@ export function config(...peers: readonly PeerConfig[]): DeviceConfig {
   return { listenPort: 51820, peers };
 }
 
-/** A device whose peers are these; `seen` gives what WireGuard learned of a peer, by its number in the list. */
+/** Builds a device status. `observed[i]` overrides the runtime fields of `peers[i]`. */
 export function status(
   peers: readonly PeerConfig[],
-  seen: readonly Partial<PeerStatus>[] = [],
+  observed: readonly Partial<PeerStatus>[] = [],
 ): DeviceStatus {
   return {
     listenPort: 51820,
@@ -60,13 +60,13 @@ export function status(
       latestHandshake: NOW - 10,
       receivedBytes: 4000,
       sentBytes: 5000,
-      ...seen[i],
+      ...observed[i],
     })),
   };
 }
 
 function bytes(number: number): Uint8Array {
-  const made = new Uint8Array(32);
-  new DataView(made.buffer).setUint32(4, number);
-  return made;
+  const result = new Uint8Array(32);
+  new DataView(result.buffer).setUint32(4, number);
+  return result;
 }

@@ -3,12 +3,12 @@ import { describe, it } from "node:test";
 import { format, inspect } from "node:util";
 import { serialize } from "node:v8";
 import fc from "fast-check";
-import { parsePublicKey, publicKeyFromBytes, publicKeyToBytes, SecretKey, someKey } from "./key.ts";
+import { nonZeroKey, parsePublicKey, publicKeyFromBytes, publicKeyToBytes, SecretKey } from "./key.ts";
 
 const BYTES = Uint8Array.from({ length: 32 }, (_, i) => 200 - i);
 const secretKey = parsed(Buffer.from(BYTES).toString("base64"));
 
-describe("a secret key cannot be printed", () => {
+describe("printing does not reveal a secret key", () => {
   const holder = { privateKey: secretKey, list: [secretKey], map: new Map([["key", secretKey]]) };
   const printed: Record<string, () => string> = {
     "String()": () => String(secretKey),
@@ -32,20 +32,20 @@ describe("a secret key cannot be printed", () => {
     "v8 serialization": () => serialize({ privateKey: secretKey }).toString("latin1"),
     "assertion message": () => thrownBy(() => assert.deepEqual({ key: secretKey }, { key: 1 })),
   };
-  for (const [way, print] of Object.entries(printed)) {
-    it(way, () => {
+  for (const [method, print] of Object.entries(printed)) {
+    it(method, () => {
       const text = print();
       for (const spelling of spellings(BYTES))
-        assert.ok(!text.includes(spelling), `${way} shows ${spelling}`);
+        assert.ok(!text.includes(spelling), `${method} shows ${spelling}`);
     });
   }
 
-  it("the test would notice a key that is printed", () => {
+  it("the checks above detect a key that is printed", () => {
     const leaks = [secretKey.revealText(), inspect(secretKey.reveal(), { maxArrayLength: null })];
     for (const leak of leaks) assert.ok(spellings(BYTES).some((spelling) => leak.includes(spelling)));
   });
 
-  it("but says that something is there", () => {
+  it("a placeholder is printed instead", () => {
     assert.equal(`${secretKey}`, "(hidden)");
     assert.equal(JSON.stringify({ secretKey }), '{"secretKey":"(hidden)"}');
     assert.equal(inspect({ secretKey }), "{ secretKey: (hidden) }");
@@ -53,18 +53,18 @@ describe("a secret key cannot be printed", () => {
 });
 
 describe("secret keys", () => {
-  it("are parsed with white space around, as in a key file (K-16)", () => {
+  it("may be surrounded by white space, as in a key file", () => {
     const text = secretKey.revealText();
     for (const spelling of [text, `${text}\n`, `  ${text}\r\n`])
       assert.ok(parsed(spelling).equals(secretKey));
   });
 
-  it("are refused when they are not 32 bytes of canonical base64", () => {
+  it("are rejected unless they are 32 bytes in canonical base64", () => {
     for (const text of BAD_KEYS) assert.equal(SecretKey.parse(text), undefined, text);
     for (const length of [0, 31, 33]) assert.equal(SecretKey.fromBytes(new Uint8Array(length)), undefined);
   });
 
-  it("share no memory with what they were made of or gave away", () => {
+  it("copy their bytes on input and output", () => {
     const source = Uint8Array.from(BYTES);
     const made = SecretKey.fromBytes(source);
     source.fill(0);
@@ -80,7 +80,7 @@ describe("secret keys", () => {
     assert.equal(secretKey.equals(SecretKey.fromBytes(BYTES)), true);
   });
 
-  it("are clamped as RFC 7748 section 5 says, once and for all", () => {
+  it("are clamped as in RFC 7748 section 5, and clamping is idempotent", () => {
     fc.assert(
       fc.property(fc.uint8Array({ minLength: 32, maxLength: 32 }), (bytes) => {
         const clamped = SecretKey.fromBytes(bytes)?.clamped();
@@ -93,12 +93,12 @@ describe("secret keys", () => {
     );
   });
 
-  it("of zeros are none", () => {
+  it("count as absent when all zero", () => {
     const zero = SecretKey.fromBytes(new Uint8Array(32));
     assert.equal(zero?.isZero(), true);
-    assert.equal(someKey(zero), undefined);
-    assert.equal(someKey(undefined), undefined);
-    assert.equal(someKey(secretKey), secretKey);
+    assert.equal(nonZeroKey(zero), undefined);
+    assert.equal(nonZeroKey(undefined), undefined);
+    assert.equal(nonZeroKey(secretKey), secretKey);
   });
 });
 
@@ -116,7 +116,7 @@ const BAD_KEYS = [
 ];
 
 describe("public keys", () => {
-  it("come back from their bytes and text", () => {
+  it("round-trip through bytes and text", () => {
     fc.assert(
       fc.property(fc.uint8Array({ minLength: 32, maxLength: 32 }), (bytes) => {
         const publicKey = publicKeyFromBytes(bytes);
@@ -129,7 +129,7 @@ describe("public keys", () => {
     );
   });
 
-  it("are refused when not canonical, or all zero", () => {
+  it("are rejected when not canonical or all zero", () => {
     for (const text of [...BAD_KEYS, `${"A".repeat(43)}=`, `${secretKey.revealText()}\n`]) {
       assert.equal(parsePublicKey(text), undefined, text);
     }
@@ -138,7 +138,7 @@ describe("public keys", () => {
   });
 });
 
-/** The forms in which the bytes could show up, and parts of them. */
+/** The first few bytes in each encoding in which they could leak. */
 function spellings(bytes: Uint8Array): string[] {
   const buffer = Buffer.from(bytes);
   return [

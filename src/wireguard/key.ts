@@ -1,4 +1,4 @@
-/** WireGuard keys. Public keys are plain text; private and preshared keys live in a type that cannot be printed. */
+/** WireGuard keys. Public keys are strings. Private and preshared keys use a type that cannot be printed. */
 
 declare const publicKeyBrand: unique symbol;
 /** A public key: canonical standard base64 of 32 bytes, not all zero. Equal keys have equal text. */
@@ -8,24 +8,22 @@ export type PublicKey = string & { readonly [publicKeyBrand]: true };
 const KEY_TEXT = /^[A-Za-z0-9+/]{42}[AEIMQUYcgkosw048]=$/;
 const ZERO_KEY = `${"A".repeat(43)}=`;
 
-/** Parses a public key; undefined unless it is the canonical base64 of 32 bytes that are not all zero. */
 export function parsePublicKey(text: string): PublicKey | undefined {
   return KEY_TEXT.test(text) && text !== ZERO_KEY ? (text as PublicKey) : undefined;
 }
 
-/** The public key with these 32 bytes; undefined for another length or all zero. */
+/** Returns undefined unless there are 32 bytes that are not all zero. */
 export function publicKeyFromBytes(bytes: Uint8Array): PublicKey | undefined {
   return bytes.length === 32 ? parsePublicKey(toBase64(bytes)) : undefined;
 }
 
-/** The 32 bytes of a public key. */
 export function publicKeyToBytes(key: PublicKey): Uint8Array {
   return fromBase64(key);
 }
 
 /**
- * A private or preshared key. Printing, JSON, string concatenation and node's inspect all give `(hidden)`;
- * only `reveal()` gives the bytes, so that every place that does can be found by its name.
+ * A private or preshared key. String conversion, JSON and `util.inspect` all give `(hidden)`. Only the
+ * `reveal` methods return the key, so a search for that word finds every use.
  */
 export class SecretKey {
   readonly #bytes: Uint8Array;
@@ -45,19 +43,19 @@ export class SecretKey {
     return KEY_TEXT.test(trimmed) ? new SecretKey(fromBase64(trimmed)) : undefined;
   }
 
-  /** The 32 bytes. For a driver, a key file or a derivation only. */
+  /** Use only to configure a device, write a key file or derive another key. */
   reveal(): Uint8Array {
     return Uint8Array.from(this.#bytes);
   }
 
-  /** The key as base64, for the key file and for a laptop's configuration only. */
+  /** Returns base64. Use only for a key file or a WireGuard configuration file. */
   revealText(): string {
     return toBase64(this.#bytes);
   }
 
   /**
-   * The private key that WireGuard makes of these bytes (clamped, RFC 7748 §5), which is what a device reads back. Compare private
-   * keys in this form: a key file made by other tools may hold an unclamped one. Preshared keys are never clamped.
+   * Clamps a private key as WireGuard does (RFC 7748 §5). Compare private keys in this form: a device reports
+   * the clamped key, but a key file may hold an unclamped one. Preshared keys are never clamped.
    */
   clamped(): SecretKey {
     const bytes = this.reveal();
@@ -66,7 +64,7 @@ export class SecretKey {
     return new SecretKey(bytes);
   }
 
-  /** Whether both have the same bytes. Takes as long for any two keys. */
+  /** Compares in constant time. */
   equals(other: SecretKey | undefined): boolean {
     if (other === undefined) return false;
     let difference = 0;
@@ -74,7 +72,6 @@ export class SecretKey {
     return difference === 0;
   }
 
-  /** Whether all bytes are zero: the kernel's way to say "none". */
   isZero(): boolean {
     return this.#bytes.every((byte) => byte === 0);
   }
@@ -92,8 +89,8 @@ export class SecretKey {
   }
 }
 
-/** The key; undefined when there is none, or when it is all zero, which is how WireGuard says "none". */
-export function someKey(key: SecretKey | undefined): SecretKey | undefined {
+/** Maps the all-zero key, which WireGuard uses for "no key", to undefined. */
+export function nonZeroKey(key: SecretKey | undefined): SecretKey | undefined {
   return key?.isZero() === true ? undefined : key;
 }
 

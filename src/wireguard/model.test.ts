@@ -1,22 +1,23 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import fc from "fast-check";
-import { isEmptyDeviceChange, type PeerChange } from "./changes.ts";
 import {
   type DeviceConfig,
   type DeviceStatus,
   EMPTY_DEVICE,
+  isEmptyDeviceChange,
+  type PeerChange,
   type PeerConfig,
   type PeerStatus,
 } from "./device.ts";
 import { diffDevice } from "./diff.ts";
 import { sameEndpoint } from "./endpoint.ts";
 import { config, endpoint, key, NOW, peer, prefixes, secret, status } from "./fixtures.test-kit.ts";
-import { type PublicKey, someKey } from "./key.ts";
+import { nonZeroKey, type PublicKey } from "./key.ts";
 import { applyDeviceChange } from "./model.ts";
 
-describe("the model behaves as WireGuard does", () => {
-  it("a prefix leaves the peer it was on", () => {
+describe("applyDeviceChange", () => {
+  it("moves a prefix away from its previous peer", () => {
     const device = status([peer(1, ["10.0.0.0/24", "10.0.1.0/24"]), peer(2, [])]);
     const after = applyDeviceChange(device, {
       peers: [{ kind: "update", publicKey: key(2), allowedIPs: prefixes("10.0.1.0/24") }],
@@ -25,7 +26,7 @@ describe("the model behaves as WireGuard does", () => {
     assert.deepEqual(lists(device), [["10.0.0.0/24", "10.0.1.0/24"], []]);
   });
 
-  it("an update makes no peer, an add does, a remove of nothing is nothing", () => {
+  it("creates a peer on add but not on update, and ignores the removal of an unknown peer", () => {
     const publicKey = key(1);
     assert.deepEqual(
       applyDeviceChange(EMPTY_DEVICE, {
@@ -41,7 +42,7 @@ describe("the model behaves as WireGuard does", () => {
     assert.deepEqual(made?.allowedIPs, []);
   });
 
-  it("what is not named stays: session, counters, endpoint", () => {
+  it("keeps the session, counters and endpoint unless the change sets them", () => {
     const device = status([peer(1, ["10.0.0.0/24"], { endpoint: endpoint("192.0.2.1:1") }), peer(2, [])]);
     const after = applyDeviceChange(device, {
       listenPort: 4,
@@ -52,7 +53,7 @@ describe("the model behaves as WireGuard does", () => {
     assert.deepEqual(after.peers[1], device.peers[1]);
   });
 
-  it("a removed peer gives up its prefixes, and comes back without session", () => {
+  it("drops the prefixes and the session of a removed peer", () => {
     const device = status([peer(1, ["10.0.0.0/24"])]);
     const after = applyDeviceChange(device, {
       peers: [
@@ -64,41 +65,41 @@ describe("the model behaves as WireGuard does", () => {
     assert.equal(after.peers[0]?.latestHandshake, 0);
   });
 
-  it("private keys are clamped, a key of zeros is none", () => {
+  it("clamps private keys and treats the all-zero key as absent", () => {
     const after = applyDeviceChange(EMPTY_DEVICE, { privateKey: secret(7), peers: [] });
     assert.equal(after.privateKey?.equals(secret(7).clamped()), true);
     assert.equal(applyDeviceChange(after, { privateKey: secret(0), peers: [] }).privateKey, undefined);
   });
 });
 
-describe("any device, any wish: the change", () => {
-  it("ends in what is wanted, and a second change is empty", () => {
-    forAny(({ wanted, actual, previous }) => {
-      const after = applyDeviceChange(actual, diffDevice(wanted, actual, { now: NOW, previous }));
-      assertIs(after, wanted, actual);
-      for (const context of [{ now: NOW, previous }, { now: NOW, previous: wanted }, { now: NOW }]) {
-        assert.ok(isEmptyDeviceChange(diffDevice(wanted, after, context)));
+describe("the diff of arbitrary configurations", () => {
+  it("reaches the desired state, after which the diff is empty", () => {
+    forAny(({ desired, actual, previous }) => {
+      const after = applyDeviceChange(actual, diffDevice(desired, actual, { now: NOW, previous }));
+      assertConverged(after, desired, actual);
+      for (const context of [{ now: NOW, previous }, { now: NOW, previous: desired }, { now: NOW }]) {
+        assert.ok(isEmptyDeviceChange(diffDevice(desired, after, context)));
       }
     });
   });
 
-  it("names a peer at most once, and none that is what it shall be", () => {
-    forAny(({ wanted, actual, previous }) => {
-      const named = diffDevice(wanted, actual, { now: NOW, previous }).peers.map((p) => p.publicKey);
+  it("lists each peer at most once and omits unchanged peers", () => {
+    forAny(({ desired, actual, previous }) => {
+      const named = diffDevice(desired, actual, { now: NOW, previous }).peers.map((p) => p.publicKey);
       assert.equal(new Set(named).size, named.length);
-      for (const each of wanted.peers) {
+      for (const each of desired.peers) {
         const now = actual.peers.find((p) => p.publicKey === each.publicKey);
-        if (now !== undefined && isAlready(now, each)) assert.ok(!named.includes(each.publicKey));
+        if (now !== undefined && matches(now, each)) assert.ok(!named.includes(each.publicKey));
       }
     });
   });
 
-  it("never leaves a prefix that was held and is wanted without a peer, and gives it to none but its old and new one", () => {
-    forAny(({ wanted, actual, previous }) => {
+  it("keeps a moving prefix on its old or its new peer at every step", () => {
+    forAny(({ desired, actual, previous }) => {
       const before = ownersOf(actual.peers);
-      const goal = ownersOf(wanted.peers);
+      const goal = ownersOf(desired.peers);
       let device = actual;
-      for (const step of diffDevice(wanted, actual, { now: NOW, previous }).peers) {
+      for (const step of diffDevice(desired, actual, { now: NOW, previous }).peers) {
         device = applyDeviceChange(device, { peers: [step] });
         const owners = ownersOf(device.peers);
         for (const [text, owner] of before) {
@@ -111,20 +112,20 @@ describe("any device, any wish: the change", () => {
   });
 
   it("keeps the session of every peer that stays", () => {
-    forAny(({ wanted, actual, previous }) => {
-      const after = applyDeviceChange(actual, diffDevice(wanted, actual, { now: NOW, previous }));
-      for (const was of actual.peers) {
-        const is = after.peers.find((p) => p.publicKey === was.publicKey);
-        if (is === undefined) continue;
+    forAny(({ desired, actual, previous }) => {
+      const after = applyDeviceChange(actual, diffDevice(desired, actual, { now: NOW, previous }));
+      for (const earlier of actual.peers) {
+        const current = after.peers.find((p) => p.publicKey === earlier.publicKey);
+        if (current === undefined) continue;
         assert.deepEqual(
-          [is.latestHandshake, is.receivedBytes, is.sentBytes],
-          [was.latestHandshake, was.receivedBytes, was.sentBytes],
+          [current.latestHandshake, current.receivedBytes, current.sentBytes],
+          [earlier.latestHandshake, earlier.receivedBytes, earlier.sentBytes],
         );
       }
     });
   });
 
-  it("touches one peer when one peer's wish changes and no prefix moves", () => {
+  it("touches only the changed peer when no prefix moves", () => {
     forAny(({ actual }) => {
       const settled: DeviceConfig = { listenPort: actual.listenPort, peers: actual.peers };
       for (const [i, changed] of settled.peers.entries()) {
@@ -137,12 +138,12 @@ describe("any device, any wish: the change", () => {
 });
 
 interface Case {
-  readonly wanted: DeviceConfig;
+  readonly desired: DeviceConfig;
   readonly actual: DeviceStatus;
   readonly previous: DeviceConfig | undefined;
 }
 
-/** Few keys, prefixes and endpoints, so that peers meet, swap and steal all the time. */
+/** Draws from few keys, prefixes and endpoints, so that prefixes often move between peers. */
 function forAny(check: (given: Case) => void): void {
   const seen = fc.record({
     latestHandshake: fc.constantFrom(0, NOW - 5, NOW - 179, NOW - 180, NOW - 9999, NOW + 60, NOW + 9999),
@@ -150,9 +151,9 @@ function forAny(check: (given: Case) => void): void {
     sentBytes: fc.nat({ max: 9 }),
   });
   const anyCase = fc.record<Case>({
-    wanted: anyConfig(),
+    desired: anyConfig(),
     actual: fc.tuple(anyConfig(), fc.array(seen, { minLength: 6, maxLength: 6 })).map(([given, list]) => {
-      const read = { ...given, privateKey: someKey(given.privateKey)?.clamped() };
+      const read = { ...given, privateKey: nonZeroKey(given.privateKey)?.clamped() };
       return { ...read, peers: status(given.peers, list).peers };
     }),
     previous: fc.option(anyConfig(), { nil: undefined }),
@@ -172,7 +173,7 @@ function anyConfig(): fc.Arbitrary<DeviceConfig> {
     ),
     persistentKeepalive: fc.constantFrom(0, 10, 25),
   });
-  /** For each of eight prefixes the peer that has it; 0 and peers that are absent: nobody. */
+  // The peer number that owns each of eight prefixes. 0 or an absent peer leaves the prefix unassigned.
   const assignment = fc.array(fc.nat({ max: 6 }), { minLength: 8, maxLength: 8 });
   return fc
     .record({
@@ -191,27 +192,27 @@ function anyConfig(): fc.Arbitrary<DeviceConfig> {
     }));
 }
 
-function assertIs(after: DeviceStatus, wanted: DeviceConfig, before: DeviceStatus): void {
-  assert.deepEqual(after.peers.map((p) => p.publicKey).sort(), wanted.peers.map((p) => p.publicKey).sort());
-  assert.equal(after.listenPort, wanted.listenPort === 0 ? before.listenPort : wanted.listenPort);
-  const privateKey = (someKey(wanted.privateKey) ?? before.privateKey)?.clamped();
+function assertConverged(after: DeviceStatus, desired: DeviceConfig, before: DeviceStatus): void {
+  assert.deepEqual(after.peers.map((p) => p.publicKey).sort(), desired.peers.map((p) => p.publicKey).sort());
+  assert.equal(after.listenPort, desired.listenPort === 0 ? before.listenPort : desired.listenPort);
+  const privateKey = (nonZeroKey(desired.privateKey) ?? before.privateKey)?.clamped();
   assert.equal(after.privateKey?.revealText(), privateKey?.revealText());
-  for (const each of wanted.peers) {
-    const is = after.peers.find((p) => p.publicKey === each.publicKey);
-    const was = before.peers.find((p) => p.publicKey === each.publicKey);
-    assert.ok(is !== undefined);
-    assert.ok(isAlready({ ...is, endpoint: each.endpoint }, each));
-    const kept = was?.endpoint !== undefined && sameEndpoint(is.endpoint, was.endpoint);
-    assert.ok(kept || sameEndpoint(is.endpoint, each.endpoint));
+  for (const each of desired.peers) {
+    const current = after.peers.find((p) => p.publicKey === each.publicKey);
+    const earlier = before.peers.find((p) => p.publicKey === each.publicKey);
+    assert.ok(current !== undefined);
+    assert.ok(matches({ ...current, endpoint: each.endpoint }, each));
+    const kept = earlier?.endpoint !== undefined && sameEndpoint(current.endpoint, earlier.endpoint);
+    assert.ok(kept || sameEndpoint(current.endpoint, each.endpoint));
   }
 }
 
-function isAlready(is: PeerConfig, wanted: PeerConfig): boolean {
+function matches(actual: PeerConfig, desired: PeerConfig): boolean {
   return (
-    texts(is).join() === texts(wanted).join() &&
-    is.persistentKeepalive === wanted.persistentKeepalive &&
-    someKey(is.presharedKey)?.revealText() === someKey(wanted.presharedKey)?.revealText() &&
-    sameEndpoint(is.endpoint, wanted.endpoint)
+    texts(actual).join() === texts(desired).join() &&
+    actual.persistentKeepalive === desired.persistentKeepalive &&
+    nonZeroKey(actual.presharedKey)?.revealText() === nonZeroKey(desired.presharedKey)?.revealText() &&
+    sameEndpoint(actual.endpoint, desired.endpoint)
   );
 }
 

@@ -1,13 +1,12 @@
-/** WireGuard's own behaviour, as far as a configuration can tell: what a device is after a change. For in-memory devices and tests. */
+/** Simulates how WireGuard applies a change, for in-memory devices and tests. */
 import { comparePrefixes, type Prefix, uniquePrefixes } from "../ip/index.ts";
-import type { DeviceChange, PeerSetting } from "./changes.ts";
-import type { DeviceStatus, PeerStatus } from "./device.ts";
-import { type PublicKey, someKey } from "./key.ts";
+import type { DeviceChange, DeviceStatus, PeerSetting, PeerStatus } from "./device.ts";
+import { nonZeroKey, type PublicKey } from "./key.ts";
 
 /**
- * Applies a change, in its order, as the kernel and wireguard-go do: a prefix is on one peer only and leaves the one it was on, an
- * `update` makes no peer, what is not named keeps its session and counters, private keys are clamped, and a key of zeros is none.
- * Neither argument is changed. Peers stay in the order in which they were made; each list of allowed IPs is sorted.
+ * Applies a change in order, as the kernel and wireguard-go do, and returns the new state. Assigning a prefix
+ * removes it from its previous peer, `update` does not create a peer, sessions and counters survive updates,
+ * and private keys are clamped. Peers stay in creation order, and their allowed IPs are sorted.
  */
 export function applyDeviceChange(device: DeviceStatus, change: DeviceChange): DeviceStatus {
   const table = new CryptokeyTable(device.peers);
@@ -15,11 +14,11 @@ export function applyDeviceChange(device: DeviceStatus, change: DeviceChange): D
     if (peer.kind === "remove") table.remove(peer.publicKey);
     else table.set(peer);
   }
-  const privateKey = someKey(change.privateKey ?? device.privateKey)?.clamped();
+  const privateKey = nonZeroKey(change.privateKey ?? device.privateKey)?.clamped();
   return { privateKey, listenPort: change.listenPort ?? device.listenPort, peers: table.peers() };
 }
 
-/** Cryptokey routing (WireGuard white paper §2): peers, and for each prefix the one peer that has it. */
+/** Cryptokey routing (WireGuard white paper §2): each prefix belongs to one peer. */
 class CryptokeyTable {
   readonly #peers = new Map<PublicKey, PeerStatus>();
   readonly #lists = new Map<PublicKey, Map<string, Prefix>>();
@@ -48,11 +47,13 @@ class CryptokeyTable {
   set(setting: PeerSetting): void {
     const existing = this.#peers.get(setting.publicKey);
     if (existing === undefined && setting.kind === "update") return;
-    const before = existing ?? unknownPeer(setting.publicKey);
+    const before = existing ?? newPeer(setting.publicKey);
     this.#peers.set(setting.publicKey, {
       ...before,
       presharedKey:
-        setting.presharedKey === undefined ? before.presharedKey : someKey(setting.presharedKey ?? undefined),
+        setting.presharedKey === undefined
+          ? before.presharedKey
+          : nonZeroKey(setting.presharedKey ?? undefined),
       endpoint: setting.endpoint ?? before.endpoint,
       persistentKeepalive: setting.persistentKeepalive ?? before.persistentKeepalive,
     });
@@ -74,7 +75,7 @@ class CryptokeyTable {
   }
 }
 
-function unknownPeer(publicKey: PublicKey): PeerStatus {
+function newPeer(publicKey: PublicKey): PeerStatus {
   return {
     publicKey,
     allowedIPs: [],

@@ -1,40 +1,38 @@
-/** WireGuard's own text form (INI), as `wg setconf`, wg-quick and its apps read it, and as Kilo's `showconf` writes it. */
+/** Renders the INI format that `wg setconf`, wg-quick and the WireGuard apps read. */
 import type { InterfaceAddress } from "../ip/index.ts";
 import type { DeviceConfig, PeerConfig } from "./device.ts";
 import { type Endpoint, formatEndpoint } from "./endpoint.ts";
-import { type SecretKey, someKey } from "./key.ts";
+import { nonZeroKey, type SecretKey } from "./key.ts";
 
-/** A peer to write down. Unlike a device's, its endpoint may be a name, which is then written as it is. */
-export interface PeerText extends Omit<PeerConfig, "endpoint"> {
+/** Unlike a device's peer, a peer in a file may have a DNS name as its endpoint. */
+export interface /*@rename PeerText=ConfigFilePeer*/ PeerText extends Omit<PeerConfig, "endpoint"> {
   readonly endpoint?: Endpoint | undefined;
 }
 
-/** A configuration to write down; every `DeviceConfig` is one. */
-export interface ConfigText extends Omit<DeviceConfig, "peers"> {
+export interface /*@rename ConfigText=ConfigFile*/ ConfigText extends Omit<DeviceConfig, "peers"> {
   readonly peers: readonly PeerText[];
 }
 
 export interface RenderOptions {
   /** Write the `[Interface]` section. `kgctl showconf peer` has none. @default true */
   readonly interface?: boolean | undefined;
-  /** Write the private key, in clear. @default false: no line */
+  /** Write the private key. By default the line is omitted. */
   readonly revealPrivateKey?: boolean | undefined;
-  /** Write preshared keys, in clear. @default false: a comment says that there is one */
+  /** Write preshared keys. By default a comment takes their place. */
   readonly revealPresharedKeys?: boolean | undefined;
-  /** Lines that only wg-quick and WireGuard's apps understand; `wg setconf` refuses them. @default none */
-  readonly quick?: QuickText | undefined;
+  /** Settings that only wg-quick and the WireGuard apps understand. `wg setconf` rejects them. */
+  readonly quick?: WgQuickSettings | undefined;
 }
 
-/** What wg-quick sets up beside the device. */
-export interface QuickText {
+export interface WgQuickSettings {
   readonly addresses: readonly InterfaceAddress[];
-  /** Bytes. @default wg-quick's own choice */
+  /** Omit to let wg-quick choose. */
   readonly mtu?: number | undefined;
 }
 
 /**
- * The text of a configuration: kilo.md §10.2, "INI renderer". Sections are apart by one blank line, the text ends with a line break
- * (empty without any section), allowed IPs and peers stand in the order given, keepalive is always written, in seconds (report K-19).
+ * Matches the output of Kilo's `showconf`: a blank line between sections, peers and allowed IPs in the given
+ * order, and a keepalive line for every peer.
  */
 export function renderConfig(config: ConfigText, options: RenderOptions = {}): string {
   const sections = config.peers.map((peer) => peerLines(peer, options));
@@ -44,14 +42,14 @@ export function renderConfig(config: ConfigText, options: RenderOptions = {}): s
 
 function interfaceLines(config: ConfigText, options: RenderOptions): string[] {
   const lines = ["[Interface]"];
-  const privateKey = options.revealPrivateKey === true ? someKey(config.privateKey) : undefined;
+  const privateKey = options.revealPrivateKey === true ? nonZeroKey(config.privateKey) : undefined;
   if (privateKey !== undefined) lines.push(`PrivateKey = ${privateKey.revealText()}`);
   lines.push(`ListenPort = ${config.listenPort}`);
   if (options.quick !== undefined) lines.push(...quickLines(options.quick));
   return lines;
 }
 
-function quickLines(quick: QuickText): string[] {
+function quickLines(quick: WgQuickSettings): string[] {
   const lines: string[] = [];
   if (quick.addresses.length > 0) {
     lines.push(`Address = ${quick.addresses.map((address) => address.text).join(", ")}`);
@@ -67,7 +65,7 @@ function peerLines(peer: PeerText, options: RenderOptions): string[] {
   }
   if (peer.endpoint !== undefined) lines.push(`Endpoint = ${formatEndpoint(peer.endpoint)}`);
   lines.push(`PersistentKeepalive = ${peer.persistentKeepalive}`);
-  const presharedKey = someKey(peer.presharedKey);
+  const presharedKey = nonZeroKey(peer.presharedKey);
   if (presharedKey !== undefined) lines.push(presharedKeyLine(presharedKey, options));
   lines.push(`PublicKey = ${peer.publicKey}`);
   return lines;

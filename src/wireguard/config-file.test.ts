@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { parseInterfaceAddress } from "../ip/index.ts";
+import { type ConfigText, renderConfig } from "./config-file.ts";
 import { parseEndpoint } from "./endpoint.ts";
 import { config, endpoint, key, peer, secret } from "./fixtures.test-kit.ts";
-import { type ConfigText, renderConfig } from "./text.ts";
 
-describe("renderConfig writes Kilo's INI form (kilo.md §10.2)", () => {
-  it("showconf peer b of the fixture", () => {
+describe("renderConfig", () => {
+  it("writes only peer sections for `showconf peer`, in Kilo's format", () => {
     const shown = config(
       peer(1, ["10.2.1.0/24", "192.168.0.1/32", "10.4.0.1/32"], { endpoint: endpoint("10.1.0.1:51820") }),
       peer(
@@ -15,7 +15,7 @@ describe("renderConfig writes Kilo's INI form (kilo.md §10.2)", () => {
         { endpoint: endpoint("10.1.0.2:51820") },
       ),
       peer(4, ["10.2.4.0/24", "10.4.0.3/32"], { endpoint: endpoint("10.1.0.4:51820") }),
-      // Kilo writes 10.5.0.1/24 and 10.5.0.2/24, with host bits; a prefix here has none (S-02).
+      // Kilo keeps host bits here (10.5.0.1/24), but our prefixes are canonical.
       peer(5, ["10.5.0.1/24"]),
     );
     assert.equal(
@@ -46,7 +46,7 @@ PublicKey = ${key(5)}
     );
   });
 
-  it("showconf node: an interface with the port and no private key", () => {
+  it("writes the port but not the private key for `showconf node`", () => {
     assert.equal(
       renderConfig({ ...config(peer(1, [])), privateKey: secret(9) }),
       `[Interface]
@@ -59,7 +59,7 @@ PublicKey = ${key(1)}
     );
   });
 
-  it("everything at once, for wg setconf", () => {
+  it("writes every field for `wg setconf`", () => {
     const full: ConfigText = {
       privateKey: secret(9),
       listenPort: 51821,
@@ -87,23 +87,23 @@ PublicKey = ${key(1)}
     );
   });
 
-  it("no section, no text; an interface alone is one section", () => {
+  it("handles a configuration without peers", () => {
     assert.equal(renderConfig(config(), { interface: false }), "");
     assert.equal(renderConfig(config()), "[Interface]\nListenPort = 51820\n");
   });
 
-  it("a name is written as it is", () => {
+  it("writes a DNS name unresolved", () => {
     const named = { ...peer(1, []), endpoint: parseEndpoint("home.example:51820") };
     assert.match(renderConfig({ listenPort: 1, peers: [named] }), /^Endpoint = home\.example:51820$/m);
   });
 });
 
-it("Peer keepalive taken as nanoseconds, so always 0 (K-19)", () => {
+it("the keepalive interval is written in seconds", () => {
   const shown = renderConfig(config(peer(1, [], { persistentKeepalive: 10 })), { interface: false });
   assert.match(shown, /^PersistentKeepalive = 10$/m);
 });
 
-it("secrets are hidden unless asked for by name", () => {
+it("each kind of secret is hidden unless it is requested", () => {
   const secrets: ConfigText = {
     privateKey: secret(9),
     listenPort: 1,
@@ -116,7 +116,7 @@ it("secrets are hidden unless asked for by name", () => {
   assert.ok(half.includes(secret(9).revealText()) && !half.includes(secret(3).revealText()));
 });
 
-it("keys of zeros are not written", () => {
+it("all-zero keys are omitted", () => {
   const zeros: ConfigText = {
     privateKey: secret(0),
     listenPort: 1,
@@ -126,7 +126,7 @@ it("keys of zeros are not written", () => {
   assert.doesNotMatch(text, /PrivateKey|PresharedKey/);
 });
 
-it("lines of wg-quick stand in the interface", () => {
+it("wg-quick settings go in the interface section", () => {
   const addresses = ["10.5.0.1/32", "fd00::1/128"].flatMap((text) => parseInterfaceAddress(text) ?? []);
   assert.equal(
     renderConfig(config(), { quick: { addresses, mtu: 1420 } }),
