@@ -62,7 +62,7 @@ export class Agent {
     this.#nodeWatch = new NodeWatch({
       nodes: parts.nodes,
       hostname: options.hostname,
-      onNews: (reason) => this.#loop.trigger(reason),
+      onChange: () => this.#loop.trigger("node"),
     });
     this.#deviceWatch = new DeviceWatch({ parts, onLearned: () => this.#loop.trigger("endpoint learned") });
   }
@@ -91,7 +91,7 @@ export class Agent {
 
   /** A Node came, changed or went. */
   nodeChanged(change: Change<NodeObject>): void {
-    this.#nodeWatch.changed(change);
+    this.#nodeWatch.handle(change);
   }
 
   /** Something else outside changed: a Peer, the list, a name. */
@@ -130,7 +130,7 @@ export class Agent {
     if (seen === undefined) return this.#noOwnNode();
     this.health.ok("node");
     this.#publisher.resume(lastSeenOf(seen));
-    const { heardAt, judgedAt, gap, checkIns } = this.#nodeWatch.look();
+    const heardAt = nodes.heardAt ?? Date.now();
     const isFit = this.#fitness.isFit(Date.now());
     const version = isFit ? this.#parts.version : versionWithoutTunnel(this.#parts.version);
     const result = await this.#reconciler.pass(
@@ -138,10 +138,7 @@ export class Agent {
         version,
         ownNode: this.#publisher.overlay(seen, heardAt),
         heardAt: Math.floor(heardAt / 1000),
-        judgedAt,
-        gap,
-        checkIns,
-        found: (host) => this.#nodeWatch.found(host),
+        liveness: (host) => this.#nodeWatch.liveness(host),
       },
       signal,
     );

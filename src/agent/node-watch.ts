@@ -1,59 +1,41 @@
-/**
- * What is heard of the nodes: which news call for a pass, and how fresh the picture is. In a large mesh nearly everything that is heard is
- * a check-in, which changes nothing; and nobody tells when one does not come, so that is looked for.
- */
+/** Feeds Node events to the liveness tracker, and decides which of them need a reconcile. */
+import { AgentLivenessTracker, type CheckInTiming, type Liveness, type WatchState } from "../health/index.ts";
+import { parsePrefix } from "../ip/index.ts";
 import type { Change } from "../kube/index.ts";
 import {
-  type CheckIns,
-  type FreshnessView,
+  AGENT_ANNOTATION,
+  ANNOTATIONS,
+  annotationsOf,
+  checkInTiming,
   type HostState,
-  judgedAt,
+  hasOurAgent,
   lastSeenOf,
-  type Mode,
   meshMode,
   type NodeObject,
+  saysNoTunnel,
   serverTurn,
-  type WatchGap,
 } from "../mesh/index.ts";
-import { countFresh, isCheckIn } from "./check-ins.ts";
-import { Freshness } from "./freshness.ts";
 import type { AgentParts } from "./parts.ts";
-import { standingNodes } from "./standing.ts";
 
-/** A node counts as gone after 60 s without check-in; this much later a pass notices it at the latest. A look costs microseconds. */
-const LOOK_MS = 2_000;
-
-/** How fresh the picture is, in a pass. */
-export interface Heard {
-  /** When the API server was last heard, in Unix milliseconds. */
-  readonly heardAt: number;
-  /** When freshness is judged, in Unix seconds (see `judgedAt`). */
-  readonly judgedAt: number;
-  readonly gap: WatchGap | undefined;
-  /** Grows and changes with what is heard after. */
-  readonly checkIns: CheckIns;
-}
+/** A missing check-in produces no event, so it is polled for. This bounds the delay in noticing it. */
+const POLL_MS = 2_000;
 
 export interface NodeWatchOptions {
   readonly nodes: AgentParts["nodes"];
-  /** Of the own Node. */
   readonly hostname: string;
-  /** Something calls for a pass. */
-  readonly onNews: (reason: string) => void;
+  /** Requests a reconcile. */
+  readonly onChange: () => void;
 }
 
 export class NodeWatch {
   readonly #options: NodeWatchOptions;
-  readonly #freshness = new Freshness();
-  /** When each node was heard to check in, in Unix seconds of this host's clock (report S-13). */
-  readonly #checkIns = new Map<string, number>();
-  /** Found before each pass; a change of it calls for one. */
-  #mode: Mode = "kilo";
-  /** Nodes that were alive at the last look. */
-  #fresh = 0;
-  /** Which way to the API server has its turn (see `serverTurn`). */
-  #turn = 0;
-  #hasFound = false;
+  readonly #tracker = new AgentLivenessTracker();
+  /** As of the last reconcile. An event that can change it triggers the next one. */
+  #timing: CheckInTiming = "timestamp";
+  #aliveCount = 0;
+  /** Which route to the API server is being tried. */
+  #routeAttempt = 0;
+  #hasAdopted = false;
   #timer: NodeJS.Timeout | undefined;
 
   constructor(options: NodeWatchOptions) {
@@ -61,80 +43,96 @@ export class NodeWatch {
   }
 
   start(): void {
-    this.#timer ??= setInterval(() => this.#lookForSilence(), LOOK_MS);
+    this.#timer ??= setInterval(() => this.#poll(), POLL_MS);
   }
 
   stop(): void {
     clearInterval(this.#timer);
   }
 
-  /** A Node came, changed or went. */
-  changed(change: Change<NodeObject>): void {
-    const view = this.#view;
-    this.#freshness.hear(view.at);
-    if (!isCheckIn(change, view)) this.#options.onNews(`node ${change.name}`);
-    this.#noteCheckIn(change);
-  }
-
-  /** Looks before a pass. */
-  look(): Heard {
-    this.#mode = meshMode([...this.#options.nodes.items().values()]);
-    this.#fresh = this.#countFresh();
-    const { at } = this.#view;
-    const gap = this.#freshness.look(at, this.#ownLastSeen);
-    return { heardAt: this.#heardAt, judgedAt: at, gap, checkIns: this.#checkIns };
-  }
-
-  /**
-   * What the first pass finds on the host. Whoever stands there counts as heard just now: the predecessor of this agent heard it, and by
-   * clocks alone all nodes whose clock is a minute behind would be dropped at each restart (report S-13). One that is dead stays 60 s longer.
-   */
-  found(host: HostState): void {
-    if (this.#hasFound) return;
-    this.#hasFound = true;
-    const at = seconds(this.#heardAt);
-    for (const name of standingNodes(host, this.#options.nodes.items().values())) {
-      if (!this.#checkIns.has(name)) this.#checkIns.set(name, at);
+  /** In a large mesh nearly every event is the check-in of a live node, which must not cost a reconcile. */
+  handle(change: Change<NodeObject>): void {
+    const state = this.#watchState();
+    this.#tracker.recordContact(state);
+    const isRoutine =
+      change.kind === "changed" &&
+      this.#isAlive(change.previous, this.#tracker.peek(state)) &&
+      differsOnlyInCheckIn(change.previous, change.object);
+    if (!isRoutine) this.#options.onChange();
+    if (change.kind === "removed") this.#tracker.forget(change.name);
+    if (change.kind === "changed" && lastSeenOf(change.previous) !== lastSeenOf(change.object)) {
+      this.#tracker.recordCheckIn(change.name, state.now);
     }
-    this.#fresh = this.#countFresh();
   }
 
-  #noteCheckIn(change: Change<NodeObject>): void {
-    if (change.kind === "removed") this.#checkIns.delete(change.name);
-    if (change.kind !== "changed" || lastSeenOf(change.previous) === lastSeenOf(change.object)) return;
-    this.#checkIns.set(change.name, seconds(Date.now()));
+  /** The liveness for one reconcile. The first call adopts the nodes that are configured on the host. */
+  liveness(host: HostState): Liveness {
+    const nodes = [...this.#options.nodes.items().values()];
+    const state = this.#watchState();
+    if (!this.#hasAdopted)
+      this.#tracker.adopt(nodes.map(identityOf), configurationOf(host), state.lastContact);
+    this.#hasAdopted = true;
+    this.#timing = checkInTiming(meshMode(nodes));
+    this.#aliveCount = this.#countAlive(state);
+    return this.#tracker.evaluate(state);
   }
 
-  #lookForSilence(): void {
-    const fresh = this.#countFresh();
-    if (fresh < this.#fresh) this.#options.onNews("a node is silent");
-    this.#fresh = fresh;
-    const turn = serverTurn(seconds(Date.now() - this.#heardAt));
-    if (turn !== this.#turn) this.#options.onNews("another way to the API server");
-    this.#turn = turn;
+  #poll(): void {
+    const state = this.#watchState();
+    const aliveCount = this.#countAlive(state);
+    const routeAttempt = serverTurn(state.now - state.lastContact);
+    if (aliveCount < this.#aliveCount || routeAttempt !== this.#routeAttempt) this.#options.onChange();
+    this.#aliveCount = aliveCount;
+    this.#routeAttempt = routeAttempt;
   }
 
-  #countFresh(): number {
-    return countFresh(this.#options.nodes.items().values(), this.#view);
+  #countAlive(state: WatchState): number {
+    const liveness = this.#tracker.peek(state);
+    let count = 0;
+    for (const node of this.#options.nodes.items().values()) if (this.#isAlive(node, liveness)) count += 1;
+    return count;
   }
 
-  /** As the plan sees it: in a mixed mesh clocks are compared. */
-  get #view(): FreshnessView {
-    const checkIns = this.#mode === "kilomesh" ? this.#checkIns : undefined;
-    const heardAt = seconds(this.#heardAt);
-    return { at: judgedAt(heardAt, this.#ownLastSeen), heardAt, checkIns };
+  #isAlive(node: NodeObject, liveness: Liveness): boolean {
+    return liveness.isAlive({ name: node.metadata.name, lastSeen: lastSeenOf(node) }, this.#timing);
   }
 
-  /** The own check-in as the API server has it, in Unix seconds; 0 for none. */
-  get #ownLastSeen(): number {
-    return lastSeenOf(this.#options.nodes.items().get(this.#options.hostname));
-  }
-
-  get #heardAt(): number {
-    return this.#options.nodes.heardAt ?? Date.now();
+  #watchState(): WatchState {
+    const { nodes, hostname } = this.#options;
+    const now = Date.now();
+    return {
+      now: Math.floor(now / 1000),
+      lastContact: Math.floor((nodes.heardAt ?? now) / 1000),
+      localLastSeen: lastSeenOf(nodes.items().get(hostname)),
+    };
   }
 }
 
-function seconds(milliseconds: number): number {
-  return Math.floor(milliseconds / 1000);
+function differsOnlyInCheckIn(a: NodeObject, b: NodeObject): boolean {
+  const isSameAgent = hasOurAgent(a) === hasOurAgent(b) && saysNoTunnel(a) === saysNoTunnel(b);
+  return isSameAgent && jsonWithoutCheckIn(a) === jsonWithoutCheckIn(b);
+}
+
+function jsonWithoutCheckIn(node: NodeObject): string {
+  const annotations = { ...node.metadata.annotations };
+  delete annotations[ANNOTATIONS.lastSeen];
+  delete annotations[AGENT_ANNOTATION];
+  return JSON.stringify({ ...node, metadata: { ...node.metadata, annotations } });
+}
+
+function identityOf(node: NodeObject) {
+  return {
+    name: node.metadata.name,
+    lastSeen: lastSeenOf(node),
+    publicKey: annotationsOf(node)[ANNOTATIONS.key]?.trim() || undefined,
+    podCIDR: parsePrefix(node.spec?.podCIDR ?? node.spec?.podCIDRs?.[0] ?? "")?.text,
+  };
+}
+
+function configurationOf({ mesh, routes }: HostState) {
+  const unicast = routes.filter(({ kind }) => kind === "unicast");
+  return {
+    peerKeys: new Set(mesh?.device.peers.map(({ publicKey }) => publicKey)),
+    routedPrefixes: new Set(unicast.map(({ destination }) => destination.text)),
+  };
 }

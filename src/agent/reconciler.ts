@@ -2,6 +2,7 @@
  * One pass: what the cluster says and what the host has become a plan, the plan becomes the fewest changes, and these are applied.
  * Everything is looked at anew in each pass, so a pass that was lost, or that failed half-way, needs no memory to be made good.
  */
+import type { Liveness } from "../health/index.ts";
 import { type Address, networkOf } from "../ip/index.ts";
 import { type ApplyFailure, type HostFacts, isPortTaken } from "../linux/index.ts";
 import {
@@ -58,11 +59,7 @@ export interface View {
   readonly version: string;
   /** Unix seconds at which the API server was last heard. */
   readonly heardAt: number;
-  readonly judgedAt: PlanInput["judgedAt"];
-  readonly gap: PlanInput["gap"];
-  readonly checkIns: PlanInput["checkIns"];
-  /** Is told what the host has, before the plan is made. */
-  readonly found: (host: HostState) => void;
+  readonly liveness: (host: HostState) => Liveness;
 }
 
 /** The host, and what was made of it. */
@@ -99,16 +96,19 @@ export class Reconciler {
     host.setPrivateLink(discovered.privateLink);
     const actual = await host.read();
     this.#refuseOthersLink(deviceOf(actual));
-    view.found(actual);
+    const liveness = view.liveness(actual);
     this.#learned.saw(deviceOf(actual), now);
     if (serverTurn(now - view.heardAt) === 0)
       this.#heardPastMesh = serverRoutes(actual, this.#parts.apiServer()).length === 0;
-    const { plan, patch } = planAgent(this.#input(view, { ...facts, discovered }, deviceOf(actual), now), {
-      publicKey: this.#parts.publicKey,
-      version: view.version,
-      discovered,
-      heardPastMesh: this.#heardPastMesh,
-    });
+    const { plan, patch } = planAgent(
+      this.#input(view, { ...facts, discovered }, deviceOf(actual), liveness, now),
+      {
+        publicKey: this.#parts.publicKey,
+        version: view.version,
+        discovered,
+        heardPastMesh: this.#heardPastMesh,
+      },
+    );
     this.#learned.heardByOthers(plan.topology.heardByOthers, now);
     if (plan.state.mesh !== undefined) this.#learned.retain(plan.state.mesh.device, now);
     const difference = diffHost(plan.state, actual, { now, previous: this.#applied });
@@ -166,7 +166,13 @@ export class Reconciler {
     return lost;
   }
 
-  #input(view: View, facts: Surroundings, device: DeviceStatus | undefined, now: number): PlanInput {
+  #input(
+    view: View,
+    facts: Surroundings,
+    device: DeviceStatus | undefined,
+    liveness: Liveness,
+    now: number,
+  ): PlanInput {
     const { nodes, peers, publicKey, privateKey, resolve } = this.#parts;
     const { hostname } = this.#options;
     const foreign = facts.links.filter(
@@ -194,10 +200,8 @@ export class Reconciler {
         family: facts.defaultRoute?.family,
         apiServer: this.#parts.apiServer(),
       },
-      gap: view.gap,
-      checkIns: view.checkIns,
+      liveness,
       heardAt: view.heardAt,
-      judgedAt: view.judgedAt,
       resolve,
     };
   }

@@ -20,7 +20,7 @@ export * from "./facts/acceptance.ts";
 export * from "./facts/annotation-meanings.ts";
 export { ANNOTATIONS, annotationsOf, lastSeenOf, saysNone } from "./facts/annotations.ts";
 export * from "./facts/discover-addresses.ts";
-export { checkedInAt, FRESH_SECONDS, type FreshnessView, judgedAt } from "./facts/freshness.ts";
+export { FRESH_SECONDS } from "./facts/freshness.ts";
 export * from "./facts/mode.ts";
 export * from "./facts/node.ts";
 export * from "./facts/own-addresses.ts";

@@ -1,4 +1,5 @@
 /** What must be the same on every agent of a mesh (kilo.md §0, item 10), and what is this host's own. */
+import type { Liveness } from "../health/index.ts";
 import type { Address, Family, Prefix } from "../ip/index.ts";
 import type { PublicKey, SecretKey, SocketEndpoint } from "../wireguard/index.ts";
 import type { Acceptance } from "./facts/acceptance.ts";
@@ -72,21 +73,6 @@ export interface LearnedEndpoint {
   readonly toldSince?: number | undefined;
 }
 
-/**
- * How fresh our own view is (design, "Freshness"). Nodes that were fresh at `gapStart`, when the API server was last heard or the own
- * agent last ran, have until 60 s after `listedAt`, the list after it, to check in again. Both in Unix seconds.
- */
-export interface WatchGap {
-  readonly gapStart: number;
-  readonly listedAt: number;
-}
-
-/**
- * What the own watch heard: by node name, when its `last-seen` was last heard to change, in Unix seconds of this host's clock. Not when it
- * was first listed: that says nothing of the present.
- */
-export type CheckIns = Pick<ReadonlyMap<string, number>, "get">;
-
 export interface PlanInput {
   readonly hostname: string;
   /** Unix seconds. */
@@ -99,19 +85,10 @@ export interface PlanInput {
   readonly accepts?: Acceptance | undefined;
   readonly options: MeshOptions;
   readonly own: OwnHost;
-  readonly gap?: WatchGap | undefined;
-  /** Unix seconds at which our own watch of nodes last heard the API server. @default now */
+  /** Which nodes are alive. @default each node's `last-seen` is compared with `now` */
+  readonly liveness?: Liveness | undefined;
+  /** When the API server last responded, in Unix seconds. Only selects the route to it. @default now */
   readonly heardAt?: number | undefined;
-  /**
-   * Unix seconds at which freshness is judged (see the function of that name): while nothing is heard or nobody can check in, nobody becomes
-   * stale, and nobody who was stale comes back. @default heardAt
-   */
-  readonly judgedAt?: number | undefined;
-  /**
-   * When all agents are ours a node is fresh by when it was heard to check in, so that a wrong clock empties nobody's mesh (report S-13).
-   * Kilo's agents compare clocks, and a mixed mesh does too. @default nothing was heard, clocks are compared
-   */
-  readonly checkIns?: CheckIns | undefined;
   readonly resolve: Resolve;
 }
 

@@ -1,8 +1,8 @@
 /** S-13: wrong clocks, this host's and others'. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import { evaluateLiveness, type Observations } from "../../health/index.ts";
 import { f3, NOW, type NodeSketch, planInput } from "../fixtures.test-kit.ts";
-import type { PlanInput } from "../options.ts";
 import { readMesh } from "./mesh.ts";
 
 const HOUR = 3600;
@@ -17,8 +17,8 @@ function seen(
     a2: { lastSeen: lastSeen.a2, kilo: kilo ?? false },
     b1: { lastSeen: lastSeen.b1 },
   };
-  const checkIns = heard && new Map(Object.entries(heard));
-  const facts = readMesh(planInput("a1", { nodes: f3(overrides), now, checkIns, ...input }));
+  const liveness = evaluateLiveness({ now, receivedAt: heard && new Map(Object.entries(heard)), ...input });
+  const facts = readMesh(planInput("a1", { nodes: f3(overrides), now, liveness }));
   return {
     alive: facts.readyNodes.map(({ name }) => name),
     problems: facts.problems.map(({ object, reason, message }) => {
@@ -27,7 +27,7 @@ function seen(
   };
 }
 
-type Sketch = Partial<Pick<PlanInput, "now" | "heardAt" | "gap">> & {
+type Sketch = Partial<Pick<Observations, "now" | "lastContact" | "outage">> & {
   readonly heard?: Readonly<Record<string, number>>;
   readonly kilo?: boolean;
 };
@@ -48,9 +48,9 @@ describe("S-13: this host's clock is an hour ahead", () => {
   });
 
   it("while the API server is away everybody stays", () => {
-    const away = { heard: { a2: NOW - 20, b1: NOW - 5 }, now: NOW + HOUR, heardAt: NOW };
+    const away = { heard: { a2: NOW - 20, b1: NOW - 5 }, now: NOW + HOUR, lastContact: NOW };
     assert.deepEqual(seen(others, away).alive, ["a1", "a2", "b1"]);
-    const back = { ...away, heardAt: NOW + HOUR, gap: { gapStart: NOW, listedAt: NOW + HOUR } };
+    const back = { ...away, lastContact: NOW + HOUR, outage: { start: NOW, end: NOW + HOUR } };
     assert.deepEqual(seen(others, back).alive, ["a1", "a2", "b1"]);
   });
 
@@ -104,8 +104,8 @@ describe("S-13: another node's clock is wrong", () => {
   });
 
   it("what is listed after a gap may have been written long before", () => {
-    const gap = { gapStart: NOW - 300, listedAt: NOW };
-    const { problems } = seen({ a2: NOW - 200, b1: NOW - 100 }, { heard: { a2: NOW, b1: NOW }, gap });
+    const outage = { start: NOW - 300, end: NOW };
+    const { problems } = seen({ a2: NOW - 200, b1: NOW - 100 }, { heard: { a2: NOW, b1: NOW }, outage });
     assert.deepEqual(problems, []);
   });
 

@@ -1,20 +1,13 @@
 /** All objects read: who takes part, who does not, and why. */
+import { evaluateLiveness, findClockSkew } from "../../health/index.ts";
 import type { NodeObject } from "../objects.ts";
 import type { PlanInput } from "../options.ts";
 import { nodeProblem, type Problem } from "../problems.ts";
-import { clockProblems } from "./clocks.ts";
-import type { FreshnessView } from "./freshness.ts";
-import { type Mode, meshMode } from "./mode.ts";
+import { clockProblem } from "./clocks.ts";
+import { checkInTiming, type Mode, meshMode } from "./mode.ts";
 import { type NodeContext, type NodeFacts, nodeFacts } from "./node.ts";
 import { type PeerFacts, peerFacts } from "./peer.ts";
-import {
-  isReadyNode,
-  isReadyPeer,
-  type ReadyNode,
-  type ReadyPeer,
-  whyNotReady,
-  whyPeerNotReady,
-} from "./readiness.ts";
+import { isReadyPeer, type ReadyNode, type ReadyPeer, whyNotReady, whyPeerNotReady } from "./readiness.ts";
 
 export interface MeshFacts {
   readonly mode: Mode;
@@ -33,21 +26,23 @@ export interface MeshFacts {
 export function readMesh(input: PlanInput): MeshFacts {
   const mode = meshMode(input.nodes);
   const context = { mode, topologyLabel: input.options.topologyLabel };
-  const view = freshnessView(input, mode);
+  const liveness = input.liveness ?? evaluateLiveness({ now: input.now });
+  const timing = checkInTiming(mode);
   const nodes = input.nodes.map((object) => readOnce(object, context));
   const peers = input.peers.map((object) => peerFacts(object, input.accepts));
 
   const allNodes = nodes.map(({ facts }) => facts);
   const allPeers = peers.map(({ facts }) => facts);
-  const ready = allNodes.filter((node) => isReadyNode(node, view));
+  const exclusions = allNodes.map((node) => whyNotReady(node, liveness.isAlive(node, timing)));
+  const ready = allNodes.filter((_node, index): _node is ReadyNode => exclusions[index] === undefined);
   const readyNodes = ready.filter(
     (node) => node.name === input.hostname || !announcesLocationInCross(node, mode, input),
   );
   const problems = [
     ...[...nodes, ...peers].flatMap((read) => read.problems),
-    ...allNodes.map((node) => whyNotReady(node, view)),
+    ...exclusions,
     ...allPeers.map(whyPeerNotReady),
-    ...clockProblems(allNodes, input),
+    ...findClockSkew(allNodes, input.hostname, liveness).map((skew) => clockProblem(skew, input.hostname)),
     ...ready.map((node) => granularityProblem(node, mode, input)),
   ];
   return {
@@ -73,13 +68,6 @@ function readOnce(node: NodeObject, context: NodeContext): ReadNode {
   const read = { ...nodeFacts(node, context), context };
   readNodes.set(node, read);
   return read;
-}
-
-function freshnessView(input: PlanInput, mode: Mode): FreshnessView {
-  const { now, gap, checkIns } = input;
-  const heardAt = Math.min(now, input.heardAt ?? now);
-  const at = Math.min(heardAt, input.judgedAt ?? heardAt);
-  return { at, heardAt, gap, checkIns: mode === "kilomesh" ? checkIns : undefined };
 }
 
 /** Its segments are numbered otherwise, so no tunnel to it could work. Kilo's fork does not look at announcements. */

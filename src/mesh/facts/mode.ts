@@ -1,4 +1,5 @@
 /** Whose mesh it is: Kilo's rules hold while a single agent of Kilo's may take part (design, "Whose mesh"). */
+import type { CheckInTiming } from "../../health/index.ts";
 import { AGENT_ANNOTATION } from "../names.ts";
 import type { NodeObject } from "../objects.ts";
 import { ANNOTATIONS, annotationsOf } from "./annotations.ts";
@@ -9,6 +10,11 @@ export type Mode = "kilo" | "kilomesh";
 /** Decided over all nodes that carry a key, ready or not. A mesh without any node is ours. */
 export function meshMode(nodes: readonly NodeObject[]): Mode {
   return nodes.filter(carriesKey).every(hasOurAgent) ? "kilomesh" : "kilo";
+}
+
+/** Kilo's agents compare `last-seen` with their own clock, and all agents must agree on who is a member. */
+export function checkInTiming(mode: Mode): CheckInTiming {
+  return mode === "kilomesh" ? "receipt" : "timestamp";
 }
 
 /**

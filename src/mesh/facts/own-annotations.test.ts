@@ -1,6 +1,7 @@
 /** What an agent writes to its Node, and when it writes nothing. */
 import assert from "node:assert/strict";
 import test from "node:test";
+import { evaluateLiveness } from "../../health/index.ts";
 import { parseInterfaceAddress } from "../../ip/index.ts";
 import {
   address,
@@ -119,14 +120,16 @@ test("K-07: a node that says it has no endpoint announces none; in a mixed mesh 
 
 test("the API server away for an hour: nobody becomes stale, and nothing is written but the own check-in", () => {
   const nodes = f3({ a2: { lastSeen: NOW - 20 }, b1: { lastSeen: NOW - 10 } });
-  const { plan } = planAgent(planInput("a1", { nodes, now: NOW + 3600, heardAt: NOW }), A1);
+  const liveness = evaluateLiveness({ now: NOW + 3600, lastContact: NOW });
+  const { plan } = planAgent(planInput("a1", { nodes, now: NOW + 3600, heardAt: NOW, liveness }), A1);
   assert.deepEqual(plan.counts, { nodes: 3, peers: 0 });
 });
 
 test("check-ins refused for an hour: the own host stays part of its own plan", () => {
   const nodes = f3({ a1: { lastSeen: NOW - 3600 } });
-  for (const checkIns of [undefined, new Map([["a1", NOW - 3600]])]) {
-    const { plan } = planAgent(planInput("a1", { nodes, checkIns }), A1);
+  for (const receivedAt of [undefined, new Map([["a1", NOW - 3600]])]) {
+    const liveness = evaluateLiveness({ now: NOW, receivedAt });
+    const { plan } = planAgent(planInput("a1", { nodes, liveness }), A1);
     assert.equal(plan.ready, true);
     assert.deepEqual(plan.counts, { nodes: 3, peers: 0 });
   }

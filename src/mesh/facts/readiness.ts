@@ -1,7 +1,7 @@
 /** Which nodes and Peers take part, and why the others do not (kilo.md §2.4). */
+import { evaluateLiveness, STALE_AFTER_SECONDS } from "../../health/index.ts";
 import { nodeProblem, type Problem, peerProblem } from "../problems.ts";
 import { ANNOTATIONS } from "./annotations.ts";
-import { checkedInAt, FRESH_SECONDS, type FreshnessView, isFresh } from "./freshness.ts";
 import type { NodeFacts } from "./node.ts";
 import type { PeerFacts } from "./peer.ts";
 
@@ -11,7 +11,7 @@ export type ReadyNode = NodeFacts & { readonly publicKey: NonNullable<NodeFacts[
 export type ReadyPeer = PeerFacts & { readonly publicKey: NonNullable<PeerFacts["publicKey"]> };
 
 /** The first reason for which a node takes no part; undefined when it does. The message says which field it hangs on (report K-97). */
-export function whyNotReady(node: NodeFacts, view: FreshnessView): Problem | undefined {
+export function whyNotReady(node: NodeFacts, isAlive: boolean): Problem | undefined {
   const { name } = node;
   if (node.publicKey === undefined) {
     return nodeProblem(
@@ -30,21 +30,21 @@ export function whyNotReady(node: NodeFacts, view: FreshnessView): Problem | und
       `no usable endpoint in annotation ${ANNOTATIONS.endpoint}`,
     );
   }
-  if (!isFresh(checkedInAt(node, view), view)) {
+  if (!isAlive) {
     // Moments, not ages: a problem that lasts keeps its words.
     const when = node.lastSeen === 0 ? "never" : timeText(node.lastSeen);
     return nodeProblem(
       name,
       "node-stale",
-      `last check-in (${ANNOTATIONS.lastSeen}): ${when}; the limit is ${FRESH_SECONDS} s`,
+      `last check-in (${ANNOTATIONS.lastSeen}): ${when}; the limit is ${STALE_AFTER_SECONDS} s`,
     );
   }
   return undefined;
 }
 
-/** Whether a node takes part. */
-export function isReadyNode(node: NodeFacts, view: FreshnessView): node is ReadyNode {
-  return whyNotReady(node, view) === undefined;
+/** Whether a node takes part, judged by its `last-seen` at the given Unix time. */
+export function isReadyNode(node: NodeFacts, { at }: { readonly at: number }): node is ReadyNode {
+  return whyNotReady(node, evaluateLiveness({ now: at }).isAlive(node, "timestamp")) === undefined;
 }
 
 /** The first reason for which a Peer takes no part; undefined when it does. */

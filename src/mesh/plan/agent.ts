@@ -1,5 +1,6 @@
 /** One look of an agent at the world: its host's plan, and what its own Node has to say. */
 
+import type { Liveness } from "../../health/index.ts";
 import { type InterfaceAddress, parseInterfaceAddress } from "../../ip/index.ts";
 import type { PublicKey } from "../../wireguard/index.ts";
 import { ANNOTATIONS, annotationsOf } from "../facts/annotations.ts";
@@ -15,7 +16,7 @@ import {
   withAnnotations,
 } from "../facts/own-annotations.ts";
 import type { NodeObject } from "../objects.ts";
-import type { CheckIns, PlanInput } from "../options.ts";
+import type { PlanInput } from "../options.ts";
 import { type Plan, planHost } from "./plan.ts";
 import { goesPastMesh } from "./server-way.ts";
 
@@ -53,7 +54,7 @@ export function planAgent(input: PlanInput, self: AgentSelf): AgentPlan {
   const way = { publicKey, internalIP: announced.internalIP, heardPastMesh };
   const plan = planHost({
     ...input,
-    checkIns: input.checkIns && withOwn(input.checkIns, input),
+    liveness: input.liveness && withNodeAlive(input.liveness, input.hostname),
     nodes: replaced(input.nodes, withAnnotations(own, overlay)),
     own: { ...input.own, serverPastMesh: goesPastMesh(own, way, input) },
   });
@@ -81,8 +82,8 @@ function announcement(
   };
 }
 
-function withOwn(checkIns: CheckIns, { hostname, now }: PlanInput): CheckIns {
-  return { get: (name) => (name === hostname ? now : checkIns.get(name)) };
+function withNodeAlive(liveness: Liveness, name: string): Liveness {
+  return { ...liveness, isAlive: (node, timing) => node.name === name || liveness.isAlive(node, timing) };
 }
 
 function replaced(nodes: readonly NodeObject[], own: NodeObject): NodeObject[] {

@@ -1,6 +1,7 @@
 /** A mesh as agents see it: nasty objects, any options, and what each host knows of itself. */
 import fc from "fast-check";
 import { projectNode, projectPeer } from "../../../src/api/index.ts";
+import { evaluateLiveness, type Observations } from "../../../src/health/index.ts";
 import { type Address, parseAddress } from "../../../src/ip/index.ts";
 import type { RawObject } from "../../../src/kube/objects.ts";
 import { address, key, learned, meshOptions, NOW, prefix } from "../../../src/mesh/fixtures.test-kit.ts";
@@ -21,7 +22,7 @@ export interface FuzzMesh {
   readonly peers: readonly RawObject[];
   readonly options: Partial<MeshOptions>;
   /** What every host knows: one list, since it is the same agent's view that is varied. */
-  readonly facts: Pick<PlanInput, "own" | "gap" | "heardAt" | "checkIns">;
+  readonly facts: Pick<PlanInput, "own"> & Pick<Observations, "outage" | "lastContact" | "receivedAt">;
 }
 
 export interface FuzzMeshLimits {
@@ -55,7 +56,9 @@ export function inputOf(mesh: FuzzMesh, hostname: string): PlanInput {
     peers: mesh.peers.map(projectPeer),
     options: meshOptions(mesh.options),
     resolve: resolveFuzzName,
-    ...mesh.facts,
+    own: mesh.facts.own,
+    heardAt: mesh.facts.lastContact,
+    liveness: evaluateLiveness({ ...mesh.facts, now: NOW }),
   };
 }
 
@@ -136,9 +139,9 @@ function ownFacts(): fc.Arbitrary<FuzzMesh["facts"]> {
     },
     { requiredKeys: ["mtu", "learned"], noNullPrototype: true },
   );
-  const gap = fc.record({
-    gapStart: fc.constantFrom(NOW - 600, NOW - 70, NOW),
-    listedAt: fc.constantFrom(NOW, NOW - 59, NOW - 61),
+  const outage = fc.record({
+    start: fc.constantFrom(NOW - 600, NOW - 70, NOW),
+    end: fc.constantFrom(NOW, NOW - 59, NOW - 61),
   });
   const checkIn = fc.tuple(
     fc.constantFrom("n0", "n1", "n10", "N3"),
@@ -147,9 +150,9 @@ function ownFacts(): fc.Arbitrary<FuzzMesh["facts"]> {
   return fc.record(
     {
       own,
-      gap,
-      heardAt: fc.constantFrom(NOW, NOW - 30, NOW - 3600, NOW + 60),
-      checkIns: fc.array(checkIn, { maxLength: 4 }).map((entries) => new Map(entries)),
+      outage,
+      lastContact: fc.constantFrom(NOW, NOW - 30, NOW - 3600, NOW + 60),
+      receivedAt: fc.array(checkIn, { maxLength: 4 }).map((entries) => new Map(entries)),
     },
     { requiredKeys: ["own"], noNullPrototype: true },
   );
