@@ -15,13 +15,8 @@
 export { createCniFile } from "./cni-file.ts";
 export { installCniPlugins } from "./cni-plugins.ts";
 export { createFirewallDriver } from "./firewall/driver.ts";
-export { createMemoryFirewall } from "./firewall/memory.ts";
 export { createHost } from "./host.ts";
 export { isPortTaken } from "./host-failure.ts";
-export {
-  createMemoryHost,
-  type MemoryHost,
-} from "./host-memory.ts";
 export {
   generateKey,
   loadOrCreateKey,
@@ -32,6 +27,11 @@ export { LinkRoles } from "./link-names.ts";
 export { openPacketQueue } from "./packet-queue.ts";
 export { type PodBridge, removePodBridge } from "./pod-bridge.ts";
 export * from "./ports.ts";
+export { createMemoryFirewall } from "./testing/memory-firewall.ts";
+export {
+  createMemoryHost,
+  type MemoryHost,
+} from "./testing/memory-host.ts";
 export { createDeviceDriver } from "./wireguard/driver.ts";
 export { kernelHasWireguard } from "./wireguard/kernel.ts";
 export { runUserspace } from "./wireguard/userspace.ts";

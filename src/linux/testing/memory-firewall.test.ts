@@ -1,5 +1,5 @@
-import { firewallCompliance } from "./compliance.test-kit.ts";
-import { createMemoryFirewall } from "./memory.ts";
+import { firewallCompliance } from "../firewall/compliance.test-kit.ts";
+import { createMemoryFirewall } from "./memory-firewall.ts";
 
 firewallCompliance("twin", () => {
   const driver = createMemoryFirewall();

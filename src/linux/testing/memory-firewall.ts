@@ -1,7 +1,7 @@
 /** The twin of kg's nftables table, in memory: for tests, and for convergence at scale without root. */
 import { applyToFirewall, type Firewall, type FirewallChange } from "../../mesh/index.ts";
+import { FirewallError } from "../firewall/errors.ts";
 import type { FirewallDriver } from "../ports.ts";
-import { FirewallError } from "./errors.ts";
 
 /** A FirewallDriver without a kernel. It counts what would have been transactions, and lets a test play the other programs of a host. */
 export interface MemoryFirewall extends FirewallDriver {

@@ -1,6 +1,6 @@
 /** A model of the kernel's part: links, addresses, routes and rules, with the refusals and side effects that drivers must live with. */
 import { constants } from "node:os";
-import type { Address, Family, InterfaceAddress } from "../ip/index.ts";
+import type { Address, Family, InterfaceAddress } from "../../ip/index.ts";
 import {
   applyToFirewall,
   type Firewall,
@@ -12,12 +12,12 @@ import {
   type Rule,
   routeKey,
   ruleKey,
-} from "../mesh/index.ts";
-import { applyDeviceChange, type DeviceChange, type DeviceStatus } from "../wireguard/index.ts";
-import { failureOf } from "./host-failure.ts";
-import { isNetlinkError, NetlinkError } from "./netlink/index.ts";
-import type { ApplyFailure } from "./ports.ts";
-import { busyPort } from "./wireguard/errors.ts";
+} from "../../mesh/index.ts";
+import { applyDeviceChange, type DeviceChange, type DeviceStatus } from "../../wireguard/index.ts";
+import { failureOf } from "../host-failure.ts";
+import { isNetlinkError, NetlinkError } from "../netlink/index.ts";
+import type { ApplyFailure } from "../ports.ts";
+import { busyPort } from "../wireguard/errors.ts";
 
 export interface MemoryLink {
   readonly name: string;

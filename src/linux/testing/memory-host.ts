@@ -1,5 +1,5 @@
 /** The in-memory twin of the host driver: same promises, no kernel. Counts mutating calls, and fails where a test wants it to. */
-import { type InterfaceAddress, parseInterfaceAddress } from "../ip/index.ts";
+import { type InterfaceAddress, parseInterfaceAddress } from "../../ip/index.ts";
 import {
   type CniState,
   type Firewall,
@@ -10,26 +10,26 @@ import {
   type LinkRole,
   ROUTE_PROTOCOL,
   type Route,
-} from "../mesh/index.ts";
+} from "../../mesh/index.ts";
 import {
   type DeviceChange,
   type DeviceStatus,
   EMPTY_DEVICE,
   isEmptyDeviceChange,
-} from "../wireguard/index.ts";
-import { isPortTaken, refusal } from "./host-failure.ts";
-import { MemoryForwarding } from "./host-memory-forwarding.ts";
+} from "../../wireguard/index.ts";
+import { isPortTaken, refusal } from "../host-failure.ts";
+import { LinkRoles } from "../link-names.ts";
+import type { ApplyFailure, DriftEvent, HostDriver, HostFacts, Removal } from "../ports.ts";
+import { formatRoute } from "../routes.ts";
+import { formatRule } from "../rules.ts";
+import { MemoryForwarding } from "./memory-forwarding.ts";
 import {
   attempt,
   changeFirewall,
   type FaultInjector,
   MemoryKernel,
   type MemoryLink,
-} from "./host-memory-kernel.ts";
-import { LinkRoles } from "./link-names.ts";
-import type { ApplyFailure, DriftEvent, HostDriver, HostFacts, Removal } from "./ports.ts";
-import { formatRoute } from "./routes.ts";
-import { formatRule } from "./rules.ts";
+} from "./memory-kernel.ts";
 
 export interface MemoryHostOptions {
   /** @default mesh "kilo0", private "eth0" */
