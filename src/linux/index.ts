@@ -1,37 +1,26 @@
 /**
- * linux: the drivers of a host: links, addresses, routes, rules, the WireGuard device, the firewall, the CNI file, the key file.
+ * Drivers for a Linux host: links, addresses, routes, policy rules, the WireGuard device, the firewall, the
+ * CNI file and the key file.
  *
- * Promises: they read and apply what `mesh` names (`HostState`, `HostChanges`) and decide nothing; what is not kg's is never changed,
- * and a foreign route is never replaced; one operation that fails does not keep the others from being done; changes without content
- * send nothing; drift is told by events, and lost events are told too. At rest no process is spawned. `createMemoryHost` is the twin.
+ * The drivers read a `HostState` and apply `HostChanges`; the planner makes the decisions. They never change
+ * what other programs own, a failed operation does not stop the others, and an empty change sends nothing.
+ * Drift is detected through netlink events, so no process is spawned while the host is idle.
  *
- * One exception to "decide nothing": a wireguard-go that holds the device's socket, leaves three reads in a row unanswered and uses no
- * processor time between them is killed, so that the device counts as missing and is made again (`wireguard/hung.ts`). It costs every
- * session of this host; without it nothing could be changed there until somebody comes. One that is merely busy is left.
- *
- * A host is put together as `createHost({ links, device: await createDeviceDriver(…), firewall: createFirewallDriver({ links }), cni })`.
+ * The drivers make one decision themselves: they kill a hung wireguard-go, so that the device is recreated
+ * (see `wireguard/hang-detector.ts`).
  */
 
-export { createCniFile } from "./cni-file.ts";
-export { installCniPlugins } from "./cni-plugins.ts";
+export { createCniFile } from "./cni/config-file.ts";
+export { installCniPlugins } from "./cni/plugins.ts";
+export { type PodBridge, removePodBridge } from "./cni/pod-bridge.ts";
+export * from "./drivers.ts";
+export { isPortTaken } from "./failures.ts";
 export { createFirewallDriver } from "./firewall/driver.ts";
-export { createHost } from "./host.ts";
-export { isPortTaken } from "./host-failure.ts";
-export {
-  generateKey,
-  loadOrCreateKey,
-  publicKeyOf,
-  readKey,
-} from "./key-file.ts";
-export { LinkRoles } from "./link-names.ts";
-export { openPacketQueue } from "./packet-queue.ts";
-export { type PodBridge, removePodBridge } from "./pod-bridge.ts";
-export * from "./ports.ts";
-export { createMemoryFirewall } from "./testing/memory-firewall.ts";
-export {
-  createMemoryHost,
-  type MemoryHost,
-} from "./testing/memory-host.ts";
+export { createHost } from "./host/driver.ts";
+export { LinkRoles } from "./links/roles.ts";
+export { openPacketQueue } from "./netlink/packet-queue.ts";
+export { createMemoryHost, type MemoryHost } from "./testing/index.ts";
 export { createDeviceDriver } from "./wireguard/driver.ts";
 export { kernelHasWireguard } from "./wireguard/kernel.ts";
+export { generateKey, loadOrCreateKey, publicKeyOf, readKey } from "./wireguard/key-file.ts";
 export { runUserspace } from "./wireguard/userspace.ts";

@@ -8,7 +8,7 @@ import { findTool, MissingToolError, requireTools } from "./tools.ts";
 const folder = mkdtempSync(join(tmpdir(), "kilomesh-tools-"));
 after(() => rmSync(folder, { recursive: true }));
 
-test("a program is found in the search path, first folder first", () => {
+test("finds the first match in the search path", () => {
   const file = join(folder, "nft");
   writeFileSync(file, "#!/bin/sh\n");
   chmodSync(file, 0o755);
@@ -16,13 +16,13 @@ test("a program is found in the search path, first folder first", () => {
   assert.deepEqual(requireTools(["nft"], folder), { nft: file });
 });
 
-test("a file that cannot be executed and a folder of that name are no programs", () => {
+test("skips a file that is not executable", () => {
   const file = join(folder, "wg");
   writeFileSync(file, "", { mode: 0o644 });
   assert.notEqual(findTool("wg", folder), file);
 });
 
-test("all missing programs are named at once, with the packages to install", () => {
+test("the error lists all missing programs and their packages", () => {
   const error = new MissingToolError(["nft", "wireguard-go"]);
   assert.equal(
     error.message,

@@ -1,8 +1,8 @@
-/** The programs that the drivers start: found once, and named with the Debian package that brings them when they are missing. */
+/** Locates the external programs that the drivers run. */
 import { accessSync, constants, statSync } from "node:fs";
 import { delimiter, join } from "node:path";
 
-/** Program → Debian and Ubuntu package. */
+/** The Debian or Ubuntu package that provides each program. */
 const PACKAGES = {
   nft: "nftables",
   "wireguard-go": "wireguard-go",
@@ -11,13 +11,12 @@ const PACKAGES = {
   "iptables-legacy": "iptables",
 } as const;
 
-/** A program that some driver needs. */
 export type Tool = keyof typeof PACKAGES;
 
-/** Searched after PATH: services and `su` often run with a PATH without them, and this is where Debian puts these programs. */
+/** Searched after PATH, because services and `su` often omit these directories from it. */
 const SYSTEM_FOLDERS = ["/usr/sbin", "/sbin", "/usr/local/sbin", "/usr/bin", "/bin"];
 
-/** Code `TOOL_MISSING`. The message names every missing program and the packages to install. */
+/** Lists the missing programs and the packages to install. */
 export class MissingToolError extends Error {
   readonly code = "TOOL_MISSING";
   readonly tools: readonly Tool[];
@@ -32,13 +31,13 @@ export class MissingToolError extends Error {
   }
 }
 
-/** The path of a program; undefined when it is not installed. `path` is a search path as in $PATH. */
+/** Returns undefined if the program is not installed. `path` has the format of $PATH. */
 export function findTool(tool: Tool, path: string = process.env.PATH ?? ""): string | undefined {
   const folders = [...path.split(delimiter).filter((folder) => folder !== ""), ...SYSTEM_FOLDERS];
   return folders.map((folder) => join(folder, tool)).find(isExecutable);
 }
 
-/** The paths of these programs. Throws `MissingToolError` that names all that are missing, not only the first. */
+/** Returns the paths of the programs, or throws a `MissingToolError` that lists all missing ones. */
 export function requireTools<const T extends Tool>(tools: readonly T[], path?: string): Record<T, string> {
   const found = tools.map((tool) => [tool, findTool(tool, path)] as const);
   const missing = found.filter(([, file]) => file === undefined).map(([tool]) => tool);

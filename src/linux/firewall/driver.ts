@@ -1,4 +1,6 @@
-/** kg's nftables table on a real host. `nft` is started to write, and to read after somebody else wrote; at rest nothing runs. */
+/**
+ * Manages kg's nftables table. It runs `nft` to write, and caches the table until another program changes it.
+ */
 import {
   applyToFirewall,
   type Firewall,
@@ -8,14 +10,13 @@ import {
   NFT_TABLE,
   type SetChange,
 } from "../../mesh/index.ts";
-import { InTurn } from "../in-turn.ts";
-import type { NetlinkPort } from "../netlink/index.ts";
-import type { FirewallDriver, LinkNames } from "../ports.ts";
+import { Semaphore } from "../../runtime/index.ts";
+import type { FirewallDriver, LinkNames } from "../drivers.ts";
+import type { NetlinkAddon } from "../netlink/index.ts";
 import { requireTools } from "../tools.ts";
-import { DriftWatch } from "./drift.ts";
 import { FirewallError } from "./errors.ts";
-import { lookForForeignDrops } from "./foreign.ts";
-import { ForeignWatch } from "./foreign-watch.ts";
+import { DriftWatcher, ForeignChainWatcher } from "./events.ts";
+import { findForeignDrops } from "./foreign-drops.ts";
 import { parseListing, readFirewall } from "./listing.ts";
 import { firstLine, loadRules, runProgram } from "./nft.ts";
 import { renderElements, renderRemoval, renderTable } from "./render.ts";
@@ -25,14 +26,11 @@ export interface FirewallOptions {
   readonly links: LinkNames;
   /** Search path for nft. @default $PATH */
   readonly path?: string | undefined;
-  /** Calls below netlink. @default the native addon */
-  readonly port?: NetlinkPort | undefined;
+  /** @default the native addon */
+  readonly addon?: NetlinkAddon | undefined;
 }
 
-/**
- * Makes the driver and begins to listen to nftables' events. Throws MissingToolError (package nftables) or AddonError. Nothing on the host
- * is changed.
- */
+/** Creates the driver and subscribes to nftables events. Throws MissingToolError or AddonError. */
 export function createFirewallDriver(options: FirewallOptions): FirewallDriver {
   return new NftablesDriver(options);
 }
@@ -44,40 +42,40 @@ const TABLE = `${TABLE_FAMILY} ${NFT_TABLE}`;
 class NftablesDriver implements FirewallDriver {
   readonly #nft: string;
   readonly #links: LinkNames;
-  readonly #drift: DriftWatch;
-  readonly #foreign = new ForeignWatch();
+  readonly #drift: DriftWatcher;
+  readonly #foreign = new ForeignChainWatcher();
   readonly #listeners = new Set<() => void>();
-  /** What the table is known to be, as long as nobody else writes; undefined: has to be listed. */
-  #known: Known | undefined;
-  /** Counts changes by others. */
+  /** Valid until another program writes to the table. Undefined if the table must be listed again. */
+  #cache: CachedTable | undefined;
+  /** Incremented on each change by another program. */
   #epoch = 0;
-  /** What is known must not change under an operation. */
-  readonly #turn = new InTurn();
+  /** Serializes operations, so that the cache does not change during one. */
+  readonly #lock = new Semaphore(1);
 
   constructor(options: FirewallOptions) {
     this.#nft = requireTools(["nft"], options.path).nft;
     this.#links = options.links;
-    this.#drift = new DriftWatch({
-      onForeign: () => this.#changedByOthers(),
-      onOther: (message) => this.#foreign.take(message),
-      onOverrun: () => this.#foreign.changed(),
-      port: options.port,
+    this.#drift = new DriftWatcher({
+      onDrift: () => this.#handleDrift(),
+      onOtherTable: (message) => this.#foreign.handle(message),
+      onOverrun: () => this.#foreign.scheduleNotification(),
+      addon: options.addon,
     });
   }
 
   read(): Promise<Firewall | undefined> {
-    return this.#turn.run(() => this.#read());
+    return this.#lock.run(() => this.#read());
   }
 
   apply(change: FirewallChange, signal: AbortSignal): Promise<void> {
-    return this.#turn.run(async () => {
+    return this.#lock.run(async () => {
       if (change.kind === "replace") await this.#replace(change.firewall, signal);
       else await this.#changeElements(change.sets, signal);
     });
   }
 
   remove(): Promise<readonly string[]> {
-    return this.#turn.run(async () => {
+    return this.#lock.run(async () => {
       const listing = await runProgram(this.#nft, ["-j", "list", "table", TABLE_FAMILY, NFT_TABLE], "");
       if (listing.status !== 0) return [];
       await this.#write(renderRemoval(), undefined);
@@ -87,11 +85,11 @@ class NftablesDriver implements FirewallDriver {
 
   async foreignForwardDrops(packets: readonly ForwardedPacket[] = []): Promise<readonly string[]> {
     const nameOf = (role: LinkRole | undefined) => role && this.#links.nameOf(role);
-    const passing = packets.map(({ from, to, input, output }) => {
+    const samples = packets.map(({ from, to, input, output }) => {
       return { from, to, input: nameOf(input), output: nameOf(output) };
     });
-    const { drops, chains } = await lookForForeignDrops(this.#nft, passing);
-    this.#foreign.found(chains);
+    const { drops, chains } = await findForeignDrops(this.#nft, samples);
+    this.#foreign.setForwardChains(chains);
     return drops;
   }
 
@@ -110,24 +108,24 @@ class NftablesDriver implements FirewallDriver {
   }
 
   async #read(): Promise<Firewall | undefined> {
-    // A link that got another name makes the guard another one, though nobody wrote.
-    if (this.#known !== undefined && this.#known.guard === this.#guardText(this.#known.firewall))
-      return this.#known.firewall;
+    // The expected guard rule depends on link names, which can change without any write to the table.
+    if (this.#cache !== undefined && this.#cache.guard === this.#guardKey(this.#cache.firewall))
+      return this.#cache.firewall;
     const epoch = this.#epoch;
-    const { status, output, complaint } = await runProgram(
-      this.#nft,
-      ["-j", "list", "table", TABLE_FAMILY, NFT_TABLE],
-      "",
-    );
-    if (status !== 0 && !complaint.includes("No such file or directory")) {
+    const {
+      status,
+      stdout: output,
+      stderr,
+    } = await runProgram(this.#nft, ["-j", "list", "table", TABLE_FAMILY, NFT_TABLE], "");
+    if (status !== 0 && !stderr.includes("No such file or directory")) {
       throw new FirewallError(
         "FIREWALL_REFUSED",
-        `cannot list nftables table ${TABLE}: ${firstLine(complaint)}`,
+        `cannot list nftables table ${TABLE}: ${firstLine(stderr)}`,
       );
     }
     const firewall =
       status === 0 ? readFirewall(parseListing(output), (role) => this.#links.nameOf(role)) : undefined;
-    this.#learn(firewall, epoch);
+    this.#updateCache(firewall, epoch);
     return firewall;
   }
 
@@ -145,58 +143,62 @@ class NftablesDriver implements FirewallDriver {
     if (before === undefined) {
       throw new FirewallError(
         "FIREWALL_CHANGED",
-        `cannot change sets of nftables table ${TABLE}: it is missing or was changed by somebody`,
+        `cannot change sets of nftables table ${TABLE}: it is missing or was modified by another program`,
       );
     }
     const after = applyToFirewall(before, changes);
-    // The first or last IPv6 prefix changes the rules as well.
+    // Adding the first IPv6 prefix or removing the last one also changes the rules.
     if (hasIPv6(before) !== hasIPv6(after)) return this.#replace(after, signal);
     try {
       await this.#write(renderElements(changes), after, signal);
     } catch (error) {
-      // Older kernels refuse some sequences of overlapping intervals; the whole table anew is the same state.
+      // Older kernels reject some sequences of overlapping intervals. Replacing the table has the same
+      // result.
       if (!(error instanceof FirewallError) || error.code !== "FIREWALL_REFUSED") throw error;
       await this.#replace(after, signal);
     }
   }
 
-  /** Writes one transaction, after which the table is `result`. */
+  /** Runs one transaction. `result` is the state of the table afterwards. */
   async #write(text: string, result: Firewall | undefined, signal?: AbortSignal): Promise<void> {
     const epoch = this.#epoch;
-    // A transaction that is broken off may have been done or not.
-    this.#known = undefined;
-    await this.#drift.own(async () => {
-      const { status, complaint } = await loadRules(this.#nft, text, signal);
+    // An aborted transaction may or may not have been committed.
+    this.#cache = undefined;
+    await this.#drift.runOwnTransaction(async () => {
+      const { status, stderr } = await loadRules(this.#nft, text, signal);
       if (status === 0) return;
       throw new FirewallError(
         "FIREWALL_REFUSED",
-        `cannot write nftables table ${TABLE}: ${firstLine(complaint)}`,
+        `cannot write nftables table ${TABLE}: ${firstLine(stderr)}`,
       );
     });
-    this.#learn(result, epoch);
+    this.#updateCache(result, epoch);
   }
 
-  /** What was read or written counts only if nobody else has written since `epoch`. */
-  #learn(firewall: Firewall | undefined, epoch: number): void {
-    if (this.#epoch === epoch) this.#known = { firewall, guard: this.#guardText(firewall) };
+  /** Caches the table, unless another program has written to it since `epoch`. */
+  #updateCache(firewall: Firewall | undefined, epoch: number): void {
+    if (this.#epoch === epoch) this.#cache = { firewall, guard: this.#guardKey(firewall) };
   }
 
-  /** A table that is none of ours by the names that links have now may be ours by others: an agent that starts knows its private link late. */
-  #guardText(firewall: Firewall | undefined): string {
+  /**
+   * The link names that a cached result depends on. An unrecognized table depends on all roles: a starting
+   * agent discovers its private link late, and may recognize the table then.
+   */
+  #guardKey(firewall: Firewall | undefined): string {
     const nameOf = (role: LinkRole) => this.#links.nameOf(role);
     const roles = firewall === undefined ? LINK_ROLES : [firewall.remoteInternalLink];
     return JSON.stringify(roles.map((role) => guardOf(role, nameOf) ?? ""));
   }
 
-  #changedByOthers(): void {
+  #handleDrift(): void {
     this.#epoch++;
-    this.#known = undefined;
+    this.#cache = undefined;
     for (const listener of this.#listeners) listener();
   }
 }
 
-/** What the table is, and the guard's link at that time; of all links that it could have, where there is no table of ours. */
-interface Known {
+interface CachedTable {
   readonly firewall: Firewall | undefined;
+  /** The value of `#guardKey` when the table was cached. */
   readonly guard: string;
 }

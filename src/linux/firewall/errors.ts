@@ -1,11 +1,9 @@
-/** What goes wrong with the firewall. */
-
 /**
- * - `FIREWALL_REFUSED`: nft did not do it; the message has its first line
- * - `FIREWALL_CHANGED`: elements were to be changed in a table that is missing or not ours any more; it has to be replaced
- * - `FIREWALL_LISTING`: nft's listing cannot be read
- * - `FIREWALL_CRASHED`: a signal ended nft, so its output says nothing about the rules
- * - `FIREWALL_TIMEOUT`: nft did not end in time
+ * - `FIREWALL_REFUSED`: nft failed; the message includes the first line of its error output
+ * - `FIREWALL_CHANGED`: set elements cannot be changed because the table is missing or was modified
+ * - `FIREWALL_LISTING`: the output of nft cannot be parsed
+ * - `FIREWALL_CRASHED`: nft was killed by a signal, so its output cannot be trusted
+ * - `FIREWALL_TIMEOUT`: nft did not exit in time
  */
 export type FirewallErrorCode =
   | "FIREWALL_REFUSED"
@@ -14,7 +12,6 @@ export type FirewallErrorCode =
   | "FIREWALL_CRASHED"
   | "FIREWALL_TIMEOUT";
 
-/** Message: "cannot X: reason (value)". */
 export class FirewallError extends Error {
   readonly code: FirewallErrorCode;
 

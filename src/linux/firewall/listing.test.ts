@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import { SET_NAMES } from "../../mesh/index.ts";
-import { firewallWith } from "./compliance.test-kit.ts";
+import { firewallWith } from "../testing/firewall-compliance.test-kit.ts";
 import { FirewallError } from "./errors.ts";
 import { parseListing, readFirewall } from "./listing.ts";
 import { fixedChains } from "./rules.ts";
@@ -51,7 +51,7 @@ function read(entries: readonly Entry[]) {
   return readFirewall(parseListing(json), nameOf);
 }
 
-test("addresses, prefixes, ranges and elements with a comment are read", () => {
+test("parses addresses, prefixes, ranges and elements with a comment", () => {
   const elements = [
     "1.2.3.4",
     { prefix: { addr: "10.0.0.0", len: 8 } },
@@ -62,14 +62,14 @@ test("addresses, prefixes, ranges and elements with a comment are read", () => {
   assert.deepEqual(read(listing(elements)), firewallWith({ keep_source: expected }, "mesh"));
 });
 
-test("a range over the whole family is one prefix", () => {
+test("parses a range over the whole address family as one prefix", () => {
   assert.deepEqual(
     read(listing([{ range: ["0.0.0.0", "255.255.255.255"] }])),
     firewallWith({ keep_source: ["0.0.0.0/0"] }, "mesh"),
   );
 });
 
-test("a fixed part that is not ours is undefined", () => {
+test("returns undefined if the table, a chain, a rule or a set declaration differs", () => {
   const good = listing([]);
   const change = (kind: string, at: number, fields: Record<string, unknown>): Entry[] => {
     const index = good.flatMap((entry, position) => (kind in entry ? [position] : []))[at] ?? -1;
@@ -98,7 +98,7 @@ test("a fixed part that is not ours is undefined", () => {
   );
 });
 
-test("fuzz: whatever nft prints is read or refused by a FirewallError", () => {
+test("parses arbitrary input or throws a FirewallError", () => {
   const element = fc.oneof(
     fc.string(),
     fc.record({ prefix: fc.anything() }),
@@ -122,7 +122,7 @@ test("fuzz: whatever nft prints is read or refused by a FirewallError", () => {
   );
 });
 
-test("an element that is wrapped ten thousand times is none, and the stack stays whole", () => {
+test("rejects a deeply nested element without overflowing the stack", () => {
   let element: unknown = "1.2.3.4";
   for (let i = 0; i < 10_000; i++) element = { elem: { val: element } };
   const flags = { length: 1, toString: undefined };

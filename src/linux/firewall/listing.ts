@@ -1,4 +1,4 @@
-/** Reads what `nft -j list table inet kilomesh` prints. Pure. */
+/** Parses the output of `nft -j list table inet kilomesh`. */
 import {
   type Address,
   type Family,
@@ -17,73 +17,75 @@ import { type FixedChain, fixedChains, kernelSetName, shapeOf } from "./rules.ts
 /** One entry of a listing: `{table: …}`, `{chain: …}`, `{set: …}`, `{rule: …}`. */
 export type ListingEntry = Readonly<Record<string, unknown>>;
 
-/** The entries of nft's JSON; several commands print several documents. Throws `FirewallError` when it is none. */
+/** Parses one JSON document per line, as nft prints them. Throws `FirewallError` for invalid input. */
 export function parseListing(json: string): ListingEntry[] {
   const entries: ListingEntry[] = [];
   for (const line of json.split("\n")) {
     if (line.trim() === "") continue;
     const list = field(parseJson(line), "nftables");
     if (!Array.isArray(list))
-      throw new FirewallError("FIREWALL_LISTING", "cannot read nft's listing: no list in it");
+      throw new FirewallError("FIREWALL_LISTING", "cannot parse the output of nft: it has no nftables array");
     entries.push(...list.filter(isRecord));
   }
   return entries;
 }
 
 /**
- * The firewall that a listing of the table shows; undefined when its fixed part is not one that kg writes: a rule or a chain is missing, added,
- * changed or out of order, a policy differs, the table sleeps.
+ * Reconstructs the firewall from a listing. Returns undefined if kg would not have written this table: a
+ * chain or rule is missing, added, changed or reordered, a policy differs, or the table is dormant.
  */
 export function readFirewall(
   entries: readonly ListingEntry[],
   nameOf: (role: LinkRole) => string | undefined,
 ): Firewall | undefined {
-  const table = of(entries, "table")[0];
-  const sets = readSets(of(entries, "set"));
+  const table = entriesOfKind(entries, "table")[0];
+  const sets = readSets(entriesOfKind(entries, "set"));
   if (table === undefined || sets === undefined || hasFlags(table)) return undefined;
-  const comments = commentsByChain(of(entries, "rule"));
+  const comments = commentsByChain(entriesOfKind(entries, "rule"));
   const seen = JSON.stringify(
-    of(entries, "chain")
-      .map((chain) => seenChain(chain, comments.get(chain.name) ?? []))
+    entriesOfKind(entries, "chain")
+      .map((chain) => listedChainKey(chain, comments.get(chain.name) ?? []))
       .sort(byText),
   );
   for (const remoteInternalLink of ROLES) {
-    for (const more of OPTIONAL) {
-      const firewall: Firewall = { sets, remoteInternalLink, ...more };
+    for (const flags of FLAG_COMBINATIONS) {
+      const firewall: Firewall = { sets, remoteInternalLink, ...flags };
       const chains = fixedChains(shapeOf(firewall, nameOf));
-      if (JSON.stringify(chains.map(wantedChain).sort(byText)) !== seen) continue;
+      if (JSON.stringify(chains.map(expectedChainKey).sort(byText)) !== seen) continue;
       return hasOutdatedSets(entries) ? { ...firewall, outdated: true } : firewall;
     }
   }
   return undefined;
 }
 
-/** What `remoteInternalLink` may be. */
+/** The possible values of `remoteInternalLink`. */
 const ROLES: readonly (LinkRole | undefined)[] = [undefined, "mesh", "private", "tunnel"];
 
-/** What a firewall may have besides. */
-const OPTIONAL: readonly Partial<Firewall>[] = [{}, { seesHalves: true } as const].flatMap((more) => [
-  more,
-  { ...more, guardsTunnel: true },
-  { ...more, hidesNodes: true },
-  { ...more, guardsTunnel: true, hidesNodes: true },
-]);
+/** All combinations of the optional flags. */
+const FLAG_COMBINATIONS: readonly Partial<Firewall>[] = [{}, { seesHalves: true } as const].flatMap(
+  (flags) => [
+    flags,
+    { ...flags, guardsTunnel: true },
+    { ...flags, hidesNodes: true },
+    { ...flags, guardsTunnel: true, hidesNodes: true },
+  ],
+);
 
 const FAMILIES: readonly Family[] = [4, 6];
 
-/** A chain as one text: its hook, then the comments of its rules in order. A chain without hook shows none of its attributes. */
-function wantedChain({ name, hook, rules }: FixedChain): string {
+/** A comparable form of a chain: its hook, then its rule comments in order. */
+function expectedChainKey({ name, hook, rules }: FixedChain): string {
   const comments = rules.map((rule) => rule.comment);
   if (hook === undefined) return JSON.stringify([name, null, null, null, null, ...comments]);
   return JSON.stringify([name, hook.type, hook.name, hook.priority, "accept", ...comments]);
 }
 
-function seenChain(chain: ListingEntry, comments: readonly string[]): string {
-  const head = [chain.name, chain.type, chain.hook, chain.prio, chain.policy].map(plain);
+function listedChainKey(chain: ListingEntry, comments: readonly string[]): string {
+  const head = [chain.name, chain.type, chain.hook, chain.prio, chain.policy].map(scalar);
   return JSON.stringify([...head, ...comments]);
 }
 
-/** Of each chain, by its name: the comments of its rules in order. */
+/** The rule comments of each chain, in order. */
 function commentsByChain(rules: readonly ListingEntry[]): Map<unknown, string[]> {
   const byChain = new Map<unknown, string[]>();
   for (const { chain, comment } of rules) {
@@ -95,12 +97,12 @@ function commentsByChain(rules: readonly ListingEntry[]): Map<unknown, string[]>
   return byChain;
 }
 
-/** Null for what is neither a text nor a number: no attribute of ours is. */
-function plain(value: unknown): string | number | null {
+/** Maps everything but strings and numbers to null. kg's table has no other attribute types. */
+function scalar(value: unknown): string | number | null {
   return typeof value === "string" || typeof value === "number" ? value : null;
 }
 
-/** Undefined when a set is missing, foreign, of another kind, or holds something that is no address. */
+/** Returns undefined if a set is missing, unknown, of the wrong type or has an invalid element. */
 function readSets(entries: readonly ListingEntry[]): Record<SetName, readonly Prefix[]> | undefined {
   if (entries.length !== SET_NAMES.length * FAMILIES.length) return undefined;
   const byName = new Map(entries.map((entry) => [entry.name, entry]));
@@ -134,15 +136,15 @@ function isAddressType(type: unknown, family: Family): boolean {
 }
 
 /**
- * Whether a set was declared with `type`, as Kilomesh 0.1.0 did. nft 1.1.3 lists `typeof` as an expression. nft 1.0.6 lists both forms
- * as a type name, but it has then shown that it can read the table.
+ * Whether a set was declared with `type`, as Kilomesh 0.1.0 did. nft 1.1.3 lists `typeof` as an expression.
+ * nft 1.0.6 lists both forms as a type name, but a successful listing shows that it can read the table.
  */
 function hasOutdatedSets(entries: readonly ListingEntry[]): boolean {
-  const [major = 0, minor = 0, patch = 0] = `${plain(of(entries, "metainfo")[0]?.version)}`
+  const [major = 0, minor = 0, patch = 0] = `${scalar(entriesOfKind(entries, "metainfo")[0]?.version)}`
     .split(".")
     .map(Number);
   const listsTypeof = major * 10_000 + minor * 100 + patch >= 1_01_03;
-  return listsTypeof && of(entries, "set").some(({ type }) => typeof type === "string");
+  return listsTypeof && entriesOfKind(entries, "set").some(({ type }) => typeof type === "string");
 }
 
 /** nft 1.1.4 writes one flag without a list (netfilter bug 1806). */
@@ -151,13 +153,16 @@ function isInterval(flags: unknown): boolean {
   return flag === "interval" && others.length === 0;
 }
 
-/** An address, a prefix or a range; each may be wrapped, once, because it carries a comment, a counter or a timeout. Undefined for anything else. */
+/**
+ * Parses an address, prefix or range, which nft wraps once if it has a comment, counter or timeout. Returns
+ * undefined for anything else.
+ */
 export function readElement(element: unknown, family: Family): Prefix[] | undefined {
   const bare = field(field(element, "elem"), "val") ?? element;
   if (typeof bare === "string") return readPrefix(`${bare}/${familyBits(family)}`, family);
   const prefix = field(bare, "prefix");
   if (prefix !== undefined)
-    return readPrefix(`${plain(field(prefix, "addr"))}/${plain(field(prefix, "len"))}`, family);
+    return readPrefix(`${scalar(field(prefix, "addr"))}/${scalar(field(prefix, "len"))}`, family);
   const range = field(bare, "range");
   return Array.isArray(range) ? readRange(range, family) : undefined;
 }
@@ -168,13 +173,13 @@ function readPrefix(text: string, family: Family): Prefix[] | undefined {
 }
 
 function readRange(range: readonly unknown[], family: Family): Prefix[] | undefined {
-  const first = parseAddress(`${plain(range[0])}`);
-  const last = parseAddress(`${plain(range[1])}`);
+  const first = parseAddress(`${scalar(range[0])}`);
+  const last = parseAddress(`${scalar(range[1])}`);
   if (first?.family !== family || last?.family !== family) return undefined;
   return prefixesOfRange(first, last);
 }
 
-/** The fewest prefixes that cover a range: from its first address always the widest that fits. */
+/** Covers a range with the fewest prefixes, by repeatedly taking the widest one that fits. */
 function prefixesOfRange(first: Address, last: Address): Prefix[] {
   const bits = familyBits(first.family);
   const prefixes: Prefix[] = [];
@@ -189,15 +194,14 @@ function prefixesOfRange(first: Address, last: Address): Prefix[] {
   return prefixes;
 }
 
-/** A table with the flag `dormant` does nothing. */
+/** kg sets no table flags, and `dormant` would disable the table. */
 function hasFlags(table: ListingEntry): boolean {
   const { flags } = table;
   const isEmpty = flags === undefined || flags === null || flags === "";
   return !isEmpty && !(Array.isArray(flags) && flags.length === 0);
 }
 
-/** All entries of one kind. */
-export function of(entries: readonly ListingEntry[], kind: string): ListingEntry[] {
+export function entriesOfKind(entries: readonly ListingEntry[], kind: string): ListingEntry[] {
   return entries.map((entry) => entry[kind]).filter(isRecord);
 }
 
@@ -205,7 +209,7 @@ function parseJson(text: string): unknown {
   try {
     return JSON.parse(text);
   } catch (cause) {
-    throw new FirewallError("FIREWALL_LISTING", "cannot read nft's listing: it is no JSON", cause);
+    throw new FirewallError("FIREWALL_LISTING", "cannot parse the output of nft: invalid JSON", cause);
   }
 }
 

@@ -5,25 +5,25 @@ import { it } from "node:test";
 import { FirewallError } from "./errors.ts";
 import { runProgram } from "./nft.ts";
 
-/** Lets the process that started it open nothing more, until there is a line or the end of its input. */
+/** Stops its parent from opening files until it reads a line or EOF. */
 const NO_MORE_FILES = `limit=$(ulimit -Sn)
 prlimit --pid $PPID --nofile=1:
 echo none
 read -r _
 prlimit --pid $PPID --nofile=$limit:`;
 
-it("no file descriptor is left to start nft with: that is an error of the pass, and the agent goes on", async () => {
-  const keeper = spawn("sh", ["-c", NO_MORE_FILES], { stdio: ["pipe", "pipe", "inherit"] });
-  await once(keeper.stdout, "data");
+it("rejects instead of crashing when no file descriptor is left", async () => {
+  const limiter = spawn("sh", ["-c", NO_MORE_FILES], { stdio: ["pipe", "pipe", "inherit"] });
+  await once(limiter.stdout, "data");
   const outcome = await runProgram("true", [], "").catch((error: unknown) => error);
-  keeper.stdin.end();
-  await once(keeper, "exit");
+  limiter.stdin.end();
+  await once(limiter, "exit");
   assert.ok(outcome instanceof FirewallError, String(outcome));
   assert.match(outcome.message, /^cannot start true: .*EMFILE/);
   assert.equal((await runProgram("true", [], "")).status, 0);
 });
 
-it("a program that is not there is an error that names it", async () => {
+it("rejects with the program name if the program is missing", async () => {
   await assert.rejects(runProgram("/no/nft", [], "x"), {
     message: "cannot start /no/nft: spawn /no/nft ENOENT",
   });

@@ -1,18 +1,18 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { applyToFirewall, type LinkRole } from "../../mesh/index.ts";
-import { firewallWith, prefixList } from "./compliance.test-kit.ts";
+import { firewallWith, prefixList } from "../testing/firewall-compliance.test-kit.ts";
 import { renderElements, renderTable } from "./render.ts";
 
 const nameOf = (role: LinkRole): string | undefined =>
   ({ mesh: "kilo0", private: "eth0", tunnel: undefined })[role];
 
-/** Without the digests, which only tell versions of a rule apart. */
+/** Splits into lines and strips the rule digests. */
 function text(rendered: string): string[] {
   return rendered.replaceAll(/ \[[0-9a-f]{8}\]/g, "").split("\n");
 }
 
-test("golden: the whole table", () => {
+test("renders the whole table", () => {
   const firewall = firewallWith(
     {
       masquerade_from: ["10.2.0.0/24"],
@@ -67,7 +67,7 @@ function set(name: string, type: string, elements?: string): string[] {
   ];
 }
 
-test("K-61: packets for the encapsulation device are taken from nodes of the own location alone, and tunnels of others to other addresses work", () => {
+test("accepts IPIP packets for a node's internal IP only from nodes of the same location", () => {
   const firewall = {
     ...firewallWith({ location_nodes: ["10.0.1.1/32"] }, "mesh"),
     guardsTunnel: true,
@@ -81,7 +81,7 @@ test("K-61: packets for the encapsulation device are taken from nodes of the own
   ]);
 });
 
-test("nodes that are not known elsewhere are masqueraded by their leader, before destinations are told the true source", () => {
+test("masquerades the location's nodes before the keep_source rule can match", () => {
   const firewall = {
     ...firewallWith({ location_nodes: ["10.0.1.1/32"] }, "mesh"),
     hidesNodes: true,
@@ -94,7 +94,7 @@ test("nodes that are not known elsewhere are masqueraded by their leader, before
   );
 });
 
-test("answers by way of the mesh, to what nodes of the location sent past their leader, are not invalid there", () => {
+test("marks replies to requests that bypassed the leader as untracked", () => {
   const firewall = {
     ...firewallWith({ location_nodes: ["10.0.1.1/32"] }, "mesh"),
     seesHalves: true,
@@ -108,14 +108,14 @@ test("answers by way of the mesh, to what nodes of the location sent past their 
   ]);
 });
 
-test("the number of lines does not depend on the size of the mesh (S-14)", () => {
+test("the number of lines does not depend on the size of the mesh", () => {
   const many = Array.from({ length: 500 }, (_, index) => `10.${index >> 4}.${(index & 15) * 16}.0/24`);
   const lines = (texts: string[]) =>
     text(renderTable(firewallWith({ keep_source: texts }, "mesh"), nameOf)).length;
   assert.equal(lines(many), lines(["10.0.0.0/8"]));
 });
 
-test("IPv6 has rules only while a set holds an IPv6 prefix (K-93)", () => {
+test("renders IPv6 rules only if a set has an IPv6 prefix", () => {
   const rules = (texts: string[]) =>
     text(renderTable(firewallWith({ keep_source: texts }, "mesh"), nameOf)).filter(
       (line) => line.includes("ip6 ") && !line.includes("typeof"),
@@ -124,7 +124,7 @@ test("IPv6 has rules only while a set holds an IPv6 prefix (K-93)", () => {
   assert.equal(rules(["10.0.0.0/8", "fd00::/8"]).length, 5);
 });
 
-test("no guard: no chain for it; a role without link: nothing passes", () => {
+test("drops nothing without a guard, and everything if the guard's role has no link", () => {
   const guard = (role?: LinkRole) =>
     text(renderTable(firewallWith({}, role), nameOf)).filter((line) => line.includes("remote_internal4 "));
   assert.deepEqual(
@@ -135,7 +135,7 @@ test("no guard: no chain for it; a role without link: nothing passes", () => {
   assert.ok(guard("tunnel").some((line) => line.includes("@remote_internal4 counter drop")));
 });
 
-test("element changes are one text, removals first", () => {
+test("renders element changes as one transaction, with removals first", () => {
   const changes = [
     {
       set: "keep_source" as const,

@@ -1,16 +1,18 @@
-/** Text for `nft -f -`. Pure. */
+/** Renders input for `nft -f -`. */
 import { comparePrefixes, type Family, type Prefix } from "../../ip/index.ts";
 import { type Firewall, type LinkRole, NFT_TABLE, SET_NAMES, type SetChange } from "../../mesh/index.ts";
-import { fixedChains, type Hook, kernelSetName, type Shape, shapeOf, TABLE_FAMILY } from "./rules.ts";
+import { fixedChains, type Hook, kernelSetName, shapeOf, TABLE_FAMILY, type TableShape } from "./rules.ts";
 
 const FAMILIES: readonly Family[] = [4, 6];
 
-/** The whole table anew, in one transaction: there is no moment without it. Connections that are already tracked keep their addresses. */
+/**
+ * Replaces the table in one transaction, so it is never absent. Tracked connections keep their NAT mappings.
+ */
 export function renderTable(firewall: Firewall, nameOf: (role: LinkRole) => string | undefined): string {
   const shape = shapeOf(firewall, nameOf);
   const table = `${TABLE_FAMILY} ${NFT_TABLE}`;
   return [
-    // `delete` fails without a table, so it is made first.
+    // `delete` fails if the table does not exist, so add it first.
     `add table ${table}`,
     `delete table ${table}`,
     `table ${table} {`,
@@ -23,14 +25,14 @@ export function renderTable(firewall: Firewall, nameOf: (role: LinkRole) => stri
   ].join("\n");
 }
 
-/** Only elements, in one transaction. What is removed goes first: what is added may overlap it. */
+/** Changes set elements in one transaction. Removals come first, because additions may overlap them. */
 export function renderElements(changes: readonly SetChange[]): string {
   const remove = changes.flatMap((change) => elementLines("delete", change, change.remove));
   const add = changes.flatMap((change) => elementLines("add", change, change.add));
   return [...remove, ...add, ""].join("\n");
 }
 
-/** The text that removes the table, whether or not there is one. */
+/** Removes the table. Succeeds even if it does not exist. */
 export function renderRemoval(): string {
   return `add table ${TABLE_FAMILY} ${NFT_TABLE}\ndelete table ${TABLE_FAMILY} ${NFT_TABLE}\n`;
 }
@@ -39,7 +41,8 @@ function renderSet(name: string, family: Family, prefixes: readonly Prefix[]): s
   const elements = ofFamily(prefixes, family);
   return [
     `  set ${name} {`,
-    // Not `type ipv4_addr`: nft 1.1.3 stores that in a form which crashes nft 1.0.6, and the host may have the older one.
+    // Not `type ipv4_addr`: nft 1.1.3 stores that in a form which crashes nft 1.0.6, and the host may
+    // have the older version.
     `    typeof ${family === 4 ? "ip" : "ip6"} daddr`,
     "    flags interval",
     ...(elements.length === 0 ? [] : [`    elements = { ${elements.join(", ")} }`]),
@@ -47,7 +50,7 @@ function renderSet(name: string, family: Family, prefixes: readonly Prefix[]): s
   ];
 }
 
-function renderChains(shape: Shape): string[] {
+function renderChains(shape: TableShape): string[] {
   return fixedChains(shape).flatMap((chain) => [
     `  chain ${chain.name} {`,
     ...(chain.hook === undefined ? [] : [`    ${hookText(chain.hook)}`]),

@@ -1,34 +1,43 @@
 /**
- * The fixed part of kg's nftables table: its chains and rules. Pure. Their number does not depend on the size of the mesh (report S-14): what grows
- * is in sets. Each rule carries a comment with a digest of its own text, by which it is known again in a listing, whatever nft's version
- * makes of its text.
+ * The chains and rules of kg's nftables table. Their number is fixed: everything that grows with the mesh is
+ * in sets.
+ *
+ * Each rule has a comment with a digest of its text. The comment identifies the rule in a listing, however
+ * the installed nft version prints it. The comments are therefore stored state: changing a rule or its
+ * description makes an upgraded agent replace the table.
  */
 import { createHash } from "node:crypto";
 import type { Family } from "../../ip/index.ts";
 import { type Firewall, type LinkRole, SET_NAMES, type SetName } from "../../mesh/index.ts";
 
-/** The table's family: one table for both. */
+/** One table for both IPv4 and IPv6. */
 export const TABLE_FAMILY = "inet";
 
-/** The link by which forwarded packets to other locations may leave: a name, `nowhere` when the role has no link, or no guard at all. */
+/**
+ * The only link through which forwarded packets may leave for other locations. `nowhere` drops them all,
+ * because the role has no link. Undefined disables the guard.
+ */
 export type Guard = { readonly link: string } | "nowhere" | undefined;
 
-/** What decides the fixed part. */
-export interface Shape {
-  /** IPv6 has rules only while an IPv6 prefix is in a set (report K-93): else IPv6 traffic never meets a rule of kg's. */
+/** The inputs that determine the chains and rules. */
+export interface TableShape {
+  /** IPv6 rules exist only while a set has an IPv6 prefix, so an IPv4 mesh never affects IPv6 traffic. */
   readonly ipv6: boolean;
   readonly guard: Guard;
-  /** Whether packets of others for the encapsulation device are dropped. */
+  /** Drop IPIP packets that do not come from a node of this location. */
   readonly guardsTunnel: boolean;
-  /** Whether what nodes of the location send by the guarded link is masqueraded. */
+  /** Masquerade what the nodes of this location send through the guarded link. */
   readonly hidesNodes: boolean;
-  /** Whether answers that come by the guarded link, to what nodes of the location sent past this host, are taken for untracked, not for invalid. */
+  /**
+   * Mark replies that arrive on the guarded link as untracked instead of invalid, if the request bypassed
+   * this host (asymmetric routing).
+   */
   readonly seesHalves: boolean;
 }
 
 export interface FixedChain {
   readonly name: string;
-  /** Where packets enter it; undefined: nowhere. */
+  /** Undefined for a chain that no packet enters. */
   readonly hook?: Hook | undefined;
   readonly rules: readonly FixedRule[];
 }
@@ -36,7 +45,7 @@ export interface FixedChain {
 export interface Hook {
   readonly type: "nat" | "filter";
   readonly name: "prerouting" | "postrouting" | "forward" | "input";
-  /** As nftables counts: lower is earlier. */
+  /** Lower priorities run first. */
   readonly priority: number;
 }
 
@@ -46,25 +55,24 @@ export interface FixedRule {
   readonly comment: string;
 }
 
-/** Where source addresses are rewritten (nftables' `srcnat`). */
+/** The standard `srcnat` priority. */
 const SOURCE_NAT_PRIORITY = 100;
 
-/** nftables' `mangle`: connections are known by then, and nothing was decided yet. */
+/** The standard `mangle` priority: after connection tracking, before filtering. */
 const MANGLE_PRIORITY = -150;
 
-/** nftables' `filter`. A drop is final whatever other chains say, so the order among them does not matter. */
+/** The standard `filter` priority. A drop in any chain is final, so the order of chains does not matter. */
 const FILTER_PRIORITY = 0;
 
-/** The chains of a table of this shape. */
-export function fixedChains(shape: Shape): FixedChain[] {
+export function fixedChains(shape: TableShape): FixedChain[] {
   const { guard, guardsTunnel, hidesNodes, seesHalves } = shape;
   const families: Family[] = shape.ipv6 ? [4, 6] : [4];
-  const isHiding = hidesNodes && typeof guard === "object";
+  const masqueradesNodes = hidesNodes && typeof guard === "object";
   const postrouting: FixedChain = {
     name: "postrouting",
     hook: { type: "nat", name: "postrouting", priority: SOURCE_NAT_PRIORITY },
     rules: families.flatMap((family) => [
-      ...(isHiding ? [hidingRule(family, guard)] : []),
+      ...(masqueradesNodes ? [masqueradeNodesRule(family, guard)] : []),
       ...masqueradeRules(family),
     ]),
   };
@@ -79,12 +87,12 @@ export function fixedChains(shape: Shape): FixedChain[] {
   const prerouting: FixedChain = {
     name: "prerouting",
     hook: { type: "filter", name: "prerouting", priority: MANGLE_PRIORITY },
-    rules: families.map((family) => halfRule(family, guard)),
+    rules: families.map((family) => asymmetricReplyRule(family, guard)),
   };
   return [...always, forward, prerouting];
 }
 
-/** No packet enters it. It says that there shall be no guard, so that a table whose guard somebody deleted is not taken for that. */
+/** An empty marker chain. It distinguishes a table that needs no guard from one whose guard was deleted. */
 const UNGUARDED: FixedChain = { name: "unguarded", rules: [] };
 
 const INPUT: FixedChain = {
@@ -93,8 +101,7 @@ const INPUT: FixedChain = {
   rules: [tunnelRule()],
 };
 
-/** The shape that a firewall needs. */
-export function shapeOf(firewall: Firewall, nameOf: (role: LinkRole) => string | undefined): Shape {
+export function shapeOf(firewall: Firewall, nameOf: (role: LinkRole) => string | undefined): TableShape {
   return {
     ipv6: hasIPv6(firewall),
     guard: guardOf(firewall.remoteInternalLink, nameOf),
@@ -104,29 +111,32 @@ export function shapeOf(firewall: Firewall, nameOf: (role: LinkRole) => string |
   };
 }
 
-/** The guard for a role, with the names that links have now. */
+/** Resolves a role to a guard, using the current link names. */
 export function guardOf(role: LinkRole | undefined, nameOf: (role: LinkRole) => string | undefined): Guard {
   if (role === undefined) return undefined;
   const link = nameOf(role);
   return link === undefined ? "nowhere" : { link };
 }
 
-/** Whether any set holds an IPv6 prefix. */
 export function hasIPv6(firewall: Firewall): boolean {
   return SET_NAMES.some((name) => firewall.sets[name].some((prefix) => prefix.family === 6));
 }
 
-/** The name in the kernel: sets hold one family each. */
+/** An nftables set holds one address family, so each logical set has two. */
 export function kernelSetName(set: SetName, family: Family): string {
   return `${set}${family}`;
 }
 
 /**
- * Known destinations see the true source, and they come first, so that masquerading is always last (report K-57). Then own pods and external
- * peers are masqueraded to the outside. Last come packets from elsewhere to addresses of the own location, which have no way back to
- * other locations: masqueraded here, where they enter the location, and nowhere else (report K-42). Sources in the location are spared, and so is
- * whatever address this host itself sends from, e.g. a floating one: the location knows the way back to them (report K-46).
- * `fully-random`: many pods that ask one resolver at once must not race for the same port.
+ * The source NAT rules, in order:
+ *
+ * 1. Destinations in the mesh see the original source address.
+ * 2. Local pods and external peers are masqueraded to all other destinations.
+ * 3. Traffic to this location's allowed IPs is masqueraded here, where it enters the location, because those
+ *    hosts have no route back. The location's nodes and this host's own addresses, including floating ones,
+ *    are exempt: replies to them are routable.
+ *
+ * `fully-random` avoids source port collisions when many pods query one resolver at once.
  */
 function masqueradeRules(family: Family): FixedRule[] {
   const ip = family === 4 ? "ip" : "ip6";
@@ -144,14 +154,14 @@ function masqueradeRules(family: Family): FixedRule[] {
   ];
 }
 
-/** Before all others: what it is about goes to destinations that see the true source otherwise. */
-function hidingRule(family: Family, { link }: { readonly link: string }): FixedRule {
+/** Must come first, because the `keep_source` rule would otherwise match these packets. */
+function masqueradeNodesRule(family: Family, { link }: { readonly link: string }): FixedRule {
   const ip = family === 4 ? "ip" : "ip6";
   const text = `${ip} saddr @${kernelSetName("location_nodes", family)} oifname "${link}" masquerade fully-random`;
   return rule(text, "nodes whose addresses are not known elsewhere");
 }
 
-/** Forwarded packets only: the host itself must still reach those addresses, e.g. to send WireGuard's own packets. */
+/** Applies only to forwarded packets. The host must still reach these addresses to send WireGuard packets. */
 function guardRule(family: Family, guard: { readonly link: string } | "nowhere"): FixedRule {
   const ip = family === 4 ? "ip" : "ip6";
   const unless = guard === "nowhere" ? "" : ` oifname != "${guard.link}"`;
@@ -160,16 +170,17 @@ function guardRule(family: Family, guard: { readonly link: string } | "nowhere")
 }
 
 /**
- * Whoever is no known destination is not answered by way of the mesh, so what it sends here through the mesh is itself an answer. Only where its connection
- * is not known: followers of Kilo's call by way of their leader, which has to track such a connection whole.
+ * Traffic to a source outside `keep_source` is not routed through the mesh, so a packet from it on the mesh
+ * link is a reply to a request that bypassed this host. The rule matches only unknown connections: Kilo
+ * followers send their requests through the leader, which must track those connections in full.
  */
-function halfRule(family: Family, { link }: { readonly link: string }): FixedRule {
+function asymmetricReplyRule(family: Family, { link }: { readonly link: string }): FixedRule {
   const ip = family === 4 ? "ip" : "ip6";
   const text = `iifname "${link}" ${ip} saddr != @${kernelSetName("keep_source", family)} ${ip} daddr @${kernelSetName("location_nodes", family)} fib daddr type != local ct state invalid notrack`;
   return rule(text, "answers to what did not pass here");
 }
 
-/** By no link at all: the guard's own may be that of the default route. */
+/** Drops on every link, because the guarded link may also carry the default route. */
 function absentRule(family: Family): FixedRule {
   const ip = family === 4 ? "ip" : "ip6";
   return rule(
@@ -179,8 +190,8 @@ function absentRule(family: Family): FixedRule {
 }
 
 /**
- * IPIP is protocol 4 (RFC 2003), sent from one node's internal IP to another's. What comes to other addresses of this host is somebody
- * else's tunnel (report K-61).
+ * IPIP is IP protocol 4 (RFC 2003), and is sent between the internal IPs of nodes. IPIP packets to other
+ * addresses of this host belong to other tunnels and are not filtered.
  */
 function tunnelRule(): FixedRule {
   const nodes = `@${kernelSetName("location_nodes", 4)}`;
@@ -188,8 +199,8 @@ function tunnelRule(): FixedRule {
   return rule(text, "encapsulated packets of strangers");
 }
 
-/** Eight hex digits tell the versions of a rule apart; this is no protection against forgery. */
-function rule(text: string, why: string): FixedRule {
+/** Eight hex digits are enough to distinguish versions of a rule. The digest is not a security measure. */
+function rule(text: string, description: string): FixedRule {
   const digest = createHash("sha256").update(text).digest("hex").slice(0, 8);
-  return { text, comment: `kilomesh: ${why} [${digest}]` };
+  return { text, comment: `kilomesh: ${description} [${digest}]` };
 }

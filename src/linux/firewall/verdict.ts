@@ -1,33 +1,33 @@
 /**
- * What a foreign chain does with a packet: its rules read as the kernel does, as far as they speak of links and addresses. What else a rule asks for
- * is not known of a packet that stands for many: such a rule is passed over.
+ * Evaluates a foreign chain for a sample packet. Only matches on links, addresses and connection state are
+ * evaluated. Rules with other conditions are skipped, because the sample represents many different packets.
  */
 import { type Address, containsAddress } from "../../ip/index.ts";
 import { type ListingEntry, readElement } from "./listing.ts";
 
-/** A forwarded packet that begins a connection; what is undefined is not known. */
-export interface Passing {
+/** The first packet of a forwarded connection. Undefined fields are unknown. */
+export interface SamplePacket {
   readonly from?: Address | undefined;
   readonly to?: Address | undefined;
-  /** Names of the links by which it comes and leaves. */
+  /** The names of the input and output links. */
   readonly input?: string | undefined;
   readonly output?: string | undefined;
 }
 
 type Verdict = "accept" | "drop";
 
-/** Undefined: the chain ends without a verdict. `rulesOf` lists the rules of a chain of the same table. */
+/** Resolves to undefined if the chain ends without a verdict. `rulesOf` lists a chain in the same table. */
 export async function verdictOf(
   chain: string,
-  packet: Passing,
+  packet: SamplePacket,
   rulesOf: (chain: string) => Promise<readonly ListingEntry[]>,
 ): Promise<Verdict | undefined> {
   for (const { expr } of await rulesOf(chain)) {
     const statements = Array.isArray(expr) ? expr.flatMap((one) => Object.entries(one ?? {})) : [];
-    if (!statements.every(([kind, value]) => holds(kind, value, packet))) continue;
+    if (!statements.every(([kind, value]) => satisfies(kind, value, packet))) continue;
     for (const [kind, value] of statements) {
       if (kind === "accept") return "accept";
-      if (kind === "drop" || kind === "reject" || isRefusal(kind, value)) return "drop";
+      if (kind === "drop" || kind === "reject" || isRejectTarget(kind, value)) return "drop";
       if (kind === "return") return undefined;
       if (kind !== "jump" && kind !== "goto") continue;
       const verdict = await verdictOf(String(field(value, "target")), packet, rulesOf);
@@ -37,32 +37,32 @@ export async function verdictOf(
   return undefined;
 }
 
-/** Statements that every packet passes, or that decide. */
+/** Statements that are not conditions. */
 const UNCONDITIONAL = new Set(["accept", "drop", "reject", "return", "jump", "goto", "counter", "log"]);
 
-/** Whether a packet surely gets past a part of a rule. */
-function holds(kind: string, value: unknown, packet: Passing): boolean {
+/** Whether the packet is certain to satisfy this part of a rule. */
+function satisfies(kind: string, value: unknown, packet: SamplePacket): boolean {
   if (kind === "match") return matches(value, packet);
-  // Extensions of iptables, which nft shows by their names only.
+  // nft lists iptables extensions by name only.
   if (kind === "xt") return field(value, "type") === "target" || field(value, "name") === "comment";
   return UNCONDITIONAL.has(kind);
 }
 
-function isRefusal(kind: string, value: unknown): boolean {
+function isRejectTarget(kind: string, value: unknown): boolean {
   return kind === "xt" && field(value, "type") === "target" && field(value, "name") === "REJECT";
 }
 
-function matches(match: unknown, packet: Passing): boolean {
-  const seen = seenBy(field(match, "left"), packet);
-  if (seen === undefined) return false;
+function matches(match: unknown, packet: SamplePacket): boolean {
+  const actual = packetField(field(match, "left"), packet);
+  if (actual === undefined) return false;
   const right = field(match, "right");
-  const wanted = field(right, "set") ?? right;
-  const found = (Array.isArray(wanted) ? wanted : [wanted]).map((one) => isOne(seen, one));
+  const expected = field(right, "set") ?? right;
+  const found = (Array.isArray(expected) ? expected : [expected]).map((one) => matchesValue(actual, one));
   if (field(match, "op") === "!=") return found.every((is) => is === false);
   return found.includes(true);
 }
 
-function seenBy(left: unknown, packet: Passing): string | Address | undefined {
+function packetField(left: unknown, packet: SamplePacket): string | Address | undefined {
   const key = field(field(left, "meta"), "key");
   if (key === "iifname" || key === "iif") return packet.input;
   if (key === "oifname" || key === "oif") return packet.output;
@@ -73,12 +73,12 @@ function seenBy(left: unknown, packet: Passing): string | Address | undefined {
   return field(address, "field") === "daddr" ? packet.to : undefined;
 }
 
-/** Undefined when it cannot be told, as of a named set. */
-function isOne(seen: string | Address, wanted: unknown): boolean | undefined {
-  if (typeof seen !== "string")
-    return readElement(wanted, seen.family)?.some((prefix) => containsAddress(prefix, seen));
-  if (typeof wanted !== "string" || wanted.startsWith("@")) return undefined;
-  return wanted.endsWith("*") ? seen.startsWith(wanted.slice(0, -1)) : seen === wanted;
+/** Returns undefined if the result is unknown, as for a named set. */
+function matchesValue(actual: string | Address, expected: unknown): boolean | undefined {
+  if (typeof actual !== "string")
+    return readElement(expected, actual.family)?.some((prefix) => containsAddress(prefix, actual));
+  if (typeof expected !== "string" || expected.startsWith("@")) return undefined;
+  return expected.endsWith("*") ? actual.startsWith(expected.slice(0, -1)) : actual === expected;
 }
 
 function field(value: unknown, name: string): unknown {

@@ -1,15 +1,16 @@
 /*
- * netlink sockets for Node.js: the six calls that Node itself has no door for.
+* Netlink sockets for Node.js, which has no built-in support for them.
  *
- *   open(protocol, groups, buffer)  -> fd, or -errno; buffer: bytes for receiving and sending, 0 for the system's default
- *   port(fd)                        -> the port id that the kernel gave the socket, or -errno
- *   send(fd, bytes)                 -> bytes sent, or -errno
- *   recv(fd, bytes)                 -> length of one datagram of the kernel's, or -errno (-EAGAIN: none; -EMSGSIZE: it was longer)
- *   poll(fd, callback)              -> 0, or -errno; callback(status) when the socket is readable or has an error
- *   close(fd)                       -> 0, or -errno; ends polling first
+ *   open(protocol, groups, buffer)  -> fd; buffer is the socket buffer size in bytes, or 0 for the default
+ *   port(fd)                        -> the port ID that the kernel assigned
+ *   send(fd, bytes)                 -> the number of bytes sent
+ *   recv(fd, bytes)                 -> the length of one datagram; -EAGAIN if none, -EMSGSIZE if too long
+ *   poll(fd, callback)              -> 0; calls callback(status) when the socket is readable or has an error
+ *   close(fd)                       -> 0; also stops polling
  *
- * Nothing is linked: every symbol is in the node process, so one file serves all versions of Node.js from 20 on.
- * Nothing here knows messages; that is message.ts and bytes.ts. For the main thread only: sockets are not closed when a worker ends.
+ * Every call returns a negative errno on failure. Messages are encoded in message.ts and bytes.ts.
+ * All symbols resolve against the node process, so one binary works with Node.js 20 and later.
+ * Use it only on the main thread: sockets are not closed when a worker exits.
  */
 #define _GNU_SOURCE
 #include <errno.h>
@@ -21,7 +22,7 @@
 #include <unistd.h>
 #include <uv.h>
 
-/* NETLINK_GET_STRICT_CHK: newer than some libc headers. */
+/* Older libc headers lack these constants. */
 #ifndef NETLINK_GET_STRICT_CHK
 #define NETLINK_GET_STRICT_CHK 12
 #endif
@@ -29,7 +30,7 @@
 #define SOL_NETLINK 270
 #endif
 
-/* One polled socket. Lives from poll() until libuv has let go of it. */
+/* A polled socket. Allocated by poll(), and freed when libuv has closed the handle. */
 struct watch {
   uv_poll_t handle;
   int fd;
@@ -48,7 +49,7 @@ static napi_value number(napi_env env, int64_t value) {
   return result;
 }
 
-/* Reads up to three arguments as 32-bit numbers; 0 where one is missing or something else. */
+/* Reads up to three arguments as 32-bit numbers. A missing or non-numeric argument reads as 0. */
 static void read_numbers(napi_env env, napi_callback_info info, size_t count, uint32_t out[3]) {
   napi_value values[3] = {NULL, NULL, NULL};
   size_t given = 3;
@@ -59,7 +60,7 @@ static void read_numbers(napi_env env, napi_callback_info info, size_t count, ui
   }
 }
 
-/* Reads (fd, bytes). Returns 0 when the second argument is no Uint8Array. */
+/* Reads (fd, bytes). Returns 0 if the second argument is not a Uint8Array. */
 static int read_bytes(napi_env env, napi_callback_info info, int *fd, void **data, size_t *length) {
   napi_value values[2] = {NULL, NULL};
   size_t given = 2;
@@ -83,7 +84,7 @@ static napi_value open_socket(napi_env env, napi_callback_info info) {
 
   int on = 1;
   int size = (int)in[2];
-  /* Older kernels lack some of these; without them errors have no text and dumps are not filtered, and callers cope with both. */
+  /* Older kernels lack some of these options. Callers cope with errors without text and unfiltered dumps. */
   setsockopt(fd, SOL_NETLINK, NETLINK_EXT_ACK, &on, sizeof on);
   setsockopt(fd, SOL_NETLINK, NETLINK_CAP_ACK, &on, sizeof on);
   setsockopt(fd, SOL_NETLINK, NETLINK_GET_STRICT_CHK, &on, sizeof on);
@@ -133,7 +134,7 @@ static napi_value receive_bytes(napi_env env, napi_callback_info info) {
     ssize_t got = recvfrom(fd, data, length, MSG_TRUNC, (struct sockaddr *)&sender, &sender_length);
     if (got < 0 && errno == EINTR) continue;
     if (got < 0) return number(env, -errno);
-    /* Any process may send to our port id; only the kernel, port 0, is believed. */
+    /* Any process can send to this port ID. Accept only messages from the kernel, which is port 0. */
     if (sender.nl_pid != 0) continue;
     return number(env, (size_t)got > length ? -EMSGSIZE : got);
   }
@@ -157,7 +158,7 @@ static void on_ready(uv_poll_t *handle, int status, int events) {
   }
   napi_close_handle_scope(env, scope);
 
-  /* After POLLERR (the receive queue overflowed) libuv stops the handle: without this line the socket stays deaf for ever. */
+  /* libuv stops the handle after POLLERR (a receive queue overflow). Restart it to keep receiving events. */
   if (status < 0 && !watch->closing) uv_poll_start(&watch->handle, UV_READABLE, on_ready);
 }
 
@@ -189,7 +190,7 @@ static napi_value poll_socket(napi_env env, napi_callback_info info) {
   napi_async_init(env, NULL, name, &watch->context);
   watch->next = watches;
   watches = watch;
-  /* A socket alone is no reason for the process to live on. */
+  /* An open socket must not keep the process alive. */
   uv_unref((uv_handle_t *)&watch->handle);
   return number(env, uv_poll_start(&watch->handle, UV_READABLE, on_ready));
 }

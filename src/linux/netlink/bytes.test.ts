@@ -25,7 +25,7 @@ test("attributes are padded to four bytes and read back in order", () => {
   assert.equal(readU32(readAttributes(bytes).get(2)), 5);
 });
 
-test("golden bytes: one message with one attribute", () => {
+test("encodes a message with one attribute to the expected bytes", () => {
   const writer = new ByteWriter();
   const payload = new ByteWriter().attributeText(3, "lo").finish();
   writeMessage(writer, { type: 18, flags: 1, sequence: 2 }, payload);
@@ -35,7 +35,7 @@ test("golden bytes: one message with one attribute", () => {
   );
 });
 
-test("numbers that are cut short read as undefined", () => {
+test("truncated numbers read as undefined", () => {
   const bytes = new Uint8Array([1, 2, 3]);
   assert.equal(readU16(bytes), 0x0201);
   assert.equal(readU32(bytes), undefined);
@@ -43,7 +43,7 @@ test("numbers that are cut short read as undefined", () => {
   assert.equal(readU32(undefined), undefined);
 });
 
-test("garbage never throws, and nothing is read from outside of it", () => {
+test("parses arbitrary bytes without throwing or reading out of bounds", () => {
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 300 }), (bytes) => {
       const before = Uint8Array.from(bytes);
@@ -62,7 +62,7 @@ test("garbage never throws, and nothing is read from outside of it", () => {
   );
 });
 
-test("a datagram that is cut or has one wrong length yields only whole messages", () => {
+test("returns only complete messages from a truncated or corrupt datagram", () => {
   const writer = new ByteWriter();
   for (let i = 1; i <= 3; i++) {
     const payload = new ByteWriter().attributeU32(1, i).finish();

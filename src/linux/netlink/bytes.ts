@@ -1,30 +1,32 @@
-/** Reading and writing netlink's bytes: host byte order, attributes padded to four bytes (RFC 3549, linux/netlink.h). */
+/** Netlink encoding: host byte order, with attributes padded to four bytes (RFC 3549, linux/netlink.h). */
 import { endianness } from "node:os";
 
-/** The order of numbers in netlink headers and most attributes. */
-const LITTLE = endianness() === "LE";
+const IS_LITTLE_ENDIAN = endianness() === "LE";
 
-/** An attribute's type without the flags for "nested" and "network byte order". */
+/** Clears the "nested" and "network byte order" flags of an attribute type. */
 const TYPE_MASK = 0x3fff;
 const NESTED = 0x8000;
 const ATTRIBUTE_HEADER = 4;
 
-/** The longest request for a route takes 60 bytes, and V8 keeps typed arrays of up to 64 on its heap: 15,000 routes cost no allocation outside. */
-const FIRST_SIZE = 64;
+/**
+ * The longest route request is 60 bytes. V8 keeps typed arrays of up to 64 bytes on its heap, which avoids an
+ * external allocation for each of thousands of routes.
+ */
+const INITIAL_CAPACITY = 64;
 
 /**
- * A buffer that grows. Numbers are written in host byte order unless the name says otherwise. Byte by byte: a DataView would be one
- * more object for each of many thousand messages.
+ * A growing buffer. Numbers are in host byte order unless the method name ends in `be`. It does not use a
+ * DataView, which would add one object to each of thousands of messages.
  */
 export class ByteWriter {
-  #bytes = new Uint8Array(FIRST_SIZE);
+  #bytes = new Uint8Array(INITIAL_CAPACITY);
   #length = 0;
 
   get length(): number {
     return this.#length;
   }
 
-  /** What was written so far. A view: written on, it may go stale. */
+  /** Returns a view of the bytes written so far. Further writes may invalidate it. */
   finish(): Uint8Array {
     return this.#bytes.subarray(0, this.#length);
   }
@@ -47,7 +49,6 @@ export class ByteWriter {
     return this;
   }
 
-  /** In network byte order. */
   u16be(value: number): this {
     const at = this.#advance(2);
     this.#bytes[at] = value >>> 8;
@@ -55,7 +56,6 @@ export class ByteWriter {
     return this;
   }
 
-  /** In network byte order. */
   u32be(value: number): this {
     return this.u16be(value >>> 16).u16be(value & 0xffff);
   }
@@ -66,7 +66,7 @@ export class ByteWriter {
     return this;
   }
 
-  /** Zeros up to the next multiple of four. */
+  /** Pads with zeros to a multiple of four bytes. */
   pad(): this {
     this.#advance((4 - (this.#length % 4)) % 4);
     return this;
@@ -92,23 +92,18 @@ export class ByteWriter {
     return this.u32(value);
   }
 
-  /** A text with its closing zero. */
+  /** Writes a NUL-terminated string attribute. */
   attributeText(type: number, text: string): this {
     return this.attribute(type, new TextEncoder().encode(`${text}\0`));
   }
 
-  /** An attribute whose content `write` writes. */
+  /** Writes a nested attribute. `write` adds its content. */
   nested(type: number, write: (into: this) => void): this {
     const start = this.#length;
     this.u16(0).u16(type | NESTED);
     write(this);
     writeU16(this.#bytes, start, this.#length - start);
     return this.pad();
-  }
-
-  /** Overwrites a number that was written before: for lengths known only at the end. */
-  patchU32(at: number, value: number): void {
-    writeU32(this.#bytes, at, value);
   }
 
   #advance(count: number): number {
@@ -130,14 +125,14 @@ export interface Attribute {
   readonly data: Uint8Array;
 }
 
-/** All attributes in order. Stops at the first whose length cannot be: what came before it is returned. */
+/** Lists the attributes in order, stopping at the first one with an invalid length. */
 export function listAttributes(bytes: Uint8Array): Attribute[] {
   const found: Attribute[] = [];
   eachAttribute(bytes, 0, (type, start, end) => found.push({ type, data: bytes.subarray(start, end) }));
   return found;
 }
 
-/** As `listAttributes`, from `at` on, without making an object for each: `visit` gets where its content starts and ends. */
+/** Like `listAttributes`, but starts at offset `at` and allocates nothing. `visit` receives data offsets. */
 export function eachAttribute(
   bytes: Uint8Array,
   at: number,
@@ -152,40 +147,37 @@ export function eachAttribute(
   }
 }
 
-/** Attributes by type; of several with one type the last counts, as in the kernel. */
+/** Indexes attributes by type. If a type is repeated, the last one wins, as in the kernel. */
 export function readAttributes(bytes: Uint8Array): Map<number, Uint8Array> {
   const found = new Map<number, Uint8Array>();
   for (const { type, data } of listAttributes(bytes)) found.set(type, data);
   return found;
 }
 
-/** A number of 32 bits; undefined when there are fewer bytes. */
+/** Like the other integer readers, returns undefined if the input is too short. */
 export function readU32(bytes: Uint8Array | undefined, at = 0): number | undefined {
   if (bytes === undefined || at + 4 > bytes.length) return undefined;
   return u32At(bytes, at);
 }
 
-/** A signed number of 32 bits; undefined when there are fewer bytes. */
 export function readI32(bytes: Uint8Array | undefined, at = 0): number | undefined {
   if (bytes === undefined || at + 4 > bytes.length) return undefined;
   return u32At(bytes, at) | 0;
 }
 
-/** A number of 16 bits; undefined when there are fewer bytes. */
 export function readU16(bytes: Uint8Array | undefined, at = 0): number | undefined {
   if (bytes === undefined || at + 2 > bytes.length) return undefined;
   return u16At(bytes, at);
 }
 
-/** A number of 64 bits; undefined when there are fewer bytes. */
 export function readU64(bytes: Uint8Array | undefined, at = 0): bigint | undefined {
   if (bytes === undefined || at + 8 > bytes.length) return undefined;
   const first = BigInt(u32At(bytes, at));
   const second = BigInt(u32At(bytes, at + 4));
-  return LITTLE ? first | (second << 32n) : (first << 32n) | second;
+  return IS_LITTLE_ENDIAN ? first | (second << 32n) : (first << 32n) | second;
 }
 
-/** A text up to its closing zero. */
+/** Reads a NUL-terminated string. */
 export function readText(bytes: Uint8Array | undefined): string | undefined {
   if (bytes === undefined) return undefined;
   const end = bytes.indexOf(0);
@@ -200,21 +192,21 @@ export function align(length: number): number {
 function u16At(bytes: Uint8Array, at: number): number {
   const first = bytes[at] ?? 0;
   const second = bytes[at + 1] ?? 0;
-  return LITTLE ? first | (second << 8) : (first << 8) | second;
+  return IS_LITTLE_ENDIAN ? first | (second << 8) : (first << 8) | second;
 }
 
 function u32At(bytes: Uint8Array, at: number): number {
   const first = u16At(bytes, at);
   const second = u16At(bytes, at + 2);
-  return (LITTLE ? first | (second << 16) : (first << 16) | second) >>> 0;
+  return (IS_LITTLE_ENDIAN ? first | (second << 16) : (first << 16) | second) >>> 0;
 }
 
 function writeU16(bytes: Uint8Array, at: number, value: number): void {
-  bytes[at] = LITTLE ? value : value >>> 8;
-  bytes[at + 1] = LITTLE ? value >>> 8 : value;
+  bytes[at] = IS_LITTLE_ENDIAN ? value : value >>> 8;
+  bytes[at + 1] = IS_LITTLE_ENDIAN ? value >>> 8 : value;
 }
 
 function writeU32(bytes: Uint8Array, at: number, value: number): void {
-  writeU16(bytes, at, LITTLE ? value : value >>> 16);
-  writeU16(bytes, at + 2, LITTLE ? value >>> 16 : value);
+  writeU16(bytes, at, IS_LITTLE_ENDIAN ? value : value >>> 16);
+  writeU16(bytes, at + 2, IS_LITTLE_ENDIAN ? value >>> 16 : value);
 }

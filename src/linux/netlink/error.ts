@@ -1,35 +1,33 @@
-/** What the kernel refused, with its own words. */
 import { constants } from "node:os";
-import type { Verdict } from "./message.ts";
+import type { Ack } from "./message.ts";
 
-const NAMES = new Map(Object.entries(constants.errno).map(([name, value]) => [value, name]));
+const ERRNO_NAMES = new Map(Object.entries(constants.errno).map(([name, value]) => [value, name]));
 
-/** A request that the kernel refused, or a socket that could not be used. */
+/** The kernel rejected a request, or a socket operation failed. */
 export class NetlinkError extends Error {
   override readonly name = "NetlinkError";
-  /** The errno's name, e.g. `EEXIST`; `E<number>` for one that Node does not know. */
+  /** The errno name, such as `EEXIST`, or `E<number>` if Node.js does not know it. */
   readonly code: string;
   /** Positive. */
   readonly errno: number;
-  /** The kernel's own explanation (extended ack); undefined when it gave none. */
+  /** The kernel's extended ACK message, if any. */
   readonly detail: string | undefined;
 
   /** `what` completes "cannot …", e.g. "add route 10.0.0.0/8". */
-  constructor(what: string, verdict: Verdict) {
-    const code = errnoName(verdict.errno);
-    super(`cannot ${what}: ${verdict.text === undefined ? code : `${verdict.text} (${code})`}`);
+  constructor(what: string, ack: Ack) {
+    const code = errnoName(ack.errno);
+    super(`cannot ${what}: ${ack.text === undefined ? code : `${ack.text} (${code})`}`);
     this.code = code;
-    this.errno = verdict.errno;
-    this.detail = verdict.text;
+    this.errno = ack.errno;
+    this.detail = ack.text;
   }
 }
 
-/** The name of a positive errno. */
-export function errnoName(errno: number): string {
-  return NAMES.get(errno) ?? `E${errno}`;
+function errnoName(errno: number): string {
+  return ERRNO_NAMES.get(errno) ?? `E${errno}`;
 }
 
-/** Whether a value is a NetlinkError with one of these codes. */
+/** Whether a value is a NetlinkError with one of these codes, or with any code if none is given. */
 export function isNetlinkError(value: unknown, ...codes: string[]): value is NetlinkError {
   return value instanceof NetlinkError && (codes.length === 0 || codes.includes(value.code));
 }

@@ -1,11 +1,12 @@
 /**
- * netlink: sockets, messages and attributes, for every protocol of the family (rtnetlink, generic netlink, nfnetlink).
+ * Netlink sockets, messages and attributes, for rtnetlink, generic netlink and nfnetlink.
  *
- * Promises: what the kernel sends is never trusted to be well formed: lengths are checked and garbage is skipped; an event that was
- * lost is told, and later ones still arrive; an error carries the errno's name and the kernel's own words.
+ * Parsers check all lengths and skip malformed data. Subscriptions report lost events and keep working
+ * afterwards. Errors carry the errno name and the kernel's message.
  */
+
+export { type NetlinkAddon, nativeAddon } from "./addon.ts";
 export * from "./bytes.ts";
 export * from "./error.ts";
 export * from "./message.ts";
-export { type NetlinkPort, nativePort } from "./port.ts";
 export * from "./socket.ts";

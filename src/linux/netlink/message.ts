@@ -1,10 +1,10 @@
-/** Netlink messages: the header, and the kernel's answers (linux/netlink.h). */
+/** Netlink message headers and acknowledgements (linux/netlink.h). */
 import { align, type ByteWriter, readAttributes, readI32, readText, readU16, readU32 } from "./bytes.ts";
 
 export const NLM_F_REQUEST = 0x1;
 export const NLM_F_MULTI = 0x2;
 export const NLM_F_ACK = 0x4;
-/** In a part of a dump: what is dumped changed meanwhile, the dump may be inconsistent. */
+/** The dumped objects changed during the dump, so it may be inconsistent. */
 export const NLM_F_DUMP_INTR = 0x10;
 export const NLM_F_DUMP = 0x300;
 export const NLM_F_REPLACE = 0x100;
@@ -19,25 +19,24 @@ const NLMSGERR_ATTR_MSG = 1;
 
 export const MESSAGE_HEADER = 16;
 
-/** A message of the kernel's. */
 export interface NetlinkMessage {
   readonly type: number;
   readonly flags: number;
   readonly sequence: number;
-  /** In a notification: the port id of the socket whose request caused it; 0 for the kernel itself. */
+  /** In an event, the port ID of the socket whose request caused it, or 0 for the kernel. */
   readonly portId: number;
   /** A view into the datagram. */
   readonly payload: Uint8Array;
 }
 
-/** What the kernel says to a request: done (`errno` 0) or an error, a positive number. */
-export interface Verdict {
+/** The kernel's acknowledgement of a request. `errno` is 0 on success and positive on failure. */
+export interface Ack {
   readonly errno: number;
-  /** The kernel's own words (NETLINK_EXT_ACK), where it has any. */
+  /** The extended ACK message (NETLINK_EXT_ACK), if any. */
   readonly text?: string | undefined;
 }
 
-/** Writes one message. `payload` is all that follows the netlink header. */
+/** `payload` is everything after the netlink header. */
 export function writeMessage(
   into: ByteWriter,
   header: { type: number; flags: number; sequence: number },
@@ -49,7 +48,7 @@ export function writeMessage(
   into.raw(payload).pad();
 }
 
-/** The messages of one datagram. Stops at the first whose length cannot be. */
+/** Splits a datagram into messages, stopping at the first one with an invalid length. */
 export function readMessages(datagram: Uint8Array): NetlinkMessage[] {
   const found: NetlinkMessage[] = [];
   let at = 0;
@@ -68,19 +67,21 @@ export function readMessages(datagram: Uint8Array): NetlinkMessage[] {
   return found;
 }
 
-/** The verdict in a message; undefined when it is none. The end of a dump is one too: it may carry the dump's error. */
-export function readVerdict(message: NetlinkMessage): Verdict | undefined {
+/**
+ * Parses NLMSG_ERROR or NLMSG_DONE, which ends a dump and may carry its error. Otherwise returns undefined.
+ */
+export function /*@rename readVerdict=readAck*/ readVerdict(message: NetlinkMessage): Ack | undefined {
   if (message.type === NLMSG_DONE) {
     const errno = Math.abs(readI32(message.payload) ?? 0);
     return { errno, text: readErrorText(message, 4) };
   }
   if (message.type !== NLMSG_ERROR) return undefined;
   const errno = Math.abs(readI32(message.payload) ?? 0);
-  return { errno, text: readErrorText(message, attributesOfError(message)) };
+  return { errno, text: readErrorText(message, errorAttributesOffset(message)) };
 }
 
-/** Behind the error number stands the header of the request, and the whole request unless the answer is capped. */
-function attributesOfError(message: NetlinkMessage): number {
+/** The errno is followed by the request: only its header if the ACK is capped, otherwise all of it. */
+function errorAttributesOffset(message: NetlinkMessage): number {
   if ((message.flags & NLM_F_CAPPED) !== 0) return 4 + MESSAGE_HEADER;
   return 4 + align(readU32(message.payload, 4) ?? MESSAGE_HEADER);
 }

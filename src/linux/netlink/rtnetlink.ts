@@ -1,4 +1,4 @@
-/** Numbers of rtnetlink that more than one kind of object needs (linux/rtnetlink.h). */
+/** rtnetlink constants and helpers shared by links, addresses, routes and rules (linux/rtnetlink.h). */
 import { type Address, addressFromBytes, type Family } from "../../ip/index.ts";
 
 export const RTM_NEWLINK = 16;
@@ -32,18 +32,17 @@ const AF_INET6 = 10;
 /** Both families, IPv4 first. */
 export const FAMILIES: readonly Family[] = [4, 6];
 
-/** The kernel's number of an address family. */
 export function familyNumber(family: Family): number {
   return family === 4 ? AF_INET : AF_INET6;
 }
 
-/** The family of the kernel's number; undefined for what is neither IPv4 nor IPv6. */
+/** Returns undefined for families other than IPv4 and IPv6. */
 export function familyOfNumber(number: number | undefined): Family | undefined {
   if (number === AF_INET) return 4;
   return number === AF_INET6 ? 6 : undefined;
 }
 
-/** An address of this family; undefined when there is none or its length is another family's. */
+/** Returns undefined if the bytes are missing or have the wrong length for the family. */
 export function readAddress(bytes: Uint8Array | undefined, family: Family): Address | undefined {
   const address = bytes === undefined ? undefined : addressFromBytes(bytes);
   return address?.family === family ? address : undefined;

@@ -2,15 +2,15 @@ import assert from "node:assert/strict";
 import { constants } from "node:os";
 import { test } from "node:test";
 import { NetlinkError } from "./error.ts";
+import { FakePort, kernelDone, kernelMessage, kernelVerdict } from "./fake-addon.test-kit.ts";
 import { type NetlinkMessage, NLM_F_DUMP_INTR, NLM_F_MULTI } from "./message.ts";
-import { FakePort, kernelDone, kernelMessage, kernelVerdict } from "./port-fake.test-kit.ts";
 import { NETLINK_ROUTE, NetlinkSocket, subscribe } from "./socket.ts";
 
 const EMPTY = new Uint8Array();
 
-test("each request of a batch gets its own result, in order, and one refusal stops nothing", () => {
+test("a batch returns one result per request, in order, and continues after a failure", () => {
   const datagramSizes: number[] = [];
-  const port = new FakePort((messages) => {
+  const addon = new FakePort((messages) => {
     datagramSizes.push(messages.length);
     return messages.map((message) =>
       message.type === 7
@@ -18,7 +18,7 @@ test("each request of a batch gets its own result, in order, and one refusal sto
         : kernelVerdict(message),
     );
   });
-  const socket = new NetlinkSocket({ protocol: NETLINK_ROUTE, port });
+  const socket = new NetlinkSocket({ protocol: NETLINK_ROUTE, port: addon });
   const types = Array.from({ length: 300 }, (_, i) => (i === 200 ? 7 : 1));
 
   const results = socket.batch(types.map((type) => ({ type, payload: EMPTY, what: `do ${type}` })));
@@ -32,13 +32,13 @@ test("each request of a batch gets its own result, in order, and one refusal sto
   assert.equal(socket.mutations, 299);
 });
 
-test("a batch at once is one datagram, and marks without acknowledgement are not waited for", () => {
+test("an atOnce batch is one datagram and does not wait for unacknowledged requests", () => {
   let seen: readonly NetlinkMessage[] = [];
-  const port = new FakePort((messages) => {
+  const addon = new FakePort((messages) => {
     seen = messages;
     return messages.filter((message) => (message.flags & 4) !== 0).map((message) => kernelVerdict(message));
   });
-  const socket = new NetlinkSocket({ protocol: NETLINK_ROUTE, port });
+  const socket = new NetlinkSocket({ protocol: NETLINK_ROUTE, port: addon });
   const requests = Array.from({ length: 200 }, (_, i) => ({
     type: i,
     payload: EMPTY,
@@ -51,7 +51,7 @@ test("a batch at once is one datagram, and marks without acknowledgement are not
   assert.ok(results.every((result) => result.error === undefined));
 });
 
-test("a request without an answer is an error, not a success", () => {
+test("a request without a reply fails", () => {
   const socket = new NetlinkSocket({ protocol: NETLINK_ROUTE, port: new FakePort() });
   assert.throws(() => socket.request({ type: 1, payload: EMPTY, what: "ask" }), {
     code: "EIO",
@@ -59,15 +59,15 @@ test("a request without an answer is an error, not a success", () => {
   });
 });
 
-test("answers that belong to an earlier request are skipped", () => {
-  const port = new FakePort((messages) =>
+test("skips replies to earlier requests", () => {
+  const addon = new FakePort((messages) =>
     messages.flatMap((message) => [
       kernelMessage({ type: 16, sequence: message.sequence - 1 }),
       kernelMessage({ type: 17, sequence: message.sequence }),
       kernelVerdict(message),
     ]),
   );
-  const socket = new NetlinkSocket({ protocol: NETLINK_ROUTE, port });
+  const socket = new NetlinkSocket({ protocol: NETLINK_ROUTE, port: addon });
   socket.request({ type: 1, payload: EMPTY });
   const replies = socket.request({ type: 1, payload: EMPTY });
   assert.deepEqual(
@@ -76,10 +76,10 @@ test("answers that belong to an earlier request are skipped", () => {
   );
 });
 
-test("an interrupted dump is begun anew, and given up after ten attempts", () => {
+test("restarts an interrupted dump and gives up after ten attempts", () => {
   let dumps = 0;
   let interruptions = 2;
-  const port = new FakePort(([message]) => {
+  const addon = new FakePort(([message]) => {
     if (message === undefined) return [];
     dumps++;
     const flags = dumps <= interruptions ? NLM_F_DUMP_INTR : 0;
@@ -89,7 +89,7 @@ test("an interrupted dump is begun anew, and given up after ten attempts", () =>
       kernelDone(message),
     ];
   });
-  const socket = new NetlinkSocket({ protocol: NETLINK_ROUTE, port });
+  const socket = new NetlinkSocket({ protocol: NETLINK_ROUTE, port: addon });
 
   assert.equal(socket.dump({ type: 18, payload: EMPTY }).length, 2);
   assert.equal(dumps, 3);
@@ -100,74 +100,78 @@ test("an interrupted dump is begun anew, and given up after ten attempts", () =>
   assert.equal(dumps, 10);
 });
 
-test("an error at the end of a dump is thrown", () => {
-  const port = new FakePort((messages) =>
+test("throws the error that ends a dump", () => {
+  const addon = new FakePort((messages) =>
     messages.map((message) => kernelVerdict(message, constants.errno.ENOENT)),
   );
-  const socket = new NetlinkSocket({ protocol: NETLINK_ROUTE, port });
+  const socket = new NetlinkSocket({ protocol: NETLINK_ROUTE, port: addon });
   assert.throws(
     () => socket.dump({ type: 26, payload: EMPTY, what: "list routes" }),
     (error) => error instanceof NetlinkError && error.code === "ENOENT",
   );
 });
 
-test("events that were lost are told once, after what is still queued, and later events arrive", () => {
-  const port = new FakePort();
-  const told: string[] = [];
+test("reports an overrun once, after the queued events, and delivers later events", () => {
+  const addon = new FakePort();
+  const reported: string[] = [];
   const stop = subscribe({
     protocol: NETLINK_ROUTE,
     groups: [1, 7],
-    port,
-    onMessage: (message) => told.push(`event ${message.type}`),
-    onOverrun: () => told.push("overrun"),
+    port: addon,
+    onMessage: (message) => reported.push(`event ${message.type}`),
+    onOverrun: () => reported.push("overrun"),
   });
-  assert.equal([...port.sockets.values()][0]?.groups, 0x41);
+  assert.equal([...addon.sockets.values()][0]?.groups, 0x41);
 
-  port.emit(
+  addon.emit(
     -constants.errno.ENOBUFS,
     kernelMessage({ type: 24 }),
     -constants.errno.ENOBUFS,
     kernelMessage({ type: 25 }),
   );
-  port.emit(kernelMessage({ type: 26 }));
-  assert.deepEqual(told, ["event 24", "event 25", "overrun", "event 26"]);
+  addon.emit(kernelMessage({ type: 26 }));
+  assert.deepEqual(reported, ["event 24", "event 25", "overrun", "event 26"]);
 
   stop();
   stop();
-  assert.equal(port.sockets.size, 0);
+  assert.equal(addon.sockets.size, 0);
 });
 
-test("a listener that ends the subscription hears no more of the same datagrams", () => {
-  const port = new FakePort();
-  let heard = 0;
+test("delivers nothing after a listener unsubscribes, even from queued datagrams", () => {
+  const addon = new FakePort();
+  let received = 0;
   const stop = subscribe({
     protocol: NETLINK_ROUTE,
     groups: [1],
-    port,
+    port: addon,
     onMessage: () => {
-      heard++;
+      received++;
       stop();
     },
-    onOverrun: () => heard++,
+    onOverrun: () => received++,
   });
-  port.emit(kernelMessage({ type: 16 }), kernelMessage({ type: 16 }), -constants.errno.ENOBUFS);
-  assert.equal(heard, 1);
+  addon.emit(kernelMessage({ type: 16 }), kernelMessage({ type: 16 }), -constants.errno.ENOBUFS);
+  assert.equal(received, 1);
 });
 
-test("an overrun is told when the queue is empty: until then the kernel drops events without a word", () => {
-  const port = new FakePort();
-  const told: string[] = [];
+test("reports an overrun only when the queue is empty, because the kernel drops events until then", () => {
+  const addon = new FakePort();
+  const reported: string[] = [];
   subscribe({
     protocol: NETLINK_ROUTE,
     groups: [1],
-    port,
-    onMessage: () => told.push("event"),
-    onOverrun: () => told.push("overrun"),
+    port: addon,
+    onMessage: () => reported.push("event"),
+    onOverrun: () => reported.push("overrun"),
   });
   const more = Array.from({ length: 5_000 }, () => kernelMessage({ type: 24 }));
-  port.emit(-constants.errno.ENOBUFS, ...more);
-  assert.equal(told.includes("overrun"), false, "others may run before all is read");
-  port.emit();
-  assert.equal(told.filter((what) => what === "event").length, 5_000);
-  assert.deepEqual([told.indexOf("overrun"), told.lastIndexOf("overrun")], [5_000, 5_000]);
+  addon.emit(-constants.errno.ENOBUFS, ...more);
+  assert.equal(
+    reported.includes("it yields before the queue is drained"),
+    false,
+    "others may run before all is read",
+  );
+  addon.emit();
+  assert.equal(reported.filter((what) => what === "event").length, 5_000);
+  assert.deepEqual([reported.indexOf("overrun"), reported.lastIndexOf("overrun")], [5_000, 5_000]);
 });

@@ -1,19 +1,19 @@
-/** The twin of kg's nftables table, in memory: for tests, and for convergence at scale without root. */
+/** An in-memory firewall driver. */
 import { applyToFirewall, type Firewall, type FirewallChange } from "../../mesh/index.ts";
+import type { FirewallDriver } from "../drivers.ts";
 import { FirewallError } from "../firewall/errors.ts";
-import type { FirewallDriver } from "../ports.ts";
 
-/** A FirewallDriver without a kernel. It counts what would have been transactions, and lets a test play the other programs of a host. */
+/** A `FirewallDriver` that counts transactions and can simulate changes by other programs. */
 export interface MemoryFirewall extends FirewallDriver {
-  /** Transactions so far: changes with content, and removals of a table that was there. */
+  /** Transactions so far. Empty changes and the removal of a missing table do not count. */
   readonly mutations: number;
-  /** Somebody else deletes the table, as `nft flush ruleset` does. */
-  flushedByOthers(): void;
-  /** What `foreignForwardDrops` answers from now on; told to those who watch. */
+  /** Simulates `nft flush ruleset` by another program. */
+  flushExternally(): void;
+  /** Sets the result of `foreignForwardDrops` and notifies the listeners. */
   setForeignDrops(drops: readonly string[]): void;
 }
 
-/** Makes a twin whose table is missing. */
+/** The table is initially missing. */
 export function createMemoryFirewall(): MemoryFirewall {
   return new FirewallInMemory();
 }
@@ -71,7 +71,7 @@ class FirewallInMemory implements MemoryFirewall {
     this.#foreignListeners.clear();
   }
 
-  flushedByOthers(): void {
+  flushExternally(): void {
     this.#table = undefined;
     for (const listener of this.#listeners) listener();
   }

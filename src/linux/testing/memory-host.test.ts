@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parsePrefix } from "../../ip/index.ts";
 import { MAIN_TABLE, routeKey } from "../../mesh/index.ts";
-import { describeHostDriver, type HostSubject } from "../host-compliance.test-kit.ts";
-import { DEVICE_CHANGE, MAKE_LINK, manyRoutes, NO_CHANGES } from "../host-plan.test-kit.ts";
+import { describeHostDriver, type HostSubject } from "./host-compliance.test-kit.ts";
+import { CREATE_LINK, DEVICE_CHANGE, manyRoutes, NO_CHANGES } from "./host-fixtures.test-kit.ts";
 import { createMemoryHost, type MemoryHost } from "./memory-host.ts";
 import type { MemoryRoute } from "./memory-kernel.ts";
 
@@ -14,10 +14,10 @@ describeHostDriver("in memory", async () =>
   subjectOf(createMemoryHost({ addresses: ["10.0.0.1/24", "fd00::1/64"] })),
 );
 
-test("the twin fails where a test wants it to, and the rest is done", async () => {
+test("an injected fault fails only the matching operation", async () => {
   const host = createMemoryHost();
   host.failWhen((operation) => (operation.includes("10.128.3.0/24") ? new Error("out of luck") : undefined));
-  const failures = await host.apply({ ...NO_CHANGES, mesh: MAKE_LINK, setRoutes: manyRoutes(10) }, signal);
+  const failures = await host.apply({ ...NO_CHANGES, mesh: CREATE_LINK, setRoutes: manyRoutes(10) }, signal);
   assert.deepEqual(
     failures.map((failure) => [failure.part, failure.code, failure.message]),
     [["route", "UNKNOWN", "out of luck"]],
@@ -25,48 +25,48 @@ test("the twin fails where a test wants it to, and the rest is done", async () =
   assert.equal((await host.read()).routes.length, 9);
 });
 
-test("a device that cannot be configured leaves its new link down, and one that is up stays up", async () => {
+test("a device error leaves a new link down and a running link up", async () => {
   const host = createMemoryHost();
-  const plan = { ...NO_CHANGES, mesh: MAKE_LINK, device: DEVICE_CHANGE };
+  const plan = { ...NO_CHANGES, mesh: CREATE_LINK, device: DEVICE_CHANGE };
   host.failWhen((operation) => (operation === "change the device" ? new Error("refused") : undefined));
   await host.apply(plan, signal);
-  await host.apply({ ...plan, mesh: { ...MAKE_LINK, create: false } }, signal);
+  await host.apply({ ...plan, mesh: { ...CREATE_LINK, create: false } }, signal);
   assert.equal((await host.read()).mesh?.up, false);
   host.failWhen(undefined);
-  await host.apply({ ...plan, mesh: { ...MAKE_LINK, create: false } }, signal);
+  await host.apply({ ...plan, mesh: { ...CREATE_LINK, create: false } }, signal);
   host.failWhen((operation) => (operation === "change the device" ? new Error("refused") : undefined));
   await host.apply({ ...NO_CHANGES, device: DEVICE_CHANGE }, signal);
   assert.equal((await host.read()).mesh?.up, true);
 });
 
-test("the twin counts reads, applies that had something to do, and mutating calls", async () => {
+test("counts reads, effective applies and mutations", async () => {
   const host = createMemoryHost();
-  await host.apply({ ...NO_CHANGES, mesh: MAKE_LINK, setRoutes: manyRoutes(10) }, signal);
+  await host.apply({ ...NO_CHANGES, mesh: CREATE_LINK, setRoutes: manyRoutes(10) }, signal);
   await host.apply(NO_CHANGES, signal);
   await host.read();
   // create, MTU, two addresses, up, ten routes
   assert.deepEqual(host.counters, { mutations: 15, applies: 1, reads: 1, cniWrites: 0 });
 });
 
-test("what others do to the twin is told and not counted", async () => {
+test("reports external changes without counting them", async () => {
   const host = createMemoryHost();
   await host.apply(
-    { ...NO_CHANGES, mesh: MAKE_LINK, device: DEVICE_CHANGE, setRoutes: manyRoutes(10) },
+    { ...NO_CHANGES, mesh: CREATE_LINK, device: DEVICE_CHANGE, setRoutes: manyRoutes(10) },
     signal,
   );
   const before = host.mutations;
-  const told: string[] = [];
-  host.watch((event) => told.push(event.kind));
+  const reported: string[] = [];
+  host.watch((event) => reported.push(event.kind));
   host.changedByOthers("links", (kernel) => kernel.removeLink("mesh"));
   assert.equal(host.mutations, before);
-  assert.deepEqual(told, ["links"]);
+  assert.deepEqual(reported, ["links"]);
   const state = await host.read();
   assert.deepEqual([state.mesh, state.routes], [undefined, []]);
 });
 
-test("K-23: the twin can read back without peers", async () => {
+test("can simulate a device that reports no peers", async () => {
   const host = createMemoryHost();
-  await host.apply({ ...NO_CHANGES, mesh: MAKE_LINK, device: DEVICE_CHANGE }, signal);
+  await host.apply({ ...NO_CHANGES, mesh: CREATE_LINK, device: DEVICE_CHANGE }, signal);
   host.losePeersOnRead = true;
   assert.deepEqual((await host.readDevice())?.peers, []);
   host.losePeersOnRead = false;
@@ -92,7 +92,7 @@ function subjectOf(host: MemoryHost): HostSubject {
         metric: 0,
       };
       kernel.routes.set(routeKey(route), { route, protocol: FOREIGN });
-      // The driver under test wants this place; the twin's events are the test's to tell.
+      // The suite's routes conflict with this one. The in-memory host emits drift events only on request.
       if (text === "10.42.1.0/24") waiting.add(text);
     },
     removeForeignRoute: async (text) => {

@@ -1,4 +1,4 @@
-/** The in-memory twin of the host driver: same promises, no kernel. Counts mutating calls, and fails where a test wants it to. */
+/** An in-memory host driver that counts mutating calls and supports fault injection. */
 import { type InterfaceAddress, parseInterfaceAddress } from "../../ip/index.ts";
 import {
   type CniState,
@@ -10,6 +10,7 @@ import {
   type LinkRole,
   ROUTE_PROTOCOL,
   type Route,
+  type Rule,
 } from "../../mesh/index.ts";
 import {
   type DeviceChange,
@@ -17,16 +18,17 @@ import {
   EMPTY_DEVICE,
   isEmptyDeviceChange,
 } from "../../wireguard/index.ts";
-import { isPortTaken, refusal } from "../host-failure.ts";
-import { LinkRoles } from "../link-names.ts";
-import type { ApplyFailure, DriftEvent, HostDriver, HostFacts, Removal } from "../ports.ts";
-import { formatRoute } from "../routes.ts";
-import { formatRule } from "../rules.ts";
-import { MemoryForwarding } from "./memory-forwarding.ts";
+import type { ApplyFailure, DriftEvent, HostDriver, HostFacts, Removal } from "../drivers.ts";
+import { createFailure, isPortTaken } from "../failures.ts";
+import { applyInOrder } from "../host/apply-order.ts";
+import { LinkRoles } from "../links/roles.ts";
+import { formatRoute } from "../routes/routes.ts";
+import { formatRule } from "../routes/rules.ts";
 import {
   attempt,
   changeFirewall,
   type FaultInjector,
+  MemoryForwarding,
   MemoryKernel,
   type MemoryLink,
 } from "./memory-kernel.ts";
@@ -40,36 +42,36 @@ export interface MemoryHostOptions {
   readonly mtu?: number | undefined;
 }
 
-/** How often a twin was used. */
 export interface HostCounters {
-  /** Mutating kernel calls that were carried out, as the real driver would make them. */
+  /** The mutating kernel calls that the real driver would have made. */
   readonly mutations: number;
-  /** Calls of `apply` that had something to do. */
+  /** Calls of `apply` that changed something or failed. */
   readonly applies: number;
   readonly reads: number;
   readonly cniWrites: number;
 }
 
-/** The twin, with what a test needs beside the driver. */
+/** A `HostDriver` whose state tests can inspect and change. */
 export interface MemoryHost extends HostDriver {
   readonly counters: HostCounters;
-  /** The kernel's part, for tests to look at. */
   readonly kernel: MemoryKernel;
-  /** The device, as long as the mesh link exists. Write it to play handshakes and learned endpoints. */
+  /** Set it to simulate handshakes and learned endpoints. It is ignored while the mesh link is missing. */
   device: DeviceStatus | undefined;
   firewall: Firewall | undefined;
   cni: CniState | undefined;
-  /** What keeps it from forwarding packets, as others make it. */
   readonly forwarding: MemoryForwarding;
-  /** The device reads back without peers (report K-23: a userspace WireGuard that did). */
+  /** Simulates a userspace WireGuard implementation that reports no peers. */
   losePeersOnRead: boolean;
-  /** Refuses mutating calls; undefined ends it. */
+  /** Injects faults into mutating calls. Pass undefined to stop. */
   failWhen(fault: FaultInjector | undefined): void;
-  /** Somebody else changes the host: not counted, and told to listeners as `kind`. */
-  changedByOthers(kind: DriftEvent["kind"], work?: (kernel: MemoryKernel) => void): void;
+  /** Simulates a change by another program: it is not counted, and listeners receive a drift event. */
+  /*@rename changedByOthers=changeExternally*/ changedByOthers(
+    kind: DriftEvent["kind"],
+    action?: (kernel: MemoryKernel) => void,
+  ): void;
 }
 
-/** A host in memory, with a private link and no mesh link. */
+/** Creates a host with a private link and no mesh link. */
 export function createMemoryHost(options: MemoryHostOptions = {}): MemoryHost {
   return new HostInMemory(options);
 }
@@ -162,10 +164,13 @@ class HostInMemory implements MemoryHost {
     this.kernel.fault = fault;
   }
 
-  changedByOthers(kind: DriftEvent["kind"], work: (kernel: MemoryKernel) => void = () => undefined): void {
+  /*@rename changedByOthers=changeExternally*/ changedByOthers(
+    kind: DriftEvent["kind"],
+    action: (kernel: MemoryKernel) => void = () => undefined,
+  ): void {
     const { mutations, fault } = this.kernel;
     this.kernel.fault = undefined;
-    work(this.kernel);
+    action(this.kernel);
     this.kernel.fault = fault;
     this.kernel.mutations = mutations;
     for (const listener of this.#listeners) listener({ kind });
@@ -185,14 +190,23 @@ class HostInMemory implements MemoryHost {
     signal.throwIfAborted();
     const failures: ApplyFailure[] = [];
     const before = this.kernel.mutations;
-    this.#applyMesh(changes, failures);
-    if (changes.tunnel !== undefined) this.#changeTunnel(changes.tunnel, failures);
-    this.#applyRoutes(changes.setRoutes, failures, (route, text) => this.kernel.setRoute(route, text));
-    this.#applyRules(changes.addRules, failures, (rule, text) => this.kernel.addRule(rule, text));
-    this.#applyFirewall(changes.firewall, failures);
-    this.#applyRoutes(changes.removeRoutes, failures, (route, text) => this.kernel.removeRoute(route, text));
-    this.#applyRules(changes.removeRules, failures, (rule, text) => this.kernel.removeRule(rule, text));
-    if (!failures.some(({ part }) => part === "firewall")) this.#writeCni(changes.cni);
+    const { kernel } = this;
+    await applyInOrder(changes, {
+      changeMesh: () => this.#applyMesh(changes, failures),
+      changeTunnel: (change) => this.#changeTunnel(change, failures),
+      setRoutes: (routes) =>
+        this.#applyRoutes(routes, failures, (route, text) => kernel.setRoute(route, text)),
+      addRules: (rules) => this.#applyRules(rules, failures, (rule, text) => kernel.addRule(rule, text)),
+      changeFirewall: (change) => this.#applyFirewall(change, failures),
+      removeRoutes: (routes) =>
+        this.#applyRoutes(routes, failures, (route, text) => kernel.removeRoute(route, text)),
+      removeRules: (rules) =>
+        this.#applyRules(rules, failures, (rule, text) => kernel.removeRule(rule, text)),
+      writeCni: async (state) => {
+        this.cni = state;
+        this.#cniWrites++;
+      },
+    });
     if (this.kernel.mutations > before || failures.length > 0) this.#applies++;
     return failures;
   }
@@ -220,19 +234,22 @@ class HostInMemory implements MemoryHost {
     return { removed, failures };
   }
 
-  #applyMesh(changes: HostChanges, failures: ApplyFailure[]): void {
+  #applyMesh(changes: HostChanges, failures: ApplyFailure[]): boolean {
     const { mesh, device } = changes;
     const name = this.#names.nameOf("mesh") ?? "mesh";
     if (mesh?.create === true) {
-      const made = attempt(failures, "mesh", name, () => this.kernel.createLink("mesh", name, "wireguard"));
-      if (!made) return;
+      const created = attempt(failures, "mesh", name, () =>
+        this.kernel.createLink("mesh", name, "wireguard"),
+      );
+      if (!created) return false;
       this.device = EMPTY_DEVICE;
     }
     const link = mesh === undefined ? undefined : this.#findLink("mesh", failures);
     if (mesh !== undefined && link !== undefined) this.#prepareLink("mesh", link, mesh, failures);
     const configured = device === undefined || this.#configure(device, name, failures);
-    if (mesh === undefined || link === undefined) return;
-    this.#finishLink("mesh", link, configured ? mesh : { ...mesh, up: undefined }, failures);
+    if (mesh !== undefined && link !== undefined)
+      this.#finishLink("mesh", link, configured ? mesh : { ...mesh, up: undefined }, failures);
+    return true;
   }
 
   #configure(change: DeviceChange, name: string, failures: ApplyFailure[]): boolean {
@@ -247,8 +264,8 @@ class HostInMemory implements MemoryHost {
 
   #changeTunnel(change: LinkChange, failures: ApplyFailure[]): void {
     const name = this.#names.nameOf("tunnel") ?? "tunnel";
-    const isThere = attempt(failures, "tunnel", name, () => this.kernel.prepareTunnel(name, change));
-    const link = isThere ? this.#findLink("tunnel", failures) : undefined;
+    const exists = attempt(failures, "tunnel", name, () => this.kernel.prepareTunnel(name, change));
+    const link = exists ? this.#findLink("tunnel", failures) : undefined;
     if (link === undefined) return;
     this.#prepareLink("tunnel", link, change, failures);
     this.#finishLink("tunnel", link, change, failures);
@@ -257,7 +274,7 @@ class HostInMemory implements MemoryHost {
   #findLink(role: "mesh" | "tunnel", failures: ApplyFailure[]): MemoryLink | undefined {
     const link = this.kernel.links.get(role);
     if (link === undefined)
-      failures.push(refusal(role, role, "ENODEV", `cannot change link ${role}: no such link`));
+      failures.push(createFailure(role, role, "ENODEV", `cannot change link ${role}: no such link`));
     return link;
   }
 
@@ -274,54 +291,47 @@ class HostInMemory implements MemoryHost {
         this.kernel.mutate("keep secondary addresses", () => undefined),
       );
     }
-    for (const on of change.addAddresses) {
-      attempt(failures, role, link.name, () => this.kernel.addAddress(link, on), "EEXIST");
+    for (const cidr of change.addAddresses) {
+      attempt(failures, role, link.name, () => this.kernel.addAddress(link, cidr), "EEXIST");
     }
   }
 
   #finishLink(role: "mesh" | "tunnel", link: MemoryLink, change: LinkChange, failures: ApplyFailure[]): void {
     const { up } = change;
     if (up !== undefined) attempt(failures, role, link.name, () => this.kernel.setUp(role, link, up));
-    for (const on of change.removeAddresses) {
-      attempt(failures, role, link.name, () => this.kernel.removeAddress(role, link, on), "EADDRNOTAVAIL");
+    for (const cidr of change.removeAddresses) {
+      attempt(failures, role, link.name, () => this.kernel.removeAddress(role, link, cidr), "EADDRNOTAVAIL");
     }
   }
 
   #applyRoutes(
     routes: readonly Route[],
     failures: ApplyFailure[],
-    work: (route: Route, text: string) => void,
+    action: (route: Route, text: string) => void,
   ): void {
     for (const route of routes) {
       const text = this.#routeText(route);
-      attempt(failures, "route", text, () => work(route, text));
+      attempt(failures, "route", text, () => action(route, text));
     }
   }
 
   #applyRules(
-    rules: HostChanges["addRules"],
+    rules: readonly Rule[],
     failures: ApplyFailure[],
-    work: (rule: HostChanges["addRules"][number], text: string) => void,
+    action: (rule: Rule, text: string) => void,
   ): void {
     for (const rule of rules) {
       const text = this.#ruleText(rule);
-      attempt(failures, "rule", text, () => work(rule, text));
+      attempt(failures, "rule", text, () => action(rule, text));
     }
   }
 
-  #applyFirewall(change: FirewallChange | undefined, failures: ApplyFailure[]): void {
-    if (change === undefined) return;
-    attempt(failures, "firewall", change.kind, () =>
+  #applyFirewall(change: FirewallChange, failures: ApplyFailure[]): boolean {
+    return attempt(failures, "firewall", change.kind, () =>
       this.kernel.mutate("change the firewall", () => {
         this.firewall = changeFirewall(this.firewall, change);
       }),
     );
-  }
-
-  #writeCni(state: CniState | undefined): void {
-    if (state === undefined) return;
-    this.cni = state;
-    this.#cniWrites++;
   }
 
   #ownRoutes(): Route[] {
@@ -334,7 +344,7 @@ class HostInMemory implements MemoryHost {
     return formatRoute(route, route.link === undefined ? undefined : this.#names.nameOf(route.link));
   }
 
-  #ruleText(rule: HostChanges["addRules"][number]): string {
+  #ruleText(rule: Rule): string {
     return formatRule(rule, (role: LinkRole) => this.#names.nameOf(role));
   }
 }
@@ -345,6 +355,6 @@ function readLink(link: MemoryLink) {
 
 function requireAddress(text: string): InterfaceAddress {
   const address = parseInterfaceAddress(text);
-  if (address === undefined) throw new Error(`cannot make a host: not an address (${text})`);
+  if (address === undefined) throw new Error(`cannot create a host: invalid address ${text}`);
   return address;
 }

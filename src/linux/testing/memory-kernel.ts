@@ -1,4 +1,4 @@
-/** A model of the kernel's part: links, addresses, routes and rules, with the refusals and side effects that drivers must live with. */
+/** A model of the kernel's links, addresses, routes and rules, including its errors and side effects. */
 import { constants } from "node:os";
 import type { Address, Family, InterfaceAddress } from "../../ip/index.ts";
 import {
@@ -14,10 +14,10 @@ import {
   ruleKey,
 } from "../../mesh/index.ts";
 import { applyDeviceChange, type DeviceChange, type DeviceStatus } from "../../wireguard/index.ts";
-import { failureOf } from "../host-failure.ts";
+import type { ApplyFailure } from "../drivers.ts";
+import { failureOf } from "../failures.ts";
 import { isNetlinkError, NetlinkError } from "../netlink/index.ts";
-import type { ApplyFailure } from "../ports.ts";
-import { busyPort } from "../wireguard/errors.ts";
+import { busyPortError } from "../wireguard/errors.ts";
 
 export interface MemoryLink {
   readonly name: string;
@@ -25,41 +25,42 @@ export interface MemoryLink {
   up: boolean;
   mtu: number;
   addresses: InterfaceAddress[];
-  /** Of an IPIP device. */
+  /** The outer address of an IPIP link. */
   local?: Address | undefined;
 }
 
-/** A route with the protocol of who made it. */
+/** `protocol` identifies the program that added the route. */
 export interface MemoryRoute {
   readonly route: Route;
   readonly protocol: number;
 }
 
-/** Asked before each mutating call, with its running number from 1: an error refuses it. */
+/** Called before each mutating call, numbered from 1. Returning an error makes that call fail. */
 export type FaultInjector = (operation: string, number: number) => Error | undefined;
 
-/** The MTU of a link that was just made. */
 const NEW_LINK_MTU = 1420;
 
-/** The state of one host. Every method that changes something is one mutating call, counted when it is carried out. */
+/** Each method that changes state corresponds to one mutating kernel call. */
 export class MemoryKernel {
   readonly links = new Map<LinkRole, MemoryLink>();
-  /** By place (`routeKey`), of every protocol. */
+  /** Routes of all protocols, by `routeKey`. */
   readonly routes = new Map<string, MemoryRoute>();
   rules: Rule[] = [];
-  /** Calls that were carried out. */
+  /** The number of successful mutating calls. */
   mutations = 0;
   fault: FaultInjector | undefined;
   /** A UDP port that another program holds. */
   takenPort: number | undefined;
   #attempts = 0;
 
-  /** One call: refused, or done and counted. For calls of other drivers as well. */
-  mutate(operation: string, work: () => void): void {
+  /**
+   * Runs and counts one mutating call, unless a fault is injected. Also used for device and firewall calls.
+   */
+  mutate(operation: string, action: () => void): void {
     this.#attempts++;
     const fault = this.fault?.(operation, this.#attempts);
     if (fault !== undefined) throw fault;
-    work();
+    action();
     this.mutations++;
   }
 
@@ -78,12 +79,12 @@ export class MemoryKernel {
 
   changeDevice(name: string, device: DeviceStatus, change: DeviceChange): DeviceStatus {
     const { listenPort } = change;
-    if (listenPort !== undefined && listenPort === this.takenPort) throw busyPort(name, listenPort);
+    if (listenPort !== undefined && listenPort === this.takenPort) throw busyPortError(name, listenPort);
     this.mutate("change the device", () => undefined);
     return applyDeviceChange(device, change);
   }
 
-  /** Makes the encapsulation device, or gives it another outer source. */
+  /** Creates the IPIP link, or changes its outer address. */
   prepareTunnel(name: string, { create, local }: LinkChange): void {
     if (create) this.createLink("tunnel", name, "ipip");
     const link = this.links.get("tunnel");
@@ -98,7 +99,7 @@ export class MemoryKernel {
     });
   }
 
-  /** Down takes all routes of the link along. */
+  /** Setting a link down flushes its routes. */
   setUp(role: LinkRole, link: MemoryLink, up: boolean): void {
     this.mutate(`set ${link.name} ${up ? "up" : "down"}`, () => {
       link.up = up;
@@ -106,41 +107,44 @@ export class MemoryKernel {
     });
   }
 
-  addAddress(link: MemoryLink, on: InterfaceAddress): void {
-    const operation = `add address ${on.text} to ${link.name}`;
-    if (link.addresses.some((address) => address.text === on.text)) refuse(operation, "EEXIST");
-    this.mutate(operation, () => link.addresses.push(on));
+  addAddress(link: MemoryLink, cidr: InterfaceAddress): void {
+    const operation = `add address ${cidr.text} to ${link.name}`;
+    if (link.addresses.some((address) => address.text === cidr.text)) throwErrno(operation, "EEXIST");
+    this.mutate(operation, () => link.addresses.push(cidr));
   }
 
-  /** The last IPv4 address takes all IPv4 routes of the link along, and an address the routes that prefer it. */
-  removeAddress(role: LinkRole, link: MemoryLink, on: InterfaceAddress): void {
-    const operation = `remove address ${on.text} from ${link.name}`;
-    if (!link.addresses.some((address) => address.text === on.text)) refuse(operation, "EADDRNOTAVAIL");
+  /**
+   * Also removes the routes that use the address as their source. Removing the last IPv4 address flushes the
+   * link's IPv4 routes.
+   */
+  removeAddress(role: LinkRole, link: MemoryLink, cidr: InterfaceAddress): void {
+    const operation = `remove address ${cidr.text} from ${link.name}`;
+    if (!link.addresses.some((address) => address.text === cidr.text)) throwErrno(operation, "EADDRNOTAVAIL");
     this.mutate(operation, () => {
-      link.addresses = link.addresses.filter((address) => address.text !== on.text);
+      link.addresses = link.addresses.filter((address) => address.text !== cidr.text);
       const last = !link.addresses.some((address) => address.address.family === 4);
-      if (on.address.family === 4 && last) this.#flush(role, 4);
+      if (cidr.address.family === 4 && last) this.#flush(role, 4);
       for (const [key, { route }] of this.routes) {
-        if (route.source?.text === on.address.text) this.routes.delete(key);
+        if (route.source?.text === cidr.address.text) this.routes.delete(key);
       }
     });
   }
 
-  /** CREATE|EXCL, or REPLACE where an own route has the place. */
+  /** Adds the route or replaces kg's own. Fails with EEXIST if a foreign route has the same key. */
   setRoute(route: Route, text: string): void {
     const operation = `add route ${text}`;
     this.#checkRoute(route, operation);
     const key = routeKey(route);
     const holder = this.routes.get(key);
     if (holder !== undefined && holder.protocol !== ROUTE_PROTOCOL) {
-      refuse(operation, "EEXIST", `the foreign route ${holder.route.destination.text} has its place`);
+      throwErrno(operation, "EEXIST", `it conflicts with the foreign route ${holder.route.destination.text}`);
     }
     this.mutate(operation, () => {
       this.routes.set(key, { route, protocol: ROUTE_PROTOCOL });
     });
   }
 
-  /** Removes an own route; nothing when it is gone. */
+  /** Does nothing if kg has no such route. */
   removeRoute(route: Route, text: string): void {
     const key = routeKey(route);
     if (this.routes.get(key)?.protocol !== ROUTE_PROTOCOL) return;
@@ -151,7 +155,7 @@ export class MemoryKernel {
 
   addRule(rule: Rule, text: string): void {
     const operation = `add rule ${text}`;
-    if (this.rules.some((other) => ruleKey(other) === ruleKey(rule))) refuse(operation, "EEXIST");
+    if (this.rules.some((other) => ruleKey(other) === ruleKey(rule))) throwErrno(operation, "EEXIST");
     this.mutate(operation, () => this.rules.push(rule));
   }
 
@@ -168,53 +172,93 @@ export class MemoryKernel {
     const mixed = [route.gateway, route.source].some(
       (address) => address !== undefined && address.family !== family,
     );
-    if (mixed) refuse(operation, "EINVAL", "another address family");
+    if (mixed) throwErrno(operation, "EINVAL", "another address family");
     if (route.source !== undefined && !this.#hasAddress(route.source.text)) {
-      refuse(operation, "EINVAL", "Invalid prefsrc address");
+      throwErrno(operation, "EINVAL", "Invalid prefsrc address");
     }
     if (route.kind === "unreachable") return;
     const link = route.link === undefined ? undefined : this.links.get(route.link);
-    if (link === undefined) refuse(operation, "ENODEV");
-    else if (!link.up) refuse(operation, "ENETDOWN");
+    if (link === undefined) throwErrno(operation, "ENODEV");
+    else if (!link.up) throwErrno(operation, "ENETDOWN");
   }
 
   #hasAddress(text: string): boolean {
-    return [...this.links.values()].some((link) => link.addresses.some((on) => on.address.text === text));
+    return [...this.links.values()].some((link) => link.addresses.some((cidr) => cidr.address.text === text));
   }
 
   #flush(role: LinkRole, family?: Family): void {
     for (const [key, { route }] of this.routes) {
-      const concerned = family === undefined || route.destination.family === family;
-      if (route.link === role && concerned) this.routes.delete(key);
+      const affected = family === undefined || route.destination.family === family;
+      if (route.link === role && affected) this.routes.delete(key);
     }
   }
 }
 
-/** The table after a change, as one transaction makes it. */
+/** Returns the table after the change. */
 export function changeFirewall(before: Firewall | undefined, change: FirewallChange): Firewall {
   if (change.kind === "replace") return change.firewall;
   if (before === undefined) throw new Error("cannot change sets: the table does not exist");
   return applyToFirewall(before, change.sets);
 }
 
-/** Does one thing; whether it succeeded, or was so already (an error with the code `already`). */
+/** Records a failure and returns false if `action` throws. An error with `ignoredCode` counts as success. */
 export function attempt(
   failures: ApplyFailure[],
   part: ApplyFailure["part"],
   subject: string,
-  work: () => void,
-  already?: string,
+  action: () => void,
+  ignoredCode?: string,
 ): boolean {
   try {
-    work();
+    action();
     return true;
   } catch (error) {
-    if (already !== undefined && isNetlinkError(error, already)) return true;
+    if (ignoredCode !== undefined && isNetlinkError(error, ignoredCode)) return true;
     failures.push(failureOf(part, subject, error));
     return false;
   }
 }
 
-function refuse(operation: string, code: keyof typeof constants.errno, text?: string): never {
+function throwErrno(operation: string, code: keyof typeof constants.errno, text?: string): never {
   throw new NetlinkError(operation, { errno: constants.errno[code], text });
+}
+
+/** The forwarding state of an in-memory host. Setting a property notifies the listeners. */
+export class MemoryForwarding {
+  readonly #listeners = new Set<() => void>();
+  #drops: readonly string[] = [];
+  #isOn = true;
+
+  /** The result of `foreignForwardDrops`. */
+  get drops(): readonly string[] {
+    return this.#drops;
+  }
+
+  set drops(drops: readonly string[]) {
+    this.#drops = drops;
+    this.#notify();
+  }
+
+  /** The result of `forwardsPackets`. @default true */
+  get isOn(): boolean {
+    return this.#isOn;
+  }
+
+  set isOn(isOn: boolean) {
+    this.#isOn = isOn;
+    this.#notify();
+  }
+
+  watch(listener: () => void): () => void {
+    this.#listeners.add(listener);
+    return () => this.#listeners.delete(listener);
+  }
+
+  close(): void {
+    this.#listeners.clear();
+  }
+
+  #notify(): void {
+    for (const listener of this.#listeners) listener();
+  }
 }

@@ -8,28 +8,28 @@ import {
   EMPTY_DEVICE,
 } from "../../wireguard/index.ts";
 import type { DeviceBackend } from "./backend.ts";
-import { createDriverOver } from "./driver.ts";
+import { createDriverWithBackend } from "./driver.ts";
 import { endpoint, prefixes, publicKey, secretKey } from "./fixtures.test-kit.ts";
 
 const signal = new AbortController().signal;
-const LEARNED = 1_796_129_148;
+const HANDSHAKE_TIME = 1_796_129_148;
 
-/** A device in memory. `blind`: it shows no peers, as some userspace WireGuards did. */
+/** An in-memory device. With `hidesPeers` it reports no peers, like some userspace implementations. */
 class FakeBackend implements DeviceBackend {
   readonly kind = "userspace";
   readonly changes: DeviceChange[] = [];
   device: DeviceStatus | undefined = EMPTY_DEVICE;
-  blind = false;
-  /** How many turns of the event loop an answer takes. */
-  slowness = 0;
+  hidesPeers = false;
+  /** The number of event loop iterations that a read takes. */
+  readDelay = 0;
 
   async ensure(): Promise<void> {
     this.device ??= EMPTY_DEVICE;
   }
 
   async read(): Promise<DeviceStatus | undefined> {
-    const seen = this.blind && this.device !== undefined ? { ...this.device, peers: [] } : this.device;
-    for (let turn = 0; turn < this.slowness; turn++) await setImmediate();
+    const seen = this.hidesPeers && this.device !== undefined ? { ...this.device, peers: [] } : this.device;
+    for (let turn = 0; turn < this.readDelay; turn++) await setImmediate();
     return seen;
   }
 
@@ -48,17 +48,17 @@ class FakeBackend implements DeviceBackend {
     this.device = undefined;
   }
 
-  /** A handshake with one peer happened. */
+  /** Simulates a completed handshake with a peer. */
   handshake(key: string): void {
     const device = this.device ?? EMPTY_DEVICE;
     const peers = device.peers.map((peer) =>
-      peer.publicKey === key ? { ...peer, latestHandshake: LEARNED } : peer,
+      peer.publicKey === key ? { ...peer, latestHandshake: HANDSHAKE_TIME } : peer,
     );
     this.device = { ...device, peers };
   }
 }
 
-const WHOLE: DeviceChange = {
+const FULL_CONFIG: DeviceChange = {
   privateKey: secretKey(1),
   peers: [
     {
@@ -79,53 +79,60 @@ const WHOLE: DeviceChange = {
   ],
 };
 
-test("a change without content is not sent", async () => {
+test("does not send an empty change", async () => {
   const backend = new FakeBackend();
-  await createDriverOver({ name: "kilo0" }, backend).apply({ peers: [] }, signal);
+  await createDriverWithBackend({ name: "kilo0" }, backend).apply({ peers: [] }, signal);
   assert.deepEqual(backend.changes, []);
 });
 
-test("the device shows no peers although it took them: told once, and what was applied counts (K-23)", async () => {
+test("warns once and uses the applied configuration if the device reports no peers", async () => {
   const backend = new FakeBackend();
-  backend.blind = true;
+  backend.hidesPeers = true;
   const warnings: string[] = [];
-  const driver = createDriverOver({ name: "kilo0", onWarning: (text) => warnings.push(text) }, backend);
-  await driver.apply(WHOLE, signal);
+  const driver = createDriverWithBackend(
+    { name: "kilo0", onWarning: (text) => warnings.push(text) },
+    backend,
+  );
+  await driver.apply(FULL_CONFIG, signal);
   const more: DeviceChange = {
     peers: [{ kind: "add", publicKey: publicKey(5), allowedIPs: prefixes("10.4.0.5/32") }],
   };
   await driver.apply(more, signal);
   assert.equal(warnings.length, 1);
-  assert.match(warnings[0] ?? "", /cannot read back kilo0: the device took 3 peers and shows none/);
+  assert.match(warnings[0] ?? "", /cannot read back kilo0: the device accepted 3 peers but reports none/);
   const seen = await driver.read();
-  assert.deepEqual(seen?.peers, applyDeviceChange(applyDeviceChange(EMPTY_DEVICE, WHOLE), more).peers);
-  assert.equal(await driver.renew([publicKey(2)], signal), 0, "sessions that cannot be seen are not ended");
+  assert.deepEqual(seen?.peers, applyDeviceChange(applyDeviceChange(EMPTY_DEVICE, FULL_CONFIG), more).peers);
+  assert.equal(
+    await driver.renew([publicKey(2)], signal),
+    0,
+    "peers whose sessions are unknown are not re-added",
+  );
   assert.equal(backend.changes.length, 2);
 });
 
-test("a blind device that is made anew is empty again, not what the old one had", async () => {
+test("forgets the applied configuration when a device that hides its peers is recreated", async () => {
   const backend = new FakeBackend();
-  backend.blind = true;
-  const driver = createDriverOver({ name: "kilo0" }, backend);
-  await driver.apply(WHOLE, signal);
+  backend.hidesPeers = true;
+  const driver = createDriverWithBackend({ name: "kilo0" }, backend);
+  await driver.apply(FULL_CONFIG, signal);
   backend.device = undefined;
   assert.equal(await driver.read(), undefined);
   await driver.ensure(signal);
   assert.deepEqual((await driver.read())?.peers, []);
 });
 
-test("a device that can be read is read, also what it learned", async () => {
+test("returns the device's own state if it reports its peers", async () => {
   const backend = new FakeBackend();
-  const driver = createDriverOver({ name: "kilo0" }, backend);
-  await driver.apply(WHOLE, signal);
+  const driver = createDriverWithBackend({ name: "kilo0" }, backend);
+  await driver.apply(FULL_CONFIG, signal);
   backend.handshake(publicKey(2));
-  assert.equal((await driver.read())?.peers[0]?.latestHandshake, LEARNED);
+  assert.equal((await driver.read())?.peers[0]?.latestHandshake, HANDSHAKE_TIME);
 });
 
-test("a renewal touches only peers without a handshake, and they are afterwards what they were", async () => {
+test("re-adds only peers without a handshake, with their configuration unchanged", async () => {
   const backend = new FakeBackend();
-  const driver = createDriverOver({ name: "kilo0" }, backend);
-  await driver.apply(WHOLE, signal);
+  const driver = createDriverWithBackend({ name: "kilo0" }, backend);
+  await driver.apply(FULL_CONFIG, signal);
   backend.handshake(publicKey(2));
   const before = backend.device?.peers;
   backend.changes.length = 0;
@@ -138,10 +145,10 @@ test("a renewal touches only peers without a handshake, and they are afterwards 
   assert.deepEqual(byKey(backend.device?.peers), byKey(before));
 });
 
-test("a host that moved sends to every peer with an endpoint; nothing of them changes, and no session ends", async () => {
+test("an announcement toggles keepalive and preserves the configuration and sessions", async () => {
   const backend = new FakeBackend();
-  const driver = createDriverOver({ name: "kilo0" }, backend);
-  await driver.apply(WHOLE, signal);
+  const driver = createDriverWithBackend({ name: "kilo0" }, backend);
+  await driver.apply(FULL_CONFIG, signal);
   backend.handshake(publicKey(2));
   const before = backend.device?.peers;
   backend.changes.length = 0;
@@ -150,27 +157,27 @@ test("a host that moved sends to every peer with an endpoint; nothing of them ch
     peers.map((peer) => (peer.kind === "update" ? peer.persistentKeepalive : peer.kind)),
   );
   assert.equal(keepalives[0], 0);
-  assert.ok(Number(keepalives[1]) > 0, "an edge from off to on makes WireGuard send");
+  assert.ok(Number(keepalives[1]) > 0, "switching keepalive on makes WireGuard send a packet");
   assert.deepEqual(backend.device?.peers, before);
 });
 
-test("a renewal of a device that does not exist calls nobody", async () => {
+test("initiates no handshake if the device does not exist", async () => {
   const backend = new FakeBackend();
   backend.device = undefined;
-  assert.equal(await createDriverOver({ name: "kilo0" }, backend).renew([publicKey(2)], signal), 0);
+  assert.equal(await createDriverWithBackend({ name: "kilo0" }, backend).renew([publicKey(2)], signal), 0);
 });
 
-test("removal says what was removed, and nothing the second time", async () => {
-  const driver = createDriverOver({ name: "kilo0" }, new FakeBackend());
+test("lists the removed link, and nothing the second time", async () => {
+  const driver = createDriverWithBackend({ name: "kilo0" }, new FakeBackend());
   assert.deepEqual(await driver.remove(), ["WireGuard link kilo0 (userspace)"]);
   assert.deepEqual(await driver.remove(), []);
 });
 
-test("a peer that a pass removes while it is called stays removed", async () => {
+test("initiating a handshake does not restore a peer that is removed concurrently", async () => {
   const backend = new FakeBackend();
-  const driver = createDriverOver({ name: "kilo0" }, backend);
-  await driver.apply(WHOLE, signal);
-  backend.slowness = 3;
+  const driver = createDriverWithBackend({ name: "kilo0" }, backend);
+  await driver.apply(FULL_CONFIG, signal);
+  backend.readDelay = 3;
   const removal: DeviceChange = { peers: [{ kind: "remove", publicKey: publicKey(2) }] };
   await Promise.all([driver.renew([publicKey(2)], signal), driver.apply(removal, signal)]);
   assert.equal(
@@ -179,11 +186,11 @@ test("a peer that a pass removes while it is called stays removed", async () => 
   );
 });
 
-test("a prefix that moves away from a peer while it is called is not stolen back", async () => {
+test("initiating a handshake does not undo the concurrent move of a prefix to another peer", async () => {
   const backend = new FakeBackend();
-  const driver = createDriverOver({ name: "kilo0" }, backend);
-  await driver.apply(WHOLE, signal);
-  backend.slowness = 3;
+  const driver = createDriverWithBackend({ name: "kilo0" }, backend);
+  await driver.apply(FULL_CONFIG, signal);
+  backend.readDelay = 3;
   const move: DeviceChange = {
     peers: [
       { kind: "update", publicKey: publicKey(3), allowedIPs: prefixes("10.4.0.2/32", "10.4.0.3/32") },
@@ -197,51 +204,54 @@ test("a prefix that moves away from a peer while it is called is not stolen back
   assert.equal(owner?.publicKey, publicKey(3));
 });
 
-test("an operation that fails does not keep later ones, and one that is aborted while it waits is not begun", async () => {
+test("skips an operation that is aborted while queued, and runs later ones", async () => {
   const backend = new FakeBackend();
-  backend.slowness = 3;
-  const driver = createDriverOver({ name: "kilo0" }, backend);
+  backend.readDelay = 3;
+  const driver = createDriverWithBackend({ name: "kilo0" }, backend);
   const stop = new AbortController();
   const first = driver.read();
-  const aborted = driver.apply(WHOLE, stop.signal);
+  const aborted = driver.apply(FULL_CONFIG, stop.signal);
   stop.abort(new Error("stopped"));
   await assert.rejects(aborted, /stopped/);
   await first;
   assert.deepEqual(backend.changes, []);
-  await driver.apply(WHOLE, signal);
+  await driver.apply(FULL_CONFIG, signal);
   assert.equal(backend.changes.length, 1);
 });
 
-test("--create-interface=false: a link that is missing is not made, and the error says what to do", async () => {
+test("with --create-interface=false, fails with advice if the link is missing", async () => {
   const backend = new FakeBackend();
   backend.device = undefined;
-  const driver = createDriverOver({ name: "kilo0", create: false }, backend);
+  const driver = createDriverWithBackend({ name: "kilo0", create: false }, backend);
   await assert.rejects(driver.ensure(signal), {
     code: "DEVICE_MISSING",
-    message: /start it with "wireguard-go kilo0", or leave --create-interface away/,
+    message: /create it with "wireguard-go kilo0", or omit --create-interface/,
   });
   assert.equal(backend.device, undefined);
   backend.device = EMPTY_DEVICE;
   await driver.ensure(signal);
 });
 
-test("--create-interface=false: clean-up takes key and peers away and leaves the link", async () => {
+test("with --create-interface=false, cleanup clears the key and peers and keeps the link", async () => {
   const backend = new FakeBackend();
-  const driver = createDriverOver({ name: "kilo0", create: false }, backend);
-  await driver.apply(WHOLE, signal);
+  const driver = createDriverWithBackend({ name: "kilo0", create: false }, backend);
+  await driver.apply(FULL_CONFIG, signal);
   assert.deepEqual(await driver.remove(), [
-    "key and peers of WireGuard link kilo0 (the link stays: kg did not make it)",
+    "key and peers of WireGuard link kilo0 (the link is kept because kg did not create it)",
   ]);
   assert.deepEqual([backend.device?.privateKey, backend.device?.peers], [undefined, []]);
   assert.deepEqual(await driver.remove(), []);
 });
 
-test("--create-interface=false: clean-up leaves a device with another key alone, with its peers", async () => {
+test("with --create-interface=false, cleanup does not touch a device that has another key", async () => {
   const backend = new FakeBackend();
-  const owner = createDriverOver({ name: "wg0" }, backend);
-  await owner.apply(WHOLE, signal);
+  const owner = createDriverWithBackend({ name: "wg0" }, backend);
+  await owner.apply(FULL_CONFIG, signal);
   const { device } = backend;
   const isOwnKey = () => false;
-  assert.deepEqual(await createDriverOver({ name: "wg0", create: false, isOwnKey }, backend).remove(), []);
+  assert.deepEqual(
+    await createDriverWithBackend({ name: "wg0", create: false, isOwnKey }, backend).remove(),
+    [],
+  );
   assert.equal(backend.device, device);
 });

@@ -1,5 +1,6 @@
-/** The WireGuard device of a host, whoever serves it: one driver over the kernel's module or over wireguard-go. */
+/** The WireGuard device driver, on top of either the kernel module or wireguard-go. */
 import { setTimeout as sleep } from "node:timers/promises";
+import { Semaphore } from "../../runtime/index.ts";
 import {
   applyDeviceChange,
   type DeviceChange,
@@ -9,101 +10,108 @@ import {
   type PublicKey,
   SecretKey,
 } from "../../wireguard/index.ts";
-import { InTurn } from "../in-turn.ts";
-import type { DeviceDriver } from "../ports.ts";
+import type { DeviceDriver } from "../drivers.ts";
 import { requireTools } from "../tools.ts";
-import { type DeviceBackend, kernelBackend, userspaceBackend } from "./backend.ts";
-import { noKernel, notThere } from "./errors.ts";
-import { removeFormerLinks } from "./former.ts";
-import { announceChange, renewChange } from "./handshake.ts";
+import { type DeviceBackend, kernelBackend, removeStaleLinks, userspaceBackend } from "./backend.ts";
+import { missingDeviceError, noKernelError } from "./errors.ts";
+import { announceChange, handshakeChange } from "./handshake.ts";
 import { kernelHasWireguard } from "./kernel.ts";
 import { assertPortFree } from "./port-probe.ts";
-import { isServed, socketPath } from "./uapi-client.ts";
-import { linkExists, POLL_MS } from "./userspace.ts";
+import { linkExists, POLL_MS } from "./process.ts";
+import { isListening, socketPath } from "./uapi-client.ts";
 
 export interface DeviceOptions {
-  /** Name of the link. */
+  /** The link name. */
   readonly name: string;
   /**
-   * `auto`: what serves the device now; else the kernel's module where there is one; else wireguard-go. `tunnel`: the same, but the
-   * wireguard-go is another process's (`runUserspace`) and only waited for. @default "auto"
+   * `auto` uses a running wireguard-go, then the kernel module, and otherwise starts wireguard-go. `tunnel`
+   * is like `auto`, but waits for another process to start wireguard-go (see `runUserspace`).
+   * @default "auto"
    */
   readonly mode?: "auto" | "kernel" | "userspace" | "tunnel" | undefined;
   /**
-   * Make the device when it is missing, and remove it in the end. False (`--create-interface=false`): it is somebody else's; it must exist,
-   * and removal only takes away what kg put into it. @default true
+   * Whether kg creates and removes the device. If false (`--create-interface=false`), the device must already
+   * exist, and removal only clears its key and peers.
+   * @default true
    */
   readonly create?: boolean | undefined;
-  /** With `create: false`: whether a key is the one that kg puts into the device. With another one, removal leaves the device alone. @default all are */
+  /**
+   * With `create: false`, removal leaves the device untouched if this rejects its key.
+   * @default accepts any key
+   */
   readonly isOwnKey?: ((privateKey: SecretKey) => boolean) | undefined;
-  /** Throw at once when this host cannot make the device. False: for clean-up, which makes none. @default true */
-  readonly mustBeMakeable?: boolean | undefined;
-  /** Told when the device cannot be read back (report K-23), and when a wireguard-go that hangs was replaced. @default nobody */
+  /** Fail early if this host cannot create the device. Cleanup sets it to false. @default true */
+  readonly /*@rename mustBeMakeable=mustBeCreatable*/ mustBeMakeable?: boolean | undefined;
+  /**
+   * Called when the device does not report its peers, a hung wireguard-go is killed, or an old link is
+   * removed.
+   */
   readonly onWarning?: ((message: string) => void) | undefined;
 }
 
-/** A device driver that can also make WireGuard call its peers. */
+/** A device driver that can also make WireGuard contact its peers. */
 export interface WireguardDriver extends DeviceDriver {
   /**
-   * Starts a handshake at once with those of these peers that never had one, without the 5 s that WireGuard waits between two calls: it
-   * removes and re-adds them as they are. For when the link is up; not more often than an answer needs to come back: once a second is right.
-   * Peers that the device does not have, or that have no endpoint, are left alone. Resolves to how many were called.
+   * Initiates a handshake with each of these peers that has an endpoint and has never completed one. It
+   * removes and re-adds them, which bypasses WireGuard's 5 s retry interval. Call it while the link is up,
+   * and at most once a second, so that responses can arrive. Resolves to the number of peers contacted.
    */
   renew(publicKeys: Iterable<PublicKey>, signal: AbortSignal): Promise<number>;
   /**
-   * Sends a packet at once to each of these peers that has an endpoint, so that they learn where this host is now. Sessions live on.
-   * Resolves to how many were sent to.
+   * Sends a packet to each of these peers that has an endpoint, so that it learns this host's current
+   * address. Sessions are preserved. Resolves to the number of peers contacted.
    */
   announce(publicKeys: Iterable<PublicKey>, signal: AbortSignal): Promise<number>;
-  /** Gives up sockets; the device stays as it is. Idempotent. */
+  /** Closes sockets without changing the device. Idempotent. */
   close(): void;
 }
 
 /**
- * Chooses by `mode` and makes the driver. Nothing on the host is changed. Throws `MissingToolError` without wireguard-go, `DeviceError`
- * `DEVICE_NO_KERNEL` for `kernel` without the module, unless the device is there already; AddonError in modes that need netlink.
+ * Selects a backend and creates the driver, without changing the host. If the device could not be created
+ * later, throws `MissingToolError` (no wireguard-go) or `DEVICE_NO_KERNEL` (no module). Modes that need
+ * netlink may throw AddonError.
  */
 export async function createDeviceDriver(options: DeviceOptions): Promise<WireguardDriver> {
   const { name, onWarning, mode } = options;
   const kind = await chooseKind(options);
-  const removeFormer: RemoveFormer = async (key) =>
-    options.create === false ? [] : removeFormerLinks(name, key);
-  if (kind === "kernel") return new DriverOfDevice(options, kernelBackend(name), removeFormer);
-  const onReplaced = (message: string): void => onWarning?.(message);
+  const removeStale: RemoveStaleLinks = async (key) =>
+    options.create === false ? [] : removeStaleLinks(name, key);
+  if (kind === "kernel") return new WireguardDevice(options, kernelBackend(name), removeStale);
+  const onKilled = (message: string): void => onWarning?.(message);
   const create = (options.create ?? true) && mode !== "tunnel";
-  const backend = userspaceBackend(name, create ? { onReplaced } : {});
-  return new DriverOfDevice({ ...options, create }, backend, removeFormer);
+  const backend = userspaceBackend(name, create ? { onKilled } : {});
+  return new WireguardDevice({ ...options, create }, backend, removeStale);
 }
 
 async function chooseKind(options: DeviceOptions): Promise<"kernel" | "userspace"> {
-  const { name, mode = "auto", create = true, mustBeMakeable = true } = options;
-  if (mode !== "kernel" && (await isServed(socketPath(name)))) return "userspace";
+  const { name, mode = "auto", create = true, mustBeMakeable: mustBeCreatable = true } = options;
+  if (mode !== "kernel" && (await isListening(socketPath(name)))) return "userspace";
   const hasModule = mode !== "userspace" && kernelHasWireguard();
   const kind = mode === "auto" || mode === "tunnel" ? (hasModule ? "kernel" : "userspace") : mode;
-  if (!create || !mustBeMakeable || (mode === "tunnel" && kind === "userspace")) return kind;
+  if (!create || !mustBeCreatable || (mode === "tunnel" && kind === "userspace")) return kind;
   if (kind === "userspace") requireTools(["wireguard-go"]);
-  else if (!hasModule) throw noKernel(name);
+  else if (!hasModule) throw noKernelError(name);
   return kind;
 }
 
-/** The driver over any backend, for tests of what it adds to one. */
-export function createDriverOver(options: DeviceOptions, backend: DeviceBackend): WireguardDriver {
-  return new DriverOfDevice(options, backend);
+/** Creates the driver with a given backend, for tests. */
+export function createDriverWithBackend(options: DeviceOptions, backend: DeviceBackend): WireguardDriver {
+  return new WireguardDevice(options, backend);
 }
 
-/** For so long a link is waited for that is there and does not answer yet. */
-const ANSWERS_SOON_MS = 2_000;
+/** How long to wait for an existing link's wireguard-go to respond. */
+const STARTUP_GRACE_MS = 2_000;
 
-/** Zeros take the key away. */
+/** Setting an all-zero key removes the key. */
 const NO_KEY = SecretKey.fromBytes(new Uint8Array(32));
 
-/** As long as the backends themselves wait for an answer. */
-const EMPTY_TIMEOUT_MS = 5_000;
+/** The same as the request timeout of the backends. */
+const CLEAR_TIMEOUT_MS = 5_000;
 
-/** Removes other links with this key; resolves to their names. */
-type RemoveFormer = (privateKey: SecretKey) => Promise<readonly string[]>;
+/** Removes other links that have this key, and resolves to their names. */
+type RemoveStaleLinks = (privateKey: SecretKey) => Promise<readonly string[]>;
 
-class DriverOfDevice implements WireguardDriver {
+class WireguardDevice implements WireguardDriver {
   readonly kind: "kernel" | "userspace";
   readonly #name: string;
   readonly #backend: DeviceBackend;
@@ -111,15 +119,22 @@ class DriverOfDevice implements WireguardDriver {
   readonly #isTunnel: boolean;
   readonly #isOwnKey: (privateKey: SecretKey) => boolean;
   readonly #onWarning: (message: string) => void;
-  readonly #removeFormer: RemoveFormer;
-  /** A renewal writes what it has read: nothing may change in between. */
-  readonly #turn = new InTurn();
-  /** Whether what was set can be read: asked once, after the first peers were added. */
+  readonly #removeStaleLinks: RemoveStaleLinks;
+  /** Initiating handshakes is a read-modify-write, so operations must not overlap. */
+  readonly #lock = new Semaphore(1);
+  /**
+   * Some userspace implementations accept peers but report none. Checked once, after the first peers are
+   * added.
+   */
   #readback: "unknown" | "usable" | "unusable" = "unknown";
-  /** What was applied, while it cannot be read. */
+  /** The applied configuration, which replaces the device's own report while that is unusable. */
   #applied: DeviceStatus = EMPTY_DEVICE;
 
-  constructor(options: DeviceOptions, backend: DeviceBackend, removeFormer: RemoveFormer = async () => []) {
+  constructor(
+    options: DeviceOptions,
+    backend: DeviceBackend,
+    removeStale: RemoveStaleLinks = async () => [],
+  ) {
     this.kind = backend.kind;
     this.#name = options.name;
     this.#backend = backend;
@@ -127,44 +142,55 @@ class DriverOfDevice implements WireguardDriver {
     this.#isTunnel = options.mode === "tunnel";
     this.#isOwnKey = options.isOwnKey ?? (() => true);
     this.#onWarning = options.onWarning ?? (() => undefined);
-    this.#removeFormer = removeFormer;
+    this.#removeStaleLinks = removeStale;
   }
 
   ensure(signal: AbortSignal): Promise<void> {
-    return this.#turn.run(async () => {
+    return this.#serialize(async () => {
       if (this.#create) return this.#backend.ensure(signal);
-      if (!(await this.#isServedSoon(signal)))
-        throw notThere(this.#name, this.#isTunnel ? "tunnel" : this.kind);
+      if (!(await this.#waitForDevice(signal)))
+        throw missingDeviceError(this.#name, this.#isTunnel ? "tunnel" : this.kind);
     }, signal);
   }
 
   read(): Promise<DeviceStatus | undefined> {
-    return this.#turn.run(() => this.#read());
+    return this.#serialize(() => this.#read());
   }
 
   apply(change: DeviceChange, signal: AbortSignal): Promise<void> {
-    return this.#turn.run(() => this.#apply(change, signal), signal);
+    return this.#serialize(() => this.#apply(change, signal), signal);
   }
 
   remove(): Promise<readonly string[]> {
-    return this.#turn.run(() => (this.#create ? this.#remove() : this.#empty()));
+    return this.#serialize(() => (this.#create ? this.#remove() : this.#clear()));
   }
 
   renew(publicKeys: Iterable<PublicKey>, signal: AbortSignal): Promise<number> {
-    return this.#turn.run(() => this.#renew(publicKeys, signal), signal);
+    return this.#serialize(() => this.#renew(publicKeys, signal), signal);
   }
 
   announce(publicKeys: Iterable<PublicKey>, signal: AbortSignal): Promise<number> {
-    return this.#turn.run(() => this.#announce(publicKeys, signal), signal);
+    return this.#serialize(() => this.#announce(publicKeys, signal), signal);
   }
 
   close(): void {
     this.#backend.close();
   }
 
-  /** A wireguard-go that starts has its link some milliseconds before it answers, and the link is what we are called for. */
-  async #isServedSoon(signal: AbortSignal): Promise<boolean> {
-    const deadline = performance.now() + ANSWERS_SOON_MS;
+  /** Runs the operation after all earlier ones, unless the signal has aborted by then. */
+  #serialize<T>(operation: () => Promise<T>, signal?: AbortSignal): Promise<T> {
+    return this.#lock.run(() => {
+      signal?.throwIfAborted();
+      return operation();
+    });
+  }
+
+  /**
+   * wireguard-go creates its link a few milliseconds before its socket, and the link event triggers this
+   * call.
+   */
+  async #waitForDevice(signal: AbortSignal): Promise<boolean> {
+    const deadline = performance.now() + STARTUP_GRACE_MS;
     while ((await this.#backend.read()) === undefined) {
       if (!linkExists(this.#name) || performance.now() > deadline) return false;
       await sleep(POLL_MS, undefined, { signal });
@@ -174,15 +200,15 @@ class DriverOfDevice implements WireguardDriver {
 
   async #read(): Promise<DeviceStatus | undefined> {
     const seen = await this.#backend.read();
-    if (seen === undefined) this.#forget();
-    // A device that was made anew meanwhile has no key: what was applied to the old one does not count.
+    if (seen === undefined) this.#reset();
+    // A device without a key was recreated, so the configuration applied earlier no longer describes it.
     if (seen?.privateKey === undefined || this.#readback !== "unusable") return seen;
     return this.#applied;
   }
 
   async #apply(change: DeviceChange, signal: AbortSignal): Promise<void> {
     if (isEmptyDeviceChange(change)) return;
-    if (change.privateKey !== undefined) await this.#replaceFormer(change.privateKey);
+    if (change.privateKey !== undefined) await this.#removeStale(change.privateKey);
     if (change.listenPort !== undefined) await this.#checkPort(change.listenPort);
     await this.#backend.set(change, signal);
     if (this.#readback === "usable") return;
@@ -192,29 +218,29 @@ class DriverOfDevice implements WireguardDriver {
 
   async #remove(): Promise<readonly string[]> {
     const removed = await this.#backend.remove();
-    this.#forget();
+    this.#reset();
     return removed ? [`WireGuard link ${this.#name} (${this.kind})`] : [];
   }
 
-  /** Leaves a device that kg did not make as it was made: without key and peers. */
-  async #empty(): Promise<readonly string[]> {
+  /** Clears the key and peers of a device that kg did not create. */
+  async #clear(): Promise<readonly string[]> {
     const device = await this.#backend.read();
     if (device === undefined) return [];
     const { privateKey } = device;
     if (privateKey === undefined ? device.peers.length === 0 : !this.#isOwnKey(privateKey)) return [];
     const peers = device.peers.map(({ publicKey }) => ({ kind: "remove" as const, publicKey }));
-    await this.#backend.set({ privateKey: NO_KEY, peers }, AbortSignal.timeout(EMPTY_TIMEOUT_MS));
-    this.#forget();
-    return [`key and peers of WireGuard link ${this.#name} (the link stays: kg did not make it)`];
+    await this.#backend.set({ privateKey: NO_KEY, peers }, AbortSignal.timeout(CLEAR_TIMEOUT_MS));
+    this.#reset();
+    return [`key and peers of WireGuard link ${this.#name} (the link is kept because kg did not create it)`];
   }
 
   async #renew(publicKeys: Iterable<PublicKey>, signal: AbortSignal): Promise<number> {
     const device = await this.#read();
-    // Without readback every peer seems to be without handshake: renewing them would end their sessions again and again.
+    // Without readback, no peer appears to have a handshake, and re-adding them would keep ending sessions.
     if (device === undefined || this.#readback === "unusable") return 0;
-    const change = renewChange(device, publicKeys);
+    const change = handshakeChange(device, publicKeys);
     if (change.peers.length > 0) await this.#backend.set(change, signal);
-    return peersOf(change);
+    return countPeers(change);
   }
 
   async #announce(publicKeys: Iterable<PublicKey>, signal: AbortSignal): Promise<number> {
@@ -222,22 +248,20 @@ class DriverOfDevice implements WireguardDriver {
     if (device === undefined) return 0;
     const change = announceChange(device, publicKeys);
     if (change.peers.length > 0) await this.#backend.set(change, signal);
-    return peersOf(change);
+    return countPeers(change);
   }
 
-  /** The device itself may hold the port already. */
+  /** Skips the check if the device itself already holds the port. */
   async #checkPort(listenPort: number): Promise<void> {
     const device = await this.#backend.read();
     if (device !== undefined && device.listenPort !== listenPort)
       await assertPortFree(this.#name, listenPort);
   }
 
-  /** Where kg makes links, one that it made under another name goes as late as this: until now it has carried the mesh. */
-  async #replaceFormer(privateKey: SecretKey): Promise<void> {
-    for (const former of await this.#removeFormer(privateKey))
-      this.#onWarning(
-        `removed WireGuard link ${former}: it had this host's key, and ${this.#name} has it now`,
-      );
+  /** Runs only when the key is set, so that the old link carries traffic for as long as possible. */
+  async #removeStale(privateKey: SecretKey): Promise<void> {
+    for (const link of await this.#removeStaleLinks(privateKey))
+      this.#onWarning(`removed WireGuard link ${link}: it had this host's key, which ${this.#name} now uses`);
   }
 
   async #checkReadback(change: DeviceChange): Promise<void> {
@@ -252,16 +276,16 @@ class DriverOfDevice implements WireguardDriver {
     }
     this.#readback = "unusable";
     this.#onWarning(
-      `cannot read back ${this.#name}: the device took ${added.length} peers and shows none; kg goes on with what it applied, without handshakes and learned endpoints`,
+      `cannot read back ${this.#name}: the device accepted ${added.length} peers but reports none; continuing with the applied configuration, without handshake times or learned endpoints`,
     );
   }
 
-  #forget(): void {
+  #reset(): void {
     this.#readback = "unknown";
     this.#applied = EMPTY_DEVICE;
   }
 }
 
-function peersOf(change: DeviceChange): number {
+function countPeers(change: DeviceChange): number {
   return new Set(change.peers.map((peer) => peer.publicKey)).size;
 }

@@ -1,14 +1,14 @@
-/** What goes wrong with a WireGuard device. */
+/** Errors of the WireGuard device drivers. */
 import { constants } from "node:os";
 
 /**
- * - `DEVICE_MISSING`: there is no such device, or nobody serves it
- * - `DEVICE_BUSY_PORT`: another socket holds the listen port (report K-78)
- * - `DEVICE_REFUSED`: the device refused a change; `errno` says why
- * - `DEVICE_REPLY`: an answer that cannot be read
- * - `DEVICE_TIMEOUT`: no answer in time
- * - `DEVICE_START`: the device cannot be made
- * - `DEVICE_NO_KERNEL`: this kernel has no WireGuard (report K-67)
+ * - `DEVICE_MISSING`: the device does not exist, or its wireguard-go is not running
+ * - `DEVICE_BUSY_PORT`: another socket holds the listen port
+ * - `DEVICE_REFUSED`: the device rejected a request; see `errno`
+ * - `DEVICE_REPLY`: the reply cannot be read or parsed
+ * - `DEVICE_TIMEOUT`: the device did not respond in time
+ * - `DEVICE_START`: the device cannot be created
+ * - `DEVICE_NO_KERNEL`: the kernel does not support WireGuard
  */
 export type DeviceErrorCode =
   | "DEVICE_MISSING"
@@ -19,10 +19,10 @@ export type DeviceErrorCode =
   | "DEVICE_START"
   | "DEVICE_NO_KERNEL";
 
-/** Message: "cannot X: reason (value)". Never holds a key. */
+/** The message never contains a key. */
 export class DeviceError extends Error {
   readonly code: DeviceErrorCode;
-  /** Positive errno number, where the device gave one. */
+  /** The positive errno, if the device returned one. */
   readonly errno: number | undefined;
 
   constructor(code: DeviceErrorCode, message: string, more: { cause?: unknown; errno?: number } = {}) {
@@ -35,41 +35,40 @@ export class DeviceError extends Error {
 
 const { EADDRINUSE } = constants.errno;
 
-/** The error for a change that the device answered with an errno. `name` is the link, `listenPort` the port that the change asks for. */
-export function refusal(name: string, errno: number, listenPort: number | undefined): DeviceError {
-  if (errno === EADDRINUSE) return busyPort(name, listenPort);
+/** Converts the errno of a rejected change. `listenPort` is the port that the change requested. */
+export function errnoError(name: string, errno: number, listenPort: number | undefined): DeviceError {
+  if (errno === EADDRINUSE) return busyPortError(name, listenPort);
   return new DeviceError(
     "DEVICE_REFUSED",
-    `cannot configure ${name}: the device refused it (errno ${errno})`,
+    `cannot configure ${name}: the device rejected the change (errno ${errno})`,
     {
       errno,
     },
   );
 }
 
-/** The error for a listen port that somebody else holds (report K-78). `holder`: the WireGuard link that has it, if it is known. */
-export function busyPort(name: string, listenPort: number | undefined, holder?: string): DeviceError {
+/** `holder` is the WireGuard link that uses the port, if known. */
+export function busyPortError(name: string, listenPort: number | undefined, holder?: string): DeviceError {
   const port = listenPort === undefined ? "its listen port" : `UDP port ${listenPort}`;
-  const who = holder === undefined ? "another program or WireGuard link" : `WireGuard link ${holder}`;
-  const advice = `see who with "ss -ulnp" or "wg show all listen-port", end it, or start kg with another --port`;
-  return new DeviceError("DEVICE_BUSY_PORT", `cannot bind ${name}: ${port} is taken by ${who}; ${advice}`, {
+  const owner = holder === undefined ? "another program or WireGuard link" : `WireGuard link ${holder}`;
+  const advice = `find it with "ss -ulnp" or "wg show all listen-port" and stop it, or start kg with a different --port`;
+  return new DeviceError("DEVICE_BUSY_PORT", `cannot bind ${name}: ${port} is taken by ${owner}; ${advice}`, {
     errno: EADDRINUSE,
   });
 }
 
-/** The error for a kernel without WireGuard (report K-67). */
-export function noKernel(name: string, cause?: unknown): DeviceError {
-  const advice = `load the module ("modprobe wireguard"), or install the package wireguard-go and give --wireguard=userspace`;
-  const message = `cannot make ${name}: WireGuard is not available in this kernel; ${advice}`;
+export function noKernelError(name: string, cause?: unknown): DeviceError {
+  const advice = `load the module ("modprobe wireguard"), or install the package wireguard-go and set --wireguard=userspace`;
+  const message = `cannot create ${name}: WireGuard is not available in this kernel; ${advice}`;
   return new DeviceError("DEVICE_NO_KERNEL", message, { cause });
 }
 
-/** The error for a device that must exist already, and does not. `tunnel`: `kg tunnel` makes it. */
-export function notThere(name: string, kind: "kernel" | "userspace" | "tunnel"): DeviceError {
+/** For a device that kg does not create and that is missing. `tunnel` means that `kg tunnel` creates it. */
+export function missingDeviceError(name: string, kind: "kernel" | "userspace" | "tunnel"): DeviceError {
   const advice = {
-    kernel: `start it with "ip link add ${name} type wireguard", or leave --create-interface away so that kg makes it`,
-    userspace: `start it with "wireguard-go ${name}", or leave --create-interface away so that kg makes it`,
-    tunnel: `"kg tunnel" makes it on this host: see whether that runs, what it says, and whether it was started before --interface was changed`,
+    kernel: `create it with "ip link add ${name} type wireguard", or omit --create-interface so that kg creates it`,
+    userspace: `create it with "wireguard-go ${name}", or omit --create-interface so that kg creates it`,
+    tunnel: `"kg tunnel" creates it on this host: check that it is running, read its log, and restart it if --interface has changed`,
   };
   return new DeviceError(
     "DEVICE_MISSING",

@@ -9,14 +9,14 @@ import { decodeDevice, encodeGet, encodeSet } from "./genetlink.ts";
 const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString("hex");
 const bytes = (text: string): Uint8Array => new Uint8Array(Buffer.from(text.replaceAll(/[\s|]/g, ""), "hex"));
 
-/** "kilo0" with its zero, padded. */
+/** The name attribute: "kilo0", NUL-terminated and padded. */
 const NAME = "0a000200 6b696c6f30000000";
 
-test("golden: the request that reads kilo0", () => {
+test("encodes the request that reads kilo0", () => {
   assert.equal(hex(encodeGet("kilo0")), hex(bytes(`00010000 ${NAME}`)));
 });
 
-test("golden: port, key and a peer of both families (linux/wireguard.h, little endian)", () => {
+test("encodes the port, key and peers of both families (linux/wireguard.h, little endian)", () => {
   const [payload, ...more] = encodeSet("kilo0", {
     privateKey: secretKey(1),
     listenPort: 51820,
@@ -53,7 +53,7 @@ test("golden: port, key and a peer of both families (linux/wireguard.h, little e
   );
 });
 
-test("no preshared key is 32 zero bytes", () => {
+test("encodes the removal of a preshared key as 32 zero bytes", () => {
   const [payload] = encodeSet("kilo0", {
     peers: [{ kind: "update", publicKey: publicKey(2), presharedKey: null }],
   });
@@ -64,7 +64,7 @@ test("a change without peers is one message", () => {
   assert.equal(encodeSet("kilo0", { listenPort: 1, peers: [] }).length, 1);
 });
 
-/** A dump's part as the kernel writes it. */
+/** Builds one message of a dump. */
 function part(peers: readonly string[], device = ""): Uint8Array {
   const writer = new ByteWriter().raw(bytes(`00010000 ${device}`));
   writer.nested(8, (list) => {
@@ -73,7 +73,7 @@ function part(peers: readonly string[], device = ""): Uint8Array {
   return writer.finish();
 }
 
-test("golden: a dump in two parts; a peer that goes on keeps its counters and gets more allowed IPs", () => {
+test("merges a peer that spans two dump messages, keeping its counters", () => {
   const first = `
     24000100 ${"02".repeat(32)} 24000200 ${"00".repeat(32)}
     14000600 bca50e6b00000000 0500000000000000
@@ -81,10 +81,10 @@ test("golden: a dump in two parts; a peer that goes on keeps its counters and ge
     0c000800 0800000000000000 0c000700 0700000000000000 08000a00 01000000
     14000400 0200 9c41 cb007109 0000000000000000
     20000980 1c000080 06000100 02000000 08000200 0a040002 05000300 20000000`;
-  const goesOn = `24000100 ${"02".repeat(32)} 20000980 1c000080 06000100 02000000 08000200 0a020000 05000300 18000000`;
+  const continued = `24000100 ${"02".repeat(32)} 20000980 1c000080 06000100 02000000 08000200 0a020000 05000300 18000000`;
   const other = `24000100 ${"03".repeat(32)}`;
   const device = `24000300 ${"01".repeat(32)} 06000600 6cca0000 08000700 00000000`;
-  const read = decodeDevice([part([first], device), part([goesOn, other], device)]);
+  const read = decodeDevice([part([first], device), part([continued, other], device)]);
   assert.equal(read.listenPort, 51820);
   assert.ok(read.privateKey?.equals(secretKey(1)));
   assert.equal(read.peers.length, 2);
@@ -100,7 +100,7 @@ test("golden: a dump in two parts; a peer that goes on keeps its counters and ge
   });
 });
 
-test("a large change is split; only the first part of a peer replaces, and all allowed IPs arrive", () => {
+test("splits a large change, and only the first part of a peer replaces its allowed IPs", () => {
   const [pool] = prefixes("10.0.0.0/16");
   assert.ok(pool !== undefined);
   const many = Array.from({ length: 1000 }, (_, index) => addressAt(pool, index)).flatMap((address) =>
@@ -126,7 +126,7 @@ test("a large change is split; only the first part of a peer replaces, and all a
     ),
   );
   assert.deepEqual(flags, [2, ...new Array(flags.length - 2).fill(4), 2]);
-  // The kernel's answer has the same form as a request.
+  // A dump has the same format as a set request.
   const read = decodeDevice(payloads);
   assert.deepEqual(
     read.peers.map((peer) => peer.allowedIPs.length),
@@ -134,7 +134,7 @@ test("a large change is split; only the first part of a peer replaces, and all a
   );
 });
 
-test("fuzz: whatever bytes come, they are read without an exception", () => {
+test("decodes arbitrary bytes without throwing", () => {
   fc.assert(
     fc.property(fc.array(fc.uint8Array({ maxLength: 200 }), { maxLength: 4 }), (parts) => {
       assert.ok(Array.isArray(decodeDevice(parts).peers));

@@ -1,7 +1,6 @@
 /**
- * Messages of the kernel's generic netlink family `wireguard`, version 1 (linux/wireguard.h). Pure: bytes in, bytes out.
- *
- * A payload is what follows the netlink header: command, version, two zero bytes, attributes.
+ * Encodes and decodes messages of the generic netlink family `wireguard`, version 1 (linux/wireguard.h). A
+ * payload is what follows the netlink header: command, version, two zero bytes, then attributes.
  */
 import {
   addressFromBytes,
@@ -27,14 +26,14 @@ import { ByteWriter, listAttributes, readAttributes, readU16, readU32, readU64 }
 
 export const FAMILY_NAME = "wireguard";
 
-/** Asks for a dump: the device, in as many parts as it needs. */
+/** Encodes a dump request for the device. */
 export function encodeGet(name: string): Uint8Array {
   return header(CMD_GET_DEVICE).attributeText(DEVICE_IFNAME, name).finish();
 }
 
 /**
- * A change as payloads to be sent one after the other. A change that is larger than one message is split between peers, and a peer between
- * allowed IPs; the parts after the first only append (UPDATE_ONLY, no REPLACE_ALLOWEDIPS).
+ * Encodes a change as payloads that must be sent in order. A large change is split between peers, and a large
+ * peer between allowed IPs. Continuations of a peer only append (UPDATE_ONLY, without REPLACE_ALLOWEDIPS).
  */
 export function encodeSet(name: string, change: DeviceChange): Uint8Array[] {
   const pieces = change.peers.flatMap(peerPieces);
@@ -52,7 +51,10 @@ export function encodeSet(name: string, change: DeviceChange): Uint8Array[] {
   return payloads;
 }
 
-/** Puts the parts of a dump together. A peer that goes on in the next part has its key repeated there. Attributes that make no sense are skipped. */
+/**
+ * Merges the messages of a dump. A peer that continues in the next message repeats its key there. Invalid
+ * attributes are skipped.
+ */
 export function decodeDevice(payloads: readonly Uint8Array[]): DeviceStatus {
   let privateKey: SecretKey | undefined;
   let listenPort = 0;
@@ -94,10 +96,10 @@ const ALLOWED_FAMILY = 1;
 const ALLOWED_ADDRESS = 2;
 const ALLOWED_LENGTH = 3;
 
-/** Entries of a list carry no meaning in their type. */
+/** The attribute type of list entries is ignored. */
 const NESTED_ENTRY = 0;
 
-/** NLA_F_NESTED: kernels since 5.2 refuse a nested attribute without it. */
+/** NLA_F_NESTED. Kernels since 5.2 reject a nested attribute without it. */
 const NESTED = 0x8000;
 
 const AF_INET = 2;
@@ -105,10 +107,10 @@ const AF_INET6 = 10;
 const NO_KEY = new Uint8Array(32);
 const EMPTY = new Uint8Array(0);
 
-/** A message may be 32 KiB and a nested attribute 64 KiB; `wg` stays below one page or two, and so do we. */
-const LARGEST_GROUP = 7_000;
+/** The limits are 32 KiB per message and 64 KiB per nested attribute. Like `wg`, stay within two pages. */
+const MAX_GROUP_BYTES = 7_000;
 
-/** So many allowed IPs (at most 48 bytes each) and a peer's fixed part fit one group. */
+/** This many allowed IPs (at most 48 bytes each) and the rest of a peer fit in one group. */
 const ALLOWED_PER_PIECE = 120;
 
 function header(command: number): ByteWriter {
@@ -120,7 +122,7 @@ function writeDevice(writer: ByteWriter, change: DeviceChange): void {
   if (change.listenPort !== undefined) writer.attributeU16(DEVICE_LISTEN_PORT, change.listenPort);
 }
 
-/** One entry of the peer list, or several when the peer has many allowed IPs. */
+/** Encodes a peer as one list entry, or as several if it has many allowed IPs. */
 function peerPieces(peer: PeerChange): Uint8Array[] {
   if (peer.kind === "remove") return [peerPiece(peer.publicKey, REMOVE_ME, () => undefined)];
   const allowed = peer.allowedIPs ?? [];
@@ -164,12 +166,12 @@ function writeAllowed(writer: ByteWriter, prefixes: readonly Prefix[]): void {
   });
 }
 
-/** Always at least one group, so that a change without peers is one message. */
+/** Returns at least one group, so that a change without peers still produces a message. */
 function groupBySize(pieces: readonly Uint8Array[]): Uint8Array[][] {
   const groups: Uint8Array[][] = [[]];
   let size = 0;
   for (const piece of pieces) {
-    if (size > 0 && size + piece.length > LARGEST_GROUP) {
+    if (size > 0 && size + piece.length > MAX_GROUP_BYTES) {
       groups.push([]);
       size = 0;
     }
@@ -225,7 +227,7 @@ function readAllowed(bytes: Uint8Array | undefined): Prefix[] {
   return prefixes;
 }
 
-/** An endpoint with a scope is a link-local one, which only this host can use, and a port of 0 none at all: both are read as none. */
+/** Ignores endpoints with port 0, and link-local ones (with a scope ID), which only this host can use. */
 function readSocketAddress(bytes: Uint8Array | undefined): SocketEndpoint | undefined {
   const family = readU16(bytes);
   if (bytes === undefined || bytes.length < 8) return undefined;
@@ -236,7 +238,7 @@ function readSocketAddress(bytes: Uint8Array | undefined): SocketEndpoint | unde
   return address === undefined || port === 0 ? undefined : socketEndpoint(address, port);
 }
 
-/** 32 zero bytes are the kernel's way to say "none". */
+/** The kernel reports a missing key as 32 zero bytes. */
 function readSecret(bytes: Uint8Array | undefined): SecretKey | undefined {
   const key = SecretKey.fromBytes(bytes ?? EMPTY);
   return key === undefined || key.isZero() ? undefined : key;

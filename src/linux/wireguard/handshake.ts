@@ -1,55 +1,55 @@
 /**
- * How to make WireGuard send something now, by configuration only. Pure: changes in, changes out.
+ * Builds configuration changes that make WireGuard send a packet immediately.
  *
- * WireGuard has no "connect". It initiates when a packet is to be sent, and when persistent keepalive goes from off to on while the link is
- * up (kernel: `set_peer`; wireguard-go: `persistent_keepalive_interval`). And it sends at most one initiation per peer every 5 s
- * (REKEY_TIMEOUT); the time of the last one is the peer object's, so a peer that is made anew may send at once.
+ * WireGuard has no "connect" operation. It initiates a handshake when it has a packet to send, or when
+ * persistent keepalive is switched on while the link is up (kernel: `set_peer`; wireguard-go:
+ * `persistent_keepalive_interval`). It sends at most one initiation per peer every 5 s (REKEY_TIMEOUT). That
+ * timer belongs to the peer object, so re-adding a peer resets it.
  */
 import type { DeviceChange, DeviceStatus, PeerChange, PeerStatus, PublicKey } from "../../wireguard/index.ts";
 
-/** Seconds. Any value but 0 will do for the moment in which keepalive is on. */
-const ON = 25;
+/** Any nonzero interval works, because the original value is restored immediately. */
+const TEMPORARY_KEEPALIVE_SECONDS = 25;
 
 /**
- * Removes and re-adds those of these peers that never had a handshake, and switches their keepalive on and then to what it was: an initiation
- * leaves at once, not after 5 s. Peers with a handshake are left alone: they would lose their session (promise 2). So are those without an
- * endpoint: they cannot be called.
+ * Re-adds peers and toggles their keepalive, so that a handshake starts immediately. Skips peers without an
+ * endpoint, and peers that have had a handshake, which would lose their session.
  */
-export function renewChange(device: DeviceStatus, publicKeys: Iterable<PublicKey>): DeviceChange {
-  const strangers = callable(device, publicKeys).filter((peer) => peer.latestHandshake === 0);
-  return { peers: strangers.flatMap(anew) };
+export function handshakeChange(device: DeviceStatus, publicKeys: Iterable<PublicKey>): DeviceChange {
+  const unconnected = peersWithEndpoint(device, publicKeys).filter((peer) => peer.latestHandshake === 0);
+  return { peers: unconnected.flatMap(readdPeer) };
 }
 
 /**
- * Switches the keepalive of these peers on and then to what it was: to each that can be called a keepalive leaves at once, or an initiation
- * where there is no session. For when this host has another address: a peer learns it from the first packet that it gets from there.
- * The endpoint is written as it is: wireguard-go sends from the address that it sent from before, and loses every packet while that is
- * gone (it forgets it after 15 s without an answer); an endpoint that is written anew has no such past.
+ * Toggles the keepalive of peers, so that each receives a packet and learns this host's new address.
+ *
+ * The endpoint is rewritten with the same value to clear the source address that wireguard-go caches.
+ * Otherwise it would keep sending from the old address, and lose every packet, for 15 s.
  */
 export function announceChange(device: DeviceStatus, publicKeys: Iterable<PublicKey>): DeviceChange {
   return {
-    peers: callable(device, publicKeys).flatMap(
+    peers: peersWithEndpoint(device, publicKeys).flatMap(
       ({ publicKey, endpoint, persistentKeepalive }): PeerChange[] => [
         { kind: "update", publicKey, endpoint, persistentKeepalive: 0 },
-        { kind: "update", publicKey, persistentKeepalive: ON },
+        { kind: "update", publicKey, persistentKeepalive: TEMPORARY_KEEPALIVE_SECONDS },
         { kind: "update", publicKey, persistentKeepalive },
       ],
     ),
   };
 }
 
-function callable(device: DeviceStatus, publicKeys: Iterable<PublicKey>): PeerStatus[] {
-  const wanted = new Set(publicKeys);
-  return device.peers.filter((peer) => wanted.has(peer.publicKey) && peer.endpoint !== undefined);
+function peersWithEndpoint(device: DeviceStatus, publicKeys: Iterable<PublicKey>): PeerStatus[] {
+  const selected = new Set(publicKeys);
+  return device.peers.filter((peer) => selected.has(peer.publicKey) && peer.endpoint !== undefined);
 }
 
-/** Added without keepalive, so that there is an edge from off to on. */
-function anew(peer: PeerStatus): PeerChange[] {
+/** Adds the peer with keepalive off, so that the next update switches it on. */
+function readdPeer(peer: PeerStatus): PeerChange[] {
   const { publicKey, presharedKey, endpoint, allowedIPs } = peer;
   return [
     { kind: "remove", publicKey },
     { kind: "add", publicKey, presharedKey, endpoint, allowedIPs, persistentKeepalive: 0 },
-    { kind: "update", publicKey, persistentKeepalive: ON },
+    { kind: "update", publicKey, persistentKeepalive: TEMPORARY_KEEPALIVE_SECONDS },
     { kind: "update", publicKey, persistentKeepalive: peer.persistentKeepalive },
   ];
 }

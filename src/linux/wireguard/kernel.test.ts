@@ -1,14 +1,14 @@
 import assert from "node:assert/strict";
 import { constants } from "node:os";
 import { test } from "node:test";
-import { ByteWriter, type NetlinkMessage, readAttributes, readText } from "../netlink/index.ts";
 import {
   type FakeDatagram,
   FakePort,
   kernelDone,
   kernelMessage,
   kernelVerdict,
-} from "../netlink/port-fake.test-kit.ts";
+} from "../netlink/fake-addon.test-kit.ts";
+import { ByteWriter, type NetlinkMessage, readAttributes, readText } from "../netlink/index.ts";
 import { prefixes, publicKey } from "./fixtures.test-kit.ts";
 import { encodeSet } from "./genetlink.ts";
 import { KernelDevice, kernelHasWireguard } from "./kernel.ts";
@@ -20,7 +20,7 @@ const RTM_NEWLINK = 16;
 const RTM_DELLINK = 17;
 const RTM_GETLINK = 18;
 
-/** A kernel that answers each request with an errno by its type, and dumps with these payloads. @param kind of the link that is there */
+/** A fake kernel that fails each request type with the given errno. `kind` is that of the existing link. */
 function kernel(
   errnos: Partial<Record<"family" | "set" | "get" | "make" | "remove", number>>,
   parts: readonly Uint8Array[] = [],
@@ -52,54 +52,54 @@ function kernel(
     return [...dump, kernelDone(request)];
   };
   const protocols = new Map<number, number>();
-  const port = new FakePort((messages, { fd }) =>
+  const addon = new FakePort((messages, { fd }) =>
     messages.flatMap((message) => answer(message, protocols.get(fd) === 0)),
   );
-  const open = port.open.bind(port);
-  port.open = (protocol, groups) => {
+  const open = addon.open.bind(addon);
+  addon.open = (protocol, groups) => {
     const fd = open(protocol, groups);
     protocols.set(fd, protocol);
     return fd;
   };
-  return { port, requests };
+  return { port: addon, requests };
 }
 
-test("whether the kernel has WireGuard is asked by the family's name", () => {
-  const { port, requests } = kernel({});
-  assert.equal(kernelHasWireguard(port), true);
+test("detects kernel support by resolving the family name", () => {
+  const { port: addon, requests } = kernel({});
+  assert.equal(kernelHasWireguard(addon), true);
   assert.equal(
     readText(readAttributes(requests[0]?.payload.subarray(4) ?? new Uint8Array()).get(2)),
     "wireguard",
   );
   assert.equal(kernelHasWireguard(kernel({ family: ENOENT }).port), false);
-  assert.equal(port.sockets.size, 0, "no socket is left open");
+  assert.equal(addon.sockets.size, 0, "no socket is left open");
 });
 
-test("golden: the link is made as kind wireguard, and only if it is missing", () => {
-  const { port, requests } = kernel({});
-  assert.equal(new KernelDevice("kilo0", port).make(), true);
+test("creates a link of kind wireguard only if it is missing", () => {
+  const { port: addon, requests } = kernel({});
+  assert.equal(new KernelDevice("kilo0", addon).create(), true);
   assert.equal(requests[0]?.type, RTM_NEWLINK);
   assert.equal(
     Buffer.from(requests[0]?.payload ?? []).toString("hex"),
     `${"00".repeat(16)}0a0003006b696c6f30000000140012800e000100${Buffer.from("wireguard\0").toString("hex")}0000`,
   );
-  assert.equal((requests[0]?.flags ?? 0) & 0x600, 0x600, "create, exclusively");
-  assert.equal(new KernelDevice("kilo0", kernel({ make: EEXIST }).port).make(), false);
+  assert.equal((requests[0]?.flags ?? 0) & 0x600, 0x600, "NLM_F_CREATE and NLM_F_EXCL are set");
+  assert.equal(new KernelDevice("kilo0", kernel({ make: EEXIST }).port).create(), false);
 });
 
-test("a kernel without WireGuard: the error says what to do (K-67)", () => {
+test("suggests modprobe if the kernel lacks WireGuard", () => {
   const expected = { code: "DEVICE_NO_KERNEL", message: /modprobe wireguard/ };
-  assert.throws(() => new KernelDevice("kilo0", kernel({ make: EOPNOTSUPP }).port).make(), expected);
+  assert.throws(() => new KernelDevice("kilo0", kernel({ make: EOPNOTSUPP }).port).create(), expected);
   assert.throws(() => new KernelDevice("kilo0", kernel({ family: ENOENT }).port).read(), expected);
 });
 
-test("a device is read by a dump; the family is asked once", () => {
+test("reads the device with a dump and resolves the family once", () => {
   const parts = encodeSet("kilo0", {
     listenPort: 7,
     peers: [{ kind: "add", publicKey: publicKey(2), allowedIPs: prefixes("10.0.0.0/8") }],
   });
-  const { port, requests } = kernel({}, parts);
-  const device = new KernelDevice("kilo0", port);
+  const { port: addon, requests } = kernel({}, parts);
+  const device = new KernelDevice("kilo0", addon);
   assert.equal(device.read()?.listenPort, 7);
   assert.equal(device.read()?.peers[0]?.publicKey, publicKey(2));
   assert.deepEqual(
@@ -108,16 +108,16 @@ test("a device is read by a dump; the family is asked once", () => {
   );
   device.close();
   device.close();
-  assert.equal(port.sockets.size, 0);
+  assert.equal(addon.sockets.size, 0);
 });
 
-test("no such device is undefined", () => {
+test("reads a missing device as undefined", () => {
   assert.equal(new KernelDevice("kilo0", kernel({ get: ENODEV }).port).read(), undefined);
 });
 
-test("the module was unloaded, and its devices with it: there is none, and its new number is asked for", () => {
-  const { port, requests } = kernel({ get: ENOENT });
-  const device = new KernelDevice("kilo0", port);
+test("after the module is unloaded, reads no device and resolves the family again", () => {
+  const { port: addon, requests } = kernel({ get: ENOENT });
+  const device = new KernelDevice("kilo0", addon);
   assert.deepEqual([device.read(), device.read()], [undefined, undefined]);
   assert.deepEqual(
     requests.map(({ type }) => type),
@@ -125,7 +125,7 @@ test("the module was unloaded, and its devices with it: there is none, and its n
   );
 });
 
-test("a taken port: the error names it (K-78)", () => {
+test("includes the port in the error if it is taken", () => {
   const device = new KernelDevice("kilo0", kernel({ set: EADDRINUSE }).port);
   assert.throws(() => device.apply({ listenPort: 51820, peers: [] }), {
     code: "DEVICE_BUSY_PORT",
@@ -133,23 +133,23 @@ test("a taken port: the error names it (K-78)", () => {
   });
 });
 
-test("removal: only a WireGuard link goes; a missing one is nothing to remove", () => {
-  const { port, requests } = kernel({});
-  assert.equal(new KernelDevice("kilo0", port).remove(), true);
+test("removes only a WireGuard link, and ignores a missing one", () => {
+  const { port: addon, requests } = kernel({});
+  assert.equal(new KernelDevice("kilo0", addon).remove(), true);
   assert.deepEqual(
     requests.map(({ type }) => type),
     [RTM_GETLINK, RTM_DELLINK],
   );
   const other = kernel({}, [], "veth");
-  assert.throws(() => new KernelDevice("kilo0", other.port).remove(), /not WireGuard's/);
+  assert.throws(() => new KernelDevice("kilo0", other.port).remove(), /not a WireGuard device/);
   assert.equal(other.requests.length, 1);
   assert.equal(new KernelDevice("kilo0", kernel({ remove: ENODEV }).port).remove(), false);
 });
 
-test("a foreign link has the name: the error says so", () => {
+test("fails if a link of another kind has the name", () => {
   const device = new KernelDevice("br0", kernel({ get: EOPNOTSUPP }).port);
   assert.throws(() => device.read(), {
     code: "DEVICE_START",
-    message: /cannot use br0: a link of this name exists/,
+    message: /cannot use br0: a link with this name exists/,
   });
 });

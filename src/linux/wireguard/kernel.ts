@@ -1,22 +1,24 @@
-/** The WireGuard device of the kernel's module: made by rtnetlink, configured by generic netlink. */
+/**
+ * A device of the WireGuard kernel module, created through rtnetlink and configured through generic netlink.
+ */
 import type { DeviceChange, DeviceStatus } from "../../wireguard/index.ts";
-import { findLink, removeLinkRequest } from "../links.ts";
+import { findLink, removeLinkRequest } from "../links/links.ts";
 import {
   ByteWriter,
   isNetlinkError,
   NETLINK_GENERIC,
   NETLINK_ROUTE,
-  type NetlinkPort,
+  type NetlinkAddon,
   NetlinkSocket,
   NLM_F_CREATE,
   NLM_F_EXCL,
   readAttributes,
   readU16,
 } from "../netlink/index.ts";
-import { DeviceError, noKernel, refusal } from "./errors.ts";
+import { DeviceError, errnoError, noKernelError } from "./errors.ts";
 import { decodeDevice, encodeGet, encodeSet, FAMILY_NAME } from "./genetlink.ts";
 
-/** linux/genetlink.h: the controller that knows the families. */
+/** The controller family, which resolves family names to IDs (linux/genetlink.h). */
 const CONTROLLER = 16;
 const CTRL_CMD_GETFAMILY = 3;
 const CTRL_ATTR_FAMILY_ID = 1;
@@ -28,9 +30,9 @@ const IFLA_LINKINFO = 18;
 const IFLA_INFO_KIND = 1;
 const IFINFOMSG_LENGTH = 16;
 
-/** Whether this kernel has WireGuard; asking loads the module where there is one. */
-export function kernelHasWireguard(port?: NetlinkPort): boolean {
-  const socket = new NetlinkSocket({ protocol: NETLINK_GENERIC, port });
+/** Whether the kernel supports WireGuard. The query loads the module if it is installed. */
+export function kernelHasWireguard(addon?: NetlinkAddon): boolean {
+  const socket = new NetlinkSocket({ protocol: NETLINK_GENERIC, port: addon });
   try {
     return familyId(socket) !== undefined;
   } finally {
@@ -38,42 +40,41 @@ export function kernelHasWireguard(port?: NetlinkPort): boolean {
   }
 }
 
-/** One device of the kernel's. */
 export class KernelDevice {
   readonly #name: string;
-  readonly #port: NetlinkPort | undefined;
+  readonly #addon: NetlinkAddon | undefined;
   #socket: NetlinkSocket | undefined;
   #family = 0;
 
-  /** `port`: the calls below netlink. @default the native addon */
-  constructor(name: string, port?: NetlinkPort) {
+  /** `addon` defaults to the native addon. */
+  constructor(name: string, addon?: NetlinkAddon) {
     this.#name = name;
-    this.#port = port;
+    this.#addon = addon;
   }
 
-  /** Makes the link if it is missing. Resolves to whether it was made. */
-  make(): boolean {
+  /** Creates the link. Returns false if a link with this name already exists. */
+  create(): boolean {
     const payload = new ByteWriter()
       .raw(new Uint8Array(IFINFOMSG_LENGTH))
       .attributeText(IFLA_IFNAME, this.#name)
       .nested(IFLA_LINKINFO, (info) => info.attributeText(IFLA_INFO_KIND, FAMILY_NAME))
       .finish();
-    const what = `make WireGuard link ${this.#name}`;
+    const what = `create WireGuard link ${this.#name}`;
     try {
-      this.#withRoutes((socket) =>
+      this.#withRouteSocket((socket) =>
         socket.request({ type: RTM_NEWLINK, flags: NLM_F_CREATE | NLM_F_EXCL, payload, what }),
       );
       return true;
     } catch (error) {
       if (isNetlinkError(error, "EEXIST")) return false;
-      if (isNetlinkError(error, "EOPNOTSUPP")) throw noKernel(this.#name, error);
+      if (isNetlinkError(error, "EOPNOTSUPP")) throw noKernelError(this.#name, error);
       throw error;
     }
   }
 
-  /** Undefined when there is no such device. */
+  /** Returns undefined if the device does not exist. */
   read(): DeviceStatus | undefined {
-    const socket = this.#generic();
+    const socket = this.#genericSocket();
     try {
       const parts = socket.dump({
         type: this.#family,
@@ -83,61 +84,61 @@ export class KernelDevice {
       return decodeDevice(parts.map((part) => part.payload));
     } catch (error) {
       if (isNetlinkError(error, "ENODEV")) return undefined;
-      // The module was unloaded, and the device went with it. Loaded anew, it has another number, which only a new socket asks for.
+      // The module was unloaded, which removed the device. Reloading it changes the family ID, so close the
+      // socket to resolve the ID again.
       if (isNetlinkError(error, "ENOENT")) {
         this.close();
         return undefined;
       }
-      if (isNetlinkError(error, "EOPNOTSUPP")) throw notWireguard(this.#name, error);
+      if (isNetlinkError(error, "EOPNOTSUPP")) throw notWireguardError(this.#name, error);
       throw error;
     }
   }
 
-  /** Sends exactly this change, in as many messages as it needs. */
   apply(change: DeviceChange): void {
-    const socket = this.#generic();
+    const socket = this.#genericSocket();
     for (const payload of encodeSet(this.#name, change)) {
       try {
         socket.request({ type: this.#family, payload, what: `configure ${this.#name}` });
       } catch (error) {
-        if (isNetlinkError(error, "EADDRINUSE")) throw refusal(this.#name, error.errno, change.listenPort);
+        if (isNetlinkError(error, "EADDRINUSE")) throw errnoError(this.#name, error.errno, change.listenPort);
         throw error;
       }
     }
   }
 
-  /** Resolves to whether there was a link. One of another kind is somebody else's: it stays, and that is an error. */
+  /** Returns whether the link existed. Throws, and keeps the link, if it is not a WireGuard device. */
   remove(): boolean {
-    return this.#withRoutes((socket) => {
+    return this.#withRouteSocket((socket) => {
       const link = findLink(socket, this.#name);
       if (link === undefined) return false;
-      if (link.kind !== FAMILY_NAME) throw notWireguard(this.#name);
+      if (link.kind !== FAMILY_NAME) throw notWireguardError(this.#name);
       socket.request(removeLinkRequest(link));
       return true;
     });
   }
 
-  /** Idempotent; the device stays. */
+  /** Closes the socket without changing the device. Idempotent. */
   close(): void {
     this.#socket?.close();
     this.#socket = undefined;
   }
 
-  #generic(): NetlinkSocket {
+  #genericSocket(): NetlinkSocket {
     if (this.#socket !== undefined) return this.#socket;
-    const socket = new NetlinkSocket({ protocol: NETLINK_GENERIC, port: this.#port });
+    const socket = new NetlinkSocket({ protocol: NETLINK_GENERIC, port: this.#addon });
     const family = familyId(socket);
     if (family === undefined) {
       socket.close();
-      throw noKernel(this.#name);
+      throw noKernelError(this.#name);
     }
     this.#family = family;
     this.#socket = socket;
     return socket;
   }
 
-  #withRoutes<Value>(use: (socket: NetlinkSocket) => Value): Value {
-    const socket = new NetlinkSocket({ protocol: NETLINK_ROUTE, port: this.#port });
+  #withRouteSocket<Value>(use: (socket: NetlinkSocket) => Value): Value {
+    const socket = new NetlinkSocket({ protocol: NETLINK_ROUTE, port: this.#addon });
     try {
       return use(socket);
     } finally {
@@ -153,7 +154,7 @@ function familyId(socket: NetlinkSocket): number | undefined {
     const [reply] = socket.request({
       type: CONTROLLER,
       payload: payload.finish(),
-      what: "ask the kernel for WireGuard",
+      what: "query the kernel for WireGuard support",
     });
     return readU16(readAttributes(reply?.payload.subarray(4) ?? new Uint8Array(0)).get(CTRL_ATTR_FAMILY_ID));
   } catch (error) {
@@ -162,8 +163,7 @@ function familyId(socket: NetlinkSocket): number | undefined {
   }
 }
 
-function notWireguard(name: string, cause?: unknown): DeviceError {
-  const advice = `start kg with another --interface`;
-  const message = `cannot use ${name}: a link of this name exists that is not WireGuard's; ${advice}`;
+function notWireguardError(name: string, cause?: unknown): DeviceError {
+  const message = `cannot use ${name}: a link with this name exists and is not a WireGuard device; start kg with a different --interface`;
   return new DeviceError("DEVICE_START", message, { cause });
 }

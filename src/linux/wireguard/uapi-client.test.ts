@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import { publicKey } from "./fixtures.test-kit.ts";
-import { isServed, readUserspace, setUserspace } from "./uapi-client.ts";
+import { isListening, readUserspace, setUserspace } from "./uapi-client.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "kilomesh-uapi-"));
 after(() => rmSync(folder, { recursive: true }));
@@ -13,7 +13,7 @@ after(() => rmSync(folder, { recursive: true }));
 const DEVICE = `listen_port=51820\npublic_key=${"02".repeat(32)}\nallowed_ip=10.0.0.0/8\nerrno=0\n\n`;
 let sockets = 0;
 
-/** Serves one socket; `answer` gets each request. Resolves to its path and to what was asked. */
+/** Listens on a new socket and calls `answer` for each request. Resolves to the path and the request log. */
 async function serve(answer: (socket: Socket, request: string) => void) {
   const path = join(folder, `s${sockets++}.sock`);
   const requests: string[] = [];
@@ -29,7 +29,7 @@ async function serve(answer: (socket: Socket, request: string) => void) {
   return { path, requests, close: () => server.close() };
 }
 
-test("one request a connection; a reply that comes in pieces is put together", async () => {
+test("reassembles a reply that arrives in pieces", async () => {
   const { path, requests, close } = await serve((socket) => {
     const pieces = [DEVICE.slice(0, 30), DEVICE.slice(30, -1), "\n"];
     for (const [index, piece] of pieces.entries()) setTimeout(() => socket.write(piece), index * 5);
@@ -40,16 +40,16 @@ test("one request a connection; a reply that comes in pieces is put together", a
   close();
 });
 
-test("no socket, and the socket of a dead process: the device does not exist", async () => {
+test("treats a missing or stale socket as a missing device", async () => {
   assert.equal(await readUserspace(join(folder, "none.sock")), undefined);
   const file = join(folder, "file.sock");
   writeFileSync(file, "");
   assert.equal(await readUserspace(file), undefined);
-  assert.equal(await isServed(file), false);
+  assert.equal(await isListening(file), false);
   await assert.rejects(setUserspace("kilo0", file, { listenPort: 1, peers: [] }), { code: "DEVICE_MISSING" });
 });
 
-test("a taken port: the error names the port and what to do", async () => {
+test("includes the port and advice in the error if the port is taken", async () => {
   const { path, close } = await serve((socket) => socket.end("errno=-98\n\n"));
   await assert.rejects(setUserspace("kilo0", path, { listenPort: 51820, peers: [] }), {
     code: "DEVICE_BUSY_PORT",
@@ -58,19 +58,19 @@ test("a taken port: the error names the port and what to do", async () => {
   close();
 });
 
-test("a refused change is told with its errno", async () => {
+test("reports a rejected change with its errno", async () => {
   const { path, close } = await serve((socket) => socket.end("errno=-22\n\n"));
   await assert.rejects(setUserspace("kilo0", path, { peers: [] }), { code: "DEVICE_REFUSED", errno: 22 });
   close();
 });
 
-test("a reply that ends early is an error, not a device without peers", async () => {
+test("rejects a truncated reply instead of reading it as a device without peers", async () => {
   const { path, close } = await serve((socket) => socket.end("listen_port=1\n"));
   await assert.rejects(readUserspace(path), { code: "DEVICE_REPLY" });
   close();
 });
 
-test("a device that hangs is left when the signal says so", async () => {
+test("stops waiting for a hung device when the signal aborts", async () => {
   const { path, close } = await serve(() => undefined);
   const abort = new AbortController();
   const reading = readUserspace(path, abort.signal);
@@ -79,7 +79,7 @@ test("a device that hangs is left when the signal says so", async () => {
   close();
 });
 
-test("a reply without end is bounded", async () => {
+test("limits the size of a reply", async () => {
   const { path, close } = await serve((socket) => {
     const chunk = Buffer.alloc(1 << 20, "x");
     const write = (): void => {

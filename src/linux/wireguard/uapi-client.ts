@@ -1,31 +1,28 @@
-/** Talks to a userspace WireGuard over its UNIX socket, one request a connection. */
+/** A client for the UAPI socket of a userspace WireGuard device. Each request uses a new connection. */
 import { createConnection } from "node:net";
 import { join } from "node:path";
+import { systemClock, withTimeout } from "../../runtime/index.ts";
 import type { DeviceChange, DeviceStatus } from "../../wireguard/index.ts";
-import { DeviceError, refusal } from "./errors.ts";
+import { DeviceError, errnoError } from "./errors.ts";
 import { decodeGet, decodeSetReply, encodeSet, GET_REQUEST } from "./uapi.ts";
 
-/** Where wireguard-go and `wg` look for sockets; not configurable in either. */
+/** Fixed in both wireguard-go and `wg`. */
 export const SOCKET_FOLDER = "/var/run/wireguard";
 
-/** A device of 2,000 peers answers within 0.4 s on a slow machine (libraries.md §3); a device that hangs is seen by the next pass. */
+/** A device with 2,000 peers responds within 0.4 s on a slow machine. */
 const REQUEST_TIMEOUT_MS = 5_000;
 
-/** 2,000 peers take 0.7 MB; 20 times that is no device of ours. */
-const LARGEST_REPLY = 16 * 1024 * 1024;
+/** About 20 times the reply for 2,000 peers (0.7 MB). */
+const MAX_REPLY_BYTES = 16 * 1024 * 1024;
 
-/** Errors of `connect` that mean: nobody listens. */
-const NOBODY = new Set(["ENOENT", "ECONNREFUSED", "ENOTSOCK"]);
+/** Connection errors that mean that no process is listening. */
+const NO_LISTENER_CODES = new Set(["ENOENT", "ECONNREFUSED", "ENOTSOCK"]);
 
-/** The socket of a device. */
 export function socketPath(name: string, folder: string = SOCKET_FOLDER): string {
   return join(folder, `${name}.sock`);
 }
 
-/**
- * Reads the device; undefined when nobody listens on its socket. Throws `DeviceError`: `DEVICE_TIMEOUT` without an answer.
- * @param timeoutMs milliseconds
- */
+/** Resolves to undefined if no process is listening. Throws `DeviceError`. */
 export async function readUserspace(
   path: string,
   signal?: AbortSignal,
@@ -35,7 +32,7 @@ export async function readUserspace(
   return reply === undefined ? undefined : decodeGet(reply);
 }
 
-/** Sends exactly this change. Throws `DeviceError`: `DEVICE_BUSY_PORT` when the listen port is taken. */
+/** Throws `DeviceError`, with `DEVICE_BUSY_PORT` if the listen port is taken. */
 export async function setUserspace(
   name: string,
   path: string,
@@ -44,35 +41,50 @@ export async function setUserspace(
 ): Promise<void> {
   const reply = await exchange(path, encodeSet(change), signal);
   if (reply === undefined)
-    throw new DeviceError("DEVICE_MISSING", `cannot configure ${name}: nobody serves it (${path})`);
+    throw new DeviceError("DEVICE_MISSING", `cannot configure ${name}: no process is listening on ${path}`);
   const errno = decodeSetReply(reply);
-  if (errno !== 0) throw refusal(name, errno, change.listenPort);
+  if (errno !== 0) throw errnoError(name, errno, change.listenPort);
 }
 
-/** Whether somebody listens on the socket, asked without sending anything. */
-export async function isServed(path: string, signal?: AbortSignal): Promise<boolean> {
+/** Whether a process is listening on the socket. Sends no request. */
+export async function isListening(path: string, signal?: AbortSignal): Promise<boolean> {
   return (await exchange(path, undefined, signal)) !== undefined;
 }
 
-/** One connection: sends `text` and reads until the empty line. Undefined when nobody listens; without text it only connects. */
+/**
+ * Sends `text` and reads the reply up to the empty line, or only connects if `text` is undefined. Resolves to
+ * undefined if no process is listening.
+ */
 function exchange(
   path: string,
   text: string | undefined,
   signal: AbortSignal | undefined,
   timeoutMs: number = REQUEST_TIMEOUT_MS,
 ): Promise<string | undefined> {
+  const reason = new DeviceError(
+    "DEVICE_TIMEOUT",
+    `cannot query ${path}: no response in ${timeoutMs / 1000} s`,
+  );
+  return withTimeout({ clock: systemClock, milliseconds: timeoutMs, reason, signal }, (limited) =>
+    exchangeUntilAborted(path, text, limited),
+  );
+}
+
+function exchangeUntilAborted(
+  path: string,
+  text: string | undefined,
+  signal: AbortSignal,
+): Promise<string | undefined> {
   return new Promise((resolve, reject) => {
-    signal?.throwIfAborted();
+    signal.throwIfAborted();
     const socket = createConnection(path);
     const chunks: Buffer[] = [];
     let size = 0;
-    const timer = setTimeout(() => fail(timeout(path, timeoutMs)), timeoutMs);
-    const onAbort = () => fail(signal?.reason);
-    signal?.addEventListener("abort", onAbort, { once: true });
+    const onAbort = () => fail(signal.reason);
+    signal.addEventListener("abort", onAbort, { once: true });
 
     function end(): void {
-      clearTimeout(timer);
-      signal?.removeEventListener("abort", onAbort);
+      signal.removeEventListener("abort", onAbort);
       socket.destroy();
     }
     function fail(error: unknown): void {
@@ -91,17 +103,16 @@ function exchange(
     socket.on("data", (chunk) => {
       chunks.push(chunk);
       size += chunk.length;
-      if (size > LARGEST_REPLY)
+      if (size > MAX_REPLY_BYTES)
         fail(new DeviceError("DEVICE_REPLY", `cannot read ${path}: the reply is too long`));
       else if (endsReply(chunks)) done(Buffer.concat(chunks).toString("latin1"));
     });
     socket.on("end", () =>
-      fail(new DeviceError("DEVICE_REPLY", `cannot read ${path}: the reply was cut short`)),
+      fail(new DeviceError("DEVICE_REPLY", `cannot read ${path}: the reply is truncated`)),
     );
     socket.on("error", (error: NodeJS.ErrnoException) => {
-      if (NOBODY.has(error.code ?? "")) done(undefined);
-      else
-        fail(new DeviceError("DEVICE_REPLY", `cannot talk to ${path}: ${error.message}`, { cause: error }));
+      if (NO_LISTENER_CODES.has(error.code ?? "")) done(undefined);
+      else fail(new DeviceError("DEVICE_REPLY", `cannot query ${path}: ${error.message}`, { cause: error }));
     });
   });
 }
@@ -112,8 +123,4 @@ function endsReply(chunks: readonly Buffer[]): boolean {
   if (last === undefined) return false;
   if (last.length >= 2) return last.subarray(-2).toString("latin1") === "\n\n";
   return last.toString("latin1") === "\n" && chunks.at(-2)?.at(-1) === 10;
-}
-
-function timeout(path: string, timeoutMs: number): DeviceError {
-  return new DeviceError("DEVICE_TIMEOUT", `cannot talk to ${path}: no answer in ${timeoutMs / 1000} s`);
 }

@@ -12,7 +12,7 @@ const K2 = "02".repeat(32);
 const K3 = "03".repeat(32);
 const ZERO = "00".repeat(32);
 
-test("a set: keys in hex, one block a peer, ended by an empty line", () => {
+test("encodes a set request with hex keys, one block per peer and a final empty line", () => {
   const change: DeviceChange = {
     privateKey: secretKey(1),
     listenPort: 51820,
@@ -39,7 +39,7 @@ test("a set: keys in hex, one block a peer, ended by an empty line", () => {
   );
 });
 
-test("what a change does not name is not in the set", () => {
+test("omits the fields that a change does not set", () => {
   assert.equal(
     encodeSet({ peers: [{ kind: "update", publicKey: publicKey(2) }] }),
     `set=1\npublic_key=${K2}\nupdate_only=true\n\n`,
@@ -69,7 +69,7 @@ const REPLY = [
   "",
 ].join("\n");
 
-test("a get: peers with what WireGuard learned, allowed IPs sorted, a zero preshared key is none", () => {
+test("decodes peers with learned state, sorts allowed IPs and ignores a zero preshared key", () => {
   const device = decodeGet(REPLY);
   assert.equal(device.listenPort, 51820);
   assert.ok(device.privateKey?.equals(secretKey(1)));
@@ -84,11 +84,11 @@ test("a get: peers with what WireGuard learned, allowed IPs sorted, a zero presh
     sentBytes: 9007199254740992,
     allowedIPs: prefixes("10.2.0.0/24", "10.4.0.2/32"),
   });
-  assert.equal(second?.endpoint, undefined, "an endpoint with a zone is of no use to others");
+  assert.equal(second?.endpoint, undefined, "an endpoint with a zone is ignored");
   assert.equal(second?.latestHandshake, 0);
 });
 
-test("a device that was just made has neither key nor peers", () => {
+test("a new device has no key and no peers", () => {
   assert.deepEqual(decodeGet(`private_key=${ZERO}\nerrno=0\n\n`), {
     privateKey: undefined,
     listenPort: 0,
@@ -96,14 +96,14 @@ test("a device that was just made has neither key nor peers", () => {
   });
 });
 
-test("errno is told as a positive number, its absence is an error", () => {
+test("returns errno as a positive number and fails if it is missing", () => {
   assert.equal(decodeSetReply("errno=0\n\n"), 0);
   assert.equal(decodeSetReply("errno=-98\n\n"), 98);
   assert.throws(() => decodeSetReply("\n\n"), { code: "DEVICE_REPLY" });
   assert.throws(() => decodeGet("errno=1\n\n"), { code: "DEVICE_REFUSED", errno: 1 });
 });
 
-test("a reply with a bad key is refused, and the key is not in the error", () => {
+test("rejects an invalid key without including it in the error", () => {
   const secret = "ab".repeat(31);
   for (const field of ["private_key", "public_key"]) {
     assert.throws(
@@ -114,7 +114,7 @@ test("a reply with a bad key is refused, and the key is not in the error", () =>
   }
 });
 
-test("fuzz: any reply is read or refused by a DeviceError", () => {
+test("decodes an arbitrary reply or throws a DeviceError", () => {
   const lines = fc.constantFrom(
     ...REPLY.split("\n"),
     "=",

@@ -1,7 +1,6 @@
 /**
- * WireGuard's cross-platform userspace protocol (wireguard.com/xplatform) as text: what a `set` sends and what a `get` answers. Pure.
- *
- * Keys are hexadecimal here, base64 everywhere else. A request ends with an empty line, so does a reply.
+ * Encodes and decodes WireGuard's cross-platform userspace protocol (wireguard.com/xplatform). Keys are in
+ * hex, not base64. Requests and replies end with an empty line.
  */
 import { comparePrefixes, type Prefix, parsePrefix, uniquePrefixes } from "../../ip/index.ts";
 import {
@@ -19,12 +18,11 @@ import {
 } from "../../wireguard/index.ts";
 import { DeviceError } from "./errors.ts";
 
-/** The request that reads a device. */
 export const GET_REQUEST = "get=1\n\n";
 
 const NO_KEY = "0".repeat(64);
 
-/** The request that sends exactly this change. Holds secrets in clear: for the socket only. */
+/** The result contains secret keys, so it must never be logged. */
 export function encodeSet(change: DeviceChange): string {
   const lines = ["set=1"];
   if (change.privateKey !== undefined) lines.push(`private_key=${hex(change.privateKey.reveal())}`);
@@ -33,14 +31,14 @@ export function encodeSet(change: DeviceChange): string {
   return `${lines.join("\n")}\n\n`;
 }
 
-/** Reads the reply of a `set`: 0 when it was done, else the positive errno. */
+/** Returns 0 on success, otherwise a positive errno. */
 export function decodeSetReply(reply: string): number {
   const errno = /^errno=(-?\d{1,9})$/m.exec(reply)?.[1];
-  if (errno === undefined) throw unreadable("no errno in the reply to a set");
+  if (errno === undefined) throw replyError("no errno in the reply to a set");
   return Math.abs(Number(errno));
 }
 
-/** Reads the reply of a `get`. Keys that are not known are skipped, so that a newer device can be read; throws `DeviceError`. */
+/** Skips unknown fields, for compatibility with newer devices. Throws `DeviceError`. */
 export function decodeGet(reply: string): DeviceStatus {
   const errno = decodeSetReply(reply);
   if (errno !== 0)
@@ -54,7 +52,7 @@ export function decodeGet(reply: string): DeviceStatus {
   return { ...device, peers: peers.map(finishPeer) };
 }
 
-/** `key=value` of each line, one after the other: the 2 MB of 5,000 peers are not kept as an array of lines besides. */
+/** Yields each `key=value` line without splitting the whole reply, which is 2 MB for 5,000 peers. */
 function* fieldsOf(reply: string): Generator<readonly [key: string, value: string]> {
   for (let start = 0; start < reply.length; ) {
     const next = reply.indexOf("\n", start);
@@ -116,7 +114,7 @@ function finishPeer(peer: PeerDraft): PeerStatus {
   return { ...peer, allowedIPs: uniquePrefixes(peer.allowedIPs).sort(comparePrefixes) };
 }
 
-/** A field before the first `public_key` is the device's, later ones are the last peer's. */
+/** Fields before the first `public_key` belong to the device, and later ones to the most recent peer. */
 function readField(key: string, value: string, device: DeviceDraft, peer: PeerDraft | undefined): void {
   if (peer !== undefined) readPeerField(key, value, peer);
   else if (key === "private_key") device.privateKey = readSecretKey(value);
@@ -133,7 +131,7 @@ function readPeerField(key: string, value: string, peer: PeerDraft): void {
   else if (key === "allowed_ip") peer.allowedIPs.push(readPrefix(value));
 }
 
-/** An endpoint with a zone (`[fe80::1%eth0]:51820`) is one that only this host can use: read as none. */
+/** Ignores an endpoint with a zone (`[fe80::1%eth0]:51820`), which only this host can use. */
 function readEndpoint(value: string): SocketEndpoint | undefined {
   const endpoint = parseEndpoint(value);
   return endpoint?.kind === "address" ? endpoint : undefined;
@@ -141,20 +139,20 @@ function readEndpoint(value: string): SocketEndpoint | undefined {
 
 function readPrefix(value: string): Prefix {
   const prefix = parsePrefix(value);
-  if (prefix === undefined) throw unreadable("a bad allowed_ip");
+  if (prefix === undefined) throw replyError("invalid allowed_ip");
   return prefix;
 }
 
-/** Secrets stay out of the messages: the name of the field is all that is told. */
+/** The error must not contain the value, which is secret. */
 function readSecretKey(value: string): SecretKey | undefined {
   const key = SecretKey.fromBytes(readHex(value));
-  if (key === undefined) throw unreadable("a bad private or preshared key");
+  if (key === undefined) throw replyError("invalid private or preshared key");
   return key.isZero() ? undefined : key;
 }
 
 function readPublicKey(value: string): PublicKey {
   const key = publicKeyFromBytes(readHex(value));
-  if (key === undefined) throw unreadable("a bad public_key");
+  if (key === undefined) throw replyError("invalid public_key");
   return key;
 }
 
@@ -164,7 +162,7 @@ function readHex(value: string): Uint8Array {
 
 function readNumber(key: string, value: string): number {
   const number = Number(value);
-  if (!/^\d{1,20}$/.test(value)) throw unreadable(`a bad ${key}`);
+  if (!/^\d{1,20}$/.test(value)) throw replyError(`invalid ${key}`);
   return number;
 }
 
@@ -172,6 +170,6 @@ function hex(bytes: Uint8Array): string {
   return Buffer.from(bytes).toString("hex");
 }
 
-function unreadable(what: string): DeviceError {
-  return new DeviceError("DEVICE_REPLY", `cannot read the device's reply: ${what}`);
+function replyError(what: string): DeviceError {
+  return new DeviceError("DEVICE_REPLY", `cannot parse the device's reply: ${what}`);
 }

@@ -1,76 +1,67 @@
 /**
- * The life of a `wireguard-go` that outlives the agent: a session of its own, no pipe to the agent (a closed pipe would end it),
- * found again by its socket, adopted without one `set`.
+ * Starts and stops wireguard-go. So that it outlives the agent, it runs in its own session and has no pipes
+ * to the agent (a closed pipe would kill it). The next agent finds it by its socket and adopts it unchanged.
  */
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
-import { existsSync } from "node:fs";
 import { open, rm } from "node:fs/promises";
 import { setTimeout as sleep } from "node:timers/promises";
+import { errorMessage } from "../../runtime/index.ts";
 import { requireTools } from "../tools.ts";
 import { DeviceError } from "./errors.ts";
-import { processOfDevice } from "./process.ts";
-import { isServed, socketPath } from "./uapi-client.ts";
+import { POLL_MS, processOfDevice, waitForExit, waitForLinkRemoval } from "./process.ts";
+import { isListening, socketPath } from "./uapi-client.ts";
 
 /**
- * wireguard-go answers 20 to 60 ms after its start, and one that ends is noticed at once. The rest is for a machine that is busy with everything else at boot: one
- * that is always ended too early never starts.
+ * wireguard-go normally responds within 60 ms, and an early exit is detected immediately. The long timeout is
+ * for machines that are overloaded at boot, where a short one would kill every attempt.
  */
 const START_TIMEOUT_MS = 10_000;
 
-/** After its socket is removed wireguard-go ends within milliseconds; a process that does not is ended by signal. */
-const END_TIMEOUT_MS = 1_000;
-
-/** Short against the start-up time, long enough to cost nothing. */
-export const POLL_MS = 10;
-
-/** Whether a foreign process still serves its device is asked at this pace: its end costs the mesh of the host as much at most. */
-const LOOK_MS = 500;
+/** How often to check an adopted wireguard-go. If it exits, the restart is delayed by at most this long. */
+const WATCH_INTERVAL_MS = 500;
 
 export interface UserspaceOptions {
-  /** Name of the link. */
+  /** The link name. */
   readonly name: string;
-  /** Folder of the sockets. @default /var/run/wireguard */
+  /** @default /var/run/wireguard */
   readonly socketFolder?: string | undefined;
   /** Search path for the program. @default $PATH */
   readonly path?: string | undefined;
 }
 
-/** How the device came to be: `adopted` was served already and was not touched. */
-export type Started = "adopted" | "started";
-
 /**
- * Sees to it that somebody serves the device. Throws `MissingToolError`, or `DeviceError` `DEVICE_START` with the reason: no /dev/net/tun,
- * a foreign link of that name, or whatever wireguard-go ended with.
+ * Starts wireguard-go unless it is already running. Throws `MissingToolError`, or `DEVICE_START` if
+ * /dev/net/tun is unavailable, another link has the name, or wireguard-go exits.
  */
-export async function startUserspace(options: UserspaceOptions, signal: AbortSignal): Promise<Started> {
+export async function startUserspace(options: UserspaceOptions, signal: AbortSignal): Promise<void> {
   const socket = socketPath(options.name, options.socketFolder);
-  if (await isServed(socket, signal)) return "adopted";
+  if (await isListening(socket, signal)) return;
   const child = await launch(await prepare(options, socket), options.name);
   child.unref();
   try {
-    await waitUntilServed(options.name, socket, child, signal);
+    await waitUntilListening(options.name, socket, child, signal);
   } catch (error) {
     child.kill("SIGKILL");
     throw error;
   }
-  return "started";
 }
 
 /**
- * Runs a wireguard-go as our own child, until it ends or the signal ends it. Where one runs already it is left, and its end is waited for.
- * Resolves to how it ended: `exit code 1`, `SIGKILL`, `gone`. Throws as `startUserspace` does.
+ * Runs wireguard-go as a child until it exits or the signal aborts. If one is already running, waits for that
+ * one to exit instead. Resolves to how it ended, such as `exit code 1`, `SIGKILL` or `gone`. Throws like
+ * `startUserspace`.
  */
 export async function runUserspace(options: UserspaceOptions, signal: AbortSignal): Promise<string> {
   const { name, socketFolder } = options;
   const socket = socketPath(name, socketFolder);
-  if (await isServed(socket, signal)) {
-    while (await isServed(socket, signal)) await sleep(LOOK_MS, undefined, { signal });
+  if (await isListening(socket, signal)) {
+    while (await isListening(socket, signal)) await sleep(WATCH_INTERVAL_MS, undefined, { signal });
     return "gone";
   }
   const child = await launch(await prepare(options, socket), name);
   const ended = new Promise<string>((resolve) => {
-    child.once("exit", (code, endedBy) => resolve(endedBy ?? `exit code ${code}`));
+    child.once("exit", (code, killedBy) => resolve(killedBy ?? `exit code ${code}`));
   });
   const end = () => child.kill("SIGTERM");
   signal.addEventListener("abort", end, { once: true });
@@ -78,34 +69,34 @@ export async function runUserspace(options: UserspaceOptions, signal: AbortSigna
   return ended.finally(() => signal.removeEventListener("abort", end));
 }
 
-/** Ends whoever serves the device; its link vanishes with it. Resolves to whether there was one. */
+/** Stops wireguard-go, which also removes its link. Resolves to whether it was running. */
 export async function stopUserspace(options: UserspaceOptions): Promise<boolean> {
   const socket = socketPath(options.name, options.socketFolder);
-  const served = await isServed(socket);
+  const wasListening = await isListening(socket);
   const pid = await processOfDevice(options.name);
-  // wireguard-go watches its socket's folder and ends when the socket is removed.
+  // wireguard-go watches its socket and exits when the file is removed.
   await rm(socket, { force: true });
-  if (pid === undefined) return served;
-  const ended = await waitUntil(() => !existsSync(`/proc/${pid}`), END_TIMEOUT_MS);
+  if (pid === undefined) return wasListening;
+  const ended = await waitForExit(pid);
   if (!ended && (await processOfDevice(options.name)) === pid) process.kill(pid, "SIGKILL");
-  await waitUntil(() => !linkExists(options.name), END_TIMEOUT_MS);
+  await waitForLinkRemoval(options.name);
   return true;
 }
 
-/** Looks whether a wireguard-go can start here. Resolves to the program. */
+/** Checks that wireguard-go can start, and resolves to its path. */
 async function prepare(options: UserspaceOptions, socket: string): Promise<string> {
   const program = requireTools(["wireguard-go"], options.path)["wireguard-go"];
   await checkTun(options.name);
   await checkNameIsFree(options.name);
-  // What a killed wireguard-go leaves behind; the next one would clean it up as well, but then we would connect to the old one's file meanwhile.
+  // Remove the stale socket of a killed wireguard-go now, to avoid connecting to it during startup.
   await rm(socket, { force: true });
   return program;
 }
 
 /**
- * Silent: an error line per peer and handshake that fails would fill a disk; what matters is read from the device.
+ * Disables logging, because an error line for every failed handshake could fill the disk.
  *
- * Waits until it runs: a signal to a child that could not be started goes to this process and its whole group.
+ * Waits for the spawn to succeed: killing a child that failed to start would signal this process's own group.
  */
 async function launch(program: string, name: string): Promise<ChildProcess> {
   const child = spawn(program, ["-f", name], {
@@ -122,22 +113,22 @@ async function launch(program: string, name: string): Promise<ChildProcess> {
   return child;
 }
 
-async function waitUntilServed(
+async function waitUntilListening(
   name: string,
   socket: string,
   child: ChildProcess,
   signal: AbortSignal,
 ): Promise<void> {
   let failure: Error | undefined;
-  child.once("exit", (code, endedBy) => {
-    const how = code === null ? `was ended by ${endedBy}` : `ended with exit code ${code}`;
+  child.once("exit", (code, killedBy) => {
+    const how = code === null ? `was killed by ${killedBy}` : `exited with code ${code}`;
     failure = new DeviceError(
       "DEVICE_START",
-      `cannot start wireguard-go for ${name}: it ${how}; "LOG_LEVEL=error wireguard-go -f ${name}" says why`,
+      `cannot start wireguard-go for ${name}: it ${how}; run "LOG_LEVEL=error wireguard-go -f ${name}" to see why`,
     );
   });
   const deadline = performance.now() + START_TIMEOUT_MS;
-  while (!(await isServed(socket, signal))) {
+  while (!(await isListening(socket, signal))) {
     if (failure !== undefined) throw failure;
     if (performance.now() > deadline) {
       throw new DeviceError(
@@ -154,34 +145,19 @@ async function checkTun(name: string): Promise<void> {
     const tun = await open("/dev/net/tun", "r+");
     await tun.close();
   } catch (error) {
-    const reason = error instanceof Error ? error.message : String(error);
     throw new DeviceError(
       "DEVICE_START",
-      `cannot make ${name}: /dev/net/tun is needed for userspace WireGuard (${reason})`,
+      `cannot create ${name}: /dev/net/tun is needed for userspace WireGuard (${errorMessage(error)})`,
       { cause: error },
     );
   }
 }
 
-/** The link of a killed wireguard-go vanishes a moment after its socket has stopped to answer. */
+/** The link of a killed wireguard-go disappears shortly after its socket stops responding. */
 async function checkNameIsFree(name: string): Promise<void> {
-  if (await waitUntil(() => !linkExists(name), END_TIMEOUT_MS)) return;
+  if (await waitForLinkRemoval(name)) return;
   throw new DeviceError(
     "DEVICE_START",
-    `cannot make ${name}: a link of this name exists that no wireguard-go serves; remove it with "ip link delete ${name}" or start kg with another --interface`,
+    `cannot create ${name}: a link with this name exists and does not belong to a running wireguard-go; remove it with "ip link delete ${name}" or start kg with a different --interface`,
   );
-}
-
-/** Whether this network namespace has a link of this name, whoever serves it. */
-export function linkExists(name: string): boolean {
-  return existsSync(`/proc/sys/net/ipv4/conf/${name}`);
-}
-
-async function waitUntil(condition: () => boolean, timeoutMs: number): Promise<boolean> {
-  const deadline = performance.now() + timeoutMs;
-  while (!condition()) {
-    if (performance.now() > deadline) return false;
-    await sleep(POLL_MS);
-  }
-  return true;
 }

@@ -1,4 +1,4 @@
-/** `kg clean-up` on a host with things of kg's and of others, while the API server cannot be reached. */
+/** `kg clean-up` on a host with both kg's and foreign objects, while the API server is unreachable. */
 import assert from "node:assert/strict";
 import {
   existsSync,
@@ -23,10 +23,10 @@ const HOST = "t-clean";
 const LINK = "kclean";
 const OWN = `protocol ${ROUTE_PROTOCOL}`;
 
-/** Another network's, in the folder of kg's file. */
+/** The file of another network, in the same directory as kg's. */
 const FOREIGN_CNI = '{"cniVersion":"0.4.0","name":"cbr0","plugins":[{"type":"flannel"}]}\n';
 
-/** A key of no meaning; its text only has to stay. */
+/** An arbitrary key. The test only checks that the file is unchanged. */
 const KEY = "QABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnGA=";
 
 for (const kind of KINDS) describeCleanUp(kind);
@@ -38,7 +38,7 @@ function describeCleanUp(kind: DeviceKind): void {
     const own = join(cni, "10-kilo.conflist");
     const foreign = join(cni, "20-flannel.conflist");
     const key = join(folder, "state/key");
-    let others: string;
+    let foreignState: string;
 
     before(async () => {
       assertSandbox();
@@ -47,17 +47,17 @@ function describeCleanUp(kind: DeviceKind): void {
       writeFileSync(key, KEY, { mode: 0o600 });
       writeFileSync(foreign, FOREIGN_CNI);
       run(`ip netns add ${HOST}`);
-      onHost(THINGS_OF_OTHERS);
-      others = look();
+      onHost(FOREIGN_OBJECTS);
+      foreignState = dumpHost();
       onHost(kind === "kernel" ? `ip link add ${LINK} type wireguard` : `wireguard-go ${LINK}`);
-      onHost(THINGS_OF_KG);
+      onHost(KG_OBJECTS);
       const range = parsePrefix("10.2.0.0/24");
       assert.ok(range !== undefined);
       await createCniFile({ path: own }).write({ ranges: [range], mtu: 1420 });
     });
 
     after(() => {
-      // A wireguard-go whose socket is removed ends.
+      // wireguard-go exits when its socket is removed.
       rmSync(`/run/wireguard/${LINK}.sock`, { force: true });
       run(`ip netns delete ${HOST}`);
       rmSync(folder, { recursive: true });
@@ -72,12 +72,12 @@ function describeCleanUp(kind: DeviceKind): void {
         `--state-folder=${join(folder, "state")}`,
         "--master=http://127.0.0.1:1",
       ];
-      return runKg(["clean-up", ...flags], { through: ["ip", "netns", "exec", HOST] });
+      return runKg(["clean-up", ...flags], { prefix: ["ip", "netns", "exec", HOST] });
     }
 
-    test("what is kg's goes and is named, what is not stays, and exit code 1 says that the Node was not reached", async () => {
-      assert.notEqual(look(), others);
-      const { exitCode, stdout, told } = await cleanUp();
+    test("removes and lists kg's objects, keeps foreign ones, and exits with 1 because the Node is unreachable", async () => {
+      assert.notEqual(dumpHost(), foreignState);
+      const { exitCode, stdout, errorLines } = await cleanUp();
       const lines = stdout.trimEnd().split("\n");
       assert.match(
         lines[0] ?? "",
@@ -95,15 +95,15 @@ function describeCleanUp(kind: DeviceKind): void {
         "removed route unreachable 10.2.0.0/16 metric 4000000000",
         `removed rule ${RULE_PRIORITY}: from all to 10.2.3.0/24 lookup ${POLICY_TABLE}`,
       ]);
-      assert.deepEqual([exitCode, told], [1, []]);
-      assert.equal(look(), others);
+      assert.deepEqual([exitCode, errorLines], [1, []]);
+      assert.equal(dumpHost(), foreignState);
       assert.deepEqual(readdirSync(cni), ["20-flannel.conflist"]);
       assert.equal(readFileSync(foreign, "utf8"), FOREIGN_CNI);
       assert.equal(readFileSync(key, "utf8"), KEY);
       assert.ok(!existsSync(`/run/wireguard/${LINK}.sock`), "the socket of the device was left");
     });
 
-    test("the bridge of pods stays while a pod is on it", async () => {
+    test("keeps the pod bridge while a pod is attached", async () => {
       onHost("ip link add kube-bridge type bridge\nip link add t-clean-c type veth peer name t-clean-d");
       onHost("ip link set t-clean-c master kube-bridge");
       const { stdout } = await cleanUp();
@@ -111,20 +111,20 @@ function describeCleanUp(kind: DeviceKind): void {
       onHost("ip link delete t-clean-c\nip link delete kube-bridge");
     });
 
-    test("once more: nothing is left to remove, and a CNI file of others is not kg's for its path", async () => {
+    test("removes nothing on a second run, and keeps a foreign CNI file at --cni-path", async () => {
       const { exitCode, stdout } = await cleanUp(foreign);
       assert.doesNotMatch(stdout, /^removed/m);
       assert.match(stdout, /^kept CNI file .*: somebody else wrote or changed it$/m);
       assert.match(stdout, /^kept annotations of Node a1: /);
       assert.equal(exitCode, 1);
-      assert.equal(look(), others);
+      assert.equal(dumpHost(), foreignState);
       assert.equal(readFileSync(foreign, "utf8"), FOREIGN_CNI);
     });
   });
 }
 
-/** Near to kg's in every way but the one by which kg knows its own: another protocol, another family of table. */
-const THINGS_OF_OTHERS = `
+/** These resemble kg's objects, but have another route protocol or table family. */
+const FOREIGN_OBJECTS = `
   ip link set lo up
   ip link add t-clean-a type veth peer name t-clean-b
   ip addr add 192.0.2.1/24 dev t-clean-a
@@ -139,8 +139,8 @@ const THINGS_OF_OTHERS = `
   nft add table inet others
   nft add chain inet others forward { type filter hook forward priority 0 ; policy drop ; }`;
 
-/** Beside the link itself. */
-const THINGS_OF_KG = `
+/** In addition to the WireGuard link. */
+const KG_OBJECTS = `
   ip link add kube-bridge type bridge
   ip addr add 10.4.0.1/16 dev ${LINK} noprefixroute
   ip link set ${LINK} up
@@ -156,9 +156,9 @@ function onHost(lines: string): void {
   for (const line of lines.split("\n")) if (line.trim() !== "") run(`ip netns exec ${HOST} ${line.trim()}`);
 }
 
-/** All that kg could have made or taken. Routes that the kernel makes by itself for IPv6 come when they want. */
-function look(): string {
-  const looks = [
+/** Dumps everything that kg could change. Omits the kernel's own IPv6 routes, which appear asynchronously. */
+function dumpHost(): string {
+  const commands = [
     "ip -brief address",
     "ip -4 route show table all",
     `ip -6 route show table all ${OWN}`,
@@ -167,5 +167,5 @@ function look(): string {
     "ip -6 rule",
     "nft -s list ruleset",
   ];
-  return looks.map((line) => run(`ip netns exec ${HOST} ${line}`)).join("\n");
+  return commands.map((line) => run(`ip netns exec ${HOST} ${line}`)).join("\n");
 }

@@ -1,9 +1,9 @@
-/** What an agent that starts anew finds of its table. */
+/** How a restarted agent recognizes its nftables table. */
 import assert from "node:assert/strict";
 import { before, test } from "node:test";
-import { firewallWith } from "../../../../src/linux/firewall/compliance.test-kit.ts";
 import { createFirewallDriver } from "../../../../src/linux/firewall/driver.ts";
-import { LinkRoles } from "../../../../src/linux/link-names.ts";
+import { LinkRoles } from "../../../../src/linux/links/roles.ts";
+import { firewallWith } from "../../../../src/linux/testing/firewall-compliance.test-kit.ts";
 import { assertSandbox, run } from "./sandbox.ts";
 
 const signal = new AbortController().signal;
@@ -13,7 +13,7 @@ before(() => {
   run("nft flush ruleset");
 });
 
-test("a restarted agent of a node that does not lead wrote its table anew: it had looked at it before it knew its private link", async () => {
+test("a restarted follower recognizes its table once it has discovered its private link", async () => {
   const firewall = firewallWith({ remote_internal: ["10.1.0.7/32"] }, "private");
   const first = createFirewallDriver({ links: new LinkRoles({ mesh: "kilo0", private: "eth0" }) });
   await first.apply({ kind: "replace", firewall }, signal);
@@ -21,7 +21,7 @@ test("a restarted agent of a node that does not lead wrote its table anew: it ha
 
   const links = new LinkRoles({ mesh: "kilo0" });
   const second = createFirewallDriver({ links });
-  assert.equal(await second.read(), undefined, "no link of this host is the one of the guard");
+  assert.equal(await second.read(), undefined, "the guard's link has no role yet");
   links.set("private", "eth0");
   assert.deepEqual(await second.read(), firewall);
   await second.remove();

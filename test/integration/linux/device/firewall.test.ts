@@ -1,4 +1,4 @@
-/** kg's nftables table in a kernel: the compliance suite, drift, and foreign firewalls. */
+/** The firewall driver on a real kernel: the compliance suite, drift and foreign firewalls. */
 import assert from "node:assert/strict";
 import { chmodSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -6,28 +6,30 @@ import { join } from "node:path";
 import { after, before, beforeEach, describe, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { mergePrefixes } from "../../../../src/ip/index.ts";
+import { createFirewallDriver } from "../../../../src/linux/firewall/driver.ts";
+import { LinkRoles } from "../../../../src/linux/links/roles.ts";
 import {
   firewallCompliance,
   firewallWith,
   prefixList,
   setChange,
-} from "../../../../src/linux/firewall/compliance.test-kit.ts";
-import { createFirewallDriver } from "../../../../src/linux/firewall/driver.ts";
-import { LinkRoles } from "../../../../src/linux/link-names.ts";
+} from "../../../../src/linux/testing/firewall-compliance.test-kit.ts";
 import { type Firewall, SET_NAMES } from "../../../../src/mesh/index.ts";
 import { assertSandbox, run } from "./sandbox.ts";
 
 const signal = new AbortController().signal;
 const folder = mkdtempSync(join(tmpdir(), "kilomesh-nft-"));
 const log = join(folder, "log");
-const disturbance = join(folder, "disturbance");
+const competingWrite = join(folder, "disturbance");
 
-/** An nft that writes down how it was called, and lets another program write just before. */
-function installWitness(): void {
+/**
+ * Installs an nft wrapper that logs its arguments, and can run a competing write just before the real one.
+ */
+function installNftWrapper(): void {
   const nft = join(folder, "nft");
   const script = `#!/bin/sh
 echo "$*" >> ${log}
-if [ "$1" = -f ] && [ -e ${disturbance} ]; then sh ${disturbance}; rm ${disturbance}; fi
+if [ "$1" = -f ] && [ -e ${competingWrite} ]; then sh ${competingWrite}; rm ${competingWrite}; fi
 cat | /usr/sbin/nft "$@"
 `;
   writeFileSync(nft, script);
@@ -38,18 +40,18 @@ function calls(): string[] {
   return existsSync(log) ? readFileSync(log, "utf8").split("\n").slice(0, -1) : [];
 }
 
-/** A little longer than a change of others takes to be told. */
-const FOREIGN_PAUSE_MS = 2_200;
+/** Slightly longer than the debounce delay for foreign changes. */
+const FOREIGN_DEBOUNCE_MS = 2_200;
 
-function make(links = new LinkRoles({ mesh: "kilo0" })) {
+function createDriver(links = new LinkRoles({ mesh: "kilo0" })) {
   rmSync(log, { force: true });
   return createFirewallDriver({ links, path: folder });
 }
 
-describe("nftables in a kernel", () => {
+describe("nftables on a real kernel", () => {
   before(() => {
     assertSandbox();
-    installWitness();
+    installNftWrapper();
   });
   beforeEach(() => run("nft flush ruleset"));
   after(() => {
@@ -58,7 +60,7 @@ describe("nftables in a kernel", () => {
   });
 
   firewallCompliance("nftables", () => ({
-    driver: make(),
+    driver: createDriver(),
     mutations: () => calls().filter((call) => call === "-f -").length,
     flush: async () => {
       run("nft flush ruleset");
@@ -66,11 +68,11 @@ describe("nftables in a kernel", () => {
     },
     dropForwarded: async () => {
       run("iptables-nft -P FORWARD DROP");
-      await sleep(FOREIGN_PAUSE_MS);
+      await sleep(FOREIGN_DEBOUNCE_MS);
     },
   }));
 
-  const some = firewallWith(
+  const sample = firewallWith(
     {
       masquerade_from: ["10.2.0.0/24"],
       keep_source: ["10.2.0.0/16"],
@@ -80,27 +82,27 @@ describe("nftables in a kernel", () => {
     "mesh",
   );
 
-  test("at rest no process is started: what is known is not listed again", async () => {
-    const driver = make();
-    await driver.apply({ kind: "replace", firewall: some }, signal);
-    for (let pass = 0; pass < 10; pass++) assert.deepEqual(await driver.read(), some);
+  test("serves repeated reads from its cache without running nft", async () => {
+    const driver = createDriver();
+    await driver.apply({ kind: "replace", firewall: sample }, signal);
+    for (let attempt = 0; attempt < 10; attempt++) assert.deepEqual(await driver.read(), sample);
     assert.deepEqual(calls(), ["-f -"]);
     driver.close();
   });
 
-  test("a new agent recognises its own table by one listing", async () => {
-    const first = make();
-    await first.apply({ kind: "replace", firewall: some }, signal);
+  test("a new agent recognizes its table with one listing", async () => {
+    const first = createDriver();
+    await first.apply({ kind: "replace", firewall: sample }, signal);
     first.close();
-    const second = make();
-    assert.deepEqual(await second.read(), some);
+    const second = createDriver();
+    assert.deepEqual(await second.read(), sample);
     assert.deepEqual(calls(), ["-j list table inet kilomesh"]);
     second.close();
   });
 
-  test("the number of rules does not grow with the mesh (S-14), and masquerading stays last (K-57)", async () => {
-    const driver = make();
-    await driver.apply({ kind: "replace", firewall: some }, signal);
+  test("the number of rules does not grow with the mesh, and masquerading stays last", async () => {
+    const driver = createDriver();
+    await driver.apply({ kind: "replace", firewall: sample }, signal);
     const few = rules();
     const texts = Array.from({ length: 2000 }, (_, index) => `10.${64 + (index >> 8)}.${index & 255}.0/25`);
     await driver.apply(
@@ -115,9 +117,9 @@ describe("nftables in a kernel", () => {
     driver.close();
   });
 
-  test("without an IPv6 prefix there is no IPv6 rule (K-93)", async () => {
-    const driver = make();
-    await driver.apply({ kind: "replace", firewall: some }, signal);
+  test("writes no IPv6 rule without an IPv6 prefix", async () => {
+    const driver = createDriver();
+    await driver.apply({ kind: "replace", firewall: sample }, signal);
     assert.ok(!rules().some((line) => line.includes("ip6")));
     driver.close();
   });
@@ -127,7 +129,7 @@ describe("nftables in a kernel", () => {
     { what: "a chain is deleted", line: "nft delete chain inet kilomesh forward", result: "changed" },
     { what: "a rule is added", line: "nft add rule inet kilomesh postrouting accept", result: "changed" },
     {
-      what: "a rule is put first",
+      what: "a rule is inserted",
       line: "nft insert rule inet kilomesh postrouting accept",
       result: "changed",
     },
@@ -138,7 +140,7 @@ describe("nftables in a kernel", () => {
       result: "changed",
     },
     {
-      what: "the table is put to sleep",
+      what: "the table is made dormant",
       line: "nft add table inet kilomesh { flags dormant ; }",
       result: "changed",
     },
@@ -153,55 +155,55 @@ describe("nftables in a kernel", () => {
   ];
 
   for (const { what, line, result } of DRIFT) {
-    test(`drift: ${what}`, async () => {
-      const driver = make();
-      let told = 0;
-      driver.watch(() => told++);
-      await driver.apply({ kind: "replace", firewall: some }, signal);
+    test(`reports and repairs drift when ${what}`, async () => {
+      const driver = createDriver();
+      let reported = 0;
+      driver.watch(() => reported++);
+      await driver.apply({ kind: "replace", firewall: sample }, signal);
       run(line);
       await sleep(30);
-      assert.equal(told, 1);
+      assert.equal(reported, 1);
       const seen = await driver.read();
       if (result === "changed") assert.equal(seen, undefined);
-      else assert.notDeepEqual(seen, some);
-      await driver.apply({ kind: "replace", firewall: some }, signal);
-      assert.deepEqual(await driver.read(), some);
-      assert.deepEqual(await readAnew(), some);
-      assert.equal(told, 1, "the repair is our own");
+      else assert.notDeepEqual(seen, sample);
+      await driver.apply({ kind: "replace", firewall: sample }, signal);
+      assert.deepEqual(await driver.read(), sample);
+      assert.deepEqual(await readWithNewDriver(), sample);
+      assert.equal(reported, 1, "the repair is not reported as drift");
       driver.close();
     });
   }
 
-  test("changes of other tables are not told", async () => {
-    const driver = make();
-    let told = 0;
-    driver.watch(() => told++);
-    await driver.apply({ kind: "replace", firewall: some }, signal);
+  test("does not report changes to other tables", async () => {
+    const driver = createDriver();
+    let reported = 0;
+    driver.watch(() => reported++);
+    await driver.apply({ kind: "replace", firewall: sample }, signal);
     run("nft add table inet other");
     run("nft add table ip kilomesh");
     await sleep(30);
-    assert.equal(told, 0);
+    assert.equal(reported, 0);
     driver.close();
   });
 
-  test("somebody else writes while we do: told, and read anew", async () => {
-    const driver = make();
-    let told = 0;
-    driver.watch(() => told++);
-    await driver.apply({ kind: "replace", firewall: some }, signal);
-    writeFileSync(disturbance, "nft add element inet kilomesh keep_source4 { 9.9.9.9 }");
+  test("reports a concurrent external write and lists the table again", async () => {
+    const driver = createDriver();
+    let reported = 0;
+    driver.watch(() => reported++);
+    await driver.apply({ kind: "replace", firewall: sample }, signal);
+    writeFileSync(competingWrite, "nft add element inet kilomesh keep_source4 { 9.9.9.9 }");
     const add = prefixList(["10.7.0.0/24"]);
     await driver.apply({ kind: "elements", sets: [{ set: "keep_source", add, remove: [] }] }, signal);
-    assert.equal(told, 1);
+    assert.equal(reported, 1);
     const seen = await driver.read();
     assert.ok(seen?.sets.keep_source.some((prefix) => prefix.text === "9.9.9.9/32"));
     driver.close();
   });
 
-  test("the guard's link gets another name: the table counts as changed until it is written anew", async () => {
+  test("treats the table as changed when the guard's role moves to another link", async () => {
     const links = new LinkRoles({ mesh: "kilo0", private: "eth0" });
-    const driver = make(links);
-    const firewall: Firewall = { ...some, remoteInternalLink: "private" };
+    const driver = createDriver(links);
+    const firewall: Firewall = { ...sample, remoteInternalLink: "private" };
     await driver.apply({ kind: "replace", firewall }, signal);
     assert.deepEqual(await driver.read(), firewall);
     links.set("private", "eth1");
@@ -211,13 +213,16 @@ describe("nftables in a kernel", () => {
     links.set("private", undefined);
     assert.equal(await driver.read(), undefined);
     await driver.apply({ kind: "replace", firewall }, signal);
-    assert.ok(!rules().some((line) => line.includes("oifname")), "no link: nothing may leave");
+    assert.ok(
+      !rules().some((line) => line.includes("without a link, the guard drops everything")),
+      "no link: nothing may leave",
+    );
     assert.deepEqual(await driver.read(), firewall);
     driver.close();
   });
 
-  test("random sequences of element changes: the kernel holds exactly what was asked for", async () => {
-    const driver = make();
+  test("the kernel holds the requested elements after each of a series of random changes", async () => {
+    const driver = createDriver();
     let state = firewallWith({});
     await driver.apply({ kind: "replace", firewall: state }, signal);
     const random = generator(42);
@@ -233,15 +238,15 @@ describe("nftables in a kernel", () => {
         { kind: "elements", sets: SET_NAMES.map((set) => setChange(set, state, next)) },
         signal,
       );
-      assert.deepEqual(await readAnew(), next);
+      assert.deepEqual(await readWithNewDriver(), next);
       state = next;
     }
     const whole = calls().filter((call) => call === "-f -").length;
-    assert.ok(whole <= 41, "one transaction a step: none was refused and written anew");
+    assert.ok(whole <= 41, "no step fell back to replacing the table");
     driver.close();
   });
 
-  test("a refused transaction changes nothing and says why", async () => {
+  test("reports the error of a rejected transaction", async () => {
     const broken = join(folder, "broken");
     rmSync(broken, { recursive: true, force: true });
     run(`mkdir ${broken}`);
@@ -251,46 +256,46 @@ describe("nftables in a kernel", () => {
     );
     chmodSync(join(broken, "nft"), 0o755);
     const driver = createFirewallDriver({ links: new LinkRoles({ mesh: "kilo0" }), path: broken });
-    await assert.rejects(driver.apply({ kind: "replace", firewall: some }, signal), {
+    await assert.rejects(driver.apply({ kind: "replace", firewall: sample }, signal), {
       code: "FIREWALL_REFUSED",
       message: "cannot write nftables table inet kilomesh: Error: Operation not permitted",
     });
     driver.close();
   });
 
-  test("at rest no process is started for foreign firewalls: one that changes is told, what a kube-proxy writes is not", async () => {
+  test("reports changes to foreign forward chains, but not kube-proxy's routine changes", async () => {
     run("iptables-nft -A FORWARD -j ACCEPT");
-    const driver = make();
-    let told = 0;
-    driver.watchForeign(() => told++);
+    const driver = createDriver();
+    let reported = 0;
+    driver.watchForeign(() => reported++);
     assert.deepEqual(await driver.foreignForwardDrops(), []);
     run("iptables-nft -t nat -N KUBE-SERVICES");
     run("iptables-nft -t nat -A KUBE-SERVICES -j ACCEPT");
-    await sleep(FOREIGN_PAUSE_MS);
-    assert.equal(told, 1, "a new table");
-    told = 0;
+    await sleep(FOREIGN_DEBOUNCE_MS);
+    assert.equal(reported, 1, "a new table");
+    reported = 0;
     run("iptables-nft -N KUBE-FORWARD");
     run("iptables-nft -A KUBE-FORWARD -j DROP");
     run("iptables-nft -t nat -F KUBE-SERVICES");
     run("iptables-nft -t nat -X KUBE-SERVICES");
-    await sleep(FOREIGN_PAUSE_MS);
-    assert.equal(told, 0);
+    await sleep(FOREIGN_DEBOUNCE_MS);
+    assert.equal(reported, 0);
     run("iptables-nft -I FORWARD -j DROP");
-    await sleep(FOREIGN_PAUSE_MS);
-    assert.equal(told, 1);
+    await sleep(FOREIGN_DEBOUNCE_MS);
+    assert.equal(reported, 1);
     assert.deepEqual(await driver.foreignForwardDrops(), [
       "table ip filter chain FORWARD (a rule drops or rejects them)",
     ]);
     run("nft delete table ip filter");
-    await sleep(FOREIGN_PAUSE_MS);
-    assert.equal(told, 2);
+    await sleep(FOREIGN_DEBOUNCE_MS);
+    assert.equal(reported, 2);
     assert.deepEqual(await driver.foreignForwardDrops(), []);
     driver.close();
   });
 
-  test("a foreign firewall's drop in FORWARD is found (K-60)", async () => {
-    const driver = make();
-    await driver.apply({ kind: "replace", firewall: some }, signal);
+  test("finds foreign chains that drop all forwarded packets", async () => {
+    const driver = createDriver();
+    await driver.apply({ kind: "replace", firewall: sample }, signal);
     assert.deepEqual(await driver.foreignForwardDrops(), []);
     run("iptables-nft -P FORWARD DROP");
     run(
@@ -309,15 +314,15 @@ describe("nftables in a kernel", () => {
   });
 });
 
-/** What a driver sees that knows nothing yet. */
-async function readAnew(): Promise<Firewall | undefined> {
+/** Reads the table with a new driver, which has no cache. */
+async function readWithNewDriver(): Promise<Firewall | undefined> {
   const driver = createFirewallDriver({ links: new LinkRoles({ mesh: "kilo0" }) });
   const seen = await driver.read();
   driver.close();
   return seen;
 }
 
-/** The rules of our table, as nft prints them, without counters. */
+/** The rules of kg's table as nft prints them, without counters. */
 function rules(): string[] {
   const lines = run("nft list table inet kilomesh").split("\n");
   return lines
@@ -337,7 +342,7 @@ function randomPrefixes(random: () => number): ReturnType<typeof prefixList> {
   );
 }
 
-/** A small generator with a seed (mulberry32), so that a failure can be repeated. */
+/** A seeded random number generator (mulberry32), so that failures are reproducible. */
 function generator(seed: number): () => number {
   let state = seed;
   return () => {

@@ -1,13 +1,13 @@
-/** Firewalls of others that drop what is forwarded, and what people do about it. */
+/** Foreign firewalls that drop forwarded packets, and the usual fixes for them. */
 import assert from "node:assert/strict";
 import { after, before, beforeEach, describe, test } from "node:test";
 import { parseAddress } from "../../../../src/ip/index.ts";
 import { createFirewallDriver } from "../../../../src/linux/firewall/driver.ts";
-import { LinkRoles } from "../../../../src/linux/link-names.ts";
+import { LinkRoles } from "../../../../src/linux/links/roles.ts";
 import type { ForwardedPacket } from "../../../../src/mesh/index.ts";
 import { assertSandbox, run } from "./sandbox.ts";
 
-describe("KilomeshForwardingDropped ends when the mesh's packets are accepted", () => {
+describe("detection of foreign firewalls that drop mesh traffic", () => {
   before(assertSandbox);
   beforeEach(() => run("nft flush ruleset"));
   after(() => run("nft flush ruleset"));
@@ -24,8 +24,8 @@ describe("KilomeshForwardingDropped ends when the mesh's packets are accepted", 
     "with a comment": ["-s 10.42.0.0/16 -m comment --comment pods"],
   };
   for (const [name, rules] of Object.entries(remedies)) {
-    test(`Docker, ${name}`, async () => {
-      const driver = make();
+    test(`recognizes an accept rule in DOCKER-USER ${name}`, async () => {
+      const driver = createDriver();
       run("iptables-nft -P FORWARD DROP");
       run("iptables-nft -N DOCKER-USER");
       run("iptables-nft -A FORWARD -j DOCKER-USER");
@@ -41,8 +41,8 @@ describe("KilomeshForwardingDropped ends when the mesh's packets are accepted", 
     });
   }
 
-  test("a rule that rejects the rest, as on CentOS: not with an accept behind it, but with one before", async () => {
-    const driver = make();
+  test("reports a final reject rule, as on CentOS, unless an accept rule precedes it", async () => {
+    const driver = createDriver();
     run("iptables-nft -A FORWARD -j REJECT --reject-with icmp-host-prohibited");
     run("iptables-nft -A FORWARD -s 10.42.0.0/16 -j ACCEPT");
     const drops = ["table ip filter chain FORWARD (a rule drops or rejects them)"];
@@ -52,8 +52,8 @@ describe("KilomeshForwardingDropped ends when the mesh's packets are accepted", 
     driver.close();
   });
 
-  test("firewalld, with the pods in the zone that it trusts", async () => {
-    const driver = make();
+  test("reports firewalld unless the pods are in its trusted zone", async () => {
+    const driver = createDriver();
     const zones = (pods: string) => `table inet firewalld {
       chain trusted { accept; }
       chain zones { ip saddr ${pods} goto trusted; }
@@ -74,14 +74,14 @@ describe("KilomeshForwardingDropped ends when the mesh's packets are accepted", 
     driver.close();
   });
 
-  test("what drops IPv6 only does not matter to a mesh of IPv4", async () => {
-    const driver = make();
+  test("ignores an IPv6 drop for an IPv4 mesh", async () => {
+    const driver = createDriver();
     run("ip6tables-nft -P FORWARD DROP");
     assert.deepEqual(await driver.foreignForwardDrops(packets), []);
     driver.close();
   });
 });
 
-function make() {
+function createDriver() {
   return createFirewallDriver({ links: new LinkRoles({ mesh: "kilo0" }) });
 }

@@ -1,4 +1,4 @@
-/** A wireguard-go that does not answer any more: when it is ended, and when it is left. */
+/** When an unresponsive wireguard-go is killed, and when it is left running. */
 import assert from "node:assert/strict";
 import { type ChildProcess, spawn } from "node:child_process";
 import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
@@ -13,71 +13,71 @@ import { assertSandbox, until } from "./sandbox.ts";
 
 const signal = new AbortController().signal;
 
-describe("a wireguard-go that does not answer", () => {
+describe("an unresponsive wireguard-go", () => {
   before(assertSandbox);
 
-  test("a wireguard-go that accepts and never answers is replaced after three reads", async () => {
+  test("is replaced after three consecutive timeouts", async () => {
     const driver = await createDeviceDriver({ name: "t-hung", mode: "userspace" });
     await driver.ensure(signal);
     const pid = await processOfDevice("t-hung");
     assert.ok(pid !== undefined);
-    const told: string[] = [];
-    const onReplaced = (message: string) => told.push(message);
-    const backend = userspaceBackend("t-hung", { onReplaced, readTimeoutMs: 100 });
-    await pauseWholly(pid);
+    const warnings: string[] = [];
+    const onReplaced = (message: string) => warnings.push(message);
+    const backend = userspaceBackend("t-hung", { onKilled: onReplaced, readTimeoutMs: 100 });
+    await stopAllThreads(pid);
     await assert.rejects(backend.read(), { code: "DEVICE_TIMEOUT" });
     await assert.rejects(backend.read(), { code: "DEVICE_TIMEOUT" });
     process.kill(pid, "SIGCONT");
-    assert.ok(await backend.read(), "an answer starts the count anew");
-    await pauseWholly(pid);
+    assert.ok(await backend.read(), "a response resets the count");
+    await stopAllThreads(pid);
     for (let read = 0; read < 2; read++) await assert.rejects(backend.read(), { code: "DEVICE_TIMEOUT" });
     assert.equal(await backend.read(), undefined);
-    assert.match(told[0] ?? "", /^wireguard-go of t-hung \(process \d+\) did not answer 3 times/);
+    assert.match(warnings[0] ?? "", /^wireguard-go of t-hung \(process \d+\) did not respond 3 times/);
     await backend.ensure(signal);
     assert.deepEqual((await backend.read())?.peers, []);
     assert.notEqual(await processOfDevice("t-hung"), pid);
     await driver.remove();
   });
 
-  test("a wireguard-go that does not answer because it is busy is left alone, however often; one that sleeps is ended", async () => {
-    const busy = await silentDaemon("t-busy", "for (;;) {}");
-    const asleep = await silentDaemon(
+  test("is left running while it uses CPU time, and killed if it is idle", async () => {
+    const busy = await startSilentDaemon("t-busy", "for (;;) {}");
+    const asleep = await startSilentDaemon(
       "t-asleep",
       "Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0)",
     );
     try {
-      const onReplaced = () => assert.fail("a busy process was ended");
-      const backend = userspaceBackend("t-busy", { onReplaced, readTimeoutMs: 200 });
+      const onReplaced = () => assert.fail("a busy process was killed");
+      const backend = userspaceBackend("t-busy", { onKilled: onReplaced, readTimeoutMs: 200 });
       for (let read = 0; read < 7; read++) await assert.rejects(backend.read(), { code: "DEVICE_TIMEOUT" });
       assert.equal(busy.exitCode, null);
 
-      const told: string[] = [];
+      const warnings: string[] = [];
       const other = userspaceBackend("t-asleep", {
-        onReplaced: (text) => told.push(text),
+        onKilled: (text) => warnings.push(text),
         readTimeoutMs: 200,
       });
       for (let read = 0; read < 2; read++) await assert.rejects(other.read(), { code: "DEVICE_TIMEOUT" });
       assert.equal(await other.read(), undefined);
-      assert.equal(told.length, 1);
+      assert.equal(warnings.length, 1);
     } finally {
       busy.kill("SIGKILL");
       asleep.kill("SIGKILL");
     }
   });
 
-  test("a silent socket that no wireguard-go of ours holds: nothing is ended", async () => {
+  test("is not assumed when another program holds the socket", async () => {
     const folder = "/var/run/wireguard";
     const silent = createServer(() => undefined);
     await new Promise<void>((resolve) => silent.listen(`${folder}/t-silent.sock`, () => resolve()));
-    const onReplaced = () => assert.fail("nothing was to be ended");
-    const backend = userspaceBackend("t-silent", { onReplaced, readTimeoutMs: 50 });
+    const onReplaced = () => assert.fail("a process was killed");
+    const backend = userspaceBackend("t-silent", { onKilled: onReplaced, readTimeoutMs: 50 });
     for (let read = 0; read < 4; read++) await assert.rejects(backend.read(), { code: "DEVICE_TIMEOUT" });
     silent.close();
   });
 });
 
-/** What looks like the wireguard-go of a link, listens on its socket and then does only what `then` says. */
-async function silentDaemon(name: string, then: string): Promise<ChildProcess> {
+/** Starts a process that poses as wireguard-go: it listens on the link's socket, then runs `then`. */
+async function startSilentDaemon(name: string, then: string): Promise<ChildProcess> {
   const script = `/run/wireguard/${name}.cjs`;
   const code = `require("node:net").createServer().listen("${socketPath(name)}", () => setTimeout(() => { ${then} }, 50));`;
   writeFileSync(script, code);
@@ -87,8 +87,8 @@ async function silentDaemon(name: string, then: string): Promise<ChildProcess> {
   return daemon;
 }
 
-/** Stops a process and waits until the last of its threads has stopped: one that still runs may answer. */
-async function pauseWholly(pid: number): Promise<void> {
+/** Stops a process and waits for all its threads, because a running thread could still respond. */
+async function stopAllThreads(pid: number): Promise<void> {
   process.kill(pid, "SIGSTOP");
   const isStopped = (thread: string) => {
     const stat = readFileSync(`/proc/${pid}/task/${thread}/stat`, "utf8");

@@ -1,18 +1,18 @@
-/** Which kinds of WireGuard device the suites are declared for. */
+/** The kinds of WireGuard device that the suites run against. */
 import { wireguardOfThisMachine } from "../../../../src/lab/index.ts";
 
 export type DeviceKind = "userspace" | "kernel";
 
-/** All that this machine serves, or only `KILOMESH_DEVICES`, where somebody else tests the other. */
+/** All kinds that this machine supports. `KILOMESH_DEVICES` restricts them to one. */
 export const KINDS: readonly DeviceKind[] = (["userspace", "kernel"] as const).filter(
-  (kind) => isServed(kind) && isWanted(kind),
+  (kind) => isSupported(kind) && isSelected(kind),
 );
 
-function isServed(kind: DeviceKind): boolean {
+function isSupported(kind: DeviceKind): boolean {
   return kind === "userspace" || wireguardOfThisMachine() === "kernel";
 }
 
-function isWanted(kind: DeviceKind): boolean {
+function isSelected(kind: DeviceKind): boolean {
   const only = process.env.KILOMESH_DEVICES;
   return only === undefined || only === kind;
 }

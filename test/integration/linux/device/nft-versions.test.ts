@@ -4,9 +4,9 @@ import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, beforeEach, describe, test } from "node:test";
-import { firewallWith, prefixList } from "../../../../src/linux/firewall/compliance.test-kit.ts";
 import { renderTable } from "../../../../src/linux/firewall/render.ts";
 import { createCniFile, createFirewallDriver, createHost, LinkRoles } from "../../../../src/linux/index.ts";
+import { firewallWith, prefixList } from "../../../../src/linux/testing/firewall-compliance.test-kit.ts";
 import { diffHost } from "../../../../src/mesh/index.ts";
 import { fakeDevice } from "../host/fake-device.ts";
 import { assertSandbox, run } from "./sandbox.ts";
@@ -42,7 +42,7 @@ describe("two versions of nft on one host", () => {
     rmSync(folder, { recursive: true });
   });
 
-  /** The first reconcile of an agent that has the nft in `path`. */
+  /** Runs the first reconcile of an agent that uses the nft in `path`. */
   async function reconcile(path: string) {
     const firewall = createFirewallDriver({ links, path });
     const host = createHost({
@@ -79,7 +79,7 @@ describe("two versions of nft on one host", () => {
       await assertBothAdoptTheTable();
     });
 
-    test(`the image's nft works beside a named set that the host wrote with ${version}`, async (t) => {
+    test(`the image's nft works alongside a named set that the host wrote with ${version}`, async (t) => {
       run(`${path}/nft ${FOREIGN_TABLE}`);
       assert.deepEqual((await reconcile(NEW)).failures, []);
       const driver = createFirewallDriver({ links, path: NEW });
@@ -98,20 +98,20 @@ describe("two versions of nft on one host", () => {
     });
   }
 
-  test("an nft that refuses a socket as standard input gets the rules another way", async () => {
+  test("falls back to a here-document if nft rejects a socket as stdin", async () => {
     const refusal = `[ "$1" = -f ] && [ -S /dev/stdin ] && echo 'Error: Not a regular file: "/dev/stdin"' >&2 && exit 1`;
     writeFileSync(join(folder, "nft"), `#!/bin/sh\n${refusal}\nexec ${OLD}/nft "$@"\n`, { mode: 0o755 });
     assert.deepEqual((await reconcile(folder)).failures, []);
     await assertBothAdoptTheTable();
   });
 
-  test("a crash of nft is reported as one, and no CNI file is written", async () => {
+  test("reports a crash of nft and does not write the CNI file", async () => {
     run(`${NEW}/nft ${FOREIGN_TABLE}`);
     assert.match((await reconcile(OLD)).failures.join(), /nft -f -: it crashed \(SIGSEGV\); it may be older/);
     assert.equal(existsSync(cniFile), false);
   });
 
-  test("a crash while listing does not pass for an empty ruleset", async (t) => {
+  test("does not mistake a crash while listing for an empty ruleset", async (t) => {
     writeFileSync(join(folder, "nft"), `#!/bin/sh\n[ "$1" = -f ] || kill -KILL $$\nexec ${NEW}/nft "$@"\n`, {
       mode: 0o755,
     });
@@ -119,7 +119,7 @@ describe("two versions of nft on one host", () => {
       (await reconcile(folder)).failures.join(),
       /list table inet kilomesh: it crashed \(SIGKILL\)$/,
     );
-    assert.equal(existsSync(cniFile), true, "the table was written all the same");
+    assert.equal(existsSync(cniFile), true, "the table was still written");
     const driver = createFirewallDriver({ links, path: folder });
     t.after(() => driver.close());
     await assert.rejects(driver.remove(), { code: "FIREWALL_CRASHED" });

@@ -1,23 +1,28 @@
-/** What the rules of kg's table do to real packets: a host that forwards between a pod, its location, another location and the outside. */
+/**
+ * Sends real packets through kg's table, on a host that forwards between a pod, the local network, another
+ * location and the internet.
+ */
 import assert from "node:assert/strict";
 import { type ChildProcess, execFileSync, spawn } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { after, before, describe, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { firewallWith } from "../../../../src/linux/firewall/compliance.test-kit.ts";
 import { createFirewallDriver } from "../../../../src/linux/firewall/driver.ts";
-import { LinkRoles } from "../../../../src/linux/link-names.ts";
+import { LinkRoles } from "../../../../src/linux/links/roles.ts";
+import { firewallWith } from "../../../../src/linux/testing/firewall-compliance.test-kit.ts";
 import type { Firewall, LinkRole } from "../../../../src/mesh/index.ts";
 import { assertSandbox, run, runAll } from "./sandbox.ts";
 
 const signal = new AbortController().signal;
-/** Answers every connection with the address it came from. */
+/** A server that replies with the client's source address. */
 const ECHO = `for (const family of ["0.0.0.0", "::"]) require("node:net").createServer((s) => { s.on("error", () => {}); s.end(s.remoteAddress); }).on("error", () => {}).listen({ port: 9000, host: family, ipv6Only: family === "::" })`;
 const servers: ChildProcess[] = [];
 const links = new LinkRoles({ mesh: "t-remote", private: "t-loc" });
 const driver = createFirewallDriver({ links });
 
-/** This host is a1: a leader of location A with pods 10.2.1.0/24; 10.0.1.0/24 is the location's network, allowed to others. */
+/**
+ * The host leads a location with pod CIDR 10.2.1.0/24, and advertises 10.0.1.0/24 as allowed location IPs.
+ */
 const SETS: Partial<Record<keyof Firewall["sets"], readonly string[]>> = {
   masquerade_from: ["10.2.1.0/24"],
   keep_source: ["10.2.1.0/24", "10.2.9.0/24", "10.4.0.0/24", "10.0.1.1/32", "10.0.1.2/32", "10.1.0.9/32"],
@@ -26,13 +31,13 @@ const SETS: Partial<Record<keyof Firewall["sets"], readonly string[]>> = {
   remote_internal: ["10.1.0.9/32"],
 };
 
-describe("packets through the rules", () => {
+describe("packets through kg's table", () => {
   before(async () => {
     assertSandbox();
     for (const file of ["ipv4/ip_forward", "ipv6/conf/all/forwarding"])
       writeFileSync(`/proc/sys/net/${file}`, "1");
     runAll("ip link set lo up");
-    // name of the namespace, the host's address on the link to it, its own addresses
+    // Namespace name, the host's address on the link, and the namespace's own addresses.
     attach("pod", "10.2.1.1", ["10.2.1.2/24"]);
     attach("loc", "10.0.1.1", ["10.0.1.2/24", "10.0.1.100/32"]);
     attach("remote", "10.4.0.1", ["10.4.0.2/24", "10.2.9.2/32", "10.1.0.9/32"]);
@@ -51,7 +56,7 @@ describe("packets through the rules", () => {
     for (const name of ["loc", "remote", "out", "pod"]) {
       servers.push(spawn("ip", ["netns", "exec", name, process.execPath, "-e", ECHO], { stdio: "ignore" }));
     }
-    await untilAnswers("203.0.113.2");
+    await waitForServer("203.0.113.2");
     await apply({});
   });
 
@@ -60,15 +65,15 @@ describe("packets through the rules", () => {
     for (const server of servers) server.kill("SIGKILL");
   });
 
-  test("pod to the outside: masqueraded", async () => {
+  test("masquerades pod traffic to the internet", async () => {
     assert.equal(seenFrom("pod", "203.0.113.2"), "203.0.113.1");
   });
 
-  test("pod to a pod of another location: the source is kept", async () => {
+  test("keeps the source of pod traffic to another location", async () => {
     assert.equal(seenFrom("pod", "10.2.9.2"), "10.2.1.2");
   });
 
-  test("a destination becomes known: from then on the source is kept, by one element", async () => {
+  test("keeps the source only while the destination is in keep_source", async () => {
     assert.equal(seenFrom("pod", "198.51.100.7"), "203.0.113.1");
     const known = firewallWith({ keep_source: ["198.51.100.7/32"] }).sets.keep_source;
     await driver.apply({ kind: "elements", sets: [{ set: "keep_source", add: known, remove: [] }] }, signal);
@@ -77,21 +82,21 @@ describe("packets through the rules", () => {
     assert.equal(seenFrom("pod", "198.51.100.7"), "203.0.113.1");
   });
 
-  test("a pod of another location to an allowed location IP: masqueraded here, once (K-42)", async () => {
+  test("masquerades traffic from a remote pod to an allowed location IP", async () => {
     assert.equal(seenFrom("remote", "10.0.1.100", "10.2.9.2"), "10.0.1.1");
   });
 
-  test("where the location IP is another location's, the source is kept on the way (K-42)", async () => {
+  test("keeps the source of traffic to another location's allowed IP", async () => {
     await apply({ location_ips: [], keep_source: [...(SETS.keep_source ?? []), "198.51.100.7/32"] });
     assert.equal(seenFrom("pod", "198.51.100.7"), "10.2.1.2");
     await apply({});
   });
 
-  test("own pods to a location IP are masqueraded: the location has no way back to them (K-46)", async () => {
+  test("masquerades local pods to an allowed location IP, which has no route back to them", async () => {
     assert.equal(seenFrom("pod", "10.0.1.100"), "10.0.1.1");
   });
 
-  test("a node of the location to a floating address in it: never masqueraded (K-46)", async () => {
+  test("does not masquerade the location's nodes to a floating address in the location", async () => {
     assert.equal(seenFrom("host", "10.0.1.100"), "10.0.1.1");
     // Another node of the location whose packets this host forwards.
     runAll(`
@@ -103,16 +108,16 @@ describe("packets through the rules", () => {
     await apply({});
   });
 
-  test("the floating address is on this host: what it sends from it is not masqueraded either (K-46)", async () => {
+  test("does not masquerade traffic from a floating address on this host", async () => {
     run("ip addr add 10.0.1.101/32 dev t-loc");
     run("ip -n loc route add 10.0.1.101/32 via 10.0.1.1");
     assert.equal(seenFrom("host", "10.0.1.100", "10.0.1.101"), "10.0.1.101");
   });
 
-  test("guard: forwarded packets to other locations' internal IPs leave by the planned link or not at all", async () => {
+  test("forwards packets to remote internal IPs only through the guarded link", async () => {
     assert.equal(seenFrom("pod", "10.1.0.9"), "10.2.1.2");
     assert.equal(dropped(), 0);
-    // The mesh link is gone, and the packet falls to the way into the open.
+    // Simulate the loss of the mesh link: the packet would now take the unencrypted route.
     run("ip route replace 10.1.0.9/32 via 203.0.113.2");
     run("ip -n out addr add 10.1.0.9/32 dev t-host");
     assert.equal(seenFrom("pod", "10.1.0.9"), undefined);
@@ -120,19 +125,19 @@ describe("packets through the rules", () => {
     assert.equal(seenFrom("host", "10.1.0.9"), "203.0.113.1", "the host itself still reaches it");
   });
 
-  test("guard: no link has the role: nothing is forwarded there", async () => {
+  test("forwards nothing to remote internal IPs if the guard's role has no link", async () => {
     await apply({}, "tunnel");
     assert.equal(seenFrom("pod", "10.1.0.9"), undefined);
     assert.equal(seenFrom("host", "10.1.0.9"), "203.0.113.1");
   });
 
-  test("guard: a host that takes no part in the mesh has none", async () => {
+  test("forwards freely if the host is not in the mesh and has no guard", async () => {
     await apply({}, "none");
     assert.equal(seenFrom("pod", "10.1.0.9"), "10.2.1.2");
     await apply({});
   });
 
-  test("IPv6 is left alone while no IPv6 prefix is in the mesh (K-93), and masqueraded like IPv4 when one is", async () => {
+  test("masquerades IPv6 only if the mesh has an IPv6 prefix", async () => {
     assert.equal(seenFrom("pod", "2001:db8::2"), "fd00:2::2");
     await apply({
       masquerade_from: ["10.2.1.0/24", "fd00:2::/64"],
@@ -143,7 +148,7 @@ describe("packets through the rules", () => {
   });
 });
 
-/** A namespace behind a veth t-NAME; it sends everything to the host. */
+/** Creates a namespace behind the veth t-NAME, with a default route to the host. */
 function attach(name: string, host: string, addresses: readonly string[]): void {
   runAll(`
     ip netns add ${name}
@@ -156,18 +161,18 @@ function attach(name: string, host: string, addresses: readonly string[]): void 
     ip -n ${name} route add default via ${host}`);
 }
 
-/** Writes the table with these sets instead of the usual ones. */
+/** Replaces the table, overriding the given sets. */
 async function apply(sets: typeof SETS, guard: LinkRole | "none" = "mesh"): Promise<void> {
   const role = guard === "none" ? undefined : guard;
   await driver.apply({ kind: "replace", firewall: firewallWith({ ...SETS, ...sets }, role) }, signal);
 }
 
-/** The source address that a server sees when `from` connects to it; undefined when there is no way. */
+/** The source address that the server sees when `from` connects. Undefined if the connection fails. */
 function seenFrom(from: string, to: string, source?: string): string | undefined {
   const script = `const s = require("node:net").connect({ host: "${to}", port: 9000${source === undefined ? "" : `, localAddress: "${source}"`} });
     s.on("data", (d) => { process.stdout.write(d); process.exit(); }).on("error", () => process.exit(1)); setTimeout(() => process.exit(1), 700);`;
-  const words = from === "host" ? [process.execPath] : ["ip", "netns", "exec", from, process.execPath];
-  const [program = "", ...before] = words;
+  const args = from === "host" ? [process.execPath] : ["ip", "netns", "exec", from, process.execPath];
+  const [program = "", ...before] = args;
   try {
     return execFileSync(program, [...before, "-e", script], { encoding: "utf8" });
   } catch {
@@ -175,12 +180,12 @@ function seenFrom(from: string, to: string, source?: string): string | undefined
   }
 }
 
-/** Packets that the guard has dropped. */
+/** The number of packets that the guard has dropped. */
 function dropped(): number {
   return Number(/counter packets (\d+)/.exec(run("nft list chain inet kilomesh forward"))?.[1]);
 }
 
-async function untilAnswers(address: string): Promise<void> {
+async function waitForServer(address: string): Promise<void> {
   for (let attempt = 0; attempt < 50; attempt++) {
     if (seenFrom("host", address) !== undefined) return;
     await sleep(50);

@@ -1,4 +1,4 @@
-/** Keys and peers of the tests of devices. */
+/** Keys and peers for the device tests. */
 import assert from "node:assert/strict";
 import { parsePrefix } from "../../../../src/ip/index.ts";
 import {
@@ -8,7 +8,7 @@ import {
   SecretKey,
 } from "../../../../src/wireguard/index.ts";
 
-/** A valid private key, the same for the same byte. */
+/** A valid private key derived from one byte. */
 export function keyOf(byte: number): SecretKey {
   const bytes = new Uint8Array(32).fill(byte);
   bytes[0] = byte & 0xf8;
@@ -18,7 +18,7 @@ export function keyOf(byte: number): SecretKey {
   return made;
 }
 
-/** A peer to be added, with these allowed prefixes, separated by spaces. */
+/** Builds a change that adds a peer. `allowed` is a space-separated list of prefixes. */
 export function peer(publicKey: PublicKey, allowed: string, endpoint?: string, persistentKeepalive = 0) {
   const allowedIPs = allowed.split(" ").map((text) => {
     const prefix = parsePrefix(text);

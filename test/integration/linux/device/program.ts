@@ -1,30 +1,30 @@
-/** The program as it is built, run as people run it. */
+/** Runs the built `kg` bundle as a child process. */
 import { spawn } from "node:child_process";
 import { join } from "node:path";
 
 export interface Outcome {
   readonly exitCode: number | null;
   readonly stdout: string;
-  /** What is for a person: standard error without the log's lines. */
-  readonly told: readonly string[];
+  /** The lines of stderr that are not JSON log records. */
+  readonly errorLines: readonly string[];
 }
 
 export const KG = join(process.cwd(), "dist/kg.cjs");
 
 export interface RunOptions {
-  /** A command that it is started by. */
-  readonly through?: readonly string[];
-  /** Another user than root. */
+  /** A command prefix, such as `ip netns exec NAME`. */
+  readonly prefix?: readonly string[];
+  /** Runs as this user instead of root. */
   readonly uid?: number | undefined;
-  /** The bundle, where others than root can read it. @default KG */
+  /** The path of the bundle, for a copy that other users can read. @default KG */
   readonly program?: string;
 }
 
-/** Runs `kg` to its end. */
+/** Runs `kg` until it exits. */
 export function runKg(args: readonly string[], options: RunOptions = {}): Promise<Outcome> {
-  const { through = [], uid, program = KG } = options;
-  const [command = "", ...words] = [...through, process.execPath, program, ...args];
-  const kg = spawn(command, words, {
+  const { prefix = [], uid, program = KG } = options;
+  const [command = "", ...commandArgs] = [...prefix, process.execPath, program, ...args];
+  const kg = spawn(command, commandArgs, {
     env: { PATH: process.env.PATH },
     stdio: ["ignore", "pipe", "pipe"],
     ...(uid === undefined ? {} : { uid, gid: uid }),
@@ -40,8 +40,8 @@ export function runKg(args: readonly string[], options: RunOptions = {}): Promis
   return new Promise((resolve, reject) => {
     kg.once("error", reject);
     kg.once("close", (exitCode) => {
-      const told = stderr.split("\n").filter((line) => line !== "" && !line.startsWith("{"));
-      resolve({ exitCode, stdout, told });
+      const errorLines = stderr.split("\n").filter((line) => line !== "" && !line.startsWith("{"));
+      resolve({ exitCode, stdout, errorLines });
     });
   });
 }

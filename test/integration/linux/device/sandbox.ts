@@ -1,6 +1,7 @@
 /**
- * The tests of this folder change links, firewalls and processes, so they run only in network and mount namespaces of their own, with an
- * empty folder for WireGuard's sockets; scripts/suites.mjs makes both. Whatever they leave behind ends with the namespaces.
+ * These tests change links, firewalls and processes, so they run only in their own network and mount
+ * namespaces, with an empty WireGuard socket directory. scripts/suites.mjs sets that up. Anything they leave
+ * behind disappears with the namespaces.
  */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
@@ -8,8 +9,8 @@ import { mkdirSync, readFileSync, readlinkSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 
 /**
- * Throws when this process shares its network or mount namespace with whoever started the suite. Named network namespaces that are made from
- * now on are not seen outside.
+ * Throws unless this process has its own network and mount namespaces. Also mounts a private /run/netns, so
+ * that named namespaces are not visible outside.
  */
 export function assertSandbox(): void {
   for (const kind of ["net", "mnt"]) {
@@ -27,19 +28,19 @@ export function assertSandbox(): void {
   run("mount -t tmpfs t /run/netns");
 }
 
-/** The processes that started this one, nearest first. */
+/** The PIDs of this process's ancestors, nearest first. */
 function ancestors(): number[] {
   const found: number[] = [];
   for (let pid = process.ppid; pid > 0; ) {
     found.push(pid);
     const stat = readFileSync(`/proc/${pid}/stat`, "utf8");
-    // The name in parentheses may hold spaces; state and parent follow it.
+    // The command name may contain spaces. The state and the parent PID follow it.
     pid = Number(stat.slice(stat.lastIndexOf(")") + 2).split(" ")[1]);
   }
   return found;
 }
 
-/** Undefined when it may not be seen. */
+/** Returns undefined if the namespace cannot be read. */
 function namespaceOf(pid: number, kind: string): string | undefined {
   try {
     return readlinkSync(`/proc/${pid}/ns/${kind}`);
@@ -48,14 +49,14 @@ function namespaceOf(pid: number, kind: string): string | undefined {
   }
 }
 
-/** Runs one command line (no quotes) and returns what it prints. Throws when it fails. */
+/** Runs a command line (quoting is not supported) and returns its output. Throws if it fails. */
 export function run(line: string, input = ""): string {
   // Some versions of nft refuse the socket that Node.js gives them as standard input.
-  const [program = "", ...words] = line === "nft -f -" ? ["sh", "-c", `cat | ${line}`] : line.split(" ");
-  return execFileSync(program, words, { encoding: "utf8", input, stdio: ["pipe", "pipe", "pipe"] });
+  const [program = "", ...args] = line === "nft -f -" ? ["sh", "-c", `cat | ${line}`] : line.split(" ");
+  return execFileSync(program, args, { encoding: "utf8", input, stdio: ["pipe", "pipe", "pipe"] });
 }
 
-/** Runs several command lines, one a line. */
+/** Runs each line as a command. */
 export function runAll(lines: string): void {
   for (const line of lines.split("\n")) if (line.trim() !== "") run(line.trim());
 }
@@ -70,7 +71,7 @@ export function succeeds(line: string): boolean {
   }
 }
 
-/** Waits until the condition holds. Throws, and says what was waited for, when the time is over. */
+/** Polls until the condition holds, and throws on timeout. */
 export async function until(
   what: string,
   condition: () => Promise<boolean>,
@@ -78,7 +79,7 @@ export async function until(
 ): Promise<void> {
   const deadline = performance.now() + timeoutMs;
   while (!(await condition())) {
-    assert.ok(performance.now() < deadline, `waited too long for ${what}`);
+    assert.ok(performance.now() < deadline, `timed out waiting for ${what}`);
     await sleep(10);
   }
 }

@@ -1,4 +1,4 @@
-/** Starts that cannot succeed: each ends kg with exit code 1 and one line that says what to do. */
+/** Startup failures. In each case kg exits with code 1 and prints one line of explanation. */
 import assert from "node:assert/strict";
 import { chmodSync, copyFileSync, existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { createServer, type Server } from "node:net";
@@ -8,63 +8,63 @@ import { after, before, describe, test } from "node:test";
 import { KG, runKg } from "./program.ts";
 import { assertSandbox, run } from "./sandbox.ts";
 
-/** Any but root. */
-const NOBODY = 65_534;
+/** The UID of an unprivileged user. */
+const UNPRIVILEGED_UID = 65_534;
 
-/** 30 s until kg gives up, and what a slow machine adds. */
+/** kg gives up after 30 s. The rest is margin for slow machines. */
 const NO_CONTACT_MS = 40_000;
 
 interface Case {
   readonly what: string;
-  readonly says: RegExp;
-  /** Beside or in place of the usual ones. %F is the folder of this test, %P the taken port. */
+  readonly expectedError: RegExp;
+  /** Added to the default flags, or replacing them. %F is the test directory and %P a port in use. */
   readonly flags?: readonly string[];
-  /** What starts it; %W is the path of wireguard-go. */
-  readonly through?: readonly string[];
+  /** A command prefix. %W is the path of wireguard-go. */
+  readonly prefix?: readonly string[];
   readonly uid?: number;
 }
 
 const CASES: readonly Case[] = [
   {
-    what: "not root",
-    uid: NOBODY,
-    says: /^kg: cannot run the agent: .*has to run as root/,
+    what: "it does not run as root",
+    uid: UNPRIVILEGED_UID,
+    expectedError: /^kg: cannot run the agent: .*has to run as root/,
   },
   {
-    what: "no kubeconfig where one is said to be",
+    what: "the kubeconfig is missing",
     flags: ["--kubeconfig=%F/none"],
-    says: /^kg: cannot .*\/none.*no such file/,
+    expectedError: /^kg: cannot .*\/none.*no such file/,
   },
   {
-    what: "a kubeconfig that is no YAML",
+    what: "the kubeconfig is not valid YAML",
     flags: ["--kubeconfig=%F/malformed"],
-    says: /^kg: cannot .*\/malformed/,
+    expectedError: /^kg: cannot .*\/malformed/,
   },
   {
-    what: "a key file that holds no key",
+    what: "the key file is corrupt",
     flags: ["--state-folder=%F/corrupt"],
-    says: /^kg: cannot use key file .*\/corrupt\/key: it does not hold a WireGuard key .*restore it/,
+    expectedError: /^kg: cannot use key file .*\/corrupt\/key: it does not hold a WireGuard key .*restore it/,
   },
   {
-    what: "a taken port",
+    what: "the HTTP port is in use",
     flags: ["--listen=127.0.0.1:%P"],
-    says: /^kg: cannot listen on "127\.0\.0\.1:\d+": the port is taken.*--listen/,
+    expectedError: /^kg: cannot listen on "127\.0\.0\.1:\d+": the port is taken.*--listen/,
   },
   {
-    what: "no wireguard-go",
+    what: "wireguard-go is not installed",
     flags: ["--wireguard=userspace"],
-    through: ["unshare", "--mount", "sh", "-c", 'mount --bind /dev/null "$0" && exec "$@"', "%W"],
-    says: /^kg: cannot find wireguard-go: not installed; .*apt-get install wireguard-go$/,
+    prefix: ["unshare", "--mount", "sh", "-c", 'mount --bind /dev/null "$0" && exec "$@"', "%W"],
+    expectedError: /^kg: cannot find wireguard-go: not installed; .*apt-get install wireguard-go$/,
   },
   {
-    what: "an API server that cannot be reached",
-    says: /^kg: cannot start: no contact with the API server within 30 s: .*ECONNREFUSED/,
+    what: "the API server is unreachable",
+    expectedError: /^kg: cannot start: no contact with the API server within 30 s: .*ECONNREFUSED/,
   },
 ];
 
-describe("a start that cannot succeed", { concurrency: true }, () => {
+describe("kg at startup", { concurrency: true }, () => {
   const folder = mkdtempSync(join(tmpdir(), "kilomesh-start-"));
-  // A checkout may lie where only root can read, and one of the starts is not root's.
+  // The checkout may be readable only by root, and one case runs as another user.
   const program = join(folder, "kg.cjs");
   let taken: Server;
   let port = 0;
@@ -89,13 +89,13 @@ describe("a start that cannot succeed", { concurrency: true }, () => {
     rmSync(folder, { recursive: true });
   });
 
-  function filled(words: readonly string[]): string[] {
+  function filled(args: readonly string[]): string[] {
     const values: Record<string, string> = { "%F": folder, "%P": String(port), "%W": wireguardGo() };
-    return words.map((word) => word.replace(/%[FPW]/g, (name) => values[name] ?? name));
+    return args.map((arg) => arg.replace(/%[FPW]/g, (name) => values[name] ?? name));
   }
 
-  for (const [index, { what, says, flags = [], through = [], uid }] of CASES.entries()) {
-    test(`${what}: exit code 1, and one line says so`, { timeout: NO_CONTACT_MS }, async () => {
+  for (const [index, { what, expectedError, flags = [], prefix = [], uid }] of CASES.entries()) {
+    test(`exits with code 1 and a one-line error if ${what}`, { timeout: NO_CONTACT_MS }, async () => {
       const state = join(folder, `state-${index}`);
       const given = filled(flags);
       const usual = [
@@ -107,20 +107,20 @@ describe("a start that cannot succeed", { concurrency: true }, () => {
         `--state-folder=${state}`,
         "--master=http://127.0.0.1:1",
       ].filter((flag) => !isReplaced(flag, given));
-      const outcome = await runKg([...usual, ...given], { through: filled(through), uid, program });
-      assert.equal(outcome.exitCode, 1, outcome.told.join("\n"));
-      assert.equal(outcome.told.length, 1, outcome.told.join("\n"));
-      assert.match(outcome.told[0] ?? "", says);
+      const outcome = await runKg([...usual, ...given], { prefix: filled(prefix), uid, program });
+      assert.equal(outcome.exitCode, 1, outcome.errorLines.join("\n"));
+      assert.equal(outcome.errorLines.length, 1, outcome.errorLines.join("\n"));
+      assert.match(outcome.errorLines[0] ?? "", expectedError);
       assert.ok(!existsSync(join(folder, `cni-${index}`)), "a CNI file was left");
       const link = run("ip -o link").includes(`t-start${index}`);
       assert.ok(!link, "a link was left");
-      // Only who waited for the API server came as far as the key.
+      // Only the last case gets far enough to create the key.
       assert.equal(existsSync(join(state, "key")), index === CASES.length - 1);
     });
   }
 });
 
-/** A flag that is given twice is refused: the case's own value counts. */
+/** kg rejects repeated flags, so a case's flag replaces the default one. */
 function isReplaced(flag: string, given: readonly string[]): boolean {
   const name = flag.split("=")[0];
   return given.some((own) => own.startsWith(`${name}=`));

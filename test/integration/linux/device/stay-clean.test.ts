@@ -1,4 +1,4 @@
-/** `kg clean-up --wait`, as it stands in for the agent's pod before kg is uninstalled. */
+/** `kg clean-up --wait`, which replaces the agent's pod before an uninstall. */
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
@@ -12,8 +12,8 @@ import { assertSandbox, run, until } from "./sandbox.ts";
 
 const PORT = 11_107;
 
-/** It tries again every 5 s, and starts slowly in an emulated machine. */
-const PATIENCE_MS = 40_000;
+/** It retries every 5 s, and starts slowly on an emulated machine. */
+const TIMEOUT_MS = 40_000;
 
 describe("kg clean-up --wait", () => {
   const folder = mkdtempSync(join(tmpdir(), "kilomesh-stay-"));
@@ -28,24 +28,24 @@ describe("kg clean-up --wait", () => {
     rmSync(folder, { recursive: true });
   });
 
-  test("is not ready while something is left, tries again, and stays until it is stopped", async () => {
+  test("retries and stays unready until the host is clean, then runs until it is stopped", async () => {
     cluster.refuses.add("patch nodes");
     const kubeconfig = join(folder, "kubeconfig");
     writeFileSync(kubeconfig, kubeconfigOf(cluster, "first"));
     const flags = ["--interface=t-stay", "--hostname=a-1", "--cni=false", `--listen=127.0.0.1:${PORT}`];
-    const words = [KG, "clean-up", "--wait", `--kubeconfig=${kubeconfig}`, ...flags];
-    const kg = spawn(process.execPath, words, { stdio: ["ignore", "pipe", "inherit"] });
-    let said = "";
+    const args = [KG, "clean-up", "--wait", `--kubeconfig=${kubeconfig}`, ...flags];
+    const kg = spawn(process.execPath, args, { stdio: ["ignore", "pipe", "inherit"] });
+    let output = "";
     kg.stdout.on("data", (chunk) => {
-      said += chunk;
+      output += chunk;
     });
     try {
-      await until("the first try", async () => said.includes("not clean"), PATIENCE_MS);
+      await until("the first try", async () => output.includes("not clean"), TIMEOUT_MS);
       assert.equal(await statusOf("/readyz"), 503);
       assert.equal(await statusOf("/livez"), 200);
       cluster.refuses.clear();
-      await until("a clean host", async () => (await statusOf("/readyz")) === 200, PATIENCE_MS);
-      assert.match(said, /removed annotations of Node a-1\n.*clean; the private key is kept\n$/s);
+      await until("a clean host", async () => (await statusOf("/readyz")) === 200, TIMEOUT_MS);
+      assert.match(output, /removed annotations of Node a-1\n.*clean; the private key is kept\n$/s);
       assert.equal(kg.exitCode, null);
       const ended = once(kg, "exit");
       kg.kill("SIGTERM");

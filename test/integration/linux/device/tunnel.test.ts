@@ -1,4 +1,4 @@
-/** `kg tunnel`, and an agent's driver that leaves the wireguard-go to it. */
+/** `kg tunnel`, together with a device driver that relies on it to run wireguard-go. */
 import assert from "node:assert/strict";
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
@@ -14,8 +14,8 @@ import { assertSandbox, succeeds, until } from "./sandbox.ts";
 const LINK = "t-tunnel";
 const signal = new AbortController().signal;
 
-/** A program of ours starts in 0.2 s; a busy or emulated machine takes up to a hundred times that. */
-const PATIENCE_MS = 20_000;
+/** kg starts in 0.2 s, but a busy or emulated machine can take a hundred times as long. */
+const TIMEOUT_MS = 20_000;
 
 describe("kg tunnel", () => {
   const running: ChildProcess[] = [];
@@ -27,7 +27,7 @@ describe("kg tunnel", () => {
   });
 
   if (KINDS.includes("kernel")) {
-    test("where the kernel has WireGuard it runs nothing, and the agent makes the link itself", async () => {
+    test("runs nothing if the kernel has WireGuard, and the agent creates the link", async () => {
       const tunnel = start();
       const [line] = await once(tunnel.stdout, "data");
       assert.match(String(line), /this kernel has WireGuard: nothing to run/);
@@ -40,28 +40,31 @@ describe("kg tunnel", () => {
       agent.close();
     });
   } else {
-    test("serves the link while it runs, again at once when wireguard-go is killed, and takes it away at its end", async () => {
+    test("runs wireguard-go, restarts it when it is killed, and stops it on exit", async () => {
       const agent = await createDeviceDriver({ name: LINK, mode: "tunnel" });
-      await assert.rejects(agent.ensure(signal), { code: "DEVICE_MISSING", message: /"kg tunnel" makes it/ });
+      await assert.rejects(agent.ensure(signal), {
+        code: "DEVICE_MISSING",
+        message: /"kg tunnel" creates it/,
+      });
       const tunnel = start();
-      await until("the device", async () => (await agent.read()) !== undefined, PATIENCE_MS);
+      await until("the device", async () => (await agent.read()) !== undefined, TIMEOUT_MS);
       await agent.ensure(signal);
       const first = await processOfDevice(LINK);
       assert.ok(first !== undefined);
       process.kill(first, "SIGKILL");
       await until(
-        "another one",
+        "a new wireguard-go",
         async () => ![first, undefined].includes(await processOfDevice(LINK)),
-        PATIENCE_MS,
+        TIMEOUT_MS,
       );
-      await until("the device again", async () => (await agent.read()) !== undefined, PATIENCE_MS);
+      await until("the device again", async () => (await agent.read()) !== undefined, TIMEOUT_MS);
       assert.equal(await stop(tunnel), 0);
-      await until("the link to go", async () => !succeeds(`ip link show ${LINK}`), PATIENCE_MS);
+      await until("the link to go", async () => !succeeds(`ip link show ${LINK}`), TIMEOUT_MS);
       assert.equal(existsSync(socketPath(LINK)), false);
       agent.close();
     });
 
-    test("leaves a wireguard-go that runs already, and takes over when it ends", async () => {
+    test("leaves a running wireguard-go alone and takes over when it exits", async () => {
       const other = await createDeviceDriver({ name: LINK, mode: "userspace" });
       await other.ensure(signal);
       const first = await processOfDevice(LINK);
@@ -69,7 +72,11 @@ describe("kg tunnel", () => {
       await once(tunnel.stdout, "data");
       assert.equal(await processOfDevice(LINK), first);
       await other.remove();
-      await until("its own", async () => (await processOfDevice(LINK)) !== undefined, PATIENCE_MS);
+      await until(
+        "its own wireguard-go",
+        async () => (await processOfDevice(LINK)) !== undefined,
+        TIMEOUT_MS,
+      );
       assert.equal(await stop(tunnel), 0);
     });
   }

@@ -1,12 +1,15 @@
-/** What a device of either kind does with another one in a second network namespace, driven through our driver. Far is configured by wg. */
+/**
+ * Tests a tunnel between two devices: "near" is configured by the driver, and "far" by `wg` in a second
+ * network namespace.
+ */
 import assert from "node:assert/strict";
 import { type ChildProcess, spawn } from "node:child_process";
 import { createSocket } from "node:dgram";
 import { writeFileSync } from "node:fs";
 import { after, before, describe, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { generateKey, publicKeyOf } from "../../../../src/linux/key-file.ts";
 import { createDeviceDriver, type WireguardDriver } from "../../../../src/linux/wireguard/driver.ts";
+import { generateKey, publicKeyOf } from "../../../../src/linux/wireguard/key-file.ts";
 import type { PeerChange } from "../../../../src/wireguard/index.ts";
 import type { DeviceKind } from "./kinds.ts";
 import { keyOf, peer } from "./peers.ts";
@@ -19,14 +22,14 @@ const nearKey = publicKeyOf(near);
 export const farKey = publicKeyOf(far);
 const FAR = peer(farKey, "10.4.0.2/32", "192.0.2.2:51821");
 
-/** What near configures to reach far. */
+/** The configuration of the near device. */
 export const NEAR = { privateKey: near, listenPort: 51820, peers: [FAR] };
 
 /**
- * Declares the suite. It leaves no link of its own behind. `only` declares tests for this kind alone, which find the link knear with a
- * session to far and leave it so.
+ * Declares the suite. `extraTests` declares tests for this kind only. They start with a session from the link
+ * knear to the far device, and must leave it that way.
  */
-export function describeTwoDevices(kind: DeviceKind, only: () => void = () => undefined): void {
+export function describeTwoDevices(kind: DeviceKind, extraTests: () => void = () => undefined): void {
   const driverOf = (name: string) => createDeviceDriver({ name, mode: kind });
   let farProcess: ChildProcess | undefined;
 
@@ -59,19 +62,19 @@ export function describeTwoDevices(kind: DeviceKind, only: () => void = () => un
       rm /run/far.key`);
     });
 
-    test("a device is made and has neither key nor peers", async () => {
+    test("creates a device without a key or peers", async () => {
       const driver = await driverOf("knear");
       assert.equal(await driver.read(), undefined);
       await driver.ensure(signal);
-      const made = await driver.read();
-      assert.deepEqual([made?.privateKey, made?.peers], [undefined, []]);
+      const created = await driver.read();
+      assert.deepEqual([created?.privateKey, created?.peers], [undefined, []]);
     });
 
-    test("auto takes what serves the device already", async () => {
+    test("auto mode selects the backend of the existing device", async () => {
       assert.equal((await createDeviceDriver({ name: "knear" })).kind, kind);
     });
 
-    test("a renewal starts the handshake at once, and a ping passes", async () => {
+    test("initiates a handshake immediately, and a ping succeeds", async () => {
       const driver = await driverOf("knear");
       await driver.apply(NEAR, signal);
       runAll(`
@@ -79,17 +82,17 @@ export function describeTwoDevices(kind: DeviceKind, only: () => void = () => un
       ip link set knear up`);
       wgFar(`peer ${nearKey} allowed-ips 10.4.0.1/32`);
       await sleep(50);
-      assert.equal((await driver.read())?.peers[0]?.latestHandshake, 0, "nothing starts it by itself");
+      assert.equal((await driver.read())?.peers[0]?.latestHandshake, 0, "no handshake starts by itself");
       const took = await handshakeAfter(driver, async () => {
         assert.equal(await driver.renew([farKey], signal), 1);
       });
-      console.log(`# handshake after a renewal: ${took.toFixed(0)} ms`);
+      console.log(`# time to handshake: ${took.toFixed(0)} ms`);
       assert.ok(took < 1_000);
-      assert.equal((await driver.read())?.peers[0]?.persistentKeepalive, 0, "keepalive is as planned again");
+      assert.equal((await driver.read())?.peers[0]?.persistentKeepalive, 0, "the keepalive is restored");
       run("ping -c 1 -W 2 10.4.0.2");
     });
 
-    test("what wg shows is what was applied and what is read: key, port, endpoint, allowed IPs, keepalive, preshared key", async () => {
+    test("the driver and wg read back the key, port, endpoint, allowed IPs, keepalive and preshared key", async () => {
       const driver = await driverOf("knear");
       const other = publicKeyOf(keyOf(3));
       const psk = generateKey();
@@ -111,7 +114,7 @@ export function describeTwoDevices(kind: DeviceKind, only: () => void = () => un
       await driver.apply({ peers: [{ kind: "remove", publicKey: other }] }, signal);
     });
 
-    test("adoption: sessions run on", async () => {
+    test("adopting a device preserves its sessions", async () => {
       const before = await (await driverOf("knear")).read();
       const second = await createDeviceDriver({ name: "knear" });
       await second.ensure(signal);
@@ -119,7 +122,7 @@ export function describeTwoDevices(kind: DeviceKind, only: () => void = () => un
       assert.deepEqual(await second.read(), before);
     });
 
-    test("a peer that is added leaves the sessions of the others alone (K-04)", async () => {
+    test("adding a peer preserves the sessions of other peers", async () => {
       const driver = await createDeviceDriver({ name: "knear" });
       const third = publicKeyOf(keyOf(3));
       const before = (await driver.read())?.peers[0];
@@ -135,11 +138,11 @@ export function describeTwoDevices(kind: DeviceKind, only: () => void = () => un
       assert.deepEqual(
         (await driver.read())?.peers.map((one) => one.publicKey),
         [farKey],
-        "an update makes no peer",
+        "an update does not create a peer",
       );
     });
 
-    test("allowed IPs move from one peer to another in one change, and the loser keeps its others", async () => {
+    test("moves an allowed IP between peers in one change, keeping their other allowed IPs", async () => {
       const driver = await driverOf("knear");
       const [one, two] = [publicKeyOf(keyOf(3)), publicKeyOf(keyOf(5))];
       await driver.apply({ peers: [peer(one, "10.4.0.3/32 10.9.0.0/16"), peer(two, "10.4.0.5/32")] }, signal);
@@ -152,7 +155,7 @@ export function describeTwoDevices(kind: DeviceKind, only: () => void = () => un
       await driver.apply({ peers: [one, two].map((publicKey) => ({ kind: "remove", publicKey })) }, signal);
     });
 
-    test("300 peers, one with 1,000 networks: applied, read back, shown by wg, and removed", async () => {
+    test("applies, reads back and removes 300 peers and one with 1,000 allowed IPs", async () => {
       const driver = await driverOf("knear");
       const networks = Array.from({ length: 1_000 }, (_, i) => `10.${64 + (i >> 8)}.${i & 255}.0/24`);
       const many = Array.from({ length: 300 }, (_, i) =>
@@ -178,7 +181,7 @@ export function describeTwoDevices(kind: DeviceKind, only: () => void = () => un
       );
     });
 
-    test("a taken port: the error says which and what to do, and the device keeps its own (K-78)", async () => {
+    test("reports a port in use and keeps the current port", async () => {
       const driver = await createDeviceDriver({ name: "knear" });
       const other = createSocket("udp4");
       await new Promise<void>((resolve) => other.bind(51830, () => resolve()));
@@ -191,15 +194,17 @@ export function describeTwoDevices(kind: DeviceKind, only: () => void = () => un
       run("ping -c 1 -W 2 10.4.0.2");
     });
 
-    only();
+    extraTests();
 
-    test("a first handshake that was lost: renewed every second it is there soon, alone only after 5", async () => {
+    test("recovers from a lost first handshake sooner than WireGuard's 5 s retry", async () => {
       const driver = await createDeviceDriver({ name: "knear" });
       const alone = await lostFirstHandshake(driver, async () => undefined);
       const renewed = await lostFirstHandshake(driver, async () => {
         await driver.renew([farKey], signal);
       });
-      console.log(`# lost first handshake, known 0.3 s later: alone ${alone} ms, renewed ${renewed} ms`);
+      console.log(
+        `# lost first handshake, peer added 0.3 s later: ${alone} ms without retries, ${renewed} ms with`,
+      );
       assert.ok(alone > 4_900);
       assert.ok(renewed < 4_000);
       const session = (await driver.read())?.peers[0];
@@ -207,7 +212,7 @@ export function describeTwoDevices(kind: DeviceKind, only: () => void = () => un
       assert.deepEqual((await driver.read())?.peers[0], session);
     });
 
-    test("an announcement: far learns where near is now, and the session lives on", async () => {
+    test("announces a new address to the far device and keeps the session", async () => {
       const driver = await driverOf("knear");
       const session = (await driver.read())?.peers.find((one) => one.publicKey === farKey)?.latestHandshake;
       runAll(`
@@ -222,7 +227,7 @@ export function describeTwoDevices(kind: DeviceKind, only: () => void = () => un
       run("ping -c 1 -W 2 10.4.0.2");
     });
 
-    test("the link is deleted by somebody: the device is gone, and made again", async () => {
+    test("recreates a link that was deleted externally", async () => {
       const driver = await createDeviceDriver({ name: "knear" });
       run("ip link delete knear");
       await until("the device to be gone", async () => (await driver.read()) === undefined, 2_000);
@@ -230,7 +235,7 @@ export function describeTwoDevices(kind: DeviceKind, only: () => void = () => un
       assert.deepEqual((await driver.read())?.peers, []);
     });
 
-    test("--create-interface=false: a missing device is not made, one that is there is used, and it is left", async () => {
+    test("with --create-interface=false, uses an existing device but never creates or deletes one", async () => {
       await (await driverOf("knear")).remove();
       const driver = await createDeviceDriver({ name: "knear", mode: kind, create: false });
       await assert.rejects(driver.ensure(signal), { code: "DEVICE_MISSING" });
@@ -243,7 +248,7 @@ export function describeTwoDevices(kind: DeviceKind, only: () => void = () => un
       assert.deepEqual([device?.privateKey, device?.peers], [undefined, []]);
     });
 
-    test("remove: the link is gone; once more removes nothing", async () => {
+    test("removes the link, and nothing the second time", async () => {
       const driver = await createDeviceDriver({ name: "knear" });
       assert.deepEqual(await driver.remove(), [`WireGuard link knear (${kind})`]);
       assert.ok(!succeeds("ip link show knear"));
@@ -251,20 +256,23 @@ export function describeTwoDevices(kind: DeviceKind, only: () => void = () => un
       assert.equal(await driver.read(), undefined);
     });
 
-    test("a foreign link has the name: the error says so", async () => {
+    test("fails if a link of another kind has the name", async () => {
       run("ip link add t-taken type bridge");
       const driver = await driverOf("t-taken");
       await assert.rejects(driver.ensure(signal), {
         code: "DEVICE_START",
-        message: /t-taken: a link of this name exists/,
+        message: /t-taken: a link with this name exists/,
       });
       run("ip link delete t-taken");
     });
   });
 }
 
-/** Near calls, far does not know it yet and drops the call; 0.3 s later it knows. Milliseconds from the call to the handshake. */
-async function lostFirstHandshake(driver: WireguardDriver, again: () => Promise<void>): Promise<number> {
+/**
+ * Far drops near's first initiation, and learns the peer 0.3 s later. Resolves to the milliseconds from the
+ * first initiation to the handshake.
+ */
+async function lostFirstHandshake(driver: WireguardDriver, retry: () => Promise<void>): Promise<number> {
   wgFar(`peer ${nearKey} remove`);
   const remove: PeerChange = { kind: "remove", publicKey: farKey };
   const start = performance.now();
@@ -275,7 +283,7 @@ async function lostFirstHandshake(driver: WireguardDriver, again: () => Promise<
   for (;;) {
     if (await hasHandshake(driver)) return Math.round(performance.now() - start);
     if (performance.now() > next) {
-      await again();
+      await retry();
       next += 1_000;
     }
     assert.ok(performance.now() - start < 15_000, "no handshake");
@@ -283,7 +291,7 @@ async function lostFirstHandshake(driver: WireguardDriver, again: () => Promise<
   }
 }
 
-/** Milliseconds from the action to the first peer's first handshake. */
+/** Resolves to the milliseconds from the action to the first peer's first handshake. */
 export async function handshakeAfter(driver: WireguardDriver, action: () => Promise<void>): Promise<number> {
   const start = performance.now();
   await action();
@@ -295,8 +303,8 @@ async function hasHandshake(driver: WireguardDriver): Promise<boolean> {
   return ((await driver.read())?.peers[0]?.latestHandshake ?? 0) > 0;
 }
 
-function wgFar(words: string): void {
-  run(`ip netns exec far wg set kfar ${words}`);
+function wgFar(args: string): void {
+  run(`ip netns exec far wg set kfar ${args}`);
 }
 
 function escaped(text: string): string {

@@ -1,10 +1,10 @@
-/** WireGuard devices in a kernel: two that talk, for each kind that this kernel serves; and what only one kind has. */
+/** WireGuard devices on a real kernel: the shared suite for each supported kind, and kind-specific tests. */
 import assert from "node:assert/strict";
 import { existsSync, readFileSync, readlinkSync } from "node:fs";
 import { before, describe, test } from "node:test";
 import { wireguardOfThisMachine } from "../../../../src/lab/index.ts";
-import { generateKey, publicKeyOf } from "../../../../src/linux/key-file.ts";
 import { createDeviceDriver } from "../../../../src/linux/wireguard/driver.ts";
+import { generateKey, publicKeyOf } from "../../../../src/linux/wireguard/key-file.ts";
 import { processOfDevice } from "../../../../src/linux/wireguard/process.ts";
 import { socketPath } from "../../../../src/linux/wireguard/uapi-client.ts";
 import { KINDS } from "./kinds.ts";
@@ -14,7 +14,7 @@ import { describeTwoDevices, farKey, handshakeAfter, NEAR } from "./two-devices.
 const signal = new AbortController().signal;
 const inKernel = wireguardOfThisMachine() === "kernel";
 
-test("public keys are those of wg pubkey", () => {
+test("derives the same public keys as wg pubkey", () => {
   for (let count = 0; count < 20; count++) {
     const privateKey = generateKey();
     assert.equal(publicKeyOf(privateKey), run("wg pubkey", privateKey.revealText()).trim());
@@ -24,7 +24,7 @@ test("public keys are those of wg pubkey", () => {
 for (const kind of KINDS) describeTwoDevices(kind, kind === "userspace" ? userspaceOnly : undefined);
 
 function userspaceOnly(): void {
-  test("adoption starts no process, and --create-interface=false ends none", async () => {
+  test("adoption starts no process, and removal with --create-interface=false stops none", async () => {
     const pid = await processOfDevice("knear");
     assert.ok(pid !== undefined);
     const driver = await createDeviceDriver({ name: "knear", create: false });
@@ -34,7 +34,7 @@ function userspaceOnly(): void {
     await driver.apply(NEAR, signal);
   });
 
-  test("wireguard-go is killed: started again, its stale socket replaced, and every peer of the new device is called at once", async () => {
+  test("restarts a killed wireguard-go, replaces its stale socket and completes a handshake promptly", async () => {
     const driver = await createDeviceDriver({ name: "knear" });
     const pid = await processOfDevice("knear");
     assert.ok(pid !== undefined);
@@ -59,20 +59,20 @@ function userspaceOnly(): void {
 describe("userspace devices", () => {
   before(assertSandbox);
 
-  test("one outlives its maker, shares no pipe with it, and is gone with its socket when it is removed", async () => {
+  test("wireguard-go runs in its own session without pipes, and removal stops it and deletes its socket", async () => {
     const driver = await createDeviceDriver({ name: "t-alone", mode: "userspace" });
     await driver.ensure(signal);
     const pid = await processOfDevice("t-alone");
     assert.ok(pid !== undefined);
     const session = readFileSync(`/proc/${pid}/stat`, "utf8").split(") ")[1]?.split(" ")[3];
-    assert.equal(Number(session), pid, "it leads a session of its own");
+    assert.equal(Number(session), pid, "it is a session leader");
     for (const fd of [0, 1, 2]) assert.equal(readlinkSync(`/proc/${pid}/fd/${fd}`), "/dev/null");
     await driver.remove();
     assert.equal(await processOfDevice("t-alone"), undefined);
     assert.ok(!existsSync(socketPath("t-alone")));
   });
 
-  test("wireguard-go is not installed: an error at the start names the package", async () => {
+  test("fails early with the package name if wireguard-go is not installed", async () => {
     const program = run("which wireguard-go").trim();
     const left = await createDeviceDriver({ name: "knear", mode: "userspace" });
     await left.ensure(signal);
@@ -84,7 +84,11 @@ describe("userspace devices", () => {
       };
       for (const mode of inKernel ? (["userspace"] as const) : (["auto", "userspace"] as const))
         await assert.rejects(createDeviceDriver({ name: "t-none", mode }), missing);
-      assert.equal((await createDeviceDriver({ name: "knear" })).kind, "userspace", "served already");
+      assert.equal(
+        (await createDeviceDriver({ name: "knear" })).kind,
+        "userspace",
+        "a running one is adopted",
+      );
       await createDeviceDriver({ name: "t-none", create: false });
       const cleaner = await createDeviceDriver({ name: "knear", mustBeMakeable: false });
       assert.deepEqual(await cleaner.remove(), ["WireGuard link knear (userspace)"]);
@@ -98,7 +102,7 @@ describe("kernel devices", () => {
   before(assertSandbox);
 
   if (inKernel) {
-    test("auto makes the device in the kernel, and needs no wireguard-go for it", async () => {
+    test("auto mode creates a kernel device without needing wireguard-go", async () => {
       const program = run("which wireguard-go").trim();
       run(`mount --bind /dev/null ${program}`);
       try {
@@ -112,11 +116,11 @@ describe("kernel devices", () => {
       }
     });
   } else {
-    test("a kernel without WireGuard: an error at the start says what to do (K-67)", async () => {
+    test("fails early with advice if the kernel lacks WireGuard", async () => {
       const options = { name: "t-kernel", mode: "kernel" } as const;
       await assert.rejects(createDeviceDriver(options), {
         code: "DEVICE_NO_KERNEL",
-        message: /^cannot make t-kernel: .*not available in this kernel; .*package wireguard-go/,
+        message: /^cannot create t-kernel: .*not available in this kernel; .*package wireguard-go/,
       });
       const driver = await createDeviceDriver({ ...options, mustBeMakeable: false });
       assert.deepEqual(await driver.remove(), [], "clean-up needs no module");

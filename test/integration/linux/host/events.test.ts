@@ -1,18 +1,23 @@
-/** Events of the kernel's under stress: the trap after ENOBUFS, and how many routes a batch takes. */
+/** rtnetlink events on a real kernel: drift detection, overruns (ENOBUFS) and large batches. */
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { afterEach, beforeEach, describe, it } from "node:test";
-
-import { MAKE_LINK, manyRoutes, NO_CHANGES, texts } from "../../../../src/linux/host-plan.test-kit.ts";
-import { createHost, createMemoryFirewall, type HostDriver, LinkRoles } from "../../../../src/linux/index.ts";
+import { createHost, type HostDriver, LinkRoles } from "../../../../src/linux/index.ts";
 import { NETLINK_ROUTE, subscribe } from "../../../../src/linux/netlink/index.ts";
 import { RTM_DELROUTE, RTM_NEWROUTE, RTNLGRP_IPV4_ROUTE } from "../../../../src/linux/netlink/rtnetlink.ts";
+import {
+  CREATE_LINK,
+  manyRoutes,
+  NO_CHANGES,
+  routeTexts,
+} from "../../../../src/linux/testing/host-fixtures.test-kit.ts";
+import { createMemoryFirewall } from "../../../../src/linux/testing/index.ts";
 import { fakeDevice } from "./fake-device.ts";
 import {
+  createUplink,
   emptyNamespace,
   ipBatch,
   listenTo,
-  makeUplink,
   requireFreshNamespace,
   settle,
   until,
@@ -22,17 +27,17 @@ const FLOOD = 10_000;
 const signal = new AbortController().signal;
 requireFreshNamespace();
 
-describe("events of the kernel", () => {
+describe("kernel events", () => {
   let host: HostDriver;
 
   beforeEach(async () => {
-    makeUplink();
+    createUplink();
     host = createHost({
       links: new LinkRoles({ mesh: "kilo0", private: "eth0" }),
       device: fakeDevice("kilo0"),
       firewall: createMemoryFirewall(),
     });
-    await host.apply({ ...NO_CHANGES, mesh: MAKE_LINK }, signal);
+    await host.apply({ ...NO_CHANGES, mesh: CREATE_LINK }, signal);
   });
 
   afterEach(() => {
@@ -40,7 +45,7 @@ describe("events of the kernel", () => {
     emptyNamespace();
   });
 
-  it("ENOBUFS: a subscription that overflowed while the event loop was blocked says so, and hears all that comes later", async () => {
+  it("a subscription reports an overrun and keeps receiving later events", async () => {
     let added = 0;
     let deleted = 0;
     let overruns = 0;
@@ -57,12 +62,12 @@ describe("events of the kernel", () => {
       },
     });
 
-    // The loop is blocked while `ip` runs: nothing is read meanwhile.
+    // `ip` runs synchronously, so no events are read until it exits.
     ipBatch(flood("add", FLOOD));
     await until("an overrun", () => overruns > 0);
     assert.ok(added < FLOOD, `nothing was lost: ${added} of ${FLOOD}`);
 
-    // In portions that fit the small buffer.
+    // Delete in batches that fit the small receive buffer.
     for (let at = 0; at < 500; at += 20) {
       ipBatch(flood("del", FLOOD).slice(at, at + 20));
       await settleBriefly();
@@ -72,7 +77,7 @@ describe("events of the kernel", () => {
     stop();
   });
 
-  it("ENOBUFS: the host driver tells the overrun, and drift that comes later", async () => {
+  it("the host driver reports an overrun and later drift", async () => {
     await host.apply({ ...NO_CHANGES, setRoutes: manyRoutes(3) }, signal);
     await host.read();
     const kinds = listenTo(host);
@@ -82,28 +87,28 @@ describe("events of the kernel", () => {
     });
     ipBatch([...flood("add", FLOOD), ...flood("del", FLOOD), ...flood("add", FLOOD), ...flood("del", FLOOD)]);
     await until("an overrun", () => kinds.includes("overrun"));
-    assert.ok(forwarding > 0, "the forwarding switch may have changed unheard");
+    assert.ok(forwarding > 0, "a change of ip_forward may have been lost");
     stop();
 
     await settle();
     kinds.length = 0;
     ipBatch(["route del 10.128.1.0/24 dev kilo0 proto 171"]);
-    await until("the removal of an own route", () => kinds.includes("routes"));
+    await until("the removal of kg's route", () => kinds.includes("routes"));
     assert.deepEqual(kinds, ["routes"]);
   });
 
-  it("a thousand routes: all set, read back and removed, none twice", async () => {
+  it("sets, reads back and removes 1,000 routes, with one mutation for each added route", async () => {
     const routes = manyRoutes(1000);
     const before = host.mutations;
     assert.deepEqual(await host.apply({ ...NO_CHANGES, setRoutes: routes }, signal), []);
     assert.equal(host.mutations - before, 1000);
-    assert.deepEqual(texts((await host.read()).routes), texts(routes));
+    assert.deepEqual(routeTexts((await host.read()).routes), routeTexts(routes));
 
     assert.deepEqual(await host.apply({ ...NO_CHANGES, removeRoutes: routes }, signal), []);
     assert.deepEqual((await host.read()).routes, []);
   });
 
-  it("R-26: a mesh link that was removed and made anew behind our back is told, and gets its routes again", async () => {
+  it("reports an externally deleted mesh link, and restores it with its routes", async () => {
     const routes = manyRoutes(3);
     await host.apply({ ...NO_CHANGES, setRoutes: routes }, signal);
     await host.read();
@@ -112,11 +117,11 @@ describe("events of the kernel", () => {
     await until("the removal of the link", () => kinds.includes("links"));
     const state = await host.read();
     assert.deepEqual([state.mesh, state.routes], [undefined, []]);
-    assert.deepEqual(await host.apply({ ...NO_CHANGES, mesh: MAKE_LINK, setRoutes: routes }, signal), []);
-    assert.deepEqual(texts((await host.read()).routes), texts(routes));
+    assert.deepEqual(await host.apply({ ...NO_CHANGES, mesh: CREATE_LINK, setRoutes: routes }, signal), []);
+    assert.deepEqual(routeTexts((await host.read()).routes), routeTexts(routes));
   });
 
-  it("a foreign route that came over an own one is told: the kernel does not announce what it replaced", async () => {
+  it("reports a foreign route that replaces kg's, although the kernel sends no delete event", async () => {
     await host.apply({ ...NO_CHANGES, setRoutes: manyRoutes(3) }, signal);
     await host.read();
     const kinds = listenTo(host);
@@ -125,11 +130,11 @@ describe("events of the kernel", () => {
     assert.deepEqual(kinds, ["routes"]);
   });
 
-  it("changes that address discovery must know of are told once", async () => {
+  it("reports changes that affect address discovery, but not lifetime renewals", async () => {
     const kinds = listenTo(host);
     ipBatch(["addr add 10.0.0.77/24 dev eth0", "addr add fd00::77/64 dev eth0 nodad"]);
     await settle();
-    // One or two: messages that come together are told together.
+    // One or two events may be reported, so compare only the kinds.
     assert.deepEqual([...new Set(kinds.splice(0))], ["links"]);
     ipBatch(["addr change fd00::77/64 dev eth0 valid_lft 3000 preferred_lft 3000"]);
     await settle();
@@ -142,28 +147,28 @@ describe("events of the kernel", () => {
     assert.deepEqual(kinds.splice(0), ["links"]);
   });
 
-  it("forwarding is switched off: told to who watches it, and read only then", async () => {
-    let told = 0;
-    const end = host.watchForwarding(() => told++);
+  it("reports changes of the global IPv4 forwarding setting", async () => {
+    let reported = 0;
+    const end = host.watchForwarding(() => reported++);
     const set = (value: string) => writeFileSync("/proc/sys/net/ipv4/ip_forward", value);
     set("1");
     await settle();
     assert.equal(await host.forwardsPackets(), true);
-    told = 0;
+    reported = 0;
     set("0");
     await settle();
-    assert.equal(told, 1);
+    assert.equal(reported, 1);
     assert.equal(await host.forwardsPackets(), false);
     writeFileSync("/proc/sys/net/ipv4/conf/eth0/forwarding", "1");
     await settle();
-    assert.equal(told, 1, "one link is not the host");
+    assert.equal(reported, 1, "the setting of a single link is ignored");
     end();
     set("1");
     await settle();
-    assert.equal(told, 1);
+    assert.equal(reported, 1);
   });
 
-  it("no event of a foreign flood wakes anybody", async () => {
+  it("reports nothing for a flood of unrelated routes", async () => {
     const kinds = listenTo(host);
     ipBatch(flood("add", 500));
     await settle();

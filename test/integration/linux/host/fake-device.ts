@@ -1,10 +1,11 @@
-/** A device driver in memory, for tests that are about netlink: its link is a veth. */
+/**
+ * A fake device driver for netlink tests. It keeps the configuration in memory and uses a veth as its link.
+ */
 import { existsSync } from "node:fs";
 import type { DeviceDriver } from "../../../../src/linux/index.ts";
 import { applyDeviceChange, type DeviceStatus, EMPTY_DEVICE } from "../../../../src/wireguard/index.ts";
 import { ip } from "./namespace.ts";
 
-/** A device whose link is one end of a veth named `name`. */
 export function fakeDevice(name: string): DeviceDriver {
   let device: DeviceStatus | undefined;
   const exists = () => existsSync(`/proc/sys/net/ipv4/conf/${name}`);

@@ -1,25 +1,26 @@
-/** The real host driver passes the compliance suite, with a veth as mesh link; and what only a real kernel shows. */
+/** The host driver on a real kernel, with a veth as the mesh link. */
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import { describeHostDriver } from "../../../../src/linux/host-compliance.test-kit.ts";
+import { createHost, generateKey, LinkRoles } from "../../../../src/linux/index.ts";
+import { describeHostDriver } from "../../../../src/linux/testing/host-compliance.test-kit.ts";
 import {
+  CREATE_LINK,
   DEVICE_CHANGE,
-  MAKE_LINK,
   manyRoutes,
   NO_CHANGES,
-} from "../../../../src/linux/host-plan.test-kit.ts";
-import { createHost, createMemoryFirewall, generateKey, LinkRoles } from "../../../../src/linux/index.ts";
-import { busyPort } from "../../../../src/linux/wireguard/errors.ts";
+} from "../../../../src/linux/testing/host-fixtures.test-kit.ts";
+import { createMemoryFirewall } from "../../../../src/linux/testing/index.ts";
+import { busyPortError } from "../../../../src/linux/wireguard/errors.ts";
 import { fakeDevice } from "./fake-device.ts";
 import { kernelHost } from "./kernel-host.ts";
-import { emptyNamespace, ip, makeUplink, requireFreshNamespace } from "./namespace.ts";
+import { createUplink, emptyNamespace, ip, requireFreshNamespace } from "./namespace.ts";
 
 requireFreshNamespace();
 
 describeHostDriver("kernel, veth as mesh link", async () => kernelHost(fakeDevice("kilo0")));
 
-it("a firewall that can be neither read nor written does not keep link and routes from converging", async () => {
-  makeUplink();
+it("the link and routes converge even if the firewall cannot be read or written", async () => {
+  createUplink();
   const broken = async () => {
     throw new Error("nft is broken");
   };
@@ -43,7 +44,7 @@ it("a firewall that can be neither read nor written does not keep link and route
   const failures = await host.apply(
     {
       ...NO_CHANGES,
-      mesh: MAKE_LINK,
+      mesh: CREATE_LINK,
       setRoutes: manyRoutes(3),
       firewall: { kind: "replace", firewall: { sets } },
     },
@@ -60,8 +61,8 @@ it("a firewall that can be neither read nor written does not keep link and route
   emptyNamespace();
 });
 
-it("a device that cannot be configured leaves its new link down, and one that is up stays up", async () => {
-  makeUplink();
+it("a device error leaves a new link down and a running link up", async () => {
+  createUplink();
   const device = fakeDevice("kilo0");
   const configure = device.apply;
   const refuse = async () => {
@@ -71,7 +72,7 @@ it("a device that cannot be configured leaves its new link down, and one that is
   const host = createHost({ links, device, firewall: createMemoryFirewall() });
   const apply = (create: boolean) =>
     host.apply(
-      { ...NO_CHANGES, mesh: { ...MAKE_LINK, create }, device: DEVICE_CHANGE },
+      { ...NO_CHANGES, mesh: { ...CREATE_LINK, create }, device: DEVICE_CHANGE },
       AbortSignal.timeout(10_000),
     );
 
@@ -94,17 +95,17 @@ it("a device that cannot be configured leaves its new link down, and one that is
   emptyNamespace();
 });
 
-it("somebody else holds the listen port: peers are set all the same", async () => {
-  makeUplink();
+it("sets the peers even if the listen port is in use", async () => {
+  createUplink();
   const device = fakeDevice("kilo0");
   const configure = device.apply;
   device.apply = async (change, signal) => {
-    if (change.listenPort !== undefined) throw busyPort("kilo0", change.listenPort);
+    if (change.listenPort !== undefined) throw busyPortError("kilo0", change.listenPort);
     await configure(change, signal);
   };
   const links = new LinkRoles({ mesh: "kilo0", private: "eth0" });
   const host = createHost({ links, device, firewall: createMemoryFirewall() });
-  const changes = { ...NO_CHANGES, mesh: MAKE_LINK, device: DEVICE_CHANGE };
+  const changes = { ...NO_CHANGES, mesh: CREATE_LINK, device: DEVICE_CHANGE };
   const failures = await host.apply(changes, AbortSignal.timeout(10_000));
   assert.deepEqual(
     failures.map(({ part, code }) => [part, code]),
@@ -116,40 +117,47 @@ it("somebody else holds the listen port: peers are set all the same", async () =
   emptyNamespace();
 });
 
-it("clean-up of a link that holds somebody else's key: its addresses stay", async () => {
-  makeUplink();
+it("cleanup keeps the addresses of a link that has a foreign key", async () => {
+  createUplink();
   const device = fakeDevice("kilo0");
   device.remove = async () => [];
   const links = new LinkRoles({ mesh: "kilo0", private: "eth0" });
   const host = createHost({ links, device, firewall: createMemoryFirewall() });
-  const theirs = { ...DEVICE_CHANGE, privateKey: generateKey() };
-  await host.apply({ ...NO_CHANGES, mesh: MAKE_LINK, device: theirs }, AbortSignal.timeout(10_000));
+  const foreign = { ...DEVICE_CHANGE, privateKey: generateKey() };
+  await host.apply({ ...NO_CHANGES, mesh: CREATE_LINK, device: foreign }, AbortSignal.timeout(10_000));
   assert.deepEqual(await host.removeEverything(), { removed: [], failures: [] });
   assert.equal((await host.read()).mesh?.addresses.length, 2);
   host.close();
   emptyNamespace();
 });
 
-it("clean-up of a link that kg did not make: the link stays, without kg's addresses", async () => {
-  makeUplink();
+it("cleanup keeps a link that kg did not create, and removes kg's addresses from it", async () => {
+  createUplink();
   const device = fakeDevice("kilo0");
   device.remove = async () => [];
   const links = new LinkRoles({ mesh: "kilo0", private: "eth0" });
   const host = createHost({ links, device, firewall: createMemoryFirewall() });
-  await host.apply({ ...NO_CHANGES, mesh: MAKE_LINK, setRoutes: manyRoutes(2) }, AbortSignal.timeout(10_000));
+  await host.apply(
+    { ...NO_CHANGES, mesh: CREATE_LINK, setRoutes: manyRoutes(2) },
+    AbortSignal.timeout(10_000),
+  );
   const { removed, failures } = await host.removeEverything();
   assert.deepEqual(failures, []);
   assert.ok(removed.includes("address 10.46.0.1/16 of link kilo0"), removed.join("\n"));
   assert.ok(removed.includes("address fd04::1/64 of link kilo0"), removed.join("\n"));
   const { mesh, routes } = await host.read();
   assert.deepEqual([mesh?.addresses, routes], [[], []]);
-  assert.match(ip("route show dev eth0"), /default via 10\.0\.0\.254/, "the host's own are left alone");
+  assert.match(
+    ip("the host's own routes are kept"),
+    /default via 10\.0\.0\.254/,
+    "the host's own are left alone",
+  );
   host.close();
   emptyNamespace();
 });
 
-it("a host with an IPv4 mesh address and a way out by IPv6 only is known as one of IPv6", async () => {
-  makeUplink();
+it("reports an IPv6 default route only if there is no IPv4 one", async () => {
+  createUplink();
   const links = new LinkRoles({ mesh: "kilo0", private: "eth0" });
   const host = createHost({ links, device: fakeDevice("kilo0"), firewall: createMemoryFirewall() });
   ip("-4 route del default");

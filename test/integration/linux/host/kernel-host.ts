@@ -1,13 +1,13 @@
-/** A subject of the compliance suite whose kernel is real; somebody else is `ip`. */
+/** Runs the host compliance suite against a real kernel, with `ip` making the external changes. */
 
 import { createFirewallDriver } from "../../../../src/linux/firewall/driver.ts";
-import type { HostSubject } from "../../../../src/linux/host-compliance.test-kit.ts";
 import { createHost, type DeviceDriver, LinkRoles } from "../../../../src/linux/index.ts";
-import { emptyNamespace, ip, makeUplink, settle } from "./namespace.ts";
+import type { HostSubject } from "../../../../src/linux/testing/host-compliance.test-kit.ts";
+import { createUplink, emptyNamespace, ip, settle } from "./namespace.ts";
 
-/** A host with a private link eth0, and this driver for its mesh link kilo0. */
+/** A host with the private link eth0, and this device driver for the mesh link kilo0. */
 export function kernelHost(device: DeviceDriver): HostSubject {
-  makeUplink();
+  createUplink();
   const links = new LinkRoles({ mesh: "kilo0", private: "eth0" });
   return {
     driver: createHost({ links, device, firewall: createFirewallDriver({ links }) }),
@@ -37,7 +37,7 @@ function family(destination: string): "-4" | "-6" {
   return destination.includes(":") ? "-6" : "-4";
 }
 
-/** The place that IPv6 gives to a route without metric. */
+/** The kernel's default metric for IPv6 routes. */
 function metric(destination: string): string {
   return family(destination) === "-6" ? " metric 1024" : "";
 }

@@ -1,14 +1,14 @@
-/** A network namespace of the test run's own, and hosts in it. */
+/** Helpers for setting up a host in the test run's network namespace. */
 import { execFileSync } from "node:child_process";
 import { readdirSync } from "node:fs";
 import type { HostDriver } from "../../../../src/linux/index.ts";
 
-/** What a fresh namespace has: not links, and the tunnels that some kernels make in each. */
+/** The entries of a fresh namespace: sysctl defaults, loopback, and the fallback tunnels of some kernels. */
 const FRESH = /^(all|default|lo|(ifb|sit|tunl|ip6tnl|gre|gretap|erspan|ip_vti|ip6_vti|ip6gre)\d)$/;
 
 /**
- * Throws when the process is not in a fresh network namespace: these tests change links and routes, and the machine's own are not theirs.
- * `node scripts/suites.mjs linux` makes one.
+ * Throws unless the network namespace is fresh, because these tests change links and routes. `node
+ * scripts/suites.mjs linux` creates one.
  */
 export function requireFreshNamespace(): void {
   const links = readdirSync("/proc/sys/net/ipv4/conf").filter((name) => !FRESH.test(name));
@@ -18,9 +18,9 @@ export function requireFreshNamespace(): void {
   );
 }
 
-/** Runs `ip` with these words; its output. */
-export function ip(words: string): string {
-  return execFileSync("ip", words.split(" "), { encoding: "utf8", stdio: ["ignore", "pipe", "pipe"] });
+/** Runs `ip` and returns its output. */
+export function ip(args: string): string {
+  return execFileSync("ip", args.split(" "), { encoding: "utf8", stdio: ["ignore", "pipe", "pipe"] });
 }
 
 /** Runs many `ip` commands in one process. */
@@ -28,8 +28,8 @@ export function ipBatch(lines: readonly string[]): void {
   execFileSync("ip", ["-batch", "-"], { input: `${lines.join("\n")}\n`, stdio: ["pipe", "ignore", "pipe"] });
 }
 
-/** Makes the private link of a host, with a default route. */
-export function makeUplink(): void {
+/** Creates the private link, with a default route. */
+export function createUplink(): void {
   ipBatch([
     "link set lo up",
     "link add eth0 type veth peer name eth0p",
@@ -53,21 +53,21 @@ export function emptyNamespace(): void {
   }
 }
 
-/** Waits until events of all that was done so far must have been told: two turns of the event loop after the kernel queued them. */
+/** Waits long enough for the events of all changes so far to be delivered. */
 export async function settle(): Promise<void> {
   await new Promise((resolve) => setTimeout(resolve, 150));
 }
 
-/** Waits until a condition holds; throws with `what` after two seconds. */
-export async function until(what: string, holds: () => boolean): Promise<void> {
+/** Polls until the condition holds, and throws after two seconds. */
+export async function until(what: string, condition: () => boolean): Promise<void> {
   for (let i = 0; i < 200; i++) {
-    if (holds()) return;
+    if (condition()) return;
     await new Promise((resolve) => setTimeout(resolve, 10));
   }
-  throw new Error(`never came: ${what}`);
+  throw new Error(`timed out waiting for ${what}`);
 }
 
-/** Kinds of events that a driver tells, from now on. */
+/** Returns an array that collects the kinds of the driver's drift events. */
 export function listenTo(driver: HostDriver): string[] {
   const kinds: string[] = [];
   driver.watch((event) => kinds.push(event.kind));
@@ -78,6 +78,6 @@ function removeLink(name: string): void {
   try {
     ip(`link del ${name}`);
   } catch {
-    // Most tests leave none behind.
+    // The link may not exist.
   }
 }

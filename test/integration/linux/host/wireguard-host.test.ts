@@ -1,31 +1,26 @@
-/** The real host driver passes the compliance suite, with nftables as firewall and each kind of WireGuard link that this kernel serves. */
+/** Runs the host compliance suite with nftables and each supported kind of WireGuard device. */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { mkdirSync } from "node:fs";
 import { after, before, it } from "node:test";
-import { describeHostDriver } from "../../../../src/linux/host-compliance.test-kit.ts";
+import { createDeviceDriver, createHost, generateKey, LinkRoles } from "../../../../src/linux/index.ts";
+import { describeHostDriver } from "../../../../src/linux/testing/host-compliance.test-kit.ts";
 import {
+  CREATE_LINK,
   DEVICE_CHANGE,
-  MAKE_LINK,
   manyRoutes,
   NO_CHANGES,
-} from "../../../../src/linux/host-plan.test-kit.ts";
-import {
-  createDeviceDriver,
-  createHost,
-  createMemoryFirewall,
-  generateKey,
-  LinkRoles,
-} from "../../../../src/linux/index.ts";
+} from "../../../../src/linux/testing/host-fixtures.test-kit.ts";
+import { createMemoryFirewall } from "../../../../src/linux/testing/index.ts";
 import { KINDS } from "../device/kinds.ts";
 import { kernelHost } from "./kernel-host.ts";
-import { emptyNamespace, ip, makeUplink, requireFreshNamespace } from "./namespace.ts";
+import { createUplink, emptyNamespace, ip, requireFreshNamespace } from "./namespace.ts";
 
 const SOCKETS = "/run/wireguard";
 
 requireFreshNamespace();
 
-// Sockets of wireguard-go are files: a kilo0 of the machine's own must be neither seen nor replaced.
+// Hide the machine's wireguard-go sockets, so that the tests cannot see or replace a real kilo0.
 before(() => {
   mkdirSync(SOCKETS, { recursive: true });
   execFileSync("mount", ["-t", "tmpfs", "tmpfs", SOCKETS]);
@@ -34,29 +29,29 @@ before(() => {
 after(() => execFileSync("umount", ["--lazy", SOCKETS]));
 
 for (const kind of KINDS) {
-  // Where a host has both, kg's own choice is the kernel.
+  // auto selects the kernel module if it is available.
   const deviceOf = (name: string) => createDeviceDriver({ name, mode: kind === "kernel" ? "auto" : kind });
   describeHostDriver(`kernel, ${kind} WireGuard as mesh link`, async () =>
     kernelHost(await deviceOf("kilo0")),
   );
 
-  it(`another --interface: the mesh goes over to it, and the link before it goes, ${kind}`, async () => {
-    makeUplink();
+  it(`moves the mesh to a new --interface and removes the old link (${kind})`, async () => {
+    createUplink();
     const hostOf = async (mesh: string) =>
       createHost({
         links: new LinkRoles({ mesh, private: "eth0" }),
         device: await deviceOf(mesh),
         firewall: createMemoryFirewall(),
       });
-    const wanted = {
+    const desired = {
       ...NO_CHANGES,
-      mesh: MAKE_LINK,
+      mesh: CREATE_LINK,
       device: { ...DEVICE_CHANGE, privateKey: generateKey() },
       setRoutes: manyRoutes(3),
     };
     for (const mesh of ["kilo0", "kilo1"]) {
       const host = await hostOf(mesh);
-      assert.deepEqual(await host.apply(wanted, AbortSignal.timeout(10_000)), []);
+      assert.deepEqual(await host.apply(desired, AbortSignal.timeout(10_000)), []);
       const state = await host.read();
       assert.deepEqual([state.mesh?.up, state.mesh?.device.listenPort], [true, 51820]);
       assert.ok(state.routes.length === 3 && state.routes.every(({ link }) => link === "mesh"), mesh);

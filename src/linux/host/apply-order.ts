@@ -1,0 +1,30 @@
+/** The order in which changes are applied. The real and the in-memory host driver share it. */
+import type { CniState, FirewallChange, HostChanges, LinkChange, Route, Rule } from "../../mesh/index.ts";
+
+/** A step records its failures instead of throwing, so that later steps still run. */
+export interface ApplySteps {
+  /** Changes the mesh link and its device. Resolves to false if the link could not be created. */
+  changeMesh(): Promise<boolean> | boolean;
+  changeTunnel(change: LinkChange): void;
+  setRoutes(routes: readonly Route[], hasMesh: boolean): void;
+  addRules(rules: readonly Rule[]): void;
+  /** Resolves to whether the change succeeded. */
+  changeFirewall(change: FirewallChange): Promise<boolean> | boolean;
+  removeRoutes(routes: readonly Route[]): void;
+  removeRules(rules: readonly Rule[]): void;
+  writeCni(state: CniState): Promise<void>;
+}
+
+/** Adds new routes and rules before removing old ones, so that traffic always has a path. */
+export async function applyInOrder(changes: HostChanges, steps: ApplySteps): Promise<void> {
+  const { tunnel, setRoutes, addRules, firewall, removeRoutes, removeRules, cni } = changes;
+  const hasMesh = await steps.changeMesh();
+  if (tunnel !== undefined) steps.changeTunnel(tunnel);
+  if (setRoutes.length > 0) steps.setRoutes(setRoutes, hasMesh);
+  if (addRules.length > 0) steps.addRules(addRules);
+  const hasFirewall = firewall === undefined || (await steps.changeFirewall(firewall));
+  if (removeRoutes.length > 0) steps.removeRoutes(removeRoutes);
+  if (removeRules.length > 0) steps.removeRules(removeRules);
+  // The CNI file lets pods start, and their traffic needs the firewall.
+  if (cni !== undefined && hasFirewall) await steps.writeCni(cni);
+}

@@ -1,0 +1,241 @@
+/** rtnetlink messages for routes (linux/rtnetlink.h). */
+import {
+  type Address,
+  addressToBytes,
+  type Family,
+  familyBits,
+  makeAddress,
+  makePrefix,
+  type Prefix,
+} from "../../ip/index.ts";
+import {
+  ByteWriter,
+  eachAttribute,
+  type NetlinkMessage,
+  type NetlinkRequest,
+  type NetlinkSocket,
+  readU32,
+} from "../netlink/index.ts";
+import {
+  familyNumber,
+  familyOfNumber,
+  RTM_DELROUTE,
+  RTM_GETROUTE,
+  RTM_NEWROUTE,
+  readAddress,
+} from "../netlink/rtnetlink.ts";
+
+const RTA_DST = 1;
+const RTA_OIF = 4;
+const RTA_GATEWAY = 5;
+const RTA_PRIORITY = 6;
+const RTA_PREFSRC = 7;
+const RTA_MULTIPATH = 9;
+const RTA_TABLE = 15;
+const RTA_VIA = 18;
+const RTN_UNSPEC = 0;
+const RTN_UNICAST = 1;
+const RTN_UNREACHABLE = 7;
+const RTNH_F_DEAD = 0x1;
+const RTNH_F_ONLINK = 0x4;
+const RTM_F_CLONED = 0x200;
+const RT_SCOPE_UNIVERSE = 0;
+const RT_SCOPE_LINK = 253;
+/** Matches any scope in a delete request. */
+const RT_SCOPE_NOWHERE = 255;
+const ROUTE_HEADER = 12;
+
+/** The kernel gives this metric to IPv6 routes with no metric or with metric 0. */
+const V6_DEFAULT_METRIC = 1024;
+
+export interface KernelRoute {
+  readonly family: Family;
+  readonly table: number;
+  readonly destination: Prefix;
+  /** Lower is preferred. The IPv6 default of 1024 is mapped to 0. */
+  readonly metric: number;
+  readonly protocol: number;
+  /** `other`: blackhole, prohibit, local, … */
+  readonly kind: "unicast" | "unreachable" | "other";
+  /** The interface index. Undefined if the route has no link or has several next hops. */
+  readonly link?: number | undefined;
+  readonly gateway?: Address | undefined;
+  readonly source?: Address | undefined;
+  readonly onlink: boolean;
+  /** The kernel does not use it, e.g. because the link is down. */
+  readonly dead: boolean;
+  /** Has more than one next hop, or a gateway of the other family. */
+  readonly complex: boolean;
+}
+
+interface RouteFilter {
+  readonly family: Family;
+  readonly protocol?: number | undefined;
+  readonly table?: number | undefined;
+  /** The prefix length of the destination. 0 selects default routes. */
+  readonly length?: number | undefined;
+}
+
+/** Lists matching routes. Older kernels ignore dump filters, so this filters again. Throws NetlinkError. */
+export function listRoutes(socket: NetlinkSocket, filter: RouteFilter): KernelRoute[] {
+  const { family, protocol = 0, table = 0, length } = filter;
+  const payload = routeHeader({ family: familyNumber(family), table, protocol, scope: 0, type: 0 });
+  if (table > 255) payload.attributeU32(RTA_TABLE, table);
+  const request = { type: RTM_GETROUTE, payload: payload.finish(), what: `list IPv${family} routes` };
+  return socket.dumpAs(request, (message) => {
+    // Check the header first, so that finding the default route does not parse thousands of others.
+    if (length !== undefined && message.payload[1] !== length) return undefined;
+    if (protocol !== 0 && message.payload[5] !== protocol) return undefined;
+    const route = parseRoute(message);
+    if (route === undefined || route.family !== family) return undefined;
+    return table === 0 || route.table === table ? route : undefined;
+  });
+}
+
+/** Returns undefined for a malformed message, a route cache entry or another address family. */
+export function parseRoute(message: NetlinkMessage): KernelRoute | undefined {
+  const { payload } = message;
+  const family = familyOfNumber(payload[0]);
+  const length = payload[1];
+  const flags = readU32(payload, 8);
+  if (family === undefined || length === undefined || flags === undefined) return undefined;
+  if (length > familyBits(family) || (flags & RTM_F_CLONED) !== 0) return undefined;
+  const attributes = routeAttributes(payload, family);
+  const base = attributes.hasDestination ? attributes.destination : makeAddress(family, 0n);
+  if (base === undefined) return undefined;
+  const kind = kindOf(payload[7]);
+  return {
+    family,
+    table: attributes.table ?? payload[4] ?? 0,
+    destination: makePrefix(base, length),
+    metric: metricFromKernel(family, attributes.priority ?? 0),
+    protocol: payload[5] ?? 0,
+    kind,
+    // The kernel reports the loopback link for unreachable IPv6 routes.
+    link: kind === "unicast" ? attributes.link : undefined,
+    gateway: attributes.gateway,
+    source: attributes.source,
+    onlink: (flags & RTNH_F_ONLINK) !== 0,
+    dead: (flags & RTNH_F_DEAD) !== 0,
+    complex: attributes.complex,
+  };
+}
+
+interface RouteAttributes {
+  hasDestination: boolean;
+  destination: Address | undefined;
+  table: number | undefined;
+  priority: number | undefined;
+  link: number | undefined;
+  gateway: Address | undefined;
+  source: Address | undefined;
+  complex: boolean;
+}
+
+/** If an attribute is repeated, the last one wins, as in the kernel. */
+function routeAttributes(payload: Uint8Array, family: Family): RouteAttributes {
+  const found: RouteAttributes = {
+    hasDestination: false,
+    destination: undefined,
+    table: undefined,
+    priority: undefined,
+    link: undefined,
+    gateway: undefined,
+    source: undefined,
+    complex: false,
+  };
+  eachAttribute(payload, ROUTE_HEADER, (type, start, end) => {
+    const number = () => (end - start < 4 ? undefined : readU32(payload, start));
+    const address = () => readAddress(payload.subarray(start, end), family);
+    if (type === RTA_DST) {
+      found.hasDestination = true;
+      found.destination = address();
+    } else if (type === RTA_TABLE) found.table = number();
+    else if (type === RTA_PRIORITY) found.priority = number();
+    else if (type === RTA_OIF) found.link = number();
+    else if (type === RTA_GATEWAY) found.gateway = address();
+    else if (type === RTA_PREFSRC) found.source = address();
+    else if (type === RTA_MULTIPATH || type === RTA_VIA) found.complex = true;
+  });
+  return found;
+}
+
+export type RouteSpec = Pick<
+  KernelRoute,
+  "table" | "destination" | "metric" | "protocol" | "link" | "gateway" | "source"
+> & { readonly kind: "unicast" | "unreachable" };
+
+/** `flags` selects what happens if the route exists. A route with a gateway is always onlink. */
+export function addRouteRequest(route: RouteSpec, flags: number, what: string): NetlinkRequest {
+  const direct = route.kind === "unicast" && route.gateway === undefined;
+  const scope = direct && route.destination.family === 4 ? RT_SCOPE_LINK : RT_SCOPE_UNIVERSE;
+  const payload = routePayload(route, scope, typeOf(route));
+  if (route.source !== undefined) payload.attribute(RTA_PREFSRC, addressToBytes(route.source));
+  return { type: RTM_NEWROUTE, flags, payload: payload.finish(), what };
+}
+
+/**
+ * Removes only a route with the same protocol, kind, link and gateway, and fails with ESRCH if there is none.
+ * A unicast route without a link represents a type that this driver never writes (blackhole, multipath), so
+ * it matches any kind.
+ */
+export function removeRouteRequest(route: RouteSpec, what: string): NetlinkRequest {
+  const anyKind = route.kind === "unicast" && route.link === undefined;
+  const payload = routePayload(route, RT_SCOPE_NOWHERE, anyKind ? RTN_UNSPEC : typeOf(route)).finish();
+  return { type: RTM_DELROUTE, payload, what };
+}
+
+function routePayload(route: RouteSpec, scope: number, type: number): ByteWriter {
+  const { destination } = route;
+  const payload = routeHeader({
+    family: familyNumber(destination.family),
+    length: destination.length,
+    table: route.table,
+    protocol: route.protocol,
+    scope,
+    type,
+    flags: route.gateway === undefined ? 0 : RTNH_F_ONLINK,
+  });
+  payload.attribute(RTA_DST, addressToBytes(destination.base));
+  payload.attributeU32(RTA_TABLE, route.table);
+  payload.attributeU32(RTA_PRIORITY, metricToKernel(destination.family, route.metric));
+  if (route.gateway !== undefined) payload.attribute(RTA_GATEWAY, addressToBytes(route.gateway));
+  if (route.link !== undefined) payload.attributeU32(RTA_OIF, route.link);
+  return payload;
+}
+
+function routeHeader(header: {
+  family: number;
+  length?: number;
+  table: number;
+  protocol: number;
+  scope: number;
+  type: number;
+  flags?: number;
+}): ByteWriter {
+  const writer = new ByteWriter()
+    .u8(header.family)
+    .u8(header.length ?? 0)
+    .u8(0)
+    .u8(0);
+  writer.u8(header.table > 255 ? 0 : header.table).u8(header.protocol);
+  writer.u8(header.scope).u8(header.type);
+  return writer.u32(header.flags ?? 0);
+}
+
+function kindOf(type: number | undefined): KernelRoute["kind"] {
+  if (type === RTN_UNICAST) return "unicast";
+  return type === RTN_UNREACHABLE ? "unreachable" : "other";
+}
+
+function typeOf(route: RouteSpec): number {
+  return route.kind === "unicast" ? RTN_UNICAST : RTN_UNREACHABLE;
+}
+
+function metricToKernel(family: Family, metric: number): number {
+  return family === 6 && metric === 0 ? V6_DEFAULT_METRIC : metric;
+}
+
+function metricFromKernel(family: Family, metric: number): number {
+  return family === 6 && metric === V6_DEFAULT_METRIC ? 0 : metric;
+}

@@ -1,0 +1,224 @@
+/** Reads, sets and removes kg's routes, without ever replacing a foreign route. */
+import { MAIN_TABLE, POLICY_TABLE, ROUTE_PROTOCOL, type Route, routeKey } from "../../mesh/index.ts";
+import type { ApplyFailure } from "../drivers.ts";
+import { createFailure, failureOf } from "../failures.ts";
+import type { LinksByRole } from "../links/roles.ts";
+import {
+  isNetlinkError,
+  type NetlinkSocket,
+  NLM_F_CREATE,
+  NLM_F_EXCL,
+  NLM_F_REPLACE,
+} from "../netlink/index.ts";
+import { FAMILIES } from "../netlink/rtnetlink.ts";
+import {
+  addRouteRequest,
+  type KernelRoute,
+  listRoutes,
+  type RouteSpec,
+  removeRouteRequest,
+} from "./codec.ts";
+
+const TABLES: readonly number[] = [MAIN_TABLE, POLICY_TABLE];
+
+/** A route, its kernel form, and its text for error messages. */
+interface RouteJob {
+  readonly route: Route;
+  readonly write: RouteSpec;
+  readonly text: string;
+}
+
+/** Reads the routes with kg's protocol number in the tables that kg uses. Throws NetlinkError. */
+export function readOwnRoutes(socket: NetlinkSocket, links: LinksByRole): Route[] {
+  return listOwn(socket).map((route) => fromKernel(route, links));
+}
+
+/**
+ * Adds routes, replacing kg's own routes with the same key. A foreign route with the same key, such as one
+ * from flannel or a DHCP client, is kept and reported as a failure. Throws NetlinkError only if the socket
+ * fails.
+ */
+export function setRoutes(
+  socket: NetlinkSocket,
+  links: LinksByRole,
+  routes: readonly Route[],
+): ApplyFailure[] {
+  const { jobs, failures } = validateRoutes(links, routes);
+  const requests = jobs.map((job) =>
+    addRouteRequest(job.write, NLM_F_CREATE | NLM_F_EXCL, `add route ${job.text}`),
+  );
+  const conflicts: RouteJob[] = [];
+  for (const [index, result] of socket.batch(requests).entries()) {
+    const job = jobs[index];
+    if (job === undefined || result.error === undefined) continue;
+    if (result.error.code === "EEXIST") conflicts.push(job);
+    else failures.push(failureOf("route", job.text, result.error));
+  }
+  if (conflicts.length > 0) failures.push(...replaceOwn(socket, conflicts));
+  return failures;
+}
+
+/**
+ * Removes kg's routes, ignoring those that are already gone. Throws NetlinkError only if the socket fails.
+ */
+export function removeRoutes(
+  socket: NetlinkSocket,
+  links: LinksByRole,
+  routes: readonly Route[],
+): ApplyFailure[] {
+  const failures: ApplyFailure[] = [];
+  const jobs = routes.map((route) => toJob(links, route));
+  const requests = jobs.map((job) => removeRouteRequest(job.write, `remove route ${job.text}`));
+  for (const [index, result] of socket.batch(requests).entries()) {
+    const job = jobs[index];
+    if (job === undefined || result.error === undefined || isGone(result.error)) continue;
+    failures.push(failureOf("route", job.text, result.error));
+  }
+  return failures;
+}
+
+/** Formats a route like `ip route`. */
+export function formatRoute(route: Route, linkName: string | undefined): string {
+  const parts = [route.destination.text];
+  if (route.kind === "unreachable") parts.unshift("unreachable");
+  if (route.gateway !== undefined) parts.push("via", route.gateway.text);
+  if (linkName !== undefined) parts.push("dev", linkName);
+  if (route.source !== undefined) parts.push("src", route.source.text);
+  if (route.metric !== 0) parts.push("metric", String(route.metric));
+  if (route.table !== MAIN_TABLE) parts.push("table", String(route.table));
+  return parts.join(" ");
+}
+
+function listOwn(socket: NetlinkSocket): KernelRoute[] {
+  return FAMILIES.flatMap((family) => listOwnOfFamily(socket, family)).filter((route) =>
+    TABLES.includes(route.table),
+  );
+}
+
+function listOwnOfFamily(socket: NetlinkSocket, family: 4 | 6): KernelRoute[] {
+  try {
+    return listRoutes(socket, { family, protocol: ROUTE_PROTOCOL });
+  } catch (error) {
+    // The address family is disabled, or the table has never been used.
+    if (isNetlinkError(error, "ENOENT", "EAFNOSUPPORT", "EOPNOTSUPP")) return [];
+    throw error;
+  }
+}
+
+/** Blackhole and multipath routes become unicast routes without a link, which match no desired route. */
+function fromKernel(route: KernelRoute, links: LinksByRole): Route {
+  const isUnsupported = route.kind === "other" || route.complex;
+  const { destination, table, metric, gateway, source } = route;
+  if (route.kind === "unreachable") return { kind: "unreachable", destination, table, metric };
+  return {
+    kind: "unicast",
+    destination,
+    link: isUnsupported ? undefined : links.roleAt(route.link),
+    gateway,
+    source,
+    table,
+    metric,
+  };
+}
+
+function toJob(links: LinksByRole, route: Route): RouteJob {
+  const link = route.link === undefined ? undefined : links.get(route.link);
+  const { kind, destination, table, metric, gateway, source } = route;
+  return {
+    route,
+    text: formatRoute(route, link?.name ?? route.link),
+    write: { kind, destination, table, metric, gateway, source, link: link?.index, protocol: ROUTE_PROTOCOL },
+  };
+}
+
+/** Rejects routes that the kernel would misinterpret: mixed address families, or a missing link. */
+function validateRoutes(
+  links: LinksByRole,
+  routes: readonly Route[],
+): { jobs: RouteJob[]; failures: ApplyFailure[] } {
+  const jobs: RouteJob[] = [];
+  const failures: ApplyFailure[] = [];
+  for (const route of routes) {
+    const job = toJob(links, route);
+    const { family } = route.destination;
+    const mixed = [route.gateway, route.source].find(
+      (address) => address !== undefined && address.family !== family,
+    );
+    if (mixed !== undefined) {
+      const message = `cannot add route ${job.text}: ${mixed.text} has a different address family`;
+      failures.push(createFailure("route", job.text, "FAMILY", message));
+    } else if (route.kind === "unicast" && job.write.link === undefined) {
+      const message = `cannot add route ${job.text}: this host has no ${route.link ?? "such"} link`;
+      failures.push(createFailure("route", job.text, "ENODEV", message));
+    } else {
+      jobs.push(job);
+    }
+  }
+  return { jobs, failures };
+}
+
+/** Handles routes whose key is already in use: replaces kg's own routes and reports foreign ones. */
+function replaceOwn(socket: NetlinkSocket, conflicts: readonly RouteJob[]): ApplyFailure[] {
+  const own = new Map(listOwn(socket).map((route) => [routeKey(route), route]));
+  const foreign = conflicts.filter((job) => !own.has(routeKey(job.route)));
+  const replaceable = conflicts.filter((job) => own.has(routeKey(job.route)));
+  const failures = reportForeign(socket, foreign);
+
+  const replacements = replaceable.map((job) =>
+    addRouteRequest(job.write, NLM_F_REPLACE, `replace route ${job.text}`),
+  );
+  for (const [index, result] of socket.batch(replacements).entries()) {
+    const job = replaceable[index];
+    const old = job === undefined ? undefined : own.get(routeKey(job.route));
+    if (job === undefined || old === undefined || result.error === undefined) continue;
+    // ENOENT: the route is gone, or a kernel before 5.6 cannot replace an IPv6 route that has a gateway with
+    // one that has none.
+    const error = result.error.code === "ENOENT" ? deleteAndAdd(socket, job, old) : result.error;
+    if (error !== undefined) failures.push(failureOf("route", job.text, error));
+  }
+  return failures;
+}
+
+function deleteAndAdd(socket: NetlinkSocket, job: RouteJob, old: KernelRoute): Error | undefined {
+  const kind = old.kind === "unreachable" ? "unreachable" : "unicast";
+  const [, added] = socket.batch([
+    removeRouteRequest({ ...old, kind }, `replace route ${job.text}`),
+    addRouteRequest(job.write, NLM_F_CREATE | NLM_F_EXCL, `replace route ${job.text}`),
+  ]);
+  return added?.error;
+}
+
+/** Dumps each affected family and table once, to describe the conflicting routes. */
+function reportForeign(socket: NetlinkSocket, jobs: readonly RouteJob[]): ApplyFailure[] {
+  const conflictingKeys = new Set(jobs.map((job) => routeKey(job.route)));
+  const found = new Map<string, KernelRoute>();
+  const tables = new Set(jobs.map((job) => `${job.route.destination.family} ${job.route.table}`));
+  for (const entry of tables) {
+    const [family, table] = entry.split(" ").map(Number);
+    for (const route of listRoutes(socket, { family: family === 6 ? 6 : 4, table: table ?? 0 })) {
+      const key = routeKey(route);
+      if (conflictingKeys.has(key)) found.set(key, route);
+    }
+  }
+  return jobs.map((job) => {
+    const other = found.get(routeKey(job.route));
+    const name = other === undefined ? "a foreign route" : `the foreign route ${describeForeign(other)}`;
+    return createFailure(
+      "route",
+      job.text,
+      "EEXIST",
+      `cannot add route ${job.text}: it conflicts with ${name}`,
+    );
+  });
+}
+
+function describeForeign(route: KernelRoute): string {
+  const gateway = route.gateway === undefined ? "" : ` via ${route.gateway.text}`;
+  const link = route.link === undefined ? "" : ` link ${route.link}`;
+  const kind = route.kind === "unicast" ? "" : `${route.kind} `;
+  return `${kind}${route.destination.text}${gateway}${link} metric ${route.metric} proto ${route.protocol}`;
+}
+
+function isGone(error: Error): boolean {
+  return isNetlinkError(error, "ESRCH", "ENOENT", "ENODEV");
+}

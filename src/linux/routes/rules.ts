@@ -1,0 +1,213 @@
+/** Reads, adds and removes kg's policy routing rules. All fields identify a rule, so there is no update. */
+import { addressToBytes, type Family, familyBits, makePrefix, type Prefix } from "../../ip/index.ts";
+import { type LinkRole, ROUTE_PROTOCOL, type Rule } from "../../mesh/index.ts";
+import type { ApplyFailure, LinkNames } from "../drivers.ts";
+import { createFailure, failureOf } from "../failures.ts";
+import {
+  ByteWriter,
+  isNetlinkError,
+  type NetlinkMessage,
+  type NetlinkRequest,
+  type NetlinkSocket,
+  NLM_F_CREATE,
+  NLM_F_EXCL,
+  readAttributes,
+  readText,
+  readU32,
+} from "../netlink/index.ts";
+import {
+  FAMILIES,
+  familyNumber,
+  familyOfNumber,
+  RTM_DELRULE,
+  RTM_GETRULE,
+  RTM_NEWRULE,
+  readAddress,
+} from "../netlink/rtnetlink.ts";
+
+const FRA_DST = 1;
+const FRA_SRC = 2;
+const FRA_IIFNAME = 3;
+const FRA_PRIORITY = 6;
+const FRA_TABLE = 15;
+const FRA_PROTOCOL = 21;
+const FR_ACT_TO_TBL = 1;
+const RULE_HEADER = 12;
+
+export interface KernelRule {
+  readonly family: Family;
+  readonly priority: number;
+  readonly from?: Prefix | undefined;
+  readonly to?: Prefix | undefined;
+  /** A link name. The link need not exist. */
+  readonly inputLink?: string | undefined;
+  readonly table: number;
+  /** 0 if the kernel reports none. */
+  readonly protocol: number;
+}
+
+/** Reads kg's rules. `inputLink` is undefined if the rule's link has no role. Throws NetlinkError. */
+export function readOwnRules(socket: NetlinkSocket, names: LinkNames): Rule[] {
+  return listOwnRules(socket).map(({ priority, from, to, inputLink, table }) => {
+    const role = inputLink === undefined ? undefined : names.roleOf(inputLink);
+    return { priority, from, to, inputLink: role, table };
+  });
+}
+
+/** An identical foreign rule is reported as a failure. Throws NetlinkError only if the socket fails. */
+export function addRules(socket: NetlinkSocket, names: LinkNames, rules: readonly Rule[]): ApplyFailure[] {
+  return sendRules(socket, names, rules, {
+    type: RTM_NEWRULE,
+    flags: NLM_F_CREATE | NLM_F_EXCL,
+    verb: "add",
+  });
+}
+
+/**
+ * Removes kg's rules, ignoring those that are already gone. Throws NetlinkError only if the socket fails.
+ *
+ * The kernel removes the first match, and a request without a link matches a rule with any link. Each request
+ * therefore includes the rule's actual link, even if that link no longer has a role.
+ */
+export function removeRules(socket: NetlinkSocket, names: LinkNames, rules: readonly Rule[]): ApplyFailure[] {
+  const existing = rules.some(({ inputLink }) => inputLink === undefined) ? listOwnRules(socket) : [];
+  const findPreviousLink = (rule: Rule) =>
+    existing.find(
+      (each) =>
+        equalsIgnoringLink(each, rule) && (each.inputLink === undefined || !names.roleOf(each.inputLink)),
+    )?.inputLink;
+  return sendRules(socket, names, rules, { findPreviousLink, type: RTM_DELRULE, flags: 0, verb: "remove" });
+}
+
+/** Formats a rule like `ip rule`. */
+export function formatRule(rule: Rule, linkName: (role: LinkRole) => string | undefined): string {
+  const parts = [`${rule.priority}:`, "from", rule.from?.text ?? "all"];
+  if (rule.to !== undefined) parts.push("to", rule.to.text);
+  if (rule.inputLink !== undefined) parts.push("iif", linkName(rule.inputLink) ?? rule.inputLink);
+  parts.push("lookup", String(rule.table));
+  return parts.join(" ");
+}
+
+/** Returns undefined for a malformed message or another address family. */
+export function parseRule(message: NetlinkMessage): KernelRule | undefined {
+  const { payload } = message;
+  const family = familyOfNumber(payload[0]);
+  if (family === undefined || payload.length < RULE_HEADER) return undefined;
+  const attributes = readAttributes(payload.subarray(RULE_HEADER));
+  return {
+    family,
+    priority: readU32(attributes.get(FRA_PRIORITY)) ?? 0,
+    from: readPrefix(attributes.get(FRA_SRC), payload[2], family),
+    to: readPrefix(attributes.get(FRA_DST), payload[1], family),
+    inputLink: readText(attributes.get(FRA_IIFNAME)),
+    table: readU32(attributes.get(FRA_TABLE)) ?? payload[4] ?? 0,
+    protocol: attributes.get(FRA_PROTOCOL)?.[0] ?? 0,
+  };
+}
+
+function listOwnRules(socket: NetlinkSocket): KernelRule[] {
+  return FAMILIES.flatMap((family) => listRules(socket, family)).filter(
+    (rule) => rule.protocol === ROUTE_PROTOCOL,
+  );
+}
+
+function equalsIgnoringLink(a: KernelRule, b: Rule): boolean {
+  return (
+    a.priority === b.priority &&
+    a.table === b.table &&
+    a.from?.text === b.from?.text &&
+    a.to?.text === b.to?.text
+  );
+}
+
+function listRules(socket: NetlinkSocket, family: Family): KernelRule[] {
+  const payload = ruleHeader(familyNumber(family), 0, 0, 0).finish();
+  try {
+    const parts = socket.dump({ type: RTM_GETRULE, payload, what: `list IPv${family} rules` });
+    return parts
+      .map(parseRule)
+      .filter((rule) => rule !== undefined)
+      .filter((rule) => rule.family === family);
+  } catch (error) {
+    // The address family or policy routing is disabled.
+    if (isNetlinkError(error, "EAFNOSUPPORT", "EOPNOTSUPP")) return [];
+    throw error;
+  }
+}
+
+function sendRules(
+  socket: NetlinkSocket,
+  names: LinkNames,
+  rules: readonly Rule[],
+  operation: {
+    type: number;
+    flags: number;
+    verb: "add" | "remove";
+    /** Finds the link name of a rule whose link no longer has a role. */
+    findPreviousLink?: (rule: Rule) => string | undefined;
+  },
+): ApplyFailure[] {
+  const failures: ApplyFailure[] = [];
+  const sent: string[] = [];
+  const requests: NetlinkRequest[] = [];
+  for (const rule of rules) {
+    const text = formatRule(rule, (role) => names.nameOf(role));
+    const payload = rulePayload(rule, names, operation.findPreviousLink?.(rule));
+    if (typeof payload === "string") {
+      failures.push(createFailure("rule", text, "RULE", `cannot ${operation.verb} rule ${text}: ${payload}`));
+      continue;
+    }
+    sent.push(text);
+    requests.push({
+      type: operation.type,
+      flags: operation.flags,
+      payload,
+      what: `${operation.verb} rule ${text}`,
+    });
+  }
+  for (const [index, result] of socket.batch(requests).entries()) {
+    if (result.error === undefined) continue;
+    if (operation.verb === "remove" && isNetlinkError(result.error, "ENOENT", "ESRCH")) continue;
+    failures.push(failureOf("rule", sent[index] ?? "", result.error));
+  }
+  return failures;
+}
+
+/** Returns the encoded rule, or the reason why it is invalid. */
+function rulePayload(rule: Rule, names: LinkNames, findPreviousLink?: string): Uint8Array | string {
+  const family = rule.from?.family ?? rule.to?.family;
+  if (family === undefined) return "it has no prefix";
+  if (rule.to !== undefined && rule.to.family !== family)
+    return "its prefixes have different address families";
+  const link = rule.inputLink === undefined ? findPreviousLink : names.nameOf(rule.inputLink);
+  if (rule.inputLink !== undefined && link === undefined) return `this host has no ${rule.inputLink} link`;
+
+  const payload = ruleHeader(
+    familyNumber(family),
+    rule.to?.length ?? 0,
+    rule.from?.length ?? 0,
+    FR_ACT_TO_TBL,
+  );
+  if (rule.to !== undefined) payload.attribute(FRA_DST, addressToBytes(rule.to.base));
+  if (rule.from !== undefined) payload.attribute(FRA_SRC, addressToBytes(rule.from.base));
+  if (link !== undefined) payload.attributeText(FRA_IIFNAME, link);
+  payload.attributeU32(FRA_PRIORITY, rule.priority);
+  payload.attributeU32(FRA_TABLE, rule.table);
+  return payload.attributeU8(FRA_PROTOCOL, ROUTE_PROTOCOL).finish();
+}
+
+function ruleHeader(family: number, toLength: number, fromLength: number, action: number): ByteWriter {
+  const writer = new ByteWriter().u8(family).u8(toLength).u8(fromLength).u8(0);
+  // The table is sent as an attribute, because the header field has only 8 bits.
+  return writer.u8(0).u8(0).u8(0).u8(action).u32(0);
+}
+
+function readPrefix(
+  bytes: Uint8Array | undefined,
+  length: number | undefined,
+  family: Family,
+): Prefix | undefined {
+  const base = readAddress(bytes, family);
+  if (base === undefined || length === undefined || length > familyBits(family)) return undefined;
+  return makePrefix(base, length);
+}
