@@ -1,4 +1,4 @@
-/** Errors of the lab. Every message says "cannot X: reason (value)"; `code` is stable. */
+/** The lab's errors. Messages have the form "cannot X: reason", and `code` is stable. */
 
 export type LabErrorCode =
   | "scenario"
@@ -10,7 +10,6 @@ export type LabErrorCode =
   | "missing"
   | "measurement";
 
-/** Base of all errors that the lab raises by itself. */
 export class LabError extends Error {
   readonly code: LabErrorCode;
 
@@ -21,14 +20,14 @@ export class LabError extends Error {
   }
 }
 
-/** A scenario that cannot be built: a name used twice, an address outside its LAN, and the like. */
+/** An invalid scenario, such as one with a duplicate name or an address outside its LAN. */
 export class ScenarioError extends LabError {
   constructor(message: string) {
     super("scenario", message);
   }
 }
 
-/** A command that ended with another status than 0. Keeps what it printed. */
+/** A command exited with a non-zero status. */
 export class CommandError extends LabError {
   readonly status: number;
   readonly output: string;
@@ -40,7 +39,7 @@ export class CommandError extends LabError {
   }
 }
 
-/** A measurement that ended early or stalled. It says nothing about the path, and must not pass. */
+/** A measurement stalled or ended early. Its result is meaningless and must not count as a success. */
 export class MeasurementError extends LabError {
   readonly reason: string;
 

@@ -1,13 +1,12 @@
 /**
- * lab: a mesh on one machine. Places, NATs, hosts, pods and faults, made of network namespaces, with real `kg` processes in them.
+ * The lab runs a mesh on one machine. It builds the sites, NAT routers, hosts and pods of a scenario from
+ * network namespaces, runs real `kg` processes and CNI plugins in them, and injects faults.
  *
- * Promises: a scenario is a short description, and the lab builds all of it in well under a second; hosts see their own network, processes,
- * names and files and nothing of each other or of the machine; pods are attached by the real CNI plugins. Nothing has a name on the machine
- * and nothing outlives the lab: not on an error, not on Ctrl-C, not when it is killed. The machine's own network is not touched.
+ * Each host has its own network, processes, host name and mounts. The machine's network is not changed.
+ * Namespaces are unnamed, so nothing outlives the lab, even after an error, Ctrl-C or SIGKILL.
  *
- * Needs root, bash, iproute2, nftables, util-linux, ping, openssl, wg (wireguard-tools) and the CNI plugins bridge, host-local and portmap; a
- * wireguard-go unless the kernel serves WireGuard; for streams of pings fping, for captures tcpdump; for some faults iptables, conntrack or
- * faketime. What is missing is named before anything is built, with its Debian package. `kubectl` is for people and tests only.
+ * The lab needs root and the programs listed in preflight.ts, which names the Debian package of any that is
+ * missing. The clock fault also needs faketime.
  */
 
 export type { Cluster } from "./control-plane/cluster.ts";
@@ -18,8 +17,7 @@ export { crossesBorder, pathsAmong, type Side, startSide } from "./demo/sides.ts
 export { LabError, ScenarioError } from "./errors.ts";
 export { applyFault, type FaultSpec, type Heal } from "./faults/index.ts";
 export type { LabHost } from "./hosts/host.ts";
-export { connectPeers } from "./hosts/peers/connect.ts";
-export { keepPeersConnected } from "./hosts/peers/keep-peers.ts";
+export { connectPeers, keepPeersConnected } from "./hosts/peers/connect.ts";
 export type { Pod } from "./hosts/pod.ts";
 export { Lab, type LabOptions } from "./lab.ts";
 export { wireguardOfThisMachine } from "./preflight.ts";

@@ -1,1 +1,1 @@
-export * from "./network/ipv6.ts"; // @moved
+export * from "./network/internet.ts"; // @moved

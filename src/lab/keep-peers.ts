@@ -1,1 +1,1 @@
-export * from "./hosts/peers/keep-peers.ts"; // @moved
+export * from "./hosts/peers/connect.ts"; // @moved

@@ -1,1 +1,1 @@
-export * from "./control-plane/mesh-of-clusters.ts"; // @moved
+export * from "./control-plane/objects.ts"; // @moved

@@ -1,1 +1,1 @@
-export * from "./control-plane/fake/serve-api.ts"; // @moved
+export * from "./control-plane/fake/index.ts"; // @moved

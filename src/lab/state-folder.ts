@@ -1,4 +1,4 @@
-/** The lab's folder: logs, kubeconfigs, hosts' disks. It goes with the lab, also when the lab is killed. */
+/** The lab's temporary folder for logs, kubeconfigs and host disks. It is removed even after SIGKILL. */
 import { type ChildProcess, spawn } from "node:child_process";
 import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -8,15 +8,14 @@ import { LabError } from "./errors.ts";
 const PREFIX = "kilomesh-lab.";
 
 /**
- * Waits for the end of the lab (its standard input ends then, whatever the reason), lets what still writes end, and removes the folder.
- * Half a second: a killed namespace is empty within some 10 ms.
+ * Removes the folder after the lab exits for any reason, which closes this script's standard input. The pause
+ * lets processes stop writing; those in a killed namespace are gone within about 10 ms.
  */
-const SWEEP = 'read -r _; sleep 0.5; rm -rf -- "$0"';
+const CLEANUP_SCRIPT = 'read -r _; sleep 0.5; rm -rf -- "$0"';
 
-/** Where files go. */
 export type Folder = Pick<StateFolder, "path" | "folder" | "write">;
 
-/** A folder below the system's temporary folder, readable for its owner only. */
+/** A folder in the system's temporary directory that only its owner can read. */
 export class StateFolder {
   readonly path: string;
   readonly #sweeper: ChildProcess;
@@ -27,37 +26,40 @@ export class StateFolder {
     this.#sweeper = sweeper;
   }
 
-  /** Makes a folder, and removes those of labs that are dead. */
+  /** Also removes folders left by labs that are no longer running. */
   static create(): StateFolder {
     removeStaleFolders();
     const path = join(tmpdir(), `${PREFIX}${process.pid}.${startTime(process.pid)}`);
-    let free = path;
-    for (let number = 2; !makeFolder(free); number += 1) free = `${path}.${number}`;
-    const sweeper = spawn("sh", ["-c", SWEEP, free], { stdio: ["pipe", "ignore", "ignore"], detached: true });
-    // Without it the next lab removes the folder.
+    let candidate = path;
+    for (let number = 2; !tryMakeFolder(candidate); number += 1) candidate = `${path}.${number}`;
+    const sweeper = spawn("sh", ["-c", CLEANUP_SCRIPT, candidate], {
+      stdio: ["pipe", "ignore", "ignore"],
+      detached: true,
+    });
+    // If the sweeper cannot start, the next lab removes the folder.
     sweeper.on("error", () => undefined);
     sweeper.unref();
-    return new StateFolder(free, sweeper);
+    return new StateFolder(candidate, sweeper);
   }
 
-  /** Path of a folder inside, made if need be. @throws LabError `process` when the lab has ended: nothing is made again then */
+  /** Creates a subfolder if needed and returns its path. @throws LabError `process` after `remove` */
   folder(...parts: readonly string[]): string {
-    this.#checkThere();
+    this.#assertNotRemoved();
     const path = join(this.path, ...parts);
     mkdirSync(path, { recursive: true, mode: 0o700 });
     return path;
   }
 
-  /** Writes a file inside and gives its path. An existing file keeps its inode, so that bind mounts of it see the new text. */
+  /** Writes a file and returns its path. An existing file keeps its inode, so bind mounts see the change. */
   write(name: string, text: string): string {
-    this.#checkThere();
+    this.#assertNotRemoved();
     const path = join(this.path, name);
     writeFileSync(path, text, { mode: 0o600 });
     return path;
   }
 
-  /** A folder inside, for one of several that write files of the same names. */
-  part(name: string): Folder {
+  /** A subfolder, for components that would otherwise write files of the same name. */
+  /*@rename part=subfolder*/ part(name: string): Folder {
     return {
       path: this.folder(name),
       folder: (...parts) => this.folder(name, ...parts),
@@ -65,19 +67,19 @@ export class StateFolder {
     };
   }
 
-  /** Removes the folder. Idempotent. */
+  /** Idempotent. */
   remove(): void {
     this.#removed = true;
     this.#sweeper.kill("SIGKILL");
     rmSync(this.path, { recursive: true, force: true });
   }
 
-  #checkThere(): void {
-    if (this.#removed) throw new LabError("process", `cannot write to ${this.path}: the lab has ended`);
+  #assertNotRemoved(): void {
+    if (this.#removed) throw new LabError("process", `cannot write to ${this.path}: the lab has stopped`);
   }
 }
 
-function makeFolder(path: string): boolean {
+function tryMakeFolder(path: string): boolean {
   try {
     mkdirSync(path, { mode: 0o700 });
     return true;
@@ -95,7 +97,7 @@ function removeStaleFolders(): void {
   }
 }
 
-/** Start time of a process in clock ticks, which tells it from a later one with the same number; empty when there is none. */
+/** A process's start time in clock ticks, which detects PID reuse. Empty if there is no such process. */
 function startTime(pid: number): string {
   try {
     const afterName = readFileSync(`/proc/${pid}/stat`, "utf8").split(") ").at(-1) ?? "";

@@ -1,12 +1,32 @@
-/** How long the lab waits on a machine that is slower than most. */
+/** Timeouts and polling. */
+import { setTimeout as sleep } from "node:timers/promises";
 
-/** The variable of the environment. */
-const VARIABLE = "KILOMESH_LAB_PATIENCE";
+/** Multiplies the lab's timeouts on a slow machine. An emulated one needs about 5. */
+const TIMEOUT_FACTOR = Math.max(1, Number(process.env.KILOMESH_LAB_PATIENCE) || 1);
 
-/** How many times as long as elsewhere things may take on this machine: KILOMESH_LAB_PATIENCE, e.g. 5 in an emulated one. @default 1 */
-const FACTOR = Math.max(1, Number(process.env[VARIABLE]) || 1);
+/** Scales a timeout by KILOMESH_LAB_PATIENCE. */
+export function /*@rename patient=scaledTimeout*/ patient(milliseconds: number): number {
+  return milliseconds * TIMEOUT_FACTOR;
+}
 
-/** The time that something may take on this machine which may take this long, in milliseconds, on others. What is waited for stays the same. */
-export function patient(milliseconds: number): number {
-  return milliseconds * FACTOR;
+export interface PollOptions {
+  /** Before scaling by KILOMESH_LAB_PATIENCE. */
+  readonly timeoutMs: number;
+  readonly intervalMs: number;
+  /** The process that should make the condition true. Polling stops when it exits. */
+  readonly process?: { readonly running: boolean };
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** Polls until the condition holds. Returns false on timeout, or if the process exits first. */
+export async function pollUntil(
+  condition: () => boolean | Promise<boolean>,
+  options: PollOptions,
+): Promise<boolean> {
+  const deadline = Date.now() + patient(options.timeoutMs);
+  while (!(await condition())) {
+    if (options.process?.running === false || Date.now() > deadline) return false;
+    await sleep(options.intervalMs, undefined, { signal: options.signal });
+  }
+  return true;
 }

@@ -1,1 +1,1 @@
-export * from "./hosts/peers/wireguard-keys.ts"; // @moved
+export * from "./hosts/peers/configuration.ts"; // @moved

@@ -1,34 +1,67 @@
-/** Requests of an administrator: to the API server, embedded or real, and to etcd's JSON gateway. Agents use their own client; this is not it. */
+/** A minimal HTTPS client for the lab's own requests to API servers and to etcd's JSON gateway. */
 import { request } from "node:https";
 import { connect, type NetConnectOpts } from "node:net";
 import { connect as connectTls } from "node:tls";
 import { LabError } from "../errors.ts";
+import { pollUntil } from "../wait.ts";
+import type { KeyPair } from "./certificates.ts";
 
-/** How a port of the control plane's host is reached from this process: an address, or a UNIX socket that leads there. */
-export type Reach = (port: number) => NetConnectOpts;
-
-/** Whom to ask, and as who. PEM texts. */
-export interface Endpoint {
+/** A server, and the client certificate to present to it. */
+export interface Endpoint extends KeyPair {
   readonly target: NetConnectOpts;
   readonly ca: string;
-  readonly cert: string;
-  readonly key: string;
 }
 
 export interface Reply {
   readonly status: number;
-  /** Decoded JSON, or the text as it is. */
+  /** Parsed JSON, or the raw text if it is not JSON. */
   readonly body: unknown;
 }
 
-/** Milliseconds for an answer. An API server that has just started and a machine under load need seconds. */
-const LIMIT = 10_000;
+export interface AdminClient {
+  /**
+   * Returns the response, whatever its status.
+   * @throws LabError `command` if the connection fails, or there is no response within 10 s
+   */
+  send(method: string, path: string, body?: unknown, contentType?: string): Promise<Reply>;
+  /** Returns the body of a 2xx response. @throws LabError `command` with the server's message otherwise */
+  expect(method: string, path: string, body?: unknown, contentType?: string): Promise<unknown>;
+}
 
-/** Every certificate of the lab is for this name, whatever the address. */
-const NAME = "localhost";
+/** A server that has just started on a loaded machine can take several seconds to respond. */
+const REQUEST_TIMEOUT_MS = 10_000;
 
-/** Sends one request and gives the answer whatever its status. @throws LabError `command` when there is no connection or no answer in 10 s */
-export function send(
+/** Every server certificate in the lab includes this name. */
+const SERVER_NAME = "localhost";
+
+export function adminClient(endpoint: Endpoint): AdminClient {
+  return {
+    send: (...args) => send(endpoint, ...args),
+    async expect(method, path, body, contentType) {
+      const reply = await send(endpoint, method, path, body, contentType);
+      if (reply.status >= 200 && reply.status < 300) return reply.body;
+      const message = (reply.body as { message?: string } | undefined)?.message ?? JSON.stringify(reply.body);
+      throw new LabError("command", `cannot ${method} ${path}: status ${reply.status} (${message})`);
+    },
+  };
+}
+
+/**
+ * Waits until a GET succeeds. A new API server takes about a second to create its built-in namespaces, or to
+ * serve a new CRD.
+ * @throws LabError `timeout` with the last status
+ */
+export async function waitUntilServed(api: AdminClient, path: string, signal?: AbortSignal): Promise<void> {
+  let status = 0;
+  const served = async () => {
+    ({ status } = await api.send("GET", path));
+    return status === 200;
+  };
+  if (await pollUntil(served, { timeoutMs: 30_000, intervalMs: 50, signal })) return;
+  throw new LabError("timeout", `cannot use the API server: ${path} still returns status ${status}`);
+}
+
+function send(
   endpoint: Endpoint,
   method: string,
   path: string,
@@ -43,20 +76,23 @@ export function send(
     const outgoing = request({
       method,
       path,
-      headers: { host: NAME, ...headers },
-      createConnection: () => connectTls({ socket: connect(target), ca, cert, key, servername: NAME }),
+      headers: { host: SERVER_NAME, ...headers },
+      createConnection: () => connectTls({ socket: connect(target), ca, cert, key, servername: SERVER_NAME }),
     });
     outgoing.on("response", (response) => {
-      const parts: Buffer[] = [];
-      response.on("data", (part: Buffer) => parts.push(part));
+      const chunks: Buffer[] = [];
+      response.on("data", (chunk: Buffer) => chunks.push(chunk));
       response.on("error", (cause) => outgoing.destroy(cause));
       response.on("end", () => {
-        resolve({ status: response.statusCode ?? 0, body: parse(Buffer.concat(parts).toString()) });
+        resolve({ status: response.statusCode ?? 0, body: parseBody(Buffer.concat(chunks).toString()) });
       });
     });
-    // Not its own time limit, which it leaves to whoever makes the connection: a server that is frozen would never be given up.
-    const late = setTimeout(() => outgoing.destroy(new Error(`no answer in ${LIMIT} ms`)), LIMIT);
-    outgoing.on("close", () => clearTimeout(late));
+    // The request's `timeout` option has no effect with a custom `createConnection`.
+    const timer = setTimeout(
+      () => outgoing.destroy(new Error(`no answer in ${REQUEST_TIMEOUT_MS} ms`)),
+      REQUEST_TIMEOUT_MS,
+    );
+    outgoing.on("close", () => clearTimeout(timer));
     outgoing.on("error", (cause) => {
       reject(new LabError("command", `cannot ${method} ${path}: ${cause.message}`, { cause }));
     });
@@ -64,21 +100,7 @@ export function send(
   });
 }
 
-/** As `send`, for requests that have to succeed. @throws LabError `command` with the server's message */
-export async function expectOf(
-  endpoint: Endpoint,
-  method: string,
-  path: string,
-  body?: unknown,
-  contentType?: string,
-): Promise<unknown> {
-  const reply = await send(endpoint, method, path, body, contentType);
-  if (reply.status >= 200 && reply.status < 300) return reply.body;
-  const said = (reply.body as { message?: string } | undefined)?.message ?? JSON.stringify(reply.body);
-  throw new LabError("command", `cannot ${method} ${path}: status ${reply.status} (${said})`);
-}
-
-function parse(text: string): unknown {
+function parseBody(text: string): unknown {
   try {
     return JSON.parse(text);
   } catch {

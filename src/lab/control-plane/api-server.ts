@@ -1,57 +1,64 @@
-/** The API server of a lab: the embedded one or a real one, the same to whoever runs the lab. */
-
+/** The interface that the embedded and the real API server share. */
 import { LabError } from "../errors.ts";
-import type { Reply } from "./admin-client.ts";
+import type { AdminClient } from "./admin-client.ts";
 import type { KeyPair } from "./certificates.ts";
-import type { AnotherServer } from "./real/index.ts";
 
-/** `embedded`: the lab's own, in memory; `real`: kube-apiserver on etcd. */
+/** `embedded` is the in-memory server in fake/. `real` is kube-apiserver with etcd. */
 export type ApiKind = "embedded" | "real";
 
-/** Requests of an administrator. */
-export interface ApiAdmin {
-  /** Sends one request, and gives the answer whatever its status. @throws LabError `command` when there is no connection, or no answer in 10 s */
-  send(method: string, path: string, body?: unknown, contentType?: string): Promise<Reply>;
-  /** As `send`, for requests that have to succeed. @throws LabError `command` with the server's message */
-  expect(method: string, path: string, body?: unknown, contentType?: string): Promise<unknown>;
-}
-
-export interface ApiServer extends ApiAdmin {
-  /** PEM. */
+export interface ApiServer extends AdminClient {
+  /** In PEM. */
   readonly ca: string;
   /** Client certificates by user name. */
   readonly clients: Readonly<Record<string, KeyPair>>;
-  /** UNIX socket that leads to it from the machine. */
+  /** A Unix socket through which the machine reaches the server. */
   readonly socketPath: string;
-  /** Resolves when the objects are gone for good: the process that holds them has ended. */
+  /** Resolves when the process that stores the objects exits. */
   readonly lost: Promise<number>;
-  /** Resolves when the process that answers has ended; a new promise after each `start`. */
+  /** Resolves when the process that serves requests exits. Each `start` creates a new promise. */
   readonly down: Promise<number>;
-  /** Ends the process that answers as a crash does. @throws LabError `missing` when its objects would go with it */
+  /** Simulates a crash. @throws LabError `missing` on the embedded server, which would lose its objects */
   kill(): Promise<void>;
-  /** Starts it again, with the objects it had. Resolves when it answers. Nothing when it runs. @throws LabError `missing` when they are gone */
+  /**
+   * Restarts the server with its objects, unless it is running, and waits until it is ready.
+   * @throws LabError `missing` if the embedded server has exited
+   */
   start(signal?: AbortSignal): Promise<void>;
-  /** It stops answering, connections stay open. Gives the function that heals it. */
+  /** Suspends the server, and leaves its connections open. Returns a function that resumes it. */
   freeze(): () => void;
-  /** Another API server on the same objects, which agents do not know: changes while theirs is away. @throws LabError `missing` where only a real one can do it */
-  startAnother(signal?: AbortSignal): Promise<AnotherServer>;
-  /** Old versions can no longer be watched from; clients notice after a restart. @throws LabError `missing` where only a real one can do it */
+  /**
+   * Starts a second server on the same storage, to change objects while the agents' server is down.
+   * @throws LabError `missing` on the embedded server
+   */
+  startAnother(signal?: AbortSignal): Promise<SecondaryServer>;
+  /**
+   * Compacts etcd. Watches from older versions fail once the API server has restarted.
+   * @throws LabError `missing` on the embedded server
+   */
   compact(): Promise<void>;
+}
+
+export interface SecondaryServer extends Pick<AdminClient, "expect"> {
+  /** Kills the server. Idempotent. */
+  close(): Promise<void>;
 }
 
 const KINDS: readonly string[] = ["embedded", "real"] satisfies readonly ApiKind[];
 
 /**
- * What the environment variable LAB_API asks for, so that whole suites can run against either. Default: embedded.
- * @throws LabError `scenario` for anything else
+ * Reads LAB_API, which lets whole test suites run against either server. The default is `embedded`.
+ * @throws LabError `scenario` for an unknown value
  */
-export function apiOfEnvironment(environment: Readonly<Record<string, string | undefined>>): ApiKind {
-  const asked = environment.LAB_API ?? "embedded";
-  if (!isApiKind(asked))
-    throw new LabError("scenario", `cannot use LAB_API=${asked}: it is ${KINDS.join(" or ")}`);
-  return asked;
+export function /*@rename apiOfEnvironment=apiKindFromEnvironment*/ apiOfEnvironment(
+  environment: Readonly<Record<string, string | undefined>>,
+): ApiKind {
+  const kind = environment.LAB_API ?? "embedded";
+  if (!isApiKind(kind))
+    throw new LabError("scenario", `cannot use LAB_API=${kind}: expected ${KINDS.join(" or ")}`);
+  return kind;
 }
 
 export function isApiKind(text: string): text is ApiKind {
   return KINDS.includes(text);
 }
+export type { AdminClient as ApiAdmin };

@@ -1,4 +1,4 @@
-/** One cluster of a lab: the hosts that have their roles in it, its control plane, and the flags of its agents. */
+/** One Kubernetes cluster of a lab. */
 
 import { LabError } from "../errors.ts";
 import type { LabHost } from "../hosts/host.ts";
@@ -6,11 +6,11 @@ import type { HostRole } from "../scenario/scenario.ts";
 import type { ControlPlane } from "./control-plane.ts";
 
 export class Cluster {
-  /** Undefined where the scenario has only one. */
+  /** Undefined if the scenario declares no clusters. */
   readonly name: string | undefined;
-  /** Those with a role, in the order of the scenario. */
+  /** The hosts that have a role in this cluster, in scenario order. */
   readonly hosts: readonly LabHost[];
-  /** Flags of its agents, as the scenario has them. */
+  /** The agent flags that the scenario sets for this cluster. */
   readonly kgFlags: readonly string[];
   #controlPlane: ControlPlane | undefined;
 
@@ -20,22 +20,20 @@ export class Cluster {
     this.kgFlags = kgFlags;
   }
 
-  /** Hosts that are Kubernetes nodes. */
   get nodes(): LabHost[] {
     return this.#withRole("node");
   }
 
-  /** Hosts that are external peers. */
+  /** The external peers. */
   get peers(): LabHost[] {
     return this.#withRole("peer");
   }
 
-  /** The host of the API server. */
   get controlPlaneHost(): LabHost | undefined {
     return this.#withRole("control-plane")[0];
   }
 
-  /** @throws LabError `missing` in a cluster without one */
+  /** @throws LabError `missing` if the cluster has none */
   get controlPlane(): ControlPlane {
     if (this.#controlPlane === undefined) {
       const where = this.name === undefined ? "the scenario" : `cluster ${this.name}`;
@@ -44,17 +42,16 @@ export class Cluster {
     return this.#controlPlane;
   }
 
-  /** The lab has started it. */
-  serveBy(controlPlane: ControlPlane): void {
+  setControlPlane(controlPlane: ControlPlane): void {
     this.#controlPlane = controlPlane;
   }
 
-  /** Starts `kg` on all nodes at once. @param flags further ones, after those of the scenario */
+  /** Starts `kg` on all nodes concurrently. @param flags appended to those of the scenario */
   async startKg(flags: readonly string[] = []): Promise<void> {
     await Promise.all(this.nodes.map((node) => node.startKg({ flags: [...this.kgFlags, ...flags] })));
   }
 
-  /** Ends the way in from the machine. Idempotent. */
+  /** Closes the relay from the machine to the API server. Idempotent. */
   async close(): Promise<void> {
     await this.#controlPlane?.close();
   }

@@ -1,37 +1,37 @@
-/** The control plane of a lab: an API server on its own host, credentials for people and nodes, and the cluster's first objects. */
+/** A cluster's control plane: the API server, the kubeconfigs, and the initial objects. */
 import { writeFileSync } from "node:fs";
 import { isIPv6 } from "node:net";
 import { join } from "node:path";
 import { LabError } from "../errors.ts";
 import { KUBECONFIG, type LabHost } from "../hosts/host.ts";
-import { generateKeyPair } from "../hosts/peers/wireguard-keys.ts";
+import { generateKeyPair } from "../hosts/peers/configuration.ts";
 import { DISK_FOLDERS } from "../network/namespace.ts";
 import { type Relay, startRelay } from "../network/relay/relay.ts";
 import type { Underlay } from "../network/underlay.ts";
 import type { Folder } from "../state-folder.ts";
-import type { ApiAdmin, ApiKind, ApiServer } from "./api-server.ts";
-import { type ClientSubject, type KeyPair, makeCertificates } from "./certificates.ts";
+import type { AdminClient } from "./admin-client.ts";
+import type { ApiKind, ApiServer } from "./api-server.ts";
+import { type ClientSubject, clientKeyPair, type KeyPair, makeCertificates } from "./certificates.ts";
 import { startEmbedded } from "./fake/launch.ts";
-import { AGENTS } from "./kg-permissions.ts";
 import { type ApiObject, leaseObject, nodeObject, peerObject } from "./objects.ts";
-import type { Permission } from "./rbac.ts";
+import { AGENT_GROUP, type RbacObject } from "./rbac.ts";
 import { startReal } from "./real/launch.ts";
 
 export interface ControlPlaneOptions {
   readonly kind: ApiKind;
   readonly host: LabHost;
-  /** Those of its cluster. */
+  /** All hosts of the cluster. */
   readonly hosts: readonly LabHost[];
   readonly underlay: Underlay;
   readonly state: Folder;
   readonly program: string;
-  /** Who gets a certificate beside administrator and agents. @default nobody */
-  readonly guests?: readonly ClientSubject[] | undefined;
-  /** Ends the start. */
+  /** Users that need a client certificate, besides the administrator and the agents. */
+  readonly extraUsers?: readonly ClientSubject[] | undefined;
+  /** Cancels the start. */
   readonly signal?: AbortSignal | undefined;
 }
 
-interface Parts {
+interface ControlPlaneFields {
   readonly kind: ApiKind;
   readonly api: ApiServer;
   readonly url: string;
@@ -47,28 +47,27 @@ const PEERS = "/apis/kilo.squat.ai/v1alpha1/peers";
 const ADMIN = "admin";
 
 export class ControlPlane {
-  /** The usual port of an API server. */
   static readonly PORT = 6443;
 
   readonly api: ApiServer;
-  /** How hosts of the lab reach it. */
+  /** The server's URL inside the lab. */
   readonly url: string;
-  /** Kubeconfig with which people on the machine administer the lab's cluster. */
+  /** Path of an administrator's kubeconfig, for use on the machine. */
   readonly kubeconfig: string;
   readonly #kind: ApiKind;
   readonly #relay: Relay;
   readonly #peerKeys: ReadonlyMap<string, string>;
 
-  private constructor(parts: Parts) {
-    this.api = parts.api;
-    this.url = parts.url;
-    this.kubeconfig = parts.kubeconfig;
-    this.#kind = parts.kind;
-    this.#relay = parts.relay;
-    this.#peerKeys = parts.peerKeys;
+  private constructor(fields: ControlPlaneFields) {
+    this.api = fields.api;
+    this.url = fields.url;
+    this.kubeconfig = fields.kubeconfig;
+    this.#kind = fields.kind;
+    this.#relay = fields.relay;
+    this.#peerKeys = fields.peerKeys;
   }
 
-  /** Starts the server, and makes the Node and Peer objects of all hosts. */
+  /** Starts the API server, and creates the Node and Peer objects of all hosts. */
   static async start(options: ControlPlaneOptions): Promise<ControlPlane> {
     const { host, hosts, state, signal } = options;
     const address = host.placed.publicAddress ?? host.placed.publicAddress6;
@@ -78,31 +77,31 @@ export class ControlPlane {
     const api = await startServer(options, address, nodes.map(userOf));
     const peerKeys = await createObjects(api, hosts);
     signal?.throwIfAborted();
-    // Last of what can fail: a relay that nobody closes would keep the lab's process.
+    // Start the relay after the steps that can fail. If it leaked, it would keep the lab's process alive.
     const relay = await startRelay({ host: "127.0.0.1", port: 0 }, { path: api.socketPath });
     const kubeconfig = state.write(
       "kubeconfig",
-      kubeconfigText(`https://127.0.0.1:${relay.port}`, api.ca, clientKey(api, ADMIN)),
+      kubeconfigText(`https://127.0.0.1:${relay.port}`, api.ca, clientKeyPair(api, ADMIN)),
     );
     const url = `https://${isIPv6(address) ? `[${address}]` : address}:${ControlPlane.PORT}`;
     for (const node of nodes) {
-      const text = kubeconfigText(url, api.ca, clientKey(api, userOf(node)));
+      const text = kubeconfigText(url, api.ca, clientKeyPair(api, userOf(node)));
       writeFileSync(diskPath(options.underlay, node.name, KUBECONFIG), text, { mode: 0o600 });
     }
     return new ControlPlane({ kind: options.kind, api, url, kubeconfig, relay, peerKeys });
   }
 
-  /** Private key of an external peer of the scenario, in base64. */
+  /** The WireGuard private key of an external peer, in base64. */
   peerKey(name: string): string {
     const key = this.#peerKeys.get(name);
     if (key === undefined)
-      throw new LabError("missing", `cannot find the key of peer ${name}: none in the scenario`);
+      throw new LabError("missing", `cannot find the key of ${name}: it is not a peer in the scenario`);
     return key;
   }
 
-  /** Kubeconfig of somebody who has a certificate, for use on hosts of the lab. @throws LabError `missing` */
+  /** A kubeconfig for use inside the lab. @throws LabError `missing` if the user has no certificate */
   kubeconfigOf(user: string): string {
-    return kubeconfigText(this.url, this.api.ca, clientKey(this.api, user));
+    return kubeconfigText(this.url, this.api.ca, clientKeyPair(this.api, user));
   }
 
   /** All Nodes and Peers as one `kind: List`, as `kubectl get nodes,peers -o json` prints them. */
@@ -114,25 +113,25 @@ export class ControlPlane {
     return { kind: "List", apiVersion: "v1", items: lists.flat() };
   }
 
-  /** Merges a patch into a Node, e.g. annotations; null removes. */
+  /** Applies a JSON merge patch to a Node. */
   async patchNode(name: string, patch: unknown): Promise<void> {
     await this.api.expect("PATCH", `${NODES}/${name}`, patch, "application/merge-patch+json");
   }
 
-  /** Gives permissions. The embedded API server has none: who has a certificate may do everything. */
-  async grant(permissions: readonly Permission[]): Promise<void> {
+  /** Creates RBAC objects. The embedded server has no RBAC, and allows any authenticated request. */
+  async grant(objects: readonly RbacObject[]): Promise<void> {
     if (this.#kind === "embedded") return;
-    for (const { path, object } of permissions) await this.api.expect("POST", path, object);
+    for (const { path, object } of objects) await this.api.expect("POST", path, object);
   }
 
-  /** Renews the leases of nodes, as their kubelets would every 10 s; a lab by itself does not. */
+  /** Renews node Leases, which a kubelet would do every 10 s. The lab does not do so automatically. */
   async renewLeases(nodes: readonly string[]): Promise<void> {
     const patch = { spec: { renewTime: microTime() } };
     for (const node of nodes)
       await this.api.expect("PATCH", `${LEASES}/${node}`, patch, "application/merge-patch+json");
   }
 
-  /** Ends the way in from the machine; the server itself ends with its host. Idempotent. */
+  /** Closes the relay from the machine. The server itself exits with its host. Idempotent. */
   close(): Promise<void> {
     return this.#relay.close();
   }
@@ -151,8 +150,8 @@ async function startServer(
   const { kind, host, state, program, signal } = options;
   const clients = [
     { name: ADMIN, groups: ["system:masters"] },
-    ...agents.map((name) => ({ name, groups: [AGENTS] })),
-    ...(options.guests ?? []),
+    ...agents.map((name) => ({ name, groups: [AGENT_GROUP] })),
+    ...(options.extraUsers ?? []),
   ];
   const port = ControlPlane.PORT;
   if (kind === "real") return startReal({ host, address, port, clients, state, program, signal });
@@ -161,46 +160,42 @@ async function startServer(
   return startEmbedded({ host, address, port, certificates, admin: ADMIN, state, program, signal });
 }
 
-async function createObjects(api: ApiAdmin, hosts: readonly LabHost[]): Promise<ReadonlyMap<string, string>> {
+async function createObjects(
+  api: AdminClient,
+  hosts: readonly LabHost[],
+): Promise<ReadonlyMap<string, string>> {
   const peerKeys = new Map<string, string>();
-  for (const { placed } of hosts) {
-    const role = placed.spec.role;
+  for (const { placed: resolved } of hosts) {
+    const role = resolved.spec.role;
     if (role?.kind === "node") {
-      await api.expect("POST", NODES, nodeObject(placed, role, new Date().toISOString()));
-      await api.expect("POST", LEASES, leaseObject(placed.name, microTime()));
+      await api.expect("POST", NODES, nodeObject(resolved, role, new Date().toISOString()));
+      await api.expect("POST", LEASES, leaseObject(resolved.name, microTime()));
     }
     if (role?.kind === "peer") {
       const pair = generateKeyPair();
-      peerKeys.set(placed.name, pair.privateKey);
-      await api.expect("POST", PEERS, peerObject(placed.name, role, pair.publicKey));
+      peerKeys.set(resolved.name, pair.privateKey);
+      await api.expect("POST", PEERS, peerObject(resolved.name, role, pair.publicKey));
     }
   }
   return peerKeys;
 }
 
-/** Now, as leases have it: RFC 3339 with six decimals (Kubernetes, MicroTime). */
+/** The current time as a Kubernetes MicroTime, which is RFC 3339 with six decimals. */
 function microTime(): string {
   return new Date().toISOString().replace("Z", "000Z");
 }
 
-/** An agent's user name: one for each node, so that the API server's log tells who asked. */
+/** Each agent has its own user, so that audit logs and request counts identify the node. */
 function userOf(node: LabHost): string {
   return `kg:${node.name}`;
 }
 
-function clientKey({ clients }: ApiServer, name: string): KeyPair {
-  const pair = clients[name];
-  if (pair === undefined)
-    throw new LabError("missing", `cannot write a kubeconfig: no certificate of ${name}`);
-  return pair;
-}
-
-/** Where a host's file lies on the machine. */
+/** The path on the machine of a file on a host's disk. */
 function diskPath(underlay: Underlay, host: string, path: string): string {
   const slash = path.lastIndexOf("/");
   const folder = DISK_FOLDERS[path.slice(0, slash)];
   if (folder === undefined)
-    throw new LabError("missing", `cannot write ${path} of ${host}: it is on no disk`);
+    throw new LabError("missing", `cannot write ${path} of ${host}: it is not on the host's disk`);
   return join(underlay.diskFolder(host, folder), path.slice(slash + 1));
 }
 

@@ -1,43 +1,43 @@
 /**
- * Joins clusters of a lab as a person does it: `kg clustermesh` beside the API server of one of them, the hub; credentials of the others in Secrets,
- * and one ClusterMesh. From the hub the controller reaches the other API servers across the internet.
+ * Joins the clusters of a lab with one ClusterMesh and a kubeconfig Secret for each remote member. `kg
+ * clustermesh` runs on the hub's control plane host, and reaches the other API servers over the internet.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { LabError } from "../errors.ts";
 import type { Daemon } from "../hosts/daemon.ts";
 import type { Lab } from "../lab.ts";
+import { waitUntilServed } from "./admin-client.ts";
 import type { Cluster } from "./cluster.ts";
-import { HUB_USER, hubPermissions, MEMBER_PERMISSIONS } from "./hub-permissions.ts";
-import { type ClusterRanges, credentialSecret, HUB_NAMESPACE, meshObject } from "./mesh-of-clusters.ts";
-import { untilServed } from "./until-served.ts";
+import { type ClusterRanges, credentialSecret, HUB_NAMESPACE, meshObject } from "./objects.ts";
+import { HUB_USER, hubRbac, memberRbac } from "./rbac.ts";
 
 const MESHES = `/apis/kilo.squat.ai/v1alpha1/namespaces/${HUB_NAMESPACE}/clustermeshes`;
 
-/** As `kubectl apply --server-side` does it, so that people can go on with that. */
-const AS_KUBECTL = "fieldManager=kubectl&force=true";
+/** Uses kubectl's field manager, so that users can continue with `kubectl apply --server-side`. */
+const APPLY_QUERY = "fieldManager=kubectl&force=true";
 const APPLY = "application/apply-patch+yaml";
 
 export interface JoinOptions {
-  /** Name of the cluster in which the controller runs. */
+  /** The name of the cluster that runs the controller. */
   readonly hub: string;
-  /** With the hub. */
+  /** Includes the hub. */
   readonly members: readonly ClusterRanges[];
   readonly signal?: AbortSignal | undefined;
 }
 
 export interface JoinedClusters {
   readonly hub: Cluster;
-  /** The controller that runs, or ran last. */
+  /** The most recent controller process, which may have exited. */
   readonly controller: Daemon;
   /** The ClusterMesh with these members, as JSON. */
   manifest(members: readonly ClusterRanges[]): string;
-  /** Writes the object anew, with these members. What that changes takes a moment more. */
+  /** Updates the ClusterMesh, without waiting for the controller to apply the change. */
   setMembers(members: readonly ClusterRanges[]): Promise<void>;
-  /** Starts the controller again whenever it has ended, until the signal. */
-  keep(print: (text: string) => void, signal: AbortSignal): Promise<void>;
+  /** Restarts the controller whenever it exits, until the signal aborts. */
+  /*@rename keep=supervise*/ keep(print: (text: string) => void, signal: AbortSignal): Promise<void>;
 }
 
-/** Starts the controller and writes the objects. Until clusters reach each other takes a moment more. */
+/** Starts the controller and creates the objects, without waiting for the clusters to connect. */
 export async function joinClusters(lab: Lab, options: JoinOptions): Promise<JoinedClusters> {
   const { members, signal } = options;
   const hub = lab.cluster(options.hub);
@@ -45,19 +45,19 @@ export async function joinClusters(lab: Lab, options: JoinOptions): Promise<Join
   const namespace = { apiVersion: "v1", kind: "Namespace", metadata: { name: HUB_NAMESPACE } };
   await api.expect("POST", "/api/v1/namespaces", namespace);
   const others = members.map(({ name }) => name).filter((name) => name !== options.hub);
-  await hub.controlPlane.grant(hubPermissions(others));
+  await hub.controlPlane.grant(hubRbac(others));
   for (const name of others) {
     const { controlPlane } = lab.cluster(name);
-    await controlPlane.grant(MEMBER_PERMISSIONS);
+    await controlPlane.grant(memberRbac());
     const secret = credentialSecret(name, controlPlane.kubeconfigOf(HUB_USER.name));
     await api.expect("POST", `/api/v1/namespaces/${HUB_NAMESPACE}/secrets`, secret);
   }
   let controller = await startController(lab, hub);
-  // It brings the definition of ClusterMeshes.
-  await withLastWords(controller, untilServed(api, MESHES, signal));
-  const write = async (wanted: readonly ClusterRanges[]): Promise<void> => {
-    const mesh = meshObject(wanted, options.hub);
-    await api.expect("PATCH", `${MESHES}/${mesh.metadata.name}?${AS_KUBECTL}`, mesh, APPLY);
+  // The controller installs the ClusterMesh CRD.
+  await whileControllerRuns(controller, waitUntilServed(api, MESHES, signal));
+  const write = async (desired: readonly ClusterRanges[]): Promise<void> => {
+    const mesh = meshObject(desired, options.hub);
+    await api.expect("PATCH", `${MESHES}/${mesh.metadata.name}?${APPLY_QUERY}`, mesh, APPLY);
   };
   await write(members);
   return {
@@ -65,21 +65,21 @@ export async function joinClusters(lab: Lab, options: JoinOptions): Promise<Join
     get controller() {
       return controller;
     },
-    manifest: (wanted) => JSON.stringify(meshObject(wanted, options.hub), undefined, 2),
+    manifest: (desired) => JSON.stringify(meshObject(desired, options.hub), undefined, 2),
     setMembers: write,
     keep: async (print, ended) => {
-      while (await endedBefore(controller, ended)) {
-        print("kg clustermesh has ended; starting it again: what it made stands meanwhile");
+      while (await waitForRestart(controller, ended)) {
+        print("kg clustermesh exited; restarting it (existing Peers are unaffected)");
         controller = await startController(lab, hub);
       }
     },
   };
 }
 
-/** Fails with what the controller said, and at once when it ends. */
-async function withLastWords(controller: Daemon, work: Promise<void>): Promise<void> {
+/** Fails as soon as the controller exits, and appends the end of its log to errors. */
+async function whileControllerRuns(controller: Daemon, work: Promise<void>): Promise<void> {
   const ended = controller.ended.then((status) => {
-    throw new LabError("process", `cannot join clusters: kg clustermesh has ended with status ${status}`);
+    throw new LabError("process", `cannot join clusters: kg clustermesh exited with status ${status}`);
   });
   try {
     await Promise.race([work, ended]);
@@ -89,20 +89,20 @@ async function withLastWords(controller: Daemon, work: Promise<void>): Promise<v
   }
 }
 
-/** Milliseconds until it is started again, as a kubelet would after its first back-off. */
-const RESTART_DELAY = 1000;
+/** Imitates a kubelet's restart backoff. */
+const RESTART_DELAY_MS = 1000;
 
-/** Resolves to whether it has ended, a while ago, before the signal came. */
-async function endedBefore(controller: Daemon, signal: AbortSignal): Promise<boolean> {
-  const over = new Promise<void>((resolve) =>
+/** Waits for the controller to exit, then for the restart delay. Returns false if the signal aborts. */
+async function waitForRestart(controller: Daemon, signal: AbortSignal): Promise<boolean> {
+  const aborted = new Promise<void>((resolve) =>
     signal.addEventListener("abort", () => resolve(), { once: true }),
   );
-  if (!signal.aborted) await Promise.race([over, controller.ended]);
-  await sleep(RESTART_DELAY, undefined, { signal }).catch(() => undefined);
+  if (!signal.aborted) await Promise.race([aborted, controller.ended]);
+  await sleep(RESTART_DELAY_MS, undefined, { signal }).catch(() => undefined);
   return !signal.aborted;
 }
 
-/** With a certificate for a user; in a cluster its Pod has a service account. */
+/** The controller uses a client certificate here, instead of a service account. */
 async function startController(lab: Lab, hub: Cluster): Promise<Daemon> {
   const host = hub.controlPlaneHost;
   if (host === undefined)

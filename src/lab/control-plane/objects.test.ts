@@ -8,15 +8,15 @@ const ROLE = { kind: "node", podCIDR: "10.244.1.0/24" } as const;
 
 function addressesOf(host: Partial<HostSpec>, nat?: { address: string }): string[] {
   const hosts = [{ name: "a", role: ROLE, ...host }];
-  const [placed] = placeHosts({ name: "x", places: [{ name: "p", lan: "10.1.0.0/24", nat, hosts }] });
-  assert.ok(placed !== undefined);
-  const { addresses } = nodeObject(placed, ROLE, "now").status as {
+  const [resolved] = placeHosts({ name: "x", places: [{ name: "p", lan: "10.1.0.0/24", nat, hosts }] });
+  assert.ok(resolved !== undefined);
+  const { addresses } = nodeObject(resolved, ROLE, "now").status as {
     addresses: { type: string; address: string }[];
   };
   return addresses.filter(({ type }) => type !== "Hostname").map(({ type, address }) => `${type} ${address}`);
 }
 
-test("a node has its public addresses of both families as external ones", () => {
+test("a node's public IPv4 and IPv6 addresses are ExternalIPs", () => {
   assert.deepEqual(addressesOf({ public: "203.0.113.11", public6: "2001:db8::11" }), [
     "InternalIP 10.1.0.11",
     "ExternalIP 203.0.113.11",
@@ -24,7 +24,7 @@ test("a node has its public addresses of both families as external ones", () => 
   ]);
 });
 
-test("an IPv6 address behind a router is an internal one: nobody calls the node there", () => {
+test("an IPv6 address behind a router is an InternalIP", () => {
   assert.deepEqual(addressesOf({ public6: "2001:db8::11" }, { address: "198.51.100.7" }), [
     "InternalIP 10.1.0.11",
     "InternalIP 2001:db8::11",

@@ -1,8 +1,7 @@
-/** The Node and Peer objects of a scenario, as kubelets, the controller manager and an administrator would make them. Pure. */
+/** Builds the Kubernetes objects of a scenario: Nodes, Leases, Peers, and those that join clusters. */
 import { type PlacedHost, reachesBy } from "../scenario/addressing.ts";
 import type { NodeRole, PeerRole } from "../scenario/scenario.ts";
 
-/** An object as it is sent to an API server. */
 export interface ApiObject {
   readonly apiVersion: string;
   readonly kind: string;
@@ -10,12 +9,12 @@ export interface ApiObject {
   readonly [field: string]: unknown;
 }
 
-/** What `kubectl get nodes -o wide` shows; there is no kubelet, so nothing is claimed of one. */
+/** Placeholders for `kubectl get nodes -o wide`, because the lab has no kubelet. */
 const NODE_INFO = {
   architecture: "",
   bootID: "",
   containerRuntimeVersion: "none",
-  kernelVersion: "the machine's",
+  kernelVersion: "shared with the host",
   kubeProxyVersion: "",
   kubeletVersion: "lab",
   machineID: "",
@@ -25,9 +24,9 @@ const NODE_INFO = {
 };
 
 /**
- * A Node: host name and region labels, pod CIDR, and its addresses. The internal one is the private address, or the public one where there is
- * no other. An IPv6 address behind a router is internal too, as a kubelet with `--node-ip` of both families has it: nobody calls the node there.
- * @param now RFC 3339, when the kubelet would have looked
+ * The InternalIP is the LAN address, or the public address if there is none. An IPv6 address behind a router
+ * accepts no inbound connections, so it is an InternalIP too, as with a dual-stack `--node-ip`.
+ * @param now the time of the conditions, in RFC 3339
  */
 export function nodeObject(host: PlacedHost, role: NodeRole, now: string): ApiObject {
   const { publicAddress, publicAddress6 } = host;
@@ -65,7 +64,7 @@ export function nodeObject(host: PlacedHost, role: NodeRole, now: string): ApiOb
   };
 }
 
-/** The conditions of a node that is well, with a kubelet's words for the reasons. */
+/** The conditions of a healthy node, with the kubelet's reasons. */
 const CONDITIONS = [
   { type: "MemoryPressure", status: "False", reason: "KubeletHasSufficientMemory" },
   { type: "DiskPressure", status: "False", reason: "KubeletHasNoDiskPressure" },
@@ -73,14 +72,10 @@ const CONDITIONS = [
   { type: "Ready", status: "True", reason: "KubeletReady" },
 ].map((condition) => ({ ...condition, message: "the lab has no kubelet; its host is up" }));
 
-/** Seconds after which Kubernetes holds a node for dead that does not renew: a kubelet's default. */
+/** The kubelet's default. */
 const LEASE_SECONDS = 40;
 
-/**
- * The lease with which a kubelet shows that its node is alive; `kubectl describe node` asks for it. It belongs into the namespace
- * `kube-node-lease`.
- * @param now RFC 3339 with microseconds
- */
+/** A node's heartbeat Lease, which `kubectl describe node` reads. @param now RFC 3339 with microseconds */
 export function leaseObject(node: string, now: string): ApiObject {
   return {
     apiVersion: "coordination.k8s.io/v1",
@@ -90,7 +85,7 @@ export function leaseObject(node: string, now: string): ApiObject {
   };
 }
 
-/** A Peer without endpoint: it calls the mesh, never the other way round. */
+/** The Peer has no endpoint, so it always initiates the handshake. */
 export function peerObject(name: string, role: PeerRole, publicKey: string): ApiObject {
   return {
     apiVersion: "kilo.squat.ai/v1alpha1",
@@ -104,4 +99,49 @@ function region(host: PlacedHost): Record<string, string> {
   const location = host.place === undefined ? undefined : (host.place.location ?? host.place.name);
   if (location === undefined || host.place?.location === null) return {};
   return { "topology.kubernetes.io/region": location };
+}
+
+/** A member cluster's CIDRs, which must not overlap those of other members. */
+export interface ClusterRanges {
+  readonly name: string;
+  readonly pods: string;
+  readonly services: string;
+  /** The WireGuard subnet, which its agents get as `--subnet`. */
+  readonly tunnels: string;
+  /** The persistent keepalive in seconds, for nodes behind NAT. @default 0 (disabled) */
+  readonly keepalive?: number | undefined;
+}
+
+/** The namespace of the ClusterMesh, its Secrets and the controller's Lease. */
+export const HUB_NAMESPACE = "clustermesh";
+
+const MESH_NAME = "all";
+
+const KUBECONFIG_KEY = "kubeconfig";
+
+/** Builds the ClusterMesh. @param hub the name of the cluster that runs the controller */
+export function meshObject(members: readonly ClusterRanges[], hub: string): ApiObject {
+  const clusters = members.map(({ name, pods, services, tunnels, keepalive = 0 }) => ({
+    name,
+    ...(name === hub ? { local: true } : { kubeconfigSecretRef: { name, key: KUBECONFIG_KEY } }),
+    allowedNetworks: [pods, services, tunnels],
+    wireguardCIDR: tunnels,
+    ...(keepalive > 0 && { persistentKeepalive: keepalive }),
+  }));
+  return {
+    apiVersion: "kilo.squat.ai/v1alpha1",
+    kind: "ClusterMesh",
+    metadata: { name: MESH_NAME, namespace: HUB_NAMESPACE },
+    spec: { clusters },
+  };
+}
+
+/** The Secret with which the controller connects to a member cluster. */
+export function credentialSecret(cluster: string, kubeconfig: string): ApiObject {
+  return {
+    apiVersion: "v1",
+    kind: "Secret",
+    metadata: { name: cluster, namespace: HUB_NAMESPACE },
+    stringData: { [KUBECONFIG_KEY]: kubeconfig },
+  };
 }

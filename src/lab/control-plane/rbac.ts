@@ -1,36 +1,60 @@
-/** Roles and bindings of a group, as objects with the paths to create them at. Pure. */
+/** The RBAC objects for a lab with real API servers. They grant the same rules as the Helm charts. */
+import {
+  type Access,
+  AGENT_ACCESS,
+  CONTROLLER_ACCESS,
+  CONTROLLER_NAMESPACE,
+  MEMBER_ACCESS,
+} from "../../api/index.ts";
+import { HUB_NAMESPACE } from "./objects.ts";
 
-export interface Permission {
+/** A role or binding, and the API path at which to create it. */
+export interface RbacObject {
   readonly path: string;
   readonly object: object;
 }
 
-const RBAC = "/apis/rbac.authorization.k8s.io/v1";
+export const AGENT_GROUP = "kilomesh:agents";
+const CONTROLLER_GROUP = "kilomesh:clustermesh";
 
-/** @param name of role and binding */
-export function allowEverywhere(group: string, name: string, rules: readonly object[]): Permission[] {
-  return [
-    { path: `${RBAC}/clusterroles`, object: { metadata: { name }, rules } },
-    { path: `${RBAC}/clusterrolebindings`, object: binding("ClusterRole", name, group) },
-  ];
+/** The user of the ClusterMesh controller in every cluster. */
+export const HUB_USER = { name: "clustermesh", groups: [CONTROLLER_GROUP] };
+
+export function agentRbac(): RbacObject[] {
+  return AGENT_ACCESS.flatMap((access) => roleAndBinding(AGENT_GROUP, access));
 }
 
-/** @param name of role and binding */
-export function allowIn(
-  namespace: string,
-  group: string,
-  name: string,
-  rules: readonly object[],
-): Permission[] {
-  const base = `${RBAC}/namespaces/${namespace}`;
-  return [
-    { path: `${base}/roles`, object: { metadata: { name }, rules } },
-    { path: `${base}/rolebindings`, object: binding("Role", name, group) },
-  ];
+/** The controller's permissions in member clusters other than the hub. */
+export function memberRbac(): RbacObject[] {
+  return MEMBER_ACCESS.flatMap(controllerRbac);
 }
 
-function binding(kind: "ClusterRole" | "Role", name: string, group: string): object {
+/**
+ * The controller's permissions in the hub.
+ * @param secrets the names of the kubeconfig Secrets, like the chart's `kubeconfigSecrets` value
+ */
+export function hubRbac(secrets: readonly string[]): RbacObject[] {
+  const readSecrets: Access = {
+    name: "clustermesh-secrets",
+    namespace: HUB_NAMESPACE,
+    rules: [{ apiGroups: [""], resources: ["secrets"], resourceNames: secrets, verbs: ["list", "watch"] }],
+  };
+  return [...CONTROLLER_ACCESS, readSecrets].flatMap(controllerRbac);
+}
+
+function controllerRbac(access: Access): RbacObject[] {
+  const inOwnNamespace = access.namespace === CONTROLLER_NAMESPACE;
+  return roleAndBinding(CONTROLLER_GROUP, inOwnNamespace ? { ...access, namespace: HUB_NAMESPACE } : access);
+}
+
+function roleAndBinding(group: string, { name, namespace, rules }: Access): RbacObject[] {
   const apiGroup = "rbac.authorization.k8s.io";
+  const kind = namespace === undefined ? "ClusterRole" : "Role";
+  const scope = namespace === undefined ? "" : `/namespaces/${namespace}`;
+  const path = `/apis/${apiGroup}/v1${scope}/${kind.toLowerCase()}`;
   const subjects = [{ apiGroup, kind: "Group", name: group }];
-  return { metadata: { name }, roleRef: { apiGroup, kind, name }, subjects };
+  return [
+    { path: `${path}s`, object: { metadata: { name }, rules } },
+    { path: `${path}bindings`, object: { metadata: { name }, roleRef: { apiGroup, kind, name }, subjects } },
+  ];
 }

@@ -1,1 +1,1 @@
-export * from "../network/dns/zone.ts"; // @moved
+export * from "../network/dns/responder.ts"; // @moved

@@ -1,26 +1,19 @@
-/** Runs the real CNI plugins of a host as a container runtime does (CNI specification 0.4.0/1.0.0): every plugin of the chain, results handed on. */
+/** Runs a host's CNI plugin chain as a container runtime does (CNI specification 0.4.0 and 1.0.0). */
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 import { LabError } from "../errors.ts";
-import { patient } from "../wait.ts";
+import { pollUntil } from "../wait.ts";
 import { execute, type Site } from "./command.ts";
 
-/** Where Debian's package and where everybody else puts plugins. */
+/** Debian's plugin folder, and the conventional one. */
 export const PLUGIN_FOLDERS = ["/usr/lib/cni", "/opt/cni/bin"];
 
 const CONFIGURATION_FOLDER = "/etc/cni/net.d";
 
-/** A pod's sandbox, as the plugins are told of it. */
 export interface Sandbox {
   readonly id: string;
   /** Path of the network namespace on the host. */
   readonly namespace: string;
-}
-
-export interface PodNetwork {
-  /** First IPv4 address. */
-  readonly address: string;
 }
 
 interface PluginConfiguration {
@@ -35,44 +28,43 @@ interface NetworkConfiguration {
 }
 
 /**
- * Waits until the host has a CNI configuration with address ranges, as a kubelet leaves pods waiting.
- * @throws LabError `timeout` with what is missing
+ * Waits for a CNI configuration with address ranges, as a kubelet does before it starts pods.
+ * @throws LabError `timeout`
  */
-export async function waitForNetwork(site: Site, timeout: number, signal?: AbortSignal): Promise<void> {
-  const deadline = Date.now() + patient(timeout);
-  for (;;) {
-    const found = readConfiguration(site);
-    if (found?.plugins.some((plugin) => (plugin.ipam?.ranges ?? []).length > 0)) return;
-    if (Date.now() > deadline) {
-      const what = found === undefined ? "no file" : "no address range in the file";
-      throw new LabError("timeout", `cannot attach pods on ${site.name}: ${what} in ${CONFIGURATION_FOLDER}`);
-    }
-    await sleep(20, undefined, { signal });
-  }
+export async function waitForNetwork(target: Site, timeoutMs: number, signal?: AbortSignal): Promise<void> {
+  const hasRanges = () =>
+    readConfiguration(target)?.plugins.some(({ ipam }) => ipam?.ranges?.length) ?? false;
+  if (await pollUntil(hasRanges, { timeoutMs, intervalMs: 20, signal })) return;
+  const reason = readConfiguration(target) === undefined ? "no file" : "no address range in the file";
+  throw new LabError("timeout", `cannot attach pods on ${target.name}: ${reason} in ${CONFIGURATION_FOLDER}`);
 }
 
-/** Attaches a sandbox to the network of its host: `eth0`, with an address and routes. @throws LabError `cni` with the plugin's words */
-export async function attach(site: Site, sandbox: Sandbox): Promise<PodNetwork> {
-  const network = configurationOf(site);
+/**
+ * Runs CNI ADD, which gives the sandbox `eth0` with addresses and routes.
+ * @returns the first IPv4 address
+ * @throws LabError `cni` with the plugin's output
+ */
+export async function attach(target: Site, sandbox: Sandbox): Promise<string> {
+  const network = requireConfiguration(target);
   let previous: unknown;
   for (const plugin of network.plugins)
-    previous = await runPlugin("ADD", site, network, plugin, sandbox, previous);
+    previous = await runPlugin("ADD", target, network, plugin, sandbox, previous);
   const address = firstAddress(previous);
   if (address === undefined)
-    throw new LabError("cni", `cannot attach a pod on ${site.name}: no IPv4 address in the result`);
-  return { address };
+    throw new LabError("cni", `cannot attach a pod on ${target.name}: no IPv4 address in the result`);
+  return address;
 }
 
-/** Takes a sandbox off the network: the chain backwards. */
-export async function detach(site: Site, sandbox: Sandbox): Promise<void> {
-  const network = configurationOf(site);
+/** Runs CNI DEL, with the plugins in reverse order. */
+export async function detach(target: Site, sandbox: Sandbox): Promise<void> {
+  const network = requireConfiguration(target);
   for (const plugin of [...network.plugins].reverse())
-    await runPlugin("DEL", site, network, plugin, sandbox, undefined);
+    await runPlugin("DEL", target, network, plugin, sandbox, undefined);
 }
 
 async function runPlugin(
-  verb: "ADD" | "DEL",
-  site: Site,
+  command: "ADD" | "DEL",
+  target: Site,
   network: NetworkConfiguration,
   plugin: PluginConfiguration,
   sandbox: Sandbox,
@@ -84,10 +76,10 @@ async function runPlugin(
     ...plugin,
     ...(previous === undefined ? {} : { prevResult: previous }),
   };
-  const result = await execute(site, [pluginPath(plugin.type)], {
+  const result = await execute(target, [pluginPath(plugin.type)], {
     input: JSON.stringify(configuration),
     environment: {
-      CNI_COMMAND: verb,
+      CNI_COMMAND: command,
       CNI_CONTAINERID: sandbox.id,
       CNI_NETNS: sandbox.namespace,
       CNI_IFNAME: "eth0",
@@ -96,8 +88,8 @@ async function runPlugin(
     },
   });
   if (result.status !== 0) {
-    const words = (result.stdout || result.stderr).trim();
-    throw new LabError("cni", `cannot run CNI ${verb} of ${plugin.type} on ${site.name}: ${words}`);
+    const output = (result.stdout || result.stderr).trim();
+    throw new LabError("cni", `cannot run CNI ${command} of ${plugin.type} on ${target.name}: ${output}`);
   }
   return result.stdout.trim() === "" ? previous : JSON.parse(result.stdout);
 }
@@ -113,15 +105,15 @@ function pluginPath(type: string): string {
   return path;
 }
 
-function configurationOf(site: Site): NetworkConfiguration {
-  const found = readConfiguration(site);
-  if (found === undefined) throw new LabError("cni", `cannot find a CNI configuration on ${site.name}`);
+function requireConfiguration(target: Site): NetworkConfiguration {
+  const found = readConfiguration(target);
+  if (found === undefined) throw new LabError("cni", `cannot find a CNI configuration on ${target.name}`);
   return found;
 }
 
-/** The first file by name wins, as in container runtimes. Read through the mounts of the host. */
-function readConfiguration(site: Site): NetworkConfiguration | undefined {
-  const folder = `/proc/${site.pid}/root${CONFIGURATION_FOLDER}`;
+/** Reads the first file in name order, as container runtimes do, through the host's mount namespace. */
+function readConfiguration(target: Site): NetworkConfiguration | undefined {
+  const folder = `/proc/${target.pid}/root${CONFIGURATION_FOLDER}`;
   const file = readdirSync(folder)
     .filter((name) => name.endsWith(".conflist"))
     .sort()[0];

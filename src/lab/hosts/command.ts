@@ -1,57 +1,56 @@
-/** Short commands: run in a namespace, read to the end, judged by their status. */
+/** Runs short commands in namespaces and collects their output. */
 import { type ChildProcess, spawn } from "node:child_process";
 import { CommandError } from "../errors.ts";
 
-/** Where a command runs: the namespaces of a process. `network` alone keeps the lab's own files and processes. */
-export interface Site {
+/** The namespaces in which a command runs, identified by a process in them. */
+export interface /*@rename Site=ExecTarget*/ Site {
   readonly name: string;
-  /** Process id as the lab sees it. */
+  /** The PID in the lab's namespace. */
   readonly pid: number;
-  /** @default "whole" */
+  /** `network` enters only the network namespace, and keeps the lab's mounts and PIDs. @default "whole" */
   readonly enter?: "whole" | "network" | undefined;
-  /** Where wrappers of long-running programs are noted: see `Namespace.guests`. */
-  readonly guests?: Set<ChildProcess> | undefined;
+  /** Where to register the `nsenter` wrappers of daemons. See `Namespace.wrappers`. */
+  readonly /*@rename guests=wrappers*/ guests?: Set<ChildProcess> | undefined;
 }
 
 export interface CommandOptions {
-  /** Text for standard input. @default none */
+  /** Written to standard input. */
   readonly input?: string | undefined;
   readonly environment?: Readonly<Record<string, string>> | undefined;
   readonly signal?: AbortSignal | undefined;
 }
 
 export interface CommandResult {
-  /** Exit status; 128 + n after signal n. */
+  /** The exit status, or 137 if a signal killed the command. */
   readonly status: number;
   readonly stdout: string;
   readonly stderr: string;
 }
 
-/** Environment of everything that runs in a lab: the machine's search path and nothing else that could change how programs behave. */
+/** The environment of all lab processes. Only PATH is inherited, to keep their behaviour predictable. */
 export const BASE_ENVIRONMENT: Readonly<Record<string, string>> = {
   PATH: `${process.env.PATH ?? ""}:/usr/local/sbin:/usr/sbin:/sbin:/usr/local/bin:/usr/bin:/bin`,
   LC_ALL: "C.UTF-8",
 };
 
-/** The command line that enters a site. */
-export function enterCommand(site: Site): string[] {
-  const flags = site.enter === "network" ? ["-n"] : ["-m", "-u", "-i", "-n", "-p"];
-  return ["nsenter", "-t", String(site.pid), ...flags, "--"];
+function enterCommand(target: Site): string[] {
+  const flags = target.enter === "network" ? ["-n"] : ["-m", "-u", "-i", "-n", "-p"];
+  return ["nsenter", "-t", String(target.pid), ...flags, "--"];
 }
 
-/** Runs a command to its end, whatever its status. */
+/** Runs a command. A non-zero exit status is not an error. */
 export async function execute(
-  site: Site,
+  target: Site,
   command: readonly string[],
   options: CommandOptions = {},
 ): Promise<CommandResult> {
-  // Node.js gives a child a socket as standard input, and some versions of nft read only files and pipes.
+  // Node.js gives a child a socket as standard input, but some versions of nft read only files and pipes.
   const pipe = command[0] === "nft" && options.input !== undefined ? ["sh", "-c", 'cat | "$@"', "sh"] : [];
-  return executeHere([...enterCommand(site), ...pipe, ...command], options);
+  return executeHere([...enterCommand(target), ...pipe, ...command], options);
 }
 
-/** Runs a command in the lab's own namespaces, whatever its status. */
-export async function executeHere(
+/** Like `execute`, but in the lab's own namespaces. */
+export async function /*@rename executeHere=executeLocally*/ executeHere(
   command: readonly string[],
   options: CommandOptions = {},
 ): Promise<CommandResult> {
@@ -68,10 +67,10 @@ export async function executeHere(
   });
   const stdout: Buffer[] = [];
   const stderr: Buffer[] = [];
-  // A child that could not be started for want of file descriptors has no pipes.
+  // There are no pipes if the spawn failed for lack of file descriptors.
   child.stdout?.on("data", (data: Buffer) => stdout.push(data));
   child.stderr?.on("data", (data: Buffer) => stderr.push(data));
-  // A command may end without having read its input; its status says what is wrong then.
+  // A command may exit without reading its input. The exit status reports any failure.
   child.stdin?.on("error", () => undefined);
   child.stdin?.end(options.input ?? "");
   const status = await ended;
@@ -82,30 +81,30 @@ export async function executeHere(
   };
 }
 
-/** Runs a command and gives what it printed. @throws CommandError when its status is not 0 */
+/** Runs a command and returns its standard output. @throws CommandError on a non-zero exit status */
 export async function run(
-  site: Site,
+  target: Site,
   command: readonly string[],
   options: CommandOptions = {},
 ): Promise<string> {
-  const result = await execute(site, command, options);
+  const result = await execute(target, command, options);
   if (result.status !== 0) {
-    const what = `"${command.join(" ").slice(0, 200)}" on ${site.name}`;
+    const what = `"${command.join(" ").slice(0, 200)}" on ${target.name}`;
     throw new CommandError(what, result.status, result.stderr.trim() || result.stdout);
   }
   return result.stdout;
 }
 
-/** Runs lines of `ip -batch` in a site's network. @throws CommandError naming the line */
-export async function runIp(site: Site, lines: readonly string[]): Promise<void> {
-  await runIpBatch(enterCommand({ ...site, enter: "network" }), site.name, lines);
+/** Runs `ip -batch` in the target's network namespace. @throws CommandError with the failing line */
+export async function runIp(target: Site, lines: readonly string[]): Promise<void> {
+  await runIpBatch(enterCommand({ ...target, enter: "network" }), target.name, lines);
 }
 
 /**
- * Runs lines of `ip -batch` in an empty network of their own. Links are made between other namespaces from there: many kernels refuse
- * a name that a link in the caller's own network has.
+ * Runs `ip -batch` in an empty network namespace, to create links between other namespaces. Many kernels
+ * reject a link name that exists in the caller's namespace, even if the link is created elsewhere.
  */
-export async function runIpApart(lines: readonly string[]): Promise<void> {
+export async function runIpIsolated(lines: readonly string[]): Promise<void> {
   await runIpBatch(["unshare", "--net", "--"], "the lab", lines);
 }
 

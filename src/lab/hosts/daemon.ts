@@ -1,118 +1,73 @@
-/** Long-running programs inside a host: output in a log file, ended and signalled by their own process id. */
+/** Long-running processes inside a host's namespaces. */
 import { type ChildProcess, spawn } from "node:child_process";
-import { closeSync, openSync, readFileSync } from "node:fs";
+import { closeSync, openSync } from "node:fs";
 import { Socket } from "node:net";
-import { constants } from "node:os";
 import { LabError } from "../errors.ts";
 import { BASE_ENVIRONMENT, type Site } from "./command.ts";
+import { ManagedProcess, tailLog } from "./process.ts";
 
 export interface DaemonOptions {
-  /** What it is called in messages, e.g. `kg on north-1`. */
+  /** Used in messages, as in `kg on north-1`. */
   readonly name: string;
-  readonly site: Site;
+  readonly /*@rename site=target*/ site: Site;
   readonly command: readonly string[];
-  /** Gets standard output and standard error, appended. */
+  /** Standard output and standard error are appended to this file. */
   readonly log: string;
   readonly environment?: Readonly<Record<string, string>> | undefined;
 }
 
 /**
- * Enters the process namespace first and the others after it: in between, /proc is still the lab's, so the shell reads the process id that
- * the lab can signal, and hands it over on file 3.
+ * Runs after entering the PID namespace but before the mount namespace. /proc is then still the lab's, so the
+ * shell reads a PID that the lab can signal. It writes that PID to file descriptor 3.
  */
-const TELL_PID = 'read -r pid _ </proc/self/stat; echo "$pid" >&3; exec 3>&-; exec "$@"';
+const REPORT_PID = 'read -r pid _ </proc/self/stat; echo "$pid" >&3; exec 3>&-; exec "$@"';
 
-/** A program that was started on a host. It ends with its host at the latest. */
-export class Daemon {
+/** A process on a host, which exits with the host at the latest. `child` is its `nsenter` wrapper. */
+export class Daemon extends ManagedProcess {
   readonly name: string;
-  /** Process id as the lab sees it. */
+  /** The PID in the lab's namespace. */
   readonly pid: number;
-  readonly log: string;
-  /** Milliseconds since the epoch. */
-  readonly startedAt: number;
-  /** Resolves when it has ended, with its status (128 + n after signal n). */
-  readonly ended: Promise<number>;
-  readonly #child: ChildProcess;
+  /** Unix time in milliseconds. */
+  readonly startedAt = Date.now();
 
-  private constructor(options: DaemonOptions, child: ChildProcess, pid: number, ended: Promise<number>) {
+  private constructor(options: DaemonOptions, child: ChildProcess, pid: number) {
+    super(child, options.log);
     this.name = options.name;
-    this.log = options.log;
     this.pid = pid;
-    this.startedAt = Date.now();
-    this.#child = child;
-    this.ended = ended;
   }
 
-  /** Starts a program and waits until it has a process id. It may end at once; `ended` tells. */
+  /** Resolves when the process has a PID. It may have exited already. */
   static async start(options: DaemonOptions): Promise<Daemon> {
-    const { site } = options;
+    const { site: target } = options;
     const log = openSync(options.log, "a", 0o600);
-    const inner = ["nsenter", "-t", String(site.pid), "-m", "-u", "-i", "-n", "--", ...options.command];
-    const outer = [
-      "nsenter",
-      "-t",
-      String(site.pid),
-      "-p",
-      "--",
-      "sh",
-      "-c",
-      TELL_PID,
-      "lab-daemon",
-      ...inner,
-    ];
+    const nsenter = ["nsenter", "-t", String(target.pid)];
+    const inner = [...nsenter, "-m", "-u", "-i", "-n", "--", ...options.command];
+    const outer = [...nsenter, "-p", "--", "sh", "-c", REPORT_PID, "lab-daemon", ...inner];
     const child = spawn("setpriv", ["--pdeathsig", "KILL", ...outer], {
       stdio: ["ignore", log, log, "pipe"],
       env: { ...BASE_ENVIRONMENT, ...options.environment },
       detached: true,
     });
     closeSync(log);
-    site.guests?.add(child);
-    child.on("exit", () => site.guests?.delete(child));
-    const ended = new Promise<number>((resolve) => {
-      child.on("exit", (code, signal) =>
-        resolve(code ?? 128 + (signal === null ? 0 : constants.signals[signal])),
-      );
-      child.on("error", () => resolve(127));
-    });
+    target.guests?.add(child);
+    child.on("exit", () => target.guests?.delete(child));
+    // A failed spawn is reported below, as a missing PID.
+    child.on("error", () => undefined);
     const pid = await readPid(child);
     if (pid === undefined)
-      throw new LabError("process", `cannot start ${options.name}: ${tail(options.log)}`);
-    return new Daemon(options, child, pid, ended);
+      throw new LabError("process", `cannot start ${options.name}: ${tailLog(options.log)}`);
+    return new Daemon(options, child, pid);
   }
 
-  get running(): boolean {
-    return this.#child.exitCode === null && this.#child.signalCode === null;
-  }
-
-  /** Sends a signal to the program; nothing when it has ended. */
-  signal(signal: NodeJS.Signals): void {
+  override signal(signal: NodeJS.Signals): void {
     if (!this.running) return;
     process.kill(this.pid, signal);
-    // nsenter stops with its program, but does not go on with it.
-    if (signal === "SIGCONT" || signal === "SIGKILL") this.#child.kill("SIGCONT");
-  }
-
-  /** Asks the program to end and waits; kills it when it takes longer than `timeout` milliseconds. Idempotent. @default 5000 */
-  async stop(timeout = 5000, signal: NodeJS.Signals = "SIGTERM"): Promise<void> {
-    this.signal(signal);
-    const timer = setTimeout(() => this.signal("SIGKILL"), timeout);
-    await this.ended;
-    clearTimeout(timer);
-  }
-
-  /** Kills the program, as a crash would, and waits until it is gone. Idempotent. */
-  async kill(): Promise<void> {
-    this.signal("SIGKILL");
-    await this.ended;
-  }
-
-  /** The last lines of its log. @default 15 lines */
-  tail(lines = 15): string {
-    return tail(this.log, lines);
+    // nsenter stops when its child does, but does not resume with it.
+    if (signal === "SIGCONT" || signal === "SIGKILL") this.child.kill("SIGCONT");
   }
 }
 
-/** The line on file 3; the pipe itself stays open as long as the outer nsenter runs. */
+/** Reads a single line, because the outer nsenter keeps the pipe open for as long as it runs. */
 async function readPid(child: ChildProcess): Promise<number | undefined> {
   const pipe = child.stdio[3];
   if (!(pipe instanceof Socket)) return undefined;
@@ -122,12 +77,4 @@ async function readPid(child: ChildProcess): Promise<number | undefined> {
   });
   pipe.destroy();
   return /^\d+\n$/.test(text) ? Number(text) : undefined;
-}
-
-function tail(path: string, lines = 15): string {
-  try {
-    return readFileSync(path, "utf8").trimEnd().split("\n").slice(-lines).join("\n");
-  } catch {
-    return "no log";
-  }
 }

@@ -1,4 +1,4 @@
-/** A host of the lab: commands, `kg`, pods and processes on it. */
+/** A simulated host, which runs commands, daemons, `kg` and pods. */
 import { readdirSync, readFileSync, readlinkSync } from "node:fs";
 import { LabError } from "../errors.ts";
 import type { Underlay } from "../network/underlay.ts";
@@ -11,78 +11,77 @@ import { Pod } from "./pod.ts";
 /** What all hosts of a lab share. */
 export interface HostContext {
   readonly underlay: Underlay;
-  /** The built `lab` program. */
+  /** Path of the built `lab` program. */
   readonly program: string;
-  /** Command line of `kg`, without flags. */
+  /** The `kg` command, without flags. */
   readonly kg: readonly string[];
-  /** Path for a file of this host, e.g. a log. */
+  /** Returns the path for one of this host's files, such as a log. */
   readonly file: (name: string) => string;
 }
 
 export interface KgOptions {
-  /** Runs another build of `kg` on this host. @default the lab's */
+  /** Runs a different build of `kg` on this host. @default the lab's build */
   readonly command?: readonly string[] | undefined;
   readonly flags?: readonly string[] | undefined;
   readonly environment?: Readonly<Record<string, string>> | undefined;
 }
 
-/** Where a host finds the credentials that the lab gave it. */
+/** The path of the agent's kubeconfig on a node. */
 export const KUBECONFIG = "/etc/kubernetes/kg.conf";
 
 export class LabHost {
   readonly name: string;
-  readonly placed: PlacedHost;
+  readonly /*@rename placed=resolved*/ placed: PlacedHost;
   readonly #context: HostContext;
-  /** By name; undefined while it is being made. */
+  /** By name. The value is undefined while the pod is being created. */
   readonly #pods = new Map<string, Pod | undefined>();
   #prober: Prober | undefined;
   #kg: Daemon | undefined;
   #kgOptions: KgOptions = {};
-  /** Whether it runs, or would if nothing had gone wrong. */
-  #kgWanted = false;
+  /** Whether `kg` should be running, and so is started after a reboot. */
+  #kgEnabled = false;
 
-  constructor(placed: PlacedHost, context: HostContext) {
-    this.name = placed.name;
-    this.placed = placed;
+  constructor(resolved: PlacedHost, context: HostContext) {
+    this.name = resolved.name;
+    this.placed = resolved;
     this.#context = context;
   }
 
-  /** The host's namespaces, of its present boot. */
-  get site(): Site {
+  /** The host's namespaces. They change with every reboot. */
+  get /*@rename site=target*/ site(): Site {
     return this.#context.underlay.namespace(this.name);
   }
 
-  /** Whether its present boot goes on. */
   get alive(): boolean {
     return this.#context.underlay.namespace(this.name).alive;
   }
 
-  /** Resolves when its present boot has ended: a reboot, a power cut, its PID 1 killed by somebody. */
+  /** Resolves when the current boot ends, through a reboot, a power failure or the death of PID 1. */
   get down(): Promise<void> {
     return this.#context.underlay.namespace(this.name).ended;
   }
 
-  /** The address that others of its place use; the public one where there is no other. */
+  /** The LAN address, or the public address if the host has none. */
   get address(): string {
     const { privateAddress, publicAddress, publicAddress6 } = this.placed;
-    // A fault may have given it another public one.
-    const present = publicAddress && (this.#context.underlay.publicAddress(this.name) ?? publicAddress);
-    const address = privateAddress?.split("/")[0] ?? present ?? publicAddress6;
+    // A fault may have changed the public address.
+    const current = publicAddress && (this.#context.underlay.publicAddress(this.name) ?? publicAddress);
+    const address = privateAddress?.split("/")[0] ?? current ?? publicAddress6;
     if (address === undefined) throw new LabError("missing", `cannot reach ${this.name}: it has no address`);
     return address;
   }
 
-  /** Runs a command on the host, whatever its status. */
+  /** Runs a command. A non-zero exit status is not an error. */
   execute(command: readonly string[], options?: CommandOptions): Promise<CommandResult> {
     return execute(this.site, command, options);
   }
 
-  /** Runs a command on the host and gives what it printed. @throws CommandError when its status is not 0 */
+  /** Runs a command and returns its standard output. @throws CommandError on a non-zero exit status */
   run(command: readonly string[], options?: CommandOptions): Promise<string> {
     return run(this.site, command, options);
   }
 
-  /** Starts a long-running program on the host; its output goes to `NAME.log` of this host. */
+  /** Starts a long-running process, which logs to the host's `NAME.log`. */
   startDaemon(
     name: string,
     command: readonly string[],
@@ -97,7 +96,7 @@ export class LabHost {
     });
   }
 
-  /** The host's own end of paths, started on first use. */
+  /** The prober in the host's network namespace. It starts on first use. */
   async prober(): Promise<Prober> {
     if (this.#prober?.running) return this.#prober;
     this.#prober = await Prober.start({
@@ -109,38 +108,39 @@ export class LabHost {
     return this.#prober;
   }
 
-  /** The running `kg`, or the one that has ended. */
+  /** The most recent `kg` process, which may have exited. */
   get kg(): Daemon | undefined {
     return this.#kg;
   }
 
-  /** Starts `kg` for this node. Flags are remembered for `restartKg` and for reboots. */
+  /** The options are remembered for `restartKg` and `reboot`. */
   async startKg(options: KgOptions = this.#kgOptions): Promise<Daemon> {
-    if (this.#kg?.running) throw new LabError("process", `cannot start kg on ${this.name}: it runs already`);
+    if (this.#kg?.running)
+      throw new LabError("process", `cannot start kg on ${this.name}: it is already running`);
     this.#kgOptions = options;
-    this.#kgWanted = true;
+    this.#kgEnabled = true;
     this.#kg = await this.startDaemon("kg", [...this.kgCommand, ...this.kgFlags], options.environment);
     return this.#kg;
   }
 
-  /** The options with which `kg` was started last. */
+  /** The options of the most recent start. */
   get kgOptions(): KgOptions {
     return this.#kgOptions;
   }
 
-  /** Command line of `kg`, without flags. */
+  /** The `kg` command, without flags. */
   get kgCommand(): readonly string[] {
     return this.#kgOptions.command ?? this.#context.kg;
   }
 
-  /** The flags with which `kg` was started last, or would be. */
+  /** The flags of the most recent start, or the default ones. */
   get kgFlags(): readonly string[] {
     return [`--kubeconfig=${KUBECONFIG}`, `--hostname=${this.name}`, ...(this.#kgOptions.flags ?? [])];
   }
 
-  /** Ends `kg` as a DaemonSet's update does (SIGTERM). It stays ended, also over a reboot. */
+  /** Stops `kg` with SIGTERM, as a DaemonSet update does. It stays stopped across reboots. */
   async stopKg(): Promise<void> {
-    this.#kgWanted = false;
+    this.#kgEnabled = false;
     await this.#kg?.stop();
   }
 
@@ -150,18 +150,18 @@ export class LabHost {
     return this.startKg();
   }
 
-  /** Pods in the order in which they were asked for. */
+  /** In the order in which they were added. */
   get pods(): readonly Pod[] {
     return [...this.#pods.values()].filter((pod) => pod !== undefined);
   }
 
   /**
-   * Makes a pod and attaches it by the host's CNI plugins, waiting for the CNI configuration as a kubelet does.
-   * @param timeout milliseconds to wait for the configuration. @default 30000
+   * Creates a pod and attaches it with the host's CNI plugins.
+   * @param timeout how long to wait for a CNI configuration, in milliseconds
    */
   async addPod(name: string, timeout = 30_000, signal?: AbortSignal): Promise<Pod> {
     if (this.#pods.has(name))
-      throw new LabError("scenario", `cannot add pod ${name} on ${this.name}: it exists`);
+      throw new LabError("scenario", `cannot add pod ${name} on ${this.name}: it already exists`);
     this.#pods.set(name, undefined);
     const pod = await this.#makePod(name);
     await pod.attach(timeout, signal);
@@ -179,50 +179,49 @@ export class LabHost {
     }
   }
 
-  /** Takes a pod off the network and ends it. */
   async removePod(name: string): Promise<void> {
     const pod = this.#pods.get(name);
     this.#pods.delete(name);
     await pod?.remove();
   }
 
-  /** Process ids (as the lab sees them) of the host's processes with this command name. */
+  /** The host's processes with this command name, as PIDs in the lab's namespace. */
   processes(name: string): number[] {
     const own = readlinkSync(`/proc/${this.site.pid}/ns/pid`);
     return readdirSync("/proc")
       .filter((entry) => /^\d+$/.test(entry))
-      .filter((pid) => readOr(() => readFileSync(`/proc/${pid}/comm`, "utf8").trim()) === name)
-      .filter((pid) => readOr(() => readlinkSync(`/proc/${pid}/ns/pid`)) === own)
+      .filter((pid) => ignoringErrors(() => readFileSync(`/proc/${pid}/comm`, "utf8").trim()) === name)
+      .filter((pid) => ignoringErrors(() => readlinkSync(`/proc/${pid}/ns/pid`)) === own)
       .map(Number);
   }
 
-  /** Sends a signal to all processes with this command name, and tells how many there were. */
+  /** Signals all processes with this command name, and returns their number. */
   signalProcesses(name: string, signal: NodeJS.Signals): number {
     const pids = this.processes(name);
     this.signalPids(pids, signal);
     return pids.length;
   }
 
-  /** Sends a signal to processes of the host, by their ids as the lab sees them; nothing to those that have ended. */
+  /** Signals processes by their PIDs in the lab's namespace. Those that have exited are ignored. */
   signalPids(pids: readonly number[], signal: NodeJS.Signals): void {
     const parents = pids.map((pid) => parentOf(pid));
-    for (const pid of pids) readOr(() => process.kill(pid, signal));
+    for (const pid of pids) ignoringErrors(() => process.kill(pid, signal));
     if (signal !== "SIGCONT" && signal !== "SIGKILL") return;
-    // The nsenter that waits for a program stops with it, but does not go on with it.
-    for (const guest of this.site.guests ?? []) {
-      if (guest.pid !== undefined && parents.includes(guest.pid)) guest.kill("SIGCONT");
+    // nsenter stops when its child does, but does not resume with it.
+    for (const wrapper of this.site.guests ?? []) {
+      if (wrapper.pid !== undefined && parents.includes(wrapper.pid)) wrapper.kill("SIGCONT");
     }
   }
 
   /**
-   * A power cut: everything on the host ends at once, if it has not already; then it starts with the same cables and disk, runs `kg` unless that was
-   * stopped before, and gets its pods again (as new ones: addresses may differ).
+   * Power-cycles the host, which keeps its links and disk. `kg` restarts unless it was stopped before. Pods
+   * are recreated, and may get different addresses.
    */
   async reboot(): Promise<void> {
     const names = this.pods.map((pod) => pod.name);
     this.#pods.clear();
     await this.#context.underlay.reboot(this.name);
-    if (this.#kgWanted) {
+    if (this.#kgEnabled) {
       await this.#kg?.ended;
       await this.startKg();
     }
@@ -230,8 +229,8 @@ export class LabHost {
   }
 }
 
-/** A process may end between being listed and being looked at. */
-function readOr<T>(read: () => T): T | undefined {
+/** Ignores errors, because a process may exit between being listed and being read or signalled. */
+function ignoringErrors<T>(read: () => T): T | undefined {
   try {
     return read();
   } catch {
@@ -240,6 +239,6 @@ function readOr<T>(read: () => T): T | undefined {
 }
 
 function parentOf(pid: number): number | undefined {
-  const stat = readOr(() => readFileSync(`/proc/${pid}/stat`, "utf8"));
+  const stat = ignoringErrors(() => readFileSync(`/proc/${pid}/stat`, "utf8"));
   return stat === undefined ? undefined : Number(stat.split(") ").at(-1)?.split(" ")[1]);
 }

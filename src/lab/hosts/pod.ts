@@ -1,4 +1,4 @@
-/** A pod: a network namespace attached by CNI, with a prober as its only process. It ends with its host. */
+/** A pod is a network namespace attached by CNI, with a prober as its only process. */
 
 import { LabError } from "../errors.ts";
 import { Prober } from "../probes/prober/index.ts";
@@ -7,62 +7,61 @@ import { run, type Site } from "./command.ts";
 
 export class Pod {
   readonly name: string;
-  /** Name of the host it runs on. */
+  /** The name of its host. */
   readonly host: string;
   readonly prober: Prober;
-  readonly #hostSite: Site;
+  readonly #hostTarget: Site;
   #address: string | undefined;
   #mtu = 0;
 
-  private constructor(name: string, host: string, hostSite: Site, prober: Prober) {
+  private constructor(name: string, host: string, hostTarget: Site, prober: Prober) {
     this.name = name;
     this.host = host;
-    this.#hostSite = hostSite;
+    this.#hostTarget = hostTarget;
     this.prober = prober;
   }
 
-  /** Starts the pod's process, without a network yet: what can be done early does not count when time is measured later. */
-  static async create(name: string, host: string, hostSite: Site, program: string): Promise<Pod> {
-    const prober = await Prober.start({ name, hostPid: hostSite.pid, program, network: "own" });
-    return new Pod(name, host, hostSite, prober);
+  /** Starts the pod without a network, so that its startup time is not part of later measurements. */
+  static async create(name: string, host: string, hostTarget: Site, program: string): Promise<Pod> {
+    const prober = await Prober.start({ name, hostPid: hostTarget.pid, program, network: "own" });
+    return new Pod(name, host, hostTarget, prober);
   }
 
-  /** The pod's network alone, e.g. for `ip` or `tcpdump`. */
-  get site(): Site {
+  /** Only the pod's network namespace, for tools such as `ip` and `tcpdump`. */
+  get /*@rename site=target*/ site(): Site {
     return {
       name: this.name,
       pid: this.prober.hello.outer,
       enter: "network",
-      guests: this.#hostSite.guests,
+      guests: this.#hostTarget.guests,
     };
   }
 
-  /** IPv4 address. @throws LabError `missing` before it is attached */
+  /** The IPv4 address. @throws LabError `missing` before the pod is attached */
   get address(): string {
     if (this.#address === undefined)
       throw new LabError("missing", `cannot reach pod ${this.name}: not attached yet`);
     return this.#address;
   }
 
-  /** MTU of the pod's link in bytes. */
+  /** The MTU of `eth0`. */
   get mtu(): number {
     return this.#mtu;
   }
 
-  /** Runs the host's CNI plugins for the pod. @param timeout milliseconds to wait for a CNI configuration */
+  /** Runs the host's CNI plugins. @param timeout how long to wait for a CNI configuration, in milliseconds */
   async attach(timeout: number, signal?: AbortSignal): Promise<void> {
-    await waitForNetwork(this.#hostSite, timeout, signal);
-    const network = await attach(this.#hostSite, this.#sandbox);
-    this.#address = network.address;
+    await waitForNetwork(this.#hostTarget, timeout, signal);
+    this.#address = await attach(this.#hostTarget, this.#sandbox);
     const links = JSON.parse(await run(this.site, ["ip", "-j", "link", "show", "eth0"])) as {
       mtu?: number;
     }[];
     this.#mtu = links[0]?.mtu ?? 0;
   }
 
-  /** Takes it off the network (CNI DEL) and ends it. */
+  /** Runs CNI DEL and stops the pod. */
   async remove(): Promise<void> {
-    if (this.#address !== undefined) await detach(this.#hostSite, this.#sandbox);
+    if (this.#address !== undefined) await detach(this.#hostTarget, this.#sandbox);
     await this.prober.stop();
   }
 

@@ -1,7 +1,7 @@
 /**
- * A service address without kube-proxy, which needs a kubelet's cluster around it: on every node the rules that kube-proxy would make for a ClusterIP
- * with one pod behind it. Who comes from outside the cluster enters by one node and has to leave by it: such sources are masqueraded there, as
- * kube-proxy does with `--cluster-cidr`.
+ * Emulates a ClusterIP Service with one backend pod, because the lab cannot run kube-proxy. Traffic from
+ * outside the cluster's pod CIDR is masqueraded, as with kube-proxy's `--cluster-cidr`, so that replies leave
+ * through the node where the request entered.
  */
 import { addressAt, parsePrefix } from "../../ip/index.ts";
 import { LabError } from "../errors.ts";
@@ -10,18 +10,21 @@ import type { LabHost } from "./host.ts";
 import type { Pod } from "./pod.ts";
 
 export interface ServiceOptions {
-  /** Name of the cluster. */
+  /** The cluster's name. */
   readonly name: string;
-  /** Range of the cluster's pods. */
+  /** The cluster's pod CIDR. */
   readonly pods: string;
-  /** Range of its service addresses, of which the service gets the tenth. */
+  /** The cluster's service CIDR. The Service gets the address at offset 10. */
   readonly services: string;
-  /** Who answers. */
+  /** The backend. */
   readonly pod: Pod;
 }
 
-/** Makes a service on the nodes of a cluster. Gives it as an end of paths, `svc-CLUSTER`; what answers there is the pod. */
-export async function serveService(nodes: readonly LabHost[], options: ServiceOptions): Promise<PathEnd> {
+/** Installs the Service's rules on the nodes, and returns it as a probe endpoint named `svc-CLUSTER`. */
+export async function /*@rename serveService=createService*/ serveService(
+  nodes: readonly LabHost[],
+  options: ServiceOptions,
+): Promise<PathEnd> {
   const { name, pod } = options;
   const address = serviceAddress(options.services);
   const input = serviceRules(address, pod.address, options.pods);
@@ -33,23 +36,23 @@ function serviceAddress(range: string): string {
   const prefix = parsePrefix(range);
   const address = prefix === undefined ? undefined : addressAt(prefix, 10);
   if (address === undefined)
-    throw new LabError("scenario", `cannot make a service in ${range}: no such address`);
+    throw new LabError("scenario", `cannot create a Service in ${range}: the CIDR is invalid or too small`);
   return address.text;
 }
 
-/** Text for `nft -f`; made again it replaces what is there. */
+/** Input for `nft -f`, which replaces any previous rules. */
 function serviceRules(address: string, pod: string, pods: string): string {
-  const there = `ip daddr ${address} dnat to ${pod}`;
+  const dnat = `ip daddr ${address} dnat to ${pod}`;
   return `table ip service
 delete table ip service
 table ip service {
   chain prerouting {
     type nat hook prerouting priority dstnat
-    ${there}
+    ${dnat}
   }
   chain output {
     type nat hook output priority -100
-    ${there}
+    ${dnat}
   }
   chain postrouting {
     type nat hook postrouting priority srcnat

@@ -1,13 +1,114 @@
-/** Addresses that are the internet's own, in every lab. */
+/** Addresses and routes of the simulated internet and its uplinks. Commands are lines for `ip -batch`. */
+import { type PlacedHost, reachesBy } from "../scenario/addressing.ts";
+import type { LinkPlan } from "../scenario/blueprint.ts";
+import type { Place } from "../scenario/scenario.ts";
 
-/** The internet's own address, gateway of all who have a public one. From TEST-NET-1 (RFC 5737). */
+/** The default gateway of everything with a public IPv4 address. From TEST-NET-1 (RFC 5737). */
 export const INTERNET_ADDRESS = "192.0.2.1";
 
-/** Where all hosts ask for names; there is a server once a lab needs one (`Lab.nameServer`). From TEST-NET-1 too. */
+/** The DNS server in every host's resolv.conf. Nothing listens there until `Lab.nameServer` is called. */
 export const NAME_SERVER_ADDRESS = "192.0.2.53";
 
-/** The next hop of all who have a public IPv6 address, on every link of a router: hosts find no neighbour by an address of another link. */
-export const GATEWAY6 = "fe80::1";
+/**
+ * The IPv6 default gateway. Every router link carries it, because neighbour discovery does not answer for the
+ * addresses of other links.
+ */
+const GATEWAY6 = "fe80::1";
 
-/** A place's router on its uplink: the next hop to the public IPv6 addresses of hosts behind it. */
-export const ROUTER6 = "fe80::2";
+/** The uplink address of a site's router, which is the next hop to the IPv6 hosts behind it. */
+const ROUTER6 = "fe80::2";
+
+/** Limits the size of IPv4 packets that cross the internet to or from one uplink. */
+export interface PathMtu {
+  readonly bytes: number;
+  /** The routing table for packets that arrive from the uplink. */
+  readonly table: number;
+}
+
+/**
+ * Routes every public address to its uplink. The commands are idempotent, and restore routes that were lost
+ * when a link went down.
+ *
+ * A router enforces only the MTU of the outgoing route. So a path MTU goes on the route to the uplink, and on
+ * all routes of a separate table for packets from the uplink.
+ * @param uplinks only those that are up
+ * @param mtus by name of the host or site that has the uplink
+ */
+export function internetRoutes(uplinks: readonly LinkPlan[], mtus: ReadonlyMap<string, PathMtu>): string[] {
+  return uplinks.flatMap(({ near, addresses, ipv6 }) => [
+    ...(ipv6 === undefined ? [] : towards(near.link, ipv6)),
+    ...addresses.flatMap((address) => {
+      const route = `route replace ${address}/32 dev ${near.link}`;
+      const own = mtus.get(near.link);
+      const others = [...mtus].filter(([name]) => name !== near.link);
+      return [
+        own === undefined ? route : `${route} mtu ${own.bytes}`,
+        ...others.map(([, { bytes, table }]) => `${route} mtu ${bytes} table ${table}`),
+      ];
+    }),
+  ]);
+}
+
+/** The public IPv6 addresses that a link leads to. */
+export interface Uplink6 {
+  readonly addresses: readonly string[];
+  /** `far`: the downstream end has the addresses. `behind`: the downstream end routes to them. */
+  readonly at: "far" | "behind";
+}
+
+/** Skips duplicate address detection, so that addresses are usable at once. The lab has no duplicates. */
+const NO_DAD = "nodad";
+
+/** Configures IPv6 on the upstream end of a link: the gateway address, and downstream routes. */
+export function /*@rename towards=upstreamIpv6Commands*/ towards(
+  link: string,
+  { addresses, at }: Uplink6,
+): string[] {
+  const via = at === "behind" ? ` via ${ROUTER6}` : "";
+  return [
+    `addr replace ${GATEWAY6}/64 dev ${link} ${NO_DAD}`,
+    ...addresses.map((address) => `route replace ${address}/128${via} dev ${link}`),
+  ];
+}
+
+/** Configures IPv6 on the downstream end of a link: its addresses, and the default route. */
+export function /*@rename outwards=downstreamIpv6Commands*/ outwards(
+  link: string,
+  { addresses, at }: Uplink6,
+): string[] {
+  const own = at === "behind" ? [`${ROUTER6}/64`] : addresses.map((address) => `${address}/128`);
+  return [
+    ...own.map((address) => `addr replace ${address} dev ${link} ${NO_DAD}`),
+    `route replace default via ${GATEWAY6} dev ${link}`,
+  ];
+}
+
+/** The public IPv6 addresses behind a site's router, if there are any. */
+export function /*@rename behindRouter=ipv6BehindRouter*/ behindRouter(
+  site: Place,
+  hosts: readonly PlacedHost[],
+): Uplink6 | undefined {
+  const behind = hosts.filter((host) => host.place === site && reachesBy(host) === "router");
+  const addresses = behind.flatMap((host) => host.publicAddress6 ?? []);
+  return addresses.length === 0 ? undefined : { addresses, at: "behind" };
+}
+
+/** A host's public IPv6 address, if the host reaches the internet through this kind of link. */
+export function /*@rename ownOf=hostIpv6*/ ownOf(
+  host: PlacedHost,
+  link: "uplink" | "router",
+): Uplink6 | undefined {
+  const { publicAddress6 } = host;
+  if (publicAddress6 === undefined || reachesBy(host) !== link) return undefined;
+  return { addresses: [publicAddress6], at: "far" };
+}
+
+/** The IPv6 firewall of a home router, for `nft -f`: no NAT, and no inbound connections (RFC 6092). */
+export const /*@rename STATEFUL_RULES6=IPV6_FIREWALL_RULES*/ STATEFUL_RULES6 = `table ip6 router {
+  chain forward {
+    type filter hook forward priority filter;
+    ct state established,related accept
+    iifname "wan" drop
+  }
+}
+`;

@@ -1,6 +1,6 @@
 /**
- * Namespaces without names: a namespace lives as long as the process that holds it, and the holder dies with the lab, whatever ends the lab.
- * Then the kernel removes its processes, links and mounts. Nothing is ever entered into /run/netns, so nothing can be left there.
+ * Unnamed namespaces. Each lives as long as its holder process, which dies with the lab. The kernel then
+ * removes its processes, links and mounts. Nothing is added to /run/netns, so nothing can leak there.
  */
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
@@ -10,15 +10,15 @@ import { NAME_SERVER_ADDRESS } from "./internet.ts";
 
 export interface NamespaceOptions {
   readonly name: string;
-  /** `path=value` below /proc/sys. */
+  /** Each is `path=value`, with the path relative to /proc/sys. */
   readonly sysctls: readonly string[];
-  /** File with `NAMESPACE_INIT`, for PID 1. */
+  /** Path of a file that contains `NAMESPACE_INIT`. */
   readonly init: string;
-  /** Folder that stands for the host's disk; its `etc-hosts` file and folders are mounted where a node has them. None: no disk of its own. */
+  /** The folder that acts as a host's disk. It contains `etc-hosts` and the `DISK_FOLDERS`. */
   readonly disk?: string | undefined;
 }
 
-/** Folders of a node that outlive a reboot, as they do on a disk: path on the host → folder in `disk`. */
+/** Folders that survive a reboot, from their path on the host to their name in the disk folder. */
 export const DISK_FOLDERS: Readonly<Record<string, string>> = {
   "/var/lib/kilo": "var-lib-kilo",
   "/etc/cni/net.d": "etc-cni-net.d",
@@ -26,9 +26,11 @@ export const DISK_FOLDERS: Readonly<Record<string, string>> = {
 };
 
 /**
- * The script of PID 1 of a namespace; a file, so that `ps` shows which host it is and not all of this. Bash reaps adopted children by
- * itself, also while it reads. It tells its process id as the lab sees it: /proc is still the lab's own when it is read. /etc and
- * /var/lib get overlays, so that mount points can be made without touching the machine's folders.
+ * The script of a namespace's PID 1. It runs from a file, so that `ps` shows the host name instead of the
+ * script. Bash reaps orphans, even while it blocks in `read`.
+ *
+ * The script reads its PID before it remounts /proc, and so gets the PID in the lab's namespace. Overlays on
+ * /etc and /var/lib let it create mount points without changing the machine.
  */
 export const NAMESPACE_INIT = `
 read -r pid _ </proc/self/stat
@@ -58,20 +60,20 @@ echo "ready $pid"
 while read -r _; do :; done
 `;
 
-/** Milliseconds for guests to take notice of the end; they need less than 10. */
-const GUEST_PATIENCE = 300;
+/** How long `nsenter` wrappers get to exit after their namespace is killed. They need under 10 ms. */
+const WRAPPER_EXIT_TIMEOUT_MS = 300;
 
-/** A namespace (network, mounts, processes, host name) and the process that holds it. */
+/** A set of network, mount, PID, UTS and IPC namespaces, and the process that holds them. */
 export class Namespace {
   readonly name: string;
-  /** Process id of the namespace's PID 1, as the lab sees it. */
+  /** The namespace's init process, as a PID in the lab's namespace. */
   readonly pid: number;
   /**
-   * The `nsenter` processes outside that wait for a program inside. One whose program was stopped (SIGSTOP) has stopped itself too, and would
-   * never take notice of its end: the namespace would wait for it for ever.
+   * The `nsenter` processes outside the namespace that wait for a program inside it. When its program is
+   * stopped with SIGSTOP, `nsenter` stops too. It then never reaps the program, which blocks the teardown.
    */
-  readonly guests = new Set<ChildProcess>();
-  /** Resolves when it has ended, whoever ended it. */
+  readonly /*@rename guests=wrappers*/ guests = new Set<ChildProcess>();
+  /** Resolves when the holder exits, for any reason. */
   readonly ended: Promise<void>;
   readonly #holder: ChildProcess;
 
@@ -79,10 +81,10 @@ export class Namespace {
     this.name = name;
     this.pid = pid;
     this.#holder = holder;
-    this.ended = hasEnded(holder) ? Promise.resolve() : once(holder, "exit").then(() => undefined);
+    this.ended = hasExited(holder) ? Promise.resolve() : once(holder, "exit").then(() => undefined);
   }
 
-  /** Starts a holder and waits until its namespace is set up. @throws LabError `namespace` with what the holder printed */
+  /** Resolves when the namespace is set up. @throws LabError `namespace` with the holder's error output */
   static async create(options: NamespaceOptions): Promise<Namespace> {
     const unshare = ["unshare", "--net", "--mount", "--pid", "--uts", "--ipc", "--fork", "--kill-child"];
     const init = ["bash", options.init, options.name, options.disk ?? "", ...options.sysctls];
@@ -90,12 +92,12 @@ export class Namespace {
       stdio: ["pipe", "pipe", "pipe"],
       detached: true,
     });
-    let complaint = "";
+    let stderr = "";
     holder.on("error", (error) => {
-      complaint += error.message;
+      stderr += error.message;
     });
     holder.stderr.on("data", (data: Buffer) => {
-      complaint += data.toString();
+      stderr += data.toString();
     });
     for await (const line of createInterface({ input: holder.stdout })) {
       const ready = /^ready (\d+)$/.exec(line);
@@ -103,30 +105,29 @@ export class Namespace {
     }
     throw new LabError(
       "namespace",
-      `cannot make namespace ${options.name}: ${complaint.trim() || "holder ended"}`,
+      `cannot create namespace ${options.name}: ${stderr.trim() || "the holder process exited"}`,
     );
   }
 
-  /** Whether the holder is still there. */
   get alive(): boolean {
-    return !hasEnded(this.#holder);
+    return !hasExited(this.#holder);
   }
 
-  /** Kills everything in the namespace, at once, and waits until the kernel has ended all of it. Idempotent. */
+  /** Kills all processes in the namespace and waits until they are gone. Idempotent. */
   async destroy(): Promise<void> {
     if (this.alive) process.kill(this.pid, "SIGKILL");
-    this.#signalGuests("SIGCONT");
-    // A guest that stops itself only now has missed that.
-    const timer = setTimeout(() => this.#signalGuests("SIGKILL"), GUEST_PATIENCE);
+    this.#signalWrappers("SIGCONT");
+    // A wrapper that stops itself just now misses the SIGCONT.
+    const timer = setTimeout(() => this.#signalWrappers("SIGKILL"), WRAPPER_EXIT_TIMEOUT_MS);
     await this.ended;
     clearTimeout(timer);
   }
 
-  #signalGuests(signal: NodeJS.Signals): void {
-    for (const guest of this.guests) guest.kill(signal);
+  #signalWrappers(signal: NodeJS.Signals): void {
+    for (const wrapper of this.guests) wrapper.kill(signal);
   }
 }
 
-function hasEnded(child: ChildProcess): boolean {
+function hasExited(child: ChildProcess): boolean {
   return child.exitCode !== null || child.signalCode !== null;
 }

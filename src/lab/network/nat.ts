@@ -1,28 +1,29 @@
-/** The nftables rules of a place's router, as text for `nft -f`. Pure. */
+/** Generates the nftables rules of a site's NAT router. */
 
 import { ScenarioError } from "../errors.ts";
 import type { PlacedHost } from "../scenario/addressing.ts";
 import type { Nat, Place } from "../scenario/scenario.ts";
 
 /**
- * A stateful router: the LAN hides behind the public address, and nothing new comes in from the uplink but what is forwarded, and what the
- * kind of NAT lets in. Text that replaces the rules that are there.
+ * Returns input for `nft -f` that replaces the router's rules. The LAN is translated to the public address.
+ * New inbound connections are dropped, unless they are forwarded or the NAT type admits them.
  *
- * New UDP to the router itself is dropped in `input`. Without that the connection table would keep it, and a host behind the router that
- * later sends from the same port to the same place would get another port: hole punching would fail for a reason that home routers do not have.
+ * The `input` chain drops new UDP packets to the router itself. Otherwise conntrack would record them, and a
+ * LAN host that later sends from the same port to the same remote would be mapped to another port. That would
+ * break hole punching in a way that home routers do not.
  */
-export function natRules(place: Place, nat: Nat, hosts: readonly PlacedHost[]): string {
+export function natRules(site: Place, nat: Nat, hosts: readonly PlacedHost[]): string {
   const incoming = [
     ...(nat.oneToOne ?? []).map(
-      ({ address, host }) => `ip daddr ${address} dnat to ${lanAddress(place, host, hosts)}`,
+      ({ address, host }) => `ip daddr ${address} dnat to ${lanAddress(site, host, hosts)}`,
     ),
     ...(nat.forwards ?? []).map(
       ({ port, host }) =>
-        `ip daddr ${nat.address} udp dport ${port} dnat to ${lanAddress(place, host, hosts)}`,
+        `ip daddr ${nat.address} udp dport ${port} dnat to ${lanAddress(site, host, hosts)}`,
     ),
   ];
   const outgoing = (nat.oneToOne ?? []).map(
-    ({ address, host }) => `oifname "wan" ip saddr ${lanAddress(place, host, hosts)} snat to ${address}`,
+    ({ address, host }) => `oifname "wan" ip saddr ${lanAddress(site, host, hosts)} snat to ${address}`,
   );
   const kind = kindRules(nat);
   return [
@@ -50,12 +51,12 @@ export function natRules(place: Place, nat: Nat, hosts: readonly PlacedHost[]): 
   ].join("\n");
 }
 
-/** What one kind of NAT adds to the rules of all. */
+/** The rules that are specific to one NAT type. */
 interface KindRules {
   readonly sets: readonly string[];
   readonly incoming: readonly string[];
   readonly outgoing: readonly string[];
-  /** Rules that let packets from the uplink in. */
+  /** Rules that accept inbound packets. */
   readonly accepted: readonly string[];
   readonly chains: readonly string[];
 }
@@ -67,38 +68,40 @@ function kindRules(nat: Nat): KindRules {
     case "address-restricted":
       return coneRules(nat, "ct original proto-dst . ip saddr @contacted ");
     case "symmetric":
-      return plainRules(`oifname "wan" snat to ${nat.address} fully-random`);
+      return conntrackRules(`oifname "wan" snat to ${nat.address} fully-random`);
     case "port-restricted":
-      return plainRules(`oifname "wan" snat to ${nat.address}`);
+      return conntrackRules(`oifname "wan" snat to ${nat.address}`);
   }
 }
 
-/** The connection table alone: answers come in, from where they were asked of. */
-function plainRules(snat: string): KindRules {
+/** Relies on conntrack alone, which admits only replies from the address and port that were contacted. */
+function conntrackRules(snat: string): KindRules {
   return { sets: [], incoming: [], outgoing: [snat], accepted: [], chains: [] };
 }
 
 /**
- * Seconds for which a mapping is kept without a packet from inside. RFC 4787 (REQ-5) demands two minutes at least; most home routers keep it no longer.
+ * How long a mapping lasts without outbound packets. RFC 4787 (REQ-5) requires at least two minutes, and most
+ * home routers allow no more.
  */
-const MAPPING_TIMEOUT = 120;
+const MAPPING_TIMEOUT_SECONDS = 120;
 
 /**
- * The connection table knows connections, a cone has mappings: a port inside is one port outside, whoever it is used with. So they are kept
- * in maps, filled as packets leave, and asked in both directions. A port that is taken is given to no other host.
- * @param filter which packets for a mapped port come in: a piece of a rule
+ * A cone NAT maps an internal port to the same external port for every destination, which conntrack does not
+ * guarantee. So outbound packets record mappings in nftables maps, which translate both directions. An
+ * external port that is in use is not given to another host.
+ * @param filter a rule fragment that selects the inbound packets to accept on a mapped port
  */
 function coneRules(nat: Nat, filter: string): KindRules {
-  const kept = `flags dynamic, timeout; timeout ${MAPPING_TIMEOUT}s; size 65535;`;
+  const timeoutFlags = `flags dynamic, timeout; timeout ${MAPPING_TIMEOUT_SECONDS}s; size 65535;`;
   const inside = "ct original ip saddr . ct original proto-src";
-  const insideOfAnswer = "ct reply ip saddr . ct reply proto-src";
-  const leaving = `oifname "wan" ip saddr ${nat.address} meta l4proto udp`;
+  const insideOfReply = "ct reply ip saddr . ct reply proto-src";
+  const outbound = `oifname "wan" ip saddr ${nat.address} meta l4proto udp`;
   return {
     sets: [
-      `map inside { type inet_service : ipv4_addr . inet_service; ${kept} }`,
-      `map outside { type ipv4_addr . inet_service : ipv4_addr . inet_service; ${kept} }`,
-      `set taken { type inet_service; ${kept} }`,
-      `set contacted { type inet_service . ipv4_addr; ${kept} }`,
+      `map inside { type inet_service : ipv4_addr . inet_service; ${timeoutFlags} }`,
+      `map outside { type ipv4_addr . inet_service : ipv4_addr . inet_service; ${timeoutFlags} }`,
+      `set taken { type inet_service; ${timeoutFlags} }`,
+      `set contacted { type inet_service . ipv4_addr; ${timeoutFlags} }`,
     ],
     incoming: [`ip daddr ${nat.address} meta l4proto udp dnat ip to udp dport map @inside`],
     outgoing: [
@@ -108,14 +111,14 @@ function coneRules(nat: Nat, filter: string): KindRules {
     ],
     accepted: [`iifname "wan" ct status dnat meta l4proto udp ${filter}accept`],
     chains: [
-      // After the translation: the source port is the one outside.
+      // This runs after source NAT, so `udp sport` is the external port.
       chain("learn", "type filter hook postrouting priority srcnat + 10", [
-        `${leaving} ct direction original update @inside { udp sport : ${inside} }`,
-        `${leaving} ct direction original update @outside { ${inside} : ${nat.address} . udp sport }`,
-        `${leaving} ct direction reply update @inside { udp sport : ${insideOfAnswer} }`,
-        `${leaving} ct direction reply update @outside { ${insideOfAnswer} : ${nat.address} . udp sport }`,
-        `${leaving} update @taken { udp sport }`,
-        `${leaving} update @contacted { udp sport . ip daddr }`,
+        `${outbound} ct direction original update @inside { udp sport : ${inside} }`,
+        `${outbound} ct direction original update @outside { ${inside} : ${nat.address} . udp sport }`,
+        `${outbound} ct direction reply update @inside { udp sport : ${insideOfReply} }`,
+        `${outbound} ct direction reply update @outside { ${insideOfReply} : ${nat.address} . udp sport }`,
+        `${outbound} update @taken { udp sport }`,
+        `${outbound} update @contacted { udp sport . ip daddr }`,
       ]),
     ],
   };
@@ -125,10 +128,10 @@ function chain(name: string, hook: string, rules: readonly string[]): string {
   return [`  chain ${name} {`, `    ${hook};`, ...rules.map((rule) => `    ${rule}`), "  }"].join("\n");
 }
 
-function lanAddress(place: Place, name: string, hosts: readonly PlacedHost[]): string {
-  const host = hosts.find((candidate) => candidate.name === name && candidate.place === place);
+function lanAddress(site: Place, name: string, hosts: readonly PlacedHost[]): string {
+  const host = hosts.find((candidate) => candidate.name === name && candidate.place === site);
   const address = host?.privateAddress?.split("/")[0];
   if (address === undefined)
-    throw new ScenarioError(`cannot build NAT of ${place.name}: no host ${name} in it`);
+    throw new ScenarioError(`cannot build the NAT of ${site.name}: the site has no host ${name}`);
   return address;
 }

@@ -1,7 +1,7 @@
-/** Underlay: a blueprint made real. Namespaces, cables and routers; knows nothing of Kubernetes or WireGuard. */
+/** Builds a blueprint's namespaces, links and routers. It is independent of Kubernetes and WireGuard. */
 import { createHash } from "node:crypto";
 import { LabError } from "../errors.ts";
-import { run, runIp, runIpApart } from "../hosts/command.ts";
+import { run, runIp, runIpIsolated } from "../hosts/command.ts";
 import {
   type Blueprint,
   INTERNET,
@@ -13,27 +13,26 @@ import {
 } from "../scenario/blueprint.ts";
 import type { Nat, Scenario } from "../scenario/scenario.ts";
 import type { StateFolder } from "../state-folder.ts";
-import { internetRoutes, type PathMtu } from "./internet-routes.ts";
+import { internetRoutes, type PathMtu } from "./internet.ts";
 import { DISK_FOLDERS, NAMESPACE_INIT, Namespace } from "./namespace.ts";
 import { natRules } from "./nat.ts";
 
-/** Numbers of routing tables from here on: above those that Linux names and those that people use. */
+/** Path MTU tables are numbered from here, above the reserved and commonly used routing tables. */
 const FIRST_TABLE = 10_000;
 
-/** Builds, wires and ends the namespaces of a scenario. All of it is gone when the process that made it is. */
 export class Underlay {
   readonly blueprint: Blueprint;
   readonly #state: StateFolder;
   readonly #namespaces = new Map<string, Namespace>();
-  /** As the blueprint has them, but for addresses that were changed since. */
+  /** The blueprint's links, with later address changes applied. */
   #links: readonly LinkPlan[];
-  /** By place. */
+  /** By site name. */
   readonly #nats = new Map<string, Nat>();
-  /** The near ends of cables that are pulled. */
-  readonly #pulled = new Set<string>();
+  /** The near ends of links that are cut. */
+  readonly #cutLinks = new Set<string>();
   readonly #pathMtus = new Map<string, PathMtu>();
-  #tables = FIRST_TABLE;
-  #isEnded = false;
+  #lastTable = FIRST_TABLE;
+  #destroyed = false;
   readonly #init: string;
 
   constructor(scenario: Scenario, state: StateFolder) {
@@ -46,62 +45,64 @@ export class Underlay {
     this.#init = state.write("init", NAMESPACE_INIT);
   }
 
-  /** Builds everything. @throws LabError; then `destroy` removes what was built */
+  /** @throws LabError, after which the caller must call `destroy` */
   async build(): Promise<void> {
     const { namespaces } = this.blueprint;
-    const made = await Promise.allSettled(namespaces.map((plan) => this.#hold(plan)));
-    for (const result of made) {
+    const results = await Promise.allSettled(namespaces.map((plan) => this.#createNamespace(plan)));
+    for (const result of results) {
       if (result.status === "rejected") throw result.reason;
     }
-    await this.#plug(this.#links);
+    await this.#createLinks(this.#links);
     await Promise.all(namespaces.map((plan) => this.#configure(plan)));
   }
 
-  /** The namespace of a host, a place's router, or the internet. */
+  /** The namespace of a host, a site's router, or the internet. */
   namespace(name: string): Namespace {
     const namespace = this.#namespaces.get(name);
-    if (namespace === undefined)
-      throw new LabError("missing", `cannot find namespace: none is called ${name}`);
+    if (namespace === undefined) throw new LabError("missing", `cannot find namespace ${name}`);
     return namespace;
   }
 
-  /** The links that a namespace has an end of. */
+  /** The links that have an end in the namespace. */
   linksOf(name: string): LinkPlan[] {
     return this.#links.filter((link) => link.near.namespace === name || link.far.namespace === name);
   }
 
-  /** The public IPv4 address that a host has on its own uplink, or a place's router hides its LAN behind; undefined without one. */
+  /** The public IPv4 address on the uplink of a host or a site's router. */
   publicAddress(name: string): string | undefined {
     return this.#uplinkOf(name)?.addresses[0];
   }
 
-  /** Pulls the cable: the far end loses its carrier and keeps addresses and routes, as a machine does. It stays pulled over a reboot. */
+  /**
+   * Simulates an unplugged cable: the far end loses its carrier but keeps its addresses and routes. The link
+   * stays down across reboots.
+   */
   async cut({ near }: LinkPlan): Promise<void> {
-    this.#pulled.add(keyOf(near));
+    this.#cutLinks.add(keyOf(near));
     await runIp(this.namespace(near.namespace), [`link set dev ${near.link} down`]);
   }
 
-  /** Plugs the cable in again. */
+  /** Undoes `cut`. */
   async restore({ near }: LinkPlan): Promise<void> {
-    this.#pulled.delete(keyOf(near));
-    // Its addresses may be others by now.
+    this.#cutLinks.delete(keyOf(near));
+    // Look the link up again, because its addresses may have changed.
     const link = this.#links.find((candidate) => keyOf(candidate.near) === keyOf(near));
     await runIp(this.namespace(near.namespace), link?.near.commands ?? []);
     await this.#routeInternet();
   }
 
   /**
-   * Gives an uplink another public address in place of the first one, as a provider does: routes and addresses on both sides, also over reboots.
-   * @throws LabError `missing` without an uplink that has an IPv4 address, `scenario` when somebody has the new one
+   * Replaces the first public IPv4 address of an uplink, as an ISP might. The change survives reboots.
+   * @throws LabError `missing` if there is no such uplink, or `scenario` if the address is in use
    */
-  async readdress(name: string, address: string): Promise<void> {
+  async /*@rename readdress=changeAddress*/ readdress(name: string, address: string): Promise<void> {
     const old = this.#uplinkOf(name);
     const before = old?.addresses[0];
     if (old === undefined || before === undefined)
-      throw new LabError("missing", `cannot give ${name} another address: it has none on an uplink`);
+      throw new LabError("missing", `cannot change the address of ${name}: it has no IPv4 uplink`);
     if (before === address) return;
     if (this.#links.some((link) => link.addresses.includes(address)))
-      throw new LabError("scenario", `cannot give ${name} the address ${address}: it is used`);
+      throw new LabError("scenario", `cannot change the address of ${name}: ${address} is in use`);
     const link = uplink(name, old.far.link, [address, ...old.addresses.slice(1)], old.mtu, old.ipv6);
     this.#links = this.#links.map((candidate) => (candidate === old ? link : candidate));
     await runIp(this.namespace(name), [`addr del ${before}/32 dev ${link.far.link}`, ...link.far.commands]);
@@ -110,16 +111,13 @@ export class Underlay {
   }
 
   /**
-   * Lets only IPv4 packets of so many bytes pass the internet to and from an uplink; undefined: all again.
-   * @returns what it was before
-   * @throws LabError `missing` without an uplink
+   * Limits the size of IPv4 packets to and from an uplink. `undefined` removes the limit.
+   * @returns the previous limit
+   * @throws LabError `missing` if there is no such uplink
    */
   async setPathMtu(name: string, bytes: number | undefined): Promise<number | undefined> {
     if (this.#uplinkOf(name) === undefined)
-      throw new LabError(
-        "missing",
-        `cannot lower the MTU on the way to ${name}: it has no uplink of its own`,
-      );
+      throw new LabError("missing", `cannot set the path MTU of ${name}: it has no uplink of its own`);
     const before = this.#pathMtus.get(name);
     const internet = this.namespace(INTERNET);
     if (before !== undefined) {
@@ -130,27 +128,27 @@ export class Underlay {
       ]);
     }
     if (bytes !== undefined) {
-      this.#tables += 1;
-      this.#pathMtus.set(name, { bytes, table: this.#tables });
-      await runIp(internet, [`rule add iif ${name} lookup ${this.#tables}`]);
+      this.#lastTable += 1;
+      this.#pathMtus.set(name, { bytes, table: this.#lastTable });
+      await runIp(internet, [`rule add iif ${name} lookup ${this.#lastTable}`]);
     }
     await this.#routeInternet();
     return before?.bytes;
   }
 
-  /** How a place's router hides its LAN at present. @throws LabError `missing` without a NAT */
-  natOf(place: string): Nat {
-    const nat = this.#nats.get(place);
+  /** The current NAT configuration of a site. @throws LabError `missing` if it has none */
+  natOf(site: string): Nat {
+    const nat = this.#nats.get(site);
     if (nat === undefined)
-      throw new LabError("missing", `cannot find the NAT of ${place}: no such place has one`);
+      throw new LabError("missing", `cannot find the NAT of ${site}: it is not a site with a NAT`);
     return nat;
   }
 
-  /** Gives a place's router other rules and another public address. Like a new router it knows nothing of mappings that were there. */
+  /** Changes a site's NAT rules and public address. All mappings are lost, as if the router were replaced. */
   async setNat(name: string, nat: Nat): Promise<void> {
-    const place = this.blueprint.scenario.places?.find((candidate) => candidate.name === name);
-    if (place === undefined) throw new LabError("missing", `cannot find place: none is called ${name}`);
-    const rules = natRules(place, nat, this.blueprint.hosts);
+    const site = this.blueprint.scenario.places?.find((candidate) => candidate.name === name);
+    if (site === undefined) throw new LabError("missing", `cannot find site ${name}`);
+    const rules = natRules(site, nat, this.blueprint.hosts);
     const router = this.namespace(name);
     await this.readdress(name, nat.address);
     await run(router, ["nft", "-f", "-"], { input: rules });
@@ -158,31 +156,31 @@ export class Underlay {
     this.#nats.set(name, nat);
   }
 
-  /** Ends a host as a power cut does, and starts it anew: same cables, same disk, nothing else. */
+  /** Power-cycles a host. Only its links and its disk survive. */
   async reboot(name: string): Promise<void> {
     const plan = this.blueprint.namespaces.find((candidate) => candidate.name === name);
     if (plan === undefined) throw new LabError("missing", `cannot reboot ${name}: no such host`);
     await this.namespace(name).destroy();
-    await this.#hold(plan);
+    await this.#createNamespace(plan);
     const links = this.linksOf(name);
-    await this.#removeHalves(name, links);
-    await this.#plug(links);
+    await this.#removeStaleLinks(name, links);
+    await this.#createLinks(links);
     await this.#configure(plan);
     for (const link of links) {
       const other = link.near.namespace === name ? link.far : link.near;
-      if (!this.#pulled.has(keyOf(other))) await runIp(this.namespace(other.namespace), other.commands);
+      if (!this.#cutLinks.has(keyOf(other))) await runIp(this.namespace(other.namespace), other.commands);
     }
     await this.#routeInternet();
   }
 
-  /** Folder of the files that a host finds below /etc/kubernetes. */
+  /** The path on the machine of one of a host's `DISK_FOLDERS`. */
   diskFolder(host: string, folder: string): string {
     return this.#state.folder("hosts", host, folder);
   }
 
-  /** Ends everything. Idempotent. */
+  /** Idempotent. */
   async destroy(): Promise<void> {
-    this.#isEnded = true;
+    this.#destroyed = true;
     await Promise.all([...this.#namespaces.values()].map((namespace) => namespace.destroy()));
   }
 
@@ -193,11 +191,11 @@ export class Underlay {
   async #routeInternet(): Promise<void> {
     const uplinks = this.#links
       .filter((link) => link.near.namespace === INTERNET)
-      .filter((link) => !this.#pulled.has(keyOf(link.near)));
+      .filter((link) => !this.#cutLinks.has(keyOf(link.near)));
     await runIp(this.namespace(INTERNET), internetRoutes(uplinks, this.#pathMtus));
   }
 
-  async #hold(plan: NamespacePlan): Promise<void> {
+  async #createNamespace(plan: NamespacePlan): Promise<void> {
     const disk = plan.kind === "host" ? this.#makeDisk(plan.name) : undefined;
     const namespace = await Namespace.create({
       name: plan.name,
@@ -206,24 +204,20 @@ export class Underlay {
       disk,
     });
     this.#namespaces.set(plan.name, namespace);
-    if (!this.#isEnded) return;
-    // It was made while all others were ended, as on a reboot: nobody else would end it.
+    if (!this.#destroyed) return;
+    // A reboot raced with `destroy`, which did not see this namespace.
     await namespace.destroy();
     throw new LabError("missing", `cannot start ${plan.name}: the lab is being removed`);
   }
 
   #makeDisk(host: string): string {
     for (const folder of Object.values(DISK_FOLDERS)) this.diskFolder(host, folder);
-    this.#writeHostsFile(host);
+    this.#state.write(`hosts/${host}/etc-hosts`, "127.0.0.1 localhost\n::1 localhost\n");
     return this.#state.folder("hosts", host);
   }
 
-  #writeHostsFile(host: string): void {
-    this.#state.write(`hosts/${host}/etc-hosts`, "127.0.0.1 localhost\n::1 localhost\n");
-  }
-
-  /** The ends of a dead host's links go with its namespace, but a while after it: the kernel clears up in the background. */
-  async #removeHalves(name: string, links: readonly LinkPlan[]): Promise<void> {
+  /** Deletes the peers of a dead host's veth links. The kernel would do so too, but only asynchronously. */
+  async #removeStaleLinks(name: string, links: readonly LinkPlan[]): Promise<void> {
     for (const link of links) {
       const other = link.near.namespace === name ? link.far : link.near;
       await run({ ...this.namespace(other.namespace), enter: "network" }, [
@@ -236,16 +230,16 @@ export class Underlay {
     }
   }
 
-  async #plug(links: readonly LinkPlan[]): Promise<void> {
+  async #createLinks(links: readonly LinkPlan[]): Promise<void> {
     const lines = links.map(({ near, far, mtu }) => {
       const nearPid = this.namespace(near.namespace).pid;
       const farPid = this.namespace(far.namespace).pid;
       const [nearEnd, farEnd] = [near, far].map(
-        (end) => `name ${end.link} address ${hardwareAddress(end)} mtu ${mtu}`,
+        (end) => `name ${end.link} address ${macAddress(end)} mtu ${mtu}`,
       );
       return `link add ${nearEnd} netns ${nearPid} type veth peer ${farEnd} netns ${farPid}`;
     });
-    await runIpApart(lines);
+    await runIpIsolated(lines);
   }
 
   async #configure(plan: NamespacePlan): Promise<void> {
@@ -263,10 +257,10 @@ function keyOf({ namespace, link }: LinkEnd): string {
 }
 
 /**
- * The address on a network card does not change with a reboot, and neighbours rely on it: with another one they would send into the void for
- * half a minute. Locally administered, unicast (IEEE 802).
+ * A locally administered unicast MAC address that is stable across reboots. With a new address, neighbours
+ * would send to their stale ARP entry for about 30 s.
  */
-function hardwareAddress({ namespace, link }: LinkEnd): string {
+function macAddress({ namespace, link }: LinkEnd): string {
   const digest = createHash("sha256").update(`${namespace} ${link}`).digest();
   return ["02", ...(digest.toString("hex", 0, 5).match(/../g) ?? [])].join(":");
 }

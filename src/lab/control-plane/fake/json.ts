@@ -1,14 +1,13 @@
-/** JSON values as they travel, and the outline that every Kubernetes object has. */
+/** Types and helpers for JSON values and Kubernetes objects. */
 
-/** Any JSON value. */
 export type Json = null | boolean | number | string | Json[] | JsonMap;
 
-/** A JSON object; a field that is undefined is not sent. */
+/** A JSON object. Undefined fields are not serialized. */
 export interface JsonMap {
   [field: string]: Json | undefined;
 }
 
-/** The metadata this server reads or writes; other fields are kept as they came. */
+/** The metadata that this server uses. Other fields are stored unchanged. */
 export interface ObjectMeta extends JsonMap {
   name?: string;
   generateName?: string;
@@ -23,44 +22,40 @@ export interface ObjectMeta extends JsonMap {
   finalizers?: string[];
 }
 
-/** Any Kubernetes object. What the store holds is never changed in place: readers may keep it. */
+/** Stored objects are never mutated, so readers may keep references to them. */
 export interface ApiObject extends JsonMap {
   apiVersion: string;
   kind: string;
   metadata: ObjectMeta;
 }
 
-/** Whether a value is a JSON object (not an array, not null). */
 export function isMap(value: Json | undefined): value is JsonMap {
   return typeof value === "object" && value !== null && !Array.isArray(value);
 }
 
-/** A field that the object itself has: names such as `toString` and `__proto__` are clients' to choose, not JavaScript's. */
+/** Reads an own property. Clients choose field names, which may be `toString` or `__proto__`. */
 export function own(map: JsonMap, field: string): Json | undefined {
   return Object.hasOwn(map, field) ? map[field] : undefined;
 }
 
-/** The value when it is a JSON object, else an empty one. */
+/** This and the next two helpers return an empty value if the type does not match. */
 export function asMap(value: Json | undefined): JsonMap {
   return isMap(value) ? value : {};
 }
 
-/** The value when it is a list, else an empty one. */
 export function asList(value: Json | undefined): Json[] {
   return Array.isArray(value) ? value : [];
 }
 
-/** The value when it is a string, else an empty one. */
-export function asText(value: Json | undefined): string {
+export function asString(value: Json | undefined): string {
   return typeof value === "string" ? value : "";
 }
 
-/** A copy that shares nothing with the original. */
 export function copy<Value extends Json>(value: Value): Value {
   return structuredClone(value);
 }
 
-/** Equality of JSON values; the order of fields does not count, a field that is undefined is absent. */
+/** Deep equality that ignores field order, and treats undefined fields as absent. */
 export function equal(a: Json | undefined, b: Json | undefined): boolean {
   if (a === b) return true;
   if (Array.isArray(a) && Array.isArray(b)) {

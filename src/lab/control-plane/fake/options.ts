@@ -1,47 +1,49 @@
-/** What an API server is started with. */
 import type { Authorizer, User } from "./http/auth.ts";
 import type { JsonMap } from "./json.ts";
 
-/** How an API server is away: nothing listens, or connections are taken and nothing is answered. */
+/** `refuse` stops listening and closes connections. `hang` accepts connections but never responds. */
 export type PauseMode = "refuse" | "hang";
 
-/** TLS in PEM. */
+/** In PEM. */
 export interface ServerTls {
   readonly cert: string;
   readonly key: string;
-  /** The CA of client certificates; without it they are not asked for. */
+  /** The CA of client certificates. Without it, the server does not request them. */
   readonly clientCa?: string;
 }
 
-/** Options of `startApiServer`. */
 export interface ApiServerOptions {
-  /** Address to listen on (default: 127.0.0.1). */
+  /** @default 127.0.0.1 */
   readonly host?: string;
-  /** Port to listen on (default: 0, any free one). */
+  /** @default any free port */
   readonly port?: number;
-  /** A unix socket to listen on as well, so that a relay in another network namespace can reach the server (default: none). */
+  /** A Unix socket to listen on as well, which is reachable from other network namespaces. */
   readonly socketPath?: string;
-  /** Certificate and key (default: none, plain HTTP). */
+  /** @default plain HTTP */
   readonly tls?: ServerTls;
-  /** Bearer tokens and whose they are; read anew for each request, so they may change. Default: nobody has to authenticate. */
+  /** Users by bearer token. Changes apply to the next request. Without it, authentication is optional. */
   readonly tokens?: Readonly<Record<string, User>>;
-  /** Decides on each request (default: all are allowed). */
+  /** @default allows all requests */
   readonly authorizer?: Authorizer;
-  /** Objects that are there from the start: CRDs first, then what they define. */
+  /** The initial objects. A CRD must precede its custom resources. */
   readonly objects?: readonly JsonMap[];
-  /** Events remembered for each resource; a watch from before them is answered with 410 (default: 1000). */
+  /** How many events to keep per resource. A watch from an earlier version gets 410. @default 1000 */
   readonly historyLength?: number;
   /**
-   * How a watch from forgotten times is told so: an ERROR event with code 410 in a stream that began with 200 (`event`, the
-   * default, as the watch cache of Kubernetes does) or the HTTP status 410 (`status`, as Kubernetes does without that cache).
+   * How to report an expired watch. `event` sends an ERROR event with code 410 in a 200 response, like
+   * Kubernetes' watch cache. `status` sends HTTP 410, like Kubernetes without that cache.
+   * @default "event"
    */
   readonly expiredWatch?: "event" | "status";
-  /** Milliseconds between the bookmarks of a watch (default: 5000; Kubernetes: about a minute). */
+  /** In milliseconds. Kubernetes uses about a minute. @default 5000 */
   readonly bookmarkInterval?: number;
-  /** Bytes of changes that may wait for a slow watcher before it is cut (default: 8 MiB, some 800 nodes of a real cluster). */
+  /**
+   * How many bytes to buffer for a slow watcher before disconnecting it.
+   * @default 8 MiB, or about 800 real Nodes
+   */
   readonly maxBuffered?: number;
-  /** Bytes a request body may have (default: 3 MiB, Kubernetes' own bound). */
+  /** The maximum size of a request body, in bytes. @default 3 MiB, as in Kubernetes */
   readonly maxBody?: number;
-  /** The time in milliseconds since 1970 (default: the clock). */
+  /** Returns Unix time in milliseconds. @default Date.now */
   readonly now?: () => number;
 }

@@ -1,28 +1,28 @@
-/** Which resources are served: the built-in ones our agents and the demo need, and those that CRDs add. */
-import { type ApiObject, asList, asMap, asText, type JsonMap } from "./json.ts";
-import { type FieldIssue, type Named, qualified } from "./status.ts";
+/** The served resources: the built-in ones that Kilomesh and the demo need, and those that CRDs define. */
+import { type ApiObject, asList, asMap, asString, type JsonMap } from "./json.ts";
+import { type FieldIssue, qualified, type ResourceName } from "./status.ts";
 
-/** A column of `kubectl get`; `priority` above 0 shows only with `-o wide`. */
+/** A column of `kubectl get`. Those with a `priority` above 0 appear only with `-o wide`. */
 export interface Column {
   readonly name: string;
   readonly type: string;
   readonly priority: number;
   readonly description: string;
-  /** Where a CRD takes the value from (its `additionalPrinterColumns`). */
+  /** The source of the value, from a CRD's `additionalPrinterColumns`. */
   readonly jsonPath?: string;
 }
 
 /** One served resource in one version. */
-export interface Resource extends Named {
+export interface Resource extends ResourceName {
   readonly version: string;
   readonly singular: string;
   readonly shortNames: readonly string[];
   readonly namespaced: boolean;
   /** Whether there is a `status` subresource. */
   readonly status: boolean;
-  /** Paths a field selector may name besides metadata.name and metadata.namespace. */
+  /** The paths that field selectors may use, besides metadata.name and metadata.namespace. */
   readonly selectableFields: readonly string[];
-  /** Only for resources of CRDs. */
+  /** Set only for custom resources. */
   readonly custom?: { readonly schema: JsonMap; readonly columns: readonly Column[] };
 }
 
@@ -43,7 +43,7 @@ const BUILT_IN: readonly Resource[] = [
       "source",
     ],
   }),
-  // `kubectl describe node` lists the pods of the node; without them it fails altogether.
+  // `kubectl describe node` fails if it cannot list pods.
   builtIn("", "v1", "pods", "Pod", ["po"], {
     namespaced: true,
     status: true,
@@ -62,42 +62,39 @@ const BUILT_IN: readonly Resource[] = [
   ),
 ];
 
-/** What the refusals name. */
+/** For error messages. */
 export const SERVED = BUILT_IN.map((resource) => resource.plural).join(", ");
 
-/** The resources at one time. CRDs come and go. */
+/** The resources that are currently served. */
 export class Registry {
   readonly #resources: Resource[] = [...BUILT_IN];
 
-  /** Every served resource, the built-in ones first. */
+  /** The built-in resources come first. */
   all(): readonly Resource[] {
     return this.#resources;
   }
 
-  /** The resource at a path; undefined when it is not served. */
   find(group: string, version: string, plural: string): Resource | undefined {
     return this.#resources.find(
       (resource) => resource.group === group && resource.version === version && resource.plural === plural,
     );
   }
 
-  /** The resource of an object; undefined when its kind is not served. */
   forKind(apiVersion: string, kind: string): Resource | undefined {
     return this.#resources.find(
       (resource) => apiVersionOf(resource) === apiVersion && resource.kind === kind,
     );
   }
 
-  /** Serves what a CRD defines, instead of what it defined before. */
-  register(definition: ApiObject): void {
-    this.unregister(definition);
-    this.#resources.push(...resourcesOf(definition));
+  /** Serves a CRD's resources, replacing those of its previous version. */
+  register(crd: ApiObject): void {
+    this.unregister(crd);
+    this.#resources.push(...resourcesOf(crd));
   }
 
-  /** Serves no longer what a CRD defines. */
-  unregister(definition: ApiObject): void {
-    const spec = asMap(definition.spec);
-    const plural = asText(asMap(spec.names).plural);
+  unregister(crd: ApiObject): void {
+    const spec = asMap(crd.spec);
+    const plural = asString(asMap(spec.names).plural);
     const others = this.#resources.filter(
       (resource) =>
         resource.custom === undefined || resource.group !== spec.group || resource.plural !== plural,
@@ -111,43 +108,43 @@ export function apiVersionOf(resource: { readonly group: string; readonly versio
   return resource.group === "" ? resource.version : `${resource.group}/${resource.version}`;
 }
 
-/** What the store calls the resource: the same for all versions. */
-export function storeName(resource: Named): string {
+/** The resource's name in the store, which is the same for all versions. */
+export function storeName(resource: ResourceName): string {
   return qualified(resource.group, resource.plural);
 }
 
-/** What makes a CRD unusable here; empty when it can be registered. */
-export function definitionIssues(definition: ApiObject): FieldIssue[] {
-  const spec = asMap(definition.spec);
+/** Validates the CRD fields that the registry needs. */
+export function crdIssues(crd: ApiObject): FieldIssue[] {
+  const spec = asMap(crd.spec);
   const names = asMap(spec.names);
   const issues: FieldIssue[] = [];
   const missing = (field: string): void => {
     issues.push({ field, reason: "FieldValueRequired", message: "Required value" });
   };
-  if (asText(spec.group) === "") missing("spec.group");
-  if (asText(names.plural) === "") missing("spec.names.plural");
-  if (asText(names.kind) === "") missing("spec.names.kind");
+  if (asString(spec.group) === "") missing("spec.group");
+  if (asString(names.plural) === "") missing("spec.names.plural");
+  if (asString(names.kind) === "") missing("spec.names.kind");
   if (spec.scope !== "Cluster" && spec.scope !== "Namespaced") missing("spec.scope");
   const versions = asList(spec.versions).map(asMap);
   if (versions.length === 0) missing("spec.versions");
   for (const [index, version] of versions.entries()) {
-    if (asText(version.name) === "") missing(`spec.versions[${index}].name`);
+    if (asString(version.name) === "") missing(`spec.versions[${index}].name`);
     const schema = asMap(asMap(version.schema).openAPIV3Schema);
     if (Object.keys(schema).length === 0) missing(`spec.versions[${index}].schema.openAPIV3Schema`);
   }
-  const wanted = `${asText(names.plural)}.${asText(spec.group)}`;
-  if (definition.metadata.name !== wanted) {
-    const message = `Invalid value: "${definition.metadata.name}": must be spec.names.plural+"."+spec.group`;
+  const expectedName = `${asString(names.plural)}.${asString(spec.group)}`;
+  if (crd.metadata.name !== expectedName) {
+    const message = `Invalid value: "${crd.metadata.name}": must be spec.names.plural+"."+spec.group`;
     issues.push({ field: "metadata.name", reason: "FieldValueInvalid", message });
   }
   return issues;
 }
 
-/** A CRD as the server keeps it: names completed, and established at once. */
-export function established(definition: ApiObject, now: string): ApiObject {
-  const spec = asMap(definition.spec);
+/** Defaults a CRD's names and marks it as established. */
+export function established(crd: ApiObject, now: string): ApiObject {
+  const spec = asMap(crd.spec);
   const given = asMap(spec.names);
-  const kind = asText(given.kind);
+  const kind = asString(given.kind);
   const names: JsonMap = {
     ...given,
     singular: given.singular ?? kind.toLowerCase(),
@@ -165,30 +162,30 @@ export function established(definition: ApiObject, now: string): ApiObject {
     acceptedNames: names,
     storedVersions: versions
       .filter((version) => version.storage === true)
-      .map((version) => asText(version.name)),
+      .map((version) => asString(version.name)),
   };
-  const kept = asMap(definition.status).acceptedNames === undefined ? status : asMap(definition.status);
+  const currentStatus = asMap(crd.status).acceptedNames === undefined ? status : asMap(crd.status);
   return {
-    ...definition,
+    ...crd,
     spec: { ...spec, names, conversion: spec.conversion ?? { strategy: "None" } },
-    status: kept,
+    status: currentStatus,
   };
 }
 
-function resourcesOf(definition: ApiObject): Resource[] {
-  const spec = asMap(definition.spec);
+function resourcesOf(crd: ApiObject): Resource[] {
+  const spec = asMap(crd.spec);
   const names = asMap(spec.names);
-  const kind = asText(names.kind);
+  const kind = asString(names.kind);
   const versions = asList(spec.versions).map(asMap);
   return versions
     .filter((version) => version.served !== false)
     .map((version) => ({
-      group: asText(spec.group),
-      version: asText(version.name),
-      plural: asText(names.plural),
-      singular: asText(names.singular) || kind.toLowerCase(),
+      group: asString(spec.group),
+      version: asString(version.name),
+      plural: asString(names.plural),
+      singular: asString(names.singular) || kind.toLowerCase(),
       kind,
-      shortNames: asList(names.shortNames).map(asText),
+      shortNames: asList(names.shortNames).map(asString),
       namespaced: spec.scope === "Namespaced",
       status: asMap(version.subresources).status !== undefined,
       selectableFields: [],
@@ -201,11 +198,11 @@ function resourcesOf(definition: ApiObject): Resource[] {
 
 function toColumn(column: JsonMap): Column {
   return {
-    name: asText(column.name),
-    type: asText(column.type),
+    name: asString(column.name),
+    type: asString(column.type),
     priority: typeof column.priority === "number" ? column.priority : 0,
-    description: asText(column.description),
-    jsonPath: asText(column.jsonPath),
+    description: asString(column.description),
+    jsonPath: asString(column.jsonPath),
   };
 }
 

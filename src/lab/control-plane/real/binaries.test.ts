@@ -1,4 +1,4 @@
-/** Which source scripts/kubernetes.sh chooses, with fake programs that only print a version. */
+/** Tests which binaries scripts/kubernetes.sh selects, using fakes that only print a version. */
 import assert from "node:assert/strict";
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -47,7 +47,7 @@ describe("finding Kubernetes", () => {
     assert.equal(dirname(found("kube-apiserver").path), found("nodes").path);
   });
 
-  it("says what is missing or wrong", async () => {
+  it("reports missing binaries and unsupported versions", async () => {
     for (const [env, message] of [
       [
         { KILOMESH_KUBERNETES: "1.37" },

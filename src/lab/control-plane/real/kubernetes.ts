@@ -1,101 +1,98 @@
-/** One etcd, one API server, and what an administrator does to them. */
+/** Starts and controls one etcd and one kube-apiserver. */
 import { writeFileSync } from "node:fs";
 import { mkdir } from "node:fs/promises";
+import type { NetConnectOpts } from "node:net";
 import { join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
+import { errorMessage } from "../../../runtime/index.ts";
 import { LabError } from "../../errors.ts";
-import { type Endpoint, expectOf, type Reach, type Reply, send } from "../admin-client.ts";
-import { type Certificates, type ClientSubject, type KeyPair, makeCertificates } from "../certificates.ts";
+import type { ManagedProcess, StartProcess } from "../../hosts/process.ts";
+import { pollUntil } from "../../wait.ts";
+import { type AdminClient, adminClient } from "../admin-client.ts";
+import type { SecondaryServer } from "../api-server.ts";
+import {
+  type Certificates,
+  type ClientSubject,
+  clientKeyPair,
+  type KeyPair,
+  makeCertificates,
+} from "../certificates.ts";
 import {
   API_SERVICE,
   apiServerCommand,
   ETCD_CLIENT,
   etcdCommand,
   FILES,
-  type Place,
   type Ports,
 } from "./command-lines.ts";
-import type { Program, StartProgram } from "./program.ts";
 import { newSigningKey, signToken, type TokenClaims } from "./tokens.ts";
 
 export interface KubernetesOptions {
-  /** Paths of the programs. */
+  /** Paths of the binaries. */
   readonly programs: { readonly apiServer: string; readonly etcd: string };
-  /** For certificates, data and keys; made when it is missing, and empty before. */
+  /** Holds certificates, keys and data. It must be empty or not exist yet. */
   readonly folder: string;
-  /** Address that both listen on. */
+  /** The address that both servers listen on. */
   readonly address: string;
-  /** @default the usual ones: 6443, 2379, 2380 */
+  /** @default 6443, 2379 and 2380 */
   readonly ports?: Ports | undefined;
-  /** Client certificates to make, beside the administrator's. @default none */
+  /** Users that need a client certificate, besides `admin`. */
   readonly clients?: readonly ClientSubject[] | undefined;
-  /** More flags of kube-apiserver. @default none */
+  /** Extra flags for kube-apiserver. */
   readonly flags?: readonly string[] | undefined;
-  readonly start: StartProgram;
-  /** How this process reaches a port of the address. @default by TCP, at the address itself */
-  readonly reach?: Reach | undefined;
-  /** Ends the start. */
+  readonly start: StartProcess;
+  /** How this process connects to a port of the servers. @default by TCP to `address` */
+  readonly /*@rename reach=connectOptions*/ reach?: ((port: number) => NetConnectOpts) | undefined;
+  /** Cancels the start. */
   readonly signal?: AbortSignal | undefined;
 }
 
-export interface Kubernetes {
+export interface Kubernetes extends AdminClient {
   /** `https://ADDRESS:PORT` */
   readonly url: string;
-  /** Of the API server, in PEM. */
+  /** The API server's CA, in PEM. */
   readonly ca: string;
-  /** Client certificates by user name; `admin` is always there, of system:masters. */
+  /** Client certificates by user name. They include `admin`, who is in system:masters. */
   readonly clients: Readonly<Record<string, KeyPair>>;
-  /** The running programs, or those that ran last. */
-  readonly apiServer: Program;
-  readonly etcd: Program;
-  /** Sends a request as administrator, and gives the answer whatever its status. */
-  send(method: string, path: string, body?: unknown, contentType?: string): Promise<Reply>;
-  /** As `send`, for what has to succeed. @throws LabError `command` with the server's message */
-  expect(method: string, path: string, body?: unknown, contentType?: string): Promise<unknown>;
+  /** The most recent processes, which may have exited. */
+  readonly apiServer: ManagedProcess;
+  readonly etcd: ManagedProcess;
   /**
-   * Starts what does not run, as it was: the API server, and etcd before it. Resolves when it is ready.
-   * @throws LabError `process` with the last words of what ended instead
+   * Starts etcd and then the API server, unless they are running, and waits until they are ready.
+   * @throws LabError `process` with the end of the failed server's log
    */
   start(signal?: AbortSignal): Promise<void>;
-  /** Ends the API server as an upgrade does (SIGTERM), killing it after 5 s. Idempotent. */
+  /** Stops the API server with SIGTERM, as an upgrade does, and kills it after 5 s. Idempotent. */
   stop(): Promise<void>;
-  /** Ends the API server as a crash does (SIGKILL). Idempotent. */
+  /** Kills the API server. Idempotent. */
   kill(): Promise<void>;
-  /** The API server stops answering while its connections stay. Gives the function that heals it. */
+  /** Suspends the API server, and leaves its connections open. Returns a function that resumes it. */
   freeze(): () => void;
   /**
-   * Etcd forgets every revision so far. The API server goes on serving watches from its own memory; only after a restart are old
-   * versions gone for its clients too. @returns the revision
+   * Compacts etcd and returns the revision. The API server serves watches from its cache, so clients notice
+   * only after it restarts.
    */
   compact(): Promise<number>;
-  /** Another API server on the same etcd, at another port: what changes while those who know the first one cannot reach it. */
-  startAnother(port: number, signal?: AbortSignal): Promise<AnotherServer>;
-  /** A token of a service account. */
+  /** Starts a second API server on the same etcd, to change objects while the first is down. */
+  startAnother(port: number, signal?: AbortSignal): Promise<SecondaryServer>;
+  /** Signs a service account token. */
   signToken(claims: TokenClaims): string;
-  /** Ends both as a power cut does. Idempotent. What is in the folder stays, and `start` goes on from it. */
+  /** Kills both servers. Their files remain, so `start` can resume from them. Idempotent. */
   close(): Promise<void>;
 }
 
-export interface AnotherServer {
-  /** As `Kubernetes.expect`. */
-  expect(method: string, path: string, body?: unknown, contentType?: string): Promise<unknown>;
-  /** Kills it. Idempotent. */
-  close(): Promise<void>;
-}
-
-const USUAL_PORTS: Ports = { api: 6443, etcd: 2379, etcdPeer: 2380 };
+const DEFAULT_PORTS: Ports = { api: 6443, etcd: 2379, etcdPeer: 2380 };
 
 const ADMIN = "admin";
 
-/** Milliseconds until the first answer. Etcd takes 0.3 s and the API server 3 s alone on two cores; an emulated or crowded machine ten times that. */
-const START_LIMIT = 90_000;
+/**
+ * On two idle cores etcd starts in 0.3 s and the API server in 3 s. Emulation or load makes it ten times
+ * slower.
+ */
+const START_TIMEOUT_MS = 90_000;
 
-/** Milliseconds between two looks whether it is ready. */
-const LOOK_INTERVAL = 50;
-
-/** Starts both and resolves when the API server is ready. What was started is ended when it fails. */
+/** Resolves when the API server is ready. On failure, it kills whatever it started. */
 export async function startKubernetes(options: KubernetesOptions): Promise<Kubernetes> {
-  const { folder, address } = options;
+  const { folder, address, programs, flags = [], ports = DEFAULT_PORTS } = options;
   await mkdir(folder, { recursive: true, mode: 0o700 });
   const hosts = ["localhost", "127.0.0.1", address, API_SERVICE, "kubernetes.default.svc"];
   const certificates = await makeCertificates(join(folder, FILES.pki), {
@@ -110,159 +107,93 @@ export async function startKubernetes(options: KubernetesOptions): Promise<Kuber
   const signingKey = newSigningKey();
   writeFileSync(join(folder, FILES.signingKey), signingKey, { mode: 0o600 });
 
-  const place = { folder, address, ports: options.ports ?? USUAL_PORTS };
-  const cluster = new Cluster({ options, place, certificates, etcdCertificates, signingKey });
+  function clientFor(port: number, pki: Certificates, user: string): AdminClient {
+    const target = options.reach?.(port) ?? { host: address, port };
+    return adminClient({ target, ca: pki.ca, ...clientKeyPair(pki, user) });
+  }
+  const apiClient = clientFor(ports.api, certificates, ADMIN);
+  const etcdClient = clientFor(ports.etcd, etcdCertificates, ETCD_CLIENT);
+  const apiCommand = (api: number) =>
+    apiServerCommand(programs.apiServer, { folder, address, ports: { ...ports, api } }, flags);
+  let etcd: ManagedProcess | undefined;
+  let apiServer: ManagedProcess | undefined;
+
+  const kubernetes: Kubernetes = {
+    ...apiClient,
+    url: `https://${address}:${ports.api}`,
+    ca: certificates.ca,
+    clients: certificates.clients,
+    get etcd() {
+      return requireStarted("etcd", etcd);
+    },
+    get apiServer() {
+      return requireStarted("kube-apiserver", apiServer);
+    },
+    async start(signal) {
+      if (!etcd?.running) {
+        etcd = await options.start("etcd", etcdCommand(programs.etcd, { folder, address, ports }));
+        await waitUntilReady("etcd", etcd, etcdClient, "/health", signal);
+      }
+      if (!apiServer?.running) {
+        apiServer = await options.start("kube-apiserver", apiCommand(ports.api));
+        await waitUntilReady("kube-apiserver", apiServer, apiClient, "/readyz", signal);
+      }
+    },
+    async startAnother(port, signal) {
+      const client = clientFor(port, certificates, ADMIN);
+      const server = await options.start(`kube-apiserver-${port}`, apiCommand(port));
+      await waitUntilReady("another kube-apiserver", server, client, "/readyz", signal);
+      return { expect: client.expect, close: () => server.kill() };
+    },
+    stop: async () => apiServer?.stop(),
+    kill: async () => apiServer?.kill(),
+    freeze() {
+      const server = kubernetes.apiServer;
+      server.signal("SIGSTOP");
+      return () => server.signal("SIGCONT");
+    },
+    async compact() {
+      // Reading any key returns the current revision.
+      const range = await etcdClient.expect("POST", "/v3/kv/range", { key: btoa("any") });
+      const { revision } = (range as { header: { revision: string } }).header;
+      await etcdClient.expect("POST", "/v3/kv/compaction", { revision, physical: true });
+      return Number(revision);
+    },
+    signToken: (claims) => signToken(signingKey, claims),
+    async close() {
+      await apiServer?.kill();
+      await etcd?.kill();
+    },
+  };
   try {
-    await cluster.start(options.signal);
+    await kubernetes.start(options.signal);
   } catch (error) {
-    await cluster.close();
+    await kubernetes.close();
     throw error;
   }
-  return cluster;
+  return kubernetes;
 }
 
-interface Parts {
-  readonly options: KubernetesOptions;
-  readonly place: Place;
-  readonly certificates: Certificates;
-  readonly etcdCertificates: Certificates;
-  readonly signingKey: string;
-}
-
-class Cluster implements Kubernetes {
-  readonly url: string;
-  readonly #parts: Parts;
-  readonly #api: Endpoint;
-  readonly #gateway: Endpoint;
-  readonly #reach: Reach;
-  #etcd: Program | undefined;
-  #apiServer: Program | undefined;
-
-  constructor(parts: Parts) {
-    const { place, certificates, etcdCertificates, options } = parts;
-    const { api, etcd } = place.ports;
-    const reach = options.reach ?? ((port) => ({ host: place.address, port }));
-    this.#parts = parts;
-    this.#reach = reach;
-    this.url = `https://${place.address}:${api}`;
-    this.#api = { target: reach(api), ca: certificates.ca, ...keyOf(certificates, ADMIN) };
-    this.#gateway = { target: reach(etcd), ca: etcdCertificates.ca, ...keyOf(etcdCertificates, ETCD_CLIENT) };
-  }
-
-  get ca(): string {
-    return this.#parts.certificates.ca;
-  }
-
-  get clients(): Readonly<Record<string, KeyPair>> {
-    return this.#parts.certificates.clients;
-  }
-
-  get etcd(): Program {
-    return started("etcd", this.#etcd);
-  }
-
-  get apiServer(): Program {
-    return started("kube-apiserver", this.#apiServer);
-  }
-
-  async start(signal?: AbortSignal): Promise<void> {
-    const { options, place } = this.#parts;
-    const { programs } = options;
-    if (!this.#etcd?.running) {
-      this.#etcd = await options.start("etcd", etcdCommand(programs.etcd, place));
-      await until("etcd", this.#etcd, () => send(this.#gateway, "GET", "/health"), signal);
-    }
-    if (!this.#apiServer?.running) {
-      const command = apiServerCommand(programs.apiServer, place, options.flags ?? []);
-      this.#apiServer = await options.start("kube-apiserver", command);
-      await until("kube-apiserver", this.#apiServer, () => this.send("GET", "/readyz"), signal);
-    }
-  }
-
-  async startAnother(port: number, signal?: AbortSignal): Promise<AnotherServer> {
-    const { options, place } = this.#parts;
-    const elsewhere = { ...place, ports: { ...place.ports, api: port } };
-    const endpoint = { ...this.#api, target: this.#reach(port) };
-    const command = apiServerCommand(options.programs.apiServer, elsewhere, options.flags ?? []);
-    const program = await options.start(`kube-apiserver-${port}`, command);
-    await until("another kube-apiserver", program, () => send(endpoint, "GET", "/readyz"), signal);
-    return {
-      expect: (...request) => expectOf(endpoint, ...request),
-      close: () => program.kill(),
-    };
-  }
-
-  send(method: string, path: string, body?: unknown, contentType?: string): Promise<Reply> {
-    return send(this.#api, method, path, body, contentType);
-  }
-
-  expect(method: string, path: string, body?: unknown, contentType?: string): Promise<unknown> {
-    return expectOf(this.#api, method, path, body, contentType);
-  }
-
-  async stop(): Promise<void> {
-    await this.#apiServer?.stop();
-  }
-
-  async kill(): Promise<void> {
-    await this.#apiServer?.kill();
-  }
-
-  freeze(): () => void {
-    const program = this.apiServer;
-    program.signal("SIGSTOP");
-    return () => program.signal("SIGCONT");
-  }
-
-  async compact(): Promise<number> {
-    const key = Buffer.from("any").toString("base64");
-    const { header } = (await this.#ask("range", { key })) as { header: { revision: string } };
-    await this.#ask("compaction", { revision: header.revision, physical: true });
-    return Number(header.revision);
-  }
-
-  signToken(claims: TokenClaims): string {
-    return signToken(this.#parts.signingKey, claims);
-  }
-
-  async close(): Promise<void> {
-    await this.#apiServer?.kill();
-    await this.#etcd?.kill();
-  }
-
-  #ask(call: string, body: object): Promise<unknown> {
-    return expectOf(this.#gateway, "POST", `/v3/kv/${call}`, body);
-  }
-}
-
-/** Asks until the answer is 200. @throws LabError `process` when the program ends, or takes too long */
-async function until(
+async function waitUntilReady(
   name: string,
-  program: Program,
-  ask: () => Promise<Reply>,
+  server: ManagedProcess,
+  client: AdminClient,
+  path: string,
   signal: AbortSignal | undefined,
 ): Promise<void> {
-  const deadline = Date.now() + START_LIMIT;
-  for (;;) {
-    const answer = await ask().catch((error: unknown) => error);
-    if ((answer as Partial<Reply>).status === 200) return;
-    if (!program.running || Date.now() > deadline) {
-      const said = answer instanceof Error ? answer.message : JSON.stringify(answer);
-      const reason = program.running ? `not ready after ${START_LIMIT} ms (${said})` : "it ended";
-      throw new LabError("process", `cannot start ${name}: ${reason}\n${program.tail()}`);
-    }
-    await sleep(LOOK_INTERVAL, undefined, { signal });
-  }
+  let lastResult = "";
+  const ready = async () => {
+    const reply = await client.send("GET", path).catch((error) => ({ status: 0, body: errorMessage(error) }));
+    lastResult = JSON.stringify(reply);
+    return reply.status === 200;
+  };
+  if (await pollUntil(ready, { timeoutMs: START_TIMEOUT_MS, intervalMs: 50, process: server, signal }))
+    return;
+  const reason = server.running ? `it did not become ready (${lastResult})` : "it exited";
+  throw new LabError("process", `cannot start ${name}: ${reason}\n${server.tail()}`);
 }
 
-function started(name: string, program: Program | undefined): Program {
-  if (program === undefined) throw new LabError("process", `cannot look at ${name}: it was not started`);
-  return program;
-}
-
-function keyOf(certificates: Certificates, name: string): KeyPair {
-  const pair = certificates.clients[name];
-  if (pair === undefined)
-    throw new LabError("missing", `cannot find the certificate of ${name}: it was not made`);
-  return pair;
+function requireStarted(name: string, server: ManagedProcess | undefined): ManagedProcess {
+  if (server === undefined) throw new LabError("process", `cannot access ${name}: it was not started`);
+  return server;
 }

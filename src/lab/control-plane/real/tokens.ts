@@ -1,10 +1,10 @@
-/** Service account tokens, signed as the API server itself signs them: for those that TokenRequest does not give, e.g. of seconds. */
+/** Signs service account tokens that TokenRequest cannot issue, such as those that expire in seconds. */
 import { createHash, createPrivateKey, createPublicKey, generateKeyPairSync, sign } from "node:crypto";
 
 /** Also the audience of tokens for the API server. */
 export const ISSUER = "https://kubernetes.default.svc";
 
-/** What a token says. The account has to exist, with this uid. */
+/** The service account must exist, with this UID. */
 export interface TokenClaims {
   readonly namespace: string;
   readonly account: string;
@@ -15,13 +15,13 @@ export interface TokenClaims {
   readonly expiresAt: number;
 }
 
-/** A new signing key: PEM, P-256, in the one form that kube-apiserver also reads the public half from. */
+/** Generates a P-256 key in SEC 1 PEM, the only form from which kube-apiserver also reads the public key. */
 export function newSigningKey(): string {
   const { privateKey } = generateKeyPairSync("ec", { namedCurve: "P-256" });
   return privateKey.export({ type: "sec1", format: "pem" }).toString();
 }
 
-/** A JSON web token (RFC 7519, ES256) with the claims of a service account (Kubernetes, bound service account tokens). */
+/** Returns a JSON Web Token (RFC 7519, ES256) with the claims of a bound service account token. */
 export function signToken(key: string, claims: TokenClaims): string {
   const { namespace, account, uid, issuedAt, expiresAt } = claims;
   const payload = {
@@ -33,8 +33,8 @@ export function signToken(key: string, claims: TokenClaims): string {
     exp: expiresAt,
     "kubernetes.io": { namespace, serviceaccount: { name: account, uid } },
   };
-  const head = { alg: "ES256", typ: "JWT", kid: keyId(key) };
-  const text = `${encode(head)}.${encode(payload)}`;
+  const header = { alg: "ES256", typ: "JWT", kid: keyId(key) };
+  const text = `${encode(header)}.${encode(payload)}`;
   const signature = sign("sha256", Buffer.from(text), {
     key: createPrivateKey(key),
     dsaEncoding: "ieee-p1363",
@@ -46,7 +46,7 @@ function encode(value: unknown): string {
   return Buffer.from(JSON.stringify(value)).toString("base64url");
 }
 
-/** Kubernetes names a key by the SHA-256 of its public half in DER. */
+/** Kubernetes identifies a key by the SHA-256 hash of its DER-encoded public key. */
 function keyId(key: string): string {
   const der = createPublicKey(key).export({ type: "spki", format: "der" });
   return createHash("sha256").update(der).digest("base64url");

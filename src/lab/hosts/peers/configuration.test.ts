@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
-import { changedPeers, readPeerConfiguration } from "./configuration.ts";
+import { peerChanges, readPeerConfiguration } from "./configuration.ts";
 
-describe("a peer's configuration", () => {
+describe("an external peer's configuration", () => {
   const text = `[Interface]
 # PrivateKey = (only laptop has it)
 Address = 10.5.0.1/32
@@ -16,7 +16,7 @@ PersistentKeepalive = 10
 PublicKey = AAAA=
 `;
 
-  test("is taken apart into what wg and ip need", () => {
+  test("is split into the settings for wg and for ip", () => {
     assert.deepEqual(readPeerConfiguration(text, "KEY="), {
       device: [
         "[Interface]",
@@ -34,7 +34,7 @@ PublicKey = AAAA=
     });
   });
 
-  test("gets an interface when it has none, and loses comments and placeholders", () => {
+  test("gains a missing Interface section, and loses comments and key placeholders", () => {
     const read = readPeerConfiguration("# for a laptop\n[Peer]\nPublicKey = AAAA= # hub\n", "KEY=");
     assert.equal(read.device, "[Interface]\nPrivateKey = KEY=\n[Peer]\nPublicKey = AAAA=\n");
     const replaced = readPeerConfiguration("[Interface]\nPrivateKey = (yours)\nMTU = 1380\n", "KEY=");
@@ -42,14 +42,14 @@ PublicKey = AAAA=
     assert.equal(replaced.mtu, 1380);
   });
 
-  test("touches only the peers that differ when it changes", () => {
+  test("is updated by changing only the peers that differ", () => {
     const peer = (key: string, allowed: string): string =>
       `[Peer]\nPublicKey = ${key}\nEndpoint = 203.0.113.11:51820\nAllowedIPs = ${allowed}\nPersistentKeepalive = 10\n`;
     const from = `[Interface]\nPrivateKey = KEY=\n${peer("A=", "10.1.0.0/24")}${peer("B=", "10.2.0.0/24")}${peer("C=", "10.3.0.0/24")}`;
     const to = `[Interface]\nPrivateKey = KEY=\n${peer("A=", "10.1.0.0/24")}${peer("B=", "10.2.0.0/24, 10.4.0.0/24")}[Peer]\nPublicKey = D=\n`;
-    assert.deepEqual(changedPeers(from, from), []);
+    assert.deepEqual(peerChanges(from, from), []);
     assert.equal(
-      changedPeers(from, to).join(" "),
+      peerChanges(from, to).join(" "),
       "peer C= remove" +
         " peer B= endpoint 203.0.113.11:51820 persistent-keepalive 10 allowed-ips 10.2.0.0/24,10.4.0.0/24" +
         " peer D= persistent-keepalive off allowed-ips ",

@@ -1,20 +1,29 @@
-/** A WireGuard configuration as people write it (wg-quick(8)), taken apart into what `wg setconf` and `ip` need. Pure. */
+/** Parses and compares the wg-quick(8) configurations of external peers, and generates their keys. */
 
 export interface PeerConfiguration {
-  /** What `wg setconf` takes, with the private key put in. */
+  /** Input for `wg setconf`, including the private key. */
   readonly device: string;
-  /** From `Address`, e.g. `10.5.0.1/32`. */
+  /** From `Address`, such as `10.5.0.1/32`. */
   readonly addresses: readonly string[];
-  /** From `MTU`, in bytes. */
   readonly mtu?: number | undefined;
-  /** Every `AllowedIPs` of every peer: what has to be routed into the tunnel. */
+  /** The `AllowedIPs` of all peers, which must be routed into the tunnel. */
   readonly allowedIPs: readonly string[];
 }
 
-/** Keys that wg-quick reads itself and `wg` refuses (wg-quick(8)). */
-const QUICK_KEYS = ["address", "dns", "mtu", "table", "preup", "postup", "predown", "postdown", "saveconfig"];
+/** Settings that only wg-quick understands. `wg` rejects them. */
+const WG_QUICK_KEYS = [
+  "address",
+  "dns",
+  "mtu",
+  "table",
+  "preup",
+  "postup",
+  "predown",
+  "postdown",
+  "saveconfig",
+];
 
-/** Reads a configuration; its private key, or a placeholder for it, is replaced by `privateKey`. Comments are dropped. */
+/** Replaces any private key or placeholder in the text with `privateKey`, and drops comments. */
 export function readPeerConfiguration(text: string, privateKey: string): PeerConfiguration {
   const device: string[] = [];
   const values = new Map<string, string[]>();
@@ -25,10 +34,10 @@ export function readPeerConfiguration(text: string, privateKey: string): PeerCon
     if (line === "") continue;
     const [key = "", value = ""] = splitOnce(line);
     const name = key.toLowerCase();
-    const sofar = values.get(name) ?? [];
-    for (const part of value.split(",")) sofar.push(part.trim());
-    values.set(name, sofar);
-    if (name === "privatekey" || QUICK_KEYS.includes(name)) continue;
+    const list = values.get(name) ?? [];
+    for (const part of value.split(",")) list.push(part.trim());
+    values.set(name, list);
+    if (name === "privatekey" || WG_QUICK_KEYS.includes(name)) continue;
     device.push(line);
     if (name === "[interface]") {
       interfaceSeen = true;
@@ -46,12 +55,10 @@ export function readPeerConfiguration(text: string, privateKey: string): PeerCon
 }
 
 /**
- * What has to be done to a device with the peers of one configuration so that it has those of another: arguments of `wg set LINK`. Peers that
- * are the same in both are not in it.
- * @param from as `device` of `readPeerConfiguration`
- * @param to as `from`
+ * Returns the arguments for `wg set LINK` that change the peers of one configuration into those of another.
+ * Unchanged peers are omitted. Both parameters are `PeerConfiguration.device` values.
  */
-export function changedPeers(from: string, to: string): string[] {
+export function peerChanges(from: string, to: string): string[] {
   const before = peerSections(from);
   const after = peerSections(to);
   const removed = [...before.keys()]
@@ -61,7 +68,7 @@ export function changedPeers(from: string, to: string): string[] {
   return [...removed, ...changed.flatMap(([key, settings]) => ["peer", key, ...setArguments(settings)])];
 }
 
-/** Names of settings in lower case, without the key; lists without blanks. */
+/** Setting names are in lower case and values have no spaces. The public key is excluded. */
 type PeerSettings = ReadonlyMap<string, string>;
 
 function peerSections(device: string): ReadonlyMap<string, PeerSettings> {
@@ -86,17 +93,28 @@ function sameSettings(settings: PeerSettings, others: PeerSettings | undefined):
   return settings.size === others?.size && [...settings].every(([name, value]) => others.get(name) === value);
 }
 
-/** Names as `wg set` has them (wg(8)). What is absent is set to nothing. */
+/** Resets an absent keepalive or AllowedIPs, but leaves an absent endpoint as it is. */
 function setArguments(settings: PeerSettings): string[] {
   const endpoint = settings.get("endpoint");
   return [
     ...(endpoint === undefined ? [] : ["endpoint", endpoint]),
-    ...["persistent-keepalive", settings.get("persistentkeepalive") ?? "off"],
-    ...["allowed-ips", settings.get("allowedips") ?? ""],
+    "persistent-keepalive",
+    settings.get("persistentkeepalive") ?? "off",
+    "allowed-ips",
+    settings.get("allowedips") ?? "",
   ];
 }
 
 function splitOnce(line: string): string[] {
   const equals = line.indexOf("=");
   return equals < 0 ? [line] : [line.slice(0, equals).trim(), line.slice(equals + 1).trim()];
+}
+
+import { generateKeyPairSync } from "node:crypto";
+
+/** Both keys are in base64, as `wg` expects. */
+export function generateKeyPair(): { readonly privateKey: string; readonly publicKey: string } {
+  const { d = "", x = "" } = generateKeyPairSync("x25519").privateKey.export({ format: "jwk" });
+  const toBase64 = (key: string) => Buffer.from(key, "base64url").toString("base64");
+  return { privateKey: toBase64(d), publicKey: toBase64(x) };
 }

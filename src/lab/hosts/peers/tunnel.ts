@@ -1,42 +1,43 @@
-/** An external peer of the mesh: a laptop with WireGuard on it, configured as a person would do it. */
+/** Configures WireGuard on an external peer, such as a laptop, with `wg` and `ip`. */
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
-import { setTimeout as sleep } from "node:timers/promises";
 import { LabError } from "../../errors.ts";
 import type { PathEnd } from "../../probes/paths.ts";
+import { pollUntil } from "../../wait.ts";
 import { runIp } from "../command.ts";
 import type { LabHost } from "../host.ts";
-import { changedPeers, type PeerConfiguration, readPeerConfiguration } from "./configuration.ts";
+import { type PeerConfiguration, peerChanges, readPeerConfiguration } from "./configuration.ts";
 
 const LINK = "wg0";
 
-/** What is left of 1500 bytes for packets in WireGuard over IPv6; over IPv4 it fits as well. */
+/** 1500 bytes minus the overhead of WireGuard over IPv6, which is larger than over IPv4. */
 const DEFAULT_MTU = 1420;
 
 export interface ConnectOptions {
-  /** As `kg plan --peer NAME` prints it, or written by hand. */
+  /** In wg-quick format, as `kg plan --peer NAME` prints it. */
   readonly configuration: string;
   /** Base64. */
   readonly privateKey: string;
-  /** Path for the configuration of the device, which holds the key. A later call finds there what the device has. */
+  /** Where to store the device configuration, including the key. Later calls compare against this file. */
   readonly path: string;
   /** `kernel` needs the module. @default "userspace" */
   readonly wireguard?: "userspace" | "kernel" | undefined;
 }
 
 /**
- * Brings the tunnel of a peer up: device, addresses, MTU, and routes for all that its peers allow. Called again it touches only
- * what has changed: a whole configuration would take another port, and who knows the peer by the old one could not be reached from behind NAT.
+ * Brings up the peer's tunnel, with its addresses, MTU and a route for each AllowedIPs entry. Later calls
+ * change only what differs. `wg setconf` would pick a new listen port, and nodes behind NAT that know the
+ * peer by its old port would become unreachable.
  */
 export async function connectPeer(host: LabHost, options: ConnectOptions): Promise<PathEnd> {
   const configuration = readPeerConfiguration(options.configuration, options.privateKey);
   const own = ownAddresses(host, configuration);
   const mtu = configuration.mtu ?? DEFAULT_MTU;
   if (await linkExists(host)) {
-    const changes = changedPeers(readFileSync(options.path, "utf8"), configuration.device);
+    const changes = peerChanges(readFileSync(options.path, "utf8"), configuration.device);
     if (changes.length > 0) await host.run(["wg", "set", LINK, ...changes]);
     writeFileSync(options.path, configuration.device, { mode: 0o600 });
   } else {
-    await makeLink(host, options.wireguard ?? "userspace");
+    await createLink(host, options.wireguard ?? "userspace");
     writeFileSync(options.path, configuration.device, { mode: 0o600 });
     await host.run(["wg", "setconf", LINK, options.path]);
   }
@@ -53,14 +54,14 @@ export async function connectPeer(host: LabHost, options: ConnectOptions): Promi
   return { name: host.name, address, mtu, prober: await host.prober() };
 }
 
-/** The configuration says it, or the Peer's allowed IPs do. */
+/** Falls back to the Peer's first allowed IP. */
 function ownAddresses(host: LabHost, configuration: PeerConfiguration): readonly string[] {
   if (configuration.addresses.length > 0) return configuration.addresses;
   const role = host.placed.spec.role;
   return role?.kind === "peer" ? role.allowedIPs.slice(0, 1) : [];
 }
 
-/** Prefixes that are routed into the tunnel, all by this file: its address is a /32. */
+/** The prefixes routed into the tunnel. All are added here, because a /32 address has no connected route. */
 async function routesOf(host: LabHost): Promise<string[]> {
   const routes = JSON.parse(await host.run(["ip", "-4", "-j", "route", "show", "dev", LINK])) as {
     dst: string;
@@ -72,14 +73,10 @@ async function linkExists(host: LabHost): Promise<boolean> {
   return (await host.execute(["ip", "link", "show", LINK])).status === 0;
 }
 
-async function makeLink(host: LabHost, wireguard: "userspace" | "kernel"): Promise<void> {
+async function createLink(host: LabHost, wireguard: "userspace" | "kernel"): Promise<void> {
   if (wireguard === "kernel") return runIp(host.site, [`link add ${LINK} type wireguard`]);
   const daemon = await host.startDaemon("wireguard-go", ["wireguard-go", "-f", LINK]);
   const socket = `/proc/${host.site.pid}/root/run/wireguard/${LINK}.sock`;
-  for (let tries = 0; tries < 500; tries += 1) {
-    if (existsSync(socket)) return;
-    if (!daemon.running) break;
-    await sleep(10);
-  }
+  if (await pollUntil(() => existsSync(socket), { timeoutMs: 5000, intervalMs: 10, process: daemon })) return;
   throw new LabError("process", `cannot start wireguard-go on ${host.name}: ${daemon.tail()}`);
 }

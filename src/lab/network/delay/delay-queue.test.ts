@@ -1,36 +1,36 @@
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
-import { Holding } from "./delay-queue.ts";
+import { DelayQueue } from "./delay-queue.ts";
 
-describe("packets that are held", () => {
-  test("go on in the order in which they came, each after the delay", () => {
-    const holding = new Holding({ delay: 20 });
-    assert.equal(holding.next, undefined);
-    holding.take(1, 0);
-    holding.take(2, 0);
-    holding.take(3, 5);
-    assert.equal(holding.next, 20);
-    assert.deepEqual(holding.due(19), []);
-    assert.deepEqual(holding.due(20), [1, 2]);
-    assert.equal(holding.next, 25);
-    assert.deepEqual(holding.due(1000), [3]);
-    assert.equal(holding.next, undefined);
+describe("DelayQueue", () => {
+  test("releases packets in arrival order after the delay", () => {
+    const delayed = new DelayQueue({ delay: 20 });
+    assert.equal(delayed.next, undefined);
+    delayed.add(1, 0);
+    delayed.add(2, 0);
+    delayed.add(3, 5);
+    assert.equal(delayed.next, 20);
+    assert.deepEqual(delayed.due(19), []);
+    assert.deepEqual(delayed.due(20), [1, 2]);
+    assert.equal(delayed.next, 25);
+    assert.deepEqual(delayed.due(1000), [3]);
+    assert.equal(delayed.next, undefined);
   });
 
-  test("overtake each other by the jitter, and none is held longer than both or let go before it came", () => {
-    const chances = [0.99, 0, 0.5, 0];
-    const holding = new Holding({ delay: 10, jitter: 20, random: () => chances.shift() ?? 0 });
-    for (const id of [1, 2, 3, 4]) holding.take(id, 100);
-    assert.deepEqual(holding.due(100), [2, 4]);
-    assert.deepEqual(holding.due(110), [3]);
-    assert.deepEqual(holding.due(129), []);
-    assert.deepEqual(holding.due(130), [1]);
+  test("reorders packets by jitter, and holds each for between zero and delay plus jitter", () => {
+    const randomValues = [0.99, 0, 0.5, 0];
+    const delayed = new DelayQueue({ delay: 10, jitter: 20, random: () => randomValues.shift() ?? 0 });
+    for (const id of [1, 2, 3, 4]) delayed.add(id, 100);
+    assert.deepEqual(delayed.due(100), [2, 4]);
+    assert.deepEqual(delayed.due(110), [3]);
+    assert.deepEqual(delayed.due(129), []);
+    assert.deepEqual(delayed.due(130), [1]);
   });
 
-  test("are all let go at the end of time", () => {
-    const holding = new Holding({ delay: 1000, jitter: 500 });
-    for (let id = 0; id < 500; id += 1) holding.take(id, id);
-    const ids = holding.due(Number.POSITIVE_INFINITY);
+  test("releases all packets at an infinite time", () => {
+    const delayed = new DelayQueue({ delay: 1000, jitter: 500 });
+    for (let id = 0; id < 500; id += 1) delayed.add(id, id);
+    const ids = delayed.due(Number.POSITIVE_INFINITY);
     assert.equal(new Set(ids).size, 500);
   });
 });

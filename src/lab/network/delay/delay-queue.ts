@@ -1,60 +1,57 @@
-/** Which packets are held until when. Pure: times come in. */
+/** Schedules the release of delayed packets. All times are in milliseconds, on the caller's clock. */
 
-export interface HoldingOptions {
-  /** Milliseconds for which each packet is held. */
+export interface DelayOptions {
   readonly delay: number;
-  /** Milliseconds by which it may be less or more, each packet by chance. Packets overtake each other by that, and by nothing else. @default 0 */
+  /** The maximum random deviation from `delay`. Only jitter can reorder packets. @default 0 */
   readonly jitter?: number | undefined;
   /** Uniform in [0, 1). @default Math.random */
   readonly random?: (() => number) | undefined;
 }
 
-interface Held {
+interface DelayedPacket {
   readonly id: number;
-  /** Milliseconds of the caller's clock. */
   readonly due: number;
 }
 
-export class Holding {
+export class DelayQueue {
   readonly #delay: number;
   readonly #jitter: number;
   readonly #random: () => number;
-  /** The next one last: what is due first is taken off the end. */
-  readonly #held: Held[] = [];
+  /** Sorted by descending due time, so that the next packet can be popped. */
+  readonly #packets: DelayedPacket[] = [];
 
-  constructor(options: HoldingOptions) {
+  constructor(options: DelayOptions) {
     this.#delay = options.delay;
     this.#jitter = options.jitter ?? 0;
     this.#random = options.random ?? Math.random;
   }
 
-  /** Holds a packet that has come just now. */
-  take(id: number, now: number): void {
-    const off = this.#jitter * (2 * this.#random() - 1);
-    const due = now + Math.max(0, this.#delay + off);
-    // Behind all that are due no later: those due at the same time go in the order in which they came.
+  add(id: number, now: number): void {
+    const deviation = this.#jitter * (2 * this.#random() - 1);
+    const due = now + Math.max(0, this.#delay + deviation);
+    // Binary search. Packets with the same due time leave in arrival order.
     let low = 0;
-    let high = this.#held.length;
+    let high = this.#packets.length;
     while (low < high) {
       const middle = (low + high) >> 1;
-      if ((this.#held[middle]?.due ?? 0) <= due) high = middle;
+      if ((this.#packets[middle]?.due ?? 0) <= due) high = middle;
       else low = middle + 1;
     }
-    this.#held.splice(low, 0, { id, due });
+    this.#packets.splice(low, 0, { id, due });
   }
 
-  /** When the next packet is due; undefined while none is held. */
+  /** When the next packet is due, or undefined if the queue is empty. */
   get next(): number | undefined {
-    return this.#held.at(-1)?.due;
+    return this.#packets.at(-1)?.due;
   }
 
-  /** Takes out what is due, in its order. */
+  /** Removes the packets that are due, and returns their IDs in release order. */
   due(now: number): number[] {
     const ids: number[] = [];
     for (;;) {
-      const next = this.#held.at(-1);
+      const next = this.#packets.at(-1);
       if (next === undefined || next.due > now) return ids;
-      this.#held.pop();
+      this.#packets.pop();
       ids.push(next.id);
     }
   }

@@ -1,51 +1,53 @@
-/** The hidden verb `lab delay QUEUE DELAY JITTER`: holds the packets of a queue of its network; the kernel keeps them, whatever they are. */
+/**
+ * The hidden subcommand `lab delay QUEUE DELAY JITTER`, which delays the packets of a netfilter queue. The
+ * packets stay in the kernel, and this process only decides when to release them.
+ */
+import { once } from "node:events";
 import { openPacketQueue } from "../../../linux/index.ts";
-import { Holding } from "./delay-queue.ts";
+import { DelayQueue } from "./delay-queue.ts";
 
-/** What it prints once packets may come. */
+/** Printed when the queue is open. */
 export const READY = "ready";
 
 /**
- * Holds packets until SIGTERM; then it lets all go at once, and nothing is lost if no more come.
- * @param args number of the queue, milliseconds of delay, milliseconds of jitter
+ * Delays packets until SIGTERM, then releases all that are queued.
+ * @param args the queue number, the delay and the jitter, with both times in milliseconds
  */
 export async function serveDelay(args: readonly string[]): Promise<void> {
   const [number = 0, delay = 0, jitter = 0] = args.map(Number);
-  const holding = new Holding({ delay, jitter });
+  const delayed = new DelayQueue({ delay, jitter });
   let timer: NodeJS.Timeout | undefined;
-  let timerFor = Number.POSITIVE_INFINITY;
+  let timerDueAt = Number.POSITIVE_INFINITY;
 
   const queue = openPacketQueue({
     queue: number,
     onPacket: (id) => {
-      holding.take(id, performance.now());
+      delayed.add(id, performance.now());
       schedule();
     },
   });
 
   const schedule = (): void => {
-    const next = holding.next;
-    if (next === undefined || next >= timerFor) return;
+    const next = delayed.next;
+    if (next === undefined || next >= timerDueAt) return;
     clearTimeout(timer);
-    timerFor = next;
+    timerDueAt = next;
     timer = setTimeout(releaseDue, next - performance.now());
   };
   const releaseDue = (): void => {
-    timerFor = Number.POSITIVE_INFINITY;
-    queue.release(holding.due(performance.now()));
+    timerDueAt = Number.POSITIVE_INFINITY;
+    queue.release(delayed.due(performance.now()));
     schedule();
   };
 
-  const ended = new Promise<void>((resolve) => {
-    process.once("SIGTERM", resolve);
-  });
-  // The queue alone is no reason for the process to live on.
-  const alive = setInterval(() => undefined, 60_000);
+  const terminated = once(process, "SIGTERM");
+  // The queue does not keep the event loop alive.
+  const keepAlive = setInterval(() => undefined, 60_000);
   process.stdout.write(`${READY}\n`);
-  await ended;
-  clearInterval(alive);
+  await terminated;
+  clearInterval(keepAlive);
   clearTimeout(timer);
   queue.drain();
-  queue.release(holding.due(Number.POSITIVE_INFINITY));
+  queue.release(delayed.due(Number.POSITIVE_INFINITY));
   queue.close();
 }

@@ -1,93 +1,67 @@
-/** DNS messages: as much of them as stub resolvers ask (RFC 1035, RFC 3596). Pure. */
-import { addressToBytes, parseAddress } from "../../../ip/index.ts";
+/** Decodes DNS queries and encodes responses, for the A and AAAA lookups of stub resolvers. */
+import {
+  AUTHORITATIVE_ANSWER,
+  decode,
+  encode,
+  type Question,
+  RECURSION_AVAILABLE,
+  RECURSION_DESIRED,
+  TRUNCATED_RESPONSE,
+} from "dns-packet";
+import { parseAddress } from "../../../ip/index.ts";
 
-export const TYPE_A = 1;
-export const TYPE_AAAA = 28;
+/** Response codes (RFC 1035, section 4.1.1). */
+export const RCODE = { noError: 0, serverFailure: 2, nameError: 3, refused: 5 } as const;
 
-export const CODE_OK = 0;
-export const CODE_FAILURE = 2;
-export const CODE_NO_NAME = 3;
-export const CODE_REFUSED = 5;
+const HEADER_BYTES = 12;
 
-/** Header, and where the one question ends. */
-const HEADER = 12;
-
-/** Response, authoritative, recursion available. */
-const FLAGS = 0x8480;
-const FLAG_TRUNCATED = 0x0200;
-/** Recursion desired is given back as it came. */
-const FLAG_DESIRED = 0x0100;
-
-const CLASS_INTERNET = 1;
-
-export interface Question {
+export interface Query {
   readonly id: number;
   readonly flags: number;
-  /** In small letters, without the last dot. */
+  /** In lower case, without a trailing dot. */
   readonly name: string;
-  readonly type: number;
-  /** The question as it came, to be given back. */
+  readonly question: Question;
+  /** The question in wire format. */
   readonly bytes: Uint8Array;
 }
 
-/** The first question of a message; undefined for what is none. */
-export function readQuestion(message: Uint8Array): Question | undefined {
-  const view = new DataView(message.buffer, message.byteOffset, message.byteLength);
-  if (message.length < HEADER || view.getUint16(4) < 1) return undefined;
-  const labels: string[] = [];
-  let at = HEADER;
-  for (;;) {
-    const length = message[at];
-    if (length === undefined || length > 63) return undefined;
-    at += 1;
-    if (length === 0) break;
-    labels.push(new TextDecoder("latin1").decode(message.subarray(at, at + length)));
-    at += length;
+/** Decodes the first question of a message and ignores the rest. Returns undefined if it is malformed. */
+export function /*@rename readQuestion=decodeQuery*/ readQuestion(message: Uint8Array): Query | undefined {
+  try {
+    const packet = Buffer.from(message);
+    if (packet.readUInt16BE(4) === 0) return undefined;
+    // Overwrite the four section counts, so that nothing after the first question is decoded.
+    packet.set([0, 1, 0, 0, 0, 0, 0, 0], 4);
+    const { id = 0, flags = 0, questions: [question] = [] } = decode(packet);
+    if (question === undefined) return undefined;
+    // The response must echo the question exactly, which rules out compressed or non-UTF-8 names.
+    const bytes = encode({ questions: [question] }).subarray(HEADER_BYTES);
+    if (!bytes.equals(packet.subarray(HEADER_BYTES, HEADER_BYTES + bytes.length))) return undefined;
+    return { id, flags, name: question.name.toLowerCase(), question, bytes };
+  } catch {
+    return undefined;
   }
-  if (at + 4 > message.length) return undefined;
-  return {
-    id: view.getUint16(0),
-    flags: view.getUint16(2),
-    name: labels.join(".").toLowerCase(),
-    type: view.getUint16(at),
-    bytes: message.subarray(HEADER, at + 4),
-  };
 }
 
 /**
- * The answer to a question: a code, and addresses of the family that was asked for. They are not to be kept (TTL 0).
- * @param most bytes; an answer that is longer is cut off, and the resolver asks again by TCP
+ * Encodes a response with the addresses of the requested family. The TTL is 0, so that nothing is cached.
+ * @param maxBytes a larger response is sent empty and marked as truncated, so the resolver retries over TCP
  */
-export function writeAnswer(
-  question: Question,
-  code: number,
+export function /*@rename writeAnswer=encodeResponse*/ writeAnswer(
+  query: Query,
+  rcode: number,
   addresses: readonly string[],
-  most: number,
+  maxBytes: number,
 ): Uint8Array {
-  const records = addresses
-    .map((address) => addressBytes(address, question.type))
-    .filter((bytes) => bytes.length > 0);
-  const size = HEADER + question.bytes.length + records.reduce((sum, bytes) => sum + bytes.length, 0);
-  const fits = size <= most;
-  const sent = fits ? records : [];
-  const header = new DataView(new ArrayBuffer(HEADER));
-  header.setUint16(0, question.id);
-  header.setUint16(2, FLAGS | (question.flags & FLAG_DESIRED) | (fits ? 0 : FLAG_TRUNCATED) | code);
-  header.setUint16(4, 1);
-  header.setUint16(6, sent.length);
-  return Buffer.concat([new Uint8Array(header.buffer), question.bytes, ...sent]);
-}
-
-/** A record whose name is that of the question; empty for an address of the other family. */
-function addressBytes(address: string, type: number): Uint8Array {
-  const parsed = parseAddress(address);
-  if (parsed === undefined || type !== (parsed.family === 4 ? TYPE_A : TYPE_AAAA)) return new Uint8Array();
-  const bytes = addressToBytes(parsed);
-  const record = new DataView(new ArrayBuffer(12));
-  record.setUint16(0, 0xc000 | HEADER);
-  record.setUint16(2, type);
-  record.setUint16(4, CLASS_INTERNET);
-  record.setUint32(6, 0);
-  record.setUint16(10, bytes.length);
-  return Buffer.concat([new Uint8Array(record.buffer), bytes]);
+  const { id, question } = query;
+  const answers = addresses.flatMap((text) => {
+    const address = parseAddress(text);
+    const type = address?.family === 4 ? "A" : "AAAA";
+    if (address === undefined || type !== question.type) return [];
+    return [{ type, name: question.name, ttl: 0, data: address.text } as const];
+  });
+  const flags = AUTHORITATIVE_ANSWER | RECURSION_AVAILABLE | (query.flags & RECURSION_DESIRED) | rcode;
+  const empty = { type: "response" as const, id, flags, questions: [question] };
+  const response = encode({ ...empty, answers });
+  return response.length <= maxBytes ? response : encode({ ...empty, flags: flags | TRUNCATED_RESPONSE });
 }

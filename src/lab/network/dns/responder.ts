@@ -1,45 +1,46 @@
-/** From a question and a zone to the answer. Keeps nothing but whose turn it is. */
-import { parseAddress } from "../../../ip/index.ts";
-import {
-  CODE_FAILURE,
-  CODE_NO_NAME,
-  CODE_OK,
-  CODE_REFUSED,
-  readQuestion,
-  TYPE_A,
-  TYPE_AAAA,
-  writeAnswer,
-} from "./message.ts";
-import type { Zone } from "./zone.ts";
+/** Decides how the lab's DNS server responds to a query. */
+import { RCODE, readQuestion, writeAnswer } from "./message.ts";
 
-export class Answers {
-  /** How often each name was asked for, by name and type. */
-  readonly #turns = new Map<string, number>();
-  #edition = 0;
+/** Respond normally, with REFUSED, with SERVFAIL, or not at all. Scenario files use these values. */
+export const /*@rename MOODS=DNS_MODES*/ MOODS = ["well", "refused", "failing", "silent"] as const;
 
+export type /*@rename Mood=DnsMode*/ Mood = (typeof MOODS)[number];
+
+/** The server's records and behaviour. */
+export interface Zone {
+  readonly /*@rename mood=mode*/ mood: Mood;
+  /** The delay of every response, in milliseconds. */
+  readonly /*@rename slow=delayMs*/ slow: number;
   /**
-   * The answer to a message; undefined when there is none to give.
-   * @param most bytes of the answer
+   * For each lower-case name, the address lists that successive queries cycle through. An empty list means
+   * NXDOMAIN.
    */
-  to(message: Uint8Array, zone: Zone, most: number): Uint8Array | undefined {
-    const question = readQuestion(message);
-    if (this.#edition !== zone.edition) this.#turns.clear();
-    this.#edition = zone.edition;
-    if (question === undefined || zone.mood === "silent") return undefined;
-    if (zone.mood === "refused") return writeAnswer(question, CODE_REFUSED, [], most);
-    if (zone.mood === "failing") return writeAnswer(question, CODE_FAILURE, [], most);
+  readonly names: Readonly<Record<string, readonly (readonly string[])[]>>;
+  /** Incremented whenever `names` changes, which restarts all cycles. */
+  readonly serial: number;
+}
 
-    const lists = zone.names[question.name] ?? [];
-    const list = lists[this.#turn(`${question.type} ${question.name}`) % Math.max(lists.length, 1)] ?? [];
-    if (list.length === 0) return writeAnswer(question, CODE_NO_NAME, [], most);
-    const family = question.type === TYPE_A ? 4 : question.type === TYPE_AAAA ? 6 : undefined;
-    const addresses = list.filter((address) => parseAddress(address)?.family === family);
-    return writeAnswer(question, CODE_OK, addresses, most);
-  }
+export const EMPTY_ZONE: Zone = { mood: "well", slow: 0, names: {}, serial: 0 };
 
-  #turn(key: string): number {
-    const turn = this.#turns.get(key) ?? 0;
-    this.#turns.set(key, turn + 1);
-    return turn;
+export class Responder {
+  /** By record type and name. */
+  readonly #queryCounts = new Map<string, number>();
+  #serial = 0;
+
+  /** Returns undefined if no response should be sent. */
+  respond(message: Uint8Array, zone: Zone, maxBytes: number): Uint8Array | undefined {
+    const query = readQuestion(message);
+    if (this.#serial !== zone.serial) this.#queryCounts.clear();
+    this.#serial = zone.serial;
+    if (query === undefined || zone.mood === "silent") return undefined;
+    if (zone.mood === "refused") return writeAnswer(query, RCODE.refused, [], maxBytes);
+    if (zone.mood === "failing") return writeAnswer(query, RCODE.serverFailure, [], maxBytes);
+
+    const key = `${query.question.type} ${query.name}`;
+    const count = this.#queryCounts.get(key) ?? 0;
+    this.#queryCounts.set(key, count + 1);
+    const cycle = zone.names[query.name] ?? [];
+    const addresses = cycle[count % Math.max(cycle.length, 1)] ?? [];
+    return writeAnswer(query, addresses.length === 0 ? RCODE.nameError : RCODE.noError, addresses, maxBytes);
   }
 }

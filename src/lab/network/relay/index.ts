@@ -1,12 +1,13 @@
-/** The hidden verb `lab relay PATH=ADDRESS:PORT...`: UNIX sockets that lead to ports of the host it runs on. */
+/** The hidden subcommand `lab relay PATH=ADDRESS:PORT...`, which forwards Unix sockets to TCP ports. */
 import { LabError } from "../../errors.ts";
 import { startRelay } from "./relay.ts";
 
-/** Starts the relays; they run until the process ends. */
-export async function serveRelays(ways: readonly string[]): Promise<void> {
-  for (const way of ways) {
-    const [, path, host, port] = /^(.+)=(.+):(\d+)$/.exec(way) ?? [];
-    if (host === undefined) throw new LabError("process", `cannot relay ${way}: it is not PATH=ADDRESS:PORT`);
+/** The relays run until the process exits. */
+export async function serveRelays(mappings: readonly string[]): Promise<void> {
+  for (const mapping of mappings) {
+    const [, path, host, port] = /^(.+)=(.+):(\d+)$/.exec(mapping) ?? [];
+    if (host === undefined)
+      throw new LabError("process", `cannot relay ${mapping}: expected PATH=ADDRESS:PORT`);
     await startRelay({ path }, { host, port: Number(port) });
   }
 }

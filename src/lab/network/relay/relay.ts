@@ -1,4 +1,4 @@
-/** Relays: bytes from one listening socket to another address, both ways. How people on the machine reach into a lab. */
+/** A stream proxy between TCP or Unix sockets. It gives programs on the machine access to a lab. */
 import {
   connect,
   createServer,
@@ -9,16 +9,16 @@ import {
 } from "node:net";
 
 export interface Relay {
-  /** The TCP port it listens on; 0 for a UNIX socket. */
+  /** The TCP port that it listens on, or 0 for a Unix socket. */
   readonly port: number;
-  /** Ends it and every connection. Idempotent. */
+  /** Stops listening and closes all connections. Idempotent. */
   close(): Promise<void>;
 }
 
-/** Starts a relay. Every connection that comes in gets one of its own to `target`. */
+/** Opens a connection to `target` for each incoming one. */
 export async function startRelay(listen: ListenOptions, target: NetConnectOpts): Promise<Relay> {
   const sockets = new Set<Socket>();
-  const server = createServer((incoming) => join(incoming, connect(target), sockets));
+  const server = createServer((incoming) => pipeBothWays(incoming, connect(target), sockets));
   await new Promise<void>((resolve, reject) => {
     server.on("error", reject);
     server.listen(listen, resolve);
@@ -32,7 +32,7 @@ export async function startRelay(listen: ListenOptions, target: NetConnectOpts):
   };
 }
 
-function join(incoming: Socket, outgoing: Socket, sockets: Set<Socket>): void {
+function pipeBothWays(incoming: Socket, outgoing: Socket, sockets: Set<Socket>): void {
   for (const [socket, other] of [
     [incoming, outgoing],
     [outgoing, incoming],

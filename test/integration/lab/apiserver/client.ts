@@ -1,57 +1,54 @@
-/** A bare HTTP client for these tests: requests, and watches whose events are awaited one by one. */
+/** A minimal HTTP client for these tests, with support for watches. */
 import { type IncomingMessage, request } from "node:http";
 import type { ApiServer, JsonMap } from "../../../../src/lab/control-plane/fake/index.ts";
 
-/** An answer with its decoded body. */
-export interface Answered {
+/** A response with its decoded body. */
+export interface Reply {
   readonly status: number;
   readonly body: JsonMap;
   readonly headers: IncomingMessage["headers"];
 }
 
-/** Optional parts of a request. */
 export interface SendOptions {
   readonly headers?: Record<string, string>;
-  /** Go through this unix socket instead of TCP. */
+  /** Connect through this Unix socket instead of TCP. */
   readonly socketPath?: string;
 }
 
-/** One event of a watch. */
 export interface WatchedEvent {
   readonly type: string;
   readonly object: JsonMap;
 }
 
-/** An event that does not come within this time will not come: everything here is on loopback. */
-const PATIENCE_MS = 3000;
+/** Generous, because all traffic is on loopback. */
+const TIMEOUT_MS = 3000;
 
-/** Sends one request; a body that is not text goes as JSON. */
+/** A body that is not a string is sent as JSON. */
 export async function send(
   server: ApiServer,
   method: string,
   path: string,
   body?: unknown,
   options: SendOptions = {},
-): Promise<Answered> {
+): Promise<Reply> {
   const text = body === undefined || typeof body === "string" ? body : JSON.stringify(body);
   const response = await open(server, method, path, text, options);
   const chunks: Buffer[] = [];
   for await (const chunk of response) chunks.push(chunk);
-  const answered = Buffer.concat(chunks).toString();
+  const received = Buffer.concat(chunks).toString();
   const json = response.headers["content-type"] === "application/json";
   return {
     status: response.statusCode ?? 0,
-    body: json ? JSON.parse(answered) : { text: answered },
+    body: json ? JSON.parse(received) : { text: received },
     headers: response.headers,
   };
 }
 
-/** PATCH with a patch kind: `merge-patch+json`, `json-patch+json`, `strategic-merge-patch+json`, `apply-patch+yaml`. */
-export function patch(server: ApiServer, kind: string, path: string, body: unknown): Promise<Answered> {
+/** @param kind the media subtype, such as `merge-patch+json` */
+export function patch(server: ApiServer, kind: string, path: string, body: unknown): Promise<Reply> {
   return send(server, "PATCH", path, body, { headers: { "Content-Type": `application/${kind}` } });
 }
 
-/** An open watch. */
 export class Watcher {
   readonly #response: IncomingMessage;
   readonly #events: WatchedEvent[] = [];
@@ -70,17 +67,17 @@ export class Watcher {
     });
   }
 
-  /** Opens a watch; `path` holds the query. */
+  /** @param path includes the query */
   static async open(server: ApiServer, path: string, options: SendOptions = {}): Promise<Watcher> {
     return new Watcher(await open(server, "GET", path, undefined, options));
   }
 
-  /** The next event; throws when none comes in time or the stream ends. */
+  /** Returns the next event. Throws on timeout, or if the stream ends. */
   async next(): Promise<WatchedEvent> {
-    const deadline = Date.now() + PATIENCE_MS;
+    const deadline = Date.now() + TIMEOUT_MS;
     while (this.#events.length === 0) {
       if (this.#ended) throw new Error("the watch ended");
-      if (Date.now() >= deadline) throw new Error("no event came");
+      if (Date.now() >= deadline) throw new Error("timed out waiting for an event");
       await this.#change(deadline - Date.now());
     }
     return this.#events.shift() as WatchedEvent;
@@ -96,26 +93,24 @@ export class Watcher {
     return names;
   }
 
-  /** Waits for the end of the stream; throws when it does not come in time. */
+  /** Waits for the stream to end. Throws on timeout. */
   async ended(): Promise<void> {
-    const deadline = Date.now() + PATIENCE_MS;
+    const deadline = Date.now() + TIMEOUT_MS;
     while (!this.#ended) {
       if (Date.now() >= deadline) throw new Error("the watch did not end");
       await this.#change(deadline - Date.now());
     }
   }
 
-  /** Reads no more, as a client that hangs. */
+  /** Stops reading, like a client that hangs. */
   stall(): void {
     this.#response.pause();
   }
 
-  /** Reads on. */
-  readOn(): void {
+  resume(): void {
     this.#response.resume();
   }
 
-  /** Ends the watch from this side. */
   close(): void {
     this.#response.destroy();
   }
@@ -144,7 +139,7 @@ function open(
   body: string | undefined,
   options: SendOptions,
 ): Promise<IncomingMessage> {
-  // Node.js sends no length with a DELETE by itself.
+  // Node.js does not set Content-Length on DELETE requests.
   const length = body === undefined ? {} : { "Content-Length": Buffer.byteLength(body) };
   const headers = { "Content-Type": "application/json", ...length, ...options.headers };
   const socket = options.socketPath === undefined ? {} : { socketPath: options.socketPath };

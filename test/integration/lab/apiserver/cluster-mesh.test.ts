@@ -1,4 +1,4 @@
-/** The ClusterMesh definition on the embedded server: all that needs no CEL. test/integration/kube/real/cluster-mesh-definition.test.ts has the rest. */
+/** The ClusterMesh CRD on the embedded server. Its CEL rules are tested against the real server. */
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 import { CLUSTER_MESH_CRD } from "../../../../src/clustermesh/index.ts";
@@ -17,25 +17,25 @@ describe("ClusterMesh on the embedded server", () => {
   const member = (name: string) => ({ name, allowedNetworks: ["10.0.0.0/16"] });
   const mesh = (name: string, clusters: readonly object[]) => ({ metadata: { name }, spec: { clusters } });
 
-  it("takes one, writes the defaults into it, and keeps its status apart", async () => {
-    const made = await send(
+  it("accepts a valid object, applies defaults, and serves its status subresource", async () => {
+    const created = await send(
       server,
       "POST",
       MESHES,
       mesh("good", [{ ...member("a"), local: true }, member("b")]),
     );
-    assert.equal(made.status, 201, String(made.body.message));
+    assert.equal(created.status, 201, String(created.body.message));
     const port = { wireguardPort: 51820 };
-    assert.deepEqual(made.body.spec, {
+    assert.deepEqual(created.body.spec, {
       clusters: [
         { ...member("a"), local: true, ...port },
         { ...member("b"), local: false, ...port },
       ],
     });
     const status = { clustersReady: "1/2", clusters: [{ name: "a", registeredPeers: 1, skippedNodes: 0 }] };
-    const told = await patch(server, "merge-patch+json", `${MESHES}/good/status`, { status });
-    assert.equal(told.status, 200, String(told.body.message));
-    assert.deepEqual(told.body.status, status);
+    const updated = await patch(server, "merge-patch+json", `${MESHES}/good/status`, { status });
+    assert.equal(updated.status, 200, String(updated.body.message));
+    assert.deepEqual(updated.body.status, status);
   });
 
   for (const [field, clusters] of Object.entries<object[]>({
@@ -48,7 +48,7 @@ describe("ClusterMesh on the embedded server", () => {
       member("b"),
     ],
   })) {
-    it(`refuses a bad ${field} by that name`, async () => {
+    it(`rejects an invalid ${field} and names the field`, async () => {
       const { status, body } = await send(server, "POST", MESHES, mesh("bad", clusters));
       assert.equal(status, 422);
       assert.ok(String(body.message).includes(`${field}: `), String(body.message));

@@ -1,4 +1,4 @@
-/** Real kubectl against the embedded API server: what the demo tells people to try, and that it means the same here. */
+/** Runs the kubectl commands that the demo suggests against the embedded API server. */
 import assert from "node:assert/strict";
 import { type ChildProcess, execFileSync, spawn } from "node:child_process";
 import { mkdtemp, rm, writeFile } from "node:fs/promises";
@@ -26,15 +26,14 @@ const NODE = {
   },
 };
 
-/** What a command left behind. */
-interface Ran {
+interface CommandResult {
   readonly code: number;
   readonly out: string;
   readonly err: string;
 }
 
-/** kubectl starts in 0.1 s; a machine under load needs more, one that hangs needs a limit. */
-const LIMIT_MS = 30_000;
+/** kubectl normally starts in 0.1 s. This allows for a loaded machine. */
+const TIMEOUT_MS = 30_000;
 
 describe("kubectl", () => {
   let folder: string;
@@ -53,7 +52,9 @@ describe("kubectl", () => {
     server = await startApiServer({ tls, tokens, objects: [PEER_CRD, NODE] });
     const cluster = { server: server.url, "certificate-authority-data": Buffer.from(ca).toString("base64") };
     const config = {
-      ...{ apiVersion: "v1", kind: "Config", "current-context": "lab" },
+      apiVersion: "v1",
+      kind: "Config",
+      "current-context": "lab",
       clusters: [{ name: "lab", cluster }],
       users: [{ name: "admin", user: { token: "admin-token" } }],
       contexts: [{ name: "lab", context: { cluster: "lab", user: "admin" } }],
@@ -69,12 +70,12 @@ describe("kubectl", () => {
 
   function start(args: readonly string[]): ChildProcess {
     const own = ["--kubeconfig", join(folder, "config"), "--cache-dir", join(folder, "cache")];
-    const child = spawn(kubectl, [...own, ...args], { timeout: LIMIT_MS });
+    const child = spawn(kubectl, [...own, ...args], { timeout: TIMEOUT_MS });
     running.push(child);
     return child;
   }
 
-  async function run(args: string, input = ""): Promise<Ran> {
+  async function run(args: string, input = ""): Promise<CommandResult> {
     const child = start(args.split(" "));
     let out = "";
     let err = "";
@@ -105,14 +106,14 @@ describe("kubectl", () => {
 
   const laptop = () => server.get({ apiVersion: "kilo.squat.ai/v1alpha1", kind: "Peer", name: "laptop" });
 
-  it("is one of the pinned versions, and reads the version of the server", async () => {
+  it("is a pinned version, and reports the server's version", async () => {
     assert.match(
       await ok("version"),
       /Client Version: v1\.3[45]\.\d+[\s\S]*Server Version: v1\.35\.0\+kilomesh-lab/,
     );
   });
 
-  it("get nodes, also wide, shows the columns of a real cluster", async () => {
+  it("get nodes shows the columns of a real cluster, also with -o wide", async () => {
     const [head = "", row = ""] = (await ok("get nodes")).split("\n");
     assert.deepEqual(head.split(/\s+/), ["NAME", "STATUS", "ROLES", "AGE", "VERSION"]);
     assert.match(row, /^cloud-a-1 +Ready +<none> +\d+s +v1\.35\.0$/);
@@ -121,7 +122,7 @@ describe("kubectl", () => {
     assert.match(wide, /10\.0\.0\.1 +<none> +lab/);
   });
 
-  it("get nodes -o yaml and -o json give the whole object", async () => {
+  it("get nodes -o yaml and -o json print the whole object", async () => {
     assert.match(await ok("get nodes -o yaml"), /kind: Node[\s\S]*podCIDR: 10\.42\.0\.0\/24/);
     const node = JSON.parse(await ok("get node cloud-a-1 -o json"));
     assert.deepEqual([node.kind, node.status.addresses], ["Node", NODE.status.addresses]);
@@ -133,9 +134,9 @@ describe("kubectl", () => {
   });
 
   it("describe node shows labels, addresses and events", async () => {
-    // kubectl looks for the events of a node by its name in the place of the uid, as the kubelet writes them, and by its uid.
+    // kubectl finds a Node's events by its UID, and by its name in the UID field, as the kubelet writes it.
     const involvedObject = { kind: "Node", name: "cloud-a-1", uid: "cloud-a-1" };
-    const event = { involvedObject, reason: "PeerLeftOut", type: "Warning", message: "told", count: 1 };
+    const event = { involvedObject, reason: "PeerLeftOut", type: "Warning", message: "skipped", count: 1 };
     const metadata = { name: "e1", namespace: "default" };
     server.put({
       apiVersion: "v1",
@@ -147,11 +148,11 @@ describe("kubectl", () => {
     const described = await ok("describe node cloud-a-1");
     assert.match(described, /Labels: +topology\.kubernetes\.io\/region=cloud-a/);
     assert.match(described, /InternalIP: +10\.0\.0\.1/);
-    assert.match(described, /Warning +PeerLeftOut .*told/);
-    assert.match(await ok("get events"), /PeerLeftOut +node\/cloud-a-1 +told/);
+    assert.match(described, /Warning +PeerLeftOut .*skipped/);
+    assert.match(await ok("get events"), /PeerLeftOut +node\/cloud-a-1 +skipped/);
   });
 
-  it("label and annotate a node, and take both away again", async () => {
+  it("label and annotate add and remove a Node's metadata", async () => {
     const node = () => server.get({ apiVersion: "v1", kind: "Node", name: "cloud-a-1" })?.metadata;
     assert.match(await ok("label node cloud-a-1 tier=edge"), /labeled/);
     assert.match(await ok("annotate node cloud-a-1 kilo.squat.ai/location=home"), /annotated/);
@@ -163,7 +164,7 @@ describe("kubectl", () => {
     assert.deepEqual(node()?.annotations ?? {}, {});
   });
 
-  it("cordon and taint, which are strategic merge patches", async () => {
+  it("cordon and taint update a Node through strategic merge patches", async () => {
     const spec = () => server.get({ apiVersion: "v1", kind: "Node", name: "cloud-a-1" })?.spec;
     assert.match(await ok("cordon cloud-a-1"), /cordoned/);
     assert.match(await ok("get nodes"), /Ready,SchedulingDisabled/);
@@ -176,7 +177,7 @@ describe("kubectl", () => {
     assert.deepEqual(spec(), networks);
   });
 
-  it("apply a Peer: created, unchanged, configured", async () => {
+  it("apply reports a Peer as created, unchanged or configured", async () => {
     assert.equal(await ok("apply -f -", valid("10.5.0.1/32")), "peer.kilo.squat.ai/laptop created\n");
     assert.equal(await ok("apply -f -", valid("10.5.0.1/32")), "peer.kilo.squat.ai/laptop unchanged\n");
     assert.equal(await ok("apply -f -", valid("10.5.0.2/32")), "peer.kilo.squat.ai/laptop configured\n");
@@ -188,13 +189,13 @@ describe("kubectl", () => {
   });
 
   it("apply --server-side changes and removes fields without a conflict", async () => {
-    const said = await ok("apply --server-side -f -", valid("10.5.0.3/32"));
-    assert.equal(said, "peer.kilo.squat.ai/laptop serverside-applied\n");
+    const output = await ok("apply --server-side -f -", valid("10.5.0.3/32"));
+    assert.equal(output, "peer.kilo.squat.ai/laptop serverside-applied\n");
     await ok("apply --server-side -f -", peerYaml("10.5.0.4/32", `, publicKey: "${KEY}"`));
     assert.deepEqual(laptop()?.spec, { allowedIPs: ["10.5.0.4/32"], publicKey: KEY });
   });
 
-  it("an invalid Peer is refused with the field named", async () => {
+  it("an invalid Peer is rejected with the name of the field", async () => {
     const required = await run("apply -f -", peerYaml("10.5.0.5/32").replace("laptop", "other"));
     assert.equal(required.code, 1);
     assert.match(required.err, /The Peer "other" is invalid: spec\.publicKey: Required value/);
@@ -208,7 +209,7 @@ describe("kubectl", () => {
     assert.deepEqual(laptop()?.spec, { allowedIPs: ["10.5.0.4/32"], publicKey: KEY });
   });
 
-  it("patch, edit by replace, and wait work as well", async () => {
+  it("patch, replace and wait work on a Peer", async () => {
     const merge = '{"spec":{"persistentKeepalive":25}}';
     assert.match(await ok(`patch peer laptop --type=merge -p ${merge}`), /patched/);
     const replaced = JSON.parse(await ok("get peer laptop -o json"));
@@ -223,12 +224,12 @@ describe("kubectl", () => {
     assert.match(await ok("wait --for=jsonpath={.spec.persistentKeepalive}=25 peer/laptop"), /condition met/);
   });
 
-  it("explain knows the Peer", async () => {
+  it("explain shows the Peer schema", async () => {
     assert.match(await ok("explain peer.spec"), /allowedIPs\s+<\[\]string> -required-/);
     assert.match(await ok("explain peer.spec.endpoint.dnsOrIP"), /dns\s+<string>/);
   });
 
-  it("get --watch sees what happens", async () => {
+  it("get --watch prints changes", async () => {
     const child = start(["get", "peers", "--watch", "--output-watch-events", "--no-headers"]);
     let out = "";
     let wake = (): void => undefined;
@@ -246,11 +247,11 @@ describe("kubectl", () => {
       }
     };
     await until(1);
-    const place = { apiVersion: "kilo.squat.ai/v1alpha1", kind: "Peer" };
-    const peer = { ...place, metadata: { name: "seen" }, spec: { allowedIPs: [], publicKey: KEY } };
+    const peerType = { apiVersion: "kilo.squat.ai/v1alpha1", kind: "Peer" };
+    const peer = { ...peerType, metadata: { name: "seen" }, spec: { allowedIPs: [], publicKey: KEY } };
     server.put(peer);
     server.put({ ...peer, spec: { allowedIPs: ["10.9.0.0/24"], publicKey: KEY } });
-    server.delete({ ...place, name: "seen" });
+    server.delete({ ...peerType, name: "seen" });
     await until(4);
     child.kill();
     const shown = lines().map((line) => line.split(/\s+/).slice(0, 2).join(" "));
@@ -264,7 +265,7 @@ describe("kubectl", () => {
     assert.match(missing.err, /Error from server \(NotFound\): peers\.kilo\.squat\.ai "laptop" not found/);
   });
 
-  it("other kinds: create, list in all namespaces, delete", async () => {
+  it("other kinds can be created, listed in all namespaces and deleted", async () => {
     const metadata = { name: "s", namespace: "team" };
     const items = [
       { apiVersion: "v1", kind: "Namespace", metadata: { name: "team" } },
@@ -281,7 +282,7 @@ describe("kubectl", () => {
     assert.match(await ok("get leases,pods -A -o name"), /^$/);
   });
 
-  it("what is not served is refused in a way that helps", async () => {
+  it("unsupported requests fail with a suggested alternative", async () => {
     const kind = await run("get deployments");
     assert.match(kind.err, /the server doesn't have a resource type "deployments"/);
     const protobuf = await run("create namespace other");
@@ -290,7 +291,7 @@ describe("kubectl", () => {
     assert.match(raw.err, /cannot serve deployments of apps\/v1: .*use a real cluster, e\.g\. kind or k3s/);
   });
 
-  it("its requests are counted under its user", () => {
+  it("its requests are counted for its user", () => {
     const admin = server.stats().clients.admin;
     assert.ok((admin?.requests["patch peers"] ?? 0) >= 3);
     assert.ok((admin?.writes ?? 0) > 5);

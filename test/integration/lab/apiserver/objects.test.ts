@@ -1,4 +1,4 @@
-/** Objects over HTTP: what is created, changed and deleted, and what is refused in which words. */
+/** Creating, changing and deleting objects over HTTP, and the errors for invalid requests. */
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 import {
@@ -25,7 +25,10 @@ const WIDGET_CRD: JsonMap = {
     scope: "Namespaced",
     versions: [
       {
-        ...{ name: "v1", served: true, storage: true, subresources: { status: {} } },
+        name: "v1",
+        served: true,
+        storage: true,
+        subresources: { status: {} },
         schema: { openAPIV3Schema: { type: "object", "x-kubernetes-preserve-unknown-fields": true } },
         additionalPrinterColumns: [{ name: "Size", type: "integer", jsonPath: ".spec.size" }],
       },
@@ -50,11 +53,11 @@ describe("objects", () => {
 
   const meta = (body: JsonMap): JsonMap => body.metadata as JsonMap;
 
-  it("create gives uid, creationTimestamp and resourceVersion; twice is AlreadyExists", async () => {
-    const made = await send(server, "POST", NODES, node("n1"));
-    assert.equal(made.status, 201);
-    assert.match(String(meta(made.body).uid), /^[0-9a-f-]{36}$/);
-    assert.match(String(meta(made.body).creationTimestamp), /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ$/);
+  it("create sets the UID and creationTimestamp, and a second create fails with AlreadyExists", async () => {
+    const created = await send(server, "POST", NODES, node("n1"));
+    assert.equal(created.status, 201);
+    assert.match(String(meta(created.body).uid), /^[0-9a-f-]{36}$/);
+    assert.match(String(meta(created.body).creationTimestamp), /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ$/);
     const again = await send(server, "POST", NODES, node("n1"));
     assert.deepEqual([again.status, again.body.reason], [409, "AlreadyExists"]);
     assert.equal(again.body.message, 'nodes "n1" already exists');
@@ -62,26 +65,26 @@ describe("objects", () => {
 
   it("generateName adds a suffix", async () => {
     const body = { metadata: { generateName: "event-" }, involvedObject: {}, reason: "x" };
-    const made = await send(server, "POST", "/api/v1/namespaces/default/events", body);
-    assert.match(String(meta(made.body).name), /^event-[a-z0-9]{5}$/);
+    const created = await send(server, "POST", "/api/v1/namespaces/default/events", body);
+    assert.match(String(meta(created.body).name), /^event-[a-z0-9]{5}$/);
   });
 
-  it("a namespace that is missing is NotFound, one that is deleted takes its objects along", async () => {
+  it("a missing namespace is NotFound, and deleting a namespace deletes its objects", async () => {
     const secret = { metadata: { name: "s" }, stringData: { key: "value" } };
     const missing = await send(server, "POST", "/api/v1/namespaces/team/secrets", secret);
     assert.equal(missing.body.message, 'namespaces "team" not found');
     await send(server, "POST", "/api/v1/namespaces", { metadata: { name: "team" } });
-    const made = await send(server, "POST", "/api/v1/namespaces/team/secrets", secret);
-    assert.deepEqual(made.body.data, { key: "dmFsdWU=" });
+    const created = await send(server, "POST", "/api/v1/namespaces/team/secrets", secret);
+    assert.deepEqual(created.body.data, { key: "dmFsdWU=" });
     assert.equal((await send(server, "DELETE", "/api/v1/namespaces/team")).status, 200);
     assert.equal(server.get({ apiVersion: "v1", kind: "Secret", namespace: "team", name: "s" }), undefined);
     const fixed = await send(server, "DELETE", "/api/v1/namespaces/kube-system");
     assert.equal(fixed.status, 403);
   });
 
-  it("update with an old resourceVersion is a Conflict, a change of nothing writes nothing", async () => {
-    const made = await send(server, "POST", NODES, node("n2"));
-    const changed = { ...made.body, metadata: { ...meta(made.body), labels: { a: "b" } } };
+  it("an update with a stale resourceVersion conflicts, and a no-op update creates no revision", async () => {
+    const created = await send(server, "POST", NODES, node("n2"));
+    const changed = { ...created.body, metadata: { ...meta(created.body), labels: { a: "b" } } };
     const updated = await send(server, "PUT", `${NODES}/n2`, changed);
     assert.equal(updated.status, 200);
     const stale = await send(server, "PUT", `${NODES}/n2`, changed);
@@ -93,14 +96,14 @@ describe("objects", () => {
     assert.equal(server.revision(), revision);
   });
 
-  it("a merge patch that names a resourceVersion holds to it", async () => {
+  it("a merge patch with a stale resourceVersion conflicts", async () => {
     await send(server, "POST", NODES, node("n3"));
     const body = { metadata: { resourceVersion: "1", labels: { a: "b" } } };
     const refused = await patch(server, "merge-patch+json", `${NODES}/n3`, body);
     assert.equal(refused.status, 409);
   });
 
-  it("each kind of patch reaches a node; a strategic one is refused for a CRD's object", async () => {
+  it("Nodes accept JSON, merge and strategic patches, but custom resources reject strategic ones", async () => {
     await send(
       server,
       "POST",
@@ -123,30 +126,32 @@ describe("objects", () => {
     assert.match(String(refused.body.message), /application\/merge-patch\+json/);
   });
 
-  it("apply creates, changes, removes what it no longer names, and never conflicts", async () => {
+  it("apply creates and updates objects, removes omitted fields, and never conflicts", async () => {
     const path = `${PEERS}/applied?fieldManager=one`;
     const spec = { allowedIPs: ["10.5.0.2/32"], publicKey: "k" };
-    const made = await patch(
+    const created = await patch(
       server,
       "apply-patch+yaml",
       path,
       peer("applied", { ...spec, persistentKeepalive: 10 }),
     );
-    assert.equal(made.status, 201);
-    const other = { ...peer("applied", spec), metadata: { name: "applied", labels: { theirs: "1" } } };
+    assert.equal(created.status, 201);
+    const other = { ...peer("applied", spec), metadata: { name: "applied", labels: { shared: "1" } } };
     await patch(server, "apply-patch+yaml", `${PEERS}/applied?fieldManager=two`, other);
     const yaml = [
-      ...["apiVersion: kilo.squat.ai/v1alpha1", "kind: Peer", "metadata: {name: applied}"],
+      "apiVersion: kilo.squat.ai/v1alpha1",
+      "kind: Peer",
+      "metadata: {name: applied}",
       "spec: {allowedIPs: [10.5.0.3/32], publicKey: k}",
     ].join("\n");
     const changed = await patch(server, "apply-patch+yaml", path, yaml);
     assert.deepEqual(changed.body.spec, { allowedIPs: ["10.5.0.3/32"], publicKey: "k" });
-    assert.deepEqual(meta(changed.body).labels, { theirs: "1" });
-    const nobody = await patch(server, "apply-patch+yaml", `${PEERS}/applied`, peer("applied"));
-    assert.match(String(nobody.body.message), /fieldManager: Required value/);
+    assert.deepEqual(meta(changed.body).labels, { shared: "1" });
+    const withoutManager = await patch(server, "apply-patch+yaml", `${PEERS}/applied`, peer("applied"));
+    assert.match(String(withoutManager.body.message), /fieldManager: Required value/);
   });
 
-  it("a Peer that does not fit its schema is refused with the field named", async () => {
+  it("a Peer that violates its schema is rejected with the name of the field", async () => {
     const none = await send(server, "POST", PEERS, peer("bad", { allowedIPs: [] }));
     assert.deepEqual([none.status, none.body.reason], [422, "Invalid"]);
     assert.equal(none.body.message, 'Peer.kilo.squat.ai "bad" is invalid: spec.publicKey: Required value');
@@ -156,7 +161,7 @@ describe("objects", () => {
     assert.deepEqual(fields, ["spec.allowedIPs", "spec.endpoint.dnsOrIP"]);
   });
 
-  it("unknown fields are dropped: silently, with a warning, or refused, as fieldValidation says", async () => {
+  it("fieldValidation decides whether unknown fields are ignored, warned about or rejected", async () => {
     const spec = { allowedIPs: [], publicKey: "k", keepalive: 5 };
     const create = (name: string, mode: string) =>
       send(server, "POST", `${PEERS}?fieldValidation=${mode}`, peer(name, spec));
@@ -169,24 +174,24 @@ describe("objects", () => {
     assert.equal((await create("f3", "Ignore")).headers.warning, undefined);
   });
 
-  it("status has its own door: each side leaves the other alone, generation counts the spec", async () => {
+  it("spec and status are written separately, and only spec changes increment the generation", async () => {
     const path = "/apis/example.com/v1/namespaces/default/widgets";
     const body = { apiVersion: "example.com/v1", kind: "Widget", metadata: { name: "w" }, spec: { size: 1 } };
-    const made = await send(server, "POST", path, { ...body, status: { ready: true } });
-    assert.equal(made.body.status, undefined);
+    const created = await send(server, "POST", path, { ...body, status: { ready: true } });
+    assert.equal(created.body.status, undefined);
     const both = { spec: { size: 2 }, status: { ready: true } };
-    const stated = await patch(server, "merge-patch+json", `${path}/w/status`, both);
-    assert.deepEqual([stated.body.spec, stated.body.status], [{ size: 1 }, { ready: true }]);
-    assert.equal(meta(stated.body).generation, 1);
-    const specced = await patch(server, "merge-patch+json", `${path}/w`, {
+    const statusPatched = await patch(server, "merge-patch+json", `${path}/w/status`, both);
+    assert.deepEqual([statusPatched.body.spec, statusPatched.body.status], [{ size: 1 }, { ready: true }]);
+    assert.equal(meta(statusPatched.body).generation, 1);
+    const specPatched = await patch(server, "merge-patch+json", `${path}/w`, {
       spec: { size: 3 },
       status: { ready: false },
     });
-    assert.deepEqual([specced.body.spec, specced.body.status], [{ size: 3 }, { ready: true }]);
-    assert.equal(meta(specced.body).generation, 2);
+    assert.deepEqual([specPatched.body.spec, specPatched.body.status], [{ size: 3 }, { ready: true }]);
+    assert.equal(meta(specPatched.body).generation, 2);
   });
 
-  it("an object with finalizers stays until they are gone", async () => {
+  it("an object with finalizers remains until they are removed", async () => {
     server.put({ ...peer("held"), metadata: { name: "held", finalizers: ["example.com/hold"] } });
     const marked = await send(server, "DELETE", `${PEERS}/held`);
     assert.ok(meta(marked.body).deletionTimestamp);
@@ -196,7 +201,7 @@ describe("objects", () => {
     assert.equal((await send(server, "GET", `${PEERS}/held`)).status, 404);
   });
 
-  it("preconditions of a delete are kept, a collection is deleted by selector", async () => {
+  it("delete checks preconditions, and deletecollection uses the selector", async () => {
     server.put({ ...peer("c1"), metadata: { name: "c1", labels: { group: "x" } } });
     server.put({ ...peer("c2"), metadata: { name: "c2", labels: { group: "x" } } });
     const refused = await send(server, "DELETE", `${PEERS}/c1`, { preconditions: { uid: "other" } });
@@ -206,14 +211,14 @@ describe("objects", () => {
     assert.equal((await send(server, "GET", `${PEERS}/c2`)).status, 404);
   });
 
-  it("dryRun checks everything and stores nothing", async () => {
-    const made = await send(server, "POST", `${PEERS}?dryRun=All`, peer("dry"));
-    assert.equal(made.status, 201);
+  it("dryRun validates but stores nothing", async () => {
+    const created = await send(server, "POST", `${PEERS}?dryRun=All`, peer("dry"));
+    assert.equal(created.status, 201);
     assert.equal((await send(server, "GET", `${PEERS}/dry`)).status, 404);
     assert.equal((await send(server, "POST", `${PEERS}?dryRun=All`, peer("dry", {}))).status, 422);
   });
 
-  it("metadata that breaks the rules is refused", async () => {
+  it("invalid metadata is rejected", async () => {
     const bad = [
       [node("Upper"), 422, /metadata.name: Invalid value: "Upper"/],
       [{ metadata: { name: "n", labels: { "a b": "c" } } }, 422, /metadata.labels: Invalid value: "a b"/],
@@ -234,7 +239,7 @@ describe("objects", () => {
     }
   });
 
-  it("what is not served is refused, with what to use instead", async () => {
+  it("unsupported paths and methods are rejected, with a suggested alternative for paths", async () => {
     const paths = [
       "/apis/apps/v1/deployments",
       "/api/v1/nodes/n1/proxy",
@@ -251,7 +256,7 @@ describe("objects", () => {
     assert.equal((await send(server, "POST", "/api/v1/secrets", { metadata: { name: "x" } })).status, 405);
   });
 
-  it("a body that is too large, of another type, malformed or missing is refused", async () => {
+  it("a body that is too large, of an unsupported type, malformed or missing is rejected", async () => {
     const large = await send(server, "POST", SECRETS, {
       metadata: { name: "x" },
       data: { k: "x".repeat(4_000_000) },
@@ -263,26 +268,26 @@ describe("objects", () => {
     assert.equal((await send(server, "POST", SECRETS)).status, 400);
   });
 
-  it("a CRD is served as soon as it is created, and its objects go with it", async () => {
+  it("a CRD is served as soon as it is created, and deleting it deletes its objects", async () => {
     const names = { kind: "Late", plural: "lates" };
     const versions = [
       { name: "v1", served: true, storage: true, schema: { openAPIV3Schema: { type: "object" } } },
     ];
     const spec = { group: "example.com", names, scope: "Cluster", versions };
     const crds = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
-    const ruled = structuredClone(spec);
-    Object.assign(ruled.versions[0]?.schema.openAPIV3Schema ?? {}, {
+    const withCel = structuredClone(spec);
+    Object.assign(withCel.versions[0]?.schema.openAPIV3Schema ?? {}, {
       "x-kubernetes-validations": [{ rule: "true" }],
     });
     const warned = await send(server, "POST", `${crds}?dryRun=All`, {
       metadata: { name: "lates.example.com" },
-      spec: ruled,
+      spec: withCel,
     });
     assert.match(String(warned.headers.warning), /CEL rules\) are not checked/);
     const wrong = await send(server, "POST", crds, { metadata: { name: "wrong.example.com" }, spec });
     assert.match(String(wrong.body.message), /metadata.name: Invalid value: "wrong.example.com"/);
-    const made = await send(server, "POST", crds, { metadata: { name: "lates.example.com" }, spec });
-    const conditions = (made.body.status as JsonMap).conditions as JsonMap[];
+    const created = await send(server, "POST", crds, { metadata: { name: "lates.example.com" }, spec });
+    const conditions = (created.body.status as JsonMap).conditions as JsonMap[];
     assert.ok(conditions.some(({ type, status }) => type === "Established" && status === "True"));
     assert.equal(
       (await send(server, "POST", "/apis/example.com/v1/lates", { metadata: { name: "l" } })).status,
@@ -293,7 +298,7 @@ describe("objects", () => {
     assert.equal((await send(server, "GET", "/apis/example.com/v1/namespaces/default/widgets")).status, 200);
   });
 
-  it("lists of built-in kinds carry items without apiVersion and kind, as Kubernetes sends them", async () => {
+  it("list items of built-in kinds have no kind, as in Kubernetes", async () => {
     const nodes = await send(server, "GET", NODES);
     assert.equal(nodes.body.kind, "NodeList");
     assert.ok((nodes.body.items as ApiObject[]).every((item) => item.kind === undefined));
@@ -301,7 +306,7 @@ describe("objects", () => {
     assert.ok((peers.body.items as ApiObject[]).every((item) => item.kind === "Peer"));
   });
 
-  it("direct access validates too, and names a kind it does not know", () => {
+  it("direct access validates objects and rejects unknown kinds", () => {
     const isCode = (code: string) => (error: unknown) => error instanceof ApiError && error.code === code;
     assert.throws(() => server.put(peer("direct", { allowedIPs: [] })), isCode("Invalid"));
     assert.throws(() => server.get({ apiVersion: "v1", kind: "Service", name: "s" }), isCode("NotFound"));
@@ -316,7 +321,7 @@ describe("objects", () => {
     assert.ok(!server.delete({ apiVersion: "kilo.squat.ai/v1alpha1", kind: "Peer", name: "direct" }));
   });
 
-  it("events are bounded: the oldest goes", async () => {
+  it("the oldest Event is dropped at the limit", async () => {
     const small = await startApiServer();
     const event = { involvedObject: { name: "n" }, reason: "r" };
     for (let count = 0; count < 1000; count += 1) {

@@ -1,7 +1,7 @@
-/** The Peer CRD as Kilo ships it (kilo.md §3.1): a fixture, so that these tests do not depend on the chart. */
+/** A fixture with the shape of Kilo's Peer CRD, so that these tests do not depend on the chart. */
 import type { JsonMap } from "../../../../src/lab/control-plane/fake/index.ts";
 
-/** `peers.kilo.squat.ai`, cluster scope, no status, no printer columns. */
+/** Cluster-scoped, with no status subresource and no printer columns. */
 export const PEER_CRD: JsonMap = {
   apiVersion: "apiextensions.k8s.io/v1",
   kind: "CustomResourceDefinition",
@@ -18,7 +18,7 @@ function peerSchema(): JsonMap {
   const text = { type: "string" };
   const endpoint = {
     type: "object",
-    description: "Where the peer is reached at first.",
+    description: "The peer's initial endpoint.",
     properties: {
       dnsOrIP: { type: "object", properties: { dns: text, ip: text } },
       port: { type: "integer", format: "int32" },
@@ -27,7 +27,7 @@ function peerSchema(): JsonMap {
   };
   const spec = {
     type: "object",
-    description: "What the mesh knows of the peer.",
+    description: "The peer's WireGuard configuration.",
     properties: {
       allowedIPs: { type: "array", items: text, description: "Prefixes behind the peer." },
       endpoint,

@@ -1,6 +1,6 @@
-/** The server itself: who may ask, what is counted, how it is away and back. */
+/** Authentication, statistics, simulated outages and TLS of the embedded API server. */
 import assert from "node:assert/strict";
-import { mkdtemp, rm } from "node:fs/promises";
+import { mkdtemp, readFile, rm, stat } from "node:fs/promises";
 import { get } from "node:http";
 import { Agent, request } from "node:https";
 import { createServer } from "node:net";
@@ -9,7 +9,6 @@ import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import {
   type ApiServer,
-  CertificateError,
   type Certificates,
   ListenError,
   makeCertificates,
@@ -40,7 +39,7 @@ describe("authentication and authorization", () => {
   });
   after(() => server.close());
 
-  it("nobody and a wrong token get 401, health is open", async () => {
+  it("a missing or unknown token gets 401, except on health endpoints", async () => {
     assert.equal((await send(server, "GET", NODES)).status, 401);
     const wrong = await send(server, "GET", NODES, undefined, bearer("nonsense"));
     assert.deepEqual([wrong.status, wrong.body.kind, wrong.body.reason], [401, "Status", "Unauthorized"]);
@@ -48,17 +47,17 @@ describe("authentication and authorization", () => {
     assert.equal((await send(server, "GET", NODES, undefined, bearer("token-a"))).status, 200);
   });
 
-  it("what the authorizer forbids is 403, in the words of Kubernetes", async () => {
+  it("a denied request gets 403 with Kubernetes' message", async () => {
     const headers = { ...bearer("token-b").headers, "Content-Type": "application/merge-patch+json" };
     const refused = await send(server, "PATCH", `${NODES}/a`, {}, { headers });
     assert.deepEqual([refused.status, refused.body.reason], [403, "Forbidden"]);
-    const words = 'User "system:node:b" cannot patch resource "nodes" in API group "" at the cluster scope';
-    assert.equal(refused.body.message, `nodes "a" is forbidden: ${words}: not your node`);
+    const denial = 'User "system:node:b" cannot patch resource "nodes" in API group "" at the cluster scope';
+    assert.equal(refused.body.message, `nodes "a" is forbidden: ${denial}: not your node`);
   });
 });
 
-describe("counts", () => {
-  it("requests, writes, failures, events and bytes stand under the client's name", async () => {
+describe("statistics", () => {
+  it("requests, writes, failures, events and bytes are counted per client", async () => {
     const server = await startApiServer({ tokens: TOKENS });
     const a = bearer("token-a");
     await send(server, "POST", NODES, { metadata: { name: "a" } }, a);
@@ -81,7 +80,7 @@ describe("counts", () => {
     await server.close();
   });
 
-  it("without authentication a client is its User-Agent, and many of them cannot fill the memory", async () => {
+  it("anonymous clients are identified by User-Agent, and their number is bounded", async () => {
     const server = await startApiServer();
     const headers = { "User-Agent": "kg/1.0 (linux)" };
     await patch(server, "merge-patch+json", `${NODES}/x`, {});
@@ -95,8 +94,8 @@ describe("counts", () => {
   });
 });
 
-describe("away and back", () => {
-  it("refuse: connections are cut and refused; resume: same port, same objects, watches go on from where they were", async () => {
+describe("outages and listening", () => {
+  it("refuse mode closes connections, and watches can resume on the same port afterwards", async () => {
     const server = await startApiServer();
     const { url } = server;
     const watcher = await Watcher.open(server, `${NODES}?watch=true`);
@@ -113,7 +112,7 @@ describe("away and back", () => {
     await server.close();
   });
 
-  it("hang: nothing is answered and no event comes; resume cuts what hung", async () => {
+  it("hang mode sends no responses or events, and resume closes the hung connections", async () => {
     const server = await startApiServer();
     const watcher = await Watcher.open(server, `${NODES}?watch=true`);
     await server.pause("hang");
@@ -134,7 +133,7 @@ describe("away and back", () => {
     await server.close();
   });
 
-  it("a taken port is refused with its address", async () => {
+  it("a port that is in use fails with the address in the message", async () => {
     const holder = createServer();
     await new Promise<void>((resolve) => holder.listen(0, "127.0.0.1", resolve));
     const { port } = holder.address() as { port: number };
@@ -144,7 +143,7 @@ describe("away and back", () => {
     holder.close();
   });
 
-  it("a unix socket serves as well, also over a file that a killed process left", async () => {
+  it("the server also listens on a Unix socket", async () => {
     const folder = await mkdtemp(join(tmpdir(), "apiserver-"));
     const socketPath = join(folder, "api.sock");
     const server = await startApiServer({ socketPath });
@@ -156,7 +155,7 @@ describe("away and back", () => {
 });
 
 describe("malformed requests", () => {
-  it("a path nobody can read is answered, and the server goes on", async () => {
+  it("a malformed path gets an error response and does not affect the server", async () => {
     const server = await startApiServer();
     const raw = (path: string): Promise<number | undefined> =>
       new Promise((resolve, reject) => {
@@ -177,15 +176,15 @@ describe("malformed requests", () => {
 
 describe("TLS", () => {
   let folder: string;
-  let made: Certificates;
+  let created: Certificates;
   let server: ApiServer;
   before(async () => {
     folder = await mkdtemp(join(tmpdir(), "apiserver-"));
-    made = await makeCertificates(folder, {
+    created = await makeCertificates(folder, {
       clients: [{ name: "admin", groups: ["system:masters", "ops"] }],
     });
     server = await startApiServer({
-      tls: { ...made.server, clientCa: made.ca },
+      tls: { ...created.server, clientCa: created.ca },
       tokens: {},
       authorizer: ({ user }) => user.groups.join(",") === "system:masters,ops" || "not an admin",
     });
@@ -197,38 +196,40 @@ describe("TLS", () => {
 
   const status = (identity: object): Promise<number | undefined> =>
     new Promise((resolve, reject) => {
-      const options = { ca: made.ca, agent: false, ...identity };
+      const options = { ca: created.ca, agent: false, ...identity };
       request(new URL(NODES, server.url), options, (response) => resolve(response.resume().statusCode))
         .on("error", reject)
         .end();
     });
 
-  it("the certificate names the host, a client certificate names user and groups", async () => {
+  it("a client certificate determines the user and groups", async () => {
     assert.match(server.url, /^https:\/\/127\.0\.0\.1:\d+$/);
-    assert.equal(await status({ ...made.clients.admin }), 200);
+    assert.equal(await status({ ...created.clients.admin }), 200);
     assert.deepEqual(Object.keys(server.stats().clients), ["admin"]);
   });
 
-  it("a resumed TLS session is the same user", async () => {
-    const agent = new Agent({ keepAlive: false, ca: made.ca, ...made.clients.admin });
+  it("a resumed TLS session keeps its user", async () => {
+    const agent = new Agent({ keepAlive: false, ca: created.ca, ...created.clients.admin });
     for (let count = 0; count < 3; count += 1) assert.equal(await status({ agent }), 200);
   });
 
-  it("no certificate, and one of another authority, are nobody", async () => {
+  it("a missing certificate, or one from another CA, gets 401", async () => {
     assert.equal(await status({}), 401);
     const other = await makeCertificates(join(folder, "other"), { clients: [{ name: "admin" }] });
     assert.equal(await status({ ...other.clients.admin }), 401);
   });
 
-  it("a missing openssl is said so", async () => {
-    const path = process.env.PATH;
-    process.env.PATH = "/nonexistent";
-    const refusal = (error: unknown): boolean =>
-      error instanceof CertificateError && /openssl command is missing/.test(error.message);
-    try {
-      await assert.rejects(makeCertificates(join(folder, "none")), refusal);
-    } finally {
-      process.env.PATH = path;
+  it("writes the certificates to the folder, with keys that only the owner can read", async () => {
+    const files = {
+      "ca.crt": created.ca,
+      "server.crt": created.server.cert,
+      "server.key": created.server.key,
+      "client-admin.crt": created.clients.admin?.cert,
+      "client-admin.key": created.clients.admin?.key,
+    };
+    for (const [file, text] of Object.entries(files)) {
+      assert.equal(await readFile(join(folder, file), "utf8"), text);
+      if (file.endsWith(".key")) assert.equal((await stat(join(folder, file))).mode & 0o777, 0o600);
     }
   });
 });

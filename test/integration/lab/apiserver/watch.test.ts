@@ -1,4 +1,4 @@
-/** Watches over HTTP: where they start, what they send, how they end. */
+/** Watches over HTTP: their start, their events and their end. */
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 import {
@@ -22,7 +22,7 @@ describe("watches", () => {
   const remove = (name: string): boolean => server.delete({ apiVersion: "v1", kind: "Node", name });
   const open = (query: string): Promise<Watcher> => Watcher.open(server, `${NODES}?watch=true${query}`);
 
-  it("from a resourceVersion: what came after it, then what comes", async () => {
+  it("with a resourceVersion, replay later events and then stream new ones", async () => {
     const from = put("a");
     put("b");
     const watcher = await open(`&resourceVersion=${from}`);
@@ -32,7 +32,7 @@ describe("watches", () => {
     watcher.close();
   });
 
-  it("without a resourceVersion: everything there is, first", async () => {
+  it("without a resourceVersion, start with all existing objects", async () => {
     const watcher = await open("");
     assert.deepEqual(await watcher.names(1), ["ADDED a"]);
     put("c");
@@ -41,7 +41,7 @@ describe("watches", () => {
     watcher.close();
   });
 
-  it("an object that enters or leaves the selection is added or deleted", async () => {
+  it("send ADDED or DELETED when an object starts or stops matching the selector", async () => {
     const watcher = await open(`&resourceVersion=${server.revision()}&labelSelector=zone%3Deu`);
     put("z", { zone: "us" });
     put("z", { zone: "eu" });
@@ -58,7 +58,7 @@ describe("watches", () => {
     watcher.close();
   });
 
-  it("a single object is watched by its name", async () => {
+  it("can select a single object by name", async () => {
     const watcher = await open(`&resourceVersion=${server.revision()}&fieldSelector=metadata.name%3Dsingle`);
     put("other");
     put("single");
@@ -67,7 +67,7 @@ describe("watches", () => {
     watcher.close();
   });
 
-  it("WatchList: the initial events end with a marked bookmark", async () => {
+  it("with sendInitialEvents, end the initial events with an annotated bookmark", async () => {
     const query = "&sendInitialEvents=true&resourceVersionMatch=NotOlderThan&allowWatchBookmarks=true";
     const watcher = await open(query);
     assert.deepEqual(await watcher.names(1), ["ADDED a"]);
@@ -81,7 +81,7 @@ describe("watches", () => {
     assert.equal(refused.status, 422);
   });
 
-  it("bookmarks come when they were asked for, at the newest revision", async () => {
+  it("send bookmarks with the latest revision on request", async () => {
     const watcher = await open(`&resourceVersion=${server.revision()}&allowWatchBookmarks=true`);
     server.put({ apiVersion: "v1", kind: "ConfigMap", metadata: { name: "m", namespace: "default" } });
     const { type, object } = await watcher.next();
@@ -91,7 +91,7 @@ describe("watches", () => {
     watcher.close();
   });
 
-  it("from before the remembered events: an ERROR event with code 410, and the end", async () => {
+  it("from an expired version, send an ERROR event with code 410 and end", async () => {
     const from = put("old");
     for (let count = 0; count < 25; count += 1) put("old", { count: String(count) });
     const early = await open(`&resourceVersion=${from}`);
@@ -106,7 +106,7 @@ describe("watches", () => {
     remove("old");
   });
 
-  it("from a version of the future: silence until it is reached, and no bookmark before", async () => {
+  it("from a future version, send nothing until that version is reached", async () => {
     const future = server.revision() + 2;
     const watcher = await open(`&resourceVersion=${future}&allowWatchBookmarks=true`);
     put("before");
@@ -117,7 +117,7 @@ describe("watches", () => {
     for (const name of ["before", "after"]) remove(name);
   });
 
-  it("too old a version as HTTP status 410, where that is asked for", async () => {
+  it("from an expired version, fail with HTTP 410 if so configured", async () => {
     const other = await startApiServer({ expiredWatch: "status" });
     const from = String(other.revision());
     other.put({ apiVersion: "v1", kind: "Node", metadata: { name: "a" } });
@@ -127,7 +127,7 @@ describe("watches", () => {
     await other.close();
   });
 
-  it("ends after timeoutSeconds, and when the server drops its watches", async () => {
+  it("end after timeoutSeconds, or when the server drops them", async () => {
     const short = await open("&timeoutSeconds=1");
     const long = await open("&timeoutSeconds=99999999");
     await short.ended();
@@ -136,7 +136,7 @@ describe("watches", () => {
     assert.equal(server.stats().clients.unknown?.watches, 0);
   });
 
-  it("a watcher that does not read is cut when too much waits for it", async () => {
+  it("are disconnected if the client falls too far behind", async () => {
     const slow = await open(`&resourceVersion=${server.revision()}`);
     const other = await open(`&resourceVersion=${server.revision()}`);
     slow.stall();
@@ -146,14 +146,14 @@ describe("watches", () => {
       server.put({ apiVersion: "v1", kind: "Node", metadata });
       await other.next();
     }
-    slow.readOn();
+    slow.resume();
     await slow.ended();
     remove("bulk");
-    assert.deepEqual(await other.names(1), ["DELETED bulk"], "the one that reads was cut too");
+    assert.deepEqual(await other.names(1), ["DELETED bulk"], "the reading client was also disconnected");
     other.close();
   });
 
-  it("events of a Table watch hold a row each", async () => {
+  it("of a Table send one row per event", async () => {
     const headers = { Accept: "application/json;as=Table;v=v1;g=meta.k8s.io,application/json" };
     const path = `${NODES}?watch=true&resourceVersion=${server.revision()}`;
     const watcher = await Watcher.open(server, path, { headers });

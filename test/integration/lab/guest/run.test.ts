@@ -1,4 +1,4 @@
-/** scripts/guest/run.mjs: what runs in a guest is judged as if it ran here, and a guest that does not get there says why. */
+/** Tests scripts/guest/run.mjs, which runs a command in a virtual machine and reports its result. */
 import assert from "node:assert/strict";
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
@@ -7,10 +7,10 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 
-/** Milliseconds for a guest to boot on a busy machine. */
-const BOOT = 180_000;
+/** Allows for booting on a loaded machine. */
+const BOOT_TIMEOUT_MS = 180_000;
 
-test("the guest is another kernel on this machine's files; its exit code is the command's, its changes are lost", async () => {
+test("the guest sees this machine's files, discards its writes, and returns the command's exit code", async () => {
   const script = "uname -s; pwd; id -u; echo lost >/etc/guest-was-here && cat /etc/guest-was-here; exit 7";
   const { status, output } = await run(["sh", "-c", script]);
   assert.equal(status, 7, output);
@@ -18,7 +18,7 @@ test("the guest is another kernel on this machine's files; its exit code is the 
   assert.equal(existsSync("/etc/guest-was-here"), false);
 });
 
-test("a checkout below /tmp is there in the guest, too: CI clones where it likes", async () => {
+test("a checkout under /tmp, as CI may use, is visible in the guest", async () => {
   const checkout = mkdtempSync("/tmp/kilomesh-guest-");
   try {
     cpSync("scripts", join(checkout, "scripts"), { recursive: true });
@@ -30,20 +30,20 @@ test("a checkout below /tmp is there in the guest, too: CI clones where it likes
   }
 });
 
-test("a guest whose kernel panics fails with the last lines of its console", async () => {
+test("a kernel panic fails the run and prints the end of the console", async () => {
   const { status, output } = await run(["sh", "-c", "echo c >/proc/sysrq-trigger; sleep 1000"]);
   assert.equal(status, 1, output);
   assert.match(output, /^the guest ended before its command did .*; its console's last lines:$/m);
   assert.match(output, /Kernel panic - not syncing: sysrq triggered crash/);
 });
 
-test("a guest that hangs fails when its time is over", async () => {
+test("a guest that hangs fails at the time limit", async () => {
   const { status, output } = await run(["--minutes=0.3", "sh", "-c", "sleep 1000"]);
   assert.equal(status, 1, output);
   assert.match(output, /^the guest was not done after 0\.3 minutes; its console's last lines:$/m);
 });
 
-test("a guest that stands still is started anew, once, and says so", async () => {
+test("a guest that prints nothing is restarted once, with a message", async () => {
   const marker = `${process.cwd()}/.build/guest/tried`;
   const script = `[ -e ${marker} ] && echo again && exit 5; touch ${marker}; sleep 1000`;
   const { status, output } = await run(["--silence=0.1", "sh", "-c", script]);
@@ -52,9 +52,9 @@ test("a guest that stands still is started anew, once, and says so", async () =>
   assert.match(output, /^the guest is started anew, once\n(.*\n)*again$/m);
 });
 
-test("a guest ends with who started it, also when that is killed", async () => {
+test("the guest exits with its runner, even after SIGKILL", async () => {
   const runner = start(["sh", "-c", "sleep 1000"]);
-  const end = Date.now() + BOOT;
+  const end = Date.now() + BOOT_TIMEOUT_MS;
   let guest = guestOf(runner);
   for (; guest === undefined; guest = guestOf(runner)) {
     assert.ok(Date.now() < end, "no guest was started");
@@ -64,26 +64,26 @@ test("a guest ends with who started it, also when that is killed", async () => {
   assert.match(
     second.output,
     /another guest of this checkout runs \(process \d+\)/,
-    "it would end the first",
+    "a second guest must be refused, because it would stop the first",
   );
   runner.kill("SIGKILL");
   await once(runner, "close");
   while (existsSync(`/proc/${guest}`)) {
-    assert.ok(Date.now() < end, "the guest is left");
+    assert.ok(Date.now() < end, "the guest is still running");
     await sleep(50);
   }
 });
 
-function start(words: readonly string[], checkout = "."): ChildProcess {
+function start(args: readonly string[], checkout = "."): ChildProcess {
   const runner = join(checkout, "scripts/guest/run.mjs");
-  return spawn(process.execPath, [runner, ...words], { stdio: ["ignore", "pipe", "pipe"] });
+  return spawn(process.execPath, [runner, ...args], { stdio: ["ignore", "pipe", "pipe"] });
 }
 
 async function run(
-  words: readonly string[],
+  args: readonly string[],
   checkout?: string,
 ): Promise<{ status: number | null; output: string }> {
-  const runner = start(words, checkout);
+  const runner = start(args, checkout);
   let output = "";
   for (const stream of [runner.stdout, runner.stderr]) {
     stream?.on("data", (data: Buffer) => {
@@ -94,13 +94,13 @@ async function run(
   return { status, output };
 }
 
-/** Process id of the emulator, once there is one. */
+/** The emulator's PID, once it has started. */
 function guestOf({ pid }: ChildProcess): string | undefined {
   const children = readFileSync(`/proc/${pid}/task/${pid}/children`, "utf8").split(" ");
   return children.find((child) => child !== "" && nameOf(child).startsWith("qemu-system"));
 }
 
-/** Empty when it has ended meanwhile. */
+/** Empty if the process has exited. */
 function nameOf(pid: string): string {
   try {
     return readFileSync(`/proc/${pid}/comm`, "utf8");

@@ -1,18 +1,17 @@
-/** Who asks, and whether they may. */
+/** Authentication and authorization. */
 import type { IncomingMessage } from "node:http";
 import { type PeerCertificate, TLSSocket } from "node:tls";
 import { ApiError, qualified } from "../status.ts";
 
-/** An authenticated client. */
 export interface User {
   readonly name: string;
   readonly groups: readonly string[];
 }
 
-/** What a client wants to do; paths without a resource have only verb and path. */
+/** The attributes of a request. For non-resource paths, only `user`, `verb` and `path` are set. */
 export interface Access {
   readonly user: User;
-  /** Kubernetes' verbs: get, list, watch, create, update, patch, delete, deletecollection. */
+  /** A Kubernetes verb: get, list, watch, create, update, patch, delete or deletecollection. */
   readonly verb: string;
   readonly path: string;
   readonly group?: string;
@@ -22,17 +21,18 @@ export interface Access {
   readonly name?: string;
 }
 
-/** Decides on a request: true allows it, false or a reason forbids it. */
+/** Returns true to allow a request, and false or a reason to deny it. */
 export type Authorizer = (access: Access) => boolean | string;
 
 const ANONYMOUS: User = { name: "system:anonymous", groups: ["system:unauthenticated"] };
 
-// What Kubernetes shows to everybody (system:public-info-viewer).
+// Kubernetes serves these paths without authentication (system:public-info-viewer).
 const PUBLIC = new Set(["/healthz", "/livez", "/readyz", "/version"]);
 
 /**
- * The user behind a request: by bearer token, else by client certificate (subject CN, groups O, of the given CA). Without
- * `tokens` nobody has to authenticate. Throws 401 for an unknown token, and for nobody where somebody is needed.
+ * Identifies the user by bearer token, or else by client certificate, whose CN is the name and whose O values
+ * are the groups. Anonymous requests are allowed if `tokens` is undefined, or the path is public.
+ * @throws ApiError 401
  */
 export function authenticate(
   request: IncomingMessage,
@@ -44,13 +44,13 @@ export function authenticate(
     if (Object.hasOwn(tokens, bearer)) return tokens[bearer] ?? ANONYMOUS;
     throw unauthorized();
   }
-  const certified = certificateUser(request);
-  if (certified !== undefined) return certified;
+  const certificateIdentity = certificateUser(request);
+  if (certificateIdentity !== undefined) return certificateIdentity;
   if (tokens === undefined || PUBLIC.has(path)) return ANONYMOUS;
   throw unauthorized();
 }
 
-/** The client a request is counted for: its user, or the first word of its User-Agent (`kg/0.1`) when anonymous. */
+/** The name used in statistics: the user, or the first word of the User-Agent (`kg/0.1`) if anonymous. */
 export function clientName(request: IncomingMessage, user: User | undefined): string {
   if (user !== undefined && user !== ANONYMOUS) return user.name;
   const agent = request.headers["user-agent"]?.split(" ")[0];
@@ -61,26 +61,26 @@ export function clientName(request: IncomingMessage, user: User | undefined): st
 export function authorize(authorizer: Authorizer | undefined, access: Access): void {
   const verdict = authorizer?.(access) ?? true;
   if (verdict === true || PUBLIC.has(access.path)) return;
-  const why = typeof verdict === "string" ? `: ${verdict}` : "";
+  const detail = typeof verdict === "string" ? `: ${verdict}` : "";
   const { user, verb, path, group = "", resource, subresource, namespace, name = "" } = access;
   if (resource === undefined) {
     throw new ApiError(
       403,
       "Forbidden",
-      `forbidden: User "${user.name}" cannot ${verb} path "${path}"${why}`,
+      `forbidden: User "${user.name}" cannot ${verb} path "${path}"${detail}`,
     );
   }
   const target = subresource === undefined ? resource : `${resource}/${subresource}`;
   const scope = namespace === undefined ? "at the cluster scope" : `in the namespace "${namespace}"`;
-  const may = `User "${user.name}" cannot ${verb} resource "${target}" in API group "${group}" ${scope}`;
-  const message = `${qualified(group, resource)} "${name}" is forbidden: ${may}${why}`;
+  const denial = `User "${user.name}" cannot ${verb} resource "${target}" in API group "${group}" ${scope}`;
+  const message = `${qualified(group, resource)} "${name}" is forbidden: ${denial}${detail}`;
   throw new ApiError(403, "Forbidden", message, { name, group, kind: resource });
 }
 
 function certificateUser(request: IncomingMessage): User | undefined {
   const { socket } = request;
   if (!(socket instanceof TLSSocket) || !socket.authorized) return undefined;
-  // Null, whatever its type says, once the client is gone.
+  // Despite its declared type, this returns null after the client has disconnected.
   const certificate: PeerCertificate | null = socket.getPeerCertificate();
   const subject = certificate?.subject;
   if (subject === undefined) return undefined;

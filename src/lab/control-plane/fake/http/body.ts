@@ -1,11 +1,12 @@
-/** Reading a request's body: bounded, JSON or YAML. */
+/** Reads JSON and YAML request bodies, with limits on size and nesting. */
 import type { IncomingMessage } from "node:http";
 import { load } from "js-yaml";
+import { errorMessage } from "../../../../runtime/index.ts";
 import type { Json } from "../json.ts";
 import { ApiError, badRequest } from "../status.ts";
 import type { ClientCounter } from "./stats.ts";
 
-/** Reads and decodes the body; undefined when it is empty. Throws 413 beyond `limit` bytes, 415 and 400. */
+/** Returns undefined for an empty body. Throws 413 above `limit` bytes, 415 or 400. */
 export async function readBody(
   request: IncomingMessage,
   limit: number,
@@ -22,7 +23,7 @@ export async function readBody(
   return size === 0 ? undefined : parse(Buffer.concat(chunks).toString("utf8"), mediaType(request));
 }
 
-/** The media type without parameters; JSON when the client names none. */
+/** The media type without parameters. The default is JSON. */
 export function mediaType(request: IncomingMessage): string {
   return (request.headers["content-type"] ?? "application/json").split(";")[0]?.trim().toLowerCase() ?? "";
 }
@@ -35,36 +36,36 @@ function parse(text: string, type: string): Json {
     const message = `cannot read a body of type ${type}: this is the lab's embedded API server (${instead})`;
     throw new ApiError(415, "UnsupportedMediaType", message);
   }
-  const value = decoded(text, yaml);
-  checkShape(value);
+  const value = decodeText(text, yaml);
+  checkNesting(value);
   return value;
 }
 
-function decoded(text: string, yaml: boolean): Json {
+function decodeText(text: string, yaml: boolean): Json {
   try {
     return (yaml ? load(text) : JSON.parse(text)) as Json;
   } catch (error) {
-    throw badRequest(`cannot decode the body: ${error instanceof Error ? error.message : String(error)}`);
+    throw badRequest(`cannot decode the body: ${errorMessage(error)}`);
   }
 }
 
-/** Far deeper than any schema, and shallow enough for functions that call themselves for each level. */
-const DEEPEST = 500;
+/** Far deeper than any schema, but shallow enough for recursive functions. */
+const MAX_DEPTH = 500;
 
 /**
- * Throws 400 for what is nested too deeply, and for YAML in which an alias stands for a map or list: written out, a few lines of those may
- * be larger than any memory.
+ * Throws 400 for excessive nesting, and for YAML aliases of maps or lists. A few lines of such aliases can
+ * expand to more than the available memory.
  */
-function checkShape(value: Json): void {
+function checkNesting(value: Json): void {
   const seen = new Set<Json>();
   let level: Json[] = [value];
   for (let depth = 0; level.length > 0; depth += 1) {
-    if (depth > DEEPEST)
-      throw badRequest(`cannot decode the body: it is nested deeper than ${DEEPEST} levels`);
+    if (depth > MAX_DEPTH)
+      throw badRequest(`cannot decode the body: it is nested deeper than ${MAX_DEPTH} levels`);
     level = level.flatMap(childrenOf);
     for (const child of level) {
       if (seen.has(child))
-        throw badRequest("cannot decode the body: a YAML alias stands for a map or list; write it out");
+        throw badRequest("cannot decode the body: YAML aliases of maps and lists are not supported");
       seen.add(child);
     }
   }

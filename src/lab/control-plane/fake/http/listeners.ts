@@ -1,44 +1,44 @@
-/** The server behind the door: listeners, and what tests do to it. */
+/** The server's listening sockets and connections, with simulated outages. */
 
 import { rm } from "node:fs/promises";
 import { createServer as createHttpServer, type Server } from "node:http";
 import { createServer as createHttpsServer } from "node:https";
 import { type AddressInfo, isIPv6, type ListenOptions, type Socket } from "node:net";
 import type { ApiServerOptions, PauseMode } from "../options.ts";
-import { handle, type Parts } from "./handler.ts";
+import { type HandlerContext, handle } from "./handler.ts";
 
-/** Go's HTTP server keeps idle connections this long; Node's 5 s would cut clients that pause for a moment. */
+/** The idle timeout of Go's HTTP stack. The 5 s of Node.js would disconnect clients that pause briefly. */
 const KEEP_ALIVE_MS = 90_000;
 
-/** The server cannot listen, e.g. because the port is taken; the message names the address. */
+/** The server cannot listen, for example because the port is in use. */
 export class ListenError extends Error {
   override readonly name = "ListenError";
   readonly code = "LISTEN";
 }
 
-/** The listeners of one API server: TCP, and a unix socket if there is a path for it. */
+/** Listens on TCP, and optionally on a Unix socket. */
 export class Listeners {
   readonly #options: ApiServerOptions;
-  readonly #parts: Parts;
+  readonly #context: HandlerContext;
   readonly #sockets = new Set<Socket>();
   #servers: Server[] = [];
   #port: number;
   #hanging = false;
 
-  constructor(options: ApiServerOptions, parts: Parts) {
+  constructor(options: ApiServerOptions, context: HandlerContext) {
     this.#options = options;
-    this.#parts = parts;
+    this.#context = context;
     this.#port = options.port ?? 0;
   }
 
-  /** The address clients use; the port is the one taken when the options asked for 0. */
+  /** After `open`, this contains the actual port, even if the options requested port 0. */
   get url(): string {
     const host = this.#options.host ?? "127.0.0.1";
-    const shown = isIPv6(host) ? `[${host}]` : host;
-    return `${this.#options.tls === undefined ? "http" : "https"}://${shown}:${this.#port}`;
+    const display = isIPv6(host) ? `[${host}]` : host;
+    return `${this.#options.tls === undefined ? "http" : "https"}://${display}:${this.#port}`;
   }
 
-  /** Listens; throws ListenError. */
+  /** @throws ListenError */
   async open(): Promise<void> {
     const tcp = this.#makeServer();
     await listen(tcp, { host: this.#options.host ?? "127.0.0.1", port: this.#port });
@@ -46,7 +46,7 @@ export class Listeners {
     this.#port = (tcp.address() as AddressInfo).port;
     const { socketPath } = this.#options;
     if (socketPath === undefined) return;
-    // A socket file that a killed process left behind would make the path taken for ever.
+    // Remove any stale socket file that a killed process left behind.
     await rm(socketPath, { force: true });
     const unix = this.#makeServer();
     this.#servers.push(unix);
@@ -56,30 +56,27 @@ export class Listeners {
     });
   }
 
-  /** Stops listening and cuts every connection. */
+  /** Stops listening and closes all connections. */
   async close(): Promise<void> {
     const servers = this.#servers;
     this.#servers = [];
     const closed = servers.map((server) => new Promise((resolve) => server.close(resolve)));
-    this.cutConnections();
+    this.closeConnections();
     await Promise.all(closed);
   }
 
-  /** Cuts every connection, as a restart of the server would. */
-  cutConnections(): void {
+  closeConnections(): void {
     for (const socket of this.#sockets) socket.destroy();
   }
 
-  /** `refuse`: nothing listens; `hang`: connections are taken and nothing is ever said on them. */
   async pause(mode: PauseMode): Promise<void> {
     if (mode === "refuse") return this.close();
     this.#hanging = true;
-    for (const watch of this.#parts.watches) watch.silence();
+    for (const watch of this.#context.watches) watch.suspend();
   }
 
-  /** Ends a pause of either mode. */
   async resume(): Promise<void> {
-    if (this.#hanging) this.cutConnections();
+    if (this.#hanging) this.closeConnections();
     this.#hanging = false;
     if (this.#servers.length === 0) await this.open();
   }
@@ -100,7 +97,7 @@ export class Listeners {
           });
     server.keepAliveTimeout = KEEP_ALIVE_MS;
     server.on("request", (request, response) => {
-      if (!this.#hanging) handle(this.#parts, request, response).catch(() => response.destroy());
+      if (!this.#hanging) handle(this.#context, request, response).catch(() => response.destroy());
     });
     server.on("connection", (socket: Socket) => this.#track(socket));
     return server;
@@ -113,15 +110,15 @@ export class Listeners {
   }
 }
 
-async function listen(server: Server, where: ListenOptions): Promise<void> {
-  const shown = where.path ?? `${where.host}:${where.port}`;
+async function listen(server: Server, address: ListenOptions): Promise<void> {
+  const display = address.path ?? `${address.host}:${address.port}`;
   await new Promise<void>((resolve, reject) => {
-    const refuse = (error: Error): void => {
-      reject(new ListenError(`cannot listen on ${shown}: ${error.message}`, { cause: error }));
+    const onError = (error: Error): void => {
+      reject(new ListenError(`cannot listen on ${display}: ${error.message}`, { cause: error }));
     };
-    server.once("error", refuse);
-    server.listen(where, () => {
-      server.off("error", refuse);
+    server.once("error", onError);
+    server.listen(address, () => {
+      server.off("error", onError);
       resolve();
     });
   });

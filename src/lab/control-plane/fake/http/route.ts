@@ -1,11 +1,10 @@
-/** What a request is about: the resource, place and verb behind its method and path. */
+/** Maps a method and a path to a resource, an object name and a Kubernetes verb. */
 import { apiVersionOf, type Registry, SERVED } from "../resources.ts";
 import { type ApiError, badRequest, methodNotAllowed, notServed } from "../status.ts";
-import type { Place } from "../storage/writer.ts";
+import type { RequestTarget } from "../storage/writer.ts";
 
-/** A request for a resource. `verb` is Kubernetes' own word, as authorizers and counters know it. */
 export interface ResourceRoute {
-  readonly place: Place;
+  readonly target: RequestTarget;
   readonly verb: "get" | "list" | "watch" | "create" | "update" | "patch" | "delete" | "deletecollection";
 }
 
@@ -22,25 +21,22 @@ const ON_COLLECTION: Readonly<Record<string, ResourceRoute["verb"]>> = {
   DELETE: "deletecollection",
 };
 
-/**
- * The resource behind a path below /api or /apis. Throws 404 for what is not served (with what to use instead) and 405 for
- * methods that make no sense there.
- */
+/** Routes a path under /api or /apis. Throws 404 for unsupported resources, and 405 for wrong methods. */
 export function routeResource(registry: Registry, method: string, url: URL): ResourceRoute {
-  const place = placeOf(registry, url.pathname);
-  const { name, subresource, resource } = place;
+  const target = parseTarget(registry, url.pathname);
+  const { name, subresource, resource } = target;
   const verb = (name === undefined ? ON_COLLECTION : ON_OBJECT)[method];
-  const replaces = verb === "get" || verb === "update" || verb === "patch";
-  if (verb === undefined || (subresource !== undefined && !replaces))
+  const allowedOnStatus = verb === "get" || verb === "update" || verb === "patch";
+  if (verb === undefined || (subresource !== undefined && !allowedOnStatus))
     throw methodNotAllowed(method, url.pathname);
-  if (verb === "create" && resource.namespaced && place.namespace === undefined) {
+  if (verb === "create" && resource.namespaced && target.namespace === undefined) {
     throw methodNotAllowed(method, url.pathname);
   }
   const watches = ["true", "1"].includes(url.searchParams.get("watch") ?? "");
-  return { place, verb: verb === "list" && watches ? "watch" : verb };
+  return { target, verb: verb === "list" && watches ? "watch" : verb };
 }
 
-function placeOf(registry: Registry, path: string): Place {
+function parseTarget(registry: Registry, path: string): RequestTarget {
   const parts = path
     .split("/")
     .filter((part) => part !== "")
@@ -54,7 +50,7 @@ function placeOf(registry: Registry, path: string): Place {
   const resource = registry.find(group ?? "", version, plural);
   if (resource === undefined) throw unknown(group ?? "", version, plural);
   if (more.length > 0 || (subresource !== undefined && !(subresource === "status" && resource.status))) {
-    throw notServed(`the subresource ${plural}/${[subresource, ...more].join("/")}`, INSTEAD);
+    throw notServed(`the subresource ${plural}/${[subresource, ...more].join("/")}`, ALTERNATIVE);
   }
   if (namespace !== undefined && !resource.namespaced)
     throw unknown(group ?? "", version, `${plural} in a namespace`);
@@ -76,8 +72,8 @@ function decode(part: string, path: string): string {
 
 const NAMESPACE_SUBRESOURCES = new Set(["status", "finalize"]);
 
-const INSTEAD = `it serves ${SERVED} and the resources of CRDs; for anything else use a real cluster, e.g. kind or k3s`;
+const ALTERNATIVE = `it serves ${SERVED} and the resources of CRDs; for anything else use a real cluster, e.g. kind or k3s`;
 
 function unknown(group: string, version: string, plural: string): ApiError {
-  return notServed(`${plural} of ${apiVersionOf({ group, version })}`, INSTEAD);
+  return notServed(`${plural} of ${apiVersionOf({ group, version })}`, ALTERNATIVE);
 }

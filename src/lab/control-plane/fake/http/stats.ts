@@ -1,36 +1,35 @@
-/** What each client asked for and was sent, so that "at rest nothing is written" can be counted. */
+/** Counts requests and traffic per client, so that tests can check that an idle mesh writes nothing. */
 
-/** The counts of one client since the start of the server or the last reset. */
+/** The counts of one client since the server started or the last reset. */
 export interface ClientStats {
-  /** Requests by verb and resource: `{"list nodes": 1, "patch nodes": 3}`; paths without a resource count as the path. */
+  /** Requests by verb and resource or non-resource path, as in `{"list nodes": 1, "patch nodes": 3}`. */
   readonly requests: Readonly<Record<string, number>>;
-  /** Requests that write (create, update, patch, delete), whether they succeeded or not. */
+  /** Create, update, patch and delete requests, including failed ones. */
   readonly writes: number;
-  /** Requests answered with a status of 400 or more. */
+  /** Responses with a status of 400 or above. */
   readonly failures: number;
-  /** Watch events sent, bookmarks included. */
+  /** Watch events sent, including bookmarks. */
   readonly events: number;
-  /** Watches open now. */
+  /** Currently open watches. */
   readonly watches: number;
-  /** Bytes of bodies, without headers and TLS. */
+  /** Body bytes, excluding headers and TLS. */
   readonly bytesSent: number;
   readonly bytesReceived: number;
 }
 
-/** Counts by client: the authenticated user, or the first word of the User-Agent where nobody has to authenticate. */
+/** By user name, or by the first word of the User-Agent for anonymous clients. */
 export interface Stats {
   readonly clients: Readonly<Record<string, ClientStats>>;
 }
 
-/** Clients that are told apart; what comes after them counts as `other`, so that names cannot fill the memory. */
+/** Bounds memory use. Further clients are counted as `other`. */
 const MAX_CLIENTS = 1000;
 
-/** Paths without a resource are few, but a client chooses them: beyond this many they count as `other`. */
+/** Bounds the keys of `requests`, because clients choose the paths. Further ones are counted as `other`. */
 const MAX_REQUEST_KINDS = 200;
 
 const WRITES = new Set(["create", "update", "patch", "delete", "deletecollection"]);
 
-/** The counter of one client. */
 export class ClientCounter {
   readonly #requests = new Map<string, number>();
   #writes = 0;
@@ -40,42 +39,38 @@ export class ClientCounter {
   #bytesSent = 0;
   #bytesReceived = 0;
 
-  /** A request came: its verb, and the resource (with subresource) or path it is for. */
-  request(verb: string, what: string): void {
-    const kind = `${verb} ${what}`;
+  /** @param target the resource with any subresource, or a non-resource path */
+  request(verb: string, target: string): void {
+    const kind = `${verb} ${target}`;
     const known = this.#requests.has(kind) || this.#requests.size < MAX_REQUEST_KINDS;
     const counted = known ? kind : "other";
     this.#requests.set(counted, (this.#requests.get(counted) ?? 0) + 1);
     if (WRITES.has(verb)) this.#writes += 1;
   }
 
-  /** A request was refused. */
   failed(): void {
     this.#failures += 1;
   }
 
-  /** A body, or a part of one, was read. */
   received(bytes: number): void {
     this.#bytesReceived += bytes;
   }
 
-  /** A body, or a part of one, was sent. */
   sent(bytes: number): void {
     this.#bytesSent += bytes;
   }
 
-  /** A watch event of so many bytes was sent. */
   sentEvent(bytes: number): void {
     this.#events += 1;
     this.#bytesSent += bytes;
   }
 
-  /** A watch was opened (+1) or ended (-1). */
+  /** Counts a watch that opened (+1) or ended (-1). */
   watching(change: 1 | -1): void {
     this.#watches += change;
   }
 
-  /** Starts again at zero; open watches stay counted. */
+  /** Resets all counts except the number of open watches. */
   reset(): void {
     this.#requests.clear();
     this.#writes = 0;
@@ -85,7 +80,6 @@ export class ClientCounter {
     this.#bytesReceived = 0;
   }
 
-  /** The counts now. */
   read(): ClientStats {
     return {
       requests: Object.fromEntries([...this.#requests].sort(([a], [b]) => (a < b ? -1 : 1))),
@@ -99,11 +93,10 @@ export class ClientCounter {
   }
 }
 
-/** The counters of all clients. */
-export class StatsBook {
+export class StatsCollector {
   readonly #clients = new Map<string, ClientCounter>();
 
-  /** The counter of a client, made when it is first seen. */
+  /** Returns the client's counter, creating it if necessary. */
   client(name: string): ClientCounter {
     const known = this.#clients.has(name) || this.#clients.size < MAX_CLIENTS;
     const counted = known ? name : "other";
@@ -112,12 +105,10 @@ export class StatsBook {
     return counter;
   }
 
-  /** Starts all counters again at zero. */
   reset(): void {
     for (const counter of this.#clients.values()) counter.reset();
   }
 
-  /** All counts now. */
   read(): Stats {
     return {
       clients: Object.fromEntries([...this.#clients].map(([name, counter]) => [name, counter.read()])),

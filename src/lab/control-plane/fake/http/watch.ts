@@ -1,4 +1,4 @@
-/** Watches: one JSON document a line, from a revision on, with bookmarks, until the time is over or the client too slow. */
+/** Streams watch events as lines of JSON, until the timeout or until the client falls too far behind. */
 import type { ServerResponse } from "node:http";
 import type { ApiObject, JsonMap } from "../json.ts";
 import { apiVersionOf, type Resource, storeName } from "../resources.ts";
@@ -9,18 +9,17 @@ import type { Store, StoredEvent } from "../storage/store.ts";
 import { checkWatchQuery } from "../validation/query.ts";
 import type { ClientCounter } from "./stats.ts";
 
-/** What a watch needs to know of its server. */
-export interface WatchSetting {
+export interface WatchContext {
   readonly store: Store;
-  /** Milliseconds between bookmarks. */
+  /** In milliseconds. */
   readonly bookmarkInterval: number;
-  /** Bytes that may wait for a slow client, besides the present state it asked for, before its watch is cut. */
+  /** How many bytes to buffer for a slow client, in addition to the initial events. */
   readonly maxBuffered: number;
-  /** How a watch from forgotten times is told so. */
+  /** See `ApiServerOptions.expiredWatch`. */
   readonly expiredWatch: "event" | "status";
 }
 
-/** One watch request. `render` gives the object as the client wants it (as it is, or as a Table). */
+/** `render` serializes an object in the requested form, which may be a Table. */
 export interface WatchRequest {
   readonly resource: Resource;
   readonly namespace?: string;
@@ -31,16 +30,15 @@ export interface WatchRequest {
 /** Without timeoutSeconds a watch ends after 30 to 60 minutes, as in Kubernetes. */
 const DEFAULT_TIMEOUT_SECONDS = 1800;
 
-/** A day: Node's timers take no more than 24 of them, and fire at once beyond that. */
+/** Node.js timers overflow at about 24 days, and then fire immediately. */
 const MAX_TIMEOUT_SECONDS = 86_400;
 
 const HEADERS = { "Content-Type": "application/json", "Cache-Control": "no-cache, private" };
 
 const INITIAL_EVENTS_END = "k8s.io/initial-events-end";
 
-/** An open watch. */
 export class Watch {
-  readonly #setting: WatchSetting;
+  readonly #context: WatchContext;
   readonly #request: WatchRequest;
   readonly #response: ServerResponse;
   readonly #counter: ClientCounter;
@@ -48,30 +46,30 @@ export class Watch {
   readonly #timers: NodeJS.Timeout[] = [];
   #unsubscribe: (() => void) | undefined;
   #open = true;
-  /** Bytes that may wait; while the present state is sent it is the server, not the client, that decides how many. */
-  #mayWait = Number.POSITIVE_INFINITY;
+  /** Unlimited while the initial events are sent, because their size does not depend on the client. */
+  #bufferLimit = Number.POSITIVE_INFINITY;
 
-  /** Parses the query: throws 400. */
+  /** Throws 400 for an invalid selector. */
   constructor(
-    setting: WatchSetting,
+    context: WatchContext,
     request: WatchRequest,
     response: ServerResponse,
     counter: ClientCounter,
   ) {
-    this.#setting = setting;
+    this.#context = context;
     this.#request = request;
     this.#response = response;
     this.#counter = counter;
     this.#selector = querySelector(request.resource, request.namespace, request.query);
   }
 
-  /** Sends what there is and subscribes to what comes. Throws 400 and 422, and 410 where that is wanted as a status. */
+  /** Sends the initial events and subscribes. Throws 400 or 422, or 410 if `expiredWatch` is `status`. */
   start(): void {
     try {
       this.#begin();
     } catch (error) {
       const asEvent =
-        error instanceof ApiError && error.httpStatus === 410 && this.#setting.expiredWatch === "event";
+        error instanceof ApiError && error.httpStatus === 410 && this.#context.expiredWatch === "event";
       if (!asEvent) throw error;
       this.#open = false;
       const line = `${JSON.stringify({ type: "ERROR", object: error.toStatus() })}\n`;
@@ -82,15 +80,15 @@ export class Watch {
     }
   }
 
-  /** Ends the stream as a server does that wants the client to come again. */
+  /** Ends the stream cleanly, so that the client reconnects. */
   end(): void {
     if (!this.#open) return;
-    this.silence();
+    this.suspend();
     this.#response.end();
   }
 
-  /** Sends nothing more and leaves the connection open: what a client sees of a server that hangs. */
-  silence(): void {
+  /** Stops sending but leaves the connection open, like a server that hangs. */
+  suspend(): void {
     if (!this.#open) return;
     this.#open = false;
     this.#unsubscribe?.();
@@ -99,7 +97,7 @@ export class Watch {
   }
 
   #begin(): void {
-    const { store } = this.#setting;
+    const { store } = this.#context;
     const { resource, query } = this.#request;
     const from = startOf(query, store.revision);
     const pending: StoredEvent[] = [];
@@ -116,42 +114,42 @@ export class Watch {
     if (from.initial) this.#sendInitial(from.markEnd);
     for (const event of pending) this.#deliver(event);
     this.#response.uncork();
-    this.#mayWait = this.#setting.maxBuffered + this.#response.writableLength;
+    this.#bufferLimit = this.#context.maxBuffered + this.#response.writableLength;
     live = true;
     this.#startTimers(from.revision);
   }
 
   #startTimers(from: number): void {
-    const asked = Number(this.#request.query.get("timeoutSeconds") ?? "0");
-    const wanted = asked > 0 ? asked : DEFAULT_TIMEOUT_SECONDS * (1 + Math.random());
-    const seconds = Math.min(wanted, MAX_TIMEOUT_SECONDS);
+    const requested = Number(this.#request.query.get("timeoutSeconds") ?? "0");
+    const timeout = requested > 0 ? requested : DEFAULT_TIMEOUT_SECONDS * (1 + Math.random());
+    const seconds = Math.min(timeout, MAX_TIMEOUT_SECONDS);
     this.#timers.push(setTimeout(() => this.end(), seconds * 1000).unref());
     if (this.#request.query.get("allowWatchBookmarks") !== "true") return;
-    // Kubernetes sends none that tells the client what it began with.
+    // Kubernetes sends no bookmark for the revision that the watch started from.
     const send = (): void => {
-      const { revision } = this.#setting.store;
+      const { revision } = this.#context.store;
       if (revision > from) this.#sendBookmark(revision, {});
     };
-    this.#timers.push(setInterval(send, this.#setting.bookmarkInterval).unref());
+    this.#timers.push(setInterval(send, this.#context.bookmarkInterval).unref());
   }
 
   #sendInitial(markEnd: boolean): void {
-    const { store } = this.#setting;
+    const { store } = this.#context;
     for (const [, object] of store.list(storeName(this.#request.resource))) {
       if (this.#selector(object)) this.#send("ADDED", this.#request.render(object));
     }
     if (markEnd) this.#sendBookmark(store.revision, { [INITIAL_EVENTS_END]: "true" });
   }
 
-  /** An object that leaves the selection is sent as deleted, one that enters it as added. */
+  /** An object that stops matching the selector is sent as DELETED, and one that starts as ADDED. */
   #deliver({ type, object, previous }: StoredEvent): void {
-    const is = this.#selector(object) && type !== "DELETED";
-    const was = previous !== undefined && this.#selector(previous);
-    if (!is && !was) return;
-    const sent = is && was ? "MODIFIED" : is ? "ADDED" : "DELETED";
-    // A deletion shows the last state the client selected, at the revision of the change.
-    const shown = is || previous === undefined ? object : leaving(previous, object);
-    this.#send(sent, this.#request.render(shown));
+    const matches = this.#selector(object) && type !== "DELETED";
+    const matchedBefore = previous !== undefined && this.#selector(previous);
+    if (!matches && !matchedBefore) return;
+    const sent = matches && matchedBefore ? "MODIFIED" : matches ? "ADDED" : "DELETED";
+    // A DELETED event carries the last matching state, with the revision of the change.
+    const payload = matches || previous === undefined ? object : lastMatchingState(previous, object);
+    this.#send(sent, this.#request.render(payload));
   }
 
   #sendBookmark(revision: number, annotations: Record<string, string>): void {
@@ -168,8 +166,8 @@ export class Watch {
 
   #send(type: string, text: string): void {
     if (!this.#open) return;
-    if (this.#response.writableLength > this.#mayWait) {
-      this.silence();
+    if (this.#response.writableLength > this.#bufferLimit) {
+      this.suspend();
       this.#response.destroy();
       return;
     }
@@ -181,22 +179,23 @@ export class Watch {
 
 interface Start {
   readonly revision: number;
-  /** Whether all present objects are sent first, as ADDED. */
+  /** Whether to send all existing objects first, as ADDED events. */
   readonly initial: boolean;
-  /** Whether a bookmark says where those end. */
+  /** Whether a bookmark marks the end of the initial events. */
   readonly markEnd: boolean;
 }
 
 function startOf(query: URLSearchParams, current: number): Start {
-  const asked = parseRevision(query.get("resourceVersion"));
+  const requested = parseRevision(query.get("resourceVersion"));
   checkWatchQuery(query);
   const sendInitial = query.get("sendInitialEvents");
-  const initial = sendInitial === "true" || (sendInitial === null && (asked === undefined || asked === 0));
+  const initial =
+    sendInitial === "true" || (sendInitial === null && (requested === undefined || requested === 0));
   const markEnd = sendInitial === "true" && query.get("allowWatchBookmarks") === "true";
-  return { revision: initial ? current : (asked ?? current), initial, markEnd };
+  return { revision: initial ? current : (requested ?? current), initial, markEnd };
 }
 
-function leaving(previous: ApiObject, object: ApiObject): ApiObject {
+function lastMatchingState(previous: ApiObject, object: ApiObject): ApiObject {
   const { resourceVersion } = object.metadata;
   const metadata = { ...previous.metadata, ...(resourceVersion !== undefined && { resourceVersion }) };
   return { ...previous, metadata };

@@ -1,20 +1,30 @@
-/** What kubectl and client libraries ask first: which groups, versions and resources there are. */
+/** The discovery documents, which list the server's version, API groups and resources. */
 import type { JsonMap } from "../json.ts";
 import { apiVersionOf, type Registry, type Resource } from "../resources.ts";
-import type { VersionInfo } from "./version.ts";
 
 const VERBS = ["create", "delete", "deletecollection", "get", "list", "patch", "update", "watch"];
 
-/** The document at a discovery path (`/api`, `/apis`, `/api/v1`, `/apis/GROUP`, `/apis/GROUP/VERSION`, `/version`); undefined elsewhere. */
-export function discoveryDocument(
-  registry: Registry,
-  path: string,
-  version: VersionInfo,
-): JsonMap | undefined {
+/**
+ * 1.35 is the newest kubectl that this server is tested with. The suffix shows that it is not a real cluster.
+ */
+export const VERSION = {
+  major: "1",
+  minor: "35",
+  gitVersion: "v1.35.0+kilomesh-lab",
+  gitCommit: "",
+  gitTreeState: "clean",
+  buildDate: "1970-01-01T00:00:00Z",
+  goVersion: "none",
+  compiler: "node",
+  platform: `${process.platform}/${process.arch}`,
+};
+
+/** Serves `/api`, `/api/v1`, `/apis`, `/apis/GROUP`, `/apis/GROUP/VERSION` and `/version`. */
+export function discoveryDocument(registry: Registry, path: string): JsonMap | undefined {
   const [root = "", group = "", groupVersion = "", ...more] = path.split("/").filter((part) => part !== "");
   if (more.length > 0) return undefined;
   const all = registry.all();
-  if (root === "version" && group === "") return { ...version };
+  if (root === "version" && group === "") return VERSION;
   if (root === "api" && group === "") return coreVersions();
   if (root === "api" && groupVersion === "") return resourceList(all, "", group);
   if (root !== "apis") return undefined;

@@ -1,7 +1,9 @@
-/** The part of Kubernetes' JSONPath that printer columns use: fields, indexes, `[*]` and `[?(@.field=="value")]`. */
+/** The JSONPath subset that printer columns use: fields, indexes, `[*]` and `[?(@.field=="value")]`. */
 import { asMap, type Json, own } from "../json.ts";
 
-/** All values a path such as `.status.conditions[?(@.type=="Ready")].status` leads to; none when it cannot be read. */
+/**
+ * Evaluates a path such as `.status.conditions[?(@.type=="Ready")].status`. An invalid one matches nothing.
+ */
 export function jsonPath(root: Json, path: string): Json[] {
   let values: Json[] = [root];
   let rest = path;
@@ -20,7 +22,7 @@ const STEP = new RegExp(
     String.raw`^\['(?<quoted>[^']+)'\]`,
     String.raw`^\[(?<index>-?\d+)\]`,
     String.raw`^\[(?<all>\*)\]`,
-    String.raw`^\[\?\(@\.(?<key>[\w.-]+)\s*==\s*["'](?<wanted>[^"']*)["']\)\]`,
+    String.raw`^\[\?\(@\.(?<key>[\w.-]+)\s*==\s*["'](?<expected>[^"']*)["']\)\]`,
   ].join("|"),
 );
 
@@ -33,6 +35,6 @@ function follow(value: Json, step: Record<string, string | undefined>): Json[] {
   const items = Array.isArray(value) ? value : [];
   if (step.index !== undefined) return items.slice(Number(step.index)).slice(0, 1);
   if (step.key === undefined) return items;
-  const { key, wanted } = step;
-  return items.filter((item) => jsonPath(item, `.${key}`)[0] === wanted);
+  const { key, expected } = step;
+  return items.filter((item) => jsonPath(item, `.${key}`)[0] === expected);
 }

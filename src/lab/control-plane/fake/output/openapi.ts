@@ -1,23 +1,24 @@
 /**
- * OpenAPI documents, as far as kubectl needs them: that PATCH takes `fieldValidation` (else it validates on its own), and the
- * schemas of CRDs for `kubectl explain`. Built-in kinds are described by name only.
+ * The minimal OpenAPI documents that kubectl needs. They declare that PATCH accepts `fieldValidation`, which
+ * turns off client-side validation, and provide CRD schemas for `kubectl explain`. Built-in kinds have no
+ * schema.
  */
 import { asMap, type Json, type JsonMap } from "../json.ts";
 import { apiVersionOf, type Registry, type Resource } from "../resources.ts";
-import { VERSION } from "./version.ts";
+import { VERSION } from "./discovery.ts";
 
 const INFO = { title: "Kilomesh lab", version: VERSION.gitVersion };
 
-/** The index at /openapi/v3: one document for each group and version. */
+/** The index at /openapi/v3, which links to one document per group and version. */
 export function openApiIndex(registry: Registry): JsonMap {
   const paths = [...new Set(registry.all().map(groupPath))];
-  // Clients cache a document by its address; the number of resources tells them that a CRD came or went.
+  // Clients cache documents by URL, so the hash must change when a CRD is added or removed.
   const hash = registry.all().length;
   const entries = paths.map((path) => [path, { serverRelativeURL: `/openapi/v3/${path}?hash=${hash}` }]);
   return { paths: Object.fromEntries(entries) };
 }
 
-/** The document of one group and version, e.g. for `apis/kilo.squat.ai/v1alpha1`; undefined when nothing is served there. */
+/** The document for a path such as `apis/kilo.squat.ai/v1alpha1`, if it is served. */
 export function openApiDocument(registry: Registry, path: string): JsonMap | undefined {
   const resources = registry.all().filter((resource) => groupPath(resource) === path);
   if (resources.length === 0) return undefined;
@@ -33,10 +34,10 @@ export function openApiDocument(registry: Registry, path: string): JsonMap | und
   };
 }
 
-/** OpenAPI 2 without any definition: what it does not know, kubectl does not check. */
+/** An empty OpenAPI 2 document. kubectl does not validate kinds that it has no definition for. */
 export const OPENAPI_V2: JsonMap = { swagger: "2.0", info: INFO, paths: {} };
 
-/** The same in protobuf, which is all that kubectl before 1.27 reads: field 1 is the text `2.0`. */
+/** kubectl before 1.27 reads only the protobuf form. Field 1 is the version string `2.0`. */
 export const OPENAPI_V2_PROTOBUF = Buffer.from([0x0a, 3, ...Buffer.from("2.0")]);
 
 const META = "io.k8s.apimachinery.pkg.apis.meta.v1.ObjectMeta";
@@ -47,10 +48,10 @@ const META_SCHEMA: JsonMap = {
   type: "object",
   description: "Standard object metadata.",
   properties: {
-    name: { type: "string", description: "Name, unique within its kind (and namespace)." },
-    namespace: { type: "string", description: "Namespace; empty for kinds of the cluster scope." },
-    labels: { ...TEXT_MAP, description: "Labels, which selectors select by." },
-    annotations: { ...TEXT_MAP, description: "Annotations, which nothing selects by." },
+    name: { type: "string", description: "Unique within the kind and namespace." },
+    namespace: { type: "string", description: "Empty for cluster-scoped kinds." },
+    labels: { ...TEXT_MAP, description: "Keys and values that selectors can match." },
+    annotations: { ...TEXT_MAP, description: "Keys and values that selectors cannot match." },
   },
 };
 
@@ -74,7 +75,7 @@ function kindOf(resource: Resource): JsonMap {
 
 function schemaOf(resource: Resource): JsonMap {
   const schema = resource.custom?.schema ?? {
-    description: `${resource.kind}: kept as it comes, the lab's embedded API server has no schema of it.`,
+    description: `${resource.kind} is stored as is, because the lab's embedded API server has no schema for it.`,
     "x-kubernetes-preserve-unknown-fields": true,
   };
   const text: Json = { type: "string" };
@@ -90,7 +91,7 @@ function schemaOf(resource: Resource): JsonMap {
 function pathItem(resource: Resource): JsonMap {
   const parameter = (name: string, where: string): Json => ({ name, in: where, schema: { type: "string" } });
   const parameters = ["fieldValidation", "dryRun", "fieldManager"].map((name) => parameter(name, "query"));
-  // No strategic merge patch here: kubectl then takes the merge keys of built-in kinds from its own code.
+  // Without strategic merge patch in this list, kubectl uses its own merge keys for built-in kinds.
   const types = [
     "application/json-patch+json",
     "application/merge-patch+json",

@@ -1,10 +1,10 @@
-/** Objects in the form the client asked for: as they are, or as a Table; in the version of the path. */
+/** Serializes objects in the requested API version, either as they are or as a Table. */
 import type { ApiObject, JsonMap } from "../json.ts";
 import { apiVersionOf, type Resource } from "../resources.ts";
 import type { Page } from "../storage/listing.ts";
-import { type IncludeObject, toTable, wantsTable } from "./table.ts";
+import { type IncludeObject, prefersTable, toTable } from "./table.ts";
 
-/** The text of an object as it is stored, so that a hundred watchers of one event cost one encoding. */
+/** Caches serialized objects, so that an event is encoded once for all watchers. */
 const texts = new WeakMap<ApiObject, string>();
 
 /** Renders the objects of one resource for one request. */
@@ -17,21 +17,20 @@ export class Presenter {
   constructor(resource: Resource, accept: string, query: URLSearchParams, now: () => number) {
     const include = query.get("includeObject");
     this.#resource = resource;
-    this.#table = wantsTable(accept);
+    this.#table = prefersTable(accept);
     this.#include = include === "None" || include === "Object" ? include : "Metadata";
     this.#now = now;
   }
 
-  /** One object (also that of a watch event). */
   object(object: ApiObject): string {
-    const shown = this.#versioned(object);
-    if (!this.#table) return textOf(shown);
+    const output = this.#versioned(object);
+    if (!this.#table) return textOf(output);
     const { resourceVersion } = object.metadata;
     const metadata: JsonMap = resourceVersion === undefined ? {} : { resourceVersion };
-    return JSON.stringify(toTable(this.#resource, [shown], metadata, this.#include, this.#now()));
+    return JSON.stringify(toTable(this.#resource, [output], metadata, this.#include, this.#now()));
   }
 
-  /** One page of a list. Items of built-in kinds carry no apiVersion and kind, as in Kubernetes. */
+  /** As in Kubernetes, list items of built-in kinds have no apiVersion and kind. */
   list(page: Page): string {
     const metadata: JsonMap = { resourceVersion: String(page.revision) };
     if (page.next !== undefined) metadata.continue = page.next;
@@ -40,12 +39,12 @@ export class Presenter {
     if (this.#table)
       return JSON.stringify(toTable(this.#resource, items, metadata, this.#include, this.#now()));
     const { kind } = this.#resource;
-    const shown = this.#resource.custom === undefined ? items.map(untyped) : items;
+    const output = this.#resource.custom === undefined ? items.map(untyped) : items;
     return JSON.stringify({
       kind: `${kind}List`,
       apiVersion: apiVersionOf(this.#resource),
       metadata,
-      items: shown,
+      items: output,
     });
   }
 

@@ -5,40 +5,40 @@ import { serverSideApply } from "./apply.ts";
 import { builtInLists, schemaLists } from "./list-kinds.ts";
 
 describe("server-side apply", () => {
-  it("merges maps, replaces atomic lists, and leaves what others set", () => {
-    const live = { metadata: { labels: { theirs: "1" } }, spec: { allowedIPs: ["a", "b"], port: 1 } };
-    const wanted = { metadata: { labels: { mine: "2" } }, spec: { allowedIPs: ["c"] } };
-    assert.deepEqual(serverSideApply(live, undefined, wanted, builtInLists), {
-      metadata: { labels: { theirs: "1", mine: "2" } },
+  it("merges maps, replaces atomic lists, and keeps the fields of other managers", () => {
+    const live = { metadata: { labels: { other: "1" } }, spec: { allowedIPs: ["a", "b"], port: 1 } };
+    const applied = { metadata: { labels: { mine: "2" } }, spec: { allowedIPs: ["c"] } };
+    assert.deepEqual(serverSideApply(live, undefined, applied, builtInLists), {
+      metadata: { labels: { other: "1", mine: "2" } },
       spec: { allowedIPs: ["c"], port: 1 },
     });
   });
 
-  it("removes what the same manager applied before and no longer names", () => {
-    const before = {
+  it("removes fields that the manager no longer sets", () => {
+    const previous = {
       metadata: { labels: { mine: "2", old: "3" } },
       spec: { port: 1, endpoint: { ip: "x" } },
     };
     const live = {
-      metadata: { labels: { mine: "2", old: "3", theirs: "1" } },
+      metadata: { labels: { mine: "2", old: "3", other: "1" } },
       spec: { port: 1, endpoint: { ip: "x" } },
     };
-    const wanted = { metadata: { labels: { mine: "2" } }, spec: { port: 1 } };
-    assert.deepEqual(serverSideApply(live, before, wanted, builtInLists), {
-      metadata: { labels: { mine: "2", theirs: "1" } },
+    const applied = { metadata: { labels: { mine: "2" } }, spec: { port: 1 } };
+    assert.deepEqual(serverSideApply(live, previous, applied, builtInLists), {
+      metadata: { labels: { mine: "2", other: "1" } },
       spec: { port: 1 },
     });
   });
 
-  it("owns items of keyed lists one by one, and fields inside them", () => {
+  it("tracks the items of keyed lists, and their fields, individually", () => {
     const condition = (type: string, more: JsonMap = {}): JsonMap => ({ type, status: "True", ...more });
     const live = {
-      status: { conditions: [condition("Mine", { reason: "r" }), condition("Old"), condition("Theirs")] },
+      status: { conditions: [condition("Mine", { reason: "r" }), condition("Old"), condition("Other")] },
     };
-    const before = { status: { conditions: [condition("Mine", { reason: "r" }), condition("Old")] } };
-    const wanted = { status: { conditions: [condition("Mine"), condition("New")] } };
-    assert.deepEqual(serverSideApply(live, before, wanted, builtInLists), {
-      status: { conditions: [condition("Mine"), condition("Theirs"), condition("New")] },
+    const previous = { status: { conditions: [condition("Mine", { reason: "r" }), condition("Old")] } };
+    const applied = { status: { conditions: [condition("Mine"), condition("New")] } };
+    assert.deepEqual(serverSideApply(live, previous, applied, builtInLists), {
+      status: { conditions: [condition("Mine"), condition("Other"), condition("New")] },
     });
   });
 

@@ -1,85 +1,86 @@
-/** Server-side apply without conflicts: what a manager applied before and no longer names goes, the rest merges. */
+/** Server-side apply, without conflict detection. */
 import { asMap, isMap, type Json, type JsonMap, own } from "../json.ts";
 import { type ListKinds, sameItem } from "./list-kinds.ts";
 
 /**
- * The object after a manager applied `wanted`. `before` is what the same manager applied the last time (undefined: never).
- * Another manager's fields stay unless `wanted` sets them: the last one to apply wins, as with `--force-conflicts`.
+ * Merges a manager's configuration into the live object, and removes the fields that the manager no longer
+ * sets. If two managers set a field, the last one wins, as with `--force-conflicts`.
+ * @param previous the manager's last applied configuration, if any
  */
 export function serverSideApply(
   live: JsonMap,
-  before: JsonMap | undefined,
-  wanted: JsonMap,
+  previous: JsonMap | undefined,
+  applied: JsonMap,
   lists: ListKinds,
 ): JsonMap {
-  const kept = before === undefined ? live : withoutFields(live, before, wanted, lists, []);
-  return asMap(merge(kept, wanted, lists, []));
+  const remaining = previous === undefined ? live : withoutFields(live, previous, applied, lists, []);
+  return asMap(merge(remaining, applied, lists, []));
 }
 
-function merge(live: Json | undefined, wanted: Json, lists: ListKinds, path: readonly string[]): Json {
-  if (isMap(wanted)) {
+function merge(live: Json | undefined, applied: Json, lists: ListKinds, path: readonly string[]): Json {
+  if (isMap(applied)) {
     const merged: JsonMap = isMap(live) ? { ...live } : {};
-    for (const [field, value] of Object.entries(wanted)) {
+    for (const [field, value] of Object.entries(applied)) {
       if (value === null || value === undefined || field === "__proto__") continue;
       merged[field] = merge(own(merged, field), value, lists, [...path, field]);
     }
     return merged;
   }
-  if (!Array.isArray(wanted) || !Array.isArray(live)) return wanted;
+  if (!Array.isArray(applied) || !Array.isArray(live)) return applied;
   const kind = lists(path);
-  if (kind === "atomic") return wanted;
-  if (kind === "set") return [...live, ...wanted.filter((item) => !live.includes(item))];
+  if (kind === "atomic") return applied;
+  if (kind === "set") return [...live, ...applied.filter((item) => !live.includes(item))];
   const merged = [...live];
-  for (const item of wanted) {
-    const index = merged.findIndex((present) => sameItem(present, item, kind));
+  for (const item of applied) {
+    const index = merged.findIndex((existing) => sameItem(existing, item, kind));
     if (index < 0) merged.push(item);
     else merged[index] = merge(merged[index], item, lists, path);
   }
   return merged;
 }
 
-/** `live` without the leaves that are in `before` but not in `wanted`; a map or item that becomes empty that way goes too. */
+/** Removes the leaves that are in `previous` but not in `applied`, and maps or lists left empty by that. */
 function withoutFields(
   live: JsonMap,
-  before: JsonMap,
-  wanted: JsonMap,
+  previous: JsonMap,
+  applied: JsonMap,
   lists: ListKinds,
   path: readonly string[],
 ): JsonMap {
-  const kept: JsonMap = { ...live };
-  for (const [field, old] of Object.entries(before)) {
-    const now = live[field];
-    if (old === undefined || now === undefined) continue;
-    const left = withoutValue(now, old, wanted[field], lists, [...path, field]);
-    if (left === undefined) delete kept[field];
-    else kept[field] = left;
+  const remaining: JsonMap = { ...live };
+  for (const [field, old] of Object.entries(previous)) {
+    const current = live[field];
+    if (old === undefined || current === undefined) continue;
+    const rest = withoutValue(current, old, applied[field], lists, [...path, field]);
+    if (rest === undefined) delete remaining[field];
+    else remaining[field] = rest;
   }
-  return kept;
+  return remaining;
 }
 
 function withoutValue(
   live: Json,
   old: Json,
-  wanted: Json | undefined,
+  applied: Json | undefined,
   lists: ListKinds,
   path: readonly string[],
 ): Json | undefined {
   if (isMap(live) && isMap(old)) {
-    const left = withoutFields(live, old, asMap(wanted), lists, path);
-    return wanted === undefined && Object.keys(left).length === 0 ? undefined : left;
+    const rest = withoutFields(live, old, asMap(applied), lists, path);
+    return applied === undefined && Object.keys(rest).length === 0 ? undefined : rest;
   }
   const kind = lists(path);
   if (!Array.isArray(live) || !Array.isArray(old) || kind === "atomic")
-    return wanted === undefined ? undefined : live;
-  const named = Array.isArray(wanted) ? wanted : [];
-  const left = live.flatMap((item) => itemLeft(item, old, named, lists, path));
-  return wanted === undefined && left.length === 0 ? undefined : left;
+    return applied === undefined ? undefined : live;
+  const appliedItems = Array.isArray(applied) ? applied : [];
+  const rest = live.flatMap((item) => remainingItem(item, old, appliedItems, lists, path));
+  return applied === undefined && rest.length === 0 ? undefined : rest;
 }
 
-function itemLeft(
+function remainingItem(
   item: Json,
   old: Json[],
-  wanted: Json[],
+  applied: Json[],
   lists: ListKinds,
   path: readonly string[],
 ): Json[] {
@@ -88,7 +89,7 @@ function itemLeft(
     typeof kind === "string" ? item === other : sameItem(item, other, kind);
   const oldItem = old.find(same);
   if (oldItem === undefined) return [item];
-  const wantedItem = wanted.find(same);
-  if (wantedItem === undefined) return [];
-  return isMap(item) ? [withoutFields(item, asMap(oldItem), asMap(wantedItem), lists, path)] : [item];
+  const appliedItem = applied.find(same);
+  if (appliedItem === undefined) return [];
+  return isMap(item) ? [withoutFields(item, asMap(oldItem), asMap(appliedItem), lists, path)] : [item];
 }

@@ -56,15 +56,15 @@ describe("JSON patch (RFC 6902)", () => {
 
   const refused: readonly [string, Json, number][] = [
     ["a failed test", [{ op: "test", path: "/list/0", value: 7 }], 422],
-    ["removing what is not there", [{ op: "remove", path: "/nothing" }], 422],
+    ["removing a missing field", [{ op: "remove", path: "/nothing" }], 422],
     ["an index beyond the end", [{ op: "add", path: "/list/5", value: 1 }], 422],
     ["a missing parent", [{ op: "add", path: "/no/where", value: 1 }], 422],
     ["an unknown operation", [{ op: "merge", path: "/list" }], 422],
-    ["a path that is no pointer", [{ op: "add", path: "list", value: 1 }], 422],
-    ["a body that is no list", { op: "add" }, 400],
+    ["a path that is not a JSON pointer", [{ op: "add", path: "list", value: 1 }], 422],
+    ["a body that is not a list", { op: "add" }, 400],
   ];
   for (const [what, patch, httpStatus] of refused) {
-    it(`refuses ${what} with ${httpStatus}`, () => {
+    it(`rejects ${what} with ${httpStatus}`, () => {
       const isRefusal = (error: unknown): boolean =>
         error instanceof ApiError && error.httpStatus === httpStatus;
       assert.throws(() => jsonPatch(target, patch), isRefusal);
@@ -72,7 +72,7 @@ describe("JSON patch (RFC 6902)", () => {
   }
 });
 
-it("a JSON patch below __proto__ does not change what all objects are made of", () => {
+it("a JSON patch cannot pollute Object.prototype through __proto__", () => {
   const node = { metadata: { name: "a" } };
   for (const path of ["/__proto__/polluted", "/metadata/__proto__/polluted", "/__proto__"]) {
     assert.throws(() => jsonPatch(node, [{ op: "add", path, value: true }]), ApiError, path);

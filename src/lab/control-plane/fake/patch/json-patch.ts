@@ -1,8 +1,8 @@
-/** The patch kinds that need no knowledge of the resource: JSON merge patch (RFC 7396) and JSON patch (RFC 6902). */
+/** The schema-independent patch types: JSON merge patch (RFC 7396) and JSON patch (RFC 6902). */
 import { copy, equal, isMap, type Json, type JsonMap, own } from "../json.ts";
 import { ApiError, badRequest } from "../status.ts";
 
-/** RFC 7396: maps merge, null removes, everything else replaces. The target is not changed. */
+/** Merges maps, deletes fields that are null, and replaces other values. Does not mutate the target. */
 export function mergePatch(target: Json | undefined, patch: Json): Json {
   if (!isMap(patch)) return patch;
   const merged: JsonMap = isMap(target) ? { ...target } : {};
@@ -13,7 +13,7 @@ export function mergePatch(target: Json | undefined, patch: Json): Json {
   return merged;
 }
 
-/** RFC 6902. Throws 400 when there is no list of operations, and 422 when one cannot be applied (also a failed `test`). */
+/** Throws 400 if the patch is not a list of operations, or 422 if an operation fails, including `test`. */
 export function jsonPatch(target: JsonMap, patch: Json): JsonMap {
   if (!Array.isArray(patch))
     throw badRequest("cannot apply JSON patch: the body is not a list of operations");
@@ -57,7 +57,7 @@ function applyOperation(holder: JsonMap, operation: JsonMap): void {
   }
 }
 
-/** The steps of a JSON pointer (RFC 6901), below the field `root` that holds the document. */
+/** Splits a JSON pointer (RFC 6901), and prefixes it with `root`, the field that holds the document. */
 function pointer(text: Json | undefined): string[] {
   if (typeof text !== "string" || (text !== "" && !text.startsWith("/"))) {
     throw new ApiError(422, "Invalid", `cannot apply JSON patch: "${String(text)}" is not a JSON pointer`);
@@ -66,7 +66,7 @@ function pointer(text: Json | undefined): string[] {
   return ["root", ...steps.map((step) => step.replaceAll("~1", "/").replaceAll("~0", "~"))];
 }
 
-/** Kubernetes takes a value that is left out for null. */
+/** Kubernetes treats a missing value as null. */
 function givenValue(operation: JsonMap): Json {
   return operation.value ?? null;
 }
@@ -74,7 +74,7 @@ function givenValue(operation: JsonMap): Json {
 function add(holder: JsonMap, path: string[], value: Json): void {
   const { parent, last } = locate(holder, path);
   if (!Array.isArray(parent)) {
-    // Assigned, this name would be the object's prototype.
+    // Assigning this name would set the object's prototype.
     if (last === "__proto__") throw failed("no field can have this name", path);
     parent[last] = value;
     return;
@@ -96,7 +96,7 @@ function remove(holder: JsonMap, path: string[]): Json {
 function read(holder: JsonMap, path: string[]): Json {
   const { parent, last } = locate(holder, path);
   const value = Array.isArray(parent) ? parent[Number(last)] : own(parent, last);
-  if (value === undefined) throw failed("nothing there", path);
+  if (value === undefined) throw failed("no such value", path);
   return value;
 }
 
@@ -110,6 +110,6 @@ function locate(holder: JsonMap, path: string[]): { parent: JsonMap | Json[]; la
   return { parent, last: path.at(-1) ?? "" };
 }
 
-function failed(why: string, path: string[]): ApiError {
-  return new ApiError(422, "Invalid", `cannot apply JSON patch at "/${path.slice(1).join("/")}": ${why}`);
+function failed(detail: string, path: string[]): ApiError {
+  return new ApiError(422, "Invalid", `cannot apply JSON patch at "/${path.slice(1).join("/")}": ${detail}`);
 }

@@ -1,15 +1,15 @@
-/** How the lists of an object merge: whole, as a set, or item by item under a key. */
-import { asList, asMap, asText, type Json, type JsonMap } from "../json.ts";
+/** Determines how each list in an object is merged. */
+import { asList, asMap, asString, type Json, type JsonMap } from "../json.ts";
 
-/** `atomic` lists are replaced whole, `set` lists hold scalars once, the others are maps under these key fields. */
+/** An `atomic` list is replaced, and a `set` holds unique scalars. Otherwise these are the merge keys. */
 export type ListKind = "atomic" | "set" | readonly string[];
 
-/** The kind of the list at a path of field names (items of lists add no step). */
+/** Returns the kind of the list at a path of field names. The path has no list indexes. */
 export type ListKinds = (path: readonly string[]) => ListKind;
 
 /**
- * Merge keys of the built-in kinds by field name, from the patchMergeKey tags of k8s.io/api core/v1. Lists without an entry
- * (a node's taints, podCIDRs is a set) are atomic there too.
+ * Merge keys of built-in kinds by field name, from the patchMergeKey tags in k8s.io/api core/v1. Other lists,
+ * such as a Node's taints, are atomic, as they are in Kubernetes.
  */
 const BUILT_IN: Readonly<Record<string, ListKind>> = {
   addresses: ["type"],
@@ -26,10 +26,9 @@ const BUILT_IN: Readonly<Record<string, ListKind>> = {
   volumes: ["name"],
 };
 
-/** The list kinds of the kinds that Kubernetes itself has. */
 export const builtInLists: ListKinds = (path) => BUILT_IN[path.at(-1) ?? ""] ?? "atomic";
 
-/** The list kinds that a CRD's schema declares by `x-kubernetes-list-type`; metadata's are the built-in ones. */
+/** Reads list kinds from a CRD schema's `x-kubernetes-list-type`. Metadata uses the built-in kinds. */
 export function schemaLists(schema: JsonMap): ListKinds {
   return (path) => {
     if (path[0] === "metadata") return builtInLists(path);
@@ -38,13 +37,13 @@ export function schemaLists(schema: JsonMap): ListKinds {
       while (node.type === "array") node = asMap(node.items);
       node = asMap(asMap(node.properties)[step] ?? node.additionalProperties);
     }
-    const type = asText(node["x-kubernetes-list-type"]);
+    const type = asString(node["x-kubernetes-list-type"]);
     if (type === "set") return "set";
-    return type === "map" ? asList(node["x-kubernetes-list-map-keys"]).map(asText) : "atomic";
+    return type === "map" ? asList(node["x-kubernetes-list-map-keys"]).map(asString) : "atomic";
   };
 }
 
-/** Whether two items of a list are the same one under its keys. */
+/** Whether two list items have the same merge keys. */
 export function sameItem(a: Json, b: Json, keys: readonly string[]): boolean {
   return keys.every((key) => asMap(a)[key] === asMap(b)[key]);
 }

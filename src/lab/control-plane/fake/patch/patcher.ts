@@ -1,10 +1,10 @@
-/** PATCH: which kind of patch it is, what it makes of the object, and (for apply) who applied what. */
+/** Serves PATCH requests, and tracks the last applied configuration of each field manager. */
 
-import { type ApiObject, asMap, asText, isMap, type Json, type JsonMap } from "../json.ts";
+import { type ApiObject, asMap, asString, isMap, type Json, type JsonMap } from "../json.ts";
 import { apiVersionOf, type Resource, storeName } from "../resources.ts";
 import { ApiError, badRequest, DecodeError, notFound } from "../status.ts";
 import { makeKey, type Store } from "../storage/store.ts";
-import type { Place, WriteOptions, Writer, Written } from "../storage/writer.ts";
+import type { RequestTarget, WriteOptions, WriteResult, Writer } from "../storage/writer.ts";
 import { serverSideApply } from "./apply.ts";
 import { jsonPatch, mergePatch } from "./json-patch.ts";
 import { builtInLists, type ListKinds, schemaLists } from "./list-kinds.ts";
@@ -13,20 +13,19 @@ import { strategicMerge } from "./strategic-merge.ts";
 const JSON_PATCH = "application/json-patch+json";
 const MERGE_PATCH = "application/merge-patch+json";
 const STRATEGIC = "application/strategic-merge-patch+json";
-/** The kind that may create. */
+/** The only patch type that can create an object. */
 export const APPLY = "application/apply-patch+yaml";
 
-/** Managers that are remembered for one object; whoever applied longest ago is forgotten first (its fields then just stay). */
+/** Per object. The least recently active manager is evicted, and its fields then stay in the object. */
 const MAX_MANAGERS = 20;
 
-/** The same for objects: a deleted one is never asked for again (its uid is gone), so it is the first to be forgotten. */
+/** The least recently applied object is evicted. Entries of deleted objects age out this way. */
 const MAX_OBJECTS = 5000;
 
-/** Serves PATCH requests on one store. */
 export class Patcher {
   readonly #store: Store;
   readonly #writer: Writer;
-  /** By uid of the object, then by field manager: the configuration it applied last. */
+  /** The last applied configuration, by object UID and then by field manager. */
   readonly #applied = new Map<string, Map<string, JsonMap>>();
 
   constructor(store: Store, writer: Writer) {
@@ -35,62 +34,68 @@ export class Patcher {
   }
 
   /**
-   * Patches the object at a place. An apply creates it when there is none. Throws 404, 409 (the patch names another
-   * resourceVersion), 415 (not a patch kind of this resource) and 422.
+   * Patches an object. An apply patch creates it if necessary. Throws 404, 409 for a stale resourceVersion,
+   * 415 for an unsupported patch type, or 422.
    */
-  patch(place: Place, contentType: string, body: Json, manager: string, options: WriteOptions): Written {
-    const { resource, name = "" } = place;
-    const current = this.#store.get(storeName(resource), makeKey(place.namespace, name));
-    if (contentType === APPLY) return this.#apply(place, current, body, manager, options);
+  patch(
+    target: RequestTarget,
+    contentType: string,
+    body: Json,
+    manager: string,
+    options: WriteOptions,
+  ): WriteResult {
+    const { resource, name = "" } = target;
+    const current = this.#store.get(storeName(resource), makeKey(target.namespace, name));
+    if (contentType === APPLY) return this.#apply(target, current, body, manager, options);
     if (current === undefined) throw notFound(resource, name);
     const patched = patchedObject(resource, current, contentType, body);
     try {
-      return this.#writer.update(place, current, patched, options);
+      return this.#writer.update(target, current, patched, options);
     } catch (error) {
       throw error instanceof DecodeError ? error.ofPatch() : error;
     }
   }
 
   #apply(
-    place: Place,
+    target: RequestTarget,
     current: ApiObject | undefined,
     body: Json,
     manager: string,
     options: WriteOptions,
-  ): Written {
+  ): WriteResult {
     if (!isMap(body)) throw badRequest("cannot apply: the body is not an object");
-    if (body.apiVersion !== apiVersionOf(place.resource) || body.kind !== place.resource.kind) {
+    if (body.apiVersion !== apiVersionOf(target.resource) || body.kind !== target.resource.kind) {
       throw badRequest(
-        `cannot apply: apiVersion and kind must be ${apiVersionOf(place.resource)} ${place.resource.kind}`,
+        `cannot apply: apiVersion and kind must be ${apiVersionOf(target.resource)} ${target.resource.kind}`,
       );
     }
-    const inBody = asText(asMap(body.metadata).name);
-    if (inBody !== "" && inBody !== place.name) {
+    const inBody = asString(asMap(body.metadata).name);
+    if (inBody !== "" && inBody !== target.name) {
       throw badRequest(
-        `the name of the object (${inBody}) does not match the name on the URL (${place.name})`,
+        `the name of the object (${inBody}) does not match the name on the URL (${target.name})`,
       );
     }
-    const named = { ...body, metadata: { ...asMap(body.metadata), name: place.name ?? "" } };
-    if (current === undefined && place.subresource !== undefined)
-      throw notFound(place.resource, place.name ?? "");
+    const named = { ...body, metadata: { ...asMap(body.metadata), name: target.name ?? "" } };
+    if (current === undefined && target.subresource !== undefined)
+      throw notFound(target.resource, target.name ?? "");
     const written =
       current === undefined
-        ? this.#writer.create(place, named, options)
-        : this.#applyTo(place, current, named, manager, options);
+        ? this.#writer.create(target, named, options)
+        : this.#applyTo(target, current, named, manager, options);
     if (!options.dryRun) this.#remember(written.object, manager, named);
     return written;
   }
 
   #applyTo(
-    place: Place,
+    target: RequestTarget,
     current: ApiObject,
     named: JsonMap,
     manager: string,
     options: WriteOptions,
-  ): Written {
-    const before = this.#applied.get(current.metadata.uid ?? "")?.get(manager);
-    const merged = serverSideApply(current, before, named, listKinds(place.resource));
-    return this.#writer.update(place, current, merged, options);
+  ): WriteResult {
+    const previous = this.#applied.get(current.metadata.uid ?? "")?.get(manager);
+    const merged = serverSideApply(current, previous, named, listKinds(target.resource));
+    return this.#writer.update(target, current, merged, options);
   }
 
   #remember(object: ApiObject, manager: string, config: JsonMap): void {
@@ -101,11 +106,11 @@ export class Patcher {
   }
 }
 
-function keepNewest<Value>(map: Map<string, Value>, key: string, value: Value, most: number): void {
+function keepNewest<Value>(map: Map<string, Value>, key: string, value: Value, limit: number): void {
   map.delete(key);
   map.set(key, value);
   const [oldest] = map.keys();
-  if (map.size > most && oldest !== undefined) map.delete(oldest);
+  if (map.size > limit && oldest !== undefined) map.delete(oldest);
 }
 
 function patchedObject(resource: Resource, current: ApiObject, contentType: string, body: Json): Json {

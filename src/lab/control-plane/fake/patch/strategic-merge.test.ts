@@ -26,7 +26,7 @@ describe("strategic merge patch", () => {
     assert.deepEqual(labels, { b: "2", c: "3" });
   });
 
-  it("merges conditions and addresses by type, as the kubelet relies on", () => {
+  it("merges conditions and addresses by type, which the kubelet relies on", () => {
     const patch = {
       conditions: [{ type: "Ready", status: "True" }],
       addresses: [{ type: "Hostname", address: "n" }],
@@ -43,13 +43,13 @@ describe("strategic merge patch", () => {
     });
   });
 
-  it("deletes an item by $patch: delete", () => {
+  it("deletes an item with $patch: delete", () => {
     const status = merged({ status: { conditions: [{ $patch: "delete", type: "Ready" }] } })
       .status as JsonMap;
     assert.deepEqual(status.conditions, [{ type: "DiskPressure", status: "False" }]);
   });
 
-  it("replaces a keyed list by $patch: replace, and a map likewise", () => {
+  it("replaces a keyed list or a map with $patch: replace", () => {
     const conditions = [{ $patch: "replace" }, { type: "New", status: "True" }];
     const status = merged({ status: { conditions } }).status as JsonMap;
     assert.deepEqual(status.conditions, [{ type: "New", status: "True" }]);
@@ -57,7 +57,7 @@ describe("strategic merge patch", () => {
     assert.deepEqual(labels, { z: "9" });
   });
 
-  it("replaces a list without merge key whole (taints)", () => {
+  it("replaces a list that has no merge key, such as taints", () => {
     const spec = merged({ spec: { taints: [{ key: "y" }] } }).spec as JsonMap;
     assert.deepEqual(spec.taints, [{ key: "y" }]);
   });

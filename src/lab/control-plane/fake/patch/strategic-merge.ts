@@ -1,13 +1,12 @@
-/** Strategic merge patch: like a JSON merge patch, but lists of built-in kinds merge by key, and directives steer it. */
+/** Strategic merge patch: a JSON merge patch with directives, which merges built-in lists by key. */
 import { equal, isMap, type Json, type JsonMap, own } from "../json.ts";
 import { type ListKind, type ListKinds, sameItem } from "./list-kinds.ts";
 
 const DELETE_FROM = "$deleteFromPrimitiveList/";
 
 /**
- * Merges `patch` into `target`, which is not changed. Directives served: `$patch: replace|delete|merge` in maps and in items
- * of keyed lists, `$deleteFromPrimitiveList/FIELD`; `$setElementOrder/FIELD` and `$retainKeys` do not change what is in
- * the result and are dropped.
+ * Does not mutate `target`. Supports `$patch: replace|delete|merge` in maps and keyed list items, and
+ * `$deleteFromPrimitiveList/FIELD`. Ignores `$setElementOrder/FIELD` and `$retainKeys`.
  */
 export function strategicMerge(target: JsonMap, patch: JsonMap, lists: ListKinds): JsonMap {
   return mergeMaps(target, patch, lists, []);

@@ -21,12 +21,12 @@ function page(store: Store, query: Record<string, string>): Page {
   return listPage(store, resource, undefined, new URLSearchParams(query));
 }
 
-function names(shown: Page): string[] {
-  return shown.items.map((item) => item.metadata.name ?? "");
+function names(result: Page): string[] {
+  return result.items.map((item) => item.metadata.name ?? "");
 }
 
-describe("paging", () => {
-  it("gives all items once, at the revision of the first page, whatever happens in between", () => {
+describe("pagination", () => {
+  it("returns each item once at the first page's revision, despite concurrent writes", () => {
     const store = filled(5);
     const first = page(store, { limit: "2" });
     assert.deepEqual(names(first), ["n0", "n1"]);
@@ -40,7 +40,7 @@ describe("paging", () => {
     assert.deepEqual([second.revision, third.revision], [first.revision, first.revision]);
   });
 
-  it("a token of forgotten times is answered with 410, and says to start again", () => {
+  it("rejects an expired token with 410 and advice to start a new list", () => {
     const store = filled(3);
     const { next = "" } = page(store, { limit: "1" });
     put(store, "n9", "");
@@ -50,19 +50,19 @@ describe("paging", () => {
     assert.throws(() => page(store, { limit: "1", continue: next }), isExpired);
   });
 
-  it("pages what a selector selects, without a count of the rest", () => {
+  it("omits the remaining count when a selector is used", () => {
     const first = page(filled(6), { limit: "2", labelSelector: "parity=even" });
     assert.deepEqual(names(first), ["n0", "n2"]);
     assert.equal(first.remaining, undefined);
     assert.ok(first.next);
   });
 
-  it("refuses a token it did not make and a version that is no number", () => {
+  it("rejects an invalid token and a non-numeric resourceVersion", () => {
     assert.throws(() => page(filled(1), { continue: "nonsense" }), /continue key is not valid/);
     assert.throws(() => page(filled(1), { resourceVersion: "abc" }), /Invalid value: "abc"/);
   });
 
-  it("lists at an exact revision, and refuses one it has not reached", () => {
+  it("lists at an exact revision, and rejects a future one", () => {
     const store = filled(1);
     const then = String(store.revision);
     put(store, "later", "");

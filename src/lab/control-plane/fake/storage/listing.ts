@@ -1,22 +1,21 @@
-/** Lists: selected, in pages, at one revision. */
+/** Lists objects with selectors and pagination, at a consistent revision. */
 import type { ApiObject } from "../json.ts";
 import { type Resource, storeName } from "../resources.ts";
 import { badRequest, expired } from "../status.ts";
 import { both, parseFieldSelector, parseLabelSelector, type Selector } from "./selectors.ts";
 import type { Store } from "./store.ts";
 
-/** One page of a list. */
 export interface Page {
   readonly items: readonly ApiObject[];
-  /** The resourceVersion of the whole list: every page has that of the first. */
+  /** The list's resourceVersion, which is the same on all pages. */
   readonly revision: number;
-  /** The token for the next page; absent on the last one. */
+  /** The continue token. Absent on the last page. */
   readonly next?: string;
-  /** How many items come after this page; absent on the last one, and where a selector makes it unknown. */
+  /** The number of items after this page. Absent on the last page, and if a selector is used. */
   readonly remaining?: number;
 }
 
-/** What the query of a list or watch selects in a namespace (undefined: in all of them). */
+/** The selector of a list or watch request. An undefined namespace selects all namespaces. */
 export function querySelector(
   resource: Resource,
   namespace: string | undefined,
@@ -30,8 +29,8 @@ export function querySelector(
 }
 
 /**
- * Serves `limit`, `continue`, `resourceVersion` and `resourceVersionMatch`. Throws 400, 410 (the token's revision is
- * forgotten) and 504 (a revision from the future).
+ * Supports `limit`, `continue`, `resourceVersion` and `resourceVersionMatch`. Throws 400, 410 for an expired
+ * revision, or 504 for a future one.
  */
 export function listPage(
   store: Store,
@@ -57,7 +56,7 @@ export function listPage(
   return { items, revision, next, ...(!filtered && { remaining: selected.length - page.length }) };
 }
 
-/** A resourceVersion parameter as a revision; undefined when absent. Throws 400 when it is not a number. */
+/** Parses a resourceVersion parameter. Throws 400 if it is not a number. */
 export function parseRevision(text: string | null): number | undefined {
   if (text === null || text === "") return undefined;
   if (/^\d+$/.test(text)) return Number(text);
@@ -67,10 +66,10 @@ export function parseRevision(text: string | null): number | undefined {
 }
 
 function listRevision(store: Store, query: URLSearchParams): number {
-  const asked = parseRevision(query.get("resourceVersion"));
-  const exact = query.get("resourceVersionMatch") === "Exact" && asked !== undefined;
-  // "Not older than" is checked by listing at the asked revision when that lies in the future.
-  return exact || (asked ?? 0) > store.revision ? (asked ?? 0) : store.revision;
+  const requested = parseRevision(query.get("resourceVersion"));
+  const exact = query.get("resourceVersionMatch") === "Exact" && requested !== undefined;
+  // For NotOlderThan, return a future revision unchanged, so that the store rejects it with 504.
+  return exact || (requested ?? 0) > store.revision ? (requested ?? 0) : store.revision;
 }
 
 function entriesAt(
@@ -83,8 +82,8 @@ function entriesAt(
     return store.list(storeName(resource), revision);
   } catch (error) {
     if (!continued) throw error;
-    const why = "The provided continue parameter is too old to display a consistent list result";
-    throw expired(`${why}; start a new list without the continue parameter`);
+    const detail = "The provided continue parameter is too old to display a consistent list result";
+    throw expired(`${detail}; start a new list without the continue parameter`);
   }
 }
 
@@ -97,7 +96,7 @@ function parseToken(token: string): { revision: number; after: string } {
     const { revision, after } = JSON.parse(Buffer.from(token, "base64url").toString());
     if (Number.isInteger(revision) && typeof after === "string") return { revision, after };
   } catch {
-    // Told below, like a token of the wrong shape.
+    // Reported below, like a token with the wrong fields.
   }
   throw badRequest("continue key is not valid: it was not made by this server");
 }

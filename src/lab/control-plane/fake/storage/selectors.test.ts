@@ -39,7 +39,7 @@ describe("label selectors", () => {
   }
 
   for (const wrong of ["a=b=c", "a in b", "=x", "a b", "a in (x", ",a"]) {
-    it(`refuses "${wrong}"`, () => assert.throws(() => parseLabelSelector(wrong), isBadRequest));
+    it(`rejects "${wrong}"`, () => assert.throws(() => parseLabelSelector(wrong), isBadRequest));
   }
 });
 
@@ -51,14 +51,14 @@ describe("field selectors", () => {
     involvedObject: { name: "a,b" },
   };
 
-  it("selects by name and namespace everywhere, by other paths where they are supported", () => {
+  it("select by name, namespace and supported paths", () => {
     assert.equal(parseFieldSelector("metadata.name=e,metadata.namespace==default", [])(event), true);
     assert.equal(parseFieldSelector("metadata.name!=e", [])(event), false);
     assert.equal(parseFieldSelector("involvedObject.name=a\\,b", ["involvedObject.name"])(event), true);
     assert.equal(parseFieldSelector("involvedObject.uid=", ["involvedObject.uid"])(event), true);
   });
 
-  it("refuses other paths, as Kubernetes does", () => {
+  it("reject unsupported paths, as Kubernetes does", () => {
     assert.throws(() => parseFieldSelector("spec.publicKey=x", []), {
       message: "field label not supported: spec.publicKey",
     });

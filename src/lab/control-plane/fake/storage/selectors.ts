@@ -1,21 +1,18 @@
-/** Label and field selectors, as in the query parameters `labelSelector` and `fieldSelector`. */
+/** Parses the `labelSelector` and `fieldSelector` query parameters. */
 import { type ApiObject, asMap, type Json, own } from "../json.ts";
 import { badRequest } from "../status.ts";
 
-/** Whether an object is selected. */
 export type Selector = (object: ApiObject) => boolean;
 
-/** Selects what both select. */
 export function both(a: Selector, b: Selector): Selector {
   return (object) => a(object) && b(object);
 }
 
-/** Selects everything. */
-export const everything: Selector = () => true;
+const everything: Selector = () => true;
 
 /**
- * Parses a label selector: `a=b`, `a!=b`, `a in (x,y)`, `a notin (x,y)`, `a`, `!a`, `a>1`, `a<1`, joined by commas.
- * As in Kubernetes, `!=` and `notin` also select objects without the label. Throws a 400 on anything else.
+ * Parses comma-separated requirements: `a=b`, `a!=b`, `a in (x,y)`, `a notin (x,y)`, `a`, `!a`, `a>1` and
+ * `a<1`. As in Kubernetes, `!=` and `notin` also match objects without the label. Throws 400 otherwise.
  */
 export function parseLabelSelector(text: string): Selector {
   if (text.trim() === "") return everything;
@@ -23,7 +20,7 @@ export function parseLabelSelector(text: string): Selector {
   const requirements = text.split(/,(?![^(]*\))/).map((part) => parseRequirement(part.trim()));
   return (object) => {
     const labels = object.metadata.labels ?? {};
-    return requirements.every((fits) => fits(labels));
+    return requirements.every((matches) => matches(labels));
   };
 }
 
@@ -60,13 +57,13 @@ function labelOf(labels: Record<string, string>, key: string): string | undefine
 }
 
 /**
- * Parses a field selector: `path=value`, `path==value`, `path!=value`, joined by commas; `metadata.name` and
- * `metadata.namespace` always, other paths only when listed in `supported`. Throws a 400 on anything else.
+ * Parses comma-separated terms: `path=value`, `path==value` and `path!=value`. The path must be
+ * `metadata.name`, `metadata.namespace` or one of `supported`. Throws 400 otherwise.
  */
 export function parseFieldSelector(text: string, supported: readonly string[]): Selector {
   if (text.trim() === "") return everything;
   const terms = text.split(/(?<!\\),/).map((term) => parseFieldTerm(term, supported));
-  return (object) => terms.every((fits) => fits(object));
+  return (object) => terms.every((matches) => matches(object));
 }
 
 function parseFieldTerm(term: string, supported: readonly string[]): Selector {

@@ -18,7 +18,7 @@ const hasStatus = (httpStatus: number) => (error: unknown) =>
   error instanceof ApiError && error.httpStatus === httpStatus;
 
 describe("the store", () => {
-  it("gives every write the next revision, whatever its resource", () => {
+  it("gives every write the next revision, across resources", () => {
     const store = new Store(10);
     const a = store.put("nodes", node("a"));
     const b = store.put("others", node("b"));
@@ -28,7 +28,7 @@ describe("the store", () => {
     assert.equal(store.revision, 4);
   });
 
-  it("replays the events after a revision, then sends what comes", () => {
+  it("replays the events after a revision, then delivers new ones", () => {
     const store = new Store(10);
     const { resourceVersion } = store.put("nodes", node("a")).metadata;
     store.put("nodes", node("b"));
@@ -44,20 +44,20 @@ describe("the store", () => {
     assert.deepEqual(events, ["ADDED b", "MODIFIED a", "DELETED b", "ADDED c"]);
   });
 
-  it("remembers a bounded number of events; from before them it answers 410", () => {
+  it("keeps a bounded history, and returns 410 for older revisions", () => {
     const store = new Store(2);
     for (const name of ["a", "b", "c"]) store.put("nodes", node(name));
     assert.throws(() => seen(store, 1), hasStatus(410));
     assert.deepEqual(seen(store, 2), ["ADDED b", "ADDED c"]);
   });
 
-  it("a resource without events stays resumable while others forget theirs", () => {
+  it("keeps a separate history for each resource", () => {
     const store = new Store(2);
     for (const name of ["a", "b", "c"]) store.put("others", node(name));
     assert.deepEqual(seen(store, 1), []);
   });
 
-  it("after compact only the present is left, also for resources it had not seen", () => {
+  it("expires older revisions on compaction, even for unused resources", () => {
     const store = new Store(10);
     store.put("nodes", node("a"));
     store.compact();
@@ -66,7 +66,7 @@ describe("the store", () => {
     assert.deepEqual(seen(store, 2), []);
   });
 
-  it("lists as it was at an older revision", () => {
+  it("lists the objects as of an older revision", () => {
     const store = new Store(10);
     store.put("nodes", node("a", "old"));
     store.put("nodes", node("b"));
@@ -82,7 +82,7 @@ describe("the store", () => {
     );
   });
 
-  it("a revision from the future is refused", () => {
+  it("rejects a future revision with 504", () => {
     assert.throws(() => new Store(1).list("nodes", 99), hasStatus(504));
   });
 });

@@ -1,13 +1,12 @@
 /**
- * The objects, and what happened to them.
- *
- * Promises: every write gets the next revision, whatever its resource; a stored object is never changed in place; a listener
- * hears every event of its resource after the revision it named, in order, or is told that they are forgotten.
+ * Stores objects and their event history. Every write gets the next revision, across all resources, and
+ * stored objects are never mutated. A subscriber receives all later events of its resource in order, or gets
+ * 410 if the history no longer has them.
  */
 import type { ApiObject } from "../json.ts";
-import { expired, tooLargeVersion } from "../status.ts";
+import { expired, resourceVersionTooLarge } from "../status.ts";
 
-/** One write. `object` carries the revision as its resourceVersion (a deleted one the revision of its deletion). */
+/** One write. The resourceVersion of `object` is the event's revision, even for a deletion. */
 export interface StoredEvent {
   readonly revision: number;
   readonly type: "ADDED" | "MODIFIED" | "DELETED";
@@ -15,14 +14,13 @@ export interface StoredEvent {
   readonly previous?: ApiObject;
 }
 
-/** Hears the events of one resource. */
 export type Listener = (event: StoredEvent) => void;
 
 interface Collection {
   readonly objects: Map<string, ApiObject>;
   readonly listeners: Set<Listener>;
   history: StoredEvent[];
-  /** Events up to this revision are forgotten. */
+  /** Events up to this revision have been discarded. */
   floor: number;
 }
 
@@ -33,28 +31,26 @@ export class Store {
   #revision = 1;
   #compacted = 0;
 
-  /** `historyLength`: how many events are remembered for each resource. */
+  /** @param historyLength how many events to keep per resource */
   constructor(historyLength: number) {
     this.#historyLength = historyLength;
   }
 
-  /** The revision of the newest write. */
+  /** The revision of the latest write. */
   get revision(): number {
     return this.#revision;
   }
 
-  /** One object; undefined when there is none. */
   get(resource: string, key: string): ApiObject | undefined {
     return this.#collection(resource).objects.get(key);
   }
 
   /**
-   * All objects of a resource with their keys, sorted by key; `revision` gives them as they were then. Throws 410 when that is forgotten,
-   * 504 when it is not reached yet.
+   * Lists keys and objects as of a revision, sorted by key. Throws 410 if it expired, or 504 if it is future.
    */
   list(resource: string, revision = this.#revision): [string, ApiObject][] {
-    if (revision > this.#revision) throw tooLargeVersion(revision, this.#revision);
-    this.#checkRemembered(resource, revision);
+    if (revision > this.#revision) throw resourceVersionTooLarge(revision, this.#revision);
+    this.#assertInHistory(resource, revision);
     const collection = this.#collection(resource);
     const objects = new Map(collection.objects);
     for (const event of collection.history.toReversed()) {
@@ -66,42 +62,43 @@ export class Store {
     return [...objects].sort(([a], [b]) => (a < b ? -1 : 1));
   }
 
-  /** Stores an object under the next revision and tells the listeners; returns it as stored. */
+  /** Stores an object at the next revision, notifies listeners, and returns the stored object. */
   put(resource: string, object: ApiObject): ApiObject {
     const previous = this.get(resource, keyOf(object));
-    const stored = this.#stamped(object);
+    const stored = this.#withNextRevision(object);
     this.#collection(resource).objects.set(keyOf(stored), stored);
     const type = previous === undefined ? "ADDED" : "MODIFIED";
     this.#record(resource, { type, object: stored, revision: this.#revision, ...(previous && { previous }) });
     return stored;
   }
 
-  /** Removes an object and tells the listeners; undefined when there was none. */
+  /** Deletes an object and notifies listeners. Returns undefined if it did not exist. */
   delete(resource: string, key: string): ApiObject | undefined {
     const previous = this.get(resource, key);
     if (previous === undefined) return undefined;
-    const object = this.#stamped(previous);
+    const object = this.#withNextRevision(previous);
     this.#collection(resource).objects.delete(key);
     this.#record(resource, { type: "DELETED", object, previous, revision: this.#revision });
     return object;
   }
 
   /**
-   * Calls `listener` with every event of the resource after `revision`: the remembered ones at once, later ones as they come; from a
-   * revision of the future none before it, as in Kubernetes. Throws 410 when some are forgotten. Returns what ends it.
+   * Replays the resource's events after `revision`, then delivers new ones. With a future revision, events up
+   * to it are skipped, as in Kubernetes. Throws 410 if the revision expired.
+   * @returns a function that unsubscribes
    */
   subscribe(resource: string, revision: number, listener: Listener): () => void {
-    this.#checkRemembered(resource, revision);
+    this.#assertInHistory(resource, revision);
     const collection = this.#collection(resource);
-    const tell: Listener = (event) => {
+    const notify: Listener = (event) => {
       if (event.revision > revision) listener(event);
     };
-    for (const event of collection.history) tell(event);
-    collection.listeners.add(tell);
-    return () => collection.listeners.delete(tell);
+    for (const event of collection.history) notify(event);
+    collection.listeners.add(notify);
+    return () => collection.listeners.delete(notify);
   }
 
-  /** Forgets all events so far: lists and watches from an older revision are answered with 410. */
+  /** Discards the history. Lists and watches from an older revision then get 410. */
   compact(): void {
     this.#compacted = this.#revision;
     for (const collection of this.#collections.values()) {
@@ -110,12 +107,12 @@ export class Store {
     }
   }
 
-  #checkRemembered(resource: string, revision: number): void {
+  #assertInHistory(resource: string, revision: number): void {
     const { floor } = this.#collection(resource);
     if (revision < floor) throw expired(`too old resource version: ${revision} (${floor})`);
   }
 
-  #stamped(object: ApiObject): ApiObject {
+  #withNextRevision(object: ApiObject): ApiObject {
     this.#revision += 1;
     return { ...object, metadata: { ...object.metadata, resourceVersion: String(this.#revision) } };
   }
@@ -130,16 +127,16 @@ export class Store {
   }
 
   #collection(resource: string): Collection {
-    const present = this.#collections.get(resource);
-    if (present !== undefined) return present;
-    const made: Collection = {
+    const existing = this.#collections.get(resource);
+    if (existing !== undefined) return existing;
+    const created: Collection = {
       objects: new Map(),
       listeners: new Set(),
       history: [],
       floor: this.#compacted,
     };
-    this.#collections.set(resource, made);
-    return made;
+    this.#collections.set(resource, created);
+    return created;
   }
 }
 
@@ -148,7 +145,7 @@ export function keyOf(object: ApiObject): string {
   return makeKey(object.metadata.namespace, object.metadata.name ?? "");
 }
 
-/** The key for a name in a namespace (undefined or empty: cluster scope). */
+/** An undefined or empty namespace means cluster scope. */
 export function makeKey(namespace: string | undefined, name: string): string {
   return namespace === undefined || namespace === "" ? name : `${namespace}/${name}`;
 }

@@ -1,45 +1,44 @@
-/** Create, update and delete: what every write checks, whatever request it comes from. */
+/** Create, update and delete, with the checks that apply to every kind of write request. */
 import { randomUUID } from "node:crypto";
 import { type ApiObject, asMap, equal, type Json, type JsonMap } from "../json.ts";
 import { type Registry, type Resource, storeName } from "../resources.ts";
 import { ApiError, alreadyExists, badRequest, conflict, invalid, notFound } from "../status.ts";
 import { type Admitted, admit, decode, type FieldValidation } from "../validation/admission.ts";
-import { changeIssues, mayOverwrite } from "../validation/built-in.ts";
+import { allowsUnconditionalUpdate, changeIssues } from "../validation/built-in.ts";
 import { keyOf, makeKey, type Store } from "./store.ts";
 
-/** One object, or a place for one. */
-export interface Place {
+/** The object or collection that a request addresses. */
+export interface RequestTarget {
   readonly resource: Resource;
   readonly namespace?: string;
   readonly name?: string;
   readonly subresource?: string;
 }
 
-/** How a write is done. */
 export interface WriteOptions {
   readonly fieldValidation: FieldValidation;
-  /** Check everything, store nothing. */
+  /** Validate without storing. */
   readonly dryRun: boolean;
 }
 
-/** What came of a write; `warnings` go to the client as Warning headers. */
-export interface Written {
+/** `warnings` are sent to the client as Warning headers. */
+export interface WriteResult {
   readonly object: ApiObject;
   readonly created: boolean;
   readonly warnings: readonly string[];
 }
 
-/** More events than this and the oldest goes: nothing here expires them after an hour, as Kubernetes does. */
+/** The oldest Event is dropped at this limit. Kubernetes expires Events after an hour instead. */
 const MAX_EVENTS = 1000;
 
-/** A generated name is the prefix and this many characters of Kubernetes' own alphabet (no vowels: no words). */
+/** The suffix of a generated name. As in Kubernetes, it has no vowels, so that it cannot spell words. */
 const SUFFIX_LENGTH = 5;
 const SUFFIX_ALPHABET = "bcdfghjklmnpqrstvwxz2456789";
 
-/** Namespaces that are always there and stay. */
+/** These namespaces always exist and cannot be deleted. */
 export const FIXED_NAMESPACES = ["default", "kube-system", "kube-node-lease", "kube-public"];
 
-/** The writes on one store. `now` gives milliseconds since 1970. */
+/** `now` returns Unix time in milliseconds. */
 export class Writer {
   readonly #store: Store;
   readonly #registry: Registry;
@@ -51,9 +50,9 @@ export class Writer {
     this.#now = now;
   }
 
-  /** Stores a new object. Throws 404 (no such namespace), 409 AlreadyExists, 400 and 422. */
-  create(place: Place, body: Json, options: WriteOptions): Written {
-    const { resource, namespace } = place;
+  /** Throws 404 if the namespace is missing, 409 if the object exists, 400 or 422. */
+  create(target: RequestTarget, body: Json, options: WriteOptions): WriteResult {
+    const { resource, namespace } = target;
     const decoded = decode(resource, namespace, body);
     if (decoded.metadata.resourceVersion)
       throw badRequest("resourceVersion should not be set on objects to be created");
@@ -63,10 +62,11 @@ export class Writer {
     const metadata = { ...given, name, uid: randomUUID(), creationTimestamp: this.timestamp() };
     const generation = resource.custom === undefined ? {} : { generation: 1 };
     const fresh: ApiObject = { ...decoded, metadata: { ...metadata, ...generation } };
-    // A custom resource's status is only ever written by its subresource; built-in kinds that need that do not occur here.
+    // If a custom resource has a status subresource, only that may write the status. The built-in kinds
+    // served here accept a status on creation.
     if (resource.custom !== undefined && resource.status) delete fresh.status;
     const { object, warnings } = admit(resource, fresh, options.fieldValidation, this.timestamp());
-    // As a real server: what is wrong with the object is said before who has its name.
+    // Like kube-apiserver, report validation errors before a name conflict.
     if (this.#store.get(storeName(resource), makeKey(namespace, name)) !== undefined)
       throw alreadyExists(resource, name);
     if (resource.plural === "events") this.#dropOldEvents();
@@ -74,38 +74,38 @@ export class Writer {
   }
 
   /**
-   * Replaces `current` by `wanted`, or only its status. Nothing is written, and no revision spent, when that changes nothing.
-   * Throws 409 when `wanted` names another resourceVersion or uid, 400 and 422.
+   * Replaces an object, or only its status. An update that changes nothing does not create a revision. Throws
+   * 409 for a stale resourceVersion, 400 or 422.
    */
-  update(place: Place, current: ApiObject, wanted: Json, options: WriteOptions): Written {
-    const { resource } = place;
+  update(target: RequestTarget, current: ApiObject, requested: Json, options: WriteOptions): WriteResult {
+    const { resource } = target;
     const name = current.metadata.name ?? "";
-    const decoded = decode(resource, place.namespace, wanted);
+    const decoded = decode(resource, target.namespace, requested);
     if ((decoded.metadata.name ?? name) !== name) {
       throw badRequest(
         `the name of the object (${decoded.metadata.name}) does not match the name on the URL (${name})`,
       );
     }
     checkVersionGiven(resource, name, decoded.metadata);
-    checkUnchanged(resource, current, decoded.metadata);
+    checkUid(resource, current, decoded.metadata);
     checkVersion(resource, current, decoded.metadata);
-    const next = this.#nextObject(place, current, decoded);
+    const next = this.#nextObject(target, current, decoded);
     const { object, warnings }: Admitted = admit(resource, next, options.fieldValidation, this.timestamp());
     const issues = changeIssues(resource, current, object);
     if (issues.length > 0) throw invalid(resource, name, issues);
     if (equal(object, current)) return { object: current, created: false, warnings };
     if (options.dryRun) return { object, created: false, warnings };
-    const gone = object.metadata.deletionTimestamp !== undefined && !object.metadata.finalizers?.length;
+    const finalized = object.metadata.deletionTimestamp !== undefined && !object.metadata.finalizers?.length;
     return {
-      object: gone ? this.remove(resource, object) : this.commit(resource, object),
+      object: finalized ? this.remove(resource, object) : this.commit(resource, object),
       created: false,
       warnings,
     };
   }
 
   /**
-   * Deletes an object, or marks it as being deleted when it has finalizers. Preconditions of the body (`uid`,
-   * `resourceVersion`) are kept. Returns what the client is sent: a Status, or the object that still stands.
+   * Deletes an object, or sets its deletionTimestamp if it has finalizers. Checks the `uid` and
+   * `resourceVersion` preconditions in the body. Returns a Status, or the object if it still exists.
    */
   delete(resource: Resource, current: ApiObject, body: Json | undefined, dryRun: boolean): JsonMap {
     const { name = "", uid = "" } = current.metadata;
@@ -123,9 +123,12 @@ export class Writer {
     return { kind: "Status", apiVersion: "v1", metadata: {}, status: "Success", details };
   }
 
-  /** Stores an object as a whole, created or replaced, status included; no namespace, version or uid is checked. Throws 400 and 422. */
-  put(place: Place, body: Json): ApiObject {
-    const { resource, namespace } = place;
+  /**
+   * Creates or replaces an object with its status, without checking namespace, resourceVersion or UID. Throws
+   * 400 or 422.
+   */
+  put(target: RequestTarget, body: Json): ApiObject {
+    const { resource, namespace } = target;
     const decoded = decode(resource, namespace, body);
     const current = this.#store.get(storeName(resource), keyOf(decoded));
     const fresh = {
@@ -141,17 +144,17 @@ export class Writer {
     return this.commit(resource, object);
   }
 
-  /** Stores an object as it is, and serves what it defines if it is a CRD. */
+  /** Stores an object without validation, and registers it if it is a CRD. */
   commit(resource: Resource, object: ApiObject): ApiObject {
     const stored = this.#store.put(storeName(resource), object);
     if (resource.plural === "customresourcedefinitions") this.#registry.register(stored);
     return stored;
   }
 
-  /** Removes an object and what it holds: the objects of a namespace, the custom resources of a CRD. Returns its last state. */
+  /** Removes an object, along with the contents of a namespace or a CRD. Returns its final state. */
   remove(resource: Resource, object: ApiObject): ApiObject {
-    const held = this.#registry.all().filter((other) => holds(resource, object, other));
-    for (const other of held) {
+    const contained = this.#registry.all().filter((other) => contains(resource, object, other));
+    for (const other of contained) {
       const prefix = resource.plural === "namespaces" ? `${object.metadata.name}/` : "";
       for (const [key] of this.#store.list(storeName(other))) {
         if (key.startsWith(prefix)) this.#store.delete(storeName(other), key);
@@ -161,26 +164,27 @@ export class Writer {
     return this.#store.delete(storeName(resource), keyOf(object)) ?? object;
   }
 
-  /** The time as Kubernetes writes it: RFC 3339 in UTC, whole seconds. */
+  /** The current time as a Kubernetes timestamp: RFC 3339 in UTC, in whole seconds. */
   timestamp(): string {
     return new Date(this.#now()).toISOString().replace(/\.\d+Z$/, "Z");
   }
 
-  #nextObject(place: Place, current: ApiObject, wanted: ApiObject): ApiObject {
-    const { resource } = place;
-    const onlyStatus = place.subresource === "status";
-    // Built-in kinds let the status subresource change metadata too (the kubelet relies on it for nodes).
+  #nextObject(target: RequestTarget, current: ApiObject, requested: ApiObject): ApiObject {
+    const { resource } = target;
+    const onlyStatus = target.subresource === "status";
+    // For built-in kinds the status subresource can also change metadata. The kubelet relies on this.
     const base = onlyStatus
-      ? { ...current, ...(resource.custom === undefined && { metadata: wanted.metadata }) }
-      : wanted;
-    const { resourceVersion, uid, creationTimestamp, generation, deletionTimestamp, ...free } = base.metadata;
-    const fixed = ["resourceVersion", "uid", "creationTimestamp", "generation", "deletionTimestamp"];
-    const metadata: JsonMap = { ...free, name: current.metadata.name };
-    for (const field of fixed) {
+      ? { ...current, ...(resource.custom === undefined && { metadata: requested.metadata }) }
+      : requested;
+    const { resourceVersion, uid, creationTimestamp, generation, deletionTimestamp, ...mutable } =
+      base.metadata;
+    const immutable = ["resourceVersion", "uid", "creationTimestamp", "generation", "deletionTimestamp"];
+    const metadata: JsonMap = { ...mutable, name: current.metadata.name };
+    for (const field of immutable) {
       if (current.metadata[field] !== undefined) metadata[field] = current.metadata[field];
     }
-    const next: ApiObject = { ...base, metadata, apiVersion: wanted.apiVersion, kind: wanted.kind };
-    const status = onlyStatus || !resource.status ? wanted.status : current.status;
+    const next: ApiObject = { ...base, metadata, apiVersion: requested.apiVersion, kind: requested.kind };
+    const status = onlyStatus || !resource.status ? requested.status : current.status;
     if (status === undefined || status === null) delete next.status;
     else next.status = status;
     if (resource.custom !== undefined && specChanged(resource, current, next)) {
@@ -221,32 +225,32 @@ export class Writer {
   }
 }
 
-function checkPreconditions(resource: Resource, current: ApiObject, wanted: JsonMap): void {
-  checkVersion(resource, current, wanted);
+function checkPreconditions(resource: Resource, current: ApiObject, requested: JsonMap): void {
+  checkVersion(resource, current, requested);
   const { name = "", uid } = current.metadata;
-  if (!wanted.uid || wanted.uid === uid) return;
-  const found = `UID in precondition: ${wanted.uid}, UID in object meta: ${uid}`;
+  if (!requested.uid || requested.uid === uid) return;
+  const found = `UID in precondition: ${requested.uid}, UID in object meta: ${uid}`;
   throw conflict(resource, name, `Precondition failed: ${found}`);
 }
 
-function checkUnchanged(resource: Resource, current: ApiObject, wanted: JsonMap): void {
-  if (!wanted.uid || wanted.uid === current.metadata.uid) return;
-  const message = `Invalid value: "${wanted.uid}": field is immutable`;
+function checkUid(resource: Resource, current: ApiObject, requested: JsonMap): void {
+  if (!requested.uid || requested.uid === current.metadata.uid) return;
+  const message = `Invalid value: "${requested.uid}": field is immutable`;
   const issue = { field: "metadata.uid", reason: "FieldValueInvalid", message };
   throw invalid(resource, current.metadata.name ?? "", [issue]);
 }
 
-function checkVersionGiven(resource: Resource, name: string, wanted: JsonMap): void {
-  if (wanted.resourceVersion || mayOverwrite(resource)) return;
+function checkVersionGiven(resource: Resource, name: string, requested: JsonMap): void {
+  if (requested.resourceVersion || allowsUnconditionalUpdate(resource)) return;
   const message = "Invalid value: 0: must be specified for an update";
   throw invalid(resource, name, [
     { field: "metadata.resourceVersion", reason: "FieldValueInvalid", message },
   ]);
 }
 
-function checkVersion(resource: Resource, current: ApiObject, wanted: JsonMap): void {
+function checkVersion(resource: Resource, current: ApiObject, requested: JsonMap): void {
   const name = current.metadata.name ?? "";
-  if (wanted.resourceVersion && wanted.resourceVersion !== current.metadata.resourceVersion) {
+  if (requested.resourceVersion && requested.resourceVersion !== current.metadata.resourceVersion) {
     const advice = "please apply your changes to the latest version and try again";
     throw conflict(resource, name, `the object has been modified; ${advice}`);
   }
@@ -257,7 +261,7 @@ function specChanged(resource: Resource, current: ApiObject, next: ApiObject): b
   return !equal({ ...current, ...ignored }, { ...next, ...ignored });
 }
 
-function holds(resource: Resource, object: ApiObject, other: Resource): boolean {
+function contains(resource: Resource, object: ApiObject, other: Resource): boolean {
   if (resource.plural === "namespaces") return other.namespaced;
   if (resource.plural !== "customresourcedefinitions") return false;
   return other.custom !== undefined && storeName(other) === object.metadata.name;

@@ -1,66 +1,63 @@
-/** From a request's body to an object that may be stored: decoded, pruned, defaulted, validated. */
+/** Decodes, prunes, defaults and validates an object before it is stored. */
 
-import { type ApiObject, asMap, asText, isMap, type Json, type JsonMap } from "../json.ts";
-import { apiVersionOf, definitionIssues, established, type Resource } from "../resources.ts";
+import { type ApiObject, asMap, asString, isMap, type Json, type JsonMap } from "../json.ts";
+import { apiVersionOf, crdIssues, established, type Resource } from "../resources.ts";
 import { badRequest, DecodeError, invalid } from "../status.ts";
-import { builtInIssues } from "./built-in.ts";
-import { checkShape, podNetworks } from "./built-in-shapes.ts";
+import { builtInIssues, checkFieldTypes, podCidrsOf } from "./built-in.ts";
 import { checkMetadataTypes, metadataIssues } from "./metadata.ts";
-import { schemaIssues } from "./schema.ts";
-import { prune, withDefaults } from "./structural.ts";
+import { prune, schemaIssues, withDefaults } from "./schema.ts";
 
-/** What the query parameter `fieldValidation` may say; Warn is Kubernetes' default. */
+/** The `fieldValidation` query parameter. Kubernetes defaults to Warn. */
 export type FieldValidation = "Ignore" | "Warn" | "Strict";
 
-/** An object that may be stored, and what the client should be warned of. */
 export interface Admitted {
   readonly object: ApiObject;
   readonly warnings: readonly string[];
 }
 
-/** A body as an object of the resource in the namespace of the path; throws 400 when it is something else. */
+/** Decodes a body as an object of the resource, in the request's namespace. Throws 400 on a mismatch. */
 export function decode(resource: Resource, namespace: string | undefined, body: Json): ApiObject {
   if (!isMap(body)) throw badRequest("cannot decode the body: it is not an object");
-  const apiVersion = asText(body.apiVersion) || apiVersionOf(resource);
-  const kind = asText(body.kind) || resource.kind;
+  const apiVersion = asString(body.apiVersion) || apiVersionOf(resource);
+  const kind = asString(body.kind) || resource.kind;
   if (apiVersion !== apiVersionOf(resource)) {
     const expected = `does not match the expected API version (${apiVersionOf(resource)})`;
     const field = resource.custom === undefined ? "patch" : "apiVersion";
     throw new DecodeError(`the API version in the data (${apiVersion}) ${expected}`, field);
   }
-  if (kind !== resource.kind) throw otherKind(resource, kind, asText(asMap(body.metadata).name));
+  if (kind !== resource.kind) throw kindMismatch(resource, kind, asString(asMap(body.metadata).name));
   checkMetadataTypes(body.metadata ?? {});
   const metadata: JsonMap = { ...asMap(body.metadata) };
-  const inBody = asText(metadata.namespace);
+  const inBody = asString(metadata.namespace);
   if (inBody !== "" && namespace !== undefined && inBody !== namespace) {
-    const why = "the namespace of the provided object does not match the namespace sent on the request";
-    throw badRequest(why);
+    const detail = "the namespace of the provided object does not match the namespace sent on the request";
+    throw badRequest(detail);
   }
-  // Field managers are not served, so what a client sends back of them is not kept either.
+  // This server does not support managedFields, so it drops any that a client sends.
   delete metadata.managedFields;
   delete metadata.namespace;
   if (namespace !== undefined) metadata.namespace = namespace;
   const decoded = { ...body, apiVersion, kind, metadata };
-  checkShape(resource, decoded);
+  checkFieldTypes(resource, decoded);
   return decoded;
 }
 
-/** Prunes, fills in defaults and validates; `now` is the time in RFC 3339. Throws 400 (strict) or 422. */
+/** Throws 400 for unknown fields in Strict mode, or 422. @param now the time in RFC 3339 */
 export function admit(resource: Resource, object: ApiObject, mode: FieldValidation, now: string): Admitted {
   const name = object.metadata.name ?? "";
   const issues = metadataIssues(object);
   if (resource.custom === undefined) {
-    const complete = completeBuiltIn(resource, object, now);
+    const complete = withBuiltInDefaults(resource, object, now);
     issues.push(...builtInIssues(resource, complete));
-    if (resource.plural === "customresourcedefinitions") issues.push(...definitionIssues(complete));
+    if (resource.plural === "customresourcedefinitions") issues.push(...crdIssues(complete));
     if (issues.length > 0) throw invalid(resource, name, issues);
-    return { object: complete, warnings: ignoredRules(complete) };
+    return { object: complete, warnings: celWarnings(complete) };
   }
   const { schema } = resource.custom;
   const { value, unknown } = prune(schema, object);
   if (unknown.length > 0 && mode === "Strict") throw strictDecodingError(resource, unknown);
   const filled = withDefaults(schema, value);
-  // The schema of a CRD says nothing about metadata but that it is an object.
+  // A CRD's schema only requires metadata to be an object, which is why it is validated separately.
   issues.push(...schemaIssues(schema, filled));
   if (issues.length > 0) throw invalid(resource, name, issues);
   const warnings = mode === "Ignore" ? [] : unknown.map((field) => `unknown field "${field}"`);
@@ -68,17 +65,17 @@ export function admit(resource: Resource, object: ApiObject, mode: FieldValidati
   return { object: { ...asMap(filled), apiVersion, kind, metadata }, warnings };
 }
 
-/** A custom resource's kind is a rule of its schema, a built-in one's says how to decode it. */
-function otherKind(resource: Resource, kind: string, name: string): Error {
+/** A wrong kind is a validation error for custom resources, but a decoding error for built-in ones. */
+function kindMismatch(resource: Resource, kind: string, name: string): Error {
   if (resource.custom === undefined)
     return new DecodeError(`the kind in the data (${kind}) is not ${resource.kind}`);
   const message = `Invalid value: "${kind}": must be ${resource.kind}`;
   return invalid({ ...resource, kind }, name, [{ field: "kind", reason: "FieldValueInvalid", message }]);
 }
 
-function ignoredRules(object: ApiObject): string[] {
-  const definition = object.kind === "CustomResourceDefinition";
-  if (!definition || !JSON.stringify(object.spec).includes('"x-kubernetes-validations"')) return [];
+function celWarnings(object: ApiObject): string[] {
+  const isCrd = object.kind === "CustomResourceDefinition";
+  if (!isCrd || !JSON.stringify(object.spec).includes('"x-kubernetes-validations"')) return [];
   return ["x-kubernetes-validations (CEL rules) are not checked by the lab's embedded API server"];
 }
 
@@ -88,30 +85,30 @@ function strictDecodingError(resource: Resource, unknown: readonly string[]): Er
   return new DecodeError(`${what}: strict decoding error: ${fields}`);
 }
 
-/** What the API server itself adds to built-in kinds. */
-function completeBuiltIn(resource: Resource, object: ApiObject, now: string): ApiObject {
+/** Sets the defaults of built-in kinds. */
+function withBuiltInDefaults(resource: Resource, object: ApiObject, now: string): ApiObject {
   if (resource.plural === "customresourcedefinitions") return established(object, now);
-  if (resource.plural === "secrets") return completeSecret(object);
-  if (resource.plural === "nodes") return completeNode(object);
+  if (resource.plural === "secrets") return withSecretDefaults(object);
+  if (resource.plural === "nodes") return withNodeDefaults(object);
   if (resource.plural !== "namespaces") return object;
   const labels = { ...object.metadata.labels, "kubernetes.io/metadata.name": object.metadata.name ?? "" };
   const status = object.status ?? { phase: "Active" };
   return { ...object, metadata: { ...object.metadata, labels }, status };
 }
 
-function completeNode(object: ApiObject): ApiObject {
-  const podCIDRs = podNetworks(object);
+function withNodeDefaults(object: ApiObject): ApiObject {
+  const podCIDRs = podCidrsOf(object);
   const [podCIDR] = podCIDRs;
   return podCIDR === undefined ? object : { ...object, spec: { ...asMap(object.spec), podCIDR, podCIDRs } };
 }
 
-function completeSecret(object: ApiObject): ApiObject {
+function withSecretDefaults(object: ApiObject): ApiObject {
   const { stringData, ...secret } = object;
   const data: JsonMap = { ...asMap(secret.data) };
   for (const [key, value] of Object.entries(asMap(stringData))) {
-    data[key] = Buffer.from(asText(value)).toString("base64");
+    data[key] = Buffer.from(asString(value)).toString("base64");
   }
-  const type = asText(secret.type) || "Opaque";
+  const type = asString(secret.type) || "Opaque";
   return {
     ...secret,
     apiVersion: object.apiVersion,

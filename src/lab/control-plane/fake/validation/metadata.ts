@@ -1,16 +1,15 @@
-/** The rules of object metadata that every kind shares: names, labels, annotations. */
+/** Validates the names, labels and annotations of any kind of object. */
 import { type ApiObject, isMap, type Json } from "../json.ts";
 import { DecodeError, type FieldIssue } from "../status.ts";
 
-// RFC 1123 subdomain; the last part of a qualified name; a label value (k8s.io/apimachinery/pkg/util/validation).
+// The formats of k8s.io/apimachinery/pkg/util/validation. SUBDOMAIN follows RFC 1123.
 const SUBDOMAIN = /^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$/;
 const QUALIFIED_PART = /^[A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?$/;
 const LABEL_VALUE = /^([A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?)?$/;
 
-/** Kubernetes' own bound on the annotations of one object, keys and values together. */
+/** Kubernetes' limit on the total size of an object's annotation keys and values. */
 const MAX_ANNOTATION_BYTES = 256 * 1024;
 
-/** What in the metadata breaks the rules, in the words of Kubernetes. */
 export function metadataIssues(object: ApiObject): FieldIssue[] {
   const { name = "", labels = {}, annotations = {} } = object.metadata;
   const issues: FieldIssue[] = [];
@@ -21,16 +20,17 @@ export function metadataIssues(object: ApiObject): FieldIssue[] {
     const rule =
       "a lowercase RFC 1123 subdomain must consist of lower case alphanumeric characters, '-' or '.'";
     issues.push(
-      broken("metadata.name", name, `${rule}, and must start and end with an alphanumeric character`),
+      invalidValue("metadata.name", name, `${rule}, and must start and end with an alphanumeric character`),
     );
   }
   for (const [key, value] of Object.entries(labels)) {
     issues.push(...keyIssues("metadata.labels", key));
-    if (value.length > 63) issues.push(broken("metadata.labels", value, "must be no more than 63 bytes"));
+    if (value.length > 63)
+      issues.push(invalidValue("metadata.labels", value, "must be no more than 63 bytes"));
     else if (!LABEL_VALUE.test(value)) {
       const rule =
         "a valid label must be an empty string or consist of alphanumeric characters, '-', '_' or '.'";
-      issues.push(broken("metadata.labels", value, rule));
+      issues.push(invalidValue("metadata.labels", value, rule));
     }
   }
   let bytes = 0;
@@ -45,7 +45,7 @@ export function metadataIssues(object: ApiObject): FieldIssue[] {
   return issues;
 }
 
-/** Throws a 400 unless the metadata has the types Kubernetes decodes: maps of text, lists of text. */
+/** Throws 400 if a metadata field has the wrong JSON type. */
 export function checkMetadataTypes(metadata: Json | undefined): void {
   if (!isMap(metadata)) throw new DecodeError("cannot decode the object: metadata is not an object");
   for (const field of ["name", "namespace", "generateName", "resourceVersion", "uid"]) {
@@ -72,9 +72,9 @@ function keyIssues(field: string, key: string): FieldIssue[] {
   if (fits) return [];
   const rule =
     "name part must consist of alphanumeric characters, '-', '_' or '.', with an optional DNS subdomain and '/'";
-  return [broken(field, key, rule)];
+  return [invalidValue(field, key, rule)];
 }
 
-function broken(field: string, value: string, rule: string): FieldIssue {
+function invalidValue(field: string, value: string, rule: string): FieldIssue {
   return { field, reason: "FieldValueInvalid", message: `Invalid value: ${JSON.stringify(value)}: ${rule}` };
 }

@@ -1,7 +1,7 @@
-/** Query parameters that Kubernetes refuses. */
+/** Validates query parameters as Kubernetes does. */
 import { ApiError, badRequest } from "../status.ts";
 
-/** Of a list: `limit`, and what `resourceVersionMatch` may stand with. Throws 400 and 422. */
+/** Checks `limit` and the combinations of `resourceVersionMatch`. Throws 400 or 422. */
 export function checkListQuery(query: URLSearchParams): void {
   const limit = query.get("limit");
   if (limit !== null && limit !== "" && !/^-?\d+$/.test(limit))
@@ -17,7 +17,7 @@ export function checkListQuery(query: URLSearchParams): void {
     throw forbidden('resourceVersionMatch "exact" is forbidden for resourceVersion "0"');
 }
 
-/** Of a watch: `resourceVersionMatch` and `sendInitialEvents` belong together. Throws 422. */
+/** `resourceVersionMatch` and `sendInitialEvents` must be used together. Throws 422. */
 export function checkWatchQuery(query: URLSearchParams): void {
   const sendInitial = query.get("sendInitialEvents");
   if (sendInitial === null && query.get("resourceVersionMatch") !== null)
@@ -26,7 +26,7 @@ export function checkWatchQuery(query: URLSearchParams): void {
     throw forbidden("sendInitialEvents requires setting resourceVersionMatch to NotOlderThan");
 }
 
-/** Of a delete: who cleans up is not decided here, but what nobody can do is refused. Throws 422. */
+/** Throws 422 for an unknown propagation policy. Valid ones have no effect on this server. */
 export function checkDeleteQuery(query: URLSearchParams): void {
   const policy = query.get("propagationPolicy");
   const known = ["Foreground", "Background", "Orphan"];
@@ -34,29 +34,29 @@ export function checkDeleteQuery(query: URLSearchParams): void {
   throw unsupported("DeleteOptions", "propagationPolicy", policy, [...known, "nil"]);
 }
 
-/** Of a patch: an apply needs a manager, and only an apply may be forced. Throws 422. */
+/** An apply patch requires a field manager, and other patches cannot be forced. Throws 422. */
 export function checkPatchQuery(query: URLSearchParams, isApply: boolean): void {
   if (isApply && !query.get("fieldManager")) {
-    const why = "Required value: is required for apply patch";
-    throw refusal("PatchOptions", "fieldManager", "FieldValueRequired", why);
+    const detail = "Required value: is required for apply patch";
+    throw invalidOptions("PatchOptions", "fieldManager", "FieldValueRequired", detail);
   }
   if (!isApply && query.get("force") !== null) {
-    const why = "Forbidden: may not be specified for non-apply patch";
-    throw refusal("PatchOptions", "force", "FieldValueForbidden", why);
+    const detail = "Forbidden: may not be specified for non-apply patch";
+    throw invalidOptions("PatchOptions", "force", "FieldValueForbidden", detail);
   }
 }
 
-function forbidden(why: string): ApiError {
-  return refusal("ListOptions", "resourceVersionMatch", "FieldValueForbidden", `Forbidden: ${why}`);
+function forbidden(detail: string): ApiError {
+  return invalidOptions("ListOptions", "resourceVersionMatch", "FieldValueForbidden", `Forbidden: ${detail}`);
 }
 
 function unsupported(kind: string, field: string, value: string, known: readonly string[]): ApiError {
   const values = known.map((each) => JSON.stringify(each)).join(", ");
   const message = `Unsupported value: ${JSON.stringify(value)}: supported values: ${values}`;
-  return refusal(kind, field, "FieldValueNotSupported", message);
+  return invalidOptions(kind, field, "FieldValueNotSupported", message);
 }
 
-function refusal(kind: string, field: string, reason: string, message: string): ApiError {
+function invalidOptions(kind: string, field: string, reason: string, message: string): ApiError {
   const text = `${kind}.meta.k8s.io "" is invalid: ${field}: ${message}`;
   return new ApiError(422, "Invalid", text, { causes: [{ field, reason, message }] });
 }

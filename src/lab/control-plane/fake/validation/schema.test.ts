@@ -1,8 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { Json, JsonMap } from "../json.ts";
-import { schemaIssues } from "./schema.ts";
-import { prune, withDefaults } from "./structural.ts";
+import { prune, schemaIssues, withDefaults } from "./schema.ts";
 
 const text = { type: "string" };
 
@@ -10,7 +9,7 @@ function messages(schema: JsonMap, value: Json): string[] {
   return schemaIssues(schema, value).map(({ field, message }) => `${field}: ${message}`);
 }
 
-describe("schema validation, in the words of Kubernetes", () => {
+describe("schema validation with Kubernetes' error messages", () => {
   const property = (schema: JsonMap): JsonMap => ({ type: "object", properties: { x: schema } });
   const cases: readonly [string, JsonMap, Json, string[]][] = [
     ["required", { type: "object", required: ["x"] }, {}, ["x: Required value"]],
@@ -110,11 +109,11 @@ describe("schema validation, in the words of Kubernetes", () => {
     ["allOf", property({ allOf: [{ required: ["a"] }] }), { x: {} }, ["x.a: Required value"]],
     ["format is ignored", property({ type: "string", format: "ipv4" }), { x: "no" }, []],
   ];
-  for (const [what, schema, value, wanted] of cases) {
-    it(what, () => assert.deepEqual(messages(schema, value), wanted));
+  for (const [what, schema, value, expected] of cases) {
+    it(what, () => assert.deepEqual(messages(schema, value), expected));
   }
 
-  it("names nested fields by their path", () => {
+  it("reports nested fields by their path", () => {
     const spec = { type: "object", required: ["publicKey"], properties: { publicKey: text } };
     assert.deepEqual(messages({ type: "object", properties: { spec } }, { spec: {} }), [
       "spec.publicKey: Required value",
@@ -134,22 +133,29 @@ describe("pruning", () => {
     },
   };
 
-  it("drops and names unknown fields, keeps metadata and what is preserved", () => {
+  it("removes and reports unknown fields, but keeps metadata and preserved fields", () => {
     const object = {
-      ...{ apiVersion: "v1", kind: "K", metadata: { name: "n" }, free: { any: { thing: 1 } } },
-      ...{ spec: { known: "x", other: 1, list: [{ a: "1", b: "2" }] }, status: {} },
+      apiVersion: "v1",
+      kind: "K",
+      metadata: { name: "n" },
+      free: { any: { thing: 1 } },
+      spec: { known: "x", other: 1, list: [{ a: "1", b: "2" }] },
+      status: {},
     };
     const { value, unknown } = prune(schema, object);
     assert.deepEqual(unknown, ["spec.other", "spec.list[0].b", "status"]);
     assert.deepEqual(value, {
-      ...{ apiVersion: "v1", kind: "K", metadata: { name: "n" }, free: { any: { thing: 1 } } },
+      apiVersion: "v1",
+      kind: "K",
+      metadata: { name: "n" },
+      free: { any: { thing: 1 } },
       spec: { known: "x", list: [{ a: "1" }] },
     });
   });
 });
 
 describe("defaults", () => {
-  it("fills absent fields, also inside lists, and leaves the schema alone", () => {
+  it("sets absent fields, including those in list items", () => {
     const inner = { type: "object", properties: { port: { type: "integer", default: 51820 } } };
     const schema: JsonMap = {
       type: "object",

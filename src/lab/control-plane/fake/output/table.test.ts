@@ -2,12 +2,10 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { ApiObject } from "../json.ts";
 import { Registry, type Resource } from "../resources.ts";
-import { humanDuration } from "./durations.ts";
 import { jsonPath } from "./json-path.ts";
-import { printerOf } from "./printers.ts";
-import { toTable, wantsTable } from "./table.ts";
+import { humanDuration, prefersTable, printerOf, toTable } from "./table.ts";
 
-describe("ages, as kubectl shows them", () => {
+describe("kubectl's age format", () => {
   const minute = 60;
   const hour = 60 * minute;
   const day = 24 * hour;
@@ -26,12 +24,12 @@ describe("ages, as kubectl shows them", () => {
     [30 * day, "30d"],
     [2 * 365 * day + 31 * day, "2y31d"],
   ];
-  for (const [seconds, shown] of cases) {
-    it(`${seconds} s is ${shown}`, () => assert.equal(humanDuration(seconds * 1000), shown));
+  for (const [seconds, output] of cases) {
+    it(`${seconds} s is ${output}`, () => assert.equal(humanDuration(seconds * 1000), output));
   }
 });
 
-describe("JSONPath of printer columns", () => {
+describe("JSONPath in printer columns", () => {
   const object = {
     spec: { list: [{ a: 1 }, { a: 2 }], "dotted.key": "d" },
     status: { conditions: [{ type: "Ready", status: "True" }] },
@@ -70,10 +68,16 @@ describe("tables", () => {
   };
   const now = Date.parse("2026-01-01T00:01:00Z");
 
-  it("a node's row holds what kubectl get -o wide shows", () => {
+  it("a Node's row has the cells of kubectl get -o wide", () => {
     const cells = printerOf(nodes).cells(node, now);
     assert.deepEqual(cells.slice(0, 7), [
-      ...["a", "Ready,SchedulingDisabled", "worker", "60s", "v1.35.0", "<none>", "1.2.3.4"],
+      "a",
+      "Ready,SchedulingDisabled",
+      "worker",
+      "60s",
+      "v1.35.0",
+      "<none>",
+      "1.2.3.4",
     ]);
   });
 
@@ -84,7 +88,7 @@ describe("tables", () => {
     }
   });
 
-  it("a row carries as much of the object as was asked for", () => {
+  it("a row includes as much of the object as was requested", () => {
     const rowObject = (include: "None" | "Metadata" | "Object"): unknown =>
       (toTable(nodes, [node], {}, include, now).rows as { object: unknown }[])[0]?.object;
     assert.equal(rowObject("None"), null);
@@ -92,9 +96,9 @@ describe("tables", () => {
     assert.deepEqual(Object.keys(rowObject("Metadata") as object), ["kind", "apiVersion", "metadata"]);
   });
 
-  it("is served when the client prefers it, not when it only would take it", () => {
-    assert.ok(wantsTable("application/json;as=Table;v=v1;g=meta.k8s.io,application/json"));
-    assert.ok(!wantsTable("application/json"));
-    assert.ok(!wantsTable("application/json, application/json;as=Table;v=v1;g=meta.k8s.io"));
+  it("a Table is served only if it is the client's first choice", () => {
+    assert.ok(prefersTable("application/json;as=Table;v=v1;g=meta.k8s.io,application/json"));
+    assert.ok(!prefersTable("application/json"));
+    assert.ok(!prefersTable("application/json, application/json;as=Table;v=v1;g=meta.k8s.io"));
   });
 });

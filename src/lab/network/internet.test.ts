@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
 import { INTERNET, makeBlueprint } from "../scenario/blueprint.ts";
-import { internetRoutes } from "./internet-routes.ts";
+import { internetRoutes } from "./internet.ts";
 
-describe("routes of the internet", () => {
+describe("internetRoutes", () => {
   const { links } = makeBlueprint({
     name: "two",
     places: [
@@ -13,14 +13,14 @@ describe("routes of the internet", () => {
   });
   const uplinks = links.filter((link) => link.near.namespace === INTERNET);
 
-  test("are one to each address", () => {
+  test("adds one route for each public address", () => {
     assert.deepEqual(internetRoutes(uplinks, new Map()), [
       "route replace 198.51.100.7/32 dev home",
       "route replace 203.0.113.1/32 dev a",
     ]);
   });
 
-  test("to an uplink with a shorter path have its length, and so have all in the table of what comes from it", () => {
+  test("sets a path MTU on the route to the uplink and on all routes from it", () => {
     assert.deepEqual(internetRoutes(uplinks, new Map([["a", { bytes: 1300, table: 10_001 }]])), [
       "route replace 198.51.100.7/32 dev home",
       "route replace 198.51.100.7/32 dev home mtu 1300 table 10001",
