@@ -4,4 +4,5 @@ export * from "./clock.ts";
 export * from "./errors.ts";
 export * from "./lifecycle.ts";
 export * from "./semaphore.ts";
+export * from "./suggest.ts";
 export * from "./work-queue.ts";

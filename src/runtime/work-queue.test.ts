@@ -46,6 +46,18 @@ describe("WorkQueue", () => {
     assert.deepEqual(runs, ["a@0", "b@10", "a@100"]);
   });
 
+  it("keeps its timer when a request does not change the due time", () => {
+    const fake = createFakeClock();
+    let timers = 0;
+    const after: typeof fake.after = (delay, callback) => {
+      timers += 1;
+      return fake.after(delay, callback);
+    };
+    const { queue } = setup({}, { clock: { ...fake, after } });
+    for (let request = 0; request < 10; request++) queue.add("a");
+    assert.equal(timers, 1);
+  });
+
   it("debounces up to a limit, even if the wall clock jumps", async () => {
     const { clock, queue, runs } = setup({}, { debounce: { quietMs: 100, maxMs: 500 } });
     for (let step = 0; step < 8; step++) {

@@ -24,6 +24,7 @@ interface Item {
   lastAddedAt: number;
   scheduledAt: number;
   retryAt: number;
+  /** When the pending timer fires. */ timerAt: number;
   cancelTimer: () => void;
   running: Promise<void> | undefined;
 }
@@ -89,6 +90,7 @@ export class WorkQueue<Key = void> {
       lastAddedAt: NEVER,
       scheduledAt: NEVER,
       retryAt: NEVER,
+      timerAt: NEVER,
       cancelTimer: () => {},
       running: undefined,
     };
@@ -107,9 +109,11 @@ export class WorkQueue<Key = void> {
     if (this.#state !== "started" || item === undefined) return;
     if (item.running !== undefined || this.#draining.has(key)) return;
     const { clock } = this.#options;
-    item.cancelTimer();
     const dueAt = this.#dueAt(item);
-    if (dueAt === NEVER) return;
+    // Restarting a timer that is already right would let a stream of requests postpone it forever.
+    if (dueAt === item.timerAt) return;
+    item.cancelTimer();
+    item.timerAt = dueAt;
     // A timer even when it is due, so that a key that keeps requeueing itself cannot starve I/O.
     item.cancelTimer = clock.after(Math.max(0, dueAt - clock.elapsed()), () => this.#run(key, item));
   }
@@ -117,7 +121,7 @@ export class WorkQueue<Key = void> {
   async #run(key: Key, item: Item): Promise<void> {
     const { clock, reconcile, onFailure } = this.#options;
     const { signal } = item.abort;
-    item.firstAddedAt = item.lastAddedAt = item.scheduledAt = item.retryAt = NEVER;
+    item.firstAddedAt = item.lastAddedAt = item.scheduledAt = item.retryAt = item.timerAt = NEVER;
     let finish = () => {};
     // Set first, because `reconcile` may call the queue synchronously.
     item.running = new Promise((resolve) => {
