@@ -18,7 +18,16 @@ import { dirname, join, resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { build } from "esbuild";
 
-const PROGRAMS = ["kg", "kgctl", "lab", "kg-launcher"];
+const PROGRAMS = [
+  "kg",
+  "kg-agent",
+  "kg-clustermesh",
+  "kg-webhook",
+  "kg-tools",
+  "kg-launcher",
+  "kgctl",
+  "lab",
+];
 const CROSS_COMPILERS = { x64: "x86_64-linux-gnu-gcc", arm64: "aarch64-linux-gnu-gcc" };
 
 const { values, positionals } = parseArgs({

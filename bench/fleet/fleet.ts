@@ -6,7 +6,7 @@ import { readFileSync } from "node:fs";
 import { request } from "node:http";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { makeCertificates } from "../../src/lab/apiserver/index.ts";
+import { makeCertificates } from "../../src/lab/control-plane/fake/index.ts";
 import { Lab, type LabHost, type Scenario } from "../../src/lab/index.ts";
 import type { Granularity } from "../../src/mesh/index.ts";
 import { type Memory, memoryOf, preciseCpuOf } from "../readings.ts";

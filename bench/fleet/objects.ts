@@ -1,5 +1,5 @@
 /** The Node objects of a large cluster, as large as kubelets make them: what an agent reads of them is a tenth. */
-import type { JsonMap } from "../../src/lab/apiserver/index.ts";
+import type { JsonMap } from "../../src/lab/control-plane/fake/index.ts";
 import type { Granularity } from "../../src/mesh/index.ts";
 
 /** Kilo's figures, beside which ours are seen, are of as many nodes a place. */

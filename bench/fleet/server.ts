@@ -1,7 +1,7 @@
 /** The API server of a fleet: the embedded one, with all its nodes, in a process of its own. It is told over a socket what shall happen. */
 import { createServer } from "node:http";
 import { PEER_CRD } from "../../src/api/index.ts";
-import { type ApiServer, type JsonMap, startApiServer } from "../../src/lab/apiserver/index.ts";
+import { type ApiServer, type JsonMap, startApiServer } from "../../src/lab/control-plane/fake/index.ts";
 import { checkIn, type FleetOptions, fleetNodes, nameOf } from "./objects.ts";
 
 export interface FleetServerSettings extends FleetOptions {

@@ -14,7 +14,7 @@ import {
   type JsonMap,
   makeCertificates,
   startApiServer,
-} from "../../src/lab/apiserver/index.ts";
+} from "../../src/lab/control-plane/fake/index.ts";
 import type { NodeObject } from "../../src/mesh/index.ts";
 import { answer } from "./asked.ts";
 import { FakeCluster } from "./cluster.ts";

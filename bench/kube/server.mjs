@@ -1,7 +1,7 @@
 // The server of bench/kube.mjs: the embedded API server with nodes as large as real ones. A number on stdin: so many seconds of updates.
 import { createInterface } from "node:readline";
 import { PEER_CRD } from "../../src/kube/index.ts";
-import { makeCertificates, startApiServer } from "../../src/lab/apiserver/index.ts";
+import { makeCertificates, startApiServer } from "../../src/lab/control-plane/fake/index.ts";
 
 const UPDATES_A_SECOND = 20;
 

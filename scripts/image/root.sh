@@ -103,7 +103,7 @@ take_notices() {
   done
   install -D -m 644 "$work/node/LICENSE" "$TARGET/usr/share/doc/nodejs/copyright"
   install -D -m 644 "$ROOT/LICENSE" "$TARGET/usr/share/doc/kilomesh/copyright"
-  for program in kg kgctl; do cp -r "$work/dist/notices/$program/." "$TARGET/usr/share/doc/kilomesh"; done
+  for notices in "$work"/dist/notices/kg*; do cp -r "$notices/." "$TARGET/usr/share/doc/kilomesh"; done
   install -D -m 644 "$ROOT/package.json" "$TARGET/opt/kilomesh/package.json"
 }
 
@@ -132,4 +132,5 @@ for program in kg kgctl; do
   # Where Kilo's image has them, and its manifests look for them.
   ln -s "../kilomesh/bin/$program" "$TARGET/opt/bin/$program"
 done
+for role in agent clustermesh webhook tools; do install -m 644 "$work/dist/kg-$role.cjs" "$TARGET/opt/kilomesh/dist"; done
 install -m 755 "$work/dist/netlink.node" "$TARGET/opt/kilomesh/dist/netlink.node"

@@ -1,45 +1,34 @@
-/** `kgctl check`: whether the mesh stands on every node. */
-import { askAgents } from "../../agent/index.ts";
-import { EXIT } from "../errors.ts";
-import { numberFlag } from "../flag-kinds.ts";
-import { parseFlagsOnly } from "../flags.ts";
-import type { Io } from "../io.ts";
-import { sayPlainly } from "../start-errors.ts";
-import type { Verb } from "../verb.ts";
-import { INSTALLATION_FLAGS, withInstallation } from "./installation.ts";
+import { defineCommand } from "../framework/command.ts";
+import { EXIT } from "../framework/errors.ts";
+import { integerFlag } from "../framework/flag-types.ts";
+import { probeAgents } from "./agents.ts";
+import { INSTALLATION_FLAGS, withInstallation } from "./clients.ts";
 
-const FLAGS = {
-  ...INSTALLATION_FLAGS,
-  port: numberFlag({
-    name: "port",
-    value: "PORT",
-    initial: 1107,
-    least: 1,
-    most: 65535,
-    help: "of the agents' health and metrics",
-  }),
-} as const;
-
-export const check: Verb = {
+export const check = defineCommand({
   name: "check",
-  summary: "asks the agent of every node whether its mesh stands",
-  usage: "check [FLAGS]",
-  notes:
-    "The agents are asked by their nodes' own addresses, so run it where these are reached: on a node or in a pod, as `helm test` does. From a pod it shows, too, that the mesh carries packets to each node. Exit code 1 when one says no, or nothing.",
-  flags: FLAGS,
-  run,
-};
-
-async function run(args: readonly string[], io: Io): Promise<number> {
-  const { values } = parseFlagsOnly(FLAGS, args, "check");
-  const { namespace, daemonSet: name, port } = values;
-  return sayPlainly(() =>
-    withInstallation(values, async (client) => {
-      const answers = await askAgents({ client, namespace, name, port });
-      for (const { node, reason } of answers) io.stdout(`${node}: ${reason ?? "ok"}\n`);
-      if (answers.length === 0) io.stdout(`no agents: DaemonSet ${namespace}/${name} has no pods\n`);
-      const isWell = answers.length > 0 && answers.every(({ reason }) => reason === undefined);
-      return isWell ? EXIT.ok : EXIT.failed;
+  summary: "Check that the agent on every node is ready",
+  usage: "[FLAGS]",
+  description:
+    "Contacts each agent at its node's address, so run it on a node or in a pod, as `helm test` does. From a pod, this also shows that the mesh carries traffic to every node. Exits with 1 if an agent is not ready or does not respond.",
+  flags: {
+    ...INSTALLATION_FLAGS,
+    port: integerFlag({
+      name: "port",
+      value: "PORT",
+      default: 1107,
+      min: 1,
+      max: 65535,
+      help: "Port of the agents' health endpoint",
     }),
-  );
-}
+  },
+  run: (values, io) =>
+    withInstallation(values, async (client) => {
+      const { namespace, daemonSet: name, port } = values;
+      const results = await probeAgents({ client, namespace, name }, port);
+      for (const { node, problem } of results) io.stdout(`${node}: ${problem ?? "ok"}\n`);
+      if (results.length === 0) io.stdout(`no agents: DaemonSet ${namespace}/${name} has no pods\n`);
+      return results.length > 0 && results.every(({ problem }) => problem === undefined)
+        ? EXIT.ok
+        : EXIT.failed;
+    }),
+});

@@ -1,4 +1,3 @@
-/** `kgctl clustermesh join`. */
 import {
   type FoundNetwork,
   type JoinInput,
@@ -6,90 +5,93 @@ import {
   type JoinPlan,
   planJoin,
 } from "../../clustermesh/index.ts";
-import { UsageError } from "../errors.ts";
-import { autoNumberFlag, textFlag } from "../flag-kinds.ts";
-import { type FlagValues, parseFlagsOnly } from "../flags.ts";
-import type { Io } from "../io.ts";
-import { sayPlainly } from "../start-errors.ts";
-import type { Verb } from "../verb.ts";
-import { CONTEXT_FLAGS, type ContextMember, withContexts } from "./contexts.ts";
-import { MESH_FLAGS } from "./mesh-flags.ts";
-import { checkNames, networksOf, textOf } from "./per-cluster.ts";
-import { carryOut } from "./steps.ts";
+import { defineCommand } from "../framework/command.ts";
+import {
+  autoIntegerFlag,
+  checkClusterNames,
+  perClusterFlag,
+  perClusterPrefixesFlag,
+  stringFlag,
+} from "../framework/flag-types.ts";
+import { type FlagValues, flagError } from "../framework/flags.ts";
+import { section } from "../output/text.ts";
+import { type ContextMember, withContexts } from "./clients.ts";
+import { MEMBERSHIP_FLAGS, runSteps } from "./membership.ts";
 
 const FLAGS = {
-  ...CONTEXT_FLAGS,
-  ...MESH_FLAGS,
-  pods: networksOf({ name: "pods", help: "pod networks of a cluster, where it does not say all of them" }),
-  services: networksOf({
+  ...MEMBERSHIP_FLAGS,
+  pods: perClusterPrefixesFlag({
+    name: "pods",
+    help: "Pod ranges of a cluster, if they cannot be discovered",
+  }),
+  services: perClusterPrefixesFlag({
     name: "services",
-    none: true,
-    help: "service networks of a cluster; none: the others reach its pods, and not its services",
+    allowNone: true,
+    help: "Service ranges of a cluster; none shares only its pods",
   }),
-  tunnels: networksOf({ name: "tunnels", help: "tunnel addresses of a cluster: --subnet of its agents" }),
-  networks: networksOf({
+  tunnels: perClusterPrefixesFlag({
+    name: "tunnels",
+    help: "Tunnel range of a cluster, which is --subnet of its agents",
+  }),
+  networks: perClusterPrefixesFlag({
     name: "networks",
-    help: "more networks of a cluster that the others shall reach, e.g. of its hosts",
+    help: "Other networks of a cluster to share, such as that of its nodes",
   }),
-  server: textOf({
-    name: "server",
-    value: "URL",
-    help: "where the hub reaches the API server of a cluster, where that is not what the context says",
-  }),
-  keepalive: autoNumberFlag({
+  server: perClusterFlag(
+    {
+      name: "server",
+      value: "URL",
+      help: "API server address that the hub uses for a cluster, if it differs from the context's",
+    },
+    String,
+  ),
+  keepalive: autoIntegerFlag({
     name: "keepalive",
     value: "SECONDS",
-    least: 0,
-    most: 65_535,
-    help: "persistentKeepalive of these clusters: 25 where nodes are behind NAT; auto: as it is",
+    min: 0,
+    max: 65_535,
+    help: "persistentKeepalive for these clusters; use 25 if nodes are behind NAT. auto keeps the current value",
   }),
-  controller: textFlag({
+  controller: stringFlag({
     name: "controller",
     value: "NAMESPACE/ACCOUNT",
-    initial: "kilo-system/clustermesh",
-    help: "service account of the controller on the hub: it may read and renew the kubeconfigs, and what it writes there is judged as in the other clusters",
+    default: "kilo-system/clustermesh",
+    help: "Service account of the controller on the hub. It is allowed to read and renew the kubeconfigs, and admission policies restrict its writes",
   }),
 } as const;
 
-export const join: Verb = {
-  name: "clustermesh join",
-  summary: "makes clusters members of one mesh",
-  usage: "clustermesh join --context HUB --context OTHER... [FLAGS]",
-  notes:
-    "Networks are found from the clusters and shown with where each was found; what a cluster does not tell has to be given. In each cluster but the hub it makes a service account, its role, and policies by which the API server refuses whatever the hub may not write. The account's token ends after 7 days or what the server allows, and the controller renews it; after a longer absence the same command joins again. What a mesh knows of a member stays, unless a flag says otherwise.",
-  flags: FLAGS,
-  run: runVerb,
-};
+type Values = FlagValues<typeof FLAGS>;
 
-async function runVerb(args: readonly string[], io: Io): Promise<number> {
-  const { values } = parseFlagsOnly(FLAGS, args, "join", "each cluster stands behind a --context");
-  const controller = readAccount(values.controller);
-  return sayPlainly(() =>
-    withContexts(values, 2, async (hub, others) => {
+export const join = defineCommand({
+  name: "clustermesh join",
+  summary: "Add clusters to a mesh",
+  usage: "--context HUB --context OTHER... [FLAGS]",
+  description:
+    "Discovers each cluster's networks and shows where they were found; use flags for those that cannot be discovered. In each cluster except the hub, creates a service account, its role, and admission policies that restrict what the hub may write. The account's token lasts 7 days, or as long as the API server allows, and the controller renews it. If it has expired, run the same command again. Existing members keep their settings unless a flag overrides them.",
+  flags: FLAGS,
+  run(values, io) {
+    const controller = parseAccount(values.controller);
+    return withContexts(values, 2, async (hub, others) => {
       const names = [hub, ...others].map(({ name }) => name);
-      for (const flag of ["pods", "services", "tunnels", "networks", "server"] as const) {
-        checkNames(flag, values[flag], names);
-      }
-      const joining = (member: ContextMember) => joiningOf(member, hub, values);
-      const planned = await planJoin({
-        hub: joining(hub),
-        others: others.map(joining),
+      for (const key of ["pods", "services", "tunnels", "networks", "server"] as const)
+        checkClusterNames(FLAGS[key], values[key].keys(), names);
+      const plan = await planJoin({
+        hub: joiningCluster(hub, hub, values),
+        others: others.map((member) => joiningCluster(member, hub, values)),
         name: values.name,
         namespace: values.namespace,
         kiloNamespace: values.kiloNamespace,
         persistentKeepalive: values.keepalive,
         controller,
       });
-      io.stdout(networksText(planned));
-      for (const caution of planned.cautions) io.stdout(`CAUTION: ${caution}\n\n`);
-      return carryOut(planned.steps, values, io);
-    }),
-  );
-}
+      io.stdout(`${networksText(plan)}\n`);
+      for (const warning of plan.cautions) io.stdout(`WARNING: ${warning}\n\n`);
+      return runSteps(plan.steps, values, io);
+    });
+  },
+});
 
-type Values = FlagValues<typeof FLAGS>;
-
-function joiningOf(member: ContextMember, hub: ContextMember, values: Values): Joining {
+function joiningCluster(member: ContextMember, hub: ContextMember, values: Values): Joining {
   const { name } = member;
   return {
     ...member,
@@ -104,50 +106,48 @@ function joiningOf(member: ContextMember, hub: ContextMember, values: Values): J
   };
 }
 
-/** Networks are kept by the mesh; the rest of what was said has to be said again. */
+/** The ClusterMesh remembers the networks, so only the other flags have to be repeated. */
 function rejoinCommand(member: ContextMember, hub: ContextMember, values: Values): string {
   const server = values.server.get(member.name);
-  const words = [
+  const flags = [
     ...[hub, member].map(
-      ({ name, context }) => `--context ${quoted(name === context ? name : `${name}=${context}`)}`,
+      ({ name, context }) => `--context ${shellQuote(name === context ? name : `${name}=${context}`)}`,
     ),
     ...(["name", "namespace", "kiloNamespace", "controller"] as const).flatMap((key) =>
-      values[key] === FLAGS[key].initial ? [] : [`--${FLAGS[key].name} ${quoted(values[key])}`],
+      values[key] === FLAGS[key].default ? [] : [`--${FLAGS[key].name} ${shellQuote(values[key])}`],
     ),
-    ...(server === undefined ? [] : [`--server ${quoted(`${member.name}=${server}`)}`]),
+    ...(server === undefined ? [] : [`--server ${shellQuote(`${member.name}=${server}`)}`]),
   ];
-  return `kgctl clustermesh join ${words.join(" ")}`;
+  return `kgctl clustermesh join ${flags.join(" ")}`;
 }
 
-/** For a shell. */
-function quoted(text: string): string {
+function shellQuote(text: string): string {
   return /^[\w@%+=:,./-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
 }
 
-function readAccount(text: string): JoinInput["controller"] {
+function parseAccount(text: string): JoinInput["controller"] {
   const [, namespace, name] = /^([a-z0-9-]+)\/([a-z0-9.-]+)$/.exec(text) ?? [];
   if (namespace !== undefined && name !== undefined) return { namespace, name };
-  throw new UsageError(`cannot use --controller: it is NAMESPACE/ACCOUNT (${text})`);
+  throw flagError(FLAGS.controller, `expected NAMESPACE/ACCOUNT (${text})`);
 }
 
 const KIND_TEXT: Readonly<Record<FoundNetwork["kind"], string>> = {
   pods: "pods",
   tunnels: "tunnel addresses",
   services: "services",
-  more: "more",
+  more: "other",
 };
 
 function networksText({ clusters }: JoinPlan): string {
-  const lines = clusters.flatMap(({ name, networks, entry }) => {
-    if (networks === "kept")
-      return [`${name}: ${entry.allowedNetworks.join(", ")} (as the ClusterMesh has them)`];
-    return [`${name}:`, ...networks.map((network) => `  ${foundText(network)}`)];
-  });
-  return `Networks:\n${lines.map((line) => `  ${line}\n`).join("")}\n`;
+  const lines = clusters.flatMap(({ name, networks, entry }) =>
+    networks === "kept"
+      ? [`${name}: ${entry.allowedNetworks.join(", ")} (from the existing ClusterMesh)`]
+      : [`${name}:`, ...networks.map((network) => `  ${networkText(network)}`)],
+  );
+  return section("Networks", lines);
 }
 
-function foundText({ kind, prefixes, from, caution }: FoundNetwork): string {
-  const warning = caution === undefined ? "" : `; CAUTION: ${caution}`;
-  const texts = prefixes.map(({ text }) => text).join(", ") || "none";
-  return `${KIND_TEXT[kind]} ${texts} (${from}${warning})`;
+function networkText({ kind, prefixes, from, caution }: FoundNetwork): string {
+  const warning = caution === undefined ? "" : `; WARNING: ${caution}`;
+  return `${KIND_TEXT[kind]} ${prefixes.map(({ text }) => text).join(", ") || "none"} (${from}${warning})`;
 }

@@ -1,59 +1,51 @@
-/** `kgctl clustermesh leave`. */
 import { planLeave } from "../../clustermesh/index.ts";
 import { systemClock } from "../../runtime/index.ts";
-import { EXIT, UsageError } from "../errors.ts";
-import { periodFlag, repeatedFlag } from "../flag-kinds.ts";
-import { parseFlagsOnly } from "../flags.ts";
-import type { Io } from "../io.ts";
-import { sayPlainly } from "../start-errors.ts";
-import type { Verb } from "../verb.ts";
-import { CONTEXT_FLAGS, withContexts } from "./contexts.ts";
-import { MESH_FLAGS } from "./mesh-flags.ts";
-import { carryOut } from "./steps.ts";
+import { defineCommand } from "../framework/command.ts";
+import { EXIT } from "../framework/errors.ts";
+import { checkClusterNames, durationFlag, repeatedFlag } from "../framework/flag-types.ts";
+import { withContexts } from "./clients.ts";
+import { MEMBERSHIP_FLAGS, runSteps } from "./membership.ts";
 
 const FLAGS = {
-  ...CONTEXT_FLAGS,
-  ...MESH_FLAGS,
+  ...MEMBERSHIP_FLAGS,
   gone: repeatedFlag({
     name: "gone",
     value: "NAME",
-    help: "a leaving cluster that does not exist any more: only the hub is cleaned of it",
+    help: "A leaving cluster that no longer exists, so only the hub is cleaned up; repeatable",
   }),
-  patience: periodFlag({
+  timeout: durationFlag({
     name: "patience",
-    initial: "30s",
-    help: "how long the controller has to remove its Peers, before kgctl removes them",
+    default: "30s",
+    help: "How long to wait for the controller to remove its Peers before kgctl removes them",
   }),
 } as const;
 
-export const leave: Verb = {
+export const leave = defineCommand({
   name: "clustermesh leave",
-  summary: "takes clusters out of a mesh, and removes what joining made",
-  usage: "clustermesh leave --context HUB --context LEAVING... [FLAGS]",
-  notes:
-    "All clusters but the hub leave. The ClusterMesh goes too when fewer than two would be left in it. The ConfigMap clustermesh-accept is the cluster's own and stays.",
+  summary: "Remove clusters from a mesh, and delete what join created",
+  usage: "--context HUB --context LEAVING... [FLAGS]",
+  description:
+    "Every named cluster except the hub leaves. The ClusterMesh is deleted if fewer than two clusters would remain. The ConfigMap clustermesh-accept belongs to the cluster and is kept.",
   flags: FLAGS,
-  run: runVerb,
-};
-
-async function runVerb(args: readonly string[], io: Io): Promise<number> {
-  const { values } = parseFlagsOnly(FLAGS, args, "leave", "each cluster stands behind a --context");
-  return sayPlainly(() =>
+  run: (values, io) =>
     withContexts(values, 2, async (hub, leaving) => {
-      const { name, namespace, kiloNamespace, patience, gone } = values;
-      const unknown = gone.find((each) => leaving.every((member) => member.name !== each));
-      if (unknown !== undefined)
-        throw new UsageError(`cannot use --gone: no leaving cluster has that name (${unknown})`);
-      const place = { hub, leaving, name, namespace, kiloNamespace, gone };
-      const steps = await planLeave({ ...place, patienceMs: patience, clock: systemClock });
-      if (steps.length === 0) {
-        const names = leaving.map((member) => member.name).join(", ");
-        io.stdout(
-          `Nothing to do: ${hub.name} has no ClusterMesh ${namespace}/${name}, and nothing of it is left in ${names}.\n`,
-        );
-        return EXIT.ok;
-      }
-      return carryOut(steps, values, io);
+      const { name, namespace, kiloNamespace, timeout, gone } = values;
+      const names = leaving.map((member) => member.name);
+      checkClusterNames(FLAGS.gone, gone, names);
+      const steps = await planLeave({
+        hub,
+        leaving,
+        name,
+        namespace,
+        kiloNamespace,
+        gone,
+        patienceMs: timeout,
+        clock: systemClock,
+      });
+      if (steps.length > 0) return runSteps(steps, values, io);
+      io.stdout(
+        `Nothing to do: ${hub.name} has no ClusterMesh ${namespace}/${name}, and nothing of it is left in ${names.join(", ")}.\n`,
+      );
+      return EXIT.ok;
     }),
-  );
-}
+});

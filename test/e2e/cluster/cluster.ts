@@ -3,9 +3,9 @@
  * kube-proxy on all. What is not there yet is a network for pods, so its nodes are not ready.
  */
 import { setTimeout as sleep } from "node:timers/promises";
+import { type Kubernetes, startKubernetes } from "../../../src/lab/control-plane/real/index.ts";
 import { type Lab, type LabHost, patient } from "../../../src/lab/index.ts";
-import { type Kubernetes, startKubernetes } from "../../../src/lab/kubernetes/index.ts";
-import { startRelays } from "../../../src/lab/relays.ts";
+import { startRelays } from "../../../src/lab/network/relay/launch.ts";
 import type { Folder } from "../../../src/lab/state-folder.ts";
 import { cgroupOf, removeCgroups, removeStaleCgroups } from "./cgroups.ts";
 import { kubeconfigOf } from "./kubeconfig.ts";

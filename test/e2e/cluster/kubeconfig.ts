@@ -1,5 +1,5 @@
 /** Kubeconfigs for real clusters. Pure. */
-import type { Kubernetes } from "../../../src/lab/kubernetes/index.ts";
+import type { Kubernetes } from "../../../src/lab/control-plane/real/index.ts";
 
 /** For one program, as this user. @throws Error when the user got no certificate */
 export function kubeconfigOf(kubernetes: Kubernetes, user: string): string {

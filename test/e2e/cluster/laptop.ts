@@ -1,7 +1,7 @@
 /** A laptop with WireGuard on it becomes a Peer of a real cluster, as a person does it. */
-import { connectPeer } from "../../../src/lab/external-peer.ts";
+import { connectPeer } from "../../../src/lab/hosts/peers/tunnel.ts";
+import { generateKeyPair } from "../../../src/lab/hosts/peers/wireguard-keys.ts";
 import type { LabHost } from "../../../src/lab/index.ts";
-import { generateKeyPair } from "../../../src/lab/wireguard-keys.ts";
 import type { RealCluster } from "./cluster.ts";
 
 /** Applies its Peer, and gives the laptop what `kg plan` prints for it of the cluster's objects. */

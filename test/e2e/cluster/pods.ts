@@ -1,5 +1,5 @@
 /** One pod on every node, which serves the node's name over HTTP; and its network, to ping from. */
-import { execute, run, type Site } from "../../../src/lab/command.ts";
+import { execute, run, type Site } from "../../../src/lab/hosts/command.ts";
 import type { LabHost } from "../../../src/lab/index.ts";
 import { type RealCluster, until } from "./cluster.ts";
 import { BUSYBOX } from "./node-files.ts";

@@ -1,7 +1,7 @@
 /** The programs and images of a real cluster. */
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";
-import { findPrograms } from "../../../src/lab/kubernetes/index.ts";
+import { findPrograms } from "../../../src/lab/control-plane/real/index.ts";
 
 export interface ClusterPrograms {
   readonly apiServer: string;

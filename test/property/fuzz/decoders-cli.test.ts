@@ -3,14 +3,13 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { describe, it } from "node:test";
 import fc from "fast-check";
-import { parseDuration } from "../../../src/cli/duration.ts";
-import { InputError, UsageError } from "../../../src/cli/errors.ts";
-import { parseFlags } from "../../../src/cli/flags.ts";
-import { KG_FLAGS } from "../../../src/cli/kg-flags.ts";
-import { readDocuments } from "../../../src/cli/objects/documents.ts";
-import { readPlanFlags } from "../../../src/cli/plan/flags.ts";
-import { readNow } from "../../../src/cli/plan/time.ts";
-import { BEHIND_NAT, kg, MISTAKES, TWO_PLACES } from "../../../src/cli/program.test-kit.ts";
+import { InputError, UsageError } from "../../../src/cli/framework/errors.ts";
+import { parseDuration } from "../../../src/cli/framework/flag-types.ts";
+import { parseFlags } from "../../../src/cli/framework/flags.ts";
+import { AGENT_FLAGS } from "../../../src/cli/kg/flags.ts";
+import { checkPlanFlags, PLAN_FLAGS, parseNow } from "../../../src/cli/kg/plan-flags.ts";
+import { BEHIND_NAT, kg, MISTAKES, TWO_LOCATIONS } from "../../../src/cli/kg/program.test-kit.ts";
+import { readDocuments } from "../../../src/cli/manifests/documents.ts";
 import { ListenError, parseListen } from "../../../src/telemetry/http.ts";
 import { parseLogLevel } from "../../../src/telemetry/log.ts";
 import { assertGrowsWithInput, onlyThrows } from "./limits.ts";
@@ -18,7 +17,7 @@ import { damagedText, NASTY_JSON, NASTY_YAML } from "./mutations.ts";
 import { rawNode, rawPeer } from "./objects.ts";
 import { runs } from "./runs.ts";
 
-const EXAMPLES = [TWO_PLACES, BEHIND_NAT, MISTAKES].map((path) => readFileSync(path, "utf8"));
+const EXAMPLES = [TWO_LOCATIONS, BEHIND_NAT, MISTAKES].map((path) => readFileSync(path, "utf8"));
 
 /** Longer than this a timer of Node's fires at once, again and again. */
 const LONGEST_TIMER_MS = 2 ** 31 - 1;
@@ -37,8 +36,11 @@ describe("arguments", () => {
     ];
     fc.assert(
       fc.property(fc.array(damagedText(samples), { maxLength: 4 }), (args) => {
-        onlyThrows(() => parseFlags(KG_FLAGS, args), UsageError);
-        onlyThrows(() => readPlanFlags(["-f", "-", "--hostname", "a", ...args]), UsageError);
+        onlyThrows(() => parseFlags(AGENT_FLAGS, args), UsageError);
+        onlyThrows(
+          () => checkPlanFlags(parseFlags(PLAN_FLAGS, ["-f", "-", "--hostname", "a", ...args]).values),
+          UsageError,
+        );
       }),
       runs(150),
     );
@@ -46,13 +48,13 @@ describe("arguments", () => {
 
   it("that are periods fit a timer", () => {
     for (const text of ["600h", "10000000h", `${"9".repeat(400)}h`]) {
-      assert.throws(() => parseFlags(KG_FLAGS, [`--resync-period=${text}`]), UsageError, text);
+      assert.throws(() => parseFlags(AGENT_FLAGS, [`--resync-period=${text}`]), UsageError, text);
     }
     fc.assert(
       fc.property(damagedText(["30s", "1m30s", "1.5h", "300ms"]), (text) => {
         const milliseconds = parseDuration(text);
         assert.ok(milliseconds === undefined || !Number.isNaN(milliseconds));
-        const flags = onlyThrows(() => parseFlags(KG_FLAGS, [`--resync-period=${text}`]), UsageError);
+        const flags = onlyThrows(() => parseFlags(AGENT_FLAGS, [`--resync-period=${text}`]), UsageError);
         assert.ok(flags === undefined || flags.values.resyncPeriod <= LONGEST_TIMER_MS);
       }),
       runs(150),
@@ -64,7 +66,7 @@ describe("arguments", () => {
       fc.property(
         damagedText(["2026-01-31T12:00:00Z", "1700000000", ":1107", "[::1]:1107", "info"]),
         (text) => {
-          const now = onlyThrows(() => readNow(text), UsageError);
+          const now = onlyThrows(() => parseNow(text), UsageError);
           assert.ok(now === undefined || Number.isSafeInteger(now));
           const listen = onlyThrows(() => parseListen(text), ListenError);
           assert.ok(listen === undefined || listen.port <= 65_535);

@@ -2,7 +2,7 @@
 import fc from "fast-check";
 import { keyOf, type NodeSketch, nodeOf, peerOf } from "../../../src/agent/cluster.test-kit.ts";
 import type { Stage } from "../../../src/agent/stage.test-kit.ts";
-import type { MemoryHost } from "../../../src/linux/index.ts";
+import type { MemoryHost } from "../../../src/linux/testing/index.ts";
 import { prefix } from "../../../src/mesh/fixtures.test-kit.ts";
 import { ANNOTATIONS, ROUTE_PROTOCOL, routeKey } from "../../../src/mesh/index.ts";
 

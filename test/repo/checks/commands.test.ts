@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
 import { describe, it } from "node:test";
-import { KG, KGCTL } from "../../../src/cli/index.ts";
-import type { Program } from "../../../src/cli/verb.ts";
+import type { Command } from "../../../src/cli/framework/command.ts";
+import { KG_COMMANDS, KGCTL_COMMANDS } from "../../../src/cli/index.ts";
 import { commandsIn } from "./reference/commands.ts";
 import { filesBelow, read } from "./sources.ts";
 
@@ -12,7 +12,10 @@ const PAGES = ["README.md", "CONTRIBUTING.md", ...filesBelow("docs", [".md"])].f
   (page) => !page.startsWith("docs/decisions"),
 );
 
-const PROGRAMS: readonly Program[] = [KG, KGCTL];
+const PROGRAMS: readonly { name: string; verbs: readonly Command[] }[] = [
+  { name: "kg", verbs: KG_COMMANDS },
+  { name: "kgctl", verbs: KGCTL_COMMANDS },
+];
 
 /** Verbs of Kilo's kgctl that pages name as missing. */
 const MISSING = ["connect", "showconf", "graph"];
@@ -28,7 +31,7 @@ describe("commands in the documentation", () => {
     const isMissing = ({ words }: { readonly words: readonly string[] }) => MISSING.includes(words[1] ?? "");
     const wrong = own.filter((command) => !isMissing(command) && !canBeTyped(command.words));
     assert.deepEqual(
-      KGCTL.verbs.filter(({ name }) => MISSING.includes(name)),
+      KGCTL_COMMANDS.filter(({ name }) => MISSING.includes(name)),
       [],
       "no longer missing",
     );

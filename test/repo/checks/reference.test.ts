@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { describe, it } from "node:test";
 import { PEER_CRD } from "../../../src/api/index.ts";
-import { KG, KGCTL } from "../../../src/cli/index.ts";
+import { KG_COMMANDS, KGCTL_COMMANDS } from "../../../src/cli/index.ts";
 import { CLUSTER_MESH_CRD } from "../../../src/clustermesh/index.ts";
 import { AGENT_ANNOTATION, ANNOTATION_MEANINGS, ANNOTATIONS } from "../../../src/mesh/index.ts";
 import { annotationsPage } from "./reference/annotations.ts";
@@ -16,13 +16,9 @@ import { filesBelow } from "./sources.ts";
 
 const PAGES: Readonly<Record<string, () => string>> = {
   "annotations.md": annotationsPage,
-  "kg.md": () =>
-    programPage(
-      KG,
-      "The agent of a node, and what belongs to it. `kg help VERB` prints the same in a terminal.",
-    ),
+  "kg.md": () => programPage("kg", KG_COMMANDS, "The node agent, the controllers and the offline planners."),
   "kgctl.md": () =>
-    programPage(KGCTL, "For administrators, from outside. `kgctl help VERB` prints the same in a terminal."),
+    programPage("kgctl", KGCTL_COMMANDS, "The administrator's tool, also available as `kubectl kilo`."),
   "metrics.md": metricsPage,
   "objects.md": () => definitionsPage([PEER_CRD, CLUSTER_MESH_CRD]),
   "values.md": valuesPage,

@@ -7,7 +7,7 @@ import { join, resolve } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
-import { execute } from "../../../src/lab/command.ts";
+import { execute } from "../../../src/lab/hosts/command.ts";
 import { Lab, type LabHost, type Pod, type Scenario } from "../../../src/lab/index.ts";
 import { read } from "../checks/sources.ts";
 

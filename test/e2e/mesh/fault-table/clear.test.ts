@@ -7,9 +7,9 @@
 import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { runIp } from "../../../../src/lab/command.ts";
+import { runIp } from "../../../../src/lab/hosts/command.ts";
+import { generateKeyPair } from "../../../../src/lab/hosts/peers/wireguard-keys.ts";
 import { applyFault, type LabHost, type Scenario } from "../../../../src/lab/index.ts";
-import { generateKeyPair } from "../../../../src/lab/wireguard-keys.ts";
 import { FaultMesh, PEERS, THREE_PLACES, untilReady } from "./mesh.ts";
 
 /** With a follower that has one link only: it reaches its leader and the internet by the same. */

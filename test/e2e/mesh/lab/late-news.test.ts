@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
-import { apiOfEnvironment } from "../../../../src/lab/api-server.ts";
+import { apiOfEnvironment } from "../../../../src/lab/control-plane/api-server.ts";
 import { runScenario } from "../../../../src/lab/run/run.ts";
 import { planOf } from "../../../../src/lab/scenario/file/index.ts";
 

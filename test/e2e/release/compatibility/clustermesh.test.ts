@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
 import { load } from "js-yaml";
-import type { Daemon } from "../../../../src/lab/daemon.ts";
+import type { Daemon } from "../../../../src/lab/hosts/daemon.ts";
 import {
   CLUSTER_RANGES,
   CLUSTERS,

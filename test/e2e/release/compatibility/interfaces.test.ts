@@ -27,7 +27,7 @@ describe("names of the last release", () => {
         const words = verb.split(" ").filter(Boolean);
         assertKept((version) => {
           const flags = run(version, program, [...words, "--help"]).stdout.matchAll(
-            /^ {2}(?:(-\w), )?(--[\w-]+)(?: ([a-z|]+))?/gm,
+            /^ {2}(?:(-\w), )?(--[\w-]+)(?: <?([a-z|]+))?/gm,
           );
           return [...flags].flatMap(([, short = "", name, choices = ""]) =>
             ["", short, ...choices.split("|")].map((form) => `${name} ${form}`),

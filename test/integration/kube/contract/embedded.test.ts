@@ -7,7 +7,7 @@ import {
   makeCertificates,
   startApiServer,
   type User,
-} from "../../../../src/lab/apiserver/index.ts";
+} from "../../../../src/lab/control-plane/fake/index.ts";
 import { kubeContract, type ServerUnderTest } from "./kube.ts";
 
 const ADMIN: User = { name: "admin", groups: ["system:masters"] };

@@ -152,8 +152,7 @@ describe("charts on kube-apiserver", () => {
     const client = connect(await tokenFor(`${ACCOUNT}-clean-up`));
     const place = { namespace: NAMESPACE, name: ACCOUNT };
     const told: string[] = [];
-    const cleanUp = () =>
-      cleanUpEverywhere({ client, ...place, patienceMs: 0, say: (line) => told.push(line) });
+    const cleanUp = () => cleanUpNodes({ client, ...place }, 0, (line) => told.push(line));
     assert.deepEqual(await cleanUp(), ["a"], "the pod on a is not ready");
     const { spec, metadata } = await admin.get(DAEMON_SETS, ACCOUNT, place);
     const { template, updateStrategy } = spec as unknown as AgentSpec;

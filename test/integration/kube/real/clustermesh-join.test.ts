@@ -5,7 +5,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { PEER_CRD } from "../../../../src/api/index.ts";
-import { kgctl, processIo } from "../../../../src/cli/index.ts";
+import { processIo } from "../../../../src/cli/framework/io.ts";
+import { runKgctl as kgctl } from "../../../../src/cli/index.ts";
 import {
   CLUSTER_MESH_CRD,
   CLUSTER_MESHES,

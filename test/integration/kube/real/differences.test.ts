@@ -12,7 +12,11 @@ import {
   createKubeClient,
   PEERS,
 } from "../../../../src/kube/index.ts";
-import { type ApiServer, makeCertificates, startApiServer } from "../../../../src/lab/apiserver/index.ts";
+import {
+  type ApiServer,
+  makeCertificates,
+  startApiServer,
+} from "../../../../src/lab/control-plane/fake/index.ts";
 import { type Asked, ask } from "./asked.ts";
 import { REQUESTS } from "./requests.ts";
 import { configOf, type RealServer, startServer } from "./servers.ts";

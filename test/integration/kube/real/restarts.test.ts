@@ -9,7 +9,7 @@ import {
   type ListWatch,
   NODES,
 } from "../../../../src/kube/index.ts";
-import { type Relay, startRelay } from "../../../../src/lab/relay.ts";
+import { type Relay, startRelay } from "../../../../src/lab/network/relay/relay.ts";
 import { eventually } from "../contract/kube/workplace.ts";
 import { count, createNodes, deleteNodes, type Followed, follow } from "./followed.ts";
 import { configOf, type RealServer, startServer } from "./servers.ts";

@@ -10,7 +10,7 @@ import {
   type Kubernetes,
   startHere,
   startKubernetes,
-} from "../../../../src/lab/kubernetes/index.ts";
+} from "../../../../src/lab/control-plane/real/index.ts";
 
 export interface StartOptions {
   readonly clients?: readonly ClientSubject[];

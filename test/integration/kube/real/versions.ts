@@ -1,5 +1,5 @@
 /** The versions that the suite selected, for tests whose expectations depend on them. */
-import { findPrograms } from "../../../../src/lab/kubernetes/index.ts";
+import { findPrograms } from "../../../../src/lab/control-plane/real/index.ts";
 
 const find = await findPrograms("scripts/kubernetes.sh");
 

@@ -1,82 +1,50 @@
-/** Pages for `kg` and `kgctl`: all verbs and flags, from the tables that also do the work. */
-import { UsageError } from "../../../../src/cli/errors.ts";
-import { type Flag, type FlagTable, parseFlags } from "../../../../src/cli/flags.ts";
-import { agentOptions, KG_FLAGS } from "../../../../src/cli/kg-flags.ts";
-import type { Program, Verb } from "../../../../src/cli/verb.ts";
+/** Generates the pages for `kg` and `kgctl` from their command definitions. */
+import type { Command } from "../../../../src/cli/framework/command.ts";
+import { UsageError } from "../../../../src/cli/framework/errors.ts";
+import { flagSyntax, parseFlags, visibleFlags } from "../../../../src/cli/framework/flags.ts";
+import { AGENT_FLAGS, agentOptions } from "../../../../src/cli/kg/flags.ts";
+import { usageLine } from "../../../../src/cli/kg/program.ts";
 import { code, page, table } from "./markdown.ts";
 
-/** @param intro stands before the first verb */
-export function programPage(program: Program, intro: string): string {
-  const parts = program.verbs.flatMap((verb) => verbParts(program, verb));
-  return page(program.name, "the tables in src/cli", intro, ...parts);
+export function programPage(program: string, commands: readonly Command[], intro: string): string {
+  const parts = commands.flatMap((command) => commandSection(program, command));
+  return page(program, "src/cli", `${intro} \`${program} help COMMAND\` prints the same text.`, ...parts);
 }
 
-function verbParts({ name: program, nameOfUnnamed }: Program, verb: Verb): string[] {
-  const { name, usage, summary, notes, flags } = verb;
-  const title = name === "" ? `The ${nameOfUnnamed}` : `${program} ${name}`;
-  const isAgent = flags === KG_FLAGS;
+function commandSection(program: string, command: Command): string[] {
+  const { name, summary, description } = command;
+  const flags = visibleFlags(command.flags).map((flag) => [
+    code(flagSyntax(flag)),
+    flag.defaultText === undefined ? flag.help : `${flag.help} (default ${code(flag.defaultText)})`,
+  ]);
   return [
-    `## ${title}`,
-    `    ${program} ${usage}`,
-    sentence(summary),
-    ...(notes === undefined ? [] : [notes]),
-    ...(Object.keys(flags).length === 0 ? [] : [flagTable(flags)]),
-    ...(isAgent ? ["### What it refuses at its start", REFUSALS, refusalTable()] : []),
+    name === "" ? "## The agent" : `## ${program} ${name}`,
+    `    ${usageLine(program, command)}`,
+    `${summary}.`,
+    ...(description === undefined ? [] : [description]),
+    ...(flags.length === 0 ? [] : [table(["Flag", "Meaning"], flags)]),
+    ...(name === ""
+      ? ["### Unsupported flags", UNSUPPORTED, table(["Argument", "Error"], unsupportedFlags())]
+      : []),
   ];
 }
 
-const REFUSALS =
-  "Flags and values of Kilo's that are not served. An unknown flag, or one given twice where one value counts, is refused too, with exit code 2: nothing is ignored.";
+const UNSUPPORTED =
+  "The agent exits with code 2 for these flags of Kilo, for an unknown flag, and for a single-value flag that is given twice.";
 
-function flagTable(flags: FlagTable): string {
-  return table(
-    ["flag", "meaning"],
-    Object.values(flags).map((flag) => {
-      const initial = flag.shown === undefined ? "" : ` (default ${code(flag.shown)})`;
-      return [code(formOf(flag)), `${flag.help}${initial}`];
-    }),
-  );
-}
-
-function formOf({ name, short, value }: Flag<unknown>): string {
-  return `${short === undefined ? "" : `-${short}, `}--${name}${value === undefined ? "" : ` ${value}`}`;
-}
-
-function refusalTable(): string {
-  return table(
-    ["given", "message"],
-    refusals(KG_FLAGS).map(([given, message]) => [code(given), message]),
-  );
-}
-
-/** Every value of switches and choices that the agent refuses, with its very message. */
-export function refusals(flags: FlagTable): (readonly [given: string, message: string])[] {
-  return choicesOf(flags).flatMap((given) => {
-    const message = refusal(given);
-    return message === undefined ? [] : [[given, message] as const];
-  });
-}
-
-function choicesOf(flags: FlagTable): string[] {
-  return Object.values(flags).flatMap(({ name, value }) => {
+/** Tries every value of the boolean and choice flags. */
+function unsupportedFlags(): string[][] {
+  const args = visibleFlags(AGENT_FLAGS).flatMap(({ name, value }) => {
     if (value === undefined) return [`--${name}`, `--${name}=false`];
-    return value.includes("|") ? value.split("|").map((word) => `--${name}=${word}`) : [];
+    return value.includes("|") ? value.split("|").map((choice) => `--${name}=${choice}`) : [];
   });
-}
-
-/** What kg says when it is started so, beside what it needs anyway. */
-function refusal(given: string): string | undefined {
-  const needed = given.startsWith("--encapsulate=") ? [] : ["--encapsulate=never"];
-  try {
-    agentOptions(parseFlags(KG_FLAGS, [...needed, given]).values, "host");
-    return undefined;
-  } catch (error) {
-    if (error instanceof UsageError) return error.message;
-    throw error;
-  }
-}
-
-function sentence(text: string): string {
-  const first = `${text.slice(0, 1).toUpperCase()}${text.slice(1)}`;
-  return first.endsWith(".") ? first : `${first}.`;
+  return args.flatMap((arg) => {
+    try {
+      agentOptions(parseFlags(AGENT_FLAGS, [arg]).values, "host");
+      return [];
+    } catch (error) {
+      if (error instanceof UsageError) return [[code(arg), error.message]];
+      throw error;
+    }
+  });
 }

@@ -1,0 +1,52 @@
+/** The definition of a kg or kgctl subcommand. Parsing, help and docs/reference are derived from it. */
+import { errorStack } from "../../runtime/index.ts";
+import { EXIT } from "./errors.ts";
+import type { FlagTable, FlagValues } from "./flags.ts";
+import { type Io, processIo } from "./io.ts";
+
+/** Set by the bundler, from package.json. */
+declare const KILOMESH_VERSION: string;
+
+export const VERSION = KILOMESH_VERSION;
+
+export interface Command<Table extends FlagTable = FlagTable> {
+  /** One or two words. Empty for the agent, which is `kg` without a subcommand. */
+  readonly name: string;
+  /** One line for the list of commands. */
+  readonly summary: string;
+  /** The arguments in the usage line. */
+  readonly usage: string;
+  readonly description?: string;
+  readonly flags: Table;
+  /** Returns the exit code. @param given the names of the flags on the command line */
+  run(values: FlagValues<Table>, io: Io, given: ReadonlySet<string>): Promise<number>;
+}
+
+/** Infers the types of the flag values. */
+export function defineCommand<Table extends FlagTable>(command: Command<Table>): Command {
+  return command;
+}
+
+export const version = defineCommand({
+  name: "version",
+  summary: "Print the version",
+  usage: "",
+  flags: {},
+  async run(_values, io) {
+    io.stdout(`${VERSION}\n`);
+    return EXIT.ok;
+  },
+});
+
+/** Runs a program with the arguments and streams of this process. */
+export function runMain(name: string, main: (args: readonly string[], io: Io) => Promise<number>): void {
+  // Node.js would print the source line first, which in a bundle is the whole program.
+  process.on("uncaughtException", (error) => {
+    process.stderr.write(`${name}: internal error: ${errorStack(error)}\n`);
+    process.exit(EXIT.failed);
+  });
+  main(process.argv.slice(2), processIo(process, name)).then((exitCode) => {
+    // process.exit would cut off output to a pipe. An earlier write error keeps its exit code.
+    process.exitCode ||= exitCode;
+  });
+}

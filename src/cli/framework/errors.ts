@@ -1,0 +1,35 @@
+/** Errors that the user can fix. They are printed as one line, without a stack. */
+
+/**
+ * Exit codes. `excluded` means that the plan was printed, but its subject is not part of the mesh.
+ * `systemctl status` uses 3 in the same way.
+ */
+export const EXIT = { ok: 0, failed: 1, usage: 2, excluded: 3 } as const;
+
+export abstract class CliError extends Error {
+  abstract readonly exitCode: number;
+}
+
+/** An unknown, malformed, missing or unsupported argument. */
+export class UsageError extends CliError {
+  override readonly name = "UsageError";
+  readonly exitCode = EXIT.usage;
+}
+
+/** An unusable file, document or object. */
+export class InputError extends CliError {
+  override readonly name = "InputError";
+  readonly exitCode = EXIT.failed;
+}
+
+/** Prints an expected error and returns its exit code. Rethrows internal errors, which keep their stack. */
+export function reportError(program: string, error: unknown, stderr: (text: string) => void): number {
+  if (!(error instanceof CliError) && !isExpected(error)) throw error;
+  stderr(`${program}: ${error.message}\n`);
+  return error instanceof CliError ? error.exitCode : EXIT.failed;
+}
+
+/** Errors of the other modules have a code and start with "cannot". Those of Node.js have only a code. */
+function isExpected(error: unknown): error is Error {
+  return error instanceof Error && "code" in error && error.message.startsWith("cannot ");
+}

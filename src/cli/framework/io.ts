@@ -1,0 +1,95 @@
+/** Input and output of a command, as an interface that tests can replace. */
+import { open } from "node:fs/promises";
+import { hostname } from "node:os";
+import { fileReason } from "../../kube/index.ts";
+import { EXIT, InputError } from "./errors.ts";
+
+export interface Io {
+  readonly stdout: (text: string) => void;
+  readonly stderr: (text: string) => void;
+  /** Reads a file, or standard input for `-`. @throws InputError on failure, or above `limit` bytes */
+  readonly read: (path: string, limit: number) => Promise<string>;
+  /** Reads one line from standard input. Empty at the end of input. */
+  readonly line: () => Promise<string>;
+  readonly hostname: () => string;
+}
+
+/** The part of `process` that is needed. */
+export interface Streams {
+  readonly stdin: AsyncIterable<Buffer>;
+  readonly stdout: Output;
+  readonly stderr: Output;
+  exitCode?: number | string | null | undefined;
+}
+
+interface Output {
+  write(text: string): unknown;
+  on(event: "error", listener: (error: NodeJS.ErrnoException) => void): unknown;
+}
+
+/**
+ * If stdout cannot be written, for example on a full disk, this reports it once and sets exit code 1. It does
+ * not throw, because the agent must keep running without its log.
+ */
+export function processIo(streams: Streams = process, program = "kg"): Io {
+  const { stdin, stdout, stderr } = streams;
+  let reported = false;
+  stdout.on("error", (error) => {
+    // The reader closed the pipe, as in `kg plan | head`.
+    if (error.code === "EPIPE") return;
+    streams.exitCode = EXIT.failed;
+    if (!reported) stderr.write(`${program}: cannot write to standard output: ${fileReason(error)}\n`);
+    reported = true;
+  });
+  stderr.on("error", () => {});
+  return {
+    stdout: (text) => void stdout.write(text),
+    stderr: (text) => void stderr.write(text),
+    read: (path, limit) =>
+      path === "-" ? readStream("standard input", stdin, limit) : readFile(path, limit),
+    line: () => readLine(stdin),
+    hostname,
+  };
+}
+
+async function readFile(path: string, limit: number): Promise<string> {
+  try {
+    await using file = await open(path, "r");
+    return await collect(path, file.createReadStream({ autoClose: false }), limit);
+  } catch (cause) {
+    throw readError(path, cause);
+  }
+}
+
+async function readLine(chunks: AsyncIterable<Buffer>): Promise<string> {
+  let text = "";
+  for await (const chunk of chunks) {
+    text += chunk.toString("utf8");
+    if (text.includes("\n")) break;
+  }
+  return text.split("\n")[0] ?? "";
+}
+
+async function readStream(name: string, chunks: AsyncIterable<Buffer>, limit: number): Promise<string> {
+  try {
+    return await collect(name, chunks, limit);
+  } catch (cause) {
+    throw readError(name, cause);
+  }
+}
+
+function readError(name: string, cause: unknown): InputError {
+  if (cause instanceof InputError) return cause;
+  return new InputError(`cannot read ${name}: ${fileReason(cause)}`, { cause });
+}
+
+async function collect(name: string, chunks: AsyncIterable<Buffer>, limit: number): Promise<string> {
+  const parts: Buffer[] = [];
+  let size = 0;
+  for await (const chunk of chunks) {
+    size += chunk.length;
+    if (size > limit) throw new InputError(`cannot read ${name}: larger than ${limit} bytes`);
+    parts.push(chunk);
+  }
+  return Buffer.concat(parts).toString("utf8");
+}

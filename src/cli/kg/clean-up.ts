@@ -1,0 +1,40 @@
+import { cleanUp as cleanUpHost, stayClean } from "../../agent/index.ts";
+import { defineCommand } from "../framework/command.ts";
+import { booleanFlag } from "../framework/flag-types.ts";
+import { AGENT_FLAGS, agentOptions } from "./flags.ts";
+
+/** The agent's other flags are accepted too, so that its command line can be reused unchanged. */
+const RELEVANT = [
+  "hostname",
+  "interface",
+  "wireguard",
+  "createInterface",
+  "kubeconfig",
+  "master",
+  "cni",
+  "cniPath",
+];
+
+const agentFlags = Object.fromEntries(
+  Object.entries(AGENT_FLAGS).map(([key, flag]) => [key, { ...flag, hidden: !RELEVANT.includes(key) }]),
+) as unknown as typeof AGENT_FLAGS;
+
+export const cleanUp = defineCommand({
+  name: "clean-up",
+  summary: "Remove everything the agent created on this node, except the private key",
+  usage: "[FLAGS]",
+  description:
+    "Stop the agent first, and pass the flags it had; only those listed here affect what is removed. Removes and lists routes, policy rules, the nftables table, the WireGuard interface, the Node's annotations, and the CNI configuration if kg created it. Exits with 0 when everything is gone.",
+  flags: {
+    ...agentFlags,
+    wait: booleanFlag({
+      name: "wait",
+      default: false,
+      help: "Retry until the node is clean, then keep running and report ready on --listen. `kgctl clean-up` runs this in the DaemonSet",
+    }),
+  },
+  run(values, io) {
+    const options = agentOptions({ ...values, encapsulate: "never" }, io.hostname());
+    return (values.wait ? stayClean : cleanUpHost)(options, (line) => io.stdout(`${line}\n`));
+  },
+});

@@ -1,0 +1,255 @@
+/**
+ * The agent's flags: Kilo's, with Kilo's defaults, and a few additions. Other commands share some of them.
+ */
+import type { AgentOptions } from "../../agent/index.ts";
+import {
+  ACCEPT_CONFIG_MAP,
+  ACCEPT_NAMESPACE,
+  type Compatibility,
+  type Encapsulation,
+  type Granularity,
+  type MeshOptions,
+} from "../../mesh/index.ts";
+import { UsageError } from "../framework/errors.ts";
+import {
+  autoIntegerFlag,
+  booleanFlag,
+  choiceFlag,
+  durationFlag,
+  integerFlag,
+  listenFlag,
+  optionalFlag,
+  prefixesFlag,
+  prefixFlag,
+  stringFlag,
+} from "../framework/flag-types.ts";
+import { type FlagValues, flagError } from "../framework/flags.ts";
+
+/** These decide the plan, so `kg plan` takes them too. They must be the same on all agents of a mesh. */
+export const TOPOLOGY_FLAGS = {
+  subnet: prefixFlag({
+    name: "subnet",
+    default: "10.4.0.0/16",
+    help: "Range of the WireGuard tunnel addresses",
+  }),
+  granularity: choiceFlag<Granularity>({
+    name: "mesh-granularity",
+    choices: ["location", "full", "cross"],
+    default: "location",
+    help: "Which nodes have WireGuard tunnels: one leader per location (location), all pairs of nodes (full), or all pairs in different locations (cross)",
+  }),
+  encapsulate: choiceFlag<Encapsulation>({
+    name: "encapsulate",
+    choices: ["never", "crosssubnet", "always"],
+    default: "always",
+    help: "When to use IPIP between the nodes of a location",
+  }),
+  compatibility: choiceFlag<Compatibility | "">({
+    name: "compatibility",
+    choices: ["", "flannel", "cilium"],
+    default: "",
+    help: "CNI whose overlay carries traffic inside a location; the agent does not support this yet",
+  }),
+  local: booleanFlag({ name: "local", default: true, help: "Manage routes inside the node's location" }),
+  topologyLabel: stringFlag({
+    name: "topology-label",
+    value: "LABEL",
+    default: "topology.kubernetes.io/region",
+    help: "Node label that names the location",
+  }),
+  port: integerFlag({
+    name: "port",
+    value: "PORT",
+    default: 51820,
+    min: 1,
+    max: 65535,
+    help: "UDP port of the node's WireGuard endpoint",
+  }),
+  serviceCIDRs: prefixesFlag({
+    name: "service-cidr",
+    help: "Service ranges; pod traffic to them is not masqueraded",
+  }),
+  cni: booleanFlag({
+    name: "cni",
+    default: true,
+    help: "Manage the CNI configuration, and masquerade pod traffic that leaves the mesh",
+  }),
+  // IPv6 needs at least 1280 (RFC 8200, section 5).
+  mtu: autoIntegerFlag({
+    name: "mtu",
+    value: "BYTES",
+    min: 1280,
+    max: 65535,
+    help: "MTU of the WireGuard interface and of pods",
+  }),
+  routeInternalIP: booleanFlag({
+    name: "route-internal-ip",
+    default: true,
+    help: "Route the internal IPs of nodes in other locations through the mesh",
+  }),
+} as const;
+
+export const AGENT_FLAGS = {
+  hostname: stringFlag({
+    name: "hostname",
+    value: "NAME",
+    default: "",
+    help: "Name of this Node; defaults to the system's host name",
+  }),
+  interface: stringFlag({
+    name: "interface",
+    value: "LINK",
+    default: "kilo0",
+    help: "Name of the WireGuard interface",
+  }),
+  wireguard: choiceFlag({
+    name: "wireguard",
+    choices: ["auto", "kernel", "userspace", "tunnel"],
+    default: "auto",
+    help: "WireGuard implementation. auto and tunnel prefer the kernel's; without it, auto starts wireguard-go and tunnel uses the one that `kg tunnel` runs",
+  }),
+  createInterface: booleanFlag({
+    name: "create-interface",
+    default: true,
+    help: "Create the WireGuard interface if it is missing",
+  }),
+  kubeconfig: optionalFlag({
+    name: "kubeconfig",
+    value: "FILE",
+    help: "Path to a kubeconfig; defaults to the pod's service account",
+  }),
+  master: optionalFlag({
+    name: "master",
+    value: "URL",
+    help: "API server address; overrides the kubeconfig",
+  }),
+  acceptNamespace: stringFlag({
+    name: "accept-namespace",
+    value: "NAMESPACE",
+    default: ACCEPT_NAMESPACE,
+    help: `Namespace of the ConfigMap ${ACCEPT_CONFIG_MAP}, which lists the networks that a cluster accepts from others`,
+  }),
+  listen: listenFlag({
+    name: "listen",
+    default: ":1107",
+    help: "Address of the health and metrics endpoints",
+  }),
+  resyncPeriod: durationFlag({
+    name: "resync-period",
+    default: "30s",
+    help: "Interval between full reconciles",
+  }),
+  internalCIDRs: prefixesFlag({
+    name: "internal-cidr",
+    help: "Choose the node's internal IP only from these ranges",
+  }),
+  prioritisePrivateAddresses: booleanFlag({
+    name: "prioritise-private-addresses",
+    default: false,
+    help: "Publish the private address as the endpoint",
+  }),
+  cniPath: stringFlag({
+    name: "cni-path",
+    value: "FILE",
+    default: "/etc/cni/net.d/10-kilo.conflist",
+    help: "Path of the CNI configuration",
+  }),
+  stateFolder: stringFlag({
+    name: "state-folder",
+    value: "FOLDER",
+    default: "/var/lib/kilo",
+    help: "Directory for the private key and other state",
+  }),
+  logLevel: choiceFlag({
+    name: "log-level",
+    choices: ["all", "debug", "info", "warn", "error", "none"],
+    default: "info",
+    help: "Lowest level to log",
+  }),
+  ...TOPOLOGY_FLAGS,
+  backend: choiceFlag({
+    name: "backend",
+    choices: ["kubernetes"],
+    default: "kubernetes",
+    help: "Where Nodes and Peers are stored",
+  }),
+  cleanUp: booleanFlag({
+    name: "clean-up",
+    default: true,
+    help: "Accepted for Kilo's manifests, but has no effect: stopping the agent never removes the data plane, `kg clean-up` does",
+  }),
+  cleanUpInterface: booleanFlag({ name: "clean-up-interface", default: false, help: "Not supported" }),
+  iptablesForwardRules: booleanFlag({
+    name: "iptables-forward-rules",
+    default: false,
+    help: "Not supported",
+  }),
+} as const;
+
+export function meshOptions(values: FlagValues<typeof TOPOLOGY_FLAGS>): MeshOptions {
+  return {
+    subnet: values.subnet,
+    granularity: values.granularity,
+    encapsulate: values.encapsulate,
+    compatibility: values.compatibility === "" ? "none" : values.compatibility,
+    local: values.local,
+    topologyLabel: values.topologyLabel,
+    port: values.port,
+    serviceCIDRs: values.serviceCIDRs,
+    cni: values.cni,
+    routeInternalIP: values.routeInternalIP,
+  };
+}
+
+/** @throws UsageError for a Kilo flag that is not supported, rather than ignoring it */
+export function agentOptions(values: FlagValues<typeof AGENT_FLAGS>, systemHostname: string): AgentOptions {
+  rejectUnsupported(values);
+  return {
+    mesh: meshOptions(values),
+    hostname: values.hostname === "" ? systemHostname : values.hostname,
+    interface: interfaceName(values.interface),
+    wireguard: values.wireguard,
+    createInterface: values.createInterface,
+    kubeconfig: values.kubeconfig,
+    master: values.master,
+    acceptNamespace: values.acceptNamespace,
+    listen: values.listen,
+    mtu: values.mtu ?? "auto",
+    resyncPeriod: values.resyncPeriod / 1000,
+    internalCIDRs: values.internalCIDRs,
+    prioritisePrivateAddresses: values.prioritisePrivateAddresses,
+    cniPath: values.cniPath,
+    stateFolder: values.stateFolder,
+    logLevel: values.logLevel,
+  };
+}
+
+function rejectUnsupported({
+  compatibility,
+  iptablesForwardRules,
+  cleanUpInterface,
+}: FlagValues<typeof AGENT_FLAGS>) {
+  if (compatibility !== "")
+    throw new UsageError(
+      `cannot use --compatibility=${compatibility}: not supported yet; omit it, and kg routes traffic inside a location itself`,
+    );
+  if (iptablesForwardRules)
+    throw flagError(
+      AGENT_FLAGS.iptablesForwardRules,
+      "not supported; kg reports firewall rules that drop forwarded packets, and you must allow the pod and mesh ranges there",
+    );
+  if (cleanUpInterface)
+    throw flagError(
+      AGENT_FLAGS.cleanUpInterface,
+      "not supported; stopping the agent keeps the interface so that upgrades lose no packets, and `kg clean-up` removes it",
+    );
+}
+
+/** Applies the kernel's rules for interface names (`dev_valid_name`). @throws UsageError */
+export function interfaceName(name: string): string {
+  if (/^[^\s/:]{1,15}$/.test(name) && name !== "." && name !== "..") return name;
+  throw flagError(
+    AGENT_FLAGS.interface,
+    `expected 1 to 15 characters without spaces, slashes or colons (${name})`,
+  );
+}

@@ -1,0 +1,22 @@
+/** All commands of `kg`. The daemons' bundles in bin/ contain only the commands of their role. */
+import { version } from "../framework/command.ts";
+import { agent } from "./agent.ts";
+import { cleanUp } from "./clean-up.ts";
+import { clustermesh } from "./clustermesh.ts";
+import { clustermeshPlan } from "./clustermesh-plan.ts";
+import { installCni } from "./install-cni.ts";
+import { plan } from "./plan.ts";
+import { tunnel } from "./tunnel.ts";
+import { webhook } from "./webhook.ts";
+
+export const KG_COMMANDS = [
+  agent,
+  plan,
+  cleanUp,
+  tunnel,
+  installCni,
+  clustermesh,
+  clustermeshPlan,
+  webhook,
+  version,
+];

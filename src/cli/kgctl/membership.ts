@@ -1,0 +1,55 @@
+/** What `join` and `leave` share: their flags, and showing, confirming and running a list of steps. */
+import type { Step } from "../../clustermesh/index.ts";
+import { ACCEPT_CONFIG_MAP, ACCEPT_NAMESPACE } from "../../mesh/index.ts";
+import { errorMessage } from "../../runtime/index.ts";
+import { EXIT, InputError } from "../framework/errors.ts";
+import { booleanFlag, stringFlag } from "../framework/flag-types.ts";
+import type { FlagValues } from "../framework/flags.ts";
+import type { Io } from "../framework/io.ts";
+import { CONTEXT_FLAGS } from "./clients.ts";
+
+export const MEMBERSHIP_FLAGS = {
+  ...CONTEXT_FLAGS,
+  name: stringFlag({ name: "name", value: "MESH", default: "clusters", help: "Name of the ClusterMesh" }),
+  namespace: stringFlag({
+    name: "namespace",
+    value: "NAMESPACE",
+    default: "kilo-system",
+    help: "Namespace on the hub for the ClusterMesh and the kubeconfig Secrets",
+  }),
+  kiloNamespace: stringFlag({
+    name: "kilo-namespace",
+    value: "NAMESPACE",
+    default: ACCEPT_NAMESPACE,
+    help: `Namespace in each cluster for the hub's service account and the ConfigMap ${ACCEPT_CONFIG_MAP}`,
+  }),
+  dryRun: booleanFlag({ name: "dry-run", default: false, help: "Show the steps without running them" }),
+  yes: booleanFlag({ name: "yes", default: false, help: "Do not ask for confirmation" }),
+} as const;
+
+/** Returns the exit code. @throws InputError if a step fails */
+export async function runSteps(
+  steps: readonly Step[],
+  { dryRun, yes }: FlagValues<typeof MEMBERSHIP_FLAGS>,
+  io: Io,
+): Promise<number> {
+  io.stdout(`${dryRun ? "Steps (dry run)" : "Steps"}:\n${steps.map(({ text }) => `  ${text}\n`).join("")}`);
+  if (dryRun) return EXIT.ok;
+  if (!yes) {
+    io.stdout("Continue? [y/N] ");
+    if (!/^y(es)?$/i.test((await io.line()).trim())) {
+      io.stdout("Nothing was changed.\n");
+      return EXIT.failed;
+    }
+  }
+  for (const step of steps) {
+    try {
+      const note = await step.run();
+      io.stdout(`done  ${step.text}${note === undefined ? "" : `: ${note}`}\n`);
+    } catch (cause) {
+      const advice = "earlier steps are kept, and running the same command resumes";
+      throw new InputError(`${errorMessage(cause)}\n(failed step: ${step.text}; ${advice})`, { cause });
+    }
+  }
+  return EXIT.ok;
+}

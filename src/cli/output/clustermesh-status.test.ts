@@ -1,0 +1,101 @@
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+import type { ClusterMeshStatus, MeshStanding } from "../../clustermesh/index.ts";
+import { isReady, meshStatusText } from "./clustermesh-status.ts";
+
+const NOW = 1_767_225_600;
+const TIME = "2026-01-01T00:00:00Z";
+
+describe("the text of a ClusterMesh status", () => {
+  it("shows connections, errors, skipped nodes and credential expiry", () => {
+    const text = meshStatusText(summary(STATUS), NOW);
+    assert.equal(
+      text,
+      [
+        "ClusterMesh kilo-system/prod: NOT READY, cluster b is down (X)",
+        "",
+        "Connections:",
+        "  b reaches a through 1 Peer, written 2026-01-01T00:00:00Z",
+        "  b is unreachable: connection refused",
+        "  a reaches b through 3 Peers; the removal of 2 more is on hold; ERROR: refused",
+        "",
+        "Skipped:",
+        '  a: NodeNoPodCIDR (2): node "x" has none',
+        "",
+        "Hub credentials:",
+        "  b: EXPIRED 2026-01-01T00:00:00Z; existing Peers are kept, but no longer updated",
+        "  c: valid until 2026-01-01T00:01:00Z, renewed at half of its lifetime",
+        "  d: NONE: there is no Secret x",
+        "  to rejoin b, run: kgctl clustermesh join --context hub --context b",
+        "",
+        "See docs/clustermesh.md for the meaning of each reason.",
+        "",
+      ].join("\n"),
+    );
+  });
+
+  it("names overlapping networks, which the Ready condition does not", () => {
+    const ready = { ...condition("Ready", "CIDR overlap detected across meshes"), reason: "NetworksOverlap" };
+    const overlap = { ...condition("NetworksOverlap", "10.0.0.0/8 is b's"), status: "True" } as const;
+    const text = meshStatusText(summary({ conditions: [ready, overlap] }), NOW);
+    assert.match(text, /^ClusterMesh kilo-system\/prod: NOT READY, 10\.0\.0\.0\/8 is b's/);
+  });
+
+  it("points at the controller if there is no status", () => {
+    assert.match(meshStatusText(summary(undefined), NOW), /of a, b: no status yet; is the controller/);
+  });
+
+  it("is ready only if the Ready condition is true and current", () => {
+    assert.equal(isReady(summary(STATUS).mesh), false);
+    assert.equal(isReady(summary(undefined).mesh), false);
+    const ready = {
+      type: "Ready",
+      status: "True",
+      reason: "Reconciled",
+      message: "",
+      lastTransitionTime: TIME,
+    } as const;
+    assert.equal(isReady(summary({ conditions: [ready] }).mesh), true);
+    const { mesh, ...rest } = summary({ conditions: [{ ...ready, observedGeneration: 1 }] });
+    const changed = { ...mesh, metadata: { ...mesh.metadata, generation: 2 } };
+    assert.equal(isReady(changed), false);
+    assert.match(meshStatusText({ ...rest, mesh: changed }, NOW), /: the latest change has not reached/);
+  });
+});
+
+const STATUS: ClusterMeshStatus = {
+  conditions: [condition("Ready", "cluster b is down")],
+  clusters: [
+    {
+      name: "a",
+      registeredPeers: 1,
+      skippedNodes: 2,
+      problems: [{ reason: "NodeNoPodCIDR", count: 2, message: 'node "x" has none' }],
+      targets: [{ name: "b", peers: 1, synced: TIME }],
+    },
+    {
+      name: "b",
+      registeredPeers: 3,
+      skippedNodes: 0,
+      conditions: [condition("Reachable", "connection refused")],
+      targets: [{ name: "a", peers: 3, held: 2, error: "refused" }],
+    },
+  ],
+};
+
+function condition(type: string, message: string) {
+  return { type, status: "False", reason: "X", message, lastTransitionTime: TIME } as const;
+}
+
+function summary(status: ClusterMeshStatus | undefined): MeshStanding {
+  const clusters = ["a", "b"].map((name) => ({ name, allowedNetworks: ["10.0.0.0/8"] }));
+  const rejoin = "kgctl clustermesh join --context hub --context b";
+  return {
+    mesh: { metadata: { namespace: "kilo-system", name: "prod" }, spec: { clusters }, status },
+    credentials: new Map([
+      ["b", { endsAt: NOW, isRenewed: true, rejoin }],
+      ["c", { endsAt: NOW + 60, isRenewed: true, rejoin }],
+      ["d", { isRenewed: false, fault: "there is no Secret x" }],
+    ]),
+  };
+}

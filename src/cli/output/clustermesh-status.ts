@@ -1,0 +1,97 @@
+/** The output of `kgctl clustermesh status`. */
+import type {
+  ClusterMeshObject,
+  ClusterStatus,
+  Condition,
+  CredentialStanding,
+  MeshStanding,
+  TargetStatus,
+} from "../../clustermesh/index.ts";
+import { hanging, section } from "./text.ts";
+
+export function isReady(mesh: ClusterMeshObject): boolean {
+  const found = mesh.status?.conditions?.find(({ type }) => type === "Ready");
+  return found?.status === "True" && isCurrent(found, mesh);
+}
+
+/** Whether the condition describes the latest generation of the object. */
+function isCurrent(
+  { observedGeneration }: Condition,
+  { metadata: { generation = 0 } }: ClusterMeshObject,
+): boolean {
+  return (observedGeneration ?? generation) >= generation;
+}
+
+/** @param now Unix seconds */
+export function meshStatusText({ mesh, credentials }: MeshStanding, now: number): string {
+  const { metadata, status, spec } = mesh;
+  const clusters = status?.clusters ?? [];
+  const title = `ClusterMesh ${metadata.namespace}/${metadata.name}`;
+  if (status === undefined) {
+    const names = (spec?.clusters ?? []).map(({ name }) => name).join(", ");
+    return [
+      `${title} of ${names}: no status yet; is the controller (kg clustermesh) running?\n`,
+      credentialSection(credentials, now),
+    ].join("\n");
+  }
+  return [
+    `${title}: ${readyText(mesh, status.conditions ?? [])}\n`,
+    section("Connections", clusters.flatMap(connectionLines)),
+    section("Skipped", clusters.flatMap(skippedLines)),
+    credentialSection(credentials, now),
+    ...(isReady(mesh) ? [] : ["See docs/clustermesh.md for the meaning of each reason.\n"]),
+  ].join("\n");
+}
+
+function readyText(mesh: ClusterMeshObject, conditions: readonly Condition[]): string {
+  const found = conditions.find(({ type }) => type === "Ready");
+  if (found === undefined) return "no Ready condition yet";
+  if (!isCurrent(found, mesh))
+    return "the latest change has not reached every cluster yet; is the controller running?";
+  if (found.status === "True") return `ready, ${found.message}`;
+  // Ready keeps the kilo-clustermesh-operator's message, which names no network. NetworksOverlap does.
+  const cause = conditions.find(({ type, status }) => type === found.reason && status === "True") ?? found;
+  return `NOT READY, ${cause.message} (${cause.reason})`;
+}
+
+/** A target reaches a cluster through the Peers that were written to the target. */
+function connectionLines({ name, conditions = [], targets = [] }: ClusterStatus): string[] {
+  const unreachable = conditions.find(({ type, status }) => type === "Reachable" && status === "False");
+  return [
+    ...(unreachable === undefined ? [] : hanging(`${name} is unreachable: ${unreachable.message}`)),
+    ...targets.flatMap((target) => hanging(`${target.name} reaches ${name} ${targetText(target)}`)),
+  ];
+}
+
+function targetText({ peers, synced, held, error }: TargetStatus): string {
+  const count = peers === 1 ? "through 1 Peer" : `through ${peers} Peers`;
+  const since = synced === undefined ? "" : `, written ${synced}`;
+  const waiting = held === undefined || held === 0 ? "" : `; the removal of ${held} more is on hold`;
+  return `${count}${since}${waiting}${error === undefined ? "" : `; ERROR: ${error}`}`;
+}
+
+function skippedLines({ name, problems = [] }: ClusterStatus): string[] {
+  return problems.flatMap(({ reason, count, message }) =>
+    hanging(`${name}: ${reason}${count > 1 ? ` (${count})` : ""}: ${message}`),
+  );
+}
+
+function credentialSection(credentials: MeshStanding["credentials"], now: number): string {
+  const lines = [...credentials].flatMap(([name, credential]) =>
+    hanging(`${name}: ${credentialText(credential, now)}`),
+  );
+  // Commands are not wrapped, so that they can be copied.
+  const commands = [...credentials].flatMap(([name, { rejoin, endsAt, fault }]) => {
+    const isLost = fault !== undefined || (endsAt !== undefined && endsAt <= now);
+    return isLost && rejoin !== undefined ? [`to rejoin ${name}, run: ${rejoin}`] : [];
+  });
+  return section("Hub credentials", [...lines, ...commands]);
+}
+
+function credentialText({ endsAt, isRenewed, fault }: CredentialStanding, now: number): string {
+  if (fault !== undefined) return `NONE: ${fault}`;
+  if (endsAt === undefined) return "expiry unknown";
+  const time = new Date(endsAt * 1_000).toISOString().replace(/\.\d+Z$/, "Z");
+  if (endsAt <= now) return `EXPIRED ${time}; existing Peers are kept, but no longer updated`;
+  return `valid until ${time}, ${isRenewed ? "renewed at half of its lifetime" : "not renewed automatically"}`;
+}

@@ -1,0 +1,31 @@
+/** Layout of terminal output. */
+
+export const WIDTH = 100;
+
+/** Breaks text at spaces. A word longer than `width` stays whole. */
+export function wrap(text: string, width = WIDTH): string[] {
+  const lines: string[] = [];
+  for (const word of text.split(" ")) {
+    const last = lines.at(-1);
+    if (last === undefined || last.length + 1 + word.length > width) lines.push(word);
+    else lines[lines.length - 1] = `${last} ${word}`;
+  }
+  return lines;
+}
+
+/** A title and its indented lines. An empty section shows `(none)`. */
+export function section(title: string, lines: readonly string[]): string {
+  const body = lines.length === 0 ? ["(none)"] : lines;
+  return `${title}:\n${body.map((line) => (line === "" ? "\n" : `  ${line}\n`)).join("")}`;
+}
+
+/** Wraps text to fit in a section, with a hanging indent. */
+export function hanging(text: string, indent = 2): string[] {
+  const [first = "", ...more] = wrap(text, WIDTH - 2 - indent);
+  return [first, ...more.map((line) => `${" ".repeat(indent)}${line}`)];
+}
+
+/** `1 node`, `2 nodes`. */
+export function count(number: number, noun: string): string {
+  return `${number} ${noun}${number === 1 ? "" : "s"}`;
+}

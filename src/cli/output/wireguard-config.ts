@@ -1,0 +1,77 @@
+/** WireGuard configuration as text, with the owner of each key in a comment. Secrets are never printed. */
+import { familyBits, type InterfaceAddress, networkOf } from "../../ip/index.ts";
+import type { PeerPlan, Topology } from "../../mesh/index.ts";
+import {
+  type ConfigText,
+  type PeerConfig,
+  type PeerText,
+  type PublicKey,
+  renderConfig,
+} from "../../wireguard/index.ts";
+
+/** Returns, for example, `Node b1, leader of location:B` or `Peer laptop`. */
+export type KeyOwner = (key: PublicKey) => string | undefined;
+
+/** If the topologies disagree about a key, the first one wins. */
+export function keyOwners(...topologies: readonly Topology[]): KeyOwner {
+  const owners = new Map<PublicKey, string>();
+  const add = (key: PublicKey, name: string) => {
+    if (!owners.has(key)) owners.set(key, name);
+  };
+  for (const { segments, peers } of topologies) {
+    for (const { leader, name } of segments) add(leader.publicKey, `Node ${leader.name}, leader of ${name}`);
+    for (const { facts, name } of peers) add(facts.publicKey, `Peer ${name}`);
+  }
+  return (key) => owners.get(key);
+}
+
+export function deviceLines(device: ConfigText, ownerOf: KeyOwner): string[] {
+  return [...lines(renderConfig({ ...device, peers: [] })), ...peerLines(device.peers, ownerOf)];
+}
+
+/** The file that an external Peer loads into wg-quick or a WireGuard app, without its private key. */
+export function wgQuickLines(name: string, { topology, addresses, peers }: PeerPlan, mtu: number): string[] {
+  const own = addresses.filter(isHostAddress).map(({ text }) => text);
+  const behind = addresses.filter((address) => !isHostAddress(address)).map(({ text }) => text);
+  return [
+    "[Interface]",
+    `# PrivateKey = (only ${name} has it)`,
+    own.length > 0
+      ? `Address = ${own.join(", ")}`
+      : `# Address = (none: Peer ${name} has no host address, such as 10.5.0.1/32, in its allowed IPs)`,
+    ...(behind.length > 0 ? [`# behind ${name}: ${behind.join(", ")}`] : []),
+    `MTU = ${mtu}`,
+    ...peerLines(
+      peers.map((peer) => withDnsEndpoint(peer, topology)),
+      keyOwners(topology),
+    ),
+  ];
+}
+
+/** A Peer's allowed IPs hold both its own addresses and the networks behind it. */
+function isHostAddress(address: InterfaceAddress): boolean {
+  const network = networkOf(address);
+  return network.length === familyBits(network.family) || network.text !== address.text;
+}
+
+/** WireGuard's tools resolve names themselves, so an unresolved name is written unchanged. */
+function withDnsEndpoint(peer: PeerConfig, { segments, peers }: Topology): PeerText {
+  if (peer.endpoint !== undefined) return peer;
+  const leader = segments.find((segment) => segment.leader.publicKey === peer.publicKey)?.leader;
+  const endpoint =
+    leader?.endpoints[0] ?? peers.find(({ facts }) => facts.publicKey === peer.publicKey)?.facts.endpoint;
+  return endpoint?.kind === "name" ? { ...peer, endpoint } : peer;
+}
+
+function peerLines(peers: readonly PeerText[], ownerOf: KeyOwner): string[] {
+  return peers.flatMap((peer) => {
+    const note = peer.endpoint === undefined && "no endpoint, so it must initiate the handshake";
+    const comment = [ownerOf(peer.publicKey), note].filter(Boolean).join("; ");
+    const config = renderConfig({ listenPort: 0, peers: [peer] }, { interface: false });
+    return ["", ...(comment === "" ? [] : [`# ${comment}`]), ...lines(config)];
+  });
+}
+
+function lines(text: string): string[] {
+  return text.trimEnd().split("\n");
+}
