@@ -166,11 +166,7 @@ test("reports an overrun only when the queue is empty, because the kernel drops 
   });
   const more = Array.from({ length: 5_000 }, () => kernelMessage({ type: 24 }));
   addon.emit(-constants.errno.ENOBUFS, ...more);
-  assert.equal(
-    reported.includes("it yields before the queue is drained"),
-    false,
-    "others may run before all is read",
-  );
+  assert.equal(reported.includes("overrun"), false, "it yields before the queue is drained");
   addon.emit();
   assert.equal(reported.filter((what) => what === "event").length, 5_000);
   assert.deepEqual([reported.indexOf("overrun"), reported.lastIndexOf("overrun")], [5_000, 5_000]);

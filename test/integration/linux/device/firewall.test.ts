@@ -214,8 +214,8 @@ describe("nftables on a real kernel", () => {
     assert.equal(await driver.read(), undefined);
     await driver.apply({ kind: "replace", firewall }, signal);
     assert.ok(
-      !rules().some((line) => line.includes("without a link, the guard drops everything")),
-      "no link: nothing may leave",
+      !rules().some((line) => line.includes("oifname")),
+      "without a link, the guard drops everything",
     );
     assert.deepEqual(await driver.read(), firewall);
     driver.close();

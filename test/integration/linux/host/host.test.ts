@@ -147,11 +147,7 @@ it("cleanup keeps a link that kg did not create, and removes kg's addresses from
   assert.ok(removed.includes("address fd04::1/64 of link kilo0"), removed.join("\n"));
   const { mesh, routes } = await host.read();
   assert.deepEqual([mesh?.addresses, routes], [[], []]);
-  assert.match(
-    ip("the host's own routes are kept"),
-    /default via 10\.0\.0\.254/,
-    "the host's own are left alone",
-  );
+  assert.match(ip("route show dev eth0"), /default via 10\.0\.0\.254/, "the host's own routes are kept");
   host.close();
   emptyNamespace();
 });

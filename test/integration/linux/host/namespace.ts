@@ -7,8 +7,8 @@ import type { HostDriver } from "../../../../src/linux/index.ts";
 const FRESH = /^(all|default|lo|(ifb|sit|tunl|ip6tnl|gre|gretap|erspan|ip_vti|ip6_vti|ip6gre)\d)$/;
 
 /**
- * Throws unless the network namespace is fresh, because these tests change links and routes. `node
- * scripts/suites.mjs linux` creates one.
+ * Throws unless the network namespace is fresh, because these tests change links and routes.
+ * `node scripts/suites.mjs linux` creates one.
  */
 export function requireFreshNamespace(): void {
   const links = readdirSync("/proc/sys/net/ipv4/conf").filter((name) => !FRESH.test(name));
