@@ -1,7 +1,7 @@
 # yaml-language-server: $schema=../../lab-scenario.schema.json
-# The API server is away for a while, once frozen and once as if its network were gone: the mesh stays as it is, nothing is lost.
-# Back again, it says that another node leads, and packets move over.
-name: API server away
+# The API server is unavailable twice: first it is frozen, then its packets are dropped. The mesh loses
+# no traffic. Afterwards another node is made leader, and traffic moves to it.
+name: API server outage
 places:
   - name: north
     lan: 10.1.0.0/24

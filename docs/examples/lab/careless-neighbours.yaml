@@ -1,6 +1,7 @@
 # yaml-language-server: $schema=../../lab-scenario.schema.json
-# What others do to a host: its firewall flushed, its mesh link deleted, its tunnel process killed, a route put in the way.
-# Every time the mesh mends itself, in a second or two where no handshake is lost (WireGuard repeats one after 5 s), and meanwhile nothing goes out in clear.
+# Other software interferes with a host: it flushes the firewall, deletes the WireGuard link, kills
+# wireguard-go and adds a conflicting route. The mesh recovers each time, and nothing leaves unencrypted.
+# Recovery takes a second or two, or longer if a handshake is lost: WireGuard retries after 5 s.
 name: careless neighbours
 wireguard: userspace
 places:
@@ -26,7 +27,7 @@ faults:
     process: wireguard-go
     for: 5s
     expect: { minLost: 1, maxOutage: 12s }
-  # The same destination as a route of kg's: with a higher metric it must not win.
+  # The same destination as one of kg's routes. Its metric is higher, so it must not take effect.
   - fault: foreign-route
     host: north-1
     route: 10.244.2.0/24 dev eth0 metric 500

@@ -1,5 +1,5 @@
 # yaml-language-server: $schema=../../lab-scenario.schema.json
-# What `make demo` shows: two clouds of two nodes each, a node at home behind NAT, and a laptop that calls in from a café.
+# The scenario of `make demo`: two clouds with two nodes each, a node at home behind NAT, and a laptop.
 name: demo
 kg: [--encapsulate=never, --mesh-granularity=location]
 
@@ -18,7 +18,7 @@ places:
     lan: 192.168.1.0/24
     nat: { address: 198.51.100.7 }
     hosts:
-      # Below the 30 s after which routers forget UDP flows.
+      # Routers expire idle UDP flows after 30 s, so the keepalive must be shorter.
       - { name: home-1, annotations: { kilo.squat.ai/persistent-keepalive: "10" } }
 hosts:
   - { name: api, kind: control-plane, public: 203.0.113.2 }
@@ -26,6 +26,6 @@ hosts:
 
 expect:
   hosts:
-    north-1: { wireguardPeers: 3 } # a leader: those of the other two places, and the laptop
+    north-1: { wireguardPeers: 3 } # the leaders of the other two locations, and the laptop
     laptop: { wireguardPeers: 3 }
   problems: []

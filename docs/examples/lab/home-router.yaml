@@ -1,6 +1,7 @@
 # yaml-language-server: $schema=../../lab-scenario.schema.json
-# A node at home: its router forgets all its mappings, then gets another public address, as happens at night. The node calls every five
-# seconds, so the cloud hears of it soon; a laptop in a café, which calls the cloud only, does not notice.
+# A home router loses its NAT mappings, and then gets a new public address. The node behind it sends a
+# keepalive every 5 s, so the cloud node soon learns the new endpoint. The laptop's traffic to the cloud
+# is unaffected.
 name: home router
 places:
   - name: cloud

@@ -1,5 +1,5 @@
 # yaml-language-server: $schema=../../lab-scenario.schema.json
-# Two clouds of two nodes; a leader loses power, another one has its agent killed. What does it cost?
+# Two clouds with two nodes each. Measures the outage when a leader's agent is killed, and when it reboots.
 name: leader dies
 places:
   - name: north
@@ -14,13 +14,13 @@ places:
       - { name: south-2, public: 203.0.113.22 }
 
 faults:
-  # Its agent dies: the data plane stands, nothing is lost.
+  # The data plane outlives the agent, so no traffic is lost.
   - fault: kill
     host: north-1
     for: 2s
     settle: 3s
     expect: { maxLost: 0 }
-  # The machine itself loses power and is started again; the stream goes to its pod's neighbour, through it.
+  # The stream goes through the rebooting leader to a pod on the other node of its location.
   - fault: reboot
     host: north-1
     streams: ["pod-south-1 -> pod-north-2"]

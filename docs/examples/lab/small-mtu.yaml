@@ -1,8 +1,8 @@
 # yaml-language-server: $schema=../../lab-scenario.schema.json
-# Somewhere between two clouds packets may have 1,400 bytes only, and nobody is told: a tunnel of the provider's with a firewall that eats ICMP.
-# With an MTU of 1,420 in the mesh (take --mtu out and see) full packets of wireguard-go are dropped there, while short pings notice nothing.
-# The paths after the faults show it: they send full packets. WireGuard adds up to 80 bytes, so 1,320 fit.
-name: small MTU on the way
+# The path between two clouds has an MTU of 1,400 bytes and drops ICMP errors: a PMTU black hole.
+# WireGuard adds up to 80 bytes, so a mesh MTU of 1,320 fits. Remove --mtu to see the default of 1,420
+# fail with wireguard-go: small pings still work, but the path check after the fault sends full-size packets.
+name: small path MTU
 places:
   - name: north
     lan: 10.1.0.0/24

@@ -1,6 +1,7 @@
 # yaml-language-server: $schema=../../lab-scenario.schema.json
-# A node in a cloud, and two homes behind routers that take another port for every destination. Each home reaches the cloud, as it calls
-# first. The homes do not reach each other: neither knows where to call, and nobody forwards between them.
+# A cloud node and two homes behind symmetric NATs, which use a different port for each destination.
+# Each home reaches the cloud because it initiates the handshake. The homes cannot reach each other:
+# neither knows the other's port, and no node relays between them.
 name: two symmetric NATs
 places:
   - name: cloud

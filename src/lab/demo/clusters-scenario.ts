@@ -1,11 +1,11 @@
-/** Three clusters on one internet, as different as clusters are: what `make demo-clusters` joins. */
+/** The scenario of `lab demo --clusters`: three clusters with different networks and granularities. */
 import type { ClusterRanges } from "../mesh-of-clusters.ts";
 import type { HostSpec, Scenario } from "../scenario/scenario.ts";
 
-/** Seconds between keepalives of what is behind NAT: below the 30 s after which routers forget UDP flows. */
+/** Seconds, for nodes behind NAT. Routers expire idle UDP flows after 30 s. */
 const KEEPALIVE = 10;
 
-/** Kilo's default pool is the same in every cluster; joined ones need their own. */
+/** Joined clusters cannot share the default tunnel subnet, so each has its own. */
 export const CLUSTER_RANGES = {
   one: {
     name: "one",
@@ -77,7 +77,7 @@ function kgFlags({ granularity, tunnels, services }: Omit<(typeof CLUSTER_RANGES
   return ["--encapsulate=never", ...topology, `--service-cidr=${services}`];
 }
 
-/** The N-th node of a cluster, with the N-th /24 of its pods. */
+/** The Nth node of a cluster gets the Nth /24 of its pod range. */
 function node(cluster: ClusterName, number: number, addresses: Partial<HostSpec>): HostSpec {
   const podCIDR = CLUSTER_RANGES[cluster].pods.replace("0.0/16", `${number}.0/24`);
   const { keepalive }: ClusterRanges = CLUSTER_RANGES[cluster];

@@ -1,4 +1,4 @@
-/** `lab demo --clusters`: three clusters become one network by one object; who reaches whom then, and what is left when one leaves. */
+/** `lab demo --clusters`: joins three clusters with a ClusterMesh, checks all paths, then removes one. */
 import { dirname, join } from "node:path";
 import { findKubectl } from "../find-kubectl.ts";
 import { type JoinedClusters, joinClusters } from "../join-clusters.ts";
@@ -29,48 +29,47 @@ import { keepRunning } from "./stay-up.ts";
 
 const MEMBERS: readonly ClusterRanges[] = Object.values(CLUSTER_RANGES);
 
-/** Where the controller runs. */
+/** The cluster that runs the controller. */
 const HUB = CLUSTER_RANGES.one.name;
 
-/** Who leaves in the end. */
+/** The cluster that is removed at the end. */
 const LEAVER = CLUSTER_RANGES.three.name;
 
-/** Milliseconds until paths that do not come up, or do not go, are given up. */
+/** Milliseconds to wait for paths to open or close. */
 const PATIENCE = 30_000;
 
 interface Shown extends Verdict {
   readonly joined: JoinedClusters;
 }
 
-/** Runs the demo, see `runShowing`. */
 export function runClustersDemo(options: DemoOptions): Promise<boolean> {
   return runShowing<Shown>({ scenario: CLUSTERS, introduction: clustersIntroduction(), show, stay }, options);
 }
 
 async function show(lab: Lab, options: DemoOptions): Promise<Shown> {
   const { steps, signal, print } = options;
-  steps.begin("kg on every node, a pod on every node, a service in every cluster");
+  steps.begin("starting kg and a pod on every node, and a Service in every cluster");
   const kgFlags = [`--wireguard=${options.wireguard ?? "userspace"}`];
   const starts = MEMBERS.map((ranges) =>
     startSide(lab.cluster(ranges.name), { ranges, kgFlags, patience: PATIENCE, signal }),
   );
   const sides = await withAgentLogs(lab, Promise.all(starts));
-  steps.begin("joining them: kg clustermesh in one of them, and one ClusterMesh object");
+  steps.begin("starting kg clustermesh and creating the ClusterMesh");
   const joined = await joinClusters(lab, { hub: HUB, members: MEMBERS, signal });
 
   steps.begin("waiting for paths");
   const paths = pathsAmong(sides);
   const progress = (ok: number, all: number): void => steps.note(`${ok}/${all}`);
   await waitForPaths(paths, { deadline: PATIENCE, progress, signal });
-  steps.begin("every path once more: ping, full ping, 1 MB over TCP");
+  steps.begin("checking every path: ping, full-size ping, 1 MB over TCP");
   const before = await checkPathsTwice(paths);
   signal.throwIfAborted();
   steps.end();
   print(`\n${await pictureOfAll(lab, options.width)}\n`);
-  print(`round-trip times in milliseconds:\n\n${tableOf(sides, before)}\n\n${SERVICES_TEXT}`);
+  print(`Round-trip time in ms:\n\n${tableOf(sides, before)}\n\n${SERVICES_TEXT}`);
   printFailures(lab, joined, before, print);
 
-  steps.begin(`cluster ${LEAVER} leaves: its entry is taken out of the object`);
+  steps.begin(`removing cluster ${LEAVER} from the ClusterMesh`);
   await joined.setMembers(MEMBERS.filter(({ name }) => name !== LEAVER));
   const leaver = sides.filter(({ name }) => name === LEAVER);
   const across = paths.filter((path) => leaver.some((side) => crossesBorder(side, path)));
@@ -84,13 +83,13 @@ async function show(lab: Lab, options: DemoOptions): Promise<Shown> {
   for (const { from, to } of open) print(`${from.name} -> ${to.name}: still open`);
 
   const all = [...before, ...after];
-  const closed = `${across.length - open.length}/${across.length} closed when cluster ${LEAVER} had left`;
+  const closed = `${across.length - open.length}/${across.length} closed after removing cluster ${LEAVER}`;
   const summary = `${pathSummary(all)}, ${closed}`;
   print(`${summary}\n`);
   return { ok: open.length === 0 && all.every(({ result }) => result.ok), summary, joined };
 }
 
-/** Boxes of all places, whatever cluster they belong to. Peers are the same nodes once more. */
+/** Draws the locations of all clusters. Peers are omitted, because they represent the same nodes. */
 async function pictureOfAll(lab: Lab, width: number): Promise<string> {
   const lists = await Promise.all(lab.clusters.map(({ controlPlane }) => controlPlane.objects()));
   const nodes = lists.flatMap(({ items }) => items).filter(({ kind }) => kind === "Node");
@@ -105,7 +104,7 @@ function tableOf(sides: readonly Side[], checked: readonly CheckedPath[]): strin
   );
 }
 
-/** With what agents and controller last said; nothing when all paths are ok. */
+/** Prints failed paths with the latest log lines of the agents and the controller. */
 function printFailures(
   lab: Lab,
   { controller }: JoinedClusters,

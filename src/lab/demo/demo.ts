@@ -1,4 +1,4 @@
-/** `lab demo`: builds the demo's scenario before one's eyes, shows who reaches whom, and stays up for people to play with. */
+/** `lab demo`: builds a mesh, checks all paths, and keeps it running for experiments. */
 import { dirname, join } from "node:path";
 import { type ApiObject, peerObject } from "../cluster-objects.ts";
 import { connectPeers } from "../connect-peers.ts";
@@ -6,12 +6,10 @@ import { findKubectl } from "../find-kubectl.ts";
 import type { Lab } from "../lab.ts";
 import { agentLogs, withAgentLogs } from "../last-words.ts";
 import {
-  allPairs,
   type CheckedPath,
   checkPathsTwice,
-  crossPairs,
   describeFailures,
-  type Path,
+  pathsBetween,
   waitForPaths,
 } from "../probes/paths.ts";
 import { generateKeyPair } from "../wireguard-keys.ts";
@@ -23,10 +21,9 @@ import { type DemoOptions, runShowing, type Verdict } from "./showing.ts";
 import { stayUp } from "./stay-up.ts";
 import { demoIntroduction, demoSuggestions } from "./text.ts";
 
-/** Milliseconds until paths that do not come up are given up. */
+/** Milliseconds to wait for paths. */
 const PATIENCE = 30_000;
 
-/** Runs the demo, see `runShowing`. */
 export function runDemo(options: DemoOptions): Promise<boolean> {
   const show = async (lab: Lab, own: DemoOptions): Promise<Verdict> => {
     const checked = await bringUp(lab, own);
@@ -38,14 +35,14 @@ export function runDemo(options: DemoOptions): Promise<boolean> {
 
 async function showAndStay(lab: Lab, options: DemoOptions): Promise<string | undefined> {
   const file = lab.state.write("phone.json", JSON.stringify(secondPeer(), undefined, 2));
-  // The bundle stands in dist/.
+  // The bundle is in dist/.
   const kubectlScript = join(dirname(options.program), "../scripts/kubectl.sh");
   const kubectl = await findKubectl(kubectlScript);
   options.print(demoSuggestions(lab, { secondPeer: file, kubectl, kubectlScript }));
   return stayUp(lab, { ...options, topologyFlags: DEMO_KG_FLAGS, subnet: DEMO_SUBNET });
 }
 
-/** A Peer for people to add; the private key of it is thrown away, as nothing in the lab is going to be it. */
+/** A Peer for the user to add. Its private key is discarded, because no host in the lab uses it. */
 function secondPeer(): ApiObject {
   const role = { kind: "peer", allowedIPs: ["10.5.0.2/32"], persistentKeepalive: 10 } as const;
   return peerObject("phone", role, generateKeyPair().publicKey);
@@ -53,26 +50,21 @@ function secondPeer(): ApiObject {
 
 async function bringUp(lab: Lab, options: DemoOptions): Promise<CheckedPath[]> {
   const { steps, signal, print } = options;
-  steps.begin("kg on every node, a pod on every node by its CNI plugins");
+  steps.begin("starting kg and a pod on every node");
   const wireguard = options.wireguard === "kernel" ? ["--wireguard=kernel"] : ["--wireguard=userspace"];
   const [pods] = await Promise.all([
     withAgentLogs(lab, lab.addPodOnEveryNode(PATIENCE, signal)),
     lab.startKg([...DEMO_KG_FLAGS, ...wireguard]),
   ]);
-  steps.begin("WireGuard on the laptop, with what `kg plan --peer laptop` says");
+  steps.begin("configuring WireGuard on the laptop with `kg plan --peer laptop`");
   const laptops = await withAgentLogs(lab, connectPeers(lab, DEMO_KG_FLAGS, signal));
 
   steps.begin("waiting for paths");
   const nodes = await Promise.all(lab.nodes.map((node) => lab.hostEnd(node)));
-  const paths: Path[] = [
-    ...allPairs(pods),
-    ...crossPairs(pods, [...nodes, ...laptops]),
-    ...crossPairs(nodes, [...pods, ...nodes, ...laptops]),
-    ...crossPairs(laptops, [...pods, ...nodes]),
-  ];
+  const paths = pathsBetween({ pods, nodes, peers: laptops });
   const progress = (ok: number, all: number): void => steps.note(`${ok}/${all}`);
   await waitForPaths(paths, { deadline: PATIENCE, progress, signal });
-  steps.begin("every path once more: ping, full ping, 1 MB over TCP");
+  steps.begin("checking every path: ping, full-size ping, 1 MB over TCP");
   const checked = await checkPathsTwice(paths);
   signal.throwIfAborted();
   steps.end();
@@ -80,7 +72,7 @@ async function bringUp(lab: Lab, options: DemoOptions): Promise<CheckedPath[]> {
   const { items } = await lab.controlPlane.objects();
   const columns = [...pods, ...nodes, ...laptops].map((end) => end.name);
   print(`\n${drawPicture(pictureOf(items, DEMO_SUBNET), options.width)}\n`);
-  print(`round-trip times in milliseconds:\n\n${pathTable(checked, columns)}\n`);
+  print(`Round-trip time in ms:\n\n${pathTable(checked, columns)}\n`);
   const failures = describeFailures(checked);
   if (failures !== "") print(`${failures}\n\n${agentLogs(lab.nodes)}`);
   print(`${pathSummary(checked)}\n`);

@@ -1,4 +1,4 @@
-/** A fresh machine has no kubectl, and the demo suggests it: people are told which one to take, or how to get one. */
+/** The demo suggests kubectl commands, so it must find a usable kubectl or explain how to get one. */
 import assert from "node:assert/strict";
 import { chmodSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -9,7 +9,7 @@ import { kubectlLines } from "./text.ts";
 
 const SCRIPT = "scripts/kubectl.sh";
 
-describe("the kubectl of the demo", () => {
+describe("finding kubectl for the demo", () => {
   const { PATH, KILOMESH_KUBECTL, KILOMESH_KUBECTL_CACHE, KUBEBUILDER_ASSETS } = process.env;
   const kept = { PATH, KILOMESH_KUBECTL, KILOMESH_KUBECTL_CACHE, KUBEBUILDER_ASSETS };
   let folder: string;
@@ -31,7 +31,7 @@ describe("the kubectl of the demo", () => {
     rmSync(folder, { recursive: true, force: true });
   });
 
-  /** A kubectl in front of all others that is of this minor version. */
+  /** Installs a fake kubectl with this minor version at the front of the PATH. */
   function install(minor: number): string {
     const path = join(folder, "bin/kubectl");
     writeFileSync(path, `#!/bin/sh\necho '{"clientVersion": {"minor": "${minor}"}}'\n`);
@@ -39,17 +39,17 @@ describe("the kubectl of the demo", () => {
     return path;
   }
 
-  test("one that is too old counts for nothing, and nothing is fetched", async () => {
+  test("ignores a version that is too old, and downloads nothing", async () => {
     install(20);
     assert.equal(await findKubectl(SCRIPT), undefined);
   });
 
-  test("one that is new enough is taken", async () => {
+  test("uses a version that is new enough", async () => {
     const path = install(31);
     assert.equal(await findKubectl(SCRIPT), path);
   });
 
-  test("one that was fetched before is taken", async () => {
+  test("uses a previously downloaded copy", async () => {
     install(20);
     const cache = join(folder, "cache/v35-2.2.2");
     mkdirSync(cache, { recursive: true });
@@ -57,14 +57,14 @@ describe("the kubectl of the demo", () => {
     assert.equal(await findKubectl(SCRIPT), join(cache, "kubectl"));
   });
 
-  test("is named when it is on the PATH, else put there; without one, the script that fetches it is named", () => {
+  test("prints its path, adds it to the PATH, or names the download script", () => {
     assert.deepEqual(kubectlLines("/usr/bin/kubectl", "/scripts/kubectl.sh", "/bin:/usr/bin"), [
       "  # kubectl is /usr/bin/kubectl",
     ]);
     assert.deepEqual(kubectlLines("/cache/kubectl", "/scripts/kubectl.sh", "/bin:/usr/bin"), [
-      "  export PATH=/cache:$PATH  # kubectl is there",
+      "  export PATH=/cache:$PATH  # for kubectl",
     ]);
     const none = kubectlLines(undefined, "/scripts/kubectl.sh").join("\n");
-    assert.match(none, /kubectl is not installed.*; \/scripts\/kubectl\.sh fetches one and prints its path/);
+    assert.match(none, /kubectl is not installed.*; \/scripts\/kubectl\.sh downloads it and prints its path/);
   });
 });

@@ -1,4 +1,3 @@
-/** A picture's data from Node and Peer objects, as agents have annotated them. Pure. */
 import { hostPrefix, parseInterfaceAddress } from "../../ip/index.ts";
 import type { ApiObject } from "../cluster-objects.ts";
 import type { Picture, PictureNode, PicturePeer, PictureSegment } from "./picture.ts";
@@ -15,7 +14,7 @@ interface AnnotatedNode {
   readonly spec?: { readonly podCIDR?: string | undefined } | undefined;
 }
 
-/** Reads what the agents published: location, tunnel address (leaders have one), endpoint. Sorted by name. */
+/** Builds the diagram from what the agents published on Nodes, and from Peers. Sorted by name. */
 export function pictureOf(objects: readonly ApiObject[], subnet: string): Picture {
   const nodes = objects.filter((object) => object.kind === "Node") as unknown as AnnotatedNode[];
   const bySegment = new Map<string, PictureNode[]>();
@@ -46,12 +45,12 @@ function pictureNode(node: AnnotatedNode, objects: readonly ApiObject[]): Pictur
   };
 }
 
-/** Where a node is heard is where it really is; elsewhere than it says itself only behind NAT. */
+/** A node is behind NAT if its peers discovered a different endpoint than the one it announces. */
 function shownEndpoint(announced: string | undefined, learned: string | undefined): string | undefined {
   return learned === undefined || learned === announced ? announced : `${learned} (NAT)`;
 }
 
-/** What other nodes' WireGuard learned of a node (kilo.md §5.8). */
+/** The endpoint that another node published for this key in its `discovered-endpoints` annotation. */
 function learnedEndpoint(key: string | undefined, objects: readonly ApiObject[]): string | undefined {
   if (key === undefined) return undefined;
   for (const object of objects) {
@@ -64,7 +63,7 @@ function learnedEndpoint(key: string | undefined, objects: readonly ApiObject[])
   return undefined;
 }
 
-/** Undefined also for an annotation that somebody made unreadable: agents pass over it too. */
+/** Ignores a malformed annotation, as the agents do. */
 function entryOf(text: string, key: string): { IP?: string; Port?: number } | undefined {
   try {
     return (JSON.parse(text) as Record<string, { IP?: string; Port?: number }> | null)?.[key];

@@ -1,11 +1,11 @@
-/** The topology as a picture in the terminal: a box for each segment, its leader starred, and the tunnels between leaders. Pure. */
+/** Draws the topology in the terminal: a box for each segment, with a star for its leader. Pure. */
 
 export interface PictureNode {
   readonly name: string;
   readonly podCIDR?: string | undefined;
   /** Tunnel address; only leaders have one. */
   readonly tunnelIP?: string | undefined;
-  /** As others reach it, e.g. `203.0.113.11:51820`. */
+  /** The endpoint that other nodes use, e.g. `203.0.113.11:51820`. */
   readonly endpoint?: string | undefined;
 }
 
@@ -24,17 +24,14 @@ export interface Picture {
   readonly subnet: string;
   readonly segments: readonly PictureSegment[];
   readonly peers: readonly PicturePeer[];
-  /** What is said of the tunnels. @default the subnet, and that every leader has one to every other */
+  /** Describes the tunnels. @default the subnet, and that the leaders form a full mesh */
   readonly caption?: string | undefined;
 }
 
 /** Blank columns between boxes. */
 const GAP = 2;
 
-/**
- * Draws the picture.
- * @param width columns of the terminal: boxes stand side by side as long as they fit. @default 100
- */
+/** @param width terminal columns; boxes are drawn side by side as far as they fit */
 export function drawPicture(picture: Picture, width = 100): string {
   const boxes = picture.segments.map((segment) => box(segment.name, segment.nodes.flatMap(nodeLines)));
   const rows = packRows(boxes, width);
@@ -86,7 +83,7 @@ function packRows(boxes: readonly string[][], width: number): string[][][] {
   return rows;
 }
 
-/** Boxes of a row, bottoms level with the tallest; the last row is tied to the bus below it. */
+/** Draws a row of boxes at equal height. `tied` connects them to the WireGuard line below. */
 function drawRow(row: readonly string[][], tied: boolean): { lines: string[] } {
   const tallest = Math.max(0, ...row.map((lines) => lines.length));
   const stretched = row.map((lines) => stretch(lines, tallest));

@@ -66,7 +66,7 @@ test("the table has a row for each source and a column for each destination", ()
   assert.equal(pathSummary(paths), "2/3 paths ok");
 });
 
-test("columns stand in the order that is asked for", () => {
+test("columns appear in the requested order", () => {
   const paths = [checked("a", "b", 1), checked("b", "a", 2)];
   assert.equal(
     pathTable(paths, ["a", "b"]),
@@ -74,7 +74,7 @@ test("columns stand in the order that is asked for", () => {
   );
 });
 
-describe("the picture", () => {
+describe("the topology diagram", () => {
   test("shows segments side by side, leaders starred, tunnels and peers", () => {
     assert.equal(drawPicture(pictureOf(OBJECTS, "10.4.0.0/16"), 120), WIDE);
   });
@@ -85,13 +85,13 @@ describe("the picture", () => {
     for (const line of lines.filter((line) => /[┌│└]/.test(line))) assert.ok(line.length <= 70, line);
   });
 
-  test("is drawn of nothing too", () => {
+  test("can be drawn for an empty cluster", () => {
     const text = drawPicture({ subnet: "10.4.0.0/16", segments: [], peers: [] });
     assert.match(text, /^══ WireGuard, 10\.4\.0\.0\/16/);
   });
 });
 
-test("steps are one line each, with their time; a terminal sees them go on", () => {
+test("each step prints one line with its duration, and a terminal also shows progress", () => {
   let time = 0;
   const write = (isTerminal: boolean): string => {
     let text = "";
@@ -148,7 +148,7 @@ const WIDE = [
   "    ┊ laptop (external peer, 10.5.0.1/32): a tunnel to every ★",
 ].join("\n");
 
-test("a node is behind NAT where it is heard elsewhere than it says, not wherever it is heard", () => {
+test("a node is marked as behind NAT only if its discovered endpoint differs from the announced one", () => {
   const heard = (ip: string): string => JSON.stringify({ "K=": { IP: ip, Port: 51820, Zone: "" } });
   const shown = (endpoint: string, ip: string): string | undefined => {
     const objects = [

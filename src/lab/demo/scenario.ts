@@ -1,7 +1,7 @@
-/** The demo: two clouds of two nodes each, a node at home behind NAT, and a laptop that calls in from a café. */
+/** The demo's scenario: two clouds with two nodes each, a node at home behind NAT, and a laptop. */
 import type { Scenario } from "../scenario/scenario.ts";
 
-/** Seconds between keepalives of what is behind NAT or has no endpoint: below the 30 s after which routers forget UDP flows. */
+/** Seconds, for hosts behind NAT or without an endpoint. Routers expire idle UDP flows after 30 s. */
 const KEEPALIVE = 10;
 
 export const DEMO: Scenario = {
@@ -49,8 +49,8 @@ export const DEMO: Scenario = {
   ],
 };
 
-/** Kilo's default pool of tunnel addresses, with which the demo's agents run. */
+/** The default pool of tunnel addresses. */
 export const DEMO_SUBNET = "10.4.0.0/16";
 
-/** Kilo's defaults but for the encapsulation, which this kernel may lack and a place with one LAN does not need. */
+/** A site is a single LAN and needs no encapsulation, and the kernel may lack IPIP. */
 export const DEMO_KG_FLAGS = ["--encapsulate=never", "--mesh-granularity=location"];

@@ -1,4 +1,4 @@
-/** What all demos have in common: a lab that is built before one's eyes, shown, and taken down again, however it ends. */
+/** The lifecycle that both demos share: build a lab, show it, keep it running, and remove it. */
 import { LabError } from "../errors.ts";
 import { Lab, type LabOptions } from "../lab.ts";
 import type { Scenario } from "../scenario/scenario.ts";
@@ -6,24 +6,23 @@ import { type Steps, stepsUntil } from "../steps.ts";
 import { unlessAborted } from "../unless-aborted.ts";
 
 export interface DemoOptions extends LabOptions {
-  /** Ends when everything is shown, instead of staying up. */
+  /** Exit after the checks instead of staying up. */
   readonly once: boolean;
   readonly steps: Steps;
-  /** Prints a text to standard output. */
+  /** Prints a line to standard output. */
   readonly print: (text: string) => void;
-  /** Columns of the terminal. */
+  /** Terminal columns. */
   readonly width: number;
-  /** Ends the demo, e.g. on Ctrl-C; everything is removed then. */
+  /** Ends the demo and removes the lab. */
   readonly signal: AbortSignal;
 }
 
 export interface Demo<Shown extends Verdict> {
   readonly scenario: Scenario;
-  /** What is going to be built. */
   readonly introduction: string;
-  /** Brings everything up in a lab that has just started, and shows it. */
+  /** Starts the mesh in a new lab, checks it and prints the results. */
   readonly show: (lab: Lab, options: DemoOptions) => Promise<Shown>;
-  /** Stays until the signal; resolves to a text that says why it could not. */
+  /** Runs until the signal aborts. Resolves early, with a message, if the lab cannot continue. */
   readonly stay: (lab: Lab, options: DemoOptions, shown: Shown) => Promise<string | undefined>;
 }
 
@@ -33,15 +32,16 @@ export interface Verdict {
   readonly summary: string;
 }
 
-/** Who serves WireGuard, as a demo says it. */
 const SERVED = {
-  kernel: "WireGuard is the kernel's.",
-  userspace: "WireGuard is a wireguard-go on each host.",
+  kernel: "Using the kernel's WireGuard.",
+  userspace: "Using wireguard-go on each host.",
 } as const;
 
 /**
- * Runs a demo; nothing is left behind, however it ends. Resolves to whether all was ok and it ended because it was told to.
- * @throws what stopped it before it was up; the signal's reason after Ctrl-C
+ * Runs a demo and always removes its lab. Resolves to true if all checks passed and the lab did not break
+ * afterwards.
+ *
+ * @throws the error that prevented startup, or the signal's reason if it aborts during startup
  */
 export async function runShowing<Shown extends Verdict>(
   demo: Demo<Shown>,
@@ -49,8 +49,8 @@ export async function runShowing<Shown extends Verdict>(
 ): Promise<boolean> {
   const { signal, print } = options;
   print(`${demo.introduction}${SERVED[options.wireguard ?? "userspace"]}\n`);
-  // Said at once: what is under way may take a moment to notice.
-  signal.addEventListener("abort", () => options.steps.begin("removing everything"), { once: true });
+  // Acknowledge the interrupt immediately: the current step may take a moment to stop.
+  signal.addEventListener("abort", () => options.steps.begin("removing the lab"), { once: true });
   const steps = stepsUntil(signal, options.steps);
   let lab: Lab | undefined;
   try {
@@ -58,7 +58,7 @@ export async function runShowing<Shown extends Verdict>(
     const shown = await unlessAborted(signal, demo.show(lab, { ...options, steps }));
     const trouble = options.once ? undefined : await demo.stay(lab, options, shown);
     if (trouble !== undefined) print(trouble);
-    steps.begin("removing everything");
+    steps.begin("removing the lab");
     await lab.stop();
     options.steps.end();
     if (options.once) print(`demo: ${shown.summary}`);
@@ -71,10 +71,10 @@ export async function runShowing<Shown extends Verdict>(
   }
 }
 
-/** A host that was killed while the demo started is the reason for whatever failed then. */
+/** If a host died during startup, reports that as the cause of the error. */
 function namingDeadHosts(lab: Lab | undefined, error: unknown): unknown {
   const dead = lab?.hosts.filter((host) => !host.alive).map((host) => host.name) ?? [];
   if (dead.length === 0 || !(error instanceof LabError)) return error;
-  const what = `first process of ${dead.join(", ")} has ended`;
-  return new LabError("process", `cannot go on: ${what} (${error.message})`, { cause: error });
+  const message = `the init process of ${dead.join(", ")} exited (${error.message})`;
+  return new LabError("process", message, { cause: error });
 }

@@ -1,4 +1,4 @@
-/** Joined clusters as ends of paths: their pods, and one service of each. */
+/** The pods and Services that are used to check connectivity between joined clusters. */
 import type { Cluster } from "../cluster.ts";
 import { LabError } from "../errors.ts";
 import type { ClusterRanges } from "../mesh-of-clusters.ts";
@@ -8,28 +8,29 @@ import { serveService } from "../service.ts";
 export interface Side {
   /** Name of the cluster. */
   readonly name: string;
-  /** One on each node, called after it. */
+  /** One on each node, named after the node. */
   readonly pods: readonly PathEnd[];
-  /** The pod of the last node, by the cluster's service address. */
+  /** The pod on the last node, addressed by its Service IP. */
   readonly service: PathEnd;
 }
 
 export interface SideOptions {
   readonly ranges: ClusterRanges;
-  /** Further flags of the agents. */
+  /** Additional flags for the agents. */
   readonly kgFlags: readonly string[];
   /** Milliseconds to wait for CNI configurations. */
   readonly patience: number;
   readonly signal?: AbortSignal | undefined;
 }
 
-/** Starts the agents of a cluster, a pod on each node, and the service. */
+/** Starts a cluster's agents, a pod on each node, and a Service. */
 export async function startSide(cluster: Cluster, options: SideOptions): Promise<Side> {
   const { ranges, kgFlags, patience, signal } = options;
   const attached = cluster.nodes.map((node) => node.addPod(`pod-${node.name}`, patience, signal));
   const [pods] = await Promise.all([Promise.all(attached), cluster.startKg(kgFlags)]);
   const last = pods.at(-1);
-  if (last === undefined) throw new LabError("scenario", `cannot serve in cluster ${ranges.name}: no nodes`);
+  if (last === undefined)
+    throw new LabError("scenario", `cannot create a Service in cluster ${ranges.name}: it has no nodes`);
   return {
     name: ranges.name,
     pods: pods.map(({ host, address, mtu, prober }) => ({ name: host, address, mtu, prober })),
@@ -37,7 +38,7 @@ export async function startSide(cluster: Cluster, options: SideOptions): Promise
   };
 }
 
-/** Every pod to every pod, and to the services of the other clusters. */
+/** The paths from every pod to every other pod, and to the Services of the other clusters. */
 export function pathsAmong(sides: readonly Side[]): Path[] {
   const toServices = sides.flatMap((side) => {
     const others = sides.filter((other) => other !== side);
@@ -49,7 +50,7 @@ export function pathsAmong(sides: readonly Side[]): Path[] {
   return [...allPairs(sides.flatMap(({ pods }) => pods)), ...toServices];
 }
 
-/** Whether a path leads into this cluster or out of it. */
+/** Whether exactly one end of the path is in this cluster. */
 export function crossesBorder({ pods, service }: Side, { from, to }: Path): boolean {
   const isInside = (end: PathEnd): boolean => end === service || pods.includes(end);
   return isInside(from) !== isInside(to);

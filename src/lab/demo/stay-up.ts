@@ -1,5 +1,9 @@
-/** A lab while it stays up for people: what they break in it is looked after as a cluster does it, and shown. */
+/**
+ * Supervises a lab that is left running. Like a cluster, it restarts the agents, hosts and API servers that a
+ * user kills.
+ */
 import { setTimeout as sleep } from "node:timers/promises";
+import { errorMessage } from "../../runtime/index.ts";
 import type { Cluster } from "../cluster.ts";
 import type { ApiObject } from "../cluster-objects.ts";
 import type { Daemon } from "../daemon.ts";
@@ -13,16 +17,15 @@ import { stoppedAgentText } from "./text.ts";
 
 export interface KeepOptions {
   readonly print: (text: string) => void;
-  /** Ends it. */
   readonly signal: AbortSignal;
 }
 
 export interface StayOptions extends KeepOptions {
-  /** Flags of the agents that say what the mesh looks like. */
+  /** The agent flags that determine the topology. */
   readonly topologyFlags: readonly string[];
   /** Pool of tunnel addresses. */
   readonly subnet: string;
-  /** Columns of the terminal. */
+  /** Terminal columns. */
   readonly width: number;
 }
 
@@ -31,30 +34,30 @@ interface KeeperOptions extends KeepOptions {
   readonly over: Promise<undefined>;
 }
 
-/** Milliseconds until what has ended is started again, as a kubelet would after its first back-off. */
+/** Milliseconds before the first restart. */
 const RESTART_DELAY = 1000;
 
-/** Milliseconds that the delay may grow to while an agent ends again and again: a line now and then, not a full screen. */
+/** The maximum backoff for an agent that keeps crashing, in milliseconds. */
 const LONGEST_DELAY = 30_000;
 
-/** Milliseconds after which an agent counts as having run well, and the delay starts at the beginning. */
+/** The backoff resets after an agent has run for this many milliseconds. */
 const RAN_WELL = 60_000;
 
-/** Milliseconds that a topology has to stay as it is before it is drawn: agents follow a change one after the other. */
+/** Milliseconds that a topology must be stable before it is drawn: agents apply a change one by one. */
 const SETTLED = 1500;
 
-/** Statuses of an agent that was asked to end: in order, or by SIGINT or SIGTERM before it could do so in order. */
+/** A clean exit, or SIGINT or SIGTERM before the agent had installed its handlers. */
 const ASKED_TO_END = [0, 130, 143];
 
-/** Status after SIGKILL. */
+/** The exit status after SIGKILL. */
 const KILLED = 137;
 
-/** Milliseconds between renewals of the nodes' leases: a kubelet's. */
+/** The kubelet's lease renewal interval in milliseconds. */
 const LEASE_RENEWAL = 10_000;
 
 /**
- * Stays until the signal; resolves to undefined then, or earlier to a text that says why the lab cannot go on. External peers follow the mesh, and it
- * is drawn anew when it has changed: for labs of one cluster.
+ * Like `restartFailed`, for a lab with one cluster. It also keeps external peers configured, and redraws the
+ * topology when it changes.
  */
 export async function stayUp(lab: Lab, options: StayOptions): Promise<string | undefined> {
   const picture = new Redrawing(options, (await lab.controlPlane.objects()).items);
@@ -63,7 +66,7 @@ export async function stayUp(lab: Lab, options: StayOptions): Promise<string | u
       signal,
       topologyFlags: options.topologyFlags,
       onCurrent: (items) => picture.see(items),
-      onError: (error) => options.print(`a peer could not follow the change: ${messageOf(error)}`),
+      onError: (error) => options.print(`cannot reconfigure an external peer: ${errorMessage(error)}`),
     });
   try {
     return await keepRunning(lab, options, keepPeers);
@@ -72,7 +75,11 @@ export async function stayUp(lab: Lab, options: StayOptions): Promise<string | u
   }
 }
 
-/** As `stayUp`, for all clusters of a lab: only what ends is started again. @param further what else has to be kept, until its signal */
+/**
+ * Restarts what exits in any cluster, until the signal aborts. Resolves early, with a message, if the lab
+ * cannot continue.
+ * @param extraTask runs alongside until its signal aborts
+ */
 export async function keepRunning(
   lab: Lab,
   options: KeepOptions,
@@ -93,32 +100,32 @@ export async function keepRunning(
   return trouble;
 }
 
-/** Resolves to what has ended that the lab cannot start again. */
+/** Resolves with a message when something exits that the lab cannot restart. */
 async function whatCannotBeMended(lab: Lab): Promise<string> {
   const routers = lab.underlay.blueprint.namespaces.filter((plan) => plan.kind !== "host");
   const servers = lab.clusters.map(({ name, controlPlane }) =>
     controlPlane.api.lost.then(
-      () => `What holds the objects of the API server${of(name)} has ended, and they are gone: this ends.`,
+      () => `The storage of the API server${of(name)} has exited and its objects are lost. Stopping the lab.`,
     ),
   );
   const ends = routers.map((plan) =>
-    lab.underlay.namespace(plan.name).ended.then(() => `The router ${plan.name} has ended: this ends.`),
+    lab.underlay.namespace(plan.name).ended.then(() => `Router ${plan.name} has exited. Stopping the lab.`),
   );
   return Promise.race([...servers, ...ends]);
 }
 
-/** Which cluster, where there are several. */
+/** Names the cluster if the lab has several. */
 function of(cluster: string | undefined): string {
   return cluster === undefined ? "" : ` of ${cluster}`;
 }
 
-/** A node that goes down is started again; so is an agent that crashes, but not one that was asked to end. */
+/** Restarts a node that goes down and an agent that crashes, but not an agent that was stopped cleanly. */
 async function keepNode(node: LabHost, { print, signal, over }: KeeperOptions): Promise<void> {
   let delay = RESTART_DELAY;
   let stopped: Daemon | undefined;
   while (!signal.aborted) {
     const kg = node.kg;
-    // Not by whether it runs: it may have been killed before anybody looked.
+    // Do not test `kg.running`: an agent that has already been killed must be restarted too.
     const agent = kg === undefined || kg === stopped ? [] : [kg.ended];
     await Promise.race([over, node.down, ...agent]);
     await pause(delay, signal);
@@ -131,13 +138,13 @@ async function keepNode(node: LabHost, { print, signal, over }: KeeperOptions): 
         print(stoppedAgentText(node));
       } else if (kg !== undefined) delay = await restartAgent(node, kg, delay, print);
     } catch (error) {
-      if (!signal.aborted) print(`${node.name} could not be mended: ${messageOf(error)}`);
+      if (!signal.aborted) print(`cannot restart ${node.name}: ${errorMessage(error)}`);
       delay = Math.min(delay * 2, LONGEST_DELAY);
     }
   }
 }
 
-/** Gives the delay before the next restart. */
+/** Returns the delay before the next restart. */
 async function restartAgent(
   node: LabHost,
   kg: Daemon,
@@ -148,8 +155,8 @@ async function restartAgent(
   const killed = status === KILLED;
   print(
     killed
-      ? `kg on ${node.name} was killed; starting it again`
-      : `kg on ${node.name} has ended with status ${status}; starting it again\n${lastWords(node)}`,
+      ? `kg on ${node.name} was killed; restarting it`
+      : `kg on ${node.name} exited with status ${status}; restarting it\n${lastWords(node)}`,
   );
   await node.startKg();
   return Date.now() - kg.startedAt > RAN_WELL || killed ? RESTART_DELAY : Math.min(delay * 2, LONGEST_DELAY);
@@ -161,12 +168,12 @@ async function keepPeerHost(host: LabHost, { print, signal, over }: KeeperOption
     await pause(RESTART_DELAY, signal);
     if (signal.aborted) return;
     await restartHost(host, print).catch((error: unknown) => {
-      if (!signal.aborted) print(`${host.name} could not be mended: ${messageOf(error)}`);
+      if (!signal.aborted) print(`cannot restart ${host.name}: ${errorMessage(error)}`);
     });
   }
 }
 
-/** One whose objects outlive it is started again, as a kubelet does with a static pod. */
+/** Restarts an API server whose storage survives, as a kubelet does with a static pod. */
 async function keepApiServer(
   { name, controlPlane: { api } }: Cluster,
   { print, signal, over }: KeeperOptions,
@@ -175,29 +182,29 @@ async function keepApiServer(
     await Promise.race([over, api.down]);
     await pause(RESTART_DELAY, signal);
     if (signal.aborted) return;
-    print(`the API server${of(name)} has ended; starting it again`);
+    print(`the API server${of(name)} exited; restarting it`);
     await api.start(signal).catch((error: unknown) => {
-      if (!signal.aborted) print(`the API server could not be started: ${messageOf(error)}`);
+      if (!signal.aborted) print(`cannot restart the API server: ${errorMessage(error)}`);
     });
   }
 }
 
 async function restartHost(host: LabHost, print: (text: string) => void): Promise<void> {
-  print(`${host.name} has lost power (its first process has ended); starting it again`);
+  print(`${host.name} has lost power (its init process exited); restarting it`);
   await host.reboot();
-  print(`${host.name} is up again; its processes have new numbers, and its first one is ${host.site.pid}`);
+  print(`${host.name} is up again; its PIDs have changed, and its init process is ${host.site.pid}`);
 }
 
 async function renewLeases({ nodes, controlPlane }: Cluster, signal: AbortSignal): Promise<void> {
   while (!signal.aborted) {
     await pause(LEASE_RENEWAL, signal);
     const alive = nodes.filter((node) => node.alive).map((node) => node.name);
-    // Without an answer nothing is renewed, as in a cluster.
+    // A failed renewal is retried at the next interval.
     if (!signal.aborted) await controlPlane.renewLeases(alive).catch(() => undefined);
   }
 }
 
-/** The picture, drawn again whenever another topology has settled. */
+/** Redraws the topology once a change has settled. */
 class Redrawing {
   readonly #options: StayOptions;
   #drawn: string;
@@ -234,8 +241,4 @@ async function untilAborted(signal: AbortSignal): Promise<undefined> {
 
 async function pause(milliseconds: number, signal: AbortSignal): Promise<void> {
   await sleep(milliseconds, undefined, { signal }).catch(() => undefined);
-}
-
-function messageOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
 }

@@ -1,4 +1,4 @@
-/** What the demo says before and after. Pure but for process ids and the PATH, which it reads. */
+/** The text that the demo prints: its introduction, and commands to try. */
 import { delimiter, dirname } from "node:path";
 import type { LabHost } from "../host.ts";
 import type { Lab } from "../lab.ts";
@@ -11,24 +11,24 @@ export function demoIntroduction(scenario: Scenario): string {
     return `  ${place.name}: ${nodes}, ${how}`;
   });
   const peers = (scenario.hosts ?? []).filter((host) => host.role?.kind === "peer");
-  const outside = peers.map((host) => `  ${host.name}: an external peer that calls in`);
-  return ["Building one network out of:", ...places, ...outside, ""].join("\n");
+  const outside = peers.map((host) => `  ${host.name}: an external peer`);
+  return ["Building a mesh from:", ...places, ...outside, ""].join("\n");
 }
 
 export interface DemoSuggestions {
-  /** Path of a manifest with a Peer called `phone`. */
+  /** Path of a manifest with a Peer named `phone`. */
   readonly secondPeer: string;
-  /** Path of a kubectl that is new enough; undefined when there is none. */
+  /** Path of a recent enough kubectl, if one was found. */
   readonly kubectl: string | undefined;
-  /** Path of the script that fetches one. */
+  /** Path of the script that downloads kubectl. */
   readonly kubectlScript: string;
 }
 
-/** What to try while the demo stays up. */
+/** Commands to try while the demo is running. */
 export function demoSuggestions(lab: Lab, suggestions: DemoSuggestions): string {
   const { secondPeer, kubectl, kubectlScript } = suggestions;
   return [
-    "The mesh is up and stays up until Ctrl-C. In another terminal:",
+    "The mesh keeps running until Ctrl-C. In another terminal:",
     "",
     `  export KUBECONFIG=${lab.controlPlane.kubeconfig}`,
     `  KG=${lab.options.kg.join(" ")}`,
@@ -44,32 +44,29 @@ export function demoSuggestions(lab: Lab, suggestions: DemoSuggestions): string 
 }
 
 /**
- * What makes the `kubectl` of the commands below work. One that was fetched goes to the front of the PATH: another one there may be too old.
- * @param kubectl path of one that is new enough, if there is any
- * @param script path of the script that fetches one
+ * The lines that make `kubectl` available. A downloaded copy goes first in the PATH, because another one
+ * there may be too old.
  */
 export function kubectlLines(kubectl: string | undefined, script: string, path = ""): string[] {
   if (kubectl === undefined) {
-    return ["", `  kubectl is not installed (or too old); ${script} fetches one and prints its path`];
+    return ["", `  kubectl is not installed (or too old); ${script} downloads it and prints its path`];
   }
   const folder = dirname(kubectl);
   if (path.split(delimiter).includes(folder)) return [`  # kubectl is ${kubectl}`];
-  return [`  export PATH=${folder}${delimiter}$PATH  # kubectl is there`];
+  return [`  export PATH=${folder}${delimiter}$PATH  # for kubectl`];
 }
 
-/** What is said of an agent that was asked to end. */
 export function stoppedAgentText(node: LabHost): string {
   return [
-    `kg on ${node.name} was stopped and stays so. What it made stands, packets go on; after a minute the others hold the node for dead.`,
+    `kg on ${node.name} was stopped and will not be restarted. Traffic keeps flowing, but after a minute the other nodes consider it dead.`,
     ...alignComments([
-      [startCommand(node), "starts it again, until Ctrl-C"],
-      [cleanUpCommand(node), "removes all that it made"],
+      [startCommand(node), "run it again, until Ctrl-C"],
+      [cleanUpCommand(node), "remove its network configuration"],
     ]),
     "",
   ].join("\n");
 }
 
-/** A command, and what it does. */
 type Suggestion = readonly [command: string, comment: string];
 
 function clusterCommands(lab: Lab, secondPeer: string): Suggestion[] {
@@ -78,22 +75,19 @@ function clusterCommands(lab: Lab, secondPeer: string): Suggestion[] {
   const laptop = lab.peers[0]?.name;
   const plan = "kubectl get nodes,peers -o json | $KG plan -f -";
   return [
-    ["kubectl get nodes -o wide", "the nodes"],
-    ["kubectl get peers", "the external peers"],
-    [`kubectl describe node ${first?.name}`, "with what kg has published of it"],
-    [`${plan} --hostname ${first?.name}`, `what ${first?.name} has to do, and why`],
-    [`${plan} --peer ${laptop}`, "what the laptop needs; the demo keeps its WireGuard at that"],
-    [
-      `kubectl annotate node ${second?.name} kilo.squat.ai/leader=true`,
-      "it leads its place; every path goes on",
-    ],
+    ["kubectl get nodes -o wide", "list the nodes"],
+    ["kubectl get peers", "list the external peers"],
+    [`kubectl describe node ${first?.name}`, "show the annotations that kg published"],
+    [`${plan} --hostname ${first?.name}`, `explain the configuration of ${first?.name}`],
+    [`${plan} --peer ${laptop}`, "print the laptop's WireGuard config"],
+    [`kubectl annotate node ${second?.name} kilo.squat.ai/leader=true`, "make it the leader of its location"],
     [
       `kubectl label node ${last?.name} --overwrite topology.kubernetes.io/region=east`,
-      "it is a place of its own",
+      "move it to a new location",
     ],
-    [`kubectl apply -f ${secondPeer}`, "a second external peer, with a key made just now"],
-    [`${plan} --peer phone`, "the configuration for it"],
-    [`kubectl delete peer ${laptop}`, "the laptop is out"],
+    [`kubectl apply -f ${secondPeer}`, "add a second external peer"],
+    [`${plan} --peer phone`, "print its WireGuard config"],
+    [`kubectl delete peer ${laptop}`, "remove the laptop from the mesh"],
   ];
 }
 
@@ -103,16 +97,16 @@ function hostCommands(lab: Lab): Suggestion[] {
   const laptop = lab.peers[0];
   const [device] = first.processes("wireguard-go");
   return [
-    [`nsenter -t ${laptop?.site.pid} -a ping ${second.pods[0]?.address}`, "from the laptop to a pod"],
-    [`nsenter -t ${first.site.pid} -a wg show`, `a look at ${first.name}`],
-    [`kill -9 ${first.kg?.pid}`, `kg of ${first.name}: packets go on, it is started again`],
+    [`nsenter -t ${laptop?.site.pid} -a ping ${second.pods[0]?.address}`, "ping a pod from the laptop"],
+    [`nsenter -t ${first.site.pid} -a wg show`, `show WireGuard on ${first.name}`],
+    [`kill -9 ${first.kg?.pid}`, `kill kg on ${first.name}: traffic continues, and it restarts`],
     ...(device === undefined
       ? []
-      : [[`kill -9 ${device}`, "its wireguard-go: back within seconds"] as const]),
-    [`kill -TERM ${second.kg?.pid}`, `kg of ${second.name} ends and stays so; then:`],
-    [cleanUpCommand(second), `nothing of the mesh is left on ${second.name}`],
-    [startCommand(second), "and it joins again"],
-    [`kill -9 ${third.site.pid}`, `${third.name} loses power, and is started again`],
+      : [[`kill -9 ${device}`, "kill its wireguard-go: it recovers within seconds"] as const]),
+    [`kill -TERM ${second.kg?.pid}`, `stop kg on ${second.name}, before the next two commands`],
+    [cleanUpCommand(second), `remove the mesh from ${second.name}`],
+    [startCommand(second), "join the mesh again"],
+    [`kill -9 ${third.site.pid}`, `power-cycle ${third.name}`],
   ];
 }
 
@@ -124,15 +118,15 @@ function cleanUpCommand(node: LabHost): string {
   return `${kgOf(node)} clean-up ${node.kgFlags.join(" ")}`;
 }
 
-/** `kg` in the namespaces of a host. */
+/** The command that runs `kg` in a host's namespaces. */
 function kgOf(node: LabHost): string {
   return `nsenter -t ${node.site.pid} -a ${node.kgCommand.join(" ")}`;
 }
 
-/** Columns at which comments begin at the latest; what is longer has its comment in a line above, so that the rest stays readable. */
+/** A command longer than this gets its comment on the line above. */
 const COMMENT_COLUMN = 74;
 
-/** Commands with their comments below each other. */
+/** Formats commands with their comments aligned in a column. */
 export function alignComments(suggestions: readonly Suggestion[]): string[] {
   const short = suggestions.filter(([command]) => command.length <= COMMENT_COLUMN);
   const width = Math.max(0, ...short.map(([command]) => command.length));

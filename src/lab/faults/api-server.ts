@@ -1,4 +1,4 @@
-/** API servers that cannot be reached, or do not answer. What the lab itself asks of the server does not go over the network. */
+/** API server outages. The lab's own requests bypass the network, so packet filters do not affect them. */
 import { ControlPlane } from "../control-plane.ts";
 import { notInMemory } from "../embedded-api-server.ts";
 import { LabError } from "../errors.ts";
@@ -7,7 +7,6 @@ import type { Lab } from "../lab.ts";
 import { type FaultKind, type Heal, healOnce, NOTHING_TO_HEAL } from "./fault.ts";
 import { addTable, type FaultChain } from "./table.ts";
 
-/** How the server is away. */
 type Away = (typeof WAYS)[number];
 
 const WAYS = ["refused", "dropped", "frozen", "killed"] as const;
@@ -20,13 +19,13 @@ export interface ApiAwayFault {
 
 export const API_AWAY: FaultKind<ApiAwayFault> = {
   about:
-    "The API server is away: connections are cut and refused as when its process has ended, or its packets are dropped, or it is frozen and its connections stay, or its process is killed (a real one only). Its objects are kept, and the lab can change them meanwhile unless it is frozen or killed.",
+    "Makes the API server unavailable. Its objects are kept, and the lab can still change them unless the server is frozen or killed.",
   lasts: true,
   parameters: {
     how: {
       type: "string",
       description:
-        "`refused`: connections are cut and refused; `dropped`: packets vanish; `frozen`: it is there and does not answer; `killed`: its process is, and healing starts it.",
+        "`refused`: connections are reset and refused; `dropped`: packets are dropped; `frozen`: connections stay open but get no response; `killed`: the process is killed, and healing restarts it (real API server only).",
       enum: WAYS,
       default: "refused",
     },
@@ -60,7 +59,7 @@ export interface ApiCompactFault {
 
 export const API_COMPACT: FaultKind<ApiCompactFault> = {
   about:
-    "The API server's etcd forgets all old versions (a real one only): watches cannot go on from them once the API server was killed and started.",
+    "Compacts etcd (real API server only). After the API server restarts, watches cannot resume from older resource versions.",
   lasts: false,
   parameters: {},
   required: [],
@@ -84,7 +83,7 @@ async function refuse(host: LabHost): Promise<Heal> {
     },
   ]);
   try {
-    // Who only listens, as watches do, is told at once too.
+    // Close idle connections too, so that watches notice immediately.
     await host.run(["ss", "--kill", "--numeric", "state", "connected", "sport", "=", `:${PORT}`]);
   } catch (error) {
     await heal();
@@ -106,6 +105,7 @@ function filter(host: LabHost, chains: readonly FaultChain[]): Promise<Heal> {
 
 function hostOf(lab: Lab): LabHost {
   const host = lab.hosts.find((candidate) => candidate.placed.spec.role?.kind === "control-plane");
-  if (host === undefined) throw new LabError("missing", "cannot take the API server away: the lab has none");
+  if (host === undefined)
+    throw new LabError("missing", "cannot find the API server: the lab has no control plane");
   return host;
 }

@@ -2,14 +2,14 @@ import assert from "node:assert/strict";
 import { describe, test } from "node:test";
 import { checkFault, FAULTS, faultSchemas } from "./index.ts";
 
-describe("the table of faults", () => {
+describe("the fault catalogue", () => {
   const kinds = Object.entries(FAULTS);
 
-  test("explains every fault in whole sentences", () => {
+  test("describes every fault in full sentences", () => {
     for (const [name, { about }] of kinds) assert.match(about, /^[A-Z].{20,}\.$/s, name);
   });
 
-  test("explains every parameter, and has a default among the values that it allows", () => {
+  test("describes every parameter, and each default is an allowed value", () => {
     for (const [name, { parameters }] of kinds) {
       for (const [parameter, schema] of Object.entries(parameters)) {
         assert.match(schema.description, /^[A-Z`].*\.$/s, `${name}.${parameter}`);
@@ -19,7 +19,7 @@ describe("the table of faults", () => {
     }
   });
 
-  test("gives a schema for each that allows its own parameters only", () => {
+  test("has a schema for each fault that rejects unknown parameters", () => {
     const schemas = faultSchemas() as {
       properties: Record<string, { const?: string }>;
       required: string[];
@@ -35,11 +35,11 @@ describe("the table of faults", () => {
     }
   });
 
-  test("does not look at the machine for a fault that needs nothing", () => {
+  test("accepts a fault that has no requirements", () => {
     checkFault({ fault: "cut", host: "n1" });
   });
 
-  test("says of what only a real API server can have before a lab is built, not minutes later", () => {
+  test("rejects faults that need a real API server before a lab is built", () => {
     for (const spec of [{ fault: "api-away", how: "killed" }, { fault: "api-compact" }] as const) {
       assert.throws(() => checkFault(spec, "embedded"), /use a real one: --api=real/);
       checkFault(spec, "real");

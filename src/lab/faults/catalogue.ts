@@ -1,4 +1,4 @@
-/** The table of all faults: the one place that knows which there are. */
+/** The catalogue of all faults. */
 import type { ApiKind } from "../api-server.ts";
 import type { Lab } from "../lab.ts";
 import { API_AWAY, API_COMPACT, type ApiAwayFault, type ApiCompactFault } from "./api-server.ts";
@@ -51,7 +51,7 @@ import {
   type StopFault,
 } from "./processes.ts";
 
-/** A fault with its parameters, as a scenario file writes it. */
+/** A fault with its parameters, as written in a scenario file. */
 export type FaultSpec =
   | KillFault
   | PauseFault
@@ -86,7 +86,6 @@ export type FaultSpec =
 
 type FaultName = FaultSpec["fault"];
 
-/** Every fault by its name: what it does, its parameters, the function. */
 export const FAULTS: { readonly [Name in FaultName]: FaultKind<Extract<FaultSpec, { fault: Name }>> } = {
   kill: KILL,
   pause: PAUSE,
@@ -121,9 +120,9 @@ export const FAULTS: { readonly [Name in FaultName]: FaultKind<Extract<FaultSpec
 };
 
 /**
- * Does a fault to a lab. Resolves when it is in force, with the function that heals it.
- * @param signal ends the wait for faults that take a while; the fault is not in force then
- * @throws LabError when this machine or this scenario cannot do it; nothing is changed then
+ * Injects a fault. Resolves once it is in effect, with the function that heals it.
+ * @param signal aborts the injection of a fault that is slow to start
+ * @throws LabError if this machine or scenario does not support the fault; the lab is then unchanged
  */
 export async function applyFault(lab: Lab, spec: FaultSpec, signal?: AbortSignal): Promise<Heal> {
   signal?.throwIfAborted();
@@ -132,15 +131,15 @@ export async function applyFault(lab: Lab, spec: FaultSpec, signal?: AbortSignal
 }
 
 /**
- * Looks whether this machine can make a fault, without a lab.
- * @param api which API server the lab will have
- * @throws LabError `missing` that says what to install, what the kernel lacks, or which API server it needs
+ * Checks that this machine supports a fault, without building a lab.
+ * @param api the kind of API server that the lab will use
+ * @throws LabError `missing`, naming the package, kernel option or API server that the fault needs
  */
 export function checkFault(spec: FaultSpec, api?: ApiKind): void {
   kindOf(spec).check?.(spec, api);
 }
 
-/** A JSON schema (draft 2020-12) for each fault, in the order of the table: an object with `fault` and the parameters, and nothing else. */
+/** Returns a JSON schema (draft 2020-12) for each fault, in catalogue order. */
 export function faultSchemas(): object[] {
   return Object.entries(FAULTS).map(([name, kind]) => ({
     type: "object",
@@ -157,7 +156,7 @@ function parameterSchemas(parameters: Readonly<Record<string, ParameterSchema>>)
   );
 }
 
-/** What each parameter of a fault names, of those that name something. */
+/** Returns the parameters of a fault that refer to a host or site, with the kind of target for each. */
 export function namesIn(fault: FaultName): ReadonlyMap<string, Named> {
   const parameters: Readonly<Record<string, ParameterSchema>> = FAULTS[fault].parameters;
   return new Map(
@@ -167,7 +166,7 @@ export function namesIn(fault: FaultName): ReadonlyMap<string, Named> {
   );
 }
 
-/** The table pairs every name with its own kind; the compiler cannot follow that through a look-up. */
+/** `FAULTS` pairs each name with its own kind, but the compiler loses that in an indexed access. */
 function kindOf<Spec extends FaultSpec>(spec: Spec): FaultKind<Spec> {
   return FAULTS[spec.fault] as unknown as FaultKind<Spec>;
 }

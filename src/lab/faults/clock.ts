@@ -1,4 +1,4 @@
-/** Clocks that are wrong: of an agent alone, by a library that is loaded before it. The agent knows nothing of it. */
+/** Clock skew for a single agent, injected with libfaketime. */
 import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { VALIDITY } from "../apiserver/certificates.ts";
@@ -8,22 +8,22 @@ import { type FaultKind, HOST, healOnce } from "./fault.ts";
 export interface ClockFault {
   readonly fault: "clock";
   readonly host: string;
-  /** By which the agent's clock is before the others'; negative: behind. */
+  /** Positive is ahead of the other hosts, and negative is behind. */
   readonly seconds: number;
 }
 
-/** Where Debian's package has the library, below the folder of the machine's kind. */
+/** Debian installs it under /usr/lib/<multiarch triplet>. */
 const LIBRARY = "faketime/libfaketimeMT.so.1";
 
 export const CLOCK: FaultKind<ClockFault> = {
   about:
-    "Stops kg and starts it again with a clock that is wrong by some seconds and goes on from there; how long things take it still measures right. Healing starts it with the right clock.",
+    "Restarts kg with its wall clock shifted. Its monotonic clock is unaffected. Healing restarts it with the correct time.",
   lasts: true,
   parameters: {
     host: HOST,
     seconds: {
       type: "integer",
-      description: "By which its clock is before the others'; negative: behind.",
+      description: "The offset: positive is ahead of the other hosts, and negative is behind.",
     },
   },
   required: ["host", "seconds"],
@@ -35,7 +35,7 @@ export const CLOCK: FaultKind<ClockFault> = {
     const host = lab.host(name);
     const library = findLibrary();
     if (host.kg?.running !== true)
-      throw new LabError("missing", `cannot move the clock of kg on ${name}: it does not run`);
+      throw new LabError("missing", `cannot shift the clock of kg on ${name}: it is not running`);
     const { environment } = host.kgOptions;
     await host.stopKg();
     await host.startKg({
@@ -62,7 +62,7 @@ function checkOffset(seconds: number): void {
   const years = `${from.getUTCFullYear()} to ${until.getUTCFullYear()}`;
   throw new LabError(
     "scenario",
-    `cannot move a clock by ${seconds} s: the agent would reject the API server's certificate, valid from ${years}`,
+    `cannot shift a clock by ${seconds} s: the agent would reject the API server's certificate, valid from ${years}`,
   );
 }
 
@@ -72,6 +72,6 @@ function findLibrary(): string {
   if (found !== undefined) return found;
   throw new LabError(
     "missing",
-    "cannot move a clock: libfaketimeMT.so.1 is missing (apt-get install faketime)",
+    "cannot shift a clock: libfaketimeMT.so.1 is missing (apt-get install faketime)",
   );
 }

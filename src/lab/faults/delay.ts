@@ -1,7 +1,11 @@
-/** Packets that take longer. This kernel may have no netem: packets go through a queue of the firewall, and a process of the lab says when each goes on. */
+/**
+ * Packet delay. The kernel may lack netem, so packets go to a netfilter queue and a helper process releases
+ * them.
+ */
 import { existsSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { Semaphore } from "../../runtime/index.ts";
 import { run } from "../command.ts";
 import { Daemon } from "../daemon.ts";
 import { READY } from "../delay/serve-delay.ts";
@@ -15,9 +19,9 @@ import type { Flow } from "./where.ts";
 
 export interface DelayFault extends Omit<DropFault, "fault" | "way"> {
   readonly fault: "delay";
-  /** Of each way. */
+  /** Added in each direction. */
   readonly milliseconds: number;
-  /** Milliseconds by which each packet takes less or more, by chance; packets overtake each other by that. @default 0 */
+  /** Random variation in milliseconds, which also reorders packets. @default 0 */
   readonly jitter?: number | undefined;
   /** @default "udp" */
   readonly protocol?: DropFault["protocol"];
@@ -31,19 +35,18 @@ const PROTOCOL: ParameterSchema = { ...WHICH_PACKETS.protocol, default: "udp" };
 
 export const DELAY: FaultKind<DelayFault> = {
   about:
-    "A host's packets on the internet take longer, WireGuard's by default: each waits on its way, unchanged. Where two delays are about the same packets, the first one counts.",
+    "Delays a host's packets on the internet, by default only UDP. If two delays match the same packet, the first applies.",
   lasts: true,
   parameters: {
     ...PARAMETERS,
     protocol: PROTOCOL,
     milliseconds: {
       ...MILLISECONDS,
-      description: "How much longer each way takes; a round trip takes twice that longer.",
+      description: "The delay in each direction. The round-trip time grows by twice this value.",
     },
     jitter: {
       ...MILLISECONDS,
-      description:
-        "Milliseconds by which each packet takes less or more, by chance; packets overtake each other by that.",
+      description: "Random variation of the delay in milliseconds. It also reorders packets.",
       default: 0,
     },
   },
@@ -53,18 +56,25 @@ export const DELAY: FaultKind<DelayFault> = {
     const flows = flowsOf(lab, spec);
     const { router } = flows[0];
     queues += 1;
-    // Another delay may begin while this one's holder starts.
+    // Copy the number: another delay may start during the await below.
     const queue = queues;
     const holder = await startHolder(lab, router, queue, spec, signal);
     const rules = flows.map((flow) => rule(flow, spec.protocol ?? "udp", queue));
+    const table = tableOf(router);
     const remove = async (): Promise<void> => {
-      await inTurn(router, () => removeRules(router, rules));
-      // With a chain the kernel throws away all packets that wait: let them go on before.
+      await table.lock.run(() => removeRules(router, rules));
+      // Deleting a chain drops all queued packets, so let the helper release them first.
       await holder.stop();
-      await inTurn(router, () => removeTable(router), -1);
+      await table.lock.run(async () => {
+        table.users -= 1;
+        if (table.users === 0) await run(router, ["nft", "delete", "table", "ip", "mangle"]);
+      });
     };
     try {
-      await inTurn(router, () => addRules(router, rules), +1);
+      await table.lock.run(() => {
+        table.users += 1;
+        return addRules(router, rules);
+      });
     } catch (error) {
       await remove().catch(() => undefined);
       throw error;
@@ -73,7 +83,7 @@ export const DELAY: FaultKind<DelayFault> = {
   },
 };
 
-/** Numbers of queues are 16 bits; a lab has few. */
+/** The last queue number used. Queue numbers have 16 bits, which is far more than a lab needs. */
 let queues = 0;
 
 async function startHolder(
@@ -102,7 +112,7 @@ async function startHolder(
   return holder;
 }
 
-/** Where the netlink addon is: beside the built program, or where a checkout has it. */
+/** Points the helper at the netlink addon, which is next to the bundle or in the checkout's dist/. */
 function addonOf(program: string): Record<string, string> {
   const places = [dirname(program), join(process.cwd(), "dist")].map((folder) =>
     join(folder, "netlink.node"),
@@ -111,7 +121,7 @@ function addonOf(program: string): Record<string, string> {
   return found === undefined ? {} : { KILOMESH_NETLINK: found };
 }
 
-/** Without a holder, because somebody killed it, packets go on at once. */
+/** `--queue-bypass` lets packets pass undelayed if the helper dies. */
 function rule({ from, to }: Flow, protocol: string, queue: number): string[] {
   return [
     "FORWARD",
@@ -122,7 +132,7 @@ function rule({ from, to }: Flow, protocol: string, queue: number): string[] {
   ];
 }
 
-/** By iptables: its target is in kernels whose nftables cannot queue by themselves. */
+/** Uses iptables, because some kernels have its NFQUEUE target but no nftables queue support. */
 async function addRules(router: Namespace, rules: readonly string[][]): Promise<void> {
   for (const words of rules) await run(router, ["iptables", "-t", "mangle", "-A", ...words]);
 }
@@ -131,20 +141,11 @@ async function removeRules(router: Namespace, rules: readonly string[][]): Promi
   for (const words of rules) await run(router, ["iptables", "-t", "mangle", "-D", ...words]);
 }
 
-async function removeTable(router: Namespace): Promise<void> {
-  if (delays.get(router)?.count === 0) await run(router, ["nft", "delete", "table", "ip", "mangle"]);
-}
+/** Reference-counts the mangle table of each router, and serializes changes to it. */
+const tables = new WeakMap<Namespace, { users: number; readonly lock: Semaphore }>();
 
-/** The delays of each router: the table goes with the last one, and what is done to it is done one at a time. */
-const delays = new WeakMap<Namespace, { count: number; turn: Promise<unknown> }>();
-
-async function inTurn(router: Namespace, work: () => Promise<void>, change: -1 | 0 | 1 = 0): Promise<void> {
-  const state = delays.get(router) ?? { count: 0, turn: Promise.resolve() };
-  delays.set(router, state);
-  const mine = state.turn.then(() => {
-    state.count += change;
-    return work();
-  });
-  state.turn = mine.catch(() => undefined);
-  await mine;
+function tableOf(router: Namespace) {
+  const table = tables.get(router) ?? { users: 0, lock: new Semaphore(1) };
+  tables.set(router, table);
+  return table;
 }

@@ -1,4 +1,4 @@
-/** What others do on a host: routes, rules and firewalls that are not ours. */
+/** Interference from other software on a host: foreign routes, policy rules and firewall changes. */
 import { run } from "../command.ts";
 import type { Lab } from "../lab.ts";
 import { type FaultKind, type Heal, HOST, healOnce, NOTHING_TO_HEAL } from "./fault.ts";
@@ -7,23 +7,19 @@ import { addTable } from "./table.ts";
 export interface ForeignRouteFault {
   readonly fault: "foreign-route";
   readonly host: string;
-  /** As for `ip route add`, e.g. `10.244.2.0/24 via 10.1.0.1 dev eth1`. */
   readonly route: string;
-  /** Takes the place of a route with the same destination and metric, which healing does not bring back. @default false */
   readonly replace?: boolean | undefined;
 }
 
 export interface DeleteRouteFault {
   readonly fault: "delete-route";
   readonly host: string;
-  /** As for `ip route del`, e.g. `10.244.2.0/24`. */
   readonly route: string;
 }
 
 export interface ForeignRuleFault {
   readonly fault: "foreign-rule";
   readonly host: string;
-  /** As for `ip rule add`, e.g. `to 10.244.0.0/16 lookup 77 priority 10`. */
   readonly rule: string;
 }
 
@@ -44,18 +40,18 @@ export interface FlushFirewallFault {
 
 export const FOREIGN_ROUTE: FaultKind<ForeignRouteFault> = {
   about:
-    "Adds a route on a host that is not the mesh's, e.g. one in the way of its routes. Healing deletes it.",
+    "Adds a foreign route on a host, for example one that conflicts with a mesh route. Healing deletes it.",
   lasts: true,
   parameters: {
     host: HOST,
     route: {
       type: "string",
-      description: "As for `ip route add`, e.g. `10.244.2.0/25 via 10.1.0.1 dev eth1`.",
+      description: "Arguments for `ip route add`, e.g. `10.244.2.0/25 via 10.1.0.1 dev eth1`.",
     },
     replace: {
       type: "boolean",
       description:
-        "Takes the place of a route with the same destination and metric; healing does not bring that back.",
+        "Replace a route with the same destination and metric. Healing does not restore that route.",
       default: false,
     },
   },
@@ -65,11 +61,11 @@ export const FOREIGN_ROUTE: FaultKind<ForeignRouteFault> = {
 };
 
 export const DELETE_ROUTE: FaultKind<DeleteRouteFault> = {
-  about: "Deletes a route on a host, as a network manager does that does not know it.",
+  about: "Deletes a route on a host, as a network manager does with routes that it does not know.",
   lasts: false,
   parameters: {
     host: HOST,
-    route: { type: "string", description: "As for `ip route del`, e.g. `10.244.2.0/24`." },
+    route: { type: "string", description: "Arguments for `ip route del`, e.g. `10.244.2.0/24`." },
   },
   required: ["host", "route"],
   apply: async (lab, { host, route }) => {
@@ -79,13 +75,13 @@ export const DELETE_ROUTE: FaultKind<DeleteRouteFault> = {
 };
 
 export const FOREIGN_RULE: FaultKind<ForeignRuleFault> = {
-  about: "Adds a policy rule on a host that is not the mesh's. Healing deletes it.",
+  about: "Adds a foreign routing policy rule on a host. Healing deletes it.",
   lasts: true,
   parameters: {
     host: HOST,
     rule: {
       type: "string",
-      description: "As for `ip rule add`, e.g. `to 10.244.0.0/16 lookup 77 priority 10`.",
+      description: "Arguments for `ip rule add`, e.g. `to 10.244.0.0/16 lookup 77 priority 10`.",
     },
   },
   required: ["host", "rule"],
@@ -93,11 +89,11 @@ export const FOREIGN_RULE: FaultKind<ForeignRuleFault> = {
 };
 
 export const DROP_FORWARDING: FaultKind<DropForwardingFault> = {
-  about: "A host forwards nothing any more, while all that it sends and receives itself works.",
+  about: "Drops all packets that a host forwards. The host's own traffic is unaffected.",
   lasts: true,
   parameters: { host: HOST },
   required: ["host"],
-  // Before all other chains of the hook, so that whatever they accept or drop makes no difference.
+  // This priority runs first on the hook, so other chains cannot affect the result.
   apply: (lab, { host }) =>
     addTable(() => lab.host(host).site, {
       family: "inet",
@@ -107,7 +103,7 @@ export const DROP_FORWARDING: FaultKind<DropForwardingFault> = {
 
 export const FOREIGN_POLICY: FaultKind<ForeignPolicyFault> = {
   about:
-    "Somebody else's firewall drops what a host forwards and it does not know: a chain at the usual place with the policy drop, as container engines set it.",
+    "Adds a forward chain with policy drop at the standard filter priority on a host, as container engines do.",
   lasts: true,
   parameters: { host: HOST },
   required: ["host"],
@@ -119,7 +115,7 @@ export const FOREIGN_POLICY: FaultKind<ForeignPolicyFault> = {
 };
 
 export const FLUSH_FIREWALL: FaultKind<FlushFirewallFault> = {
-  about: "Throws away all firewall rules of a host, as the start of a careless service does.",
+  about: "Flushes all firewall rules of a host, as some firewall services do when they start.",
   lasts: false,
   parameters: { host: HOST },
   required: ["host"],
@@ -129,7 +125,7 @@ export const FLUSH_FIREWALL: FaultKind<FlushFirewallFault> = {
   },
 };
 
-/** Healing does not mind that it is gone: by a reboot, by a link that took its routes along, by somebody who cleaned up. */
+/** Healing tolerates a missing entry: a reboot, a link deletion or a clean-up may have removed it. */
 async function addAndDelete(
   lab: Lab,
   host: string,

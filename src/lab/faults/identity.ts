@@ -1,4 +1,4 @@
-/** Hosts that become others to their peers: another key, another public address. */
+/** Changes to how peers identify a host: its WireGuard key and its public address. */
 import { existsSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { LabError } from "../errors.ts";
@@ -17,16 +17,15 @@ export interface AddressFault {
   readonly fault: "address";
   /** A host with a public address. */
   readonly host: string;
-  /** Public IPv4 address that nobody has. */
   readonly address: string;
 }
 
-/** Kilo's place for a node's key (kilo.md §9.1). */
+/** Where Kilo and Kilomesh store a node's private key. */
 const KEY_FOLDER = "/var/lib/kilo";
 
 export const KEY: FaultKind<KeyFault> = {
   about:
-    "A node loses its private key: kg is stopped and started again without the file, and makes another one. Healing gives it the old key back, in the same way.",
+    "Restarts kg without its private key file, so that it generates a new key. Healing restarts it with the old key.",
   lasts: true,
   parameters: { host: HOST },
   required: ["host"],
@@ -46,11 +45,11 @@ export const KEY: FaultKind<KeyFault> = {
 
 export const ADDRESS: FaultKind<AddressFault> = {
   about:
-    "A host's uplink gets another public address, and its Node object says so, as kubelets and clouds do. Healing gives it the old one.",
+    "Changes a host's public address and updates its Node object, as a kubelet would. Healing restores the old address.",
   lasts: true,
   parameters: {
     host: HOST,
-    address: { type: "string", description: "Public IPv4 address that nobody has, e.g. `203.0.113.99`." },
+    address: { type: "string", description: "An unused public IPv4 address, e.g. `203.0.113.99`." },
   },
   required: ["host", "address"],
   apply: async (lab, { host, address }) => {

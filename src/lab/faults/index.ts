@@ -1,9 +1,9 @@
 /**
- * faults: what goes wrong in real networks, done to a lab, and healed again.
+ * Fault injection for a running lab.
  *
- * Promises: a fault does what its sentence in the table says, where it says, and nothing elsewhere; it is in force when `applyFault`
- * resolves. Its Heal puts back what it changed, and can be called again. What this machine or this scenario cannot do is an error and
- * changes nothing. Faults of different hosts do not mind each other, and faults of one host are healed in any order.
+ * A fault is in effect when `applyFault` resolves, and affects only its target. A fault that the machine or
+ * scenario does not support throws and changes nothing. Faults on different hosts are independent, and faults
+ * on the same host can be healed in any order.
  */
 export { applyFault, checkFault, FAULTS, type FaultSpec, faultSchemas, namesIn } from "./catalogue.ts";
 export type { Heal, Named } from "./fault.ts";

@@ -1,4 +1,4 @@
-/** Cables that are pulled, links that come and go, links that somebody deletes. */
+/** Link faults: lost carrier, flapping and deleted links. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { runIp } from "../command.ts";
 import { LabError } from "../errors.ts";
@@ -6,12 +6,11 @@ import type { Lab } from "../lab.ts";
 import { INTERNET, type LinkPlan } from "../scenario/blueprint.ts";
 import { type FaultKind, HOST, healOnce, NOTHING_TO_HEAL, type ParameterSchema } from "./fault.ts";
 
-/** Which cables of a host: all of them, or the one to the internet or to its LAN. */
 type Which = "all" | "internet" | "lan";
 
 export interface CutFault {
   readonly fault: "cut";
-  /** A host, or a place with NAT. */
+  /** A host, or a site with NAT. */
   readonly host: string;
   /** @default "all" */
   readonly link?: Which | undefined;
@@ -19,7 +18,7 @@ export interface CutFault {
 
 export interface FlapFault {
   readonly fault: "flap";
-  /** A host, or a place with NAT. */
+  /** A host, or a site with NAT. */
   readonly host: string;
   /** @default "all" */
   readonly link?: Which | undefined;
@@ -38,20 +37,20 @@ export interface DeleteLinkFault {
 
 const HOST_OR_PLACE: ParameterSchema = {
   type: "string",
-  names: "cables",
-  description: "Name of a host, or of a place with NAT.",
+  names: "host-or-nat",
+  description: "Name of a host, or of a site with NAT.",
 };
 
 const LINK: ParameterSchema = {
   type: "string",
-  description: "Which cables: all, or the one to the internet or to the LAN.",
+  description: "Which links: all, the uplink to the internet, or the link to the LAN.",
   enum: ["all", "internet", "lan"],
   default: "all",
 };
 
 export const CUT: FaultKind<CutFault> = {
   about:
-    "Pulls the cables of a host: it loses carrier and keeps addresses and routes, as a machine does. Healing plugs them in.",
+    "Unplugs a host's cables. It loses carrier but keeps its addresses and routes. Healing plugs them in again.",
   lasts: true,
   parameters: { host: HOST_OR_PLACE, link: LINK },
   required: ["host"],
@@ -62,11 +61,11 @@ export const CUT: FaultKind<CutFault> = {
   },
 };
 
-/** Ten minutes are no flapping any more; a timer set for months would fire at once. */
+/** Capped at ten minutes, which also keeps the timer from overflowing. */
 const MILLISECONDS = { type: "integer", default: 500, minimum: 1, maximum: 600_000 } as const;
 
 export const FLAP: FaultKind<FlapFault> = {
-  about: "Pulls and plugs the cables of a host, again and again. Healing leaves them plugged in.",
+  about: "Repeatedly unplugs and plugs in a host's cables. Healing leaves them plugged in.",
   lasts: true,
   parameters: {
     host: HOST_OR_PLACE,
@@ -89,8 +88,7 @@ export const FLAP: FaultKind<FlapFault> = {
 };
 
 export const DELETE_LINK: FaultKind<DeleteLinkFault> = {
-  about:
-    "Deletes a link on a host, as a careless `ip link del` does; a userspace tunnel process may end by that.",
+  about: "Deletes a link on a host with `ip link del`. A userspace WireGuard process may exit as a result.",
   lasts: false,
   parameters: { host: HOST, link: { type: "string", description: "Name of the link.", default: "kilo0" } },
   required: ["host"],
@@ -103,7 +101,7 @@ export const DELETE_LINK: FaultKind<DeleteLinkFault> = {
 function cablesOf(lab: Lab, name: string, which: Which): LinkPlan[] {
   const cables = lab.underlay
     .linksOf(name)
-    // A place's router is the near end of its hosts' cables: its own is the one to the internet.
+    // A router is the near end of its hosts' links, so this selects only its uplink.
     .filter((cable) => cable.far.namespace === name)
     .filter((cable) => which === "all" || (cable.near.namespace === INTERNET) === (which === "internet"));
   if (cables.length === 0)
@@ -119,7 +117,10 @@ async function plug(lab: Lab, cables: readonly LinkPlan[]): Promise<void> {
   for (const cable of cables) await lab.underlay.restore(cable);
 }
 
-/** Begins with the cables pulled. A lab that ends while they flap ends this too; a cable that is missing, as while its host boots, has the next turn. */
+/**
+ * Starts with the cables unplugged, and ends when the lab does. Errors are ignored, because a link is missing
+ * while its host reboots.
+ */
 async function flap(
   lab: Lab,
   cables: readonly LinkPlan[],

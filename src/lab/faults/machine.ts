@@ -1,21 +1,18 @@
-/** What single faults need of the machine: tried where only a trial tells, and named with what would help. */
+/** Checks for the kernel features that some faults need, by trying them in an empty network namespace. */
 import { spawnSync } from "node:child_process";
 import { BASE_ENVIRONMENT } from "../command.ts";
 import { LabError } from "../errors.ts";
 import { requireProgram } from "../preflight.ts";
 import { tableText } from "./table.ts";
 
-/** @throws LabError `missing` on a kernel that cannot choose packets by chance */
 export function checkNumgen(): void {
-  tryRule("lose packets by chance", "ip", "numgen random mod 10 < 1 drop", "CONFIG_NFT_NUMGEN");
+  tryRule("drop packets at random", "ip", "numgen random mod 10 < 1 drop", "CONFIG_NFT_NUMGEN");
 }
 
-/** @throws LabError `missing` on a kernel that cannot look into packets that it bridges */
 export function checkBridgeFilter(): void {
   tryRule("drop packets within a LAN", "bridge", "ip saddr 192.0.2.1 drop", "CONFIG_NF_TABLES_BRIDGE");
 }
 
-/** @throws LabError `missing` on a kernel that cannot hand packets over, or without what it is told by */
 export function checkPacketQueue(): void {
   requireProgram("iptables", "delay packets");
   const rule = ["-t", "mangle", "-A", "FORWARD", "-j", "NFQUEUE", "--queue-num", "1", "--queue-bypass"];
@@ -27,11 +24,11 @@ export function checkPacketQueue(): void {
   if (status !== 0)
     throw lacking(
       "delay packets",
-      `this kernel refuses a queue: ${stderr.trim().split("\n")[0]}; it needs ${options}`,
+      `the kernel rejects NFQUEUE: ${stderr.trim().split("\n")[0]}; it needs ${options}`,
     );
 }
 
-/** Tries a rule in an empty network of its own, which ends with the command. */
+/** @throws LabError `missing`, naming the kernel `option`, if nftables rejects the rule */
 export function tryRule(purpose: string, family: "ip" | "bridge", rule: string, option: string): void {
   const text = tableText(`${family} probe`, [
     { hook: "type filter hook forward priority 0;", rules: [rule] },
@@ -41,10 +38,7 @@ export function tryRule(purpose: string, family: "ip" | "bridge", rule: string, 
     encoding: "utf8",
   });
   if (status === 0) return;
-  throw lacking(
-    purpose,
-    `this kernel refuses "${rule}": ${stderr.trim().split("\n")[0]}; it needs ${option}`,
-  );
+  throw lacking(purpose, `the kernel rejects "${rule}": ${stderr.trim().split("\n")[0]}; it needs ${option}`);
 }
 
 function lacking(purpose: string, reason: string): LabError {

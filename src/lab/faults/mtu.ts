@@ -1,41 +1,40 @@
-/** Networks on the way that take only shorter packets, and say so or not. */
+/** A reduced path MTU, with or without ICMP errors. */
 import { INTERNET } from "../scenario/blueprint.ts";
 import { type FaultKind, healOnce } from "./fault.ts";
 import { addRouterRules } from "./router-rules.ts";
 
 export interface MtuFault {
   readonly fault: "mtu";
-  /** A host with an uplink, or a place with NAT. */
+  /** A host with an uplink, or a site with NAT. */
   readonly host: string;
-  /** Of the internet on the way to and from it. */
   readonly bytes: number;
-  /** Whether senders of longer packets that must not be fragmented are told ("fragmentation needed"); else it is a PMTU black hole. @default true */
+  /** Whether to send ICMP "fragmentation needed". False creates a PMTU black hole. @default true */
   readonly answer?: boolean | undefined;
 }
 
-/** The least that IPv4 allows (RFC 791), and the most that Ethernet has. */
+/** The IPv4 minimum (RFC 791) and the Ethernet maximum. */
 const LEAST = 68;
 const MOST = 1500;
 
 export const MTU: FaultKind<MtuFault> = {
   about:
-    "The internet takes only shorter packets to and from a host: longer ones are fragmented or, when they must not be, dropped; `answer: false` keeps quiet about it. Hosts may remember what they were told for ten minutes.",
+    "Lowers the path MTU between a host and the internet. Larger packets are fragmented, or dropped if DF is set. Hosts may cache the lower MTU for ten minutes after healing.",
   lasts: true,
   parameters: {
     host: {
       type: "string",
-      names: "cables",
-      description: "Name of a host with a public address, or of a place with NAT.",
+      names: "host-or-nat",
+      description: "Name of a host with a public address, or of a site with NAT.",
     },
     bytes: {
       type: "integer",
-      description: "Length of the longest packet that passes.",
+      description: "The path MTU.",
       minimum: LEAST,
       maximum: MOST,
     },
     answer: {
       type: "boolean",
-      description: "Whether senders are told by ICMP; false is a black hole for long packets.",
+      description: "Whether to send ICMP errors for oversized packets. False creates a PMTU black hole.",
       default: true,
     },
   },
@@ -54,7 +53,7 @@ export const MTU: FaultKind<MtuFault> = {
   },
 };
 
-/** Drops what the router says of packets from and to an address: in "fragmentation needed" stands the header of the packet it is about. */
+/** Drops "fragmentation needed" errors whose embedded IP header has this source or destination address. */
 function keepQuiet(address: string): string[] {
   const number = address.split(".").reduce((sum, part) => sum * 256 + Number(part), 0);
   const said = "icmp type destination-unreachable icmp code 4";

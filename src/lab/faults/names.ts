@@ -1,4 +1,4 @@
-/** Names that resolve to nothing, to many addresses or to others each time, and a name server that is ill. */
+/** DNS faults: changed records, and a name server that is slow or failing. */
 
 import { parseAddress } from "../../ip/index.ts";
 import { MOODS, type Mood } from "../dns/zone.ts";
@@ -8,28 +8,27 @@ import { type FaultKind, healOnce } from "./fault.ts";
 export interface NameFault {
   readonly fault: "name";
   readonly name: string;
-  /** Addresses for each question in turn, then from the start again. An empty list: there is no such name. */
+  /** Successive queries cycle through these address lists. An empty list means NXDOMAIN. */
   readonly answers: readonly (readonly string[])[];
 }
 
 export interface DnsFault {
   readonly fault: "dns";
-  /** What the name server does instead of answering. @default "well": it only takes longer */
+  /** @default "well", which answers normally */
   readonly how?: Mood | undefined;
-  /** Milliseconds that its answers take. @default 0 */
+  /** Response delay. @default 0 */
   readonly milliseconds?: number | undefined;
 }
 
 export const NAME: FaultKind<NameFault> = {
-  about:
-    "A name resolves to these addresses on all hosts: to one, to many, to none, or to others each time. Healing lets it resolve as before.",
+  about: "Sets the addresses that a name resolves to on all hosts. Healing restores the previous records.",
   lasts: true,
   parameters: {
     name: { type: "string", description: "The name, e.g. `home.example`." },
     answers: {
       type: "array",
       description:
-        "Addresses for each question in turn, then from the start again; an empty list means that there is no such name.",
+        "Lists of addresses that successive queries cycle through. An empty list means that the name does not exist.",
       items: { type: "array", items: { type: "string" } },
       minItems: 1,
     },
@@ -38,7 +37,7 @@ export const NAME: FaultKind<NameFault> = {
   apply: async (lab, { name, answers }) => {
     const bad = answers.flat().find((address) => parseAddress(address) === undefined);
     if (bad !== undefined)
-      throw new LabError("scenario", `cannot let ${name} resolve to ${bad}: no IP address`);
+      throw new LabError("scenario", `cannot resolve ${name} to ${bad}: not an IP address`);
     const server = await lab.nameServer();
     const key = name.toLowerCase().replace(/\.$/, "");
     const before = server.zone.names[key];
@@ -52,18 +51,18 @@ export const NAME: FaultKind<NameFault> = {
 
 export const DNS: FaultKind<DnsFault> = {
   about:
-    "The name server of all hosts refuses to answer, fails, keeps silent, or takes long. Healing makes it well again.",
+    "Makes the name server of all hosts refuse queries, fail, stop responding or respond slowly. Healing restores it.",
   lasts: true,
   parameters: {
     how: {
       type: "string",
-      description: "What it does instead of answering; `well` answers, and is of use with `milliseconds`.",
+      description: "How the server responds. `well` answers normally, for use with `milliseconds`.",
       enum: MOODS,
       default: "well",
     },
     milliseconds: {
       type: "integer",
-      description: "How long each of its answers takes.",
+      description: "The delay of each response.",
       default: 0,
       minimum: 0,
       maximum: 60_000,

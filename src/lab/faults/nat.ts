@@ -1,4 +1,4 @@
-/** NATs that change, forget, or get another address; hosts that get another public address. */
+/** NAT faults: a different behaviour, lost mappings, a new public address. */
 import type { Lab } from "../lab.ts";
 import { requireProgram } from "../preflight.ts";
 import { NAT_KINDS, type Nat, type NatKind } from "../scenario/scenario.ts";
@@ -18,25 +18,24 @@ export interface NatForgetFault {
 export interface NatAddressFault {
   readonly fault: "nat-address";
   readonly place: string;
-  /** Public IPv4 address that nobody has. */
   readonly address: string;
 }
 
 const PLACE: ParameterSchema = {
   type: "string",
   names: "nat",
-  description: "Name of the place, which has NAT.",
+  description: "Name of a site with NAT.",
 };
 
-const checkConntrack = (): void => requireProgram("conntrack", "change a NAT while it works");
+const checkConntrack = (): void => requireProgram("conntrack", "change a running NAT");
 
 export const NAT_KIND: FaultKind<NatKindFault> = {
   about:
-    "A place's NAT becomes one of another kind, as with a new router: mappings that were there are gone. Healing gives it the old kind, without mappings too.",
+    "Changes the behaviour of a site's NAT and flushes its mappings, like a new router. Healing restores the old behaviour and flushes them again.",
   lasts: true,
   parameters: {
     place: PLACE,
-    kind: { type: "string", description: "What it becomes.", enum: NAT_KINDS },
+    kind: { type: "string", description: "The new behaviour.", enum: NAT_KINDS },
   },
   required: ["place", "kind"],
   check: checkConntrack,
@@ -44,7 +43,7 @@ export const NAT_KIND: FaultKind<NatKindFault> = {
 };
 
 export const NAT_FORGET: FaultKind<NatForgetFault> = {
-  about: "A place's NAT forgets all its mappings, as a router that starts anew.",
+  about: "Flushes all mappings of a site's NAT, like a router restart.",
   lasts: false,
   parameters: { place: PLACE },
   required: ["place"],
@@ -57,18 +56,18 @@ export const NAT_FORGET: FaultKind<NatForgetFault> = {
 
 export const NAT_ADDRESS: FaultKind<NatAddressFault> = {
   about:
-    "A place's NAT gets another public address, as home routers do at night, and forgets its mappings. Healing gives it the old one.",
+    "Changes the public address of a site's NAT and flushes its mappings, like a home router that reconnects. Healing restores the old address.",
   lasts: true,
   parameters: {
     place: PLACE,
-    address: { type: "string", description: "Public IPv4 address that nobody has, e.g. `198.51.100.99`." },
+    address: { type: "string", description: "An unused public IPv4 address, e.g. `198.51.100.99`." },
   },
   required: ["place", "address"],
   check: checkConntrack,
   apply: (lab, { place, address }) => changeNat(lab, place, { address }),
 };
 
-/** Healing puts back what this fault changed and leaves what others have changed meanwhile. */
+/** Healing reverts only this fault's field, and keeps changes made by other faults. */
 async function changeNat(
   lab: Lab,
   place: string,

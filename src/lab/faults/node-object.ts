@@ -1,4 +1,4 @@
-/** What happens to Node objects: somebody annotates or deletes them, or a node registers anew. The host itself is not touched. */
+/** Faults that annotate, delete or replace a Node object. They do not touch the host. */
 import { type ApiObject, nodeObject } from "../cluster-objects.ts";
 import { LabError } from "../errors.ts";
 import type { Lab } from "../lab.ts";
@@ -12,24 +12,24 @@ export interface DeleteNodeFault {
 export interface AnnotateNodeFault {
   readonly fault: "annotate-node";
   readonly host: string;
-  /** By key; null removes. */
+  /** A null value removes the annotation. */
   readonly annotations: Readonly<Record<string, string | null>>;
 }
 
 export interface ReplaceNodeFault {
   readonly fault: "replace-node";
   readonly host: string;
-  /** IPv4 prefix of its pods from now on. @default the one it had */
+  /** @default the current pod CIDR */
   readonly podCIDR?: string | undefined;
 }
 
 const NODES = "/api/v1/nodes";
 
-const NODE: ParameterSchema = { ...HOST, names: "node", description: "Name of the host, which is a node." };
+const NODE: ParameterSchema = { ...HOST, names: "node", description: "Name of the node." };
 
 export const DELETE_NODE: FaultKind<DeleteNodeFault> = {
   about:
-    "Deletes a Node object while its host and its agent go on. Healing makes it again as the kubelet of a new node would: without what agents have written to it.",
+    "Deletes a Node object while its host and agent keep running. Healing registers it again as a kubelet would, without the agent's annotations.",
   lasts: true,
   parameters: { host: NODE },
   required: ["host"],
@@ -41,13 +41,13 @@ export const DELETE_NODE: FaultKind<DeleteNodeFault> = {
 };
 
 export const ANNOTATE_NODE: FaultKind<AnnotateNodeFault> = {
-  about: "Somebody writes annotations to a Node object, or removes some. Healing writes what was there.",
+  about: "Sets or removes annotations on a Node object. Healing restores the previous values.",
   lasts: true,
   parameters: {
     host: NODE,
     annotations: {
       type: "object",
-      description: "Annotations by key; null removes one.",
+      description: "The annotations to set. A null value removes one.",
       additionalProperties: { type: ["string", "null"] },
     },
   },
@@ -62,13 +62,13 @@ export const ANNOTATE_NODE: FaultKind<AnnotateNodeFault> = {
 
 export const REPLACE_NODE: FaultKind<ReplaceNodeFault> = {
   about:
-    "A node is deleted and registers anew under its name, with another pod range if one is given. Healing registers it anew with the range that it had, where that changed.",
+    "Deletes a Node object and registers it again, optionally with a different pod CIDR. If the CIDR changed, healing does the same with the old one.",
   lasts: true,
   parameters: {
     host: NODE,
     podCIDR: {
       type: "string",
-      description: "IPv4 prefix of its pods from now on. Without it the one it had.",
+      description: "The new pod CIDR. By default it is unchanged.",
     },
   },
   required: ["host"],
@@ -85,14 +85,16 @@ export const REPLACE_NODE: FaultKind<ReplaceNodeFault> = {
 };
 
 /**
- * The Node object that a kubelet would register now: the scenario's labels and annotations, and the addresses that the host has at present.
- * @throws LabError `missing` for a host that is no node
+ * The Node object that a kubelet would register now, with the scenario's labels and annotations and the
+ * host's current addresses.
+ *
+ * @throws LabError `missing` if the host is not a node
  */
 export function freshNode(lab: Lab, host: string, podCIDR?: string): ApiObject {
   const { placed } = lab.host(host);
   const { role } = placed.spec;
   if (role?.kind !== "node")
-    throw new LabError("missing", `cannot change the Node object of ${host}: it is no node`);
+    throw new LabError("missing", `cannot change the Node object of ${host}: it is not a node`);
   const publicAddress = lab.underlay.publicAddress(host);
   const now = new Date().toISOString();
   return nodeObject({ ...placed, publicAddress }, { ...role, podCIDR: podCIDR ?? role.podCIDR }, now);

@@ -1,4 +1,4 @@
-/** Packets that get lost between hosts: all of them or some, one way or both. Carriers stay up, and nothing is told to anybody. */
+/** Silent packet loss between hosts, total or random, in one or both directions. Links keep their carrier. */
 import type { Lab } from "../lab.ts";
 import type { FaultKind, Heal, ParameterSchema } from "./fault.ts";
 import { checkBridgeFilter, checkNumgen } from "./machine.ts";
@@ -11,44 +11,43 @@ export interface DropFault {
   readonly fault: "drop";
   /** Host whose packets are dropped. */
   readonly from: string;
-  /** Only those to this host. @default all */
+  /** @default all hosts */
   readonly to?: string | undefined;
-  /** Only this protocol, e.g. `udp` for a firewall that eats WireGuard. @default "any" */
+  /** @default "any" */
   readonly protocol?: Protocol | undefined;
-  /** The way back too; false is a one-way black hole. @default true */
+  /** Whether to drop the reverse direction too. @default true */
   readonly both?: boolean | undefined;
-  /** On the internet, or within the LAN of their place. @default "internet" */
+  /** @default "internet" */
   readonly way?: Way | undefined;
 }
 
 export interface LossFault extends Omit<DropFault, "fault"> {
   readonly fault: "loss";
-  /** Of each way, each packet by chance. */
+  /** Applies to each direction separately. */
   readonly percent: number;
 }
 
-/** The parameters with which all faults of packets say which packets they mean. */
+/** The parameters that select packets, shared by `drop`, `loss` and `delay`. */
 export const WHICH_PACKETS = {
-  from: { type: "string", names: "host", description: "Host whose packets are meant." },
-  to: { type: "string", names: "host", description: "Only those to this host. Without it those to all." },
+  from: { type: "string", names: "host", description: "The source host." },
+  to: { type: "string", names: "host", description: "The destination host. By default, all hosts." },
   protocol: {
     type: "string",
-    description: "Only packets of this protocol.",
+    description: "Match only this protocol.",
     enum: ["any", "udp", "tcp", "icmp"],
     default: "any",
   },
-  both: { type: "boolean", description: "The way back too.", default: true },
+  both: { type: "boolean", description: "Match the reverse direction too.", default: true },
   way: {
     type: "string",
-    description: "Packets on the internet, or within the LAN of the place.",
+    description: "Match packets on the internet, or within the site's LAN.",
     enum: ["internet", "lan"],
     default: "internet",
   },
 } as const satisfies Record<string, ParameterSchema>;
 
 export const DROP: FaultKind<DropFault> = {
-  about:
-    "Drops a host's packets on their way without a word; with `both: false` a black hole in one direction.",
+  about: "Silently drops a host's packets in transit. With `both: false` this is a one-way black hole.",
   lasts: true,
   parameters: WHICH_PACKETS,
   required: ["from"],
@@ -56,15 +55,15 @@ export const DROP: FaultKind<DropFault> = {
   apply: async (lab, spec) => filter(lab, spec, "drop"),
 };
 
-/** Of so many packets, for loss in hundredths of a percent. */
+/** Gives the loss rate a resolution of 0.01%. */
 const PARTS = 10_000;
 
 export const LOSS: FaultKind<LossFault> = {
-  about: "Loses a share of a host's packets on their way, each by chance.",
+  about: "Drops a random share of a host's packets in transit.",
   lasts: true,
   parameters: {
     ...WHICH_PACKETS,
-    percent: { type: "number", description: "Share that is lost, of each way.", minimum: 0, maximum: 100 },
+    percent: { type: "number", description: "The loss rate in each direction.", minimum: 0, maximum: 100 },
   },
   required: ["from", "percent"],
   check: (spec) => {
@@ -75,12 +74,12 @@ export const LOSS: FaultKind<LossFault> = {
     filter(lab, spec, `numgen random mod ${PARTS} < ${Math.round((spec.percent * PARTS) / 100)} drop`),
 };
 
-/** Within a LAN routers are bridges. */
+/** Packets within a LAN are bridged, so filtering them needs the bridge family. */
 function checkWay({ way }: Omit<DropFault, "fault">): void {
   if (way === "lan") checkBridgeFilter();
 }
 
-/** A rule for each way, on the router that the packets pass. */
+/** Adds one rule for each direction on the router that the packets cross. */
 async function filter(lab: Lab, spec: Omit<DropFault, "fault">, verdict: string): Promise<Heal> {
   const flows = flowsOf(lab, spec);
   const protocol = spec.protocol ?? "any";
@@ -91,7 +90,7 @@ async function filter(lab: Lab, spec: Omit<DropFault, "fault">, verdict: string)
   return addRouterRules(router, bridged ? "bridge forward" : "ip forward", rules);
 }
 
-/** Both ways of a fault of packets, or one; all pass the same router. */
+/** Returns one flow for each affected direction. They all cross the same router. */
 export function flowsOf(lab: Lab, spec: Omit<DropFault, "fault">): [Flow, ...Flow[]] {
   const ends: Ends = { host: spec.from, other: spec.to, way: spec.way };
   const there = flowBetween(lab, ends);

@@ -1,4 +1,4 @@
-/** Processes that die, hang or are stopped, and hosts that lose power. */
+/** Process faults (kill, pause, stop) and host reboots. */
 import { existsSync, readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { LabError } from "../errors.ts";
@@ -8,14 +8,14 @@ import { type FaultKind, type Heal, HOST, healOnce, NOTHING_TO_HEAL, type Parame
 export interface KillFault {
   readonly fault: "kill";
   readonly host: string;
-  /** `kg`, or the command name of processes of the host. @default "kg" */
+  /** A command name. @default "kg" */
   readonly process?: string | undefined;
 }
 
 export interface PauseFault {
   readonly fault: "pause";
   readonly host: string;
-  /** `kg`, or the command name of processes of the host. @default "kg" */
+  /** A command name. @default "kg" */
   readonly process?: string | undefined;
 }
 
@@ -37,7 +37,7 @@ const PROCESS: ParameterSchema = {
 
 export const KILL: FaultKind<KillFault> = {
   about:
-    "Kills a process (SIGKILL), as a crash does. Healing starts kg again, as a kubelet does, unless it runs; of others it does nothing.",
+    "Kills a process with SIGKILL, like a crash. Healing restarts kg if it is not running; other processes are not restarted.",
   lasts: true,
   parameters: { host: HOST, process: PROCESS },
   required: ["host"],
@@ -55,8 +55,7 @@ export const KILL: FaultKind<KillFault> = {
 };
 
 export const PAUSE: FaultKind<PauseFault> = {
-  about:
-    "Pauses a process (SIGSTOP): it is there and does nothing, as one that hangs. Healing lets it go on.",
+  about: "Pauses a process with SIGSTOP, like a hang. Healing resumes it.",
   lasts: true,
   parameters: { host: HOST, process: PROCESS },
   required: ["host"],
@@ -67,7 +66,7 @@ export const PAUSE: FaultKind<PauseFault> = {
     host.signalPids(pids, "SIGSTOP");
     await waitFor(() => pids.every((pid) => isStopped(pid)));
     return healOnce(async () => {
-      // Of another boot, those processes are gone and their numbers may be somebody else's.
+      // After a reboot these processes are gone, and their IDs may have been reused.
       if (host.site.pid === site.pid) host.signalPids(pids, "SIGCONT");
     });
   },
@@ -75,7 +74,7 @@ export const PAUSE: FaultKind<PauseFault> = {
 
 export const STOP: FaultKind<StopFault> = {
   about:
-    "Stops kg as an upgrade does (SIGTERM) and waits for its end. Healing starts it again with the same flags.",
+    "Stops kg with SIGTERM, as an upgrade does, and waits for it to exit. Healing restarts it with the same flags.",
   lasts: true,
   parameters: { host: HOST },
   required: ["host"],
@@ -89,7 +88,7 @@ export const STOP: FaultKind<StopFault> = {
 
 export const REBOOT: FaultKind<RebootFault> = {
   about:
-    "Cuts a host's power and starts it again: its disk is kept, its network state, processes and pods are gone; kg and its pods are started anew.",
+    "Power-cycles a host. It keeps its disk, but loses its network state, processes and pods. kg and the pods are then restarted.",
   lasts: false,
   parameters: { host: HOST },
   required: ["host"],
@@ -98,7 +97,7 @@ export const REBOOT: FaultKind<RebootFault> = {
     if (host.placed.spec.role?.kind === "control-plane")
       throw new LabError(
         "missing",
-        `cannot reboot ${name}: the lab's cluster does not outlive it (api-away takes its API server away)`,
+        `cannot reboot ${name}: the cluster's state would be lost (use api-away for an API server outage)`,
       );
     await host.reboot();
     return NOTHING_TO_HEAL;
@@ -107,14 +106,14 @@ export const REBOOT: FaultKind<RebootFault> = {
 
 function runningKg(host: LabHost): NonNullable<LabHost["kg"]> {
   if (host.kg?.running !== true)
-    throw new LabError("missing", `cannot harm kg of ${host.name}: it does not run`);
+    throw new LabError("missing", `cannot signal kg on ${host.name}: it is not running`);
   return host.kg;
 }
 
 function someProcesses(host: LabHost, name: string): number[] {
   const pids = host.processes(name);
   if (pids.length === 0)
-    throw new LabError("missing", `cannot harm ${name} of ${host.name}: no such process runs`);
+    throw new LabError("missing", `cannot signal ${name} on ${host.name}: no such process`);
   return pids;
 }
 
@@ -124,12 +123,12 @@ function startAgain(host: LabHost): Heal {
   });
 }
 
-/** Signals take milliseconds. Who has not followed one after a second waits for a disk or a dead device, and is not waited for. */
+/** Gives up after a second: a process that has not reacted to a signal by then is blocked on I/O. */
 async function waitFor(done: () => boolean): Promise<void> {
   for (let tries = 0; tries < 100 && !done(); tries += 1) await sleep(10);
 }
 
-/** Or has ended meanwhile. */
+/** A process that has exited counts as stopped. */
 function isStopped(pid: number): boolean {
   try {
     return readFileSync(`/proc/${pid}/stat`, "utf8").split(") ").at(-1)?.startsWith("T") === true;

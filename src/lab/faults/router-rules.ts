@@ -1,17 +1,14 @@
-/**
- * Firewall rules of faults on routers. They stand in a chain that stays: a kernel that loses any chain of a network throws away all
- * packets that wait in a queue there, and other faults have some.
- */
-
 import { run } from "../command.ts";
 import type { Namespace } from "../namespace.ts";
 import { faultsTable } from "../scenario/blueprint.ts";
 import { type Heal, healOnce } from "./fault.ts";
 
-/** A chain for faults on a router: of what it forwards, of what it bridges, or of what it says itself. */
 export type RouterChain = "ip forward" | "bridge forward" | "ip output";
 
-/** Adds rules to a chain; all of them or, when one is refused, none. Healing takes out these and no others. */
+/**
+ * Adds rules to a router atomically. Healing deletes only these rules and leaves the chain, because deleting
+ * any chain makes the kernel drop all packets that a delay fault has queued in that namespace.
+ */
 export async function addRouterRules(
   router: Namespace,
   chain: RouterChain,

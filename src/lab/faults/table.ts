@@ -1,4 +1,4 @@
-/** A firewall table of its own: how faults are put into a host's firewall, and taken out again as a whole. */
+/** Adds and removes the nftables rules of faults: a separate table on hosts, and shared chains on routers. */
 import { run, type Site } from "../command.ts";
 import { type Heal, healOnce } from "./fault.ts";
 
@@ -13,22 +13,22 @@ export interface FaultChain {
   readonly rules: readonly string[];
 }
 
-/** The table as text for `nft -f`. @param table its family and name */
+/** Formats a table for `nft -f`. @param table its family and name */
 export function tableText(table: string, chains: readonly FaultChain[]): string {
   const texts = chains.flatMap(({ hook, rules }, index) => [`chain fault${index} {`, hook, ...rules, "}"]);
   return [`table ${table} {`, ...texts, "}", ""].join("\n");
 }
 
 /**
- * Adds a table. Healing removes it, and does not mind that it is gone already.
- * @param site looked up again when it is healed: the host may have had a reboot
+ * Adds a table. Healing removes it if it still exists.
+ * @param site called again when healing, because the host may have rebooted
  */
 export async function addTable(site: () => Site, { family, chains }: TableOptions): Promise<Heal> {
   tables += 1;
   const table = `${family} lab-fault-${tables}`;
   await run(site(), ["nft", "-f", "-"], { input: tableText(table, chains) });
   return healOnce(async () => {
-    // Adding first makes deleting succeed.
+    // Declaring the table first makes the deletion succeed even if it is gone.
     await run(site(), ["nft", "-f", "-"], { input: `table ${table}\ndelete table ${table}\n` });
   });
 }

@@ -1,4 +1,4 @@
-/** Packets on a wire, to prove what is on it and what is not. */
+/** Packet capture with tcpdump, and the filter that detects unencrypted mesh traffic. */
 import { readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Site } from "../command.ts";
@@ -7,13 +7,13 @@ import { LabError } from "../errors.ts";
 import { patient } from "../patience.ts";
 
 export interface CaptureOptions {
-  /** The namespace whose links are looked at; `internet` sees everything that passes between places. */
+  /** The namespace to capture in. `internet` carries all traffic between sites. */
   readonly site: Site;
-  /** A link's name. @default all links of the namespace */
+  /** @default all links of the namespace */
   readonly link?: string | undefined;
   /** pcap filter (pcap-filter(7)). @default everything */
   readonly filter?: string | undefined;
-  /** A file of its own. */
+  /** A new file for tcpdump's output. */
   readonly log: string;
 }
 
@@ -25,7 +25,7 @@ export class Capture {
     this.#tcpdump = tcpdump;
   }
 
-  /** Starts capturing; every packet from now on is seen. */
+  /** Resolves once tcpdump is listening. */
   static async start(options: CaptureOptions): Promise<Capture> {
     const command = ["tcpdump", "-i", options.link ?? "any", "-nn", "-l", "--immediate-mode", "-Z", "root"];
     const tcpdump = await Daemon.start({
@@ -42,20 +42,24 @@ export class Capture {
     throw new LabError("process", `cannot capture on ${options.site.name}: ${tcpdump.tail(5)}`);
   }
 
-  /** The packets so far, one a line as tcpdump prints them. */
+  /** The packets captured so far, as tcpdump lines. */
   packets(): string[] {
     return readFileSync(this.#tcpdump.log, "utf8")
       .split("\n")
       .filter((line) => /^\d\d:\d\d:\d\d\./.test(line));
   }
 
-  /** Ends the capture and gives its packets. @throws LabError `process` when it had ended before: what it has not seen proves nothing */
+  /**
+   * Stops the capture and returns its packets.
+   *
+   * @throws LabError `process` if tcpdump exited early, because it may have missed packets
+   */
   async stop(): Promise<string[]> {
     await sleep(IN_THE_PIPE);
     if (!this.#tcpdump.running)
       throw new LabError(
         "process",
-        `cannot tell what was on the wire: ${this.#tcpdump.name} had ended before\n${this.#tcpdump.tail(5)}`,
+        `cannot complete the capture: ${this.#tcpdump.name} exited early\n${this.#tcpdump.tail(5)}`,
       );
     this.#tcpdump.signal("SIGINT");
     await this.#tcpdump.ended;
@@ -63,17 +67,17 @@ export class Capture {
   }
 }
 
-/** Milliseconds that a packet may take from the wire into the file. */
+/** Milliseconds for tcpdump to write the packets that are still buffered. */
 const IN_THE_PIPE = 100;
 
 /**
- * Filter for what must never be seen between places, of both families: packets that carry a private or mesh address outside of WireGuard, and
- * anything that is not allowed there. Allowed are WireGuard's UDP, TLS to the API server (also in fragments), ICMP between underlay addresses, and IPv6's
- * neighbour discovery and group reports, which every link sends by itself.
+ * A pcap filter for IPv4 and IPv6 packets that must never appear between sites. It matches any packet with a
+ * private or mesh address, and any protocol other than UDP (WireGuard), ICMP, TCP to the API server and
+ * multicast listener reports.
  *
- * @param meshPrefixes prefixes of pods, tunnel addresses and external peers; private ranges (RFC 1918, RFC 6598, RFC 4193) are always among what
- * must not be seen
- * @param allowedTCP ports of the API server
+ * @param meshPrefixes pod, tunnel and peer prefixes, in addition to the private ranges of RFC 1918, RFC 6598
+ * and RFC 4193
+ * @param allowedTCP the API server's ports
  */
 export function leakFilter(meshPrefixes: readonly string[], allowedTCP: readonly number[]): string {
   const hidden = [...PRIVATE_PREFIXES, ...meshPrefixes].map((prefix) => `net ${prefix}`).join(" or ");
@@ -86,8 +90,8 @@ export function leakFilter(meshPrefixes: readonly string[], allowedTCP: readonly
 
 const PRIVATE_PREFIXES = ["10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "100.64.0.0/10", "fc00::/7"];
 
-/** All fragments of an IPv4 packet but the first (RFC 791) have no ports; the first one has, and is judged by them. */
+/** Only the first fragment of an IPv4 packet has ports (RFC 791), so the others are allowed. */
 const LATER_FRAGMENT = "(ip and ip[6:2] & 0x1fff != 0)";
 
-/** Multicast listener reports stand behind a hop-by-hop header (RFC 3810 §5), where `icmp6` does not look. */
+/** Multicast listener reports follow a hop-by-hop header (RFC 3810 §5), so `icmp6` does not match them. */
 const GROUP_REPORT = "(ip6[6] = 0 and ip6[40] = 58)";

@@ -4,7 +4,7 @@ import { type PathEnd, waitForPaths } from "./paths.ts";
 import type { Prober } from "./prober/index.ts";
 
 describe("waiting for paths", () => {
-  it("one that comes up late does not wait for the transfers of the others", async () => {
+  it("pings a late path again before it starts any transfer", async () => {
     const asked: string[] = [];
     const paths = ["early", "late"].map((name) => ({ from: endThat(name, asked), to: endThat("b", asked) }));
     const checked = await waitForPaths(paths, { deadline: 5_000 });
@@ -17,7 +17,7 @@ describe("waiting for paths", () => {
   });
 });
 
-/** `late` answers from its third ping on. */
+/** A fake path end that records its calls. The one named `late` fails its first two pings. */
 function endThat(name: string, asked: string[]): PathEnd {
   let pings = 0;
   const prober: Pick<Prober, "pings" | "transfer"> = {

@@ -1,18 +1,21 @@
-/** Paths: who reaches whom. A path is ok when a ping, a don't-fragment ping of the full pod MTU and a TCP transfer of 1 MB succeed. */
+/**
+ * Connectivity checks. A path works if a ping, a full-size ping with DF set and a 1 MB TCP transfer all
+ * succeed.
+ */
 import { setTimeout as sleep } from "node:timers/promises";
+import { Semaphore } from "../../runtime/index.ts";
 import { patient } from "../patience.ts";
 import type { Prober } from "./prober/index.ts";
 
-/** One end of paths: something with an address and a prober behind it. */
+/** A pod, node or peer that sends and receives probes. */
 export interface PathEnd {
   readonly name: string;
   readonly address: string;
   readonly prober: Prober;
-  /** Bytes of the largest packet that it sends into the mesh: MTU of a pod's link, of a laptop's tunnel. */
+  /** The MTU of its link into the mesh: a pod's interface, or a peer's tunnel. */
   readonly mtu: number;
 }
 
-/** An ordered pair. */
 export interface Path {
   readonly from: PathEnd;
   readonly to: PathEnd;
@@ -24,46 +27,63 @@ export interface CheckedPath extends Path {
 
 export interface PathResult {
   readonly ok: boolean;
-  /** Milliseconds, of a ping while no transfer of the same check runs. */
+  /** Milliseconds, measured before any transfer starts. */
   readonly rtt?: number | undefined;
-  /** Pings that were not answered before one was, or in all the time. */
+  /** Pings lost before the first reply, or before the timeout. */
   readonly lost: number;
-  /** Milliseconds of the transfer of 1 MB. */
+  /** Duration of the transfer in milliseconds. */
   readonly transfer?: number | undefined;
-  /** What failed first, e.g. `ping of 1420 bytes: no answer`. */
+  /** The first failure, e.g. `ping of 1420 bytes: no answer`. */
   readonly reason?: string | undefined;
 }
 
 export interface CheckOptions {
-  /** Milliseconds for each of ping, full ping and transfer, more on a slower machine. @default 2000 */
+  /** Milliseconds for each of the two pings and the transfer, scaled on slow machines. @default 2000 */
   readonly timeout?: number | undefined;
 }
 
 const TIMEOUT = 2000;
 
 /**
- * Pings at a time: each is a process of some milliseconds, and there are two cores. On a slow machine it is a quarter of a second, and more than two would take
- * from the agents the time that they need to answer.
+ * Each ping starts a process. On a slow machine that takes 250 ms of CPU, and more than two at a time would
+ * starve the agents.
  */
 const PARALLEL_PINGS = Math.max(2, 6 / patient(1));
 
-/** Pings at a time that nobody shall answer: they only wait. */
+/** Pings that are expected to go unanswered mostly wait, so more can run at once. */
 const PARALLEL_SILENT_PINGS = 16;
 
-/** Transfers at a time: more overrun the receive buffers of userspace WireGuard on two cores, and then pings are lost for no fault of the mesh. */
+/**
+ * With two cores, more transfers overflow the receive buffers of userspace WireGuard and cause false loss.
+ */
 const PARALLEL_TRANSFERS = 2;
 
-/** Every end to every other. */
 export function allPairs(ends: readonly PathEnd[]): Path[] {
   return crossPairs(ends, ends);
 }
 
-/** Every one of `froms` to every one of `tos`, but not to itself. */
+/** The paths from each source to each destination other than itself. */
 export function crossPairs(froms: readonly PathEnd[], tos: readonly PathEnd[]): Path[] {
   return froms.flatMap((from) => tos.filter((to) => to !== from).map((to) => ({ from, to })));
 }
 
-/** Probes all paths once, first the pings of all, then the transfers, a bounded number at a time; the result is in the order of the input. */
+export interface PathEnds {
+  readonly pods: readonly PathEnd[];
+  readonly nodes: readonly PathEnd[];
+  readonly peers: readonly PathEnd[];
+}
+
+/** All paths except those between two peers, which the mesh does not route. */
+export function pathsBetween({ pods, nodes, peers }: PathEnds): Path[] {
+  return [
+    ...allPairs(pods),
+    ...crossPairs(pods, [...nodes, ...peers]),
+    ...crossPairs(nodes, [...pods, ...nodes, ...peers]),
+    ...crossPairs(peers, [...pods, ...nodes]),
+  ];
+}
+
+/** Probes each path once: all pings first, then all transfers. Results are in input order. */
 export async function checkPaths(paths: readonly Path[], options: CheckOptions = {}): Promise<CheckedPath[]> {
   return checkTransfers(await checkPings(paths, options.timeout), options);
 }
@@ -80,7 +100,7 @@ function checkPings(
   }));
 }
 
-/** The second half of `checkPaths`, for paths that were pinged: those that answered have to carry 1 MB, too. */
+/** Runs the transfer on each path whose pings succeeded. */
 export function checkTransfers(
   pinged: readonly CheckedPath[],
   { timeout = TIMEOUT }: CheckOptions = {},
@@ -93,51 +113,45 @@ export function checkTransfers(
 }
 
 /**
- * Probes all paths once, and those that were not ok once more, now that nearly nothing else runs: so a machine that is busy for a moment does not
- * count as a mesh that is down. The result is in the order of the input.
+ * Probes each path, and retries the failed ones once the others are done, so that a brief CPU spike is not
+ * reported as an outage.
  */
 export async function checkPathsTwice(paths: readonly Path[]): Promise<CheckedPath[]> {
   return forSome(await checkPaths(paths), isDown, (some) => checkPaths(some));
 }
 
-async function inParallel<T, R>(
-  items: readonly T[],
-  most: number,
-  work: (item: T) => Promise<R>,
-): Promise<R[]> {
-  const results: R[] = [];
-  const waiting = items.entries();
-  const worker = async (): Promise<void> => {
-    for (const [index, item] of waiting) results[index] = await work(item);
-  };
-  await Promise.all(Array.from({ length: most }, worker));
-  return results;
+function inParallel<T, R>(items: readonly T[], limit: number, work: (item: T) => Promise<R>): Promise<R[]> {
+  const semaphore = new Semaphore(limit);
+  return Promise.all(items.map((item) => semaphore.run(() => work(item))));
 }
 
 export interface WaitForPathsOptions extends CheckOptions {
-  /** Milliseconds until it gives up. */
+  /** Timeout in milliseconds. */
   readonly deadline: number;
-  /** Hears how many of the paths are ok so far. */
+  /** Called with the number of paths that work so far. */
   readonly progress?: ((ok: number, all: number) => void) | undefined;
   readonly signal?: AbortSignal | undefined;
 }
 
-/** Milliseconds between two looks at paths that were not ok: short against the seconds that are measured with it. */
+/** Milliseconds between attempts. Kept short, because benchmarks time how long paths take to come up. */
 const RETRY = 50;
 
-/** Milliseconds that a probe may take at first: short, so that one dead path does not keep the others from being looked at. */
+/**
+ * The initial probe timeout in milliseconds. It is short, so that one dead path does not delay the others.
+ */
 const FIRST_TIMEOUT = 500;
 
-/** Milliseconds for which paths are only pinged, and that such a ping may take: most of them come up together, and soon. */
+/**
+ * Most paths come up together and early, so for the first 2 s they are only pinged, with a 200 ms timeout.
+ */
 const PINGS_FIRST = 2000;
 const FIRST_PING_TIMEOUT = 200;
 
-/** Milliseconds of waiting after which a probe may take its usual time: on a busy machine, a path that is only slow would never be ok. */
+/** Milliseconds after which probes get the normal timeout, so that a slow path on a busy machine can pass. */
 const HASTE = 5000;
 
 /**
- * Probes again what is not ok until all is or the deadline passes, and gives the last result of each path.
- * A path that was ok is not probed again.
+ * Retries failed paths until all have worked once or the deadline passes. Returns the last result of each.
  */
 export async function waitForPaths(
   paths: readonly Path[],
@@ -146,7 +160,7 @@ export async function waitForPaths(
   const start = Date.now();
   const end = start + patient(options.deadline);
   const { progress, signal } = options;
-  // Else a path that comes up just after it was pinged has to wait for the transfers of all others.
+  // Ping first, so that a path that comes up just after its ping does not wait for all other transfers.
   let checked = await waitForAnswers(paths, { deadline: Math.min(end - start, PINGS_FIRST), signal });
   for (;;) {
     const timeout = options.timeout ?? (Date.now() - start < HASTE ? FIRST_TIMEOUT : undefined);
@@ -160,8 +174,8 @@ export async function waitForPaths(
 }
 
 /**
- * Pings, small and full, until all paths have answered or the deadline passes. Takes next to nothing of the machine, other than transfers: those are
- * for `checkTransfers`, with what this gives.
+ * Pings until all paths have answered or the deadline passes. Unlike transfers, this puts almost no load on
+ * the machine. Pass the result to `checkTransfers` to complete the check.
  */
 export async function waitForAnswers(
   paths: readonly Path[],
@@ -184,7 +198,7 @@ function isOnlyPinged({ result }: CheckedPath): boolean {
   return result.ok && result.transfer === undefined;
 }
 
-/** Checks some of the paths anew, and gives all, in their order. */
+/** Checks the selected paths again, and returns all paths in their original order. */
 async function forSome(
   paths: readonly CheckedPath[],
   isMeant: (path: CheckedPath) => boolean,
@@ -195,7 +209,8 @@ async function forSome(
 }
 
 /**
- * Pings along paths that shall be gone until none is answered, twice in a row: a lost ping is no end. Gives those that still are at the deadline.
+ * Waits until no path answers in two consecutive rounds, since one lost ping proves nothing. Returns the
+ * paths that still answer at the deadline.
  */
 export async function waitUntilClosed(
   paths: readonly Path[],
@@ -211,7 +226,7 @@ export async function waitUntilClosed(
   }
 }
 
-/** The paths that are not ok, one a line, with their reasons. Empty when all are. */
+/** One line for each failed path, with the reason. */
 export function describeFailures(checked: readonly CheckedPath[]): string {
   return checked
     .filter((path) => !path.result.ok)

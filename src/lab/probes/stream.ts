@@ -36,7 +36,7 @@ export class PingStream {
    * @param log a new file for fping's output
    */
   static async start(from: Site, to: string, log: string): Promise<PingStream> {
-    requireProgram("fping", "measure what a fault costs");
+    requireProgram("fping", "measure packet loss");
     const { interval, timeout } = TIMING;
     // -i stops fping from sending faster to catch up after a delay. It has room for only
     // 1 + timeout / period unanswered pings (event_storage_count in fping.c, 5.1), and more

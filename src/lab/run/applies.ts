@@ -1,11 +1,14 @@
-/** Whether the agents are at rest: what they count themselves, beside what hosts show. */
+/** Checks that a mesh has converged, both from the state of its hosts and from the agents' own metrics. */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { LabHost } from "../host.ts";
 
-/** Milliseconds of rest that are looked at: more than the debounce of 500 and the second after which learned endpoints are published. */
+/** Milliseconds. Longer than the agent's 500 ms debounce and the 1 s delay before it publishes endpoints. */
 const REST = 2000;
 
-/** Passes of kg that change a host during a while of rest, over all nodes whose agent runs; undefined when none does. */
+/**
+ * Counts the reconciles that change a host during an idle period, summed over all nodes. Returns undefined if
+ * no agent is running.
+ */
 export async function appliesAtRest(
   nodes: readonly LabHost[],
   signal: AbortSignal,
@@ -24,7 +27,7 @@ async function applies(node: LabHost): Promise<number | undefined> {
   return status === 200 ? readCounter(body, "kilomesh_applies_total") : undefined;
 }
 
-/** Value of a counter without labels in Prometheus' text format; undefined when it is not there. */
+/** Reads an unlabelled counter from the Prometheus text format. */
 export function readCounter(text: string, name: string): number | undefined {
   const line = text.split("\n").find((candidate) => candidate.startsWith(`${name} `));
   return line === undefined ? undefined : Number(line.slice(name.length + 1));

@@ -1,20 +1,19 @@
-/** Which paths have a stream of pings while a fault lasts. Pure. */
+/** Chooses the ping streams for a fault that does not list its own. Pure. */
 import type { Ends } from "../scenario/file/index.ts";
 
-/** Streams without being asked for: each is a process that sends and reads 100 packets a second, and a laptop has few cores. */
+/** Each stream is a process that handles 100 packets a second, and a laptop has few cores. */
 const DEFAULT_STREAMS = 6;
 
-/** An end of paths, and the place that its host is in (its host's name for one that is in none). */
 export interface PlacedEnd {
   readonly name: string;
   readonly host: string;
+  /** The host's site, or the host's own name if it is not in a site. */
   readonly place: string;
 }
 
 /**
- * One stream between every two places, from the first pod of one to the first pod of the other, where pods of the host that is hit stand at the
- * far end: a stream ends with the host that it comes from. Where there are too many, those of that host count first.
- * @param hit name of the host that the fault is about
+ * Returns one stream for each pair of sites, starting with those that involve the fault's target. A pod on
+ * the target host is always the destination, because a stream dies with its source host.
  */
 export function defaultStreams(pods: readonly PlacedEnd[], hit: string | undefined): Ends[] {
   const places = [...new Set(pods.map((pod) => pod.place))];
@@ -33,7 +32,7 @@ export function defaultStreams(pods: readonly PlacedEnd[], hit: string | undefin
     .map(({ ends: { from, to } }) => ({ from: from.name, to: to.name }));
 }
 
-/** The pod on the host that is hit, where it is in this place; else the first one. */
+/** The site's pod on the target host, or else its first pod. */
 function representative(pods: readonly PlacedEnd[], place: string, hit: string | undefined): PlacedEnd {
   const here = pods.filter((pod) => pod.place === place);
   const found = here.find((pod) => pod.host === hit) ?? here[0];

@@ -1,14 +1,13 @@
-/** Which paths a scenario wants to be ok, and which not. Pure. */
 import { type Ends, type Expect, pathMatcher } from "../scenario/file/index.ts";
 
 export interface ExpectedPaths {
-  /** All patterns that say so. */
+  /** All reachable and unreachable patterns. */
   readonly patterns: readonly string[];
-  /** What is wanted of a path: true, that it is ok; false, that it is not; undefined, nothing. */
+  /** True if the path must work, false if it must not, and undefined if either is accepted. */
   readonly of: (path: Ends) => boolean | undefined;
 }
 
-/** What is expected before the faults, or after them. A path that is both reachable and unreachable is to be the latter. */
+/** The expectations before or after the faults. `unreachable` takes precedence over `reachable`. */
 export function expectedPaths(expect: Expect, stage: string): ExpectedPaths {
   const later = stage === "after" ? expect.after : undefined;
   const reachable = later?.reachable ?? expect.reachable ?? ["* -> *"];

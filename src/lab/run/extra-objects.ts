@@ -1,4 +1,3 @@
-/** The further objects of a scenario, created or merged into those that are there. */
 import type { ApiAdmin } from "../api-server.ts";
 import { LabError } from "../errors.ts";
 import type { RunPlan } from "../scenario/file/index.ts";
@@ -15,12 +14,12 @@ interface ResourceList {
 
 const NOT_FOUND = 404;
 
-/** Merges each object (RFC 7386) into the one of its name, or creates it. @throws LabError with the server's words */
+/** Merges each object (RFC 7386) into the existing one of that name, or creates it. */
 export async function applyObjects(api: ApiAdmin, objects: readonly ExtraObject[]): Promise<void> {
   for (const object of objects) {
     const collection = await collectionOf(api, object);
     const path = `${collection}/${encodeURIComponent(object.metadata.name)}`;
-    // First: a part of an object is no object, and would be refused before the server looks who has the name.
+    // Try the patch first: a POST of a partial object would fail validation, not report a conflict.
     const merged = await api.send("PATCH", path, object, "application/merge-patch+json");
     const { status, body } =
       merged.status === NOT_FOUND ? await api.send("POST", collection, object) : merged;
@@ -31,7 +30,7 @@ export async function applyObjects(api: ApiAdmin, objects: readonly ExtraObject[
   }
 }
 
-/** Where objects of this kind live, as the server tells it. */
+/** Looks up the collection path of an object with API discovery. */
 async function collectionOf(api: ApiAdmin, { apiVersion, kind, metadata }: ExtraObject): Promise<string> {
   const version = apiVersion.split("/").map(encodeURIComponent).join("/");
   const base = apiVersion.includes("/") ? `/apis/${version}` : `/api/${version}`;

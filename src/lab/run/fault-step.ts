@@ -1,4 +1,4 @@
-/** One fault of a scenario: made while streams run, healed after its time, and what it cost. */
+/** Runs one fault of a scenario and measures its effect with ping streams. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { MeasurementError } from "../errors.ts";
 import { applyFault, FAULTS, type Heal } from "../faults/index.ts";
@@ -12,23 +12,20 @@ import { defaultStreams } from "./choose-streams.ts";
 import type { FaultReport, StreamReport } from "./report-schema.ts";
 import { timeToRest } from "./rest.ts";
 
-/** Milliseconds of streams before the fault: they show that it was well then. */
+/** Milliseconds of pings before the fault, to show that the path worked. */
 const LEAD = 300;
 
-/** How long a fault lasts by default: long enough to be felt where it is one that is. */
 const DEFAULT_DURATION = "2s";
 
-/** How long streams go on afterwards by default: an agent restarts within a second or two. */
+/** Long enough for an agent to restart, which takes one or two seconds. */
 const DEFAULT_SETTLE = "5s";
 
 export interface FaultOptions {
-  /** Ends the wait. */
   readonly signal: AbortSignal;
-  /** Gets what heals the fault, for one that is still there at the end. */
+  /** Receives the heal function, so that the caller can clean up a fault that is still active at the end. */
   readonly onHeal: (heal: Heal) => void;
 }
 
-/** Makes one fault, and tells what it cost. */
 export async function runFault(lab: Lab, step: FaultStep, options: FaultOptions): Promise<FaultReport> {
   const { signal } = options;
   const { fault, for: duration, settle, streams: patterns, expect: _, ...parameters } = step;
@@ -91,7 +88,7 @@ function endOf(lab: Lab, name: string): Pod | LabHost {
   return pod ?? lab.host(name);
 }
 
-/** A peer is reached by its own address in the mesh, which its first prefix is. */
+/** A peer is addressed by its mesh address, which is its first allowed IP. */
 function addressOf(end: Pod | LabHost): string {
   if (!("placed" in end)) return end.address;
   const { role } = end.placed.spec;
@@ -107,7 +104,7 @@ async function stopStream({ ends, stream }: RunningStream, began: number): Promi
   }
 }
 
-/** @param began milliseconds since the epoch */
+/** @param injectedAt Unix time of the fault in milliseconds */
 export function streamReport(ends: Ends, result: StreamResult, began: number): StreamReport {
   const { sent, lost, outages } = result;
   const last = outages.at(-1);

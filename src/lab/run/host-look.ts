@@ -1,11 +1,11 @@
-/** What a host has: links, WireGuard, routes, rules, sets, pods. Read from the host itself; no key but public ones leaves it. */
+/** Reads the network state of a host for the report: links, WireGuard, routes, rules, sets and pods. */
 import type { LabHost } from "../host.ts";
 import type { KeyOwners } from "./key-owners.ts";
 import { readAddresses, readRoutes, readRules, readSets } from "./read-network.ts";
 import { readDevices } from "./read-wireguard.ts";
 import type { HostReport } from "./report-schema.ts";
 
-/** Prints parts that `PART` separates. Private and preshared keys are cut out on the host. */
+/** Prints sections divided by `SEPARATOR`. Private and preshared keys are removed on the host. */
 const LOOK = `
 ip -j addr
 echo; echo =====
@@ -23,7 +23,6 @@ wg show all dump | awk -F '\\t' -v OFS='\\t' 'NF == 5 { print $1, $3, $4 } NF ==
 
 const PART = /\n=====\n/;
 
-/** @param owners names of Node and Peer objects by their public keys */
 export async function lookAtHost(host: LabHost, owners: KeyOwners): Promise<HostReport> {
   const { placed } = host;
   const known = {

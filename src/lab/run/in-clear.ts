@@ -1,21 +1,24 @@
-/** Which packets of a capture between places are the mesh's own, outside of WireGuard. Pure. */
+/** Finds unencrypted mesh traffic in a packet capture taken between sites. Pure. */
 import { containsAddress, parseAddress, parsePrefix } from "../../ip/index.ts";
 import { natAddresses } from "../scenario/addressing.ts";
 import type { RunPlan } from "../scenario/file/index.ts";
+import { scenarioHosts } from "../scenario/scenario.ts";
 import { subnetOf } from "./topology-flags.ts";
 
-/** The part of a plan by which the mesh's own addresses and ports are known. */
+/** The parts of a plan that determine the mesh's addresses and ports. */
 export type MeshPlan = Pick<RunPlan, "scenario" | "kgFlags" | "ownFlags" | "faults">;
 
-/** WireGuard's port as Kilo has it. */
 const DEFAULT_PORT = 51820;
 
 /**
- * Packets, as tcpdump prints them, without WireGuard's own. That may also call a node behind NAT at its private address, which leads nowhere;
- * but it never carries an address of the mesh on the outside.
- * What is sent to the address of a node that has only a public one does not count: the tunnel ends there, so it cannot lead through it.
- * @param starting how many of them were seen before all paths stood. Among these only pods, tunnel addresses and peers count: what hosts
- *   themselves send to each other's LANs goes where it goes without a mesh until theirs stands, and must (design, "Fail closed")
+ * Returns the tcpdump lines that are leaks. Two kinds of packets are not:
+ * - WireGuard's own, even if sent to the unreachable private address of a node behind NAT, as long as the
+ *   outer header has no mesh address.
+ * - Traffic with a node that has only a public address. The tunnel terminates at that address, so it cannot
+ *   be routed through the tunnel.
+ *
+ * @param starting the number of packets captured before the mesh converged. Of these, only packets with a
+ * pod, tunnel or peer address count: until then, a host's traffic to another LAN takes its default route.
  */
 export function packetsInClear(packets: readonly string[], plan: MeshPlan, starting = 0): string[] {
   const ports = wireguardPorts(plan);
@@ -36,10 +39,10 @@ export function packetsInClear(packets: readonly string[], plan: MeshPlan, start
   });
 }
 
-/** Whether a packet goes between public addresses, one of which is all that a node has. */
+/** Matches packets between public addresses, one of which is the only address of a node. */
 function besideTunnel({ scenario, faults }: MeshPlan): (ends: readonly string[]) => boolean {
   const { places = [], hosts = [] } = scenario;
-  const all = [...places.flatMap((place) => place.hosts), ...hosts];
+  const all = scenarioHosts(scenario);
   const moved = faults.flatMap((step) => (step.fault === "address" ? [step] : []));
   const later = faults.flatMap((step) =>
     step.fault === "nat-address" || step.fault === "address" ? step.address : [],
@@ -53,23 +56,22 @@ function besideTunnel({ scenario, faults }: MeshPlan): (ends: readonly string[])
   return (ends) => ends.every((end) => publicOnes.has(end)) && ends.some((end) => only.has(end));
 }
 
-/** Source and destination without ports: `… IP 10.1.0.11.80 > 10.2.0.11: …`. */
+/** Returns the source and destination, without ports, of `… IP 10.1.0.11.80 > 10.2.0.11: …`. */
 function addressesOf(packet: string): string[] {
   const [, from = "", to = ""] = /IP6? (\S+) > (\S+):/.exec(packet) ?? [];
   return [from, to].map((end) => /^\d+\.\d+\.\d+\.\d+/.exec(end)?.[0] ?? end.replace(/\.\d+$/, ""));
 }
 
-/** Prefixes of pods, tunnel addresses and peers. The default route of a peer that is a way out would mean everything. */
+/** The pod, tunnel and peer prefixes. A peer's default route is omitted because it would match everything. */
 export function meshPrefixes({ scenario, kgFlags }: MeshPlan): string[] {
-  const { places = [], hosts = [] } = scenario;
-  const prefixes = [...places.flatMap((place) => place.hosts), ...hosts].flatMap(({ role }) => {
+  const prefixes = scenarioHosts(scenario).flatMap(({ role }) => {
     if (role?.kind === "node") return [role.podCIDR];
     return role?.kind === "peer" ? role.allowedIPs : [];
   });
   return [subnetOf(kgFlags), ...prefixes.filter((prefix) => !prefix.endsWith("/0"))];
 }
 
-/** Where agents listen, and where routers take packets for them. */
+/** The ports on which agents listen, and the ports that routers forward. */
 function wireguardPorts({ scenario, kgFlags, ownFlags }: MeshPlan): ReadonlySet<number> {
   const flags = [kgFlags, ...ownFlags.values()].flat().filter((flag) => flag.startsWith("--port="));
   const forwards = (scenario.places ?? []).flatMap(({ nat }) => nat?.forwards ?? []);

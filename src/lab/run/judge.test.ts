@@ -38,37 +38,37 @@ const PATHS: PathLook = {
 };
 
 describe("paths", () => {
-  test("all have to be ok by default", () => {
+  test("all paths must work by default", () => {
     assert.deepEqual(failures({}, { looks: [PATHS] }), ["path pod-b -> lap before: ok / ping: no answer"]);
   });
 
-  test("those that must not be ok are not wanted, and fail when they are", () => {
+  test("unreachable paths pass when they are down, and fail when they work", () => {
     assert.deepEqual(failures({ unreachable: ["* -> lap"] }, { looks: [PATHS] }), []);
     assert.deepEqual(failures({ unreachable: ["* -> *"] }, { looks: [PATHS] }), [
       "path pod-a -> pod-b before: not ok / ok",
     ]);
   });
 
-  test("only those that are named count, where some are", () => {
+  test("only the listed paths are checked when reachable is set", () => {
     assert.deepEqual(failures({ reachable: ["pod-a -> *"] }, { looks: [PATHS] }), []);
   });
 
-  test("a pattern that means no path does not hold", () => {
+  test("a pattern that matches no path fails", () => {
     assert.deepEqual(failures({ reachable: ["* -> pod-b"], unreachable: ["lap -> *"] }, { looks: [PATHS] }), [
-      'paths "lap -> *" before: one at least / none of that name',
+      'paths "lap -> *" before: at least one match / none',
     ]);
   });
 
-  test("hosts have to come to rest", () => {
+  test("hosts must converge", () => {
     const { still: _, ...restless } = PATHS;
     const expect = { unreachable: ["* -> lap"] };
     assert.deepEqual(failures(expect, { looks: [restless] }), [
-      "rest before: within 30 s / hosts still change",
+      "convergence before the faults: within 30 s / hosts still changing",
     ]);
     assert.deepEqual(failures({ ...expect, still: false }, { looks: [restless] }), []);
   });
 
-  test("after the faults other ones may count", () => {
+  test("other expectations can apply after the faults", () => {
     const expect = { unreachable: ["* -> lap"], after: { unreachable: [] } };
     const looks = [PATHS, { ...PATHS, stage: "after" }];
     assert.deepEqual(failures(expect, { looks }), ["path pod-b -> lap after: ok / ping: no answer"]);
@@ -86,59 +86,59 @@ const stream = (more: Partial<StreamReport>): FaultReport => ({
   ],
 });
 
-describe("what a fault costs", () => {
+describe("fault limits", () => {
   const cost = (expect: Expect, fault: FaultReport, step: FaultStep = STEP): string[] =>
     failures(expect, { faults: [fault] }, [step]);
 
-  test("is judged by what the fault or all faults may cost, the fault's own word first", () => {
+  test("a fault's own limits override those of eachFault", () => {
     assert.deepEqual(cost({}, stream({})), []);
     assert.deepEqual(cost({ eachFault: { maxLost: 29 } }, stream({})), [
-      "pings lost of pod-b -> pod-a at reboot of a: 29 or less / 30",
+      "pings lost of pod-b -> pod-a during reboot of a: at most 29 / 30",
     ]);
     assert.deepEqual(
       cost({ eachFault: { maxLost: 29 } }, stream({}), { ...STEP, expect: { maxLost: 30 } }),
       [],
     );
     assert.deepEqual(cost({}, stream({}), { ...STEP, expect: { maxOutage: "300ms" } }), [
-      "longest outage of pod-b -> pod-a at reboot of a: 300ms or less / 310 ms",
+      "longest outage of pod-b -> pod-a during reboot of a: at most 300ms / 310 ms",
     ]);
   });
 
-  test("a fault that has to be felt fails when it is not", () => {
+  test("a fault fails if it loses fewer pings than minLost", () => {
     assert.deepEqual(cost({ eachFault: { minLost: 31 } }, stream({})), [
-      "pings lost of pod-b -> pod-a at reboot of a: 31 or more / 30",
+      "pings lost of pod-b -> pod-a during reboot of a: at least 31 / 30",
     ]);
   });
 
-  test("the stream has to be answered at its end, unless it is said otherwise", () => {
+  test("a stream must recover unless recovered is false", () => {
     assert.deepEqual(cost({}, stream({ recovered: false })), [
-      "stream of pod-b -> pod-a at reboot of a: answered at the end / not answered at the end",
+      "stream of pod-b -> pod-a during reboot of a: recovered / not recovered",
     ]);
     assert.deepEqual(cost({ eachFault: { recovered: false } }, stream({ recovered: false })), []);
     assert.deepEqual(cost({ eachFault: { recovered: false } }, stream({})).length, 1);
   });
 
-  test("a stream that ended with its host proves nothing", () => {
+  test("a stream that died with its host fails", () => {
     assert.deepEqual(cost({}, stream({ sent: 0, lost: 0, longestOutage: 0 })), [
-      "stream of pod-b -> pod-a at reboot of a: one until the end / it ended early",
+      "stream of pod-b -> pod-a during reboot of a: a complete measurement / a stream that ended early",
     ]);
   });
 
-  test("a cost that no stream has measured is not kept", () => {
+  test("a limit fails if no stream measured it", () => {
     const unmeasured = { fault: "reboot", parameters: {}, still: 0, streams: [] };
     const wanted = { ...STEP, expect: { maxOutage: "1s" } };
-    assert.deepEqual(cost({}, unmeasured, wanted), ["streams at reboot: one at least / none"]);
+    assert.deepEqual(cost({}, unmeasured, wanted), ["streams during reboot: at least one / none"]);
     assert.deepEqual(cost({}, unmeasured), []);
   });
 
-  test("hosts have to come to rest after it", () => {
+  test("hosts must converge after a fault", () => {
     const restless = { fault: "reboot", parameters: {}, streams: [] };
-    assert.deepEqual(cost({}, restless), ["rest after reboot: within 30 s / hosts still change"]);
+    assert.deepEqual(cost({}, restless), ["convergence after reboot: within 30 s / hosts still changing"]);
     assert.deepEqual(cost({ still: false }, restless), []);
   });
 });
 
-describe("the end", () => {
+describe("the final state", () => {
   const host = {
     name: "a",
     kind: "node",
@@ -161,7 +161,7 @@ describe("the end", () => {
     ]);
   });
 
-  test("problems have to be the ones that are named, and no others", () => {
+  test("exactly the listed problems must be reported", () => {
     const problems = [{ object: "Peer p", reason: "peer-without-key", message: "no key", hosts: ["a"] }];
     assert.deepEqual(failures({}, { problems }), []);
     assert.deepEqual(failures({ problems: ["peer-without-key"] }, { problems }), []);
@@ -171,20 +171,20 @@ describe("the end", () => {
     assert.deepEqual(failures({ problems: ["bad"] }, {}), ["problems: bad / none"]);
   });
 
-  test("nothing may be in clear, unless that is ignored", () => {
+  test("unencrypted packets fail the scenario unless they are ignored", () => {
     const inClear = { packets: 2, first: ["IP 10.244.1.2 > 10.244.2.2: ICMP"] };
     assert.deepEqual(failures({}, { inClear }), [
-      "packets of the mesh in clear between places: 0 / 2, the first: IP 10.244.1.2 > 10.244.2.2: ICMP",
+      "unencrypted mesh packets between sites: 0 / 2, starting with IP 10.244.1.2 > 10.244.2.2: ICMP",
     ]);
     assert.deepEqual(failures({ inClear: "ignored" }, { inClear }), []);
   });
 
-  test("is not judged of a run that broke off", () => {
+  test("is not checked if the run ended with an error", () => {
     assert.deepEqual(failures({ hosts: { a: { wireguardPeers: 0 } } }, { error: "cannot reboot" }), []);
   });
 
-  test("nothing may be changed at rest", () => {
-    assert.deepEqual(failures({}, { applies: 3 }), ["changes by kg during two seconds of rest: 0 / 3"]);
+  test("agents must change nothing while the mesh is idle", () => {
+    assert.deepEqual(failures({}, { applies: 3 }), ["changes by kg in two idle seconds: 0 / 3"]);
     assert.deepEqual(failures({}, { applies: 0 }), []);
     assert.deepEqual(failures({ still: false }, { applies: 3 }), []);
   });

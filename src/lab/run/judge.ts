@@ -1,4 +1,4 @@
-/** Whether what was seen is what the scenario expects. Pure. */
+/** Compares the results of a run with the scenario's expectations. Pure. */
 import {
   type Expect,
   type FaultExpect,
@@ -18,7 +18,7 @@ import type {
   StreamReport,
 } from "./report-schema.ts";
 
-/** All that does not hold, in the order in which it was seen. */
+/** Returns every failed expectation. */
 export function judge(
   expect: Expect,
   steps: readonly FaultStep[],
@@ -27,11 +27,11 @@ export function judge(
   const onTheWay = [
     ...report.looks.flatMap((look) => [
       ...judgeLook(expectedPaths(expect, look.stage), look),
-      ...judgeRest(expect, look.stage === "after" ? "after the faults" : "before", look.still),
+      ...judgeRest(expect, look.stage === "after" ? "after the faults" : "before the faults", look.still),
     ]),
     ...report.faults.flatMap((fault, index) => judgeFault(expect, steps[index], fault)),
   ];
-  // A run that broke off has no end to judge.
+  // The final state was never collected.
   if (report.error !== undefined) return onTheWay;
   return [
     ...onTheWay,
@@ -54,14 +54,14 @@ function judgeLook(expected: ExpectedPaths, look: PathLook): Failure[] {
   return [...failures, ...idlePatterns(expected.patterns, look)];
 }
 
-/** A pattern that means no path at all would hold whatever happens. */
+/** A pattern that matches no path would always pass, so it counts as a failure. */
 function idlePatterns(patterns: readonly string[], { stage, paths }: PathLook): Failure[] {
   return patterns
     .filter((pattern) => !paths.some((path: ReportedPath) => pathMatcher(pattern)(path)))
     .map((pattern) => ({
       what: `paths "${pattern}" ${stage}`,
-      expected: "one at least",
-      seen: "none of that name",
+      expected: "at least one match",
+      seen: "none",
     }));
 }
 
@@ -70,7 +70,7 @@ function judgeFault(expect: Expect, step: FaultStep | undefined, fault: FaultRep
   const name = `${fault.fault}${typeof fault.parameters.host === "string" ? ` of ${fault.parameters.host}` : ""}`;
   const isMeasured = fault.streams.length > 0 || Object.keys(wanted).length === 0;
   return [
-    ...(isMeasured ? [] : [{ what: `streams at ${name}`, expected: "one at least", seen: "none" }]),
+    ...(isMeasured ? [] : [{ what: `streams during ${name}`, expected: "at least one", seen: "none" }]),
     ...fault.streams.flatMap((stream) => judgeStream(wanted, name, stream)),
     ...judgeRest(expect, `after ${name}`, fault.still),
   ];
@@ -78,33 +78,31 @@ function judgeFault(expect: Expect, step: FaultStep | undefined, fault: FaultRep
 
 function judgeRest(expect: Expect, when: string, still: number | undefined): Failure[] {
   if (still !== undefined || expect.still === false) return [];
-  return [{ what: `rest ${when}`, expected: "within 30 s", seen: "hosts still change" }];
+  return [{ what: `convergence ${when}`, expected: "within 30 s", seen: "hosts still changing" }];
 }
 
 function judgeStream(wanted: FaultExpect, fault: string, stream: StreamReport): Failure[] {
-  const what = (of: string): string => `${of} of ${stream.from} -> ${stream.to} at ${fault}`;
+  const what = (of: string): string => `${of} of ${stream.from} -> ${stream.to} during ${fault}`;
   const { maxLost, minLost, maxOutage, recovered = true } = wanted;
   if (stream.sent === 0) {
-    return [
-      { what: what("stream"), expected: "one until the end", seen: `it ${stream.error ?? "ended early"}` },
-    ];
+    const seen = `a stream that ${stream.error ?? "ended early"}`;
+    return [{ what: what("stream"), expected: "a complete measurement", seen }];
   }
   const failures: Failure[] = [];
   if (maxLost !== undefined && stream.lost > maxLost)
-    failures.push({ what: what("pings lost"), expected: `${maxLost} or less`, seen: String(stream.lost) });
+    failures.push({ what: what("pings lost"), expected: `at most ${maxLost}`, seen: String(stream.lost) });
   if (minLost !== undefined && stream.lost < minLost)
-    failures.push({ what: what("pings lost"), expected: `${minLost} or more`, seen: String(stream.lost) });
+    failures.push({ what: what("pings lost"), expected: `at least ${minLost}`, seen: String(stream.lost) });
   if (maxOutage !== undefined && stream.longestOutage > milliseconds(maxOutage)) {
     failures.push({
       what: what("longest outage"),
-      expected: `${maxOutage} or less`,
+      expected: `at most ${maxOutage}`,
       seen: `${stream.longestOutage} ms`,
     });
   }
   if (stream.recovered !== recovered) {
-    const words = (answered: boolean): string =>
-      answered ? "answered at the end" : "not answered at the end";
-    failures.push({ what: what("stream"), expected: words(recovered), seen: words(stream.recovered) });
+    const describe = (value: boolean): string => (value ? "recovered" : "not recovered");
+    failures.push({ what: what("stream"), expected: describe(recovered), seen: describe(stream.recovered) });
   }
   return failures;
 }
@@ -132,11 +130,11 @@ function judgeProblems(wanted: Expect["problems"], problems: readonly ProblemRep
 
 function judgeClear(expect: Expect, { packets, first }: Report["inClear"]): Failure[] {
   if (expect.inClear === "ignored" || packets === 0) return [];
-  const seen = `${packets}, the first: ${first[0]}`;
-  return [{ what: "packets of the mesh in clear between places", expected: "0", seen }];
+  const seen = `${packets}, starting with ${first[0]}`;
+  return [{ what: "unencrypted mesh packets between sites", expected: "0", seen }];
 }
 
 function judgeApplies(expect: Expect, applies: number | undefined): Failure[] {
   if (expect.still === false || applies === undefined || applies === 0) return [];
-  return [{ what: "changes by kg during two seconds of rest", expected: "0", seen: String(applies) }];
+  return [{ what: "changes by kg in two idle seconds", expected: "0", seen: String(applies) }];
 }

@@ -1,4 +1,4 @@
-/** A scenario that stays up after its report, for people to look at and to play with. */
+/** `lab run --keep`: keeps a scenario running after its report, for manual inspection. */
 
 import { stayUp } from "../demo/stay-up.ts";
 import type { LabHost } from "../host.ts";
@@ -7,7 +7,7 @@ import type { RunPlan } from "../scenario/file/index.ts";
 import { textTable } from "./text-table.ts";
 import { subnetOf, topologyFlagsOf } from "./topology-flags.ts";
 
-/** Stays up until the signal, and starts again what people kill. What is said goes to standard error: a report has standard output. */
+/** Supervises the lab until the signal aborts. Writes to stderr, because stdout carries the report. */
 export async function keepUp(lab: Lab, { kgFlags }: RunPlan, signal: AbortSignal): Promise<void> {
   console.error(`\n${keptText(lab)}`);
   const trouble = await stayUp(lab, {
@@ -23,11 +23,11 @@ export async function keepUp(lab: Lab, { kgFlags }: RunPlan, signal: AbortSignal
 function keptText(lab: Lab): string {
   const rows = lab.hosts.map((host) => [host.name, enter(host), host.pods.map(podText).join(", ")]);
   return [
-    "It stays up until Ctrl-C. In another terminal:",
+    "The lab keeps running until Ctrl-C. In another terminal:",
     "",
     `  export KUBECONFIG=${lab.controlPlane.kubeconfig}`,
     "",
-    textTable(["host", "a shell on it", "pods"], rows).replaceAll(/^/gm, "  "),
+    textTable(["host", "shell", "pods"], rows).replaceAll(/^/gm, "  "),
     "",
     `  logs: ${lab.state.path}/hosts/*/kg.log`,
     "",

@@ -1,10 +1,8 @@
-/** Whose a public key is. Pure. */
 import type { ApiObject } from "../cluster-objects.ts";
 
-/** Names of Node and Peer objects by public key. */
+/** Node and Peer names by public key. */
 export type KeyOwners = ReadonlyMap<string, string>;
 
-/** Of all objects that have a key in them. */
 export function keyOwners(items: readonly ApiObject[]): KeyOwners {
   return new Map(
     items.flatMap((item) => {

@@ -1,19 +1,19 @@
-/** What agents have said in their logs that people should read. */
+/** Collects the problems that kg reports: warnings in the agents' logs, and problems in `kg plan`. */
 import { readFileSync } from "node:fs";
 import type { Lab } from "../lab.ts";
 import type { WarningReport } from "./report-schema.ts";
 
-/** Lines of the agents' logs that are warnings or errors, the same ones counted together. */
+/** Returns the warnings and errors of all agents, with repetitions counted. */
 export function logWarnings(lab: Lab): WarningReport[] {
   return lab.nodes.flatMap((node) =>
     node.kg === undefined ? [] : readWarnings(node.name, readLog(node.kg.log)),
   );
 }
 
-/** What the log says once something that was warned of is over (`warnOnce`). */
+/** The prefix with which the agent logs that the cause of a warning is resolved. */
 const OVER = /^no longer: /;
 
-/** Reads the log of an agent: a JSON object a line. What is none is a crash, and counts as an error. */
+/** Parses an agent's log of JSON lines. Any other line comes from a crash, and counts as an error. */
 export function readWarnings(host: string, log: string): WarningReport[] {
   const found = new Map<string, WarningReport>();
   for (const line of log.split("\n").filter((text) => text.trim() !== "")) {
@@ -48,7 +48,7 @@ function readLine(line: string): LogLine {
   }
 }
 
-/** Characters that are shown of a line that is no JSON: stacks would fill the screen. */
+/** Lines that are not JSON are truncated, because a stack trace can quote the whole bundle. */
 const LONGEST_LINE = 300;
 
 function readLog(path: string): string {

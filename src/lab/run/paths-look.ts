@@ -1,35 +1,18 @@
-/** All paths of a scenario, probed until they are as expected or patience is over. */
+/** Probes all paths of a scenario, and waits for those that are expected to work. */
 import type { Lab } from "../lab.ts";
 import {
-  allPairs,
   type CheckedPath,
   checkPaths,
-  crossPairs,
   type Path,
   type PathEnd,
+  type PathEnds,
   waitForPaths,
 } from "../probes/paths.ts";
 import type { Ends } from "../scenario/file/index.ts";
 import type { PathLook } from "./report-schema.ts";
 
-export interface AllEnds {
-  readonly pods: readonly PathEnd[];
-  readonly nodes: readonly PathEnd[];
-  readonly peers: readonly PathEnd[];
-}
-
-/** Every end to every other, as the demo has it; peers do not talk to each other through nodes. */
-export function pathsBetween({ pods, nodes, peers }: AllEnds): Path[] {
-  return [
-    ...allPairs(pods),
-    ...crossPairs(pods, [...nodes, ...peers]),
-    ...crossPairs(nodes, [...pods, ...nodes, ...peers]),
-    ...crossPairs(peers, [...pods, ...nodes]),
-  ];
-}
-
 export interface LookOptions {
-  /** Tells which paths have to be ok: these are waited for. */
+  /** Whether a path is expected to work. Only those paths are waited for. */
   readonly isWanted: (path: Ends) => boolean;
   /** Milliseconds. */
   readonly patience: number;
@@ -37,7 +20,7 @@ export interface LookOptions {
   readonly signal: AbortSignal;
 }
 
-/** Waits until each path that has to be ok was ok once, or patience is over. Resolves to the milliseconds that it took. */
+/** Waits until each expected path has worked once, or until the timeout. Returns the elapsed milliseconds. */
 export async function waitForWanted(paths: readonly Path[], options: LookOptions): Promise<number> {
   const { patience, progress, signal } = options;
   const started = Date.now();
@@ -46,8 +29,8 @@ export async function waitForWanted(paths: readonly Path[], options: LookOptions
 }
 
 /**
- * How every path is now. One that has to be ok has failed only when it still does with patience over: on a busy machine a single probe may run
- * out of time. Of all others one probe tells.
+ * Probes every path for the report. An expected path is retried until the timeout, because a single probe can
+ * time out on a busy machine. Other paths are probed once.
  */
 export async function lookAtPaths(
   paths: readonly Path[],
@@ -68,7 +51,7 @@ export async function lookAtPaths(
   };
 }
 
-/** Milliseconds for each part of a probe: a path at rest answers within one, and one that is not ok costs all of them. */
+/** Milliseconds for each step of a probe. A working path needs about 1 ms, and a broken one takes it all. */
 const PROBE_TIMEOUT = 2000;
 
 function wantedOf(paths: readonly Path[], { isWanted }: LookOptions): Path[] {
@@ -91,12 +74,12 @@ function pathReport({ from, to, result }: CheckedPath): PathLook["paths"][number
   };
 }
 
-/** The ends of a lab as they are now: pods have other addresses after a reboot. */
+/** The current path ends. Pods get new addresses when their node reboots. */
 export async function endsOf(
   lab: Lab,
   kinds: ReadonlySet<"pods" | "nodes" | "peers">,
   peers: readonly PathEnd[],
-): Promise<AllEnds> {
+): Promise<PathEnds> {
   const alive = lab.nodes.filter((node) => node.alive);
   return {
     pods: kinds.has("pods") ? alive.flatMap((node) => node.pods) : [],
@@ -105,7 +88,7 @@ export async function endsOf(
   };
 }
 
-/** The prober of a host ends with it, and is started anew. */
+/** Refreshes the prober, which dies when its host reboots. */
 async function withProber(lab: Lab, end: PathEnd): Promise<PathEnd> {
   return { ...end, prober: await lab.host(end.name).prober() };
 }

@@ -1,10 +1,9 @@
-/** What `kg plan` says is wrong with the objects of a mesh. */
 import type { ApiObject } from "../cluster-objects.ts";
 import { executeHere } from "../command.ts";
 import type { Lab } from "../lab.ts";
 import type { ProblemReport } from "./report-schema.ts";
 
-/** Status of `kg plan` for a host that takes no part; its plan is printed all the same. */
+/** The exit code of `kg plan` for a node that is not part of the mesh. It still prints a plan. */
 const TAKES_NO_PART = 3;
 
 interface PlanProblem {
@@ -13,7 +12,7 @@ interface PlanProblem {
   readonly message: string;
 }
 
-/** What `kg plan` names of these objects, by problem, with the nodes whose plan names it. */
+/** Runs `kg plan` for every node. Returns each problem once, with the nodes that report it. */
 export async function planProblems(
   lab: Lab,
   items: readonly ApiObject[],

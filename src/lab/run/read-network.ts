@@ -1,4 +1,4 @@
-/** Reads what `ip -j` and `nft -j` print (iproute2, libnftables-json(5)). Pure. */
+/** Parses the output of `ip`, `nft -j` (libnftables-json(5)) and `wg` for the report. Pure. */
 import type { HostReport } from "./report-schema.ts";
 
 interface IpLink {
@@ -11,7 +11,7 @@ interface IpLink {
   }[];
 }
 
-/** Links with their addresses, but for the loopback and for link-local addresses. */
+/** Omits the loopback link and link-local addresses. */
 export function readAddresses(json: string): HostReport["links"] {
   return list<IpLink>(json)
     .filter((link) => link.ifname !== "lo" && link.ifname !== undefined)
@@ -34,10 +34,10 @@ interface IpRoute {
   readonly metric?: number;
 }
 
-/** Kinds of routes that the kernel makes by itself in the table local. */
+/** Route types that the kernel adds to the local table automatically. */
 const OWN_KINDS = new Set(["local", "broadcast", "multicast", "anycast"]);
 
-/** Routes of all tables, but what the kernel makes for every address and link by itself. */
+/** Omits the routes that the kernel adds for every address and link. */
 export function readRoutes(json: string): HostReport["routes"] {
   return list<IpRoute>(json)
     .filter((route) => !OWN_KINDS.has(route.type ?? "") && route.table !== "local")
@@ -53,7 +53,7 @@ export function readRoutes(json: string): HostReport["routes"] {
     }));
 }
 
-/** Priorities of the rules that every host has: local, main, default. */
+/** The priorities of the default rules: local, main and default. */
 const EVERYWHERE = /^(0|32766|32767):/;
 
 export function readRules(text: string): string[] {
@@ -99,7 +99,6 @@ function elementText(element: unknown): string {
   return elem === undefined ? JSON.stringify(element) : elementText(elem.val);
 }
 
-/** Nothing printed is an empty list. */
 function list<T>(json: string): readonly T[] {
   return json.trim() === "" ? [] : (JSON.parse(json) as T[]);
 }

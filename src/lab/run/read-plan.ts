@@ -1,12 +1,13 @@
-/** A scenario file from disk or standard input, read and judged. */
+/** Loads a scenario file from disk, or from standard input for `-`. */
 import { createReadStream } from "node:fs";
+import { errorMessage } from "../../runtime/index.ts";
 import { LabError } from "../errors.ts";
 import { planOf, type RunPlan, readScenarioFile, unfitParts } from "../scenario/file/index.ts";
 
-/** A scenario of 250 hosts with every key has some 200 kB. */
+/** A scenario with 250 fully specified hosts is about 200 kB. */
 const MOST_BYTES = 1_000_000;
 
-/** @throws ScenarioFileError for its mistakes, LabError when it cannot be read */
+/** @throws ScenarioFileError if the file is invalid, and LabError if it cannot be read */
 export async function readPlan(file: string): Promise<RunPlan> {
   return planOf(readScenarioFile(file, await textOf(file), unfitParts));
 }
@@ -15,12 +16,11 @@ async function textOf(file: string): Promise<string> {
   try {
     return await textWithin(file === "-" ? process.stdin : createReadStream(file));
   } catch (cause) {
-    const reason = cause instanceof Error ? cause.message : String(cause);
-    throw new LabError("scenario", `cannot read ${file}: ${reason}`, { cause });
+    throw new LabError("scenario", `cannot read ${file}: ${errorMessage(cause)}`, { cause });
   }
 }
 
-/** Stops reading where it is too much: a device or a pipe may have no end. */
+/** Enforces the size limit while reading, because a device or pipe may never end. */
 async function textWithin(source: AsyncIterable<Buffer>): Promise<string> {
   const parts: Buffer[] = [];
   let length = 0;

@@ -1,11 +1,13 @@
-/** Reads what `wg show all dump` prints, without its secret fields. Pure. */
 import type { KeyOwners } from "./key-owners.ts";
 import type { HostReport } from "./report-schema.ts";
 
 type Device = HostReport["wireguard"][number];
 
 /**
- * @param text a line `link, public key, port` for each device and `link, public key, endpoint, allowed IPs, handshake, received, sent, keepalive` for each peer, with tabs between
+ * Parses `wg show all dump` after its secret fields have been removed. Fields are separated by tabs:
+ * - device: link, public key, port
+ * - peer: link, public key, endpoint, allowed IPs, last handshake, bytes received, bytes sent, keepalive
+ *
  * @param now Unix seconds
  */
 export function readDevices(text: string, owners: KeyOwners, now: number): Device[] {
@@ -35,7 +37,7 @@ function readPeer(fields: readonly string[], owners: KeyOwners, now: number): De
     ...(endpoint !== undefined && endpoint !== "(none)" && { endpoint }),
     allowedIPs: allowedIPs === undefined || allowedIPs === "(none)" ? [] : allowedIPs.split(",").sort(),
     persistentKeepalive: Number(keepalive) || 0,
-    // Zero: there was none. A clock that was moved may make it later than now.
+    // Zero means that there was no handshake. With a shifted clock the age can be negative.
     ...(Number(handshake) > 0 && { handshakeAge: Math.round(now - Number(handshake)) }),
     received: Number(received),
     sent: Number(sent),

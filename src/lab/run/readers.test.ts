@@ -7,7 +7,7 @@ import { readWarnings } from "./log-warnings.ts";
 import { readAddresses, readRoutes, readRules, readSets } from "./read-network.ts";
 import { readDevices } from "./read-wireguard.ts";
 
-test("WireGuard devices have their peers, by name where an object has the key", () => {
+test("parses WireGuard devices and names the peers whose key belongs to an object", () => {
   const text = [
     "kilo0\tOWN=\t51820",
     "kilo0\tB=\t203.0.113.2:51820\t10.244.2.0/24,10.4.0.2/32\t990\t10\t20\t25",
@@ -37,8 +37,8 @@ test("WireGuard devices have their peers, by name where an object has the key", 
   ]);
 });
 
-describe("what ip and nft print", () => {
-  test("links without the loopback, addresses without link-local ones", () => {
+describe("parsing the output of ip and nft", () => {
+  test("omits the loopback link and link-local addresses", () => {
     const inet = { local: "10.1.0.11", prefixlen: 24, scope: "global" };
     const own = { local: "fe80::1", prefixlen: 64, scope: "link" };
     const json = JSON.stringify([
@@ -48,7 +48,7 @@ describe("what ip and nft print", () => {
     assert.deepEqual(readAddresses(json), [{ name: "eth0", mtu: 1500, addresses: ["10.1.0.11/24"] }]);
   });
 
-  test("routes without what the kernel makes by itself", () => {
+  test("omits the routes that the kernel adds automatically", () => {
     const json = JSON.stringify([
       { type: "unreachable", dst: "10.4.0.0/16", metric: 4_000_000_000 },
       { dst: "10.244.2.0/24", gateway: "10.4.0.2", dev: "kilo0", prefsrc: "10.1.0.11", table: "1107" },
@@ -62,13 +62,13 @@ describe("what ip and nft print", () => {
     assert.deepEqual(readRoutes(""), []);
   });
 
-  test("rules without those that every host has", () => {
+  test("omits the default rules", () => {
     const text =
       "0:\tfrom all lookup local\n10:\tfrom all to 10.1.0.1 lookup 1107\n32766:\tfrom all lookup main\n";
     assert.deepEqual(readRules(text), ["10: from all to 10.1.0.1 lookup 1107"]);
   });
 
-  test("sets with every form of element", () => {
+  test("parses every form of set element", () => {
     const elem = [
       "10.1.0.11",
       { prefix: { addr: "10.244.1.0", len: 24 } },
@@ -89,7 +89,7 @@ describe("what ip and nft print", () => {
   });
 });
 
-test("warnings are counted, and those that are over say so; a crash counts", () => {
+test("counts warnings, marks resolved ones, and treats a crash as an error", () => {
   const line = (level: string, msg: string, object?: string): string =>
     JSON.stringify({ level, msg, object });
   const log = [
@@ -107,14 +107,14 @@ test("warnings are counted, and those that are over say so; a crash counts", () 
   ]);
 });
 
-test("a counter is read by its whole name", () => {
+test("matches a counter by its full name", () => {
   const text =
     "# TYPE kilomesh_applies_total counter\nkilomesh_applies_total_x 9\nkilomesh_applies_total 4\n";
   assert.equal(readCounter(text, "kilomesh_applies_total"), 4);
   assert.equal(readCounter(text, "other"), undefined);
 });
 
-test("WireGuard's own packets are not in clear, wherever they go; one with a pod's address is", () => {
+test("WireGuard packets are not leaks, unless the outer header has a pod address", () => {
   const plan = planOf({
     name: "x",
     kg: ["--port=7000"],
@@ -133,7 +133,7 @@ test("WireGuard's own packets are not in clear, wherever they go; one with a pod
   assert.deepEqual(packetsInClear([...own, ...leaks], plan), leaks);
 });
 
-test("a host's own ping to another LAN, before the mesh stands, is no packet of the mesh; a pod's is", () => {
+test("before convergence, a host's packet to another LAN is not a leak, but a pod's is", () => {
   const plan = planOf({ name: "x", hosts: [{ name: "a", public: "203.0.113.1", podCIDR: "10.244.0.0/24" }] });
   const host = "12:00:00.1 eth0 In  IP 203.0.113.21 > 10.1.0.11: ICMP echo request, id 1, seq 1, length 64";
   const pod = "12:00:00.2 eth0 In  IP 10.244.0.2.4000 > 10.1.0.11.80: Flags [S], seq 1, length 0";
@@ -141,7 +141,7 @@ test("a host's own ping to another LAN, before the mesh stands, is no packet of 
   assert.deepEqual(packetsInClear([host, pod], plan, 0), [host, pod]);
 });
 
-test("a node with nothing but a public address: what is sent there is not counted as a leak, what its pods send is", () => {
+test("traffic to a node with only a public address is not a leak, but traffic from its pods is", () => {
   const plan = planOf({
     name: "x",
     places: [{ name: "p", lan: "10.1.0.0/24", hosts: [{ name: "b", public: "203.0.113.2" }] }],

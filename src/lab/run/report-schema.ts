@@ -1,8 +1,8 @@
-/** The shape of the report that `lab run -o json` prints. What is published (docs/lab-report.schema.json) is this object. */
+/** The schema of the report that `lab run -o json` prints, published as docs/lab-report.schema.json. */
 import Type, { type Static, type TSchema } from "typebox";
 import { closed } from "../scenario/file/index.ts";
 
-/** Changes when a field changes its meaning or goes; new fields do not change it. */
+/** Incremented when a field is removed or changes its meaning, but not when one is added. */
 export const REPORT_VERSION = 1;
 
 const text = (description: string) => Type.String({ description });
@@ -14,20 +14,20 @@ const PATH = closed({
   from: text("Name of a pod, a node or a peer."),
   to: text("Name of a pod, a node or a peer."),
   ok: Type.Boolean({
-    description: "Whether a ping, a full ping that must not be fragmented, and 1 MB over TCP came through.",
+    description: "Whether a ping, a full-size ping with DF set and a 1 MB TCP transfer all succeeded.",
   }),
   rtt: optional(number("Round-trip time of the ping in milliseconds.")),
-  lost: count("Pings of this check that were not answered: they are repeated every 0.3 s until one is."),
-  reason: optional(text("What failed first.")),
+  lost: count("Number of unanswered pings. A ping is repeated every 0.3 s until it is answered."),
+  reason: optional(text("The first failure.")),
 });
 
 const PATHS = closed({
-  stage: text("before: when all came up; after: when the faults were over."),
-  ok: count("How many are ok."),
-  took: number("Milliseconds until those that came up had come up."),
+  stage: text("before or after: whether the check ran before or after the faults."),
+  ok: count("Number of paths that work."),
+  took: number("Milliseconds spent waiting for the expected paths to work."),
   still: optional(
     number(
-      "Milliseconds from then to the last change of any host; not there: hosts still changed after 30 s.",
+      "Milliseconds from then until the last change on any host. Absent if hosts were still changing after 30 s.",
     ),
   ),
   paths: Type.Array(PATH),
@@ -39,18 +39,18 @@ const WIREGUARD_PEER = closed({
   endpoint: optional(text("Address and port.")),
   allowedIPs: Type.Array(Type.String()),
   persistentKeepalive: count("Seconds; 0 is off."),
-  handshakeAge: optional(number("Seconds since the last handshake; not there when there was none.")),
+  handshakeAge: optional(number("Seconds since the last handshake. Absent if there was none.")),
   received: count("Bytes."),
   sent: count("Bytes."),
 });
 
 const ROUTE = closed({
   destination: text("Prefix, or default."),
-  type: optional(text("unreachable, blackhole and the like; not there for usual routes.")),
+  type: optional(text("For example unreachable or blackhole. Absent for unicast routes.")),
   via: optional(text("Gateway.")),
   link: optional(text("Name of the link.")),
   source: optional(text("Preferred source address.")),
-  table: optional(text("Routing table, when it is not main.")),
+  table: optional(text("The routing table. Absent for main.")),
   metric: optional(number("Priority.")),
 });
 
@@ -59,7 +59,7 @@ const HOST = closed({
   kind: text("node, peer, control-plane or machine."),
   place: optional(Type.String()),
   alive: Type.Boolean(),
-  agent: optional(text("running, ended or not started; of nodes.")),
+  agent: optional(text("running, ended or not started. Only set for nodes.")),
   links: Type.Array(
     closed({ name: Type.String(), mtu: count("Bytes."), addresses: Type.Array(Type.String()) }),
   ),
@@ -72,12 +72,14 @@ const HOST = closed({
     }),
   ),
   routes: Type.Array(ROUTE, {
-    description: "Of all tables but local, without link-local and multicast ones.",
+    description: "Routes of all tables except local, without link-local and multicast routes.",
   }),
-  rules: Type.Array(text("As ip-rule prints it."), { description: "But those that every host has." }),
+  rules: Type.Array(text("As printed by ip rule."), {
+    description: "Policy rules, without the default ones.",
+  }),
   sets: Type.Array(
     closed({ table: text("Family and name."), name: Type.String(), elements: Type.Array(Type.String()) }),
-    { description: "Of nftables." },
+    { description: "nftables sets." },
   ),
   pods: Type.Array(closed({ name: Type.String(), address: Type.String(), mtu: count("Bytes.") })),
 });
@@ -85,36 +87,36 @@ const HOST = closed({
 const STREAM = closed({
   from: Type.String(),
   to: Type.String(),
-  sent: count("Pings, 100 a second; 0 when the measurement is invalid."),
+  sent: count("Number of pings sent, at 100 a second. 0 if the measurement is invalid."),
   error: optional(
     text("Why the measurement is invalid: the sender ended early or stalled. This fails the scenario."),
   ),
-  lost: count("Of those."),
-  longestOutage: number("Longest silence in milliseconds; 0 when nothing was lost."),
-  recovered: Type.Boolean({ description: "Whether it was answered at the end." }),
+  lost: count("Number of pings lost."),
+  longestOutage: number("The longest outage in milliseconds. 0 if no ping was lost."),
+  recovered: Type.Boolean({ description: "Whether the stream was receiving replies when it ended." }),
   recoveredAfter: optional(
     number(
-      "Milliseconds from the fault until the last loss was over; not there when nothing was lost after it.",
+      "Milliseconds from the fault until the end of the last outage. Absent if nothing was lost after the fault, or the stream did not recover.",
     ),
   ),
 });
 
 const FAULT = closed({
-  fault: text("Kind, as in the scenario."),
+  fault: text("The name of the fault."),
   parameters: Type.Record(Type.String(), Type.Unknown(), {
-    description: "Of the fault, as in the scenario.",
+    description: "The fault's parameters from the scenario.",
   }),
-  lasted: optional(number("Milliseconds from the fault to its healing; not there for what was not healed.")),
+  lasted: optional(number("Milliseconds from injection to healing. Absent if the fault was not healed.")),
   still: optional(
     number(
-      "Milliseconds from the end of the streams to the last change of any host; not there: no rest in 30 s.",
+      "Milliseconds from the end of the streams until the last change on any host. Absent if hosts were still changing after 30 s.",
     ),
   ),
   streams: Type.Array(STREAM),
 });
 
 const FAILURE = closed({
-  what: text("What was looked at, e.g. path pod-a -> pod-b before."),
+  what: text("What was checked, e.g. path pod-a -> pod-b before."),
   expected: Type.String(),
   seen: Type.String(),
 });
@@ -123,44 +125,46 @@ const PROBLEM = closed({
   object: text("Kind and name."),
   reason: text("Stable code."),
   message: Type.String(),
-  hosts: Type.Array(text("Nodes whose plan names it.")),
+  hosts: Type.Array(text("A node whose plan reports the problem.")),
 });
 
 const WARNING = closed({
   host: Type.String(),
   message: Type.String(),
-  object: optional(text("What it is about.")),
-  count: count("How often."),
-  over: Type.Boolean({ description: "Whether kg has said since then that it is over." }),
+  object: optional(text("The object that the warning is about.")),
+  count: count("Number of occurrences."),
+  over: Type.Boolean({ description: "Whether kg has since logged that it is resolved." }),
 });
 
 export const REPORT_SCHEMA = closed(
   {
     version: Type.Literal(REPORT_VERSION),
     scenario: text("Name of the scenario."),
-    ok: Type.Boolean({ description: "Whether all that the scenario expects holds." }),
-    failures: Type.Array(FAILURE, { description: "What does not hold." }),
-    error: optional(text("Why it could not be run to its end.")),
+    ok: Type.Boolean({ description: "Whether the run completed and met all expectations." }),
+    failures: Type.Array(FAILURE, { description: "The expectations that were not met." }),
+    error: optional(text("Why the run could not be completed.")),
     wireguard: text("userspace or kernel."),
     api: text("embedded or real."),
-    duration: number("Milliseconds, all in all."),
-    looks: Type.Array(PATHS, { description: "Every path, before and after the faults." }),
-    faults: Type.Array(FAULT, { description: "In their order." }),
-    hosts: Type.Array(HOST, { description: "What each host has at the end." }),
-    problems: Type.Array(PROBLEM, { description: "What kg plan names at the end as left out or wrong." }),
-    warnings: Type.Array(WARNING, { description: "What kg logged as warning or error." }),
+    duration: number("Total duration in milliseconds."),
+    looks: Type.Array(PATHS, { description: "The checks of all paths, before and after the faults." }),
+    faults: Type.Array(FAULT, { description: "In the order of injection." }),
+    hosts: Type.Array(HOST, { description: "The final state of each host." }),
+    problems: Type.Array(PROBLEM, { description: "The problems that kg plan reports at the end." }),
+    warnings: Type.Array(WARNING, { description: "The warnings and errors that kg logged." }),
     inClear: closed({
-      packets: count("Packets of the mesh that were seen between places outside of WireGuard."),
-      first: Type.Array(text("As tcpdump prints it."), { description: "The first ten." }),
+      packets: count("Number of unencrypted mesh packets captured between sites."),
+      first: Type.Array(text("As printed by tcpdump."), { description: "The first ten." }),
     }),
     applies: optional(
-      count("Passes of kg that changed a host during two seconds of rest at the end, over all nodes."),
+      count(
+        "Number of reconciles that changed a host during two idle seconds at the end, summed over all nodes.",
+      ),
     ),
   },
   {
     $schema: "https://json-schema.org/draft/2020-12/schema",
-    title: "Report of the Kilomesh lab",
-    description: "What `lab run -o json` prints (docs/lab.md).",
+    title: "Kilomesh lab report",
+    description: "The output of `lab run -o json` (docs/lab.md).",
   },
 );
 

@@ -69,50 +69,50 @@ const REPORT: Report = {
   applies: 0,
 };
 
-const TEXT = `Paths, round-trip times in milliseconds: 1/2 paths ok
+const TEXT = `Paths (round-trip time in ms): 1/2 paths ok
 
 from \\ to     a     b
 a             ·  FAIL
 b          0.25     ·
   a -> b: ping: no answer
 
-What each fault cost (100 pings a second):
+Impact of each fault (100 pings a second):
 
-fault                                stream  lost          longest outage  over after
+fault                                stream  lost          longest outage  recovered after
 kill host=a process=wireguard-go     b -> a  13 of 500     0.14 s          0.15 s
                                      c -> a  400 of 500    4.00 s          never
                                      a -> c  not measured
 annotate-node annotations={"a":"1"}  (none)
 
-What each host has at the end (all of it with -o json):
+Final state of each host (details with -o json):
 
 host  kg       routes  rules  sets  WireGuard peers
 a     running  1       0      0     2: b, C=
 
-What kg plan names as left out or wrong:
+Problems reported by kg plan:
   Peer p: has no key (peer-without-key)
-What kg warns of:
+Warnings logged by kg:
   a: cannot apply, 2 times
 
-1 packets of the mesh were seen in clear between places:
+Unencrypted mesh packets between sites: 1
   IP 10.244.1.2 > 10.244.2.2: ICMP
 
-What does not hold:
-  path a -> b before: expected ok, seen ping: no answer
+Failed expectations:
+  path a -> b before: expected ok, got ping: no answer
 
-two clouds: 1 of what is expected does not hold (userspace WireGuard, embedded API server, 12.3 s)
+two clouds: failed, 1 expectation not met (userspace WireGuard, embedded API server, 12.3 s)
 `;
 
-test("a report as text", () => {
+test("formats a full report", () => {
   assert.equal(reportText(REPORT), TEXT);
 });
 
-test("one where all holds is short, and one that could not be run says why", () => {
+test("a passing report is one line, and an incomplete run shows its error", () => {
   const empty = { ...REPORT, looks: [], faults: [], hosts: [], problems: [], warnings: [], failures: [] };
   const clear = { packets: 0, first: [] };
   assert.equal(
     reportText({ ...empty, inClear: clear, ok: true }),
-    "two clouds: all that is expected holds (userspace WireGuard, embedded API server, 12.3 s)\n",
+    "two clouds: passed (userspace WireGuard, embedded API server, 12.3 s)\n",
   );
   assert.equal(
     reportText({ ...empty, inClear: clear, error: "cannot build a lab: no root" }),

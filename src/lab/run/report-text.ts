@@ -1,9 +1,9 @@
-/** A report for people: tables, and what does not hold. Pure. */
+/** Formats a report for the terminal. Pure. */
 import { pathSummary, pathTable, type TabledPath } from "../demo/path-table.ts";
 import type { Failure, FaultReport, HostReport, PathLook, Report, StreamReport } from "./report-schema.ts";
 import { textTable } from "./text-table.ts";
 
-/** The report as text with a line break at its end. The last line says whether all holds. */
+/** The last line is the verdict. */
 export function reportText(report: Report): string {
   const sections = [
     ...report.looks.map(lookText),
@@ -25,7 +25,7 @@ function lookText(look: PathLook): string {
     .map(({ from, to, reason }) => `  ${from} -> ${to}: ${reason}`);
   const columns = [...new Set(look.paths.map(({ from }) => from))];
   return [
-    `${when}, round-trip times in milliseconds: ${pathSummary(paths)}`,
+    `${when} (round-trip time in ms): ${pathSummary(paths)}`,
     "",
     pathTable(paths, columns),
     ...failed,
@@ -43,13 +43,13 @@ function faultsText(faults: readonly FaultReport[]): string {
     return [[faultName(fault), ...streamCells(first)], ...more.map((stream) => ["", ...streamCells(stream)])];
   });
   return [
-    "What each fault cost (100 pings a second):",
+    "Impact of each fault (100 pings a second):",
     "",
-    textTable(["fault", "stream", "lost", "longest outage", "over after"], rows),
+    textTable(["fault", "stream", "lost", "longest outage", "recovered after"], rows),
   ].join("\n");
 }
 
-/** `kill host=north-1`. */
+/** For example `kill host=north-1`. */
 function faultName({ fault, parameters }: FaultReport): string {
   return [fault, ...Object.entries(parameters).map(([key, value]) => `${key}=${parameterText(value)}`)].join(
     " ",
@@ -87,7 +87,7 @@ function hostsText(hosts: readonly HostReport[]): string {
     });
   if (rows.length === 0) return "";
   const head = ["host", "kg", "routes", "rules", "sets", "WireGuard peers"];
-  return ["What each host has at the end (all of it with -o json):", "", textTable(head, rows)].join("\n");
+  return ["Final state of each host (details with -o json):", "", textTable(head, rows)].join("\n");
 }
 
 function problemsText({ problems, warnings }: Report): string {
@@ -98,30 +98,29 @@ function problemsText({ problems, warnings }: Report): string {
     return `  ${host}: ${message}${about}${count > 1 ? `, ${count} times` : ""}`;
   });
   return [
-    ...(named.length > 0 ? ["What kg plan names as left out or wrong:", ...named] : []),
-    ...(logged.length > 0 ? ["What kg warns of:", ...logged] : []),
+    ...(named.length > 0 ? ["Problems reported by kg plan:", ...named] : []),
+    ...(logged.length > 0 ? ["Warnings logged by kg:", ...logged] : []),
   ].join("\n");
 }
 
 function clearText({ inClear: { packets, first } }: Report): string {
   if (packets === 0) return "";
-  return [
-    `${packets} packets of the mesh were seen in clear between places:`,
-    ...first.map((line) => `  ${line}`),
-  ].join("\n");
+  return [`Unencrypted mesh packets between sites: ${packets}`, ...first.map((line) => `  ${line}`)].join(
+    "\n",
+  );
 }
 
 function failuresText(failures: readonly Failure[]): string {
   if (failures.length === 0) return "";
-  const lines = failures.map(({ what, expected, seen }) => `  ${what}: expected ${expected}, seen ${seen}`);
-  return ["What does not hold:", ...lines].join("\n");
+  const lines = failures.map(({ what, expected, seen }) => `  ${what}: expected ${expected}, got ${seen}`);
+  return ["Failed expectations:", ...lines].join("\n");
 }
 
 function verdict({ scenario, ok, error, failures, duration, wireguard, api }: Report): string {
   if (error !== undefined) return `${scenario}: ${error}`;
-  const holds = ok ? "all that is expected holds" : `${failures.length} of what is expected does not hold`;
-  const how = `${wireguard} WireGuard, ${api} API server, ${seconds(duration)}`;
-  return `${scenario}: ${holds} (${how})`;
+  const unmet = failures.length === 1 ? "1 expectation" : `${failures.length} expectations`;
+  const result = ok ? "passed" : `failed, ${unmet} not met`;
+  return `${scenario}: ${result} (${wireguard} WireGuard, ${api} API server, ${seconds(duration)})`;
 }
 
 function seconds(milliseconds: number): string {

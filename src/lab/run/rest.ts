@@ -1,9 +1,8 @@
-/** Whether a mesh comes to rest. */
 import { LabError } from "../errors.ts";
 import type { LabHost } from "../host.ts";
 import { waitUntilStill } from "../probes/still.ts";
 
-/** Milliseconds from now to the last change of any host that is up; undefined when they still change after 30 s. */
+/** Milliseconds until the last change on any running host, or undefined if they still change after 30 s. */
 export async function timeToRest(
   hosts: readonly LabHost[],
   signal: AbortSignal,

@@ -1,5 +1,6 @@
-/** Runs a scenario: builds it, looks, breaks it, looks again, and judges. */
+/** Runs a scenario: builds the lab, checks all paths, injects the faults, checks again and reports. */
 import { setTimeout as sleep } from "node:timers/promises";
+import { errorMessage } from "../../runtime/index.ts";
 import type { ApiKind } from "../api-server.ts";
 import { connectPeers } from "../connect-peers.ts";
 import { LabError } from "../errors.ts";
@@ -8,7 +9,7 @@ import { keepPeersConnected } from "../keep-peers.ts";
 import { Lab, type LabOptions } from "../lab.ts";
 import { requireProgram } from "../preflight.ts";
 import type { Capture } from "../probes/capture.ts";
-import type { PathEnd } from "../probes/paths.ts";
+import { type PathEnd, pathsBetween } from "../probes/paths.ts";
 import type { Ends, FaultStep, RunPlan } from "../scenario/file/index.ts";
 import { type Steps, stepsUntil } from "../steps.ts";
 import { unlessAborted } from "../unless-aborted.ts";
@@ -21,7 +22,7 @@ import { meshPrefixes, packetsInClear } from "./in-clear.ts";
 import { judge } from "./judge.ts";
 import { keyOwners } from "./key-owners.ts";
 import { logWarnings } from "./log-warnings.ts";
-import { endsOf, lookAtPaths, pathsBetween, waitForWanted } from "./paths-look.ts";
+import { endsOf, lookAtPaths, waitForWanted } from "./paths-look.ts";
 import { planProblems } from "./plan-problems.ts";
 import { REPORT_VERSION, type Report } from "./report-schema.ts";
 import { timeToRest } from "./rest.ts";
@@ -32,26 +33,31 @@ export interface RunOptions extends Omit<LabOptions, "wireguard" | "signal" | "a
   readonly api: ApiKind;
   readonly wireguard: "userspace" | "kernel";
   readonly steps: Steps;
-  /** Ends the run; everything is removed then. */
+  /** Aborts the run and removes the lab. */
   readonly signal: AbortSignal;
-  /** Gets the report while the lab still stands; `lab` is undefined when it could not be built. What it waits for, the lab waits for. */
+  /** Receives the report before the lab is removed. `lab` is undefined if it could not be built. */
   readonly show: (report: Report, lab: Lab | undefined) => Promise<void>;
 }
 
-/** Lines of a capture that a report shows. */
+/** The number of leaked packets that a report lists. */
 const SHOWN_PACKETS = 10;
 
-/** Milliseconds that faults may take to be healed before the lab is taken down, which ends all but what they do in this process. */
+/**
+ * Milliseconds to wait for active faults to heal. Removing the lab then ends everything except their timers
+ * in this process.
+ */
 const LAST_HEALING = 2000;
 
 /**
- * Runs a scenario to its end; nothing is left behind, however it ends. What keeps it from being built or broken stands in the report's `error`.
- * @throws the signal's reason after Ctrl-C
+ * Runs a scenario and always removes its lab. A failure to build the lab or inject a fault is returned in the
+ * report's `error`.
+ *
+ * @throws the signal's reason if it aborts
  */
 export async function runScenario(plan: RunPlan, options: RunOptions): Promise<Report> {
   const { signal, steps } = options;
-  // Said at once: what is under way may take a moment to notice.
-  const removing = (): void => steps.begin("removing everything");
+  // Acknowledge the interrupt immediately: the current step may take a moment to stop.
+  const removing = (): void => steps.begin("removing the lab");
   signal.addEventListener("abort", removing, { once: true });
   const running = new Running(plan, { ...options, steps: stepsUntil(signal, steps) });
   try {
@@ -84,7 +90,7 @@ class Running {
   readonly #heals: Heal[] = [];
   #keeping: Promise<void> | undefined;
   #capture: Capture | undefined;
-  /** Packets that the capture had when all paths stood and the hosts had come to rest. */
+  /** The number of packets captured before the mesh first converged. */
   #starting = 0;
 
   constructor(plan: RunPlan, options: RunOptions) {
@@ -118,8 +124,8 @@ class Running {
         refuseFault(fault, index, error);
       }
     }
-    requireProgram("tcpdump", "see what leaves a place in clear");
-    if (faults.length > 0) requireProgram("fping", "measure what a fault costs");
+    requireProgram("tcpdump", "detect unencrypted traffic between sites");
+    if (faults.length > 0) requireProgram("fping", "measure packet loss");
     this.#lab = await Lab.start(this.#plan.scenario, {
       ...this.#options,
       report: (step) => this.#options.steps.begin(step),
@@ -144,7 +150,7 @@ class Running {
   }
 
   fail(error: unknown): void {
-    this.#seen.error = error instanceof Error ? error.message : String(error);
+    this.#seen.error = errorMessage(error);
     if (this.#lab !== undefined) this.#seen.warnings = logWarnings(this.#lab);
   }
 
@@ -159,7 +165,7 @@ class Running {
 
   async stop(): Promise<void> {
     this.#ended.abort();
-    // First: what still runs may wait for an answer of something that a fault has frozen.
+    // Heal first: pending work may be waiting for a process that a fault has frozen.
     const healed = Promise.allSettled(this.#heals.map((heal) => heal()));
     await Promise.race([healed, sleep(LAST_HEALING, undefined, { ref: false })]);
     await this.#keeping;
@@ -171,9 +177,9 @@ class Running {
     await applyObjects(lab.controlPlane.api, this.#plan.objects);
     this.#capture = await lab.captureLeaks(meshPrefixes(this.#plan));
 
-    steps.begin("kg on every node, pods by its CNI plugins");
+    steps.begin("starting kg and pods on every node");
     await startAgents(lab, this.#plan, { wireguard, signal });
-    if (lab.peers.length > 0) steps.begin("WireGuard on external peers, with what `kg plan --peer` says");
+    if (lab.peers.length > 0) steps.begin("configuring WireGuard on external peers");
     const peers = await connectPeers(lab, this.#topologyFlags, signal);
     this.#keeping = keepPeersConnected(lab, {
       topologyFlags: this.#topologyFlags,
@@ -186,7 +192,7 @@ class Running {
     const { steps, signal } = this.#options;
     const { expect, patience } = this.#plan;
     const expected = expectedPaths(expect, stage);
-    steps.begin(stage === "before" ? "waiting for paths" : "paths again");
+    steps.begin(stage === "before" ? "waiting for paths" : "waiting for paths after the faults");
     const paths = pathsBetween(await endsOf(lab, this.#plan.ends, peers));
     const options = {
       isWanted: (path: Ends) => expected.of(path) === true,
@@ -195,18 +201,18 @@ class Running {
       signal,
     };
     const took = await waitForWanted(paths, options);
-    steps.begin("waiting for rest");
+    steps.begin("waiting for hosts to converge");
     const still = await timeToRest(lab.nodes, signal);
     if (stage === "before") this.#starting = this.#capture?.packets().length ?? 0;
-    // Not earlier: what is not ok could be what is not ok yet.
-    steps.begin("every path at rest");
+    // Probe only after convergence, or a path that is merely not up yet would pass as unreachable.
+    steps.begin("checking every path");
     const look = await lookAtPaths(paths, { ...options, patience: Math.max(patience - took, 0) });
     this.#seen.looks.push({ stage, took, ...look, ...(still !== undefined && { still }) });
   }
 
   async #takeStock(lab: Lab): Promise<void> {
     const { steps, signal } = this.#options;
-    steps.begin("what each host has, and what kg says is wrong");
+    steps.begin("collecting host state and problems");
     const applies = await appliesAtRest(lab.nodes, signal);
     if (applies !== undefined) this.#seen.applies = applies;
     const { items } = await lab.controlPlane.objects();
@@ -219,10 +225,10 @@ class Running {
   }
 }
 
-/** Of several faults, which one it was. */
+/** Rethrows an error with the number of the fault that caused it. */
 function refuseFault({ fault }: FaultStep, index: number, error: unknown): never {
   if (!(error instanceof LabError)) throw error;
-  throw new LabError(error.code, `cannot make fault ${index + 1} (${fault}): ${error.message}`, {
+  throw new LabError(error.code, `cannot inject fault ${index + 1} (${fault}): ${error.message}`, {
     cause: error,
   });
 }

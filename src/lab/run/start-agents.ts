@@ -1,4 +1,4 @@
-/** kg and pods on every node of a scenario, as it comes up. */
+/** Sets up a scenario in a running lab: its agents, pods and additional objects. */
 import type { Daemon } from "../daemon.ts";
 import { LabError } from "../errors.ts";
 import type { LabHost } from "../host.ts";
@@ -8,13 +8,13 @@ import { podNames, type RunPlan } from "../scenario/file/index.ts";
 
 export interface StartOptions {
   readonly wireguard: "userspace" | "kernel";
-  /** Ends the wait. */
   readonly signal: AbortSignal;
 }
 
 /**
- * Starts kg on every node, and attaches its pods by what kg has written for CNI.
- * @throws LabError `process` with its last words when a kg ends meanwhile, e.g. for a flag that it does not know
+ * Starts kg on every node, and attaches the pods with the CNI configuration that it writes.
+ *
+ * @throws LabError `process`, with the end of the log, if an agent exits meanwhile
  */
 export async function startAgents(
   lab: Lab,
@@ -36,11 +36,7 @@ export async function startAgents(
   await Promise.race([all, ...agents.map(({ node, started }) => failWithIt(node, started))]);
 }
 
-/** Never resolves. */
 async function failWithIt(node: LabHost, started: Promise<Daemon>): Promise<never> {
   const status = await (await started).ended;
-  throw new LabError(
-    "process",
-    `cannot go on: kg on ${node.name} has ended with status ${status}\n${lastWords(node)}`,
-  );
+  throw new LabError("process", `kg on ${node.name} exited with status ${status}\n${lastWords(node)}`);
 }

@@ -3,21 +3,21 @@ import { describe, test } from "node:test";
 import { defaultStreams } from "./choose-streams.ts";
 import { streamReport } from "./fault-step.ts";
 
-describe("streams that nobody asked for", () => {
+describe("default streams", () => {
   const pod = (host: string, place: string) => ({ name: `pod-${host}`, host, place });
   const pods = [pod("n1", "north"), pod("n2", "north"), pod("s1", "south"), pod("h1", "home")];
   const text = (hit?: string): string[] => defaultStreams(pods, hit).map(({ from, to }) => `${from} ${to}`);
 
-  test("are one between every two places", () => {
+  test("connect each pair of sites", () => {
     assert.deepEqual(text(), ["pod-n1 pod-s1", "pod-n1 pod-h1", "pod-s1 pod-h1"]);
   });
 
-  test("go to the host that is hit, whichever of its place it is, and never come from it", () => {
+  test("end at the fault's target host and never start there", () => {
     assert.deepEqual(text("n2"), ["pod-s1 pod-n2", "pod-h1 pod-n2", "pod-s1 pod-h1"]);
     assert.deepEqual(text("h1"), ["pod-n1 pod-h1", "pod-s1 pod-h1", "pod-n1 pod-s1"]);
   });
 
-  test("are six at the most", () => {
+  test("are limited to six", () => {
     const many = Array.from({ length: 8 }, (_, index) => pod(`x${index}`, `place${index}`));
     assert.equal(defaultStreams(many, undefined).length, 6);
     assert.ok(defaultStreams(many, "x7").every(({ to }) => to === "pod-x7"));
@@ -25,10 +25,10 @@ describe("streams that nobody asked for", () => {
   });
 });
 
-describe("what a stream says of a fault", () => {
+describe("a stream's report", () => {
   const ends = { from: "a", to: "b" };
 
-  test("the longest outage, and when the last one was over", () => {
+  test("has the longest outage and the time of the last recovery", () => {
     const outages = [
       { lost: 30, duration: 300, until: 1400 },
       { lost: 2, duration: 30, until: 1530 },
@@ -44,7 +44,7 @@ describe("what a stream says of a fault", () => {
     });
   });
 
-  test("an outage that lasts until the end is not a recovery", () => {
+  test("does not count an outage that lasts until the end as recovered", () => {
     const outages = [{ lost: 90, duration: 900, until: undefined }];
     const result = { sent: 100, received: 10, lost: 90, longestGap: 10, outages };
     assert.deepEqual(streamReport(ends, result, 1000), {

@@ -1,7 +1,7 @@
-/** Which flags of kg say what a mesh looks like: `kg plan` has to be told them too. Pure. */
+/** Selects the agent flags that determine the topology, which `kg plan` needs too. Pure. */
 
-/** As `kg help plan` names them. */
-export const TOPOLOGY_FLAG_NAMES = [
+/** The topology flags listed by `kg help plan`. */
+const TOPOLOGY_FLAG_NAMES = [
   "cni",
   "compatibility",
   "encapsulate",
@@ -15,15 +15,14 @@ export const TOPOLOGY_FLAG_NAMES = [
   "topology-label",
 ];
 
-/** Those of the flags that `kg plan` knows. A flag's value stands after a `=`. */
+/** Each flag must have the form `--name` or `--name=value`. */
 export function topologyFlagsOf(flags: readonly string[]): string[] {
   return flags.filter((flag) => TOPOLOGY_FLAG_NAMES.includes(flag.replace(/^--/, "").replace(/=.*/, "")));
 }
 
-/** Kilo's default pool of tunnel addresses. */
 const DEFAULT_SUBNET = "10.4.0.0/16";
 
-/** The pool of tunnel addresses that these flags make. */
+/** The pool of tunnel addresses that results from these flags. */
 export function subnetOf(flags: readonly string[]): string {
   const given = flags.findLast((flag) => flag.startsWith("--subnet="));
   return given?.slice("--subnet=".length) ?? DEFAULT_SUBNET;

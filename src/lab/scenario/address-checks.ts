@@ -1,4 +1,3 @@
-/** What addresses of a scenario may be: hosts' own, each once. What breaks a rule here would be built, and then nobody would reach it. Pure. */
 import {
   containsAddress,
   isLocal,
@@ -10,27 +9,25 @@ import {
 import { ScenarioError } from "../errors.ts";
 import { INTERNET_ADDRESS, NAME_SERVER_ADDRESS } from "../internet-addresses.ts";
 
-/** @throws ScenarioError when one is no IPv4 address of a host, or used twice */
-export function checkAddresses(addresses: readonly string[]): void {
+/** @throws ScenarioError if an address is not a usable IPv4 host address, or is a duplicate */
+function checkAddresses(addresses: readonly string[]): void {
   const seen = new Set<string>();
   for (const address of addresses) {
     const parsed = parseAddress(address);
     if (parsed?.family !== 4) throw new ScenarioError(`cannot use address ${address}: not an IPv4 address`);
-    if (isLocal(parsed)) throw new ScenarioError(`cannot use address ${address}: no host is reached by it`);
+    if (isLocal(parsed)) throw new ScenarioError(`cannot use address ${address}: it is not routable`);
     if (seen.has(address)) throw new ScenarioError(`cannot use address ${address}: it is used twice`);
     seen.add(address);
   }
 }
 
-/** @throws ScenarioError as `checkAddresses`, and when one is the internet's own */
-export function checkPublicAddresses(addresses: readonly string[]): void {
+function checkPublicAddresses(addresses: readonly string[]): void {
   checkAddresses(addresses);
   const own = addresses.find((address) => [INTERNET_ADDRESS, NAME_SERVER_ADDRESS].includes(address));
-  if (own !== undefined) throw new ScenarioError(`cannot use address ${own}: it is the lab's internet's own`);
+  if (own !== undefined) throw new ScenarioError(`cannot use address ${own}: it is reserved for the lab`);
 }
 
-/** @throws ScenarioError when one is no public IPv6 address, or used twice */
-export function checkPublicAddresses6(addresses: readonly string[]): void {
+function checkPublicAddresses6(addresses: readonly string[]): void {
   const seen = new Set<string>();
   for (const address of addresses) {
     const parsed = parseAddress(address);
@@ -41,22 +38,21 @@ export function checkPublicAddresses6(addresses: readonly string[]): void {
   }
 }
 
-/** @throws ScenarioError when the hosts of a LAN would look for a public address in it */
-export function checkLan(place: string, lan: Prefix, publicAddresses: readonly string[]): void {
+/** Rejects a LAN that contains a public address: its hosts would treat that address as on-link. */
+function checkLan(place: string, lan: Prefix, publicAddresses: readonly string[]): void {
   const inside = [INTERNET_ADDRESS, NAME_SERVER_ADDRESS, ...publicAddresses].find((address) => {
     const parsed = parseAddress(address);
     return parsed !== undefined && containsAddress(lan, parsed);
   });
   if (inside === undefined) return;
   throw new ScenarioError(
-    `cannot build place ${place}: ${inside} is public and lies in its LAN (${lan.text})`,
+    `cannot build site ${place}: its LAN ${lan.text} contains the public address ${inside}`,
   );
 }
 
-/** @throws ScenarioError for the addresses of a LAN that no host has */
-export function checkHostAddress(address: string, lan: Prefix): void {
+function checkHostAddress(address: string, lan: Prefix): void {
   if (address === lan.base.text || address === lastAddress(lan).text)
     throw new ScenarioError(
-      `cannot use address ${address}: the first and the last one of a LAN are no host's`,
+      `cannot use address ${address}: it is the network or broadcast address of the LAN`,
     );
 }

@@ -1,4 +1,4 @@
-/** Where every host of a scenario stands and which addresses it has. Pure. */
+/** Assigns addresses to the hosts of a scenario, and validates names and addresses. Pure. */
 
 import { addressAt, containsAddress, type Prefix, parseAddress, parsePrefix } from "../../ip/index.ts";
 import { ScenarioError } from "../errors.ts";
@@ -12,25 +12,26 @@ import {
 import { checkClusters } from "./cluster-checks.ts";
 import type { HostSpec, Place, Scenario } from "./scenario.ts";
 
-/** A host with all that the scenario left to be worked out. */
+/** A host with its site and all defaults resolved. */
 export interface PlacedHost {
   readonly name: string;
   readonly spec: HostSpec;
   readonly place: Place | undefined;
   readonly publicAddress: string | undefined;
   readonly publicAddress6: string | undefined;
-  /** Address and length in the LAN, e.g. `10.1.0.11/24`. */
+  /** LAN address with prefix length, e.g. `10.1.0.11/24`. */
   readonly privateAddress: string | undefined;
-  /** The router of the LAN, where that is the way to the internet. */
+  /** The LAN's router, if the host's default route uses it. */
   readonly gateway: string | undefined;
 }
 
-/** Hosts count from here in their LAN, so that they are told from routers at a glance. */
+/** Host addresses start at this offset in the LAN, so that they are easy to tell from routers. */
 const FIRST_HOST_OFFSET = 11;
 
 /**
- * Places all hosts of a scenario, in its order.
- * @throws ScenarioError when a name or address is used twice, is malformed, or lies outside its LAN
+ * Resolves all hosts, in scenario order.
+ *
+ * @throws ScenarioError if a name or address is malformed, duplicated or outside its LAN
  */
 export function placeHosts(scenario: Scenario): PlacedHost[] {
   const places = scenario.places ?? [];
@@ -50,7 +51,7 @@ export function placeHosts(scenario: Scenario): PlacedHost[] {
   return hosts;
 }
 
-/** How a host reaches the internet: by an uplink of its own, by the router of its place, or not at all. */
+/** How a host reaches the internet: through its own uplink, through its site's router, or not at all. */
 export function reachesBy({
   spec,
   place,
@@ -60,23 +61,22 @@ export function reachesBy({
   return spec.public6 === undefined ? undefined : "uplink";
 }
 
-/** The LAN of a place, parsed. */
 export function lanOf(place: Place): Prefix {
   const lan = parsePrefix(place.lan);
   if (lan === undefined || lan.family !== 4 || lan.length < 16 || lan.length > 27) {
     throw new ScenarioError(
-      `cannot build place ${place.name}: lan is no IPv4 prefix of /16 to /27 (${place.lan})`,
+      `cannot build site ${place.name}: lan must be an IPv4 prefix from /16 to /27, not ${place.lan}`,
     );
   }
   return lan;
 }
 
-/** Address of the router in its LAN: the first one. */
+/** The router has the first address of its LAN. */
 export function routerAddress(place: Place): string {
   return addressText(lanOf(place), 1, place.name);
 }
 
-/** Public addresses that lead to a place's router. */
+/** The public addresses that are routed to a site's router. */
 export function natAddresses(place: Place): string[] {
   if (place.nat === undefined) return [];
   return [place.nat.address, ...(place.nat.oneToOne ?? []).map((mapping) => mapping.address)];
@@ -102,7 +102,7 @@ function placeInLan(place: Place): PlacedHost[] {
     const address = spec.private ?? nextFree(spec.name);
     const parsed = parseAddress(address);
     if (parsed === undefined || !containsAddress(lan, parsed)) {
-      throw new ScenarioError(`cannot place host ${spec.name}: ${address} is not in ${lan.text}`);
+      throw new ScenarioError(`cannot create host ${spec.name}: ${address} is not in ${lan.text}`);
     }
     checkHostAddress(address, lan);
     return {
@@ -119,7 +119,7 @@ function placeInLan(place: Place): PlacedHost[] {
 
 function placeOnInternet(spec: HostSpec): PlacedHost {
   if (spec.public === undefined && spec.public6 === undefined) {
-    throw new ScenarioError(`cannot place host ${spec.name}: it is in no place and has no public address`);
+    throw new ScenarioError(`cannot create host ${spec.name}: it needs a site or a public address`);
   }
   return {
     name: spec.name,
@@ -134,20 +134,23 @@ function placeOnInternet(spec: HostSpec): PlacedHost {
 
 function addressText(lan: Prefix, offset: number, name: string): string {
   const address = addressAt(lan, offset);
-  if (address === undefined) throw new ScenarioError(`cannot place ${name}: ${lan.text} is full`);
+  if (address === undefined)
+    throw new ScenarioError(`cannot assign an address to ${name}: ${lan.text} is full`);
   return address.text;
 }
 
-/** Of the internet's namespace, and of links of routers. */
+/** Used for the internet's namespace and for the links of routers. */
 const OWN_NAMES: ReadonlySet<string> = new Set(["internet", "lan", "wan", "lo"]);
 
 function checkNames(names: readonly string[]): void {
   const seen = new Set<string>();
   for (const name of names) {
     if (!/^[a-z][a-z0-9-]{0,14}$/.test(name)) {
-      throw new ScenarioError(`cannot use name ${name}: 1 to 15 characters of a-z, 0-9 and dash are allowed`);
+      throw new ScenarioError(
+        `cannot use name ${name}: it must be 1 to 15 lowercase letters, digits or dashes`,
+      );
     }
-    if (OWN_NAMES.has(name)) throw new ScenarioError(`cannot use name ${name}: the lab itself uses it`);
+    if (OWN_NAMES.has(name)) throw new ScenarioError(`cannot use name ${name}: it is reserved for the lab`);
     if (seen.has(name)) throw new ScenarioError(`cannot use name ${name}: it is used twice`);
     seen.add(name);
   }

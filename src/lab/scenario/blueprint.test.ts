@@ -18,7 +18,7 @@ const TWO_CLUSTERS: Scenario = {
 describe("the blueprint of the demo", () => {
   const { hosts, namespaces, links } = makeBlueprint(DEMO);
 
-  test("has the internet, a router for each place, and the hosts", () => {
+  test("has the internet, a router for each site, and the hosts", () => {
     assert.deepEqual(
       namespaces.map((namespace) => `${namespace.kind} ${namespace.name}`),
       [
@@ -37,7 +37,7 @@ describe("the blueprint of the demo", () => {
     );
   });
 
-  test("gives hosts of a cloud a public and a private link, the one at home its LAN's only", () => {
+  test("gives cloud hosts a public and a private link, and the host at home only a LAN link", () => {
     const ends = links.map(({ near, far }) => `${near.namespace}/${near.link} ${far.namespace}/${far.link}`);
     assert.deepEqual(ends.slice(0, 3), [
       "internet/home home/wan",
@@ -48,7 +48,7 @@ describe("the blueprint of the demo", () => {
     assert.equal(ends.length, 12);
   });
 
-  test("counts private addresses from the eleventh of the LAN", () => {
+  test("assigns private addresses from the eleventh address of the LAN", () => {
     const addresses = hosts.map((host) => [host.privateAddress, host.gateway]);
     assert.deepEqual(addresses.slice(0, 2), [
       ["10.1.0.11/24", undefined],
@@ -57,7 +57,7 @@ describe("the blueprint of the demo", () => {
     assert.deepEqual(addresses[4], ["192.168.1.11/24", "192.168.1.1"]);
   });
 
-  test("routes a public address to its host, and nothing else", () => {
+  test("routes only its public address to a host", () => {
     const uplink = links.find((link) => link.far.namespace === "laptop");
     assert.deepEqual(uplink?.near.commands, [
       "link set dev laptop up",
@@ -93,7 +93,7 @@ describe("NAT", () => {
     assert.match(rules({ kind: "symmetric" }), /oifname "wan" snat to 198\.51\.100\.7 fully-random\n/);
   });
 
-  test("forwards ports, and maps whole addresses both ways and before the rest", () => {
+  test("forwards ports, and applies one-to-one mappings before the general SNAT rule", () => {
     const text = rules({
       forwards: [{ port: 51820, host: "h1" }],
       oneToOne: [{ address: "198.51.100.8", host: "h2" }],
@@ -113,7 +113,7 @@ describe("NAT", () => {
     ]);
   });
 
-  test("that names a host of another place is refused", () => {
+  test("is rejected if it forwards to a host outside its site", () => {
     assert.throws(() => rules({ forwards: [{ port: 1, host: "nobody" }] }), /no host nobody in it/);
   });
 });
@@ -134,12 +134,12 @@ describe("IPv6", () => {
   const { namespaces, links } = makeBlueprint(scenario);
   const off = "net/ipv6/conf/all/disable_ipv6=1";
 
-  test("is off on every router where no host has a public address of it", () => {
+  test("is disabled on every router if no host has a public IPv6 address", () => {
     const routers = makeBlueprint(DEMO).namespaces.filter(({ kind }) => kind !== "host");
     assert.ok(routers.every(({ sysctls }) => sysctls.includes(off)));
   });
 
-  test("is on only on the internet and on routers that lead to a host with one", () => {
+  test("is enabled only on the internet and on routers with an IPv6 host behind them", () => {
     const without = namespaces.filter(({ sysctls }) => sysctls.includes(off));
     assert.deepEqual(
       without.map(({ name }) => name),
@@ -147,7 +147,7 @@ describe("IPv6", () => {
     );
   });
 
-  test("a host of a place without NAT has its own uplink, and no IPv4 on it", () => {
+  test("gives a host in a site without NAT its own uplink, without IPv4", () => {
     const uplink = links.find((link) => link.far.namespace === "c1");
     assert.deepEqual(uplink?.near.commands, [
       "link set dev c1 up",
@@ -161,7 +161,7 @@ describe("IPv6", () => {
     ]);
   });
 
-  test("a host behind NAT is routed to by its router, which lets nothing in unasked", () => {
+  test("reaches a host behind NAT through its router, which drops unsolicited packets", () => {
     const uplink = links.find((link) => link.far.namespace === "home");
     assert.ok(uplink?.near.commands.includes("route replace 2001:db8::11/128 via fe80::2 dev home"));
     const router = namespaces.find(({ name }) => name === "home");
@@ -173,7 +173,7 @@ describe("IPv6", () => {
   });
 });
 
-describe("a scenario is refused", () => {
+describe("a scenario is rejected", () => {
   const cases: Record<string, [Scenario, RegExp]> = {
     "for a name used twice": [
       {
@@ -185,9 +185,9 @@ describe("a scenario is refused", () => {
       },
       /cannot use name a: it is used twice/,
     ],
-    "for a name that no link can have": [
+    "for a name that is too long for a link": [
       { name: "x", hosts: [{ name: "a-very-long-host-name", public: "203.0.113.1" }] },
-      /1 to 15 characters/,
+      /1 to 15 lowercase letters/,
     ],
     "for an address used twice": [
       {
@@ -203,21 +203,21 @@ describe("a scenario is refused", () => {
       { name: "x", places: [{ name: "p", lan: "10.1.0.0/24", hosts: [{ name: "a", private: "10.2.0.1" }] }] },
       /10\.2\.0\.1 is not in 10\.1\.0\.0\/24/,
     ],
-    "for a private address that is the router's": [
+    "for a private address that belongs to the router": [
       { name: "x", places: [{ name: "p", lan: "10.1.0.0/24", hosts: [{ name: "a", private: "10.1.0.1" }] }] },
       /10\.1\.0\.1: it is used twice/,
     ],
-    "for a name that the lab uses itself": [
+    "for a reserved name": [
       { name: "x", hosts: [{ name: "wan", public: "203.0.113.1" }] },
-      /cannot use name wan: the lab itself uses it/,
+      /cannot use name wan: it is reserved for the lab/,
     ],
-    "for an address that is the internet's": [
+    "for a reserved address": [
       { name: "x", hosts: [{ name: "a", public: "192.0.2.1" }] },
-      /192\.0\.2\.1: it is the lab's internet's own/,
+      /192\.0\.2\.1: it is reserved for the lab/,
     ],
     "for a LAN of loopback addresses": [
       { name: "x", places: [{ name: "p", lan: "127.0.0.0/24", hosts: [{ name: "a" }] }] },
-      /127\.0\.0\.1: no host is reached by it/,
+      /127\.0\.0\.1: it is not routable/,
     ],
     "for a LAN with a public address in it": [
       {
@@ -225,18 +225,18 @@ describe("a scenario is refused", () => {
         places: [{ name: "p", lan: "203.0.113.0/24", hosts: [] }],
         hosts: [{ name: "a", public: "203.0.113.1" }],
       },
-      /cannot build place p: 203\.0\.113\.1 is public and lies in its LAN \(203\.0\.113\.0\/24\)/,
+      /cannot build site p: its LAN 203\.0\.113\.0\/24 contains the public address 203\.0\.113\.1/,
     ],
-    "for the address of a LAN itself as a host's": [
+    "for a host with the network address": [
       { name: "x", places: [{ name: "p", lan: "10.1.0.0/24", hosts: [{ name: "a", private: "10.1.0.0" }] }] },
-      /10\.1\.0\.0: the first and the last one/,
+      /10\.1\.0\.0: it is the network or broadcast address/,
     ],
-    "for a broadcast address as a host's": [
+    "for a host with the broadcast address": [
       {
         name: "x",
         places: [{ name: "p", lan: "10.1.0.0/24", hosts: [{ name: "a", private: "10.1.0.255" }] }],
       },
-      /10\.1\.0\.255: the first and the last one/,
+      /10\.1\.0\.255: it is the network or broadcast address/,
     ],
     "for more hosts than a LAN has addresses": [
       {
@@ -249,17 +249,17 @@ describe("a scenario is refused", () => {
           },
         ],
       },
-      /10\.1\.0\.31: the first and the last one|10\.1\.0\.0\/27 is full/,
+      /10\.1\.0\.31: it is the network or broadcast address|10\.1\.0\.0\/27 is full/,
     ],
-    "for a host that is nowhere": [
+    "for a host with neither a site nor a public address": [
       { name: "x", hosts: [{ name: "a" }] },
-      /in no place and has no public address/,
+      /it needs a site or a public address/,
     ],
     "for a public IPv6 address that is private": [
       { name: "x", hosts: [{ name: "a", public6: "fd00::1" }] },
       /fd00::1: not a public IPv6 address/,
     ],
-    "for an IPv6 address used twice, however it is written": [
+    "for a duplicate IPv6 address in another notation": [
       {
         name: "x",
         hosts: [
@@ -269,13 +269,13 @@ describe("a scenario is refused", () => {
       },
       /2001:db8:0::1: it is used twice/,
     ],
-    "for a host of a cluster that is not there": [
+    "for a host in an unknown cluster": [
       { ...TWO_CLUSTERS, hosts: [{ name: "a", public: "203.0.113.1", cluster: "c", role: API }] },
-      /cannot find the cluster of host a: there is no c/,
+      /cannot find the cluster of host a: unknown cluster c/,
     ],
-    "for a host that does not say in which of several clusters it is": [
+    "for a host that specifies none of several clusters": [
       { ...TWO_CLUSTERS, hosts: [{ name: "a", public: "203.0.113.1", role: API }] },
-      /cannot find the cluster of host a: it names none/,
+      /cannot find the cluster of host a: no cluster is specified/,
     ],
     "for two control planes of one cluster": [
       {
@@ -284,9 +284,9 @@ describe("a scenario is refused", () => {
       },
       /more than one control plane in cluster a/,
     ],
-    "for a LAN that is none": [
+    "for a LAN without a prefix length": [
       { name: "x", places: [{ name: "p", lan: "10.1.0.0", hosts: [] }] },
-      /lan is no IPv4 prefix/,
+      /lan must be an IPv4 prefix/,
     ],
   };
   for (const [name, [scenario, message]] of Object.entries(cases)) {

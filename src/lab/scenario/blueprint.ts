@@ -1,4 +1,4 @@
-/** Blueprint: a scenario as network namespaces and the links between them, with the commands that configure each. Pure. */
+/** Turns a scenario into network namespaces, veth pairs and the commands that configure them. Pure. */
 
 import { INTERNET_ADDRESS, NAME_SERVER_ADDRESS } from "../internet-addresses.ts";
 import { behindRouter, outwards, ownOf, STATEFUL_RULES6, towards, type Uplink6 } from "../ipv6.ts";
@@ -16,64 +16,65 @@ export interface Blueprint {
 export interface NamespacePlan {
   readonly name: string;
   readonly kind: "internet" | "router" | "host";
-  /** `path=value` below /proc/sys, set before there is any link. */
+  /** `path=value` under /proc/sys, applied before any link is created. */
   readonly sysctls: readonly string[];
-  /** Lines of `ip -batch`, to be run before those of the links. */
+  /** Lines for `ip -batch`, run before the commands of the links. */
   readonly commands: readonly string[];
-  /** Text for `nft -f`, if any. */
+  /** Input for `nft -f`. */
   readonly nftables?: string | undefined;
 }
 
-/** A veth pair. `near` is the underlay's end (internet or router), where cables are cut; `far` the host's or the router's uplink. */
+/**
+ * A veth pair. `near` is the end on the internet or a router, where faults cut the link. `far` is the end on
+ * a host, or a router's uplink.
+ */
 export interface LinkPlan {
   readonly near: LinkEnd;
   readonly far: LinkEnd;
-  /** IPv4 addresses of the far end; of an uplink public ones, the host's or router's own first. */
+  /** IPv4 addresses of the far end. On an uplink they are public, and the primary address comes first. */
   readonly addresses: readonly string[];
-  /** Only of uplinks that have it. */
+  /** Set on uplinks with IPv6. */
   readonly ipv6?: Uplink6 | undefined;
-  /** Bytes. */
   readonly mtu: number;
 }
 
 export interface LinkEnd {
   readonly namespace: string;
   readonly link: string;
-  /** Lines of `ip -batch` that configure the end once it exists; may be run again, e.g. after a cut. */
+  /** Lines for `ip -batch` that configure this end. They are idempotent, and are run again after a cut. */
   readonly commands: readonly string[];
 }
 
-/** The internet: one router that knows a route to every public address and to no other. */
+/** The namespace of a single router that has routes to all public addresses and to nothing else. */
 export const INTERNET = "internet";
 
 const DEFAULT_MTU = 1500;
 
-/** Underlay routers: plain forwarders. */
 const ROUTER_SYSCTLS = [
   "net/ipv4/conf/all/rp_filter=0",
   "net/ipv4/conf/default/rp_filter=0",
   "net/ipv4/ip_forward=1",
 ];
 
-/** Where no host has a public IPv6 address, so that a capture shows what hosts send and nothing else. */
+/** Keeps the routers' own IPv6 traffic out of captures when no host has a public IPv6 address. */
 const WITHOUT_IPV6 = ["net/ipv6/conf/all/disable_ipv6=1", "net/ipv6/conf/default/disable_ipv6=1"];
 
 const WITH_IPV6 = ["net/ipv6/conf/all/forwarding=1"];
 
-/** Hosts: what every Kubernetes node has, and the loose reverse path filter that systemd distributions set. */
+/** Forwarding, as on every Kubernetes node, and the loose reverse path filter that systemd sets. */
 const HOST_SYSCTLS = [
   "net/ipv4/conf/all/rp_filter=2",
   "net/ipv4/conf/default/rp_filter=2",
   "net/ipv4/ip_forward=1",
 ];
 
-/** Text for `nft -f`: the chains in which faults drop what a router forwards or says, before anything else looks at it. Changes nothing where it is there. */
+/** Idempotent input for `nft -f`. Creates the chains in which faults drop packets ahead of other rules. */
 export function faultsTable(family: "ip" | "bridge", hooks: readonly ("forward" | "output")[]): string {
   const chains = hooks.map((hook) => `  chain ${hook} {\n    type filter hook ${hook} priority -300;\n  }\n`);
   return `table ${family} faults {\n${chains.join("")}}\n`;
 }
 
-/** @throws ScenarioError for a scenario that cannot be built */
+/** @throws ScenarioError if the scenario is invalid */
 export function makeBlueprint(scenario: Scenario): Blueprint {
   const hosts = placeHosts(scenario);
   const places = scenario.places ?? [];
@@ -157,7 +158,7 @@ function hostLinks(host: PlacedHost): LinkPlan[] {
   return links;
 }
 
-/** As clouds do it: single addresses, and a gateway that is on the link without sharing a network. */
+/** An uplink as cloud providers configure it: /32 addresses and an on-link gateway. */
 export function uplink(
   namespace: string,
   link: string,

@@ -1,16 +1,15 @@
-/** Which hosts make up which cluster of a scenario. Pure. */
 import { ScenarioError } from "../errors.ts";
 import type { HostSpec, Scenario } from "./scenario.ts";
 
-/** @throws ScenarioError when a host has its role in a cluster that does not exist or is not named, or one has two control planes */
-export function checkClusters(
+/** Checks that every host with a role belongs to a known cluster, and no cluster has two control planes. */
+function checkClusters(
   scenario: Scenario,
   hosts: readonly { readonly name: string; readonly spec: HostSpec }[],
 ): void {
   const names: (string | undefined)[] = scenario.clusters?.map((cluster) => cluster.name) ?? [undefined];
   for (const { name, spec } of hosts) {
     if (names.includes(spec.cluster) || (spec.role === undefined && spec.cluster === undefined)) continue;
-    const reason = spec.cluster === undefined ? "it names none" : `there is no ${spec.cluster}`;
+    const reason = spec.cluster === undefined ? "no cluster is specified" : `unknown cluster ${spec.cluster}`;
     throw new ScenarioError(`cannot find the cluster of host ${name}: ${reason}`);
   }
   if (new Set(names).size < names.length)

@@ -1,77 +1,79 @@
-/** Scenario: what a lab is made of, as a short typed description. `makeBlueprint` turns one into namespaces and links. */
+/** The description of a lab: its sites, NATs, hosts and clusters. `makeBlueprint` turns it into a network. */
 
 export interface Scenario {
-  /** What it is called in reports. */
+  /** Shown in reports. */
   readonly name: string;
-  /** Where there are several: each has a control plane of its own, and hosts say to which they belong. @default one, of all hosts */
+  /** Each has its own control plane, and hosts select one by name. @default one cluster with all hosts */
   readonly clusters?: readonly ClusterSpec[] | undefined;
-  /** LANs with the hosts in them: clouds, data centres, homes. */
+  /** The sites: clouds, data centres, homes. */
   readonly places?: readonly Place[] | undefined;
   /** Hosts that are attached to the internet only. */
   readonly hosts?: readonly HostSpec[] | undefined;
 }
 
-/** One of several clusters. */
 export interface ClusterSpec {
   readonly name: string;
-  /** Flags of its agents. */
+  /** Flags for the cluster's agents. */
   readonly kg: readonly string[];
 }
 
-/** A LAN: a bridge in a router's namespace. Without `nat` the router has no uplink, and only hosts with a public address reach the internet. */
+/**
+ * A LAN, implemented as a bridge in a router's namespace. Without `nat` the router has no uplink, so only
+ * hosts with a public address reach the internet.
+ */
 export interface Place {
   readonly name: string;
-  /** IPv4 prefix of the LAN, /16 to /27, e.g. `10.1.0.0/24`. The router is its first address; hosts count from the eleventh. */
+  /** IPv4 prefix from /16 to /27. The router has the first address, and hosts start at the eleventh. */
   readonly lan: string;
   readonly nat?: Nat | undefined;
-  /** Region label of the nodes here; `null` for none. @default the name of the place */
+  /** The region label of the site's nodes, or `null` for no label. @default the site's name */
   readonly location?: string | null | undefined;
   readonly hosts: readonly HostSpec[];
 }
 
-/** How a place's router hides its LAN: stateful, nothing comes in unasked but what `forwards` and `oneToOne` name. */
+/** A stateful NAT on a site's router. It drops unsolicited packets, except for `forwards` and `oneToOne`. */
 export interface Nat {
   /** Public IPv4 address of the router. */
   readonly address: string;
   /** How it maps and filters UDP. @default "port-restricted" */
   readonly kind?: NatKind | undefined;
-  /** UDP ports of the public address that lead to a host of the place. */
+  /** UDP ports of the public address that are forwarded to a host of the site. */
   readonly forwards?: readonly { readonly port: number; readonly host: string }[] | undefined;
-  /** Further public addresses, each of which stands for one host in both directions (as clouds do). */
+  /** Additional public addresses, each mapped to one host in both directions, as cloud providers do. */
   readonly oneToOne?: readonly { readonly address: string; readonly host: string }[] | undefined;
   /** MTU of the uplink in bytes. @default 1500 */
   readonly mtu?: number | undefined;
 }
 
 /**
- * Kinds of NAT, by their usual names and in the terms of RFC 4787:
- * - `full-cone`: a port inside is one port outside for all destinations, and everybody may send to it (endpoint-independent mapping and filtering)
- * - `address-restricted`: the same mapping; who may send are the addresses that it sent to (address-dependent filtering)
- * - `port-restricted`: a flow keeps its source port where that is free; who may send are the addresses and ports that it sent to
- *   (address- and port-dependent filtering). The usual home router, as Linux does it: of two hosts with the same port one gets another port
- * - `symmetric`: another port for every destination, and the same filtering (address- and port-dependent mapping). Hole punching fails
+ * NAT behaviours, with their terms from RFC 4787:
+ * - `full-cone`: endpoint-independent mapping and filtering.
+ * - `address-restricted`: endpoint-independent mapping and address-dependent filtering.
+ * - `port-restricted`: address- and port-dependent filtering. This is the typical Linux home router: a flow
+ *   keeps its source port unless another host already uses it.
+ * - `symmetric`: address- and port-dependent mapping and filtering. Hole punching fails.
  */
 export type NatKind = (typeof NAT_KINDS)[number];
 
 export const NAT_KINDS = ["full-cone", "address-restricted", "port-restricted", "symmetric"] as const;
 
 export interface HostSpec {
-  /** At most 15 characters, the most that a link's name may have. */
+  /** At most 15 characters, because it is also used as a link name. */
   readonly name: string;
   /** Public IPv4 address, on the host's own uplink. */
   readonly public?: string | undefined;
   /**
-   * Public IPv6 address: on the host's own uplink, or behind the router of a place with NAT, which lets nothing in unasked but translates nothing.
-   * IPv6 is off on all routers of a scenario that has none.
+   * Public IPv6 address. In a site with NAT it is routed without translation through a stateful firewall;
+   * elsewhere it is on the host's own uplink. If no host has one, IPv6 is disabled on all routers.
    */
   readonly public6?: string | undefined;
-  /** Address in the LAN of its place. @default the next free one from the eleventh */
+  /** LAN address. @default the next free address, starting at the eleventh */
   readonly private?: string | undefined;
   /** MTU of the host's links in bytes. @default 1500 */
   readonly mtu?: number | undefined;
-  /** What the host is. None: a plain machine. */
+  /** A host without a role is not part of the mesh. */
   readonly role?: HostRole | undefined;
-  /** Name of the cluster that it has its role in. @default the only one */
+  /** The cluster that `role` refers to. @default the only cluster */
   readonly cluster?: string | undefined;
 }
 
@@ -85,16 +87,21 @@ export interface NodeRole {
   readonly annotations?: Readonly<Record<string, string>> | undefined;
 }
 
-/** An external peer: gets a Peer object without endpoint, and runs `wireguard-go` with what `kg plan --peer` prints. */
+/** An external peer. It has a Peer object without an endpoint, and is configured by `kg plan --peer`. */
 export interface PeerRole {
   readonly kind: "peer";
-  /** The first one, without its length, is the peer's own address in the mesh. */
+  /** The address of the first prefix is the peer's own address in the mesh. */
   readonly allowedIPs: readonly string[];
   /** Seconds. @default 0, off */
   readonly persistentKeepalive?: number | undefined;
 }
 
-/** Runs the API server. One in a cluster at the most; needs a public address. */
+/** Runs the API server. It needs a public address, and a cluster has at most one. */
 export interface ControlPlaneRole {
   readonly kind: "control-plane";
+}
+
+/** All hosts of a scenario, starting with those in sites. */
+export function scenarioHosts({ places = [], hosts = [] }: Scenario): HostSpec[] {
+  return [...places.flatMap((site) => site.hosts), ...hosts];
 }

@@ -1,4 +1,4 @@
-/** The lab's side of a prober. */
+/** Starts a prober process and sends it requests. */
 import { type ChildProcessByStdio, spawn } from "node:child_process";
 import { createInterface } from "node:readline";
 import type { Readable, Writable } from "node:stream";
@@ -19,19 +19,19 @@ export interface ProberOptions {
   readonly name: string;
   /** Process id of the host's PID 1. */
   readonly hostPid: number;
-  /** The built `lab` program, whose hidden verb `prober` this is. */
+  /** Path of the `lab` bundle, which has the hidden command `prober`. */
   readonly program: string;
-  /** `own`: a network namespace of its own, as a pod has; it lives as long as the prober. */
+  /** `own` creates a network namespace for a pod, which lives as long as the prober. */
   readonly network: "own" | "host";
 }
 
-/** A question, before it gets its number. */
+/** A request without its ID. */
 type Question = Request extends infer R ? (R extends Request ? Omit<R, "id"> : never) : never;
 
-/** Milliseconds beyond the prober's own timeouts after which an answer is given up. */
+/** Milliseconds to wait for a response beyond the request's own timeout. */
 const GRACE = 2000;
 
-/** A running prober. It ends with its host, or with the lab. Its timeouts are longer on a slower machine (`patient`). */
+/** A running prober. It exits with its host or the lab. All timeouts are scaled on slow machines. */
 export class Prober {
   readonly name: string;
   readonly hello: Hello;
@@ -82,7 +82,7 @@ export class Prober {
     if (prober === undefined) {
       throw new LabError(
         "process",
-        `cannot start prober of ${options.name}: ${complaint.trim() || "it ended"}`,
+        `cannot start the prober of ${options.name}: ${complaint.trim() || "it exited"}`,
       );
     }
     return prober;
@@ -92,13 +92,13 @@ export class Prober {
     return this.#child.exitCode === null && this.#child.signalCode === null;
   }
 
-  /** Pings an address, plainly and at full size. @param timeout milliseconds for each of the two */
+  /** Sends a small ping and a full-size ping. @param timeout milliseconds for each */
   async pings(to: string, mtu: number, timeout: number): Promise<PingsResult> {
     const each = patient(timeout);
     const answer = await this.#ask({ kind: "pings", to, mtu, timeout: each }, 2 * each + GRACE);
     return answer?.kind === "pings"
       ? answer
-      : { ok: false, lost: 0, reason: `prober of ${this.name} does not answer` };
+      : { ok: false, lost: 0, reason: `no response from the prober of ${this.name}` };
   }
 
   /** Transfers a megabyte to the prober at an address. @param timeout milliseconds */
@@ -107,17 +107,17 @@ export class Prober {
     const answer = await this.#ask({ kind: "transfer", to, timeout: own }, own + GRACE);
     return answer?.kind === "transfer"
       ? answer
-      : { ok: false, reason: `prober of ${this.name} does not answer` };
+      : { ok: false, reason: `no response from the prober of ${this.name}` };
   }
 
-  /** Fetches a URL from where the prober is. */
+  /** Fetches a URL from the prober's network namespace. */
   async http(url: string, timeout = 2000): Promise<HttpResult> {
     const own = patient(timeout);
     const answer = await this.#ask({ kind: "http", url, timeout: own }, own + GRACE);
-    return answer?.kind === "http" ? answer : { body: `prober of ${this.name} does not answer` };
+    return answer?.kind === "http" ? answer : { body: `no response from the prober of ${this.name}` };
   }
 
-  /** Ends the prober, and with it its own network namespace. Idempotent. */
+  /** Kills the prober, which also removes its own network namespace. Idempotent. */
   async stop(): Promise<void> {
     if (!this.running) return;
     const ended = new Promise<void>((resolve) => this.#child.once("exit", () => resolve()));

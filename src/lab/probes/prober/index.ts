@@ -1,4 +1,4 @@
-/** prober: one small process at every end of a path. It pings, transfers and fetches on request, and takes the transfers of others. */
+/** A prober is a small process at each end of a path. It pings, transfers and fetches on request. */
 export { Prober } from "./client.ts";
 export { readPing } from "./path-probe.ts";
 export { runProber } from "./prober.ts";

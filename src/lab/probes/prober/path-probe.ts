@@ -1,20 +1,19 @@
-/** One path, probed from where this process is: ping, full ping, transfer. */
+/** The probes that run inside the prober process: pings and a TCP transfer. */
 import { type ChildProcess, spawn } from "node:child_process";
 import { connect } from "node:net";
 import { type PingsResult, SINK_PORT, TRANSFER_BYTES, type TransferResult } from "./protocol.ts";
 
-/** IPv4 and ICMP headers, which a ping's size does not count. */
+/** Bytes of the IPv4 and ICMP headers, which `ping -s` does not include. */
 const PING_HEADERS = 28;
 
 const BLOCK = Buffer.alloc(TRANSFER_BYTES, "kilomesh ");
 
-/** Seconds between the tries of a ping. */
+/** Seconds between attempts. */
 const PING_INTERVAL = "0.3";
 
 /**
- * Pings an address, first plainly, then with a packet that must pass without being fragmented. Each is tried every 0.3 s until one is answered: a
- * path is about whether packets come through. How many are lost on the way is what a stream of pings counts.
- * @param mtu bytes of the full packet
+ * Sends a small ping and then a full-size ping with DF set. Each is repeated until it is answered, because
+ * this checks reachability; `PingStream` measures loss.
  * @param timeout milliseconds for each of the two
  */
 export async function probePings(to: string, mtu: number, timeout: number): Promise<PingsResult> {
@@ -40,7 +39,7 @@ async function ping(to: string, size: number, timeout: number): Promise<Pinged> 
   const child: ChildProcess = spawn("ping", ["-n", ...tries, "-M", "do", "-s", String(size), to], {
     stdio: ["ignore", "pipe", "pipe"],
   });
-  // ping counts whole seconds only.
+  // `ping -w` only accepts whole seconds.
   const timer = setTimeout(() => child.kill("SIGINT"), timeout);
   let output = "";
   const ended = new Promise<void>((resolve) => {
@@ -49,7 +48,7 @@ async function ping(to: string, size: number, timeout: number): Promise<Pinged> 
       output += error.message;
     });
   });
-  // A child that could not be started for want of file descriptors has no pipes.
+  // The pipes are missing if the spawn failed for lack of file descriptors.
   for (const stream of [child.stdout, child.stderr]) {
     stream?.on("data", (data: Buffer) => {
       output += data.toString();
@@ -61,14 +60,13 @@ async function ping(to: string, size: number, timeout: number): Promise<Pinged> 
 }
 
 interface Pinged {
-  /** Milliseconds; undefined: none was answered. */
+  /** Milliseconds. Undefined if there was no reply. */
   readonly rtt?: number;
   readonly reason?: string;
-  /** How many were not answered. */
   readonly lost: number;
 }
 
-/** Reads what `ping -c 1` printed. */
+/** Parses the output of `ping -c 1`. */
 export function readPing(output: string): Pinged {
   const [, sent = 0, received = 0] = /(\d+) packets transmitted, (\d+) received/.exec(output) ?? [];
   const lost = Number(sent) - Number(received);
@@ -85,7 +83,7 @@ export function readPing(output: string): Pinged {
   };
 }
 
-/** Sends a megabyte and waits for the other side to say that all of it came; gives the reason of a failure. */
+/** Sends a megabyte and waits for the receiver to confirm the byte count. Returns the reason if it fails. */
 function transfer(to: string, timeout: number): Promise<string | undefined> {
   return new Promise((resolve) => {
     const socket = connect({ host: to, port: SINK_PORT });
@@ -102,7 +100,7 @@ function transfer(to: string, timeout: number): Promise<string | undefined> {
     });
     socket.on("error", (error) => finish(error.message));
     socket.on("end", () =>
-      finish(reply.trim() === String(TRANSFER_BYTES) ? undefined : `${reply.trim()} bytes came`),
+      finish(reply.trim() === String(TRANSFER_BYTES) ? undefined : `only ${reply.trim()} bytes arrived`),
     );
   });
 }

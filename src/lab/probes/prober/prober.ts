@@ -1,6 +1,6 @@
 /**
- * The prober: a small process in a pod's or a host's network that probes paths on request and takes the transfers of others.
- * One process an end of paths, started before the path exists, so that measuring costs no start of anything but `ping`.
+ * The prober process. It runs in the network namespace of a pod or host, probes paths on request and receives
+ * the transfers of other probers. It starts in advance, so that a probe only has to start `ping`.
  */
 import { readFileSync } from "node:fs";
 import { get } from "node:http";
@@ -35,7 +35,7 @@ async function answer(request: Request): Promise<Answer> {
   }
 }
 
-/** Swallows what comes, and when the other side has ended tells how many bytes that were. */
+/** Discards incoming data, and replies with the byte count when the sender closes its side. */
 async function startSink(): Promise<void> {
   const server = createServer({ allowHalfOpen: true }, (socket) => {
     let bytes = 0;
@@ -66,7 +66,7 @@ function fetchText(url: string, timeout: number): Promise<HttpResult> {
   });
 }
 
-/** /proc is still the lab's here: the prober is in the host's process namespace but not among its mounts. */
+/** The prober is in the host's PID namespace but not its mount namespace, so /proc shows the lab's PIDs. */
 function outerProcessId(): number {
   return Number(readFileSync("/proc/self/stat", "utf8").split(" ")[0]);
 }

@@ -1,6 +1,6 @@
-/** What the lab and a prober say to each other: one JSON object a line, each request with an id that its answer carries. */
+/** The protocol between the lab and a prober: JSON lines, with responses matched to requests by `id`. */
 
-/** The first line of a prober: who it is. `outer` is its process id as the lab sees it, `inner` as the host it runs on does. */
+/** A prober's first message: its PID in the lab's namespace (`outer`) and in its host's (`inner`). */
 export interface Hello {
   readonly outer: number;
   readonly inner: number;
@@ -22,39 +22,37 @@ export type Answer =
   | ({ readonly id: number; readonly kind: "transfer" } & TransferResult)
   | ({ readonly id: number; readonly kind: "http" } & HttpResult);
 
-/** Whether a plain ping and a don't-fragment ping of full size were answered. */
+/** The combined result of the small ping and the full-size ping. */
 export interface PingsResult {
   readonly ok: boolean;
-  /** Milliseconds, the better of the two. */
+  /** Milliseconds, the lower of the two. */
   readonly rtt?: number | undefined;
-  /** Pings of both kinds that were not answered. */
+  /** The number of unanswered pings. */
   readonly lost: number;
-  /** What failed first, e.g. `ping: no answer`. */
+  /** The first failure, e.g. `ping: no answer`. */
   readonly reason?: string | undefined;
 }
 
-/** Whether a megabyte of TCP arrived. */
 export interface TransferResult {
   readonly ok: boolean;
-  /** Milliseconds from connecting to the other side's word that all has come. */
+  /** Milliseconds from connecting until the receiver's confirmation. */
   readonly duration?: number | undefined;
-  /** Why not, e.g. `transfer: timeout`. */
+  /** For example `transfer: timeout`. */
   readonly reason?: string | undefined;
 }
 
 export interface HttpResult {
-  /** Undefined when there was no answer; `body` then says why. */
+  /** Undefined if the request failed, in which case `body` has the error. */
   readonly status?: number | undefined;
   readonly body: string;
 }
 
-/** Where every prober takes transfers: iperf's port, which no part of Kubernetes uses. */
+/** The port on which probers receive transfers. It is iperf's, which Kubernetes does not use. */
 export const SINK_PORT = 5001;
 
-/** Bytes of a transfer. */
 export const TRANSFER_BYTES = 1_000_000;
 
-/** The request of a line; undefined for what is none. */
+/** Returns undefined for a malformed line. */
 export function readRequest(line: string): Request | undefined {
   const message = readMessage(line);
   const isComplete =
@@ -63,7 +61,7 @@ export function readRequest(line: string): Request | undefined {
   return isComplete ? (message as unknown as Request) : undefined;
 }
 
-/** The answer of a line; undefined for what is none. */
+/** Returns undefined for a malformed line. */
 export function readAnswer(line: string): Answer | undefined {
   return readMessage(line) as Answer | undefined;
 }

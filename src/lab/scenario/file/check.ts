@@ -1,4 +1,4 @@
-/** Checks a value by a schema, and says what is wrong so that the writer of the file can mend it. Pure. */
+/** Validates a value against a JSON schema, with messages written for the author of the file. Pure. */
 import type { TLocalizedValidationError } from "typebox/error";
 import { Errors } from "typebox/schema";
 import { Settings } from "typebox/system";
@@ -7,18 +7,18 @@ import { type JsonSchema, narrow } from "./narrow.ts";
 import { didYouMean } from "./nearest.ts";
 import { FORM } from "./parts.ts";
 
-/** More mistakes than anybody reads at once; the library's own bound is 8. */
+/** TypeBox stops after 8 errors by default. */
 const MOST_MISTAKES = 100;
 
-/** All that is wrong, in the order of the schema; one mistake for each key or element. Of very many the first, and that there are more. */
+/** Returns at most one violation for each key or element, in schema order. */
 export function mistakesOf(schema: object, value: unknown): Mistake[] {
   const narrowed = narrow(schema as JsonSchema, value);
   Settings.Set({ maxErrors: MOST_MISTAKES });
   const [, errors] = Errors(narrowed, value);
-  // Of alternatives that are still there, the choice itself is told, not each of them.
+  // Report a failed `anyOf` once, not once for each alternative.
   const told = errors.filter((error) => !error.schemaPath.includes("/anyOf/"));
   const mistakes = told.flatMap((error) => toMistakes(error, narrowed, value));
-  if (errors.length >= MOST_MISTAKES) mistakes.push(new Mistake([], "has more mistakes than are told here"));
+  if (errors.length >= MOST_MISTAKES) mistakes.push(new Mistake([], "has more errors than are listed here"));
   const seen = new Set<string>();
   return mistakes.filter(({ path }) => {
     const id = JSON.stringify(path);
@@ -31,10 +31,10 @@ export function mistakesOf(schema: object, value: unknown): Mistake[] {
 function toMistakes(error: TLocalizedValidationError, root: JsonSchema, value: unknown): Mistake[] {
   const path = readPointer(error.instancePath);
   const schema = at(root, readPointer(error.schemaPath.replace(/^#/, ""))) as JsonSchema | undefined;
-  const given = at(value, numbered(path, value));
   const own = numbered(path, value);
+  const given = at(value, own);
   switch (error.keyword) {
-    // What the schema `false` refuses is told with the object's own error.
+    // The `additionalProperties` error of the parent object already reports this key.
     case "boolean":
       return [];
     case "additionalProperties":
@@ -55,12 +55,12 @@ function toMistakes(error: TLocalizedValidationError, root: JsonSchema, value: u
 }
 
 function unknownKey(key: string, known: readonly string[]): string {
-  return `is not known here${didYouMean(key, known)}; allowed are ${known.join(", ")}`;
+  return `is not a known key${didYouMean(key, known)}; valid keys: ${known.join(", ")}`;
 }
 
 function missingKey(schema: JsonSchema | undefined, key: string): string {
   const of = schema?.properties?.[key];
-  if (of?.enum !== undefined) return `is missing; one of ${of.enum.join(", ")}`;
+  if (of?.enum !== undefined) return `is missing; it must be one of ${of.enum.join(", ")}`;
   return `is missing${typeof of?.description === "string" ? ` (${of.description.replace(/\.$/, "")})` : ""}`;
 }
 
@@ -79,23 +79,22 @@ function wanted(error: TLocalizedValidationError, schema: JsonSchema | undefined
     case "type":
       return TYPE_WORDS[String(schema?.type)] ?? String(schema?.type);
     case "minimum":
-      return `${error.params.limit} or more`;
+      return `at least ${error.params.limit}`;
     case "maximum":
-      return `${error.params.limit} or less`;
+      return `at most ${error.params.limit}`;
     case "minItems":
-      return `a list of ${error.params.limit} or more`;
+      return `a list of length ${error.params.limit} or more`;
     case "maxItems":
-      return `a list of ${error.params.limit} or less`;
+      return `a list of length ${error.params.limit} or less`;
     case "uniqueItems":
-      return "a list without repetitions";
+      return "a list without duplicates";
     case "pattern":
-      return `a text that matches ${schema?.pattern}`;
+      return `a string that matches ${schema?.pattern}`;
     default:
       return error.message.replace(/^must (be )?/, "");
   }
 }
 
-/** What an alternative asks for, in a few words. */
 function formOf(schema: JsonSchema): string {
   if (typeof schema[FORM] === "string") return schema[FORM];
   if (schema.const !== undefined) return String(schema.const);
@@ -105,14 +104,14 @@ function formOf(schema: JsonSchema): string {
 const TYPE_WORDS: Readonly<Record<string, string>> = {
   object: "a mapping",
   array: "a list",
-  string: "a text (in quotes, if it looks like a number)",
-  integer: "a whole number",
+  string: "a string (quote it if it looks like a number)",
+  integer: "an integer",
   number: "a number",
   boolean: "true or false",
   null: "null",
 };
 
-/** RFC 6901. */
+/** Parses a JSON pointer (RFC 6901). */
 function readPointer(pointer: string): string[] {
   return pointer
     .split("/")
@@ -120,7 +119,7 @@ function readPointer(pointer: string): string[] {
     .map((part) => part.replaceAll("~1", "/").replaceAll("~0", "~"));
 }
 
-/** The same path with numbers where the value has lists. */
+/** Converts the parts of a path that index a list to numbers. */
 function numbered(path: readonly string[], value: unknown): KeyPath {
   return path.map((part, index) => (Array.isArray(at(value, path.slice(0, index))) ? Number(part) : part));
 }

@@ -1,38 +1,42 @@
-/** What a scenario expects, as it stands in a file. */
 import Type, { type Static } from "typebox";
 import { closed, duration, pathPattern, words } from "./parts.ts";
 
-/** What one fault may cost, on each of its streams. */
-export const FAULT_EXPECT = closed(
+const FAULT_EXPECT = closed(
   {
     maxLost: Type.Optional(
-      Type.Integer({ minimum: 0, description: "Most pings (100 a second) that a stream may lose." }),
+      Type.Integer({
+        minimum: 0,
+        description: "Maximum number of pings that a stream may lose, at 100 a second.",
+      }),
     ),
     minLost: Type.Optional(
       Type.Integer({
         minimum: 1,
-        description: "Least pings that a stream has to lose: the fault is one that must be felt.",
+        description:
+          "Minimum number of pings that a stream must lose, to prove that the fault had an effect.",
       }),
     ),
     maxOutage: Type.Optional(
-      duration("Longest silence around lost pings; a ping that is answered late, within 3 s, is not lost."),
+      duration("Maximum duration of an outage. A ping that is answered within 3 s does not count as lost."),
     ),
     recovered: Type.Optional(
-      Type.Boolean({ description: "Whether the stream has to be answered again at its end. Default: true" }),
+      Type.Boolean({
+        description: "Whether the stream must be receiving replies when it ends. Default: true",
+      }),
     ),
   },
-  { description: "What the fault may cost, on each of its streams." },
+  { description: "Limits for each ping stream during a fault." },
 );
 
 const PATHS = {
   reachable: Type.Optional(
-    Type.Array(pathPattern("Paths that must be ok."), {
-      description: 'Paths that must be ok, but for those of unreachable. Default: ["* -> *"]',
+    Type.Array(pathPattern("A path pattern."), {
+      description: 'Paths that must work, except those that match unreachable. Default: ["* -> *"]',
     }),
   ),
   unreachable: Type.Optional(
-    Type.Array(pathPattern("Paths that must not be ok."), {
-      description: "Paths that must not be ok. Default: none",
+    Type.Array(pathPattern("A path pattern."), {
+      description: "Paths that must not work. Default: none",
     }),
   ),
 };
@@ -43,35 +47,38 @@ const HOST_EXPECT = closed({
   ),
 });
 
-export const EXPECT = closed(
+const EXPECT = closed(
   {
     ...PATHS,
     after: Type.Optional(
-      closed(PATHS, { description: "Other expectations for the look after the faults. Default: the same" }),
+      closed(PATHS, { description: "Overrides for the path check after the faults. Default: no overrides" }),
     ),
     eachFault: Type.Optional(FAULT_EXPECT),
     inClear: Type.Optional(
       words(
         ["never", "ignored"],
-        "never: no packet of the mesh leaves a place outside of WireGuard, from the first moment to the last. Default: never",
+        "never: no mesh packet may leave a site unencrypted at any time during the run. Default: never",
       ),
     ),
     still: Type.Optional(
       Type.Boolean({
-        description: "Whether hosts have to come to rest, also after each fault. Default: true",
+        description:
+          "Whether host configuration must stop changing, at the start and after each fault. Default: true",
       }),
     ),
     hosts: Type.Optional(
-      Type.Record(Type.String(), HOST_EXPECT, { description: "What single hosts have at the end, by name." }),
+      Type.Record(Type.String(), HOST_EXPECT, {
+        description: "The expected final state of individual hosts, by name.",
+      }),
     ),
     problems: Type.Optional(
       Type.Array(Type.String(), {
         description:
-          "Parts of what kg plan has to name as left out or wrong; everything that it names has to be among them. [] is none at all. Default: anything goes",
+          "Substrings of the problems that kg plan must report. Any other problem fails the scenario, so [] means no problems. Default: not checked",
       }),
     ),
   },
-  { description: "What has to hold, for exit code 0." },
+  { description: "The conditions for exit code 0." },
 );
 
 export type Expect = Static<typeof EXPECT>;

@@ -1,4 +1,3 @@
-/** The faults of a scenario, as they stand in a file: each kind of the catalogue with its parameters, and how it is watched. */
 import Type, { type Static } from "typebox";
 import { FAULTS, type FaultSpec, faultSchemas } from "../../faults/index.ts";
 import { FAULT_EXPECT } from "./expect-schema.ts";
@@ -6,17 +5,22 @@ import { closed, duration, pathPattern } from "./parts.ts";
 
 const STEP = {
   for: Type.Optional(
-    Type.Union([duration("How long it lasts."), Type.Literal("forever", { description: "Never healed." })], {
-      description: "How long a fault lasts that has to be healed; forever: it is not healed. Default: 2s",
-    }),
+    Type.Union(
+      [duration("The fault's duration."), Type.Literal("forever", { description: "Never healed." })],
+      {
+        description: "How long the fault lasts before it is healed, or forever. Default: 2s",
+      },
+    ),
   ),
   settle: Type.Optional(
-    duration("How long streams go on after it is healed (or, if it is an instant, done). Default: 5s"),
+    duration(
+      "How long the streams continue after the fault is healed, or after a one-shot fault. Default: 5s",
+    ),
   ),
   streams: Type.Optional(
-    Type.Array(pathPattern("Which paths have a stream."), {
+    Type.Array(pathPattern("A path pattern."), {
       description:
-        "Paths with a stream of 100 pings a second while the fault lasts and settles. A stream costs a process, 12 are the most. Default: one between the first pods of every two places, 6 at the most",
+        "Paths to ping 100 times a second until the settle time ends; at most 12. Default: one between the first pods of each pair of sites, at most 6",
     }),
   ),
   expect: Type.Optional(FAULT_EXPECT),
@@ -24,7 +28,7 @@ const STEP = {
 
 const STEP_OBJECT = closed(STEP);
 
-/** A fault of the catalogue, and how it is watched. */
+/** A fault from the catalogue, with its duration, measurements and limits. */
 export type FaultStep = FaultSpec & Static<typeof STEP_OBJECT>;
 
 interface KindSchema {
@@ -35,7 +39,7 @@ interface KindSchema {
 
 const { for: FOR, ...WATCHED } = STEP_OBJECT.properties;
 
-/** An instant has no duration. */
+/** One-shot faults do not accept `for`. */
 const KINDS = (faultSchemas() as KindSchema[]).map((schema) => {
   const { lasts } = FAULTS[schema.properties.fault.const];
   return Type.Unsafe<FaultStep>({
@@ -44,6 +48,6 @@ const KINDS = (faultSchemas() as KindSchema[]).map((schema) => {
   });
 });
 
-export const FAULT_STEPS = Type.Unsafe<FaultStep[]>(
-  Type.Array(Type.Union(KINDS), { description: "What goes wrong, one after the other." }),
+const FAULT_STEPS = Type.Unsafe<FaultStep[]>(
+  Type.Array(Type.Union(KINDS), { description: "Faults to inject, one after another." }),
 );

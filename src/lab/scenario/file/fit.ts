@@ -1,4 +1,4 @@
-/** Whether the parts of a scenario file fit together: names that are used exist, addresses lie where they should. Pure. */
+/** Checks what the schema cannot: references between the parts of a scenario file, and its ranges. Pure. */
 
 import { ScenarioError } from "../../errors.ts";
 import { type Named, namesIn } from "../../faults/index.ts";
@@ -9,7 +9,7 @@ import { hostsOf, isNode, planOf } from "./plan.ts";
 import { rangeMistakes } from "./ranges.ts";
 import type { ScenarioFile } from "./schema.ts";
 
-/** What does not fit, each with its path. A file without any can be built. */
+/** Returns the violations of the first group of checks that fails. A file without violations can be built. */
 export function unfitParts(file: ScenarioFile): Mistake[] {
   const unbuildable = buildMistakes(file);
   if (unbuildable.length > 0) return unbuildable;
@@ -20,35 +20,34 @@ export function unfitParts(file: ScenarioFile): Mistake[] {
   return [...faultMistakes(file), ...pathMistakes(file), ...expectedHostMistakes(file)];
 }
 
-/** More processes, and more paths to look at (each end to each other), than a large machine bears. */
+/** Even a large machine cannot run more: the number of paths grows with the square of the hosts. */
 const MOST_HOSTS = 500;
 
 function buildMistakes(file: ScenarioFile): Mistake[] {
   const { length } = hostsOf(file);
-  if (length > MOST_HOSTS) return [new Mistake([], `has ${length} hosts; ${MOST_HOSTS} are the most`)];
-  if (!hostsOf(file).some(isNode))
-    return [new Mistake([], "has no host of kind node: there would be no mesh")];
+  if (length > MOST_HOSTS) return [new Mistake([], `has ${length} hosts; the limit is ${MOST_HOSTS}`)];
+  if (!hostsOf(file).some(isNode)) return [new Mistake([], "must have at least one host of kind node")];
   try {
     makeBlueprint(planOf(file).scenario);
     return [];
   } catch (error) {
     if (!(error instanceof ScenarioError)) throw error;
-    return [new Mistake(pathOfWord(file, error.message), `is wrong: ${error.message}`)];
+    return [new Mistake(pathOfWord(file, error.message), `is invalid: ${error.message}`)];
   }
 }
 
-/** Nodes that no way leads out of their place from: they would never hear the API server, and the run would end after half a minute. */
+/** Finds nodes without a route out of their site. They would only fail later, with a timeout. */
 function strandedNodes({ places = [] }: ScenarioFile): Mistake[] {
   return places.flatMap(({ name, nat, hosts }, place) =>
     hosts.flatMap((host, index) => {
       if (nat !== undefined || host.public !== undefined || !isNode(host)) return [];
-      const reason = `does not reach the API server: give it a public address, or ${name} a nat`;
+      const reason = `cannot reach the API server: give it a public address, or add a nat to site ${name}`;
       return [new Mistake(["places", place, "hosts", index], reason)];
     }),
   );
 }
 
-/** Path of the last text in the topology that is one of the words of a message: what was said of it is about that, most likely. */
+/** Guesses which value a message is about: the last string in the topology that the message contains. */
 function pathOfWord({ places, hosts }: ScenarioFile, message: string): KeyPath {
   const words = new Set(message.split(/[\s(),]+/).map((word) => word.replace(/:$/, "")));
   const found = texts({ places, hosts }, []).findLast(({ text }) => words.has(text));
@@ -79,8 +78,8 @@ function faultMistakes(file: ScenarioFile): Mistake[] {
 const NAMED: Readonly<Record<Named, string>> = {
   host: "a host",
   node: "a node",
-  nat: "a place with NAT",
-  cables: "a host or a place with NAT",
+  nat: "a site with NAT",
+  "host-or-nat": "a host or a site with NAT",
 };
 
 function namesOf(file: ScenarioFile, named: Named): string[] {
@@ -94,14 +93,13 @@ function namesOf(file: ScenarioFile, named: Named): string[] {
         .map(({ name }) => name);
     case "nat":
       return nats;
-    case "cables":
+    case "host-or-nat":
       return [...planHosts(file), ...nats];
   }
 }
 
 function planHosts(file: ScenarioFile): string[] {
-  const { places = [], hosts = [] } = planOf(file).scenario;
-  return [...places.flatMap((place) => place.hosts), ...hosts].map((host) => host.name);
+  return scenarioHosts(planOf(file).scenario).map((host) => host.name);
 }
 
 function expectedHostMistakes(file: ScenarioFile): Mistake[] {

@@ -1,8 +1,6 @@
 /**
- * scenario-file: scenarios of the lab as YAML or JSON files.
- *
- * Promises: one schema is published, checks files and types them; a file with mistakes is refused with all of them, each with its line, the
- * path in the file, the value, what is allowed, and what was probably meant. What is read here is only read: nothing is built.
+ * Scenario files in YAML or JSON. One schema validates them, types them and is published. An invalid file is
+ * rejected with all its errors, each with its line, key path and the allowed values.
  */
 export { mistakesOf } from "./check.ts";
 export type { Expect, FaultExpect } from "./expect-schema.ts";

@@ -1,13 +1,12 @@
-/** What is wrong in a scenario file, and where. */
+/** Validation errors in a scenario file, and helpers for their messages. */
 import { didYouMean } from "./nearest.ts";
 
-/** Keys and list indexes from the top. */
+/** Keys and list indexes, starting at the root of the file. */
 export type KeyPath = readonly (string | number)[];
 
-/** One thing that is wrong. */
 export class Mistake extends Error {
   readonly path: KeyPath;
-  /** From 1, where it is known already. */
+  /** One-based. Set only for syntax errors; otherwise the line is looked up from `path`. */
   readonly line: number | undefined;
 
   constructor(path: KeyPath, message: string, line?: number) {
@@ -17,7 +16,7 @@ export class Mistake extends Error {
   }
 }
 
-/** A path as people write it: `places[0].hosts[1].podCIDR`. Empty for the whole file. */
+/** Formats a path as `places[0].hosts[1].podCIDR`. The root is the empty string. */
 export function pathText(path: KeyPath): string {
   return path.reduce<string>((text, part) => {
     if (typeof part === "number") return `${text}[${part}]`;
@@ -26,7 +25,7 @@ export function pathText(path: KeyPath): string {
   }, "");
 }
 
-/** A value of the file, short enough for a message. */
+/** Formats a value briefly for a message. */
 export function valueText(value: unknown): string {
   if (value === undefined) return "nothing";
   if (Array.isArray(value)) return `a list of ${value.length}`;
@@ -35,8 +34,8 @@ export function valueText(value: unknown): string {
   return text.length > 80 ? `${text.slice(0, 79)}…` : text;
 }
 
-/** Of a name that nothing has. */
+/** The message for a reference to something that does not exist. */
 export function unknownName(what: string, name: string, known: readonly string[]): string {
-  const all = known.length === 0 ? "there is none" : `there are ${known.join(", ")}`;
+  const all = known.length === 0 ? "the scenario has none" : `valid names: ${known.join(", ")}`;
   return `must name ${what}, not ${valueText(name)}${didYouMean(name, known)}; ${all}`;
 }

@@ -1,7 +1,5 @@
-/** Takes the choices out of a schema that a value has made: then a mistake is told about the one that was meant, and not about all. Pure. */
-
-/** A JSON schema, as far as it is looked at here. */
-export interface JsonSchema {
+/** The JSON schema keywords that this module inspects. */
+interface JsonSchema {
   readonly type?: string | undefined;
   readonly anyOf?: readonly JsonSchema[] | undefined;
   readonly const?: unknown;
@@ -14,8 +12,11 @@ export interface JsonSchema {
   readonly [keyword: string]: unknown;
 }
 
-/** The same schema for this value: of objects that are told apart by a constant (`kind`, `fault`), only the one with the value's constant. */
-export function narrow(schema: JsonSchema, value: unknown): JsonSchema {
+/**
+ * Replaces each discriminated union (on `kind` or `fault`) with the branch that the value selects, so that
+ * errors describe that branch and not all of them.
+ */
+function narrow(schema: JsonSchema, value: unknown): JsonSchema {
   if (Array.isArray(value)) return narrowList(schema, value);
   if (typeof value !== "object" || value === null) return schema;
   const key = schema.anyOf === undefined ? undefined : tellingKey(schema.anyOf);
@@ -51,7 +52,7 @@ function choose(
   return { type: "object", required: [key], properties: { [key]: { enum: words } } };
 }
 
-/** The key that has another constant in every branch. */
+/** Finds the key that has a different constant in every branch. */
 function tellingKey(branches: readonly JsonSchema[]): string | undefined {
   const [first] = branches;
   return Object.keys(first?.properties ?? {}).find((key) => {

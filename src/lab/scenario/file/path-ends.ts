@@ -1,4 +1,3 @@
-/** Ends of paths in a scenario file: each has a name of its own, and the patterns of expectations and streams mean some. Pure. */
 import { type KeyPath, Mistake, unknownName, valueText } from "./mistake.ts";
 import { type Ends, matchingPairs } from "./patterns.ts";
 import { hostsOf, isNode, planOf, podNames } from "./plan.ts";
@@ -6,7 +5,7 @@ import { hostsInFile } from "./ranges.ts";
 import type { ScenarioFile } from "./schema.ts";
 import type { FileHost } from "./topology-schema.ts";
 
-/** Streams at the most: more of them would lose packets for want of processor, and not by the fault. */
+/** Each stream is a process. With more, pings would be lost to CPU contention and not to the fault. */
 const MOST_STREAMS = 12;
 
 type Kind = "pods" | "nodes" | "peers";
@@ -16,14 +15,14 @@ interface End {
   readonly kind: Kind;
 }
 
-/** What is wrong with names of ends and with patterns, each with its path. */
-export function pathMistakes(file: ScenarioFile): Mistake[] {
+/** Checks that path ends have unique names, and that every pattern matches a path. */
+function pathMistakes(file: ScenarioFile): Mistake[] {
   const twice = namesTwice(file);
   if (twice.length > 0) return twice;
   return [...noPath(file), ...patternMistakes(file), ...streamMistakes(file)];
 }
 
-/** Pods are called after their nodes: node `a` with two pods is in the way of a node `a-2`, and of a host `pod-a`. */
+/** Pods are named after their nodes, so node `a` with two pods conflicts with node `a-2` and host `pod-a`. */
 function namesTwice(file: ScenarioFile): Mistake[] {
   const owners = new Map<string, string>();
   return hostsInFile(file).flatMap(({ host, path }) => {
@@ -31,15 +30,15 @@ function namesTwice(file: ScenarioFile): Mistake[] {
     const taken = names.find((name) => owners.has(name));
     for (const name of names) owners.set(name, owners.get(name) ?? host.name);
     if (taken === undefined) return [];
-    const what = `makes two ends of paths that are called ${taken}, with ${owners.get(taken)}`;
-    return [new Mistake([...path, "name"], `${what}: call it otherwise`)];
+    const message = `conflicts with host ${owners.get(taken)}: both have a path end named ${taken}`;
+    return [new Mistake([...path, "name"], message)];
   });
 }
 
 function noPath(file: ScenarioFile): Mistake[] {
   const ends = lookedAt(file);
   if (ends.length > 1 && ends.some(({ kind }) => kind !== "peers")) return [];
-  return [new Mistake(file.ends === undefined ? [] : ["ends"], "leaves no path to look at")];
+  return [new Mistake(file.ends === undefined ? [] : ["ends"], "leaves no paths to check")];
 }
 
 type Patterns = readonly [path: KeyPath, patterns: readonly string[] | undefined];
@@ -55,7 +54,7 @@ function patternMistakes(file: ScenarioFile): Mistake[] {
   const ends = lookedAt(file);
   const peers = new Set(ends.filter(({ kind }) => kind === "peers").map(({ name }) => name));
   const names = ends.map(({ name }) => name);
-  // No look has paths from peer to peer.
+  // Paths between two peers are never checked.
   const isLookedAt = ({ from, to }: Ends): boolean => !(peers.has(from) && peers.has(to));
   return expected.flatMap((patterns) => idlePatterns(patterns, names, isLookedAt));
 }
@@ -77,9 +76,9 @@ function idlePatterns(
     const at = [...path, index];
     const unknown = pattern.split(" -> ").filter((name) => !name.includes("*") && !names.includes(name));
     if (unknown.length > 0)
-      return unknown.map((name) => new Mistake(at, unknownName("an end of paths", name, names)));
+      return unknown.map((name) => new Mistake(at, unknownName("a pod, node or peer", name, names)));
     if (matchingPairs(names, [pattern]).some(isPath)) return [];
-    return [new Mistake(at, `means no path (${valueText(pattern)}); ends of paths are ${names.join(", ")}`)];
+    return [new Mistake(at, `matches no path (${valueText(pattern)}); valid names: ${names.join(", ")}`)];
   });
 }
 
@@ -90,7 +89,7 @@ function tooManyStreams(
 ): Mistake[] {
   const { length } = matchingPairs(names, patterns);
   return length > MOST_STREAMS
-    ? [new Mistake(path, `means ${length} paths; ${MOST_STREAMS} streams are the most`)]
+    ? [new Mistake(path, `matches ${length} paths; the limit is ${MOST_STREAMS} streams`)]
     : [];
 }
 

@@ -5,23 +5,23 @@ import { matchingPairs, pathMatcher } from "./patterns.ts";
 const means = (pattern: string, name: string): boolean =>
   pathMatcher(`${pattern} -> x`)({ from: name, to: "x" });
 
-test("a star stands for any characters, also for none", () => {
+test("a star matches any number of characters, including none", () => {
   for (const pattern of ["*", "pod-a", "pod-*", "*-a", "p*d*a", "pod-a*", "*pod-a", "**"])
     assert.ok(means(pattern, "pod-a"), pattern);
   for (const pattern of ["pod", "*-b", "od-*", "pod-a-*", "pod-a*a", "p*o*o*", "*d-a*d-a"])
     assert.ok(!means(pattern, "pod-a"), pattern);
 });
 
-test("a point is a point", () => {
+test("a dot matches only a dot", () => {
   assert.ok(!means("a.b", "axb"));
 });
 
-test("a pattern of a thousand stars is read at once", () => {
+test("a pattern with a thousand stars is matched quickly", () => {
   assert.ok(!means(`${"*a".repeat(10)}${"*".repeat(1000)}b`, "a".repeat(15)));
   assert.ok(means(`${"*a".repeat(10)}${"*".repeat(1000)}`, "a".repeat(15)));
 });
 
-test("pairs are those that one pattern at least means, none with itself", () => {
+test("returns the pairs that match any pattern, without pairing a name with itself", () => {
   assert.deepEqual(matchingPairs(["a", "b", "c"], ["a -> *", "* -> b"]), [
     { from: "a", to: "b" },
     { from: "a", to: "c" },

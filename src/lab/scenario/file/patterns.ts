@@ -1,17 +1,16 @@
-/** Patterns of paths, as scenario files have them: two names with an arrow, `*` for any characters. Pure. */
+/** Path patterns such as `laptop -> pod-north-*`, where `*` matches any characters. Pure. */
 
 export interface Ends {
   readonly from: string;
   readonly to: string;
 }
 
-/** Tells whether a path is meant by a pattern, e.g. `laptop -> pod-north-*`. */
 export function pathMatcher(pattern: string): (path: Ends) => boolean {
   const [from, to] = pattern.split(" -> ").map((name) => name.split("*"));
   return (path) => from !== undefined && to !== undefined && isLike(path.from, from) && isLike(path.to, to);
 }
 
-/** The ordered pairs of ends that patterns mean. */
+/** Returns the ordered pairs of distinct names that match at least one pattern. */
 export function matchingPairs(names: readonly string[], patterns: readonly string[]): Ends[] {
   if (patterns.length === 0) return [];
   const matchers = patterns.map(pathMatcher);
@@ -23,8 +22,8 @@ export function matchingPairs(names: readonly string[], patterns: readonly strin
 }
 
 /**
- * Whether a name has these parts in their order, with anything between them, the first at its start and the last at its end. Each is looked for
- * where it first fits: a regular expression of many stars would try all the ways to spread them, for hours.
+ * Matches a name against the literal parts of a glob, taking the first occurrence of each. A regular
+ * expression with many stars could backtrack for hours.
  */
 function isLike(name: string, parts: readonly string[]): boolean {
   const [first = "", ...others] = parts;

@@ -15,15 +15,15 @@ const node = (name: string, more: object = {}) => ({
 
 const plan = (more: Partial<ScenarioFile>) => planOf({ name: "x", ...more });
 
-test("docs/examples/lab/demo.yaml is the demo", () => {
+test("docs/examples/lab/demo.yaml matches the built-in demo", () => {
   const file = "docs/examples/lab/demo.yaml";
   const read = planOf(readScenarioFile(file, readFileSync(file, "utf8"), unfitParts));
   assert.deepEqual(read.scenario, DEMO);
   assert.deepEqual(read.kgFlags, DEMO_KG_FLAGS);
 });
 
-describe("what a file leaves open", () => {
-  test("nodes get pod CIDRs by their place in the file, peers addresses", () => {
+describe("defaults", () => {
+  test("nodes get pod CIDRs and peers get addresses in file order", () => {
     const { scenario } = plan({
       places: [{ name: "p", lan: "10.1.0.0/24", hosts: [node("a"), node("b", { podCIDR: "10.9.0.0/24" })] }],
       hosts: [node("c"), { name: "l", public: "198.51.100.1", kind: "peer" }],
@@ -38,14 +38,14 @@ describe("what a file leaves open", () => {
     ]);
   });
 
-  test("there is a control plane, and only one", () => {
+  test("a control plane is added only if the file has none", () => {
     const names = (file: Partial<ScenarioFile>) => plan(file).scenario.hosts?.map(({ name }) => name);
     assert.deepEqual(names({ hosts: [node("a")] }), ["a", "api"]);
     const own = { name: "cp", public: "203.0.113.9", kind: "control-plane" as const };
     assert.deepEqual(names({ hosts: [node("a"), own] }), ["a", "cp"]);
   });
 
-  test("kg runs without encapsulation, paths have 30 s, and a node has a pod", () => {
+  test("encapsulation is off, the path timeout is 30 s, and each node has one pod", () => {
     const { kgFlags, patience, pods, ownFlags, ends, wireguard, api } = plan({
       hosts: [node("a", { kg: ["--port=7"] })],
     });
@@ -58,7 +58,7 @@ describe("what a file leaves open", () => {
   });
 });
 
-test("the first pod of a node is called after it alone", () => {
+test("only the second and later pods of a node have a numeric suffix", () => {
   assert.deepEqual(podNames("a", 3), ["pod-a", "pod-a-2", "pod-a-3"]);
   assert.deepEqual(podNames("a", 0), []);
 });

@@ -1,4 +1,4 @@
-/** What a scenario file stands for: the scenario with all defaults worked out, and how it is run. Pure. */
+/** Applies the defaults to a scenario file. Pure. */
 import type { HostRole, HostSpec, Place, Scenario } from "../scenario.ts";
 import type { Expect } from "./expect-schema.ts";
 import type { FaultStep } from "./fault-schema.ts";
@@ -9,13 +9,13 @@ import type { FileHost, FilePlace } from "./topology-schema.ts";
 export interface RunPlan {
   readonly scenario: Scenario;
   readonly wireguard: "auto" | "userspace" | "kernel";
-  /** Undefined: what the environment says (LAB_API), else the embedded one. */
+  /** If undefined, LAB_API decides, and the embedded server is the default. */
   readonly api: "embedded" | "real" | undefined;
   /** Flags of `kg` on every node. */
   readonly kgFlags: readonly string[];
-  /** Further ones of single nodes, by name. */
+  /** Additional flags, by node name. */
   readonly ownFlags: ReadonlyMap<string, readonly string[]>;
-  /** How many pods a node has, by its name. */
+  /** Number of pods, by node name. */
   readonly pods: ReadonlyMap<string, number>;
   readonly objects: NonNullable<ScenarioFile["objects"]>;
   readonly ends: ReadonlySet<"pods" | "nodes" | "peers">;
@@ -25,17 +25,17 @@ export interface RunPlan {
   readonly expect: Expect;
 }
 
-/** Kilo's defaults but for the encapsulation: a place of the lab is one LAN, and this kernel may lack IPIP. */
+/** A site is a single LAN and needs no encapsulation, and the kernel may lack IPIP. */
 const KG_FLAGS = ["--encapsulate=never"];
 
-/** From TEST-NET-1 (RFC 5737), as the internet's own address is. */
+/** The address is from TEST-NET-1 (RFC 5737). */
 const DEFAULT_CONTROL_PLANE: HostSpec = {
   name: "api",
   public: "192.0.2.2",
   role: { kind: "control-plane" },
 };
 
-/** Seconds between keepalives of a peer: below the 30 s after which routers forget UDP flows. */
+/** Seconds. Routers expire idle UDP flows after 30 s. */
 const KEEPALIVE = 10;
 
 export function planOf(file: ScenarioFile): RunPlan {
@@ -55,7 +55,7 @@ export function planOf(file: ScenarioFile): RunPlan {
   };
 }
 
-/** All hosts of a file, in its order. */
+/** All hosts, in file order. */
 export function hostsOf(file: ScenarioFile): FileHost[] {
   return [...(file.places ?? []).flatMap((place) => place.hosts), ...(file.hosts ?? [])];
 }
@@ -66,7 +66,6 @@ export function isNode(host: FileHost): host is FileNode {
   return host.kind === undefined || host.kind === "node";
 }
 
-/** Names of a node's pods, the first one called after it alone. */
 export function podNames(node: string, pods: number): string[] {
   return Array.from({ length: pods }, (_, index) =>
     index === 0 ? `pod-${node}` : `pod-${node}-${index + 1}`,
@@ -97,7 +96,7 @@ function toHost(host: FileHost, roles: Roles): HostSpec {
   };
 }
 
-/** Gives hosts their roles, and what files leave open of them: pod CIDRs, addresses of peers. */
+/** Builds host roles, with default pod CIDRs and peer addresses. */
 class Roles {
   readonly #nodes: readonly FileHost[];
   readonly #peers: readonly FileHost[];

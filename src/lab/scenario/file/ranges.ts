@@ -1,23 +1,22 @@
-/** Ranges of pods and peers: what is given out by default is nobody else's, and pods have room. Pure. */
 import { containsPrefix, type Prefix, parsePrefix } from "../../../ip/index.ts";
+import { scenarioHosts } from "../scenario.ts";
 import { type KeyPath, Mistake } from "./mistake.ts";
 import { isNode, planOf } from "./plan.ts";
 import type { ScenarioFile } from "./schema.ts";
 import type { FileHost } from "./topology-schema.ts";
 
-/** Default ranges have one byte for the number of their host. */
+/** A default range uses one byte for the host's number. */
 const MOST_BY_DEFAULT = 254;
 
-/** Addresses of a range that no pod gets: the network's, the bridge's, the broadcast address. */
+/** The network, bridge and broadcast addresses of a pod CIDR. */
 const TAKEN = 3;
 
-export interface PlacedInFile {
+interface PlacedInFile {
   readonly host: FileHost;
   readonly path: KeyPath;
 }
 
-/** All hosts of a file with their paths, in its order. */
-export function hostsInFile({ places = [], hosts = [] }: ScenarioFile): PlacedInFile[] {
+function hostsInFile({ places = [], hosts = [] }: ScenarioFile): PlacedInFile[] {
   return [
     ...places.flatMap((place, at) =>
       place.hosts.map((host, index) => ({ host, path: ["places", at, "hosts", index] })),
@@ -26,8 +25,7 @@ export function hostsInFile({ places = [], hosts = [] }: ScenarioFile): PlacedIn
   ];
 }
 
-/** What is wrong with ranges, each with its path. */
-export function rangeMistakes(file: ScenarioFile): Mistake[] {
+function rangeMistakes(file: ScenarioFile): Mistake[] {
   const hosts = hostsInFile(file);
   const beyond = beyondDefaults(hosts);
   return beyond.length > 0 ? beyond : [...takenDefaults(file, hosts), ...fullRanges(hosts)];
@@ -39,19 +37,24 @@ function beyondDefaults(hosts: readonly PlacedInFile[]): Mistake[] {
   return [...nodes, ...peers].flatMap(({ host, path }) => {
     const key = rangeKey(host);
     if (key in host) return [];
-    return [new Mistake([...path, key], `is missing: only the first ${MOST_BY_DEFAULT} get one by default`)];
+    return [
+      new Mistake(
+        [...path, key],
+        `is missing: only the first ${MOST_BY_DEFAULT} hosts of a kind get a default`,
+      ),
+    ];
   });
 }
 
 interface Range {
   readonly owner: string;
   readonly prefix: Prefix;
-  /** Where the file has it; undefined when it is given out by default. */
+  /** Undefined for a default range. */
   readonly path: KeyPath | undefined;
   readonly key: string;
 }
 
-/** Two that the file gives the same range meant it; so did who gives somebody a wider one. */
+/** Finds explicit ranges inside another host's default range. Other overlaps are assumed to be deliberate. */
 function takenDefaults(file: ScenarioFile, hosts: readonly PlacedInFile[]): Mistake[] {
   const ranges = rangesOf(file, hosts);
   const given = ranges.filter(({ path }) => path === undefined);
@@ -59,14 +62,13 @@ function takenDefaults(file: ScenarioFile, hosts: readonly PlacedInFile[]): Mist
     if (path === undefined) return [];
     const other = given.find((range) => range.owner !== owner && containsPrefix(range.prefix, prefix));
     if (other === undefined) return [];
-    const what = `lies in what ${other.owner} gets by default (${other.prefix.text})`;
-    return [new Mistake(path, `${what}; give that one ${other.key} too`)];
+    const overlap = `overlaps the default range of ${other.owner} (${other.prefix.text})`;
+    return [new Mistake(path, `${overlap}; set ${other.key} on that host too`)];
   });
 }
 
 function rangesOf(file: ScenarioFile, hosts: readonly PlacedInFile[]): Range[] {
-  const { places = [], hosts: outside = [] } = planOf(file).scenario;
-  const planned = [...places.flatMap((place) => place.hosts), ...outside];
+  const planned = scenarioHosts(planOf(file).scenario);
   return hosts.flatMap(({ host, path }) => {
     const role = planned.find(({ name }) => name === host.name)?.role;
     const key = rangeKey(host);
@@ -89,13 +91,8 @@ function fullRanges(hosts: readonly PlacedInFile[]): Mistake[] {
     const { podCIDR, pods = 1 } = host;
     const length = parsePrefix(podCIDR)?.length ?? 0;
     const room = Math.max(0, 2 ** (32 - length) - TAKEN);
-    return pods > room
-      ? [
-          new Mistake(
-            [...path, "podCIDR"],
-            `has no room for ${pods} pods (${podCIDR} has addresses for ${room})`,
-          ),
-        ]
-      : [];
+    if (pods <= room) return [];
+    const message = `is too small for ${pods} pods (${podCIDR} has ${room} usable addresses)`;
+    return [new Mistake([...path, "podCIDR"], message)];
   });
 }

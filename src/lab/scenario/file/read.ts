@@ -1,11 +1,11 @@
-/** A scenario file read: text into what the schema describes, or all its mistakes at once. */
+/** Parses and validates a scenario file. */
 import { LabError } from "../../errors.ts";
 import { mistakesOf } from "./check.ts";
 import { Mistake, pathText } from "./mistake.ts";
 import { SCENARIO_SCHEMA, type ScenarioFile } from "./schema.ts";
 import { readSource } from "./source.ts";
 
-/** A scenario file that cannot be used. The message has a line for each mistake. */
+/** An invalid scenario file. The message has one line for each violation. */
 export class ScenarioFileError extends LabError {
   readonly mistakes: readonly Mistake[];
 
@@ -14,15 +14,15 @@ export class ScenarioFileError extends LabError {
       .map((mistake) => ({ line: lineOf(mistake), text: mistakeText(mistake) }))
       .sort((a, b) => a.line - b.line)
       .map(({ line, text }) => `  ${file}:${line}: ${text}`);
-    super("scenario", [`cannot use ${file}: ${count(mistakes.length)}`, ...lines].join("\n"));
+    const count = mistakes.length === 1 ? "1 error" : `${mistakes.length} errors`;
+    super("scenario", [`cannot use ${file}: ${count}`, ...lines].join("\n"));
     this.mistakes = mistakes;
   }
 }
 
 /**
- * Reads a scenario file.
- * @param file its name, for messages
- * @param judge finds what is wrong beyond the form; asked only when the form is right
+ * @param file the file's name, for messages
+ * @param validate further checks, run only if the file matches the schema
  * @throws ScenarioFileError
  */
 export function readScenarioFile(
@@ -51,8 +51,4 @@ function sourceOf(file: string, text: string): ReturnType<typeof readSource> {
 
 function mistakeText({ path, message }: Mistake): string {
   return path.length === 0 ? `the file ${message}` : `${pathText(path)} ${message}`;
-}
-
-function count(mistakes: number): string {
-  return mistakes === 1 ? "one mistake" : `${mistakes} mistakes`;
 }

@@ -1,4 +1,3 @@
-/** The schema of scenario files. What is published (`lab schema`, docs/lab-scenario.schema.json) and what files are checked by is this object. */
 import Type, { type Static } from "typebox";
 import { EXPECT } from "./expect-schema.ts";
 import { FAULT_STEPS } from "./fault-schema.ts";
@@ -12,54 +11,55 @@ const OBJECT = Type.Object(
     metadata: Type.Object({ name: Type.String() }),
   },
   {
-    description: "A Kubernetes object; it is created before kg starts, or merged into the one that is there.",
+    description: "A Kubernetes object. It is created, or merged into an existing object, before kg starts.",
   },
 );
 
 export const SCENARIO_SCHEMA = closed(
   {
-    name: Type.String({ minLength: 1, description: "What the scenario is called in reports." }),
-    description: Type.Optional(Type.String({ description: "What it is about." })),
+    name: Type.String({ minLength: 1, description: "The scenario's name in reports." }),
+    description: Type.Optional(Type.String({ description: "What the scenario tests." })),
     wireguard: Type.Optional(
       words(
         ["auto", "userspace", "kernel"],
-        "Who serves WireGuard: a wireguard-go on each host, the kernel, or the kernel where it can. Default: auto",
+        "The WireGuard implementation. userspace: wireguard-go on each host; auto: the kernel's if available. Default: auto",
       ),
     ),
     api: Type.Optional(
       words(
         ["embedded", "real"],
-        "The API server: the lab's own, or kube-apiserver on etcd. Default: what the environment variable LAB_API says, else embedded",
+        "The API server: the lab's in-memory one, or kube-apiserver with etcd. Default: the environment variable LAB_API, or embedded",
       ),
     ),
     kg: Type.Optional(
       Type.Array(flag("A flag of kg."), {
-        description: "Flags of kg on all hosts. Default: --encapsulate=never",
+        description: "Flags for kg on all nodes. Default: --encapsulate=never",
       }),
     ),
     ...TOPOLOGY,
     objects: Type.Optional(
       Type.Array(OBJECT, {
-        description: "Further Kubernetes objects, or further fields of Nodes and Peers.",
+        description: "Additional Kubernetes objects, or additional fields for Nodes and Peers.",
       }),
     ),
     ends: Type.Optional(
-      Type.Array(words(["pods", "nodes", "peers"], "Ends of paths."), {
+      Type.Array(words(["pods", "nodes", "peers"], "A kind of path end."), {
         minItems: 1,
         uniqueItems: true,
-        description: "Between which ends paths are probed. Default: all three kinds",
+        description: "What to check paths between. Default: pods, nodes and peers",
       }),
     ),
-    patience: Type.Optional(duration("How long paths may take to come up. Default: 30s")),
+    patience: Type.Optional(duration("How long to wait for paths to work. Default: 30s")),
     faults: Type.Optional(FAULT_STEPS),
     expect: Type.Optional(EXPECT),
   },
   {
     $schema: "https://json-schema.org/draft/2020-12/schema",
-    title: "Scenario of the Kilomesh lab",
-    description: "What `lab run` builds, breaks and expects (docs/lab.md).",
+    title: "Kilomesh lab scenario",
+    description:
+      "The network that `lab run` builds, the faults it injects and the results it expects (docs/lab.md).",
   },
 );
 
-/** A scenario file that has the form of the schema. Whether its names and addresses fit together is judged later. */
+/** A file that matches the schema. Its references and addresses are checked separately. */
 export type ScenarioFile = Static<typeof SCENARIO_SCHEMA>;

@@ -1,17 +1,17 @@
-/** Text of a scenario file (YAML, of which JSON is a part) into a value, with the place in the text of everything in it. */
+/** Parses YAML, including JSON, and records the line of every key and element. */
 import { EVENT_ID, type Event, getScalarValue, load, parseEvents, YAMLException } from "js-yaml";
 import { type KeyPath, Mistake } from "./mistake.ts";
 
 export interface Source {
   readonly value: unknown;
-  /** Line of a key or list element, from 1; of the nearest one above it where it is not in the text. */
+  /** The one-based line of a key or element, or of its closest ancestor if it is missing. */
   lineOf(path: KeyPath): number;
 }
 
-/** More than the largest scenario that a machine can build has. Aliases of aliases make billions out of a few lines, and an object that has itself no end. */
+/** Larger than any scenario that can be built. Nested or circular aliases can expand without limit. */
 const MOST_VALUES = 100_000;
 
-/** @throws Mistake when it is neither YAML nor JSON, or stands for too much */
+/** @throws Violation if the text cannot be parsed, or expands to too many values */
 export function readSource(text: string): Source {
   try {
     const value = load(text);
@@ -28,7 +28,7 @@ function checkSize(value: unknown): void {
   const waiting = [value];
   for (let count = 1; waiting.length > 0; count += 1) {
     if (count > MOST_VALUES)
-      throw new Mistake([], `stands for more than ${MOST_VALUES} values, each alias for all that it repeats`);
+      throw new Mistake([], `has more than ${MOST_VALUES} values after expanding aliases`);
     const next = waiting.pop();
     if (typeof next === "object" && next !== null) for (const part of Object.values(next)) waiting.push(part);
   }
@@ -46,9 +46,9 @@ function lineAt(text: string, offset: number): number {
   return text.slice(0, offset).split("\n").length;
 }
 
-/** Reads the parser's events, which name offsets, along with the path that each belongs to. */
+/** Walks the parser's events and maps each key path to its offset in the text. */
 class Places {
-  /** By path, as JSON. */
+  /** Keyed by the path as JSON. */
   readonly offsets = new Map<string, number>();
   readonly #text: string;
   readonly #events: readonly Event[];
@@ -60,7 +60,7 @@ class Places {
     while (this.#next < events.length) this.#node([]);
   }
 
-  /** One node with all that is in it; gives its text if it is a scalar. */
+  /** Consumes a node and its children. Returns the value of a scalar. */
   #node(path: KeyPath): string | undefined {
     const event = this.#take();
     switch (event?.type) {
@@ -90,7 +90,7 @@ class Places {
     this.#node([...path, text]);
   }
 
-  /** The first one counts: of a pair that is its key. */
+  /** Keeps the first offset, so that a mapping entry points at its key. */
   #note(path: KeyPath, offset: number): void {
     const id = JSON.stringify(path);
     if (!this.offsets.has(id)) this.offsets.set(id, offset);
@@ -101,7 +101,7 @@ class Places {
     return this.#events[this.#next - 1];
   }
 
-  /** Whether the present collection has another element; takes its end otherwise. */
+  /** Whether the current collection has another element. If not, consumes its end event. */
   #goesOn(): boolean {
     const event = this.#events[this.#next];
     if (event !== undefined && event.type !== EVENT_ID.POP) return true;

@@ -1,4 +1,7 @@
-/** The network of a scenario, as it stands in a file: places, NATs, hosts. */
+/**
+ * The schema of scenario files. It validates them, and is published by `lab schema` and as
+ * docs/lab-scenario.schema.json.
+ */
 import Type, { type Static } from "typebox";
 import { NAT_KINDS } from "../scenario.ts";
 import { address, closed, flag, name, prefix, textMap, words } from "./parts.ts";
@@ -10,9 +13,9 @@ const mtu = (of: string) =>
 
 const WHERE = {
   name: name("Name of the host, and of its Node or Peer object."),
-  public: Type.Optional(address("Public IPv4 address, on an uplink of the host's own.")),
+  public: Type.Optional(address("Public IPv4 address, on the host's own uplink.")),
   private: Type.Optional(
-    address("Address in the LAN of its place. Default: the next free one from the eleventh"),
+    address("Address in the site's LAN. Default: the next free address, starting at the eleventh"),
   ),
   mtu: mtu("the host's links"),
 };
@@ -20,9 +23,11 @@ const WHERE = {
 const NODE = closed(
   {
     ...WHERE,
-    kind: Type.Optional(Type.Literal("node", { description: "A Kubernetes node: it runs kg. The default." })),
+    kind: Type.Optional(
+      Type.Literal("node", { description: "A Kubernetes node that runs kg. This is the default kind." }),
+    ),
     podCIDR: Type.Optional(
-      prefix("Prefix of its pods. Default: 10.244.N.0/24 for the N-th node of the file"),
+      prefix("The node's pod CIDR. Default: 10.244.N.0/24 for the Nth node in the file"),
     ),
     labels: Type.Optional(textMap("Labels of the Node object.")),
     annotations: Type.Optional(
@@ -30,14 +35,14 @@ const NODE = closed(
     ),
     kg: Type.Optional(
       Type.Array(flag("A flag of kg."), {
-        description: "Flags of kg on this host, after those of all.",
+        description: "Additional flags for kg on this node, appended to the common ones.",
       }),
     ),
     pods: Type.Optional(
       Type.Integer({
         minimum: 0,
         maximum: 20,
-        description: "How many pods run here, called pod-NODE, pod-NODE-2, pod-NODE-3 and so on. Default: 1",
+        description: "Number of pods, named pod-NODE, pod-NODE-2, pod-NODE-3 and so on. Default: 1",
       }),
     ),
   },
@@ -49,13 +54,13 @@ const PEER = closed(
     ...WHERE,
     kind: Type.Literal("peer", {
       description:
-        "An external peer: a Peer object without endpoint, and WireGuard with what `kg plan --peer` says.",
+        "An external peer. It has a Peer object without an endpoint, and is configured by `kg plan --peer`.",
     }),
     allowedIPs: Type.Optional(
       Type.Array(prefix("A prefix behind the peer."), {
         minItems: 1,
         description:
-          "The first one is its own address in the mesh. Default: 10.5.0.N/32 for the N-th peer of the file",
+          "The first prefix is the peer's own address in the mesh. Default: 10.5.0.N/32 for the Nth peer in the file",
       }),
     ),
     persistentKeepalive: Type.Optional(
@@ -70,7 +75,7 @@ const CONTROL_PLANE = closed(
     name: WHERE.name,
     public: address("Public IPv4 address."),
     kind: Type.Literal("control-plane", {
-      description: "Runs the API server. Default, when the file has none: a host api at 192.0.2.2",
+      description: "Runs the API server. If the file has none, a host named api is added at 192.0.2.2.",
     }),
   },
   { title: "control-plane" },
@@ -79,7 +84,7 @@ const CONTROL_PLANE = closed(
 const MACHINE = closed(
   {
     ...WHERE,
-    kind: Type.Literal("machine", { description: "A plain machine that takes no part in the mesh." }),
+    kind: Type.Literal("machine", { description: "A host that is not part of the mesh." }),
   },
   { title: "machine" },
 );
@@ -91,41 +96,43 @@ const NAT = closed({
   kind: Type.Optional(
     words(
       [...NAT_KINDS],
-      "How it maps and filters UDP (RFC 4787). full-cone: everybody may send to a port that a host inside has sent from; address-restricted: only addresses that it has sent to; port-restricted: only addresses and ports that it has sent to, the usual home router; symmetric: the same, and another port for every destination, so that hole punching fails. Default: port-restricted",
+      "How UDP is mapped and filtered (RFC 4787). full-cone: any address may send to a mapped port; address-restricted: only addresses that the host has sent to; port-restricted: only addresses and ports that it has sent to, like a typical home router; symmetric: as port-restricted, but with a different port for each destination, so hole punching fails. Default: port-restricted",
     ),
   ),
   forwards: Type.Optional(
     Type.Array(
       closed({
         port: Type.Integer({ minimum: 1, maximum: 65_535, description: "UDP port of the public address." }),
-        host: name("Host of the place that it leads to."),
+        host: name("The host to forward to."),
       }),
-      { description: "UDP ports that lead to a host of the place." },
+      { description: "UDP ports that are forwarded to a host of the site." },
     ),
   ),
   oneToOne: Type.Optional(
-    Type.Array(closed({ address: address("Public address."), host: name("Host that it stands for.") }), {
-      description: "Further public addresses, each of which stands for one host in both directions.",
+    Type.Array(closed({ address: address("Public address."), host: name("The host it maps to.") }), {
+      description: "Additional public addresses, each mapped to one host in both directions.",
     }),
   ),
   mtu: mtu("the uplink"),
 });
 
 const PLACE = closed({
-  name: name("Name of the place and of its router."),
-  lan: prefix("Prefix of the LAN, /16 to /27. The router is its first address."),
+  name: name("Name of the site and of its router."),
+  lan: prefix("Prefix of the LAN, /16 to /27. The router has its first address."),
   location: Type.Optional(
     Type.Union([Type.String(), Type.Null()], {
-      description: "Region label of the nodes here; null: none. Default: the name of the place",
+      description: "The region label of the site's nodes, or null for no label. Default: the site's name",
     }),
   ),
   nat: Type.Optional(NAT),
   hosts: Type.Array(HOST, { description: "The hosts of the LAN." }),
 });
 
-export const TOPOLOGY = {
+const TOPOLOGY = {
   places: Type.Optional(
-    Type.Array(PLACE, { description: "LANs with the hosts in them: clouds, data centres, homes." }),
+    Type.Array(PLACE, {
+      description: "Sites, such as clouds, data centres and homes. Each is one LAN with its hosts.",
+    }),
   ),
   hosts: Type.Optional(Type.Array(HOST, { description: "Hosts that are attached to the internet only." })),
 };

@@ -1,4 +1,7 @@
-/** The scenarios of docs/examples/lab, run as people run them: by the built program, judged by their own files and by what is looked at here. */
+/**
+ * Runs the scenarios in docs/examples/lab with the built program, and checks more than their own
+ * expectations.
+ */
 import assert from "node:assert/strict";
 import { readdirSync } from "node:fs";
 import { describe, test } from "node:test";
@@ -6,7 +9,7 @@ import { report } from "../../../e2e/mesh/lab/run-lab.ts";
 
 const FOLDER = "docs/examples/lab";
 
-test("every example is run here, or for the demo in test/e2e/mesh/lab/run.test.ts", () => {
+test("every example is covered here, except the demo, which test/e2e/mesh/lab/run.test.ts runs", () => {
   const names = readdirSync(FOLDER).map((file) => file.replace(/\.yaml$/, ""));
   assert.deepEqual(names.sort(), [...EXAMPLES].sort());
 });
@@ -22,13 +25,13 @@ const EXAMPLES = [
 ];
 
 describe("the example", () => {
-  test("leader-dies: its agent costs nothing, its power something, and all is as before", async () => {
+  test("leader-dies: killing the agent loses nothing, and a reboot causes a temporary outage", async () => {
     const { faults, looks } = await report("leader-dies");
     const [agent, power] = faults;
     assert.equal(agent?.streams[0]?.lost, 0);
     assert.ok((agent?.lasted ?? 0) >= 2000);
     const through = power?.streams[0];
-    assert.ok(through !== undefined && through.lost > 0, "the stream goes through it");
+    assert.ok(through !== undefined && through.lost > 0, "the stream must go through the rebooted leader");
     assert.ok((through.recoveredAfter ?? 0) > 0);
     assert.deepEqual(
       looks.map(({ stage, ok, paths }) => [stage, ok === paths.length]),
@@ -39,7 +42,7 @@ describe("the example", () => {
     );
   });
 
-  test("api-away: nothing is lost while it is away, and afterwards another node leads", async () => {
+  test("api-away: no traffic is lost during the outage, and the leader can change afterwards", async () => {
     const { faults, hosts } = await report("api-away");
     for (const { fault, streams, lasted } of faults.filter(({ fault }) => fault === "api-away")) {
       assert.ok((lasted ?? 0) >= 10_000, `${fault} lasted ${lasted} ms`);
@@ -55,25 +58,26 @@ describe("the example", () => {
     );
   });
 
-  test("home-router: the node behind it is found again at its new address, and nobody else notices", async () => {
+  test("home-router: the node is reached at its new address, and the laptop is unaffected", async () => {
     const { faults, hosts } = await report("home-router");
     const [toHome, ofLaptop] = [0, 1].map((stream) => faults.map(({ streams }) => streams[stream]?.lost));
-    // What the router forgets it may learn again at once, from an answer that is on its way out.
-    assert.ok((toHome?.[1] ?? 0) > 0, "the address is another");
+    // A flushed mapping may be recreated at once by an outgoing reply, so only the address change must lose
+    // pings.
+    assert.ok((toHome?.[1] ?? 0) > 0, "the address change must lose pings");
     assert.deepEqual(ofLaptop, [0, 0]);
     const cloud = hosts.find(({ name }) => name === "cloud-1");
     const home = cloud?.wireguard[0]?.peers.find(({ name }) => name === "home-1");
     assert.match(home?.endpoint ?? "", /^198\.51\.100\.9:/);
   });
 
-  test("symmetric-nat: both homes reach the cloud, and not each other", async () => {
+  test("symmetric-nat: both homes reach the cloud, but not each other", async () => {
     const { looks } = await report("symmetric-nat");
     const failed = looks.flatMap(({ paths }) => paths.filter(({ ok }) => !ok));
     assert.equal(failed.length, 8);
     for (const { from, to } of failed) assert.match(`${from} ${to}`, /home.*cabin|cabin.*home/);
   });
 
-  test("small-mtu: full packets still come through", async () => {
+  test("small-mtu: full-size packets still get through", async () => {
     const { looks, faults } = await report("small-mtu");
     assert.deepEqual([faults[0]?.fault, faults[0]?.lasted], ["mtu", undefined]);
     assert.deepEqual(
@@ -82,7 +86,7 @@ describe("the example", () => {
     );
   });
 
-  test("careless-neighbours: what is deleted is felt and comes back, what is flushed is not even felt", async () => {
+  test("careless-neighbours: the mesh recovers from a deleted link and a killed process, and ignores a foreign route", async () => {
     const { faults, hosts } = await report("careless-neighbours");
     const lost = Object.fromEntries(faults.map(({ fault, streams }) => [fault, streams[0]?.lost ?? 0]));
     assert.ok((lost["delete-link"] ?? 0) > 0);

@@ -1,4 +1,4 @@
-/** Faults of agents, hosts and the cluster's objects, with a stand-in for kg that tells what it sees. */
+/** Faults of agents, hosts and API objects, with a fake kg that records what it observes. */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { after, before, describe, test } from "node:test";
@@ -25,19 +25,19 @@ const SCENARIO: Scenario = {
   ],
 };
 
-/** Has a key, tells its clock and when it is asked to end, and lives on. */
+/** A fake kg. It creates a key, records its clocks and any SIGTERM, and keeps touching a heartbeat file. */
 const STAND_IN = `
 const fs = require("node:fs");
 const key = "/var/lib/kilo/key";
 if (!fs.existsSync(key)) fs.writeFileSync(key, require("node:crypto").randomBytes(32).toString("base64"));
 const begun = [Date.now(), performance.now()];
 setTimeout(() => {
-  const told = { now: Date.now(), wall: Date.now() - begun[0], monotonic: performance.now() - begun[1] };
-  fs.writeFileSync("/run/told.new", JSON.stringify(told));
-  fs.renameSync("/run/told.new", "/run/told." + process.pid);
+  const reading = { now: Date.now(), wall: Date.now() - begun[0], monotonic: performance.now() - begun[1] };
+  fs.writeFileSync("/run/clock.new", JSON.stringify(reading));
+  fs.renameSync("/run/clock.new", "/run/clock." + process.pid);
 }, 300);
 process.on("SIGTERM", () => {
-  fs.appendFileSync("/run/asked-to-end", "x");
+  fs.appendFileSync("/run/sigterm", "x");
   process.exit(0);
 });
 setInterval(() => fs.writeFileSync("/run/beat", ""), 20);
@@ -45,12 +45,12 @@ setInterval(() => fs.writeFileSync("/run/beat", ""), 20);
 
 interface Told {
   readonly now: number;
-  /** Milliseconds of 300. */
+  /** Milliseconds that a 300 ms timer took on the wall clock. */
   readonly wall: number;
   readonly monotonic: number;
 }
 
-describe("faults of a cluster", () => {
+describe("cluster faults", () => {
   let lab: Lab;
 
   before(async () => {
@@ -69,7 +69,7 @@ describe("faults of a cluster", () => {
     }
   };
 
-  /** Whether kg does something within so many milliseconds; one that was started just now needs some hundred. */
+  /** Whether kg writes its heartbeat before the timeout. A new process needs a few hundred milliseconds. */
   const beats = async (host: string, patience = 10_000): Promise<boolean> => {
     await lab.host(host).execute(["rm", "-f", "/run/beat"]);
     for (let waited = 0; waited < patience; waited += 50) {
@@ -79,36 +79,36 @@ describe("faults of a cluster", () => {
     return false;
   };
 
-  /** What the kg that runs now tells. */
+  /** Waits for the clock reading of the current kg process. */
   const told = async (host: string): Promise<Told> => {
     for (let tries = 0; tries < 200; tries += 1) {
-      const text = file(host, `/run/told.${ownPid(lab.host(host).kg?.pid)}`);
+      const text = file(host, `/run/clock.${ownPid(lab.host(host).kg?.pid)}`);
       if (text !== undefined) return JSON.parse(text) as Told;
       await sleep(20);
     }
-    assert.fail("kg tells nothing");
+    assert.fail("kg did not record its clock");
   };
 
-  test("kill ends kg without a word and leaves it ended until it is healed", async () => {
-    await lab.host("c1").execute(["rm", "-f", "/run/asked-to-end"]);
+  test("kill ends kg without SIGTERM, and it stays down until healed", async () => {
+    await lab.host("c1").execute(["rm", "-f", "/run/sigterm"]);
     await duringFault(lab, { fault: "kill", host: "c1" }, async () => {
       assert.equal(lab.host("c1").kg?.running, false);
-      assert.equal(file("c1", "/run/asked-to-end"), undefined);
+      assert.equal(file("c1", "/run/sigterm"), undefined);
       assert.equal(await beats("c2"), true);
     });
     assert.equal(await beats("c1"), true);
   });
 
-  test("stop asks kg to end, and healing starts it with the same flags", async () => {
+  test("stop sends SIGTERM, and healing restarts kg with the same flags", async () => {
     await duringFault(lab, { fault: "stop", host: "c1" }, async () => {
       assert.equal(lab.host("c1").kg?.running, false);
-      assert.equal(file("c1", "/run/asked-to-end"), "x");
+      assert.equal(file("c1", "/run/sigterm"), "x");
     });
     assert.equal(await beats("c1"), true);
     assert.equal(lab.host("c1").kgFlags.at(-1), "--flag");
   });
 
-  test("pause stops kg in the middle of what it does, and healing lets it go on", async () => {
+  test("pause suspends kg, and healing resumes the same process", async () => {
     const pid = lab.host("c1").kg?.pid;
     await duringFault(lab, { fault: "pause", host: "c1" }, async () => {
       assert.equal(await beats("c1", 400), false);
@@ -118,7 +118,7 @@ describe("faults of a cluster", () => {
     assert.equal(lab.host("c1").kg?.pid, pid);
   });
 
-  test("of other processes: paused and killed by name, on that host only, and kg stays paused when they are killed", async () => {
+  test("other processes are paused and killed by name on one host, without resuming a paused kg", async () => {
     for (const host of ["c1", "c2"]) await lab.host(host).startDaemon("sleep", ["sleep", "1000"]);
     const healKg = await applyFault(lab, { fault: "pause", host: "c1" });
     const [pid] = lab.host("c1").processes("sleep");
@@ -132,14 +132,11 @@ describe("faults of a cluster", () => {
     assert.equal(await beats("c1", 400), false);
     await healKg();
     assert.equal(await beats("c1"), true);
-    await assert.rejects(
-      applyFault(lab, { fault: "kill", host: "c1", process: "sleep" }),
-      /no such process runs/,
-    );
+    await assert.rejects(applyFault(lab, { fault: "kill", host: "c1", process: "sleep" }), /no such process/);
     assert.equal(lab.host("c2").signalProcesses("sleep", "SIGKILL"), 1);
   });
 
-  test("reboot takes processes and network state, and keeps the disk", async () => {
+  test("reboot loses processes and network state, but keeps the disk", async () => {
     const key = file("c1", "/var/lib/kilo/key");
     const others = await fingerprint(lab.host("c2"));
     await lab.host("c1").run(["ip", "route", "add", "10.9.0.0/24", "via", "10.1.0.12"]);
@@ -153,7 +150,7 @@ describe("faults of a cluster", () => {
   });
 
   for (const seconds of [3600, -86_400]) {
-    test(`clock moves that of kg by ${seconds} s, not the host's, and times are measured right`, async () => {
+    test(`clock shifts the wall clock of kg by ${seconds} s, but not its monotonic clock or the host's clock`, async () => {
       await duringFault(lab, { fault: "clock", host: "c1", seconds }, async () => {
         const { now, wall, monotonic } = await told("c1");
         const off = (now - Date.now()) / 1000 - seconds;
@@ -167,7 +164,7 @@ describe("faults of a cluster", () => {
     });
   }
 
-  test("key gives a node another one, and healing gives the old one back", async () => {
+  test("key gives a node a new key, and healing restores the old one", async () => {
     const key = file("c1", "/var/lib/kilo/key");
     const other = file("c2", "/var/lib/kilo/key");
     const pid = lab.host("c1").kg?.pid;
@@ -182,7 +179,7 @@ describe("faults of a cluster", () => {
     await assert.rejects(applyFault(lab, { fault: "key", host: "a" }), /it has none/);
   });
 
-  test("address gives a host and its Node object another one, over reboots, and healing the old one", async () => {
+  test("address changes a host and its Node object, survives a reboot, and is reverted by healing", async () => {
     const external = async (): Promise<unknown> => {
       const { status } = (await lab.controlPlane.api.expect("GET", "/api/v1/nodes/c1")) as {
         status: { addresses: { type: string; address: string }[] };
@@ -203,7 +200,7 @@ describe("faults of a cluster", () => {
   });
 
   describe("api-away", () => {
-    /** What a request from a node says: a status, or why there was none. */
+    /** Sends a request from a node. Returns the HTTP status or the error code. */
     const ask = async (timeout = 700): Promise<string> => {
       const script = `fetch("https://203.0.113.2:6443/readyz", { signal: AbortSignal.timeout(${timeout}) })
         .then((reply) => console.log(reply.status), (error) => console.log(error.cause?.code ?? error.name))
@@ -217,7 +214,7 @@ describe("faults of a cluster", () => {
       return said;
     };
 
-    test("refused: refuses new connections, ends those that are there, keeps objects and the lab's own way in", async () => {
+    test("refused: resets existing connections and refuses new ones, while the lab can still change objects", async () => {
       const before = await usual();
       const idle = await lab
         .host("c1")
@@ -227,7 +224,7 @@ describe("faults of a cluster", () => {
           'require("node:net").connect(6443, "203.0.113.2").on("connect", () => console.log("connected")).on("error", (e) => { console.log(e.code); process.exit(3); })',
         ]);
       for (const deadline = Date.now() + 15_000; !/connected/.test(idle.tail()); await sleep(50))
-        assert.ok(Date.now() < deadline, "it does not connect");
+        assert.ok(Date.now() < deadline, "the client did not connect");
       await duringFault(lab, { fault: "api-away" }, async () => {
         assert.equal(await idle.ended, 3);
         assert.match(idle.tail(), /ECONNRESET/);
@@ -238,14 +235,14 @@ describe("faults of a cluster", () => {
       assert.equal(await usual(), before);
     });
 
-    test("dropped: nothing comes back", async () => {
+    test("dropped: requests time out", async () => {
       await duringFault(lab, { fault: "api-away", how: "dropped" }, async () => {
         assert.equal(await ask(), "TimeoutError");
       });
       await usual();
     });
 
-    test("frozen: connections are accepted, and nothing is answered", async () => {
+    test("frozen: connections are accepted, but requests time out", async () => {
       await duringFault(lab, { fault: "api-away", how: "frozen" }, async () => {
         assert.equal(await ask(), "TimeoutError");
       });
@@ -253,7 +250,7 @@ describe("faults of a cluster", () => {
     });
   });
 
-  test("api-away by killing, and api-compact, are refused where the objects would be lost", async () => {
+  test("the embedded API server rejects api-compact and being killed", async () => {
     await assert.rejects(applyFault(lab, { fault: "api-away", how: "killed" }), LabError);
     await assert.rejects(applyFault(lab, { fault: "api-compact" }), LabError);
   });
@@ -268,7 +265,7 @@ describe("faults of a cluster", () => {
       return status === 200 ? (body as Node) : undefined;
     };
 
-    test("annotate-node writes and removes, and healing writes what was there", async () => {
+    test("annotate-node sets and removes annotations, and healing restores them", async () => {
       await lab.controlPlane.patchNode("c1", { metadata: { annotations: { kept: "1", old: "2" } } });
       const spec = { fault: "annotate-node", host: "c1", annotations: { old: null, other: "3" } } as const;
       await duringFault(lab, spec, async () => {
@@ -277,7 +274,7 @@ describe("faults of a cluster", () => {
       assert.deepEqual((await node("c1"))?.metadata.annotations, { kept: "1", old: "2" });
     });
 
-    test("delete-node deletes, and healing registers it anew without what was written to it", async () => {
+    test("delete-node deletes the Node, and healing registers it again without its annotations", async () => {
       const before = await node("c1");
       await duringFault(lab, { fault: "delete-node", host: "c1" }, async () => {
         assert.equal(await node("c1"), undefined);
@@ -290,7 +287,7 @@ describe("faults of a cluster", () => {
       assert.equal(after?.metadata.annotations?.old, undefined);
     });
 
-    test("replace-node registers it anew with another pod range, and healing with the old one", async () => {
+    test("replace-node registers the Node with a new pod CIDR, and healing restores the old one", async () => {
       const before = await node("c1");
       await duringFault(lab, { fault: "replace-node", host: "c1", podCIDR: "10.244.77.0/24" }, async () => {
         const during = await node("c1");
@@ -298,17 +295,17 @@ describe("faults of a cluster", () => {
         assert.notEqual(during?.metadata.uid, before?.metadata.uid);
       });
       assert.equal((await node("c1"))?.spec.podCIDR, "10.244.1.0/24");
-      await assert.rejects(applyFault(lab, { fault: "replace-node", host: "a" }), /it is no node/);
+      await assert.rejects(applyFault(lab, { fault: "replace-node", host: "a" }), /it is not a node/);
     });
   });
 });
 
-/** As ps shows it: S sleeps, T is stopped. */
+/** The state as ps shows it: S is sleeping, T is stopped. */
 function stateOf(pid: number | undefined): string | undefined {
   return readFileSync(`/proc/${pid}/stat`, "utf8").split(") ").at(-1)?.[0];
 }
 
-/** The process id of a process in its own namespace. */
+/** The PID of a process in its own PID namespace. */
 function ownPid(pid: number | undefined): string | undefined {
   return /^NSpid:.*\t(\d+)$/m.exec(readFileSync(`/proc/${pid}/status`, "utf8"))?.[1];
 }

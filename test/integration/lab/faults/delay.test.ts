@@ -27,7 +27,7 @@ describe("delay", () => {
     await lab?.stop();
   });
 
-  /** Sends datagrams that carry when they were sent, and gives the milliseconds that each took, in the order in which they came. */
+  /** Sends timestamped datagrams, and returns how long each took, in order of arrival. */
   const times = async (from: UdpEnd, address: string, to: UdpEnd, count: number): Promise<Trip[]> => {
     const before = to.received.length;
     for (let number = 0; number < count; number += 1) {
@@ -41,7 +41,7 @@ describe("delay", () => {
     });
   };
 
-  test("a round trip takes twice the delay longer, in order, and nothing is lost", async () => {
+  test("adds twice the delay to a round trip, without loss or reordering", async () => {
     await duringFault(lab, { fault: "delay", from: "a", to: "c1", milliseconds: 60 }, async () => {
       const trips = await times(a, ADDRESS.c1, a, 200);
       assert.equal(trips.length, 200);
@@ -53,7 +53,7 @@ describe("delay", () => {
     });
   });
 
-  test("two that begin at the same time hold their own packets each", async () => {
+  test("two delays that start together each apply to their own packets", async () => {
     const heals = await Promise.all([
       applyFault(lab, { fault: "delay", from: "a", to: "c1", milliseconds: 20 }),
       applyFault(lab, { fault: "delay", from: "b", to: "c1", milliseconds: 200 }),
@@ -68,7 +68,7 @@ describe("delay", () => {
     }
   });
 
-  test("is about these two hosts and UDP only", async () => {
+  test("affects only UDP between the two hosts", async () => {
     await duringFault(lab, { fault: "delay", from: "a", to: "c1", milliseconds: 200 }, async () => {
       assert.ok(shortest(await times(b, ADDRESS.c1, b, 10)) < 100);
       assert.ok(shortest(await times(a, ADDRESS.b, b, 10)) < 100);
@@ -77,7 +77,7 @@ describe("delay", () => {
     });
   });
 
-  test("one way takes the delay once", async () => {
+  test("with both: false, delays only one direction", async () => {
     const spec = { fault: "delay", from: "a", to: "b", milliseconds: 150, both: false } as const;
     await duringFault(lab, spec, async () => {
       const there = shortest(await times(a, ADDRESS.b, b, 10));
@@ -86,7 +86,7 @@ describe("delay", () => {
     });
   });
 
-  test("jitter spreads what packets take around the delay, and no packet is lost", async () => {
+  test("jitter varies the delay without losing packets", async () => {
     const spec = { fault: "delay", from: "a", to: "b", milliseconds: 80, jitter: 40, both: false } as const;
     await duringFault(lab, spec, async () => {
       const trips = await times(a, ADDRESS.b, b, 300);
@@ -99,7 +99,7 @@ describe("delay", () => {
     });
   });
 
-  test("addresses and ports stay as they are, both ways, also from behind a NAT", async () => {
+  test("preserves addresses and ports in both directions, including behind NAT", async () => {
     await duringFault(lab, { fault: "delay", from: "h1", to: "a", milliseconds: 30 }, async () => {
       inside.send(ADDRESS.a, PORT, "there");
       const there = await a.get("there");
@@ -110,7 +110,7 @@ describe("delay", () => {
     });
   });
 
-  test("healed while packets wait, all of them arrive at once", async () => {
+  test("healing releases all queued packets immediately", async () => {
     const heal = await applyFault(lab, { fault: "delay", from: "a", to: "b", milliseconds: 5000 });
     for (let number = 0; number < 20; number += 1) a.send(ADDRESS.b, PORT, `late${number}`);
     await sleep(200);
@@ -122,7 +122,7 @@ describe("delay", () => {
     for (let number = 0; number < 20; number += 1) assert.ok(await b.get(`late${number}`), `late${number}`);
   });
 
-  test("while packets wait, other faults come and go, and no packet is lost by that", async () => {
+  test("queued packets survive while other faults are injected and healed", async () => {
     const heal = await applyFault(lab, { fault: "delay", from: "a", to: "b", milliseconds: 1500 });
     for (let number = 0; number < 20; number += 1) a.send(ADDRESS.b, PORT, `waits${number}`);
     await sleep(100);
@@ -133,7 +133,7 @@ describe("delay", () => {
     await heal();
   });
 
-  test("two delays do not mind each other's end", async () => {
+  test("healing one delay leaves another in effect", async () => {
     const first = await applyFault(lab, { fault: "delay", from: "a", to: "b", milliseconds: 100 });
     const second = await applyFault(lab, { fault: "delay", from: "a", to: "c1", milliseconds: 100 });
     await Promise.all([first(), first()]);
@@ -144,7 +144,7 @@ describe("delay", () => {
     assert.equal(await reaches(lab, "a", ADDRESS.c1), true);
   });
 
-  test("a TCP transfer through it is whole, and about as fast as a window in a round trip allows", async () => {
+  test("a delayed TCP transfer completes in reasonable time", async () => {
     const spec = { fault: "delay", from: "a", to: "b", milliseconds: 10, protocol: "tcp" } as const;
     await duringFault(lab, spec, async () => {
       const [from, to] = [await lab.host("a").prober(), ADDRESS.b];
@@ -162,7 +162,7 @@ interface Trip {
   readonly took: number;
 }
 
-/** In milliseconds. What is held back never comes early, and on a busy machine any packet may come late. */
+/** The minimum is the reliable figure: a delayed packet is never early, but any packet can be late. */
 function shortest(trips: readonly Trip[]): number {
   return Math.min(...trips.map((trip) => trip.took));
 }

@@ -3,12 +3,12 @@ import { after, before, describe, test } from "node:test";
 import { applyFault, type Lab } from "../../../../src/lab/index.ts";
 import { ADDRESS, duringFault, plainLab, reaches } from "./plain-hosts.ts";
 
-describe("what others do on a host", () => {
+describe("interference on a host", () => {
   let lab: Lab;
 
   before(async () => {
     lab = await plainLab();
-    // c2 goes to b by way of c1, and back: c1 forwards.
+    // Route c2's traffic to b through c1, so that c1 forwards packets.
     await lab.host("c2").run(["ip", "route", "add", ADDRESS.b, "via", ADDRESS.c1lan, "dev", "eth1"]);
     await lab
       .host("c1")
@@ -23,7 +23,7 @@ describe("what others do on a host", () => {
   after(() => lab?.stop());
 
   for (const fault of ["drop-forwarding", "foreign-policy"] as const) {
-    test(`${fault}: the host forwards nothing, and works by itself`, async () => {
+    test(`${fault}: the host stops forwarding, but its own traffic works`, async () => {
       await duringFault(lab, { fault, host: "c1" }, async () => {
         assert.equal(await reaches(lab, "c2", ADDRESS.b), false);
         assert.equal(await reaches(lab, "c1", ADDRESS.b), true);
@@ -34,7 +34,7 @@ describe("what others do on a host", () => {
     });
   }
 
-  test("foreign-route is in the way, and its end does not mind that it is gone", async () => {
+  test("foreign-route diverts traffic, and healing tolerates a route that is already gone", async () => {
     const route = `${ADDRESS.a}/32 via ${ADDRESS.c2lan} dev eth1`;
     await duringFault(lab, { fault: "foreign-route", host: "c1", route }, async () => {
       assert.match(await lab.host("c1").run(["ip", "route", "get", ADDRESS.a]), /via 10\.1\.0\.12 dev eth1/);
@@ -49,7 +49,7 @@ describe("what others do on a host", () => {
     );
   });
 
-  test("foreign-route takes the place of one, if it shall", async () => {
+  test("foreign-route replaces an existing route only with replace: true", async () => {
     const host = lab.host("c1");
     await host.run(["ip", "route", "add", "10.99.0.0/24", "via", ADDRESS.c2lan]);
     const spec = { fault: "foreign-route", host: "c1", route: "10.99.0.0/24 dev eth0" } as const;
@@ -60,7 +60,7 @@ describe("what others do on a host", () => {
     assert.equal(await host.run(["ip", "route", "show", "10.99.0.0/24"]), "");
   });
 
-  test("delete-route deletes that one at once", async () => {
+  test("delete-route deletes only the given route", async () => {
     const host = lab.host("c1");
     for (const route of ["10.98.0.0/24", "10.98.1.0/24"])
       await host.run(["ip", "route", "add", route, "via", ADDRESS.c2lan]);
@@ -74,7 +74,7 @@ describe("what others do on a host", () => {
     );
   });
 
-  test("foreign-rule sends packets by another table", async () => {
+  test("foreign-rule sends packets to another routing table", async () => {
     const rule = `to ${ADDRESS.a} lookup 77 priority 10`;
     await lab.host("c1").run(["ip", "route", "add", "unreachable", "default", "table", "77"]);
     await duringFault(lab, { fault: "foreign-rule", host: "c1", rule }, async () => {
@@ -84,7 +84,7 @@ describe("what others do on a host", () => {
     assert.equal(await reaches(lab, "c1", ADDRESS.a), true);
   });
 
-  test("flush-firewall throws away all rules of that host at once", async () => {
+  test("flush-firewall removes all rules, on that host only", async () => {
     await lab.host("c2").run(["nft", "add", "table", "ip", "kept"]);
     const heal = await applyFault(lab, { fault: "flush-firewall", host: "c1" });
     await heal();

@@ -4,7 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { applyFault, type Lab } from "../../../../src/lab/index.ts";
 import { ADDRESS, duringFault, pictureOf, plainLab, reaches } from "./plain-hosts.ts";
 
-describe("faults of links", () => {
+describe("link faults", () => {
   let lab: Lab;
 
   before(async () => {
@@ -17,7 +17,7 @@ describe("faults of links", () => {
     (await lab.host(host).run(["ip", "-o", "link", "show", link])).includes("LOWER_UP");
 
   describe("cut", () => {
-    test("takes the carrier of all cables, keeps addresses, and leaves other hosts alone", async () => {
+    test("removes the carrier from all of a host's links, keeps its addresses, and leaves other hosts alone", async () => {
       await duringFault(lab, { fault: "cut", host: "c1" }, async () => {
         assert.equal(await carrier("c1", "eth0"), false);
         assert.equal(await carrier("c1", "eth1"), false);
@@ -28,7 +28,7 @@ describe("faults of links", () => {
       assert.equal(await reaches(lab, "a", ADDRESS.c1), true);
     });
 
-    test("of one cable leaves the other", async () => {
+    test("can affect one link and leave the other", async () => {
       await duringFault(lab, { fault: "cut", host: "c1", link: "internet" }, async () => {
         assert.equal(await reaches(lab, "a", ADDRESS.c1), false);
         assert.equal(await reaches(lab, "c2", ADDRESS.c1lan), true);
@@ -39,14 +39,14 @@ describe("faults of links", () => {
       });
     });
 
-    test("of a place cuts off all behind its NAT and leaves them each other", async () => {
+    test("disconnects a site from the internet, but leaves its LAN working", async () => {
       await duringFault(lab, { fault: "cut", host: "home" }, async () => {
         assert.equal(await reaches(lab, "h1", ADDRESS.a), false);
         assert.equal(await reaches(lab, "h1", ADDRESS.h2), true);
       });
     });
 
-    test("outlasts a reboot, and an address that changes meanwhile is there when it is healed", async () => {
+    test("survives a reboot, and healing applies an address that changed meanwhile", async () => {
       const heal = await applyFault(lab, { fault: "cut", host: "b" });
       await applyFault(lab, { fault: "reboot", host: "b" });
       const healAddress = await applyFault(lab, { fault: "address", host: "b", address: "203.0.113.99" });
@@ -58,12 +58,12 @@ describe("faults of links", () => {
       assert.equal(await reaches(lab, "a", ADDRESS.b), true);
     });
 
-    test("of a cable that a host has not is refused", async () => {
+    test("is rejected for a link that the host does not have", async () => {
       await assert.rejects(applyFault(lab, { fault: "cut", host: "a", link: "lan" }), /it has no such link/);
     });
   });
 
-  test("flap takes the carrier again and again, and healing leaves it there", async () => {
+  test("flap toggles the carrier repeatedly, and healing leaves it up", async () => {
     const seen: boolean[] = [];
     await duringFault(lab, { fault: "flap", host: "b", down: 100, up: 100 }, async () => {
       for (let look = 0; look < 40; look += 1) {
@@ -79,7 +79,7 @@ describe("faults of links", () => {
     assert.equal(await reaches(lab, "a", ADDRESS.b), true);
   });
 
-  test("delete-link deletes that link at once, and healing it does nothing", async () => {
+  test("delete-link deletes the link, and healing does nothing", async () => {
     await lab.host("a").run(["ip", "link", "add", "kilo0", "type", "bridge"]);
     const before = await pictureOf(lab);
     const heal = await applyFault(lab, { fault: "delete-link", host: "a" });

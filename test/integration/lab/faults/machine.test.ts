@@ -4,8 +4,8 @@ import { checkFault } from "../../../../src/lab/faults/index.ts";
 import { tryRule } from "../../../../src/lab/faults/machine.ts";
 import { type FaultSpec, LabError } from "../../../../src/lab/index.ts";
 
-describe("what faults need of the machine", () => {
-  test("is here", () => {
+describe("the requirements of faults", () => {
+  test("are met on this machine", () => {
     const specs: FaultSpec[] = [
       { fault: "loss", from: "a", percent: 1 },
       { fault: "loss", from: "a", percent: 1, way: "lan" },
@@ -16,13 +16,13 @@ describe("what faults need of the machine", () => {
     for (const spec of specs) checkFault(spec);
   });
 
-  test("and what the kernel refuses is named, with what it lacks", () => {
+  test("name the missing kernel option when the kernel rejects a rule", () => {
     assert.throws(
       () => tryRule("do that", "ip", "nonsense drop", "CONFIG_NFT_NONSENSE"),
       (error) =>
         error instanceof LabError &&
         error.code === "missing" &&
-        /^cannot do that: this kernel refuses "nonsense drop": .*needs CONFIG_NFT_NONSENSE/.test(
+        /^cannot do that: the kernel rejects "nonsense drop": .*needs CONFIG_NFT_NONSENSE/.test(
           error.message,
         ),
     );

@@ -12,13 +12,13 @@ describe("mtu", () => {
 
   after(() => lab?.stop());
 
-  /** What a ping of a length says, which must not be fragmented (`do`), or may be (`dont`). */
+  /** Returns the output of ping. `do` sets the DF bit, and `dont` allows fragmentation. */
   const ping = async (from: string, to: string, bytes: number, fragment: "do" | "dont"): Promise<string> => {
     const words = ["ping", "-c", "2", "-i", "0.2", "-W", "2", "-M", fragment, "-s", String(bytes - 28), to];
     return (await lab.host(from).execute(words)).stdout;
   };
 
-  test("packets as long as it says pass, longer ones do not, and their senders are told, both ways", async () => {
+  test("passes packets up to the MTU, and answers larger ones with an ICMP error in both directions", async () => {
     await duringFault(lab, { fault: "mtu", host: "a", bytes: 1300 }, async () => {
       for (const [from, to] of [
         ["a", ADDRESS.b],
@@ -41,7 +41,7 @@ describe("mtu", () => {
     await forget();
   });
 
-  test("without an answer long packets vanish and nobody is told, and short ones pass", async () => {
+  test("with answer: false, drops larger packets silently", async () => {
     await duringFault(lab, { fault: "mtu", host: "a", bytes: 1300, answer: false }, async () => {
       for (const [from, to] of [
         ["a", ADDRESS.b],
@@ -56,7 +56,7 @@ describe("mtu", () => {
     assert.equal(await reaches(lab, "a", ADDRESS.b, 1500), true);
   });
 
-  test("of a place is about all behind its NAT", async () => {
+  test("applies to all hosts behind a site's NAT", async () => {
     await duringFault(lab, { fault: "mtu", host: "home", bytes: 1400, answer: false }, async () => {
       assert.equal(await reaches(lab, "h1", ADDRESS.a, 1400), true);
       assert.equal(await reaches(lab, "h1", ADDRESS.a, 1401), false);
@@ -65,7 +65,7 @@ describe("mtu", () => {
     });
   });
 
-  test("stays while cables are pulled and plugged, its own and others'", async () => {
+  test("stays in effect when any link is cut and restored", async () => {
     await duringFault(lab, { fault: "mtu", host: "a", bytes: 1300, answer: false }, async () => {
       for (const host of ["a", "b"]) await (await applyFault(lab, { fault: "cut", host }))();
       assert.equal(await reaches(lab, "a", ADDRESS.b, 1300), true);
@@ -74,11 +74,11 @@ describe("mtu", () => {
     });
   });
 
-  test("of a host without an uplink of its own is refused", async () => {
+  test("is rejected for a host without its own uplink", async () => {
     await assert.rejects(applyFault(lab, { fault: "mtu", host: "h1", bytes: 1400 }), /no uplink of its own/);
   });
 
-  /** What hosts remember of paths outlives the fault, as it does outside of labs. */
+  /** Flushes the cached path MTUs, which outlive the fault. */
   const forget = async (): Promise<void> => {
     for (const host of lab.hosts) await host.run(["ip", "route", "flush", "cache"]);
   };

@@ -14,7 +14,7 @@ describe("names", () => {
 
   after(() => lab?.stop());
 
-  /** What the resolver of a host finds, sorted, and how long it took in milliseconds. */
+  /** Resolves the name on a host. Returns the sorted addresses and the duration in milliseconds. */
   const resolve = async (host: string): Promise<{ addresses: string[]; took: number; status: number }> => {
     const started = performance.now();
     const { status, stdout } = await lab.host(host).execute(["getent", "ahostsv4", NAME]);
@@ -37,14 +37,14 @@ describe("names", () => {
     });
   });
 
-  test("resolve to so many addresses that the answer comes by TCP", async () => {
+  test("resolve over TCP when there are too many addresses for UDP", async () => {
     const many = Array.from({ length: 250 }, (_, index) => `198.51.100.${index + 1}`);
     await duringFault(lab, { fault: "name", name: NAME, answers: [many] }, async () => {
       assert.deepEqual((await resolve("h1")).addresses, [...many].sort());
     });
   });
 
-  test("resolve to something else each time", async () => {
+  test("resolve to different addresses on each query", async () => {
     const answers = [["198.51.100.1"], ["198.51.100.2"], ["198.51.100.3"]];
     await duringFault(lab, { fault: "name", name: NAME, answers }, async () => {
       const seen = [await resolve("a"), await resolve("b"), await resolve("a"), await resolve("a")];
@@ -55,7 +55,7 @@ describe("names", () => {
     });
   });
 
-  test("that were faulty before are so again when a later fault is healed", async () => {
+  test("return to the earlier fault's records when a later fault is healed", async () => {
     const first = await applyFault(lab, { fault: "name", name: NAME, answers: [["198.51.100.1"]] });
     const second = await applyFault(lab, {
       fault: "name",
@@ -69,12 +69,12 @@ describe("names", () => {
     assert.equal((await resolve("a")).status, 2);
   });
 
-  describe("whose server is ill", () => {
+  describe("with a faulty name server", () => {
     before(async () => {
       await applyFault(lab, { fault: "name", name: NAME, answers: [[ADDRESS.home]] });
     });
 
-    test("are refused at once", async () => {
+    test("fail immediately when it refuses queries", async () => {
       await duringFault(lab, { fault: "dns", how: "refused" }, async () => {
         const { status, took } = await resolve("a");
         assert.equal(status, 2);
@@ -84,13 +84,13 @@ describe("names", () => {
       assert.deepEqual((await resolve("a")).addresses, [ADDRESS.home]);
     });
 
-    test("fail", async () => {
+    test("fail when it returns an error", async () => {
       await duringFault(lab, { fault: "dns", how: "failing" }, async () => {
         assert.equal((await resolve("a")).status, 2);
       });
     });
 
-    test("are not answered: the resolver waits for its whole time", async () => {
+    test("time out when it does not respond", async () => {
       await duringFault(lab, { fault: "dns", how: "silent" }, async () => {
         const { status, took } = await resolve("a");
         assert.equal(status, 2);
@@ -99,7 +99,7 @@ describe("names", () => {
       assert.deepEqual((await resolve("a")).addresses, [ADDRESS.home]);
     });
 
-    test("take long, and come", async () => {
+    test("resolve late when it is slow", async () => {
       await duringFault(lab, { fault: "dns", milliseconds: 1200 }, async () => {
         const { addresses, took } = await resolve("a");
         assert.deepEqual(addresses, [ADDRESS.home]);

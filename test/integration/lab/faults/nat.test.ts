@@ -1,4 +1,4 @@
-/** Kinds of NAT, measured from outside in the terms of RFC 4787: two addresses with two ports each look at one host behind it. */
+/** Measures NAT mapping and filtering (RFC 4787) from outside, using different remote addresses and ports. */
 import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
 import { applyFault, type FaultSpec, type Lab } from "../../../../src/lab/index.ts";
@@ -37,7 +37,7 @@ describe("NAT", () => {
     return `text${texts}`;
   };
 
-  /** Sends from a host inside, and tells which port it has outside. */
+  /** Sends from a host behind the NAT, and returns the external port that the receiver saw. */
   const portOutside = async (from: string, to: string, address: string, port: number): Promise<number> => {
     const words = text();
     end(from).send(address, port, words);
@@ -46,7 +46,7 @@ describe("NAT", () => {
     return got.port;
   };
 
-  /** Whether what is sent to a port of the NAT arrives at a host inside. */
+  /** Whether a datagram sent to an external port reaches the host behind the NAT. */
   const comesIn = async (
     from: string,
     port: number,
@@ -68,7 +68,7 @@ describe("NAT", () => {
   for (const [kind, expected] of Object.entries(cases)) {
     const spec = { fault: "nat-kind", place: "home", kind } as FaultSpec;
 
-    test(`${kind}: maps ${expected.mapping} of the destination, filters as its name says`, async () => {
+    test(`${kind}: has endpoint-${expected.mapping} mapping and the matching filtering`, async () => {
       await duringFault(lab, spec, async () => {
         const port = await portOutside("h1", "a1", ADDRESS.a, 1001);
         assert.equal(await comesIn("a1", port, "h1"), true);
@@ -85,7 +85,7 @@ describe("NAT", () => {
   }
 
   for (const kind of ["full-cone", "address-restricted"] as const) {
-    test(`${kind}: two hosts with the same port have two ports outside, each for all destinations`, async () => {
+    test(`${kind}: two hosts with the same port get different external ports, each used for all destinations`, async () => {
       await duringFault(lab, { fault: "nat-kind", place: "home", kind }, async () => {
         const first = await portOutside("h1", "a1", ADDRESS.a, 1001);
         const second = await portOutside("h2", "b1", ADDRESS.b, 1001);
@@ -100,7 +100,7 @@ describe("NAT", () => {
     });
   }
 
-  test("an answer within a mapping that an outsider used first keeps it", async () => {
+  test("a reply to an inbound flow keeps the existing mapping", async () => {
     await duringFault(lab, { fault: "nat-kind", place: "home", kind: "full-cone" }, async () => {
       const port = await portOutside("h1", "a1", ADDRESS.a, 1001);
       assert.equal(await comesIn("b1", port, "h1"), true);
@@ -108,12 +108,12 @@ describe("NAT", () => {
     });
   });
 
-  test("with a forwarded port cannot be built: nft reads no port without a protocol", async () => {
+  test("forwards only the configured port", async () => {
     assert.equal(await comesIn("b1", FORWARDED, "h1 forwarded"), true);
     assert.equal(await comesIn("b1", FORWARDED + 1, "h1 forwarded"), false);
   });
 
-  test("that forgets lets nothing in until the host inside sends again", async () => {
+  test("nat-forget blocks inbound packets until the host sends again", async () => {
     const port = await portOutside("h1", "a1", ADDRESS.a, 1001);
     assert.equal(await comesIn("a1", port, "h1"), true);
     await duringFault(lab, { fault: "nat-forget", place: "home" }, async () => {
@@ -123,7 +123,7 @@ describe("NAT", () => {
     });
   });
 
-  test("with another address sends from that, and nothing reaches the old one", async () => {
+  test("nat-address changes the source address, and the old one becomes unreachable", async () => {
     const port = await portOutside("h1", "a1", ADDRESS.a, 1001);
     await duringFault(lab, { fault: "nat-address", place: "home", address: "198.51.100.99" }, async () => {
       assert.equal(await comesIn("a1", port, "h1"), false);
@@ -136,7 +136,7 @@ describe("NAT", () => {
     assert.equal(await portOutside("h1", "a1", ADDRESS.a, 1001), port);
   });
 
-  test("of two faults each healed alone leaves the other", async () => {
+  test("healing one of two faults leaves the other in effect", async () => {
     const kind = await applyFault(lab, { fault: "nat-kind", place: "home", kind: "symmetric" });
     const address = await applyFault(lab, { fault: "nat-address", place: "home", address: "198.51.100.99" });
     const isNow = (): unknown => {
@@ -149,7 +149,7 @@ describe("NAT", () => {
     assert.deepEqual(isNow(), [ADDRESS.home, undefined]);
   });
 
-  test("is refused where there is none, and for an address that somebody has", async () => {
+  test("rejects a site without NAT, and an address that is in use", async () => {
     await assert.rejects(
       applyFault(lab, { fault: "nat-kind", place: "cloud", kind: "symmetric" }),
       /no such place has one/,

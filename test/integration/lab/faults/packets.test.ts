@@ -3,7 +3,7 @@ import { after, before, describe, test } from "node:test";
 import { applyFault, type Lab, LabError } from "../../../../src/lab/index.ts";
 import { ADDRESS, duringFault, plainLab, reaches } from "./plain-hosts.ts";
 
-describe("faults of packets", () => {
+describe("packet faults", () => {
   let lab: Lab;
 
   before(async () => {
@@ -12,14 +12,14 @@ describe("faults of packets", () => {
 
   after(() => lab?.stop());
 
-  test("a capture that somebody has killed does not say that nothing was on the wire", async () => {
+  test("a capture whose tcpdump was killed fails instead of reporting no packets", async () => {
     const capture = await lab.capture("b");
     lab.host("b").signalProcesses("tcpdump", "SIGKILL");
-    await assert.rejects(capture.stop(), /cannot tell what was on the wire: tcpdump on b had ended before/);
+    await assert.rejects(capture.stop(), /cannot complete the capture: tcpdump on b exited early/);
   });
 
   describe("drop", () => {
-    test("between two hosts is about these two only", async () => {
+    test("affects only the two given hosts", async () => {
       await duringFault(lab, { fault: "drop", from: "a", to: "b" }, async () => {
         assert.equal(await reaches(lab, "a", ADDRESS.b), false);
         assert.equal(await reaches(lab, "b", ADDRESS.a), false);
@@ -29,7 +29,7 @@ describe("faults of packets", () => {
       assert.equal(await reaches(lab, "a", ADDRESS.b), true);
     });
 
-    test("one way is a black hole: the question arrives, the answer does not", async () => {
+    test("with both: false, drops only one direction", async () => {
       await duringFault(lab, { fault: "drop", from: "a", to: "b", both: false }, async () => {
         const arrived = lab.capture("b", `icmp[icmptype] = icmp-echo and src ${ADDRESS.a}`);
         const answered = lab.capture("a", `icmp[icmptype] = icmp-echo and src ${ADDRESS.b}`);
@@ -42,7 +42,7 @@ describe("faults of packets", () => {
       });
     });
 
-    test("of all packets of a host leaves its LAN alone, and that of its LAN the internet", async () => {
+    test("affects either the internet or the LAN, not both", async () => {
       await duringFault(lab, { fault: "drop", from: "c1" }, async () => {
         assert.equal(await reaches(lab, "c1", ADDRESS.a), false);
         assert.equal(await reaches(lab, "c1", ADDRESS.c2lan), true);
@@ -53,13 +53,13 @@ describe("faults of packets", () => {
       });
     });
 
-    test("of one protocol leaves the others alone", async () => {
+    test("leaves other protocols alone", async () => {
       await duringFault(lab, { fault: "drop", from: "a", to: "b", protocol: "udp" }, async () => {
         assert.equal(await reaches(lab, "a", ADDRESS.b), true);
       });
     });
 
-    test("tells hosts behind one NAT from each other, whichever end it starts from", async () => {
+    test("distinguishes hosts behind the same NAT, as source or destination", async () => {
       for (const [from, to] of [
         ["h1", "a"],
         ["a", "h1"],
@@ -72,13 +72,13 @@ describe("faults of packets", () => {
       }
     });
 
-    test("of a host that there is none of is refused", async () => {
+    test("is rejected for an unknown host, and for the LAN of a host without one", async () => {
       await assert.rejects(applyFault(lab, { fault: "drop", from: "x" }), LabError);
-      await assert.rejects(applyFault(lab, { fault: "drop", from: "a", way: "lan" }), /it is in none/);
+      await assert.rejects(applyFault(lab, { fault: "drop", from: "a", way: "lan" }), /it is not in a site/);
     });
   });
 
-  test("loss of a share loses about that share one way, and nothing of others", async () => {
+  test("loss drops about the given share, and leaves other hosts alone", async () => {
     const lossOf = async (from: string, to: string): Promise<number> => {
       const { stderr } = await lab
         .host(from)
@@ -87,7 +87,7 @@ describe("faults of packets", () => {
     };
     await duringFault(lab, { fault: "loss", from: "a", to: "b", percent: 30, both: false }, async () => {
       const lost = await lossOf("a", ADDRESS.b);
-      // Of 400 packets at 30 %: 120 with a deviation of 9; six of them are never seen.
+      // 30% of 400 packets is 120, with a standard deviation of 9. The bounds allow six deviations.
       assert.ok(lost >= 16 && lost <= 44, `lost ${lost} %`);
       assert.equal(await lossOf("a", ADDRESS.c1), 0);
     });

@@ -1,4 +1,4 @@
-/** What tests of faults share: hosts without any mesh, and the picture of a whole lab that a healed fault has to leave as it was. */
+/** Shared by the fault tests: a lab without a mesh, and a check that healing restores its network state. */
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -6,10 +6,10 @@ import { promisify } from "node:util";
 import { applyFault, type FaultSpec, type Heal, Lab, type Scenario } from "../../../../src/lab/index.ts";
 import { labProgram } from "../../../e2e/mesh/lab/support.ts";
 
-/** UDP port that leads from the NAT to `h1`. */
+/** The UDP port that the NAT forwards to `h1`. */
 export const FORWARDED = 7000;
 
-/** Two machines on the internet, a cloud of two with public addresses, and a home of two behind NAT. */
+/** Two hosts on the internet, two in a cloud with public addresses, and two at home behind NAT. */
 export const PLAIN_HOSTS: Scenario = {
   name: "plain-hosts",
   places: [
@@ -50,15 +50,17 @@ export async function plainLab(): Promise<Lab> {
   return Lab.start(PLAIN_HOSTS, { program: await labProgram(), kg: ["false"] });
 }
 
-/** Whether a ping gets its answer within two seconds: right after a cable is plugged in, a neighbour that did not answer is asked again after one. */
+/** Pings once. The timeout is 2 s, because after a cable is plugged in, ARP is retried only after 1 s. */
 export async function reaches(lab: Lab, from: string, to: string, bytes = 64): Promise<boolean> {
   const size = String(bytes - 28);
   const ping = ["ping", "-c", "1", "-W", "2", "-M", "do", "-s", size, to];
   return (await lab.host(from).execute(ping)).status === 0;
 }
 
-/** Links, addresses, routes, rules and firewalls of every host, every router and the internet. Left out are the numbers of links, which
- * a reboot changes, and what follows a link's state late by itself. */
+/**
+ * The links, addresses, routes, rules and firewall of every namespace. It omits link indexes, which change on
+ * reboot, and the operational state, which the kernel updates with a delay.
+ */
 export async function pictureOf(lab: Lab): Promise<Record<string, string>> {
   const names = lab.underlay.blueprint.namespaces.map(({ name }) => name);
   const look =
@@ -71,7 +73,7 @@ export async function pictureOf(lab: Lab): Promise<Record<string, string>> {
   return Object.fromEntries(await Promise.all(pictures));
 }
 
-/** Does a fault, looks what it does, heals it twice, and demands the lab that was there before. */
+/** Injects a fault, runs the check, heals twice, and asserts that the network state is restored. */
 export async function duringFault(lab: Lab, spec: FaultSpec, look: () => Promise<void>): Promise<void> {
   const before = await settled(lab);
   const heal: Heal = await applyFault(lab, spec);
@@ -84,7 +86,7 @@ export async function duringFault(lab: Lab, spec: FaultSpec, look: () => Promise
   assert.deepEqual(differences(before, await settled(lab)), []);
 }
 
-/** The picture once it stays the same: links tell their state a moment after they have it. */
+/** Waits for a stable snapshot, because link changes take a moment to show. */
 async function settled(lab: Lab): Promise<Record<string, string>> {
   let last = await pictureOf(lab);
   for (let look = 0; look < 20; look += 1) {
@@ -96,10 +98,9 @@ async function settled(lab: Lab): Promise<Record<string, string>> {
   return last;
 }
 
-/** Stays on a router after the first fault within its LAN. */
+/** This empty chain stays on a router after the first fault in its LAN. */
 const EMPTY_CHAIN = /^table bridge faults \{\n\tchain forward \{\n.*hook forward .*\n\t\}\n\}\n/m;
 
-/** Lines that one picture has and the other has not. */
 function differences(one: Record<string, string>, other: Record<string, string>): string[] {
   const linesOf = (picture: Record<string, string>): string[] =>
     Object.entries(picture).flatMap(([name, text]) =>

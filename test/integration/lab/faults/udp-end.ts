@@ -1,4 +1,4 @@
-/** A UDP socket on a host of the lab, in the test's hands: sends what it is told to, and keeps what it gets. */
+/** A UDP socket on a lab host that a test controls. It sends on request, and records what it receives. */
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { createInterface } from "node:readline";
@@ -9,11 +9,14 @@ export interface Datagram {
   readonly from: string;
   readonly port: number;
   readonly text: string;
-  /** Milliseconds since the epoch, as the host saw it. */
+  /** Unix time of arrival in milliseconds. */
   readonly at: number;
 }
 
-/** Lines in: `ADDRESS PORT TEXT`; a last @ of the text gets the time after it. Lines out: the same and the time, for each datagram. With `echo` it sends back what it gets. */
+/**
+ * Reads `ADDRESS PORT TEXT` lines and sends them, appending the time to a trailing `@`. Prints each received
+ * datagram in the same form with its arrival time, and with `echo` sends it back.
+ */
 const PROGRAM = `
 const [port, echo] = process.argv.slice(1);
 const socket = require("node:dgram").createSocket({ type: "udp4", recvBufferSize: 4 << 20 });
@@ -55,7 +58,7 @@ export class UdpEnd {
     this.#child.stdin?.write(`${address} ${port} ${text}\n`);
   }
 
-  /** The datagram with this text, or undefined when it has not come in two seconds. */
+  /** Waits up to two seconds for a datagram with this text. */
   async get(text: string): Promise<Datagram | undefined> {
     for (let tries = 0; tries < 200; tries += 1) {
       const found = this.received.find((datagram) => datagram.text === text);

@@ -1,4 +1,4 @@
-/** Faults on WireGuard's packets, seen from inside the mesh and by WireGuard itself. */
+/** How faults on WireGuard's packets appear inside the mesh. */
 import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -30,7 +30,7 @@ describe("a mesh", () => {
 
   const pod = (host: string): PathEnd => pods.find((end) => end.name === `pod-${host}`) ?? assert.fail(host);
 
-  /** The shortest of some: a packet that is held back never comes early, and on a busy machine any may come late. */
+  /** The minimum of several pings: a delayed packet is never early, but any packet can be late. */
   const roundTrip = async (from: string, to: string): Promise<number> => {
     const times: number[] = [];
     for (let count = 0; count < 7; count += 1) {
@@ -46,7 +46,7 @@ describe("a mesh", () => {
     return shown.split("\n").sort().join("\n");
   };
 
-  test("whose packets take longer has longer round trips there only, keeps its endpoints, and carries whole transfers", async () => {
+  test("under a delay has longer round trips on that path only, keeps its endpoints, and completes transfers", async () => {
     const before = await Promise.all(["n1", "s1", "h1"].map(endpoints));
     await duringFault(
       lab,
@@ -63,10 +63,10 @@ describe("a mesh", () => {
     assert.ok((await roundTrip("n1", "s1")) < 75);
   });
 
-  test("with a node behind NAT whose packets take longer loses none, and knows it by the same endpoint", async () => {
+  test("under a delay behind NAT loses no packets and keeps the node's endpoint", async () => {
     const before = await endpoints("n1");
     const heal = await applyFault(lab, { fault: "delay", from: "h1", milliseconds: 30, jitter: 10 });
-    // What was under way is later than what comes now: of a stream that begins here nothing may be lost.
+    // Start the stream after the fault, so that it measures the delay and not the transition.
     const stream = await lab.stream({ site: lab.host("h1").site }, pod("n1").address);
     await sleep(2000);
     const { sent, lost } = await stream.stop();
@@ -76,7 +76,7 @@ describe("a mesh", () => {
     await heal();
   });
 
-  test("whose path takes only shorter packets carries small ones, and large ones if senders are told", async () => {
+  test("over a PMTU black hole carries small packets but not full-size ones", async () => {
     const large = async (): Promise<boolean> =>
       (await pod("n1").prober.pings(pod("s1").address, 1420, 700)).ok;
     assert.equal(await large(), true);
@@ -87,7 +87,7 @@ describe("a mesh", () => {
     assert.equal(await large(), true);
   });
 
-  test("that loses a share of one way's packets has a path that still works, and others that lose nothing", async () => {
+  test("under packet loss keeps the affected path working, and loses nothing on others", async () => {
     await duringFault(lab, { fault: "loss", from: "n1", to: "s1", percent: 30, both: false }, async () => {
       const lossy = await lab.stream(lab.host("n1").pods[0] ?? assert.fail(), pod("s1").address);
       const whole = await lab.stream(lab.host("h1").pods[0] ?? assert.fail(), pod("n1").address);
