@@ -37,22 +37,22 @@ async function main(verb: string | undefined, rest: readonly string[]): Promise<
       return 0;
     }
     case "apiserver": {
-      const { serveApi } = await import("../src/lab/serve-api.ts");
+      const { serveApi } = await import("../src/lab/control-plane/fake/serve-api.ts");
       await serveApi(rest[0] ?? "");
       return 0;
     }
     case "relay": {
-      const { serveRelays } = await import("../src/lab/serve-relay.ts");
+      const { serveRelays } = await import("../src/lab/network/relay/index.ts");
       await serveRelays(rest);
       return 0;
     }
     case "dns": {
-      const { serveDns } = await import("../src/lab/dns/serve-dns.ts");
+      const { serveDns } = await import("../src/lab/network/dns/index.ts");
       await serveDns(rest);
       return 0;
     }
     case "delay": {
-      const { serveDelay } = await import("../src/lab/delay/serve-delay.ts");
+      const { serveDelay } = await import("../src/lab/network/delay/index.ts");
       await serveDelay(rest);
       return 0;
     }

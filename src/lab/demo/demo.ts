@@ -1,10 +1,9 @@
 /** `lab demo`: builds a mesh, checks all paths, and keeps it running for experiments. */
 import { dirname, join } from "node:path";
-import { type ApiObject, peerObject } from "../cluster-objects.ts";
-import { connectPeers } from "../connect-peers.ts";
-import { findKubectl } from "../find-kubectl.ts";
+import { type ApiObject, peerObject } from "../control-plane/objects.ts";
+import { connectPeers } from "../hosts/peers/connect.ts";
+import { generateKeyPair } from "../hosts/peers/wireguard-keys.ts";
 import type { Lab } from "../lab.ts";
-import { agentLogs, withAgentLogs } from "../last-words.ts";
 import {
   type CheckedPath,
   checkPathsTwice,
@@ -12,34 +11,34 @@ import {
   pathsBetween,
   waitForPaths,
 } from "../probes/paths.ts";
-import { generateKeyPair } from "../wireguard-keys.ts";
-import { pathSummary, pathTable } from "./path-table.ts";
-import { drawPicture } from "./picture.ts";
-import { pictureOf } from "./picture-of-objects.ts";
+import { findKubectl } from "./kubectl.ts";
+import { type DemoOptions, runDemoLab, type Verdict } from "./lifecycle.ts";
 import { DEMO, DEMO_KG_FLAGS, DEMO_SUBNET } from "./scenario.ts";
-import { type DemoOptions, runShowing, type Verdict } from "./showing.ts";
-import { stayUp } from "./stay-up.ts";
+import { superviseMesh } from "./supervise.ts";
+import { agentLogs, withAgentLogs } from "./terminal/agent-logs.ts";
+import { drawDiagram, pictureOf } from "./terminal/diagram.ts";
+import { pathSummary, pathTable } from "./terminal/tables.ts";
 import { demoIntroduction, demoSuggestions } from "./text.ts";
 
 /** Milliseconds to wait for paths. */
-const PATIENCE = 30_000;
+const PATH_TIMEOUT = 30_000;
 
 export function runDemo(options: DemoOptions): Promise<boolean> {
   const show = async (lab: Lab, own: DemoOptions): Promise<Verdict> => {
-    const checked = await bringUp(lab, own);
+    const checked = await startAndCheck(lab, own);
     return { ok: checked.every((path) => path.result.ok), summary: pathSummary(checked) };
   };
   const introduction = demoIntroduction(DEMO);
-  return runShowing({ scenario: DEMO, introduction, show, stay: showAndStay }, options);
+  return runDemoLab({ scenario: DEMO, introduction, show, supervise }, options);
 }
 
-async function showAndStay(lab: Lab, options: DemoOptions): Promise<string | undefined> {
+async function supervise(lab: Lab, options: DemoOptions): Promise<string | undefined> {
   const file = lab.state.write("phone.json", JSON.stringify(secondPeer(), undefined, 2));
   // The bundle is in dist/.
   const kubectlScript = join(dirname(options.program), "../scripts/kubectl.sh");
   const kubectl = await findKubectl(kubectlScript);
   options.print(demoSuggestions(lab, { secondPeer: file, kubectl, kubectlScript }));
-  return stayUp(lab, { ...options, topologyFlags: DEMO_KG_FLAGS, subnet: DEMO_SUBNET });
+  return superviseMesh(lab, { ...options, topologyFlags: DEMO_KG_FLAGS, subnet: DEMO_SUBNET });
 }
 
 /** A Peer for the user to add. Its private key is discarded, because no host in the lab uses it. */
@@ -48,12 +47,12 @@ function secondPeer(): ApiObject {
   return peerObject("phone", role, generateKeyPair().publicKey);
 }
 
-async function bringUp(lab: Lab, options: DemoOptions): Promise<CheckedPath[]> {
+async function startAndCheck(lab: Lab, options: DemoOptions): Promise<CheckedPath[]> {
   const { steps, signal, print } = options;
   steps.begin("starting kg and a pod on every node");
   const wireguard = options.wireguard === "kernel" ? ["--wireguard=kernel"] : ["--wireguard=userspace"];
   const [pods] = await Promise.all([
-    withAgentLogs(lab, lab.addPodOnEveryNode(PATIENCE, signal)),
+    withAgentLogs(lab, lab.addPodOnEveryNode(PATH_TIMEOUT, signal)),
     lab.startKg([...DEMO_KG_FLAGS, ...wireguard]),
   ]);
   steps.begin("configuring WireGuard on the laptop with `kg plan --peer laptop`");
@@ -63,7 +62,7 @@ async function bringUp(lab: Lab, options: DemoOptions): Promise<CheckedPath[]> {
   const nodes = await Promise.all(lab.nodes.map((node) => lab.hostEnd(node)));
   const paths = pathsBetween({ pods, nodes, peers: laptops });
   const progress = (ok: number, all: number): void => steps.note(`${ok}/${all}`);
-  await waitForPaths(paths, { deadline: PATIENCE, progress, signal });
+  await waitForPaths(paths, { deadline: PATH_TIMEOUT, progress, signal });
   steps.begin("checking every path: ping, full-size ping, 1 MB over TCP");
   const checked = await checkPathsTwice(paths);
   signal.throwIfAborted();
@@ -71,7 +70,7 @@ async function bringUp(lab: Lab, options: DemoOptions): Promise<CheckedPath[]> {
 
   const { items } = await lab.controlPlane.objects();
   const columns = [...pods, ...nodes, ...laptops].map((end) => end.name);
-  print(`\n${drawPicture(pictureOf(items, DEMO_SUBNET), options.width)}\n`);
+  print(`\n${drawDiagram(pictureOf(items, DEMO_SUBNET), options.width)}\n`);
   print(`Round-trip time in ms:\n\n${pathTable(checked, columns)}\n`);
   const failures = describeFailures(checked);
   if (failures !== "") print(`${failures}\n\n${agentLogs(lab.nodes)}`);

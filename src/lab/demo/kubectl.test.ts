@@ -4,14 +4,14 @@ import { chmodSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:f
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
-import { findKubectl } from "../find-kubectl.ts";
+import { findKubectl } from "./kubectl.ts";
 import { kubectlLines } from "./text.ts";
 
 const SCRIPT = "scripts/kubectl.sh";
 
 describe("finding kubectl for the demo", () => {
   const { PATH, KILOMESH_KUBECTL, KILOMESH_KUBECTL_CACHE, KUBEBUILDER_ASSETS } = process.env;
-  const kept = { PATH, KILOMESH_KUBECTL, KILOMESH_KUBECTL_CACHE, KUBEBUILDER_ASSETS };
+  const saved = { PATH, KILOMESH_KUBECTL, KILOMESH_KUBECTL_CACHE, KUBEBUILDER_ASSETS };
   let folder: string;
 
   before(() => {
@@ -20,11 +20,11 @@ describe("finding kubectl for the demo", () => {
     delete process.env.KILOMESH_KUBECTL;
     delete process.env.KUBEBUILDER_ASSETS;
     process.env.KILOMESH_KUBECTL_CACHE = join(folder, "cache");
-    process.env.PATH = `${join(folder, "bin")}:${kept.PATH}`;
+    process.env.PATH = `${join(folder, "bin")}:${saved.PATH}`;
   });
 
   after(() => {
-    for (const [name, value] of Object.entries(kept)) {
+    for (const [name, value] of Object.entries(saved)) {
       if (value === undefined) delete process.env[name];
       else process.env[name] = value;
     }

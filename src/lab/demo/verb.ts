@@ -2,11 +2,11 @@
 import { realpathSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { parseArgs } from "node:util";
-import { type ApiKind, isApiKind } from "../api-server.ts";
+import { type ApiKind, isApiKind } from "../control-plane/api-server.ts";
 import { type WireguardKind, wireguardOfThisMachine } from "../preflight.ts";
-import { terminalSteps } from "../steps.ts";
 import { runClustersDemo } from "./clusters.ts";
 import { runDemo } from "./demo.ts";
+import { terminalSteps } from "./terminal/steps.ts";
 
 /** Exit status of a program that was stopped by Ctrl-C, as shells have it: 128 + SIGINT. */
 const INTERRUPTED = 130;

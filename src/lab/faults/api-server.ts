@@ -1,32 +1,32 @@
 /** API server outages. The lab's own requests bypass the network, so packet filters do not affect them. */
-import { ControlPlane } from "../control-plane.ts";
-import { notInMemory } from "../embedded-api-server.ts";
+import { ControlPlane } from "../control-plane/control-plane.ts";
+import { notInMemory } from "../control-plane/fake/launch.ts";
 import { LabError } from "../errors.ts";
-import type { LabHost } from "../host.ts";
+import type { LabHost } from "../hosts/host.ts";
 import type { Lab } from "../lab.ts";
-import { type FaultKind, type Heal, healOnce, NOTHING_TO_HEAL } from "./fault.ts";
-import { addTable, type FaultChain } from "./table.ts";
+import { type FaultDefinition, type Heal, healOnce, NOTHING_TO_HEAL } from "./fault.ts";
+import { addTable, type FaultChain } from "./nftables.ts";
 
-type Away = (typeof WAYS)[number];
+type OutageMode = (typeof OUTAGE_MODES)[number];
 
-const WAYS = ["refused", "dropped", "frozen", "killed"] as const;
+const OUTAGE_MODES = ["refused", "dropped", "frozen", "killed"] as const;
 
 export interface ApiAwayFault {
   readonly fault: "api-away";
   /** @default "refused" */
-  readonly how?: Away | undefined;
+  readonly how?: OutageMode | undefined;
 }
 
-export const API_AWAY: FaultKind<ApiAwayFault> = {
-  about:
+export const API_AWAY: FaultDefinition<ApiAwayFault> = {
+  description:
     "Makes the API server unavailable. Its objects are kept, and the lab can still change them unless the server is frozen or killed.",
-  lasts: true,
+  lasting: true,
   parameters: {
     how: {
       type: "string",
       description:
         "`refused`: connections are reset and refused; `dropped`: packets are dropped; `frozen`: connections stay open but get no response; `killed`: the process is killed, and healing restarts it (real API server only).",
-      enum: WAYS,
+      enum: OUTAGE_MODES,
       default: "refused",
     },
   },
@@ -57,10 +57,10 @@ export interface ApiCompactFault {
   readonly fault: "api-compact";
 }
 
-export const API_COMPACT: FaultKind<ApiCompactFault> = {
-  about:
+export const API_COMPACT: FaultDefinition<ApiCompactFault> = {
+  description:
     "Compacts etcd (real API server only). After the API server restarts, watches cannot resume from older resource versions.",
-  lasts: false,
+  lasting: false,
   parameters: {},
   required: [],
   check: (_, api) => {

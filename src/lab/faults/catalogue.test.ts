@@ -6,7 +6,7 @@ describe("the fault catalogue", () => {
   const kinds = Object.entries(FAULTS);
 
   test("describes every fault in full sentences", () => {
-    for (const [name, { about }] of kinds) assert.match(about, /^[A-Z].{20,}\.$/s, name);
+    for (const [name, { description }] of kinds) assert.match(description, /^[A-Z].{20,}\.$/s, name);
   });
 
   test("describes every parameter, and each default is an allowed value", () => {

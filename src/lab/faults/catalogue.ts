@@ -1,10 +1,11 @@
 /** The catalogue of all faults. */
-import type { ApiKind } from "../api-server.ts";
+import type { ApiKind } from "../control-plane/api-server.ts";
 import type { Lab } from "../lab.ts";
 import { API_AWAY, API_COMPACT, type ApiAwayFault, type ApiCompactFault } from "./api-server.ts";
 import { CLOCK, type ClockFault } from "./clock.ts";
 import { DELAY, type DelayFault } from "./delay.ts";
-import type { FaultKind, Heal, Named, ParameterSchema } from "./fault.ts";
+import { DNS, type DnsFault, NAME, type NameFault } from "./dns.ts";
+import type { FaultDefinition, Heal, ParameterSchema, TargetKind } from "./fault.ts";
 import {
   DELETE_ROUTE,
   type DeleteRouteFault,
@@ -22,7 +23,6 @@ import {
 import { ADDRESS, type AddressFault, KEY, type KeyFault } from "./identity.ts";
 import { CUT, type CutFault, DELETE_LINK, type DeleteLinkFault, FLAP, type FlapFault } from "./links.ts";
 import { MTU, type MtuFault } from "./mtu.ts";
-import { DNS, type DnsFault, NAME, type NameFault } from "./names.ts";
 import {
   NAT_ADDRESS,
   NAT_FORGET,
@@ -86,38 +86,39 @@ export type FaultSpec =
 
 type FaultName = FaultSpec["fault"];
 
-export const FAULTS: { readonly [Name in FaultName]: FaultKind<Extract<FaultSpec, { fault: Name }>> } = {
-  kill: KILL,
-  pause: PAUSE,
-  stop: STOP,
-  reboot: REBOOT,
-  cut: CUT,
-  flap: FLAP,
-  "delete-link": DELETE_LINK,
-  drop: DROP,
-  loss: LOSS,
-  delay: DELAY,
-  mtu: MTU,
-  "drop-forwarding": DROP_FORWARDING,
-  "foreign-route": FOREIGN_ROUTE,
-  "delete-route": DELETE_ROUTE,
-  "foreign-rule": FOREIGN_RULE,
-  "foreign-policy": FOREIGN_POLICY,
-  "flush-firewall": FLUSH_FIREWALL,
-  "nat-kind": NAT_KIND,
-  "nat-forget": NAT_FORGET,
-  "nat-address": NAT_ADDRESS,
-  name: NAME,
-  dns: DNS,
-  clock: CLOCK,
-  "api-away": API_AWAY,
-  "api-compact": API_COMPACT,
-  key: KEY,
-  address: ADDRESS,
-  "delete-node": DELETE_NODE,
-  "annotate-node": ANNOTATE_NODE,
-  "replace-node": REPLACE_NODE,
-};
+export const FAULTS: { readonly [Name in FaultName]: FaultDefinition<Extract<FaultSpec, { fault: Name }>> } =
+  {
+    kill: KILL,
+    pause: PAUSE,
+    stop: STOP,
+    reboot: REBOOT,
+    cut: CUT,
+    flap: FLAP,
+    "delete-link": DELETE_LINK,
+    drop: DROP,
+    loss: LOSS,
+    delay: DELAY,
+    mtu: MTU,
+    "drop-forwarding": DROP_FORWARDING,
+    "foreign-route": FOREIGN_ROUTE,
+    "delete-route": DELETE_ROUTE,
+    "foreign-rule": FOREIGN_RULE,
+    "foreign-policy": FOREIGN_POLICY,
+    "flush-firewall": FLUSH_FIREWALL,
+    "nat-kind": NAT_KIND,
+    "nat-forget": NAT_FORGET,
+    "nat-address": NAT_ADDRESS,
+    name: NAME,
+    dns: DNS,
+    clock: CLOCK,
+    "api-away": API_AWAY,
+    "api-compact": API_COMPACT,
+    key: KEY,
+    address: ADDRESS,
+    "delete-node": DELETE_NODE,
+    "annotate-node": ANNOTATE_NODE,
+    "replace-node": REPLACE_NODE,
+  };
 
 /**
  * Injects a fault. Resolves once it is in effect, with the function that heals it.
@@ -127,7 +128,7 @@ export const FAULTS: { readonly [Name in FaultName]: FaultKind<Extract<FaultSpec
 export async function applyFault(lab: Lab, spec: FaultSpec, signal?: AbortSignal): Promise<Heal> {
   signal?.throwIfAborted();
   checkFault(spec);
-  return kindOf(spec).apply(lab, spec, signal);
+  return definitionOf(spec).apply(lab, spec, signal);
 }
 
 /**
@@ -136,14 +137,14 @@ export async function applyFault(lab: Lab, spec: FaultSpec, signal?: AbortSignal
  * @throws LabError `missing`, naming the package, kernel option or API server that the fault needs
  */
 export function checkFault(spec: FaultSpec, api?: ApiKind): void {
-  kindOf(spec).check?.(spec, api);
+  definitionOf(spec).check?.(spec, api);
 }
 
 /** Returns a JSON schema (draft 2020-12) for each fault, in catalogue order. */
 export function faultSchemas(): object[] {
   return Object.entries(FAULTS).map(([name, kind]) => ({
     type: "object",
-    description: kind.about,
+    description: kind.description,
     properties: { fault: { const: name }, ...parameterSchemas(kind.parameters) },
     required: ["fault", ...kind.required],
     additionalProperties: false,
@@ -152,21 +153,21 @@ export function faultSchemas(): object[] {
 
 function parameterSchemas(parameters: Readonly<Record<string, ParameterSchema>>): object {
   return Object.fromEntries(
-    Object.entries(parameters).map(([key, { names: _, ...schema }]) => [key, schema]),
+    Object.entries(parameters).map(([key, { target: _, ...schema }]) => [key, schema]),
   );
 }
 
 /** Returns the parameters of a fault that refer to a host or site, with the kind of target for each. */
-export function namesIn(fault: FaultName): ReadonlyMap<string, Named> {
+export function faultTargets(fault: FaultName): ReadonlyMap<string, TargetKind> {
   const parameters: Readonly<Record<string, ParameterSchema>> = FAULTS[fault].parameters;
   return new Map(
-    Object.entries(parameters).flatMap(([key, { names }]) =>
-      names === undefined ? [] : [[key, names] as const],
+    Object.entries(parameters).flatMap(([key, { target }]) =>
+      target === undefined ? [] : [[key, target] as const],
     ),
   );
 }
 
 /** `FAULTS` pairs each name with its own kind, but the compiler loses that in an indexed access. */
-function kindOf<Spec extends FaultSpec>(spec: Spec): FaultKind<Spec> {
-  return FAULTS[spec.fault] as unknown as FaultKind<Spec>;
+function definitionOf<Spec extends FaultSpec>(spec: Spec): FaultDefinition<Spec> {
+  return FAULTS[spec.fault] as unknown as FaultDefinition<Spec>;
 }

@@ -1,9 +1,9 @@
 /** Clock skew for a single agent, injected with libfaketime. */
 import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
-import { VALIDITY } from "../apiserver/certificates.ts";
+import { VALIDITY } from "../control-plane/certificates.ts";
 import { LabError } from "../errors.ts";
-import { type FaultKind, HOST, healOnce } from "./fault.ts";
+import { type FaultDefinition, HOST, healOnce } from "./fault.ts";
 
 export interface ClockFault {
   readonly fault: "clock";
@@ -15,10 +15,10 @@ export interface ClockFault {
 /** Debian installs it under /usr/lib/<multiarch triplet>. */
 const LIBRARY = "faketime/libfaketimeMT.so.1";
 
-export const CLOCK: FaultKind<ClockFault> = {
-  about:
+export const CLOCK: FaultDefinition<ClockFault> = {
+  description:
     "Restarts kg with its wall clock shifted. Its monotonic clock is unaffected. Healing restarts it with the correct time.",
-  lasts: true,
+  lasting: true,
   parameters: {
     host: HOST,
     seconds: {
@@ -67,8 +67,10 @@ function checkOffset(seconds: number): void {
 }
 
 function findLibrary(): string {
-  const kinds = existsSync("/usr/lib") ? readdirSync("/usr/lib") : [];
-  const found = kinds.map((kind) => join("/usr/lib", kind, LIBRARY)).find((path) => existsSync(path));
+  const triplets = existsSync("/usr/lib") ? readdirSync("/usr/lib") : [];
+  const found = triplets
+    .map((triplet) => join("/usr/lib", triplet, LIBRARY))
+    .find((path) => existsSync(path));
   if (found !== undefined) return found;
   throw new LabError(
     "missing",

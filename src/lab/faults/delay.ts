@@ -6,16 +6,16 @@ import { existsSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Semaphore } from "../../runtime/index.ts";
-import { run } from "../command.ts";
-import { Daemon } from "../daemon.ts";
-import { READY } from "../delay/serve-delay.ts";
 import { LabError } from "../errors.ts";
+import { run } from "../hosts/command.ts";
+import { Daemon } from "../hosts/daemon.ts";
 import type { Lab } from "../lab.ts";
-import type { Namespace } from "../namespace.ts";
-import { type FaultKind, healOnce, type ParameterSchema } from "./fault.ts";
-import { checkPacketQueue } from "./machine.ts";
-import { type DropFault, flowsOf, WHICH_PACKETS } from "./packets.ts";
-import type { Flow } from "./where.ts";
+import { READY } from "../network/delay/index.ts";
+import type { Namespace } from "../network/namespace.ts";
+import { type FaultDefinition, healOnce, type ParameterSchema } from "./fault.ts";
+import type { Flow } from "./flows.ts";
+import { checkPacketQueue } from "./kernel-checks.ts";
+import { type DropFault, flowsOf, PACKET_SELECTOR } from "./packets.ts";
 
 export interface DelayFault extends Omit<DropFault, "fault" | "way"> {
   readonly fault: "delay";
@@ -29,14 +29,14 @@ export interface DelayFault extends Omit<DropFault, "fault" | "way"> {
 
 const MILLISECONDS = { type: "number", minimum: 0, maximum: 10_000 } as const;
 
-const { way: _, ...PARAMETERS } = WHICH_PACKETS;
+const { way: _, ...PARAMETERS } = PACKET_SELECTOR;
 
-const PROTOCOL: ParameterSchema = { ...WHICH_PACKETS.protocol, default: "udp" };
+const PROTOCOL: ParameterSchema = { ...PACKET_SELECTOR.protocol, default: "udp" };
 
-export const DELAY: FaultKind<DelayFault> = {
-  about:
+export const DELAY: FaultDefinition<DelayFault> = {
+  description:
     "Delays a host's packets on the internet, by default only UDP. If two delays match the same packet, the first applies.",
-  lasts: true,
+  lasting: true,
   parameters: {
     ...PARAMETERS,
     protocol: PROTOCOL,
@@ -55,16 +55,16 @@ export const DELAY: FaultKind<DelayFault> = {
   apply: async (lab, spec, signal) => {
     const flows = flowsOf(lab, spec);
     const { router } = flows[0];
-    queues += 1;
+    lastQueue += 1;
     // Copy the number: another delay may start during the await below.
-    const queue = queues;
-    const holder = await startHolder(lab, router, queue, spec, signal);
+    const queue = lastQueue;
+    const helper = await startHelper(lab, router, queue, spec, signal);
     const rules = flows.map((flow) => rule(flow, spec.protocol ?? "udp", queue));
     const table = tableOf(router);
     const remove = async (): Promise<void> => {
       await table.lock.run(() => removeRules(router, rules));
       // Deleting a chain drops all queued packets, so let the helper release them first.
-      await holder.stop();
+      await helper.stop();
       await table.lock.run(async () => {
         table.users -= 1;
         if (table.users === 0) await run(router, ["nft", "delete", "table", "ip", "mangle"]);
@@ -84,9 +84,9 @@ export const DELAY: FaultKind<DelayFault> = {
 };
 
 /** The last queue number used. Queue numbers have 16 bits, which is far more than a lab needs. */
-let queues = 0;
+let lastQueue = 0;
 
-async function startHolder(
+async function startHelper(
   lab: Lab,
   router: Namespace,
   queue: number,
@@ -96,28 +96,28 @@ async function startHolder(
   const { program } = lab.options;
   const times = [spec.milliseconds, spec.jitter ?? 0].map(String);
   const log = lab.file("delay");
-  const holder = await Daemon.start({
+  const helper = await Daemon.start({
     name: `delay on ${router.name}`,
     site: router,
     command: [process.execPath, program, "delay", String(queue), ...times],
-    environment: addonOf(program),
+    environment: addonEnvironment(program),
     log,
   });
-  while (holder.running && !readFileSync(log, "utf8").includes(READY)) {
-    if (signal?.aborted) await holder.kill();
+  while (helper.running && !readFileSync(log, "utf8").includes(READY)) {
+    if (signal?.aborted) await helper.kill();
     await sleep(10);
   }
   signal?.throwIfAborted();
-  if (!holder.running) throw new LabError("process", `cannot delay packets: ${holder.tail()}`);
-  return holder;
+  if (!helper.running) throw new LabError("process", `cannot delay packets: ${helper.tail()}`);
+  return helper;
 }
 
 /** Points the helper at the netlink addon, which is next to the bundle or in the checkout's dist/. */
-function addonOf(program: string): Record<string, string> {
-  const places = [dirname(program), join(process.cwd(), "dist")].map((folder) =>
+function addonEnvironment(program: string): Record<string, string> {
+  const candidates = [dirname(program), join(process.cwd(), "dist")].map((folder) =>
     join(folder, "netlink.node"),
   );
-  const found = places.find((place) => existsSync(place));
+  const found = candidates.find((path) => existsSync(path));
   return found === undefined ? {} : { KILOMESH_NETLINK: found };
 }
 
@@ -134,11 +134,11 @@ function rule({ from, to }: Flow, protocol: string, queue: number): string[] {
 
 /** Uses iptables, because some kernels have its NFQUEUE target but no nftables queue support. */
 async function addRules(router: Namespace, rules: readonly string[][]): Promise<void> {
-  for (const words of rules) await run(router, ["iptables", "-t", "mangle", "-A", ...words]);
+  for (const args of rules) await run(router, ["iptables", "-t", "mangle", "-A", ...args]);
 }
 
 async function removeRules(router: Namespace, rules: readonly string[][]): Promise<void> {
-  for (const words of rules) await run(router, ["iptables", "-t", "mangle", "-D", ...words]);
+  for (const args of rules) await run(router, ["iptables", "-t", "mangle", "-D", ...args]);
 }
 
 /** Reference-counts the mangle table of each router, and serializes changes to it. */

@@ -1,17 +1,17 @@
 /** The interface that every fault implements. */
-import type { ApiKind } from "../api-server.ts";
+import type { ApiKind } from "../control-plane/api-server.ts";
 import type { Lab } from "../lab.ts";
 
 /** Ends a fault and reverts its changes. Idempotent. It does nothing for a one-shot fault. */
 export type Heal = () => Promise<void>;
 
 /** What a parameter refers to. `nat` is a site with NAT. */
-export type Named = "host" | "node" | "nat" | "host-or-nat";
+export type TargetKind = "host" | "node" | "nat" | "host-or-nat";
 
 /** The JSON schema (draft 2020-12) of one parameter. */
 export interface ParameterSchema {
   /** Set if the value must be the name of a host or site. Not included in the published schema. */
-  readonly names?: Named | undefined;
+  readonly target?: TargetKind | undefined;
   readonly type: "string" | "number" | "integer" | "boolean" | "array" | "object";
   readonly description: string;
   readonly enum?: readonly string[] | undefined;
@@ -27,11 +27,11 @@ type Parameters<Spec> = Omit<Spec, "fault">;
 
 type RequiredKeys<T> = { [Key in keyof T]-?: object extends Pick<T, Key> ? never : Key }[keyof T];
 
-export interface FaultKind<Spec extends { readonly fault: string }> {
+export interface FaultDefinition<Spec extends { readonly fault: string }> {
   /** Shown by `lab faults` and in the schema. */
-  readonly about: string;
+  readonly description: string;
   /** True if the fault lasts until it is healed, and false for a one-shot fault. */
-  readonly lasts: boolean;
+  readonly lasting: boolean;
   readonly parameters: { readonly [Key in keyof Parameters<Spec>]-?: ParameterSchema };
   readonly required: readonly RequiredKeys<Parameters<Spec>>[];
   /**
@@ -55,4 +55,4 @@ export function healOnce(heal: () => Promise<void>): Heal {
   };
 }
 
-export const HOST: ParameterSchema = { type: "string", names: "host", description: "Name of the host." };
+export const HOST: ParameterSchema = { type: "string", target: "host", description: "Name of the host." };

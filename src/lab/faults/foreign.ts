@@ -1,8 +1,8 @@
 /** Interference from other software on a host: foreign routes, policy rules and firewall changes. */
-import { run } from "../command.ts";
+import { run } from "../hosts/command.ts";
 import type { Lab } from "../lab.ts";
-import { type FaultKind, type Heal, HOST, healOnce, NOTHING_TO_HEAL } from "./fault.ts";
-import { addTable } from "./table.ts";
+import { type FaultDefinition, type Heal, HOST, healOnce, NOTHING_TO_HEAL } from "./fault.ts";
+import { addTable } from "./nftables.ts";
 
 export interface ForeignRouteFault {
   readonly fault: "foreign-route";
@@ -38,10 +38,10 @@ export interface FlushFirewallFault {
   readonly host: string;
 }
 
-export const FOREIGN_ROUTE: FaultKind<ForeignRouteFault> = {
-  about:
+export const FOREIGN_ROUTE: FaultDefinition<ForeignRouteFault> = {
+  description:
     "Adds a foreign route on a host, for example one that conflicts with a mesh route. Healing deletes it.",
-  lasts: true,
+  lasting: true,
   parameters: {
     host: HOST,
     route: {
@@ -60,23 +60,23 @@ export const FOREIGN_ROUTE: FaultKind<ForeignRouteFault> = {
     addAndDelete(lab, host, ["route", replace ? "replace" : "add"], route),
 };
 
-export const DELETE_ROUTE: FaultKind<DeleteRouteFault> = {
-  about: "Deletes a route on a host, as a network manager does with routes that it does not know.",
-  lasts: false,
+export const DELETE_ROUTE: FaultDefinition<DeleteRouteFault> = {
+  description: "Deletes a route on a host, as a network manager does with routes that it does not know.",
+  lasting: false,
   parameters: {
     host: HOST,
     route: { type: "string", description: "Arguments for `ip route del`, e.g. `10.244.2.0/24`." },
   },
   required: ["host", "route"],
   apply: async (lab, { host, route }) => {
-    await lab.host(host).run(["ip", "route", "del", ...words(route)]);
+    await lab.host(host).run(["ip", "route", "del", ...splitArguments(route)]);
     return NOTHING_TO_HEAL;
   },
 };
 
-export const FOREIGN_RULE: FaultKind<ForeignRuleFault> = {
-  about: "Adds a foreign routing policy rule on a host. Healing deletes it.",
-  lasts: true,
+export const FOREIGN_RULE: FaultDefinition<ForeignRuleFault> = {
+  description: "Adds a foreign routing policy rule on a host. Healing deletes it.",
+  lasting: true,
   parameters: {
     host: HOST,
     rule: {
@@ -88,9 +88,9 @@ export const FOREIGN_RULE: FaultKind<ForeignRuleFault> = {
   apply: (lab, { host, rule }) => addAndDelete(lab, host, ["rule", "add"], rule),
 };
 
-export const DROP_FORWARDING: FaultKind<DropForwardingFault> = {
-  about: "Drops all packets that a host forwards. The host's own traffic is unaffected.",
-  lasts: true,
+export const DROP_FORWARDING: FaultDefinition<DropForwardingFault> = {
+  description: "Drops all packets that a host forwards. The host's own traffic is unaffected.",
+  lasting: true,
   parameters: { host: HOST },
   required: ["host"],
   // This priority runs first on the hook, so other chains cannot affect the result.
@@ -101,10 +101,10 @@ export const DROP_FORWARDING: FaultKind<DropForwardingFault> = {
     }),
 };
 
-export const FOREIGN_POLICY: FaultKind<ForeignPolicyFault> = {
-  about:
+export const FOREIGN_POLICY: FaultDefinition<ForeignPolicyFault> = {
+  description:
     "Adds a forward chain with policy drop at the standard filter priority on a host, as container engines do.",
-  lasts: true,
+  lasting: true,
   parameters: { host: HOST },
   required: ["host"],
   apply: (lab, { host }) =>
@@ -114,9 +114,9 @@ export const FOREIGN_POLICY: FaultKind<ForeignPolicyFault> = {
     }),
 };
 
-export const FLUSH_FIREWALL: FaultKind<FlushFirewallFault> = {
-  about: "Flushes all firewall rules of a host, as some firewall services do when they start.",
-  lasts: false,
+export const FLUSH_FIREWALL: FaultDefinition<FlushFirewallFault> = {
+  description: "Flushes all firewall rules of a host, as some firewall services do when they start.",
+  lasting: false,
   parameters: { host: HOST },
   required: ["host"],
   apply: async (lab, { host }) => {
@@ -129,16 +129,16 @@ export const FLUSH_FIREWALL: FaultKind<FlushFirewallFault> = {
 async function addAndDelete(
   lab: Lab,
   host: string,
-  [what, verb]: readonly [string, string],
+  [object, command]: readonly [string, string],
   text: string,
 ): Promise<Heal> {
   const { site } = lab.host(host);
-  await run(site, ["ip", what, verb, ...words(text)]);
+  await run(site, ["ip", object, command, ...splitArguments(text)]);
   return healOnce(async () => {
-    await lab.host(host).execute(["ip", what, "del", ...words(text)]);
+    await lab.host(host).execute(["ip", object, "del", ...splitArguments(text)]);
   });
 }
 
-function words(text: string): string[] {
+function splitArguments(text: string): string[] {
   return text.trim().split(/\s+/);
 }

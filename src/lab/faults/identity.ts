@@ -2,10 +2,10 @@
 import { existsSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { LabError } from "../errors.ts";
-import type { LabHost } from "../host.ts";
+import type { LabHost } from "../hosts/host.ts";
 import type { Lab } from "../lab.ts";
-import { DISK_FOLDERS } from "../namespace.ts";
-import { type FaultKind, HOST, healOnce } from "./fault.ts";
+import { DISK_FOLDERS } from "../network/namespace.ts";
+import { type FaultDefinition, HOST, healOnce } from "./fault.ts";
 import { freshNode } from "./node-object.ts";
 
 export interface KeyFault {
@@ -23,19 +23,19 @@ export interface AddressFault {
 /** Where Kilo and Kilomesh store a node's private key. */
 const KEY_FOLDER = "/var/lib/kilo";
 
-export const KEY: FaultKind<KeyFault> = {
-  about:
+export const KEY: FaultDefinition<KeyFault> = {
+  description:
     "Restarts kg without its private key file, so that it generates a new key. Healing restarts it with the old key.",
-  lasts: true,
+  lasting: true,
   parameters: { host: HOST },
   required: ["host"],
   apply: async (lab, { host: name }) => {
     const host = lab.host(name);
     const file = join(lab.underlay.diskFolder(name, DISK_FOLDERS[KEY_FOLDER] ?? ""), "key");
     if (!existsSync(file)) throw new LabError("missing", `cannot change the key of ${name}: it has none`);
-    await restartBetween(host, () => renameSync(file, `${file}.before`));
+    await withKgStopped(host, () => renameSync(file, `${file}.before`));
     return healOnce(() =>
-      restartBetween(host, () => {
+      withKgStopped(host, () => {
         rmSync(file, { force: true });
         renameSync(`${file}.before`, file);
       }),
@@ -43,10 +43,10 @@ export const KEY: FaultKind<KeyFault> = {
   },
 };
 
-export const ADDRESS: FaultKind<AddressFault> = {
-  about:
+export const ADDRESS: FaultDefinition<AddressFault> = {
+  description:
     "Changes a host's public address and updates its Node object, as a kubelet would. Healing restores the old address.",
-  lasts: true,
+  lasting: true,
   parameters: {
     host: HOST,
     address: { type: "string", description: "An unused public IPv4 address, e.g. `203.0.113.99`." },
@@ -62,11 +62,11 @@ export const ADDRESS: FaultKind<AddressFault> = {
   },
 };
 
-async function restartBetween(host: LabHost, change: () => void): Promise<void> {
-  const runs = host.kg?.running === true;
-  if (runs) await host.stopKg();
+async function withKgStopped(host: LabHost, change: () => void): Promise<void> {
+  const wasRunning = host.kg?.running === true;
+  if (wasRunning) await host.stopKg();
   change();
-  if (runs) await host.startKg();
+  if (wasRunning) await host.startKg();
 }
 
 async function readdress(lab: Lab, host: string, address: string): Promise<void> {

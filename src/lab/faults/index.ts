@@ -5,5 +5,5 @@
  * scenario does not support throws and changes nothing. Faults on different hosts are independent, and faults
  * on the same host can be healed in any order.
  */
-export { applyFault, checkFault, FAULTS, type FaultSpec, faultSchemas, namesIn } from "./catalogue.ts";
-export type { Heal, Named } from "./fault.ts";
+export { applyFault, checkFault, FAULTS, type FaultSpec, faultSchemas, faultTargets } from "./catalogue.ts";
+export type { Heal, TargetKind } from "./fault.ts";

@@ -1,19 +1,19 @@
 /** Link faults: lost carrier, flapping and deleted links. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { runIp } from "../command.ts";
 import { LabError } from "../errors.ts";
+import { runIp } from "../hosts/command.ts";
 import type { Lab } from "../lab.ts";
 import { INTERNET, type LinkPlan } from "../scenario/blueprint.ts";
-import { type FaultKind, HOST, healOnce, NOTHING_TO_HEAL, type ParameterSchema } from "./fault.ts";
+import { type FaultDefinition, HOST, healOnce, NOTHING_TO_HEAL, type ParameterSchema } from "./fault.ts";
 
-type Which = "all" | "internet" | "lan";
+type LinkSelector = "all" | "internet" | "lan";
 
 export interface CutFault {
   readonly fault: "cut";
   /** A host, or a site with NAT. */
   readonly host: string;
   /** @default "all" */
-  readonly link?: Which | undefined;
+  readonly link?: LinkSelector | undefined;
 }
 
 export interface FlapFault {
@@ -21,7 +21,7 @@ export interface FlapFault {
   /** A host, or a site with NAT. */
   readonly host: string;
   /** @default "all" */
-  readonly link?: Which | undefined;
+  readonly link?: LinkSelector | undefined;
   /** Milliseconds without carrier. @default 500 */
   readonly down?: number | undefined;
   /** Milliseconds with carrier. @default 500 */
@@ -35,9 +35,9 @@ export interface DeleteLinkFault {
   readonly link?: string | undefined;
 }
 
-const HOST_OR_PLACE: ParameterSchema = {
+const HOST_OR_SITE: ParameterSchema = {
   type: "string",
-  names: "host-or-nat",
+  target: "host-or-nat",
   description: "Name of a host, or of a site with NAT.",
 };
 
@@ -48,15 +48,15 @@ const LINK: ParameterSchema = {
   default: "all",
 };
 
-export const CUT: FaultKind<CutFault> = {
-  about:
+export const CUT: FaultDefinition<CutFault> = {
+  description:
     "Unplugs a host's cables. It loses carrier but keeps its addresses and routes. Healing plugs them in again.",
-  lasts: true,
-  parameters: { host: HOST_OR_PLACE, link: LINK },
+  lasting: true,
+  parameters: { host: HOST_OR_SITE, link: LINK },
   required: ["host"],
   apply: async (lab, { host, link = "all" }) => {
     const cables = cablesOf(lab, host, link);
-    await pull(lab, cables);
+    await unplug(lab, cables);
     return healOnce(() => plug(lab, cables));
   },
 };
@@ -64,11 +64,11 @@ export const CUT: FaultKind<CutFault> = {
 /** Capped at ten minutes, which also keeps the timer from overflowing. */
 const MILLISECONDS = { type: "integer", default: 500, minimum: 1, maximum: 600_000 } as const;
 
-export const FLAP: FaultKind<FlapFault> = {
-  about: "Repeatedly unplugs and plugs in a host's cables. Healing leaves them plugged in.",
-  lasts: true,
+export const FLAP: FaultDefinition<FlapFault> = {
+  description: "Repeatedly unplugs and plugs in a host's cables. Healing leaves them plugged in.",
+  lasting: true,
   parameters: {
-    host: HOST_OR_PLACE,
+    host: HOST_OR_SITE,
     link: LINK,
     down: { ...MILLISECONDS, description: "Milliseconds without carrier." },
     up: { ...MILLISECONDS, description: "Milliseconds with carrier." },
@@ -77,7 +77,7 @@ export const FLAP: FaultKind<FlapFault> = {
   apply: async (lab, { host, link = "all", down = 500, up = 500 }) => {
     const cables = cablesOf(lab, host, link);
     const healed = new AbortController();
-    await pull(lab, cables);
+    await unplug(lab, cables);
     const flapping = flap(lab, cables, { down, up, signal: healed.signal });
     return healOnce(async () => {
       healed.abort();
@@ -87,9 +87,10 @@ export const FLAP: FaultKind<FlapFault> = {
   },
 };
 
-export const DELETE_LINK: FaultKind<DeleteLinkFault> = {
-  about: "Deletes a link on a host with `ip link del`. A userspace WireGuard process may exit as a result.",
-  lasts: false,
+export const DELETE_LINK: FaultDefinition<DeleteLinkFault> = {
+  description:
+    "Deletes a link on a host with `ip link del`. A userspace WireGuard process may exit as a result.",
+  lasting: false,
   parameters: { host: HOST, link: { type: "string", description: "Name of the link.", default: "kilo0" } },
   required: ["host"],
   apply: async (lab, { host, link = "kilo0" }) => {
@@ -98,7 +99,7 @@ export const DELETE_LINK: FaultKind<DeleteLinkFault> = {
   },
 };
 
-function cablesOf(lab: Lab, name: string, which: Which): LinkPlan[] {
+function cablesOf(lab: Lab, name: string, which: LinkSelector): LinkPlan[] {
   const cables = lab.underlay
     .linksOf(name)
     // A router is the near end of its hosts' links, so this selects only its uplink.
@@ -109,7 +110,7 @@ function cablesOf(lab: Lab, name: string, which: Which): LinkPlan[] {
   return cables;
 }
 
-async function pull(lab: Lab, cables: readonly LinkPlan[]): Promise<void> {
+async function unplug(lab: Lab, cables: readonly LinkPlan[]): Promise<void> {
   for (const cable of cables) await lab.underlay.cut(cable);
 }
 
@@ -128,13 +129,14 @@ async function flap(
 ): Promise<void> {
   const pause = (milliseconds: number): Promise<unknown> =>
     sleep(milliseconds, undefined, { signal, ref: false }).catch(() => undefined);
-  const isThere = (): boolean => cables.every((cable) => lab.underlay.namespace(cable.near.namespace).alive);
+  const isLabAlive = (): boolean =>
+    cables.every((cable) => lab.underlay.namespace(cable.near.namespace).alive);
   for (;;) {
     await pause(down);
-    if (signal.aborted || !isThere()) return;
+    if (signal.aborted || !isLabAlive()) return;
     await plug(lab, cables).catch(() => undefined);
     await pause(up);
-    if (signal.aborted || !isThere()) return;
-    await pull(lab, cables).catch(() => undefined);
+    if (signal.aborted || !isLabAlive()) return;
+    await unplug(lab, cables).catch(() => undefined);
   }
 }

@@ -1,7 +1,7 @@
 /** A reduced path MTU, with or without ICMP errors. */
 import { INTERNET } from "../scenario/blueprint.ts";
-import { type FaultKind, healOnce } from "./fault.ts";
-import { addRouterRules } from "./router-rules.ts";
+import { type FaultDefinition, healOnce } from "./fault.ts";
+import { addRouterRules } from "./nftables.ts";
 
 export interface MtuFault {
   readonly fault: "mtu";
@@ -13,24 +13,24 @@ export interface MtuFault {
 }
 
 /** The IPv4 minimum (RFC 791) and the Ethernet maximum. */
-const LEAST = 68;
-const MOST = 1500;
+const MIN_MTU = 68;
+const MAX_MTU = 1500;
 
-export const MTU: FaultKind<MtuFault> = {
-  about:
+export const MTU: FaultDefinition<MtuFault> = {
+  description:
     "Lowers the path MTU between a host and the internet. Larger packets are fragmented, or dropped if DF is set. Hosts may cache the lower MTU for ten minutes after healing.",
-  lasts: true,
+  lasting: true,
   parameters: {
     host: {
       type: "string",
-      names: "host-or-nat",
+      target: "host-or-nat",
       description: "Name of a host with a public address, or of a site with NAT.",
     },
     bytes: {
       type: "integer",
       description: "The path MTU.",
-      minimum: LEAST,
-      maximum: MOST,
+      minimum: MIN_MTU,
+      maximum: MAX_MTU,
     },
     answer: {
       type: "boolean",
@@ -44,18 +44,18 @@ export const MTU: FaultKind<MtuFault> = {
     const addresses = lab.underlay
       .linksOf(host)
       .flatMap((link) => (link.near.namespace === INTERNET ? link.addresses : []));
-    const quiet = answer ? [] : addresses.flatMap(keepQuiet);
-    const speak = await addRouterRules(lab.underlay.namespace(INTERNET), "ip output", quiet);
+    const rules = answer ? [] : addresses.flatMap(dropFragmentationNeeded);
+    const removeRules = await addRouterRules(lab.underlay.namespace(INTERNET), "ip output", rules);
     return healOnce(async () => {
-      await speak();
+      await removeRules();
       await lab.underlay.setPathMtu(host, before);
     });
   },
 };
 
 /** Drops "fragmentation needed" errors whose embedded IP header has this source or destination address. */
-function keepQuiet(address: string): string[] {
+function dropFragmentationNeeded(address: string): string[] {
   const number = address.split(".").reduce((sum, part) => sum * 256 + Number(part), 0);
-  const said = "icmp type destination-unreachable icmp code 4";
-  return [`${said} @th,160,32 ${number} drop`, `${said} @th,192,32 ${number} drop`];
+  const match = "icmp type destination-unreachable icmp code 4";
+  return [`${match} @th,160,32 ${number} drop`, `${match} @th,192,32 ${number} drop`];
 }

@@ -2,7 +2,7 @@
 import type { Lab } from "../lab.ts";
 import { requireProgram } from "../preflight.ts";
 import { NAT_KINDS, type Nat, type NatKind } from "../scenario/scenario.ts";
-import { type FaultKind, type Heal, healOnce, NOTHING_TO_HEAL, type ParameterSchema } from "./fault.ts";
+import { type FaultDefinition, type Heal, healOnce, NOTHING_TO_HEAL, type ParameterSchema } from "./fault.ts";
 
 export interface NatKindFault {
   readonly fault: "nat-kind";
@@ -21,20 +21,20 @@ export interface NatAddressFault {
   readonly address: string;
 }
 
-const PLACE: ParameterSchema = {
+const SITE: ParameterSchema = {
   type: "string",
-  names: "nat",
+  target: "nat",
   description: "Name of a site with NAT.",
 };
 
 const checkConntrack = (): void => requireProgram("conntrack", "change a running NAT");
 
-export const NAT_KIND: FaultKind<NatKindFault> = {
-  about:
+export const NAT_KIND: FaultDefinition<NatKindFault> = {
+  description:
     "Changes the behaviour of a site's NAT and flushes its mappings, like a new router. Healing restores the old behaviour and flushes them again.",
-  lasts: true,
+  lasting: true,
   parameters: {
-    place: PLACE,
+    place: SITE,
     kind: { type: "string", description: "The new behaviour.", enum: NAT_KINDS },
   },
   required: ["place", "kind"],
@@ -42,10 +42,10 @@ export const NAT_KIND: FaultKind<NatKindFault> = {
   apply: (lab, { place, kind }) => changeNat(lab, place, { kind }),
 };
 
-export const NAT_FORGET: FaultKind<NatForgetFault> = {
-  about: "Flushes all mappings of a site's NAT, like a router restart.",
-  lasts: false,
-  parameters: { place: PLACE },
+export const NAT_FORGET: FaultDefinition<NatForgetFault> = {
+  description: "Flushes all mappings of a site's NAT, like a router restart.",
+  lasting: false,
+  parameters: { place: SITE },
   required: ["place"],
   check: checkConntrack,
   apply: async (lab, { place }) => {
@@ -54,12 +54,12 @@ export const NAT_FORGET: FaultKind<NatForgetFault> = {
   },
 };
 
-export const NAT_ADDRESS: FaultKind<NatAddressFault> = {
-  about:
+export const NAT_ADDRESS: FaultDefinition<NatAddressFault> = {
+  description:
     "Changes the public address of a site's NAT and flushes its mappings, like a home router that reconnects. Healing restores the old address.",
-  lasts: true,
+  lasting: true,
   parameters: {
-    place: PLACE,
+    place: SITE,
     address: { type: "string", description: "An unused public IPv4 address, e.g. `198.51.100.99`." },
   },
   required: ["place", "address"],

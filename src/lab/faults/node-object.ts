@@ -1,8 +1,8 @@
 /** Faults that annotate, delete or replace a Node object. They do not touch the host. */
-import { type ApiObject, nodeObject } from "../cluster-objects.ts";
+import { type ApiObject, nodeObject } from "../control-plane/objects.ts";
 import { LabError } from "../errors.ts";
 import type { Lab } from "../lab.ts";
-import { type FaultKind, HOST, healOnce, NOTHING_TO_HEAL, type ParameterSchema } from "./fault.ts";
+import { type FaultDefinition, HOST, healOnce, NOTHING_TO_HEAL, type ParameterSchema } from "./fault.ts";
 
 export interface DeleteNodeFault {
   readonly fault: "delete-node";
@@ -25,12 +25,12 @@ export interface ReplaceNodeFault {
 
 const NODES = "/api/v1/nodes";
 
-const NODE: ParameterSchema = { ...HOST, names: "node", description: "Name of the node." };
+const NODE: ParameterSchema = { ...HOST, target: "node", description: "Name of the node." };
 
-export const DELETE_NODE: FaultKind<DeleteNodeFault> = {
-  about:
+export const DELETE_NODE: FaultDefinition<DeleteNodeFault> = {
+  description:
     "Deletes a Node object while its host and agent keep running. Healing registers it again as a kubelet would, without the agent's annotations.",
-  lasts: true,
+  lasting: true,
   parameters: { host: NODE },
   required: ["host"],
   apply: async (lab, { host }) => {
@@ -40,9 +40,9 @@ export const DELETE_NODE: FaultKind<DeleteNodeFault> = {
   },
 };
 
-export const ANNOTATE_NODE: FaultKind<AnnotateNodeFault> = {
-  about: "Sets or removes annotations on a Node object. Healing restores the previous values.",
-  lasts: true,
+export const ANNOTATE_NODE: FaultDefinition<AnnotateNodeFault> = {
+  description: "Sets or removes annotations on a Node object. Healing restores the previous values.",
+  lasting: true,
   parameters: {
     host: NODE,
     annotations: {
@@ -60,10 +60,10 @@ export const ANNOTATE_NODE: FaultKind<AnnotateNodeFault> = {
   },
 };
 
-export const REPLACE_NODE: FaultKind<ReplaceNodeFault> = {
-  about:
+export const REPLACE_NODE: FaultDefinition<ReplaceNodeFault> = {
+  description:
     "Deletes a Node object and registers it again, optionally with a different pod CIDR. If the CIDR changed, healing does the same with the old one.",
-  lasts: true,
+  lasting: true,
   parameters: {
     host: NODE,
     podCIDR: {

@@ -1,9 +1,9 @@
 /** Silent packet loss between hosts, total or random, in one or both directions. Links keep their carrier. */
 import type { Lab } from "../lab.ts";
-import type { FaultKind, Heal, ParameterSchema } from "./fault.ts";
-import { checkBridgeFilter, checkNumgen } from "./machine.ts";
-import { addRouterRules } from "./router-rules.ts";
-import { type Ends, type Flow, flowBetween, type Way } from "./where.ts";
+import type { FaultDefinition, Heal, ParameterSchema } from "./fault.ts";
+import { type Ends, type Flow, flowBetween, type Network } from "./flows.ts";
+import { checkBridgeFilter, checkNumgen } from "./kernel-checks.ts";
+import { addRouterRules } from "./nftables.ts";
 
 type Protocol = "any" | "udp" | "tcp" | "icmp";
 
@@ -18,7 +18,7 @@ export interface DropFault {
   /** Whether to drop the reverse direction too. @default true */
   readonly both?: boolean | undefined;
   /** @default "internet" */
-  readonly way?: Way | undefined;
+  readonly way?: Network | undefined;
 }
 
 export interface LossFault extends Omit<DropFault, "fault"> {
@@ -28,9 +28,9 @@ export interface LossFault extends Omit<DropFault, "fault"> {
 }
 
 /** The parameters that select packets, shared by `drop`, `loss` and `delay`. */
-export const WHICH_PACKETS = {
-  from: { type: "string", names: "host", description: "The source host." },
-  to: { type: "string", names: "host", description: "The destination host. By default, all hosts." },
+export const PACKET_SELECTOR = {
+  from: { type: "string", target: "host", description: "The source host." },
+  to: { type: "string", target: "host", description: "The destination host. By default, all hosts." },
   protocol: {
     type: "string",
     description: "Match only this protocol.",
@@ -46,36 +46,40 @@ export const WHICH_PACKETS = {
   },
 } as const satisfies Record<string, ParameterSchema>;
 
-export const DROP: FaultKind<DropFault> = {
-  about: "Silently drops a host's packets in transit. With `both: false` this is a one-way black hole.",
-  lasts: true,
-  parameters: WHICH_PACKETS,
+export const DROP: FaultDefinition<DropFault> = {
+  description: "Silently drops a host's packets in transit. With `both: false` this is a one-way black hole.",
+  lasting: true,
+  parameters: PACKET_SELECTOR,
   required: ["from"],
-  check: checkWay,
+  check: checkNetwork,
   apply: async (lab, spec) => filter(lab, spec, "drop"),
 };
 
 /** Gives the loss rate a resolution of 0.01%. */
-const PARTS = 10_000;
+const LOSS_RESOLUTION = 10_000;
 
-export const LOSS: FaultKind<LossFault> = {
-  about: "Drops a random share of a host's packets in transit.",
-  lasts: true,
+export const LOSS: FaultDefinition<LossFault> = {
+  description: "Drops a random share of a host's packets in transit.",
+  lasting: true,
   parameters: {
-    ...WHICH_PACKETS,
+    ...PACKET_SELECTOR,
     percent: { type: "number", description: "The loss rate in each direction.", minimum: 0, maximum: 100 },
   },
   required: ["from", "percent"],
   check: (spec) => {
-    checkWay(spec);
+    checkNetwork(spec);
     checkNumgen();
   },
   apply: async (lab, spec) =>
-    filter(lab, spec, `numgen random mod ${PARTS} < ${Math.round((spec.percent * PARTS) / 100)} drop`),
+    filter(
+      lab,
+      spec,
+      `numgen random mod ${LOSS_RESOLUTION} < ${Math.round((spec.percent * LOSS_RESOLUTION) / 100)} drop`,
+    ),
 };
 
 /** Packets within a LAN are bridged, so filtering them needs the bridge family. */
-function checkWay({ way }: Omit<DropFault, "fault">): void {
+function checkNetwork({ way }: Omit<DropFault, "fault">): void {
   if (way === "lan") checkBridgeFilter();
 }
 
@@ -93,8 +97,8 @@ async function filter(lab: Lab, spec: Omit<DropFault, "fault">, verdict: string)
 /** Returns one flow for each affected direction. They all cross the same router. */
 export function flowsOf(lab: Lab, spec: Omit<DropFault, "fault">): [Flow, ...Flow[]] {
   const ends: Ends = { host: spec.from, other: spec.to, way: spec.way };
-  const there = flowBetween(lab, ends);
-  return (spec.both ?? true) ? [there, flowBetween(lab, { ...ends, back: true })] : [there];
+  const forward = flowBetween(lab, ends);
+  return (spec.both ?? true) ? [forward, flowBetween(lab, { ...ends, reverse: true })] : [forward];
 }
 
 function addressMatch({ from, to }: Flow): string {

@@ -2,8 +2,15 @@
 import { existsSync, readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { LabError } from "../errors.ts";
-import type { LabHost } from "../host.ts";
-import { type FaultKind, type Heal, HOST, healOnce, NOTHING_TO_HEAL, type ParameterSchema } from "./fault.ts";
+import type { LabHost } from "../hosts/host.ts";
+import {
+  type FaultDefinition,
+  type Heal,
+  HOST,
+  healOnce,
+  NOTHING_TO_HEAL,
+  type ParameterSchema,
+} from "./fault.ts";
 
 export interface KillFault {
   readonly fault: "kill";
@@ -35,33 +42,33 @@ const PROCESS: ParameterSchema = {
   default: "kg",
 };
 
-export const KILL: FaultKind<KillFault> = {
-  about:
+export const KILL: FaultDefinition<KillFault> = {
+  description:
     "Kills a process with SIGKILL, like a crash. Healing restarts kg if it is not running; other processes are not restarted.",
-  lasts: true,
+  lasting: true,
   parameters: { host: HOST, process: PROCESS },
   required: ["host"],
   apply: async (lab, { host: name, process = "kg" }) => {
     const host = lab.host(name);
     if (process === "kg") {
       await runningKg(host).kill();
-      return startAgain(host);
+      return restartKg(host);
     }
-    const pids = someProcesses(host, process);
+    const pids = requireProcesses(host, process);
     host.signalProcesses(process, "SIGKILL");
     await waitFor(() => !pids.some((pid) => existsSync(`/proc/${pid}`)));
     return NOTHING_TO_HEAL;
   },
 };
 
-export const PAUSE: FaultKind<PauseFault> = {
-  about: "Pauses a process with SIGSTOP, like a hang. Healing resumes it.",
-  lasts: true,
+export const PAUSE: FaultDefinition<PauseFault> = {
+  description: "Pauses a process with SIGSTOP, like a hang. Healing resumes it.",
+  lasting: true,
   parameters: { host: HOST, process: PROCESS },
   required: ["host"],
   apply: async (lab, { host: name, process = "kg" }) => {
     const host = lab.host(name);
-    const pids = process === "kg" ? [runningKg(host).pid] : someProcesses(host, process);
+    const pids = process === "kg" ? [runningKg(host).pid] : requireProcesses(host, process);
     const site = host.site;
     host.signalPids(pids, "SIGSTOP");
     await waitFor(() => pids.every((pid) => isStopped(pid)));
@@ -72,24 +79,24 @@ export const PAUSE: FaultKind<PauseFault> = {
   },
 };
 
-export const STOP: FaultKind<StopFault> = {
-  about:
+export const STOP: FaultDefinition<StopFault> = {
+  description:
     "Stops kg with SIGTERM, as an upgrade does, and waits for it to exit. Healing restarts it with the same flags.",
-  lasts: true,
+  lasting: true,
   parameters: { host: HOST },
   required: ["host"],
   apply: async (lab, { host: name }) => {
     const host = lab.host(name);
     runningKg(host);
     await host.stopKg();
-    return startAgain(host);
+    return restartKg(host);
   },
 };
 
-export const REBOOT: FaultKind<RebootFault> = {
-  about:
+export const REBOOT: FaultDefinition<RebootFault> = {
+  description:
     "Power-cycles a host. It keeps its disk, but loses its network state, processes and pods. kg and the pods are then restarted.",
-  lasts: false,
+  lasting: false,
   parameters: { host: HOST },
   required: ["host"],
   apply: async (lab, { host: name }) => {
@@ -110,14 +117,14 @@ function runningKg(host: LabHost): NonNullable<LabHost["kg"]> {
   return host.kg;
 }
 
-function someProcesses(host: LabHost, name: string): number[] {
+function requireProcesses(host: LabHost, name: string): number[] {
   const pids = host.processes(name);
   if (pids.length === 0)
     throw new LabError("missing", `cannot signal ${name} on ${host.name}: no such process`);
   return pids;
 }
 
-function startAgain(host: LabHost): Heal {
+function restartKg(host: LabHost): Heal {
   return healOnce(async () => {
     if (host.kg?.running !== true) await host.startKg();
   });

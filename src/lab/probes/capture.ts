@@ -1,10 +1,10 @@
 /** Packet capture with tcpdump, and the filter that detects unencrypted mesh traffic. */
 import { readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Site } from "../command.ts";
-import { Daemon } from "../daemon.ts";
 import { LabError } from "../errors.ts";
-import { patient } from "../patience.ts";
+import type { Site } from "../hosts/command.ts";
+import { Daemon } from "../hosts/daemon.ts";
+import { patient } from "../wait.ts";
 
 export interface CaptureOptions {
   /** The namespace to capture in. `internet` carries all traffic between sites. */
@@ -55,7 +55,7 @@ export class Capture {
    * @throws LabError `process` if tcpdump exited early, because it may have missed packets
    */
   async stop(): Promise<string[]> {
-    await sleep(IN_THE_PIPE);
+    await sleep(FLUSH_DELAY);
     if (!this.#tcpdump.running)
       throw new LabError(
         "process",
@@ -68,7 +68,7 @@ export class Capture {
 }
 
 /** Milliseconds for tcpdump to write the packets that are still buffered. */
-const IN_THE_PIPE = 100;
+const FLUSH_DELAY = 100;
 
 /**
  * A pcap filter for IPv4 and IPv6 packets that must never appear between sites. It matches any packet with a
@@ -82,7 +82,7 @@ const IN_THE_PIPE = 100;
 export function leakFilter(meshPrefixes: readonly string[], allowedTCP: readonly number[]): string {
   const hidden = [...PRIVATE_PREFIXES, ...meshPrefixes].map((prefix) => `net ${prefix}`).join(" or ");
   const tcp = allowedTCP.map((port) => `tcp port ${port}`).join(" or ");
-  const allowed = ["icmp", "icmp6", GROUP_REPORT, "udp", tcp, LATER_FRAGMENT]
+  const allowed = ["icmp", "icmp6", MULTICAST_REPORT, "udp", tcp, LATER_FRAGMENT]
     .filter((part) => part !== "")
     .join(" or ");
   return `(ip or ip6) and ((${hidden}) or not (${allowed}))`;
@@ -94,4 +94,4 @@ const PRIVATE_PREFIXES = ["10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "100.
 const LATER_FRAGMENT = "(ip and ip[6:2] & 0x1fff != 0)";
 
 /** Multicast listener reports follow a hop-by-hop header (RFC 3810 §5), so `icmp6` does not match them. */
-const GROUP_REPORT = "(ip6[6] = 0 and ip6[40] = 58)";
+const MULTICAST_REPORT = "(ip6[6] = 0 and ip6[40] = 58)";

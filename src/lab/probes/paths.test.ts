@@ -5,29 +5,29 @@ import type { Prober } from "./prober/index.ts";
 
 describe("waiting for paths", () => {
   it("pings a late path again before it starts any transfer", async () => {
-    const asked: string[] = [];
-    const paths = ["early", "late"].map((name) => ({ from: endThat(name, asked), to: endThat("b", asked) }));
+    const calls: string[] = [];
+    const paths = ["early", "late"].map((name) => ({ from: fakeEnd(name, calls), to: fakeEnd("b", calls) }));
     const checked = await waitForPaths(paths, { deadline: 5_000 });
     assert.deepEqual(
       checked.map(({ result }) => result.ok),
       [true, true],
     );
-    assert.ok(asked.lastIndexOf("ping late") < asked.indexOf("transfer early"), asked.join(", "));
-    assert.equal(asked.filter((word) => word.startsWith("transfer")).length, 2);
+    assert.ok(calls.lastIndexOf("ping late") < calls.indexOf("transfer early"), calls.join(", "));
+    assert.equal(calls.filter((word) => word.startsWith("transfer")).length, 2);
   });
 });
 
 /** A fake path end that records its calls. The one named `late` fails its first two pings. */
-function endThat(name: string, asked: string[]): PathEnd {
+function fakeEnd(name: string, calls: string[]): PathEnd {
   let pings = 0;
   const prober: Pick<Prober, "pings" | "transfer"> = {
     async pings() {
-      asked.push(`ping ${name}`);
+      calls.push(`ping ${name}`);
       pings += 1;
       return { ok: name !== "late" || pings > 2, rtt: 1, lost: 0 };
     },
     async transfer() {
-      asked.push(`transfer ${name}`);
+      calls.push(`transfer ${name}`);
       return { ok: true, duration: 1 };
     },
   };

@@ -4,7 +4,7 @@
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { Semaphore } from "../../runtime/index.ts";
-import { patient } from "../patience.ts";
+import { patient } from "../wait.ts";
 import type { Prober } from "./prober/index.ts";
 
 /** A pod, node or peer that sends and receives probes. */
@@ -117,7 +117,7 @@ export function checkTransfers(
  * reported as an outage.
  */
 export async function checkPathsTwice(paths: readonly Path[]): Promise<CheckedPath[]> {
-  return forSome(await checkPaths(paths), isDown, (some) => checkPaths(some));
+  return recheck(await checkPaths(paths), isDown, (some) => checkPaths(some));
 }
 
 function inParallel<T, R>(items: readonly T[], limit: number, work: (item: T) => Promise<R>): Promise<R[]> {
@@ -134,7 +134,7 @@ export interface WaitForPathsOptions extends CheckOptions {
 }
 
 /** Milliseconds between attempts. Kept short, because benchmarks time how long paths take to come up. */
-const RETRY = 50;
+const RETRY_INTERVAL = 50;
 
 /**
  * The initial probe timeout in milliseconds. It is short, so that one dead path does not delay the others.
@@ -144,11 +144,11 @@ const FIRST_TIMEOUT = 500;
 /**
  * Most paths come up together and early, so for the first 2 s they are only pinged, with a 200 ms timeout.
  */
-const PINGS_FIRST = 2000;
+const PING_ONLY_PERIOD = 2000;
 const FIRST_PING_TIMEOUT = 200;
 
 /** Milliseconds after which probes get the normal timeout, so that a slow path on a busy machine can pass. */
-const HASTE = 5000;
+const SHORT_TIMEOUT_PERIOD = 5000;
 
 /**
  * Retries failed paths until all have worked once or the deadline passes. Returns the last result of each.
@@ -161,15 +161,16 @@ export async function waitForPaths(
   const end = start + patient(options.deadline);
   const { progress, signal } = options;
   // Ping first, so that a path that comes up just after its ping does not wait for all other transfers.
-  let checked = await waitForAnswers(paths, { deadline: Math.min(end - start, PINGS_FIRST), signal });
+  let checked = await waitForAnswers(paths, { deadline: Math.min(end - start, PING_ONLY_PERIOD), signal });
   for (;;) {
-    const timeout = options.timeout ?? (Date.now() - start < HASTE ? FIRST_TIMEOUT : undefined);
-    checked = await forSome(checked, isOnlyPinged, (some) => checkTransfers(some, { timeout }));
+    const timeout =
+      options.timeout ?? (Date.now() - start < SHORT_TIMEOUT_PERIOD ? FIRST_TIMEOUT : undefined);
+    checked = await recheck(checked, needsTransfer, (some) => checkTransfers(some, { timeout }));
     const open = checked.filter(isDown).length;
     progress?.(paths.length - open, paths.length);
     if (open === 0 || Date.now() > end) return checked;
-    await sleep(RETRY, undefined, { signal });
-    checked = await forSome(checked, isDown, (some) => checkPings(some, timeout));
+    await sleep(RETRY_INTERVAL, undefined, { signal });
+    checked = await recheck(checked, isDown, (some) => checkPings(some, timeout));
   }
 }
 
@@ -184,8 +185,8 @@ export async function waitForAnswers(
   const end = Date.now() + deadline;
   let checked = await checkPings(paths, FIRST_PING_TIMEOUT);
   while (checked.some(isDown) && Date.now() < end) {
-    await sleep(RETRY, undefined, { signal });
-    checked = await forSome(checked, isDown, (some) => checkPings(some, FIRST_PING_TIMEOUT));
+    await sleep(RETRY_INTERVAL, undefined, { signal });
+    checked = await recheck(checked, isDown, (some) => checkPings(some, FIRST_PING_TIMEOUT));
   }
   return checked;
 }
@@ -194,18 +195,18 @@ function isDown({ result }: CheckedPath): boolean {
   return !result.ok;
 }
 
-function isOnlyPinged({ result }: CheckedPath): boolean {
+function needsTransfer({ result }: CheckedPath): boolean {
   return result.ok && result.transfer === undefined;
 }
 
 /** Checks the selected paths again, and returns all paths in their original order. */
-async function forSome(
+async function recheck(
   paths: readonly CheckedPath[],
-  isMeant: (path: CheckedPath) => boolean,
+  isSelected: (path: CheckedPath) => boolean,
   check: (some: readonly CheckedPath[]) => Promise<CheckedPath[]>,
 ): Promise<CheckedPath[]> {
-  const anew = (await check(paths.filter(isMeant))).values();
-  return paths.map((path) => (isMeant(path) ? (anew.next().value ?? path) : path));
+  const results = (await check(paths.filter(isSelected))).values();
+  return paths.map((path) => (isSelected(path) ? (results.next().value ?? path) : path));
 }
 
 /**

@@ -1,11 +1,11 @@
 /** The loss meter: pings one path 100 times a second with fping while something happens to it. */
 import { readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Site } from "../command.ts";
-import { Daemon } from "../daemon.ts";
 import { MeasurementError } from "../errors.ts";
-import { patient } from "../patience.ts";
+import type { Site } from "../hosts/command.ts";
+import { Daemon } from "../hosts/daemon.ts";
 import { requireProgram } from "../preflight.ts";
+import { patient } from "../wait.ts";
 import { hasReplySince, readStream, type StreamResult, type StreamTiming } from "./stream-result.ts";
 
 const TIMING: StreamTiming = {

@@ -2,18 +2,17 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { MeasurementError } from "../errors.ts";
 import { applyFault, FAULTS, type Heal } from "../faults/index.ts";
-import type { LabHost } from "../host.ts";
+import type { LabHost } from "../hosts/host.ts";
+import type { Pod } from "../hosts/pod.ts";
 import type { Lab } from "../lab.ts";
-import type { Pod } from "../pod.ts";
 import type { PingStream } from "../probes/stream.ts";
 import type { StreamResult } from "../probes/stream-result.ts";
-import { type Ends, type FaultStep, matchingPairs, milliseconds } from "../scenario/file/index.ts";
-import { defaultStreams } from "./choose-streams.ts";
+import { type Ends, type FaultStep, matchingPairs, parseDuration } from "../scenario/file/index.ts";
+import { timeToConverge } from "./inspect/convergence.ts";
 import type { FaultReport, StreamReport } from "./report-schema.ts";
-import { timeToRest } from "./rest.ts";
 
 /** Milliseconds of pings before the fault, to show that the path worked. */
-const LEAD = 300;
+const LEAD_TIME = 300;
 
 const DEFAULT_DURATION = "2s";
 
@@ -30,19 +29,19 @@ export async function runFault(lab: Lab, step: FaultStep, options: FaultOptions)
   const { signal } = options;
   const { fault, for: duration, settle, streams: patterns, expect: _, ...parameters } = step;
   const running = await startStreams(lab, streamsOf(lab, step, patterns));
-  await sleep(LEAD, undefined, { signal });
-  const began = Date.now();
+  await sleep(LEAD_TIME, undefined, { signal });
+  const injectedAt = Date.now();
   const heal = await applyFault(lab, step, signal);
   options.onHeal(heal);
-  const lasts = FAULTS[fault].lasts;
+  const lasts = FAULTS[fault].lasting;
   if (lasts && duration !== "forever") {
-    await sleep(milliseconds(duration ?? DEFAULT_DURATION), undefined, { signal });
+    await sleep(parseDuration(duration ?? DEFAULT_DURATION), undefined, { signal });
     await heal();
   }
-  const lasted = Date.now() - began;
-  await sleep(milliseconds(settle ?? DEFAULT_SETTLE), undefined, { signal });
-  const streams = await Promise.all(running.map((stream) => stopStream(stream, began)));
-  const still = await timeToRest(lab.nodes, signal);
+  const lasted = Date.now() - injectedAt;
+  await sleep(parseDuration(settle ?? DEFAULT_SETTLE), undefined, { signal });
+  const streams = await Promise.all(running.map((stream) => stopStream(stream, injectedAt)));
+  const still = await timeToConverge(lab.nodes, signal);
   return {
     fault,
     parameters,
@@ -58,15 +57,15 @@ interface RunningStream {
 }
 
 function streamsOf(lab: Lab, step: FaultStep, patterns: readonly string[] | undefined): Ends[] {
-  const hit = "host" in step ? step.host : "from" in step ? step.from : undefined;
+  const target = "host" in step ? step.host : "from" in step ? step.from : undefined;
   const pods = lab.nodes.flatMap((node) =>
     node.pods.slice(0, 1).map((pod) => ({
       name: pod.name,
       host: node.name,
-      place: node.placed.place?.name ?? node.name,
+      site: node.placed.place?.name ?? node.name,
     })),
   );
-  if (patterns === undefined) return defaultStreams(pods, hit);
+  if (patterns === undefined) return defaultStreams(pods, target);
   const ends = [...lab.nodes.flatMap((node) => node.pods), ...lab.nodes, ...lab.peers];
   return matchingPairs(
     ends.map(({ name }) => name),
@@ -74,9 +73,9 @@ function streamsOf(lab: Lab, step: FaultStep, patterns: readonly string[] | unde
   );
 }
 
-async function startStreams(lab: Lab, wanted: readonly Ends[]): Promise<RunningStream[]> {
+async function startStreams(lab: Lab, expected: readonly Ends[]): Promise<RunningStream[]> {
   return Promise.all(
-    wanted.map(async (ends) => ({
+    expected.map(async (ends) => ({
       ends,
       stream: await lab.stream(endOf(lab, ends.from), addressOf(endOf(lab, ends.to))),
     })),
@@ -95,9 +94,9 @@ function addressOf(end: Pod | LabHost): string {
   return (role?.kind === "peer" ? role.allowedIPs[0]?.split("/")[0] : undefined) ?? end.address;
 }
 
-async function stopStream({ ends, stream }: RunningStream, began: number): Promise<StreamReport> {
+async function stopStream({ ends, stream }: RunningStream, injectedAt: number): Promise<StreamReport> {
   try {
-    return streamReport(ends, await stream.stop(), began);
+    return streamReport(ends, await stream.stop(), injectedAt);
   } catch (error) {
     if (!(error instanceof MeasurementError)) throw error;
     return { ...ends, sent: 0, lost: 0, longestOutage: 0, recovered: false, error: error.reason };
@@ -105,7 +104,7 @@ async function stopStream({ ends, stream }: RunningStream, began: number): Promi
 }
 
 /** @param injectedAt Unix time of the fault in milliseconds */
-export function streamReport(ends: Ends, result: StreamResult, began: number): StreamReport {
+export function streamReport(ends: Ends, result: StreamResult, injectedAt: number): StreamReport {
   const { sent, lost, outages } = result;
   const last = outages.at(-1);
   const recovered = last === undefined || last.until !== undefined;
@@ -116,6 +115,45 @@ export function streamReport(ends: Ends, result: StreamResult, began: number): S
     longestOutage: Math.max(0, ...outages.map(({ duration }) => duration)),
     recovered,
     ...(last?.until !== undefined &&
-      last.until > began && { recoveredAfter: Math.round(last.until - began) }),
+      last.until > injectedAt && { recoveredAfter: Math.round(last.until - injectedAt) }),
   };
+}
+
+/** Chooses the ping streams for a fault that does not list its own. Pure. */
+
+/** Each stream is a process that handles 100 packets a second, and a laptop has few cores. */
+const DEFAULT_STREAMS = 6;
+
+export interface SitePod {
+  readonly name: string;
+  readonly host: string;
+  /** The host's site, or the host's own name if it is not in a site. */
+  readonly site: string;
+}
+
+/**
+ * Returns one stream for each pair of sites, starting with those that involve the fault's target. A pod on
+ * the target host is always the destination, because a stream dies with its source host.
+ */
+export function defaultStreams(pods: readonly SitePod[], target: string | undefined): Ends[] {
+  const sites = [...new Set(pods.map((pod) => pod.site))];
+  const pairs = sites.flatMap((site, index) => sites.slice(index + 1).map((other) => [site, other] as const));
+  const streams = pairs.map(([one, two]) => {
+    const from = representative(pods, one, target);
+    const to = representative(pods, two, target);
+    const involvesTarget = [from, to].some(({ host }) => host === target);
+    return { involvesTarget, ends: from.host === target ? { from: to, to: from } : { from, to } };
+  });
+  return streams
+    .sort((a, b) => Number(b.involvesTarget) - Number(a.involvesTarget))
+    .slice(0, DEFAULT_STREAMS)
+    .map(({ ends: { from, to } }) => ({ from: from.name, to: to.name }));
+}
+
+/** The site's pod on the target host, or else its first pod. */
+function representative(pods: readonly SitePod[], site: string, target: string | undefined): SitePod {
+  const here = pods.filter((pod) => pod.site === site);
+  const found = here.find((pod) => pod.host === target) ?? here[0];
+  if (found === undefined) throw new RangeError(`cannot choose a stream: no pod in ${site}`);
+  return found;
 }

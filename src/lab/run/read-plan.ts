@@ -2,31 +2,31 @@
 import { createReadStream } from "node:fs";
 import { errorMessage } from "../../runtime/index.ts";
 import { LabError } from "../errors.ts";
-import { planOf, type RunPlan, readScenarioFile, unfitParts } from "../scenario/file/index.ts";
+import { checkConsistency, planOf, type RunPlan, readScenarioFile } from "../scenario/file/index.ts";
 
 /** A scenario with 250 fully specified hosts is about 200 kB. */
-const MOST_BYTES = 1_000_000;
+const MAX_BYTES = 1_000_000;
 
 /** @throws ScenarioFileError if the file is invalid, and LabError if it cannot be read */
 export async function readPlan(file: string): Promise<RunPlan> {
-  return planOf(readScenarioFile(file, await textOf(file), unfitParts));
+  return planOf(readScenarioFile(file, await textOf(file), checkConsistency));
 }
 
 async function textOf(file: string): Promise<string> {
   try {
-    return await textWithin(file === "-" ? process.stdin : createReadStream(file));
+    return await readLimited(file === "-" ? process.stdin : createReadStream(file));
   } catch (cause) {
     throw new LabError("scenario", `cannot read ${file}: ${errorMessage(cause)}`, { cause });
   }
 }
 
 /** Enforces the size limit while reading, because a device or pipe may never end. */
-async function textWithin(source: AsyncIterable<Buffer>): Promise<string> {
+async function readLimited(source: AsyncIterable<Buffer>): Promise<string> {
   const parts: Buffer[] = [];
   let length = 0;
   for await (const part of source) {
     length += part.length;
-    if (length > MOST_BYTES) throw new RangeError(`it is longer than ${MOST_BYTES} bytes`);
+    if (length > MAX_BYTES) throw new RangeError(`it is longer than ${MAX_BYTES} bytes`);
     parts.push(part);
   }
   return Buffer.concat(parts).toString();

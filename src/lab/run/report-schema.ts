@@ -1,6 +1,6 @@
 /** The schema of the report that `lab run -o json` prints, published as docs/lab-report.schema.json. */
 import Type, { type Static, type TSchema } from "typebox";
-import { closed } from "../scenario/file/index.ts";
+import { strictObject } from "../scenario/file/index.ts";
 
 /** Incremented when a field is removed or changes its meaning, but not when one is added. */
 export const REPORT_VERSION = 1;
@@ -10,7 +10,7 @@ const number = (description: string) => Type.Number({ description });
 const count = (description: string) => Type.Integer({ minimum: 0, description });
 const optional = <T extends TSchema>(schema: T) => Type.Optional(schema);
 
-const PATH = closed({
+const PATH = strictObject({
   from: text("Name of a pod, a node or a peer."),
   to: text("Name of a pod, a node or a peer."),
   ok: Type.Boolean({
@@ -21,7 +21,7 @@ const PATH = closed({
   reason: optional(text("The first failure.")),
 });
 
-const PATHS = closed({
+const PATHS = strictObject({
   stage: text("before or after: whether the check ran before or after the faults."),
   ok: count("Number of paths that work."),
   took: number("Milliseconds spent waiting for the expected paths to work."),
@@ -33,7 +33,7 @@ const PATHS = closed({
   paths: Type.Array(PATH),
 });
 
-const WIREGUARD_PEER = closed({
+const WIREGUARD_PEER = strictObject({
   publicKey: text("Base64."),
   name: optional(text("Name of the Node or Peer object with this key.")),
   endpoint: optional(text("Address and port.")),
@@ -44,7 +44,7 @@ const WIREGUARD_PEER = closed({
   sent: count("Bytes."),
 });
 
-const ROUTE = closed({
+const ROUTE = strictObject({
   destination: text("Prefix, or default."),
   type: optional(text("For example unreachable or blackhole. Absent for unicast routes.")),
   via: optional(text("Gateway.")),
@@ -54,17 +54,17 @@ const ROUTE = closed({
   metric: optional(number("Priority.")),
 });
 
-const HOST = closed({
+const HOST = strictObject({
   name: Type.String(),
   kind: text("node, peer, control-plane or machine."),
   place: optional(Type.String()),
   alive: Type.Boolean(),
   agent: optional(text("running, ended or not started. Only set for nodes.")),
   links: Type.Array(
-    closed({ name: Type.String(), mtu: count("Bytes."), addresses: Type.Array(Type.String()) }),
+    strictObject({ name: Type.String(), mtu: count("Bytes."), addresses: Type.Array(Type.String()) }),
   ),
   wireguard: Type.Array(
-    closed({
+    strictObject({
       link: Type.String(),
       publicKey: text("Base64."),
       port: count("UDP port."),
@@ -78,13 +78,17 @@ const HOST = closed({
     description: "Policy rules, without the default ones.",
   }),
   sets: Type.Array(
-    closed({ table: text("Family and name."), name: Type.String(), elements: Type.Array(Type.String()) }),
+    strictObject({
+      table: text("Family and name."),
+      name: Type.String(),
+      elements: Type.Array(Type.String()),
+    }),
     { description: "nftables sets." },
   ),
-  pods: Type.Array(closed({ name: Type.String(), address: Type.String(), mtu: count("Bytes.") })),
+  pods: Type.Array(strictObject({ name: Type.String(), address: Type.String(), mtu: count("Bytes.") })),
 });
 
-const STREAM = closed({
+const STREAM = strictObject({
   from: Type.String(),
   to: Type.String(),
   sent: count("Number of pings sent, at 100 a second. 0 if the measurement is invalid."),
@@ -101,7 +105,7 @@ const STREAM = closed({
   ),
 });
 
-const FAULT = closed({
+const FAULT = strictObject({
   fault: text("The name of the fault."),
   parameters: Type.Record(Type.String(), Type.Unknown(), {
     description: "The fault's parameters from the scenario.",
@@ -115,20 +119,20 @@ const FAULT = closed({
   streams: Type.Array(STREAM),
 });
 
-const FAILURE = closed({
+const FAILURE = strictObject({
   what: text("What was checked, e.g. path pod-a -> pod-b before."),
   expected: Type.String(),
   seen: Type.String(),
 });
 
-const PROBLEM = closed({
+const PROBLEM = strictObject({
   object: text("Kind and name."),
   reason: text("Stable code."),
   message: Type.String(),
   hosts: Type.Array(text("A node whose plan reports the problem.")),
 });
 
-const WARNING = closed({
+const WARNING = strictObject({
   host: Type.String(),
   message: Type.String(),
   object: optional(text("The object that the warning is about.")),
@@ -136,7 +140,7 @@ const WARNING = closed({
   over: Type.Boolean({ description: "Whether kg has since logged that it is resolved." }),
 });
 
-export const REPORT_SCHEMA = closed(
+export const REPORT_SCHEMA = strictObject(
   {
     version: Type.Literal(REPORT_VERSION),
     scenario: text("Name of the scenario."),
@@ -151,7 +155,7 @@ export const REPORT_SCHEMA = closed(
     hosts: Type.Array(HOST, { description: "The final state of each host." }),
     problems: Type.Array(PROBLEM, { description: "The problems that kg plan reports at the end." }),
     warnings: Type.Array(WARNING, { description: "The warnings and errors that kg logged." }),
-    inClear: closed({
+    inClear: strictObject({
       packets: count("Number of unencrypted mesh packets captured between sites."),
       first: Type.Array(text("As printed by tcpdump."), { description: "The first ten." }),
     }),
@@ -169,7 +173,7 @@ export const REPORT_SCHEMA = closed(
 );
 
 export type Report = Static<typeof REPORT_SCHEMA>;
-export type PathLook = Static<typeof PATHS>;
+export type PathCheck = Static<typeof PATHS>;
 export type ReportedPath = Static<typeof PATH>;
 export type HostReport = Static<typeof HOST>;
 export type StreamReport = Static<typeof STREAM>;

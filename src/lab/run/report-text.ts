@@ -1,29 +1,28 @@
 /** Formats a report for the terminal. Pure. */
-import { pathSummary, pathTable, type TabledPath } from "../demo/path-table.ts";
-import type { Failure, FaultReport, HostReport, PathLook, Report, StreamReport } from "./report-schema.ts";
-import { textTable } from "./text-table.ts";
+import { pathSummary, pathTable, type TablePath, textTable } from "../demo/terminal/tables.ts";
+import type { Failure, FaultReport, HostReport, PathCheck, Report, StreamReport } from "./report-schema.ts";
 
 /** The last line is the verdict. */
 export function reportText(report: Report): string {
   const sections = [
-    ...report.looks.map(lookText),
+    ...report.looks.map(pathsText),
     faultsText(report.faults),
     hostsText(report.hosts),
     problemsText(report),
-    clearText(report),
+    leaksText(report),
     failuresText(report.failures),
     verdict(report),
   ];
   return `${sections.filter((section) => section !== "").join("\n\n")}\n`;
 }
 
-function lookText(look: PathLook): string {
-  const when = look.stage === "before" ? "Paths" : "Paths after the faults";
-  const paths = look.paths.map(tabled);
-  const failed = look.paths
+function pathsText(check: PathCheck): string {
+  const when = check.stage === "before" ? "Paths" : "Paths after the faults";
+  const paths = check.paths.map(toTablePath);
+  const failed = check.paths
     .filter(({ ok }) => !ok)
     .map(({ from, to, reason }) => `  ${from} -> ${to}: ${reason}`);
-  const columns = [...new Set(look.paths.map(({ from }) => from))];
+  const columns = [...new Set(check.paths.map(({ from }) => from))];
   return [
     `${when} (round-trip time in ms): ${pathSummary(paths)}`,
     "",
@@ -32,7 +31,7 @@ function lookText(look: PathLook): string {
   ].join("\n");
 }
 
-function tabled({ from, to, ok, rtt }: PathLook["paths"][number]): TabledPath {
+function toTablePath({ from, to, ok, rtt }: PathCheck["paths"][number]): TablePath {
   return { from: { name: from }, to: { name: to }, result: { ok, rtt } };
 }
 
@@ -92,8 +91,8 @@ function hostsText(hosts: readonly HostReport[]): string {
 
 function problemsText({ problems, warnings }: Report): string {
   const named = problems.map(({ object, reason, message }) => `  ${object}: ${message} (${reason})`);
-  const standing = warnings.filter(({ over }) => !over);
-  const logged = standing.map(({ host, message, object, count }) => {
+  const unresolved = warnings.filter(({ over }) => !over);
+  const logged = unresolved.map(({ host, message, object, count }) => {
     const about = object === undefined ? "" : ` (${object})`;
     return `  ${host}: ${message}${about}${count > 1 ? `, ${count} times` : ""}`;
   });
@@ -103,7 +102,7 @@ function problemsText({ problems, warnings }: Report): string {
   ].join("\n");
 }
 
-function clearText({ inClear: { packets, first } }: Report): string {
+function leaksText({ inClear: { packets, first } }: Report): string {
   if (packets === 0) return "";
   return [`Unencrypted mesh packets between sites: ${packets}`, ...first.map((line) => `  ${line}`)].join(
     "\n",

@@ -2,11 +2,11 @@
 import { realpathSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { parseArgs } from "node:util";
-import { type ApiKind, apiOfEnvironment, isApiKind } from "../api-server.ts";
+import { type ApiKind, apiOfEnvironment, isApiKind } from "../control-plane/api-server.ts";
+import { terminalSteps } from "../demo/terminal/steps.ts";
 import { LabError } from "../errors.ts";
 import { wireguardOfThisMachine } from "../preflight.ts";
-import { terminalSteps } from "../steps.ts";
-import { keepUp } from "./keep-up.ts";
+import { keepAfterReport } from "./keep.ts";
 import { readPlan } from "./read-plan.ts";
 import { reportText } from "./report-text.ts";
 import { runScenario } from "./run.ts";
@@ -105,7 +105,7 @@ async function runFile(flags: Flags): Promise<number> {
       show: async (shown, lab) => {
         const isJson = flags.output === "json";
         process.stdout.write(isJson ? `${JSON.stringify(shown, undefined, 2)}\n` : reportText(shown));
-        if (flags.keep && lab !== undefined) await keepUp(lab, plan, ended.signal);
+        if (flags.keep && lab !== undefined) await keepAfterReport(lab, plan, ended.signal);
       },
     });
     if (report.error !== undefined) return STATUS.impossible;

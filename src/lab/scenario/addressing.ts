@@ -1,22 +1,24 @@
 /** Assigns addresses to the hosts of a scenario, and validates names and addresses. Pure. */
 
-import { addressAt, containsAddress, type Prefix, parseAddress, parsePrefix } from "../../ip/index.ts";
-import { ScenarioError } from "../errors.ts";
 import {
-  checkAddresses,
-  checkHostAddress,
-  checkLan,
-  checkPublicAddresses,
-  checkPublicAddresses6,
-} from "./address-checks.ts";
-import { checkClusters } from "./cluster-checks.ts";
+  addressAt,
+  containsAddress,
+  isLocal,
+  isPublic,
+  lastAddress,
+  type Prefix,
+  parseAddress,
+  parsePrefix,
+} from "../../ip/index.ts";
+import { ScenarioError } from "../errors.ts";
+import { INTERNET_ADDRESS, NAME_SERVER_ADDRESS } from "../network/internet.ts";
 import type { HostSpec, Place, Scenario } from "./scenario.ts";
 
 /** A host with its site and all defaults resolved. */
-export interface PlacedHost {
+export interface /*@rename PlacedHost=ResolvedHost*/ PlacedHost {
   readonly name: string;
   readonly spec: HostSpec;
-  readonly place: Place | undefined;
+  readonly /*@rename place=site*/ place: Place | undefined;
   readonly publicAddress: string | undefined;
   readonly publicAddress6: string | undefined;
   /** LAN address with prefix length, e.g. `10.1.0.11/24`. */
@@ -33,59 +35,59 @@ const FIRST_HOST_OFFSET = 11;
  *
  * @throws ScenarioError if a name or address is malformed, duplicated or outside its LAN
  */
-export function placeHosts(scenario: Scenario): PlacedHost[] {
-  const places = scenario.places ?? [];
-  const inPlaces = places.flatMap((place) => placeInLan(place));
-  const onInternet = (scenario.hosts ?? []).map((spec) => placeOnInternet(spec));
-  const hosts = [...inPlaces, ...onInternet];
+export function /*@rename placeHosts=resolveHosts*/ placeHosts(scenario: Scenario): PlacedHost[] {
+  const sites = scenario.places ?? [];
+  const inSites = sites.flatMap((site) => resolveSiteHosts(site));
+  const onInternet = (scenario.hosts ?? []).map((spec) => resolveInternetHost(spec));
+  const hosts = [...inSites, ...onInternet];
 
-  checkNames([...places.map((place) => place.name), ...hosts.map((host) => host.name)]);
+  checkNames([...sites.map((site) => site.name), ...hosts.map((host) => host.name)]);
   const publicAddresses = [
     ...hosts.flatMap((host) => host.publicAddress ?? []),
-    ...places.flatMap((place) => natAddresses(place)),
+    ...sites.flatMap((site) => natAddresses(site)),
   ];
   checkPublicAddresses(publicAddresses);
   checkPublicAddresses6(hosts.flatMap((host) => host.publicAddress6 ?? []));
-  for (const place of places) checkLan(place.name, lanOf(place), publicAddresses);
+  for (const site of sites) checkLan(site.name, lanOf(site), publicAddresses);
   checkClusters(scenario, hosts);
   return hosts;
 }
 
 /** How a host reaches the internet: through its own uplink, through its site's router, or not at all. */
-export function reachesBy({
+export function /*@rename reachesBy=internetAccess*/ reachesBy({
   spec,
-  place,
+  place: site,
 }: Pick<PlacedHost, "spec" | "place">): "uplink" | "router" | undefined {
   if (spec.public !== undefined) return "uplink";
-  if (place?.nat !== undefined) return "router";
+  if (site?.nat !== undefined) return "router";
   return spec.public6 === undefined ? undefined : "uplink";
 }
 
-export function lanOf(place: Place): Prefix {
-  const lan = parsePrefix(place.lan);
+export function lanOf(site: Place): Prefix {
+  const lan = parsePrefix(site.lan);
   if (lan === undefined || lan.family !== 4 || lan.length < 16 || lan.length > 27) {
     throw new ScenarioError(
-      `cannot build site ${place.name}: lan must be an IPv4 prefix from /16 to /27, not ${place.lan}`,
+      `cannot build site ${site.name}: lan must be an IPv4 prefix from /16 to /27, not ${site.lan}`,
     );
   }
   return lan;
 }
 
 /** The router has the first address of its LAN. */
-export function routerAddress(place: Place): string {
-  return addressText(lanOf(place), 1, place.name);
+export function routerAddress(site: Place): string {
+  return addressText(lanOf(site), 1, site.name);
 }
 
 /** The public addresses that are routed to a site's router. */
-export function natAddresses(place: Place): string[] {
-  if (place.nat === undefined) return [];
-  return [place.nat.address, ...(place.nat.oneToOne ?? []).map((mapping) => mapping.address)];
+export function natAddresses(site: Place): string[] {
+  if (site.nat === undefined) return [];
+  return [site.nat.address, ...(site.nat.oneToOne ?? []).map((mapping) => mapping.address)];
 }
 
-function placeInLan(place: Place): PlacedHost[] {
-  const lan = lanOf(place);
-  const router = routerAddress(place);
-  const written = place.hosts.flatMap((spec) => spec.private ?? []);
+function resolveSiteHosts(site: Place): PlacedHost[] {
+  const lan = lanOf(site);
+  const router = routerAddress(site);
+  const written = site.hosts.flatMap((spec) => spec.private ?? []);
   const taken = new Set(written);
   checkAddresses([router, ...written]);
   let offset = FIRST_HOST_OFFSET;
@@ -98,7 +100,7 @@ function placeInLan(place: Place): PlacedHost[] {
     }
   };
 
-  return place.hosts.map((spec) => {
+  return site.hosts.map((spec) => {
     const address = spec.private ?? nextFree(spec.name);
     const parsed = parseAddress(address);
     if (parsed === undefined || !containsAddress(lan, parsed)) {
@@ -108,16 +110,16 @@ function placeInLan(place: Place): PlacedHost[] {
     return {
       name: spec.name,
       spec,
-      place,
+      place: site,
       publicAddress: spec.public,
       publicAddress6: spec.public6,
       privateAddress: `${address}/${lan.length}`,
-      gateway: reachesBy({ spec, place }) === "router" ? router : undefined,
+      gateway: reachesBy({ spec, place: site }) === "router" ? router : undefined,
     };
   });
 }
 
-function placeOnInternet(spec: HostSpec): PlacedHost {
+function resolveInternetHost(spec: HostSpec): PlacedHost {
   if (spec.public === undefined && spec.public6 === undefined) {
     throw new ScenarioError(`cannot create host ${spec.name}: it needs a site or a public address`);
   }
@@ -140,7 +142,7 @@ function addressText(lan: Prefix, offset: number, name: string): string {
 }
 
 /** Used for the internet's namespace and for the links of routers. */
-const OWN_NAMES: ReadonlySet<string> = new Set(["internet", "lan", "wan", "lo"]);
+const RESERVED_NAMES: ReadonlySet<string> = new Set(["internet", "lan", "wan", "lo"]);
 
 function checkNames(names: readonly string[]): void {
   const seen = new Set<string>();
@@ -150,8 +152,79 @@ function checkNames(names: readonly string[]): void {
         `cannot use name ${name}: it must be 1 to 15 lowercase letters, digits or dashes`,
       );
     }
-    if (OWN_NAMES.has(name)) throw new ScenarioError(`cannot use name ${name}: it is reserved for the lab`);
+    if (RESERVED_NAMES.has(name))
+      throw new ScenarioError(`cannot use name ${name}: it is reserved for the lab`);
     if (seen.has(name)) throw new ScenarioError(`cannot use name ${name}: it is used twice`);
     seen.add(name);
+  }
+}
+
+/** @throws ScenarioError if an address is not a usable IPv4 host address, or is a duplicate */
+function checkAddresses(addresses: readonly string[]): void {
+  const seen = new Set<string>();
+  for (const address of addresses) {
+    const parsed = parseAddress(address);
+    if (parsed?.family !== 4) throw new ScenarioError(`cannot use address ${address}: not an IPv4 address`);
+    if (isLocal(parsed)) throw new ScenarioError(`cannot use address ${address}: it is not routable`);
+    if (seen.has(address)) throw new ScenarioError(`cannot use address ${address}: it is used twice`);
+    seen.add(address);
+  }
+}
+
+function checkPublicAddresses(addresses: readonly string[]): void {
+  checkAddresses(addresses);
+  const reserved = addresses.find((address) => [INTERNET_ADDRESS, NAME_SERVER_ADDRESS].includes(address));
+  if (reserved !== undefined)
+    throw new ScenarioError(`cannot use address ${reserved}: it is reserved for the lab`);
+}
+
+function checkPublicAddresses6(addresses: readonly string[]): void {
+  const seen = new Set<string>();
+  for (const address of addresses) {
+    const parsed = parseAddress(address);
+    if (parsed?.family !== 6 || !isPublic(parsed))
+      throw new ScenarioError(`cannot use address ${address}: not a public IPv6 address`);
+    if (seen.has(parsed.text)) throw new ScenarioError(`cannot use address ${address}: it is used twice`);
+    seen.add(parsed.text);
+  }
+}
+
+/** Rejects a LAN that contains a public address: its hosts would treat that address as on-link. */
+function checkLan(site: string, lan: Prefix, publicAddresses: readonly string[]): void {
+  const inside = [INTERNET_ADDRESS, NAME_SERVER_ADDRESS, ...publicAddresses].find((address) => {
+    const parsed = parseAddress(address);
+    return parsed !== undefined && containsAddress(lan, parsed);
+  });
+  if (inside === undefined) return;
+  throw new ScenarioError(
+    `cannot build site ${site}: its LAN ${lan.text} contains the public address ${inside}`,
+  );
+}
+
+function checkHostAddress(address: string, lan: Prefix): void {
+  if (address === lan.base.text || address === lastAddress(lan).text)
+    throw new ScenarioError(
+      `cannot use address ${address}: it is the network or broadcast address of the LAN`,
+    );
+}
+
+/** Checks that every host with a role belongs to a known cluster, and no cluster has two control planes. */
+function checkClusters(
+  scenario: Scenario,
+  hosts: readonly { readonly name: string; readonly spec: HostSpec }[],
+): void {
+  const names: (string | undefined)[] = scenario.clusters?.map((cluster) => cluster.name) ?? [undefined];
+  for (const { name, spec } of hosts) {
+    if (names.includes(spec.cluster) || (spec.role === undefined && spec.cluster === undefined)) continue;
+    const reason = spec.cluster === undefined ? "no cluster is specified" : `unknown cluster ${spec.cluster}`;
+    throw new ScenarioError(`cannot find the cluster of host ${name}: ${reason}`);
+  }
+  if (new Set(names).size < names.length)
+    throw new ScenarioError(`cannot build scenario ${scenario.name}: two clusters have the same name`);
+  for (const name of names) {
+    const planes = hosts.filter(({ spec }) => spec.role?.kind === "control-plane" && spec.cluster === name);
+    if (planes.length <= 1) continue;
+    const where = name === undefined ? "" : ` in cluster ${name}`;
+    throw new ScenarioError(`cannot build scenario ${scenario.name}: more than one control plane${where}`);
   }
 }

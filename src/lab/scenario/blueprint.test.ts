@@ -72,7 +72,7 @@ describe("the blueprint of the demo", () => {
 });
 
 describe("NAT", () => {
-  const place = (nat: object): Scenario => ({
+  const withNat = (nat: object): Scenario => ({
     name: "nat",
     places: [
       {
@@ -84,7 +84,7 @@ describe("NAT", () => {
     ],
   });
   const rules = (nat: object): string => {
-    const router = makeBlueprint(place(nat)).namespaces.find((namespace) => namespace.kind === "router");
+    const router = makeBlueprint(withNat(nat)).namespaces.find((namespace) => namespace.kind === "router");
     return router?.nftables ?? "";
   };
 
@@ -106,7 +106,7 @@ describe("NAT", () => {
   });
 
   test("routes all public addresses of a router to it", () => {
-    const { links } = makeBlueprint(place({ oneToOne: [{ address: "198.51.100.8", host: "h2" }] }));
+    const { links } = makeBlueprint(withNat({ oneToOne: [{ address: "198.51.100.8", host: "h2" }] }));
     assert.deepEqual(links[0]?.near.commands.slice(1), [
       "route replace 198.51.100.7/32 dev home",
       "route replace 198.51.100.8/32 dev home",

@@ -1,8 +1,8 @@
 /** Turns a scenario into network namespaces, veth pairs and the commands that configure them. Pure. */
 
-import { INTERNET_ADDRESS, NAME_SERVER_ADDRESS } from "../internet-addresses.ts";
-import { behindRouter, outwards, ownOf, STATEFUL_RULES6, towards, type Uplink6 } from "../ipv6.ts";
-import { natRules } from "../nat-rules.ts";
+import { INTERNET_ADDRESS, NAME_SERVER_ADDRESS } from "../network/internet.ts";
+import { behindRouter, outwards, ownOf, STATEFUL_RULES6, towards, type Uplink6 } from "../network/ipv6.ts";
+import { natRules } from "../network/nat.ts";
 import { lanOf, natAddresses, type PlacedHost, placeHosts, reachesBy, routerAddress } from "./addressing.ts";
 import type { Place, Scenario } from "./scenario.ts";
 
@@ -77,17 +77,17 @@ export function faultsTable(family: "ip" | "bridge", hooks: readonly ("forward" 
 /** @throws ScenarioError if the scenario is invalid */
 export function makeBlueprint(scenario: Scenario): Blueprint {
   const hosts = placeHosts(scenario);
-  const places = scenario.places ?? [];
+  const sites = scenario.places ?? [];
   return {
     scenario,
     hosts,
     namespaces: [
       internetNamespace(hosts),
-      ...places.map((place) => routerNamespace(place, hosts)),
+      ...sites.map((site) => routerNamespace(site, hosts)),
       ...hosts.map((host) => hostNamespace(host)),
     ],
     links: [
-      ...places.flatMap((place) => routerUplink(place, hosts)),
+      ...sites.flatMap((site) => routerUplink(site, hosts)),
       ...hosts.flatMap((host) => hostLinks(host)),
     ],
   };
@@ -112,22 +112,22 @@ function routerSysctls(hasIPv6: boolean): string[] {
   return [...(hasIPv6 ? WITH_IPV6 : WITHOUT_IPV6), ...ROUTER_SYSCTLS];
 }
 
-function routerNamespace(place: Place, hosts: readonly PlacedHost[]): NamespacePlan {
-  const behind = behindRouter(place, hosts);
+function routerNamespace(site: Place, hosts: readonly PlacedHost[]): NamespacePlan {
+  const behind = behindRouter(site, hosts);
   return {
-    name: place.name,
+    name: site.name,
     kind: "router",
     sysctls: routerSysctls(behind !== undefined),
     commands: [
       "link set dev lo up",
       "link add lan type bridge",
-      `addr add ${routerAddress(place)}/${lanOf(place).length} dev lan`,
+      `addr add ${routerAddress(site)}/${lanOf(site).length} dev lan`,
       "link set dev lan up",
       ...(behind === undefined ? [] : towards("lan", { ...behind, at: "far" })),
     ],
     nftables: [
       faultsTable("ip", ["forward", "output"]),
-      place.nat === undefined ? "" : natRules(place, place.nat, hosts),
+      site.nat === undefined ? "" : natRules(site, site.nat, hosts),
       behind === undefined ? "" : STATEFUL_RULES6,
     ].join("\n"),
   };
@@ -137,10 +137,10 @@ function hostNamespace(host: PlacedHost): NamespacePlan {
   return { name: host.name, kind: "host", sysctls: HOST_SYSCTLS, commands: ["link set dev lo up"] };
 }
 
-function routerUplink(place: Place, hosts: readonly PlacedHost[]): LinkPlan[] {
-  if (place.nat === undefined) return [];
-  const mtu = place.nat.mtu ?? DEFAULT_MTU;
-  return [uplink(place.name, "wan", natAddresses(place), mtu, behindRouter(place, hosts))];
+function routerUplink(site: Place, hosts: readonly PlacedHost[]): LinkPlan[] {
+  if (site.nat === undefined) return [];
+  const mtu = site.nat.mtu ?? DEFAULT_MTU;
+  return [uplink(site.name, "wan", natAddresses(site), mtu, behindRouter(site, hosts))];
 }
 
 function hostLinks(host: PlacedHost): LinkPlan[] {

@@ -21,7 +21,7 @@ export interface ClusterSpec {
  * A LAN, implemented as a bridge in a router's namespace. Without `nat` the router has no uplink, so only
  * hosts with a public address reach the internet.
  */
-export interface Place {
+export interface /*@rename Place=SiteSpec*/ Place {
   readonly name: string;
   /** IPv4 prefix from /16 to /27. The router has the first address, and hosts start at the eleventh. */
   readonly lan: string;

@@ -2,14 +2,14 @@
 import { type ChildProcessByStdio, spawn } from "node:child_process";
 import { createInterface } from "node:readline";
 import type { Readable, Writable } from "node:stream";
-import { BASE_ENVIRONMENT } from "../../command.ts";
 import { LabError } from "../../errors.ts";
-import { patient } from "../../patience.ts";
+import { BASE_ENVIRONMENT } from "../../hosts/command.ts";
+import { patient } from "../../wait.ts";
 import {
-  type Answer,
   type Hello,
   type HttpResult,
   type PingsResult,
+  type ProberResponse,
   type Request,
   readAnswer,
   type TransferResult,
@@ -26,7 +26,7 @@ export interface ProberOptions {
 }
 
 /** A request without its ID. */
-type Question = Request extends infer R ? (R extends Request ? Omit<R, "id"> : never) : never;
+type RequestBody = Request extends infer R ? (R extends Request ? Omit<R, "id"> : never) : never;
 
 /** Milliseconds to wait for a response beyond the request's own timeout. */
 const GRACE = 2000;
@@ -36,7 +36,7 @@ export class Prober {
   readonly name: string;
   readonly hello: Hello;
   readonly #child: ChildProcessByStdio<Writable, Readable, Readable>;
-  readonly #waiting = new Map<number, (answer: Answer) => void>();
+  readonly #waiting = new Map<number, (response: ProberResponse) => void>();
   #nextId = 1;
 
   private constructor(name: string, hello: Hello, child: ChildProcessByStdio<Writable, Readable, Readable>) {
@@ -61,13 +61,13 @@ export class Prober {
       env: BASE_ENVIRONMENT,
       detached: true,
     });
-    let complaint = "";
+    let errorText = "";
     child.on("error", (error) => {
-      complaint += error.message;
+      errorText += error.message;
     });
     child.stdin.on("error", () => undefined);
     child.stderr.on("data", (data: Buffer) => {
-      complaint += data.toString();
+      errorText += data.toString();
     });
     const prober = await new Promise<Prober | undefined>((resolve) => {
       let started: Prober | undefined;
@@ -82,7 +82,7 @@ export class Prober {
     if (prober === undefined) {
       throw new LabError(
         "process",
-        `cannot start the prober of ${options.name}: ${complaint.trim() || "it exited"}`,
+        `cannot start the prober of ${options.name}: ${errorText.trim() || "it exited"}`,
       );
     }
     return prober;
@@ -95,26 +95,26 @@ export class Prober {
   /** Sends a small ping and a full-size ping. @param timeout milliseconds for each */
   async pings(to: string, mtu: number, timeout: number): Promise<PingsResult> {
     const each = patient(timeout);
-    const answer = await this.#ask({ kind: "pings", to, mtu, timeout: each }, 2 * each + GRACE);
-    return answer?.kind === "pings"
-      ? answer
+    const response = await this.#request({ kind: "pings", to, mtu, timeout: each }, 2 * each + GRACE);
+    return response?.kind === "pings"
+      ? response
       : { ok: false, lost: 0, reason: `no response from the prober of ${this.name}` };
   }
 
   /** Transfers a megabyte to the prober at an address. @param timeout milliseconds */
   async transfer(to: string, timeout: number): Promise<TransferResult> {
     const own = patient(timeout);
-    const answer = await this.#ask({ kind: "transfer", to, timeout: own }, own + GRACE);
-    return answer?.kind === "transfer"
-      ? answer
+    const response = await this.#request({ kind: "transfer", to, timeout: own }, own + GRACE);
+    return response?.kind === "transfer"
+      ? response
       : { ok: false, reason: `no response from the prober of ${this.name}` };
   }
 
   /** Fetches a URL from the prober's network namespace. */
   async http(url: string, timeout = 2000): Promise<HttpResult> {
     const own = patient(timeout);
-    const answer = await this.#ask({ kind: "http", url, timeout: own }, own + GRACE);
-    return answer?.kind === "http" ? answer : { body: `no response from the prober of ${this.name}` };
+    const response = await this.#request({ kind: "http", url, timeout: own }, own + GRACE);
+    return response?.kind === "http" ? response : { body: `no response from the prober of ${this.name}` };
   }
 
   /** Kills the prober, which also removes its own network namespace. Idempotent. */
@@ -125,26 +125,26 @@ export class Prober {
     await ended;
   }
 
-  #ask(question: Question, patience: number): Promise<Answer | undefined> {
+  #request(request: RequestBody, timeout: number): Promise<ProberResponse | undefined> {
     const id = this.#nextId;
     this.#nextId += 1;
     return new Promise((resolve) => {
-      const finish = (answer: Answer | undefined): void => {
+      const finish = (response: ProberResponse | undefined): void => {
         clearTimeout(timer);
         this.#child.off("exit", onExit);
         this.#waiting.delete(id);
-        resolve(answer);
+        resolve(response);
       };
       const onExit = (): void => finish(undefined);
-      const timer = setTimeout(() => finish(undefined), patience);
+      const timer = setTimeout(() => finish(undefined), timeout);
       this.#child.once("exit", onExit);
       this.#waiting.set(id, finish);
-      if (this.running) this.#child.stdin.write(`${JSON.stringify({ id, ...question })}\n`);
+      if (this.running) this.#child.stdin.write(`${JSON.stringify({ id, ...request })}\n`);
       else finish(undefined);
     });
   }
 
-  #receive(answer: Answer | undefined): void {
-    if (answer !== undefined) this.#waiting.get(answer.id)?.(answer);
+  #receive(response: ProberResponse | undefined): void {
+    if (response !== undefined) this.#waiting.get(response.id)?.(response);
   }
 }

@@ -34,7 +34,7 @@ export async function probeTransfer(to: string, timeout: number): Promise<Transf
   return { ok: true, duration: performance.now() - started };
 }
 
-async function ping(to: string, size: number, timeout: number): Promise<Pinged> {
+async function ping(to: string, size: number, timeout: number): Promise<PingResult> {
   const tries = ["-c", "1", "-i", PING_INTERVAL, "-w", String(Math.ceil(timeout / 1000))];
   const child: ChildProcess = spawn("ping", ["-n", ...tries, "-M", "do", "-s", String(size), to], {
     stdio: ["ignore", "pipe", "pipe"],
@@ -59,7 +59,7 @@ async function ping(to: string, size: number, timeout: number): Promise<Pinged> 
   return readPing(output);
 }
 
-interface Pinged {
+interface PingResult {
   /** Milliseconds. Undefined if there was no reply. */
   readonly rtt?: number;
   readonly reason?: string;
@@ -67,19 +67,19 @@ interface Pinged {
 }
 
 /** Parses the output of `ping -c 1`. */
-export function readPing(output: string): Pinged {
+export function readPing(output: string): PingResult {
   const [, sent = 0, received = 0] = /(\d+) packets transmitted, (\d+) received/.exec(output) ?? [];
   const lost = Number(sent) - Number(received);
   const time = /time[=<]([\d.]+) ms/.exec(output)?.[1];
   if (time !== undefined) return { rtt: Number(time), lost };
-  const complaint = output
+  const errorText = output
     .split("\n")
     .find((line) =>
       /unreachable|exceeded|too long|Frag needed|not permitted|filtered|prohibited|ENOENT|EMFILE/i.test(line),
     );
   return {
     lost,
-    reason: complaint?.replace(/^(ping|From [^ ]+ icmp_seq=\d+|From [^ ]+):? /, "").trim() ?? "no answer",
+    reason: errorText?.replace(/^(ping|From [^ ]+ icmp_seq=\d+|From [^ ]+):? /, "").trim() ?? "no answer",
   };
 }
 

@@ -7,23 +7,23 @@ import { get } from "node:http";
 import { createServer } from "node:net";
 import { createInterface } from "node:readline";
 import { probePings, probeTransfer } from "./path-probe.ts";
-import { type Answer, type HttpResult, type Request, readRequest, SINK_PORT } from "./protocol.ts";
+import { type HttpResult, type ProberResponse, type Request, readRequest, SINK_PORT } from "./protocol.ts";
 
 /** Serves requests from standard input until it ends. */
 export async function runProber(): Promise<void> {
   await startSink();
-  say({ outer: outerProcessId(), inner: process.pid });
+  send({ outer: outerProcessId(), inner: process.pid });
   for await (const line of createInterface({ input: process.stdin })) {
     const request = readRequest(line);
     if (request === undefined) continue;
-    answer(request).then(say, (error: unknown) => {
-      say({ id: request.id, kind: request.kind, ok: false, body: String(error), reason: String(error) });
+    handle(request).then(send, (error: unknown) => {
+      send({ id: request.id, kind: request.kind, ok: false, body: String(error), reason: String(error) });
     });
   }
   process.exit(0);
 }
 
-async function answer(request: Request): Promise<Answer> {
+async function handle(request: Request): Promise<ProberResponse> {
   const { id } = request;
   switch (request.kind) {
     case "pings":
@@ -71,6 +71,6 @@ function outerProcessId(): number {
   return Number(readFileSync("/proc/self/stat", "utf8").split(" ")[0]);
 }
 
-function say(message: object): void {
+function send(message: object): void {
   process.stdout.write(`${JSON.stringify(message)}\n`);
 }

@@ -17,7 +17,7 @@ export type Request =
   | { readonly id: number; readonly kind: "transfer"; readonly to: string; readonly timeout: number }
   | { readonly id: number; readonly kind: "http"; readonly url: string; readonly timeout: number };
 
-export type Answer =
+export type ProberResponse =
   | ({ readonly id: number; readonly kind: "pings" } & PingsResult)
   | ({ readonly id: number; readonly kind: "transfer" } & TransferResult)
   | ({ readonly id: number; readonly kind: "http" } & HttpResult);
@@ -62,8 +62,8 @@ export function readRequest(line: string): Request | undefined {
 }
 
 /** Returns undefined for a malformed line. */
-export function readAnswer(line: string): Answer | undefined {
-  return readMessage(line) as Answer | undefined;
+export function /*@rename readAnswer=readResponse*/ readAnswer(line: string): ProberResponse | undefined {
+  return readMessage(line) as ProberResponse | undefined;
 }
 
 const KINDS: readonly unknown[] = ["pings", "transfer", "http"];

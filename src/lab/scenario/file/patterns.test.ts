@@ -2,23 +2,23 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { matchingPairs, pathMatcher } from "./patterns.ts";
 
-const means = (pattern: string, name: string): boolean =>
+const matches = (pattern: string, name: string): boolean =>
   pathMatcher(`${pattern} -> x`)({ from: name, to: "x" });
 
 test("a star matches any number of characters, including none", () => {
   for (const pattern of ["*", "pod-a", "pod-*", "*-a", "p*d*a", "pod-a*", "*pod-a", "**"])
-    assert.ok(means(pattern, "pod-a"), pattern);
+    assert.ok(matches(pattern, "pod-a"), pattern);
   for (const pattern of ["pod", "*-b", "od-*", "pod-a-*", "pod-a*a", "p*o*o*", "*d-a*d-a"])
-    assert.ok(!means(pattern, "pod-a"), pattern);
+    assert.ok(!matches(pattern, "pod-a"), pattern);
 });
 
 test("a dot matches only a dot", () => {
-  assert.ok(!means("a.b", "axb"));
+  assert.ok(!matches("a.b", "axb"));
 });
 
 test("a pattern with a thousand stars is matched quickly", () => {
-  assert.ok(!means(`${"*a".repeat(10)}${"*".repeat(1000)}b`, "a".repeat(15)));
-  assert.ok(means(`${"*a".repeat(10)}${"*".repeat(1000)}`, "a".repeat(15)));
+  assert.ok(!matches(`${"*a".repeat(10)}${"*".repeat(1000)}b`, "a".repeat(15)));
+  assert.ok(matches(`${"*a".repeat(10)}${"*".repeat(1000)}`, "a".repeat(15)));
 });
 
 test("returns the pairs that match any pattern, without pairing a name with itself", () => {

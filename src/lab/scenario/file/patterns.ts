@@ -7,7 +7,8 @@ export interface Ends {
 
 export function pathMatcher(pattern: string): (path: Ends) => boolean {
   const [from, to] = pattern.split(" -> ").map((name) => name.split("*"));
-  return (path) => from !== undefined && to !== undefined && isLike(path.from, from) && isLike(path.to, to);
+  return (path) =>
+    from !== undefined && to !== undefined && matchesGlob(path.from, from) && matchesGlob(path.to, to);
 }
 
 /** Returns the ordered pairs of distinct names that match at least one pattern. */
@@ -25,7 +26,7 @@ export function matchingPairs(names: readonly string[], patterns: readonly strin
  * Matches a name against the literal parts of a glob, taking the first occurrence of each. A regular
  * expression with many stars could backtrack for hours.
  */
-function isLike(name: string, parts: readonly string[]): boolean {
+function matchesGlob(name: string, parts: readonly string[]): boolean {
   const [first = "", ...others] = parts;
   const last = others.pop();
   if (last === undefined) return name === first;

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { describe, test } from "node:test";
 import { DEMO, DEMO_KG_FLAGS } from "../../demo/scenario.ts";
-import { unfitParts } from "./fit.ts";
+import { checkConsistency } from "./consistency.ts";
 import { planOf, podNames } from "./plan.ts";
 import { readScenarioFile } from "./read.ts";
 import type { ScenarioFile } from "./schema.ts";
@@ -17,7 +17,7 @@ const plan = (more: Partial<ScenarioFile>) => planOf({ name: "x", ...more });
 
 test("docs/examples/lab/demo.yaml matches the built-in demo", () => {
   const file = "docs/examples/lab/demo.yaml";
-  const read = planOf(readScenarioFile(file, readFileSync(file, "utf8"), unfitParts));
+  const read = planOf(readScenarioFile(file, readFileSync(file, "utf8"), checkConsistency));
   assert.deepEqual(read.scenario, DEMO);
   assert.deepEqual(read.kgFlags, DEMO_KG_FLAGS);
 });
@@ -46,13 +46,21 @@ describe("defaults", () => {
   });
 
   test("encapsulation is off, the path timeout is 30 s, and each node has one pod", () => {
-    const { kgFlags, patience, pods, ownFlags, ends, wireguard, api } = plan({
+    const {
+      kgFlags,
+      pathTimeout: patience,
+      pods,
+      ownFlags: nodeFlags,
+      ends,
+      wireguard,
+      api,
+    } = plan({
       hosts: [node("a", { kg: ["--port=7"] })],
     });
     assert.deepEqual(kgFlags, ["--encapsulate=never"]);
     assert.equal(patience, 30_000);
     assert.deepEqual([...pods], [["a", 1]]);
-    assert.deepEqual([...ownFlags], [["a", ["--port=7"]]]);
+    assert.deepEqual([...nodeFlags], [["a", ["--port=7"]]]);
     assert.deepEqual([...ends], ["pods", "nodes", "peers"]);
     assert.deepEqual([wireguard, api], ["auto", undefined]);
   });

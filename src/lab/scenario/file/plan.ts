@@ -1,10 +1,7 @@
 /** Applies the defaults to a scenario file. Pure. */
 import type { HostRole, HostSpec, Place, Scenario } from "../scenario.ts";
-import type { Expect } from "./expect-schema.ts";
-import type { FaultStep } from "./fault-schema.ts";
-import { milliseconds } from "./parts.ts";
-import type { ScenarioFile } from "./schema.ts";
-import type { FileHost, FilePlace } from "./topology-schema.ts";
+import type { Expect, FaultStep, FileHost, FileSite, ScenarioFile } from "./schema.ts";
+import { parseDuration } from "./schema-types.ts";
 
 export interface RunPlan {
   readonly scenario: Scenario;
@@ -14,13 +11,13 @@ export interface RunPlan {
   /** Flags of `kg` on every node. */
   readonly kgFlags: readonly string[];
   /** Additional flags, by node name. */
-  readonly ownFlags: ReadonlyMap<string, readonly string[]>;
+  readonly /*@rename ownFlags=nodeFlags*/ ownFlags: ReadonlyMap<string, readonly string[]>;
   /** Number of pods, by node name. */
   readonly pods: ReadonlyMap<string, number>;
   readonly objects: NonNullable<ScenarioFile["objects"]>;
   readonly ends: ReadonlySet<"pods" | "nodes" | "peers">;
   /** Milliseconds that paths may take to come up. */
-  readonly patience: number;
+  readonly pathTimeout: number;
   readonly faults: readonly FaultStep[];
   readonly expect: Expect;
 }
@@ -49,7 +46,7 @@ export function planOf(file: ScenarioFile): RunPlan {
     pods: new Map(nodes.map((node) => [node.name, node.pods ?? 1])),
     objects: file.objects ?? [],
     ends: new Set(file.ends ?? ["pods", "nodes", "peers"]),
-    patience: milliseconds(file.patience ?? "30s"),
+    pathTimeout: parseDuration(file.patience ?? "30s"),
     faults: file.faults ?? [],
     expect: file.expect ?? {},
   };
@@ -57,7 +54,7 @@ export function planOf(file: ScenarioFile): RunPlan {
 
 /** All hosts, in file order. */
 export function hostsOf(file: ScenarioFile): FileHost[] {
-  return [...(file.places ?? []).flatMap((place) => place.hosts), ...(file.hosts ?? [])];
+  return [...(file.places ?? []).flatMap((site) => site.hosts), ...(file.hosts ?? [])];
 }
 
 type FileNode = Extract<FileHost, { pods?: number }>;
@@ -74,14 +71,14 @@ export function podNames(node: string, pods: number): string[] {
 
 function scenarioOf(file: ScenarioFile): Scenario {
   const roles = new Roles(hostsOf(file));
-  const places = (file.places ?? []).map((place) => toPlace(place, roles));
+  const places = (file.places ?? []).map((site) => toSite(site, roles));
   const hosts = (file.hosts ?? []).map((host) => toHost(host, roles));
   const hasControlPlane = hostsOf(file).some((host) => host.kind === "control-plane");
   return { name: file.name, places, hosts: hasControlPlane ? hosts : [...hosts, DEFAULT_CONTROL_PLANE] };
 }
 
-function toPlace(place: FilePlace, roles: Roles): Place {
-  const { hosts, ...rest } = place;
+function toSite(site: FileSite, roles: Roles): Place {
+  const { hosts, ...rest } = site;
   return { ...rest, hosts: hosts.map((host) => toHost(host, roles)) };
 }
 

@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
-import { unfitParts } from "./fit.ts";
+import { checkConsistency } from "./consistency.ts";
 import { readScenarioFile, ScenarioFileError } from "./read.ts";
 
 /** Returns the lines of the error message after its heading. */
-function complaints(text: string): string[] {
+function errorLines(text: string): string[] {
   try {
-    readScenarioFile("x.yaml", text, unfitParts);
+    readScenarioFile("x.yaml", text, checkConsistency);
     return [];
   } catch (error) {
     assert.ok(error instanceof ScenarioFileError, String(error));
@@ -194,32 +194,32 @@ describe("a file is rejected", () => {
     ],
     "for a list": ["- a", "  x.yaml:1: the file must be a mapping, not a list of 1"],
   };
-  for (const [name, [text, complaint]] of Object.entries(cases)) {
+  for (const [name, [text, expected]] of Object.entries(cases)) {
     test(name, () => {
-      const said = complaints(text);
-      assert.equal(said.length, 1, said.join("\n"));
-      if (complaint.startsWith("  ")) assert.equal(said[0], complaint);
-      else assert.ok(said[0]?.includes(complaint), said[0]);
+      const lines = errorLines(text);
+      assert.equal(lines.length, 1, lines.join("\n"));
+      if (expected.startsWith("  ")) assert.equal(lines[0], expected);
+      else assert.ok(lines[0]?.includes(expected), lines[0]);
     });
   }
 
   test("with all its errors at once, sorted by line", () => {
     const text = "wiregard: auto\nhosts:\n  - { name: a, public: here }\npatience: 5\n";
-    const lines = complaints(text).map((line) => /x\.yaml:(\d+): (\w+)/.exec(line)?.slice(1, 3).join(" "));
+    const lines = errorLines(text).map((line) => /x\.yaml:(\d+): (\w+)/.exec(line)?.slice(1, 3).join(" "));
     assert.deepEqual(lines, ["1 name", "1 wiregard", "3 hosts", "4 patience"]);
   });
 });
 
 test("a long list of errors is truncated, with a note", () => {
   const hosts = Array.from({ length: 200 }, (_, index) => `  - { nam: h${index} }`);
-  const lines = complaints(`name: x\nhosts:\n${hosts.join("\n")}`);
+  const lines = errorLines(`name: x\nhosts:\n${hosts.join("\n")}`);
   assert.equal(lines[0], "  x.yaml:1: the file has more errors than are listed here");
   assert.ok(lines.length > 20 && lines.length < 200, `${lines.length} lines`);
 });
 
 test("too many hosts are rejected before other checks", () => {
   const hosts = Array.from({ length: 3000 }, (_, index) => `  - { name: h${index}, public: 203.0.113.1 }`);
-  assert.deepEqual(complaints(`name: x\nhosts:\n${hosts.join("\n")}`), [
+  assert.deepEqual(errorLines(`name: x\nhosts:\n${hosts.join("\n")}`), [
     "  x.yaml:1: the file has 3000 hosts; the limit is 500",
   ]);
 });
@@ -229,7 +229,7 @@ test("nodes after the 254th need an explicit pod CIDR", () => {
     { length: 256 },
     (_, index) => `  - { name: h${index}, public: 203.0.${index}.1 }`,
   );
-  assert.deepEqual(complaints(`name: x\nhosts:\n${hosts.join("\n")}`), [
+  assert.deepEqual(errorLines(`name: x\nhosts:\n${hosts.join("\n")}`), [
     "  x.yaml:257: hosts[254].podCIDR is missing: only the first 254 hosts of a kind get a default",
     "  x.yaml:258: hosts[255].podCIDR is missing: only the first 254 hosts of a kind get a default",
   ]);
@@ -237,14 +237,14 @@ test("nodes after the 254th need an explicit pod CIDR", () => {
 
 test("a missing key is reported at the line of its parent", () => {
   const text = NORTH.replace("    lan: 10.1.0.0/24\n", "");
-  assert.match(complaints(text)[0] ?? "", /^ {2}x\.yaml:4: places\[0\]\.lan is missing \(Prefix of the LAN/);
+  assert.match(errorLines(text)[0] ?? "", /^ {2}x\.yaml:4: places\[0\]\.lan is missing \(Prefix of the LAN/);
 });
 
 test("JSON files are supported", () => {
   const text = '{"name": "x",\n "hosts": [{"name": "a", "public": "203.0.113.1"}],\n "wireguard": 1}';
-  assert.match(complaints(text)[0] ?? "", /^ {2}x\.yaml:3: wireguard must be one of/);
+  assert.match(errorLines(text)[0] ?? "", /^ {2}x\.yaml:3: wireguard must be one of/);
 });
 
 test("a valid file is accepted", () => {
-  assert.equal(readScenarioFile("x.yaml", NORTH, unfitParts).places?.[0]?.hosts.length, 2);
+  assert.equal(readScenarioFile("x.yaml", NORTH, checkConsistency).places?.[0]?.hosts.length, 2);
 });

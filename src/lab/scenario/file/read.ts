@@ -1,22 +1,22 @@
 /** Parses and validates a scenario file. */
 import { LabError } from "../../errors.ts";
-import { mistakesOf } from "./check.ts";
-import { Mistake, pathText } from "./mistake.ts";
 import { SCENARIO_SCHEMA, type ScenarioFile } from "./schema.ts";
 import { readSource } from "./source.ts";
+import { mistakesOf } from "./validate.ts";
+import { pathText, Violation } from "./violation.ts";
 
 /** An invalid scenario file. The message has one line for each violation. */
 export class ScenarioFileError extends LabError {
-  readonly mistakes: readonly Mistake[];
+  readonly violations: readonly Violation[];
 
-  constructor(file: string, mistakes: readonly Mistake[], lineOf: (mistake: Mistake) => number) {
-    const lines = mistakes
-      .map((mistake) => ({ line: lineOf(mistake), text: mistakeText(mistake) }))
+  constructor(file: string, violations: readonly Violation[], lineOf: (violation: Violation) => number) {
+    const lines = violations
+      .map((violation) => ({ line: lineOf(violation), text: formatViolation(violation) }))
       .sort((a, b) => a.line - b.line)
       .map(({ line, text }) => `  ${file}:${line}: ${text}`);
-    const count = mistakes.length === 1 ? "1 error" : `${mistakes.length} errors`;
+    const count = violations.length === 1 ? "1 error" : `${violations.length} errors`;
     super("scenario", [`cannot use ${file}: ${count}`, ...lines].join("\n"));
-    this.mistakes = mistakes;
+    this.violations = violations;
   }
 }
 
@@ -28,15 +28,15 @@ export class ScenarioFileError extends LabError {
 export function readScenarioFile(
   file: string,
   text: string,
-  judge: (scenario: ScenarioFile) => readonly Mistake[],
+  check: (scenario: ScenarioFile) => readonly Violation[],
 ): ScenarioFile {
   const source = sourceOf(file, text);
-  const lineOf = (mistake: Mistake): number => mistake.line ?? source.lineOf(mistake.path);
-  const mistakes = mistakesOf(SCENARIO_SCHEMA, source.value);
-  if (mistakes.length > 0) throw new ScenarioFileError(file, mistakes, lineOf);
+  const lineOf = (violation: Violation): number => violation.line ?? source.lineOf(violation.path);
+  const violations = mistakesOf(SCENARIO_SCHEMA, source.value);
+  if (violations.length > 0) throw new ScenarioFileError(file, violations, lineOf);
   const scenario = source.value as ScenarioFile;
-  const further = judge(scenario);
-  if (further.length > 0) throw new ScenarioFileError(file, further, lineOf);
+  const inconsistencies = check(scenario);
+  if (inconsistencies.length > 0) throw new ScenarioFileError(file, inconsistencies, lineOf);
   return scenario;
 }
 
@@ -44,11 +44,11 @@ function sourceOf(file: string, text: string): ReturnType<typeof readSource> {
   try {
     return readSource(text);
   } catch (error) {
-    if (error instanceof Mistake) throw new ScenarioFileError(file, [error], () => error.line ?? 1);
+    if (error instanceof Violation) throw new ScenarioFileError(file, [error], () => error.line ?? 1);
     throw error;
   }
 }
 
-function mistakeText({ path, message }: Mistake): string {
+function formatViolation({ path, message }: Violation): string {
   return path.length === 0 ? `the file ${message}` : `${pathText(path)} ${message}`;
 }

@@ -1,8 +1,292 @@
+/**
+ * The schema of scenario files. It validates them, and is published by `lab schema` and as
+ * docs/lab-scenario.schema.json.
+ */
 import Type, { type Static } from "typebox";
-import { EXPECT } from "./expect-schema.ts";
-import { FAULT_STEPS } from "./fault-schema.ts";
-import { closed, duration, flag, words } from "./parts.ts";
-import { TOPOLOGY } from "./topology-schema.ts";
+import { FAULTS, type FaultSpec, faultSchemas } from "../../faults/index.ts";
+import { NAT_KINDS } from "../scenario.ts";
+import {
+  address,
+  duration,
+  flag,
+  name,
+  pathPattern,
+  prefix,
+  strictObject,
+  stringEnum,
+  stringMap,
+} from "./schema-types.ts";
+
+const mtu = (of: string) =>
+  Type.Optional(
+    Type.Integer({ minimum: 576, maximum: 65_535, description: `MTU of ${of} in bytes. Default: 1500` }),
+  );
+
+const HOST_FIELDS = {
+  name: name("Name of the host, and of its Node or Peer object."),
+  public: Type.Optional(address("Public IPv4 address, on the host's own uplink.")),
+  private: Type.Optional(
+    address("Address in the site's LAN. Default: the next free address, starting at the eleventh"),
+  ),
+  mtu: mtu("the host's links"),
+};
+
+const NODE = strictObject(
+  {
+    ...HOST_FIELDS,
+    kind: Type.Optional(
+      Type.Literal("node", { description: "A Kubernetes node that runs kg. This is the default kind." }),
+    ),
+    podCIDR: Type.Optional(
+      prefix("The node's pod CIDR. Default: 10.244.N.0/24 for the Nth node in the file"),
+    ),
+    labels: Type.Optional(stringMap("Labels of the Node object.")),
+    annotations: Type.Optional(
+      stringMap("Annotations of the Node object, e.g. kilo.squat.ai/persistent-keepalive."),
+    ),
+    kg: Type.Optional(
+      Type.Array(flag("A flag of kg."), {
+        description: "Additional flags for kg on this node, appended to the common ones.",
+      }),
+    ),
+    pods: Type.Optional(
+      Type.Integer({
+        minimum: 0,
+        maximum: 20,
+        description: "Number of pods, named pod-NODE, pod-NODE-2, pod-NODE-3 and so on. Default: 1",
+      }),
+    ),
+  },
+  { title: "node" },
+);
+
+const PEER = strictObject(
+  {
+    ...HOST_FIELDS,
+    kind: Type.Literal("peer", {
+      description:
+        "An external peer. It has a Peer object without an endpoint, and is configured by `kg plan --peer`.",
+    }),
+    allowedIPs: Type.Optional(
+      Type.Array(prefix("A prefix behind the peer."), {
+        minItems: 1,
+        description:
+          "The first prefix is the peer's own address in the mesh. Default: 10.5.0.N/32 for the Nth peer in the file",
+      }),
+    ),
+    persistentKeepalive: Type.Optional(
+      Type.Integer({ minimum: 0, maximum: 65_535, description: "Seconds; 0 is off. Default: 10" }),
+    ),
+  },
+  { title: "peer" },
+);
+
+const CONTROL_PLANE = strictObject(
+  {
+    name: HOST_FIELDS.name,
+    public: address("Public IPv4 address."),
+    kind: Type.Literal("control-plane", {
+      description: "Runs the API server. If the file has none, a host named api is added at 192.0.2.2.",
+    }),
+  },
+  { title: "control-plane" },
+);
+
+const MACHINE = strictObject(
+  {
+    ...HOST_FIELDS,
+    kind: Type.Literal("machine", { description: "A host that is not part of the mesh." }),
+  },
+  { title: "machine" },
+);
+
+const HOST = Type.Union([NODE, PEER, CONTROL_PLANE, MACHINE]);
+
+const NAT = strictObject({
+  address: address("Public address of the router."),
+  kind: Type.Optional(
+    stringEnum(
+      [...NAT_KINDS],
+      "How UDP is mapped and filtered (RFC 4787). full-cone: any address may send to a mapped port; address-restricted: only addresses that the host has sent to; port-restricted: only addresses and ports that it has sent to, like a typical home router; symmetric: as port-restricted, but with a different port for each destination, so hole punching fails. Default: port-restricted",
+    ),
+  ),
+  forwards: Type.Optional(
+    Type.Array(
+      strictObject({
+        port: Type.Integer({ minimum: 1, maximum: 65_535, description: "UDP port of the public address." }),
+        host: name("The host to forward to."),
+      }),
+      { description: "UDP ports that are forwarded to a host of the site." },
+    ),
+  ),
+  oneToOne: Type.Optional(
+    Type.Array(strictObject({ address: address("Public address."), host: name("The host it maps to.") }), {
+      description: "Additional public addresses, each mapped to one host in both directions.",
+    }),
+  ),
+  mtu: mtu("the uplink"),
+});
+
+const SITE = strictObject({
+  name: name("Name of the site and of its router."),
+  lan: prefix("Prefix of the LAN, /16 to /27. The router has its first address."),
+  location: Type.Optional(
+    Type.Union([Type.String(), Type.Null()], {
+      description: "The region label of the site's nodes, or null for no label. Default: the site's name",
+    }),
+  ),
+  nat: Type.Optional(NAT),
+  hosts: Type.Array(HOST, { description: "The hosts of the LAN." }),
+});
+
+const TOPOLOGY = {
+  places: Type.Optional(
+    Type.Array(SITE, {
+      description: "Sites, such as clouds, data centres and homes. Each is one LAN with its hosts.",
+    }),
+  ),
+  hosts: Type.Optional(Type.Array(HOST, { description: "Hosts that are attached to the internet only." })),
+};
+
+export type FileHost = Static<typeof HOST>;
+export type FileSite = Static<typeof SITE>;
+
+
+const FAULT_EXPECT = strictObject(
+  {
+    maxLost: Type.Optional(
+      Type.Integer({
+        minimum: 0,
+        description: "Maximum number of pings that a stream may lose, at 100 a second.",
+      }),
+    ),
+    minLost: Type.Optional(
+      Type.Integer({
+        minimum: 1,
+        description:
+          "Minimum number of pings that a stream must lose, to prove that the fault had an effect.",
+      }),
+    ),
+    maxOutage: Type.Optional(
+      duration("Maximum duration of an outage. A ping that is answered within 3 s does not count as lost."),
+    ),
+    recovered: Type.Optional(
+      Type.Boolean({
+        description: "Whether the stream must be receiving replies when it ends. Default: true",
+      }),
+    ),
+  },
+  { description: "Limits for each ping stream during a fault." },
+);
+
+const PATHS = {
+  reachable: Type.Optional(
+    Type.Array(pathPattern("A path pattern."), {
+      description: 'Paths that must work, except those that match unreachable. Default: ["* -> *"]',
+    }),
+  ),
+  unreachable: Type.Optional(
+    Type.Array(pathPattern("A path pattern."), {
+      description: "Paths that must not work. Default: none",
+    }),
+  ),
+};
+
+const HOST_EXPECT = strictObject({
+  wireguardPeers: Type.Optional(
+    Type.Integer({ minimum: 0, description: "Number of WireGuard peers of the host." }),
+  ),
+});
+
+const EXPECT = strictObject(
+  {
+    ...PATHS,
+    after: Type.Optional(
+      strictObject(PATHS, {
+        description: "Overrides for the path check after the faults. Default: no overrides",
+      }),
+    ),
+    eachFault: Type.Optional(FAULT_EXPECT),
+    inClear: Type.Optional(
+      stringEnum(
+        ["never", "ignored"],
+        "never: no mesh packet may leave a site unencrypted at any time during the run. Default: never",
+      ),
+    ),
+    still: Type.Optional(
+      Type.Boolean({
+        description:
+          "Whether host configuration must stop changing, at the start and after each fault. Default: true",
+      }),
+    ),
+    hosts: Type.Optional(
+      Type.Record(Type.String(), HOST_EXPECT, {
+        description: "The expected final state of individual hosts, by name.",
+      }),
+    ),
+    problems: Type.Optional(
+      Type.Array(Type.String(), {
+        description:
+          "Substrings of the problems that kg plan must report. Any other problem fails the scenario, so [] means no problems. Default: not checked",
+      }),
+    ),
+  },
+  { description: "The conditions for exit code 0." },
+);
+
+export type Expect = Static<typeof EXPECT>;
+export type FaultExpect = Static<typeof FAULT_EXPECT>;
+
+
+const STEP = {
+  for: Type.Optional(
+    Type.Union(
+      [duration("The fault's duration."), Type.Literal("forever", { description: "Never healed." })],
+      {
+        description: "How long the fault lasts before it is healed, or forever. Default: 2s",
+      },
+    ),
+  ),
+  settle: Type.Optional(
+    duration(
+      "How long the streams continue after the fault is healed, or after a one-shot fault. Default: 5s",
+    ),
+  ),
+  streams: Type.Optional(
+    Type.Array(pathPattern("A path pattern."), {
+      description:
+        "Paths to ping 100 times a second until the settle time ends; at most 12. Default: one between the first pods of each pair of sites, at most 6",
+    }),
+  ),
+  expect: Type.Optional(FAULT_EXPECT),
+};
+
+const STEP_OBJECT = strictObject(STEP);
+
+/** A fault from the catalogue, with its duration, measurements and limits. */
+export type FaultStep = FaultSpec & Static<typeof STEP_OBJECT>;
+
+interface KindSchema {
+  readonly properties: Readonly<Record<string, object>> & {
+    readonly fault: { readonly const: FaultSpec["fault"] };
+  };
+}
+
+const { for: FOR, ...MEASUREMENT_FIELDS } = STEP_OBJECT.properties;
+
+/** One-shot faults do not accept `for`. */
+const KINDS = (faultSchemas() as KindSchema[]).map((schema) => {
+  const { lasting: lasts } = FAULTS[schema.properties.fault.const];
+  return Type.Unsafe<FaultStep>({
+    ...schema,
+    properties: { ...schema.properties, ...(lasts && { for: FOR }), ...MEASUREMENT_FIELDS },
+  });
+});
+
+const FAULT_STEPS = Type.Unsafe<FaultStep[]>(
+  Type.Array(Type.Union(KINDS), { description: "Faults to inject, one after another." }),
+);
+
 
 const OBJECT = Type.Object(
   {
@@ -15,18 +299,18 @@ const OBJECT = Type.Object(
   },
 );
 
-export const SCENARIO_SCHEMA = closed(
+export const SCENARIO_SCHEMA = strictObject(
   {
     name: Type.String({ minLength: 1, description: "The scenario's name in reports." }),
     description: Type.Optional(Type.String({ description: "What the scenario tests." })),
     wireguard: Type.Optional(
-      words(
+      stringEnum(
         ["auto", "userspace", "kernel"],
         "The WireGuard implementation. userspace: wireguard-go on each host; auto: the kernel's if available. Default: auto",
       ),
     ),
     api: Type.Optional(
-      words(
+      stringEnum(
         ["embedded", "real"],
         "The API server: the lab's in-memory one, or kube-apiserver with etcd. Default: the environment variable LAB_API, or embedded",
       ),
@@ -43,7 +327,7 @@ export const SCENARIO_SCHEMA = closed(
       }),
     ),
     ends: Type.Optional(
-      Type.Array(words(["pods", "nodes", "peers"], "A kind of path end."), {
+      Type.Array(stringEnum(["pods", "nodes", "peers"], "A kind of path end."), {
         minItems: 1,
         uniqueItems: true,
         description: "What to check paths between. Default: pods, nodes and peers",

@@ -1,6 +1,6 @@
 /** Parses YAML, including JSON, and records the line of every key and element. */
 import { EVENT_ID, type Event, getScalarValue, load, parseEvents, YAMLException } from "js-yaml";
-import { type KeyPath, Mistake } from "./mistake.ts";
+import { type KeyPath, Violation } from "./violation.ts";
 
 export interface Source {
   readonly value: unknown;
@@ -9,26 +9,26 @@ export interface Source {
 }
 
 /** Larger than any scenario that can be built. Nested or circular aliases can expand without limit. */
-const MOST_VALUES = 100_000;
+const MAX_VALUES = 100_000;
 
 /** @throws Violation if the text cannot be parsed, or expands to too many values */
 export function readSource(text: string): Source {
   try {
     const value = load(text);
     checkSize(value);
-    const offsets = new Places(text, parseEvents(text, {})).offsets;
+    const offsets = new OffsetIndex(text, parseEvents(text, {})).offsets;
     return { value, lineOf: (path) => lineAt(text, nearest(offsets, path)) };
   } catch (cause) {
     if (!(cause instanceof YAMLException)) throw cause;
-    throw new Mistake([], `is neither YAML nor JSON: ${cause.reason}`, (cause.mark?.line ?? 0) + 1);
+    throw new Violation([], `is neither YAML nor JSON: ${cause.reason}`, (cause.mark?.line ?? 0) + 1);
   }
 }
 
 function checkSize(value: unknown): void {
   const waiting = [value];
   for (let count = 1; waiting.length > 0; count += 1) {
-    if (count > MOST_VALUES)
-      throw new Mistake([], `has more than ${MOST_VALUES} values after expanding aliases`);
+    if (count > MAX_VALUES)
+      throw new Violation([], `has more than ${MAX_VALUES} values after expanding aliases`);
     const next = waiting.pop();
     if (typeof next === "object" && next !== null) for (const part of Object.values(next)) waiting.push(part);
   }
@@ -47,7 +47,7 @@ function lineAt(text: string, offset: number): number {
 }
 
 /** Walks the parser's events and maps each key path to its offset in the text. */
-class Places {
+class OffsetIndex {
   /** Keyed by the path as JSON. */
   readonly offsets = new Map<string, number>();
   readonly #text: string;
@@ -65,18 +65,18 @@ class Places {
     const event = this.#take();
     switch (event?.type) {
       case EVENT_ID.SCALAR:
-        this.#note(path, event.valueStart);
+        this.#record(path, event.valueStart);
         return getScalarValue(this.#text, event);
       case EVENT_ID.SEQUENCE:
-        this.#note(path, event.start);
-        for (let index = 0; this.#goesOn(); index += 1) this.#node([...path, index]);
+        this.#record(path, event.start);
+        for (let index = 0; this.#hasNext(); index += 1) this.#node([...path, index]);
         return undefined;
       case EVENT_ID.MAPPING:
-        this.#note(path, event.start);
-        while (this.#goesOn()) this.#pair(path);
+        this.#record(path, event.start);
+        while (this.#hasNext()) this.#pair(path);
         return undefined;
       case EVENT_ID.DOCUMENT:
-        while (this.#goesOn()) this.#node(path);
+        while (this.#hasNext()) this.#node(path);
         return undefined;
       default:
         return undefined;
@@ -86,12 +86,12 @@ class Places {
   #pair(path: KeyPath): void {
     const key = this.#events[this.#next];
     const text = this.#node(["", ...path]) ?? "";
-    if (key?.type === EVENT_ID.SCALAR) this.#note([...path, text], key.valueStart);
+    if (key?.type === EVENT_ID.SCALAR) this.#record([...path, text], key.valueStart);
     this.#node([...path, text]);
   }
 
   /** Keeps the first offset, so that a mapping entry points at its key. */
-  #note(path: KeyPath, offset: number): void {
+  #record(path: KeyPath, offset: number): void {
     const id = JSON.stringify(path);
     if (!this.offsets.has(id)) this.offsets.set(id, offset);
   }
@@ -102,7 +102,7 @@ class Places {
   }
 
   /** Whether the current collection has another element. If not, consumes its end event. */
-  #goesOn(): boolean {
+  #hasNext(): boolean {
     const event = this.#events[this.#next];
     if (event !== undefined && event.type !== EVENT_ID.POP) return true;
     this.#next += 1;

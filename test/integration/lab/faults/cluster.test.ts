@@ -26,7 +26,7 @@ const SCENARIO: Scenario = {
 };
 
 /** A fake kg. It creates a key, records its clocks and any SIGTERM, and keeps touching a heartbeat file. */
-const STAND_IN = `
+const FAKE_KG = `
 const fs = require("node:fs");
 const key = "/var/lib/kilo/key";
 if (!fs.existsSync(key)) fs.writeFileSync(key, require("node:crypto").randomBytes(32).toString("base64"));
@@ -43,7 +43,7 @@ process.on("SIGTERM", () => {
 setInterval(() => fs.writeFileSync("/run/beat", ""), 20);
 `;
 
-interface Told {
+interface ClockReading {
   readonly now: number;
   /** Milliseconds that a 300 ms timer took on the wall clock. */
   readonly wall: number;
@@ -54,7 +54,7 @@ describe("cluster faults", () => {
   let lab: Lab;
 
   before(async () => {
-    const kg = [process.execPath, "-e", STAND_IN, "--"];
+    const kg = [process.execPath, "-e", FAKE_KG, "--"];
     lab = await Lab.start(SCENARIO, { program: await labProgram(), kg, api: "embedded" });
     await lab.startKg(["--flag"]);
   });
@@ -70,9 +70,9 @@ describe("cluster faults", () => {
   };
 
   /** Whether kg writes its heartbeat before the timeout. A new process needs a few hundred milliseconds. */
-  const beats = async (host: string, patience = 10_000): Promise<boolean> => {
+  const beats = async (host: string, timeout = 10_000): Promise<boolean> => {
     await lab.host(host).execute(["rm", "-f", "/run/beat"]);
-    for (let waited = 0; waited < patience; waited += 50) {
+    for (let waited = 0; waited < timeout; waited += 50) {
       await sleep(50);
       if (file(host, "/run/beat") !== undefined) return true;
     }
@@ -80,10 +80,10 @@ describe("cluster faults", () => {
   };
 
   /** Waits for the clock reading of the current kg process. */
-  const told = async (host: string): Promise<Told> => {
+  const readClock = async (host: string): Promise<ClockReading> => {
     for (let tries = 0; tries < 200; tries += 1) {
       const text = file(host, `/run/clock.${ownPid(lab.host(host).kg?.pid)}`);
-      if (text !== undefined) return JSON.parse(text) as Told;
+      if (text !== undefined) return JSON.parse(text) as ClockReading;
       await sleep(20);
     }
     assert.fail("kg did not record its clock");
@@ -152,14 +152,14 @@ describe("cluster faults", () => {
   for (const seconds of [3600, -86_400]) {
     test(`clock shifts the wall clock of kg by ${seconds} s, but not its monotonic clock or the host's clock`, async () => {
       await duringFault(lab, { fault: "clock", host: "c1", seconds }, async () => {
-        const { now, wall, monotonic } = await told("c1");
+        const { now, wall, monotonic } = await readClock("c1");
         const off = (now - Date.now()) / 1000 - seconds;
         assert.ok(Math.abs(off) < 10, `${off} s off`);
         assert.ok(wall >= 299 && wall < 3000 && monotonic >= 299 && monotonic < 3000, `${wall} ${monotonic}`);
         const host = Number(await lab.host("c1").run(["date", "+%s"]));
         assert.ok(Math.abs(host - Date.now() / 1000) < 10);
       });
-      const { now } = await told("c1");
+      const { now } = await readClock("c1");
       assert.ok(Math.abs(now - Date.now()) < 10_000);
     });
   }
@@ -201,21 +201,21 @@ describe("cluster faults", () => {
 
   describe("api-away", () => {
     /** Sends a request from a node. Returns the HTTP status or the error code. */
-    const ask = async (timeout = 700): Promise<string> => {
+    const request = async (timeout = 700): Promise<string> => {
       const script = `fetch("https://203.0.113.2:6443/readyz", { signal: AbortSignal.timeout(${timeout}) })
         .then((reply) => console.log(reply.status), (error) => console.log(error.cause?.code ?? error.name))
         .then(() => process.exit())`;
       const environment = { NODE_TLS_REJECT_UNAUTHORIZED: "0" };
       return (await lab.host("c1").run([process.execPath, "-e", script], { environment })).trim();
     };
-    const usual = async (): Promise<string> => {
-      const said = await ask(5000);
-      assert.match(said, /^\d+$/);
-      return said;
+    const expectResponse = async (): Promise<string> => {
+      const output = await request(5000);
+      assert.match(output, /^\d+$/);
+      return output;
     };
 
     test("refused: resets existing connections and refuses new ones, while the lab can still change objects", async () => {
-      const before = await usual();
+      const before = await expectResponse();
       const idle = await lab
         .host("c1")
         .startDaemon("idle", [
@@ -228,25 +228,25 @@ describe("cluster faults", () => {
       await duringFault(lab, { fault: "api-away" }, async () => {
         assert.equal(await idle.ended, 3);
         assert.match(idle.tail(), /ECONNRESET/);
-        assert.equal(await ask(5000), "ECONNREFUSED");
+        assert.equal(await request(5000), "ECONNREFUSED");
         assert.equal(await reaches(lab, "c1", "203.0.113.2"), true);
         await lab.controlPlane.patchNode("c1", { metadata: { labels: { changed: "meanwhile" } } });
       });
-      assert.equal(await usual(), before);
+      assert.equal(await expectResponse(), before);
     });
 
     test("dropped: requests time out", async () => {
       await duringFault(lab, { fault: "api-away", how: "dropped" }, async () => {
-        assert.equal(await ask(), "TimeoutError");
+        assert.equal(await request(), "TimeoutError");
       });
-      await usual();
+      await expectResponse();
     });
 
     test("frozen: connections are accepted, but requests time out", async () => {
       await duringFault(lab, { fault: "api-away", how: "frozen" }, async () => {
-        assert.equal(await ask(), "TimeoutError");
+        assert.equal(await request(), "TimeoutError");
       });
-      await usual();
+      await expectResponse();
     });
   });
 

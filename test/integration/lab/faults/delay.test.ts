@@ -3,23 +3,23 @@ import { after, before, describe, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { applyFault, type Lab } from "../../../../src/lab/index.ts";
 import { ADDRESS, duringFault, plainLab, reaches } from "./plain-hosts.ts";
-import { UdpEnd } from "./udp-end.ts";
+import { UdpSocket } from "./udp-socket.ts";
 
 const PORT = 51820;
 
 describe("delay", () => {
   let lab: Lab;
-  let inside: UdpEnd;
-  let a: UdpEnd;
-  let b: UdpEnd;
-  let echo: UdpEnd;
+  let inside: UdpSocket;
+  let a: UdpSocket;
+  let b: UdpSocket;
+  let echo: UdpSocket;
 
   before(async () => {
     lab = await plainLab();
-    a = await UdpEnd.open(lab, "a", PORT);
-    b = await UdpEnd.open(lab, "b", PORT);
-    inside = await UdpEnd.open(lab, "h1", PORT);
-    echo = await UdpEnd.open(lab, "c1", PORT, true);
+    a = await UdpSocket.open(lab, "a", PORT);
+    b = await UdpSocket.open(lab, "b", PORT);
+    inside = await UdpSocket.open(lab, "h1", PORT);
+    echo = await UdpSocket.open(lab, "c1", PORT, true);
   });
 
   after(async () => {
@@ -28,13 +28,13 @@ describe("delay", () => {
   });
 
   /** Sends timestamped datagrams, and returns how long each took, in order of arrival. */
-  const times = async (from: UdpEnd, address: string, to: UdpEnd, count: number): Promise<Trip[]> => {
+  const times = async (from: UdpSocket, address: string, to: UdpSocket, count: number): Promise<Trip[]> => {
     const before = to.received.length;
     for (let number = 0; number < count; number += 1) {
       from.send(address, PORT, `${number}@`);
       await sleep(2);
     }
-    for (let look = 0; look < 100 && to.received.length < before + count; look += 1) await sleep(20);
+    for (let attempt = 0; attempt < 100 && to.received.length < before + count; attempt += 1) await sleep(20);
     return to.received.slice(before).map(({ text, at }) => {
       const [number, sent] = text.split("@").map(Number);
       return { number: number ?? 0, took: at - (sent ?? 0) };
@@ -92,7 +92,7 @@ describe("delay", () => {
       const trips = await times(a, ADDRESS.b, b, 300);
       assert.equal(new Set(trips.map((trip) => trip.number)).size, 300);
       const took = trips.map((trip) => trip.took).sort((one, other) => one - other);
-      const [least = 0, middle = 0, most = 0] = [0, 150, 299].map((place) => took[place]);
+      const [least = 0, middle = 0, most = 0] = [0, 150, 299].map((index) => took[index]);
       assert.ok(least >= 39 && least < 80, `${least} ms`);
       assert.ok(middle > 65, `${middle} ms`);
       assert.ok(most - least > 50, "no spread");

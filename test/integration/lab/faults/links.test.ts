@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { applyFault, type Lab } from "../../../../src/lab/index.ts";
-import { ADDRESS, duringFault, pictureOf, plainLab, reaches } from "./plain-hosts.ts";
+import { ADDRESS, duringFault, plainLab, reaches, snapshot } from "./plain-hosts.ts";
 
 describe("link faults", () => {
   let lab: Lab;
@@ -66,7 +66,7 @@ describe("link faults", () => {
   test("flap toggles the carrier repeatedly, and healing leaves it up", async () => {
     const seen: boolean[] = [];
     await duringFault(lab, { fault: "flap", host: "b", down: 100, up: 100 }, async () => {
-      for (let look = 0; look < 40; look += 1) {
+      for (let attempt = 0; attempt < 40; attempt += 1) {
         seen.push(await carrier("b", "eth0"));
         await sleep(20);
       }
@@ -81,13 +81,13 @@ describe("link faults", () => {
 
   test("delete-link deletes the link, and healing does nothing", async () => {
     await lab.host("a").run(["ip", "link", "add", "kilo0", "type", "bridge"]);
-    const before = await pictureOf(lab);
+    const before = await snapshot(lab);
     const heal = await applyFault(lab, { fault: "delete-link", host: "a" });
-    const after = await pictureOf(lab);
+    const after = await snapshot(lab);
     assert.ok(before.a?.includes("kilo0") && !after.a?.includes("kilo0"));
     assert.equal(after.b, before.b);
     await heal();
-    assert.deepEqual(await pictureOf(lab), after);
+    assert.deepEqual(await snapshot(lab), after);
     await assert.rejects(applyFault(lab, { fault: "delete-link", host: "a" }), /Cannot find device/);
   });
 });

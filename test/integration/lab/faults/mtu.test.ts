@@ -29,7 +29,7 @@ describe("mtu", () => {
       }
       assert.equal(await reaches(lab, "b", ADDRESS.c1, 1500), true);
     });
-    await forget();
+    await flushPmtuCache();
     assert.equal(await reaches(lab, "a", ADDRESS.b, 1500), true);
     assert.equal(await reaches(lab, "b", ADDRESS.a, 1500), true);
   });
@@ -38,7 +38,7 @@ describe("mtu", () => {
     await duringFault(lab, { fault: "mtu", host: "a", bytes: 1300 }, async () => {
       assert.match(await ping("c1", ADDRESS.a, 1400, "dont"), / 2 received/);
     });
-    await forget();
+    await flushPmtuCache();
   });
 
   test("with answer: false, drops larger packets silently", async () => {
@@ -48,9 +48,9 @@ describe("mtu", () => {
         ["b", ADDRESS.a],
       ] as const) {
         assert.match(await ping(from, to, 1300, "do"), / 2 received/);
-        const said = await ping(from, to, 1301, "do");
-        assert.match(said, / 0 received/);
-        assert.doesNotMatch(said, /error|needed|long/i);
+        const output = await ping(from, to, 1301, "do");
+        assert.match(output, / 0 received/);
+        assert.doesNotMatch(output, /error|needed|long/i);
       }
     });
     assert.equal(await reaches(lab, "a", ADDRESS.b, 1500), true);
@@ -79,7 +79,7 @@ describe("mtu", () => {
   });
 
   /** Flushes the cached path MTUs, which outlive the fault. */
-  const forget = async (): Promise<void> => {
+  const flushPmtuCache = async (): Promise<void> => {
     for (const host of lab.hosts) await host.run(["ip", "route", "flush", "cache"]);
   };
 });

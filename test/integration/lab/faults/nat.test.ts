@@ -3,15 +3,15 @@ import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
 import { applyFault, type FaultSpec, type Lab } from "../../../../src/lab/index.ts";
 import { ADDRESS, duringFault, FORWARDED, plainLab, reaches } from "./plain-hosts.ts";
-import { UdpEnd } from "./udp-end.ts";
+import { UdpSocket } from "./udp-socket.ts";
 
 /** The port of both hosts behind the NAT. */
 const INSIDE = 5000;
 
 describe("NAT", () => {
   let lab: Lab;
-  const ends: Record<string, UdpEnd> = {};
-  const end = (name: string): UdpEnd => ends[name] ?? assert.fail(name);
+  const ends: Record<string, UdpSocket> = {};
+  const end = (name: string): UdpSocket => ends[name] ?? assert.fail(name);
 
   before(async () => {
     lab = await plainLab();
@@ -23,7 +23,7 @@ describe("NAT", () => {
       ["a2", "a", 1002],
       ["b1", "b", 1001],
     ] as const;
-    for (const [name, host, port] of sockets) ends[name] = await UdpEnd.open(lab, host, port);
+    for (const [name, host, port] of sockets) ends[name] = await UdpSocket.open(lab, host, port);
   });
 
   after(async () => {
@@ -38,24 +38,24 @@ describe("NAT", () => {
   };
 
   /** Sends from a host behind the NAT, and returns the external port that the receiver saw. */
-  const portOutside = async (from: string, to: string, address: string, port: number): Promise<number> => {
-    const words = text();
-    end(from).send(address, port, words);
-    const got = await end(to).get(words);
+  const externalPort = async (from: string, to: string, address: string, port: number): Promise<number> => {
+    const payload = text();
+    end(from).send(address, port, payload);
+    const got = await end(to).get(payload);
     assert.ok(got !== undefined, `${from} does not reach ${to}`);
     return got.port;
   };
 
   /** Whether a datagram sent to an external port reaches the host behind the NAT. */
-  const comesIn = async (
+  const reachesInside = async (
     from: string,
     port: number,
     to: string,
     address: string = ADDRESS.home,
   ): Promise<boolean> => {
-    const words = text();
-    end(from).send(address, port, words);
-    return (await end(to).get(words)) !== undefined;
+    const payload = text();
+    end(from).send(address, port, payload);
+    return (await end(to).get(payload)) !== undefined;
   };
 
   const cases = {
@@ -70,16 +70,16 @@ describe("NAT", () => {
 
     test(`${kind}: has endpoint-${expected.mapping} mapping and the matching filtering`, async () => {
       await duringFault(lab, spec, async () => {
-        const port = await portOutside("h1", "a1", ADDRESS.a, 1001);
-        assert.equal(await comesIn("a1", port, "h1"), true);
-        assert.equal(await comesIn("a2", port, "h1"), expected.sameAddress);
-        assert.equal(await comesIn("b1", port, "h1"), expected.otherAddress);
+        const port = await externalPort("h1", "a1", ADDRESS.a, 1001);
+        assert.equal(await reachesInside("a1", port, "h1"), true);
+        assert.equal(await reachesInside("a2", port, "h1"), expected.sameAddress);
+        assert.equal(await reachesInside("b1", port, "h1"), expected.otherAddress);
 
-        const toOtherPort = await portOutside("h1", "a2", ADDRESS.a, 1002);
-        const toOtherAddress = await portOutside("h1", "b1", ADDRESS.b, 1001);
+        const toOtherPort = await externalPort("h1", "a2", ADDRESS.a, 1002);
+        const toOtherAddress = await externalPort("h1", "b1", ADDRESS.b, 1001);
         const ports = new Set([port, toOtherPort, toOtherAddress]);
         assert.equal(ports.size, expected.mapping === "independent" ? 1 : 3);
-        assert.equal(await comesIn("b1", toOtherAddress, "h1"), true);
+        assert.equal(await reachesInside("b1", toOtherAddress, "h1"), true);
       });
     });
   }
@@ -87,66 +87,66 @@ describe("NAT", () => {
   for (const kind of ["full-cone", "address-restricted"] as const) {
     test(`${kind}: two hosts with the same port get different external ports, each used for all destinations`, async () => {
       await duringFault(lab, { fault: "nat-kind", place: "home", kind }, async () => {
-        const first = await portOutside("h1", "a1", ADDRESS.a, 1001);
-        const second = await portOutside("h2", "b1", ADDRESS.b, 1001);
+        const first = await externalPort("h1", "a1", ADDRESS.a, 1001);
+        const second = await externalPort("h2", "b1", ADDRESS.b, 1001);
         assert.equal(first, INSIDE);
         assert.notEqual(second, first);
-        assert.equal(await portOutside("h2", "a1", ADDRESS.a, 1001), second);
-        assert.equal(await portOutside("h1", "b1", ADDRESS.b, 1001), first);
-        assert.equal(await comesIn("a1", second, "h2"), true);
-        assert.equal(await comesIn("a1", first, "h1"), true);
-        assert.equal(await comesIn("a1", first, "h2"), false);
+        assert.equal(await externalPort("h2", "a1", ADDRESS.a, 1001), second);
+        assert.equal(await externalPort("h1", "b1", ADDRESS.b, 1001), first);
+        assert.equal(await reachesInside("a1", second, "h2"), true);
+        assert.equal(await reachesInside("a1", first, "h1"), true);
+        assert.equal(await reachesInside("a1", first, "h2"), false);
       });
     });
   }
 
   test("a reply to an inbound flow keeps the existing mapping", async () => {
     await duringFault(lab, { fault: "nat-kind", place: "home", kind: "full-cone" }, async () => {
-      const port = await portOutside("h1", "a1", ADDRESS.a, 1001);
-      assert.equal(await comesIn("b1", port, "h1"), true);
-      assert.equal(await portOutside("h1", "b1", ADDRESS.b, 1001), port);
+      const port = await externalPort("h1", "a1", ADDRESS.a, 1001);
+      assert.equal(await reachesInside("b1", port, "h1"), true);
+      assert.equal(await externalPort("h1", "b1", ADDRESS.b, 1001), port);
     });
   });
 
   test("forwards only the configured port", async () => {
-    assert.equal(await comesIn("b1", FORWARDED, "h1 forwarded"), true);
-    assert.equal(await comesIn("b1", FORWARDED + 1, "h1 forwarded"), false);
+    assert.equal(await reachesInside("b1", FORWARDED, "h1 forwarded"), true);
+    assert.equal(await reachesInside("b1", FORWARDED + 1, "h1 forwarded"), false);
   });
 
   test("nat-forget blocks inbound packets until the host sends again", async () => {
-    const port = await portOutside("h1", "a1", ADDRESS.a, 1001);
-    assert.equal(await comesIn("a1", port, "h1"), true);
+    const port = await externalPort("h1", "a1", ADDRESS.a, 1001);
+    assert.equal(await reachesInside("a1", port, "h1"), true);
     await duringFault(lab, { fault: "nat-forget", place: "home" }, async () => {
-      assert.equal(await comesIn("a1", port, "h1"), false);
-      const again = await portOutside("h1", "a1", ADDRESS.a, 1001);
-      assert.equal(await comesIn("a1", again, "h1"), true);
+      assert.equal(await reachesInside("a1", port, "h1"), false);
+      const again = await externalPort("h1", "a1", ADDRESS.a, 1001);
+      assert.equal(await reachesInside("a1", again, "h1"), true);
     });
   });
 
   test("nat-address changes the source address, and the old one becomes unreachable", async () => {
-    const port = await portOutside("h1", "a1", ADDRESS.a, 1001);
+    const port = await externalPort("h1", "a1", ADDRESS.a, 1001);
     await duringFault(lab, { fault: "nat-address", place: "home", address: "198.51.100.99" }, async () => {
-      assert.equal(await comesIn("a1", port, "h1"), false);
-      const words = text();
-      end("h1").send(ADDRESS.a, 1001, words);
-      assert.equal((await end("a1").get(words))?.from, "198.51.100.99");
-      assert.equal(await comesIn("a1", port, "h1", "198.51.100.99"), true);
+      assert.equal(await reachesInside("a1", port, "h1"), false);
+      const payload = text();
+      end("h1").send(ADDRESS.a, 1001, payload);
+      assert.equal((await end("a1").get(payload))?.from, "198.51.100.99");
+      assert.equal(await reachesInside("a1", port, "h1", "198.51.100.99"), true);
       assert.equal(await reaches(lab, "b", ADDRESS.a), true);
     });
-    assert.equal(await portOutside("h1", "a1", ADDRESS.a, 1001), port);
+    assert.equal(await externalPort("h1", "a1", ADDRESS.a, 1001), port);
   });
 
   test("healing one of two faults leaves the other in effect", async () => {
     const kind = await applyFault(lab, { fault: "nat-kind", place: "home", kind: "symmetric" });
     const address = await applyFault(lab, { fault: "nat-address", place: "home", address: "198.51.100.99" });
-    const isNow = (): unknown => {
+    const currentNat = (): unknown => {
       const nat = lab.underlay.natOf("home");
       return [nat?.address, nat?.kind];
     };
     await kind();
-    assert.deepEqual(isNow(), ["198.51.100.99", undefined]);
+    assert.deepEqual(currentNat(), ["198.51.100.99", undefined]);
     await address();
-    assert.deepEqual(isNow(), [ADDRESS.home, undefined]);
+    assert.deepEqual(currentNat(), [ADDRESS.home, undefined]);
   });
 
   test("rejects a site without NAT, and an address that is in use", async () => {

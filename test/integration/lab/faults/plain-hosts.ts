@@ -61,24 +61,24 @@ export async function reaches(lab: Lab, from: string, to: string, bytes = 64): P
  * The links, addresses, routes, rules and firewall of every namespace. It omits link indexes, which change on
  * reboot, and the operational state, which the kernel updates with a delay.
  */
-export async function pictureOf(lab: Lab): Promise<Record<string, string>> {
+export async function snapshot(lab: Lab): Promise<Record<string, string>> {
   const names = lab.underlay.blueprint.namespaces.map(({ name }) => name);
-  const look =
+  const script =
     "ip -o link | sed 's/^[0-9]*: //; s/@if[0-9]*//; s/NO-CARRIER,//; s/ state .*//'; ip -o -4 addr; ip -4 route show table all | sort; ip rule; nft -s list ruleset";
-  const pictures = names.map(async (name) => {
+  const snapshots = names.map(async (name) => {
     const pid = String(lab.underlay.namespace(name).pid);
-    const { stdout } = await promisify(execFile)("nsenter", ["-t", pid, "-n", "--", "sh", "-c", look]);
+    const { stdout } = await promisify(execFile)("nsenter", ["-t", pid, "-n", "--", "sh", "-c", script]);
     return [name, stdout] as const;
   });
-  return Object.fromEntries(await Promise.all(pictures));
+  return Object.fromEntries(await Promise.all(snapshots));
 }
 
 /** Injects a fault, runs the check, heals twice, and asserts that the network state is restored. */
-export async function duringFault(lab: Lab, spec: FaultSpec, look: () => Promise<void>): Promise<void> {
+export async function duringFault(lab: Lab, spec: FaultSpec, check: () => Promise<void>): Promise<void> {
   const before = await settled(lab);
   const heal: Heal = await applyFault(lab, spec);
   try {
-    await look();
+    await check();
   } finally {
     await heal();
     await heal();
@@ -88,10 +88,10 @@ export async function duringFault(lab: Lab, spec: FaultSpec, look: () => Promise
 
 /** Waits for a stable snapshot, because link changes take a moment to show. */
 async function settled(lab: Lab): Promise<Record<string, string>> {
-  let last = await pictureOf(lab);
-  for (let look = 0; look < 20; look += 1) {
+  let last = await snapshot(lab);
+  for (let attempt = 0; attempt < 20; attempt += 1) {
     await sleep(150);
-    const now = await pictureOf(lab);
+    const now = await snapshot(lab);
     if (differences(last, now).length === 0) return now;
     last = now;
   }
@@ -102,8 +102,8 @@ async function settled(lab: Lab): Promise<Record<string, string>> {
 const EMPTY_CHAIN = /^table bridge faults \{\n\tchain forward \{\n.*hook forward .*\n\t\}\n\}\n/m;
 
 function differences(one: Record<string, string>, other: Record<string, string>): string[] {
-  const linesOf = (picture: Record<string, string>): string[] =>
-    Object.entries(picture).flatMap(([name, text]) =>
+  const linesOf = (state: Record<string, string>): string[] =>
+    Object.entries(state).flatMap(([name, text]) =>
       text
         .replace(EMPTY_CHAIN, "")
         .split("\n")

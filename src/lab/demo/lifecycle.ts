@@ -1,0 +1,79 @@
+/** The lifecycle that both demos share: build a lab, show it, keep it running, and remove it. */
+import { LabError } from "../errors.ts";
+import { Lab, type LabOptions } from "../lab.ts";
+import type { Scenario } from "../scenario/scenario.ts";
+import { type Steps, stepsUntil, unlessAborted } from "./terminal/steps.ts";
+
+export interface DemoOptions extends LabOptions {
+  /** Exit after the checks instead of staying up. */
+  readonly once: boolean;
+  readonly steps: Steps;
+  /** Prints a line to standard output. */
+  readonly print: (text: string) => void;
+  /** Terminal columns. */
+  readonly width: number;
+  /** Ends the demo and removes the lab. */
+  readonly signal: AbortSignal;
+}
+
+export interface Demo<Result extends Verdict> {
+  readonly scenario: Scenario;
+  readonly introduction: string;
+  /** Starts the mesh in a new lab, checks it and prints the results. */
+  readonly show: (lab: Lab, options: DemoOptions) => Promise<Result>;
+  /** Runs until the signal aborts. Resolves early, with a message, if the lab cannot continue. */
+  readonly supervise: (lab: Lab, options: DemoOptions, result: Result) => Promise<string | undefined>;
+}
+
+export interface Verdict {
+  readonly ok: boolean;
+  /** For the closing line. */
+  readonly summary: string;
+}
+
+const WIREGUARD_TEXT = {
+  kernel: "Using the kernel's WireGuard.",
+  userspace: "Using wireguard-go on each host.",
+} as const;
+
+/**
+ * Runs a demo and always removes its lab. Resolves to true if all checks passed and the lab did not break
+ * afterwards.
+ *
+ * @throws the error that prevented startup, or the signal's reason if it aborts during startup
+ */
+export async function runDemoLab<Result extends Verdict>(
+  demo: Demo<Result>,
+  options: DemoOptions,
+): Promise<boolean> {
+  const { signal, print } = options;
+  print(`${demo.introduction}${WIREGUARD_TEXT[options.wireguard ?? "userspace"]}\n`);
+  // Acknowledge the interrupt immediately: the current step may take a moment to stop.
+  signal.addEventListener("abort", () => options.steps.begin("removing the lab"), { once: true });
+  const steps = stepsUntil(signal, options.steps);
+  let lab: Lab | undefined;
+  try {
+    lab = await Lab.start(demo.scenario, { ...options, report: (step) => steps.begin(step) });
+    const result = await unlessAborted(signal, demo.show(lab, { ...options, steps }));
+    const failure = options.once ? undefined : await demo.supervise(lab, options, result);
+    if (failure !== undefined) print(failure);
+    steps.begin("removing the lab");
+    await lab.stop();
+    options.steps.end();
+    if (options.once) print(`demo: ${result.summary}`);
+    return result.ok && failure === undefined;
+  } catch (error) {
+    throw signal.aborted ? error : blameDeadHosts(lab, error);
+  } finally {
+    await lab?.stop();
+    options.steps.end();
+  }
+}
+
+/** If a host died during startup, reports that as the cause of the error. */
+function blameDeadHosts(lab: Lab | undefined, error: unknown): unknown {
+  const dead = lab?.hosts.filter((host) => !host.alive).map((host) => host.name) ?? [];
+  if (dead.length === 0 || !(error instanceof LabError)) return error;
+  const message = `the init process of ${dead.join(", ")} exited (${error.message})`;
+  return new LabError("process", message, { cause: error });
+}

@@ -1,0 +1,67 @@
+/** Progress output for a sequence of steps that the user can interrupt. */
+
+export interface Steps {
+  /** Ends the current step and starts a new one. */
+  begin(title: string): void;
+  /** Updates the progress of the current step. */
+  note(progress: string): void;
+  end(): void;
+}
+
+/**
+ * Prints one line for each step. A terminal shows it live; a file or CI log gets it when the step ends.
+ * @param now a monotonic clock in milliseconds
+ */
+export function terminalSteps(write: (text: string) => void, isTerminal: boolean, now: () => number): Steps {
+  let title: string | undefined;
+  let progress = "";
+  let started = 0;
+
+  const show = (ending: string): void => {
+    const line = `  ${title}${progress === "" ? "" : ` ${progress}`}`;
+    write(isTerminal ? `\r\x1b[K${line}${ending}` : `${line}${ending}`);
+  };
+  const end = (): void => {
+    if (title === undefined) return;
+    show(`  ${((now() - started) / 1000).toFixed(1)} s\n`);
+    title = undefined;
+    progress = "";
+  };
+
+  return {
+    begin: (next) => {
+      end();
+      title = next;
+      started = now();
+      if (isTerminal) show(" …");
+    },
+    note: (text) => {
+      progress = text;
+      if (isTerminal) show(" …");
+    },
+    end,
+  };
+}
+
+/** Suppresses all further output once the signal aborts. */
+export function stepsUntil(signal: AbortSignal, steps: Steps): Steps {
+  const unless = (show: () => void): void => {
+    if (!signal.aborted) show();
+  };
+  return {
+    begin: (title) => unless(() => steps.begin(title)),
+    note: (progress) => unless(() => steps.note(progress)),
+    end: () => unless(() => steps.end()),
+  };
+}
+
+/** Rejects as soon as the signal aborts. The abandoned work fails later, when its lab is removed. */
+export async function unlessAborted<T>(signal: AbortSignal, work: Promise<T>): Promise<T> {
+  const aborted = new Promise<never>((_, reject) => {
+    if (signal.aborted) reject(signal.reason);
+    signal.addEventListener("abort", () => reject(signal.reason), { once: true });
+  });
+  work.catch(() => undefined);
+  aborted.catch(() => undefined);
+  return Promise.race([work, aborted]);
+}

@@ -1,0 +1,52 @@
+/** Checks that a mesh has converged, both from the state of its hosts and from the agents' own metrics. */
+import { setTimeout as sleep } from "node:timers/promises";
+import { LabError } from "../../errors.ts";
+import type { LabHost } from "../../hosts/host.ts";
+import { waitUntilStill } from "../../probes/convergence.ts";
+
+/** Milliseconds. Longer than the agent's 500 ms debounce and the 1 s delay before it publishes endpoints. */
+const IDLE_PERIOD = 2000;
+
+/**
+ * Counts the reconciles that change a host during an idle period, summed over all nodes. Returns undefined if
+ * no agent is running.
+ */
+export async function countIdleApplies(
+  nodes: readonly LabHost[],
+  signal: AbortSignal,
+): Promise<number | undefined> {
+  const running = nodes.filter((node) => node.alive && node.kg?.running === true);
+  const before = await Promise.all(running.map(applies));
+  await sleep(IDLE_PERIOD, undefined, { signal });
+  const after = await Promise.all(running.map(applies));
+  const counts = after.map((count, index) => (count ?? Number.NaN) - (before[index] ?? Number.NaN));
+  const known = counts.filter((count) => !Number.isNaN(count));
+  return known.length === 0 ? undefined : known.reduce((sum, count) => sum + count, 0);
+}
+
+async function applies(node: LabHost): Promise<number | undefined> {
+  const { status, body } = await (await node.prober()).http("http://127.0.0.1:1107/metrics");
+  return status === 200 ? readCounter(body, "kilomesh_applies_total") : undefined;
+}
+
+/** Reads an unlabelled counter from the Prometheus text format. */
+export function readCounter(text: string, name: string): number | undefined {
+  const line = text.split("\n").find((candidate) => candidate.startsWith(`${name} `));
+  return line === undefined ? undefined : Number(line.slice(name.length + 1));
+}
+
+/** Milliseconds until the last change on any running host, or undefined if they still change after 30 s. */
+export async function timeToConverge(
+  hosts: readonly LabHost[],
+  signal: AbortSignal,
+): Promise<number | undefined> {
+  try {
+    return await waitUntilStill(
+      hosts.filter((host) => host.alive),
+      { signal },
+    );
+  } catch (error) {
+    if (error instanceof LabError && error.code === "timeout") return undefined;
+    throw error;
+  }
+}

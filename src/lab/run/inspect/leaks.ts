@@ -1,0 +1,94 @@
+/** Finds unencrypted mesh traffic in a packet capture taken between sites. Pure. */
+import { containsAddress, parseAddress, parsePrefix } from "../../../ip/index.ts";
+import { natAddresses } from "../../scenario/addressing.ts";
+import type { RunPlan } from "../../scenario/file/index.ts";
+import { scenarioHosts } from "../../scenario/scenario.ts";
+import { subnetOf } from "../topology-flags.ts";
+
+/** The parts of a plan that determine the mesh's addresses and ports. */
+export type MeshPlan = Pick<RunPlan, "scenario" | "kgFlags" | "ownFlags" | "faults">;
+
+const DEFAULT_PORT = 51820;
+
+/**
+ * Returns the tcpdump lines that are leaks. Two kinds of packets are not:
+ * - WireGuard's own, even if sent to the unreachable private address of a node behind NAT, as long as the
+ *   outer header has no mesh address.
+ * - Traffic with a node that has only a public address. The tunnel terminates at that address, so it cannot
+ *   be routed through the tunnel.
+ *
+ * @param starting the number of packets captured before the mesh converged. Of these, only packets with a
+ * pod, tunnel or peer address count: until then, a host's traffic to another LAN takes its default route.
+ */
+export function /*@rename packetsInClear=findLeaks*/ packetsInClear(
+  packets: readonly string[],
+  plan: MeshPlan,
+  starting = 0,
+): string[] {
+  const ports = wireguardPorts(plan);
+  const mesh = meshPrefixes(plan).flatMap((text) => parsePrefix(text) ?? []);
+  const isMesh = (text: string): boolean => {
+    const address = parseAddress(text);
+    return address !== undefined && mesh.some((prefix) => containsAddress(prefix, address));
+  };
+  const isTunnelEndpointTraffic = tunnelEndpointMatcher(plan);
+  return packets.filter((packet, index) => {
+    const ends = addressesOf(packet);
+    if (index < starting && !ends.some(isMesh)) return false;
+    if (isTunnelEndpointTraffic(ends)) return false;
+    const udp = /IP6? (\S+)\.(\d+) > (\S+)\.(\d+): UDP,/.exec(packet);
+    if (udp === null) return true;
+    const [, from = "", fromPort, to = "", toPort] = udp;
+    return !(ports.has(Number(fromPort)) || ports.has(Number(toPort))) || isMesh(from) || isMesh(to);
+  });
+}
+
+/** Matches packets between public addresses, one of which is the only address of a node. */
+function tunnelEndpointMatcher({ scenario, faults }: MeshPlan): (ends: readonly string[]) => boolean {
+  const { places = [], hosts = [] } = scenario;
+  const all = scenarioHosts(scenario);
+  const moved = faults.flatMap((step) => (step.fault === "address" ? [step] : []));
+  const later = faults.flatMap((step) =>
+    step.fault === "nat-address" || step.fault === "address" ? step.address : [],
+  );
+  const publicAddresses = new Set([
+    ...all.map((host) => host.public),
+    ...places.flatMap(natAddresses),
+    ...later,
+  ]);
+  const nodesWithoutLan = hosts.filter(({ role }) => role?.kind === "node");
+  const soleAddresses = new Set([
+    ...nodesWithoutLan.map((host) => host.public),
+    ...moved
+      .filter(({ host }) => nodesWithoutLan.some(({ name }) => name === host))
+      .map(({ address }) => address),
+  ]);
+  return (ends) =>
+    ends.every((end) => publicAddresses.has(end)) && ends.some((end) => soleAddresses.has(end));
+}
+
+/** Returns the source and destination, without ports, of `… IP 10.1.0.11.80 > 10.2.0.11: …`. */
+function addressesOf(packet: string): string[] {
+  const [, from = "", to = ""] = /IP6? (\S+) > (\S+):/.exec(packet) ?? [];
+  return [from, to].map((end) => /^\d+\.\d+\.\d+\.\d+/.exec(end)?.[0] ?? end.replace(/\.\d+$/, ""));
+}
+
+/** The pod, tunnel and peer prefixes. A peer's default route is omitted because it would match everything. */
+export function meshPrefixes({ scenario, kgFlags }: MeshPlan): string[] {
+  const prefixes = scenarioHosts(scenario).flatMap(({ role }) => {
+    if (role?.kind === "node") return [role.podCIDR];
+    return role?.kind === "peer" ? role.allowedIPs : [];
+  });
+  return [subnetOf(kgFlags), ...prefixes.filter((prefix) => !prefix.endsWith("/0"))];
+}
+
+/** The ports on which agents listen, and the ports that routers forward. */
+function wireguardPorts({ scenario, kgFlags, ownFlags }: MeshPlan): ReadonlySet<number> {
+  const flags = [kgFlags, ...ownFlags.values()].flat().filter((flag) => flag.startsWith("--port="));
+  const forwards = (scenario.places ?? []).flatMap(({ nat }) => nat?.forwards ?? []);
+  return new Set([
+    DEFAULT_PORT,
+    ...flags.map((flag) => Number(flag.slice("--port=".length))),
+    ...forwards.map(({ port }) => port),
+  ]);
+}

@@ -1,0 +1,43 @@
+/** `lab run --keep`: keeps a scenario running after its report, for manual inspection. */
+
+import { superviseMesh } from "../demo/supervise.ts";
+import { textTable } from "../demo/terminal/tables.ts";
+import type { LabHost } from "../hosts/host.ts";
+import type { Lab } from "../lab.ts";
+import type { RunPlan } from "../scenario/file/index.ts";
+import { subnetOf, topologyFlagsOf } from "./topology-flags.ts";
+
+/** Supervises the lab until the signal aborts. Writes to stderr, because stdout carries the report. */
+export async function keepAfterReport(lab: Lab, { kgFlags }: RunPlan, signal: AbortSignal): Promise<void> {
+  console.error(`\n${instructions(lab)}`);
+  const trouble = await superviseMesh(lab, {
+    print: (text) => console.error(text),
+    width: process.stderr.columns ?? 100,
+    topologyFlags: topologyFlagsOf(kgFlags),
+    subnet: subnetOf(kgFlags),
+    signal,
+  });
+  if (trouble !== undefined) console.error(trouble);
+}
+
+function instructions(lab: Lab): string {
+  const rows = lab.hosts.map((host) => [host.name, enter(host), host.pods.map(podText).join(", ")]);
+  return [
+    "The lab keeps running until Ctrl-C. In another terminal:",
+    "",
+    `  export KUBECONFIG=${lab.controlPlane.kubeconfig}`,
+    "",
+    textTable(["host", "shell", "pods"], rows).replaceAll(/^/gm, "  "),
+    "",
+    `  logs: ${lab.state.path}/hosts/*/kg.log`,
+    "",
+  ].join("\n");
+}
+
+function enter(host: LabHost): string {
+  return host.alive ? `nsenter -t ${host.site.pid} -a` : "(down)";
+}
+
+function podText({ name, address }: LabHost["pods"][number]): string {
+  return `${name} ${address}`;
+}

@@ -1,0 +1,306 @@
+/** Checks what the schema cannot: references between the parts of a scenario file, and its ranges. Pure. */
+
+import { containsPrefix, type Prefix, parsePrefix } from "../../../ip/index.ts";
+import { ScenarioError } from "../../errors.ts";
+import { faultTargets, type TargetKind } from "../../faults/index.ts";
+import { makeBlueprint } from "../blueprint.ts";
+import { scenarioHosts } from "../scenario.ts";
+import { type Ends, matchingPairs } from "./patterns.ts";
+import { hostsOf, isNode, planOf, podNames } from "./plan.ts";
+import type { FileHost, ScenarioFile } from "./schema.ts";
+import { type KeyPath, unknownName, Violation, valueText } from "./violation.ts";
+
+/** Returns the violations of the first group of checks that fails. A file without violations can be built. */
+export function checkConsistency(file: ScenarioFile): Violation[] {
+  const unbuildable = checkTopology(file);
+  if (unbuildable.length > 0) return unbuildable;
+  const stranded = checkApiReachable(file);
+  if (stranded.length > 0) return stranded;
+  const ranges = checkRanges(file);
+  if (ranges.length > 0) return ranges;
+  return [...checkFaultTargets(file), ...checkPathEnds(file), ...checkExpectedHosts(file)];
+}
+
+/** Even a large machine cannot run more: the number of paths grows with the square of the hosts. */
+const MAX_HOSTS = 500;
+
+function checkTopology(file: ScenarioFile): Violation[] {
+  const { length } = hostsOf(file);
+  if (length > MAX_HOSTS) return [new Violation([], `has ${length} hosts; the limit is ${MAX_HOSTS}`)];
+  if (!hostsOf(file).some(isNode)) return [new Violation([], "must have at least one host of kind node")];
+  try {
+    makeBlueprint(planOf(file).scenario);
+    return [];
+  } catch (error) {
+    if (!(error instanceof ScenarioError)) throw error;
+    return [new Violation(guessPath(file, error.message), `is invalid: ${error.message}`)];
+  }
+}
+
+/** Finds nodes without a route out of their site. They would only fail later, with a timeout. */
+function checkApiReachable({ places = [] }: ScenarioFile): Violation[] {
+  return places.flatMap(({ name, nat, hosts }, siteIndex) =>
+    hosts.flatMap((host, index) => {
+      if (nat !== undefined || host.public !== undefined || !isNode(host)) return [];
+      const reason = `cannot reach the API server: give it a public address, or add a nat to site ${name}`;
+      return [new Violation(["places", siteIndex, "hosts", index], reason)];
+    }),
+  );
+}
+
+/** Guesses which value a message is about: the last string in the topology that the message contains. */
+function guessPath({ places, hosts }: ScenarioFile, message: string): KeyPath {
+  const words = new Set(message.split(/[\s(),]+/).map((word) => word.replace(/:$/, "")));
+  const found = findStrings({ places, hosts }, []).findLast(({ text }) => words.has(text));
+  return found?.path ?? [];
+}
+
+function findStrings(value: unknown, path: KeyPath): { path: KeyPath; text: string }[] {
+  if (typeof value === "string") return [{ path, text: value }];
+  if (typeof value !== "object" || value === null) return [];
+  const entries: (readonly [string | number, unknown])[] = Array.isArray(value)
+    ? value.map((element: unknown, index) => [index, element] as const)
+    : Object.entries(value);
+  return entries.flatMap(([key, part]) => findStrings(part, [...path, key]));
+}
+
+function checkFaultTargets(file: ScenarioFile): Violation[] {
+  return (file.faults ?? []).flatMap((step, index) =>
+    Object.entries(step).flatMap(([key, value]) => {
+      const target = faultTargets(step.fault).get(key);
+      if (target === undefined || typeof value !== "string") return [];
+      const known = targetNames(file, target);
+      if (known.includes(value)) return [];
+      return [new Violation(["faults", index, key], unknownName(TARGET_DESCRIPTIONS[target], value, known))];
+    }),
+  );
+}
+
+const TARGET_DESCRIPTIONS: Readonly<Record<TargetKind, string>> = {
+  host: "a host",
+  node: "a node",
+  nat: "a site with NAT",
+  "host-or-nat": "a host or a site with NAT",
+};
+
+function targetNames(file: ScenarioFile, target: TargetKind): string[] {
+  const nats = (file.places ?? []).filter(({ nat }) => nat !== undefined).map(({ name }) => name);
+  switch (target) {
+    case "host":
+      return hostNames(file);
+    case "node":
+      return hostsOf(file)
+        .filter(isNode)
+        .map(({ name }) => name);
+    case "nat":
+      return nats;
+    case "host-or-nat":
+      return [...hostNames(file), ...nats];
+  }
+}
+
+function hostNames(file: ScenarioFile): string[] {
+  return scenarioHosts(planOf(file).scenario).map((host) => host.name);
+}
+
+function checkExpectedHosts(file: ScenarioFile): Violation[] {
+  const names = hostNames(file);
+  return Object.keys(file.expect?.hosts ?? {})
+    .filter((name) => !names.includes(name))
+    .map((name) => new Violation(["expect", "hosts", name], unknownName("a host", name, names)));
+}
+
+/** A default range uses one byte for the host's number. */
+const MAX_DEFAULT_RANGES = 254;
+
+/** The network, bridge and broadcast addresses of a pod CIDR. */
+const RESERVED_ADDRESSES = 3;
+
+interface HostEntry {
+  readonly host: FileHost;
+  readonly path: KeyPath;
+}
+
+function hostEntries({ places = [], hosts = [] }: ScenarioFile): HostEntry[] {
+  return [
+    ...places.flatMap((site, at) =>
+      site.hosts.map((host, index) => ({ host, path: ["places", at, "hosts", index] })),
+    ),
+    ...hosts.map((host, index) => ({ host, path: ["hosts", index] })),
+  ];
+}
+
+function checkRanges(file: ScenarioFile): Violation[] {
+  const hosts = hostEntries(file);
+  const beyond = checkDefaultsAvailable(hosts);
+  return beyond.length > 0 ? beyond : [...checkDefaultOverlaps(file, hosts), ...checkPodCapacity(hosts)];
+}
+
+function checkDefaultsAvailable(hosts: readonly HostEntry[]): Violation[] {
+  const nodes = hosts.filter(({ host }) => isNode(host)).slice(MAX_DEFAULT_RANGES);
+  const peers = hosts.filter(({ host }) => host.kind === "peer").slice(MAX_DEFAULT_RANGES);
+  return [...nodes, ...peers].flatMap(({ host, path }) => {
+    const key = rangeKey(host);
+    if (key in host) return [];
+    return [
+      new Violation(
+        [...path, key],
+        `is missing: only the first ${MAX_DEFAULT_RANGES} hosts of a kind get a default`,
+      ),
+    ];
+  });
+}
+
+interface Range {
+  readonly owner: string;
+  readonly prefix: Prefix;
+  /** Undefined for a default range. */
+  readonly path: KeyPath | undefined;
+  readonly key: string;
+}
+
+/** Finds explicit ranges inside another host's default range. Other overlaps are assumed to be deliberate. */
+function checkDefaultOverlaps(file: ScenarioFile, hosts: readonly HostEntry[]): Violation[] {
+  const ranges = rangesOf(file, hosts);
+  const defaults = ranges.filter(({ path }) => path === undefined);
+  return ranges.flatMap(({ owner, prefix, path }) => {
+    if (path === undefined) return [];
+    const other = defaults.find((range) => range.owner !== owner && containsPrefix(range.prefix, prefix));
+    if (other === undefined) return [];
+    const overlap = `overlaps the default range of ${other.owner} (${other.prefix.text})`;
+    return [new Violation(path, `${overlap}; set ${other.key} on that host too`)];
+  });
+}
+
+function rangesOf(file: ScenarioFile, hosts: readonly HostEntry[]): Range[] {
+  const planned = scenarioHosts(planOf(file).scenario);
+  return hosts.flatMap(({ host, path }) => {
+    const role = planned.find(({ name }) => name === host.name)?.role;
+    const key = rangeKey(host);
+    const texts = role?.kind === "node" ? [role.podCIDR] : role?.kind === "peer" ? role.allowedIPs : [];
+    return texts.flatMap((text) => {
+      const prefix = parsePrefix(text);
+      if (prefix === undefined) return [];
+      return [{ owner: host.name, prefix, path: key in host ? [...path, key] : undefined, key }];
+    });
+  });
+}
+
+function rangeKey(host: FileHost): "podCIDR" | "allowedIPs" {
+  return isNode(host) ? "podCIDR" : "allowedIPs";
+}
+
+function checkPodCapacity(hosts: readonly HostEntry[]): Violation[] {
+  return hosts.flatMap(({ host, path }) => {
+    if (!isNode(host) || host.podCIDR === undefined) return [];
+    const { podCIDR, pods = 1 } = host;
+    const length = parsePrefix(podCIDR)?.length ?? 0;
+    const capacity = Math.max(0, 2 ** (32 - length) - RESERVED_ADDRESSES);
+    if (pods <= capacity) return [];
+    const message = `is too small for ${pods} pods (${podCIDR} has ${capacity} usable addresses)`;
+    return [new Violation([...path, "podCIDR"], message)];
+  });
+}
+
+/** Each stream is a process. With more, pings would be lost to CPU contention and not to the fault. */
+const MAX_STREAMS = 12;
+
+type Kind = "pods" | "nodes" | "peers";
+
+interface End {
+  readonly name: string;
+  readonly kind: Kind;
+}
+
+/** Checks that path ends have unique names, and that every pattern matches a path. */
+function checkPathEnds(file: ScenarioFile): Violation[] {
+  const duplicates = checkUniqueNames(file);
+  if (duplicates.length > 0) return duplicates;
+  return [...checkAnyPath(file), ...checkExpectedPaths(file), ...checkStreams(file)];
+}
+
+/** Pods are named after their nodes, so node `a` with two pods conflicts with node `a-2` and host `pod-a`. */
+function checkUniqueNames(file: ScenarioFile): Violation[] {
+  const owners = new Map<string, string>();
+  return hostEntries(file).flatMap(({ host, path }) => {
+    const names = endsOf(host).map(({ name }) => name);
+    const taken = names.find((name) => owners.has(name));
+    for (const name of names) owners.set(name, owners.get(name) ?? host.name);
+    if (taken === undefined) return [];
+    const message = `conflicts with host ${owners.get(taken)}: both have a path end named ${taken}`;
+    return [new Violation([...path, "name"], message)];
+  });
+}
+
+function checkAnyPath(file: ScenarioFile): Violation[] {
+  const ends = checkedEnds(file);
+  if (ends.length > 1 && ends.some(({ kind }) => kind !== "peers")) return [];
+  return [new Violation(file.ends === undefined ? [] : ["ends"], "leaves no paths to check")];
+}
+
+type Patterns = readonly [path: KeyPath, patterns: readonly string[] | undefined];
+
+function checkExpectedPaths(file: ScenarioFile): Violation[] {
+  const { reachable, unreachable, after } = file.expect ?? {};
+  const expected: Patterns[] = [
+    [["expect", "reachable"], reachable],
+    [["expect", "unreachable"], unreachable],
+    [["expect", "after", "reachable"], after?.reachable],
+    [["expect", "after", "unreachable"], after?.unreachable],
+  ];
+  const ends = checkedEnds(file);
+  const peers = new Set(ends.filter(({ kind }) => kind === "peers").map(({ name }) => name));
+  const names = ends.map(({ name }) => name);
+  // Paths between two peers are never checked.
+  const isChecked = ({ from, to }: Ends): boolean => !(peers.has(from) && peers.has(to));
+  return expected.flatMap((patterns) => checkPatterns(patterns, names, isChecked));
+}
+
+function checkStreams(file: ScenarioFile): Violation[] {
+  const names = hostsOf(file).flatMap((host) => endsOf(host).map(({ name }) => name));
+  return (file.faults ?? []).flatMap(({ streams }, index) => {
+    const path = ["faults", index, "streams"];
+    return [...checkPatterns([path, streams], names, () => true), ...checkStreamCount(path, streams, names)];
+  });
+}
+
+function checkPatterns(
+  [path, patterns = []]: Patterns,
+  names: readonly string[],
+  isPath: (pair: Ends) => boolean,
+): Violation[] {
+  return patterns.flatMap((pattern, index) => {
+    const at = [...path, index];
+    const unknown = pattern.split(" -> ").filter((name) => !name.includes("*") && !names.includes(name));
+    if (unknown.length > 0)
+      return unknown.map((name) => new Violation(at, unknownName("a pod, node or peer", name, names)));
+    if (matchingPairs(names, [pattern]).some(isPath)) return [];
+    return [new Violation(at, `matches no path (${valueText(pattern)}); valid names: ${names.join(", ")}`)];
+  });
+}
+
+function checkStreamCount(
+  path: KeyPath,
+  patterns: readonly string[] = [],
+  names: readonly string[],
+): Violation[] {
+  const { length } = matchingPairs(names, patterns);
+  return length > MAX_STREAMS
+    ? [new Violation(path, `matches ${length} paths; the limit is ${MAX_STREAMS} streams`)]
+    : [];
+}
+
+function checkedEnds(file: ScenarioFile): End[] {
+  const { ends } = planOf(file);
+  return hostsOf(file)
+    .flatMap(endsOf)
+    .filter(({ kind }) => ends.has(kind));
+}
+
+function endsOf(host: FileHost): End[] {
+  if (isNode(host)) {
+    const pods = podNames(host.name, host.pods ?? 1).map((name): End => ({ name, kind: "pods" }));
+    return [...pods, { name: host.name, kind: "nodes" }];
+  }
+  return host.kind === "peer" ? [{ name: host.name, kind: "peers" }] : [];
+}
