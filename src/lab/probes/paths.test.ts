@@ -13,7 +13,7 @@ describe("waiting for paths", () => {
       [true, true],
     );
     assert.ok(calls.lastIndexOf("ping late") < calls.indexOf("transfer early"), calls.join(", "));
-    assert.equal(calls.filter((word) => word.startsWith("transfer")).length, 2);
+    assert.equal(calls.filter((call) => call.startsWith("transfer")).length, 2);
   });
 });
 

@@ -14,7 +14,6 @@ import type {
   PathCheck,
   ProblemReport,
   Report,
-  ReportedPath,
   StreamReport,
 } from "./report-schema.ts";
 
@@ -27,11 +26,7 @@ export function evaluate(
   const duringRun = [
     ...report.looks.flatMap((check) => [
       ...evaluatePaths(expectedPaths(expect, check.stage), check),
-      ...evaluateConvergence(
-        expect,
-        check.stage === "after" ? "after the faults" : "before the faults",
-        check.still,
-      ),
+      ...evaluateConvergence(expect, `${check.stage} the faults`, check.still),
     ]),
     ...report.faults.flatMap((fault, index) => evaluateFault(expect, steps[index], fault)),
   ];
@@ -61,7 +56,7 @@ function evaluatePaths(expected: ExpectedPaths, check: PathCheck): Failure[] {
 /** A pattern that matches no path would always pass, so it counts as a failure. */
 function unmatchedPatterns(patterns: readonly string[], { stage, paths }: PathCheck): Failure[] {
   return patterns
-    .filter((pattern) => !paths.some((path: ReportedPath) => pathMatcher(pattern)(path)))
+    .filter((pattern) => !paths.some(pathMatcher(pattern)))
     .map((pattern) => ({
       what: `paths "${pattern}" ${stage}`,
       expected: "at least one match",

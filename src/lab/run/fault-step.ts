@@ -73,9 +73,9 @@ function streamsOf(lab: Lab, step: FaultStep, patterns: readonly string[] | unde
   );
 }
 
-async function startStreams(lab: Lab, expected: readonly Ends[]): Promise<RunningStream[]> {
+async function startStreams(lab: Lab, paths: readonly Ends[]): Promise<RunningStream[]> {
   return Promise.all(
-    expected.map(async (ends) => ({
+    paths.map(async (ends) => ({
       ends,
       stream: await lab.stream(endOf(lab, ends.from), addressOf(endOf(lab, ends.to))),
     })),
@@ -118,8 +118,6 @@ export function streamReport(ends: Ends, result: StreamResult, injectedAt: numbe
       last.until > injectedAt && { recoveredAfter: Math.round(last.until - injectedAt) }),
   };
 }
-
-/** Chooses the ping streams for a fault that does not list its own. Pure. */
 
 /** Each stream is a process that handles 100 packets a second, and a laptop has few cores. */
 const DEFAULT_STREAMS = 6;

@@ -174,7 +174,6 @@ export const REPORT_SCHEMA = strictObject(
 
 export type Report = Static<typeof REPORT_SCHEMA>;
 export type PathCheck = Static<typeof PATHS>;
-export type ReportedPath = Static<typeof PATH>;
 export type HostReport = Static<typeof HOST>;
 export type StreamReport = Static<typeof STREAM>;
 export type FaultReport = Static<typeof FAULT>;

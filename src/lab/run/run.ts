@@ -185,13 +185,13 @@ class ScenarioRun {
 
   async #checkPaths(lab: Lab, stage: "before" | "after", peers: readonly PathEnd[]): Promise<void> {
     const { steps, signal } = this.#options;
-    const { expect, pathTimeout: patience } = this.#plan;
+    const { expect, pathTimeout } = this.#plan;
     const expected = expectedPaths(expect, stage);
     steps.begin(stage === "before" ? "waiting for paths" : "waiting for paths after the faults");
     const paths = pathsBetween(await endsOf(lab, this.#plan.ends, peers));
     const options = {
       isExpected: (path: Ends) => expected.of(path) === true,
-      patience,
+      timeout: pathTimeout,
       progress: (ok: number, all: number) => steps.note(`${ok}/${all}`),
       signal,
     };
@@ -201,7 +201,7 @@ class ScenarioRun {
     if (stage === "before") this.#starting = this.#capture?.packets().length ?? 0;
     // Probe only after convergence, or a path that is merely not up yet would pass as unreachable.
     steps.begin("checking every path");
-    const check = await reportPaths(paths, { ...options, timeout: Math.max(patience - took, 0) });
+    const check = await reportPaths(paths, { ...options, timeout: Math.max(pathTimeout - took, 0) });
     this.#results.looks.push({ stage, took, ...check, ...(still !== undefined && { still }) });
   }
 

@@ -80,18 +80,8 @@ export async function collectPlanProblems(
   const input = JSON.stringify({ kind: "List", apiVersion: "v1", items });
   const found = new Map<string, ProblemReport>();
   for (const node of lab.nodes) {
-    const command = [
-      ...lab.options.kg,
-      "plan",
-      "-f",
-      "-",
-      "--hostname",
-      node.name,
-      "-o",
-      "json",
-      ...topologyFlags,
-    ];
-    const { status, stdout, stderr } = await executeHere(command, { input, signal });
+    const command = [...lab.options.kg, "plan", "-f", "-", "--hostname", node.name, "-o", "json"];
+    const { status, stdout, stderr } = await executeHere([...command, ...topologyFlags], { input, signal });
     const problems =
       status === 0 || status === NOT_IN_MESH
         ? (JSON.parse(stdout) as { problems?: readonly PlanProblem[] }).problems

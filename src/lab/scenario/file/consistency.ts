@@ -50,8 +50,8 @@ function checkApiReachable({ places = [] }: ScenarioFile): Violation[] {
 
 /** Guesses which value a message is about: the last string in the topology that the message contains. */
 function guessPath({ places, hosts }: ScenarioFile, message: string): KeyPath {
-  const words = new Set(message.split(/[\s(),]+/).map((word) => word.replace(/:$/, "")));
-  const found = findStrings({ places, hosts }, []).findLast(({ text }) => words.has(text));
+  const tokens = new Set(message.split(/[\s(),]+/).map((token) => token.replace(/:$/, "")));
+  const found = findStrings({ places, hosts }, []).findLast(({ text }) => tokens.has(text));
   return found?.path ?? [];
 }
 

@@ -151,7 +151,6 @@ const TOPOLOGY = {
 export type FileHost = Static<typeof HOST>;
 export type FileSite = Static<typeof SITE>;
 
-
 const FAULT_EXPECT = strictObject(
   {
     maxLost: Type.Optional(
@@ -237,7 +236,6 @@ const EXPECT = strictObject(
 export type Expect = Static<typeof EXPECT>;
 export type FaultExpect = Static<typeof FAULT_EXPECT>;
 
-
 const STEP = {
   for: Type.Optional(
     Type.Union(
@@ -286,7 +284,6 @@ const KINDS = (faultSchemas() as KindSchema[]).map((schema) => {
 const FAULT_STEPS = Type.Unsafe<FaultStep[]>(
   Type.Array(Type.Union(KINDS), { description: "Faults to inject, one after another." }),
 );
-
 
 const OBJECT = Type.Object(
   {

@@ -65,8 +65,8 @@ function missingKey(schema: JsonSchema | undefined, key: string): string {
 
 function notOneOf(given: unknown, allowed: readonly unknown[]): string {
   const guess = typeof given === "string" ? didYouMean(given, allowed.map(String)) : "";
-  const words = allowed.length === 1 ? `must be ${allowed[0]}` : `must be one of ${allowed.join(", ")}`;
-  return `${words}, not ${valueText(given)}${guess}`;
+  const expectation = allowed.length === 1 ? `must be ${allowed[0]}` : `must be one of ${allowed.join(", ")}`;
+  return `${expectation}, not ${valueText(given)}${guess}`;
 }
 
 function describeExpected(error: TLocalizedValidationError, schema: JsonSchema | undefined): string {
@@ -195,6 +195,9 @@ function findDiscriminator(branches: readonly JsonSchema[]): string | undefined 
   const [first] = branches;
   return Object.keys(first?.properties ?? {}).find((key) => {
     const constants = branches.map((branch) => branch.properties?.[key]?.const);
-    return constants.every((word) => typeof word === "string") && new Set(constants).size === branches.length;
+    return (
+      constants.every((constant) => typeof constant === "string") &&
+      new Set(constants).size === branches.length
+    );
   });
 }

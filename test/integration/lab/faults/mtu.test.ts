@@ -14,8 +14,8 @@ describe("mtu", () => {
 
   /** Returns the output of ping. `do` sets the DF bit, and `dont` allows fragmentation. */
   const ping = async (from: string, to: string, bytes: number, fragment: "do" | "dont"): Promise<string> => {
-    const words = ["ping", "-c", "2", "-i", "0.2", "-W", "2", "-M", fragment, "-s", String(bytes - 28), to];
-    return (await lab.host(from).execute(words)).stdout;
+    const command = ["ping", "-c", "2", "-i", "0.2", "-W", "2", "-M", fragment, "-s", String(bytes - 28), to];
+    return (await lab.host(from).execute(command)).stdout;
   };
 
   test("passes packets up to the MTU, and answers larger ones with an ICMP error in both directions", async () => {
