@@ -1,6 +1,6 @@
 /** The pods and Services that are used to check connectivity between joined clusters. */
 import type { Cluster } from "../control-plane/cluster.ts";
-import type { ClusterRanges } from "../control-plane/mesh-of-clusters.ts";
+import type { ClusterRanges } from "../control-plane/objects.ts";
 import { LabError } from "../errors.ts";
 import { serveService } from "../hosts/service.ts";
 import { allPairs, crossPairs, type Path, type PathEnd } from "../probes/paths.ts";

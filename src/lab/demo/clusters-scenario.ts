@@ -1,5 +1,5 @@
 /** The scenario of `lab demo --clusters`: three clusters with different networks and granularities. */
-import type { ClusterRanges } from "../control-plane/mesh-of-clusters.ts";
+import type { ClusterRanges } from "../control-plane/objects.ts";
 import type { HostSpec, Scenario } from "../scenario/scenario.ts";
 
 /** Seconds, for nodes behind NAT. Routers expire idle UDP flows after 30 s. */

@@ -1,7 +1,7 @@
 /** `lab demo --clusters`: joins three clusters with a ClusterMesh, checks all paths, then removes one. */
 import { dirname, join } from "node:path";
 import { type JoinedClusters, joinClusters } from "../control-plane/join-clusters.ts";
-import type { ClusterRanges } from "../control-plane/mesh-of-clusters.ts";
+import type { ClusterRanges } from "../control-plane/objects.ts";
 import type { Lab } from "../lab.ts";
 import {
   type CheckedPath,

@@ -1,8 +1,8 @@
 /** `lab demo`: builds a mesh, checks all paths, and keeps it running for experiments. */
 import { dirname, join } from "node:path";
 import { type ApiObject, peerObject } from "../control-plane/objects.ts";
+import { generateKeyPair } from "../hosts/peers/configuration.ts";
 import { connectPeers } from "../hosts/peers/connect.ts";
-import { generateKeyPair } from "../hosts/peers/wireguard-keys.ts";
 import type { Lab } from "../lab.ts";
 import {
   type CheckedPath,
@@ -24,8 +24,8 @@ import { demoIntroduction, demoSuggestions } from "./text.ts";
 const PATH_TIMEOUT = 30_000;
 
 export function runDemo(options: DemoOptions): Promise<boolean> {
-  const show = async (lab: Lab, own: DemoOptions): Promise<Verdict> => {
-    const checked = await startAndCheck(lab, own);
+  const show = async (lab: Lab, showOptions: DemoOptions): Promise<Verdict> => {
+    const checked = await startAndCheck(lab, showOptions);
     return { ok: checked.every((path) => path.result.ok), summary: pathSummary(checked) };
   };
   const introduction = demoIntroduction(DEMO);

@@ -8,7 +8,7 @@ import type { Cluster } from "../control-plane/cluster.ts";
 import type { ApiObject } from "../control-plane/objects.ts";
 import type { Daemon } from "../hosts/daemon.ts";
 import type { LabHost } from "../hosts/host.ts";
-import { keepPeersConnected } from "../hosts/peers/keep-peers.ts";
+import { keepPeersConnected } from "../hosts/peers/connect.ts";
 import type { Lab } from "../lab.ts";
 import { logTail } from "./terminal/agent-logs.ts";
 import { drawDiagram, pictureOf } from "./terminal/diagram.ts";
@@ -86,11 +86,14 @@ export async function restartFailed(
 ): Promise<string | undefined> {
   const broken = new AbortController();
   const signal = AbortSignal.any([options.signal, broken.signal]);
-  const own = { ...options, signal, aborted: untilAborted(signal) };
+  const taskOptions = { ...options, signal, aborted: untilAborted(signal) };
   const tasks = [
-    ...lab.nodes.map((node) => superviseNode(node, own)),
-    ...lab.peers.map((host) => supervisePeerHost(host, own)),
-    ...lab.clusters.flatMap((cluster) => [superviseApiServer(cluster, own), renewLeases(cluster, signal)]),
+    ...lab.nodes.map((node) => superviseNode(node, taskOptions)),
+    ...lab.peers.map((host) => supervisePeerHost(host, taskOptions)),
+    ...lab.clusters.flatMap((cluster) => [
+      superviseApiServer(cluster, taskOptions),
+      renewLeases(cluster, signal),
+    ]),
     extraTask(signal),
   ];
   const failure = await Promise.race([untilAborted(options.signal), waitForFatalExit(lab)]);

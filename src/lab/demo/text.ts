@@ -1,6 +1,6 @@
 /** The text that the demo prints: its introduction, and commands to try. */
 import { delimiter, dirname } from "node:path";
-import { HUB_NAMESPACE } from "../control-plane/mesh-of-clusters.ts";
+import { HUB_NAMESPACE } from "../control-plane/objects.ts";
 import type { LabHost } from "../hosts/host.ts";
 import type { Lab } from "../lab.ts";
 import type { Scenario } from "../scenario/scenario.ts";

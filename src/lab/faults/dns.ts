@@ -2,7 +2,7 @@
 
 import { parseAddress } from "../../ip/index.ts";
 import { LabError } from "../errors.ts";
-import { MOODS, type Mood } from "../network/dns/zone.ts";
+import { MOODS, type Mood } from "../network/dns/responder.ts";
 import { type FaultDefinition, healOnce } from "./fault.ts";
 
 export interface NameFault {

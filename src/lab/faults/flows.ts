@@ -79,19 +79,19 @@ function inLan(lab: Lab, name: string): { router: string; address: string } {
 function farAddress(lab: Lab, host: string, other: string): string {
   const own = lab.underlay.publicAddress(other);
   if (own !== undefined) return own;
-  const place = lab.host(other).placed.place;
-  if (place?.nat === undefined)
+  const site = lab.host(other).placed.place;
+  if (site?.nat === undefined)
     throw new LabError("missing", `cannot match packets of ${other} on the internet: it has no route to it`);
-  const mapped = lab.underlay.natOf(place.name).oneToOne?.find((mapping) => mapping.host === other)?.address;
+  const mapped = lab.underlay.natOf(site.name).oneToOne?.find((mapping) => mapping.host === other)?.address;
   if (mapped !== undefined) return mapped;
-  if (place.hosts.filter((spec) => spec.public === undefined).length > 1) {
+  if (site.hosts.filter((spec) => spec.public === undefined).length > 1) {
     throw new LabError(
       "missing",
-      `cannot match packets between ${host} and ${other}: several hosts share the public address of ${place.name}`,
+      `cannot match packets between ${host} and ${other}: several hosts share the public address of ${site.name}`,
     );
   }
-  const address = lab.underlay.publicAddress(place.name);
+  const address = lab.underlay.publicAddress(site.name);
   if (address === undefined)
-    throw new LabError("missing", `cannot match packets of ${other}: ${place.name} has no address`);
+    throw new LabError("missing", `cannot match packets of ${other}: ${site.name} has no address`);
   return address;
 }

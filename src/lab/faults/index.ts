@@ -6,4 +6,5 @@
  * on the same host can be healed in any order.
  */
 export { applyFault, checkFault, FAULTS, type FaultSpec, faultSchemas, faultTargets } from "./catalogue.ts";
+export { describeFaults } from "./describe.ts";
 export type { Heal, TargetKind } from "./fault.ts";

@@ -70,14 +70,14 @@ export const NAT_ADDRESS: FaultDefinition<NatAddressFault> = {
 /** Healing reverts only this fault's field, and keeps changes made by other faults. */
 async function changeNat(
   lab: Lab,
-  place: string,
+  site: string,
   change: Partial<Pick<Nat, "kind" | "address">>,
 ): Promise<Heal> {
-  const before = lab.underlay.natOf(place);
-  await lab.underlay.setNat(place, { ...before, ...change });
+  const before = lab.underlay.natOf(site);
+  await lab.underlay.setNat(site, { ...before, ...change });
   return healOnce(async () => {
-    const now = lab.underlay.natOf(place);
+    const now = lab.underlay.natOf(site);
     const back = change.kind === undefined ? { address: before.address } : { kind: before.kind };
-    await lab.underlay.setNat(place, { ...now, ...back });
+    await lab.underlay.setNat(site, { ...now, ...back });
   });
 }

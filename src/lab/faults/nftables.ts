@@ -23,15 +23,15 @@ export function tableText(table: string, chains: readonly FaultChain[]): string 
 
 /**
  * Adds a table. Healing removes it if it still exists.
- * @param site called again when healing, because the host may have rebooted
+ * @param target called again when healing, because the host may have rebooted
  */
-export async function addTable(site: () => Site, { family, chains }: TableOptions): Promise<Heal> {
+export async function addTable(target: () => Site, { family, chains }: TableOptions): Promise<Heal> {
   tables += 1;
   const table = `${family} lab-fault-${tables}`;
-  await run(site(), ["nft", "-f", "-"], { input: tableText(table, chains) });
+  await run(target(), ["nft", "-f", "-"], { input: tableText(table, chains) });
   return healOnce(async () => {
     // Declaring the table first makes the deletion succeed even if it is gone.
-    await run(site(), ["nft", "-f", "-"], { input: `table ${table}\ndelete table ${table}\n` });
+    await run(target(), ["nft", "-f", "-"], { input: `table ${table}\ndelete table ${table}\n` });
   });
 }
 

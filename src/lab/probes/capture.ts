@@ -8,7 +8,7 @@ import { patient } from "../wait.ts";
 
 export interface CaptureOptions {
   /** The namespace to capture in. `internet` carries all traffic between sites. */
-  readonly site: Site;
+  readonly /*@rename site=target*/ site: Site;
   /** @default all links of the namespace */
   readonly link?: string | undefined;
   /** pcap filter (pcap-filter(7)). @default everything */

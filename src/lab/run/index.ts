@@ -1,9 +1,12 @@
 /**
- * run: a scenario file run from its first cable to a verdict.
+ * Runs a scenario file and reports the results.
  *
- * Promises: what a report says was seen, on the hosts themselves or by packets through them; no private key is in it; its shape is published and
- * has a version. It says ok only when all that the file expects holds. Nothing is left behind, however a run ends.
+ * A report contains only what was observed on the hosts or measured through them, and never a private key.
+ * Its schema is published and versioned. The lab is always removed, however the run ends.
  */
-export { faultsVerb } from "./faults-verb.ts";
-export { checkVerb, runVerb } from "./run-verb.ts";
-export { schemaVerb } from "./schema-verb.ts";
+export { type ApiKind, apiOfEnvironment } from "../control-plane/api-server.ts";
+export { keepAfterReport } from "./keep.ts";
+export { readPlan } from "./read-plan.ts";
+export { REPORT_SCHEMA, schemaText } from "./report-schema.ts";
+export { reportText } from "./report-text.ts";
+export { runScenario } from "./run.ts";

@@ -10,18 +10,18 @@ import { subnetOf, topologyFlagsOf } from "./topology-flags.ts";
 /** Supervises the lab until the signal aborts. Writes to stderr, because stdout carries the report. */
 export async function keepAfterReport(lab: Lab, { kgFlags }: RunPlan, signal: AbortSignal): Promise<void> {
   console.error(`\n${instructions(lab)}`);
-  const trouble = await superviseMesh(lab, {
+  const failure = await superviseMesh(lab, {
     print: (text) => console.error(text),
     width: process.stderr.columns ?? 100,
     topologyFlags: topologyFlagsOf(kgFlags),
     subnet: subnetOf(kgFlags),
     signal,
   });
-  if (trouble !== undefined) console.error(trouble);
+  if (failure !== undefined) console.error(failure);
 }
 
 function instructions(lab: Lab): string {
-  const rows = lab.hosts.map((host) => [host.name, enter(host), host.pods.map(podText).join(", ")]);
+  const rows = lab.hosts.map((host) => [host.name, shellCommand(host), host.pods.map(podText).join(", ")]);
   return [
     "The lab keeps running until Ctrl-C. In another terminal:",
     "",
@@ -34,7 +34,7 @@ function instructions(lab: Lab): string {
   ].join("\n");
 }
 
-function enter(host: LabHost): string {
+function shellCommand(host: LabHost): string {
   return host.alive ? `nsenter -t ${host.site.pid} -a` : "(down)";
 }
 

@@ -1,6 +1,6 @@
 /** Sets up a scenario in a running lab: its agents, pods and additional objects. */
 
-import type { ApiAdmin } from "../control-plane/api-server.ts";
+import type { AdminClient } from "../control-plane/admin-client.ts";
 import { logTail } from "../demo/terminal/agent-logs.ts";
 import { LabError } from "../errors.ts";
 import type { Daemon } from "../hosts/daemon.ts";
@@ -56,7 +56,7 @@ interface ResourceList {
 const NOT_FOUND = 404;
 
 /** Merges each object (RFC 7386) into the existing one of that name, or creates it. */
-export async function applyObjects(api: ApiAdmin, objects: readonly ExtraObject[]): Promise<void> {
+export async function applyObjects(api: AdminClient, objects: readonly ExtraObject[]): Promise<void> {
   for (const object of objects) {
     const collection = await collectionOf(api, object);
     const path = `${collection}/${encodeURIComponent(object.metadata.name)}`;
@@ -72,7 +72,7 @@ export async function applyObjects(api: ApiAdmin, objects: readonly ExtraObject[
 }
 
 /** Looks up the collection path of an object with API discovery. */
-async function collectionOf(api: ApiAdmin, { apiVersion, kind, metadata }: ExtraObject): Promise<string> {
+async function collectionOf(api: AdminClient, { apiVersion, kind, metadata }: ExtraObject): Promise<string> {
   const version = apiVersion.split("/").map(encodeURIComponent).join("/");
   const base = apiVersion.includes("/") ? `/apis/${version}` : `/api/${version}`;
   const { body } = await api.send("GET", base);

@@ -114,7 +114,7 @@ describe("NAT", () => {
   });
 
   test("is rejected if it forwards to a host outside its site", () => {
-    assert.throws(() => rules({ forwards: [{ port: 1, host: "other" }] }), /no host other in it/);
+    assert.throws(() => rules({ forwards: [{ port: 1, host: "other" }] }), /has no host other/);
   });
 });
 

@@ -1,7 +1,15 @@
 /** Turns a scenario into network namespaces, veth pairs and the commands that configure them. Pure. */
 
-import { INTERNET_ADDRESS, NAME_SERVER_ADDRESS } from "../network/internet.ts";
-import { behindRouter, outwards, ownOf, STATEFUL_RULES6, towards, type Uplink6 } from "../network/ipv6.ts";
+import {
+  behindRouter,
+  INTERNET_ADDRESS,
+  NAME_SERVER_ADDRESS,
+  outwards,
+  ownOf,
+  STATEFUL_RULES6,
+  towards,
+  type Uplink6,
+} from "../network/internet.ts";
 import { natRules } from "../network/nat.ts";
 import { lanOf, natAddresses, type PlacedHost, placeHosts, reachesBy, routerAddress } from "./addressing.ts";
 import type { Place, Scenario } from "./scenario.ts";

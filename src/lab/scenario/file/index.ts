@@ -3,6 +3,7 @@
  * rejected with all its errors, each with its line, key path and the allowed values.
  */
 
+export { scenarioHosts } from "../scenario.ts";
 export { checkConsistency } from "./consistency.ts";
 export { type Ends, matchingPairs, pathMatcher } from "./patterns.ts";
 export { planOf, podNames, type RunPlan } from "./plan.ts";

@@ -22,7 +22,7 @@ export class ScenarioFileError extends LabError {
 
 /**
  * @param file the file's name, for messages
- * @param validate further checks, run only if the file matches the schema
+ * @param check further checks, run only if the file matches the schema
  * @throws ScenarioFileError
  */
 export function readScenarioFile(

@@ -2,8 +2,9 @@
 import type { TLocalizedValidationError } from "typebox/error";
 import { Errors } from "typebox/schema";
 import { Settings } from "typebox/system";
+import { didYouMean } from "../../../runtime/index.ts";
 import { FORM } from "./schema-types.ts";
-import { didYouMean, type KeyPath, Violation, valueText } from "./violation.ts";
+import { type KeyPath, Violation, valueText } from "./violation.ts";
 
 /** TypeBox stops after 8 errors by default. */
 const MAX_VIOLATIONS = 100;

@@ -1,5 +1,5 @@
 /** Validation errors in a scenario file, and helpers for their messages. */
-import { closest, distance } from "fastest-levenshtein";
+import { didYouMean } from "../../../runtime/index.ts";
 
 /** Keys and list indexes, starting at the root of the file. */
 export type KeyPath = readonly (string | number)[];
@@ -38,16 +38,4 @@ export function valueText(value: unknown): string {
 export function unknownName(what: string, name: string, known: readonly string[]): string {
   const all = known.length === 0 ? "the scenario has none" : `valid names: ${known.join(", ")}`;
   return `must name ${what}, not ${valueText(name)}${didYouMean(name, known)}; ${all}`;
-}
-
-/**
- * Returns ` (did you mean NAME?)` if `typed` looks like a typo of a known name, otherwise an empty string.
- */
-export function didYouMean(typed: string, known: readonly string[]): string {
-  if (known.length === 0) return "";
-  const nearest = closest(typed, [...known]);
-  // Allow one edit for every three letters, and at least two, which a transposition takes. At least one
-  // letter must match.
-  const most = Math.min(Math.max(2, Math.floor(typed.length / 3)), typed.length - 1);
-  return distance(typed, nearest) <= most ? ` (did you mean ${nearest}?)` : "";
 }

@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { FAULTS } from "../faults/index.ts";
-import { faultsText } from "./faults-verb.ts";
+import { FAULTS } from "./catalogue.ts";
+import { describeFaults } from "./describe.ts";
 
 test("every fault has a paragraph, with a line for each parameter", () => {
-  const paragraphs = faultsText().split("\n\n");
+  const paragraphs = describeFaults().split("\n\n");
   assert.equal(paragraphs.length, Object.keys(FAULTS).length);
   const loss = paragraphs.find((text) => text.startsWith("loss\n")) ?? "";
   assert.match(loss, /\n {4}percent: .*\(required\)\n?/);
   assert.match(loss, /\n {4}protocol: .*\(one of any, udp, tcp, icmp; default any\)/);
-  assert.ok(paragraphs.some((text) => text.startsWith("reboot (an instant)\n")));
+  assert.ok(paragraphs.some((text) => text.startsWith("reboot (one-shot)\n")));
 });

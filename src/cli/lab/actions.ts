@@ -1,0 +1,129 @@
+/** What the `lab` commands do once their arguments are parsed. Each returns its exit code. */
+import { realpathSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { runClustersDemo, runDemo, terminalSteps } from "../../lab/demo/index.ts";
+import { LabError, wireguardOfThisMachine } from "../../lab/index.ts";
+import {
+  type ApiKind,
+  apiOfEnvironment,
+  keepAfterReport,
+  REPORT_SCHEMA,
+  readPlan,
+  reportText,
+  runScenario,
+  schemaText,
+} from "../../lab/run/index.ts";
+import { SCENARIO_SCHEMA, scenarioHosts } from "../../lab/scenario/file/index.ts";
+import { errorStack } from "../../runtime/index.ts";
+import { EXIT, UsageError } from "../framework/errors.ts";
+import type { Io } from "../framework/io.ts";
+
+/** The run did not complete. This differs from 1, which means that the mesh failed an expectation. */
+const EXIT_INCOMPLETE = 3;
+
+/** 128 + SIGINT, as in shells. */
+const EXIT_INTERRUPTED = 130;
+
+type Wireguard = "auto" | "userspace" | "kernel";
+
+interface LabFlags {
+  readonly wireguard?: Wireguard;
+  readonly api?: ApiKind;
+}
+
+interface DemoFlags extends LabFlags {
+  readonly clusters?: boolean;
+  readonly once?: boolean;
+}
+
+interface RunFlags extends LabFlags {
+  readonly output?: "text" | "json";
+  readonly keep?: boolean;
+  readonly dryRun?: boolean;
+}
+
+export function demo(flags: DemoFlags, io: Io): Promise<number> {
+  return interruptible(io, async (signal) => {
+    const ok = await (flags.clusters ? runClustersDemo : runDemo)({
+      ...labOptions(flags.wireguard ?? "auto", process.stdout),
+      api: flags.api,
+      once: flags.once ?? false,
+      print: (text) => io.stdout(`${text}\n`),
+      width: process.stdout.columns ?? 100,
+      signal,
+    });
+    return ok ? EXIT.ok : EXIT.failed;
+  });
+}
+
+export async function run(file: string, flags: RunFlags, io: Io): Promise<number> {
+  if (flags.dryRun) return check(file, io);
+  const plan = await asUsageError(() => readPlan(file));
+  const api = flags.api ?? plan.api ?? (await asUsageError(() => apiOfEnvironment(process.env)));
+  try {
+    return await interruptible(io, async (signal) => {
+      const { ok, error } = await runScenario(plan, {
+        ...labOptions(flags.wireguard ?? plan.wireguard, process.stderr),
+        api,
+        signal,
+        show: async (report, lab) => {
+          io.stdout(
+            flags.output === "json" ? `${JSON.stringify(report, undefined, 2)}\n` : reportText(report),
+          );
+          if (flags.keep && lab !== undefined) await keepAfterReport(lab, plan, signal);
+        },
+      });
+      if (error !== undefined) return EXIT_INCOMPLETE;
+      return ok ? EXIT.ok : EXIT.failed;
+    });
+  } catch (error) {
+    io.stderr(`lab: ${errorStack(error)}\n`);
+    return EXIT_INCOMPLETE;
+  }
+}
+
+export async function check(file: string, io: Io): Promise<number> {
+  const { scenario, faults } = await asUsageError(() => readPlan(file));
+  const hosts = scenarioHosts(scenario).length;
+  io.stdout(`${file}: scenario "${scenario.name}" is valid (hosts: ${hosts}, faults: ${faults.length})\n`);
+  return EXIT.ok;
+}
+
+export function schema(name: "scenario" | "report", io: Io): number {
+  io.stdout(schemaText(name === "report" ? REPORT_SCHEMA : SCENARIO_SCHEMA));
+  return EXIT.ok;
+}
+
+/** The options that `demo` and `run` share. Their steps are printed to `progress`. */
+function labOptions(wireguard: Wireguard, progress: NodeJS.WriteStream) {
+  // npm installs a symbolic link to the bundle, which is in dist/.
+  const program = realpathSync(process.argv[1] ?? "");
+  const write = (text: string): void => void progress.write(text);
+  return {
+    program,
+    kg: [join(dirname(program), "../bin/kg")],
+    wireguard: wireguard === "auto" ? wireguardOfThisMachine() : wireguard,
+    steps: terminalSteps(write, progress.isTTY ?? false, () => performance.now()),
+  };
+}
+
+/** Aborts `action` on a termination signal. Repeated signals are ignored, so that the lab can be removed. */
+async function interruptible(io: Io, action: (signal: AbortSignal) => Promise<number>): Promise<number> {
+  const interrupt = new AbortController();
+  for (const name of ["SIGINT", "SIGTERM", "SIGHUP"] as const) process.on(name, () => interrupt.abort());
+  try {
+    return await action(interrupt.signal);
+  } catch (error) {
+    if (!interrupt.signal.aborted) throw error;
+    io.stderr("lab: interrupted; the lab was removed\n");
+    return EXIT_INTERRUPTED;
+  }
+}
+
+async function asUsageError<T>(read: () => T | Promise<T>): Promise<T> {
+  try {
+    return await read();
+  } catch (cause) {
+    throw cause instanceof LabError ? new UsageError(cause.message, { cause }) : cause;
+  }
+}

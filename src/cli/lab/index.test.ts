@@ -1,0 +1,64 @@
+import assert from "node:assert/strict";
+import { describe, test } from "node:test";
+import { runLab } from "./index.ts";
+
+const EXAMPLE = "docs/examples/lab/demo.yaml";
+
+async function lab(...args: string[]) {
+  const output = { stdout: "", stderr: "" };
+  const status = await runLab(args, {
+    stdout: (text) => {
+      output.stdout += text;
+    },
+    stderr: (text) => {
+      output.stderr += text;
+    },
+    read: () => assert.fail("unexpected read"),
+    line: () => assert.fail("unexpected read"),
+    hostname: () => "test",
+  });
+  return { status, ...output };
+}
+
+describe("lab", () => {
+  test("lists the public commands in its help, and hides the helper processes", async () => {
+    for (const flag of ["help", "--help", "-h"]) {
+      const { status, stdout } = await lab(flag);
+      const commands = [...stdout.matchAll(/^ {2}([a-z]+)/gm)].map(([, name]) => name);
+      assert.deepEqual([status, commands], [0, ["demo", "run", "check", "faults", "schema", "help"]]);
+    }
+  });
+
+  for (const args of [
+    [],
+    ["nonsense"],
+    ["demo", "--no-such-flag"],
+    ["demo", "--wireguard=other"],
+    ["demo", "extra"],
+    ["run"],
+    ["run", EXAMPLE, "-o", "yaml"],
+    ["run", EXAMPLE, "--api=other"],
+    ["run", "missing.yaml"],
+    ["check", "missing.yaml"],
+    ["check", EXAMPLE, EXAMPLE],
+    ["faults", "kill"],
+    ["schema", "other"],
+  ]) {
+    test(`exits with 2 for the arguments [${args.join(" ")}]`, async () => {
+      const { status, stdout, stderr } = await lab(...args);
+      assert.deepEqual([status, stdout], [2, ""]);
+      assert.notEqual(stderr, "");
+    });
+  }
+
+  test("validates a file with check and with run --dry-run", async () => {
+    const stdout = `${EXAMPLE}: scenario "demo" is valid (hosts: 7, faults: 0)\n`;
+    assert.deepEqual(await lab("check", EXAMPLE), { status: 0, stdout, stderr: "" });
+    assert.deepEqual(await lab("run", "--dry-run", EXAMPLE), { status: 0, stdout, stderr: "" });
+  });
+
+  test("prints the scenario schema by default, and the report schema on request", async () => {
+    assert.equal(JSON.parse((await lab("schema")).stdout).title, "Kilomesh lab scenario");
+    assert.equal(JSON.parse((await lab("schema", "report")).stdout).title, "Kilomesh lab report");
+  });
+});
