@@ -1,4 +1,4 @@
-/** Runs the built `kg` bundle as a child process. */
+/** Runs the built agent bundle of `kg` as a child process. */
 import { spawn } from "node:child_process";
 import { join } from "node:path";
 
@@ -9,7 +9,7 @@ export interface Outcome {
   readonly errorLines: readonly string[];
 }
 
-export const KG = join(process.cwd(), "dist/kg.cjs");
+export const KG = join(process.cwd(), "dist/kg-agent.cjs");
 
 export interface RunOptions {
   /** A command prefix, such as `ip netns exec NAME`. */
