@@ -5,21 +5,21 @@ import fc from "fast-check";
 import { parsePrefix } from "../../../src/ip/index.ts";
 import { FirewallError } from "../../../src/linux/firewall/errors.ts";
 import { parseListing, readFirewall } from "../../../src/linux/firewall/listing.ts";
-import { parseLink } from "../../../src/linux/links.ts";
-import { parseAddressMessage } from "../../../src/linux/links-addresses.ts";
+import { parseAddressMessage } from "../../../src/linux/links/addresses.ts";
+import { parseLink } from "../../../src/linux/links/links.ts";
 import { ByteWriter, listAttributes, readAttributes, readText } from "../../../src/linux/netlink/bytes.ts";
 import { NetlinkError } from "../../../src/linux/netlink/error.ts";
+import { FakePort, kernelMessage, kernelVerdict } from "../../../src/linux/netlink/fake-addon.test-kit.ts";
 import {
   type NetlinkMessage,
   readMessages,
   readVerdict,
   writeMessage,
 } from "../../../src/linux/netlink/message.ts";
-import { FakePort, kernelMessage, kernelVerdict } from "../../../src/linux/netlink/port-fake.test-kit.ts";
+import { openPacketQueue } from "../../../src/linux/netlink/packet-queue.ts";
 import { NETLINK_ROUTE, NetlinkSocket } from "../../../src/linux/netlink/socket.ts";
-import { openPacketQueue } from "../../../src/linux/packet-queue.ts";
-import { parseRoute } from "../../../src/linux/routes-codec.ts";
-import { parseRule } from "../../../src/linux/rules.ts";
+import { parseRoute } from "../../../src/linux/routes/codec.ts";
+import { parseRule } from "../../../src/linux/routes/rules.ts";
 import { DeviceError } from "../../../src/linux/wireguard/errors.ts";
 import { decodeDevice } from "../../../src/linux/wireguard/genetlink.ts";
 import { decodeGet, decodeSetReply } from "../../../src/linux/wireguard/uapi.ts";

@@ -1,10 +1,10 @@
 /** Valid answers of a kernel, of wireguard-go and of nft: what damage is done to. */
 
 import { fixedChains, kernelSetName, TABLE_FAMILY } from "../../../src/linux/firewall/rules.ts";
-import { addAddressRequest } from "../../../src/linux/links-addresses.ts";
+import { addAddressRequest } from "../../../src/linux/links/addresses.ts";
 import { ByteWriter } from "../../../src/linux/netlink/bytes.ts";
 import { writeMessage } from "../../../src/linux/netlink/message.ts";
-import { addRouteRequest } from "../../../src/linux/routes-codec.ts";
+import { addRouteRequest } from "../../../src/linux/routes/codec.ts";
 import { endpoint, prefixes, publicKey, secretKey } from "../../../src/linux/wireguard/fixtures.test-kit.ts";
 import { encodeSet } from "../../../src/linux/wireguard/genetlink.ts";
 import { address, prefix } from "../../../src/mesh/fixtures.test-kit.ts";

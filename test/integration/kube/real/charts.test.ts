@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { askAgents, cleanUpEverywhere } from "../../../../src/agent/index.ts";
+import { cleanUpNodes, probeAgents } from "../../../../src/cli/kgctl/agents.ts";
 import { createKubeClient, DAEMON_SETS, type KubeClient, LEASES, NODES } from "../../../../src/kube/index.ts";
 import { EVENTS_LEASE, EVENTS_LEASE_NAMESPACE } from "../../../../src/mesh/index.ts";
 import { objectsOf, renderChart } from "../../../repo/charts/render.ts";
@@ -144,8 +144,8 @@ describe("charts on kube-apiserver", () => {
 
   it("helm test finds the agents, under exactly its account", async () => {
     const client = connect(await tokenFor(`${ACCOUNT}-test`));
-    const answers = await askAgents({ client, namespace: NAMESPACE, name: ACCOUNT, port: 1107 });
-    assert.deepEqual(answers, [{ node: "a", reason: "its pod has not started" }]);
+    const answers = await probeAgents({ client, namespace: NAMESPACE, name: ACCOUNT }, 1107);
+    assert.deepEqual(answers, [{ node: "a", problem: "its pod has not started" }]);
   });
 
   it("before its removal every agent is replaced, and who does not report is named; under exactly the account for that", async () => {

@@ -7,8 +7,8 @@ import { dirname, join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { promisify } from "node:util";
 import { load } from "js-yaml";
-import { cleanUpEverywhere } from "../../../../src/agent/index.ts";
 import { PEER_CRD } from "../../../../src/api/index.ts";
+import { cleanUpNodes } from "../../../../src/cli/kgctl/agents.ts";
 import {
   CUSTOM_RESOURCE_DEFINITIONS,
   createKubeClient,
