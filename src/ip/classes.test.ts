@@ -47,7 +47,7 @@ describe("loopback, link-local, multicast and unspecified addresses are local", 
 });
 
 describe("the boundaries of private ranges", () => {
-  const table: readonly [text: string, ours: boolean, kilo: boolean][] = [
+  const table: readonly [text: string, expected: boolean, kilo: boolean][] = [
     ["172.15.255.1", true, true],
     ["172.15.255.255", true, true],
     ["172.16.0.0", false, false],
@@ -79,9 +79,9 @@ describe("the boundaries of private ranges", () => {
     ["2001::7", true, true],
     ["203.0.113.5", true, true],
   ];
-  for (const [text, ours, kilo] of table) {
-    it(`${text}: isPublic is ${ours}, isPublicForKilo is ${kilo}`, () => {
-      assert.equal(isPublic(address(text)), ours);
+  for (const [text, expected, kilo] of table) {
+    it(`${text}: isPublic is ${expected}, isPublicForKilo is ${kilo}`, () => {
+      assert.equal(isPublic(address(text)), expected);
       assert.equal(isPublicForKilo(address(text)), kilo);
     });
   }

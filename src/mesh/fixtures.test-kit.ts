@@ -1,4 +1,4 @@
-/** Small clusters that the tests share: kilo.md §5.9 and the base fixtures of the field reports (§0). */
+/** Builders for Node and Peer objects, and the small clusters that many tests share. */
 import { type Address, type Prefix, parseAddress, parsePrefix } from "../ip/index.ts";
 import {
   type PublicKey,
@@ -24,13 +24,13 @@ export interface NodeSketch {
   readonly keepalive?: number;
   /** @default NOW */
   readonly lastSeen?: number;
-  /** By short name, e.g. `force-endpoint`; undefined removes one. */
+  /** By name without the prefix, such as `force-endpoint`. Undefined removes the annotation. */
   readonly annotations?: Readonly<Record<string, string | undefined>>;
   readonly labels?: Readonly<Record<string, string>>;
   readonly podCIDRs?: readonly string[];
-  /** Written by Kilo's agent instead of ours. */
+  /** The node runs a Kilo agent. */
   readonly kilo?: boolean;
-  /** Of the agent. @default "test" */
+  /** The agent's version. @default "test" */
   readonly version?: string;
 }
 
@@ -62,7 +62,7 @@ export function peer(name: string, spec: PeerObject["spec"]): PeerObject {
   return { metadata: { name }, spec };
 }
 
-/** A key that is easy to tell from others: 32 times the same byte. */
+/** A public key that repeats one byte. */
 export function key(byte: number): PublicKey {
   return present(publicKeyFromBytes(new Uint8Array(32).fill(byte)));
 }
@@ -85,8 +85,11 @@ export function learned(publicKey: PublicKey, text: string, secondsAgo: number):
   return { publicKey, endpoint: endpoint(text), latestHandshake: NOW - secondsAgo };
 }
 
-/** The cluster of kilo.md §5.9. Its agents are Kilo's unless `ours` is said. */
-export function kiloFixture(agents: "kilo" | "ours" = "kilo"): { nodes: NodeObject[]; peers: PeerObject[] } {
+/** The cluster that Kilo's own topology tests use. */
+export function kiloFixture(agents: "kilo" | "kilomesh" = "kilo"): {
+  nodes: NodeObject[];
+  peers: PeerObject[];
+} {
   const kilo = agents === "kilo";
   const nodes = [
     node({
@@ -138,8 +141,8 @@ export const KP = key(80);
 
 type Overrides = Readonly<Record<string, Partial<NodeSketch>>>;
 
-/** F3 of the field reports: locations A (a1, a2) and B (b1). Overrides are by node name. */
-export function f3(overrides: Overrides = {}): NodeObject[] {
+/** Location A with nodes a1 and a2, and location B with b1. Overrides are keyed by node name. */
+export function /*@rename f3=twoLocations*/ f3(overrides: Overrides = {}): NodeObject[] {
   const sketches: NodeSketch[] = [
     {
       name: "a1",
@@ -169,18 +172,17 @@ export function f3(overrides: Overrides = {}): NodeObject[] {
   return sketches.map((sketch) => node({ ...sketch, ...overrides[sketch.name] }));
 }
 
-/** F3N: F3 with b1 behind NAT. */
-export function f3n(overrides: Overrides = {}): NodeObject[] {
+/** The same two locations, with b1 behind NAT. */
+export function twoLocationsWithNat(overrides: Overrides = {}): NodeObject[] {
   const b1 = { endpoint: "192.168.1.5:51820", keepalive: 10, ...overrides.b1 };
   return f3({ ...overrides, b1 });
 }
 
-/** P1: a laptop. */
-export function p1(spec: PeerObject["spec"] = {}): PeerObject {
+export function /*@rename p1=laptopPeer*/ p1(spec: PeerObject["spec"] = {}): PeerObject {
   return peer("lap", { publicKey: KP, allowedIPs: ["10.5.0.1/32"], persistentKeepalive: 0, ...spec });
 }
 
-/** Options as the field reports use them, but without encapsulation: the drivers' own strategy. */
+/** The agent's default options, except that encapsulation is off. */
 export function meshOptions(options: Partial<MeshOptions> = {}): MeshOptions {
   return {
     subnet: prefix("10.4.0.0/16"),
@@ -202,7 +204,7 @@ export interface InputSketch extends Partial<Omit<PlanInput, "options" | "own" |
   readonly own?: Partial<OwnHost>;
 }
 
-/** The input of a plan: F3, no Peers, no name resolves. */
+/** By default: two locations, no Peers, and no DNS name resolves. */
 export function planInput(hostname: string, sketch: InputSketch = {}): PlanInput {
   return {
     now: NOW,
@@ -217,6 +219,6 @@ export function planInput(hostname: string, sketch: InputSketch = {}): PlanInput
 }
 
 function present<Value>(value: Value | undefined): Value {
-  if (value === undefined) throw new TypeError("a fixture cannot be read");
+  if (value === undefined) throw new TypeError("invalid value in a test fixture");
   return value;
 }

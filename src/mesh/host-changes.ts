@@ -1,17 +1,19 @@
-/** HostChanges: what has to be done to a host, in the order in which a driver does it. Empty lists mean: nothing. */
 import type { Address, InterfaceAddress, Prefix } from "../ip/index.ts";
 import type { DeviceChange } from "../wireguard/index.ts";
 import type { CniState, Firewall, Route, Rule, SetName } from "./host-state.ts";
 
 /**
- * Order of work: mesh link and device, tunnel, routes and rules to set, firewall, then routes and rules to remove.
- * The CNI file comes last, and waits if the firewall could not be written: it lets pods start, and they need the firewall.
- * New ways stand before old ones go. Absent parts are not touched at all.
+ * The changes to apply to a host. Absent parts are left alone.
+ *
+ * Drivers apply them in this order, so that new paths exist before old ones are removed: mesh link and
+ * device, IPIP link, new routes and rules, firewall, removed routes and rules. The CNI file comes last and is
+ * skipped if the firewall failed, because it lets pods start and pods need the firewall.
  */
 export interface HostChanges {
   readonly mesh?: LinkChange | undefined;
-  /** Changes of the WireGuard device; applied after the link exists and before it is set up. */
+  /** Applied after the mesh link is created and before it is set up. */
   readonly device?: DeviceChange | undefined;
+  /** The IPIP link. */
   readonly tunnel?: LinkChange | undefined;
   readonly setRoutes: readonly Route[];
   readonly removeRoutes: readonly Route[];
@@ -22,9 +24,9 @@ export interface HostChanges {
 }
 
 export interface LinkChange {
-  /** Of the encapsulation device, see `TunnelLink`. */
+  /** Only for the IPIP link. See `IpipLink`. */
   readonly local?: Address | undefined;
-  /** Make the link first; a WireGuard device is then empty and gets everything by `device`. */
+  /** Create the link first. A new WireGuard link is configured by `HostChanges.device`. */
   readonly create: boolean;
   readonly mtu?: number | undefined;
   readonly up?: boolean | undefined;
@@ -32,7 +34,7 @@ export interface LinkChange {
   readonly removeAddresses: readonly InterfaceAddress[];
 }
 
-/** `replace` writes table, rules and sets anew in one transaction; otherwise only elements change, also in one transaction. */
+/** `replace` rewrites the whole table, and `elements` changes only set elements. Each is one transaction. */
 export type FirewallChange =
   | { readonly kind: "replace"; readonly firewall: Firewall }
   | { readonly kind: "elements"; readonly sets: readonly SetChange[] };

@@ -1,50 +1,51 @@
 /**
- * HostState: the one type of what a host has, or shall have. A plan is one; what the drivers read is one; `diffHost` compares two.
+ * `HostState` describes both the desired and the observed state of a host, and `diffHost` compares the two.
  *
- * Links are named by role, never by name or index, so that the same plan holds on every host and can be printed without one.
+ * Links are identified by role instead of name or index, so a plan can be computed and printed away from the
+ * host. `kg plan -o json` prints these types, so their field names are public.
  */
 import type { Address, InterfaceAddress, Prefix } from "../ip/index.ts";
 import type { DeviceConfig, DeviceStatus } from "../wireguard/index.ts";
 
-/** `mesh`: the WireGuard link. `private`: the link that carries the internal IP. `tunnel`: the encapsulation device. */
+/** `mesh` is the WireGuard link, `private` the link with the internal IP, and `tunnel` the IPIP link. */
 export type LinkRole = "mesh" | "private" | "tunnel";
 
-/** Everything kg decides on a host. What is read holds only kg's own entries (by protocol, table, name), never foreign ones. */
+/** An observed state contains only the entries that Kilomesh owns, recognised by protocol, table or name. */
 export interface HostState {
-  /** The WireGuard link. Read: undefined when it does not exist. Planned: undefined when the node takes no part in the mesh. */
+  /**
+   * The WireGuard link. Undefined if it does not exist, or in a plan if the node is excluded from the mesh.
+   */
   readonly mesh?: MeshLink | undefined;
-  /** The encapsulation device. Only with a strategy other than `never`. */
+  /** The IPIP link. Undefined with `--encapsulate=never`. */
   readonly tunnel?: TunnelLink | undefined;
   readonly routes: readonly Route[];
   readonly rules: readonly Rule[];
-  /** Read: undefined when kg's table is missing or its fixed part was changed by somebody. */
+  /** In an observed state, undefined if the nftables table is missing or its rules were modified. */
   readonly firewall?: Firewall | undefined;
-  /** Planned: undefined without `--cni`, or while the node has no pod CIDR. Read: undefined when the file is missing or unreadable. */
+  /** Undefined in a plan without `--cni` or a pod CIDR, and in an observed state without a readable file. */
   readonly cni?: CniState | undefined;
 }
 
-/** What both links have. */
 export interface LinkState {
   readonly up: boolean;
-  /** Bytes. */
   readonly mtu: number;
-  /** One of a family at the most; of the mesh link none on a host that leads no segment. */
+  /** At most one per family. The mesh link has none unless the host leads its segment. */
   readonly addresses: readonly InterfaceAddress[];
 }
 
 export interface MeshLink extends LinkState {
-  /** A `DeviceStatus` when it was read. */
+  /** A `DeviceStatus` in an observed state. */
   readonly device: DeviceConfig | DeviceStatus;
 }
 
-export interface TunnelLink extends LinkState {
-  /** Outer source of what it sends, and where it takes packets: the own internal IP. Read: undefined when the device has none. */
+export interface /*@rename TunnelLink=IpipLink*/ TunnelLink extends LinkState {
+  /** The outer address of IPIP packets, normally the internal IP. Undefined if an observed link has none. */
   readonly local: Address | undefined;
 }
 
-/** A route of kg's. Its identity is (table, destination, metric): adding one that exists replaces it. */
+/** A route is identified by table, destination and metric. Adding one that exists replaces it. */
 export interface Route {
-  /** `unreachable` routes have neither link nor gateway and stand behind the others by their metric. */
+  /** `unreachable` routes have no link or gateway. Their high metric makes them a fallback. */
   readonly kind: "unicast" | "unreachable";
   readonly destination: Prefix;
   readonly link?: LinkRole | undefined;
@@ -53,11 +54,11 @@ export interface Route {
   /** Preferred source address, of the destination's family. */
   readonly source?: Address | undefined;
   readonly table: number;
-  /** 0 is the best. The driver maps 0 to the kernel's default of the family. */
+  /** Lower wins. The driver maps 0 to the kernel's default for the family. */
   readonly metric: number;
 }
 
-/** A policy rule. Its identity is all of it. */
+/** A policy routing rule, identified by all of its fields. */
 export interface Rule {
   readonly priority: number;
   readonly from?: Prefix | undefined;
@@ -66,7 +67,7 @@ export interface Rule {
   readonly table: number;
 }
 
-/** The sets of the firewall. What grows with the mesh is in them; the rules around them are fixed. */
+/** The nftables sets. They hold everything that grows with the mesh, so the number of rules stays fixed. */
 export const SET_NAMES = [
   "masquerade_from",
   "keep_source",
@@ -77,37 +78,40 @@ export const SET_NAMES = [
 ] as const;
 
 /**
- * - `masquerade_from`: sources whose packets to the outside are masqueraded (own pods, external peers)
- * - `keep_source`: destinations that see the true source (pods, nodes, tunnel addresses, peers, services)
- * - `location_ips`: own location's allowed-location-ips: packets to them are masqueraded
- * - `location_nodes`: sources that are never masqueraded towards `location_ips` (report K-46)
- * - `remote_internal`: internal IPs of other locations, the subnet and remote pod CIDRs, and prefixes that no `unreachable` route closes: forwarded packets to them leave by `remoteInternalLink` or not at all
- * - `absent_internal`: internal IPs elsewhere to which nothing leads through the mesh now: nothing is forwarded to them. On a host that leads no tunnels, `remoteInternalLink` is often the link of its default route, too
+ * - `masquerade_from`: sources that are masqueraded when they leave the mesh (local pods, external Peers).
+ * - `keep_source`: destinations that see the original source (pods, nodes, the subnet, Peers, Services).
+ * - `location_ips`: this location's allowed-location-ips. Packets to them are masqueraded.
+ * - `location_nodes`: this location's nodes, which are never masqueraded towards `location_ips`.
+ * - `remote_internal`: destinations that forwarded packets may reach only through `remoteInternalLink`. These
+ *   are remote internal IPs and pod CIDRs, the subnet, and prefixes that have no `unreachable` route.
+ * - `absent_internal`: remote internal IPs that the mesh cannot reach now. Nothing is forwarded to them.
+ *   `remote_internal` is not enough on a follower, where that link often carries the default route too.
  */
 export type SetName = (typeof SET_NAMES)[number];
 
 export interface Firewall {
   /** Each list is sorted and without overlaps (`mergePrefixes`); both families in one list. */
   readonly sets: Readonly<Record<SetName, readonly Prefix[]>>;
-  /** IPIP packets to this host are taken from `location_nodes` alone: else everybody who reaches it could send what looks like a pod's packet. */
+  /** Accept IPIP packets only from `location_nodes`. Otherwise any host could inject packets as a pod. */
   readonly guardsTunnel?: true | undefined;
   /**
-   * What hosts of this location send into the mesh gets the tunnel address of this host, their leader: elsewhere their own are not
-   * known (report K-45).
+   * Masquerade this location's nodes behind the leader's tunnel address. With `--route-internal-ip=false`,
+   * other locations have no route back to their internal IPs.
    */
   readonly hidesNodes?: true | undefined;
   /**
-   * Hosts of this location call leaders elsewhere directly, where their internal IPs are their endpoints, and are answered through this host, their leader. It
-   * sees only half of such a connection, and must not judge it: kube-proxy drops what belongs to no connection that is known.
+   * This leader sees only one direction of some connections. Its followers send directly to remote leaders
+   * whose internal IP is also their endpoint, but the replies come through the mesh. Conntrack must skip
+   * these packets, because kube-proxy drops packets that belong to no known connection.
    */
   readonly seesHalves?: true | undefined;
-  /** The only link by which forwarded packets may leave to `remote_internal`. Undefined: no guard (node takes no part). */
+  /** The only link that may forward packets to `remote_internal`. Undefined if the node is excluded. */
   readonly remoteInternalLink?: LinkRole | undefined;
-  /** Only on a table read from the host: it works, but is in an earlier format and has to be replaced. */
+  /** Set on an observed table that works but has an older format, so it must be replaced. */
   readonly outdated?: true | undefined;
 }
 
-/** kg's part of the CNI file: ranges for host-local and the MTU of pods' links. */
+/** The variable part of the CNI file: the host-local IPAM ranges and the pod MTU. */
 export interface CniState {
   readonly ranges: readonly Prefix[];
   readonly mtu: number;

@@ -1,46 +1,49 @@
 /**
- * mesh: from Node and Peer objects to what one host shall have, and from what it has to the changes that are left.
+ * The planner: computes the desired state of one host from Node and Peer objects. This module is pure.
  *
- * Promises: the same facts give the same plan, whatever their order, on every host; a bad object harms only itself and is named in
- * `problems`; no two peers of a device share a prefix or a key; what has no way through the mesh is unreachable, never sent in clear;
- * changes name only what differs, and applied once they leave nothing to change. No route leads to its own tunnel's endpoint, and no prefix that
- * a Peer or a location claims takes the way to the endpoint of any tunnel, to the API server or to the host's own networks (in a mixed mesh
- * a location's is kept from the API server only, as Kilo's agents route the rest): it gets no route, and its object is named.
+ * It has four stages:
+ * 1. `facts` parses the objects and decides which are ready.
+ * 2. `topology` builds segments, leaders and candidate routes in the same way as Kilo.
+ * 3. `plan` resolves conflicts and produces a `HostState`.
+ * 4. `changes` compares that with the observed state.
  *
- * It works in steps that can be read and tested apart: `facts` (what objects say) → `topology` (Kilo's, exactly, kilo.md §5 and §6) →
- * `plan` (one owner for each prefix and key, the host's state) → `changes` (the difference). Pure: no sockets, files, clocks or environment.
+ * It guarantees that:
+ * - The same objects give the same plan, in any order.
+ * - An invalid object affects only itself and is reported in `problems`.
+ * - No two peers of a device share a key or a prefix.
+ * - Traffic to a mesh address without a mesh route is dropped, never sent unencrypted.
+ * - No prefix of a Peer or a location captures a tunnel endpoint, the API server or a local network.
+ *   `kilo-compatibility.ts` lists the exceptions for a mesh that has Kilo agents.
+ * - After the changes are applied, the next diff is empty.
  */
+export { STALE_AFTER_SECONDS as FRESH_SECONDS } from "../health/index.ts";
 export * from "./changes/apply.ts";
-export * from "./changes/diff.ts";
-export * from "./changes/free-server.ts";
-export * from "./changes/fresh-host.ts";
-export { routeKey, ruleKey } from "./changes/identity.ts";
-export * from "./changes/standing.ts";
+export { diffHost, isEmptyChange, routeKey, ruleKey, withoutRemovals } from "./changes/diff.ts";
+export * from "./changes/startup.ts";
 export * from "./facts/acceptance.ts";
 export * from "./facts/annotation-meanings.ts";
 export { ANNOTATIONS, annotationsOf, lastSeenOf, saysNone } from "./facts/annotations.ts";
 export * from "./facts/discover-addresses.ts";
-export { FRESH_SECONDS } from "./facts/freshness.ts";
 export * from "./facts/mode.ts";
 export * from "./facts/node.ts";
-export * from "./facts/own-addresses.ts";
+export * from "./facts/own-annotations.ts";
 export * from "./facts/own-annotations.ts";
 export * from "./facts/peer.ts";
 export { whyPeerNotReady } from "./facts/readiness.ts";
 export * from "./host-changes.ts";
 export * from "./host-state.ts";
+export * from "./kilo-compatibility.ts";
+export { onceFor } from "./memoize.ts";
 export * from "./names.ts";
 export * from "./objects.ts";
-export { onceFor } from "./once-for.ts";
 export * from "./options.ts";
 export * from "./plan/agent.ts";
+export { serverTurn } from "./plan/api-server-path.ts";
+export type { NestedPrefix, UnresolvedName } from "./plan/diagnostics.ts";
+export * from "./plan/external-peer.ts";
 export type { ForwardedPacket } from "./plan/forwarded.ts";
-export * from "./plan/laptop.ts";
-export type { UnresolvedName } from "./plan/names.ts";
-export type { NestedPrefix } from "./plan/overlaps.ts";
 export { type Plan, planHost } from "./plan/plan.ts";
-export { serverTurn } from "./plan/server-way.ts";
 export * from "./problems.ts";
-export { type LedSegment, segmentLeaders } from "./topology/leaders.ts";
+export { type LedSegment, segmentLeaders } from "./topology/leader.ts";
 export { compareBytes } from "./topology/order.ts";
 export type { Topology } from "./topology/topology.ts";

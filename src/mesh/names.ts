@@ -1,53 +1,59 @@
-/** Names and numbers that clean-up and upgrades rely on. They are contract: see docs/decisions/0003-names-and-numbers.md. */
+/**
+ * Names and numbers stored on hosts and in the cluster. Cleanup and upgrades rely on them, so never change
+ * them.
+ */
 
-/** Route and rule protocol of everything kg puts into the kernel (rtnetlink `RTA_PROTOCOL`). Not in any registry we know of. */
+/** Marks the routes and rules that Kilomesh owns. No known registry assigns this protocol number. */
 export const ROUTE_PROTOCOL = 171;
 
-/** The main table. */
 export const MAIN_TABLE = 254;
 
-/** Kilo's policy table for encapsulated internal IPs (kilo.md §6.1). Holds also what is unreachable for own pods only. */
+/** Kilo's table for encapsulated internal IPs. It also holds `unreachable` routes that apply only to pods. */
 export const POLICY_TABLE = 1107;
 
-/** Priority of kg's policy rules: before the main table's 32766, and below what people pick by hand. */
+/** Evaluated before the main table (32766) and after the low numbers that administrators usually choose. */
 export const RULE_PRIORITY = 11070;
 
-/** Metric of the `unreachable` routes that stand behind the mesh: worse than any metric that a DHCP client or router picks. */
+/**
+ * Higher than any metric that a DHCP client or routing daemon uses, so `unreachable` routes are a fallback.
+ */
 export const UNREACHABLE_METRIC = 4_000_000_000;
 
-/** The encapsulation device. Not `tunl0`, Kilo's: that is the kernel's own, which cannot be removed, and which others use too. */
-export const TUNNEL_LINK = "kilo-ipip";
+/** The IPIP link. Kilo uses `tunl0`, but that link is shared with other software and cannot be deleted. */
+export const /*@rename TUNNEL_LINK=IPIP_LINK*/ TUNNEL_LINK = "kilo-ipip";
 
 /** nftables table (family inet). */
 export const NFT_TABLE = "kilomesh";
 
 /**
- * The agent that serves a mesh link holds a socket of this name and the link's, in the abstract namespace: after a NUL, which `ss` and
- * /proc/net/unix write as `@`.
+ * An agent locks its mesh link by binding an abstract Unix socket with this prefix plus the link's name. `ss`
+ * and /proc/net/unix show the leading NUL as `@`.
  */
 export const AGENT_SOCKET = "kilomesh/agent/";
 
-/** Annotation prefix of Kilo, and the annotation by which agents of ours know each other. */
 export const ANNOTATION_PREFIX = "kilo.squat.ai/";
+/** Identifies a node that runs a Kilomesh agent. */
 export const AGENT_ANNOTATION = "kilomesh.io/agent";
 
-/** Labels of every Peer that clustermesh writes. The first two are the old operator's, and adoption goes by them. */
+/**
+ * Labels on the Peers that ClusterMesh writes. The first two let it adopt kilo-clustermesh-operator's Peers.
+ */
 export const CLUSTERMESH_LABELS = {
   /** Name of the ClusterMesh. */
   mesh: "kilo-clustermesh.io/mesh",
-  /** Name of the entry whose nodes the Peer stands for. */
+  /** Name of the cluster that the Peer represents. */
   source: "kilo-clustermesh.io/source-cluster",
-  /** UID of the ClusterMesh: nobody deletes or rewrites what carries another's (W12, W15). */
+  /** UID of the ClusterMesh. A controller never changes or deletes a Peer that has another owner. */
   owner: "kilomesh.io/owner",
 } as const;
 
-/** The ConfigMap in which a cluster says what it accepts from others, and where it is unless kg is told otherwise: Kilo's own namespace. */
+/** The ConfigMap that lists the prefixes a cluster accepts from other clusters, and its default namespace. */
 export const ACCEPT_CONFIG_MAP = "clustermesh-accept";
 export const ACCEPT_NAMESPACE = "kube-system";
 
-/** The Lease of the agent that writes Events (decision 11): Kilo's own namespace, and the same one for all agents. */
+/** The Lease that elects the one agent that writes Events. */
 export const EVENTS_LEASE_NAMESPACE = "kube-system";
 export const EVENTS_LEASE = "kilomesh-events";
 
-/** Whose Events these are: `kubectl describe` shows it, and a new writer finds by it what was written before. */
+/** The source component of Events. A newly elected writer finds existing Events by it. */
 export const EVENTS_COMPONENT = "kilomesh";

@@ -1,4 +1,4 @@
-/** The parts of Node and Peer objects that the mesh reads. Structural: any Kubernetes object with these fields will do. */
+/** The fields of Node and Peer objects that the planner reads. */
 
 export interface NodeObject {
   readonly metadata: {
@@ -19,14 +19,14 @@ export interface PeerObject {
   readonly metadata: {
     readonly name: string;
     readonly uid?: string | undefined;
-    /** Only those of `CLUSTERMESH_LABELS` matter. */
+    /** Only `CLUSTERMESH_LABELS` are read. */
     readonly labels?: Readonly<Record<string, string>> | undefined;
   };
   readonly spec?:
     | {
         readonly allowedIPs?: readonly string[] | null | undefined;
         readonly publicKey?: string | undefined;
-        /** The older shape `{ip, port}` is read too (report K-89). */
+        /** The legacy form `{ip, port}` is also accepted. */
         readonly endpoint?:
           | {
               readonly dnsOrIP?:

@@ -1,4 +1,4 @@
-/** What must be the same on every agent of a mesh (kilo.md §0, item 10), and what is this host's own. */
+/** The inputs of the planner. */
 import type { Liveness } from "../health/index.ts";
 import type { Address, Family, Prefix } from "../ip/index.ts";
 import type { PublicKey, SecretKey, SocketEndpoint } from "../wireguard/index.ts";
@@ -7,70 +7,74 @@ import type { NodeObject, PeerObject } from "./objects.ts";
 
 export type Granularity = "location" | "full" | "cross";
 export type Encapsulation = "never" | "crosssubnet" | "always";
-/** Whose overlay carries packets inside a location: none (IPIP or plain), flannel's or Cilium's. */
+/** The CNI whose overlay carries packets inside a location. With `none`, Kilomesh routes them itself. */
 export type Compatibility = "none" | "flannel" | "cilium";
 
+/** The agent's flags. `subnet`, `granularity` and `topologyLabel` must be the same on all agents. */
 export interface MeshOptions {
-  /** Pool of tunnel addresses. @default 10.4.0.0/16 */
+  /** The pool of tunnel addresses. */
   readonly subnet: Prefix;
-  /** @default "location" */
   readonly granularity: Granularity;
-  /** @default "always" (Kilo's); the driver serves `never` only for now */
+  /** When to encapsulate packets inside a location. */
   readonly encapsulate: Encapsulation;
-  /** @default "none" */
   readonly compatibility: Compatibility;
-  /** Manage routes inside the own location. @default true */
+  /** Whether to manage routes inside this location. */
   readonly local: boolean;
-  /** Node label that names the location. @default "topology.kubernetes.io/region" */
+  /** The Node label that holds the location. */
   readonly topologyLabel: string;
-  /** Port of endpoints that this host publishes. @default 51820 */
+  /** The port of the endpoint that this host announces. */
   readonly port: number;
-  /** Destinations that are not masqueraded besides the mesh's own. @default [] */
+  /** Additional destinations that are not masqueraded. */
   readonly serviceCIDRs: readonly Prefix[];
-  /** Manage the CNI file, and masquerade own pods. @default true */
+  /** Whether to write the CNI file and masquerade local pods. */
   readonly cni: boolean;
-  /** Route internal IPs of other locations through the mesh (report K-45). Refused (kept true, with a problem) in a mixed mesh. @default true */
+  /** Whether to route the internal IPs of other locations through the mesh. A mixed mesh always does. */
   readonly routeInternalIP: boolean;
 }
 
-/** What this host knows of itself, beside its Node object. `kg plan` leaves most of it out. */
+/** What the agent observes on its host. `kg plan` omits most of it. */
 export interface OwnHost {
   readonly publicKey?: PublicKey | undefined;
   readonly privateKey?: SecretKey | undefined;
-  /** MTU of the mesh link in bytes (kilo.md §9.3); pods get the same. */
+  /** The MTU of the mesh link and of pods. */
   readonly mtu: number;
   /**
-   * Where the own device sends to now, also while no handshake has come through: the answer to a peer's first call goes there. @default nowhere
+   * The addresses that the device currently sends to, including those that have not completed a handshake.
    */
-  readonly sendsTo?: readonly Address[] | undefined;
-  /** Endpoints that the own device learned, with the time of the handshake. */
+  readonly /*@rename sendsTo=deviceEndpoints*/ sendsTo?: readonly Address[] | undefined;
   readonly learned: readonly LearnedEndpoint[];
   /**
-   * Addresses that are assigned to links of this host other than its mesh links, whose own are decided anew each time; undefined when unknown. Bounds
-   * `source` of routes (B11).
+   * The addresses on this host's links, except those that Kilomesh manages. Routes may use only these as
+   * their source. Undefined if unknown.
    */
   readonly addresses?: readonly Address[] | undefined;
-  /** The link to the own location, as discovered: this host's address there, and its MTU in bytes. @default unknown */
+  /** The address and MTU of the link that connects this host to its location. */
   readonly location?: { readonly address: Address; readonly mtu: number } | undefined;
-  /** Prefixes that stand on links of this host other than its mesh links: what lies in them is reached by the longer match. @default [] */
+  /** The networks on this host's links, except those that Kilomesh manages. */
   readonly connected?: readonly Prefix[] | undefined;
-  /** Of its default route, 4 where each family has one: which of a name's addresses it calls. @default 4 */
+  /** The family of the default route, which is preferred for DNS endpoints. Defaults to 4. */
   readonly family?: Family | undefined;
-  /** Addresses of the API server, where they are known. No Peer's route may take this host's way to them. @default [] */
+  /** The API server's addresses, which no Peer's route may capture. */
   readonly apiServer?: readonly Address[] | undefined;
-  /** This host's way to the API server leads past the mesh now, whoever owns the address (see `goesPastMesh`). @default false */
-  readonly serverPastMesh?: boolean | undefined;
+  /** Whether traffic to the API server currently bypasses the mesh. See `shouldBypassMesh`. */
+  readonly apiServerBypassesMesh?: boolean | undefined;
 }
 
+/** An endpoint as this host's device reports it. */
 export interface LearnedEndpoint {
   readonly publicKey: PublicKey;
   readonly endpoint: SocketEndpoint;
   /** Unix seconds. */
   readonly latestHandshake: number;
-  /** Unix seconds, when the device was last seen to have received more than before. @default unknown: as long as the session lives */
-  readonly heardAt?: number | undefined;
-  /** Unix seconds since when others hear it where they do now, 0 for always or nobody. @default unknown: silence alone is believed */
-  readonly toldSince?: number | undefined;
+  /**
+   * When the peer's receive counter last increased, in Unix seconds. If undefined, only the session counts.
+   */
+  readonly /*@rename heardAt=lastReceivedAt*/ heardAt?: number | undefined;
+  /**
+   * When the endpoint that other nodes publish for this peer last changed, in Unix seconds, or 0 if it never
+   * did. If undefined, silence alone makes the endpoint outdated.
+   */
+  readonly /*@rename toldSince=publishedSince*/ toldSince?: number | undefined;
 }
 
 export interface PlanInput {
@@ -78,19 +82,19 @@ export interface PlanInput {
   /** Unix seconds. */
   readonly now: number;
   readonly nodes: readonly NodeObject[];
-  /** As they were before they were deleted, a while ago: others still send to their pods. @default none */
+  /** Recently deleted nodes. Their pod CIDRs stay blocked, because other pods may still send to them. */
   readonly deletedNodes?: readonly NodeObject[] | undefined;
   readonly peers: readonly PeerObject[];
-  /** What this cluster accepts from others (W28). @default everything */
+  /** The prefixes that this cluster accepts from other clusters. By default it accepts all. */
   readonly accepts?: Acceptance | undefined;
   readonly options: MeshOptions;
   readonly own: OwnHost;
   /** Which nodes are alive. @default each node's `last-seen` is compared with `now` */
   readonly liveness?: Liveness | undefined;
   /** When the API server last responded, in Unix seconds. Only selects the route to it. @default now */
-  readonly heardAt?: number | undefined;
+  readonly /*@rename heardAt=apiServerLastContact*/ heardAt?: number | undefined;
   readonly resolve: Resolve;
 }
 
-/** The last known addresses of a DNS name, best first; undefined or empty while unresolved. */
+/** Returns the last known addresses of a DNS name, best first. Undefined or empty if it does not resolve. */
 export type Resolve = (name: string) => readonly Address[] | undefined;

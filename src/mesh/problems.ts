@@ -1,65 +1,67 @@
-/** What is wrong with the objects and what follows from it: one table of reasons, which logs, metrics and `kg plan` share. */
+/** Problems found while planning. Logs, Events, metrics and `kg plan` all use the same reason codes. */
 
-/**
- * Every reason and what it means. The codes are stable: alerts and documents refer to them.
- * What follows for the mesh stands in the sentence; the message of a problem names values and owners.
- */
+/** The meaning and the consequence of each reason. The codes are public: alerts and docs refer to them. */
 export const PROBLEM_REASONS = {
-  "address-ignored": "An annotation names an address that no other host can reach; it is not used (K-24).",
-  "annotation-invalid": "An annotation cannot be read; it is not used.",
+  "address-ignored": "An annotation contains an address that other hosts cannot reach. It is ignored.",
+  "annotation-invalid": "An annotation cannot be parsed. It is ignored.",
   "clock-ahead":
-    "A clock is a minute or more ahead: a node's of this host's, or this host's of most others' (S-13).",
+    "A node's clock is at least 60 s ahead of this host's, or this host's clock is that far ahead of most nodes.",
   "clock-behind":
-    "A clock is a minute or more behind: a node's this host's, or this host's most others' (S-13).",
+    "A node's clock is at least 60 s behind this host's, or this host's clock is that far behind most nodes.",
   "default-route-refused":
-    "A prefix of length 0 gets no route and no firewall entry: it would swallow the tunnels' own packets.",
-  "duplicate-key": "Two owners have the same public key; the one named last here is left out (R-05, B33).",
-  "duplicate-prefix": "Two owners claim the same prefix; it goes to one of them (K-15).",
+    "A prefix of length 0 gets no route or firewall entry, because it would capture WireGuard's own packets.",
+  "duplicate-key": "Two Nodes or Peers have the same public key. The reported one gets no tunnel.",
+  "duplicate-prefix": "Two Nodes or Peers claim the same prefix. Only one of them gets it.",
   "endpoint-hidden":
-    "A node behind NAT announces an address that only its location reaches, and nobody has heard it yet.",
-  "endpoint-shared": "Two nodes announce the same endpoint, so only one of them can be reached (K-11).",
+    "A node behind NAT announces a private endpoint, and no other node has discovered its public one yet.",
+  "endpoint-shared": "Two nodes announce the same endpoint, so only one of them can be reached.",
   "gateway-is-own":
-    "A route's gateway would be an address of this host: two nodes claim it, or it lies in the subnet. It is left out.",
-  "granularity-differs": "A node announces another granularity than this host has been told to use.",
+    "A route is skipped because its gateway is an address of this host. Check for a duplicate internal IP or an overlap with the subnet.",
+  "granularity-differs": "A node announces a different granularity than this host uses.",
   "granularity-left-out":
-    "A node announces granularity location in a mesh of granularity cross; it is left out until it changes.",
-  "host-bits-masked": "A prefix was written with host bits; they are read as zero (S-02).",
-  "host-left-out": "This host takes no part in the mesh; the message says why.",
+    "A node announces granularity location in a mesh that uses cross. It is excluded until that changes.",
+  "host-bits-masked": "A prefix has host bits set. They are cleared.",
+  "host-left-out": "This host is excluded from the mesh. The message gives the cause.",
   "internal-ip-unassigned":
-    "This host's internal IP stands on none of its links; routes do without a source address (B11).",
-  "host-unknown": "There is no Node object with this host's name; the host takes no part in the mesh.",
+    "This host's internal IP is not assigned to any of its interfaces. Routes are installed without a source address.",
+  "host-unknown": "No Node object has this host's name. The host is excluded from the mesh.",
   "leader-false-counts":
-    "The leader annotation says no, but in a mesh with Kilo's agents its presence counts (S-04).",
+    "The leader annotation is false, but Kilo agents in the mesh treat any value as true. Remove the annotation.",
   "location-ip-over-underlay":
-    "An allowed-location-ip holds what this host must reach without it: an endpoint, the API server, a link. It gets no route.",
-  "location-ip-left-out": "An allowed-location-ip collides with another owner's addresses (kilo.md §5.5).",
-  "name-unresolved": "An endpoint's name has no address yet; its owner is waited for instead of contacted.",
-  "node-stale": "A node has not checked in for 60 seconds; it is left out.",
-  "node-without-endpoint": "A node has no usable endpoint; it is left out.",
-  "node-without-key": "A node has no usable WireGuard key; it is left out.",
-  "node-without-pod-cidr": "A node waits for its pod CIDR (spec.podCIDR); it is left out (K-69).",
-  "option-refused": "An option cannot be served in this mesh; it is not applied.",
-  "peer-invalid": "A field of a Peer cannot be read; what depends on it is left out.",
+    "An allowed-location-ip covers a tunnel endpoint, the API server or a local network of this host. It gets no route.",
+  "location-ip-left-out":
+    "An allowed-location-ip overlaps addresses of the mesh, another location or a Peer. It is ignored.",
+  "name-unresolved":
+    "The DNS name of an endpoint does not resolve. The other side has to initiate the handshake.",
+  "node-stale": "A node has not checked in for 60 seconds. It is excluded from the mesh.",
+  "node-without-endpoint": "A node has no usable endpoint. It is excluded from the mesh.",
+  "node-without-key": "A node has no usable WireGuard key. It is excluded from the mesh.",
+  "node-without-pod-cidr": "A node has no pod CIDR (spec.podCIDR) yet. It is excluded from the mesh.",
+  "option-refused": "An option is not supported while Kilo agents are in the mesh. It is ignored.",
+  "peer-invalid":
+    "A field of a Peer cannot be parsed. The field is ignored, except that an invalid preshared key excludes the Peer.",
   "peer-not-accepted":
-    "A Peer that stands for another cluster carries a prefix that this cluster does not accept from it; the prefix is left out (W28).",
-  "peer-overlaps-mesh": "A Peer's allowed IPs overlap addresses of the mesh (K-34).",
+    "A Peer from another cluster has a prefix that this cluster does not accept from that cluster. The prefix is ignored.",
+  "peer-overlaps-mesh": "A Peer's allowed IPs overlap addresses of the mesh.",
   "peer-over-underlay":
-    "A Peer's allowed IPs hold what this host must reach without it: an endpoint, the API server, a link. It gets no route.",
+    "A Peer's allowed IP covers a tunnel endpoint, the API server or a local network of this host. It gets no route.",
   "peer-too-large":
-    "A Peer has more allowed IPs than one may have; those beyond are neither carried nor closed.",
-  "peer-without-allowed-ips": "A Peer has no usable allowed IP; it is left out.",
-  "peer-without-key": "A Peer has no usable public key; it is left out.",
-  "pod-cidr-invalid": "A pod CIDR of a node is no prefix; it is not used.",
-  "route-to-endpoint":
-    "A route would lead a tunnel's own packets into that tunnel; it is left out (K-35, R-44).",
-  "self-gateway": "A route's gateway would be its own destination; it is left out (K-70).",
-  "subnet-exhausted": "The subnet has no tunnel address left for a segment; it is left out (S-05).",
-  "subnet-overlaps": "The subnet of tunnel addresses overlaps other addresses of the cluster (R-41).",
+    "A Peer has too many allowed IPs. The excess ones are neither routed nor blocked, so traffic to them leaves unencrypted.",
+  "peer-without-allowed-ips": "A Peer has no usable allowed IP. It is excluded from the mesh.",
+  "peer-without-key": "A Peer has no usable public key. It is excluded from the mesh.",
+  "pod-cidr-invalid": "A node's pod CIDR cannot be parsed. It is ignored.",
+  "route-to-endpoint": "A route is skipped because it would send a tunnel's own packets into that tunnel.",
+  "self-gateway": "A route is skipped because its gateway equals its destination.",
+  "subnet-exhausted":
+    "The subnet has no tunnel address left for a segment, which is excluded from the mesh. Use a larger --subnet.",
+  "subnet-overlaps": "The subnet of tunnel addresses overlaps other addresses of the cluster.",
 } as const;
 
 export type ProblemReason = keyof typeof PROBLEM_REASONS;
 
-/** The object that has to be changed to make a problem go away. `Host` is this host, `Option` a flag of its agent. */
+/**
+ * The object to change in order to fix a problem. `Host` is this host, and `Option` is a flag of its agent.
+ */
 export interface ProblemObject {
   readonly kind: "Node" | "Peer" | "Host" | "Option";
   readonly name: string;
@@ -68,60 +70,58 @@ export interface ProblemObject {
 export interface Problem {
   readonly object: ProblemObject;
   readonly reason: ProblemReason;
-  /** One sentence with the values that matter. Holds no secret. */
+  /** Must contain no secret, and must not change while the problem lasts, or it is reported again. */
   readonly message: string;
-  /** The one field of the object that it is about, where there is one: `spec.allowedIPs[1]`. */
+  /** The field at fault, if there is a single one, such as `spec.allowedIPs[1]`. */
   readonly field?: string | undefined;
 }
 
-/** A problem of a Node. */
 export function nodeProblem(name: string, reason: ProblemReason, message: string): Problem {
   return { object: { kind: "Node", name }, reason, message };
 }
 
-/** A problem of a Peer. */
 export function peerProblem(name: string, reason: ProblemReason, message: string, field?: string): Problem {
   const problem = { object: { kind: "Peer", name }, reason, message } as const;
   return field === undefined ? problem : { ...problem, field };
 }
 
-/** More characters than any address, key or name has; an object of 1 MB that is one word must not be repeated in every log. */
-const LONGEST_QUOTE = 100;
+/** Longer than any address or key. The limit keeps a 1 MB annotation out of the logs. */
+const MAX_QUOTE_LENGTH = 100;
 
-/** A text of an object for a message: quoted, cut, and without what a terminal would obey. */
+/** Quotes untrusted text for a message. Truncates it and escapes terminal control characters. */
 export function quoted(text: string): string {
-  const cut = text.length > LONGEST_QUOTE ? `${text.slice(0, LONGEST_QUOTE)}…` : text;
+  const cut = text.length > MAX_QUOTE_LENGTH ? `${text.slice(0, MAX_QUOTE_LENGTH)}…` : text;
   return JSON.stringify(cut).replaceAll(/[\x7f-\x9f]/g, "?");
 }
 
-/** Enough to see what is wrong. An object with thousands of faults of a kind would fill the memory of those who tell them, at the cost of others. */
-const MOST_OF_A_KIND = 10;
+/** Per object and reason, so that one object with thousands of errors cannot crowd out the others. */
+const MAX_SIMILAR_PROBLEMS = 10;
 
 /**
- * Sorted by object, reason and message, without duplicates: the same facts in any order give the same list. Of one object and reason the
- * first ten, then how many more there are.
+ * Sorts by object, reason and message, and removes duplicates. Keeps ten problems per object and reason,
+ * followed by a count of the rest.
  */
 export function sortProblems(problems: readonly Problem[]): Problem[] {
   const byText = new Map<string, Problem>();
-  for (const problem of problems) byText.set(sortText(problem), problem);
+  for (const problem of problems) byText.set(sortKey(problem), problem);
   const sorted = [...byText].sort(([a], [b]) => (a < b ? -1 : 1)).map(([, problem]) => problem);
-  const kinds = new Map<string, Problem[]>();
+  const groups = new Map<string, Problem[]>();
   for (const problem of sorted) {
-    const kind = [problem.object.kind, problem.object.name, problem.reason].join("\0");
-    const others = kinds.get(kind);
-    if (others === undefined) kinds.set(kind, [problem]);
-    else others.push(problem);
+    const key = [problem.object.kind, problem.object.name, problem.reason].join("\0");
+    const group = groups.get(key);
+    if (group === undefined) groups.set(key, [problem]);
+    else group.push(problem);
   }
-  return [...kinds.values()].flatMap(firstOfAKind);
+  return [...groups.values()].flatMap(truncateGroup);
 }
 
-function firstOfAKind(problems: readonly Problem[]): readonly Problem[] {
+function truncateGroup(problems: readonly Problem[]): readonly Problem[] {
   const [first] = problems;
-  const more = problems.length - MOST_OF_A_KIND;
+  const more = problems.length - MAX_SIMILAR_PROBLEMS;
   if (first === undefined || more <= 0) return problems;
-  return [...problems.slice(0, MOST_OF_A_KIND), { ...first, message: `${more} more of this kind` }];
+  return [...problems.slice(0, MAX_SIMILAR_PROBLEMS), { ...first, message: `${more} more of this kind` }];
 }
 
-function sortText({ object, reason, message }: Problem): string {
+function sortKey({ object, reason, message }: Problem): string {
   return [object.kind, object.name, reason, message].join("\0");
 }

@@ -1,16 +1,15 @@
-/** What a host has after a change: the model behind the drivers' in-memory twin and `kg plan --against`. */
+/** Simulates applying changes to a host, for the in-memory drivers and `kg plan --against`. */
 import { mergePrefixes } from "../../ip/index.ts";
 import { applyDeviceChange, EMPTY_DEVICE } from "../../wireguard/index.ts";
 import type { FirewallChange, HostChanges, LinkChange, SetChange } from "../host-changes.ts";
 import type { Firewall, HostState, LinkState, MeshLink, Route, TunnelLink } from "../host-state.ts";
-import { statusOf } from "./device-status.ts";
-import { addressKey, routeKey, ruleKey } from "./identity.ts";
+import { addressKey, routeKey, ruleKey, toDeviceStatus } from "./diff.ts";
 
-/** Applies changes as a kernel would; changes nothing in `state`. */
+/** Returns the state that a kernel would have after the changes. */
 export function applyChanges(state: HostState, changes: HostChanges): HostState {
   return {
     mesh: applyMesh(state.mesh, changes),
-    tunnel: changes.tunnel === undefined ? state.tunnel : applyTunnel(state.tunnel, changes.tunnel),
+    tunnel: changes.tunnel === undefined ? state.tunnel : applyIpipLink(state.tunnel, changes.tunnel),
     routes: applyRoutes(state.routes, changes),
     rules: applyRules(state.rules, changes),
     firewall:
@@ -19,7 +18,7 @@ export function applyChanges(state: HostState, changes: HostChanges): HostState 
   };
 }
 
-/** The firewall after its elements changed; every list is sorted and without overlaps again. */
+/** Applies set changes, and keeps every set sorted and free of overlaps. */
 export function applyToFirewall(firewall: Firewall, changes: readonly SetChange[]): Firewall {
   const sets = { ...firewall.sets };
   for (const { set, add, remove } of changes) {
@@ -38,10 +37,10 @@ function applyMesh(mesh: MeshLink | undefined, { mesh: change, device }: HostCha
   const changed = change === undefined ? created : { ...created, ...applyLink(created, change) };
   return device === undefined
     ? changed
-    : { ...changed, device: applyDeviceChange(statusOf(changed.device), device) };
+    : { ...changed, device: applyDeviceChange(toDeviceStatus(changed.device), device) };
 }
 
-function applyTunnel(link: TunnelLink | undefined, change: LinkChange): TunnelLink {
+function applyIpipLink(link: TunnelLink | undefined, change: LinkChange): TunnelLink {
   return { ...applyLink(link ?? NEW_LINK, change), local: change.local ?? link?.local };
 }
 
@@ -64,7 +63,7 @@ function applyRules(rules: HostState["rules"], { addRules, removeRules }: HostCh
   return [...byKey.values()];
 }
 
-/** Elements of a table that is not there cannot be changed. */
+/** Changing elements has no effect if the table does not exist. */
 function applyFirewall(firewall: Firewall | undefined, change: FirewallChange): Firewall | undefined {
   if (change.kind === "replace") return change.firewall;
   return firewall && applyToFirewall(firewall, change.sets);

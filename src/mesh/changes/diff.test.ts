@@ -1,36 +1,46 @@
-/** Differences of hosts: the fewest, complete, and empty when there is nothing to do. */
 import assert from "node:assert/strict";
-import test from "node:test";
-import { f3, f3n, K3, key, learned, NOW, node, p1, planInput, prefix } from "../fixtures.test-kit.ts";
+import { test } from "node:test";
+import {
+  f3,
+  K3,
+  key,
+  learned,
+  NOW,
+  node,
+  p1,
+  planInput,
+  prefix,
+  twoLocationsWithNat,
+} from "../fixtures.test-kit.ts";
 import type { HostState } from "../host-state.ts";
 import { planHost } from "../plan/plan.ts";
 import { applyChanges } from "./apply.ts";
-import { diffHost, isEmptyChange } from "./diff.ts";
+import { diffHost, isEmptyChange, withoutRemovals } from "./diff.ts";
 
-const NOTHING: HostState = { routes: [], rules: [] };
+const EMPTY_HOST: HostState = { routes: [], rules: [] };
 const CONTEXT = { now: NOW };
 
 function stateOf(...[hostname, sketch]: Parameters<typeof planInput>): HostState {
   return planHost(planInput(hostname, sketch)).state;
 }
 
-test("a host without anything gets everything, and then there is nothing to do", () => {
-  const wanted = stateOf("a1", { peers: [p1()], options: { encapsulate: "always" } });
-  const changes = diffHost(wanted, NOTHING, CONTEXT);
+test("an empty host gets the whole state, after which the diff is empty", () => {
+  const desired = stateOf("a1", { peers: [p1()], options: { encapsulate: "always" } });
+  const changes = diffHost(desired, EMPTY_HOST, CONTEXT);
   assert.equal(changes.mesh?.create, true);
   assert.equal(changes.tunnel?.create, true);
   assert.equal(changes.device?.peers.length, 2);
-  assert.equal(changes.setRoutes.length, wanted.routes.length);
+  assert.equal(changes.setRoutes.length, desired.routes.length);
   assert.equal(changes.firewall?.kind, "replace");
-  assert.deepEqual(changes.cni, wanted.cni);
-  const actual = applyChanges(NOTHING, changes);
-  assert.equal(isEmptyChange(diffHost(wanted, actual, CONTEXT)), true);
+  assert.deepEqual(changes.cni, desired.cni);
+  const actual = applyChanges(EMPTY_HOST, changes);
+  assert.equal(isEmptyChange(diffHost(desired, actual, CONTEXT)), true);
 });
 
-test("packets inside a location are not encapsulated any more: the device is set down, as nothing guards it now", () => {
+test("turning encapsulation off sets the IPIP link down", () => {
   const before = stateOf("a1", { options: { encapsulate: "always" } });
-  const wanted = stateOf("a1");
-  const changes = diffHost(wanted, before, CONTEXT);
+  const desired = stateOf("a1");
+  const changes = diffHost(desired, before, CONTEXT);
   assert.deepEqual(changes.tunnel, {
     create: false,
     up: false,
@@ -38,26 +48,26 @@ test("packets inside a location are not encapsulated any more: the device is set
     removeAddresses: before.tunnel?.addresses,
   });
   const after = applyChanges(before, changes);
-  assert.equal(isEmptyChange(diffHost(wanted, after, CONTEXT)), true);
+  assert.equal(isEmptyChange(diffHost(desired, after, CONTEXT)), true);
   assert.equal(
     isEmptyChange(diffHost(before, applyChanges(after, diffHost(before, after, CONTEXT)), CONTEXT)),
     true,
   );
-  const takesNoPart = { ...NOTHING, tunnel: undefined };
-  assert.equal(diffHost(takesNoPart, before, CONTEXT).tunnel, undefined);
+  const excluded = { ...EMPTY_HOST, tunnel: undefined };
+  assert.equal(diffHost(excluded, before, CONTEXT).tunnel, undefined);
 });
 
-test("the host got another internal IP: its encapsulation device sends from there, and all else of it stays", () => {
+test("a new internal IP changes only the local address of the IPIP link", () => {
   const before = stateOf("a1", { options: { encapsulate: "always" } });
   const moved = f3({ a1: { internalIP: "10.0.1.77/24" } });
-  const wanted = stateOf("a1", { nodes: moved, options: { encapsulate: "always" } });
-  const { tunnel } = diffHost(wanted, before, CONTEXT);
+  const desired = stateOf("a1", { nodes: moved, options: { encapsulate: "always" } });
+  const { tunnel } = diffHost(desired, before, CONTEXT);
   const { local, ...others } = tunnel ?? {};
   assert.equal(local?.text, "10.0.1.77");
   assert.deepEqual(others, { create: false, addAddresses: [], removeAddresses: [] });
 });
 
-test("a new node is one peer added, a few routes set and set elements: nothing else is named", () => {
+test("a new node adds only one peer, its routes and set elements", () => {
   const before = stateOf("a1");
   const c1 = node({
     name: "c1",
@@ -82,34 +92,37 @@ test("a new node is one peer added, a few routes set and set elements: nothing e
   assert.equal(changes.cni, undefined);
 });
 
-test("K-01: an endpoint that WireGuard learned is left alone", () => {
+test("a learned endpoint causes no change", () => {
   const own = { learned: [learned(K3, "203.0.113.9:40001", 5)] };
-  const wanted = stateOf("a1", { nodes: f3n(), own });
-  const read = applyChanges(NOTHING, diffHost(wanted, NOTHING, CONTEXT));
-  assert.equal(isEmptyChange(diffHost(stateOf("a1", { nodes: f3n(), own }), read, CONTEXT)), true);
+  const desired = stateOf("a1", { nodes: twoLocationsWithNat(), own });
+  const read = applyChanges(EMPTY_HOST, diffHost(desired, EMPTY_HOST, CONTEXT));
+  assert.equal(
+    isEmptyChange(diffHost(stateOf("a1", { nodes: twoLocationsWithNat(), own }), read, CONTEXT)),
+    true,
+  );
 });
 
-test("a route that leads elsewhere is replaced, not removed", () => {
-  const wanted = stateOf("a1");
-  const [first, ...others] = wanted.routes;
+test("a route with a different gateway is replaced without being removed", () => {
+  const desired = stateOf("a1");
+  const [first, ...others] = desired.routes;
   assert.ok(first);
-  const actual = { ...wanted, routes: [{ ...first, gateway: undefined }, ...others] };
-  const changes = diffHost(wanted, actual, CONTEXT);
+  const actual = { ...desired, routes: [{ ...first, gateway: undefined }, ...others] };
+  const changes = diffHost(desired, actual, CONTEXT);
   assert.deepEqual(changes.setRoutes, [first]);
   assert.deepEqual(changes.removeRoutes, []);
 });
 
-test("the same prefix in another table or with another metric is another route (B56)", () => {
-  const wanted = stateOf("a1");
-  const [first] = wanted.routes;
+test("a route with the same prefix in another table is a different route", () => {
+  const desired = stateOf("a1");
+  const [first] = desired.routes;
   assert.ok(first);
   const stale = { ...first, table: 1107 };
-  const changes = diffHost(wanted, { ...wanted, routes: [...wanted.routes, stale] }, CONTEXT);
+  const changes = diffHost(desired, { ...desired, routes: [...desired.routes, stale] }, CONTEXT);
   assert.deepEqual(changes.removeRoutes, [stale]);
 });
 
-test("a leader that becomes a follower: link down, address and peers gone, the guard moves", () => {
-  const leader = applyChanges(NOTHING, diffHost(stateOf("a1"), NOTHING, CONTEXT));
+test("a leader that becomes a follower sets its link down and drops its address and peers", () => {
+  const leader = applyChanges(EMPTY_HOST, diffHost(stateOf("a1"), EMPTY_HOST, CONTEXT));
   const follower = stateOf("a1", { nodes: f3({ a2: { annotations: { leader: "" } } }) });
   const changes = diffHost(follower, leader, CONTEXT);
   assert.deepEqual([changes.mesh?.create, changes.mesh?.up], [false, false]);
@@ -121,7 +134,7 @@ test("a leader that becomes a follower: link down, address and peers gone, the g
   assert.equal(changes.firewall?.kind, "replace");
 });
 
-test("renumbered: the new address comes, the old one goes, and no peer is taken away", () => {
+test("renumbering swaps the tunnel address and removes no peer", () => {
   const before = stateOf("b1");
   const early = node({
     name: "0",
@@ -143,36 +156,36 @@ test("renumbered: the new address comes, the old one goes, and no peer is taken 
   assert.ok(changes.device?.peers.every(({ kind }) => kind !== "remove"));
 });
 
-test("a table that somebody changed is written anew", () => {
-  const wanted = stateOf("a1");
-  assert.equal(diffHost(wanted, { ...wanted, firewall: undefined }, CONTEXT).firewall?.kind, "replace");
+test("a modified firewall table is replaced", () => {
+  const desired = stateOf("a1");
+  assert.equal(diffHost(desired, { ...desired, firewall: undefined }, CONTEXT).firewall?.kind, "replace");
 });
 
-test("set elements: what is missing and what is too much, set by set", () => {
-  const wanted = stateOf("a1");
-  assert.ok(wanted.firewall);
-  const { sets } = wanted.firewall;
+test("missing set elements are added and surplus ones removed", () => {
+  const desired = stateOf("a1");
+  assert.ok(desired.firewall);
+  const { sets } = desired.firewall;
   const actual = {
-    ...wanted,
-    firewall: { ...wanted.firewall, sets: { ...sets, keep_source: [prefix("192.0.2.0/24")] } },
+    ...desired,
+    firewall: { ...desired.firewall, sets: { ...sets, keep_source: [prefix("192.0.2.0/24")] } },
   };
-  const { firewall } = diffHost(wanted, actual, CONTEXT);
+  const { firewall } = diffHost(desired, actual, CONTEXT);
   assert.deepEqual(firewall, {
     kind: "elements",
     sets: [{ set: "keep_source", add: sets.keep_source, remove: [prefix("192.0.2.0/24")] }],
   });
 });
 
-test("a host that takes no part keeps its link as it is", () => {
+test("a host that is excluded from the mesh keeps its link unchanged", () => {
   const before = stateOf("a1");
   const changes = diffHost(stateOf("a1", { nodes: [] }), before, CONTEXT);
   assert.deepEqual([changes.mesh, changes.device], [undefined, undefined]);
 });
 
-test("K-52: going over from full to cross at run time leaves no stale route, and one tunnel less", () => {
+test("switching from full to cross removes the local tunnel and leaves no stale route", () => {
   const full = applyChanges(
-    NOTHING,
-    diffHost(stateOf("a1", { options: { granularity: "full" } }), NOTHING, CONTEXT),
+    EMPTY_HOST,
+    diffHost(stateOf("a1", { options: { granularity: "full" } }), EMPTY_HOST, CONTEXT),
   );
   const cross = stateOf("a1", { options: { granularity: "cross" } });
   const changes = diffHost(cross, full, CONTEXT);
@@ -182,3 +195,23 @@ test("K-52: going over from full to cross at run time leaves no stale route, and
     state.routes.map(({ destination, link }) => `${destination.text} ${link}`).sort();
   assert.deepEqual(texts(after), texts(cross));
 });
+
+test("a node that loses its pod CIDR keeps its existing routes and sets", () => {
+  const nodes = f3();
+  const before = planHost(planInput("a1", { nodes }));
+  const lost = planHost(planInput("a1", { nodes: nodes.map(withoutPodCidr("a1")) }));
+  assert.equal(lost.ready, false);
+  const changes = withoutRemovals(diffHost(lost.state, before.state, { now: 0 }), before.state);
+  const after = applyChanges(before.state, changes);
+  for (const route of before.state.routes) assert.ok(after.routes.includes(route), route.destination.text);
+  assert.deepEqual(after.firewall, before.state.firewall);
+  assert.ok(
+    isEmptyChange(withoutRemovals(diffHost(lost.state, after, { now: 0 }), after)),
+    "the next diff is empty",
+  );
+});
+
+function withoutPodCidr(name: string) {
+  return (node: ReturnType<typeof f3>[number]) =>
+    node.metadata.name === name ? { ...node, spec: undefined } : node;
+}

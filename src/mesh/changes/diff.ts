@@ -1,7 +1,9 @@
-/** The fewest changes that make a host what it shall be. */
-import type { Prefix } from "../../ip/index.ts";
+/** Compares the desired and the observed state of a host. */
+import type { InterfaceAddress, Prefix } from "../../ip/index.ts";
 import {
   type DeviceChange,
+  type DeviceConfig,
+  type DeviceStatus,
   type DiffContext,
   diffDevice,
   isEmptyDeviceChange,
@@ -13,35 +15,34 @@ import {
   type HostState,
   type LinkState,
   type MeshLink,
+  type Route,
+  type Rule,
   SET_NAMES,
   type TunnelLink,
 } from "../host-state.ts";
-import { statusOf } from "./device-status.ts";
-import { addressKey, isSameRoute, routeKey, ruleKey } from "./identity.ts";
 
 /**
- * What has to be done so that `actual` becomes `wanted`. Applied once, the next difference is empty.
+ * Returns the changes that turn `actual` into `desired`. After they are applied, the next diff is empty.
  *
- * Links are made and set up, never removed: a host that takes no part any more keeps them as they are, and clean-up is a command of its
- * own. An encapsulation device that nothing needs is set down: it would take packets that no rule guards any more. Routes and rules that are not wanted go, after the new ones stand.
+ * Links are never deleted, even if the host leaves the mesh: that is the job of the cleanup command. An
+ * unused IPIP link is set down, because it would accept packets that the firewall no longer filters.
  */
-export function diffHost(wanted: HostState, actual: HostState, context: DiffContext): HostChanges {
-  const routes = compareLists(wanted.routes, actual.routes, routeKey, isSameRoute);
-  const rules = compareLists(wanted.rules, actual.rules, ruleKey);
+export function diffHost(desired: HostState, actual: HostState, context: DiffContext): HostChanges {
+  const routes = compareLists(desired.routes, actual.routes, routeKey, isSameRoute);
+  const rules = compareLists(desired.rules, actual.rules, ruleKey);
   return {
-    mesh: wanted.mesh && diffLink(wanted.mesh, actual.mesh),
-    device: diffMeshDevice(wanted.mesh, actual.mesh, context),
-    tunnel: diffTunnel(wanted, actual.tunnel),
+    mesh: desired.mesh && diffLink(desired.mesh, actual.mesh),
+    device: diffMeshDevice(desired.mesh, actual.mesh, context),
+    tunnel: diffIpipLink(desired, actual.tunnel),
     setRoutes: routes.missing,
     removeRoutes: routes.surplus,
     addRules: rules.missing,
     removeRules: rules.surplus,
-    firewall: diffFirewall(wanted.firewall, actual.firewall),
-    cni: diffCni(wanted.cni, actual.cni),
+    firewall: diffFirewall(desired.firewall, actual.firewall),
+    cni: diffCni(desired.cni, actual.cni),
   };
 }
 
-/** Whether there is nothing to do: then nothing must be sent (promise 1). */
 export function isEmptyChange(changes: HostChanges): boolean {
   const { mesh, device, tunnel, firewall, cni } = changes;
   const lists = [changes.setRoutes, changes.removeRoutes, changes.addRules, changes.removeRules];
@@ -49,7 +50,7 @@ export function isEmptyChange(changes: HostChanges): boolean {
   return lists.every((list) => list.length === 0) && parts.every((part) => part === undefined);
 }
 
-function diffTunnel({ mesh, tunnel }: HostState, actual: TunnelLink | undefined): LinkChange | undefined {
+function diffIpipLink({ mesh, tunnel }: HostState, actual: TunnelLink | undefined): LinkChange | undefined {
   if (tunnel !== undefined) {
     const change = diffLink(tunnel, actual);
     if (tunnel.local?.text === actual?.local?.text) return change;
@@ -59,60 +60,62 @@ function diffTunnel({ mesh, tunnel }: HostState, actual: TunnelLink | undefined)
   return { create: false, up: false, addAddresses: [], removeAddresses: actual.addresses };
 }
 
-function diffLink(wanted: LinkState, actual: LinkState | undefined): LinkChange | undefined {
-  const addresses = compareLists(wanted.addresses, actual?.addresses ?? [], addressKey);
+function diffLink(desired: LinkState, actual: LinkState | undefined): LinkChange | undefined {
+  const addresses = compareLists(desired.addresses, actual?.addresses ?? [], addressKey);
   const change: LinkChange = {
     create: actual === undefined,
-    mtu: wanted.mtu === actual?.mtu ? undefined : wanted.mtu,
-    up: wanted.up === actual?.up ? undefined : wanted.up,
+    mtu: desired.mtu === actual?.mtu ? undefined : desired.mtu,
+    up: desired.up === actual?.up ? undefined : desired.up,
     addAddresses: addresses.missing,
     removeAddresses: addresses.surplus,
   };
-  const isSettled = change.mtu === undefined && change.up === undefined;
-  const isSame = change.addAddresses.length === 0 && change.removeAddresses.length === 0;
-  return !change.create && isSettled && isSame ? undefined : change;
+  const sameSettings = change.mtu === undefined && change.up === undefined;
+  const sameAddresses = change.addAddresses.length === 0 && change.removeAddresses.length === 0;
+  return !change.create && sameSettings && sameAddresses ? undefined : change;
 }
 
 function diffMeshDevice(
-  wanted: MeshLink | undefined,
+  desired: MeshLink | undefined,
   actual: MeshLink | undefined,
   context: DiffContext,
 ): DeviceChange | undefined {
-  if (wanted === undefined) return undefined;
-  const device = actual && statusOf(actual.device);
-  const change = diffDevice(wanted.device, device, context);
+  if (desired === undefined) return undefined;
+  const device = actual && toDeviceStatus(actual.device);
+  const change = diffDevice(desired.device, device, context);
   return isEmptyDeviceChange(change) ? undefined : change;
 }
 
-/** What is guarded is part of the rules, not of a set: when it changes, the table is written anew. */
+/** The fields other than `sets` determine the rules, so a change to one of them replaces the whole table. */
 function diffFirewall(
-  wanted: Firewall | undefined,
+  desired: Firewall | undefined,
   actual: Firewall | undefined,
 ): FirewallChange | undefined {
-  if (wanted === undefined) return undefined;
-  const isShaped =
-    actual?.remoteInternalLink === wanted.remoteInternalLink &&
-    actual?.guardsTunnel === wanted.guardsTunnel &&
-    actual?.hidesNodes === wanted.hidesNodes &&
-    actual?.seesHalves === wanted.seesHalves;
-  if (actual === undefined || actual.outdated || !isShaped) {
-    return { kind: "replace", firewall: wanted };
+  if (desired === undefined) return undefined;
+  const sameRules =
+    actual?.remoteInternalLink === desired.remoteInternalLink &&
+    actual?.guardsTunnel === desired.guardsTunnel &&
+    actual?.hidesNodes === desired.hidesNodes &&
+    actual?.seesHalves === desired.seesHalves;
+  if (actual === undefined || actual.outdated || !sameRules) {
+    return { kind: "replace", firewall: desired };
   }
-  const sets = SET_NAMES.map((set) => diffSet(set, wanted, actual)).filter((change) => change !== undefined);
+  const sets = SET_NAMES.map((set) => diffSet(set, desired, actual)).filter((change) => change !== undefined);
   return sets.length === 0 ? undefined : { kind: "elements", sets };
 }
 
-function diffSet(set: SetChange["set"], wanted: Firewall, actual: Firewall): SetChange | undefined {
-  const { missing: add, surplus: remove } = compareLists(wanted.sets[set], actual.sets[set], textOf);
+function diffSet(set: SetChange["set"], desired: Firewall, actual: Firewall): SetChange | undefined {
+  const { missing: add, surplus: remove } = compareLists(desired.sets[set], actual.sets[set], textOf);
   return add.length === 0 && remove.length === 0 ? undefined : { set, add, remove };
 }
 
-function diffCni(wanted: CniState | undefined, actual: CniState | undefined): CniState | undefined {
-  return wanted === undefined || sameCni(wanted, actual) ? undefined : wanted;
+function diffCni(desired: CniState | undefined, actual: CniState | undefined): CniState | undefined {
+  return desired === undefined || sameCni(desired, actual) ? undefined : desired;
 }
 
-function sameCni(wanted: CniState, actual: CniState | undefined): boolean {
-  return wanted.mtu === actual?.mtu && wanted.ranges.map(textOf).join() === actual.ranges.map(textOf).join();
+function sameCni(desired: CniState, actual: CniState | undefined): boolean {
+  return (
+    desired.mtu === actual?.mtu && desired.ranges.map(textOf).join() === actual.ranges.map(textOf).join()
+  );
 }
 
 function textOf({ text }: Prefix): string {
@@ -120,26 +123,74 @@ function textOf({ text }: Prefix): string {
 }
 
 interface Comparison<Item> {
-  /** What the host lacks, or has otherwise. */
+  /** Desired items that are absent or different. */
   readonly missing: Item[];
-  /** What nobody wants. */
+  /** Existing items that are not desired. */
   readonly surplus: Item[];
 }
 
-/** @param isSame tells of two items with one key whether all else is equal. Default: the key is all */
+/** @param isSame compares two items that have the same key. By default they are equal. */
 function compareLists<Item>(
-  wanted: readonly Item[],
+  desired: readonly Item[],
   actual: readonly Item[],
   keyOf: (item: Item) => string,
-  isSame: (wanted: Item, existing: Item) => boolean = () => true,
+  isSame: (desired: Item, existing: Item) => boolean = () => true,
 ): Comparison<Item> {
-  const left = new Map<string, Item>();
-  for (const item of actual) left.set(keyOf(item), item);
-  const missing = wanted.filter((item) => {
+  const unmatched = new Map<string, Item>();
+  for (const item of actual) unmatched.set(keyOf(item), item);
+  const missing = desired.filter((item) => {
     const key = keyOf(item);
-    const existing = left.get(key);
-    left.delete(key);
+    const existing = unmatched.get(key);
+    unmatched.delete(key);
     return existing === undefined || !isSame(item, existing);
   });
-  return { missing, surplus: [...left.values()] };
+  return { missing, surplus: [...unmatched.values()] };
+}
+
+/** The kernel holds at most one route for each key. */
+export function routeKey({
+  table,
+  destination,
+  metric,
+}: Pick<Route, "table" | "destination" | "metric">): string {
+  return `${table} ${destination.text} ${metric}`;
+}
+
+/** Compares two routes that have the same key. */
+function isSameRoute(a: Route, b: Route): boolean {
+  return (
+    a.kind === b.kind &&
+    a.link === b.link &&
+    a.gateway?.text === b.gateway?.text &&
+    a.source?.text === b.source?.text
+  );
+}
+
+export function ruleKey({ priority, from, to, inputLink, table }: Rule): string {
+  return `${priority} ${from?.text} ${to?.text} ${inputLink} ${table}`;
+}
+
+/** Includes the prefix length: the kernel treats another length as another address. */
+export function addressKey(address: InterfaceAddress): string {
+  return address.text;
+}
+
+/** Lets a plan stand in for an observed device, by giving its peers no handshakes and no traffic. */
+export function toDeviceStatus(device: DeviceConfig | DeviceStatus): DeviceStatus {
+  const noTraffic = { latestHandshake: 0, receivedBytes: 0, sentBytes: 0 };
+  return { ...device, peers: device.peers.map((peer) => ({ ...noTraffic, ...peer })) };
+}
+
+/**
+ * Drops the changes that would remove routes, rules or firewall elements. Used when this host is excluded
+ * from the mesh, for example because its pod CIDR was removed. As with Kilo, one invalid object is reported
+ * but does not tear down the data plane. Routes that fail closed are still added.
+ */
+export function withoutRemovals(changes: HostChanges, actual: HostState): HostChanges {
+  return {
+    ...changes,
+    removeRoutes: [],
+    removeRules: [],
+    firewall: actual.firewall === undefined ? changes.firewall : undefined,
+  };
 }

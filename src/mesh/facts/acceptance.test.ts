@@ -27,7 +27,7 @@ for (const [source, text, expected] of CASES) {
   });
 }
 
-test("an entry that cannot be read is given back, and harms no other", () => {
+test("an invalid entry is returned and does not affect the others", () => {
   assert.deepEqual(invalid, [{ source: "cluster-c", text: "oops" }]);
   assert.deepEqual([acceptance.unreadable("cluster-c"), acceptance.unreadable("cluster-d")], [["oops"], []]);
 });

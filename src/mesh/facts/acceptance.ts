@@ -1,19 +1,23 @@
-/** What a cluster accepts from others: its own word, which a hub that writes its Peers cannot change (W28). */
+/**
+ * The prefixes that a cluster accepts from other clusters. The list is in a ConfigMap, so that a ClusterMesh
+ * controller that may write Peers cannot widen it.
+ */
 import { containsPrefix, type Prefix } from "../../ip/index.ts";
-import { readPrefixList } from "./prefix-list.ts";
+import { readPrefixList } from "./annotations.ts";
 
 export interface Acceptance {
-  /** Whether a Peer of this cluster may carry this prefix. */
+  /** Whether a Peer from the `source` cluster may have this prefix. */
   readonly accepts: (source: string, prefix: Prefix) => boolean;
-  /** Whether there is a list for this cluster: what it means may be unreadable, but it does not mean nothing. */
-  readonly lists: (source: string) => boolean;
-  /** What of that list is no prefix. It allows nothing, and nobody writes it on purpose. */
-  readonly unreadable: (source: string) => readonly string[];
+  /** Whether the cluster has a non-empty list, even one with only invalid entries. */
+  readonly /*@rename lists=hasList*/ lists: (source: string) => boolean;
+  /** The entries of the cluster's list that are not valid prefixes. */
+  readonly /*@rename unreadable=invalidEntries*/ unreadable: (source: string) => readonly string[];
 }
 
 /**
- * Reads the data of the ConfigMap (`ACCEPT_CONFIG_MAP`; without one everything is accepted, as before there was one): a key for each cluster, by the name of its entry, and as value the prefixes that it may announce, separated by
- * commas or blanks. A cluster without a key may announce nothing; an entry that cannot be read allows nothing and is given back in `invalid`.
+ * Parses the data of the `ACCEPT_CONFIG_MAP`. Each key is a cluster name, and its value lists prefixes
+ * separated by commas or white space. A cluster without a key may announce nothing. Invalid entries allow
+ * nothing and are returned in `invalid`. If the ConfigMap does not exist, everything is accepted.
  */
 export function readAcceptance(data: Readonly<Record<string, string>>): {
   readonly acceptance: Acceptance;

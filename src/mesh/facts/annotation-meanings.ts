@@ -1,60 +1,58 @@
-/** What each annotation of a Node says, in words: docs/reference/annotations.md is made of it, with who writes it by `OWN_ANNOTATIONS`. */
+/** Descriptions of the Node annotations, for the reference docs and for hints in problem messages. */
 import { AGENT_ANNOTATION } from "../names.ts";
 import { ANNOTATIONS } from "./annotations.ts";
 
 export interface AnnotationMeaning {
   readonly annotation: string;
-  /** As it would be written. */
   readonly example: string;
   readonly meaning: string;
 }
 
-/** One for each annotation that agents read or write on Nodes. */
 export const ANNOTATION_MEANINGS: readonly AnnotationMeaning[] = [
   {
     annotation: ANNOTATIONS.location,
     example: "cloud-a",
     meaning:
-      "The place of the node, before the label that `--topology-label` names. Nodes of one place reach each other without a tunnel.",
+      "The node's location. Overrides the label named by `--topology-label`. Nodes in one location reach each other without WireGuard.",
   },
   {
     annotation: ANNOTATIONS.leader,
     example: "true",
-    meaning: "The node is preferred as leader of its place. `false`, `0` and `no` say no.",
+    meaning: "Prefer this node as the leader of its location. `false`, `0` and `no` turn the preference off.",
   },
   {
     annotation: ANNOTATIONS.forceEndpoint,
     example: "203.0.113.7:51820",
     meaning:
-      "Where other places call the node: an address or a name, with the port. `-` or nothing: nobody can call it, it calls the others.",
+      "The address or DNS name, with port, at which other locations reach the node. `-` or empty means that it has no endpoint and initiates all connections.",
   },
   {
     annotation: ANNOTATIONS.forceInternalIP,
     example: "10.0.1.7/24",
     meaning:
-      "The node's address in its own place, with the length of its network. `-` or nothing: it has none.",
+      "The node's address inside its location, with the prefix length of that network. `-` or empty means that it has none.",
   },
   {
     annotation: ANNOTATIONS.persistentKeepalive,
     example: "10",
     meaning:
-      "Seconds between keepalive packets, 0 to 65535; 0 is off. Above 0 it also says that the node is behind NAT, and that its endpoint may change.",
+      "Seconds between keepalive packets, from 0 (off) to 65535. A value above 0 also marks the node as behind NAT, with an endpoint that may change.",
   },
   {
     annotation: ANNOTATIONS.allowedLocationIPs,
     example: "192.168.20.0/24, 192.168.21.5/32",
-    meaning:
-      "Networks of the node's place, beside its nodes and pods, that all others reach through its leader.",
+    meaning: "Additional networks in the node's location, which other locations reach through its leader.",
   },
   {
     annotation: ANNOTATIONS.endpoint,
     example: "203.0.113.7:51820",
-    meaning: "Where the node is called: what was forced, else what the agent found.",
+    meaning: "The node's WireGuard endpoint: the forced one, or else the one that the agent detected.",
   },
   {
     annotation: ANNOTATIONS.internalIP,
     example: "10.0.1.7/24",
-    meaning: "The node's address in its own place: what was forced, else what the agent found.",
+    meaning:
+      "The node's address inside its location: the forced one, or else the one that the agent detected.",
   },
   {
     annotation: ANNOTATIONS.key,
@@ -65,18 +63,18 @@ export const ANNOTATION_MEANINGS: readonly AnnotationMeaning[] = [
     annotation: ANNOTATIONS.lastSeen,
     example: "1700000000",
     meaning:
-      "When the agent last checked in, in Unix seconds; every 30 s. After 60 s without, the node is left out.",
+      "The time of the agent's last check-in, in Unix seconds. Updated every 30 s. After 60 s without an update, the node is excluded from the mesh.",
   },
   {
     annotation: ANNOTATIONS.wireguardIP,
     example: "10.4.0.1/16",
-    meaning: "The tunnel address, of leaders only.",
+    meaning: "The node's tunnel address. Only leaders have one.",
   },
   {
     annotation: ANNOTATIONS.discoveredEndpoints,
     example: '{"wCQ…=":{"IP":"198.51.100.7","Port":40001,"Zone":""}}',
     meaning:
-      "Where this node hears others that are behind NAT, by their keys. The rest of the mesh calls them there.",
+      "The endpoints that this node has learned for peers behind NAT, by public key. Other nodes use them to reach those peers.",
   },
   {
     annotation: ANNOTATIONS.granularity,
@@ -86,12 +84,12 @@ export const ANNOTATION_MEANINGS: readonly AnnotationMeaning[] = [
   {
     annotation: ANNOTATIONS.cniCompatibilityIP,
     example: "10.42.0.0/32",
-    meaning: "The node's address in the overlay of `--compatibility`; empty while that is not served.",
+    meaning: "The node's address in the overlay selected by `--compatibility`. Currently always empty.",
   },
   {
     annotation: AGENT_ANNOTATION,
     example: "0.1.0 1700000000",
     meaning:
-      "Version and last check-in of an agent of Kilomesh. By it agents know whether all are: then more is possible than with Kilo's among them. `0.1.0+no-tunnel`: WireGuard does not work there, so another node of its place leads.",
+      "The version and last check-in of a Kilomesh agent. Features that Kilo lacks are enabled when every node has it. The suffix `+no-tunnel` on the version means that WireGuard does not work on the node, so another node leads its location.",
   },
 ];

@@ -3,7 +3,7 @@ import test from "node:test";
 import { node } from "../fixtures.test-kit.ts";
 import { ANNOTATIONS, lastSeenOf } from "./annotations.ts";
 
-test("last-seen is Unix seconds; anything else is none, as Kilo reads it", () => {
+test("last-seen is parsed as Unix seconds, and anything else as 0", () => {
   const seen = (text: string) =>
     lastSeenOf({ metadata: { name: "n", annotations: { [ANNOTATIONS.lastSeen]: text } } });
   assert.equal(seen("1700000000"), 1_700_000_000);

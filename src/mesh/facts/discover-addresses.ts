@@ -1,4 +1,4 @@
-/** Which of a host's addresses others use (kilo.md §4, reports K-24 to K-31). */
+/** Chooses a host's internal IP and endpoint address from the addresses on its links. */
 import {
   type Address,
   compareAddresses,
@@ -9,7 +9,6 @@ import {
   type Prefix,
 } from "../../ip/index.ts";
 
-/** A link as discovery looks at it. */
 export interface DiscoveryLink {
   readonly name: string;
   /** rtnetlink's kind, e.g. `wireguard`, `bridge`; undefined for physical links. */
@@ -21,14 +20,13 @@ export interface DiscoveryLink {
 
 export interface DiscoveryFacts {
   readonly links: readonly DiscoveryLink[];
-  /** The link of the default route; undefined when there is none. */
   readonly defaultRoute?: { readonly link: string } | undefined;
-  /** What the host's own name resolves to. @default [] */
+  /** The addresses that the hostname resolves to. */
   readonly hostnameAddresses?: readonly Address[] | undefined;
-  /** `InternalIP` addresses of the own Node's status. @default [] */
+  /** The `InternalIP` addresses in the status of this host's Node. */
   readonly nodeInternalIPs?: readonly Address[] | undefined;
   /**
-   * What the own Node announces already, or did before: the first that is one of the candidates is kept, so that a restart moves nothing. @default nothing
+   * Current or earlier announcements. The first that is still a candidate wins, so a restart changes nothing.
    */
   readonly announced?:
     | { readonly endpoint?: readonly Address[]; readonly internalIP?: readonly Address[] }
@@ -36,22 +34,22 @@ export interface DiscoveryFacts {
 }
 
 export interface DiscoveryOptions {
-  /** Private candidates must lie in one of these. Empty: any may. @default [] */
+  /** If not empty, the internal IP must be in one of these. */
   readonly internalCIDRs?: readonly Prefix[] | undefined;
-  /** Announce the internal IP as endpoint, where there is one. @default false */
+  /** Announce the internal IP as the endpoint, even if the host has a public address. */
   readonly prioritisePrivateAddresses?: boolean | undefined;
 }
 
 export interface DiscoveredAddresses {
-  /** With the length of its network. Undefined: the host has no address that only its location reaches. */
+  /** Undefined if the host has no suitable private address. */
   readonly internalIP?: InterfaceAddress | undefined;
-  /** The link that carries the internal IP: the one with the role `private`. */
+  /** The link that has the internal IP. */
   readonly privateLink?: string | undefined;
-  /** The address at which others contact the host. Undefined when it has no usable address at all. */
+  /** The endpoint address. Undefined if the host has no usable address. */
   readonly external?: Address | undefined;
 }
 
-/** Links that carry other networks, not the host's own, by rtnetlink's kind (report K-27). */
+/** Kinds of link that belong to containers, VPNs or overlays instead of the host's own network. */
 const FOREIGN_KINDS: ReadonlySet<string> = new Set([
   "wireguard",
   "dummy",
@@ -65,13 +63,17 @@ const FOREIGN_KINDS: ReadonlySet<string> = new Set([
   "geneve",
 ]);
 
-/** The same, where only the name tells (reports K-27, K-28): a veth of a pod is named so, one of a container host is called `eth0`. */
+/**
+ * Such links by name. The kind is not enough for a veth: it may be a pod's, or the `eth0` of a container
+ * host.
+ */
 const FOREIGN_NAMES =
   /^(docker|br-|veth|cni|cilium|lxc|flannel|cali|kube-|virbr|tun|tap|wg|kilo|nodelocaldns|dummy)/;
 
 /**
- * Chooses by tiers: what the node announces already; `InternalIP` of the Node (K-26); what the hostname resolves to; the link of the
- * default route; all other links. Within a tier IPv4 first, then by number. Only addresses that stand on a link that is up and the host's own.
+ * Prefers, in this order: the announced address, the Node's `InternalIP`, the hostname's address, the link of
+ * the default route, and any other link. Ties go to IPv4 and then to the lowest address. Only addresses on
+ * the host's own links that are up are considered.
  */
 export function discoverAddresses(
   facts: DiscoveryFacts,
@@ -79,34 +81,34 @@ export function discoverAddresses(
 ): DiscoveredAddresses {
   const candidates = candidatesOf(facts);
   const { endpoint = [], internalIP = [] } = facts.announced ?? {};
-  const hints = [facts.nodeInternalIPs ?? [], facts.hostnameAddresses ?? []].flatMap(byNumber);
-  const isInternal = privateJudge(options.internalCIDRs ?? []);
+  const hints = [facts.nodeInternalIPs ?? [], facts.hostnameAddresses ?? []].flatMap(sortAddresses);
+  const isInternal = internalIPFilter(options.internalCIDRs ?? []);
 
   const internal = firstOf(candidates, [...internalIP, ...hints], isInternal);
-  const publicOne = firstOf(candidates, [...endpoint, ...hints], ({ address }) => isPublic(address));
+  const publicAddress = firstOf(candidates, [...endpoint, ...hints], ({ address }) => isPublic(address));
   const isPrivateFirst = options.prioritisePrivateAddresses === true;
-  const external = isPrivateFirst ? (internal ?? publicOne) : (publicOne ?? internal);
-  return { internalIP: internal?.on, privateLink: internal?.link, external: external?.address };
+  const external = isPrivateFirst ? (internal ?? publicAddress) : (publicAddress ?? internal);
+  return { internalIP: internal?.assigned, privateLink: internal?.link, external: external?.address };
 }
 
 interface Candidate {
   readonly address: Address;
-  readonly on: InterfaceAddress;
+  readonly assigned: InterfaceAddress;
   readonly link: string;
 }
 
-/** The default route's link first, then the others in order of their addresses. */
+/** Sorted by address, with the link of the default route first. */
 function candidatesOf({ links, defaultRoute }: DiscoveryFacts): Candidate[] {
   const usable = links.filter((link) => isOwnLink(link, defaultRoute?.link));
   const all = usable.flatMap(({ name, addresses }) => {
-    return addresses.map((on): Candidate => ({ address: on.address, on, link: name }));
+    return addresses.map((assigned): Candidate => ({ address: assigned.address, assigned, link: name }));
   });
   const reachable = all.filter(({ address }) => !isLocal(address));
   const rank = ({ link }: Candidate) => (link === defaultRoute?.link ? 0 : 1);
   return reachable.sort((a, b) => rank(a) - rank(b) || compareAddresses(a.address, b.address));
 }
 
-/** The link of the default route is the host's own, whatever its kind or name: people bridge their uplink. */
+/** The link of the default route counts regardless of its name or kind, because an uplink may be a bridge. */
 function isOwnLink({ name, kind, up, loopback }: DiscoveryLink, defaultLink: string | undefined): boolean {
   if (!up || loopback || kind === "wireguard") return false;
   return name === defaultLink || !(FOREIGN_NAMES.test(name) || FOREIGN_KINDS.has(kind ?? ""));
@@ -115,20 +117,22 @@ function isOwnLink({ name, kind, up, loopback }: DiscoveryLink, defaultLink: str
 function firstOf(
   candidates: readonly Candidate[],
   preferred: readonly Address[],
-  isWanted: (candidate: Candidate) => boolean,
+  isEligible: (candidate: Candidate) => boolean,
 ): Candidate | undefined {
-  const wanted = candidates.filter(isWanted);
-  const hinted = preferred.flatMap((hint) => wanted.find(({ address }) => address.text === hint.text) ?? []);
-  return hinted[0] ?? wanted[0];
+  const eligible = candidates.filter(isEligible);
+  const hinted = preferred.flatMap(
+    (hint) => eligible.find(({ address }) => address.text === hint.text) ?? [],
+  );
+  return hinted[0] ?? eligible[0];
 }
 
-function privateJudge(internalCIDRs: readonly Prefix[]): (candidate: Candidate) => boolean {
+function internalIPFilter(internalCIDRs: readonly Prefix[]): (candidate: Candidate) => boolean {
   return ({ address }) => {
     if (isPublic(address)) return false;
     return internalCIDRs.length === 0 || internalCIDRs.some((prefix) => containsAddress(prefix, address));
   };
 }
 
-function byNumber(addresses: readonly Address[]): Address[] {
+function sortAddresses(addresses: readonly Address[]): Address[] {
   return [...addresses].sort(compareAddresses);
 }

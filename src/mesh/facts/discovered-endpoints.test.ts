@@ -1,10 +1,9 @@
-/** The `discovered-endpoints` annotation, as Kilo's agents write and read it. */
 import assert from "node:assert/strict";
 import test from "node:test";
 import { endpoint, K1, K2 } from "../fixtures.test-kit.ts";
 import { formatDiscoveredEndpoints, readDiscoveredEndpoints } from "./discovered-endpoints.ts";
 
-test("what is written is what is read, keys sorted, both families", () => {
+test("endpoints of both families round-trip, sorted by key", () => {
   const endpoints = [
     { publicKey: K2, endpoint: endpoint("[2001:db8::7]:4000") },
     { publicKey: K1, endpoint: endpoint("198.51.100.7:51820") },
@@ -17,13 +16,13 @@ test("what is written is what is read, keys sorted, both families", () => {
   assert.deepEqual(readDiscoveredEndpoints(text), [...endpoints].reverse());
 });
 
-test("nothing computed, and nothing found", () => {
+test("an empty annotation and an empty object both mean no endpoints", () => {
   assert.deepEqual(readDiscoveredEndpoints(""), []);
   assert.deepEqual(readDiscoveredEndpoints("{}"), []);
   assert.equal(formatDiscoveredEndpoints([]), "{}");
 });
 
-test("a bad entry harms only itself; what is no object is refused", () => {
+test("invalid entries are skipped, and a value that is not an object is rejected", () => {
   const good = { IP: "198.51.100.7", Port: 51820, Zone: "" };
   const text = JSON.stringify({
     [K1]: good,
@@ -45,5 +44,5 @@ test("a bad entry harms only itself; what is no object is refused", () => {
   ]) {
     assert.deepEqual(readDiscoveredEndpoints(JSON.stringify({ [K1]: entry })), []);
   }
-  for (const refused of ["foo", "[]", "7", "null"]) assert.equal(readDiscoveredEndpoints(refused), undefined);
+  for (const text of ["foo", "[]", "7", "null"]) assert.equal(readDiscoveredEndpoints(text), undefined);
 });

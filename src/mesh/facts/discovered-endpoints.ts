@@ -1,4 +1,7 @@
-/** The `discovered-endpoints` annotation: where a node's device last heard from whom (kilo.md §2.1, §5.8). */
+/**
+ * The `discovered-endpoints` annotation. A node publishes the endpoints that its device has learned, so that
+ * other nodes can reach peers behind NAT.
+ */
 import { isLocal, parseAddress } from "../../ip/index.ts";
 import {
   type PublicKey,
@@ -16,8 +19,8 @@ export interface DiscoveredEndpoint {
 }
 
 /**
- * Reads the annotation; undefined when it is not a JSON object. Entries that name no key or no address that others can reach are
- * passed over, so that one bad entry harms only itself. Sorted by key.
+ * Returns the entries sorted by key, or undefined if the text is not a JSON object. Entries with an invalid
+ * key or an unusable address are skipped.
  */
 export function readDiscoveredEndpoints(text: string): DiscoveredEndpoint[] | undefined {
   if (text === "" || text === "{}") return [];
@@ -32,7 +35,7 @@ export function readDiscoveredEndpoints(text: string): DiscoveredEndpoint[] | un
   return found.sort(byKey);
 }
 
-/** The annotation's text, keys sorted, exactly as Kilo's agents write it. */
+/** Produces exactly the text that Kilo writes. */
 export function formatDiscoveredEndpoints(endpoints: readonly DiscoveredEndpoint[]): string {
   const entries = [...endpoints].sort(byKey).map(({ publicKey, endpoint }) => {
     return [publicKey, { IP: endpoint.address.text, Port: endpoint.port, Zone: "" }] as const;
@@ -41,29 +44,31 @@ export function formatDiscoveredEndpoints(endpoints: readonly DiscoveredEndpoint
 }
 
 /**
- * An owner with keepalive sends at least that often, unless it gets packets: WireGuard puts a keepalive off with each. This many periods without one, and it
- * may be at another address or port, long before WireGuard gives the session up. Two may be lost or late.
+ * After this many keepalive intervals without a packet, a peer may have moved, long before its session
+ * expires. The value tolerates two lost or late keepalives.
  */
-const SILENT_PERIODS = 2.5;
+const SILENT_INTERVALS = 2.5;
 
-/** A packet is noticed with the next look at the device, by each resync at the latest. */
-const NOTICED_SECONDS = 30;
+/** The agent notices a received packet when it next reads the device, at the latest on the next resync. */
+const OBSERVATION_DELAY_SECONDS = 30;
 
 /**
- * Whether an owner with this keepalive (seconds, 0 for none) is at an endpoint now: its session lives, and it is not silent while others have come to hear
- * it elsewhere. Silence alone proves nothing: of two ends with a keepalive, the one that is a little later says nothing until the next handshake.
+ * Whether a learned endpoint is still current. It is not if the session has expired, or if the peer is silent
+ * and other nodes have since published a new endpoint for it. Silence alone proves nothing: WireGuard
+ * postpones a keepalive on every received packet, so if both ends have one, only one end sends them.
+ * @param persistentKeepalive the peer's interval in seconds, or 0
  */
-export function isHeard(entry: LearnedEndpoint, persistentKeepalive: number, now: number): boolean {
+export function isEndpointCurrent(entry: LearnedEndpoint, persistentKeepalive: number, now: number): boolean {
   const { latestHandshake, heardAt, toldSince } = entry;
   if (!sessionLives(latestHandshake, now)) return false;
   if (persistentKeepalive === 0 || heardAt === undefined) return true;
-  const isSilent = Math.abs(now - heardAt) >= SILENT_PERIODS * persistentKeepalive;
-  return !isSilent || (toldSince !== undefined && toldSince < heardAt - NOTICED_SECONDS);
+  const isSilent = Math.abs(now - heardAt) >= SILENT_INTERVALS * persistentKeepalive;
+  return !isSilent || (toldSince !== undefined && toldSince < heardAt - OBSERVATION_DELAY_SECONDS);
 }
 
 /**
- * What a host publishes: of the owners whose endpoint may change (`roaming`, with their keepalive; nobody uses others, report S-10) those
- * that it hears (report K-03). Sorted by key.
+ * Returns the current endpoints of roaming peers, sorted by key. No node would use those of other peers.
+ * @param roaming the keepalive interval of each peer that has one
  */
 export function publishableEndpoints(
   learned: readonly LearnedEndpoint[],
@@ -73,7 +78,7 @@ export function publishableEndpoints(
   return learned
     .filter((entry) => {
       const keepalive = roaming.get(entry.publicKey);
-      return keepalive !== undefined && isHeard(entry, keepalive, now);
+      return keepalive !== undefined && isEndpointCurrent(entry, keepalive, now);
     })
     .map(({ publicKey, endpoint }) => ({ publicKey, endpoint }))
     .sort(byKey);

@@ -1,34 +1,33 @@
-/** All objects read: who takes part, who does not, and why. */
-import { evaluateLiveness, findClockSkew } from "../../health/index.ts";
+/** Parses all Node and Peer objects and decides which of them are in the mesh. */
+import { type ClockSkew, evaluateLiveness, findClockSkew } from "../../health/index.ts";
+import { checkInTiming, type Mode, rulesFor } from "../kilo-compatibility.ts";
 import type { NodeObject } from "../objects.ts";
 import type { PlanInput } from "../options.ts";
 import { nodeProblem, type Problem } from "../problems.ts";
-import { clockProblem } from "./clocks.ts";
-import { checkInTiming, type Mode, meshMode } from "./mode.ts";
+import { meshMode } from "./mode.ts";
 import { type NodeContext, type NodeFacts, nodeFacts } from "./node.ts";
 import { type PeerFacts, peerFacts } from "./peer.ts";
 import { isReadyPeer, type ReadyNode, type ReadyPeer, whyNotReady, whyPeerNotReady } from "./readiness.ts";
 
 export interface MeshFacts {
   readonly mode: Mode;
-  /** Of all Node objects, ready or not. */
+  /** All nodes, ready or not. */
   readonly nodes: readonly NodeFacts[];
   readonly readyNodes: readonly ReadyNode[];
   /** See `PlanInput`. */
   readonly deletedNodes: readonly NodeFacts[];
-  /** Of all Peer objects, ready or not. */
+  /** All Peers, ready or not. */
   readonly peers: readonly PeerFacts[];
   readonly readyPeers: readonly ReadyPeer[];
   readonly problems: readonly Problem[];
 }
 
-/** Reads every object of the input once. */
 export function readMesh(input: PlanInput): MeshFacts {
   const mode = meshMode(input.nodes);
   const context = { mode, topologyLabel: input.options.topologyLabel };
   const liveness = input.liveness ?? evaluateLiveness({ now: input.now });
   const timing = checkInTiming(mode);
-  const nodes = input.nodes.map((object) => readOnce(object, context));
+  const nodes = input.nodes.map((object) => cachedNodeFacts(object, context));
   const peers = input.peers.map((object) => peerFacts(object, input.accepts));
 
   const allNodes = nodes.map(({ facts }) => facts);
@@ -56,29 +55,51 @@ export function readMesh(input: PlanInput): MeshFacts {
   };
 }
 
-type ReadNode = ReturnType<typeof nodeFacts>;
+type ParsedNode = ReturnType<typeof nodeFacts>;
 
-/** Objects never change, a changed Node is another object: each is read once, and all plans in which it stands share what it says. */
-const readNodes = new WeakMap<NodeObject, ReadNode & { readonly context: NodeContext }>();
+/**
+ * Node objects are immutable, so each is parsed once. Stable facts also let the topology reuse its segments.
+ */
+const nodeFactsCache = new WeakMap<NodeObject, ParsedNode & { readonly context: NodeContext }>();
 
-function readOnce(node: NodeObject, context: NodeContext): ReadNode {
-  const known = readNodes.get(node);
+function cachedNodeFacts(node: NodeObject, context: NodeContext): ParsedNode {
+  const cached = nodeFactsCache.get(node);
   const { mode, topologyLabel } = context;
-  if (known?.context.mode === mode && known.context.topologyLabel === topologyLabel) return known;
+  if (cached?.context.mode === mode && cached.context.topologyLabel === topologyLabel) return cached;
   const read = { ...nodeFacts(node, context), context };
-  readNodes.set(node, read);
+  nodeFactsCache.set(node, read);
   return read;
 }
 
-/** Its segments are numbered otherwise, so no tunnel to it could work. Kilo's fork does not look at announcements. */
+/** Such a node numbers the segments differently, so no tunnel to it could work. */
 function announcesLocationInCross(node: NodeFacts, mode: Mode, { options }: PlanInput): boolean {
-  return mode === "kilomesh" && options.granularity === "cross" && node.granularity === "location";
+  const isMismatch = options.granularity === "cross" && node.granularity === "location";
+  return isMismatch && rulesFor(mode).respectsAnnouncedGranularity;
 }
 
 function granularityProblem(node: NodeFacts, mode: Mode, input: PlanInput): Problem | undefined {
-  const wanted = input.options.granularity;
-  if (node.name === input.hostname || node.granularity === undefined || node.granularity === wanted)
+  const configured = input.options.granularity;
+  if (node.name === input.hostname || node.granularity === undefined || node.granularity === configured)
     return undefined;
   const reason = announcesLocationInCross(node, mode, input) ? "granularity-left-out" : "granularity-differs";
-  return nodeProblem(node.name, reason, `announces granularity ${node.granularity}, this host has ${wanted}`);
+  return nodeProblem(
+    node.name,
+    reason,
+    `announces granularity ${node.granularity}, but this host uses ${configured}`,
+  );
+}
+
+const SKEW_UNITS = [
+  [86_400, "a day"],
+  [3_600, "an hour"],
+] as const;
+
+/** The distance is coarse, so that the message does not change from one reconcile to the next. */
+function clockProblem({ name, seconds }: ClockSkew, hostname: string): Problem {
+  const [, unit = "a minute"] = SKEW_UNITS.find(([length]) => Math.abs(seconds) >= length) ?? [];
+  const distance = `${unit} or more ${seconds < 0 ? "behind" : "ahead of"}`;
+  const reason = seconds < 0 ? "clock-behind" : "clock-ahead";
+  if (name !== hostname) return nodeProblem(name, reason, `its clock is ${distance} this host's`);
+  const message = `this host's clock is ${distance} those of most other nodes`;
+  return { object: { kind: "Host", name }, reason, message };
 }

@@ -1,10 +1,9 @@
-/** Translation of nodes: kilo.md §2.2 row by row, and where the reports want something else. */
 import assert from "node:assert/strict";
 import test from "node:test";
 import { formatEndpoint } from "../../wireguard/index.ts";
 import { K1, node, prefix } from "../fixtures.test-kit.ts";
+import type { Mode } from "../kilo-compatibility.ts";
 import type { NodeObject } from "../objects.ts";
-import type { Mode } from "./mode.ts";
 import { nodeFacts } from "./node.ts";
 
 const LABEL = "topology.kubernetes.io/region";
@@ -27,11 +26,16 @@ function annotated(annotations: Record<string, string>): NodeObject {
 }
 
 const ROWS: readonly (readonly [string, Record<string, string>, string | undefined, string | undefined])[] = [
-  ["neither can be read", { endpoint: "10.0.0.1", "internal-ip": "foo" }, undefined, undefined],
-  ["both", { endpoint: "10.0.0.1:51820", "internal-ip": "10.0.0.2/32" }, "10.0.0.1:51820", "10.0.0.2/32"],
+  ["both are invalid", { endpoint: "10.0.0.1", "internal-ip": "foo" }, undefined, undefined],
+  [
+    "both are valid",
+    { endpoint: "10.0.0.1:51820", "internal-ip": "10.0.0.2/32" },
+    "10.0.0.1:51820",
+    "10.0.0.2/32",
+  ],
   ["IPv6", { endpoint: "[ff10::10]:51820", "internal-ip": "ff60::10/64" }, "[ff10::10]:51820", "ff60::10/64"],
   [
-    "a force-endpoint that cannot be read",
+    "an invalid force-endpoint",
     { endpoint: "10.0.0.1:51820", "force-endpoint": "-10.0.0.2:51821" },
     "10.0.0.1:51820",
     undefined,
@@ -43,7 +47,7 @@ const ROWS: readonly (readonly [string, Record<string, string>, string | undefin
     undefined,
   ],
   [
-    "a force-internal-ip that cannot be read",
+    "an invalid force-internal-ip",
     { "internal-ip": "10.1.0.1/24", "force-internal-ip": "-10.1.0.2/24" },
     undefined,
     "10.1.0.1/24",
@@ -67,7 +71,7 @@ const ROWS: readonly (readonly [string, Record<string, string>, string | undefin
     undefined,
   ],
   [
-    "a name",
+    "a force-endpoint with a DNS name",
     { endpoint: "10.0.0.1:51820", "force-endpoint": "example.com:1337" },
     "example.com:1337",
     undefined,
@@ -75,13 +79,13 @@ const ROWS: readonly (readonly [string, Record<string, string>, string | undefin
 ];
 
 for (const [title, annotations, endpoint, internalIP] of ROWS) {
-  test(`kilo.md §2.2: ${title}`, () => {
+  test(`endpoint and internal IP: ${title}`, () => {
     const facts = read(annotated(annotations));
     assert.deepEqual([facts.endpoint, facts.internalIP], [endpoint, internalIP]);
   });
 }
 
-test("kilo.md §2.2: pod CIDR, location, keepalive, last-seen, leader", () => {
+test("pod CIDR, location, keepalive, last-seen and leader are parsed as in Kilo", () => {
   const pods = (podCIDR: string) => read({ metadata: { name: "n" }, spec: { podCIDR } }).podCIDRs;
   assert.deepEqual(pods("foo"), []);
   assert.deepEqual(pods("10.2.0.1/24"), [prefix("10.2.0.0/24")]);
@@ -94,13 +98,13 @@ test("kilo.md §2.2: pod CIDR, location, keepalive, last-seen, leader", () => {
   assert.equal(read(annotated({ leader: "" })).leader, true);
 });
 
-test("S-07: a node without any annotation is read", () => {
+test("a node without annotations has no problems", () => {
   const facts = read({ metadata: { name: "n" } }, "kilomesh");
   assert.deepEqual([facts.location, facts.endpoint, facts.publicKey], ["", undefined, undefined]);
   assert.deepEqual(facts.reasons, []);
 });
 
-test("K-24: an announced loopback, link-local, multicast or unspecified address is ignored, with a problem", () => {
+test("a loopback, link-local, multicast or unspecified address is dropped and reported", () => {
   for (const ip of ["127.0.0.1", "169.254.1.1", "224.0.0.1", "0.0.0.0"]) {
     const object = annotated({ endpoint: `${ip}:51820`, "internal-ip": `${ip}/32` });
     const facts = read(object, "kilomesh");
@@ -109,38 +113,38 @@ test("K-24: an announced loopback, link-local, multicast or unspecified address 
   }
 });
 
-test("K-24 in a mixed mesh: the fact stays, because Kilo's agents number with it; the problem is told", () => {
+test("a mixed mesh reports a loopback address but keeps it, as Kilo does", () => {
   const facts = read(annotated({ "internal-ip": "127.0.0.1/32" }), "kilo");
   assert.equal(facts.internalIP, "127.0.0.1/32");
   assert.deepEqual(facts.reasons, ["address-ignored"]);
 });
 
-test("K-30: a force-internal-ip without mask is a /32", () => {
+test("a force-internal-ip without a prefix length is a /32, except in a mixed mesh", () => {
   const object = annotated({ "internal-ip": "10.0.0.9/24", "force-internal-ip": "10.0.0.5" });
   assert.equal(read(object, "kilomesh").internalIP, "10.0.0.5/32");
   assert.equal(read(object, "kilo").internalIP, "10.0.0.9/24");
   assert.deepEqual(read(object, "kilo").reasons, ["annotation-invalid"]);
 });
 
-test("K-07: a node can say that it has no endpoint, once all agents are ours", () => {
+test("a node can declare that it has no endpoint, except in a mixed mesh", () => {
   for (const text of ["-", ""]) {
     const object = annotated({ endpoint: "10.0.0.1:51820", "force-endpoint": text });
-    const ours = read(object, "kilomesh");
-    assert.deepEqual([ours.endpoint, ours.endpointRefused], [undefined, true]);
+    const native = read(object, "kilomesh");
+    assert.deepEqual([native.endpoint, native.declaresNoEndpoint], [undefined, true]);
     const mixed = read(object, "kilo");
-    assert.deepEqual([mixed.endpoint, mixed.endpointRefused], ["10.0.0.1:51820", false]);
+    assert.deepEqual([mixed.endpoint, mixed.declaresNoEndpoint], ["10.0.0.1:51820", false]);
   }
 });
 
-test("K-16: a line end after the key makes no other key", () => {
+test("a newline after the key is ignored", () => {
   assert.equal(read(annotated({ key: `${K1}\n` })).publicKey, K1);
 });
 
-test("S-16: a key that cannot be read is named", () => {
+test("an invalid key is reported", () => {
   assert.deepEqual(read(annotated({ key: "foo" })).reasons, ["annotation-invalid"]);
 });
 
-test("S-03: blanks after the commas of allowed-location-ips lose nothing, and bad entries are named", () => {
+test("allowed-location-ips may have spaces after commas, and invalid entries are reported", () => {
   const facts = read(annotated({ "allowed-location-ips": "10.1.0.0/16, 10.2.0.0/16,foo," }));
   assert.deepEqual(
     facts.allowedLocationIPs.map(({ text }) => text),
@@ -149,7 +153,7 @@ test("S-03: blanks after the commas of allowed-location-ips lose nothing, and ba
   assert.deepEqual(facts.reasons, ["annotation-invalid"]);
 });
 
-test("S-04: leader false is no leader; in a mixed mesh its presence counts, with a warning", () => {
+test("leader=false means no, except in a mixed mesh, where it counts and is reported", () => {
   for (const text of ["false", "0", "no", "FALSE"]) {
     assert.equal(read(annotated({ leader: text }), "kilomesh").leader, false, text);
     const mixed = read(annotated({ leader: text }), "kilo");
@@ -160,7 +164,7 @@ test("S-04: leader false is no leader; in a mixed mesh its presence counts, with
   assert.equal(read(annotated({}), "kilomesh").leader, false);
 });
 
-test("a keepalive that WireGuard cannot hold is off, and named", () => {
+test("a keepalive outside WireGuard's range is turned off and reported", () => {
   for (const text of ["65536", "-1", "25s"]) {
     const facts = read(annotated({ "persistent-keepalive": text }));
     assert.equal(facts.persistentKeepalive, 0);
@@ -168,7 +172,7 @@ test("a keepalive that WireGuard cannot hold is off, and named", () => {
   }
 });
 
-test("B57: both pod CIDRs once all agents are ours, the first in a mixed mesh", () => {
+test("all pod CIDRs are used, but only the first in a mixed mesh", () => {
   const object: NodeObject = {
     metadata: { name: "n" },
     spec: { podCIDR: "10.2.1.0/24", podCIDRs: ["10.2.1.0/24", "fd00:1::/64"] },
@@ -183,7 +187,7 @@ test("B57: both pod CIDRs once all agents are ours, the first in a mixed mesh", 
   );
 });
 
-test("one pod CIDR, written in two ways, is one", () => {
+test("two spellings of the same pod CIDR count once", () => {
   const spec = { podCIDR: "10.2.1.0/24", podCIDRs: ["10.2.1.7/24"] };
   const { podCIDRs } = read({ metadata: { name: "n" }, spec }, "kilomesh");
   assert.deepEqual(

@@ -1,4 +1,4 @@
-/** What a Node object says about its part of the mesh (kilo.md §2.1). */
+/** Parses the annotations and pod CIDRs of a Node object. */
 import {
   type Address,
   hostPrefix,
@@ -10,6 +10,7 @@ import {
   uniquePrefixes,
 } from "../../ip/index.ts";
 import { type Endpoint, type PublicKey, parseEndpoint, parsePublicKey } from "../../wireguard/index.ts";
+import { type CompatibilityRules, type Mode, rulesFor } from "../kilo-compatibility.ts";
 import type { NodeObject } from "../objects.ts";
 import type { Granularity } from "../options.ts";
 import { nodeProblem, type Problem, type ProblemReason, quoted } from "../problems.ts";
@@ -17,55 +18,55 @@ import { ANNOTATION_MEANINGS } from "./annotation-meanings.ts";
 import {
   ANNOTATIONS,
   annotationsOf,
+  isFalseValue,
   lastSeenOf,
   readBareAddress,
   readGranularity,
   readKeepalive,
-  saysNo,
+  readPrefixList,
   saysNone,
 } from "./annotations.ts";
 import { type DiscoveredEndpoint, readDiscoveredEndpoints } from "./discovered-endpoints.ts";
-import { type Mode, saysNoTunnel } from "./mode.ts";
+import { saysNoTunnel } from "./mode.ts";
 import { OWN_ANNOTATIONS } from "./own-annotations.ts";
-import { readPrefixList } from "./prefix-list.ts";
 
 export interface NodeFacts {
   readonly name: string;
   /** Empty is the default location. */
   readonly location: string;
-  /** The effective endpoint: forced before announced. At most one until there is an annotation for the second family. */
+  /** The forced endpoint, or else the announced one. Has at most one element. */
   readonly endpoints: readonly Endpoint[];
-  /** The node says that it has no endpoint and contacts others itself (report K-07). Only when all agents are ours. */
-  readonly endpointRefused: boolean;
-  /** With the length of the network they are in. At most one until there is an annotation for the second family. */
+  /** The node declares that it has no endpoint and initiates all handshakes. Never set in a mixed mesh. */
+  readonly declaresNoEndpoint: boolean;
+  /** With the prefix length of the network. Has at most one element. */
   readonly internalIPs: readonly InterfaceAddress[];
-  /** The internal IPs as prefixes of one address each. */
+  /** The internal IPs as host prefixes. */
   readonly hosts: readonly Prefix[];
   readonly publicKey?: PublicKey | undefined;
-  /** Host bits are zero. Kilo's agents know only the first, so in a mixed mesh there is only that one (B57). */
+  /** Only the first one in a mixed mesh. */
   readonly podCIDRs: readonly Prefix[];
   /** Unix seconds; 0 if unknown. */
   readonly lastSeen: number;
   readonly leader: boolean;
-  /** WireGuard does not work there: another node of its segment leads, while there is one. Only when all agents are ours. */
+  /** The node reports that WireGuard does not work on it. Never set in a mixed mesh. */
   readonly cannotLead: boolean;
-  /** Seconds; 0 is off. Above 0 marks a node whose endpoint may change (kilo.md §5.8). */
+  /** Seconds, or 0 for none. A keepalive also means that the node's endpoint may change. */
   readonly persistentKeepalive: number;
   readonly discoveredEndpoints: readonly DiscoveredEndpoint[];
   readonly allowedLocationIPs: readonly Prefix[];
   readonly granularity?: Granularity | undefined;
   readonly cniCompatibilityIP?: Address | undefined;
-  /** Of its segment, from its time as leader until another leader says it. Only when all agents are ours: Kilo's count it anew each time. */
+  /** The tunnel address that the node announces as a current or former leader. Never set in a mixed mesh. */
   readonly tunnelAddress?: Address | undefined;
 }
 
 export interface NodeContext {
   readonly mode: Mode;
-  /** Node label that names the location, where the annotation does not. */
+  /** The label that holds the location if the annotation is absent. */
   readonly topologyLabel: string;
 }
 
-/** Reads one Node object. What cannot be read is passed over and named in `problems`. */
+/** Invalid values are ignored and reported in `problems`. */
 export function nodeFacts(
   node: NodeObject,
   context: NodeContext,
@@ -74,8 +75,11 @@ export function nodeFacts(
   return { facts: reader.facts(), problems: reader.problems };
 }
 
-/** Addresses at which others contact a node. None of a node with a keepalive: it is behind NAT, and what it announces is an address that only its own location reaches. */
-export function contactAddresses({ endpoints, persistentKeepalive }: NodeFacts): Address[] {
+/**
+ * The addresses at which other nodes reach this node outside the mesh. A node with a keepalive has none: it
+ * is behind NAT, and only its own location can reach the address that it announces.
+ */
+export function directEndpoints({ endpoints, persistentKeepalive }: NodeFacts): Address[] {
   if (persistentKeepalive > 0) return [];
   return endpoints.flatMap((endpoint) => (endpoint.kind === "address" ? [endpoint.address] : []));
 }
@@ -84,11 +88,13 @@ class NodeReader {
   readonly problems: Problem[] = [];
   readonly #node: NodeObject;
   readonly #context: NodeContext;
+  readonly #rules: CompatibilityRules;
   readonly #annotations: Readonly<Record<string, string>>;
 
   constructor(node: NodeObject, context: NodeContext) {
     this.#node = node;
     this.#context = context;
+    this.#rules = rulesFor(context.mode);
     this.#annotations = annotationsOf(node);
   }
 
@@ -99,40 +105,36 @@ class NodeReader {
       name: this.#node.metadata.name,
       location: this.#location(),
       endpoints: endpoint === undefined ? [] : [endpoint],
-      endpointRefused: this.#refusesEndpoint(),
+      declaresNoEndpoint: this.#declaresNoEndpoint(),
       internalIPs: internalIP === undefined ? [] : [internalIP],
       hosts: internalIP === undefined ? [] : [hostPrefix(internalIP.address)],
       publicKey: this.#publicKey(),
       podCIDRs: this.#podCIDRs(),
       lastSeen: lastSeenOf(this.#node),
       leader: this.#leader(),
-      cannotLead: this.#isOurs && saysNoTunnel(this.#node),
+      cannotLead: this.#rules.skipsLeaderWithoutWireGuard && saysNoTunnel(this.#node),
       persistentKeepalive: this.#keepalive(),
       discoveredEndpoints: this.#discoveredEndpoints(),
       allowedLocationIPs: this.#allowedLocationIPs(),
       granularity: this.#read(ANNOTATIONS.granularity, readGranularity),
       cniCompatibilityIP: this.#read(ANNOTATIONS.cniCompatibilityIP, parseInterfaceAddress)?.address,
-      tunnelAddress: this.#isOurs ? this.#tunnelAddress() : undefined,
+      tunnelAddress: this.#rules.keepsTunnelAddresses ? this.#tunnelAddress() : undefined,
     };
   }
 
-  get #isOurs(): boolean {
-    return this.#context.mode === "kilomesh";
-  }
-
-  /** The annotation wins, even when it is empty; then the label (kilo.md §2.1, report K-56). */
+  /** As in Kilo, the annotation overrides the label even if it is empty. */
   #location(): string {
     const label = this.#node.metadata.labels?.[this.#context.topologyLabel];
     return this.#annotations[ANNOTATIONS.location] ?? label ?? "";
   }
 
-  #refusesEndpoint(): boolean {
+  #declaresNoEndpoint(): boolean {
     const forced = this.#annotations[ANNOTATIONS.forceEndpoint];
-    return this.#isOurs && forced !== undefined && saysNone(forced);
+    return this.#rules.allowsNoEndpoint && forced !== undefined && saysNone(forced);
   }
 
   #endpoint(): Endpoint | undefined {
-    if (this.#refusesEndpoint()) return undefined;
+    if (this.#declaresNoEndpoint()) return undefined;
     return this.#readEndpoint(ANNOTATIONS.forceEndpoint) ?? this.#readEndpoint(ANNOTATIONS.endpoint);
   }
 
@@ -158,7 +160,8 @@ class NodeReader {
   #readInternalIP(annotation: string): InterfaceAddress | undefined {
     const text = this.#annotations[annotation];
     if (text === undefined || text === "") return undefined;
-    const parsed = parseInterfaceAddress(text) ?? (this.#isOurs ? readBareAddress(text) : undefined);
+    const parsed =
+      parseInterfaceAddress(text) ?? (this.#rules.acceptsBareInternalIP ? readBareAddress(text) : undefined);
     if (parsed === undefined) {
       this.#invalid(annotation, text);
       return undefined;
@@ -166,20 +169,17 @@ class NodeReader {
     return this.#isIgnored(annotation, parsed.address) ? undefined : parsed;
   }
 
-  /**
-   * Report K-24. In a mixed mesh the address stays a fact, because Kilo's agents number the segments with it; nothing is sent to it
-   * or routed for it there either.
-   */
+  /** Reports a loopback or link-local address, and returns whether to drop it. */
   #isIgnored(annotation: string, address: Address): boolean {
     if (!isLocal(address)) return false;
     this.#report(
       "address-ignored",
-      `annotation ${annotation} names ${address.text}, which no other host can reach`,
+      `annotation ${annotation} contains ${address.text}, which other hosts cannot reach`,
     );
-    return this.#isOurs;
+    return this.#rules.dropsLocalAddresses;
   }
 
-  /** Line ends around the key do not count (report K-16): Kilo's decoder passes over them too. */
+  /** Like Kilo, ignores line breaks around the key. */
   #publicKey(): PublicKey | undefined {
     const text = this.#annotations[ANNOTATIONS.key]?.trim();
     if (text === undefined || text === "") return undefined;
@@ -191,25 +191,24 @@ class NodeReader {
   #podCIDRs(): Prefix[] {
     const { podCIDR, podCIDRs } = this.#node.spec ?? {};
     const first = podCIDR ?? podCIDRs?.[0];
-    const texts = this.#isOurs ? new Set([first, ...(podCIDRs ?? [])]) : [first];
+    const texts = this.#rules.usesAllPodCIDRs ? new Set([first, ...(podCIDRs ?? [])]) : [first];
     return uniquePrefixes([...texts].flatMap((text) => this.#podCIDR(text ?? "")));
   }
 
   #podCIDR(text: string): Prefix[] {
     const prefix = parsePrefix(text);
     if (prefix !== undefined) return [prefix];
-    if (text !== "") this.#report("pod-cidr-invalid", `cannot read pod CIDR ${quoted(text)}`);
+    if (text !== "") this.#report("pod-cidr-invalid", `cannot parse pod CIDR ${quoted(text)}`);
     return [];
   }
 
-  /** Presence counts for Kilo, whatever the value (report S-04). */
   #leader(): boolean {
     const text = this.#annotations[ANNOTATIONS.leader];
-    if (text === undefined || !saysNo(text)) return text !== undefined;
-    if (this.#isOurs) return false;
+    if (text === undefined || !isFalseValue(text)) return text !== undefined;
+    if (this.#rules.readsLeaderValue) return false;
     this.#report(
       "leader-false-counts",
-      `annotation ${ANNOTATIONS.leader} is ${quoted(text)}: remove it to say no`,
+      `annotation ${ANNOTATIONS.leader} is ${quoted(text)}, but Kilo agents treat any value as true; remove it`,
     );
     return true;
   }
@@ -234,7 +233,7 @@ class NodeReader {
     return prefixes;
   }
 
-  /** Of an annotation that says nothing when it is empty. */
+  /** Treats an empty annotation as absent, and reports an invalid one. */
   #read<Value>(annotation: string, read: (text: string) => Value | undefined): Value | undefined {
     const text = this.#annotations[annotation];
     if (text === undefined || text === "") return undefined;
@@ -244,8 +243,8 @@ class NodeReader {
   }
 
   #invalid(annotation: string, text: string): void {
-    const said = `cannot read annotation ${annotation}: ${quoted(text)}`;
-    this.#report("annotation-invalid", `${said}${howToWrite(annotation)}`);
+    const message = `cannot parse annotation ${annotation}: ${quoted(text)}`;
+    this.#report("annotation-invalid", `${message}${exampleHint(annotation)}`);
   }
 
   #report(reason: ProblemReason, message: string): void {
@@ -253,9 +252,9 @@ class NodeReader {
   }
 }
 
-/** An example of what people write themselves; what agents write nobody has to correct by hand. */
-function howToWrite(annotation: string): string {
+/** Suggests an example value, but only for the annotations that users write. */
+function exampleHint(annotation: string): string {
   if (OWN_ANNOTATIONS.includes(annotation)) return "";
   const known = ANNOTATION_MEANINGS.find((meaning) => meaning.annotation === annotation);
-  return known === undefined ? "" : `; it is written like ${known.example}`;
+  return known === undefined ? "" : `; a valid example is ${known.example}`;
 }

@@ -1,4 +1,3 @@
-/** What an agent writes to its Node, and when it writes nothing. */
 import assert from "node:assert/strict";
 import test from "node:test";
 import { evaluateLiveness } from "../../health/index.ts";
@@ -7,7 +6,6 @@ import {
   address,
   endpoint,
   f3,
-  f3n,
   K1,
   K3,
   KP,
@@ -16,6 +14,7 @@ import {
   node,
   p1,
   planInput,
+  twoLocationsWithNat,
 } from "../fixtures.test-kit.ts";
 import { type AgentSelf, planAgent } from "../plan/agent.ts";
 import { checkInPatch, withAnnotations } from "./own-annotations.ts";
@@ -30,13 +29,13 @@ const A1: AgentSelf = {
   },
 };
 
-/** A Node as the API server has it before any agent ran there. */
+/** A Node on which no agent has run yet. */
 const NEW_A1 = {
   metadata: { name: "a1", annotations: { "kilo.squat.ai/location": "A" } },
   spec: { podCIDR: "10.244.0.0/24" },
 };
 
-test("a new node writes all of its annotations in one patch, with the mark of our agent", () => {
+test("a new node writes all annotations in one patch", () => {
   const [, ...others] = f3();
   const { plan, patch } = planAgent(planInput("a1", { nodes: [NEW_A1, ...others] }), A1);
   assert.equal(plan.ready, true);
@@ -53,7 +52,7 @@ test("a new node writes all of its annotations in one patch, with the mark of ou
   });
 });
 
-test("a restart rewrites nothing, also later and after a check-in", () => {
+test("a restart writes nothing, before or after a check-in", () => {
   const [, ...others] = f3();
   const { patch } = planAgent(planInput("a1", { nodes: [NEW_A1, ...others] }), A1);
   assert.ok(patch);
@@ -64,7 +63,7 @@ test("a restart rewrites nothing, also later and after a check-in", () => {
   assert.equal(planAgent(planInput("a1", { ...again, nodes: [checkedIn, ...others] }), A1).patch, undefined);
 });
 
-test("an upgrade and a roll-back are written, with nothing else", () => {
+test("a new agent version writes only a check-in", () => {
   const [, ...others] = f3();
   const { patch } = planAgent(planInput("a1", { nodes: [NEW_A1, ...others] }), A1);
   const nodes = [withAnnotations(NEW_A1, patch ?? {}), ...others];
@@ -72,7 +71,7 @@ test("an upgrade and a roll-back are written, with nothing else", () => {
   assert.deepEqual(upgraded, checkInPatch({ now: NOW + 5, version: "1.0.1" }));
 });
 
-test("the first agent of ours in a mesh of Kilo's keeps Kilo's rules; the last one brings ours", () => {
+test("the mode changes to kilomesh when the last Kilo agent is replaced", () => {
   const kilo = f3().map((object) => withAnnotations(object, { "kilomesh.io/agent": "" }));
   assert.equal(planAgent(planInput("a1", { nodes: kilo }), A1).plan.mode, "kilo");
   const last = f3().map((object) =>
@@ -81,10 +80,10 @@ test("the first agent of ours in a mesh of Kilo's keeps Kilo's rules; the last o
   assert.equal(planAgent(planInput("a1", { nodes: last }), A1).plan.mode, "kilomesh");
 });
 
-test("K-03: an endpoint is published only with a living session", () => {
+test("a learned endpoint is published only while its session is alive", () => {
   const published = (secondsAgo: number) => {
     const own = { learned: [learned(K3, "203.0.113.9:40001", secondsAgo)] };
-    return planAgent(planInput("a1", { nodes: f3n(), own }), A1).patch?.[
+    return planAgent(planInput("a1", { nodes: twoLocationsWithNat(), own }), A1).patch?.[
       "kilo.squat.ai/discovered-endpoints"
     ];
   };
@@ -93,7 +92,7 @@ test("K-03: an endpoint is published only with a living session", () => {
   assert.equal(published(NOW), "{}");
 });
 
-test("S-10: the endpoint of a Peer without keepalive is nobody's business", () => {
+test("the endpoint of a Peer without a keepalive is not published", () => {
   const published = (persistentKeepalive: number) => {
     const own = { learned: [learned(KP, "198.51.100.77:4000", 5)] };
     const peers = [p1({ persistentKeepalive })];
@@ -103,13 +102,13 @@ test("S-10: the endpoint of a Peer without keepalive is nobody's business", () =
   assert.equal(published(10), `{"${KP}":{"IP":"198.51.100.77","Port":4000,"Zone":""}}`);
 });
 
-test("B16: without its reason an announced endpoint does not last: another port, a removed force-endpoint", () => {
+test("an outdated endpoint is replaced by the discovered address and the configured port", () => {
   const stale = f3({ a1: { endpoint: "192.0.2.99:4000" } });
   const { patch } = planAgent(planInput("a1", { nodes: stale, options: { port: 51999 } }), A1);
   assert.equal(patch?.["kilo.squat.ai/endpoint"], "198.51.100.1:51999");
 });
 
-test("K-07: a node that says it has no endpoint announces none; in a mixed mesh the discovered one", () => {
+test("force-endpoint=- clears the endpoint, except in a mixed mesh", () => {
   const forced = f3({ a1: { annotations: { "force-endpoint": "-" } } });
   assert.equal(planAgent(planInput("a1", { nodes: forced }), A1).patch?.["kilo.squat.ai/endpoint"], "");
   const mixed = [...forced, node({ name: "k", key: KP, kilo: true })];
@@ -118,14 +117,14 @@ test("K-07: a node that says it has no endpoint announces none; in a mixed mesh 
   assert.equal(patch?.["kilo.squat.ai/endpoint"], undefined);
 });
 
-test("the API server away for an hour: nobody becomes stale, and nothing is written but the own check-in", () => {
+test("no node becomes stale during an API server outage of an hour", () => {
   const nodes = f3({ a2: { lastSeen: NOW - 20 }, b1: { lastSeen: NOW - 10 } });
   const liveness = evaluateLiveness({ now: NOW + 3600, lastContact: NOW });
   const { plan } = planAgent(planInput("a1", { nodes, now: NOW + 3600, heardAt: NOW, liveness }), A1);
   assert.deepEqual(plan.counts, { nodes: 3, peers: 0 });
 });
 
-test("check-ins refused for an hour: the own host stays part of its own plan", () => {
+test("a host stays in its own plan although its check-ins have failed for an hour", () => {
   const nodes = f3({ a1: { lastSeen: NOW - 3600 } });
   for (const receivedAt of [undefined, new Map([["a1", NOW - 3600]])]) {
     const liveness = evaluateLiveness({ now: NOW, receivedAt });
@@ -135,21 +134,21 @@ test("check-ins refused for an hour: the own host stays part of its own plan", (
   }
 });
 
-test("a host whose links are all down keeps what it announced", () => {
+test("a host whose links are all down keeps its announced addresses", () => {
   const { plan, patch } = planAgent(planInput("a1"), { ...A1, discovered: {} });
   assert.equal(plan.ready, true);
   assert.equal(patch?.["kilo.squat.ai/endpoint"], undefined);
   assert.equal(patch?.["kilo.squat.ai/internal-ip"], undefined);
 });
 
-test("force-endpoint and force-internal-ip go before what was discovered, a mask may be missing (K-30)", () => {
+test("forced addresses override discovered ones, and the prefix length is optional", () => {
   const forced = { "force-endpoint": "vpn.example:4000", "force-internal-ip": "10.0.1.7" };
   const { patch } = planAgent(planInput("a1", { nodes: f3({ a1: { annotations: forced } }) }), A1);
   assert.equal(patch?.["kilo.squat.ai/endpoint"], "vpn.example:4000");
   assert.equal(patch?.["kilo.squat.ai/internal-ip"], "10.0.1.7/32");
 });
 
-test("a force-annotation that cannot be read changes nothing", () => {
+test("an invalid forced address is ignored", () => {
   const forced = { "force-endpoint": "127.0.0.1:4000", "force-internal-ip": "foo" };
   const { patch } = planAgent(planInput("a1", { nodes: f3({ a1: { annotations: forced } }) }), A1);
   assert.equal(patch?.["kilo.squat.ai/endpoint"], undefined);

@@ -1,16 +1,24 @@
-/** What an agent writes to its own Node object (kilo.md §2.1, §2.3), as a merge patch of annotations. */
-import type { InterfaceAddress } from "../../ip/index.ts";
-import { type Endpoint, formatEndpoint, type PublicKey } from "../../wireguard/index.ts";
+/** Computes the annotations that an agent writes to its own Node. */
+import { type InterfaceAddress, isLocal, parseInterfaceAddress } from "../../ip/index.ts";
+import {
+  type Endpoint,
+  formatEndpoint,
+  type PublicKey,
+  parseEndpoint,
+  socketEndpoint,
+} from "../../wireguard/index.ts";
+import { type Mode, rulesFor } from "../kilo-compatibility.ts";
 import { AGENT_ANNOTATION } from "../names.ts";
 import type { NodeObject } from "../objects.ts";
 import type { Granularity } from "../options.ts";
-import { ANNOTATIONS, annotationsOf } from "./annotations.ts";
+import { ANNOTATIONS, annotationsOf, readBareAddress, saysNone } from "./annotations.ts";
+import type { DiscoveredAddresses } from "./discover-addresses.ts";
 import { type DiscoveredEndpoint, formatDiscoveredEndpoints } from "./discovered-endpoints.ts";
 import { agentAnnotation, hasOurAgent } from "./mode.ts";
 
-/** What a node says of itself. What is undefined is written as an empty text, never deleted: Kilo's agents do so. */
+/** As in Kilo, an undefined value is written as an empty string instead of being deleted. */
 export interface OwnAnnotations {
-  /** The effective endpoint: a forced one is copied here. */
+  /** A forced endpoint is copied here. */
   readonly endpoint?: Endpoint | undefined;
   readonly internalIP?: InterfaceAddress | undefined;
   readonly publicKey: PublicKey;
@@ -20,7 +28,7 @@ export interface OwnAnnotations {
   readonly cniCompatibilityIP?: InterfaceAddress | undefined;
 }
 
-/** Every annotation that an agent writes: what clean-up removes (kilo.md §1.6 and B45, where Kilo forgets one). */
+/** Every annotation that an agent writes, and that cleanup therefore removes. */
 export const OWN_ANNOTATIONS: readonly string[] = [
   ANNOTATIONS.endpoint,
   ANNOTATIONS.internalIP,
@@ -36,7 +44,7 @@ export const OWN_ANNOTATIONS: readonly string[] = [
 export interface CheckIn {
   /** Unix seconds. */
   readonly now: number;
-  /** The agent's version: one word. */
+  /** The agent's version. Must not contain spaces. */
   readonly version: string;
 }
 
@@ -44,8 +52,8 @@ export interface CheckIn {
 export type AnnotationPatch = Readonly<Record<string, string>>;
 
 /**
- * What has to be written, with a check-in in the same patch; undefined when nothing differs. A check-in alone is no difference, but a node
- * that does not say yet that an agent of ours (of this version) runs there does differ.
+ * Returns the changed annotations plus a check-in, or undefined if nothing changed. An outdated check-in does
+ * not count as a change, but a missing agent annotation or another version does.
  */
 export function ownAnnotationPatch(
   node: NodeObject,
@@ -53,23 +61,25 @@ export function ownAnnotationPatch(
   checkIn: CheckIn,
 ): AnnotationPatch | undefined {
   const annotations = annotationsOf(node);
-  const changed = Object.entries(textsOf(own)).filter(([name, text]) => annotations[name] !== text);
-  if (changed.length === 0 && saysVersion(node, checkIn.version)) return undefined;
+  const changed = Object.entries(formatAnnotations(own)).filter(([name, text]) => annotations[name] !== text);
+  if (changed.length === 0 && announcesVersion(node, checkIn.version)) return undefined;
   return { ...Object.fromEntries(changed), ...checkInPatch(checkIn) };
 }
 
-/** A check-in and nothing else: what Kilo's agents expect every 30 s. */
+/** The patch for a periodic check-in. */
 export function checkInPatch({ now, version }: CheckIn): AnnotationPatch {
   return { [ANNOTATIONS.lastSeen]: String(now), [AGENT_ANNOTATION]: agentAnnotation(version, now) };
 }
 
-/** The node as it is after a patch: an agent plans with what it is about to write, and writes once instead of twice. */
+/**
+ * Applies a patch locally, so that an agent can plan with what it is about to write and needs only one write.
+ */
 export function withAnnotations(node: NodeObject, patch: AnnotationPatch): NodeObject {
   const annotations = { ...annotationsOf(node), ...patch };
   return { ...node, metadata: { ...node.metadata, annotations } };
 }
 
-function textsOf(own: OwnAnnotations): AnnotationPatch {
+function formatAnnotations(own: OwnAnnotations): AnnotationPatch {
   return {
     [ANNOTATIONS.endpoint]: own.endpoint === undefined ? "" : formatEndpoint(own.endpoint),
     [ANNOTATIONS.internalIP]: own.internalIP?.text ?? "",
@@ -81,6 +91,66 @@ function textsOf(own: OwnAnnotations): AnnotationPatch {
   };
 }
 
-function saysVersion(node: NodeObject, version: string): boolean {
+function announcesVersion(node: NodeObject, version: string): boolean {
   return hasOurAgent(node) && (annotationsOf(node)[AGENT_ANNOTATION] ?? "").startsWith(`${version} `);
+}
+
+export interface OwnAddresses {
+  readonly endpoint?: Endpoint | undefined;
+  readonly internalIP?: InterfaceAddress | undefined;
+}
+
+/**
+ * Returns the endpoint and internal IP to announce: the forced values, or else the discovered ones.
+ *
+ * Unlike Kilo, the agent replaces an old announcement when the port or address changes or a `force-`
+ * annotation is removed. It keeps the old one only if the host has no usable address, so that a link that is
+ * briefly down does not change the topology.
+ */
+export function ownAddresses(
+  node: NodeObject,
+  discovered: DiscoveredAddresses,
+  port: number,
+  mode: Mode,
+): OwnAddresses {
+  const annotations = annotationsOf(node);
+  const found = discovered.external === undefined ? announced(node) : discoveredAddresses(discovered, port);
+  return {
+    endpoint: forcedEndpoint(annotations[ANNOTATIONS.forceEndpoint], found.endpoint, mode),
+    internalIP: forcedInternalIP(annotations[ANNOTATIONS.forceInternalIP], found.internalIP),
+  };
+}
+
+function discoveredAddresses({ external, internalIP }: DiscoveredAddresses, port: number): OwnAddresses {
+  return { endpoint: external && socketEndpoint(external, port), internalIP };
+}
+
+function announced(node: NodeObject): OwnAddresses {
+  const annotations = annotationsOf(node);
+  return {
+    endpoint: parseEndpoint(annotations[ANNOTATIONS.endpoint] ?? ""),
+    internalIP: parseInterfaceAddress(annotations[ANNOTATIONS.internalIP] ?? ""),
+  };
+}
+
+function forcedEndpoint(
+  text: string | undefined,
+  found: Endpoint | undefined,
+  mode: Mode,
+): Endpoint | undefined {
+  if (text === undefined) return found;
+  if (rulesFor(mode).allowsNoEndpoint && saysNone(text)) return undefined;
+  const forced = parseEndpoint(text);
+  const isUsable = forced !== undefined && (forced.kind === "name" || !isLocal(forced.address));
+  return isUsable ? forced : found;
+}
+
+function forcedInternalIP(
+  text: string | undefined,
+  found: InterfaceAddress | undefined,
+): InterfaceAddress | undefined {
+  if (text === undefined) return found;
+  if (saysNone(text)) return undefined;
+  const forced = parseInterfaceAddress(text) ?? readBareAddress(text);
+  return forced !== undefined && !isLocal(forced.address) ? forced : found;
 }

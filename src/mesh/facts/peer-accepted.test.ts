@@ -1,4 +1,4 @@
-/** W28: a cluster has a say in what a hub writes into it. */
+/** A cluster limits the prefixes that ClusterMesh Peers may bring in from other clusters. */
 import assert from "node:assert/strict";
 import test from "node:test";
 import { KP, peer } from "../fixtures.test-kit.ts";
@@ -26,20 +26,21 @@ function read(
 
 const FROM_B = { [CLUSTERMESH_LABELS.mesh]: "m", [CLUSTERMESH_LABELS.source]: "b" };
 
-test("W28: of another cluster's Peer only what is accepted from that cluster counts, and the rest is named", () => {
+test("a ClusterMesh Peer keeps only its accepted prefixes, and the others are reported", () => {
   const { allowed, written, problems, why } = read(["10.2.1.0/24", "10.96.0.0/12"], FROM_B);
   assert.deepEqual([allowed, written, why], [["10.2.1.0/24"], ["10.2.1.0/24"], undefined]);
-  const said = 'this cluster does not accept 10.96.0.0/12 from cluster "b" (ConfigMap clustermesh-accept)';
-  assert.deepEqual(problems, [`peer-not-accepted: ${said}`]);
+  const expected =
+    'this cluster does not accept 10.96.0.0/12 from cluster "b" (ConfigMap clustermesh-accept)';
+  assert.deepEqual(problems, [`peer-not-accepted: ${expected}`]);
 });
 
-test("a slip in what is accepted is named where it has left a prefix out", () => {
-  const slip = readAcceptance({ b: "10.2.0.0.0/16" }).acceptance;
-  const said = '(ConfigMap clustermesh-accept, where "10.2.0.0.0/16" is no prefix)';
-  assert.ok(read(["10.2.1.0/24"], FROM_B, slip).problems[0]?.endsWith(said));
+test("a rejection mentions invalid entries in the accept list", () => {
+  const mistyped = readAcceptance({ b: "10.2.0.0.0/16" }).acceptance;
+  const expected = '(ConfigMap clustermesh-accept, in which "10.2.0.0.0/16" is not a valid CIDR)';
+  assert.ok(read(["10.2.1.0/24"], FROM_B, mistyped).problems[0]?.endsWith(expected));
 });
 
-test("W28: a Peer of which nothing is accepted is left out", () => {
+test("a Peer with no accepted prefix is excluded", () => {
   assert.equal(read(["0.0.0.0/0", "10.3.0.0/16"], FROM_B).why, "peer-without-allowed-ips");
   assert.equal(
     read(["10.2.1.0/24"], { ...FROM_B, [CLUSTERMESH_LABELS.source]: "c" }).why,
@@ -47,17 +48,17 @@ test("W28: a Peer of which nothing is accepted is left out", () => {
   );
 });
 
-test("W28: host bits hide nothing: what counts is the network that would be routed", () => {
+test("host bits are cleared before a prefix is checked", () => {
   assert.deepEqual(read(["10.2.0.1/8"], FROM_B).allowed, []);
   assert.deepEqual(read(["10.2.7.9/24"], FROM_B).allowed, ["10.2.7.0/24"]);
 });
 
-test("W28: a label that is missing opens nothing", () => {
+test("a ClusterMesh Peer without a source label has no accepted prefixes", () => {
   for (const label of Object.values(CLUSTERMESH_LABELS).filter((name) => name !== CLUSTERMESH_LABELS.source))
     assert.deepEqual(read(["10.2.1.0/24"], { [label]: "x" }).allowed, [], label);
 });
 
-test("a laptop's Peer is nobody's business, and without a list everything is accepted", () => {
+test("other Peers are not restricted, and nothing is restricted without a list", () => {
   assert.deepEqual(read(["10.3.0.0/16"]).allowed, ["10.3.0.0/16"]);
   assert.deepEqual(read(["10.3.0.0/16"], { app: "x" }).allowed, ["10.3.0.0/16"]);
   const { facts } = peerFacts({

@@ -1,4 +1,3 @@
-/** Translation of Peers: kilo.md §3.3, and where the reports want something else. */
 import assert from "node:assert/strict";
 import test from "node:test";
 import { formatEndpoint } from "../../wireguard/index.ts";
@@ -19,7 +18,7 @@ function read(spec: PeerObject["spec"]) {
   };
 }
 
-test("kilo.md §3.3: allowed IPs that cannot be read are passed over, the others stay", () => {
+test("invalid allowed IPs are skipped and the others are kept", () => {
   assert.deepEqual(read({ allowedIPs: ["10.0.0.1", "foo"] }).written, []);
   const some = read({ publicKey: KP, allowedIPs: ["foo", "10.0.0.1/24", "10.0.0.2/32"] });
   assert.deepEqual(some.written, ["10.0.0.1/24", "10.0.0.2/32"]);
@@ -27,7 +26,7 @@ test("kilo.md §3.3: allowed IPs that cannot be read are passed over, the others
   assert.equal(some.why, undefined);
 });
 
-test("kilo.md §3.3: endpoints", () => {
+test("an endpoint needs a valid IP address or DNS name", () => {
   assert.equal(read({ endpoint: { dnsOrIP: { ip: "foo" }, port: 1 } }).endpoint, undefined);
   assert.equal(read({ endpoint: { port: 51820 } }).endpoint, undefined);
   assert.equal(
@@ -36,30 +35,30 @@ test("kilo.md §3.3: endpoints", () => {
   );
 });
 
-test("kilo.md §3.3: keepalive in seconds, below zero is off (K-19)", () => {
+test("the keepalive is in seconds, and a negative value turns it off", () => {
   assert.equal(read({ persistentKeepalive: -1 }).facts.persistentKeepalive, 0);
   assert.equal(read({ persistentKeepalive: 1 }).facts.persistentKeepalive, 1);
   assert.equal(read({ persistentKeepalive: 10 }).facts.persistentKeepalive, 10);
 });
 
-test("S-06: where an endpoint has both, the address wins over the name", () => {
+test("an endpoint's IP address takes precedence over its DNS name", () => {
   const { endpoint } = read({
     endpoint: { dnsOrIP: { ip: "198.51.100.7", dns: "home.example" }, port: 51820 },
   });
   assert.equal(endpoint, "198.51.100.7:51820");
 });
 
-test("K-89: the older shape of an endpoint is read", () => {
+test("the legacy endpoint form is accepted", () => {
   assert.equal(read({ endpoint: { ip: "198.51.100.7", port: 51820 } }).endpoint, "198.51.100.7:51820");
 });
 
-test("S-02: host bits are cleared, once, and told", () => {
+test("host bits are cleared and reported, and the resulting duplicates are merged", () => {
   const { allowed, reasons } = read({ allowedIPs: ["10.5.0.1/24", "10.5.0.2/24"] });
   assert.deepEqual(allowed, ["10.5.0.0/24"]);
   assert.deepEqual(reasons, ["host-bits-masked", "host-bits-masked"]);
 });
 
-test("a Peer of a megabyte kept every agent busy: what is beyond the bound is left out and told, the rest is used", () => {
+test("allowed IPs beyond the limit are dropped and reported", () => {
   const allowedIPs = Array.from(
     { length: 55_000 },
     (_, index) => `172.${16 + (index >> 15)}.${(index >> 7) & 255}.${(index & 127) * 2}/32`,
@@ -71,7 +70,7 @@ test("a Peer of a megabyte kept every agent busy: what is beyond the bound is le
   assert.deepEqual(read({ publicKey: KP, allowedIPs: allowedIPs.slice(0, MOST_ALLOWED_IPS) }).reasons, []);
 });
 
-test("a preshared key that cannot be read keeps the Peer out, and never stands in a message (B31)", () => {
+test("an invalid preshared key excludes the Peer and appears in no message", () => {
   const secret = "not-a-key-but-secret";
   const { facts, problems } = peerFacts(
     peer("p", { publicKey: KP, allowedIPs: ["10.5.0.1/32"], presharedKey: secret }),
@@ -81,7 +80,7 @@ test("a preshared key that cannot be read keeps the Peer out, and never stands i
   assert.equal(read({ publicKey: KP, allowedIPs: ["10.5.0.1/32"], presharedKey: K1 }).why, undefined);
 });
 
-test("a Peer without key or allowed IP is left out, with the reason", () => {
+test("a Peer without a key or an allowed IP is excluded with that reason", () => {
   assert.equal(read({ allowedIPs: ["10.5.0.1/32"] }).why, "peer-without-key");
   assert.equal(read({ publicKey: KP, allowedIPs: [] }).why, "peer-without-allowed-ips");
   assert.equal(read({ publicKey: KP, allowedIPs: null }).why, "peer-without-allowed-ips");

@@ -1,4 +1,4 @@
-/** What a Peer object says (kilo.md §3.3), with the corrections of reports K-89, S-02, S-06 and B31. */
+/** Parses the spec of a Peer object. */
 import {
   type InterfaceAddress,
   networkOf,
@@ -23,30 +23,31 @@ import type { Acceptance } from "./acceptance.ts";
 import { readBareAddress, readKeepalive } from "./annotations.ts";
 
 /**
- * Networks of one Peer that are used. Each costs every host a route, an `unreachable` route, a WireGuard entry and elements of sets: an object of
- * etcd's largest size could hold 80,000, and would keep every agent busy for longer than a node counts as alive (promises 4 and 9).
- * Those beyond are not closed either, as that costs as much: pods send there in clear. Agents of Kilo's use them all.
+ * The number of allowed IPs per Peer that are used. Each costs every host two routes, a WireGuard entry and
+ * set elements. The largest object that etcd accepts could hold 80,000, which would keep agents busy until
+ * their nodes went stale. Blocking the excess would cost as much, so traffic to it leaves unencrypted. Kilo
+ * has no such limit.
  */
-export const MOST_ALLOWED_IPS = 10_000;
+export const /*@rename MOST_ALLOWED_IPS=MAX_ALLOWED_IPS*/ MOST_ALLOWED_IPS = 10_000;
 
 export interface PeerFacts {
   readonly name: string;
   readonly publicKey?: PublicKey | undefined;
   readonly presharedKey?: SecretKey | undefined;
-  /** The Peer wants a preshared key, and it cannot be read: a tunnel without one would be less than what was asked for. */
+  /** The Peer is then excluded, because a tunnel without the key would be weaker than requested. */
   readonly presharedKeyInvalid: boolean;
   readonly endpoint?: Endpoint | undefined;
-  /** As written, host bits kept: Kilo compares these texts (kilo.md §5.4). */
+  /** With host bits, because Kilo compares these texts to find duplicates. */
   readonly writtenAllowedIPs: readonly InterfaceAddress[];
   /** Host bits cleared, without duplicates, in the order of the object. */
   readonly allowedIPs: readonly Prefix[];
-  /** Seconds; 0 is off. Above 0 marks a Peer whose endpoint may change (kilo.md §5.8). */
+  /** Seconds, or 0 for none. A keepalive also means that the Peer's endpoint may change. */
   readonly persistentKeepalive: number;
 }
 
 /**
- * Reads one Peer object. What cannot be read is passed over and named in `problems`, and so is what another cluster's Peer carries and this one
- * does not accept. @param accepts default: everything
+ * Invalid values are ignored and reported in `problems`. So are the prefixes of a ClusterMesh Peer that
+ * `accepts` rejects.
  */
 export function peerFacts(
   peer: PeerObject,
@@ -61,12 +62,11 @@ class PeerReader {
   readonly #name: string;
   readonly #spec: NonNullable<PeerObject["spec"]>;
 
-  /** Whether this cluster takes a prefix from the cluster that the Peer stands for. */
   readonly #isAccepted: (network: Prefix) => boolean;
-  /** Name of that cluster, for messages. */
+  /** The cluster that the Peer represents, for messages. */
   readonly #source: string;
-  /** What of its list is no prefix, for messages: often the reason why one is not accepted. */
-  readonly #slips: string;
+  /** Mentions invalid entries in that cluster's accept list, which often explain a rejection. */
+  readonly #invalidEntriesHint: string;
 
   constructor(peer: PeerObject, accepts: Acceptance | undefined) {
     this.#name = peer.metadata.name;
@@ -76,8 +76,11 @@ class PeerReader {
       source === undefined || accepts === undefined
         ? () => true
         : (network) => accepts.accepts(source, network);
-    const slips = accepts?.unreadable(this.#source) ?? [];
-    this.#slips = slips.length === 0 ? "" : `, where ${quoted(slips.join(", "))} is no prefix`;
+    const invalidEntries = accepts?.unreadable(this.#source) ?? [];
+    this.#invalidEntriesHint =
+      invalidEntries.length === 0
+        ? ""
+        : `, in which ${quoted(invalidEntries.join(", "))} is not a valid CIDR`;
     this.#spec = peer.spec ?? {};
   }
 
@@ -96,12 +99,11 @@ class PeerReader {
     };
   }
 
-  /** One that cannot be read is why the Peer takes no part: told there (`whyPeerNotReady`), once. The preshared key too. */
+  /** An invalid public or preshared key is reported by `whyPeerNotReady`, not here. */
   #publicKey(): PublicKey | undefined {
     return parsePublicKey(this.#spec.publicKey?.trim() ?? "");
   }
 
-  /** The value is a secret, so no message shows it. */
   #presharedKey(): SecretKey | "invalid" | undefined {
     const text = this.#spec.presharedKey;
     if (text === undefined || text === "") return undefined;
@@ -112,25 +114,25 @@ class PeerReader {
 
   #allowedIPs(): InterfaceAddress[] {
     const found: InterfaceAddress[] = [];
-    let beyond = 0;
+    let excess = 0;
     for (const [index, text] of (this.#spec.allowedIPs ?? []).entries()) {
       const field = `spec.allowedIPs[${index}]`;
       const parsed = parseInterfaceAddress(text);
       if (parsed === undefined) {
         const single = readBareAddress(text);
-        const hint = single === undefined ? "" : `; one address alone is ${single.text}`;
-        this.#report("peer-invalid", `cannot read allowed IP: not a prefix (${quoted(text)})${hint}`, field);
+        const hint = single === undefined ? "" : `; write a single address as ${single.text}`;
+        this.#report("peer-invalid", `allowed IP ${quoted(text)} is not a valid CIDR${hint}`, field);
         continue;
       }
       const network = networkOf(parsed);
       if (!this.#isAccepted(network)) {
         const what = `does not accept ${network.text} from cluster ${quoted(this.#source)}`;
-        const where = `ConfigMap ${ACCEPT_CONFIG_MAP}${this.#slips}`;
+        const where = `ConfigMap ${ACCEPT_CONFIG_MAP}${this.#invalidEntriesHint}`;
         this.#report("peer-not-accepted", `this cluster ${what} (${where})`, field);
         continue;
       }
       if (found.length === MOST_ALLOWED_IPS) {
-        beyond += 1;
+        excess += 1;
         continue;
       }
       if (network.text !== parsed.text) {
@@ -138,14 +140,14 @@ class PeerReader {
       }
       found.push(parsed);
     }
-    if (beyond > 0) {
-      const message = `only the first ${MOST_ALLOWED_IPS} allowed IPs are used; what pods send to the ${beyond} beyond is not held back`;
+    if (excess > 0) {
+      const message = `only the first ${MOST_ALLOWED_IPS} allowed IPs are used; traffic to the other ${excess} leaves unencrypted`;
       this.#report("peer-too-large", message, "spec.allowedIPs");
     }
     return found;
   }
 
-  /** An address wins over a name (report S-06); the older `{ip, port}` is read too (report K-89). */
+  /** An IP address takes precedence over a DNS name. The legacy form `{ip, port}` is also accepted. */
   #endpoint(): Endpoint | undefined {
     const { endpoint } = this.#spec;
     if (endpoint === undefined || endpoint === null) return undefined;
@@ -157,7 +159,7 @@ class PeerReader {
     if (port !== undefined && isDnsName(name)) return { kind: "name", name, port };
     this.#report(
       "peer-invalid",
-      `cannot read endpoint: ip ${quoted(ip)}, dns ${quoted(name)}, port ${endpoint.port}`,
+      `invalid endpoint: ip ${quoted(ip)}, dns ${quoted(name)}, port ${endpoint.port}`,
       "spec.endpoint",
     );
     return undefined;
@@ -169,7 +171,7 @@ class PeerReader {
     if (seconds === undefined)
       this.#report(
         "peer-invalid",
-        `cannot read persistentKeepalive: not 0..65535 (${value})`,
+        `persistentKeepalive must be between 0 and 65535, but is ${value}`,
         "spec.persistentKeepalive",
       );
     return seconds ?? 0;
@@ -180,8 +182,8 @@ class PeerReader {
   }
 }
 
-/** The cluster that a Peer of clustermesh stands for, empty where it does not say; undefined for any other Peer. */
+/** The source cluster of a ClusterMesh Peer, or "" if that label is missing. Undefined for other Peers. */
 function sourceCluster({ metadata: { labels = {} } }: PeerObject): string | undefined {
-  const isOfMesh = Object.values(CLUSTERMESH_LABELS).some((label) => labels[label] !== undefined);
-  return isOfMesh ? (labels[CLUSTERMESH_LABELS.source] ?? "") : undefined;
+  const isFromClusterMesh = Object.values(CLUSTERMESH_LABELS).some((label) => labels[label] !== undefined);
+  return isFromClusterMesh ? (labels[CLUSTERMESH_LABELS.source] ?? "") : undefined;
 }

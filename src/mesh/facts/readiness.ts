@@ -1,29 +1,27 @@
-/** Which nodes and Peers take part, and why the others do not (kilo.md §2.4). */
-import { evaluateLiveness, STALE_AFTER_SECONDS } from "../../health/index.ts";
+/** Decides which nodes and Peers are ready to be in the mesh, and explains why the others are not. */
+import { STALE_AFTER_SECONDS } from "../../health/index.ts";
 import { nodeProblem, type Problem, peerProblem } from "../problems.ts";
 import { ANNOTATIONS } from "./annotations.ts";
 import type { NodeFacts } from "./node.ts";
 import type { PeerFacts } from "./peer.ts";
 
-/** A node whose key is known: the only ones that can take part. */
 export type ReadyNode = NodeFacts & { readonly publicKey: NonNullable<NodeFacts["publicKey"]> };
-/** A Peer whose key is known and that has an allowed IP. */
 export type ReadyPeer = PeerFacts & { readonly publicKey: NonNullable<PeerFacts["publicKey"]> };
 
-/** The first reason for which a node takes no part; undefined when it does. The message says which field it hangs on (report K-97). */
+/** Returns the first reason to exclude the node, or undefined if it is ready. */
 export function whyNotReady(node: NodeFacts, isAlive: boolean): Problem | undefined {
   const { name } = node;
   if (node.publicKey === undefined) {
     return nodeProblem(
       name,
       "node-without-key",
-      `no usable key in annotation ${ANNOTATIONS.key}: does an agent run there?`,
+      `no usable key in annotation ${ANNOTATIONS.key}; check that an agent runs on this node`,
     );
   }
   if (node.podCIDRs.length === 0) {
-    return nodeProblem(name, "node-without-pod-cidr", "spec.podCIDR is missing or not a prefix");
+    return nodeProblem(name, "node-without-pod-cidr", "spec.podCIDR is missing or not a valid CIDR");
   }
-  if (node.endpoints.length === 0 && !node.endpointRefused) {
+  if (node.endpoints.length === 0 && !node.declaresNoEndpoint) {
     return nodeProblem(
       name,
       "node-without-endpoint",
@@ -31,8 +29,8 @@ export function whyNotReady(node: NodeFacts, isAlive: boolean): Problem | undefi
     );
   }
   if (!isAlive) {
-    // Moments, not ages: a problem that lasts keeps its words.
-    const when = node.lastSeen === 0 ? "never" : timeText(node.lastSeen);
+    // Use a time instead of an age, so that the message stays the same while the problem lasts.
+    const when = node.lastSeen === 0 ? "never" : formatTime(node.lastSeen);
     return nodeProblem(
       name,
       "node-stale",
@@ -42,12 +40,7 @@ export function whyNotReady(node: NodeFacts, isAlive: boolean): Problem | undefi
   return undefined;
 }
 
-/** Whether a node takes part, judged by its `last-seen` at the given Unix time. */
-export function isReadyNode(node: NodeFacts, { at }: { readonly at: number }): node is ReadyNode {
-  return whyNotReady(node, evaluateLiveness({ now: at }).isAlive(node, "timestamp")) === undefined;
-}
-
-/** The first reason for which a Peer takes no part; undefined when it does. */
+/** Returns the first reason to exclude the Peer, or undefined if it is ready. */
 export function whyPeerNotReady(peer: PeerFacts): Problem | undefined {
   if (peer.publicKey === undefined)
     return peerProblem(
@@ -68,20 +61,19 @@ export function whyPeerNotReady(peer: PeerFacts): Problem | undefined {
     return peerProblem(
       peer.name,
       "peer-invalid",
-      "spec.presharedKey is not 32 bytes of base64, and a tunnel without it is refused",
+      "spec.presharedKey is not 32 bytes of base64, so the Peer is excluded from the mesh",
       "spec.presharedKey",
     );
   }
   return undefined;
 }
 
-/** Whether a Peer takes part. */
 export function isReadyPeer(peer: PeerFacts): peer is ReadyPeer {
   return whyPeerNotReady(peer) === undefined;
 }
 
-/** Unix seconds as people read them, UTC. */
-function timeText(seconds: number): string {
+/** Formats Unix seconds as RFC 3339 in UTC. */
+function formatTime(seconds: number): string {
   const time = new Date(seconds * 1000);
   return Number.isNaN(time.getTime()) ? `${seconds}` : time.toISOString().replace(".000Z", "Z");
 }

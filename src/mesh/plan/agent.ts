@@ -1,5 +1,4 @@
-/** One look of an agent at the world: its host's plan, and what its own Node has to say. */
-
+/** Plans an agent's own host together with the annotations of its Node. The two depend on each other. */
 import type { Liveness } from "../../health/index.ts";
 import { type InterfaceAddress, parseInterfaceAddress } from "../../ip/index.ts";
 import type { PublicKey } from "../../wireguard/index.ts";
@@ -7,70 +6,67 @@ import { ANNOTATIONS, annotationsOf } from "../facts/annotations.ts";
 import type { DiscoveredAddresses } from "../facts/discover-addresses.ts";
 import { readDiscoveredEndpoints } from "../facts/discovered-endpoints.ts";
 import { meshMode } from "../facts/mode.ts";
-import { ownAddresses } from "../facts/own-addresses.ts";
 import {
   type AnnotationPatch,
   checkInPatch,
   type OwnAnnotations,
+  ownAddresses,
   ownAnnotationPatch,
   withAnnotations,
 } from "../facts/own-annotations.ts";
+import type { Mode } from "../kilo-compatibility.ts";
 import type { NodeObject } from "../objects.ts";
 import type { PlanInput } from "../options.ts";
+import { shouldBypassMesh } from "./api-server-path.ts";
 import { type Plan, planHost } from "./plan.ts";
-import { goesPastMesh } from "./server-way.ts";
 
-/** What an agent knows of itself besides the input of a plan. */
 export interface AgentSelf {
   readonly publicKey: PublicKey;
   readonly discovered: DiscoveredAddresses;
-  /** One word. */
+  /** Must not contain spaces. */
   readonly version: string;
   readonly cniCompatibilityIP?: InterfaceAddress | undefined;
-  /** See `ServerWay`. @default false */
-  readonly heardPastMesh?: boolean | undefined;
+  /** Whether the last contact with the API server bypassed the mesh. */
+  readonly /*@rename heardPastMesh=lastContactBypassedMesh*/ heardPastMesh?: boolean | undefined;
 }
 
 export interface AgentPlan {
-  /** The plan as if the own Node already said what it has to say: a new node is complete in its first pass. */
+  /** Computed as if `patch` were already applied, so that a new node joins in its first reconcile. */
   readonly plan: Plan;
-  /** What has to be written to the own Node, in one patch; undefined when nothing differs, or when there is no own Node. */
+  /** Undefined if the Node is up to date or does not exist. */
   readonly patch: AnnotationPatch | undefined;
 }
 
-/** Plans the agent's own host. */
 export function planAgent(input: PlanInput, self: AgentSelf): AgentPlan {
   const own = input.nodes.find(({ metadata }) => metadata.name === input.hostname);
   if (own === undefined) return { plan: planHost(input), patch: undefined };
 
   const checkIn = { now: input.now, version: self.version };
-  // The mode hangs on the own agent too, and the own endpoint on the mode.
-  const claimed = ownAnnotationPatch(own, announcement(input, self, own, "kilo"), checkIn) ?? {};
-  const mode = meshMode(replaced(input.nodes, withAnnotations(own, claimed)));
+  // The endpoint to announce depends on the mode, which depends on this agent's own annotations.
+  const provisional = ownAnnotationPatch(own, announcement(input, self, own, "kilo"), checkIn) ?? {};
+  const mode = meshMode(replaceNode(input.nodes, withAnnotations(own, provisional)));
   const announced = announcement(input, self, own, mode);
-  // Whoever plans is alive, also while its check-ins are refused: it leaves its own mesh to nobody's clock, nor to what was heard of it.
+  // This agent knows that it is alive, even if its check-ins fail, so it never excludes its own node.
   const overlay = { ...ownAnnotationPatch(own, announced, checkIn), ...checkInPatch(checkIn) };
-  const { publicKey, heardPastMesh = false } = self;
-  const way = { publicKey, internalIP: announced.internalIP, heardPastMesh };
+  const path = {
+    publicKey: self.publicKey,
+    internalIP: announced.internalIP,
+    lastContactBypassedMesh: self.heardPastMesh ?? false,
+  };
   const plan = planHost({
     ...input,
     liveness: input.liveness && withNodeAlive(input.liveness, input.hostname),
-    nodes: replaced(input.nodes, withAnnotations(own, overlay)),
-    own: { ...input.own, serverPastMesh: goesPastMesh(own, way, input) },
+    nodes: replaceNode(input.nodes, withAnnotations(own, overlay)),
+    own: { ...input.own, apiServerBypassesMesh: shouldBypassMesh(own, path, input) },
   });
 
   const { wireguardIP, discoveredEndpoints } = plan.published;
-  const wanted = { ...announced, wireguardIP, discoveredEndpoints };
-  return { plan, patch: ownAnnotationPatch(own, wanted, checkIn) };
+  const desired = { ...announced, wireguardIP, discoveredEndpoints };
+  return { plan, patch: ownAnnotationPatch(own, desired, checkIn) };
 }
 
-/** What the own Node shall say, as far as it is known before the plan: what hangs on the plan stays as it was said last. */
-function announcement(
-  input: PlanInput,
-  self: AgentSelf,
-  own: NodeObject,
-  mode: Plan["mode"],
-): OwnAnnotations {
+/** The desired annotations before planning. Those that depend on the plan keep their current values. */
+function announcement(input: PlanInput, self: AgentSelf, own: NodeObject, mode: Mode): OwnAnnotations {
   const annotations = annotationsOf(own);
   return {
     ...ownAddresses(own, self.discovered, input.options.port, mode),
@@ -86,6 +82,6 @@ function withNodeAlive(liveness: Liveness, name: string): Liveness {
   return { ...liveness, isAlive: (node, timing) => node.name === name || liveness.isAlive(node, timing) };
 }
 
-function replaced(nodes: readonly NodeObject[], own: NodeObject): NodeObject[] {
+function replaceNode(nodes: readonly NodeObject[], own: NodeObject): NodeObject[] {
   return nodes.map((node) => (node.metadata.name === own.metadata.name ? own : node));
 }

@@ -1,22 +1,20 @@
-/** The WireGuard device of a host (kilo.md §5.6). */
+/** Plans the WireGuard device of a host, and finds the peers that it has to wait for. */
 import { comparePrefixes, type Prefix, uniquePrefixes } from "../../ip/index.ts";
-import type { DeviceConfig, PeerConfig } from "../../wireguard/index.ts";
+import type { DeviceConfig, PeerConfig, PublicKey } from "../../wireguard/index.ts";
 import type { OwnHost } from "../options.ts";
-import type { Segment, Topology } from "../topology/topology.ts";
-import { tunnelledSegments } from "../topology/tunnels.ts";
-import type { Holder } from "./claims.ts";
-import type { Ownership } from "./ownership.ts";
+import { announcesInternalIP, endpointOwner, isBehindNat } from "../topology/endpoints.ts";
+import { remoteSegments, type Segment, type Topology } from "../topology/topology.ts";
+import type { Holder, Ownership } from "./ownership.ts";
 
-/** What a device needs besides the topology. */
 export interface DeviceOptions {
   readonly own: OwnHost;
-  /** Port to listen on while the own node announces no endpoint. */
+  /** The listen port if this node announces no endpoint. */
   readonly port: number;
 }
 
 /**
- * The device. It listens on the port of the own endpoint, so that a forced one moves it (§5.7). Peers in order of their keys: one for each
- * segment with a tunnel and one for each external Peer; none on a host that leads no segment.
+ * A leader gets one peer per remote segment and per external Peer, sorted by key. A follower gets none. The
+ * device listens on the port of this node's endpoint, so `force-endpoint` also changes the port.
  */
 export function planDevice(
   topology: Topology,
@@ -34,8 +32,8 @@ export function planDevice(
 
 function leaderPeers(topology: Topology, ownership: Ownership): PeerConfig[] {
   const keepalive = topology.ownNode?.persistentKeepalive ?? 0;
-  const segments = tunnelledSegments(topology).filter(ownership.hasTunnelKey);
-  const peers = topology.peers.filter(ownership.hasTunnelKey);
+  const segments = remoteSegments(topology).filter(ownership.hasUsableKey);
+  const peers = topology.peers.filter(ownership.hasUsableKey);
   return [
     ...segments.map((segment) => segmentPeer(segment, ownership, keepalive)),
     ...peers.map((peer) => ({
@@ -43,13 +41,13 @@ function leaderPeers(topology: Topology, ownership: Ownership): PeerConfig[] {
       presharedKey: peer.facts.presharedKey,
       endpoint: peer.endpoint,
       allowedIPs: heldPrefixes(peer, peer.facts.allowedIPs, ownership),
-      // What the Peer asks for, not what the own node's annotation says (report K-18).
+      // Use the Peer's own setting, not this node's annotation.
       persistentKeepalive: peer.facts.persistentKeepalive,
     })),
   ];
 }
 
-/** The leader of a segment as a peer. Keepalive is the contacting side's own, as its NAT needs it. */
+/** The keepalive is that of the local side, whose NAT mapping it keeps open. */
 export function segmentPeer(segment: Segment, ownership: Ownership, persistentKeepalive: number): PeerConfig {
   const prefixes = [...segment.allowedIPs, ...segment.allowedLocationIPs];
   return {
@@ -60,9 +58,45 @@ export function segmentPeer(segment: Segment, ownership: Ownership, persistentKe
   };
 }
 
-/** What is left of a holder's prefixes after conflicts; sorted, without duplicates. */
+/** The prefixes that the holder keeps after conflict resolution, sorted and without duplicates. */
 export function heldPrefixes(holder: Holder, prefixes: readonly Prefix[], ownership: Ownership): Prefix[] {
   return uniquePrefixes(prefixes)
     .filter((prefix) => ownership.isHeldBy(prefix, holder))
     .sort(comparePrefixes);
+}
+
+/**
+ * Returns the peers that must initiate the handshake because this host cannot reach them: undiscovered nodes
+ * behind NAT, and external Peers without an endpoint.
+ *
+ * A node that announces its private internal IP but has no keepalive may or may not be behind NAT. It is
+ * included if this host announces a better endpoint, which that node can reach either way.
+ */
+export function inboundOnlyPeers(topology: Topology): ReadonlySet<PublicKey> {
+  const peers = topology.peers.filter(({ endpoint }) => endpoint === undefined);
+  return new Set([...inboundOnlyLeaders(topology), ...peers.map(({ facts }) => facts.publicKey)]);
+}
+
+/** Empty if this host is behind NAT too: it is no easier to reach, and both may be on the same network. */
+function inboundOnlyLeaders(topology: Topology): PublicKey[] {
+  const { ownNode } = topology;
+  if (ownNode === undefined) return [];
+  const own = endpointOwner(ownNode, ownNode.endpoints[0]);
+  if (isBehindNat(own)) return [];
+  const isInboundOnly = announcesInternalIP(own) ? awaitsDiscovery : hasInternalEndpoint;
+  return remoteSegments(topology)
+    .filter(isInboundOnly)
+    .map(({ leader }) => leader.publicKey);
+}
+
+function hasInternalEndpoint({ leader, endpoint }: Segment): boolean {
+  return announcesInternalIP(endpointOwner(leader, endpoint));
+}
+
+/**
+ * Whether the leader is behind NAT and its only known endpoint is its private internal IP. Other locations
+ * have to wait for its handshake.
+ */
+export function awaitsDiscovery({ leader, endpoint }: Segment): boolean {
+  return isBehindNat(endpointOwner(leader, endpoint));
 }

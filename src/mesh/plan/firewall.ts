@@ -1,4 +1,4 @@
-/** What the firewall has to know (kilo.md §7.2, reports K-42 and K-46; design, "Fail closed"). The rules around the sets are fixed. */
+/** Plans the contents of the nftables sets. See `SetName` for what each set does. */
 import {
   type Address,
   containsPrefix,
@@ -12,13 +12,10 @@ import type { MeshFacts } from "../facts/mesh.ts";
 import type { Firewall, LinkRole, Route, TunnelLink } from "../host-state.ts";
 import { MAIN_TABLE, POLICY_TABLE } from "../names.ts";
 import type { MeshOptions } from "../options.ts";
-import { isEncapsulated } from "../topology/gateways.ts";
-import type { Segment, Topology } from "../topology/topology.ts";
-import { nearSegments } from "../topology/tunnels.ts";
-import type { Claim } from "./claims.ts";
-import { guardLinkOf } from "./guard.ts";
-import { isSegment } from "./keys.ts";
-import { hasTunnel } from "./tunnel.ts";
+import { isEncapsulated, usesIpip } from "../topology/encapsulation.ts";
+import { nearSegments, type Segment, type Topology } from "../topology/topology.ts";
+import { guardLinkOf } from "./fail-closed.ts";
+import { type Claim, isSegment } from "./ownership.ts";
 import type { Underlay } from "./underlay.ts";
 import { internalPrefixes, type Vicinity } from "./vicinity.ts";
 
@@ -26,45 +23,44 @@ export interface FirewallInput {
   readonly facts: MeshFacts;
   readonly vicinity: Vicinity;
   readonly topology: Topology;
-  /** The claims that stand. */
+  /** The winning claims. */
   readonly claims: readonly Claim[];
   /** The host's unicast routes. */
   readonly routes: readonly Route[];
-  /** As the mesh can serve them (see `resolveMesh`). */
+  /** The effective options from `resolveMesh`. */
   readonly options: MeshOptions;
   /** See `guardForwarded`. */
   readonly guarded: readonly Prefix[];
   readonly underlay: Underlay;
-  /** This host's encapsulation device. */
   readonly tunnel: TunnelLink | undefined;
 }
 
-/** The sets of a host. A host that takes no part has them too, but guards nothing. */
+/** A host that is excluded from the mesh still gets the sets, but does not restrict forwarding. */
 export function planFirewall(input: FirewallInput): Firewall {
-  const place = new Place(input);
-  const link = place.guardLink();
+  const planner = new FirewallPlanner(input);
+  const link = planner.guardLink();
   return {
     sets: {
-      masquerade_from: mergePrefixes([...place.ownPods(), ...place.ofPeers()]),
-      keep_source: mergePrefixes(place.known()),
+      masquerade_from: mergePrefixes([...planner.ownPods(), ...planner.peerPrefixes()]),
+      keep_source: mergePrefixes(planner.keepSource()),
       location_ips: mergePrefixes(input.topology.own?.allowedLocationIPs ?? []),
-      // Alive or not: with the API server away the nodes of a location still have to reach each other (K-46).
-      location_nodes: mergePrefixes([...input.vicinity.nearIPs, ...place.outerSource()]),
-      remote_internal: mergePrefixes(place.remoteInternalIPs()),
-      absent_internal: mergePrefixes(place.absentInternalIPs()),
+      // Includes stale nodes: a location's nodes must reach each other while the API server is down.
+      location_nodes: mergePrefixes([...input.vicinity.nearIPs, ...planner.outerSource()]),
+      remote_internal: mergePrefixes(planner.remoteInternalIPs()),
+      absent_internal: mergePrefixes(planner.absentInternalIPs()),
     },
     remoteInternalLink: link,
-    ...(hasTunnel(input.options) && { guardsTunnel: true }),
+    ...(usesIpip(input.options) && { guardsTunnel: true }),
     ...(!input.options.routeInternalIP && link === "mesh" && { hidesNodes: true }),
-    ...(link === "mesh" && place.seesHalves() && { seesHalves: true }),
+    ...(link === "mesh" && planner.hasAsymmetricPaths() && { seesHalves: true }),
   };
 }
 
-class Place {
+class FirewallPlanner {
   readonly #input: FirewallInput;
   readonly #routed: ReadonlyMap<string, Route>;
   readonly #near: ReadonlySet<Segment>;
-  /** Internal IPs elsewhere, of nodes that take no part right now or are hidden behind NAT. */
+  /** Internal IPs of remote nodes that are not ready, or are behind NAT and not yet discovered. */
   readonly #absent: readonly Prefix[];
 
   constructor(input: FirewallInput) {
@@ -80,112 +76,119 @@ class Place {
     return options.cni ? (vicinity.own?.podCIDRs ?? []) : [];
   }
 
-  /** Never a default route: it would masquerade what the host only forwards for others. */
-  ofPeers(): Prefix[] {
+  /** Skips default routes, which would masquerade everything that the host forwards. */
+  peerPrefixes(): Prefix[] {
     const claimed = this.#claimed((claim) => claim.kind === "allowed IP" && claim.prefix.length > 0);
-    return this.#outsideOwnNetworks(claimed);
+    return this.#withoutLocalNetworks(claimed);
   }
 
   /**
-   * Destinations that see the true source: N2, N5, N6 and N9 of kilo.md §7.2, and other locations' allowed-location-ips, which are
-   * masqueraded once, where they are (K-42). Not what this host has no way to through the mesh, such as an internal IP that is also its
-   * node's endpoint (B59): there a pod's address would leave in clear, and the answer would find no way back.
+   * Destinations that see the original source address: the subnet, Services, nodes, pods, Peers and remote
+   * allowed-location-ips. The last are masqueraded once, in their own location.
+   *
+   * Destinations without a mesh route are omitted, such as an internal IP that is also its node's endpoint. A
+   * pod's address would travel there unencrypted, and the reply would have no route back.
    */
-  known(): Prefix[] {
+  keepSource(): Prefix[] {
     const { options, vicinity } = this.#input;
-    const ofNear = this.#claimed((claim) => this.#isNear(claim) && claim.kind !== "allowed-location-ip");
+    const near = this.#claimed((claim) => this.#isNear(claim) && claim.kind !== "allowed-location-ip");
     const routed = this.#claimed((claim) => !this.#isNear(claim) && this.#routed.has(claim.prefix.text));
     return [
       options.subnet,
       ...options.serviceCIDRs,
-      ...ofNear,
-      ...this.#outsideOwnNetworks(routed),
-      ...vicinity.nearIPs.filter(({ base }) => this.#takesPodsAddress(base)),
+      ...near,
+      ...this.#withoutLocalNetworks(routed),
+      ...vicinity.nearIPs.filter(({ base }) => this.#acceptsPodSource(base)),
     ];
   }
 
-  /** Whether nodes that this host leads call others elsewhere where no route of the mesh leads: at an internal IP that is the endpoint, too. */
-  seesHalves(): boolean {
+  /**
+   * Whether this host's followers reach some remote node directly, because its internal IP is its endpoint.
+   */
+  hasAsymmetricPaths(): boolean {
     const { topology, vicinity, claims } = this.#input;
     if ((topology.own?.members.length ?? 0) < 2) return false;
     return claims.some((claim) => {
       const { kind, prefix } = claim;
-      const isContact = kind === "internal IP" && vicinity.contacts.has(prefix.base.text);
-      return isContact && !this.#isNear(claim) && !this.#routed.has(prefix.text);
+      const isEndpoint = kind === "internal IP" && vicinity.endpointAddresses.has(prefix.base.text);
+      return isEndpoint && !this.#isNear(claim) && !this.#routed.has(prefix.text);
     });
   }
 
-  /** Where the network between nodes takes only their own addresses, pods reach a neighbour whose agent is dead by this host's. */
-  #takesPodsAddress(neighbour: Address): boolean {
+  /**
+   * Whether pod addresses can be sent to a neighbour. A network that needs IPIP accepts only node addresses,
+   * so pods are masqueraded towards a neighbour that has no IPIP route, such as one whose agent is down.
+   */
+  #acceptsPodSource(neighbour: Address): boolean {
     const { options, routes, vicinity } = this.#input;
-    const isWrapped =
+    const needsIpip =
       vicinity.own !== undefined &&
       options.local &&
-      hasTunnel(options) &&
+      usesIpip(options) &&
       isEncapsulated(vicinity.own, neighbour, options);
     return (
-      !isWrapped ||
+      !needsIpip ||
       routes.some(
         ({ table, destination }) => table === POLICY_TABLE && destination.base.text === neighbour.text,
       )
     );
   }
 
-  /** Where encapsulated packets arrive, also when a router translates the internal IP. */
+  /** The local address of IPIP packets. It differs from the internal IP if a router translates that. */
   outerSource(): Prefix[] {
     const local = this.#input.tunnel?.local;
     return local === undefined ? [] : [hostPrefix(local)];
   }
 
   /**
-   * Internal IPs of other locations that are reached through the mesh, and the absent ones: what pods send to them must not leave in clear
-   * instead. An address at which a node is contacted directly is none of them. The API server's is, also while this host itself has its way to
-   * it past the mesh.
-   * Besides, what `guardForwarded` adds: the subnet, remote pod CIDRs, and prefixes that no `unreachable` route closes.
+   * Remote internal IPs that pods must not reach unencrypted, whether routed or absent, plus the prefixes
+   * from `guardForwarded`. Addresses that are also endpoints are exempt. The API server's address is included
+   * even while the host itself bypasses the mesh to reach it.
    */
   remoteInternalIPs(): Prefix[] {
     if (this.guardLink() === undefined) return [];
     const { underlay, vicinity } = this.#input;
-    const isClosed = (prefix: Prefix) => {
+    const isRestricted = (prefix: Prefix) => {
       return (
         this.#routed.has(prefix.text) ||
-        (underlay.isPastMesh(prefix) && !vicinity.contacts.has(prefix.base.text))
+        (underlay.bypassesMesh(prefix) && !vicinity.endpointAddresses.has(prefix.base.text))
       );
     };
-    const ofReady = this.#claimed(({ kind, prefix }) => kind === "internal IP" && isClosed(prefix));
-    return [...this.#outsideLocation([...ofReady, ...this.#absent]), ...this.#input.guarded];
+    const ready = this.#claimed(({ kind, prefix }) => kind === "internal IP" && isRestricted(prefix));
+    return [...this.#outsideLocation([...ready, ...this.#absent]), ...this.#input.guarded];
   }
 
   /**
-   * Those of the absent to which no route leads, nor one around them: a site's `allowed-location-ips` or a Peer's network may hold its nodes, and
-   * `remote_internal` keeps them in the mesh. Not the API server's, which pods may still reach where a network of the sites' own leads to it.
+   * Absent internal IPs that no mesh route covers. If an allowed-location-ip or a Peer's prefix covers one,
+   * `remote_internal` already keeps its traffic in the mesh. The API server is exempt, because pods may still
+   * reach it over a network between the sites.
    */
   absentInternalIPs(): Prefix[] {
     if (this.guardLink() === undefined) return [];
     const { routes, underlay } = this.#input;
     const main = routes.filter(({ table }) => table === MAIN_TABLE);
-    const around = createPrefixIndex(main.map((route) => [route.destination, route] as const));
-    const isLost = (prefix: Prefix) =>
-      around.covering(prefix).length === 0 && !underlay.isServer(prefix.text);
-    return this.#outsideLocation(this.#absent.filter(isLost));
+    const routeIndex = createPrefixIndex(main.map((route) => [route.destination, route] as const));
+    const isUnrouted = (prefix: Prefix) =>
+      routeIndex.covering(prefix).length === 0 && !underlay.isApiServer(prefix.text);
+    return this.#outsideLocation(this.#absent.filter(isUnrouted));
   }
 
-  /** The link by which this host reaches other locations. */
   guardLink(): LinkRole | undefined {
     return guardLinkOf(this.#input.topology, this.#input.routes);
   }
 
   /**
-   * What is left of wide prefixes without the networks of this host inside them. Those are reached by their own links: a neighbour there has no
-   * way back to a pod's address, and what this host sends itself, WireGuard's packets above all, has to keep its source port. The API server's address
-   * is one of them where it lies in a wide prefix, not where it is a node's internal IP, which the mesh leads to.
+   * Subtracts this host's local networks from the prefixes that contain them. Hosts on those networks have no
+   * route back to a pod, and this host's own packets, especially WireGuard's, must keep their source port.
+   * The API server's address is also subtracted from wider prefixes, but is kept if the mesh routes it as an
+   * internal IP.
    */
-  #outsideOwnNetworks(prefixes: readonly Prefix[]): Prefix[] {
+  #withoutLocalNetworks(prefixes: readonly Prefix[]): Prefix[] {
     const { underlay } = this.#input;
     const { local } = underlay;
     return prefixes.flatMap((prefix) => {
       const inside = local.filter((inner) => containsPrefix(prefix, inner));
-      return inside.length === 0 || underlay.isServer(prefix.text)
+      return inside.length === 0 || underlay.isApiServer(prefix.text)
         ? [prefix]
         : subtractPrefixes(prefix, inside);
     });
@@ -195,11 +198,11 @@ class Place {
     return isSegment(holder) && this.#near.has(holder);
   }
 
-  #claimed(isWanted: (claim: Claim) => boolean): Prefix[] {
-    return this.#input.claims.filter(isWanted).map(({ prefix }) => prefix);
+  #claimed(matches: (claim: Claim) => boolean): Prefix[] {
+    return this.#input.claims.filter(matches).map(({ prefix }) => prefix);
   }
 
-  /** Sites may number their hosts alike: what is near is never closed. */
+  /** Locations may reuse addresses, and an address in this location must never be blocked. */
   #outsideLocation(prefixes: readonly Prefix[]): Prefix[] {
     const near = new Set(this.#input.vicinity.nearIPs.map(({ text }) => text));
     return prefixes.filter(({ text }) => !near.has(text));
@@ -208,8 +211,8 @@ class Place {
 
 function absentIPs({ options, topology, facts, vicinity }: FirewallInput): Prefix[] {
   if (!options.routeInternalIP) return [];
-  const reachable = topology.segments.filter(({ isHidden }) => !isHidden);
+  const reachable = topology.segments.filter(({ isUndiscovered }) => !isUndiscovered);
   const ready = new Set(reachable.flatMap(({ members }) => members.map(({ name }) => name)));
   const absent = facts.nodes.filter((node) => !ready.has(node.name) && !vicinity.isNear(node));
-  return internalPrefixes(absent).filter(({ base }) => !vicinity.contacts.has(base.text));
+  return internalPrefixes(absent).filter(({ base }) => !vicinity.endpointAddresses.has(base.text));
 }

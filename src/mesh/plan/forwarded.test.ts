@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 import { f3 } from "../fixtures.test-kit.ts";
-import { plan } from "../reports.test-kit.ts";
+import { plan } from "./plan.test-kit.ts";
 
-it("another firewall has to let pods talk both ways, by each link that leads to others", () => {
+it("samples one packet in each direction for each link that leads to other pods", () => {
   assert.deepEqual(texts("a1"), [
     "pods: 10.244.0.0 to 10.244.2.0: mesh",
     "mesh: 10.244.2.0 to 10.244.0.0: pods",

@@ -1,10 +1,10 @@
-/** What a host forwards for its pods, by examples: another firewall on it has to let these through. */
+/** Sample pod packets, with which the agent checks whether another firewall on the host would drop them. */
 import type { Address } from "../../ip/index.ts";
 import type { LinkRole, Route } from "../host-state.ts";
 import { MAIN_TABLE } from "../names.ts";
 import type { Topology } from "../topology/topology.ts";
 
-/** The links are undefined where they are not the mesh's: pods have their own. */
+/** An undefined link is a pod's own interface. */
 export interface ForwardedPacket {
   readonly from: Address;
   readonly to: Address;
@@ -13,8 +13,8 @@ export interface ForwardedPacket {
 }
 
 /**
- * A packet each way between the host's pods and others, for each link that leads to some. Where there are none yet, one between its own. Empty for
- * a host without pods.
+ * Returns one packet in each direction for each link that leads to remote pods. If there are no remote pods,
+ * the packets are between local pods. Empty if the host is excluded from the mesh.
  */
 export function forwardedPackets(
   { ownNode, segments }: Topology,
@@ -27,9 +27,9 @@ export function forwardedPackets(
   );
   return (ownNode?.podCIDRs ?? []).flatMap(({ base: own, family }) => {
     const others = toPods.filter(({ destination }) => destination.family === family);
-    const ways = new Map(others.map(({ link, destination }) => [link, destination.base]));
-    if (ways.size === 0) ways.set(undefined, own);
-    return [...ways].flatMap(([link, other]) => [
+    const sampleByLink = new Map(others.map(({ link, destination }) => [link, destination.base]));
+    if (sampleByLink.size === 0) sampleByLink.set(undefined, own);
+    return [...sampleByLink].flatMap(([link, other]) => [
       { from: own, to: other, output: link },
       { from: other, to: own, input: link },
     ]);

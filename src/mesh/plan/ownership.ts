@@ -1,71 +1,214 @@
-/** Every prefix has one owner; nested prefixes stay, the longest match wins (design, "Conflicts"). */
-import type { Prefix } from "../../ip/index.ts";
-import type { Problem } from "../problems.ts";
-import type { RouteOwner } from "../topology/routes.ts";
-import type { Topology } from "../topology/topology.ts";
-import { type Claim, describeClaim, type Holder, peerClaims } from "./claims.ts";
-import { ownKeys } from "./keys.ts";
+/**
+ * Resolves the conflicts in a topology, so that every prefix and every public key has one owner. Nested
+ * prefixes do not conflict: the longest match wins.
+ */
+import { hostPrefix, isLocal, type Prefix } from "../../ip/index.ts";
+import type { PublicKey } from "../../wireguard/index.ts";
+import type { ReadyNode } from "../facts/readiness.ts";
+import { rulesFor } from "../kilo-compatibility.ts";
+import { onceFor } from "../memoize.ts";
+import type { Problem, ProblemObject } from "../problems.ts";
+import { compareNames } from "../topology/order.ts";
+import { locationIPOwners, type RouteOwner } from "../topology/routes.ts";
+import type { ExternalPeer, Segment, Topology } from "../topology/topology.ts";
+
+export type ClaimKind = "pod CIDR" | "internal IP" | "tunnel address" | "allowed-location-ip" | "allowed IP";
+
+/** The remote end of a WireGuard tunnel: a segment or an external Peer. */
+export type Holder = Segment | ExternalPeer;
+
+export interface Claim {
+  readonly prefix: Prefix;
+  readonly kind: ClaimKind;
+  readonly owner: RouteOwner;
+  readonly holder: Holder;
+}
+
+/** Sorted by node name. Loopback and link-local internal IPs are skipped. */
+export function nodeClaims(topology: Topology): Claim[] {
+  return topology.segments
+    .flatMap(claimsByMember)
+    .sort(compareNames)
+    .flatMap(({ claims }) => claims);
+}
+
+interface MemberClaims {
+  /** The node's name. */
+  readonly name: string;
+  readonly claims: readonly Claim[];
+}
+
+const claimsByMember = onceFor((segment: Segment): readonly MemberClaims[] => {
+  const locationIPs = locationIPsByNode(segment);
+  return segment.members.map((node) => {
+    const owner: RouteOwner = { kind: "Node", name: node.name };
+    const claim = (kind: ClaimKind, prefix: Prefix): Claim => ({ prefix, kind, owner, holder: segment });
+    const reachable = node.hosts.filter(({ base }) => !isLocal(base));
+    return {
+      name: node.name,
+      claims: [
+        ...node.podCIDRs.map((prefix) => claim("pod CIDR", prefix)),
+        ...reachable.map((prefix) => claim("internal IP", prefix)),
+        ...(segment.leader === node ? [claim("tunnel address", hostPrefix(segment.tunnelAddress))] : []),
+        ...(locationIPs.get(node) ?? []).map((prefix) => claim("allowed-location-ip", prefix)),
+      ],
+    };
+  });
+});
+
+/** Sorted by Peer name. */
+function peerClaims(topology: Topology): Claim[] {
+  return topology.peers.flatMap((peer) => {
+    const owner: RouteOwner = { kind: "Peer", name: peer.name };
+    return peer.facts.allowedIPs.map((prefix) => ({
+      prefix,
+      kind: "allowed IP" as const,
+      owner,
+      holder: peer,
+    }));
+  });
+}
+
+/** For example `pod CIDR 10.2.1.0/24 of Node a`. */
+export function describeClaim({ kind, prefix, owner }: Claim): string {
+  return `${kind} ${prefix.text} of ${owner.kind} ${owner.name}`;
+}
+
+function locationIPsByNode(segment: Segment): Map<ReadyNode, Prefix[]> {
+  const byNode = new Map<ReadyNode, Prefix[]>();
+  const owners = locationIPOwners(segment);
+  for (const prefix of segment.allowedLocationIPs) {
+    const node = owners.get(prefix.text) ?? segment.leader;
+    const prefixes = byNode.get(node);
+    if (prefixes === undefined) byNode.set(node, [prefix]);
+    else prefixes.push(prefix);
+  }
+  return byNode;
+}
+
+interface KeyOwnership {
+  /** False if the key belongs to another object, or to this host: a device cannot peer with its own key. */
+  hasUsableKey(holder: Holder): boolean;
+  readonly problems: readonly Problem[];
+}
+
+/**
+ * Gives each key to the first object that has it: leaders, then followers, then Peers, each by name. Leaders
+ * come first because a follower's key is not configured on any device and must not cut off a whole location.
+ */
+function resolveKeyOwners(topology: Topology): KeyOwnership {
+  const owners = new Map<PublicKey, ProblemObject>();
+  const losers = new Set<string>();
+  const problems: Problem[] = [];
+  for (const { object, publicKey, consequence } of keyClaims(topology)) {
+    const owner = owners.get(publicKey);
+    if (owner === undefined) {
+      owners.set(publicKey, object);
+      continue;
+    }
+    losers.add(`${object.kind} ${object.name}`);
+    const message = `has the same public key as ${owner.kind} ${owner.name} and ${consequence}`;
+    problems.push({ object, reason: "duplicate-key", message });
+  }
+  const isUnusable = (holder: Holder) => {
+    const [name, publicKey] = isSegment(holder)
+      ? [`Node ${holder.leader.name}`, holder.leader.publicKey]
+      : [`Peer ${holder.name}`, holder.facts.publicKey];
+    return losers.has(name) || publicKey === topology.ownNode?.publicKey;
+  };
+  const unusable = new Set([...topology.segments, ...topology.peers].filter(isUnusable));
+  return { hasUsableKey: (holder) => !unusable.has(holder), problems };
+}
+
+export function isSegment(holder: Holder): holder is Segment {
+  return "leader" in holder;
+}
+
+interface KeyClaim {
+  readonly object: ProblemObject;
+  readonly publicKey: PublicKey;
+  /** What happens to the object if its key is a duplicate, as the end of a message. */
+  readonly consequence: string;
+}
+
+function keyClaims({ segments, peers }: Topology): KeyClaim[] {
+  const leaders = segments.map(({ leader }) => leader).sort(compareNames);
+  const followers = segments.flatMap(({ members, leader }) => members.filter((node) => node !== leader));
+  const ofNodes = (nodes: readonly ReadyNode[], consequence: string): KeyClaim[] => {
+    return nodes.map(({ name, publicKey }) => ({ object: { kind: "Node", name }, publicKey, consequence }));
+  };
+  return [
+    ...ofNodes(leaders, "is excluded from the mesh, together with the nodes that it leads"),
+    ...ofNodes(followers.sort(compareNames), "cannot lead its location"),
+    ...peers.map(({ name, facts }): KeyClaim => {
+      return {
+        object: { kind: "Peer", name },
+        publicKey: facts.publicKey,
+        consequence: "is excluded from the mesh",
+      };
+    }),
+  ];
+}
 
 export interface Ownership {
-  /** The claims that stand: no two for one prefix, none behind a tunnel that cannot stand. */
+  /** The winning claims: one per prefix, and none from a holder without a usable key. */
   readonly claims: readonly Claim[];
-  /** Whether a prefix belongs to this owner. */
   isOwnedBy(prefix: Prefix, owner: RouteOwner): boolean;
-  /** Whether a prefix lies behind this holder's tunnel. */
+  /** Whether the prefix is reached through this holder's tunnel. */
   isHeldBy(prefix: Prefix, holder: Holder): boolean;
-  /** Whether a tunnel to this holder can stand (see `ownKeys`). */
-  hasTunnelKey(holder: Holder): boolean;
+  /** See `KeyOwnership`. */
+  hasUsableKey(holder: Holder): boolean;
   readonly problems: readonly Problem[];
 }
 
 export interface OwnershipRules {
-  /** Without it no internal IP lies behind a tunnel (report K-45); it still belongs to its node, and no Peer can take it from there. */
+  /** If false, internal IPs are not routed through WireGuard. Their nodes still own them, so no Peer can. */
   readonly routeInternalIP: boolean;
 }
 
 /**
- * An identical prefix goes to a node before a Peer, then to the first by name (reports K-15, R-20). In a mixed mesh Peers come first,
- * because Kilo's agents configure them last and WireGuard gives a prefix to whoever comes last (B51).
- * @param claimed by nodes: `nodeClaims`
+ * Gives each prefix to the first object that claims it: nodes by name, then Peers by name. In a mixed mesh,
+ * Peers come first.
+ * @param claimed the result of `nodeClaims`
  */
 export function resolveOwners(
   topology: Topology,
   claimed: readonly Claim[],
   rules: OwnershipRules,
 ): Ownership {
-  const keys = ownKeys(topology);
-  const isTunnelled = ({ kind }: Claim): boolean => rules.routeInternalIP || kind !== "internal IP";
-  const nodes = [...claimed.filter(isTunnelled), ...claimed.filter((claim) => !isTunnelled(claim))];
+  const keys = resolveKeyOwners(topology);
+  const isRouted = ({ kind }: Claim): boolean => rules.routeInternalIP || kind !== "internal IP";
+  const nodes = [...claimed.filter(isRouted), ...claimed.filter((claim) => !isRouted(claim))];
   const peers = peerClaims(topology);
-  const inOrder = topology.mode === "kilo" ? [...peers, ...nodes] : [...nodes, ...peers];
+  const inOrder = rulesFor(topology.mode).prefersNodesOverPeers ? [...nodes, ...peers] : [...peers, ...nodes];
 
   const owners = new Map<string, Claim>();
   const problems: Problem[] = [...keys.problems];
   for (const claim of inOrder) {
-    if (claim.holder !== topology.own && !keys.hasTunnelKey(claim.holder)) continue;
+    if (claim.holder !== topology.own && !keys.hasUsableKey(claim.holder)) continue;
     const owner = owners.get(claim.prefix.text);
     if (owner === undefined) owners.set(claim.prefix.text, claim);
-    else if (!isSameOwner(owner.owner, claim.owner) && (isTunnelled(owner) || isTunnelled(claim))) {
+    else if (!isSameOwner(owner.owner, claim.owner) && (isRouted(owner) || isRouted(claim))) {
       problems.push(duplicateProblem(owner, claim));
     }
   }
-  const standing = ({ text }: Prefix) => {
+  const winningClaim = ({ text }: Prefix) => {
     const claim = owners.get(text);
-    return claim !== undefined && isTunnelled(claim) ? claim : undefined;
+    return claim !== undefined && isRouted(claim) ? claim : undefined;
   };
   return {
-    claims: [...owners.values()].filter(isTunnelled),
-    isOwnedBy: (prefix, owner) => isSameOwner(standing(prefix)?.owner, owner),
-    isHeldBy: (prefix, holder) => standing(prefix)?.holder === holder,
-    hasTunnelKey: keys.hasTunnelKey,
+    claims: [...owners.values()].filter(isRouted),
+    isOwnedBy: (prefix, owner) => isSameOwner(winningClaim(prefix)?.owner, owner),
+    isHeldBy: (prefix, holder) => winningClaim(prefix)?.holder === holder,
+    hasUsableKey: keys.hasUsableKey,
     problems,
   };
 }
 
-/** Told of the object that is easier to change: the Peer, else the loser. */
+/** Reported on the Peer if one is involved, because a Peer is easier to change. Otherwise on the loser. */
 function duplicateProblem(winner: Claim, loser: Claim): Problem {
   const object = loser.owner.kind === "Node" && winner.owner.kind === "Peer" ? winner.owner : loser.owner;
-  const message = `${describeClaim(loser)} is also ${describeClaim(winner)}, which keeps it`;
+  const message = `${describeClaim(loser)} is ignored: it duplicates ${describeClaim(winner)}`;
   return { object, reason: "duplicate-prefix", message };
 }
 

@@ -1,4 +1,4 @@
-/** The plan of a host on the base fixture F3. */
+/** Complete plans for the default fixture: location A with a1 and a2, and location B with b1. */
 import assert from "node:assert/strict";
 import test from "node:test";
 import { formatEndpoint } from "../../wireguard/index.ts";
@@ -21,7 +21,7 @@ function sets(state: HostState): Record<string, string[]> {
   return Object.fromEntries(entries.map(([name, prefixes]) => [name, prefixes.map(({ text }) => text)]));
 }
 
-test("F3: a1 leads A and has exactly one WireGuard peer, b1", () => {
+test("the leader of A has the leader of B as its only peer", () => {
   const plan = planHost(planInput("a1"));
   assert.deepEqual(plan.problems, []);
   assert.equal(plan.mode, "kilomesh");
@@ -59,7 +59,7 @@ test("F3: a1 leads A and has exactly one WireGuard peer, b1", () => {
   );
 });
 
-test("F3: a2 has its link down and sends B's addresses to a1", () => {
+test("a follower keeps its mesh link down and routes remote prefixes via its leader", () => {
   const plan = planHost(planInput("a2", { peers: [p1()] }));
   assert.equal(plan.leader, false);
   assert.deepEqual(
@@ -82,7 +82,7 @@ test("F3: a2 has its link down and sends B's addresses to a1", () => {
   assert.equal(plan.state.firewall?.remoteInternalLink, "private");
 });
 
-test("F3 with a laptop: the firewall's sets on a1", () => {
+test("the firewall sets of a leader include an external Peer", () => {
   const plan = planHost(planInput("a1", { peers: [p1()] }));
   assert.deepEqual(sets(plan.state), {
     masquerade_from: ["10.5.0.1/32", "10.244.0.0/24"],
@@ -107,7 +107,7 @@ test("F3 with a laptop: the firewall's sets on a1", () => {
   );
 });
 
-test("a host without Node object is told so, and fails closed", () => {
+test("a host without a Node object is reported and fails closed", () => {
   const plan = planHost(planInput("elsewhere"));
   assert.equal(plan.ready, false);
   assert.equal(plan.state.mesh, undefined);
@@ -124,7 +124,7 @@ test("a host without Node object is told so, and fails closed", () => {
   assert.equal(plan.state.firewall?.remoteInternalLink, undefined);
 });
 
-test("K2 never stands on a device: a2 leads nothing", () => {
+test("a follower's key is not configured on other devices", () => {
   const plan = planHost(planInput("b1"));
   assert.ok(plan.state.mesh?.device.peers.every(({ publicKey }) => publicKey !== K2));
 });

@@ -1,4 +1,4 @@
-/** The plan of one host: what it shall have, what it shall publish, and what is wrong. */
+/** Plans one host: its desired state, the annotations to publish, and the problems to report. */
 import {
   type Address,
   containsAddress,
@@ -9,34 +9,34 @@ import {
 import type { PublicKey } from "../../wireguard/index.ts";
 import { type DiscoveredEndpoint, publishableEndpoints } from "../facts/discovered-endpoints.ts";
 import { type MeshFacts, readMesh } from "../facts/mesh.ts";
-import type { Mode } from "../facts/mode.ts";
 import type { NodeFacts } from "../facts/node.ts";
 import type { CniState, HostState, MeshLink } from "../host-state.ts";
+import type { Mode } from "../kilo-compatibility.ts";
+import { rulesFor } from "../kilo-compatibility.ts";
 import type { Granularity, MeshOptions, PlanInput } from "../options.ts";
 import { type Problem, sortProblems } from "../problems.ts";
-import { wantedRouting } from "../topology/routes.ts";
-import { buildTopology, type Topology } from "../topology/topology.ts";
-import { nearSegments, tunnelledSegments } from "../topology/tunnels.ts";
-import { callersOf } from "./callers.ts";
-import { nodeClaims } from "./claims.ts";
-import { planDevice } from "./device.ts";
-import { planFirewall } from "./firewall.ts";
-import { type ForwardedPacket, forwardedPackets } from "./forwarded.ts";
-import { guardForwarded } from "./guard.ts";
-import { nameProblems, type UnresolvedName, unresolvedNames } from "./names.ts";
+import { planIpipLink } from "../topology/encapsulation.ts";
+import { candidateRouting } from "../topology/routes.ts";
+import { buildTopology, nearSegments, remoteSegments, type Topology } from "../topology/topology.ts";
+import { inboundOnlyPeers, planDevice } from "./device.ts";
 import {
   type NestedPrefix,
+  nameProblems,
   nestedPrefixes,
+  ownHostProblems,
   peerOverlaps,
   sharedEndpoints,
   subnetOverlaps,
-} from "./overlaps.ts";
-import { type Ownership, resolveOwners } from "./ownership.ts";
-import { ownHostProblems, topologyProblems } from "./reports.ts";
+  topologyProblems,
+  type UnresolvedName,
+  unresolvedNames,
+} from "./diagnostics.ts";
+import { guardForwarded, planUnreachable } from "./fail-closed.ts";
+import { planFirewall } from "./firewall.ts";
+import { type ForwardedPacket, forwardedPackets } from "./forwarded.ts";
+import { nodeClaims, type Ownership, resolveOwners } from "./ownership.ts";
 import { hostRouting } from "./routes.ts";
-import { tunnelLink } from "./tunnel.ts";
 import { Underlay } from "./underlay.ts";
-import { closePrefixes } from "./unreachable.ts";
 import { vicinityOf } from "./vicinity.ts";
 
 export interface Plan {
@@ -45,32 +45,30 @@ export interface Plan {
   readonly topology: Topology;
   /** Whether this host leads its segment. */
   readonly leader: boolean;
-  /** Peers that call this host and that it cannot call: nobody has heard them yet, and they name no endpoint that leads to them. */
-  readonly callers: ReadonlySet<PublicKey>;
-  /** Examples of what this host forwards for its pods, see `forwardedPackets`. */
+  /** Peers that have no reachable endpoint, so they must initiate the handshake. */
+  readonly /*@rename callers=inboundOnlyPeers*/ callers: ReadonlySet<PublicKey>;
   readonly forwarded: readonly ForwardedPacket[];
-  /** Whether this host takes part. If not, `problems` say why, and `state` has only what fails closed. */
+  /** Whether this host is in the mesh. If not, `problems` gives the reason and `state` only fails closed. */
   readonly ready: boolean;
-  /** Sorted; the same on every host for the same objects, but for what only this host can see. */
+  /** Sorted. All hosts report the same problems, apart from those about the host itself. */
   readonly problems: readonly Problem[];
-  /** Decisions that hang on names without address. */
   readonly unresolved: readonly UnresolvedName[];
-  /** Prefixes inside others': both stay, the longest match wins. */
+  /** Computed on each access. Only `kg plan` reads it. */
   readonly nested: readonly NestedPrefix[];
-  /** Who takes part. */
+  /** The number of ready nodes and Peers. */
   readonly counts: { readonly nodes: number; readonly peers: number };
   readonly published: PublishedByPlan;
 }
 
-/** What the own node's annotations say of a plan. */
+/** The annotation values that depend on the plan. */
 export interface PublishedByPlan {
-  /** Undefined on a host that leads no segment, but for the last word of one that led it. */
+  /** Undefined on a follower, unless it is handing the address over to a new leader. */
   readonly wireguardIP?: InterfaceAddress | undefined;
   readonly discoveredEndpoints: readonly DiscoveredEndpoint[];
   readonly granularity: Granularity;
 }
 
-/** Plans one host. Pure: the same input gives the same plan, in whatever order its objects come. */
+/** The result depends only on the input, and not on the order of its objects. */
 export function planHost(input: PlanInput): Plan {
   const { facts, options, topology, ownership, problems } = resolveMesh(input);
   const ownAddresses = [
@@ -80,20 +78,20 @@ export function planHost(input: PlanInput): Plan {
   ];
   const nearNodes = nearSegments(topology).flatMap(({ members }) => members);
   const underlay = new Underlay(topology, input.own);
-  const routing = hostRouting(wantedRouting(topology, options), {
+  const routing = hostRouting(candidateRouting(topology, options), {
     ownership,
     ownAddresses,
     nearAddresses: nearNodes.flatMap(({ internalIPs }) => internalIPs).map(({ address }) => address),
     ownPods: topology.ownNode?.podCIDRs ?? [],
     assigned: input.own.addresses,
     reachedDirectly: reachedDirectly(topology, options, ownership),
-    tunnelEnds: tunnelEnds(topology),
+    tunnelEndpoints: tunnelEndpoints(topology),
     underlay,
   });
 
   const { refused } = routing;
   const vicinity = vicinityOf(facts, topology);
-  const closed = closePrefixes({ facts, vicinity, options, underlay, refused });
+  const unreachable = planUnreachable({ facts, vicinity, options, underlay, refused });
   const guard = guardForwarded({
     facts,
     vicinity,
@@ -101,14 +99,14 @@ export function planHost(input: PlanInput): Plan {
     options,
     underlay,
     routes: routing.routes,
-    closed,
+    unreachable,
   });
-  const tunnel = tunnelLink(topology, options, input.own);
+  const tunnel = planIpipLink(topology, options, input.own);
   const unresolved = unresolvedNames(topology, input.resolve);
   const state: HostState = {
     mesh: meshLink(topology, ownership, input),
     tunnel,
-    routes: [...routing.routes, ...closed.routes, ...guard.routes],
+    routes: [...routing.routes, ...unreachable.routes, ...guard.routes],
     rules: [...routing.rules, ...guard.rules],
     firewall: planFirewall({
       facts,
@@ -128,7 +126,7 @@ export function planHost(input: PlanInput): Plan {
     mode: facts.mode,
     topology,
     leader: topology.leader,
-    callers: callersOf(topology),
+    callers: inboundOnlyPeers(topology),
     forwarded: forwardedPackets(topology, routing.routes),
     ready: topology.own !== undefined,
     problems: sortProblems([
@@ -138,20 +136,19 @@ export function planHost(input: PlanInput): Plan {
       ...ownHostProblems(facts, topology, input),
     ]),
     unresolved,
-    /** Looked for when somebody asks: people do, agents do not. */
     get nested() {
       return nestedPrefixes(ownership.claims);
     },
     counts: { nodes: facts.readyNodes.length, peers: facts.readyPeers.length },
     published: {
-      wireguardIP: topology.wireguardIP ?? lastWord(facts, topology, input),
+      wireguardIP: topology.wireguardIP ?? addressToHandOver(facts, topology, input),
       discoveredEndpoints: publishableEndpoints(input.own.learned, roamingKeys(topology), input.now),
       granularity: options.granularity,
     },
   };
 }
 
-/** Both steps up to the point where plans of hosts and of laptops part. */
+/** The steps that plans for hosts and for external Peers share: facts, topology and ownership. */
 export function resolveMesh(input: PlanInput) {
   const facts = readMesh(input);
   const { hostname, now, own, resolve } = input;
@@ -185,34 +182,35 @@ export function resolveMesh(input: PlanInput) {
 }
 
 /**
- * Who led its segment says the tunnel address until the new leader says it too, or while it takes no part: in between nobody would say it,
- * and whoever plans then would give the segment another one (promise 2).
+ * A former leader keeps announcing the tunnel address until the new leader announces it, or while it is
+ * itself excluded from the mesh. If no node announced it, other agents would renumber the segment and disturb
+ * its tunnels.
  */
-function lastWord(
+function addressToHandOver(
   { nodes }: MeshFacts,
   { own }: Topology,
   { hostname, options: { subnet } }: PlanInput,
 ): InterfaceAddress | undefined {
-  const said = nodes.find(({ name }) => name === hostname)?.tunnelAddress;
-  if (said === undefined || !containsAddress(subnet, said)) return undefined;
-  const isWanted =
+  const announced = nodes.find(({ name }) => name === hostname)?.tunnelAddress;
+  if (announced === undefined || !containsAddress(subnet, announced)) return undefined;
+  const isStillNeeded =
     own === undefined ||
-    (own.tunnelAddress.text === said.text && own.leader.tunnelAddress?.text !== said.text);
-  return isWanted ? interfaceAddress(said, subnet.length) : undefined;
+    (own.tunnelAddress.text === announced.text && own.leader.tunnelAddress?.text !== announced.text);
+  return isStillNeeded ? interfaceAddress(announced, subnet.length) : undefined;
 }
 
-/** By address. */
-function tunnelEnds(topology: Topology): ReadonlyMap<string, string> {
+/** Maps the endpoint address of each remote leader to the leader's name. */
+function tunnelEndpoints(topology: Topology): ReadonlyMap<string, string> {
   return new Map(
-    tunnelledSegments(topology).flatMap(({ endpoint, leader }) =>
+    remoteSegments(topology).flatMap(({ endpoint, leader }) =>
       endpoint === undefined ? [] : [[endpoint.address.text, leader.name] as const],
     ),
   );
 }
 
 /**
- * The internal IP where it is the endpoint of this host's tunnels, or where none is led through the mesh (report K-45), or not this one, as another node has it:
- * nobody takes it from this host then.
+ * This node's internal IPs that other locations do not route through the mesh. That happens if the address is
+ * the segment's endpoint, if internal IPs are not routed at all, or if another object won the address.
  */
 function reachedDirectly(
   { own, ownNode }: Topology,
@@ -231,9 +229,9 @@ function absentNodes({ nodes, readyNodes }: MeshFacts): NodeFacts[] {
   return nodes.filter(({ name }) => !ready.has(name));
 }
 
-/** The options as this mesh can serve them. Kilo's agents send to internal IPs through the mesh, so a mixed one must carry them (report K-45). */
 function effectiveOptions(options: MeshOptions, mode: Mode): MeshOptions {
-  return { ...options, routeInternalIP: options.routeInternalIP || mode === "kilo" };
+  if (rulesFor(mode).allowsUnroutedInternalIPs) return options;
+  return { ...options, routeInternalIP: true };
 }
 
 function meshLink(
@@ -255,7 +253,9 @@ function cniState({ nodes }: MeshFacts, { hostname, options, own }: PlanInput): 
   return options.cni && ranges.length > 0 ? { ranges, mtu: own.mtu } : undefined;
 }
 
-/** Whose endpoints may change: what this host hears of them is news to others. */
+/**
+ * Maps each key whose endpoint may change to its keepalive. Only these discovered endpoints are published.
+ */
 function roamingKeys({ segments, peers }: Topology): ReadonlyMap<PublicKey, number> {
   const owners = [...segments.flatMap(({ members }) => members), ...peers.map(({ facts }) => facts)];
   const roaming = owners.filter(({ persistentKeepalive }) => persistentKeepalive > 0);

@@ -1,4 +1,7 @@
-/** From wanted routes to the host's: one owner for each prefix, host bits cleared, nothing that the kernel refuses or that would loop. */
+/**
+ * Filters the topology's candidate routes down to those that the host installs. It drops routes that lost a
+ * conflict, that the kernel would reject, or that would loop or capture the underlay.
+ */
 import {
   type Address,
   containsAddress,
@@ -11,56 +14,55 @@ import {
 import type { Route, Rule } from "../host-state.ts";
 import { MAIN_TABLE, RULE_PRIORITY } from "../names.ts";
 import type { Problem, ProblemReason } from "../problems.ts";
-import type { WantedRoute, WantedRouting } from "../topology/routes.ts";
-import type { Claim } from "./claims.ts";
-import type { Ownership } from "./ownership.ts";
+import type { CandidateRoute, CandidateRouting } from "../topology/routes.ts";
+import type { Claim, Ownership } from "./ownership.ts";
 import type { Underlay } from "./underlay.ts";
 
-export interface RoutingRules {
+export interface RoutingContext {
   readonly ownership: Ownership;
-  /** Addresses of this host: no route leads to them. */
+  /** This host's addresses, which get no route. */
   readonly ownAddresses: readonly Address[];
   /**
-   * Internal IPs of the nodes that this host reaches without a tunnel. Sites may number their hosts alike: a route for the far host of a number
-   * would take the way to the near one, and with it the encapsulated packets of the own location.
+   * Internal IPs of the nodes reached without WireGuard. Locations may reuse addresses, and a route to the
+   * remote node would capture the traffic to the local one, including IPIP packets.
    */
   readonly nearAddresses: readonly Address[];
-  /** Where this host's own pods are, by the longest match: nothing inside is led away from them. */
+  /** This node's pod CIDRs. A more specific route inside them would take traffic away from local pods. */
   readonly ownPods: readonly Prefix[];
-  /** Addresses that may stand as a route's source; undefined when unknown, then any may (B11). */
+  /** The addresses that the kernel accepts as a route's source. If undefined, any address is used. */
   readonly assigned?: readonly Address[] | undefined;
   /**
-   * Addresses of this host that others reach without a tunnel. What carries one of them through a tunnel is answered outside it: in clear, or,
-   * where the answer comes from a pod, mostly not at all.
+   * This host's addresses that other nodes reach outside the mesh. They must not be the source of WireGuard
+   * traffic, because replies would bypass the tunnel, unencrypted or not at all.
    */
   readonly reachedDirectly: readonly Address[];
-  /** Which leader's tunnel ends at which address: a route for it, as another node's internal IP, would lead that tunnel's packets into another tunnel. */
-  readonly tunnelEnds: ReadonlyMap<string, string>;
+  /** Leader names by endpoint address. Routing such an address to another node would nest the two tunnels. */
+  readonly tunnelEndpoints: ReadonlyMap<string, string>;
   readonly underlay: Underlay;
 }
 
 export interface HostRouting {
   readonly routes: readonly Route[];
   readonly rules: readonly Rule[];
-  /** Destinations that got no route, although they belong to the mesh: nothing may be forwarded to them in clear. */
+  /** Mesh destinations that were refused a route. Packets must not be forwarded to them unencrypted. */
   readonly refused: readonly Prefix[];
   readonly problems: readonly Problem[];
 }
 
-/** The routes and rules of a host, in the order of the wanted ones, each once. */
-export function hostRouting(wanted: WantedRouting, rules: RoutingRules): HostRouting {
-  const router = new HostRouter(rules);
-  for (const route of wanted.routes) router.add(route);
-  const policies = wanted.rules.map((rule): Rule => ({ priority: RULE_PRIORITY, ...rule }));
+/** Keeps the order of the candidates and removes duplicates. */
+export function hostRouting(candidates: CandidateRouting, rules: RoutingContext): HostRouting {
+  const filter = new RouteFilter(rules);
+  for (const route of candidates.routes) filter.add(route);
+  const policies = candidates.rules.map((rule): Rule => ({ priority: RULE_PRIORITY, ...rule }));
   return {
-    routes: [...router.routes.values()],
+    routes: [...filter.routes.values()],
     rules: uniqueRules(policies),
-    refused: uniquePrefixes(router.refused),
-    problems: router.problems,
+    refused: uniquePrefixes(filter.refused),
+    problems: filter.problems,
   };
 }
 
-class HostRouter {
+class RouteFilter {
   readonly routes = new Map<string, Route>();
   readonly refused: Prefix[] = [];
   readonly problems: Problem[] = [];
@@ -70,16 +72,16 @@ class HostRouter {
   readonly #ownPods: readonly Prefix[];
   readonly #assigned: ReadonlySet<string> | undefined;
   readonly #reachedDirectly: ReadonlySet<string>;
-  readonly #tunnelEnds: ReadonlyMap<string, string>;
+  readonly #tunnelEndpoints: ReadonlyMap<string, string>;
   readonly #underlay: Underlay;
   readonly #locationIPs: ReadonlySet<string>;
   readonly #podCIDRs: ReadonlySet<string>;
 
-  constructor(rules: RoutingRules) {
+  constructor(rules: RoutingContext) {
     const { ownership, ownAddresses, nearAddresses, ownPods, assigned, underlay } = rules;
     this.#ownership = ownership;
     this.#underlay = underlay;
-    this.#tunnelEnds = rules.tunnelEnds;
+    this.#tunnelEndpoints = rules.tunnelEndpoints;
     this.#ownPods = ownPods;
     this.#locationIPs = textsOf(ownership.claims, "allowed-location-ip");
     this.#podCIDRs = textsOf(ownership.claims, "pod CIDR");
@@ -89,33 +91,34 @@ class HostRouter {
     this.#reachedDirectly = new Set(rules.reachedDirectly.map(({ text }) => text));
   }
 
-  add(wanted: WantedRoute): void {
-    const destination = networkOf(wanted.destination);
-    if (!this.#isWelcome(wanted, destination)) return;
-    const { link, gateway, table } = wanted;
-    const source = this.#source(wanted);
+  add(candidate: CandidateRoute): void {
+    const destination = networkOf(candidate.destination);
+    if (!this.#accepts(candidate, destination)) return;
+    const { link, gateway, table } = candidate;
+    const source = this.#source(candidate);
     const identity = `${table} ${destination.text}`;
     if (this.routes.has(identity)) return;
     this.routes.set(identity, { kind: "unicast", destination, link, gateway, source, table, metric: 0 });
   }
 
-  /** Routes of the policy table carry the location's own packets between its nodes: no prefix of the mesh is at stake there. */
-  #isWelcome(wanted: WantedRoute, destination: Prefix): boolean {
-    if (wanted.gateway !== undefined && this.#ownAddresses.has(wanted.gateway.text)) {
-      return this.#refuse(wanted, destination, gatewayIsOwn(destination, wanted.gateway));
+  #accepts(candidate: CandidateRoute, destination: Prefix): boolean {
+    if (candidate.gateway !== undefined && this.#ownAddresses.has(candidate.gateway.text)) {
+      return this.#refuse(candidate, destination, gatewayIsOwn(destination, candidate.gateway));
     }
-    if (wanted.table !== MAIN_TABLE) return true;
-    if (!this.#ownership.isOwnedBy(destination, wanted.owner)) return false;
+    // Policy routes only carry traffic between this location's nodes, so they cannot conflict.
+    if (candidate.table !== MAIN_TABLE) return true;
+    if (!this.#ownership.isOwnedBy(destination, candidate.owner)) return false;
     const isHost = destination.length === familyBits(destination.family);
     if (isHost && this.#ownAddresses.has(destination.base.text)) return false;
-    if (isHost && isNodesOwnEndpoint(wanted, destination)) return false;
-    const leader = isHost ? this.#tunnelEnds.get(destination.base.text) : undefined;
-    if (leader !== undefined && wanted.owner.kind === "Node" && wanted.owner.name !== leader) {
-      return this.#refuse(wanted, destination, tunnelEndsThere(destination, leader));
+    if (isHost && isNodesOwnEndpoint(candidate, destination)) return false;
+    const leader = isHost ? this.#tunnelEndpoints.get(destination.base.text) : undefined;
+    if (leader !== undefined && candidate.owner.kind === "Node" && candidate.owner.name !== leader) {
+      return this.#refuse(candidate, destination, isTunnelEndpoint(destination, leader));
     }
-    if (this.#underlay.isPastMesh(destination)) return false;
-    const refusal = refusalOf(wanted, destination, isHost) ?? this.#underlayRefusal(wanted, destination);
-    if (refusal !== undefined) return this.#refuse(wanted, destination, refusal);
+    if (this.#underlay.bypassesMesh(destination)) return false;
+    const refusal =
+      refusalOf(candidate, destination, isHost) ?? this.#underlayRefusal(candidate, destination);
+    if (refusal !== undefined) return this.#refuse(candidate, destination, refusal);
     if (isHost && this.#nearAddresses.has(destination.base.text)) return false;
     return this.#podCIDRs.has(destination.text) || !this.#isInOwnPods(destination);
   }
@@ -124,43 +127,43 @@ class HostRouter {
     return this.#ownPods.some((pods) => containsPrefix(pods, destination));
   }
 
-  #refuse(wanted: WantedRoute, destination: Prefix, { reason, message }: Refusal): false {
-    this.#report(wanted, reason, message);
+  #refuse(candidate: CandidateRoute, destination: Prefix, { reason, message }: Refusal): false {
+    this.#report(candidate, reason, message);
     if (reason !== "self-gateway" && destination.length > 0) this.refused.push(destination);
     return false;
   }
 
-  /** Only what an owner claims by hand: pod CIDRs, internal IPs and tunnel addresses belong to the mesh itself. */
-  #underlayRefusal({ owner }: WantedRoute, destination: Prefix): Refusal | undefined {
+  /** Checks only user-supplied prefixes. Pod CIDRs, internal IPs and tunnel addresses are always routed. */
+  #underlayRefusal({ owner }: CandidateRoute, destination: Prefix): Refusal | undefined {
     const { text } = destination;
     if (owner.kind === "Peer") {
-      const objection = this.#underlay.objectionTo(destination);
-      if (objection === undefined) return undefined;
-      return { reason: "peer-over-underlay", message: `no route for ${text}: ${objection}` };
+      const conflict = this.#underlay.conflictWith(destination);
+      if (conflict === undefined) return undefined;
+      return { reason: "peer-over-underlay", message: `no route for ${text}: ${conflict}` };
     }
     if (!this.#locationIPs.has(text)) return undefined;
-    const objection = this.#underlay.objectionToLocationIP(destination);
-    if (objection === undefined) return undefined;
-    return { reason: "location-ip-over-underlay", message: `no route for ${text}: ${objection}` };
+    const conflict = this.#underlay.conflictWithLocationIP(destination);
+    if (conflict === undefined) return undefined;
+    return { reason: "location-ip-over-underlay", message: `no route for ${text}: ${conflict}` };
   }
 
-  /** Without one the kernel takes the link's own, in a tunnel the tunnel address. */
-  #source({ source, link }: WantedRoute): Address | undefined {
+  /** Without a source, the kernel uses the link's address, which on the mesh link is the tunnel address. */
+  #source({ source, link }: CandidateRoute): Address | undefined {
     if (source === undefined || (link === "mesh" && this.#reachedDirectly.has(source.text))) return undefined;
     return this.#assigned === undefined || this.#assigned.has(source.text) ? source : undefined;
   }
 
-  #report({ owner }: WantedRoute, reason: ProblemReason, message: string): void {
+  #report({ owner }: CandidateRoute, reason: ProblemReason, message: string): void {
     this.problems.push({ object: owner, reason, message });
   }
 }
 
-function textsOf(claims: readonly Claim[], wanted: Claim["kind"]): Set<string> {
-  return new Set(claims.filter(({ kind }) => kind === wanted).map(({ prefix }) => prefix.text));
+function textsOf(claims: readonly Claim[], claimKind: Claim["kind"]): Set<string> {
+  return new Set(claims.filter(({ kind }) => kind === claimKind).map(({ prefix }) => prefix.text));
 }
 
-/** A node that is contacted at its internal IP is reached there without a tunnel: nothing is wrong with that (kilo.md §6.5, B54). */
-function isNodesOwnEndpoint({ owner, tunnelEndpoint }: WantedRoute, destination: Prefix): boolean {
+/** An internal IP that is also its node's endpoint is reached outside the mesh. That is not a problem. */
+function isNodesOwnEndpoint({ owner, tunnelEndpoint }: CandidateRoute, destination: Prefix): boolean {
   return owner.kind === "Node" && tunnelEndpoint?.text === destination.base.text;
 }
 
@@ -169,12 +172,12 @@ interface Refusal {
   readonly message: string;
 }
 
-function tunnelEndsThere({ text }: Prefix, leader: string): Refusal {
-  const message = `no route for ${text}: this is the endpoint of Node ${leader}, whose tunnel ends there`;
+function isTunnelEndpoint({ text }: Prefix, leader: string): Refusal {
+  const message = `no route for ${text}: it is the tunnel endpoint of Node ${leader}`;
   return { reason: "duplicate-prefix", message };
 }
 
-/** A kernel refuses such a route. */
+/** The kernel rejects such a route. */
 function gatewayIsOwn({ text }: Prefix, gateway: Address): Refusal {
   return {
     reason: "gateway-is-own",
@@ -182,9 +185,9 @@ function gatewayIsOwn({ text }: Prefix, gateway: Address): Refusal {
   };
 }
 
-/** Why a route must not be, whoever owns its destination. */
+/** Checks that apply to every route, regardless of its owner. */
 function refusalOf(
-  { gateway, tunnelEndpoint }: WantedRoute,
+  { gateway, tunnelEndpoint }: CandidateRoute,
   destination: Prefix,
   isHost: boolean,
 ): Refusal | undefined {
@@ -198,7 +201,7 @@ function refusalOf(
   if (tunnelEndpoint !== undefined && containsAddress(destination, tunnelEndpoint)) {
     return {
       reason: "route-to-endpoint",
-      message: `no route for ${text}: the tunnel's endpoint ${tunnelEndpoint.text} lies in it`,
+      message: `no route for ${text}: it contains its own tunnel endpoint ${tunnelEndpoint.text}`,
     };
   }
   if (isHost && gateway?.text === destination.base.text) {

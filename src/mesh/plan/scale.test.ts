@@ -1,4 +1,4 @@
-/** Large meshes: a plan must not compare each with each. */
+/** Planning must not take quadratic time. */
 import assert from "node:assert/strict";
 import test from "node:test";
 import { publicKeyFromBytes } from "../../wireguard/index.ts";
@@ -7,8 +7,8 @@ import type { NodeObject } from "../objects.ts";
 import type { Granularity } from "../options.ts";
 import { planHost } from "./plan.ts";
 
-/** Four times the nodes may take this many times as long: n log n is 4.5, a square is 16. Between them, for a busy machine. */
-const LONGEST_RATIO = 9;
+/** Four times the nodes take 4.5 times as long at n log n and 16 times at n². The limit allows for noise. */
+const MAX_RATIO = 9;
 
 function manyNodes(count: number): NodeObject[] {
   return Array.from({ length: count }, (_, i) => {
@@ -27,7 +27,7 @@ function manyNodes(count: number): NodeObject[] {
   });
 }
 
-/** Milliseconds of one plan, of the processor's: what else the machine does while a long one runs is not the plan's. */
+/** Measures one plan in CPU milliseconds, so that other load on the machine does not count. */
 function timeOf(nodes: NodeObject[], granularity: Granularity): number {
   const before = process.cpuUsage();
   const plan = planHost(planInput("node-7", { nodes, options: { granularity } }));
@@ -36,17 +36,17 @@ function timeOf(nodes: NodeObject[], granularity: Granularity): number {
   return (user + system) / 1000;
 }
 
-/** Small and large take turns, so that a busy moment of the machine harms both, and the fastest of each count. */
-const MOST_TURNS = 8;
+/** Small and large runs alternate so that noise affects both, and the fastest run of each size counts. */
+const MAX_ROUNDS = 8;
 
 for (const granularity of ["location", "full", "cross"] as const) {
-  test(`${granularity}: the time of a plan grows with the nodes, not with their square`, () => {
+  test(`planning time grows less than quadratically with granularity ${granularity}`, () => {
     const [few, many] = [manyNodes(1_000), manyNodes(4_000)];
     let [small, large] = [Number.POSITIVE_INFINITY, Number.POSITIVE_INFINITY];
-    for (let turn = 0; turn < MOST_TURNS; turn += 1) {
+    for (let round = 0; round < MAX_ROUNDS; round += 1) {
       small = Math.min(small, timeOf(few, granularity));
       large = Math.min(large, timeOf(many, granularity));
-      if (turn >= 2 && large / small < LONGEST_RATIO) return;
+      if (round >= 2 && large / small < MAX_RATIO) return;
     }
     assert.fail(`1,000 nodes ${small.toFixed(0)} ms, 4,000 nodes ${large.toFixed(0)} ms`);
   });

@@ -3,17 +3,17 @@ import { test } from "node:test";
 import { containsAddress, type Prefix, parseAddress, parsePrefix } from "../../ip/index.ts";
 import { f3, KP, key, NOW, node, p1, peer } from "../fixtures.test-kit.ts";
 import { POLICY_TABLE } from "../names.ts";
-import { allowedIPs, plan, problems, routes, set, unreachable } from "../reports.test-kit.ts";
+import { allowedIPs, plan, problems, routes, set, unreachable } from "./plan.test-kit.ts";
 import type { Plan } from "./plan.ts";
 
 const claiming = (...allowedIPs: string[]) => [p1({ allowedIPs })];
 
 const apiServer = [parseAddress("192.0.2.1")].filter((address) => address !== undefined);
 
-test("a Peer around the tunnels' endpoints gets no route: WireGuard's packets would end in one tunnel", () => {
+test("a Peer's prefix that contains a tunnel endpoint gets no route", () => {
   const halves = ["0.0.0.0/1", "128.0.0.0/1", "10.5.0.1/32"];
   const planned = plan("a1", { peers: claiming(...halves) });
-  assert.ok(!routes(planned).some((route) => route.startsWith("128.0.0.0/1")), "b1's endpoint lies in it");
+  assert.ok(!routes(planned).some((route) => route.startsWith("128.0.0.0/1")), "it contains b1's endpoint");
   assert.ok(!unreachable(planned).includes("128.0.0.0/1"));
   assert.ok(!set(planned, "keep_source").includes("128.0.0.0/1"), "pods would leave without masquerade");
   assert.ok(routes(planned).some((route) => route.startsWith("10.5.0.1/32 mesh")));
@@ -21,7 +21,7 @@ test("a Peer around the tunnels' endpoints gets no route: WireGuard's packets wo
   assert.ok(problems(planned).includes("Peer lap: peer-over-underlay"));
 });
 
-test("a Peer that claims the API server's address cuts no agent off: it would never hear that the Peer is gone", () => {
+test("a Peer that claims the API server's address gets no route and is not blocked", () => {
   for (const host of ["a1", "a2", "b1"]) {
     const planned = plan(host, { peers: claiming("192.0.2.1/32"), own: { apiServer } });
     assert.ok(!routes(planned).some((route) => route.startsWith("192.0.2.1/32")), host);
@@ -30,7 +30,7 @@ test("a Peer that claims the API server's address cuts no agent off: it would ne
   }
 });
 
-test("an endpoint on the host's own LAN keeps its way: a wider Peer gets its route", () => {
+test("a wide Peer gets its route if the endpoint inside it is on a local network", () => {
   const lan = [parsePrefix("203.0.113.0/24")].filter((prefix) => prefix !== undefined);
   const wide = { peers: claiming("203.0.0.0/16") };
   assert.ok(!routes(plan("a1", wide)).some((route) => route.startsWith("203.0.0.0/16")));
@@ -38,7 +38,7 @@ test("an endpoint on the host's own LAN keeps its way: a wider Peer gets its rou
   assert.ok(routes(planned).some((route) => route.startsWith("203.0.0.0/16 mesh")));
 });
 
-test("a Peer that claims 10.0.0.0/8: the host's own packets keep their port, and pods reach a database on its LAN", () => {
+test("local networks are subtracted from a wide Peer in the masquerade sets", () => {
   const connected = ["10.0.1.0/24", "10.244.0.0/24"]
     .map(parsePrefix)
     .filter((prefix) => prefix !== undefined);
@@ -50,8 +50,8 @@ test("a Peer that claims 10.0.0.0/8: the host's own packets keep their port, and
       return address !== undefined && parsed !== undefined && containsAddress(parsed, address);
     });
   };
-  assert.ok(!holds("masquerade_from", "10.0.1.1"), "this host, and with it WireGuard");
-  assert.ok(!holds("keep_source", "10.0.1.50"), "the database has no way back to a pod");
+  assert.ok(!holds("masquerade_from", "10.0.1.1"), "this host's WireGuard packets must keep their port");
+  assert.ok(!holds("keep_source", "10.0.1.50"), "a host on the LAN has no route back to a pod");
   for (const ofPeer of ["10.9.9.9", "10.0.1.77"]) {
     assert.ok(holds("masquerade_from", ofPeer), ofPeer);
     assert.ok(holds("keep_source", ofPeer), ofPeer);
@@ -60,17 +60,17 @@ test("a Peer that claims 10.0.0.0/8: the host's own packets keep their port, and
   for (const near of ["10.0.1.2", "10.244.0.5", "10.244.1.5"]) assert.ok(holds("keep_source", near), near);
 });
 
-test("a Peer with the prefix of a link, or with the subnet, makes no host fail: the kernel's own route has that place", () => {
+test("a Peer whose prefix equals a local network or the subnet gets no route", () => {
   const lan = [parsePrefix("10.0.1.0/24")].filter((prefix) => prefix !== undefined);
   const planned = plan("a1", { peers: claiming("10.0.1.0/24", "10.4.0.0/16"), own: { connected: lan } });
   assert.ok(!routes(planned).some((route) => /^10\.(0\.1|4\.0)\.0\//.test(route)));
   assert.ok(unreachable(planned).includes("10.4.0.0/16"));
-  const told = planned.problems.filter(({ reason }) => reason === "peer-over-underlay");
+  const reported = planned.problems.filter(({ reason }) => reason === "peer-over-underlay");
   assert.deepEqual(
-    told.map(({ message }) => message),
+    reported.map(({ message }) => message),
     [
-      "no route for 10.0.1.0/24: a link of this host has it",
-      "no route for 10.4.0.0/16: a link of this host has it",
+      "no route for 10.0.1.0/24: it is a local network of this host",
+      "no route for 10.4.0.0/16: it is a local network of this host",
     ],
   );
 });
@@ -84,7 +84,7 @@ const site = (endpoint: string) => [
   }),
 ];
 
-test("a pod's packet to a Peer around another Peer's endpoint leaves in clear on no host, a leader or not", () => {
+test("pods cannot send unencrypted to a Peer that was refused for containing another Peer's endpoint", () => {
   for (const host of ["a1", "a2", "b1"]) {
     const planned = plan(host, { peers: site("192.0.2.9") });
     assert.deepEqual(routesTo("192.0.2.0/24", planned), [], host);
@@ -95,29 +95,29 @@ test("a pod's packet to a Peer around another Peer's endpoint leaves in clear on
   }
 });
 
-test("a pod's packet does not leave by its follower's own uplink either: it is the link to the leader too", () => {
+test("a follower blocks a refused prefix with a policy rule, because its uplink also leads to its leader", () => {
   const { state } = plan("a2", { peers: site("192.0.2.9") });
   assert.equal(state.firewall?.remoteInternalLink, "private");
   const rules = state.rules.map(({ from, to, table }) => `${from?.text} ${to?.text} ${table}`);
   assert.deepEqual(rules, [`10.244.1.0/24 192.0.2.0/24 ${POLICY_TABLE}`]);
-  const closed = state.routes.filter(({ table }) => table === POLICY_TABLE);
+  const blocked = state.routes.filter(({ table }) => table === POLICY_TABLE);
   assert.deepEqual(
-    closed.map(({ kind, destination }) => `${kind} ${destination.text}`),
+    blocked.map(({ kind, destination }) => `${kind} ${destination.text}`),
     ["unreachable 192.0.2.0/24"],
   );
 });
 
-test("a Peer around an address from which a node calls takes no way to it: the answer to its first call would go to the Peer", () => {
+test("a Peer's prefix that contains an address the device sends to gets no route", () => {
   const peers = [p1({ allowedIPs: ["198.18.0.0/24"] })];
   assert.equal(routesTo("198.18.0.0/24", plan("a1", { peers })).length, 1);
   const sendsTo = [parsed("198.18.0.9/32").base];
   const planned = plan("a1", { peers, own: { sendsTo } });
   assert.deepEqual(routesTo("198.18.0.0/24", planned), []);
-  assert.ok(set(planned, "remote_internal").includes("198.18.0.0/24"), "and pods' packets are closed");
+  assert.ok(set(planned, "remote_internal").includes("198.18.0.0/24"), "pod traffic is restricted");
   assert.deepEqual(problems(planned), ["Peer lap: peer-over-underlay"]);
 });
 
-test("a Peer around its own endpoint gets no route, and nothing is forwarded to it in clear", () => {
+test("a Peer's prefix that contains its own endpoint gets no route and is restricted", () => {
   const endpoint = { dnsOrIP: { ip: "192.0.2.9" }, port: 1 };
   for (const host of ["a1", "a2"]) {
     const planned = plan(host, { peers: [p1({ allowedIPs: ["192.0.2.0/24"], endpoint })] });
@@ -126,34 +126,34 @@ test("a Peer around its own endpoint gets no route, and nothing is forwarded to 
   }
 });
 
-test("a refused Peer cuts pods off from neither the API server, the LAN, nor the nodes, and longer routes of the mesh lead through it alone", () => {
+test("restricting a refused Peer exempts the API server, local networks and nodes", () => {
   const lan = [parsePrefix("192.0.2.128/26")].filter((prefix) => prefix !== undefined);
   const nodes = f3({ a2: { internalIP: "192.0.2.64/32" } });
   const peers = [...site("192.0.2.9"), peer("y", { publicKey: key(9), allowedIPs: ["192.0.2.192/26"] })];
   const planned = plan("a1", { nodes, peers, own: { apiServer, connected: lan } });
   assert.ok(routes(planned).some((route) => route.startsWith("192.0.2.192/26 mesh")));
   const guarded = set(planned, "remote_internal").filter((text) => text.startsWith("192.0.2."));
-  const closes = (text: string) =>
+  const isRestricted = (text: string) =>
     guarded.some((prefix) => containsAddress(parsed(prefix), parsed(`${text}/32`).base));
-  for (const open of ["192.0.2.1", "192.0.2.64", "192.0.2.130"]) assert.ok(!closes(open), open);
-  for (const closed of ["192.0.2.2", "192.0.2.9", "192.0.2.65", "192.0.2.127", "192.0.2.200"])
-    assert.ok(closes(closed), closed);
+  for (const open of ["192.0.2.1", "192.0.2.64", "192.0.2.130"]) assert.ok(!isRestricted(open), open);
+  for (const blocked of ["192.0.2.2", "192.0.2.9", "192.0.2.65", "192.0.2.127", "192.0.2.200"])
+    assert.ok(isRestricted(blocked), blocked);
 });
 
-test("pods keep their address on the way to an API server at a node elsewhere, and are never led past the mesh to it", () => {
+test("pods reach an API server on a remote node only through the mesh, even while the host bypasses it", () => {
   const apiServer = [parsed("10.0.2.1/32").base];
-  for (const serverPastMesh of [false, true]) {
-    const planned = plan("a1", { own: { apiServer, serverPastMesh } });
+  for (const apiServerBypassesMesh of [false, true]) {
+    const planned = plan("a1", { own: { apiServer, apiServerBypassesMesh } });
     assert.equal(
       routes(planned).some((route) => route.startsWith("10.0.2.1/32")),
-      !serverPastMesh,
+      !apiServerBypassesMesh,
     );
-    assert.equal(set(planned, "keep_source").includes("10.0.2.1/32"), !serverPastMesh);
+    assert.equal(set(planned, "keep_source").includes("10.0.2.1/32"), !apiServerBypassesMesh);
     assert.ok(set(planned, "remote_internal").includes("10.0.2.1/32"));
   }
 });
 
-const takesC1 = (kilo: boolean, prefixes: string) =>
+const withLocationIPs = (kilo: boolean, prefixes: string) =>
   [
     ...f3({ b1: { kilo, annotations: { "allowed-location-ips": prefixes } } }),
     node({
@@ -167,14 +167,14 @@ const takesC1 = (kilo: boolean, prefixes: string) =>
     }),
   ] as const;
 
-test("a node's allowed-location-ips around another tunnel's endpoint take no agent's way to it", () => {
+test("an allowed-location-ip that contains another tunnel's endpoint gets no route", () => {
   for (const host of ["a1", "a2"]) {
-    const planned = plan(host, { nodes: takesC1(false, "198.51.100.0/25") });
+    const planned = plan(host, { nodes: withLocationIPs(false, "198.51.100.0/25") });
     assert.deepEqual(routesTo("198.51.100.0/25", planned), [], host);
-    const told = planned.problems.filter(({ reason }) => reason === "location-ip-over-underlay");
+    const reported = planned.problems.filter(({ reason }) => reason === "location-ip-over-underlay");
     assert.deepEqual(
-      told.map(({ object, message }) => `${object.kind} ${object.name}: ${message}`),
-      ["Node b1: no route for 198.51.100.0/25: the endpoint of Node c1, 198.51.100.50, lies in it"],
+      reported.map(({ object, message }) => `${object.kind} ${object.name}: ${message}`),
+      ["Node b1: no route for 198.51.100.0/25: it contains the endpoint of Node c1 (198.51.100.50)"],
       host,
     );
     assert.ok(set(planned, "remote_internal").length > 1, host);
@@ -182,19 +182,19 @@ test("a node's allowed-location-ips around another tunnel's endpoint take no age
   }
 });
 
-test("a node's allowed-location-ips with the API server cut no agent off, in a mesh with Kilo's agents too", () => {
+test("an allowed-location-ip that contains the API server gets no route, even in a mixed mesh", () => {
   for (const kilo of [false, true]) {
-    const nodes = takesC1(kilo, "192.0.2.0/25,198.51.100.0/25");
+    const nodes = withLocationIPs(kilo, "192.0.2.0/25,198.51.100.0/25");
     const planned = plan("a1", { nodes, own: { apiServer } });
     assert.equal(planned.mode, kilo ? "kilo" : "kilomesh");
     assert.deepEqual(routesTo("192.0.2.0/25", planned), []);
     assert.equal(routesTo("198.51.100.0/25", planned).length, kilo ? 1 : 0, "Kilo's agents route it");
-    const told = planned.problems.filter(({ reason }) => reason === "location-ip-over-underlay");
-    assert.equal(told.length, kilo ? 1 : 2);
+    const reported = planned.problems.filter(({ reason }) => reason === "location-ip-over-underlay");
+    assert.equal(reported.length, kilo ? 1 : 2);
   }
 });
 
-test("a subnet across the host's own network does not lock a follower out, and its pods still fail closed", () => {
+test("a subnet that overlaps a local network is blocked for pods but not for the host", () => {
   const nodes = f3({ a1: { internalIP: "10.4.1.1/20" }, a2: { internalIP: "10.4.1.2/20" } });
   for (const connected of [["10.4.0.0/20"], ["10.4.1.2/32"], ["10.0.0.0/8"]]) {
     const planned = plan("a2", { nodes, own: { connected: connected.map(parsed) } });
@@ -211,7 +211,7 @@ test("a subnet across the host's own network does not lock a follower out, and i
   }
 });
 
-test("a subnet or pod CIDR with the API server in it does not cut the agent off", () => {
+test("a subnet or pod CIDR that contains the API server gets no unreachable route", () => {
   const inside = (text: string) => [parsed(`${text}/32`).base];
   for (const [address, prefix] of [
     ["10.4.200.1", "10.4.0.0/16"],
@@ -222,7 +222,7 @@ test("a subnet or pod CIDR with the API server in it does not cut the agent off"
   }
 });
 
-test("annotations open nothing: the subnet stays unreachable where no link of this host is in it", () => {
+test("an internal IP annotation inside the subnet does not unblock the subnet", () => {
   const nodes = f3({ b1: { internalIP: "10.4.9.9/16" } });
   assert.ok(unreachable(plan("a2", { nodes })).includes("10.4.0.0/16"));
   assert.deepEqual(plan("a2", { nodes }).state.rules, []);
@@ -236,18 +236,23 @@ function parsed(text: string): Prefix {
   return parsePrefix(text) ?? assert.fail(text);
 }
 
-test("a node whose internal IP is another leader's endpoint takes no tunnel's packets, whichever comes first by name", () => {
+test("an internal IP that is another leader's endpoint gets no route, in either name order", () => {
   for (const name of ["a0", "z9"]) {
-    const thief = node({
-      ...{ name, location: "c", key: key(9), podCIDR: "10.244.9.0/24", lastSeen: NOW },
-      ...{ endpoint: "192.0.2.99:51820", internalIP: "203.0.113.1/32" },
+    const conflicting = node({
+      name,
+      location: "c",
+      key: key(9),
+      podCIDR: "10.244.9.0/24",
+      lastSeen: NOW,
+      endpoint: "192.0.2.99:51820",
+      internalIP: "203.0.113.1/32",
     });
-    const nodes = [...f3({ b1: { endpoint: "203.0.113.1:51820" } }), thief];
+    const nodes = [...f3({ b1: { endpoint: "203.0.113.1:51820" } }), conflicting];
     const planned = plan("a1", { nodes });
     assert.ok(!routes(planned).some((route) => route.startsWith("203.0.113.1/32")), name);
     assert.ok(
       routes(planned).some((route) => route.startsWith("10.244.9.0/24 via")),
-      "its pods are reached",
+      "its pods are still routed",
     );
     assert.ok(problems(planned).includes(`Node ${name}: duplicate-prefix`));
   }

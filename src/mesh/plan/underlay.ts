@@ -1,7 +1,8 @@
 /**
- * What this host has to reach outside the mesh, whatever a Peer or a location claims: the far ends of its leader's tunnels, the API server, and
- * its own links. A route over one of them would lead every tunnel's packets into one tunnel, or take the way by which the agent hears that
- * the claim is gone again. The far ends count on followers too: what the leader refuses must not be sent to it.
+ * The destinations that this host must reach outside the mesh: tunnel endpoints, the API server and its local
+ * networks. A mesh route over one of them would send WireGuard's packets into a tunnel, or stop the agent
+ * from learning that the bad prefix was removed. Followers protect their leader's tunnel endpoints too, so
+ * that they do not send it traffic that it refuses to route.
  */
 import {
   type Address,
@@ -13,35 +14,33 @@ import {
   type Prefix,
   type PrefixIndex,
 } from "../../ip/index.ts";
-import type { Mode } from "../facts/mode.ts";
+import { type Mode, rulesFor } from "../kilo-compatibility.ts";
 import type { OwnHost } from "../options.ts";
-import type { Topology } from "../topology/topology.ts";
-import { tunnelledSegments } from "../topology/tunnels.ts";
+import { remoteSegments, type Topology } from "../topology/topology.ts";
 
-/** An address that has to stay outside, and what it is. */
-interface Needed {
+interface ProtectedAddress {
   readonly address: Address;
-  readonly what: string;
+  readonly description: string;
 }
 
 export class Underlay {
   readonly #mode: Mode;
-  /** The far ends and the API server. */
-  readonly #needed: PrefixIndex<Needed>;
-  readonly #apiServer: PrefixIndex<Needed>;
+  /** Tunnel endpoints and the API server. */
+  readonly #protected: PrefixIndex<ProtectedAddress>;
+  readonly #apiServer: PrefixIndex<ProtectedAddress>;
   readonly #servers: readonly Prefix[];
   readonly #links: readonly Prefix[];
   readonly #connected: readonly Prefix[];
-  readonly #serverPastMesh: boolean;
+  readonly #bypassMesh: boolean;
 
   constructor(
     topology: Topology,
-    { apiServer = [], connected = [], sendsTo = [], serverPastMesh = false }: OwnHost,
+    { apiServer = [], connected = [], sendsTo = [], apiServerBypassesMesh = false }: OwnHost,
   ) {
     this.#mode = topology.mode;
-    this.#serverPastMesh = serverPastMesh;
-    const servers = apiServer.map((address) => ({ address, what: "the API server" }));
-    this.#needed = indexOf([...farEnds(topology, sendsTo), ...servers]);
+    this.#bypassMesh = apiServerBypassesMesh;
+    const servers = apiServer.map((address) => ({ address, description: "the API server" }));
+    this.#protected = indexOf([...tunnelEndpoints(topology, sendsTo), ...servers]);
     this.#apiServer = indexOf(servers);
     this.#servers = apiServer.map(hostPrefix);
     this.#links = connected;
@@ -50,47 +49,47 @@ export class Underlay {
   }
 
   /**
-   * What speaks against a route for a Peer's prefix, in words; undefined: nothing. The longer prefix of a link keeps its addresses; the
-   * place of an equal one is taken by the kernel's own route.
+   * Explains why the prefix must not get a route, or returns undefined if it may. A more specific local
+   * network is safe because it wins the longest match. An equal one conflicts with the kernel's own route.
    */
-  objectionTo(prefix: Prefix): string | undefined {
-    if (this.#connected.some(({ text }) => text === prefix.text)) return "a link of this host has it";
-    return this.#neededIn(prefix, this.#needed);
+  conflictWith(prefix: Prefix): string | undefined {
+    if (this.#connected.some(({ text }) => text === prefix.text)) return "it is a local network of this host";
+    return this.#capturedBy(prefix, this.#protected);
   }
 
-  /** The same for an allowed-location-ip. In a mixed mesh Kilo's agents route them all, so that only the API server's address counts. */
-  objectionToLocationIP(prefix: Prefix): string | undefined {
-    return this.#mode === "kilo" ? this.#neededIn(prefix, this.#apiServer) : this.objectionTo(prefix);
+  /** The same check for an allowed-location-ip. */
+  conflictWithLocationIP(prefix: Prefix): string | undefined {
+    if (rulesFor(this.#mode).protectsUnderlayFromLocationIPs) return this.conflictWith(prefix);
+    return this.#capturedBy(prefix, this.#apiServer);
   }
 
-  /** Whether this is the API server's address, and the way to it leads past the mesh now: no route of the mesh may take it. */
-  isPastMesh({ text }: Prefix): boolean {
-    return this.#serverPastMesh && this.isServer(text);
+  /** Whether this is the API server's address and the host currently bypasses the mesh to reach it. */
+  bypassesMesh({ text }: Prefix): boolean {
+    return this.#bypassMesh && this.isApiServer(text);
   }
 
-  /** Whether a prefix is the API server's address. */
-  isServer(text: string): boolean {
+  isApiServer(text: string): boolean {
     return this.#servers.some((server) => server.text === text);
   }
 
   /**
-   * Whether this host itself may have its way through a prefix: the API server lies in it, or a network in which a link of this host is.
-   * By what stands on this host, never by what annotations say. The mesh link is none of these links.
+   * Whether the prefix overlaps the API server or a network on one of this host's links, other than the mesh
+   * link. This relies only on local state, never on annotations.
    */
-  holdsOwnNetwork(prefix: Prefix): boolean {
-    const isMet = (own: Prefix) => overlaps(own, prefix);
-    return this.#servers.some(isMet) || this.#links.some(isMet);
+  overlapsLocal(prefix: Prefix): boolean {
+    const overlapsPrefix = (own: Prefix) => overlaps(own, prefix);
+    return this.#servers.some(overlapsPrefix) || this.#links.some(overlapsPrefix);
   }
 
-  /** What is reached by a link of this host, and the API server. */
+  /** This host's local networks and the API server. */
   get local(): readonly Prefix[] {
     return [...this.#links, ...this.#servers];
   }
 
-  #neededIn(prefix: Prefix, needed: PrefixIndex<Needed>): string | undefined {
-    const inside = needed.within(prefix).map(([, value]) => value);
-    const taken = inside.find(({ address }) => !this.#isConnected(address, prefix.length));
-    return taken && `${taken.what}, ${taken.address.text}, lies in it`;
+  #capturedBy(prefix: Prefix, addresses: PrefixIndex<ProtectedAddress>): string | undefined {
+    const inside = addresses.within(prefix).map(([, value]) => value);
+    const captured = inside.find(({ address }) => !this.#isConnected(address, prefix.length));
+    return captured && `it contains ${captured.description} (${captured.address.text})`;
   }
 
   #isConnected(address: Address, length: number): boolean {
@@ -98,24 +97,26 @@ export class Underlay {
   }
 }
 
-function indexOf(needed: readonly Needed[]): PrefixIndex<Needed> {
-  return createPrefixIndex(needed.map((entry) => [hostPrefix(entry.address), entry] as const));
+function indexOf(addresses: readonly ProtectedAddress[]): PrefixIndex<ProtectedAddress> {
+  return createPrefixIndex(addresses.map((entry) => [hostPrefix(entry.address), entry] as const));
 }
 
-/** Those that the plan knows by name, and whatever else WireGuard sends to: who calls from elsewhere has to be answered there. */
-function farEnds(topology: Topology, sendsTo: readonly Address[]): Needed[] {
-  const known = knownFarEnds(topology);
+/** The planned endpoints, plus any other address that the device sends to because a peer has roamed there. */
+function tunnelEndpoints(topology: Topology, sendsTo: readonly Address[]): ProtectedAddress[] {
+  const known = plannedEndpoints(topology);
   const texts = new Set(known.map(({ address }) => address.text));
   const others = sendsTo.filter(({ text }) => !texts.has(text));
-  return [...known, ...others.map((address) => ({ address, what: "the far end of a tunnel" }))];
+  return [...known, ...others.map((address) => ({ address, description: "a tunnel endpoint" }))];
 }
 
-function knownFarEnds(topology: Topology): Needed[] {
+function plannedEndpoints(topology: Topology): ProtectedAddress[] {
   const tunnels = [
-    ...tunnelledSegments(topology).map(({ endpoint, leader }) => ({ endpoint, name: `Node ${leader.name}` })),
+    ...remoteSegments(topology).map(({ endpoint, leader }) => ({ endpoint, name: `Node ${leader.name}` })),
     ...topology.peers.map(({ endpoint, name }) => ({ endpoint, name: `Peer ${name}` })),
   ];
   return tunnels.flatMap(({ endpoint, name }) => {
-    return endpoint === undefined ? [] : [{ address: endpoint.address, what: `the endpoint of ${name}` }];
+    return endpoint === undefined
+      ? []
+      : [{ address: endpoint.address, description: `the endpoint of ${name}` }];
   });
 }

@@ -1,24 +1,34 @@
-/** Which of several known endpoints is called: the cases, each in one line. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { parseInterfaceAddress, parsePrefix } from "../../ip/index.ts";
 import { formatEndpoint, parseEndpoint } from "../../wireguard/index.ts";
-import { address, endpoint, f3n, K1, K3, KP, learned, NOW, node, p1 } from "../fixtures.test-kit.ts";
-import { endpointOf, plan, routes } from "../reports.test-kit.ts";
-import { EndpointBook, isBehindNat } from "./endpoints.ts";
+import {
+  address,
+  endpoint,
+  K1,
+  K3,
+  KP,
+  learned,
+  NOW,
+  node,
+  p1,
+  twoLocationsWithNat,
+} from "../fixtures.test-kit.ts";
+import { endpointOf, plan, routes } from "../plan/plan.test-kit.ts";
+import { EndpointSelector, isBehindNat } from "./endpoints.ts";
 
 interface Case {
   readonly keepalive?: number;
-  /** What the owner announces; `home.example` resolves to 198.51.100.50, `dead.example` to nothing. */
+  /** `home.example` resolves to 198.51.100.50, and `dead.example` does not resolve. */
   readonly announced?: string;
   readonly internalIP?: string;
-  /** Where the own device heard it 5 s ago. */
-  readonly living?: string;
-  /** How long ago the last packet came, in seconds. Default: unknown. */
+  /** The learned endpoint of a handshake 5 s ago. */
+  readonly live?: string;
+  /** Seconds since the last packet was received. */
   readonly silentFor?: number;
-  /** Where the own device heard it an hour ago. */
+  /** The learned endpoint of a handshake an hour ago. */
   readonly remembered?: string;
-  /** Where somebody else says that it is heard. */
+  /** The endpoint that another node publishes. */
   readonly published?: string;
 }
 
@@ -27,19 +37,19 @@ const NEW = "203.0.113.77:51820";
 const LAN = "192.168.1.5:51820";
 
 function chosen(sketch: Case): string | undefined {
-  const { keepalive = 10, announced, internalIP, living, silentFor, remembered, published } = sketch;
+  const { keepalive = 10, announced, internalIP, live, silentFor, remembered, published } = sketch;
   const internal = internalIP === undefined ? undefined : parseInterfaceAddress(internalIP);
   const own = [
-    ...(living === undefined ? [] : [{ ...learned(K3, living, 5), heardAt: silentFor && NOW - silentFor }]),
+    ...(live === undefined ? [] : [{ ...learned(K3, live, 5), heardAt: silentFor && NOW - silentFor }]),
     ...(remembered === undefined ? [] : [learned(K3, remembered, 3600)]),
   ];
-  const book = new EndpointBook({
+  const selector = new EndpointSelector({
     learned: own,
     published: published === undefined ? [] : [[{ publicKey: K3, endpoint: endpoint(published) }]],
     resolve: (name) => (name === "home.example" ? [address("198.51.100.50")] : undefined),
     now: NOW,
   });
-  const found = book.effective({
+  const found = selector.select({
     publicKey: K3,
     announced: parseEndpoint(announced ?? ""),
     persistentKeepalive: keepalive,
@@ -48,27 +58,27 @@ function chosen(sketch: Case): string | undefined {
   return found && formatEndpoint(found);
 }
 
-describe("a laptop that got another port is found by a node that it cannot call, while their old session still lives", () => {
+describe("a peer that may have moved while its session is still alive", () => {
   const table: [string, Case, string | undefined][] = [
-    ["heard here", { living: OLD, silentFor: 24, published: NEW }, OLD],
-    ["silent here, heard elsewhere", { living: OLD, silentFor: 26, published: NEW }, NEW],
-    ["silent here, heard nowhere", { living: OLD, silentFor: 26 }, OLD],
-    ["silent here, heard nowhere, announced", { living: OLD, silentFor: 26, announced: NEW }, OLD],
+    ["keeps its endpoint while packets arrive", { live: OLD, silentFor: 24, published: NEW }, OLD],
+    ["moves to the published endpoint when it is silent", { live: OLD, silentFor: 26, published: NEW }, NEW],
+    ["keeps its endpoint when it is silent and nothing is published", { live: OLD, silentFor: 26 }, OLD],
+    ["does not fall back to its announced endpoint", { live: OLD, silentFor: 26, announced: NEW }, OLD],
     [
-      "a longer keepalive may be silent for longer",
-      { keepalive: 25, living: OLD, silentFor: 60, published: NEW },
+      "may be silent for longer with a longer keepalive",
+      { keepalive: 25, live: OLD, silentFor: 60, published: NEW },
       OLD,
     ],
     [
-      "without keepalive silence says nothing",
-      { keepalive: 0, living: OLD, silentFor: 170, published: NEW },
+      "may be silent for any time without a keepalive",
+      { keepalive: 0, live: OLD, silentFor: 170, published: NEW },
       OLD,
     ],
   ];
   for (const [name, sketch, expected] of table) it(name, () => assert.equal(chosen(sketch), expected));
 });
 
-describe("K-13: what an owner announces is followed when its session is dead", () => {
+describe("after the session expires, the announced endpoint is used if it is", () => {
   const table: [string, Case, string | undefined][] = [
     ["a new DNS answer", { announced: "home.example:7", remembered: OLD }, "198.51.100.50:7"],
     ["a forced endpoint", { announced: NEW, remembered: OLD }, NEW],
@@ -78,139 +88,163 @@ describe("K-13: what an owner announces is followed when its session is dead", (
       { announced: "10.9.0.6:7", internalIP: "10.9.0.5/24", remembered: OLD },
       "10.9.0.6:7",
     ],
-    ["a private address of a Peer, which somebody wrote", { announced: LAN, remembered: OLD }, LAN],
-    ["its own public address", { announced: NEW, internalIP: "203.0.113.77/32", remembered: OLD }, NEW],
-    ["without keepalive too", { keepalive: 0, announced: NEW, remembered: OLD, living: OLD }, NEW],
-  ];
-  for (const [title, sketch, wanted] of table) it(title, () => assert.equal(chosen(sketch), wanted));
-});
-
-describe("K-01, K-02: where an owner with keepalive is heard comes before what it announces", () => {
-  const table: [string, Case, string | undefined][] = [
-    ["by this host", { announced: NEW, living: OLD }, OLD],
-    ["by this host first", { announced: NEW, living: OLD, published: "198.18.0.3:4003" }, OLD],
-    ["by another", { announced: NEW, published: OLD }, OLD],
-    ["by another, whatever this host remembers", { published: NEW, remembered: OLD }, NEW],
-    ["but not without keepalive", { keepalive: 0, announced: NEW, published: OLD }, NEW],
-  ];
-  for (const [title, sketch, wanted] of table) it(title, () => assert.equal(chosen(sketch), wanted));
-});
-
-describe("K-08: who was heard once is called there when there is nothing better", () => {
-  const table: [string, Case, string | undefined][] = [
-    ["nothing is announced", { remembered: OLD }, OLD],
-    ["nothing is announced, without keepalive", { keepalive: 0, remembered: OLD }, OLD],
-    ["the name does not resolve", { announced: "dead.example:7", remembered: OLD }, OLD],
+    ["a Peer's private address", { announced: LAN, remembered: OLD }, LAN],
+    ["the node's public address", { announced: NEW, internalIP: "203.0.113.77/32", remembered: OLD }, NEW],
     [
-      "only its own network reaches what it announces",
+      "that of a peer without a keepalive, even during a session",
+      { keepalive: 0, announced: NEW, remembered: OLD, live: OLD },
+      NEW,
+    ],
+  ];
+  for (const [title, sketch, expected] of table) it(title, () => assert.equal(chosen(sketch), expected));
+});
+
+describe("for a peer with a keepalive", () => {
+  const table: [string, Case, string | undefined][] = [
+    ["the learned endpoint beats the announced one", { announced: NEW, live: OLD }, OLD],
+    [
+      "the learned endpoint beats a published one",
+      { announced: NEW, live: OLD, published: "198.18.0.3:4003" },
+      OLD,
+    ],
+    ["a published endpoint beats the announced one", { announced: NEW, published: OLD }, OLD],
+    ["a published endpoint beats that of an expired session", { published: NEW, remembered: OLD }, NEW],
+    [
+      "but without a keepalive, the announced endpoint beats a published one",
+      { keepalive: 0, announced: NEW, published: OLD },
+      NEW,
+    ],
+  ];
+  for (const [title, sketch, expected] of table) it(title, () => assert.equal(chosen(sketch), expected));
+});
+
+describe("the endpoint of an expired session", () => {
+  const table: [string, Case, string | undefined][] = [
+    ["is used if nothing is announced", { remembered: OLD }, OLD],
+    ["is used if nothing is announced and there is no keepalive", { keepalive: 0, remembered: OLD }, OLD],
+    ["is used if the DNS name does not resolve", { announced: "dead.example:7", remembered: OLD }, OLD],
+    [
+      "is used if the announced endpoint is the private internal IP",
       { announced: LAN, internalIP: "192.168.1.5/24", remembered: OLD },
       OLD,
     ],
     [
-      "the same, but it says that it stays there",
+      "is not used in that case if there is no keepalive",
       { keepalive: 0, announced: LAN, internalIP: "192.168.1.5/24", remembered: OLD },
       LAN,
     ],
-    ["nobody ever heard it", { announced: LAN, internalIP: "192.168.1.5/24" }, LAN],
-    ["nothing is known", {}, undefined],
-    ["an address that no other host reaches is nothing", { announced: "127.0.0.1:7" }, undefined],
+    ["is absent, so the private endpoint is used", { announced: LAN, internalIP: "192.168.1.5/24" }, LAN],
+    ["is absent and nothing is announced, so there is no endpoint", {}, undefined],
+    [
+      "is absent and a loopback address is announced, so there is no endpoint",
+      { announced: "127.0.0.1:7" },
+      undefined,
+    ],
   ];
-  for (const [title, sketch, wanted] of table) it(title, () => assert.equal(chosen(sketch), wanted));
+  for (const [title, sketch, expected] of table) it(title, () => assert.equal(chosen(sketch), expected));
 });
 
-it("an owner is behind NAT when it roams and announces an internal IP that is not public", () => {
-  const judge = (announced: string, persistentKeepalive: number, internalIP: string) => {
+it("a node is behind NAT if it has a keepalive and announces its private internal IP", () => {
+  const behindNat = (announced: string, persistentKeepalive: number, internalIP: string) => {
     const internal = parseInterfaceAddress(internalIP);
     assert.ok(internal);
     return isBehindNat({ announced: parseEndpoint(announced), persistentKeepalive, internalIPs: [internal] });
   };
-  assert.equal(judge(LAN, 10, "192.168.1.5/24"), true);
-  assert.equal(judge(LAN, 0, "192.168.1.5/24"), false);
-  assert.equal(judge(LAN, 10, "192.168.1.6/24"), false);
-  assert.equal(judge("203.0.113.1:7", 10, "203.0.113.1/24"), false);
-  assert.equal(judge("home.example:7", 10, "192.168.1.5/24"), false);
+  assert.equal(behindNat(LAN, 10, "192.168.1.5/24"), true);
+  assert.equal(behindNat(LAN, 0, "192.168.1.5/24"), false);
+  assert.equal(behindNat(LAN, 10, "192.168.1.6/24"), false);
+  assert.equal(behindNat("203.0.113.1:7", 10, "203.0.113.1/24"), false);
+  assert.equal(behindNat("home.example:7", 10, "192.168.1.5/24"), false);
 });
 
-describe("a host's plan", () => {
-  const heard = (publicKey: string, ip: string, port: number) => ({
+describe("endpoints in a host's plan", () => {
+  const publishes = (publicKey: string, ip: string, port: number) => ({
     "discovered-endpoints": JSON.stringify({ [publicKey]: { IP: ip, Port: port, Zone: "" } }),
   });
 
-  it("K-13: a laptop's name has a new address and its session is dead: the plan follows", () => {
+  it("follow a changed DNS name after the session expires", () => {
     const peers = [p1({ persistentKeepalive: 10, endpoint: { dnsOrIP: { dns: "home.example" }, port: 7 } })];
     const own = { learned: [learned(KP, "198.18.1.1:7", 200)] };
     const planned = plan("a1", { peers, own, resolve: () => [address("198.18.1.2")] });
     assert.equal(endpointOf(planned, KP), "198.18.1.2:7");
   });
 
-  it("a host that has only IPv6 calls the IPv6 address of a name that has both", () => {
+  it("prefer the host's address family for a DNS name", () => {
     const peers = [p1({ endpoint: { dnsOrIP: { dns: "home.example" }, port: 7 } })];
-    const call = (family: 4 | 6 | undefined, ...answer: string[]) =>
+    const selected = (family: 4 | 6 | undefined, ...answer: string[]) =>
       endpointOf(plan("a1", { peers, own: { family }, resolve: () => answer.map(address) }), KP);
-    assert.equal(call(6, "198.18.1.2", "2001:db8::2"), "[2001:db8::2]:7");
-    assert.equal(call(4, "198.18.1.2", "2001:db8::2"), "198.18.1.2:7");
-    assert.equal(call(undefined, "198.18.1.2", "2001:db8::2"), "198.18.1.2:7");
-    assert.equal(call(6, "198.18.1.2"), "198.18.1.2:7");
+    assert.equal(selected(6, "198.18.1.2", "2001:db8::2"), "[2001:db8::2]:7");
+    assert.equal(selected(4, "198.18.1.2", "2001:db8::2"), "198.18.1.2:7");
+    assert.equal(selected(undefined, "198.18.1.2", "2001:db8::2"), "198.18.1.2:7");
+    assert.equal(selected(6, "198.18.1.2"), "198.18.1.2:7");
   });
 
-  it("K-13: what this host itself published before the session died does not hold it back", () => {
+  it("ignore what this host published for a session that has expired", () => {
     const peers = [p1({ persistentKeepalive: 10, endpoint: { dnsOrIP: { ip: "198.18.1.2" }, port: 7 } })];
-    const nodes = f3n({ a1: { annotations: heard(KP, "198.18.1.1", 7) } });
+    const nodes = twoLocationsWithNat({ a1: { annotations: publishes(KP, "198.18.1.1", 7) } });
     const dead = { learned: [learned(KP, "198.18.1.1:7", 200)] };
     assert.equal(endpointOf(plan("a1", { nodes, peers, own: dead }), KP), "198.18.1.2:7");
-    assert.equal(endpointOf(plan("a1", { nodes, peers }), KP), "198.18.1.1:7", "a device that knows nothing");
+    assert.equal(
+      endpointOf(plan("a1", { nodes, peers }), KP),
+      "198.18.1.1:7",
+      "unless the device has learned nothing",
+    );
   });
 
-  it("K-08: a node at home whose session is dead is called where it was heard, not at its private address", () => {
-    const nodes = f3n({ b1: { internalIP: "192.168.1.5/24" } });
+  it("use the last learned endpoint of a node behind NAT instead of its private one", () => {
+    const nodes = twoLocationsWithNat({ b1: { internalIP: "192.168.1.5/24" } });
     const own = { learned: [learned(K3, OLD, 3600)] };
     assert.equal(endpointOf(plan("a1", { nodes, own }), K3), OLD);
   });
 
-  it("a node that takes no part publishes nothing that counts", () => {
+  it("ignore what a stale node publishes", () => {
     const c1 = {
       name: "c1",
       podCIDR: "10.244.3.0/24",
       endpoint: "192.0.2.1:7",
       key: KP,
-      annotations: heard(K3, "203.0.113.9", 40001),
+      annotations: publishes(K3, "203.0.113.9", 40001),
     };
-    const at = (lastSeen: number) => plan("a1", { nodes: [...f3n(), node({ ...c1, lastSeen })] });
+    const at = (lastSeen: number) =>
+      plan("a1", { nodes: [...twoLocationsWithNat(), node({ ...c1, lastSeen })] });
     assert.equal(endpointOf(at(NOW), K3), OLD);
     assert.equal(endpointOf(at(NOW - 3600), K3), "192.168.1.5:51820");
   });
 
-  it("who is heard at two addresses is called at the public one, whichever node's name comes first", () => {
-    const [lan, outside] = [heard(KP, "192.168.20.50", 7), heard(KP, "198.51.100.7", 4001)];
+  it("prefer a public published endpoint over a private one, in either node order", () => {
+    const [lan, outside] = [publishes(KP, "192.168.20.50", 7), publishes(KP, "198.51.100.7", 4001)];
     const peers = [p1({ persistentKeepalive: 10, endpoint: undefined })];
     for (const [a2, b1] of [
       [lan, outside],
       [outside, lan],
     ] as const) {
-      const nodes = f3n({ a2: { annotations: a2 }, b1: { annotations: b1 } });
+      const nodes = twoLocationsWithNat({ a2: { annotations: a2 }, b1: { annotations: b1 } });
       assert.equal(endpointOf(plan("a1", { nodes, peers }), KP), "198.51.100.7:4001");
     }
   });
 
-  it("who is behind the same router is called in the common network: routers seldom lead back inside", () => {
+  it("prefer the shared LAN behind the same router, because hairpin NAT is rare", () => {
     const peers = [p1({ persistentKeepalive: 10, endpoint: undefined })];
     const seen = { [KP]: { IP: "198.51.100.7", Port: 4001 }, [K1]: { IP: "198.51.100.7", Port: 4002 } };
     const outside = { "discovered-endpoints": JSON.stringify(seen) };
-    const nodes = f3n({ a2: { annotations: outside }, b1: { annotations: heard(KP, "192.168.20.50", 7) } });
-    const call = (network: string) => {
+    const nodes = twoLocationsWithNat({
+      a2: { annotations: outside },
+      b1: { annotations: publishes(KP, "192.168.20.50", 7) },
+    });
+    const selected = (network: string) => {
       const connected = [parsePrefix(network)].flatMap((prefix) => prefix ?? []);
       return endpointOf(plan("a1", { nodes, peers, own: { connected, publicKey: K1 } }), KP);
     };
-    assert.equal(call("192.168.20.0/24"), "192.168.20.50:7");
-    assert.equal(call("192.168.1.0/24"), "198.51.100.7:4001");
+    assert.equal(selected("192.168.20.0/24"), "192.168.20.50:7");
+    assert.equal(selected("192.168.1.0/24"), "198.51.100.7:4001");
   });
 
-  it("a laptop in an office does not cut the office's network off from other places", () => {
+  it("ignore a published endpoint inside a remote allowed-location-ip", () => {
     const office = {
       "allowed-location-ips": "192.168.20.0/24",
-      ...heard(KP, "192.168.20.50", 7),
+      ...publishes(KP, "192.168.20.50", 7),
     };
-    const nodes = f3n({ b1: { annotations: office } });
+    const nodes = twoLocationsWithNat({ b1: { annotations: office } });
     const planned = plan("a1", { nodes, peers: [p1({ persistentKeepalive: 10, endpoint: undefined })] });
     assert.equal(endpointOf(planned, KP), undefined);
     assert.ok(routes(planned).some((route) => route.startsWith("192.168.20.0/24 via")));

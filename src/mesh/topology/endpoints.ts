@@ -1,4 +1,4 @@
-/** Where a tunnel's far end is reached: announced or discovered (kilo.md §5.7, §5.8). */
+/** Chooses the endpoint of each WireGuard peer from the announced and the discovered ones. */
 import {
   type Address,
   containsAddress,
@@ -15,17 +15,16 @@ import {
   sessionLives,
   socketEndpoint,
 } from "../../wireguard/index.ts";
-import { type DiscoveredEndpoint, isHeard } from "../facts/discovered-endpoints.ts";
+import { type DiscoveredEndpoint, isEndpointCurrent } from "../facts/discovered-endpoints.ts";
 import type { ReadyNode } from "../facts/readiness.ts";
 import type { LearnedEndpoint, Resolve } from "../options.ts";
 
-/** What is known of endpoints. */
 export interface EndpointSources {
-  /** What the own device learned, however long ago. */
+  /** Endpoints that this host's device has learned, including those of expired sessions. */
   readonly learned: readonly LearnedEndpoint[];
-  /** What nodes publish, in the order in which they count: segments, then names. */
+  /** The `discovered-endpoints` annotations, by segment and then by node name. Earlier ones win ties. */
   readonly published: readonly (readonly DiscoveredEndpoint[])[];
-  /** This host's own: where others hear it tells behind which router it is. @default unknown */
+  /** This host's key. Its published endpoints show which NAT router this host is behind. */
   readonly ownKey?: PublicKey | undefined;
   /** See `OwnHost`. */
   readonly connected?: readonly Prefix[] | undefined;
@@ -36,17 +35,16 @@ export interface EndpointSources {
   readonly now: number;
 }
 
-/** The far end of a tunnel, as it describes itself. */
+/** A node or Peer, as it describes itself. */
 export interface EndpointOwner {
   readonly publicKey: PublicKey;
   readonly announced: Endpoint | undefined;
-  /** Above 0 says that the endpoint may change (kilo.md §5.8). */
+  /** A value above 0 means that the endpoint may change. */
   readonly persistentKeepalive: number;
-  /** Its internal IPs; a Peer has none. */
+  /** Empty for a Peer. */
   readonly internalIPs: readonly InterfaceAddress[];
 }
 
-/** A node as the owner of an endpoint. @param announced what it announces, or what is known instead */
 export function endpointOwner(
   { publicKey, persistentKeepalive, internalIPs }: ReadyNode,
   announced: Endpoint | undefined,
@@ -54,13 +52,12 @@ export function endpointOwner(
   return { publicKey, announced, persistentKeepalive, internalIPs };
 }
 
-/** Chooses endpoints. */
-export class EndpointBook {
-  /** Where this host has a session with a key's owner. */
-  readonly #living: ReadonlyMap<PublicKey, LearnedEndpoint>;
-  /** Where others hear it. */
+export class EndpointSelector {
+  /** Learned endpoints with a live session. */
+  readonly #live: ReadonlyMap<PublicKey, LearnedEndpoint>;
+  /** Endpoints that other nodes have discovered. */
   readonly published: ReadonlyMap<PublicKey, SocketEndpoint>;
-  /** Where this host heard it once. */
+  /** Learned endpoints that completed a handshake at any time. */
   readonly #remembered: ReadonlyMap<PublicKey, SocketEndpoint>;
   readonly #resolve: Resolve;
   readonly #family: Family;
@@ -68,44 +65,47 @@ export class EndpointBook {
 
   constructor(sources: EndpointSources) {
     const { learned, resolve, family = 4, now } = sources;
-    const living = learned.filter(({ latestHandshake }) => sessionLives(latestHandshake, now));
+    const live = learned.filter(({ latestHandshake }) => sessionLives(latestHandshake, now));
     this.#now = now;
-    this.#living = new Map(living.map((entry) => [entry.publicKey, entry]));
-    this.published = publishedTo(sources);
+    this.#live = new Map(live.map((entry) => [entry.publicKey, entry]));
+    this.published = bestPublished(sources);
     this.#remembered = firstOfEach([learned.filter(({ latestHandshake }) => latestHandshake > 0)]);
     this.#resolve = resolve;
     this.#family = family;
   }
 
   /**
-   * The endpoint to configure; undefined: wait to be contacted. An address that no other host can reach is never used (report K-24).
-   *
-   * Of an owner with keepalive above 0 where it is heard now: by this host, else by who publishes it; where nobody hears it, stay with the
-   * session while it lives. Then what it announces, so that a changed one is followed as soon as the session is dead (report K-13). Then where this host heard it once: a device that was made
-   * again calls who called it before (report K-08). That comes before an announced address which only the owner's own network reaches.
-   * Of an owner without keepalive what it announces comes first: it says that it stays there.
+   * Returns the endpoint to configure, or undefined to wait for the peer's handshake. Loopback and link-local
+   * addresses are never used. A peer without a keepalive does not roam, so its announced endpoint comes
+   * first. For a peer with a keepalive, the order is:
+   * 1. The endpoint that this host receives from now, then one that another node has discovered, then that of
+   *    a session that is silent but still alive.
+   * 2. The announced endpoint, so that a change takes effect as soon as the session expires.
+   * 3. The last learned endpoint, so that a recreated device can reconnect. It takes precedence over an
+   *    announced private address, which only the peer's own network can reach.
    */
-  effective(owner: EndpointOwner): SocketEndpoint | undefined {
+  select(owner: EndpointOwner): SocketEndpoint | undefined {
     const announced = this.#resolved(owner.announced);
-    const heard = this.#heard(owner);
+    const current = this.#current(owner);
     const remembered = this.#remembered.get(owner.publicKey);
     const known = isBehindNat(owner) ? (remembered ?? announced) : (announced ?? remembered);
-    const endpoint = owner.persistentKeepalive > 0 ? (heard ?? known) : (announced ?? heard ?? remembered);
+    const endpoint =
+      owner.persistentKeepalive > 0 ? (current ?? known) : (announced ?? current ?? remembered);
     return endpoint === undefined || isLocal(endpoint.address) ? undefined : endpoint;
   }
 
-  /** Whether somebody hears, or this host has heard, the owner of this key. */
+  /** Whether this host or another node has discovered an endpoint for the key. */
   isDiscovered(publicKey: PublicKey): boolean {
     return this.published.has(publicKey) || this.#remembered.has(publicKey);
   }
 
-  #heard({ publicKey, persistentKeepalive }: EndpointOwner): SocketEndpoint | undefined {
-    const own = this.#living.get(publicKey);
-    if (own !== undefined && isHeard(own, persistentKeepalive, this.#now)) return own.endpoint;
+  #current({ publicKey, persistentKeepalive }: EndpointOwner): SocketEndpoint | undefined {
+    const own = this.#live.get(publicKey);
+    if (own !== undefined && isEndpointCurrent(own, persistentKeepalive, this.#now)) return own.endpoint;
     return this.published.get(publicKey) ?? own?.endpoint;
   }
 
-  /** The announced endpoint with its name resolved; undefined while it cannot be. */
+  /** Resolves a DNS endpoint, preferring this host's address family. */
   #resolved(announced: Endpoint | undefined): SocketEndpoint | undefined {
     if (announced === undefined || announced.kind === "address") return announced;
     const addresses = this.#resolve(announced.name) ?? [];
@@ -115,14 +115,14 @@ export class EndpointBook {
 }
 
 /**
- * Whether an owner with keepalive above 0 announces its internal IP, and that is not public: an agent behind NAT that finds no better
- * address does, and only its own network reaches it there.
+ * Whether the owner has a keepalive and announces its private internal IP. An agent behind NAT does that when
+ * it finds no better address.
  */
 export function isBehindNat(owner: Omit<EndpointOwner, "publicKey">): boolean {
   return owner.persistentKeepalive > 0 && announcesInternalIP(owner);
 }
 
-/** Whether an owner announces its internal IP, and that is not public. A forced address or a name is meant as it is written. */
+/** Whether the announced endpoint is the owner's internal IP and is not public. */
 export function announcesInternalIP({
   announced,
   internalIPs,
@@ -132,30 +132,36 @@ export function announcesInternalIP({
   );
 }
 
-function isOneOf(internalIPs: readonly InterfaceAddress[], wanted: Address): boolean {
-  return internalIPs.some(({ address }) => address.text === wanted.text);
+function isOneOf(internalIPs: readonly InterfaceAddress[], target: Address): boolean {
+  return internalIPs.some(({ address }) => address.text === target.text);
 }
 
 /**
- * Where others hear each key, of several places the one that leads there from here. Who is heard at the same public address as this host is behind the same
- * router, and is called in their common network; anybody else at a public address, as a private one is known in its own network only.
+ * Picks one published endpoint per key. A peer with the same public address as this host is behind the same
+ * NAT router, so its address on a shared network is best. For any other peer a public address is best.
  */
-function publishedTo({ published, ownKey, connected = [] }: EndpointSources): Map<PublicKey, SocketEndpoint> {
-  const places = new Map<PublicKey, SocketEndpoint[]>();
+function bestPublished({
+  published,
+  ownKey,
+  connected = [],
+}: EndpointSources): Map<PublicKey, SocketEndpoint> {
+  const candidates = new Map<PublicKey, SocketEndpoint[]>();
   for (const { publicKey, endpoint } of published.flat()) {
-    const others = places.get(publicKey);
-    if (others === undefined) places.set(publicKey, [endpoint]);
+    const others = candidates.get(publicKey);
+    if (others === undefined) candidates.set(publicKey, [endpoint]);
     else others.push(endpoint);
   }
-  const own = ownKey === undefined ? [] : (places.get(ownKey) ?? []);
+  const own = ownKey === undefined ? [] : (candidates.get(ownKey) ?? []);
   const routers = new Set(own.flatMap(({ address }) => (isPublic(address) ? address.text : [])));
   const chosen = new Map<PublicKey, SocketEndpoint>();
-  for (const [publicKey, all] of places) {
-    const isNear = all.some(({ address }) => routers.has(address.text));
-    const isInside = ({ address }: SocketEndpoint) =>
+  for (const [publicKey, all] of candidates) {
+    const sharesRouter = all.some(({ address }) => routers.has(address.text));
+    const isOnLocalNetwork = ({ address }: SocketEndpoint) =>
       !isPublic(address) && connected.some((prefix) => containsAddress(prefix, address));
     const best =
-      (isNear ? all.find(isInside) : undefined) ?? all.find(({ address }) => isPublic(address)) ?? all[0];
+      (sharesRouter ? all.find(isOnLocalNetwork) : undefined) ??
+      all.find(({ address }) => isPublic(address)) ??
+      all[0];
     if (best !== undefined) chosen.set(publicKey, best);
   }
   return chosen;

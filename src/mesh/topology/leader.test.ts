@@ -4,7 +4,7 @@ import { versionWithoutTunnel } from "../facts/mode.ts";
 import { f3 } from "../fixtures.test-kit.ts";
 import { topologyOf } from "./topology.test-kit.ts";
 
-test("a node without WireGuard leads only where no node has it, and in a mixed mesh, as Kilo's agents do not know", () => {
+test("a node with broken WireGuard leads only if all members have it broken, or in a mixed mesh", () => {
   const version = versionWithoutTunnel("test");
   const leader = (overrides: Parameters<typeof f3>[0]) =>
     topologyOf({ nodes: f3(overrides), hostname: "b1" }).segments[0]?.leader.name;

@@ -1,41 +1,76 @@
-/** Who leads a segment (kilo.md §5.2): a rule without memory, so that all agents find the same one. */
+/** Leader election. It is stateless, so every agent finds the same leader from the same Node objects. */
 import { isPublic, isPublicForKilo } from "../../ip/index.ts";
 import type { Endpoint } from "../../wireguard/index.ts";
-import type { Mode } from "../facts/mode.ts";
+import type { NodeFacts } from "../facts/node.ts";
 import type { ReadyNode } from "../facts/readiness.ts";
+import { type Mode, rulesFor } from "../kilo-compatibility.ts";
 import type { Resolve } from "../options.ts";
+import { groupBySegment, type SegmentRules } from "./segments.ts";
 
 /**
- * The first by name that wants to lead and has a public endpoint; else that wants to lead; else that has a public endpoint; else the first.
- * A node that has no endpoint at all leads only a segment in which nobody has one (report K-07), and one without WireGuard where all are without.
- * `members` are sorted by name; there is at least one.
+ * Prefers nodes with the `leader` annotation, then nodes with a public endpoint, then the first by name.
+ * Nodes with broken WireGuard or without an endpoint lead only if there is no alternative.
+ * @param members sorted by name, and not empty
  */
 export function electLeader(members: readonly ReadyNode[], mode: Mode, resolve: Resolve): ReadyNode {
-  const able = someOf(members, (node) => !node.cannotLead);
-  const candidates = someOf(able, (node) => node.endpoints.length > 0);
+  const healthy = prefer(members, (node) => !node.cannotLead);
+  const candidates = prefer(healthy, (node) => node.endpoints.length > 0);
   const isPublicNode = (node: ReadyNode) => hasPublicEndpoint(node.endpoints, mode, resolve);
-  const willing = candidates.filter((node) => node.leader);
-  const leader = willing.find(isPublicNode) ?? willing[0] ?? candidates.find(isPublicNode) ?? candidates[0];
-  if (leader === undefined) throw new RangeError("cannot elect a leader: no members (0)");
+  const annotated = candidates.filter((node) => node.leader);
+  const leader =
+    annotated.find(isPublicNode) ?? annotated[0] ?? candidates.find(isPublicNode) ?? candidates[0];
+  if (leader === undefined) throw new RangeError("cannot elect a leader of an empty segment");
   return leader;
 }
 
-/** Those for which it holds; all, where it holds for none. */
-function someOf(nodes: readonly ReadyNode[], holds: (node: ReadyNode) => boolean): readonly ReadyNode[] {
-  const some = nodes.filter(holds);
-  return some.length > 0 ? some : nodes;
+/** Returns the matching nodes, or all nodes if none match. */
+function prefer(nodes: readonly ReadyNode[], matches: (node: ReadyNode) => boolean): readonly ReadyNode[] {
+  const matching = nodes.filter(matches);
+  return matching.length > 0 ? matching : nodes;
+}
+
+function hasPublicEndpoint(endpoints: readonly Endpoint[], mode: Mode, resolve: Resolve): boolean {
+  const { knowsAllPrivateRanges, treatsNamesAsPublic } = rulesFor(mode);
+  const isPublicAddress = knowsAllPrivateRanges ? isPublic : isPublicForKilo;
+  return endpoints.some((endpoint) => {
+    if (endpoint.kind === "address") return isPublicAddress(endpoint.address);
+    if (treatsNamesAsPublic) return true;
+    const address = resolve(endpoint.name)?.[0];
+    return address !== undefined && isPublicAddress(address);
+  });
+}
+
+/** A segment described by node names. */
+export interface /*@rename LedSegment=SegmentWithLeader*/ LedSegment {
+  /** Undefined for a node that is a segment of its own. */
+  readonly location?: string | undefined;
+  /** Sorted. */
+  readonly members: readonly string[];
+  readonly leader: string;
 }
 
 /**
- * Whether others can reach an endpoint across the Internet. Kilo judges the address to which a name resolves, an unresolved name is not
- * public. Agents may get different answers, so when all are ours every name counts as public (report K-14).
+ * Predicts the segments and leaders that a cluster's agents choose, for callers outside that cluster. Nodes
+ * without a key are skipped. Stale nodes are members, but lead only if the whole segment is stale. DNS names
+ * are not resolved, so in a mixed mesh the result can differ if an endpoint is a name.
  */
-function hasPublicEndpoint(endpoints: readonly Endpoint[], mode: Mode, resolve: Resolve): boolean {
-  return endpoints.some((endpoint) => {
-    if (endpoint.kind === "address")
-      return mode === "kilo" ? isPublicForKilo(endpoint.address) : isPublic(endpoint.address);
-    if (mode === "kilomesh") return true;
-    const address = resolve(endpoint.name)?.[0];
-    return address !== undefined && isPublicForKilo(address);
+export function segmentLeaders(
+  nodes: readonly NodeFacts[],
+  rules: SegmentRules,
+  stale: ReadonlySet<string>,
+): LedSegment[] {
+  const groups = groupBySegment(nodes.filter(hasKey), rules);
+  return [...groups].map(([name, members]) => {
+    const fresh = members.filter((node) => !stale.has(node.name));
+    const leader = electLeader(fresh.length > 0 ? fresh : members, rules.mode, () => undefined);
+    return {
+      location: name.startsWith("location:") ? leader.location : undefined,
+      members: members.map((node) => node.name),
+      leader: leader.name,
+    };
   });
+}
+
+function hasKey(node: NodeFacts): node is ReadyNode {
+  return node.publicKey !== undefined;
 }

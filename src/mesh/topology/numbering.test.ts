@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { key, NOW, type NodeSketch, node } from "../fixtures.test-kit.ts";
 import type { NodeObject } from "../objects.ts";
-import { plan } from "../reports.test-kit.ts";
+import { plan } from "../plan/plan.test-kit.ts";
 
-/** Tunnel addresses by segment, as the node `n1` sees them. */
+/** Maps each location to its tunnel address. */
 function addresses(nodes: readonly NodeObject[], hostname = "n1"): Record<string, string> {
   const { segments } = plan(hostname, { nodes }).topology;
   return Object.fromEntries(
@@ -14,8 +14,8 @@ function addresses(nodes: readonly NodeObject[], hostname = "n1"): Record<string
 
 let keys = 0;
 
-/** The only node of its place, unless another one is said; `has`: the tunnel address that it says it has. */
-function at(location: string, has?: string, more: Partial<NodeSketch> = {}): NodeObject {
+/** Builds the node `<location>1`. `announced` is the tunnel address in its annotation. */
+function at(location: string, announced?: string, more: Partial<NodeSketch> = {}): NodeObject {
   keys += 1;
   return node({
     name: `${location}1`,
@@ -25,22 +25,25 @@ function at(location: string, has?: string, more: Partial<NodeSketch> = {}): Nod
     internalIP: `10.1.${keys}.1/24`,
     endpoint: `203.0.113.${keys}:51820`,
     ...more,
-    annotations: { "wireguard-ip": has === undefined ? undefined : `${has}/16`, ...more.annotations },
+    annotations: {
+      "wireguard-ip": announced === undefined ? undefined : `${announced}/16`,
+      ...more.annotations,
+    },
   });
 }
 
-describe("tunnel addresses when all agents are ours", () => {
-  it("nobody has one yet: Kilo's numbering", () => {
+describe("tunnel addresses", () => {
+  it("follow Kilo's numbering if none is announced", () => {
     assert.deepEqual(addresses([at("s"), at("n"), at("h")]), { h: "10.4.0.1", n: "10.4.0.2", s: "10.4.0.3" });
   });
 
-  it("a place joins, or goes: nobody else gets another address", () => {
-    const stand = [at("n", "10.4.0.1"), at("s", "10.4.0.2")];
-    assert.deepEqual(addresses([...stand, at("h")]), { h: "10.4.0.3", n: "10.4.0.1", s: "10.4.0.2" });
+  it("do not change when another location joins or leaves", () => {
+    const existing = [at("n", "10.4.0.1"), at("s", "10.4.0.2")];
+    assert.deepEqual(addresses([...existing, at("h")]), { h: "10.4.0.3", n: "10.4.0.1", s: "10.4.0.2" });
     assert.deepEqual(addresses([at("n", "10.4.0.7")]), { n: "10.4.0.7" });
   });
 
-  it("two places join at once: the same whichever of them has said so first", () => {
+  it("are the same for two new locations, whichever announces first", () => {
     const n = at("n", "10.4.0.1");
     const both = { g: "10.4.0.2", h: "10.4.0.3", n: "10.4.0.1" };
     assert.deepEqual(addresses([n, at("g"), at("h")]), both);
@@ -48,17 +51,17 @@ describe("tunnel addresses when all agents are ours", () => {
     assert.deepEqual(addresses([n, at("g", "10.4.0.2"), at("h")]), both);
   });
 
-  it("two say the same: the first by name has it, the other gets a free one", () => {
+  it("go to the first segment by name if two announce the same one", () => {
     const nodes = [at("n", "10.4.0.1"), at("g", "10.4.0.5"), at("h", "10.4.0.5")];
     assert.deepEqual(addresses(nodes), { g: "10.4.0.5", h: "10.4.0.2", n: "10.4.0.1" });
   });
 
-  it("a place that is away finds its address free when it comes back", () => {
-    const away = at("h", "10.4.0.1", { lastSeen: NOW - 3600 });
-    assert.deepEqual(addresses([at("n", "10.4.0.2"), away, at("g")]), { g: "10.4.0.3", n: "10.4.0.2" });
+  it("stay reserved for a location that is down", () => {
+    const down = at("h", "10.4.0.1", { lastSeen: NOW - 3600 });
+    assert.deepEqual(addresses([at("n", "10.4.0.2"), down, at("g")]), { g: "10.4.0.3", n: "10.4.0.2" });
   });
 
-  it("another leader takes over the address of the one that is gone", () => {
+  it("pass from a stale leader to the new one", () => {
     const gone = at("s", "10.4.0.4", { lastSeen: NOW - 3600 });
     assert.deepEqual(addresses([at("n", "10.4.0.1"), gone, at("s", undefined, { name: "s2" })]), {
       n: "10.4.0.1",
@@ -66,32 +69,32 @@ describe("tunnel addresses when all agents are ours", () => {
     });
   });
 
-  it("another leader takes over while the first one lives: at each moment somebody says the address", () => {
-    const first = (said: boolean) =>
-      at("s", said ? "10.4.0.4" : undefined, { internalIP: "10.9.0.1/24", key: key(201) });
-    const second = (said: boolean) =>
-      at("s", said ? "10.4.0.4" : undefined, {
+  it("are announced by at least one node throughout a handover", () => {
+    const first = (announced: boolean) =>
+      at("s", announced ? "10.4.0.4" : undefined, { internalIP: "10.9.0.1/24", key: key(201) });
+    const second = (announced: boolean) =>
+      at("s", announced ? "10.4.0.4" : undefined, {
         name: "s2",
         internalIP: "10.9.0.2/24",
         key: key(202),
         annotations: { leader: "" },
       });
-    const says = (hostname: string, nodes: readonly NodeObject[]) =>
+    const published = (hostname: string, nodes: readonly NodeObject[]) =>
       plan(hostname, { nodes }).published.wireguardIP?.text;
     const n = at("n", "10.4.0.1");
     const before = [n, first(true), second(false)];
-    assert.deepEqual([says("s1", before), says("s2", before)], ["10.4.0.4/16", "10.4.0.4/16"]);
+    assert.deepEqual([published("s1", before), published("s2", before)], ["10.4.0.4/16", "10.4.0.4/16"]);
     const after = [n, first(true), second(true)];
-    assert.deepEqual([says("s1", after), says("s2", after)], [undefined, "10.4.0.4/16"]);
+    assert.deepEqual([published("s1", after), published("s2", after)], [undefined, "10.4.0.4/16"]);
   });
 
-  it("a node that cannot take part goes on saying the address that it had", () => {
+  it("are still announced by a node that is excluded from the mesh", () => {
     const nodes = [at("n", "10.4.0.1"), at("s", "10.4.0.4", { podCIDR: undefined })];
     const { ready, published } = plan("s1", { nodes });
     assert.deepEqual([ready, published.wireguardIP?.text], [false, "10.4.0.4/16"]);
   });
 
-  it("a former name of a live node does not take its address", () => {
+  it("are not disturbed by a stale Node that announces the same one", () => {
     const stale = at("s", "10.4.0.2", { name: "former", lastSeen: NOW - 3600 });
     assert.deepEqual(addresses([stale, at("n", "10.4.0.1"), at("s", "10.4.0.2")]), {
       n: "10.4.0.1",
@@ -99,12 +102,12 @@ describe("tunnel addresses when all agents are ours", () => {
     });
   });
 
-  it("what is outside of the subnet, its first or its last address is not kept", () => {
-    for (const said of ["10.5.0.1", "10.4.0.0", "10.4.255.255", "fd00::1"])
-      assert.deepEqual(addresses([at("n", said)]), { n: "10.4.0.1" }, said);
+  it("are not kept if they are outside the subnet or its network or broadcast address", () => {
+    for (const announced of ["10.5.0.1", "10.4.0.0", "10.4.255.255", "fd00::1"])
+      assert.deepEqual(addresses([at("n", announced)]), { n: "10.4.0.1" }, announced);
   });
 
-  it("every host finds the same", () => {
+  it("are the same on every host", () => {
     const nodes = [
       at("n", "10.4.0.9"),
       at("g"),
@@ -114,7 +117,7 @@ describe("tunnel addresses when all agents are ours", () => {
     assert.deepEqual(addresses(nodes, "h1"), addresses([...nodes].reverse(), "n1"));
   });
 
-  it("with one agent of Kilo's all count anew, as it does", () => {
+  it("ignore announcements in a mixed mesh", () => {
     const nodes = [at("n", "10.4.0.7"), at("s", "10.4.0.8", { kilo: true })];
     assert.deepEqual(addresses(nodes), { n: "10.4.0.1", s: "10.4.0.2" });
   });

@@ -1,16 +1,14 @@
 /**
- * Tunnel addresses. Kilo's rule: the k-th segment in sorted order gets the k-th address of the subnet (kilo.md §5.3), so that one that comes
- * or goes moves all behind it. When all agents are ours, a segment keeps the address that it has (promise 2).
+ * Assigns a tunnel address to each segment. A segment's position is the offset of its address in the subnet.
  */
 import { type Address, addressAt, lastAddress, type Prefix } from "../../ip/index.ts";
-import type { Mode } from "../facts/mode.ts";
 import type { NodeFacts } from "../facts/node.ts";
 import type { ReadyNode } from "../facts/readiness.ts";
+import { type Mode, rulesFor } from "../kilo-compatibility.ts";
 import { compareNames } from "./order.ts";
 import { type SegmentRules, segmentName } from "./segments.ts";
 
-/** A segment that has no number yet. */
-interface LedSegment {
+interface UnnumberedSegment {
   readonly name: string;
   readonly members: readonly ReadyNode[];
   readonly leader: ReadyNode;
@@ -18,43 +16,42 @@ interface LedSegment {
 
 export interface NumberingInput extends SegmentRules {
   readonly subnet: Prefix;
-  /** Nodes that take no part right now. */
+  /** Nodes that are not ready. */
   readonly absent?: readonly NodeFacts[] | undefined;
 }
 
-/** Networks of these lengths have no broadcast address (RFC 3021, RFC 4291). */
-const LONGEST_WITH_BROADCAST = 30;
+/** Longer IPv4 prefixes have no broadcast address (RFC 3021). */
+const MAX_LENGTH_WITH_BROADCAST = 30;
 
-/**
- * The address of the segment with this position (from 1); undefined when the subnet is exhausted.
- * Kilo gives out the broadcast address like any other, and a mixed mesh must agree; when all agents are ours it is left out (report S-05).
- */
+/** Returns the address at a position, counted from 1, or undefined if the subnet is exhausted. */
 export function tunnelAddress(subnet: Prefix, position: number, mode: Mode): Address | undefined {
   const address = addressAt(subnet, position);
-  if (address === undefined || mode === "kilo") return address;
-  const hasBroadcast = subnet.family === 4 && subnet.length <= LONGEST_WITH_BROADCAST;
+  if (address === undefined || !rulesFor(mode).skipsBroadcastAddress) return address;
+  const hasBroadcast = subnet.family === 4 && subnet.length <= MAX_LENGTH_WITH_BROADCAST;
   return hasBroadcast && address.text === lastAddress(subnet).text ? undefined : address;
 }
 
-/** The position of a tunnel address, as `tunnelAddress` counts; 0 or less, or beyond all positions, for any other address. */
+/** The inverse of `tunnelAddress`. For an address outside the subnet, the result is out of range. */
 function positionOf(subnet: Prefix, address: Address): number {
   return address.family === subnet.family ? Number(BigInt(address.value) - BigInt(subnet.base.value)) : 0;
 }
 
 /**
- * The address of each segment, by its name; none for those for which the subnet has none left.
+ * Maps segment names to addresses, omitting segments for which the subnet has none left.
  *
- * A segment keeps what its leader says that it has, else what another of its nodes says: another leader takes the address over, and a segment
- * that was away comes back to it. Where two say the same, it is the first one's by name. Others get the first free ones in order, and what an
- * absent node says is free only when nothing else is. So it is Kilo's numbering while nobody has said anything.
+ * With `keepsTunnelAddresses`, a segment keeps the address that its nodes announce, so the address survives a
+ * change of leader or an outage. If two segments announce the same one, the first by name wins. The other
+ * segments get the free addresses in order, and addresses announced by absent nodes are reused last. Without
+ * announcements the result equals Kilo's numbering.
  */
-export function numberedSegments(
-  segments: readonly LedSegment[],
+export function assignTunnelAddresses(
+  segments: readonly UnnumberedSegment[],
   input: NumberingInput,
 ): ReadonlyMap<string, Address> {
-  const kept = input.mode === "kilo" ? new Map<string, number>() : keptPositions(segments, input);
+  const { keepsTunnelAddresses } = rulesFor(input.mode);
+  const kept = keepsTunnelAddresses ? keptPositions(segments, input) : new Map<string, number>();
   const taken = new Set(kept.values());
-  const reserved = new Set(input.mode === "kilo" ? [] : saidBy(input.absent ?? [], input.subnet));
+  const reserved = new Set(keepsTunnelAddresses ? announcedPositions(input.absent ?? [], input) : []);
   const free = freePositions(input, taken, reserved);
   const numbered = new Map<string, Address>();
   for (const { name } of segments) {
@@ -66,23 +63,21 @@ export function numberedSegments(
   return numbered;
 }
 
-/** By segment. First what leaders say counts, then other members, then those who are away. */
-function keptPositions(
-  segments: readonly LedSegment[],
-  { subnet, absent = [], granularity }: NumberingInput,
-): Map<string, number> {
+/** Announcements by leaders take precedence, then those by other members, then those by absent nodes. */
+function keptPositions(segments: readonly UnnumberedSegment[], input: NumberingInput): Map<string, number> {
+  const { absent = [], granularity } = input;
   const kept = new Map<string, number>();
   const taken = new Set<number>();
-  const away = new Map<string, NodeFacts[]>();
+  const absentBySegment = new Map<string, NodeFacts[]>();
   for (const node of absent) {
     const name = segmentName(node, granularity);
-    away.set(name, [...(away.get(name) ?? []), node]);
+    absentBySegment.set(name, [...(absentBySegment.get(name) ?? []), node]);
   }
-  const keep = (said: (segment: LedSegment) => readonly NodeFacts[]): void => {
+  const keep = (nodesOf: (segment: UnnumberedSegment) => readonly NodeFacts[]): void => {
     for (const segment of segments) {
       const position = kept.has(segment.name)
         ? undefined
-        : saidBy(said(segment), subnet).find((candidate) => !taken.has(candidate));
+        : announcedPositions(nodesOf(segment), input).find((candidate) => !taken.has(candidate));
       if (position === undefined) continue;
       kept.set(segment.name, position);
       taken.add(position);
@@ -90,18 +85,18 @@ function keptPositions(
   };
   keep(({ leader }) => [leader]);
   keep(({ members }) => members);
-  keep(({ name }) => (away.get(name) ?? []).toSorted(compareNames));
+  keep(({ name }) => (absentBySegment.get(name) ?? []).toSorted(compareNames));
   return kept;
 }
 
-/** Positions of the subnet that nodes say they have. */
-function saidBy(nodes: readonly NodeFacts[], subnet: Prefix): number[] {
+/** The valid positions that the nodes announce. */
+function announcedPositions(nodes: readonly NodeFacts[], { subnet, mode }: NumberingInput): number[] {
   return nodes
-    .map(({ tunnelAddress: said }) => (said === undefined ? 0 : positionOf(subnet, said)))
-    .filter((position) => position > 0 && tunnelAddress(subnet, position, "kilomesh") !== undefined);
+    .map((node) => (node.tunnelAddress === undefined ? 0 : positionOf(subnet, node.tunnelAddress)))
+    .filter((position) => position > 0 && tunnelAddress(subnet, position, mode) !== undefined);
 }
 
-/** From the first on; those that are reserved come last. */
+/** Yields positions in ascending order, with the reserved ones last. */
 function* freePositions(
   { subnet, mode }: NumberingInput,
   taken: ReadonlySet<number>,

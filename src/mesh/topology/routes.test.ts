@@ -1,20 +1,20 @@
-/** The 16 route tables of kilo.md §6.6, and what they do not cover: overlays, both families, `cross`. */
+/** The route tables that Kilo produces for its test cluster, plus overlays and dual-stack cases. */
 import assert from "node:assert/strict";
 import test from "node:test";
 import { f3, key, kiloFixture, node } from "../fixtures.test-kit.ts";
 import type { Encapsulation, Granularity, MeshOptions } from "../options.ts";
-import { wantedRouting } from "./routes.ts";
+import { candidateRouting } from "./routes.ts";
 import { routeTexts, ruleTexts, topologyOf } from "./topology.test-kit.ts";
 
 function routing(hostname: string, options: Partial<MeshOptions>) {
   const topology = topologyOf({ ...kiloFixture(), hostname, options });
   const { local = true, encapsulate = "never", compatibility = "none" } = options;
-  return wantedRouting(topology, { local, encapsulate, compatibility });
+  return candidateRouting(topology, { local, encapsulate, compatibility });
 }
 
 const PEERS = ["10.5.0.1/24", "10.5.0.2/24", "10.5.0.3/24"];
 
-/** `via` these gateways on a link, with the same tail on each. */
+/** Appends the same suffix to each destination. */
 function lines(destinations: readonly string[], tail: string): string[] {
   return destinations.map((destination) => `${destination} ${tail}`);
 }
@@ -142,14 +142,14 @@ function eachLocality(
 }
 
 for (const { hostname, granularity, local, encapsulate, routes, rules = [] } of TABLES) {
-  test(`kilo.md §6.6: ${granularity} from ${hostname}, local=${local}, ${encapsulate}`, () => {
-    const wanted = routing(hostname, { granularity, local, encapsulate });
-    assert.deepEqual(routeTexts(wanted), [...routes].sort());
-    assert.deepEqual(ruleTexts(wanted), [...rules].sort());
+  test(`routes match Kilo's on ${hostname} with granularity=${granularity}, local=${local}, encapsulate=${encapsulate}`, () => {
+    const candidates = routing(hostname, { granularity, local, encapsulate });
+    assert.deepEqual(routeTexts(candidates), [...routes].sort());
+    assert.deepEqual(ruleTexts(candidates), [...rules].sort());
   });
 }
 
-test("crosssubnet encapsulates only towards gateways outside the own internal network", () => {
+test("crosssubnet encapsulates only towards gateways outside the node's network", () => {
   const near = {
     internalIP: "10.9.0.1/24",
     location: "x",
@@ -163,28 +163,32 @@ test("crosssubnet encapsulates only towards gateways outside the own internal ne
     node({ name: "other", ...near, internalIP: "10.9.1.3/24", podCIDR: "10.2.3.0/24", key: key(3) }),
   ];
   const topology = topologyOf({ nodes, hostname: "same" });
-  const wanted = wantedRouting(topology, { local: true, encapsulate: "crosssubnet", compatibility: "none" });
-  assert.deepEqual(routeTexts(wanted), [
+  const candidates = candidateRouting(topology, {
+    local: true,
+    encapsulate: "crosssubnet",
+    compatibility: "none",
+  });
+  assert.deepEqual(routeTexts(candidates), [
     "10.2.1.0/24 via 10.9.0.1 dev priv onlink",
     "10.2.3.0/24 via 10.9.1.3 dev tunl onlink src 10.9.0.2",
     "10.4.0.1/32 via 10.9.0.1 dev priv onlink",
     "10.9.1.3/32 via 10.9.1.3 dev tunl onlink src 10.9.0.2 table 1107",
   ]);
-  assert.deepEqual(ruleTexts(wanted), ["from 10.2.2.0/24 to 10.9.1.3/32 table 1107"]);
+  assert.deepEqual(ruleTexts(candidates), ["from 10.2.2.0/24 to 10.9.1.3/32 table 1107"]);
 });
 
-test("flannel: a non-leader's gateway is the base of the leader's pod CIDR, always encapsulated", () => {
-  const wanted = routing("c", { compatibility: "flannel", local: false, encapsulate: "always" });
-  assert.ok(routeTexts(wanted).includes("10.2.1.0/24 via 10.2.2.0 dev tunl onlink src 192.168.0.2"));
+test("with flannel, a follower's gateway is the base of the leader's pod CIDR", () => {
+  const candidates = routing("c", { compatibility: "flannel", local: false, encapsulate: "always" });
+  assert.ok(routeTexts(candidates).includes("10.2.1.0/24 via 10.2.2.0 dev tunl onlink src 192.168.0.2"));
 });
 
-test("flannel without local: a leader encapsulates only what comes out of the mesh", () => {
-  const wanted = routing("b", { compatibility: "flannel", local: false, encapsulate: "crosssubnet" });
-  assert.ok(routeTexts(wanted).includes("192.168.0.2/32 via 10.2.3.0 dev tunl onlink table 1107"));
-  assert.deepEqual(ruleTexts(wanted), ["to 192.168.0.2/32 iif kilo0 table 1107"]);
+test("with flannel and --local=false, a leader encapsulates only traffic from the mesh", () => {
+  const candidates = routing("b", { compatibility: "flannel", local: false, encapsulate: "crosssubnet" });
+  assert.ok(routeTexts(candidates).includes("192.168.0.2/32 via 10.2.3.0 dev tunl onlink table 1107"));
+  assert.deepEqual(ruleTexts(candidates), ["to 192.168.0.2/32 iif kilo0 table 1107"]);
 });
 
-test("cilium: the gateway is the node's cni-compatibility-ip, and the pod CIDR's base where there is none", () => {
+test("with Cilium, the gateway is the cni-compatibility-ip, or else the base of the pod CIDR", () => {
   const { nodes } = kiloFixture();
   const [a, b, c] = nodes;
   assert.ok(a && b && c);
@@ -196,13 +200,13 @@ test("cilium: the gateway is the node's cni-compatibility-ip, and the pod CIDR's
     },
   };
   const rules = { local: false, encapsulate: "always", compatibility: "cilium" } as const;
-  const through = wantedRouting(topologyOf({ nodes: [a, withCilium, c], hostname: "c" }), rules);
+  const through = candidateRouting(topologyOf({ nodes: [a, withCilium, c], hostname: "c" }), rules);
   assert.ok(routeTexts(through).includes("10.2.1.0/24 via 10.2.2.9 dev tunl onlink src 192.168.0.2"));
-  const without = wantedRouting(topologyOf({ nodes: [a, b, c], hostname: "c" }), rules);
+  const without = candidateRouting(topologyOf({ nodes: [a, b, c], hostname: "c" }), rules);
   assert.ok(routeTexts(without).includes("10.2.1.0/24 via 10.2.2.0 dev tunl onlink src 192.168.0.2"));
 });
 
-test("B10: a gateway or source of the other family is never used", () => {
+test("a route never has a gateway or source of the other family", () => {
   const nodes = [
     node({
       name: "a",
@@ -230,20 +234,21 @@ test("B10: a gateway or source of the other family is never used", () => {
     }),
   ];
   const rules = { local: true, encapsulate: "never", compatibility: "none" } as const;
-  const leader = routeTexts(wantedRouting(topologyOf({ nodes, hostname: "a" }), rules));
+  const leader = routeTexts(candidateRouting(topologyOf({ nodes, hostname: "a" }), rules));
   assert.ok(leader.includes("fd00:2:2::/64 dev kilo"));
   assert.ok(leader.includes("10.2.2.0/24 via 10.4.0.2 dev kilo onlink src 10.9.0.1"));
-  const through = routeTexts(wantedRouting(topologyOf({ nodes, hostname: "c" }), rules));
+  const through = routeTexts(candidateRouting(topologyOf({ nodes, hostname: "c" }), rules));
   assert.deepEqual(
     through.filter((text) => text.startsWith("fd00")),
     [],
   );
 });
 
-test("kilo.md §6.5: a leader has no route to an internal IP that is the far leader's endpoint; a follower of Kilo's has (B54)", () => {
+test("as in Kilo, only followers get a candidate route to an internal IP that is also an endpoint", () => {
   const nodes = f3({ b1: { internalIP: "203.0.113.1/32" } });
   const rules = { local: false, encapsulate: "never", compatibility: "none" } as const;
-  const wanted = (hostname: string) => routeTexts(wantedRouting(topologyOf({ nodes, hostname }), rules));
-  assert.deepEqual(wanted("a1"), ["10.244.2.0/24 via 10.4.0.2 dev kilo onlink src 10.0.1.1"]);
-  assert.ok(wanted("a2").includes("203.0.113.1/32 via 10.0.1.1 dev priv onlink"));
+  const candidates = (hostname: string) =>
+    routeTexts(candidateRouting(topologyOf({ nodes, hostname }), rules));
+  assert.deepEqual(candidates("a1"), ["10.244.2.0/24 via 10.4.0.2 dev kilo onlink src 10.0.1.1"]);
+  assert.ok(candidates("a2").includes("203.0.113.1/32 via 10.0.1.1 dev priv onlink"));
 });

@@ -1,6 +1,6 @@
 /**
- * Kilo's routes and policy rules (kilo.md §6.4, §6.5), complete and as written: conflicts and host bits are still in them. Links are
- * named by role. Both families by the same rules: a gateway or source of the other family is never used (B10).
+ * Generates the routes and policy rules that Kilo would install. These candidates still contain conflicts and
+ * host bits, which `hostRouting` removes. A route never gets a gateway or source of the other address family.
  */
 import {
   type Address,
@@ -12,43 +12,43 @@ import {
 } from "../../ip/index.ts";
 import type { ReadyNode } from "../facts/readiness.ts";
 import type { LinkRole } from "../host-state.ts";
+import { rulesFor } from "../kilo-compatibility.ts";
+import { onceFor } from "../memoize.ts";
 import { MAIN_TABLE, POLICY_TABLE } from "../names.ts";
-import { onceFor } from "../once-for.ts";
-import { internalIPOf, isEncapsulated, type LocationRules, nextHop } from "./gateways.ts";
-import type { Segment, Topology } from "./topology.ts";
-import { nearSegments, tunnelledSegments } from "./tunnels.ts";
+import { internalIPOf, isEncapsulated, type LocationRules, nextHop } from "./encapsulation.ts";
+import { nearSegments, remoteSegments, type Segment, type Topology } from "./topology.ts";
 
-/** Whose addresses a route leads to. */
+/** The object that a route's destination belongs to. */
 export interface RouteOwner {
   readonly kind: "Node" | "Peer";
   readonly name: string;
 }
 
-export interface WantedRoute {
+export interface CandidateRoute {
   readonly destination: InterfaceAddress;
   readonly link: LinkRole;
   readonly gateway?: Address | undefined;
   readonly source?: Address | undefined;
   readonly table: number;
   readonly owner: RouteOwner;
-  /** The address to which the tunnel behind this route sends its own packets, where it is known. */
+  /** The endpoint of the WireGuard tunnel that carries this route's traffic, if known. */
   readonly tunnelEndpoint?: Address | undefined;
 }
 
-export interface WantedRule {
+export interface CandidateRule {
   readonly from?: Prefix | undefined;
   readonly to: Prefix;
   readonly inputLink?: LinkRole | undefined;
   readonly table: number;
 }
 
-export interface WantedRouting {
-  readonly routes: readonly WantedRoute[];
-  readonly rules: readonly WantedRule[];
+export interface CandidateRouting {
+  readonly routes: readonly CandidateRoute[];
+  readonly rules: readonly CandidateRule[];
 }
 
-/** The routing of this host; empty while it takes no part. */
-export function wantedRouting(topology: Topology, rules: LocationRules): WantedRouting {
+/** Empty if this host is excluded from the mesh. */
+export function candidateRouting(topology: Topology, rules: LocationRules): CandidateRouting {
   const { own, ownNode } = topology;
   if (own === undefined || ownNode === undefined) return { routes: [], rules: [] };
   const router = new Router(topology, own, ownNode, rules);
@@ -57,9 +57,9 @@ export function wantedRouting(topology: Topology, rules: LocationRules): WantedR
   return router;
 }
 
-class Router implements WantedRouting {
-  readonly routes: WantedRoute[] = [];
-  readonly rules: WantedRule[] = [];
+class Router implements CandidateRouting {
+  readonly routes: CandidateRoute[] = [];
+  readonly rules: CandidateRule[] = [];
   readonly #topology: Topology;
   readonly #own: Segment;
   readonly #node: ReadyNode;
@@ -72,19 +72,19 @@ class Router implements WantedRouting {
     this.#location = location;
   }
 
-  /** §6.4: everything outside the own segment goes to the leader. */
+  /** A follower sends everything outside its segment to its leader. */
   routeThroughLeader(): void {
     const { segments, peers } = this.#topology;
     for (const segment of segments) {
       const endpoint = segment.endpoint?.address;
       this.#addThroughLeader(
-        asWritten(hostPrefix(segment.tunnelAddress)),
+        toInterfaceAddress(hostPrefix(segment.tunnelAddress)),
         nodeOwner(segment.leader),
         endpoint,
       );
       if (segment === this.#own) continue;
       for (const { prefix, owner } of segmentPrefixes(segment)) {
-        this.#addThroughLeader(asWritten(prefix), owner, endpoint);
+        this.#addThroughLeader(toInterfaceAddress(prefix), owner, endpoint);
       }
     }
     for (const peer of peers) {
@@ -95,40 +95,42 @@ class Router implements WantedRouting {
     if (this.#location.local) this.#addNeighbours();
   }
 
-  /** §6.5: other segments through their tunnels, external Peers straight into the WireGuard link. */
+  /**
+   * A leader routes remote segments via their tunnel addresses, and external Peers directly to the mesh link.
+   */
   routeAsLeader(): void {
-    for (const segment of tunnelledSegments(this.#topology)) {
+    for (const segment of remoteSegments(this.#topology)) {
       for (const { prefix, owner, isInternalIP } of segmentPrefixes(segment)) {
         const endpoint = segment.endpoint?.address;
         if (isInternalIP && endpoint !== undefined && containsAddress(prefix, endpoint)) continue;
-        this.#addTunnel(asWritten(prefix), owner, segment.tunnelAddress, endpoint);
+        this.#addWireGuardRoute(toInterfaceAddress(prefix), owner, segment.tunnelAddress, endpoint);
       }
     }
     for (const peer of this.#topology.peers) {
       for (const allowedIP of peer.allowedIPs) {
-        this.#addTunnel(allowedIP, peerOwner(peer.name), undefined, peer.endpoint?.address);
+        this.#addWireGuardRoute(allowedIP, peerOwner(peer.name), undefined, peer.endpoint?.address);
       }
     }
     if (this.#node.internalIPs.length === 0) return;
     if (this.#location.local) this.#addNeighbours();
     else this.#addOverlayNeighbours();
-    if (this.#topology.mode === "kilomesh") this.#addNearTunnelAddresses();
+    if (rulesFor(this.#topology.mode).routesLocalTunnelAddresses) this.#addNearTunnelAddresses();
   }
 
-  /** Pod CIDRs of the own location's other nodes, and their internal IPs where packets to them are encapsulated. */
+  /** Routes the pod CIDRs of neighbours, and also their internal IPs if packets to them are encapsulated. */
   #addNeighbours(): void {
     for (const node of this.#neighbours()) {
       for (const prefix of node.podCIDRs) {
-        this.#addInLocation(asWritten(prefix), nodeOwner(node), this.#gateway(node, prefix.family));
+        this.#addInLocation(toInterfaceAddress(prefix), nodeOwner(node), this.#gateway(node, prefix.family));
       }
       for (const { address } of node.internalIPs) {
-        const isWrapped = isEncapsulated(this.#node, address, this.#location);
-        if (isWrapped) this.#addEncapsulatedNode(node, address);
+        const encapsulated = isEncapsulated(this.#node, address, this.#location);
+        if (encapsulated) this.#addEncapsulatedNode(node, address);
       }
     }
   }
 
-  /** Without `local` a leader encapsulates only what comes out of tunnels, where the CNI's overlay has gateways of its own. */
+  /** With `--local=false`, a leader only steers traffic from WireGuard into the other CNI's overlay. */
   #addOverlayNeighbours(): void {
     if (this.#location.encapsulate === "never") return;
     for (const node of this.#neighbours()) {
@@ -141,11 +143,11 @@ class Router implements WantedRouting {
     }
   }
 
-  /** In `cross`, tunnel addresses of the own location lie behind no tunnel: they are reached like the nodes themselves. */
+  /** With `cross`, tunnel addresses in this location are reached over the local network, like their nodes. */
   #addNearTunnelAddresses(): void {
     for (const { leader, tunnelAddress } of this.#nearSegments()) {
       if (leader.internalIPs.length === 0) continue;
-      const destination = asWritten(hostPrefix(tunnelAddress));
+      const destination = toInterfaceAddress(hostPrefix(tunnelAddress));
       this.#addInLocation(destination, nodeOwner(leader), this.#gateway(leader, tunnelAddress.family));
     }
   }
@@ -164,7 +166,7 @@ class Router implements WantedRouting {
     gateway: Address | undefined,
     source: Address | undefined,
   ): void {
-    const destination = asWritten(hostPrefix(address));
+    const destination = toInterfaceAddress(hostPrefix(address));
     this.routes.push({
       destination,
       link: "tunnel",
@@ -180,7 +182,7 @@ class Router implements WantedRouting {
     this.#addInLocation(destination, owner, gateway, tunnelEndpoint);
   }
 
-  /** Leaves out what has no gateway of its family: on a shared link nobody would answer for it. */
+  /** Skips a route that has no gateway of its family, because no host on the link would answer for it. */
   #addInLocation(
     destination: InterfaceAddress,
     owner: RouteOwner,
@@ -194,7 +196,7 @@ class Router implements WantedRouting {
     this.routes.push({ destination, link, gateway, source, table: MAIN_TABLE, owner, tunnelEndpoint });
   }
 
-  #addTunnel(
+  #addWireGuardRoute(
     destination: InterfaceAddress,
     owner: RouteOwner,
     gateway: Address | undefined,
@@ -212,7 +214,7 @@ class Router implements WantedRouting {
     });
   }
 
-  /** The other nodes of the own location that have an internal IP. A node with this host's own internal IP is passed over, as Kilo does. */
+  /** The other nodes in this location that have an internal IP. Like Kilo, skips one that has this host's. */
   #neighbours(): ReadyNode[] {
     const ownIPs = new Set(this.#node.internalIPs.map(({ address }) => address.text));
     const members = nearSegments(this.#topology).flatMap((segment) => segment.members);
@@ -230,7 +232,7 @@ class Router implements WantedRouting {
     return nextHop(node, family, this.#location.compatibility);
   }
 
-  /** Packets of the host itself carry its internal IP through a tunnel, not the tunnel address (report K-33). */
+  /** The host's own packets use its internal IP as their source, rather than its tunnel address. */
   #source(family: Family): Address | undefined {
     return internalIPOf(this.#node, family);
   }
@@ -242,7 +244,7 @@ interface OwnedPrefix {
   readonly isInternalIP: boolean;
 }
 
-/** What a segment carries besides its tunnel address, with the node each prefix belongs to. */
+/** A segment's prefixes other than its tunnel address, each with the node that owns it. */
 const segmentPrefixes = onceFor((segment: Segment): readonly OwnedPrefix[] => {
   const members = segment.members.flatMap((node) => {
     const owner = nodeOwner(node);
@@ -250,20 +252,20 @@ const segmentPrefixes = onceFor((segment: Segment): readonly OwnedPrefix[] => {
     const internal = node.hosts.map((prefix) => ({ prefix, owner, isInternalIP: true }));
     return [...pods, ...internal];
   });
-  const carriers = locationIPCarriers(segment);
+  const owners = locationIPOwners(segment);
   const locationIPs = segment.allowedLocationIPs.map((prefix) => {
-    return { prefix, owner: nodeOwner(carriers.get(prefix.text) ?? segment.leader), isInternalIP: false };
+    return { prefix, owner: nodeOwner(owners.get(prefix.text) ?? segment.leader), isInternalIP: false };
   });
   return [...members, ...locationIPs];
 });
 
-/** For each allowed-location-ip, by its text, the first member that has it in its annotation. */
-export function locationIPCarriers({ members }: Segment): Map<string, ReadyNode> {
-  const carriers = new Map<string, ReadyNode>();
+/** Maps the text of each allowed-location-ip to the first member that lists it. */
+export function locationIPOwners({ members }: Segment): Map<string, ReadyNode> {
+  const owners = new Map<string, ReadyNode>();
   for (const node of members) {
-    for (const { text } of node.allowedLocationIPs) if (!carriers.has(text)) carriers.set(text, node);
+    for (const { text } of node.allowedLocationIPs) if (!owners.has(text)) owners.set(text, node);
   }
-  return carriers;
+  return owners;
 }
 
 function nodeOwner({ name }: ReadyNode): RouteOwner {
@@ -274,6 +276,6 @@ function peerOwner(name: string): RouteOwner {
   return { kind: "Peer", name };
 }
 
-function asWritten({ base, length, text }: Prefix): InterfaceAddress {
+function toInterfaceAddress({ base, length, text }: Prefix): InterfaceAddress {
   return { address: base, length, text };
 }

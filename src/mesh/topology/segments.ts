@@ -1,7 +1,10 @@
-/** Segments: the groups of nodes of which one leads the tunnels to the others (kilo.md §5.1, §5.11). */
-import type { Mode } from "../facts/mode.ts";
+/**
+ * Groups nodes into segments. Each segment has one leader, which holds the WireGuard tunnels to the others.
+ */
+
 import type { NodeFacts } from "../facts/node.ts";
 import type { ReadyNode } from "../facts/readiness.ts";
+import { type Mode, rulesFor } from "../kilo-compatibility.ts";
 import type { Granularity } from "../options.ts";
 import { compareBytes, compareNames } from "./order.ts";
 
@@ -10,7 +13,7 @@ export interface SegmentRules {
   readonly mode: Mode;
 }
 
-/** Members by segment name: segments in byte order of their names (so `location:…` before `node:…`), members in order of theirs. */
+/** Segments and their members are sorted by name, so `location:…` precedes `node:…`. */
 export function groupBySegment(nodes: readonly ReadyNode[], rules: SegmentRules): Map<string, ReadyNode[]> {
   const groups = new Map<string, ReadyNode[]>();
   for (const node of [...nodes].sort(compareNames)) {
@@ -29,13 +32,11 @@ export function segmentName(node: NodeFacts, granularity: Granularity): string {
 }
 
 /**
- * Within which neighbourhood a node reaches others without a tunnel. Segments of the same neighbourhood have no tunnel between them.
- *
- * In `cross` it is the location. The fork counts a node without internal IP in it, although nothing reaches that node there; when all
- * agents are ours such a node is a neighbourhood of its own, so everybody tunnels to it.
+ * Names the group of nodes that reach each other without WireGuard. It is the segment, except with
+ * granularity `cross`, where it is the location.
  */
 export function neighbourhood(node: NodeFacts, rules: SegmentRules): string {
   if (rules.granularity !== "cross") return segmentName(node, rules.granularity);
-  const isAlone = rules.mode === "kilomesh" && node.internalIPs.length === 0;
+  const isAlone = node.internalIPs.length === 0 && rulesFor(rules.mode).tunnelsToNodesWithoutInternalIP;
   return isAlone ? `node:${node.name}` : `location:${node.location}`;
 }

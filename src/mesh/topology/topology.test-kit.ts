@@ -1,13 +1,15 @@
-/** Step 1 alone, from objects, and its routes as text: for tables and for the comparison with the other model. */
-import { type Mode, meshMode } from "../facts/mode.ts";
+/** Builds a topology without the later planning stages, and formats candidate routes as `ip route` does. */
+import { evaluateLiveness } from "../../health/index.ts";
+import { meshMode } from "../facts/mode.ts";
 import { nodeFacts } from "../facts/node.ts";
 import { peerFacts } from "../facts/peer.ts";
-import { isReadyNode, isReadyPeer } from "../facts/readiness.ts";
+import { isReadyPeer, type ReadyNode, whyNotReady } from "../facts/readiness.ts";
 import { meshOptions, NOW } from "../fixtures.test-kit.ts";
+import type { Mode } from "../kilo-compatibility.ts";
 import { POLICY_TABLE } from "../names.ts";
 import type { NodeObject, PeerObject } from "../objects.ts";
 import type { LearnedEndpoint, MeshOptions, Resolve } from "../options.ts";
-import type { WantedRoute, WantedRouting, WantedRule } from "./routes.ts";
+import type { CandidateRoute, CandidateRouting, CandidateRule } from "./routes.ts";
 import { buildTopology, type Topology } from "./topology.ts";
 
 export interface TopologySketch {
@@ -23,7 +25,7 @@ export interface TopologySketch {
 export function topologyOf(sketch: TopologySketch): Topology {
   const options = meshOptions(sketch.options);
   const mode = sketch.mode ?? meshMode(sketch.nodes);
-  const view = { at: NOW };
+  const liveness = evaluateLiveness({ now: NOW });
   const nodes = sketch.nodes.map(
     (object) => nodeFacts(object, { mode, topologyLabel: options.topologyLabel }).facts,
   );
@@ -33,7 +35,9 @@ export function topologyOf(sketch: TopologySketch): Topology {
     granularity: options.granularity,
     subnet: options.subnet,
     now: NOW,
-    nodes: nodes.filter((node) => isReadyNode(node, view)),
+    nodes: nodes.filter(
+      (node): node is ReadyNode => whyNotReady(node, liveness.isAlive(node, "timestamp")) === undefined,
+    ),
     peers: (sketch.peers ?? []).map((object) => peerFacts(object).facts).filter(isReadyPeer),
     learned: sketch.learned ?? [],
     resolve: sketch.resolve ?? (() => undefined),
@@ -43,29 +47,29 @@ export function topologyOf(sketch: TopologySketch): Topology {
 const DEVICES = { mesh: "kilo", private: "priv", tunnel: "tunl" } as const;
 
 /** `10.2.2.0/24 via 10.4.0.2 dev kilo onlink src 192.168.0.1`, sorted. */
-export function routeTexts({ routes }: WantedRouting): string[] {
+export function routeTexts({ routes }: CandidateRouting): string[] {
   return routes.map(routeText).sort();
 }
 
 /** `from 10.2.2.0/24 to 192.168.0.2/32 iif kilo0 table 1107`, sorted. */
-export function ruleTexts({ rules }: WantedRouting): string[] {
+export function ruleTexts({ rules }: CandidateRouting): string[] {
   return rules.map(ruleText).sort();
 }
 
-function routeText({ destination, gateway, link, source, table }: WantedRoute): string {
-  const words = [destination.text];
-  if (gateway !== undefined) words.push("via", gateway.text);
-  words.push("dev", DEVICES[link]);
-  if (gateway !== undefined) words.push("onlink");
-  if (source !== undefined) words.push("src", source.text);
-  if (table === POLICY_TABLE) words.push("table", String(table));
-  return words.join(" ");
+function routeText({ destination, gateway, link, source, table }: CandidateRoute): string {
+  const parts = [destination.text];
+  if (gateway !== undefined) parts.push("via", gateway.text);
+  parts.push("dev", DEVICES[link]);
+  if (gateway !== undefined) parts.push("onlink");
+  if (source !== undefined) parts.push("src", source.text);
+  if (table === POLICY_TABLE) parts.push("table", String(table));
+  return parts.join(" ");
 }
 
-function ruleText({ from, to, inputLink, table }: WantedRule): string {
-  const words: string[] = [];
-  if (from !== undefined) words.push("from", from.text);
-  words.push("to", to.text);
-  if (inputLink !== undefined) words.push("iif", `${DEVICES[inputLink]}0`);
-  return [...words, "table", String(table)].join(" ");
+function ruleText({ from, to, inputLink, table }: CandidateRule): string {
+  const parts: string[] = [];
+  if (from !== undefined) parts.push("from", from.text);
+  parts.push("to", to.text);
+  if (inputLink !== undefined) parts.push("iif", `${DEVICES[inputLink]}0`);
+  return [...parts, "table", String(table)].join(" ");
 }

@@ -1,4 +1,4 @@
-/** The worked examples of kilo.md §5, and `cross` as it is and beyond. */
+/** Checks that the topology matches Kilo's, and covers the differences in mode `kilomesh`. */
 import assert from "node:assert/strict";
 import test from "node:test";
 import { hostPrefix } from "../../ip/index.ts";
@@ -19,12 +19,11 @@ import {
 } from "../fixtures.test-kit.ts";
 import type { NodeObject } from "../objects.ts";
 import type { Granularity } from "../options.ts";
-import { filterLocationIPs, type LocationIPsOf } from "./allowed-location-ips.ts";
+import { filterLocationIPs, type SegmentLocationIPs } from "./allowed-location-ips.ts";
 import { tunnelAddress } from "./numbering.ts";
 import { compareBytes } from "./order.ts";
 import { topologyOf } from "./topology.test-kit.ts";
-import type { Segment } from "./topology.ts";
-import { tunnelledSegments } from "./tunnels.ts";
+import { remoteSegments, type Segment } from "./topology.ts";
 
 function texts(values: readonly { readonly text: string }[]): string[] {
   return values.map(({ text }) => text);
@@ -46,7 +45,7 @@ function fixture(hostname: string, granularity: Granularity) {
   return topologyOf({ ...kiloFixture(), hostname, options: { granularity } });
 }
 
-test("kilo.md §5.9: segments of granularity location", () => {
+test("granularity location groups nodes into Kilo's segments", () => {
   assert.deepEqual(fixture("a", "location").segments.map(summary), [
     ["location:1", "a", "a", "10.4.0.1", "10.2.1.0/24 192.168.0.1/32 10.4.0.1/32", ""],
     [
@@ -61,7 +60,7 @@ test("kilo.md §5.9: segments of granularity location", () => {
   ]);
 });
 
-test("kilo.md §5.9: segments of granularity full", () => {
+test("granularity full makes every node a segment", () => {
   assert.deepEqual(fixture("a", "full").segments.map(summary), [
     ["node:a", "a", "a", "10.4.0.1", "10.2.1.0/24 192.168.0.1/32 10.4.0.1/32", ""],
     ["node:b", "b", "b", "10.4.0.2", "10.2.2.0/24 192.168.0.1/32 10.4.0.2/32", "192.168.178.3/32"],
@@ -70,7 +69,7 @@ test("kilo.md §5.9: segments of granularity full", () => {
   ]);
 });
 
-test("kilo.md §5.9: the views of a, b, c and d", () => {
+test("each host finds its own segment, role and addresses", () => {
   const view = (hostname: string) => {
     const topology = fixture(hostname, "location");
     return [
@@ -86,7 +85,7 @@ test("kilo.md §5.9: the views of a, b, c and d", () => {
   assert.deepEqual(view("d"), ["node:d", true, "10.4.0.3/16", undefined]);
 });
 
-test("kilo.md §5.2: TestFindLeader", () => {
+test("the election prefers the leader annotation, then a public endpoint, then the name", () => {
   const PRIVATE = "10.0.0.1:51820";
   const PUBLIC = "8.8.8.8:51820";
   const candidates: Readonly<Record<string, readonly [string, boolean]>> = {
@@ -120,7 +119,7 @@ test("kilo.md §5.2: TestFindLeader", () => {
   assert.equal(leaderOf("a", "b", "c", "d", "2"), "2");
 });
 
-test("kilo.md §5.3: TestAllocator, and where the subnet ends", () => {
+test("tunnel addresses are allocated in order until the subnet is exhausted", () => {
   const numbers = (subnet: string, mode: "kilo" | "kilomesh") =>
     [1, 2, 3].map((k) => tunnelAddress(prefix(subnet), k, mode)?.text);
   assert.deepEqual(numbers("10.0.0.0/16", "kilo"), ["10.0.0.1", "10.0.0.2", "10.0.0.3"]);
@@ -132,7 +131,7 @@ test("kilo.md §5.3: TestAllocator, and where the subnet ends", () => {
   assert.deepEqual(numbers("fd00::/126", "kilomesh"), ["fd00::1", "fd00::2", "fd00::3"]);
 });
 
-test("kilo.md §5.4: TestDeduplicatePeerIPs", () => {
+test("in a mixed mesh, an allowed IP goes to the first Peer by name that lists it", () => {
   const ips = (...last: number[]) => last.map((byte) => `10.5.0.${byte}/32`);
   const kept = (peers: Readonly<Record<string, string[]>>) => {
     const objects = Object.entries(peers).map(([name, allowedIPs], i) =>
@@ -152,14 +151,14 @@ test("kilo.md §5.4: TestDeduplicatePeerIPs", () => {
   assert.deepEqual(kept({ p5: ["10.5.0.0/24"], p6: ips(1) }), { p5: ["10.5.0.0/24"], p6: ips(1) });
 });
 
-test("kilo.md §5.5: TestFilterAllowedIPs", () => {
+test("of overlapping allowed-location-ips, the last segment's is kept", () => {
   const ip = (byte: number) => `192.168.178.${byte}/32`;
   const filter = (...lists: string[][]) => {
-    const segments: LocationIPsOf[] = lists.map((list, i) => ({
+    const segments: SegmentLocationIPs[] = lists.map((list, i) => ({
       name: `s${i}`,
       tunnelAddress: address(`10.4.0.${i + 1}`),
       ownPrefixes: [prefix(`10.2.${i}.0/24`), hostPrefix(address(`192.168.0.${i + 1}`))],
-      wanted: list.map(prefix),
+      requested: list.map(prefix),
     }));
     return filterLocationIPs(segments, []).kept.map(texts);
   };
@@ -173,14 +172,14 @@ test("kilo.md §5.5: TestFilterAllowedIPs", () => {
   assert.deepEqual(filter([ip(8)], [ip(5)], ["192.168.178.0/24"]), [[], [], ["192.168.178.0/24"]]);
 });
 
-test("kilo.md §5.5: a superset of internal IPs stays, one that begins at one does not, Peers and pods win", () => {
+test("an allowed-location-ip is dropped if it starts inside a mesh prefix or overlaps a Peer", () => {
   const filter = (entry: string, peers: string[] = []) => {
     const segments = [
       {
         name: "s",
         tunnelAddress: address("10.4.0.1"),
         ownPrefixes: [prefix("10.2.0.0/24"), prefix("192.168.0.1/32")],
-        wanted: [prefix(entry)],
+        requested: [prefix(entry)],
       },
     ];
     const taken = peers.map((text) => ({ peer: "p", prefix: prefix(text) }));
@@ -195,7 +194,7 @@ test("kilo.md §5.5: a superset of internal IPs stays, one that begins at one do
   assert.deepEqual(filter("10.9.0.0/24", ["10.9.0.7/32"]), ["10.9.0.7/32 of Peer p"]);
 });
 
-test("kilo.md §5.8: a discovered endpoint replaces the announced one where keepalive says that it may change", () => {
+test("a discovered endpoint replaces the announced one of a node with a keepalive", () => {
   const discovered = JSON.stringify({
     [K3]: { IP: "198.18.0.9", Port: 4009, Zone: "" },
     [K2]: { IP: "198.18.0.2", Port: 1, Zone: "" },
@@ -209,34 +208,34 @@ test("kilo.md §5.8: a discovered endpoint replaces the announced one where keep
   assert.deepEqual(
     endpoints({ learned: [learned(K3, "192.0.2.3:7", 5)] }),
     ["198.51.100.1:51820", "192.0.2.3:7"],
-    "own first",
+    "a live learned endpoint comes first",
   );
   assert.deepEqual(
     endpoints({ learned: [learned(K3, "192.0.2.3:7", 600)] }),
     ["198.51.100.1:51820", "198.18.0.9:4009"],
-    "others' news before own memories",
+    "a published endpoint beats that of an expired session",
   );
 });
 
-test("kilo.md §5.8: without keepalive the announced endpoint stays, whatever was heard", () => {
+test("a node without a keepalive keeps its announced endpoint", () => {
   const topology = topologyOf({ nodes: f3(), hostname: "a1", learned: [learned(K3, "192.0.2.3:7", 5)] });
   assert.equal(topology.segments[1]?.endpoint?.address.text, "203.0.113.1");
 });
 
-test("kilo.md §5.8: of published endpoints the first in order of segments and names wins", () => {
-  const says = (ip: string) => ({
+test("the first published endpoint by segment and node name wins", () => {
+  const publishes = (ip: string) => ({
     "discovered-endpoints": JSON.stringify({ [K3]: { IP: ip, Port: 1, Zone: "" } }),
   });
   const nodes = f3({
-    a1: { annotations: says("192.0.2.1") },
-    a2: { annotations: says("192.0.2.2") },
+    a1: { annotations: publishes("192.0.2.1") },
+    a2: { annotations: publishes("192.0.2.2") },
     b1: { keepalive: 5 },
   });
   const topology = topologyOf({ nodes: [...nodes].reverse(), hostname: "b1" });
   assert.equal(topology.segments[1]?.endpoint?.address.text, "192.0.2.1");
 });
 
-test("K-08: a new leader starts with the endpoint that it heard once", () => {
+test("a new leader starts with the last learned endpoint of a Peer", () => {
   const topology = topologyOf({
     nodes: f3(),
     peers: [p1({ persistentKeepalive: 10 })],
@@ -246,7 +245,7 @@ test("K-08: a new leader starts with the endpoint that it heard once", () => {
   assert.equal(topology.peers[0]?.endpoint?.address.text, "198.18.0.7");
 });
 
-test("K-14: an agent's DNS does not choose the leader, once all agents are ours", () => {
+test("DNS answers affect the election only in a mixed mesh", () => {
   const nodes = (kilo: boolean) =>
     f3({
       a1: { endpoint: "10.0.1.1:51820", kilo },
@@ -266,7 +265,7 @@ test("K-14: an agent's DNS does not choose the leader, once all agents are ours"
   );
 });
 
-test("segments sort by bytes, as Kilo's do", () => {
+test("names sort by UTF-8 bytes, as in Kilo", () => {
   const names = ["location:\u{1f600}", "location:\uffee", "node:a", "location:é", "location:z", "location:"];
   assert.deepEqual(names.sort(compareBytes), [
     "location:",
@@ -280,12 +279,12 @@ test("segments sort by bytes, as Kilo's do", () => {
 
 function tunnels(nodes: readonly NodeObject[], hostname: string): string {
   const topology = topologyOf({ nodes, hostname, options: { granularity: "cross" } });
-  return tunnelledSegments(topology)
+  return remoteSegments(topology)
     .map(({ leader }) => leader.name)
     .join(",");
 }
 
-test("kilo.md §5.11: cross as the fork has it", () => {
+test("cross in a mixed mesh has tunnels only between locations, as in the Kilo fork", () => {
   const { nodes } = kiloFixture();
   assert.deepEqual(
     fixture("a", "cross").segments.map(({ leader, tunnelAddress }) => [leader.name, tunnelAddress.text]),
@@ -302,22 +301,22 @@ test("kilo.md §5.11: cross as the fork has it", () => {
   );
 });
 
-test("cross beyond: everybody tunnels to a node without internal IP", () => {
-  const { nodes } = kiloFixture("ours");
+test("cross gives a node without an internal IP tunnels to all other nodes", () => {
+  const { nodes } = kiloFixture("kilomesh");
   assert.deepEqual(
     ["a", "b", "c", "d"].map((host) => tunnels(nodes, host)),
     ["b,c,d", "a,d", "a,d", "a,b,c"],
   );
 });
 
-test("K-52: F3 in cross: a1 and a2 have one tunnel each, to b1, and b1 has two", () => {
+test("cross gives every node a tunnel to each node in other locations", () => {
   assert.deepEqual(
     ["a1", "a2", "b1"].map((host) => tunnels(f3(), host)),
     ["b1", "b1", "a1,a2"],
   );
 });
 
-test("K-52: while nodes go over from full to cross, those that still announce full keep their tunnels", () => {
+test("during a migration to cross, nodes that still announce full keep their tunnels", () => {
   const announces = (granularity: string) => ({ annotations: { granularity } });
   const nodes = f3({ a1: announces("cross"), a2: announces("full"), b1: announces("cross") });
   assert.deepEqual(
@@ -329,10 +328,10 @@ test("K-52: while nodes go over from full to cross, those that still announce fu
     a2: announces("full"),
     b1: announces("cross"),
   });
-  assert.equal(tunnels(kilo, "a1"), "b1", "Kilo's fork does not look at announcements");
+  assert.equal(tunnels(kilo, "a1"), "b1", "the Kilo fork ignores announcements");
 });
 
-test("keys stand for themselves in this fixture", () => {
+test("each segment has its leader's key", () => {
   assert.deepEqual(
     topologyOf({ nodes: f3(), hostname: "a1" }).segments.map(({ leader }) => leader.publicKey),
     [K1, K3],

@@ -1,4 +1,7 @@
-/** Kilo's topology (kilo.md §5), and what goes beyond it when all agents are ours. The first of the two steps: conflicts stay in it. */
+/**
+ * Builds the topology: segments, leaders, tunnel addresses and endpoints. Duplicate keys and prefixes are
+ * still present in it, and `resolveOwners` removes them.
+ */
 import {
   type Address,
   containsAddress,
@@ -12,16 +15,15 @@ import {
 } from "../../ip/index.ts";
 import type { PublicKey, SocketEndpoint } from "../../wireguard/index.ts";
 import type { DiscoveredEndpoint } from "../facts/discovered-endpoints.ts";
-import type { Mode } from "../facts/mode.ts";
 import type { NodeFacts } from "../facts/node.ts";
 import type { ReadyNode, ReadyPeer } from "../facts/readiness.ts";
+import { type Mode, rulesFor } from "../kilo-compatibility.ts";
 import type { LearnedEndpoint, Resolve } from "../options.ts";
 import { type DroppedLocationIP, filterLocationIPs } from "./allowed-location-ips.ts";
-import { EndpointBook, endpointOwner } from "./endpoints.ts";
+import { EndpointSelector, endpointOwner } from "./endpoints.ts";
 import { electLeader } from "./leader.ts";
-import { numberedSegments } from "./numbering.ts";
-import { compareBytes } from "./order.ts";
-import { deduplicatePeers, type ExternalPeer } from "./peers.ts";
+import { assignTunnelAddresses } from "./numbering.ts";
+import { compareBytes, compareNames } from "./order.ts";
 import { groupBySegment, neighbourhood, type SegmentRules } from "./segments.ts";
 
 export interface TopologyInput extends SegmentRules {
@@ -29,7 +31,7 @@ export interface TopologyInput extends SegmentRules {
   readonly subnet: Prefix;
   readonly now: number;
   readonly nodes: readonly ReadyNode[];
-  /** Nodes that take no part right now: their tunnel addresses are kept for them. @default none */
+  /** Nodes that are not ready. Their tunnel addresses stay reserved. */
   readonly absent?: readonly NodeFacts[] | undefined;
   readonly peers: readonly ReadyPeer[];
   readonly learned: readonly LearnedEndpoint[];
@@ -41,22 +43,25 @@ export interface TopologyInput extends SegmentRules {
   readonly connected?: readonly Prefix[] | undefined;
 }
 
-/** A group of nodes and the one of them that leads its tunnels. */
 export interface Segment {
   readonly name: string;
-  /** Segments of one neighbourhood reach each other without a tunnel. Only in `cross` is it more than one segment. */
+  /**
+   * Segments of one neighbourhood have no WireGuard tunnel between them. Only `cross` puts several in one.
+   */
   readonly neighbourhood: string;
   /** Sorted by name. */
   readonly members: readonly ReadyNode[];
   readonly leader: ReadyNode;
   readonly tunnelAddress: Address;
-  /** Pod CIDR and internal IP of each member in turn, then the tunnel address: what other leaders send here. Contract. */
+  /** Each member's pod CIDRs and internal IPs, then the tunnel address. This must match Kilo's list. */
   readonly allowedIPs: readonly Prefix[];
-  /** Filtered (§5.5), in order of their texts. */
+  /** Without conflicts, and sorted by text. */
   readonly allowedLocationIPs: readonly Prefix[];
-  /** Its leader is behind NAT, and nobody has heard of it yet: what it announces is no way to it. */
-  readonly isHidden: boolean;
-  /** Where its leader is reached: discovered or announced. Undefined: wait to be contacted. */
+  /**
+   * The leader has a keepalive, so it is presumed to be behind NAT, and its endpoint is not yet discovered.
+   */
+  readonly isUndiscovered: boolean;
+  /** The leader's discovered or announced endpoint. If undefined, wait for its handshake. */
   readonly endpoint?: SocketEndpoint | undefined;
 }
 
@@ -65,19 +70,19 @@ export interface Topology extends SegmentRules {
   readonly subnet: Prefix;
   /** Sorted by name. */
   readonly segments: readonly Segment[];
-  /** The segment of this host; undefined while the host takes no part. */
+  /** This host's segment. Undefined if the host is excluded from the mesh. */
   readonly own?: Segment | undefined;
-  /** This host's node; undefined while it takes no part. */
+  /** This host's node. Undefined if the host is excluded from the mesh. */
   readonly ownNode?: ReadyNode | undefined;
   /** Whether this host leads its segment. */
   readonly leader: boolean;
-  /** The address of the WireGuard link, with the subnet's length; undefined on a host that leads no segment. */
+  /** The address of the WireGuard link, with the subnet's prefix length. Undefined on a follower. */
   readonly wireguardIP?: InterfaceAddress | undefined;
-  /** Where other nodes hear the owners of these keys. */
-  readonly heardByOthers: ReadonlyMap<PublicKey, SocketEndpoint>;
+  /** The endpoints that other nodes have discovered. */
+  readonly /*@rename heardByOthers=publishedEndpoints*/ heardByOthers: ReadonlyMap<PublicKey, SocketEndpoint>;
   /** External Peers, sorted by name. */
   readonly peers: readonly (ExternalPeer & {
-    /** Discovered or announced. Undefined: wait to be contacted. */
+    /** The discovered or announced endpoint. If undefined, wait for the Peer's handshake. */
     readonly endpoint?: SocketEndpoint | undefined;
   })[];
   readonly droppedLocationIPs: readonly DroppedLocationIP[];
@@ -85,13 +90,13 @@ export interface Topology extends SegmentRules {
   readonly unnumbered: readonly string[];
 }
 
-/** Builds the topology as this host sees it. The same facts in any order give the same topology. */
+/** The result does not depend on the order of the nodes or Peers. */
 export function buildTopology(input: TopologyInput): Topology {
   const groups = groupBySegment(input.nodes, input);
-  const endpoints = new EndpointBook({ ...input, published: publishedEndpoints(groups, input) });
+  const endpoints = new EndpointSelector({ ...input, published: publishedEndpoints(groups, input) });
   const peers = deduplicatePeers(input.peers, input.mode);
   const numbered = numberSegments(groups, input);
-  const locationIPs = filterOf(numbered, peers, input.mode);
+  const locationIPs = resolveLocationIPs(numbered, peers, input.mode);
   const names = new Set(numbered.map(({ name }) => name));
 
   const segments = numbered.map((draft, i) => completeSegment(draft, locationIPs.kept[i] ?? [], endpoints));
@@ -116,8 +121,10 @@ export function buildTopology(input: TopologyInput): Topology {
 }
 
 /**
- * Of what the own node says, that which its device does not know better: it may have been written before the session died. Of what others say, not where they
- * hear somebody in their own location's networks, which are reached through the mesh: a laptop in an office would cut that off.
+ * Collects the `discovered-endpoints` annotations, except for two kinds of entry. This node's own entries are
+ * skipped if its device has newer information. Endpoints inside the publisher's allowed-location-ips are
+ * skipped unless they are local to this host too: they are routed through the mesh, so a laptop in an office
+ * would displace the route to that office.
  */
 function publishedEndpoints(
   groups: ReadonlyMap<string, readonly ReadyNode[]>,
@@ -125,95 +132,151 @@ function publishedEndpoints(
 ): (readonly DiscoveredEndpoint[])[] {
   const known = new Set(learned.map(({ publicKey }) => publicKey));
   return [...groups.values()].flatMap((members) => {
-    const inner = members.flatMap(({ allowedLocationIPs }) => allowedLocationIPs);
-    const isBehind = ({ endpoint: { address } }: DiscoveredEndpoint) => {
+    const locationIPs = members.flatMap(({ allowedLocationIPs }) => allowedLocationIPs);
+    const isBehindMesh = ({ endpoint: { address } }: DiscoveredEndpoint) => {
       const isIn = (prefixes: readonly Prefix[]) =>
         prefixes.some((prefix) => containsAddress(prefix, address));
-      return isIn(inner) && !isIn(connected);
+      return isIn(locationIPs) && !isIn(connected);
     };
     return members.map(({ name, discoveredEndpoints }) => {
       if (name === hostname) return discoveredEndpoints.filter(({ publicKey }) => !known.has(publicKey));
-      return inner.length === 0 ? discoveredEndpoints : discoveredEndpoints.filter((each) => !isBehind(each));
+      return locationIPs.length === 0
+        ? discoveredEndpoints
+        : discoveredEndpoints.filter((each) => !isBehindMesh(each));
     });
   });
 }
 
 type Draft = Pick<Segment, "name" | "neighbourhood" | "members" | "leader" | "tunnelAddress">;
 
-/** Where the subnet has no address left for a segment, it is left out. */
+/** Elects the leaders and assigns tunnel addresses. Segments that get no address are omitted. */
 function numberSegments(groups: ReadonlyMap<string, ReadyNode[]>, input: TopologyInput): Draft[] {
-  const led = [...groups].map(([name, members]) => {
+  const withLeaders = [...groups].map(([name, members]) => {
     return { name, members, leader: electLeader(members, input.mode, input.resolve) };
   });
-  const addresses = numberedSegments(led, input);
-  return led.flatMap(({ name, members, leader }) => {
+  const addresses = assignTunnelAddresses(withLeaders, input);
+  return withLeaders.flatMap(({ name, members, leader }) => {
     const address = addresses.get(name);
     if (address === undefined) return [];
     return [{ name, neighbourhood: neighbourhood(leader, input), members, leader, tunnelAddress: address }];
   });
 }
 
-function filterOf(drafts: readonly Draft[], peers: readonly ExternalPeer[], mode: Mode) {
-  const isPlain = drafts.every(({ members }) =>
+function resolveLocationIPs(drafts: readonly Draft[], peers: readonly ExternalPeer[], mode: Mode) {
+  const hasNone = drafts.every(({ members }) =>
     members.every((node) => node.allowedLocationIPs.length === 0),
   );
-  if (isPlain) return { kept: [], dropped: [] };
-  const wanted = drafts.map(({ name, members, tunnelAddress }) => ({
+  if (hasNone) return { kept: [], dropped: [] };
+  const segments = drafts.map(({ name, members, tunnelAddress }) => ({
     name,
     tunnelAddress,
     ownPrefixes: members.flatMap(memberPrefixes),
-    wanted: uniquePrefixes(members.flatMap((node) => node.allowedLocationIPs)).sort((a, b) =>
+    requested: uniquePrefixes(members.flatMap((node) => node.allowedLocationIPs)).sort((a, b) =>
       compareBytes(a.text, b.text),
     ),
   }));
   const taken = peers.flatMap(({ name, allowedIPs }) => {
     const prefixes = allowedIPs.map(networkOf);
-    // A Peer that claims everything gets no route, so it takes nobody's. Kilo's agents leave the sites' networks out all the same.
-    const routed = mode === "kilo" ? prefixes : prefixes.filter(({ length }) => length > 0);
+    const routed = rulesFor(mode).ignoresPeerDefaultRoutes
+      ? prefixes.filter(({ length }) => length > 0)
+      : prefixes;
     return routed.map((prefix) => ({ peer: name, prefix }));
   });
-  return filterLocationIPs(wanted, taken);
+  return filterLocationIPs(segments, taken);
 }
 
-/** The last segment that each node led. */
-const LAST_LED = new WeakMap<ReadyNode, Segment>();
+/**
+ * The last segment built for each leader. Reusing an unchanged segment preserves its identity, on which the
+ * per-segment caches of claims and route prefixes are keyed. This affects only speed, never the result.
+ */
+const lastSegmentByLeader = new WeakMap<ReadyNode, Segment>();
 
-/** The same object as last time where it says the same: what is made of it alone is kept with it. */
+/** Returns the previous object if nothing changed. The comparison must cover every field of `Segment`. */
 function completeSegment(
   draft: Draft,
   allowedLocationIPs: readonly Prefix[],
-  endpoints: EndpointBook,
+  endpoints: EndpointSelector,
 ): Segment {
   const { leader, members, tunnelAddress } = draft;
-  const isHidden = leader.persistentKeepalive > 0 && !endpoints.isDiscovered(leader.publicKey);
-  const endpoint = endpoints.effective(endpointOwner(leader, leader.endpoints[0]));
-  const last = LAST_LED.get(leader);
+  const isUndiscovered = leader.persistentKeepalive > 0 && !endpoints.isDiscovered(leader.publicKey);
+  const endpoint = endpoints.select(endpointOwner(leader, leader.endpoints[0]));
+  const last = lastSegmentByLeader.get(leader);
   if (
     last !== undefined &&
     last.name === draft.name &&
     last.neighbourhood === draft.neighbourhood &&
     last.tunnelAddress.text === tunnelAddress.text &&
-    last.isHidden === isHidden &&
+    last.isUndiscovered === isUndiscovered &&
     last.endpoint === endpoint &&
-    areSame(last.members, members) &&
-    areSame(last.allowedLocationIPs, allowedLocationIPs)
+    sameItems(last.members, members) &&
+    sameItems(last.allowedLocationIPs, allowedLocationIPs)
   )
     return last;
   const allowedIPs = [...members.flatMap(memberPrefixes), hostPrefix(tunnelAddress)];
-  const segment = { ...draft, allowedIPs, allowedLocationIPs, isHidden, endpoint };
-  LAST_LED.set(leader, segment);
+  const segment = { ...draft, allowedIPs, allowedLocationIPs, isUndiscovered, endpoint };
+  lastSegmentByLeader.set(leader, segment);
   return segment;
 }
 
-function areSame<T>(a: readonly T[], b: readonly T[]): boolean {
+function sameItems<T>(a: readonly T[], b: readonly T[]): boolean {
   return a.length === b.length && a.every((item, i) => item === b[i]);
 }
 
-function endpointOf({ facts }: ExternalPeer, endpoints: EndpointBook): SocketEndpoint | undefined {
-  return endpoints.effective({ ...facts, announced: facts.endpoint, internalIPs: [] });
+function endpointOf({ facts }: ExternalPeer, endpoints: EndpointSelector): SocketEndpoint | undefined {
+  return endpoints.select({ ...facts, announced: facts.endpoint, internalIPs: [] });
 }
 
-/** What belongs to a node: its pod CIDRs, then its internal IPs as host prefixes. */
 function memberPrefixes({ podCIDRs, hosts }: ReadyNode): Prefix[] {
   return [...podCIDRs, ...hosts];
+}
+
+export interface ExternalPeer {
+  readonly name: string;
+  readonly facts: ReadyPeer;
+  /** With host bits and without duplicates. May be empty in a mixed mesh, after earlier Peers took theirs. */
+  readonly allowedIPs: readonly InterfaceAddress[];
+}
+
+/**
+ * Sorts Peers by name. In a mixed mesh, an allowed IP goes to the first Peer that has the exact text.
+ * Otherwise `resolveOwners` decides later, when it is known which Peers have a usable key.
+ */
+function deduplicatePeers(peers: readonly ReadyPeer[], mode: Mode): ExternalPeer[] {
+  const takenByAny = new Set<string>();
+  return [...peers].sort(compareNames).map((facts) => {
+    const taken = rulesFor(mode).ignoresClaimsOfUnusablePeers ? new Set<string>() : takenByAny;
+    const allowedIPs = facts.writtenAllowedIPs.filter(({ text }) => {
+      const isFree = !taken.has(text);
+      taken.add(text);
+      return isFree;
+    });
+    return { name: facts.name, facts, allowedIPs };
+  });
+}
+
+/** The segments to which this host's leader has a WireGuard tunnel. */
+export function remoteSegments(topology: Topology): Segment[] {
+  return topology.segments.filter((segment) => needsWireGuard(topology, segment));
+}
+
+/** The segments that this host's leader reaches without WireGuard, including its own. */
+export function nearSegments(topology: Topology): Segment[] {
+  const { own } = topology;
+  if (own === undefined) return [];
+  return topology.segments.filter((segment) => !needsWireGuard(topology, segment));
+}
+
+function needsWireGuard(topology: Topology, segment: Segment): boolean {
+  const { own } = topology;
+  if (own === undefined || segment === own) return false;
+  return segment.neighbourhood !== own.neighbourhood || isSwitchingToCross(topology, segment);
+}
+
+/**
+ * During a migration from `full` to `cross`, two nodes in one location keep their tunnel until neither of
+ * them announces `full`.
+ */
+function isSwitchingToCross({ granularity, mode, ownNode }: Topology, segment: Segment): boolean {
+  if (granularity !== "cross" || !rulesFor(mode).respectsAnnouncedGranularity) return false;
+  return segment.leader.granularity === "full" || ownNode?.granularity === "full";
 }

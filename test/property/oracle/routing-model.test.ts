@@ -1,131 +1,113 @@
-/** Step 1 against an independent model: random clusters, every granularity and strategy, the same routes and rules. */
+/** Compares the candidate routes and rules for random clusters with a separate model of Kilo's routing. */
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { test } from "node:test";
 import { key, node, peer } from "../../../src/mesh/fixtures.test-kit.ts";
 import type { Encapsulation, Granularity } from "../../../src/mesh/options.ts";
-import { wantedRouting } from "../../../src/mesh/topology/routes.ts";
+import { candidateRouting } from "../../../src/mesh/topology/routes.ts";
 import { routeTexts, ruleTexts, topologyOf } from "../../../src/mesh/topology/topology.test-kit.ts";
 
 const MODEL = "test/property/oracle/kilo-routing-model.py";
-/** Enough that every combination of granularity, strategy and locality comes up dozens of times. */
+/** Enough for every combination of options to occur dozens of times. */
 const CASES = 1_000;
 const SEED = 20_240_611;
 
 interface ModelNode {
   readonly name: string;
-  readonly ep: string;
-  readonly int: string | null;
-  readonly loc: string;
-  readonly pod: string;
-  readonly leader?: true;
-  readonly alips?: readonly string[];
+  readonly endpoint: string;
+  readonly internalIP: string | null;
+  readonly location: string;
+  readonly podCIDR: string;
+  readonly leader: boolean;
+  readonly locationIPs: readonly string[];
 }
 
 interface ModelCase {
-  readonly nodes: Readonly<Record<string, ModelNode>>;
-  readonly peers: Readonly<Record<string, { readonly name: string; readonly aips: readonly string[] }>>;
+  readonly nodes: readonly ModelNode[];
+  readonly peers: readonly { readonly name: string; readonly allowedIPs: readonly string[] }[];
   readonly granularity: Granularity;
   readonly host: string;
   readonly local: boolean;
-  readonly strategy: Encapsulation;
+  readonly encapsulate: Encapsulation;
 }
 
-interface ModelAnswer {
+/** Both lists are sorted. */
+interface Routing {
   readonly routes: readonly string[];
-  readonly rules: readonly {
-    readonly src: string | null;
-    readonly dst: string;
-    readonly iif: string;
-    readonly table: number;
-  }[];
+  readonly rules: readonly string[];
 }
 
-test(`${CASES} random clusters (seed ${SEED}) get the routes and rules of the other model`, () => {
+test(`${CASES} random clusters (seed ${SEED}) get the same routes and rules as in the model`, () => {
   const random = randomNumbers(SEED);
   const cases = Array.from({ length: CASES }, () => randomCase(random));
-  const answers = askModel(cases);
-  assert.equal(answers.length, CASES);
+  const expected = runModel(cases);
+  assert.equal(expected.length, CASES);
   const seen = new Set<string>();
   for (const [i, modelCase] of cases.entries()) {
-    const answer = answers[i];
-    assert.ok(answer);
-    const ours = route(modelCase);
-    const message = JSON.stringify(modelCase);
-    assert.deepEqual(ours.routes, [...answer.routes].sort(), message);
-    assert.deepEqual(ours.rules, answer.rules.map(ruleOfModel).sort(), message);
-    seen.add(`${modelCase.granularity} ${modelCase.strategy} ${modelCase.local}`);
+    assert.deepEqual(runPlanner(modelCase), expected[i], JSON.stringify(modelCase));
+    seen.add(`${modelCase.granularity} ${modelCase.encapsulate} ${modelCase.local}`);
   }
-  assert.equal(seen.size, 18, "every granularity, strategy and locality came up");
+  assert.equal(seen.size, 18, "every combination of options must occur");
 });
 
-function askModel(cases: readonly ModelCase[]): ModelAnswer[] {
+function runModel(cases: readonly ModelCase[]): Routing[] {
   const input = cases.map((modelCase) => JSON.stringify(modelCase)).join("\n");
-  const run = spawnSync("python3", [MODEL, "-"], { input, encoding: "utf8", maxBuffer: 1 << 28 });
+  const run = spawnSync("python3", [MODEL], { input, encoding: "utf8", maxBuffer: 1 << 28 });
   assert.equal(run.status, 0, run.stderr);
   return run.stdout
     .trimEnd()
     .split("\n")
-    .map((line) => JSON.parse(line) as ModelAnswer);
+    .map((line) => JSON.parse(line) as Routing);
 }
 
-function route({ nodes, peers, granularity, host, local, strategy }: ModelCase) {
+function runPlanner({ nodes, peers, granularity, host, local, encapsulate }: ModelCase): Routing {
   const topology = topologyOf({
     hostname: host,
     mode: "kilo",
     options: { granularity },
-    nodes: Object.values(nodes).map((sketch, i) =>
+    nodes: nodes.map((sketch, i) =>
       node({
         name: sketch.name,
-        endpoint: `${sketch.ep}:51820`,
-        ...(sketch.int === null ? {} : { internalIP: `${sketch.int}/32` }),
-        location: sketch.loc,
-        podCIDR: sketch.pod,
+        endpoint: `${sketch.endpoint}:51820`,
+        internalIP: sketch.internalIP === null ? "" : `${sketch.internalIP}/32`,
+        location: sketch.location,
+        podCIDR: sketch.podCIDR,
         key: key(i + 1),
         kilo: true,
         annotations: {
-          ...(sketch.leader ? { leader: "" } : {}),
-          ...(sketch.alips ? { "allowed-location-ips": sketch.alips.join(",") } : {}),
+          leader: sketch.leader ? "" : undefined,
+          "allowed-location-ips": sketch.locationIPs.join(",") || undefined,
         },
       }),
     ),
-    peers: Object.values(peers).map(({ name, aips }, i) =>
-      peer(name, { publicKey: key(i + 100), allowedIPs: aips }),
-    ),
+    peers: peers.map(({ name, allowedIPs }, i) => peer(name, { publicKey: key(i + 100), allowedIPs })),
   });
-  const wanted = wantedRouting(topology, { local, encapsulate: strategy, compatibility: "none" });
-  return { routes: routeTexts(wanted), rules: ruleTexts(wanted) };
-}
-
-function ruleOfModel({ src, dst, iif, table }: ModelAnswer["rules"][number]): string {
-  const from = src === null ? "" : `from ${src} `;
-  const input = iif === "" ? "" : ` iif ${iif}`;
-  return `${from}to ${dst}${input} table ${table}`;
+  const candidates = candidateRouting(topology, { local, encapsulate, compatibility: "none" });
+  return { routes: routeTexts(candidates), rules: ruleTexts(candidates) };
 }
 
 type Random = (below: number) => number;
 
 /**
- * A small cluster: few locations, so that segments have several members; some nodes without internal IP; some internal IPs twice; endpoints
- * that are private, public or the internal IP itself. Allowed-location-ips and Peers do not overlap: the model has no filter (kilo.md §5.5).
+ * A small cluster with few locations, so that segments have several members. Internal IPs may be missing or
+ * duplicated, and endpoints may be private, public or the internal IP. Allowed-location-ips and Peers never
+ * overlap, because the model does not filter them.
  */
 function randomCase(random: Random): ModelCase {
   const names = Array.from({ length: 1 + random(7) }, (_, i) => `n${(i * 7) % 10}`);
   const granularity = pick(random, ["location", "full", "cross"] as const);
-  const nodes = Object.fromEntries(names.map((name, i) => [name, randomNode(random, name, i)]));
-  const peers = Object.fromEntries(
-    Array.from({ length: random(4) }, (_, i) => [
-      `p${i}`,
-      { name: `p${i}`, aips: [`10.5.${i}.1/24`, `10.6.0.${i}/32`] },
-    ]),
-  );
+  const nodes = names.map((name, i) => randomNode(random, name, i));
+  const peers = Array.from({ length: random(4) }, (_, i) => ({
+    name: `p${i}`,
+    allowedIPs: [`10.5.${i}.1/24`, `10.6.0.${i}/32`],
+  }));
   return {
     nodes,
     peers,
     granularity,
     host: pick(random, names),
     local: random(2) === 0,
-    strategy: pick(random, ["never", "crosssubnet", "always"] as const),
+    encapsulate: pick(random, ["never", "crosssubnet", "always"] as const),
   };
 }
 
@@ -139,22 +121,22 @@ function randomNode(random: Random, name: string, i: number): ModelNode {
   ]);
   return {
     name,
-    ep: endpoint,
-    int: internal,
-    loc: pick(random, ["", "1", "2"]),
-    pod: `10.2.${i}.0/24`,
-    ...(random(4) === 0 ? { leader: true as const } : {}),
-    ...(random(3) === 0 ? { alips: [`192.168.178.${i}/32`, `172.20.${i}.0/24`] } : {}),
+    endpoint,
+    internalIP: internal,
+    location: pick(random, ["", "1", "2"]),
+    podCIDR: `10.2.${i}.0/24`,
+    leader: random(4) === 0,
+    locationIPs: random(3) === 0 ? [`192.168.178.${i}/32`, `172.20.${i}.0/24`] : [],
   };
 }
 
 function pick<Value>(random: Random, values: readonly Value[]): Value {
   const value = values[random(values.length)];
-  if (value === undefined) throw new RangeError("cannot pick: no values (0)");
+  if (value === undefined) throw new RangeError("cannot pick from an empty list");
   return value;
 }
 
-/** mulberry32: small, seeded, good enough to shuffle test cases. */
+/** The mulberry32 generator, seeded so that failures can be reproduced. */
 function randomNumbers(seed: number): Random {
   let state = seed;
   return (below) => {

@@ -1,14 +1,25 @@
-/** Fail closed (design, "Rules"): what pods send to other locations never leaves in clear, whatever is down. */
+/** Pod traffic to other locations never leaves unencrypted, whatever is down. */
 import assert from "node:assert/strict";
 import test from "node:test";
-import { readAcceptance } from "./facts/acceptance.ts";
-import { address, f3, f3n, K2, K3, learned, NOW, node, p1, peer } from "./fixtures.test-kit.ts";
-import { CLUSTERMESH_LABELS } from "./names.ts";
-import type { NodeObject, PeerObject } from "./objects.ts";
-import type { Plan } from "./plan/plan.ts";
-import { plan, routes, set, unreachable } from "./reports.test-kit.ts";
+import { readAcceptance } from "../facts/acceptance.ts";
+import {
+  address,
+  f3,
+  K2,
+  K3,
+  learned,
+  NOW,
+  node,
+  p1,
+  peer,
+  twoLocationsWithNat,
+} from "../fixtures.test-kit.ts";
+import { CLUSTERMESH_LABELS } from "../names.ts";
+import type { NodeObject, PeerObject } from "../objects.ts";
+import { plan, routes, set, unreachable } from "./plan.test-kit.ts";
+import type { Plan } from "./plan.ts";
 
-test("fail closed: subnet, Peers and all pod CIDRs are unreachable behind their routes, ready or not", () => {
+test("the subnet and the prefixes of all Peers and nodes get unreachable routes, ready or not", () => {
   const nodes = f3({ b1: { lastSeen: NOW - 3600 } });
   const peers = [p1(), peer("bad", { allowedIPs: ["10.6.0.0/24"] })];
   assert.deepEqual(unreachable(plan("a1", { nodes, peers })), [
@@ -21,12 +32,12 @@ test("fail closed: subnet, Peers and all pod CIDRs are unreachable behind their 
   ]);
 });
 
-test("fail closed: a host without any pod sends nothing for its own pods to its default route", () => {
+test("a host's own pod CIDR gets an unreachable route", () => {
   for (const local of [true, false])
     assert.ok(unreachable(plan("b1", { options: { local } })).includes("10.244.2.0/24"));
 });
 
-test("fail closed: without local, the CNI carries the own location's pods", () => {
+test("with --local=false, the pod CIDRs of neighbours get no unreachable route", () => {
   assert.deepEqual(unreachable(plan("a1", { options: { local: false } })), [
     "10.4.0.0/16",
     "10.244.0.0/24",
@@ -34,19 +45,19 @@ test("fail closed: without local, the CNI carries the own location's pods", () =
   ]);
 });
 
-test("fail closed: a Node was deleted: what pods still send to its pods goes nowhere, unless another node has them now", () => {
+test("the pod CIDR of a deleted Node stays blocked unless another node overlaps it", () => {
   const [gone, other] = ["10.244.7.0/24", "10.244.7.0/25"];
   const deletedNodes = [node({ name: "gone", location: "b", podCIDR: gone })];
-  const isClosed = (...more: Parameters<typeof plan>) => unreachable(plan(...more)).includes(gone);
-  assert.ok(isClosed("a1", { deletedNodes }));
-  assert.ok(set(plan("a1", { deletedNodes }), "remote_internal").includes(gone), "nor is it forwarded");
+  const isBlocked = (...more: Parameters<typeof plan>) => unreachable(plan(...more)).includes(gone);
+  assert.ok(isBlocked("a1", { deletedNodes }));
+  assert.ok(set(plan("a1", { deletedNodes }), "remote_internal").includes(gone), "forwarding is restricted");
   const nodes = [...f3(), node({ name: "new", location: "b", podCIDR: other })];
-  assert.ok(!isClosed("a1", { deletedNodes, nodes }), "a node has a part of it");
+  assert.ok(!isBlocked("a1", { deletedNodes, nodes }), "another node has part of it");
   const peers = [p1({ allowedIPs: ["10.244.0.0/16"] })];
-  assert.ok(isClosed("a1", { deletedNodes, peers }), "a Peer has more than that, and never had this");
+  assert.ok(isBlocked("a1", { deletedNodes, peers }), "a wider Peer does not unblock it");
 });
 
-test("a Peer that claims everything takes no site's allowed-location-ips away", () => {
+test("a Peer with a default route does not displace allowed-location-ips", () => {
   const nodes = f3({ b1: { annotations: { "allowed-location-ips": "192.168.50.0/24" } } });
   const planned = plan("a1", { nodes, peers: [p1({ allowedIPs: ["0.0.0.0/0"] })] });
   assert.ok(
@@ -55,7 +66,7 @@ test("a Peer that claims everything takes no site's allowed-location-ips away", 
   );
 });
 
-test("fail closed: a Peer's prefix around the nodes themselves is never unreachable", () => {
+test("a Peer's prefix that contains node addresses gets no unreachable route", () => {
   const peers = [p1({ allowedIPs: ["10.0.0.0/8", "203.0.113.0/24"] })];
   assert.deepEqual(unreachable(plan("a1", { peers })), [
     "10.4.0.0/16",
@@ -65,43 +76,43 @@ test("fail closed: a Peer's prefix around the nodes themselves is never unreacha
   ]);
 });
 
-test("W28: what is not accepted of another cluster is closed to nobody, or its hub could cut this one off from any address", () => {
+test("a rejected ClusterMesh prefix is not blocked, so another cluster cannot cut off arbitrary addresses", () => {
   const { acceptance: accepts } = readAcceptance({ b: "10.2.0.0/16" });
   const labels = { [CLUSTERMESH_LABELS.mesh]: "m", [CLUSTERMESH_LABELS.source]: "b" };
   const claiming = {
     ...p1({ allowedIPs: ["10.2.1.0/24", "172.31.0.0/16"] }),
     metadata: { name: "p", labels },
   };
-  const closed = ["10.2.1.0/24", "10.4.0.0/16", "10.244.0.0/24", "10.244.1.0/24", "10.244.2.0/24"];
-  assert.deepEqual(unreachable(plan("a1", { peers: [claiming], accepts })), closed);
+  const blocked = ["10.2.1.0/24", "10.4.0.0/16", "10.244.0.0/24", "10.244.1.0/24", "10.244.2.0/24"];
+  assert.deepEqual(unreachable(plan("a1", { peers: [claiming], accepts })), blocked);
 });
 
-test("fail closed: a bad annotation on one node opens neither the subnet nor pod CIDRs on any host", () => {
-  const closed = ["10.4.0.0/16", "10.244.0.0/24", "10.244.1.0/24", "10.244.2.0/24"];
+test("a bad annotation on one node unblocks neither the subnet nor pod CIDRs", () => {
+  const blocked = ["10.4.0.0/16", "10.244.0.0/24", "10.244.1.0/24", "10.244.2.0/24"];
   for (const bad of ["10.4.0.99", "10.244.1.7", "10.244.2.1"]) {
     const asEndpoint = f3({ b1: { annotations: { "force-endpoint": `${bad}:51820` } } });
     const asInternalIP = f3({ b1: { annotations: { "force-internal-ip": `${bad}/24` } } });
-    assert.deepEqual(unreachable(plan("a1", { nodes: asEndpoint })), closed, `endpoint ${bad}`);
-    assert.deepEqual(unreachable(plan("a1", { nodes: asInternalIP })), closed, `internal IP ${bad}`);
+    assert.deepEqual(unreachable(plan("a1", { nodes: asEndpoint })), blocked, `endpoint ${bad}`);
+    assert.deepEqual(unreachable(plan("a1", { nodes: asInternalIP })), blocked, `internal IP ${bad}`);
   }
 });
 
-test("fail closed: a Peer with the prefix of a pod CIDR does not open it either", () => {
+test("a Peer that duplicates a pod CIDR does not unblock it", () => {
   const nodes = f3({ b1: { annotations: { "force-internal-ip": "10.244.2.1/24" } } });
   const peers = [p1({ allowedIPs: ["10.244.2.0/24"] })];
   assert.ok(unreachable(plan("a1", { nodes, peers })).includes("10.244.2.0/24"));
 });
 
-/** Guarded addresses of nodes. */
+/** The node addresses that may be forwarded to only through the mesh. */
 const internalIPs = (planned: Plan) => set(planned, "remote_internal").filter((text) => text.endsWith("/32"));
 
-test("fail closed: somebody deletes all routes that he does not know: subnet and remote pods are guarded too", () => {
+test("the firewall also restricts the subnet and remote pod CIDRs, in case the routes are deleted", () => {
   assert.deepEqual(set(plan("a1"), "remote_internal"), ["10.0.2.1/32", "10.4.0.0/16", "10.244.2.0/24"]);
   const flat = plan("a1", { options: { granularity: "full", local: false } });
-  assert.ok(!set(flat, "remote_internal").includes("10.244.1.0/24"), "what another CNI carries is not");
+  assert.ok(!set(flat, "remote_internal").includes("10.244.1.0/24"), "another CNI routes this one");
 });
 
-test("fail closed: the tunnel dies, and a Peer's routes with it: a prefix that holds nodes is guarded by the mesh's link", () => {
+test("a routed Peer prefix that contains nodes is restricted to the mesh link, in case that link disappears", () => {
   const peers = [p1({ allowedIPs: ["203.0.112.0/20", "192.168.0.0/16"] })];
   const nodes = f3({ b1: { endpoint: "192.0.2.1:51820", internalIP: "192.168.7.1/24" } });
   const planned = plan("a1", { nodes, peers });
@@ -110,40 +121,40 @@ test("fail closed: the tunnel dies, and a Peer's routes with it: a prefix that h
   assert.ok(set(planned, "remote_internal").includes("192.168.0.0/16"));
 });
 
-test("fail closed: somebody flushes the firewall: own pods are closed by the policy table on leaders as well", () => {
+test("a leader also blocks its pods in the policy table, in case the firewall is flushed", () => {
   const endpoint = { dnsOrIP: { ip: "192.0.2.9" }, port: 1 };
   const { state } = plan("a1", { peers: [p1({ allowedIPs: ["192.0.2.0/24"], endpoint })] });
   const rules = state.rules.map(({ from, to, table }) => `${from?.text} ${to?.text} ${table}`);
   assert.deepEqual(rules, ["10.244.0.0/24 192.0.2.0/24 1107"]);
 });
 
-test("fail closed: a stale node's internal IP is guarded, one at which a node is contacted is not", () => {
+test("a stale node's internal IP is restricted, but an internal IP that is also an endpoint is not", () => {
   assert.deepEqual(internalIPs(plan("a1", { nodes: f3({ b1: { lastSeen: NOW - 3600 } }) })), ["10.0.2.1/32"]);
   const direct = f3({ b1: { internalIP: "203.0.113.1/32" } });
   assert.deepEqual(internalIPs(plan("a1", { nodes: direct })), []);
   assert.ok(!set(plan("a1", { nodes: direct }), "keep_source").includes("203.0.113.1/32"));
 });
 
-test("fail closed: the internal IP of a stale node behind NAT is guarded although it announces it as its endpoint", () => {
-  const nodes = f3n({ b1: { internalIP: "192.168.1.5/24", lastSeen: NOW - 3600 } });
+test("the internal IP of a stale node behind NAT is restricted although it is the announced endpoint", () => {
+  const nodes = twoLocationsWithNat({ b1: { internalIP: "192.168.1.5/24", lastSeen: NOW - 3600 } });
   assert.deepEqual(internalIPs(plan("a1", { nodes })), ["192.168.1.5/32"]);
 });
 
-test("fail closed: so is that of a node behind NAT that nobody has heard of yet", () => {
-  const nodes = f3n({ b1: { internalIP: "192.168.1.5/24" } });
+test("the internal IP of a node behind NAT is restricted before and after its endpoint is discovered", () => {
+  const nodes = twoLocationsWithNat({ b1: { internalIP: "192.168.1.5/24" } });
   assert.deepEqual(internalIPs(plan("a1", { nodes })), ["192.168.1.5/32"]);
-  const heard = { learned: [learned(K3, "198.51.100.7:51820", 5)] };
-  assert.deepEqual(internalIPs(plan("a1", { nodes, own: heard })), ["192.168.1.5/32"]);
+  const discovered = { learned: [learned(K3, "198.51.100.7:51820", 5)] };
+  assert.deepEqual(internalIPs(plan("a1", { nodes, own: discovered })), ["192.168.1.5/32"]);
 });
 
-test("fail closed: an internal IP at which a node was heard is not guarded either", () => {
-  const nodes = f3n({ b1: { endpoint: "192.0.2.5:1", internalIP: "192.168.1.5/24" } });
+test("an internal IP that is a node's learned endpoint is not restricted", () => {
+  const nodes = twoLocationsWithNat({ b1: { endpoint: "192.0.2.5:1", internalIP: "192.168.1.5/24" } });
   const own = { learned: [learned(K3, "192.168.1.5:7", 5)] };
   assert.deepEqual(internalIPs(plan("a1", { nodes, own })), []);
   assert.deepEqual(internalIPs(plan("a1", { nodes })), ["192.168.1.5/32"]);
 });
 
-test("fail closed: a follower's way to its leader is often its default route too: a dead node's internal IP is closed whatever the link", () => {
+test("a stale node's internal IP is blocked on every link, unless it is the API server's address", () => {
   const dead = f3({ b1: { lastSeen: NOW - 3600 } });
   for (const host of ["a1", "a2"])
     assert.deepEqual(set(plan(host, { nodes: dead }), "absent_internal"), ["10.0.2.1/32"]);
@@ -152,20 +163,20 @@ test("fail closed: a follower's way to its leader is often its default route too
   assert.deepEqual(set(plan("a2", { nodes: dead, own: { apiServer } }), "absent_internal"), []);
 });
 
-test("a site's own network or a Peer's holds nodes without a living agent: they are reached through the mesh as before", () => {
+test("a stale node inside an allowed-location-ip or a Peer's prefix stays reachable through the mesh", () => {
   const site = { annotations: { "allowed-location-ips": "10.0.2.0/24" } };
   const dead = node({ name: "b2", location: "B", internalIP: "10.0.2.9/24", key: K2, lastSeen: NOW - 3600 });
   const wide = [p1({ allowedIPs: ["10.0.2.0/24"] })];
   for (const host of ["a1", "a2"]) {
-    const closed = (nodes: NodeObject[], peers: PeerObject[]) =>
+    const blocked = (nodes: NodeObject[], peers: PeerObject[]) =>
       set(plan(host, { nodes, peers }), "absent_internal");
-    assert.deepEqual(closed([...f3({ b1: site }), dead], []), []);
-    assert.deepEqual(closed([...f3(), dead], wide), []);
-    assert.deepEqual(closed([...f3(), dead], []), ["10.0.2.9/32"], "nothing leads there");
+    assert.deepEqual(blocked([...f3({ b1: site }), dead], []), []);
+    assert.deepEqual(blocked([...f3(), dead], wide), []);
+    assert.deepEqual(blocked([...f3(), dead], []), ["10.0.2.9/32"], "no route covers it");
   }
 });
 
-test("fail closed: a follower's guard is the link to its leader", () => {
+test("a follower restricts forwarding to the link that leads to its leader", () => {
   assert.equal(plan("a2").state.firewall?.remoteInternalLink, "private");
   assert.equal(
     plan("a2", { options: { encapsulate: "always" } }).state.firewall?.remoteInternalLink,

@@ -1,9 +1,22 @@
-/** Field reports about endpoints, NAT and leaders, each named after its symptom. */
+/** Plans for nodes and Peers behind NAT, with DNS endpoints, or with forced or missing addresses. */
 import assert from "node:assert/strict";
 import test from "node:test";
-import { address, f3, f3n, K1, K2, K3, KP, key, learned, node, p1, planInput } from "./fixtures.test-kit.ts";
-import { planPeer } from "./plan/laptop.ts";
-import { allowedIPs, endpointOf, plan, problems, routes } from "./reports.test-kit.ts";
+import {
+  address,
+  f3,
+  K1,
+  K2,
+  K3,
+  KP,
+  key,
+  learned,
+  node,
+  p1,
+  planInput,
+  twoLocationsWithNat,
+} from "../fixtures.test-kit.ts";
+import { planPeer } from "./external-peer.ts";
+import { allowedIPs, endpointOf, plan, problems, routes } from "./plan.test-kit.ts";
 
 const published = (publicKey: string, ip: string, port: number) => {
   return {
@@ -13,12 +26,12 @@ const published = (publicKey: string, ip: string, port: number) => {
   };
 };
 
-test("K-01: the endpoint of a node behind NAT is what the device heard, not what is announced", () => {
+test("a node behind NAT is reached at its learned endpoint instead of its announced one", () => {
   const own = { learned: [learned(K3, "203.0.113.9:40001", 5)] };
-  assert.equal(endpointOf(plan("a1", { nodes: f3n(), own }), K3), "203.0.113.9:40001");
+  assert.equal(endpointOf(plan("a1", { nodes: twoLocationsWithNat(), own }), K3), "203.0.113.9:40001");
 });
 
-test("K-02: two nodes behind NAT get each other's endpoint from the public one that heard them", () => {
+test("two nodes behind NAT get each other's endpoint from a public node", () => {
   const c = {
     name: "c1",
     location: "C",
@@ -28,9 +41,9 @@ test("K-02: two nodes behind NAT get each other's endpoint from the public one t
     key: key(7),
   };
   const d = { ...c, name: "d1", location: "D", podCIDR: "10.244.4.0/24", key: key(8) };
-  const heard = { [c.key]: { IP: "198.18.0.3", Port: 4003 }, [d.key]: { IP: "198.18.0.4", Port: 4004 } };
+  const discovered = { [c.key]: { IP: "198.18.0.3", Port: 4003 }, [d.key]: { IP: "198.18.0.4", Port: 4004 } };
   const nodes = [
-    ...f3({ a1: { annotations: { "discovered-endpoints": JSON.stringify(heard) } } }),
+    ...f3({ a1: { annotations: { "discovered-endpoints": JSON.stringify(discovered) } } }),
     node(c),
     node(d),
   ];
@@ -38,7 +51,7 @@ test("K-02: two nodes behind NAT get each other's endpoint from the public one t
   assert.equal(endpointOf(plan("d1", { nodes }), c.key), "198.18.0.3:4003");
 });
 
-test("K-08: a device that was made again calls a Peer without endpoint where it was heard last", () => {
+test("a recreated device uses the last learned endpoint of a Peer that has none", () => {
   const own = { learned: [learned(KP, "198.18.0.7:4007", 4000)] };
   for (const persistentKeepalive of [0, 10]) {
     const planned = plan("a1", { peers: [p1({ persistentKeepalive })], own });
@@ -46,15 +59,15 @@ test("K-08: a device that was made again calls a Peer without endpoint where it 
   }
 });
 
-test("K-05: an internal IP that is also the announced, not the real endpoint is routed; the real one never", () => {
-  const nodes = f3n({ b1: { internalIP: "192.168.1.5/24" } });
+test("a node behind NAT gets a route for its internal IP but not for its learned endpoint", () => {
+  const nodes = twoLocationsWithNat({ b1: { internalIP: "192.168.1.5/24" } });
   const own = { learned: [learned(K3, "198.18.0.9:4009", 5)] };
   const onA1 = plan("a1", { nodes, own });
   assert.ok(routes(onA1).includes("192.168.1.5/32 via 10.4.0.2 mesh src 10.0.1.1"));
   assert.ok(routes(onA1).every((route) => !route.startsWith("198.18.0.9")));
 });
 
-test("K-05: an internal IP that is the endpoint is not routed into its own tunnel, on followers neither (B54)", () => {
+test("an internal IP that is also the endpoint is not routed into the tunnel, even on followers", () => {
   const nodes = f3({ b1: { internalIP: "203.0.113.1/32" } });
   for (const host of ["a1", "a2"]) {
     const planned = plan(host, { nodes });
@@ -62,30 +75,30 @@ test("K-05: an internal IP that is the endpoint is not routed into its own tunne
       routes(planned).every((route) => !route.startsWith("203.0.113.1/32")),
       host,
     );
-    assert.deepEqual(planned.problems, [], "nothing is wrong with that");
+    assert.deepEqual(planned.problems, []);
   }
-  assert.ok(allowedIPs(plan("a1", { nodes }))[K3]?.includes("203.0.113.1/32"), "allowed IPs are contract");
+  assert.ok(allowedIPs(plan("a1", { nodes }))[K3]?.includes("203.0.113.1/32"), "allowed IPs match Kilo's");
 });
 
-test("a leader does not judge answers to what its followers sent to a far leader directly", () => {
+test("a leader is flagged for asymmetric paths when its followers reach a remote leader directly", () => {
   const seesHalves = (host: string, nodes: ReturnType<typeof f3>) =>
     plan(host, { nodes }).state.firewall?.seesHalves;
   const oneAddress = f3({ b1: { internalIP: "203.0.113.1/32" } });
   assert.equal(seesHalves("a1", oneAddress), true);
-  assert.equal(seesHalves("a2", oneAddress), undefined, "leads nobody");
-  assert.equal(seesHalves("b1", oneAddress), undefined, "alone in its location");
-  assert.equal(seesHalves("a1", f3()), undefined, "b1 is called elsewhere than at its internal IP");
+  assert.equal(seesHalves("a2", oneAddress), undefined, "a2 is a follower");
+  assert.equal(seesHalves("b1", oneAddress), undefined, "b1 has no followers");
+  assert.equal(seesHalves("a1", f3()), undefined, "b1's endpoint is not its internal IP");
 });
 
-test("K-06: a laptop is told the discovered endpoint, not the announced one", () => {
-  const nodes = f3n({ a1: published(K3, "198.18.0.9", 4009) });
+test("an external Peer's configuration uses the discovered endpoint", () => {
+  const nodes = twoLocationsWithNat({ a1: published(K3, "198.18.0.9", 4009) });
   const laptop = planPeer(planInput("a1", { nodes, peers: [p1()] }), "lap");
   const b1 = laptop?.peers.find(({ publicKey }) => publicKey === K3);
   assert.equal(b1?.endpoint?.address.text, "198.18.0.9");
   assert.equal(b1.endpoint.port, 4009);
 });
 
-test("K-07: a node that says it has no endpoint is ready, is waited for, and leads only where nobody has one", () => {
+test("a node that declares no endpoint is ready, but is passed over as leader", () => {
   const nodes = f3({ b1: { keepalive: 10, annotations: { "force-endpoint": "-" } } });
   const onA1 = plan("a1", { nodes });
   assert.deepEqual(onA1.counts, { nodes: 3, peers: 0 });
@@ -94,7 +107,7 @@ test("K-07: a node that says it has no endpoint is ready, is waited for, and lea
   assert.equal(plan("a2", { nodes: a1 }).leader, true);
 });
 
-test("K-07 in a mixed mesh: Kilo's agents read the announced endpoint, so ours do too", () => {
+test("a mixed mesh ignores force-endpoint=- and uses the announced endpoint", () => {
   const nodes = f3({ b1: { annotations: { "force-endpoint": "-" } }, a2: { kilo: true } });
   const mixed = plan("a1", { nodes });
   assert.equal(mixed.mode, "kilo");
@@ -102,12 +115,12 @@ test("K-07 in a mixed mesh: Kilo's agents read the announced endpoint, so ours d
   assert.deepEqual(problems(mixed), ["Node b1: annotation-invalid"]);
 });
 
-test("K-11: one and the same endpoint on two nodes is told of both", () => {
+test("an endpoint that two nodes announce is reported on both", () => {
   const nodes = f3({ b1: { annotations: { "force-endpoint": "198.51.100.1:51820" } } });
   assert.deepEqual(problems(plan("a2", { nodes })), ["Node a1: endpoint-shared", "Node b1: endpoint-shared"]);
 });
 
-test("K-13: an endpoint follows its name, and a name without answer harms nobody else (B8)", () => {
+test("an endpoint follows its DNS name, and an unresolved name affects no other peer", () => {
   const peers = [p1({ endpoint: { dnsOrIP: { dns: "home.example" }, port: 51820 } })];
   const at = (answer?: string) =>
     plan("a1", { peers, resolve: () => (answer === undefined ? undefined : [address(answer)]) });
@@ -120,12 +133,12 @@ test("K-13: an endpoint follows its name, and a name without answer harms nobody
   assert.deepEqual(problems(waiting), ["Peer lap: name-unresolved"]);
 });
 
-test("K-13: in a mixed mesh a leader may hang on a name, and the plan says so", () => {
+test("a mixed mesh reports that an unresolved name may change the leader", () => {
   const nodes = f3({ a2: { annotations: { "force-endpoint": "pub.example:51820" }, kilo: true } });
   assert.equal(plan("b1", { nodes }).unresolved[0]?.decidesLeaderOf, "location:A");
 });
 
-test("K-17: a changed persistent-keepalive counts at once, on both sides where it is needed (R-53)", () => {
+test("a node's keepalive applies to its own device only", () => {
   const keepalives = (host: string, keepalive: number) => {
     return plan(host, { nodes: f3({ b1: { keepalive } }) }).state.mesh?.device.peers.map(
       (peer) => peer.persistentKeepalive,
@@ -135,7 +148,7 @@ test("K-17: a changed persistent-keepalive counts at once, on both sides where i
   assert.deepEqual(keepalives("a1", 25), [0]);
 });
 
-test("K-18: a Peer's keepalive is written to its entry, and to no other", () => {
+test("a Peer's keepalive applies to that peer only", () => {
   const { state } = plan("a1", { peers: [p1({ persistentKeepalive: 25 })] });
   assert.deepEqual(
     state.mesh?.device.peers.map((peer) => [peer.publicKey, peer.persistentKeepalive]),
@@ -146,7 +159,7 @@ test("K-18: a Peer's keepalive is written to its entry, and to no other", () => 
   );
 });
 
-test("K-24: a loopback endpoint or internal IP is never sent to, in a mixed mesh neither", () => {
+test("a loopback endpoint or internal IP is never used, even in a mixed mesh", () => {
   for (const kilo of [false, true]) {
     const nodes = f3({ b1: { internalIP: "127.0.0.1/32", kilo } });
     const onA1 = plan("a1", { nodes });
@@ -159,7 +172,7 @@ test("K-24: a loopback endpoint or internal IP is never sent to, in a mixed mesh
   assert.equal(endpointOf(local, K3), undefined);
 });
 
-test("K-29: a node without internal IP is a segment of its own", () => {
+test("a node without an internal IP is its own segment", () => {
   const nodes = f3({ a2: { annotations: { "force-internal-ip": "-" } } });
   const onA2 = plan("a2", { nodes });
   assert.deepEqual(
@@ -173,41 +186,41 @@ test("K-29: a node without internal IP is a segment of its own", () => {
   assert.ok(allowedIPs(plan("a1", { nodes }))[K2]);
 });
 
-test("K-33: packets of the host itself carry its internal IP through the mesh; none where there is none", () => {
+test("mesh routes use the internal IP as their source if the node has one", () => {
   assert.ok(routes(plan("a1")).includes("10.244.2.0/24 via 10.4.0.2 mesh src 10.0.1.1"));
   const nodes = f3({ a1: { annotations: { "force-internal-ip": "" } } });
   assert.ok(routes(plan("a1", { nodes })).every((route) => !route.includes("src")));
 });
 
-test("a host's own packets to pods elsewhere carry the tunnel address where its internal IP is its endpoint: answers to that leave in clear", () => {
+test("mesh routes have no source if replies to the internal IP would bypass the mesh", () => {
   const nodes = f3({ a1: { endpoint: "10.0.1.1:51820" }, a2: { endpoint: "10.0.1.2:51820" } });
   assert.ok(
     !routes(plan("b1", { nodes })).some((route) => route.startsWith("10.0.1.1/32")),
-    "b1 answers it directly",
+    "b1 reaches a1's internal IP directly",
   );
   assert.ok(routes(plan("a1", { nodes })).includes("10.244.2.0/24 via 10.4.0.2 mesh"));
   assert.ok(
     routes(plan("b1", { nodes })).includes("10.0.1.2/32 via 10.4.0.1 mesh src 10.0.2.1"),
-    "a2 only follows",
+    "a2's internal IP is routed, because a2 is a follower",
   );
   const unrouted = plan("a1", { options: { routeInternalIP: false } });
   assert.ok(routes(unrouted).includes("10.244.2.0/24 via 10.4.0.2 mesh"));
 });
 
-test("B11: an internal IP that stands on no link is no source, and is named", () => {
+test("an unassigned internal IP is reported and not used as a source", () => {
   const own = { addresses: [address("10.0.1.99")] };
   const onA1 = plan("a1", { own });
   assert.ok(routes(onA1).every((route) => !route.includes("src")));
   assert.deepEqual(problems(onA1), ["Node a1: internal-ip-unassigned"]);
 });
 
-test("R-15: a forced port moves the node's own listen port", () => {
+test("a forced port also changes the node's listen port", () => {
   const nodes = f3({ b1: { annotations: { "force-endpoint": "203.0.113.1:51999" } } });
   assert.equal(plan("b1", { nodes }).state.mesh?.device.listenPort, 51999);
   assert.equal(endpointOf(plan("a1", { nodes }), K3), "203.0.113.1:51999");
 });
 
-test("S-04: leader false is no candidate", () => {
+test("leader=false does not make a node the leader, except in a mixed mesh", () => {
   const nodes = f3({ a2: { annotations: { leader: "false" } } });
   assert.equal(plan("a1", { nodes }).leader, true);
   const mixed = f3({ a2: { annotations: { leader: "false" }, kilo: true } });
@@ -215,12 +228,12 @@ test("S-04: leader false is no candidate", () => {
   assert.deepEqual(problems(plan("a2", { nodes: mixed })), ["Node a2: leader-false-counts"]);
 });
 
-test("S-06: a Peer with a name and an address is contacted at the address", () => {
+test("a Peer with both a DNS name and an IP address is reached at the address", () => {
   const peers = [p1({ endpoint: { dnsOrIP: { dns: "home.example", ip: "192.0.2.4" }, port: 7 } })];
   assert.equal(endpointOf(plan("a1", { peers, resolve: () => [address("192.0.2.99")] }), KP), "192.0.2.4:7");
 });
 
-test("K-69, K-97: who is left out is told which field it hangs on", () => {
+test("each excluded node is reported with its specific reason", () => {
   const nodes = [
     ...f3({ b1: { podCIDR: undefined } }),
     node({
@@ -247,7 +260,7 @@ test("K-69, K-97: who is left out is told which field it hangs on", () => {
   ]);
 });
 
-test("cross: a node that still announces location is left out and named", () => {
+test("cross excludes and reports a node that still announces granularity location", () => {
   const nodes = f3({ b1: { annotations: { granularity: "location" } } });
   const onA1 = plan("a1", { nodes, options: { granularity: "cross" } });
   assert.deepEqual(
@@ -257,7 +270,7 @@ test("cross: a node that still announces location is left out and named", () => 
   assert.deepEqual(problems(onA1), ["Node b1: granularity-left-out"]);
 });
 
-test("cross: traffic inside a location stays plain, tunnel addresses too", () => {
+test("cross routes local pods and tunnel addresses without WireGuard", () => {
   const onA1 = plan("a1", { options: { granularity: "cross" } });
   assert.deepEqual(Object.keys(allowedIPs(onA1)), [K3]);
   assert.ok(routes(onA1).includes("10.244.1.0/24 via 10.0.1.2 private"));

@@ -1,15 +1,15 @@
-/** Plans as short texts, for the tests that are named after reports. */
-import { formatEndpoint } from "../wireguard/index.ts";
-import { type InputSketch, planInput } from "./fixtures.test-kit.ts";
-import type { SetName } from "./host-state.ts";
-import { MAIN_TABLE } from "./names.ts";
-import { type Plan, planHost } from "./plan/plan.ts";
+/** Plans a host and summarises the parts of the plan as strings, for assertions. */
+import { formatEndpoint } from "../../wireguard/index.ts";
+import { type InputSketch, planInput } from "../fixtures.test-kit.ts";
+import type { SetName } from "../host-state.ts";
+import { MAIN_TABLE } from "../names.ts";
+import { type Plan, planHost } from "./plan.ts";
 
 export function plan(hostname: string, sketch: InputSketch = {}): Plan {
   return planHost(planInput(hostname, sketch));
 }
 
-/** Allowed IPs of each peer of the device, by the owner's key. */
+/** The allowed IPs of each peer, by public key. */
 export function allowedIPs({ state }: Plan): Record<string, string[]> {
   const peers = state.mesh?.device.peers ?? [];
   return Object.fromEntries(peers.map((peer) => [peer.publicKey, peer.allowedIPs.map(({ text }) => text)]));
@@ -18,7 +18,7 @@ export function allowedIPs({ state }: Plan): Record<string, string[]> {
 /** The endpoint of a peer; undefined when it has none. Throws when there is no such peer. */
 export function endpointOf({ state }: Plan, publicKey: string): string | undefined {
   const peer = state.mesh?.device.peers.find((candidate) => candidate.publicKey === publicKey);
-  if (peer === undefined) throw new RangeError(`cannot find a peer: no such key (${publicKey})`);
+  if (peer === undefined) throw new RangeError(`the device has no peer with key ${publicKey}`);
   return peer.endpoint && formatEndpoint(peer.endpoint);
 }
 
@@ -31,10 +31,10 @@ export function routes({ state }: Plan): string[] {
   });
 }
 
-/** Of the main table: also for the host itself. */
+/** The destinations of the `unreachable` routes in the main table. */
 export function unreachable({ state }: Plan): string[] {
-  const closed = state.routes.filter(({ kind, table }) => kind === "unreachable" && table === MAIN_TABLE);
-  return closed.map(({ destination }) => destination.text);
+  const blocked = state.routes.filter(({ kind, table }) => kind === "unreachable" && table === MAIN_TABLE);
+  return blocked.map(({ destination }) => destination.text);
 }
 
 export function set({ state }: Plan, name: SetName): string[] {

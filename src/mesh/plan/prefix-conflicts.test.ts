@@ -1,9 +1,8 @@
-/** Field reports about prefixes, owners and the firewall, each named after its symptom. */
+/** Plans for duplicate or overlapping keys and prefixes, and for allowed-location-ips. */
 import assert from "node:assert/strict";
 import test from "node:test";
 import {
   f3,
-  f3n,
   K1,
   K2,
   K3,
@@ -16,9 +15,10 @@ import {
   peer,
   planInput,
   prefix,
-} from "./fixtures.test-kit.ts";
-import { planPeer } from "./plan/laptop.ts";
-import { allowedIPs, plan, problems, routes, set, unreachable } from "./reports.test-kit.ts";
+  twoLocationsWithNat,
+} from "../fixtures.test-kit.ts";
+import { planPeer } from "./external-peer.ts";
+import { allowedIPs, plan, problems, routes, set, unreachable } from "./plan.test-kit.ts";
 
 const C1 = {
   name: "c1",
@@ -37,7 +37,7 @@ function laptop(sketch: Parameters<typeof planInput>[1]) {
   );
 }
 
-test("K-15: one internal IP on three nodes goes to the first by name, on every host; the others are named", () => {
+test("an internal IP on three nodes goes to the first by name, and the others are reported", () => {
   const nodes = [...f3({ b1: { internalIP: "10.0.1.1/24" } }), node({ ...C1, internalIP: "10.0.1.1/24" })];
   const onA1 = plan("a1", { nodes });
   assert.deepEqual(allowedIPs(onA1)[K3], ["10.4.0.2/32", "10.244.2.0/24"]);
@@ -55,7 +55,7 @@ test("K-15: one internal IP on three nodes goes to the first by name, on every h
   }
 });
 
-test("R-20: one pod CIDR on two nodes goes to the first by name, whatever the order of the objects", () => {
+test("a pod CIDR on two nodes goes to the first by name, in any object order", () => {
   const nodes = [...f3(), node({ ...C1, podCIDR: "10.244.2.0/24" })];
   for (const order of [nodes, [...nodes].reverse()]) {
     const onA1 = plan("a1", { nodes: order });
@@ -64,7 +64,7 @@ test("R-20: one pod CIDR on two nodes goes to the first by name, whatever the or
   }
 });
 
-test("R-04: a node object that lies dead takes nothing from the one that replaced it", () => {
+test("a stale node takes no prefix from the node that replaced it", () => {
   const nodes = [
     ...f3({ b1: { lastSeen: NOW - 86_400 } }),
     node({ ...C1, name: "b1x", location: "B", internalIP: "10.0.2.1/24", podCIDR: "10.244.2.0/24" }),
@@ -74,7 +74,7 @@ test("R-04: a node object that lies dead takes nothing from the one that replace
   });
 });
 
-test("R-05, B33: a copied public key stays with its first owner: node before Peer, then by name", () => {
+test("a duplicate public key goes to nodes before Peers, and then by name", () => {
   const nodes = [...f3(), node({ ...C1, key: K3 })];
   const peers = [
     peer("p1", { publicKey: K3, allowedIPs: ["10.5.0.1/32"] }),
@@ -95,7 +95,7 @@ test("R-05, B33: a copied public key stays with its first owner: node before Pee
   assert.ok(unreachable(onA1).includes("10.5.0.1/32"));
 });
 
-test("R-05: a node that leads nothing and has a leader's key cuts off no location", () => {
+test("a follower with a remote leader's key cuts off no location", () => {
   const nodes = f3({ a2: { key: K3 } });
   const onA1 = plan("a1", { nodes });
   assert.deepEqual(allowedIPs(onA1), { [K3]: ["10.0.2.1/32", "10.4.0.2/32", "10.244.2.0/24"] });
@@ -103,25 +103,25 @@ test("R-05: a node that leads nothing and has a leader's key cuts off no locatio
   assert.ok(routes(onA1).includes("10.244.1.0/24 via 10.0.1.2 private"), "its pods stay reachable");
   assert.deepEqual(
     onA1.problems.map(({ object, message }) => [object.name, message]),
-    [["a2", "has the public key of Node b1 and cannot lead its location"]],
+    [["a2", "has the same public key as Node b1 and cannot lead its location"]],
   );
   assert.deepEqual(Object.keys(allowedIPs(plan("b1", { nodes }))), [K1]);
 });
 
-test("R-05: a node's key is not a Peer's, whether the node leads or not", () => {
+test("a Peer cannot use a follower's key", () => {
   const onA1 = plan("a1", { peers: [p1({ publicKey: K2 })] });
   assert.deepEqual(Object.keys(allowedIPs(onA1)), [K3]);
   assert.deepEqual(problems(onA1), ["Peer lap: duplicate-key"]);
 });
 
-test("R-05: nobody's device takes its own key as a peer", () => {
+test("a device never has its own key as a peer", () => {
   const nodes = [...f3(), node({ ...C1, key: K1 })];
   const onC1 = plan("c1", { nodes });
   assert.deepEqual(Object.keys(allowedIPs(onC1)), [K3]);
   assert.deepEqual(problems(onC1), ["Node c1: duplicate-key"]);
 });
 
-test("K-34: a Peer across the mesh's own addresses is told of both owners", () => {
+test("a Peer that overlaps mesh addresses is reported with both owners", () => {
   const peers = [
     p1({ allowedIPs: ["10.4.0.1/32"] }),
     peer("pods", { publicKey: key(81), allowedIPs: ["10.244.0.0/16"] }),
@@ -130,7 +130,7 @@ test("K-34: a Peer across the mesh's own addresses is told of both owners", () =
   assert.deepEqual(problems(onA1), ["Peer lap: duplicate-prefix", "Peer pods: peer-overlaps-mesh"]);
   assert.match(
     onA1.problems[0]?.message ?? "",
-    /allowed IP 10\.4\.0\.1\/32 of Peer lap is also tunnel address 10\.4\.0\.1\/32 of Node a1/,
+    /allowed IP 10\.4\.0\.1\/32 of Peer lap is ignored: it duplicates tunnel address 10\.4\.0\.1\/32 of Node a1/,
   );
   assert.deepEqual(
     onA1.nested.map(({ outer, outerOwner, inner, innerOwner, count }) => [
@@ -147,37 +147,37 @@ test("K-34: a Peer across the mesh's own addresses is told of both owners", () =
   ]);
 });
 
-test("B51: in a mixed mesh a Peer takes a node's prefix, as Kilo's agents give it, and this is told", () => {
+test("a Peer wins a node's prefix only in a mixed mesh, and is reported in both modes", () => {
   const peers = [p1({ allowedIPs: ["10.244.2.0/24"] })];
-  const ours = plan("a1", { peers });
-  assert.deepEqual([allowedIPs(ours)[K3]?.includes("10.244.2.0/24"), allowedIPs(ours)[KP]], [true, []]);
+  const native = plan("a1", { peers });
+  assert.deepEqual([allowedIPs(native)[K3]?.includes("10.244.2.0/24"), allowedIPs(native)[KP]], [true, []]);
   const mixed = plan("a1", { peers, nodes: f3({ a2: { kilo: true } }) });
   assert.deepEqual(
     [allowedIPs(mixed)[K3]?.includes("10.244.2.0/24"), allowedIPs(mixed)[KP]],
     [false, ["10.244.2.0/24"]],
   );
   assert.ok(routes(mixed).includes("10.244.2.0/24 mesh src 10.0.1.1"));
-  for (const planned of [ours, mixed]) assert.ok(problems(planned).includes("Peer lap: duplicate-prefix"));
+  for (const planned of [native, mixed]) assert.ok(problems(planned).includes("Peer lap: duplicate-prefix"));
 });
 
-test("K-35: a tunnel's endpoint never stands in a laptop's allowed IPs", () => {
+test("an external Peer's allowed IPs never contain the tunnel's endpoint", () => {
   const nodes = f3({
     b1: { internalIP: "203.0.113.1/32", annotations: { "allowed-location-ips": "203.0.113.0/24" } },
   });
   assert.deepEqual(laptop({ nodes, peers: [p1()] })[K3], ["10.4.0.2/32", "10.244.2.0/24"]);
 });
 
-test("K-05: a laptop reaches the internal IP of a node behind NAT that nobody has heard yet", () => {
-  const nodes = f3n({ b1: { internalIP: "192.168.1.5/24" } });
+test("an external Peer gets the internal IP but no endpoint of an undiscovered node behind NAT", () => {
+  const nodes = twoLocationsWithNat({ b1: { internalIP: "192.168.1.5/24" } });
   const planned = planPeer(planInput("a1", { nodes, peers: [p1()] }), "lap");
   assert.ok(planned);
   const b1 = planned.peers.find(({ publicKey }) => publicKey === K3);
-  assert.equal(b1?.endpoint, undefined, "an address of another LAN cannot be called");
+  assert.equal(b1?.endpoint, undefined, "the announced private address is unreachable");
   assert.ok(b1?.allowedIPs.some(({ text }) => text === "192.168.1.5/32"));
   assert.ok(planned.problems.some(({ reason }) => reason === "endpoint-hidden"));
 });
 
-test("R-44: an allowed-location-ip around the tunnel's endpoint gets no route", () => {
+test("an allowed-location-ip that contains its tunnel's endpoint gets no route", () => {
   const nodes = f3({ b1: { annotations: { "allowed-location-ips": "203.0.113.0/24" } } });
   for (const host of ["a1", "a2"]) {
     const planned = plan(host, { nodes });
@@ -190,7 +190,7 @@ test("R-44: an allowed-location-ip around the tunnel's endpoint gets no route", 
   }
 });
 
-test("R-34: a Peer's default route stands in WireGuard, but never in the host's table or sets", () => {
+test("a Peer's default route is configured in WireGuard but not in routes or firewall sets", () => {
   const planned = plan("a1", { peers: [p1({ allowedIPs: ["0.0.0.0/0", "::/0"] })] });
   assert.deepEqual(allowedIPs(planned)[KP], ["0.0.0.0/0", "::/0"]);
   assert.ok(routes(planned).every((route) => !route.startsWith("0.0.0.0/0") && !route.startsWith("::/0")));
@@ -200,7 +200,7 @@ test("R-34: a Peer's default route stands in WireGuard, but never in the host's 
   assert.deepEqual(problems(planned), ["Peer lap: default-route-refused", "Peer lap: default-route-refused"]);
 });
 
-test("K-42: a packet to a remote allowed-location-ip is masqueraded once, where that address is", () => {
+test("traffic to an allowed-location-ip is masqueraded only in that location", () => {
   const nodes = [...f3({ b1: { annotations: { "allowed-location-ips": "192.168.50.10/32" } } })];
   for (const host of ["a1", "a2"]) {
     assert.ok(set(plan(host, { nodes }), "keep_source").includes("192.168.50.10/32"), host);
@@ -211,12 +211,12 @@ test("K-42: a packet to a remote allowed-location-ip is masqueraded once, where 
   assert.ok(!set(onB1, "keep_source").includes("192.168.50.10/32"));
 });
 
-test("K-43: a laptop is told the allowed-location-ips", () => {
+test("an external Peer's configuration includes allowed-location-ips", () => {
   const nodes = f3({ b1: { annotations: { "allowed-location-ips": "192.168.50.0/24" } } });
   assert.ok(laptop({ nodes, peers: [p1()] })[K3]?.includes("192.168.50.0/24"));
 });
 
-test("K-46: a node's own address is never masqueraded towards its location, also when no node is alive", () => {
+test("a location's nodes are exempt from masquerading towards it, even when they are stale", () => {
   const vip = { annotations: { "allowed-location-ips": "10.0.1.0/24" } };
   for (const lastSeen of [NOW, NOW - 3600]) {
     const planned = plan("a1", { nodes: f3({ a1: { ...vip, lastSeen: NOW }, a2: { ...vip, lastSeen } }) });
@@ -226,12 +226,12 @@ test("K-46: a node's own address is never masqueraded towards its location, also
   }
 });
 
-test("K-62: firewall and WireGuard are parts of one plan, neither waits for the other", () => {
+test("one plan contains both the firewall and the WireGuard link", () => {
   const { state } = plan("a1");
   assert.ok(state.firewall && state.mesh);
 });
 
-test("K-70: a route whose gateway is its own destination is refused", () => {
+test("a route whose gateway is its destination is refused", () => {
   const nodes = [...f3({ a1: { internalIP: "10.0.1.1/24" }, b1: { internalIP: "10.0.1.1/24" } })];
   assert.ok(routes(plan("a2", { nodes })).every((route) => !route.startsWith("10.0.1.1/32")));
   const { nodes: fixture, peers } = kiloFixture();
@@ -240,21 +240,21 @@ test("K-70: a route whose gateway is its own destination is refused", () => {
   assert.ok(routes(onC).every((route) => !route.startsWith("192.168.0.1/32")));
 });
 
-test("S-02: a Peer's host bits are cleared before anything is compared or sent", () => {
+test("a Peer's host bits are cleared in allowed IPs and routes", () => {
   const planned = plan("a1", { peers: [p1({ allowedIPs: ["10.5.0.1/24"] })] });
   assert.deepEqual(allowedIPs(planned)[KP], ["10.5.0.0/24"]);
   assert.ok(routes(planned).includes("10.5.0.0/24 mesh src 10.0.1.1"));
   assert.deepEqual(problems(planned), ["Peer lap: host-bits-masked"]);
 });
 
-test("S-02: the same network written twice is one, of the first Peer by name", () => {
-  const { nodes, peers } = kiloFixture("ours");
+test("a network that two Peers list with different host bits is configured once", () => {
+  const { nodes, peers } = kiloFixture("kilomesh");
   const onA = plan("a", { nodes, peers });
   assert.deepEqual(allowedIPs(onA)[key(5)], ["10.5.0.0/24"]);
   assert.ok(problems(onA).includes("Peer a: duplicate-key"));
 });
 
-test("S-05: the subnet ends: who sorts behind is left out and named, the others stay", () => {
+test("segments that do not fit in the subnet are excluded and reported", () => {
   const nodes = [
     ...f3(),
     node(C1),
@@ -279,20 +279,20 @@ test("S-05: the subnet ends: who sorts behind is left out and named, the others 
   assert.ok(problems(onD1).includes("Host d1: host-left-out"));
 });
 
-test("R-41: a subnet across pods, nodes or services is named", () => {
+test("a subnet that overlaps pods or Services is reported", () => {
   const planned = plan("a1", { options: { subnet: prefix("10.244.0.0/16") } });
   assert.deepEqual(problems(planned), ["Option subnet: subnet-overlaps"]);
   const services = plan("a1", { options: { serviceCIDRs: [prefix("10.4.128.0/20")] } });
   assert.deepEqual(problems(services), ["Option subnet: subnet-overlaps"]);
 });
 
-test("nested: prefixes of one location inside each other are nobody's news", () => {
+test("nested prefixes within one location are not listed", () => {
   const nodes = f3({ a1: { annotations: { "allowed-location-ips": "10.0.1.0/24" } } });
   assert.deepEqual(plan("a1", { nodes }).nested, []);
   assert.deepEqual(plan("b1", { nodes }).nested, []);
 });
 
-test("a laptop configures every segment and every other Peer, with its own keepalive and preshared key", () => {
+test("an external Peer's configuration has every segment and other Peer, with its own keepalive", () => {
   const peers = [
     p1({ persistentKeepalive: 10, presharedKey: K2 }),
     peer("other", { publicKey: key(81), allowedIPs: ["10.5.0.2/32"] }),
@@ -314,7 +314,7 @@ test("a laptop configures every segment and every other Peer, with its own keepa
   assert.equal(planPeer(planInput("a1"), "nobody"), undefined);
 });
 
-test("kilo.md §10.2: showconf peer b of the fixture", () => {
+test("an external Peer's configuration matches Kilo's example, minus the conflicts", () => {
   const planned = planPeer(planInput("a", kiloFixture()), "b");
   const lines = planned?.peers.map(({ publicKey, allowedIPs: ips }) => [
     publicKey,

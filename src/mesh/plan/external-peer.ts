@@ -1,50 +1,49 @@
-/** What an external Peer has to configure (kilo.md §10.2 "showconf peer"; reports K-06, K-35, K-43). */
+/** Plans the WireGuard configuration of an external Peer, such as a laptop, for `kgctl showconf peer`. */
 import { containsAddress, type InterfaceAddress, type Prefix } from "../../ip/index.ts";
 import { formatEndpoint, type PeerConfig } from "../../wireguard/index.ts";
-import type { Mode } from "../facts/mode.ts";
+import type { Mode } from "../kilo-compatibility.ts";
 import type { PlanInput } from "../options.ts";
 import { nodeProblem, type Problem, peerProblem, sortProblems } from "../problems.ts";
 import type { Topology } from "../topology/topology.ts";
-import { isUnheard } from "./callers.ts";
-import { heldPrefixes, segmentPeer } from "./device.ts";
-import { nameProblems, type UnresolvedName, unresolvedNames } from "./names.ts";
+import { awaitsDiscovery, heldPrefixes, segmentPeer } from "./device.ts";
+import { nameProblems, type UnresolvedName, unresolvedNames } from "./diagnostics.ts";
 import type { Ownership } from "./ownership.ts";
 import { resolveMesh } from "./plan.ts";
 
 export interface PeerPlan {
   readonly mode: Mode;
   readonly topology: Topology;
-  /** The Peer's own addresses, as written. */
+  /** The Peer's allowed IPs, with host bits. */
   readonly addresses: readonly InterfaceAddress[];
-  /** One for each segment, in their order, then one for each other external Peer, by name. */
+  /** The segments in order, then the other external Peers by name. */
   readonly peers: readonly PeerConfig[];
-  /** Whether the Peer takes part. If not, `problems` say why, and nobody will answer it. */
+  /** Whether the Peer is in the mesh. If not, `problems` gives the reason and no node will answer it. */
   readonly ready: boolean;
   /** Sorted. */
   readonly problems: readonly Problem[];
   readonly unresolved: readonly UnresolvedName[];
 }
 
-/** A laptop sees the mesh from no node, so every segment is another one. No Node object has an empty name. */
+/** Matches no Node, so that every segment is remote. */
 const NO_HOST = "";
 
-/** Plans an external Peer; undefined when there is none with this name. Of the input's own host only what it has learned counts. */
+/** Returns undefined if no Peer has this name. */
 export function planPeer(input: PlanInput, peerName: string): PeerPlan | undefined {
   const { facts, topology, ownership, problems } = resolveMesh({ ...input, hostname: NO_HOST });
   const own = facts.peers.find(({ name }) => name === peerName);
   if (own === undefined) return undefined;
   const unresolved = unresolvedNames(topology, input.resolve);
-  const configured = otherEnds(topology, ownership, peerName).map((peer) =>
+  const configured = remotePeers(topology, ownership, peerName).map((peer) =>
     withoutOwnEndpoint(peer, peerName),
   );
-  const hidden = topology.segments.filter(isUnheard).map(({ leader }) => {
+  const hidden = topology.segments.filter(awaitsDiscovery).map(({ leader }) => {
     return nodeProblem(
       leader.name,
       "endpoint-hidden",
-      `${peerName} waits for it to call: nobody has published its endpoint yet`,
+      `no public endpoint has been discovered yet, so ${peerName} must wait for this node to connect`,
     );
   });
-  const isReady = topology.peers.some((peer) => peer.name === peerName && ownership.hasTunnelKey(peer));
+  const isReady = topology.peers.some((peer) => peer.name === peerName && ownership.hasUsableKey(peer));
   return {
     mode: facts.mode,
     topology,
@@ -61,16 +60,18 @@ export function planPeer(input: PlanInput, peerName: string): PeerPlan | undefin
   };
 }
 
-/** All with the Peer's keepalive; segments also with its preshared key, which stands on their side too. */
-function otherEnds(topology: Topology, ownership: Ownership, peerName: string): PeerConfig[] {
+/**
+ * Every peer gets this Peer's keepalive. Segments also get its preshared key, which their leaders have too.
+ */
+function remotePeers(topology: Topology, ownership: Ownership, peerName: string): PeerConfig[] {
   const own = topology.peers.find(({ name }) => name === peerName)?.facts;
   const keepalive = own?.persistentKeepalive ?? 0;
-  const segments = topology.segments.filter(ownership.hasTunnelKey).map((segment) => {
+  const segments = topology.segments.filter(ownership.hasUsableKey).map((segment) => {
     const peer = segmentPeer(segment, ownership, keepalive);
-    const endpoint = isUnheard(segment) ? undefined : peer.endpoint;
+    const endpoint = awaitsDiscovery(segment) ? undefined : peer.endpoint;
     return { ...peer, endpoint, presharedKey: own?.presharedKey };
   });
-  const peers = topology.peers.filter((peer) => peer.name !== peerName && ownership.hasTunnelKey(peer));
+  const peers = topology.peers.filter((peer) => peer.name !== peerName && ownership.hasUsableKey(peer));
   return [
     ...segments,
     ...peers.map((peer) => ({
@@ -82,7 +83,7 @@ function otherEnds(topology: Topology, ownership: Ownership, peerName: string): 
   ];
 }
 
-/** A laptop routes all allowed IPs into the tunnel: one that holds the tunnel's own endpoint would cut it (report K-35). */
+/** A client routes all allowed IPs into the tunnel, so one that contains the endpoint would cause a loop. */
 function withoutOwnEndpoint(peer: PeerConfig, peerName: string): { peer: PeerConfig; problems: Problem[] } {
   const { endpoint } = peer;
   if (endpoint === undefined) return { peer, problems: [] };
@@ -91,7 +92,7 @@ function withoutOwnEndpoint(peer: PeerConfig, peerName: string): { peer: PeerCon
     return peerProblem(
       peerName,
       "route-to-endpoint",
-      `${text} is left out: endpoint ${formatEndpoint(endpoint)} lies in it`,
+      `${text} is omitted because it contains the tunnel endpoint ${formatEndpoint(endpoint)}`,
     );
   });
   return { peer: { ...peer, allowedIPs: peer.allowedIPs.filter((prefix) => !covers(prefix)) }, problems };

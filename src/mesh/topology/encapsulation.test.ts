@@ -1,25 +1,24 @@
-/** `--encapsulate=always`: what carries pods' packets inside a location, and what may use it. */
 import assert from "node:assert/strict";
 import test from "node:test";
 import { parseAddress } from "../../ip/index.ts";
 import { f3, type InputSketch, NOW, planInput } from "../fixtures.test-kit.ts";
 import type { MeshOptions } from "../options.ts";
-import { plan, set } from "../reports.test-kit.ts";
-import { planHost } from "./plan.ts";
+import { plan, set } from "../plan/plan.test-kit.ts";
+import { planHost } from "../plan/plan.ts";
 
 const ALWAYS = { encapsulate: "always" } as const;
 
-test("the encapsulation device stands where a host may need it, at its internal IP", () => {
+test("a host gets an IPIP link at its internal IP only if it can use one", () => {
   const tunnel = (options: Partial<MeshOptions>, sketch: InputSketch = {}) =>
     planHost(planInput("a2", { ...sketch, options: { encapsulate: "always", ...options } })).state.tunnel;
   const { local, addresses } = tunnel({}) ?? {};
   assert.deepEqual([local?.text, addresses?.map(({ text }) => text)], ["10.0.1.2", ["10.244.1.1/32"]]);
   assert.equal(tunnel({ encapsulate: "never" }), undefined);
-  assert.equal(tunnel({ granularity: "full" }), undefined, "every packet to another node is in WireGuard");
+  assert.equal(tunnel({ granularity: "full" }), undefined, "all traffic between nodes uses WireGuard");
   assert.equal(tunnel({}, { nodes: f3({ a2: { internalIP: "" } }) }), undefined);
 });
 
-test("IPIP carries no IPv6: pods' packets of that family go plainly, whatever is asked for", () => {
+test("IPv6 traffic is not encapsulated", () => {
   const v6 = (n: number) => ({ internalIP: `fd00:1::${n}/64`, podCIDR: `fd00:244:${n}::/64` });
   const nodes = f3({ a1: v6(1), a2: v6(2) });
   const { state } = planHost(planInput("a2", { nodes, options: { encapsulate: "always" } }));
@@ -28,7 +27,7 @@ test("IPIP carries no IPv6: pods' packets of that family go plainly, whatever is
   assert.ok(links.has("private") && !links.has("tunnel"));
 });
 
-test("the own internal IP is of IPv6 and a neighbour's of IPv4: no route names a device that there is not", () => {
+test("a host with an IPv6 internal IP has no IPIP link and no routes over it", () => {
   const nodes = f3({ a2: { internalIP: "fd00:1::2/64" } });
   for (const encapsulate of ["always", "crosssubnet"] as const) {
     const { state } = plan("a2", { nodes, options: { encapsulate } });
@@ -37,29 +36,32 @@ test("the own internal IP is of IPv6 and a neighbour's of IPv4: no route names a
   }
 });
 
-test("the link to the location is narrower than that to the internet: packets fit it with their outer header", () => {
+test("the IPIP MTU leaves room for the outer header on the local network", () => {
   const mtu = (location: number) =>
     plan("a2", { options: ALWAYS, own: { mtu: 1420, location: { address: at("10.0.1.2"), mtu: location } } })
       .state.tunnel?.mtu;
   assert.deepEqual([mtu(1500), mtu(1400)], [1420, 1380]);
 });
 
-test("the internal IP stands on a router that translates it: packets leave from this host's own address, and are taken there", () => {
+test("IPIP uses the host's own address if the internal IP belongs to a NAT router", () => {
   const own = { addresses: [at("172.16.0.2")], location: { address: at("172.16.0.2"), mtu: 1500 } };
   const planned = plan("a2", { options: ALWAYS, own });
   assert.equal(planned.state.tunnel?.local?.text, "172.16.0.2");
   assert.ok(set(planned, "location_nodes").includes("172.16.0.2/32"));
 });
 
-test("a neighbour's agent is dead, its host lives: pods reach it by this host's address, the only one that the network between them takes", () => {
+test("pods are masqueraded towards a stale neighbour if the network requires IPIP", () => {
   const nodes = f3({ a1: { lastSeen: NOW - 3600 } });
   const keeps = (encapsulate: MeshOptions["encapsulate"]) =>
     set(plan("a2", { nodes, options: { encapsulate } }), "keep_source").includes("10.0.1.1/32");
   assert.deepEqual([keeps("always"), keeps("crosssubnet"), keeps("never")], [false, true, true]);
-  assert.ok(set(plan("a2", { options: ALWAYS }), "keep_source").includes("10.0.1.1/32"), "alive: in IPIP");
+  assert.ok(
+    set(plan("a2", { options: ALWAYS }), "keep_source").includes("10.0.1.1/32"),
+    "a live neighbour has an IPIP route",
+  );
 });
 
-test("a host that takes no part any more guards its device as long as that stands", () => {
+test("a host that is excluded from the mesh still filters IPIP packets", () => {
   const planned = plan("a2", { nodes: f3({ a2: { podCIDR: "" } }), options: ALWAYS });
   assert.equal(planned.ready, false);
   assert.equal(planned.state.firewall?.guardsTunnel, true);

@@ -1,10 +1,10 @@
-/** Field report K-45: sites whose own networks lead to nodes' internal IPs want the mesh for pods alone. */
+/** `--route-internal-ip=false`, for sites whose own networks already connect the nodes. */
 import assert from "node:assert/strict";
 import test from "node:test";
-import { f3, K3, NOW } from "./fixtures.test-kit.ts";
-import { allowedIPs, plan, problems, routes, set } from "./reports.test-kit.ts";
+import { f3, K3, NOW } from "../fixtures.test-kit.ts";
+import { allowedIPs, plan, problems, routes, set } from "./plan.test-kit.ts";
 
-test("K-45: --route-internal-ip=false leaves internal IPs out of the mesh", () => {
+test("internal IPs are not routed through the mesh", () => {
   const planned = plan("a1", { options: { routeInternalIP: false } });
   assert.deepEqual(allowedIPs(planned)[K3], ["10.4.0.2/32", "10.244.2.0/24"]);
   assert.ok(routes(planned).every((route) => !route.startsWith("10.0.2.1")));
@@ -13,19 +13,19 @@ test("K-45: --route-internal-ip=false leaves internal IPs out of the mesh", () =
   assert.deepEqual(planned.problems, []);
 });
 
-test("K-45: what nodes of a location send to pods elsewhere has their leader's address, as no tunnel takes their own", () => {
+test("a leader masquerades its location's nodes, because no tunnel accepts their internal IPs", () => {
   const hides = (host: string, routeInternalIP: boolean) =>
     plan(host, { options: { routeInternalIP } }).state.firewall?.hidesNodes;
   assert.deepEqual([hides("a1", false), hides("a2", false), hides("a1", true)], [true, undefined, undefined]);
 });
 
-test("K-45 in a mixed mesh: refused, internal IPs stay, and the problem says why", () => {
+test("a mixed mesh still routes internal IPs and reports the option", () => {
   const planned = plan("a1", { nodes: f3({ b1: { kilo: true } }), options: { routeInternalIP: false } });
   assert.ok(allowedIPs(planned)[K3]?.includes("10.0.2.1/32"));
   assert.deepEqual(problems(planned), ["Option route-internal-ip: option-refused"]);
 });
 
-test("K-45 in a mixed mesh: the internal IP of a stale node is guarded too, as the routes go by what is served", () => {
+test("a mixed mesh still restricts the internal IP of a stale node", () => {
   const nodes = f3({ a2: { kilo: true }, b1: { lastSeen: NOW - 3600 } });
   const planned = plan("a1", { nodes, options: { routeInternalIP: false } });
   assert.ok(set(planned, "remote_internal").includes("10.0.2.1/32"));

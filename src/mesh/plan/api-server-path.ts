@@ -1,0 +1,57 @@
+/**
+ * Decides whether a host reaches the API server through the mesh or bypasses it. This matters when the API
+ * server listens on the internal IP of a remote node. A host whose key is not yet published gets no reply
+ * through the mesh, so without the bypass it could never publish its key.
+ */
+
+import { STALE_AFTER_SECONDS } from "../../health/index.ts";
+import type { InterfaceAddress } from "../../ip/index.ts";
+import type { PublicKey } from "../../wireguard/index.ts";
+import { ANNOTATIONS, annotationsOf, lastSeenOf } from "../facts/annotations.ts";
+import type { NodeObject } from "../objects.ts";
+import type { PlanInput } from "../options.ts";
+
+/** A healthy watch receives this node's check-in every 30 s, or a bookmark every 60 s if check-ins fail. */
+const SILENCE_TIMEOUT_SECONDS = 90;
+
+/** Long enough to reconnect. Two attempts fit in the 60 s that other nodes wait after an outage. */
+const ATTEMPT_SECONDS = 30;
+
+export interface ApiServerPathInput {
+  readonly publicKey: PublicKey;
+  readonly internalIP?: InterfaceAddress | undefined;
+  /** Whether the last contact with the API server bypassed the mesh. */
+  readonly lastContactBypassedMesh: boolean;
+}
+
+/**
+ * Whether to bypass the mesh now.
+ *
+ * While the API server responds, the mesh is bypassed if this host's Node has an outdated key or internal IP.
+ * The bypass then lasts until a check-in succeeds, after which the other side replies through the mesh.
+ *
+ * While the API server is silent, the two paths alternate. An outage looks the same as a dead path, such as
+ * that of a follower whose leader died or of a host that the other nodes have dropped.
+ * @param own this host's Node as the API server has it
+ */
+export function shouldBypassMesh(
+  own: NodeObject,
+  { publicKey, internalIP, lastContactBypassedMesh }: ApiServerPathInput,
+  { now, heardAt = now }: Pick<PlanInput, "now" | "heardAt">,
+): boolean {
+  const attempt = serverTurn(now - heardAt);
+  if (attempt > 0) return lastContactBypassedMesh === (attempt % 2 === 0);
+  const annotations = annotationsOf(own);
+  const isPublished =
+    annotations[ANNOTATIONS.key] === publicKey &&
+    (annotations[ANNOTATIONS.internalIP] ?? "") === (internalIP?.text ?? "");
+  return !isPublished || (lastContactBypassedMesh && heardAt - lastSeenOf(own) >= STALE_AFTER_SECONDS);
+}
+
+/**
+ * Numbers the attempts to reach a silent API server, from 1. Returns 0 before the timeout. Replan when it
+ * changes.
+ */
+export function /*@rename serverTurn=apiServerAttempt*/ serverTurn(silentSeconds: number): number {
+  return Math.max(0, Math.floor((silentSeconds - SILENCE_TIMEOUT_SECONDS) / ATTEMPT_SECONDS) + 1);
+}
