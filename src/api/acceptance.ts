@@ -4,7 +4,13 @@
  */
 
 import type { ConfigMapObject, ListWatch, Reflector, ReflectorStatus } from "../kube/index.ts";
-import { CONFIG_MAPS, createReflector, isForbidden, isNotFound, REFUSALS_THAT_COUNT } from "../kube/index.ts";
+import {
+  CONFIG_MAPS,
+  createReflector,
+  DENIALS_UNTIL_MISSING_PERMISSION,
+  isForbidden,
+  isNotFound,
+} from "../kube/index.ts";
 import { ACCEPT_CONFIG_MAP, type Acceptance, readAcceptance } from "../mesh/index.ts";
 import { createWarnOnce, type Logger, type WarnOnce } from "../telemetry/index.ts";
 
@@ -55,7 +61,7 @@ class ConfigMapWatch implements AcceptanceWatch {
       resource: CONFIG_MAPS,
       namespace: options.namespace,
       fieldSelector: `metadata.name=${ACCEPT_CONFIG_MAP}`,
-      dispensable: true,
+      optional: true,
       project: ({ data }) => data ?? {},
       onChange: () => {
         if (this.known) this.#take();
@@ -66,7 +72,7 @@ class ConfigMapWatch implements AcceptanceWatch {
   }
 
   get known(): boolean {
-    return this.#reflector.synced || this.#refusals >= REFUSALS_THAT_COUNT;
+    return this.#reflector.synced || this.#refusals >= DENIALS_UNTIL_MISSING_PERMISSION;
   }
 
   start(): void {

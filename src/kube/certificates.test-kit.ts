@@ -1,6 +1,9 @@
 /**
- * Certificates for tests, valid until 2120 but for `EXPIRED_SERVER`. Their keys are public by being here: they protect nothing.
- * Made with openssl, curve P-256: two CAs; a server for localhost, kube.test and 127.0.0.1; a client of the first CA, one of the second.
+ * Fixed P-256 certificates, valid until 2120 except for `EXPIRED_SERVER`. The keys protect nothing.
+ *
+ * `TEST_CA` signed `SERVER` (for localhost, kube.test and 127.0.0.1), `EXPIRED_SERVER` and `CLIENT`.
+ * `OTHER_CA` signed `UNTRUSTED_CLIENT`. They are not generated with src/pki, which issues no intermediate
+ * CAs.
  */
 
 export const TEST_CA = `-----BEGIN CERTIFICATE-----
@@ -87,7 +90,7 @@ nhGcxe43GismBq4F0g1xaFBPErL2wzW4TA==
 `,
 };
 
-export const STRANGER_CLIENT = {
+export const UNTRUSTED_CLIENT = {
   certificate: `-----BEGIN CERTIFICATE-----
 MIIBbzCCARagAwIBAgIBBTAKBggqhkjOPQQDAjAVMRMwEQYDVQQDDAp0ZXN0IG90
 aGVyMCAXDTIwMDEwMTAwMDAwMFoYDzIxMjAwMTAxMDAwMDAwWjATMREwDwYDVQQD

@@ -1,14 +1,12 @@
-/** What can go wrong between kg and an API server. Every message says what was tried, why it failed and what to do. */
+/**
+ * The client's errors. Each message states what was attempted, why it failed and, if known, how to fix it.
+ */
 
-export interface KubeErrorOptions {
-  readonly cause?: unknown;
-}
-
-/** The root of this room's errors. `code` is stable and may be compared; the message is for people. */
+/** `code` is stable and may be compared. The message may change. */
 export abstract class KubeError extends Error {
   readonly code: string;
 
-  constructor(code: string, message: string, options: KubeErrorOptions = {}) {
+  constructor(code: string, message: string, options: ErrorOptions = {}) {
     super(message, options);
     this.name = new.target.name;
     this.code = code;
@@ -16,32 +14,35 @@ export abstract class KubeError extends Error {
 }
 
 /**
- * Credentials or kubeconfig are missing, malformed or of a kind that is not served. Never quotes the file: it holds secrets.
- * Codes: `NoCluster`, `Unreadable`, `Malformed`, `Unsupported`.
+ * The credentials or kubeconfig are missing, malformed or unsupported. The message never quotes the file,
+ * which contains secrets. Codes: `NoCluster`, `Unreadable`, `Malformed`, `Unsupported`.
  */
 export class ConfigError extends KubeError {}
 
-/** No answer: nothing listens, the name does not resolve, the network is down or silent. `code` is Node's, e.g. `ECONNREFUSED`. */
+/** The server did not respond. `code` is usually Node.js's, such as `ECONNREFUSED`. */
 export class UnreachableError extends KubeError {}
 
-/** TLS did not come about: unknown CA, expired, wrong name, refused client certificate. `code` is Node's, e.g. `CERT_HAS_EXPIRED`. */
+/** The TLS handshake failed. `code` is Node.js's, such as `CERT_HAS_EXPIRED`. */
 export class TlsError extends KubeError {}
 
-/** An answer that no API server gives: not JSON, too large, cut off. Codes: `NotJson`, `NotHttp`, `TooLarge`, `CutOff`, `Silent`, `NoToken`. */
+/**
+ * The response is malformed or incomplete. Codes: `NotJson`, `NotHttp`, `TooLarge`, `CutOff`, `Silent`,
+ * `NoToken`.
+ */
 export class ProtocolError extends KubeError {}
 
-export interface StatusErrorOptions extends KubeErrorOptions {
+export interface StatusErrorOptions extends ErrorOptions {
   readonly retryAfterMs?: number | undefined;
   readonly isWatchEvent?: boolean | undefined;
 }
 
-/** The server answered with a failure. `code` is the Status object's reason, e.g. `NotFound`, `Conflict`, `Expired`. */
+/** The server responded with an error. `code` is the Status object's reason, such as `NotFound`. */
 export class StatusError extends KubeError {
   /** The HTTP status, or the code inside an ERROR event of a watch. */
   readonly status: number;
-  /** How long the server asked to wait; undefined when it did not. */
+  /** The delay that the server asked for, if any. */
   readonly retryAfterMs: number | undefined;
-  /** Whether it came as an ERROR event inside a watch that had begun with 200. */
+  /** Whether it arrived as an ERROR event in an established watch. */
   readonly isWatchEvent: boolean;
 
   constructor(status: number, code: string, message: string, options: StatusErrorOptions = {}) {
@@ -52,22 +53,21 @@ export class StatusError extends KubeError {
   }
 }
 
-/** Whether the resource version or continue token is too old to go on with: list again. */
+/** Whether the resource version or continue token is too old, so that the caller must list again. */
 export function isExpired(error: unknown): boolean {
   return error instanceof StatusError && error.status === 410;
 }
 
-/** Whether the object, or the whole resource (a CRD that is not installed), is not there. */
+/** Whether the object does not exist, or its CRD is not installed. */
 export function isNotFound(error: unknown): boolean {
   return error instanceof StatusError && error.status === 404;
 }
 
-/** Whether another writer was first: a stale resource version, or a name that is taken. */
+/** Whether the resource version is stale, or the name is already taken. */
 export function isConflict(error: unknown): boolean {
   return error instanceof StatusError && error.status === 409;
 }
 
-/** Whether the account may not do this: somebody has to grant it first. */
 export function isForbidden(error: unknown): boolean {
   return error instanceof StatusError && error.status === 403;
 }

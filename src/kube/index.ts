@@ -1,30 +1,26 @@
 /**
- * kube: a lean client of one Kubernetes API server.
+ * A small Kubernetes client with a reflector, leader election and an Event recorder. It knows nothing about
+ * the mesh.
  *
- * Promises: credentials are read anew for each request, so rotated tokens and certificates just work; they are in no error and no printed
- * object. Every wait is bounded and takes an AbortSignal. A reflector never takes a broken connection or a partial list for a removal,
- * notices what was deleted while nobody watched, and goes on by itself after whatever failure, with full jitter. What is kept of an object
- * is what its projection returns. Every error says what was tried, why it failed and what to do. Objects are as the server sent them: this
- * room decides nothing about the mesh.
+ * - Credentials are read for each request, so rotation needs no restart. They never appear in an error.
+ * - Every request has a timeout and accepts an AbortSignal.
+ * - A reflector never mistakes a broken connection or a partial list for a deletion, and it detects
+ *   deletions that happened while it was disconnected. It retries every failure, with full jitter.
  */
 
-export * from "./call-options.ts";
-export * from "./client.ts";
-export * from "./cluster-config.ts";
-export { conditionsSchema } from "./conditions-schema.ts";
-export { loadClusterConfig, parseClusterConfig, thisTerminal } from "./config.ts";
-export * from "./definition.ts";
-export * from "./elector.ts";
+export { createReflector } from "./cache/reflector.ts";
+export * from "./cache/reflector-options.ts";
+export type { Change } from "./cache/store.ts";
+export * from "./client/client.ts";
+export * from "./client/options.ts";
+export { type ClusterConfig, type Credentials, fileReason } from "./config/cluster-config.ts";
+export { loadClusterConfig, parseClusterConfig, thisTerminal } from "./config/load.ts";
+export * from "./crd.ts";
+export * from "./election/elector.ts";
 export * from "./errors.ts";
-export * from "./event-keeper.ts";
-export type { WantedEvent } from "./event-text.ts";
-export { type Fields, fieldsOf } from "./fields.ts";
-export { fileReason } from "./file-reason.ts";
-export type { Change } from "./kept.ts";
+export * from "./events/recorder.ts";
+export type { WantedEvent } from "./events/warning.ts";
+export * from "./json.ts";
 export * from "./objects.ts";
-export * from "./reflector.ts";
-export * from "./reflector-options.ts";
 export * from "./resources.ts";
-export { REFUSALS_THAT_COUNT, Retries } from "./retries.ts";
-export { sameValue } from "./same-value.ts";
-export { isOlderVersion } from "./version-order.ts";
+export { DENIALS_UNTIL_MISSING_PERMISSION, Retries } from "./retry.ts";

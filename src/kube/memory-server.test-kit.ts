@@ -1,35 +1,34 @@
-/** For tests: an API server that is a map, with the versions, conflicts and merge patches of a real one. Many clients may share it. */
+/** An in-memory API server with resource versions, conflicts and merge patches, shared by several clients. */
 
 import type { Clock } from "../runtime/index.ts";
-import type { KubeClient } from "./client.ts";
+import type { KubeClient } from "./client/client.ts";
 import { StatusError, UnreachableError } from "./errors.ts";
 import type { KubeObject } from "./objects.ts";
 import type { Resource } from "./resources.ts";
 
-export const AWAY = new UnreachableError("ECONNREFUSED", "away");
+export const UNREACHABLE = new UnreachableError("ECONNREFUSED", "connection refused");
 export const FORBIDDEN = new StatusError(403, "Forbidden", "cannot do this: 403");
 
 export type Verb = "get" | "list" | "create" | "patch";
 
-/** What the code under test needs of a client. */
 export type MemoryClient = Pick<KubeClient, Verb>;
 
 export interface MemoryServer {
   /** Every object by `plural/name`. */
   readonly objects: Map<string, KubeObject>;
-  /** `verb name` of every request that came, also of those that failed. */
+  /** Every request as `verb name`, including failed ones. */
   readonly requests: string[];
-  /** Of a client, by the name it was made with: what its requests meet instead of an answer. `hang`: they wait until they are given up. */
+  /** Injected faults by client name. With `hang`, requests wait until they are aborted. */
   readonly faults: Map<string, Error | "hang" | ((verb: Verb) => Error | undefined)>;
   client(name?: string): MemoryClient;
-  /** What there is, as somebody else would read it. */
+  /** Reads an object without recording a request. */
   object<T extends KubeObject>(resource: Resource<T>, name: string): T | undefined;
-  /** Somebody else removes it. */
+  /** Removes an object without recording a request. */
   remove(resource: Resource<KubeObject>, name: string): void;
 }
 
-/** @param answerMs after which a request is answered, by the clock */
-export function createMemoryServer(clock: Clock, answerMs = 0): MemoryServer {
+/** @param latencyMs the delay of each response on `clock` */
+export function createMemoryServer(clock: Clock, latencyMs = 0): MemoryServer {
   const objects = new Map<string, KubeObject>();
   const requests: string[] = [];
   const faults: MemoryServer["faults"] = new Map();
@@ -43,15 +42,15 @@ export function createMemoryServer(clock: Clock, answerMs = 0): MemoryServer {
     return stored;
   };
 
-  async function meet(client: string, verb: Verb, name: string, signal: AbortSignal | undefined) {
+  async function receive(client: string, verb: Verb, name: string, signal: AbortSignal | undefined) {
     requests.push(`${verb} ${name}`);
     const fault = faults.get(client);
     await new Promise<void>((resolve, reject) => {
       signal?.addEventListener("abort", () => reject(signal.reason), { once: true });
       if (signal?.aborted) reject(signal.reason);
       if (fault === "hang") return;
-      if (answerMs === 0) resolve();
-      else clock.after(answerMs, resolve);
+      if (latencyMs === 0) resolve();
+      else clock.after(latencyMs, resolve);
     });
     const error = typeof fault === "function" ? fault(verb) : fault;
     if (error instanceof Error) throw error;
@@ -64,7 +63,7 @@ export function createMemoryServer(clock: Clock, answerMs = 0): MemoryServer {
         name: string,
         options: { signal?: AbortSignal | undefined } = {},
       ) {
-        await meet(clientName, "get", name, options.signal);
+        await receive(clientName, "get", name, options.signal);
         const found = objects.get(keyOf(resource, name));
         if (found === undefined) throw notFound(name);
         return found as T;
@@ -73,7 +72,7 @@ export function createMemoryServer(clock: Clock, answerMs = 0): MemoryServer {
         resource: Resource<T>,
         options: { signal?: AbortSignal | undefined } = {},
       ) {
-        await meet(clientName, "list", resource.plural, options.signal);
+        await receive(clientName, "list", resource.plural, options.signal);
         const items = [...objects].filter(([key]) => key.startsWith(`${resource.plural}/`));
         return { items: items.map(([, object]) => object as T), resourceVersion: String(version) };
       },
@@ -83,10 +82,10 @@ export function createMemoryServer(clock: Clock, answerMs = 0): MemoryServer {
         options: { signal?: AbortSignal | undefined } = {},
       ) {
         const { name } = object.metadata;
-        await meet(clientName, "create", name, options.signal);
+        await receive(clientName, "create", name, options.signal);
         const key = keyOf(resource, name);
         if (objects.has(key)) throw new StatusError(409, "AlreadyExists", `cannot create ${name}: it exists`);
-        return store(key, merged({}, object) as unknown as KubeObject) as T;
+        return store(key, mergePatch({}, object) as unknown as KubeObject) as T;
       },
       async patch<T extends KubeObject>(
         resource: Resource<T>,
@@ -94,14 +93,14 @@ export function createMemoryServer(clock: Clock, answerMs = 0): MemoryServer {
         body: unknown,
         options: { signal?: AbortSignal | undefined },
       ) {
-        await meet(clientName, "patch", name, options.signal);
+        await receive(clientName, "patch", name, options.signal);
         const key = keyOf(resource, name);
         const found = objects.get(key);
         if (found === undefined) throw notFound(name);
-        const wanted = (body as { metadata?: { resourceVersion?: string } }).metadata?.resourceVersion;
-        if (wanted !== undefined && wanted !== found.metadata.resourceVersion)
+        const precondition = (body as { metadata?: { resourceVersion?: string } }).metadata?.resourceVersion;
+        if (precondition !== undefined && precondition !== found.metadata.resourceVersion)
           throw new StatusError(409, "Conflict", `cannot patch ${name}: it was changed`);
-        return store(key, merged(found, body) as unknown as KubeObject) as T;
+        return store(key, mergePatch(found, body) as unknown as KubeObject) as T;
       },
     };
   }
@@ -123,13 +122,13 @@ function notFound(name: string): StatusError {
   return new StatusError(404, "NotFound", `there is no ${name}`);
 }
 
-/** RFC 7396. */
-function merged(target: unknown, patch: unknown): Record<string, unknown> {
+/** JSON merge patch (RFC 7396). */
+function mergePatch(target: unknown, patch: unknown): Record<string, unknown> {
   const result: Record<string, unknown> = { ...(target as Record<string, unknown>) };
   for (const [field, value] of Object.entries(patch as Record<string, unknown>)) {
     if (value === null || value === undefined) delete result[field];
     else if (typeof value === "object" && !Array.isArray(value))
-      result[field] = merged(result[field] ?? {}, value);
+      result[field] = mergePatch(result[field] ?? {}, value);
     else result[field] = value;
   }
   return result;

@@ -1,11 +1,10 @@
-/** Kubernetes objects as they come over the wire, as far as this product reads or writes them. The server validates; we do not. */
+/** The fields of Kubernetes objects that Kilomesh reads or writes. The client does not validate them. */
 
 export interface ObjectMeta {
   readonly name: string;
   readonly namespace?: string | undefined;
   readonly uid?: string | undefined;
   readonly resourceVersion?: string | undefined;
-  /** Counts changes of the spec. */
   readonly generation?: number | undefined;
   readonly creationTimestamp?: string | undefined;
   readonly deletionTimestamp?: string | undefined;
@@ -19,7 +18,7 @@ export interface KubeObject {
   readonly metadata: ObjectMeta;
 }
 
-/** An object of which nothing is known but that it has metadata. What a projection gets to see. */
+/** An object of unknown shape, as a projection receives it. */
 export interface RawObject extends KubeObject {
   readonly spec?: unknown;
   readonly status?: unknown;
@@ -39,7 +38,7 @@ export interface LeaseObject extends KubeObject {
     | undefined;
 }
 
-/** v1 Event: what `kubectl describe` shows. Events about objects without a namespace live in `default`. */
+/** v1 Event. Events about cluster-scoped objects are stored in the `default` namespace. */
 export interface EventObject extends KubeObject {
   readonly involvedObject: {
     readonly apiVersion?: string | undefined;
@@ -50,7 +49,6 @@ export interface EventObject extends KubeObject {
   };
   readonly type: "Normal" | "Warning";
   readonly reason: string;
-  /** What the writer was doing. */
   readonly action?: string | undefined;
   readonly message: string;
   readonly count?: number | undefined;
@@ -68,26 +66,26 @@ export interface ConfigMapObject extends KubeObject {
   readonly data?: Readonly<Record<string, string>> | undefined;
 }
 
-/** v1 Secret; values are base64. */
+/** v1 Secret. The values are in base64. */
 export interface SecretObject extends KubeObject {
   readonly type?: string | undefined;
   readonly data?: Readonly<Record<string, string>> | undefined;
 }
 
-/** One page of a list. `continue` is the token of the next page; undefined on the last. */
+/** `continue` is the token for the next page, or undefined on the last page. */
 export interface ListPage<T> {
   readonly items: readonly T[];
   readonly resourceVersion: string;
   readonly continue?: string | undefined;
 }
 
-/** One event of a watch. ERROR events are thrown, never handed over. A bookmark's object has only a resource version. */
+/** ERROR events are thrown instead. The object of a bookmark has a resource version but no name. */
 export interface WatchEvent<T> {
   readonly type: "ADDED" | "MODIFIED" | "DELETED" | "BOOKMARK";
   readonly object: T;
 }
 
-/** apps/v1, as far as its progress is concerned. */
+/** apps/v1 DaemonSet, reduced to its rollout status. */
 export interface DaemonSetObject extends KubeObject {
   readonly spec?:
     | {
@@ -98,17 +96,15 @@ export interface DaemonSetObject extends KubeObject {
     | undefined;
   readonly status?:
     | {
-        /** What the rest of the status is about. */
         readonly observedGeneration?: number | undefined;
         readonly desiredNumberScheduled?: number | undefined;
-        /** Pods of the newest template. */
         readonly updatedNumberScheduled?: number | undefined;
         readonly numberReady?: number | undefined;
       }
     | undefined;
 }
 
-/** A Pod, as far as where it is and whether it is ready. */
+/** v1 Pod, reduced to its placement and readiness. */
 export interface PodObject extends KubeObject {
   readonly spec?:
     | {
@@ -122,4 +118,23 @@ export interface PodObject extends KubeObject {
         readonly conditions?: readonly { readonly type: string; readonly status: string }[] | undefined;
       }
     | undefined;
+}
+
+import { fieldsOf } from "./json.ts";
+
+/** Every object in a list or watch event must have a name, because that is its key in a store. */
+export function isNamed(value: unknown): value is RawObject {
+  return typeof fieldsOf(fieldsOf(value).metadata).name === "string";
+}
+
+const VERSION_NUMBER = /^[1-9][0-9]*$/;
+
+/**
+ * Compares resource versions as decimal numbers of any length (KEP-5504). Returns false if either is not such
+ * a number.
+ */
+export function isOlderVersion(version: string, than: string): boolean {
+  if (!VERSION_NUMBER.test(version) || !VERSION_NUMBER.test(than)) return false;
+  if (version.length !== than.length) return version.length < than.length;
+  return version < than;
 }

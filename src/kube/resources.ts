@@ -1,4 +1,4 @@
-/** What kinds of objects there are, where they live on the server, and of what type they are. */
+/** The resources that Kilomesh uses, and their paths on the API server. */
 import type {
   ConfigMapObject,
   DaemonSetObject,
@@ -10,7 +10,7 @@ import type {
   SecretObject,
 } from "./objects.ts";
 
-/** Describes one resource. `T` is the type of its objects; it exists for the compiler only. */
+/** `T` is the type of the resource's objects. */
 export interface Resource<T extends KubeObject = RawObject> {
   /** Empty for the core group. */
   readonly group: string;
@@ -18,7 +18,7 @@ export interface Resource<T extends KubeObject = RawObject> {
   readonly plural: string;
   readonly kind: string;
   readonly namespaced: boolean;
-  /** Never set. Carries `T`. */
+  /** Never set. It only carries `T` for the compiler. */
   readonly objectType?: T | undefined;
 }
 
@@ -30,7 +30,7 @@ export const NODES: Resource = {
   namespaced: false,
 };
 
-/** Kilo's external peers (kilo.md §3.1). */
+/** Kilo's custom resource for WireGuard peers outside the cluster. */
 export const PEERS: Resource = {
   group: "kilo.squat.ai",
   version: "v1alpha1",
@@ -103,7 +103,7 @@ export const PODS: Resource<PodObject> = {
   namespaced: true,
 };
 
-/** What is done to what. RBAC's words, so that a refusal can say which permission is missing. */
+/** A request in RBAC's terms, so that a denial can name the missing permission. */
 export interface Operation {
   readonly verb: "get" | "list" | "watch" | "create" | "patch" | "delete";
   readonly resource: Resource<KubeObject>;
@@ -112,28 +112,28 @@ export interface Operation {
   readonly subresource?: "status" | "token" | undefined;
 }
 
-/** The operation as people say it: `list nodes`, `patch Node a`, `patch status of Lease kube-system/x`. */
+/** Describes an operation for messages: `list nodes`, `patch status of Lease kube-system/x`. */
 export function operationText(operation: Operation): string {
   const { verb, resource, namespace, name, subresource } = operation;
-  const place = namespace === undefined ? "" : `${namespace}/`;
+  const prefix = namespace === undefined ? "" : `${namespace}/`;
   if (name === undefined) {
     return namespace === undefined
       ? `${verb} ${resource.plural}`
       : `${verb} ${resource.plural} in ${namespace}`;
   }
   const part = subresource === undefined ? "" : `${subresource} of `;
-  return `${verb} ${part}${resource.kind} ${place}${name}`;
+  return `${verb} ${part}${resource.kind} ${prefix}${name}`;
 }
 
-/** The path of the operation on the server, without query. A namespaced resource without a namespace means all of them. */
+/** Returns the URL path. Without a namespace, a namespaced resource covers all namespaces. */
 export function operationPath(operation: Operation): string {
   const { resource, namespace, name, subresource, verb } = operation;
   const root =
     resource.group === "" ? `/api/${resource.version}` : `/apis/${resource.group}/${resource.version}`;
-  const place =
+  const scope =
     resource.namespaced && namespace !== undefined ? `/namespaces/${encodeURIComponent(namespace)}` : "";
   const isNew = verb === "create" && subresource === undefined;
   const object = name === undefined || isNew ? "" : `/${encodeURIComponent(name)}`;
   const part = subresource === undefined ? "" : `/${subresource}`;
-  return `${root}${place}/${resource.plural}${object}${part}`;
+  return `${root}${scope}/${resource.plural}${object}${part}`;
 }

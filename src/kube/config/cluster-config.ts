@@ -1,0 +1,102 @@
+/** The address and credentials of an API server, and access to the files that they come from. */
+
+/**
+ * PEM certificates, a PEM key and a bearer token. Never log or cache them: they are secret and may rotate.
+ */
+export interface Credentials {
+  readonly ca?: string | undefined;
+  readonly certificate?: string | undefined;
+  readonly key?: string | undefined;
+  readonly token?: string | undefined;
+}
+
+export interface ClusterConfig {
+  /** `https://host:port`, optionally with a path. Tests and labs also use `http://` and `unix:///socket`. */
+  readonly server: string;
+  /** The name to verify in the server's certificate, if it differs from the host in `server`. */
+  readonly serverName?: string | undefined;
+  /** @default false */
+  readonly insecureSkipTlsVerify?: boolean | undefined;
+  /** The origin of this configuration, for messages: `kubeconfig /etc/x, context y`. */
+  readonly source: string;
+  /** The default namespace, if the configuration has one. */
+  readonly namespace?: string | undefined;
+  /**
+   * Returns the current credentials. Because this is a function, printing the configuration reveals no
+   * secret.
+   */
+  readonly credentials: () => Credentials;
+}
+
+/** The environment in which a configuration is loaded. */
+export interface ConfigHost {
+  readonly env: Readonly<Record<string, string | undefined>>;
+  /** Reads a file as UTF-8. Throws Node.js's error on failure. */
+  readonly readFile: (path: string) => string;
+  /**
+   * Runs a credential plugin and returns its output. Throws Node.js's error on failure. Without it,
+   * kubeconfigs that use `exec` are rejected.
+   */
+  readonly run?: ((plugin: CredentialPlugin) => string) | undefined;
+}
+
+export interface CredentialPlugin {
+  /** A name on the PATH, or a path relative to `folder`. */
+  readonly command: string;
+  readonly args: readonly string[];
+  /** Added to the environment of this process. */
+  readonly env: Readonly<Record<string, string>>;
+  readonly folder: string;
+}
+
+import { ConfigError } from "../errors.ts";
+
+/**
+ * A token or certificate file that may be rotated, like a projected token or the kubelet's certificate. It is
+ * read on every use: a read costs 20 µs, and the server may reject a token that was replaced a minute ago.
+ */
+export class CredentialFile {
+  readonly #path: string;
+  readonly #description: string;
+  readonly #host: ConfigHost;
+  #last: string | undefined;
+
+  constructor(path: string, description: string, host: ConfigHost) {
+    this.#path = path;
+    this.#description = description;
+    this.#host = host;
+  }
+
+  /**
+   * Returns the previous content while the file is unreadable or empty.
+   * @throws ConfigError if the file has never been readable
+   */
+  read(): string {
+    try {
+      const text = this.#host.readFile(this.#path);
+      if (text.trim() === "") throw new Error("the file is empty");
+      this.#last = text;
+      return text;
+    } catch (error) {
+      if (this.#last !== undefined) return this.#last;
+      const message = `cannot read the ${this.#description} ${this.#path}: ${fileReason(error)}`;
+      throw new ConfigError("Unreadable", message, { cause: error });
+    }
+  }
+}
+
+const FILE_ERRORS: Readonly<Record<string, string>> = {
+  ENOENT: "no such file",
+  ENOTDIR: "a part of the path is not a folder",
+  EACCES: "permission denied",
+  EISDIR: "it is a folder",
+  ENOSPC: "no space left on device",
+  EBADF: "it is closed",
+};
+
+/** Describes a failed read or write without the errno name and system call of Node.js's own message. */
+export function /*@rename fileReason=fileErrorReason*/ fileReason(error: unknown): string {
+  if (!(error instanceof Error)) return String(error);
+  const code = "code" in error ? String(error.code) : "";
+  return FILE_ERRORS[code] ?? error.message;
+}
