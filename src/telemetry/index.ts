@@ -1,14 +1,13 @@
 /**
- * telemetry: what the program says of itself: a log of JSON lines, problems told once, metrics for Prometheus, and the pages that serve
- * them; and how a program that serves ends, which is said there, too.
+ * JSON logs, Prometheus metrics, and an HTTP server for metrics and health probes.
  *
- * Promises: logging and counting never throw and never wait, whatever is handed to them and whatever the output does; no secret and
- * no raw bytes are ever shown; lines, remembered problems and label sets are bounded. It decides nothing: names of metrics and
- * messages belong to those who use it.
+ * - Logging and updating a metric never throw, whatever their input and the state of the output.
+ * - Secret keys and raw bytes are never printed.
+ * - The size of a log line, the number of tracked problems and the label sets of a metric are bounded.
  */
 
 export * from "./http.ts";
-export * from "./log.ts";
-export * from "./metrics.ts";
-export * from "./process-metrics.ts";
-export * from "./warn-once.ts";
+export * from "./log/logger.ts";
+export * from "./log/warn-once.ts";
+export * from "./metrics/process.ts";
+export * from "./metrics/registry.ts";

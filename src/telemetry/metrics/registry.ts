@@ -1,61 +1,56 @@
-/** Metrics: counters, gauges and histograms with labels, as Prometheus reads them. */
+/** A registry of Prometheus counters, gauges and histograms. */
 import { renderFamily, type Sample } from "./exposition.ts";
-import { type LabelValues, SeriesMap } from "./series.ts";
 
-/** Seconds: from one call of the kernel to a first convergence of a large mesh. */
+/** In seconds, from a single kernel call to the first reconcile of a large mesh. */
 const DEFAULT_BUCKETS = [0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10] as const;
 
-/** A metric that cannot be: a fault of the program, found when it starts. */
+/** An invalid metric definition, which is a programming error. */
 export class MetricError extends Error {
   readonly code = "metric";
 }
 
-/** Only grows. */
 export interface Counter<Label extends string = never> {
-  /** @param by 0 or more; what is less, or no number, is not counted */
+  /** @param by negative values and NaN are ignored */
   add(by: number, ...labels: LabelValues<Label>): void;
 }
 
-/** Goes up and down. */
 export interface Gauge<Label extends string = never> {
   set(value: number, ...labels: LabelValues<Label>): void;
-  /** Forgets every label set, before they are set anew. */
+  /** Removes all series, so that stale label sets disappear. */
   clear(): void;
 }
 
-/** Counts values by size. */
 export interface Histogram<Label extends string = never> {
   observe(value: number, ...labels: LabelValues<Label>): void;
 }
 
 export interface MetricOptions<Label extends string> {
-  /** In Prometheus' style, with its unit: `kilo_reconcile_duration_seconds`. */
+  /** Includes the unit, by Prometheus' convention: `kilo_reconcile_duration_seconds`. */
   readonly name: string;
   readonly help: string;
-  /** @default none */
   readonly labels?: readonly Label[] | undefined;
-  /** Most label sets; what comes after is counted together, with every label `other`. @default 500 */
+  /** Label sets beyond this limit share one series in which every label is `other`. @default 500 */
   readonly maxSeries?: number | undefined;
 }
 
 export interface HistogramOptions<Label extends string> extends MetricOptions<Label> {
-  /** Upper bounds, ascending, without infinity. @default 0.001 to 10 */
+  /** Finite upper bounds in ascending order. @default 0.001 to 10 */
   readonly buckets?: readonly number[] | undefined;
 }
 
 /**
- * All metrics of a program. A metric without labels is there from the start with 0; one with labels has a series from its first use on.
- * Making a metric twice, or with a name, label or bucket that cannot be, throws a `MetricError`; using one never throws.
+ * A metric without labels starts at 0, while a series with labels appears on first use. Registering a
+ * duplicate or invalid metric throws a `MetricError`. Updating a metric never throws.
  */
 export interface Registry {
   counter<Label extends string = never>(options: MetricOptions<Label>): Counter<Label>;
   gauge<Label extends string = never>(options: MetricOptions<Label>): Gauge<Label>;
   histogram<Label extends string = never>(options: HistogramOptions<Label>): Histogram<Label>;
-  /** Calls `update` before each rendering, to set gauges to what is true now. If it throws, its gauges stay as they were. */
+  /** Calls `update` before each rendering, to refresh gauges. Its errors are ignored. */
   beforeRender(update: () => void): void;
-  /** Everything in Prometheus' text format 0.0.4, in the order in which it was made. */
+  /** Renders all metrics in the order of their registration. */
   render(): string;
-  /** What there is, without values, in the same order: docs/reference/metrics.md is made of it. */
+  /** Lists the metrics without values, for generating the reference documentation. */
   describe(): readonly MetricDescription[];
 }
 
@@ -66,7 +61,6 @@ export interface MetricDescription {
   readonly labels: readonly string[];
 }
 
-/** Makes an empty registry. */
 export function createRegistry(): Registry {
   return new MetricRegistry();
 }
@@ -131,7 +125,7 @@ class MetricRegistry implements Registry {
       try {
         update();
       } catch {
-        // The values stay as they were; one that cannot be read must not hide the others.
+        // One failed update must not break the scrape. Its gauges keep their previous values.
       }
     }
     return [...this.#families.values()]
@@ -146,12 +140,13 @@ class MetricRegistry implements Registry {
   #register(type: Family["type"], options: MetricOptions<string>, samples: () => Sample[]): void {
     const { name, help, labels = [] } = options;
     if (!/^[a-zA-Z_:][a-zA-Z0-9_:]*$/.test(name))
-      throw new MetricError(`cannot make a metric: bad name (${name})`);
-    if (this.#families.has(name)) throw new MetricError(`cannot make a metric: it exists (${name})`);
+      throw new MetricError(`cannot register the metric "${name}": invalid name`);
+    if (this.#families.has(name))
+      throw new MetricError(`cannot register the metric ${name}: it already exists`);
     for (const label of labels) {
       const reserved = label.startsWith("__") || (type === "histogram" && label === "le");
       if (reserved || !/^[a-zA-Z_][a-zA-Z0-9_]*$/.test(label)) {
-        throw new MetricError(`cannot make the metric ${name}: bad label (${label})`);
+        throw new MetricError(`cannot register the metric ${name}: invalid label "${label}"`);
       }
     }
     this.#families.set(name, { name, help, type, labels, samples });
@@ -184,7 +179,65 @@ function checkBuckets(options: MetricOptions<string>, bounds: readonly number[])
   );
   if (!ascending || bounds.length === 0) {
     throw new MetricError(
-      `cannot make the metric ${options.name}: buckets do not ascend (${bounds.join(", ")})`,
+      `cannot register the metric ${options.name}: the buckets must be finite and ascending (${bounds.join(", ")})`,
     );
+  }
+}
+
+/**
+ * Enough for a per-peer metric in a large location, while a bug that labels by address cannot exhaust memory.
+ */
+const DEFAULT_MAX_SERIES = 500;
+
+/** The label argument of a metric update: all labels, or no argument for a metric without labels. */
+type LabelValues<Label extends string> = [Label] extends [never]
+  ? []
+  : [labels: Readonly<Record<Label, string>>];
+
+/** Holds one value for each label set, up to `maxSeries`. */
+class SeriesMap<Label extends string, Value> {
+  readonly #labels: readonly Label[];
+  readonly #limit: number;
+  readonly #create: () => Value;
+  readonly #series = new Map<
+    string,
+    { readonly labels: readonly [string, string][]; readonly value: Value }
+  >();
+
+  constructor(options: MetricOptions<Label>, create: () => Value) {
+    this.#labels = options.labels ?? [];
+    this.#limit = options.maxSeries ?? DEFAULT_MAX_SERIES;
+    this.#create = create;
+    if (this.#labels.length === 0) this.#get([]);
+  }
+
+  /** Creates the value on first use. */
+  of([labels]: LabelValues<Label>): Value {
+    const values: Readonly<Partial<Record<string, string>>> = labels ?? {};
+    return this.#get(this.#labels.map((label) => values[label] ?? ""));
+  }
+
+  /** Expands each value with `split`, and prepends the labels of its series. */
+  samples(split: (value: Value) => Sample[]): Sample[] {
+    return [...this.#series.values()].flatMap(({ labels, value }) =>
+      split(value).map((sample) => ({ ...sample, labels: [...labels, ...sample.labels] })),
+    );
+  }
+
+  clear(): void {
+    this.#series.clear();
+  }
+
+  #get(values: readonly string[]): Value {
+    const key = JSON.stringify(values);
+    const known = this.#series.get(key);
+    if (known !== undefined) return known.value;
+    const full = this.#series.size >= this.#limit;
+    const others = values.map(() => "other");
+    if (full && key !== JSON.stringify(others)) return this.#get(others);
+    const labels = this.#labels.map((label, i): [string, string] => [label, values[i] ?? ""]);
+    const value = this.#create();
+    this.#series.set(key, { labels, value });
+    return value;
   }
 }

@@ -1,23 +1,26 @@
-/** The `process_*` metrics that every Prometheus client has, by the same names (kilo.md §1.4). */
+/** The standard `process_*` metrics of Prometheus clients, and the heap size under prom-client's name. */
 import { readdirSync } from "node:fs";
-import type { Registry } from "./metrics.ts";
+import type { Registry } from "./registry.ts";
 
-/** Adds CPU time, resident memory, V8's heap (by prom-client's name), start time and open files of this process; they are read when they are rendered. */
+/** The values are read at each scrape. */
 export function addProcessMetrics(registry: Registry): void {
   const cpu = registry.counter({
     name: "process_cpu_seconds_total",
-    help: "User and system CPU time spent, in seconds.",
+    help: "Total user and system CPU time spent in seconds.",
   });
-  const memory = registry.gauge({ name: "process_resident_memory_bytes", help: "Resident memory in bytes." });
+  const memory = registry.gauge({
+    name: "process_resident_memory_bytes",
+    help: "Resident memory size in bytes.",
+  });
   const heap = registry.gauge({
     name: "nodejs_heap_size_used_bytes",
-    help: "JavaScript objects on the heap of this process, in bytes.",
+    help: "Used JavaScript heap size in bytes.",
   });
   const start = registry.gauge({
     name: "process_start_time_seconds",
-    help: "Start of the process in seconds since 1970.",
+    help: "Start time of the process in Unix seconds.",
   });
-  const files = registry.gauge({ name: "process_open_fds", help: "Open file descriptors." });
+  const files = registry.gauge({ name: "process_open_fds", help: "Number of open file descriptors." });
   start.set(Date.now() / 1000 - process.uptime());
   let counted = 0;
   registry.beforeRender(() => {
@@ -32,7 +35,7 @@ export function addProcessMetrics(registry: Registry): void {
   registry.beforeRender(() => files.set(openFiles()));
 }
 
-/** The listing itself has one file open. */
+/** Subtracts the descriptor that the listing itself uses. */
 function openFiles(): number {
   return readdirSync("/proc/self/fd").length - 1;
 }

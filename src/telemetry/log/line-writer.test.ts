@@ -2,14 +2,14 @@ import assert from "node:assert/strict";
 import { it } from "node:test";
 import { createLineWriter } from "./line-writer.ts";
 
-it("a line goes out whole, in as many writes as the output wants", () => {
+it("the line writer completes a line across partial writes", () => {
   const output = new Output(() => 3);
   output.write("first line\n");
   output.write("zweite Zeile: ä\n");
   assert.equal(output.text, "first line\nzweite Zeile: ä\n");
 });
 
-it("an output that is full for a moment gets the line all the same", () => {
+it("the line writer retries while the output is briefly full", () => {
   let calls = 0;
   const output = new Output(() => {
     calls += 1;
@@ -19,13 +19,13 @@ it("an output that is full for a moment gets the line all the same", () => {
   assert.equal(output.text, "a line of some length\n");
 });
 
-it("an output that stays full loses lines, does not throw or wait, and is told how many", () => {
-  let room = 0;
-  const output = new Output((wanted) => (room > 0 ? wanted : full()));
+it("the line writer drops lines while the output stays full, and later reports how many", () => {
+  let capacity = 0;
+  const output = new Output((offered) => (capacity > 0 ? offered : full()));
   output.write("one\n");
   output.write("two\n");
   assert.equal(output.text, "");
-  room = 1;
+  capacity = 1;
   output.write("three\n");
   output.write("four\n");
   const [note, ...rest] = output.text.split("\n");
@@ -34,12 +34,12 @@ it("an output that stays full loses lines, does not throw or wait, and is told h
   assert.deepEqual([msg, lines, level], ["log lines were lost", 2, "warn"]);
 });
 
-it("a line that was cut short does not spoil the next one", () => {
+it("the line writer terminates a truncated line before writing the next one", () => {
   let taken = 0;
-  const output = new Output((wanted) => {
+  const output = new Output((offered) => {
     if (taken >= 4) return full();
     taken += 4;
-    return Math.min(4, wanted);
+    return Math.min(4, offered);
   });
   output.write("one line\n");
   taken = Number.NEGATIVE_INFINITY;
@@ -48,7 +48,7 @@ it("a line that was cut short does not spoil the next one", () => {
   assert.equal(output.text.split("\n").at(-2), "next");
 });
 
-it("an output that is gone, or takes nothing, ends the try", () => {
+it("the line writer gives up on an output that is closed or accepts no bytes", () => {
   new Output(() => {
     throw Object.assign(new Error("write EPIPE"), { code: "EPIPE" });
   }).write("x\n");
@@ -60,8 +60,8 @@ class Output {
   readonly #bytes: number[] = [];
   readonly write: (line: string) => void;
 
-  /** `take` tells how many bytes of those offered are taken now. */
-  constructor(take: (wanted: number) => number) {
+  /** @param take returns how many of the offered bytes the output accepts */
+  constructor(take: (offered: number) => number) {
     this.write = createLineWriter((bytes, offset) => {
       const count = Math.min(take(bytes.length - offset), bytes.length - offset);
       this.#bytes.push(...bytes.subarray(offset, offset + count));

@@ -1,13 +1,15 @@
-/** Prometheus' text format, version 0.0.4 (its documentation, "Exposition formats"); served as `text/plain; version=0.0.4`. */
+/** Renders the Prometheus text exposition format, version 0.0.4. */
 
-/** One line: `suffix` comes behind the metric's name. A label's value may be a number, written as sample values are. */
+/** One line of output. `suffix` is appended to the metric's name. */
 export interface Sample {
   readonly suffix: "" | "_bucket" | "_sum" | "_count";
   readonly labels: readonly (readonly [name: string, value: string | number])[];
   readonly value: number;
 }
 
-/** A metric with its HELP and TYPE lines. Without samples too: a scrape then still tells that it exists. */
+/**
+ * The HELP and TYPE lines are written even without samples, so that a scrape shows that the metric exists.
+ */
 export function renderFamily(
   name: string,
   help: string,

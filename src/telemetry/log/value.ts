@@ -1,34 +1,34 @@
-/** How any value stands in a log line: as JSON that is safe, bounded and readable. */
+/** Converts any value to bounded JSON that is safe to log. */
 
-/** Most characters of all texts of one value: container runtimes cut a line at 16 KiB, and what is cut is no JSON any more. */
-const MOST_CHARACTERS = 12_000;
-/** Longest single text in characters, so that one of them does not hide the others. */
-const LONGEST_TEXT = 4096;
-/** Most elements of a list, or fields of an object: enough for the peers of a large location, not for a whole mesh. */
-const MOST_ELEMENTS = 100;
-/** Deepest nesting: a plan's deepest object has five levels. */
-const DEEPEST = 6;
-/** Longest chain of causes: ours have up to four. */
-const MOST_CAUSES = 8;
+/** The total for all strings. Container runtimes split lines at 16 KiB, and the pieces are not valid JSON. */
+const MAX_CHARACTERS = 12_000;
+/** Keeps a single string from using up the whole budget. */
+const MAX_STRING_LENGTH = 4096;
+/** For lists and objects. It is enough for the peers of a large location, but not for a whole mesh. */
+const MAX_ELEMENTS = 100;
+/** A plan is five levels deep. */
+const MAX_DEPTH = 6;
+/** Kilomesh's own errors have up to four. */
+const MAX_CAUSES = 8;
 
-/** What JSON can hold. */
 export type LogValue = string | number | boolean | null | LogValue[] | { [name: string]: LogValue };
 
 /**
- * Renders a value. Objects with a `toJSON` speak for themselves (so a secret key stays hidden), bytes show only their number, an
- * error shows message, code and causes and, when it has no code and so was not foreseen, its stack. `undefined` fields are left out.
- * What is too long or too deep says so. Never throws.
+ * Never throws, and marks whatever it truncates.
+ *
+ * An object's `toJSON` is respected, which keeps secret keys hidden. Binary data shows only its length. An
+ * error shows its message, code and causes. An error without a code is unexpected and also shows its stack.
  */
 export function logValue(value: unknown): LogValue {
-  return new Rendering().render(value) ?? null;
+  return new Renderer().render(value) ?? null;
 }
 
-class Rendering {
-  #charactersLeft = MOST_CHARACTERS;
-  /** The objects that the present value lies in, outermost first. */
+class Renderer {
+  #charactersLeft = MAX_CHARACTERS;
+  /** The objects that contain the current value, outermost first. */
   readonly #path: object[] = [];
 
-  /** Undefined: leave it out. */
+  /** Returns undefined for a value that should be omitted. */
   render(value: unknown): LogValue | undefined {
     switch (typeof value) {
       case "string":
@@ -50,7 +50,7 @@ class Rendering {
 
   #object(value: object): LogValue | undefined {
     if (this.#path.includes(value)) return "(circular)";
-    if (this.#path.length >= DEEPEST) return "(deep)";
+    if (this.#path.length >= MAX_DEPTH) return "(deep)";
     this.#path.push(value);
     try {
       return this.#content(value);
@@ -81,13 +81,13 @@ class Rendering {
     return fields;
   }
 
-  /** What caused it, the nearest first: the messages of errors, anything else as it is. */
+  /** Lists the causes, nearest first. Errors are reduced to their message. */
   #causes(error: Error): LogValue[] {
     const causes: LogValue[] = [];
     const seen = new Set<unknown>([error]);
     let cause = error.cause;
     while (cause !== undefined && !seen.has(cause)) {
-      if (causes.length === MOST_CAUSES) return [...causes, "(more)"];
+      if (causes.length === MAX_CAUSES) return [...causes, "(more)"];
       seen.add(cause);
       if (!(cause instanceof Error)) return [...causes, this.render(cause) ?? null];
       causes.push(this.#text(cause.message));
@@ -99,7 +99,7 @@ class Rendering {
   #list(values: readonly unknown[]): LogValue {
     const shown: LogValue[] = [];
     for (const value of values) {
-      if (shown.length === MOST_ELEMENTS || this.#charactersLeft <= 0) break;
+      if (shown.length === MAX_ELEMENTS || this.#charactersLeft <= 0) break;
       this.#charactersLeft -= 1;
       shown.push(this.render(value) ?? null);
     }
@@ -111,7 +111,7 @@ class Rendering {
     const shown: [string, LogValue][] = [];
     let seen = 0;
     for (const [name, value] of entries) {
-      if (seen === MOST_ELEMENTS || this.#charactersLeft <= 0) break;
+      if (seen === MAX_ELEMENTS || this.#charactersLeft <= 0) break;
       seen += 1;
       const label = this.#text(name);
       const rendered = this.render(value);
@@ -122,9 +122,9 @@ class Rendering {
   }
 
   #text(text: string): string {
-    const most = Math.max(0, Math.min(LONGEST_TEXT, this.#charactersLeft));
-    this.#charactersLeft -= Math.min(text.length, most) + 1;
-    return text.length <= most ? text : `${text.slice(0, most)}… (${text.length - most} more)`;
+    const limit = Math.max(0, Math.min(MAX_STRING_LENGTH, this.#charactersLeft));
+    this.#charactersLeft -= Math.min(text.length, limit) + 1;
+    return text.length <= limit ? text : `${text.slice(0, limit)}… (${text.length - limit} more)`;
   }
 }
 

@@ -1,14 +1,14 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import fc from "fast-check";
-import { parsePrefix } from "../ip/index.ts";
-import { SecretKey } from "../wireguard/index.ts";
-import { createLogger, type LogContext, type LoggerOptions, parseLogLevel, type Severity } from "./log.ts";
+import { parsePrefix } from "../../ip/index.ts";
+import { SecretKey } from "../../wireguard/index.ts";
+import { createLogger, type LogContext, type LoggerOptions, parseLogLevel, type Severity } from "./logger.ts";
 
 const NOW = Date.UTC(2026, 11, 1, 12, 41, 54, 7);
 
 describe("a log line", () => {
-  it("is one JSON object with time, level, component and message first", () => {
+  it("is one JSON object that starts with the time, level, component and message", () => {
     const lines = logged((log) =>
       log.info("node is ready", { node: "a1", peers: 3, age: 2n, none: undefined }),
     );
@@ -17,14 +17,14 @@ describe("a log line", () => {
     ]);
   });
 
-  it("keeps its own fields when the context has the same names", () => {
-    const line = only((log) => log.warn("x", { msg: "mine", level: 3, ts: 1, component: null }));
+  it("keeps its reserved fields when the context has the same names", () => {
+    const line = singleLine((log) => log.warn("x", { msg: "mine", level: 3, ts: 1, component: null }));
     assert.equal(line.msg, "x");
     assert.equal(line.level, "warn");
     assert.deepEqual([line.msg_, line.level_, line.ts_, line.component_], ["mine", 3, 1, null]);
   });
 
-  it("names another component, on the same output", () => {
+  it("can name another component on the same output", () => {
     const lines = logged((log) => {
       log.component("mesh").info("a");
       log.info("b");
@@ -35,14 +35,14 @@ describe("a log line", () => {
     );
   });
 
-  it("is one line, whatever the message holds", () => {
+  it("stays on one line whatever the message contains", () => {
     const lines = logged((log) => log.info('a\nb"\u2028\u0000', { "k\n": "v\n" }));
     assert.equal(lines.length, 1);
     assert.equal(lines[0]?.match(/\n/g)?.length, 1);
   });
 });
 
-describe("levels are Kilo's (kilo.md §1.1)", () => {
+describe("log levels", () => {
   const table: readonly [level: string, written: Severity[]][] = [
     ["all", ["debug", "info", "warn", "error"]],
     ["debug", ["debug", "info", "warn", "error"]],
@@ -52,7 +52,7 @@ describe("levels are Kilo's (kilo.md §1.1)", () => {
     ["none", []],
   ];
   for (const [text, written] of table) {
-    it(text, () => {
+    it(`${text} writes ${written.join(", ") || "nothing"}`, () => {
       const level = parseLogLevel(text);
       assert.ok(level !== undefined);
       const severities: readonly Severity[] = ["debug", "info", "warn", "error"];
@@ -60,7 +60,7 @@ describe("levels are Kilo's (kilo.md §1.1)", () => {
         (log) => {
           for (const severity of severities) log[severity]("x");
           assert.deepEqual(
-            severities.filter((severity) => log.writes(severity)),
+            severities.filter((severity) => log.isEnabled(severity)),
             written,
           );
         },
@@ -73,53 +73,53 @@ describe("levels are Kilo's (kilo.md §1.1)", () => {
     });
   }
 
-  it("anything else is none of them", () => {
+  it("are only the names that Kilo accepts", () => {
     for (const text of ["", "INFO", "trace", "warning", "toString"])
       assert.equal(parseLogLevel(text), undefined);
   });
 });
 
-describe("errors", () => {
-  it("show message, code and the chain of causes", () => {
+describe("logged errors", () => {
+  it("show their message, code and chain of causes", () => {
     const socket = Object.assign(new Error("connect ECONNREFUSED 10.0.0.1:6443"), { code: "ECONNREFUSED" });
     const list = Object.assign(new Error("cannot list nodes: no connection", { cause: socket }), {
       code: "list",
     });
     const error = Object.assign(new Error("cannot start: no nodes", { cause: list }), { code: "start" });
-    assert.deepEqual(only((log) => log.error("start failed", { error })).error, {
+    assert.deepEqual(singleLine((log) => log.error("start failed", { error })).error, {
       message: "cannot start: no nodes",
       code: "start",
       causes: ["cannot list nodes: no connection", "connect ECONNREFUSED 10.0.0.1:6443"],
     });
   });
 
-  it("without a code were not foreseen, and show where they come from", () => {
+  it("show their stack if they have no code", () => {
     const shown = JSON.stringify(
-      only((log) => log.error("pass failed", { error: new TypeError("x is undefined") })),
+      singleLine((log) => log.error("reconcile failed", { error: new TypeError("x is undefined") })),
     );
     assert.match(shown, /TypeError: x is undefined\\n {4}at /);
   });
 
-  it("with a ring of causes, or causes that are no errors, end", () => {
-    const ring = Object.assign(new Error("a"), { code: "a", cause: undefined as unknown });
-    ring.cause = new Error("b", { cause: ring });
-    assert.deepEqual(only((log) => log.error("x", { ring })).ring, {
+  it("may have circular causes, or causes that are not errors", () => {
+    const circular = Object.assign(new Error("a"), { code: "a", cause: undefined as unknown });
+    circular.cause = new Error("b", { cause: circular });
+    assert.deepEqual(singleLine((log) => log.error("x", { ring: circular })).ring, {
       message: "a",
       code: "a",
       causes: ["b"],
     });
     const odd = Object.assign(new Error("a", { cause: { errno: -22 } }), { code: 1 });
-    assert.deepEqual(only((log) => log.error("x", { odd })).odd, {
+    assert.deepEqual(singleLine((log) => log.error("x", { odd })).odd, {
       message: "a",
       code: 1,
       causes: [{ errno: -22 }],
     });
   });
 
-  it("of several tries show each", () => {
+  it("show each error of an AggregateError", () => {
     const tries = [1, 2].map((n) => Object.assign(new Error(`try ${n}`), { code: n }));
     const error = Object.assign(new AggregateError(tries, "all failed"), { code: "E" });
-    assert.deepEqual(only((log) => log.error("x", { error })).error, {
+    assert.deepEqual(singleLine((log) => log.error("x", { error })).error, {
       message: "all failed",
       code: "E",
       errors: [
@@ -130,18 +130,18 @@ describe("errors", () => {
   });
 });
 
-describe("secrets never reach a line", () => {
+describe("the log hides secrets", () => {
   const bytes = Uint8Array.from({ length: 32 }, (_, i) => 200 - i);
   const key = SecretKey.fromBytes(bytes);
   const error = new Error(`cannot set key (${key})`, { cause: { key } });
   const contexts: Record<string, LogContext> = {
     "a key": { key },
-    "a key in objects, lists and maps": { a: { b: [key, new Map([["key", key]]), new Set([key])] } },
+    "a key nested in objects, lists and maps": { a: { b: [key, new Map([["key", key]]), new Set([key])] } },
     "an error about a key": { error },
     "raw bytes": { bytes, list: [bytes.buffer], buffer: Buffer.from(bytes) },
   };
   for (const [what, context] of Object.entries(contexts)) {
-    it(what, () => {
+    it(`in ${what}`, () => {
       const line = logged((log) => log.info("x", context)).join("");
       const buffer = Buffer.from(bytes);
       const spellings = [
@@ -155,14 +155,14 @@ describe("secrets never reach a line", () => {
     });
   }
 
-  it("but that there is one does", () => {
-    assert.equal(only((log) => log.info("x", { key })).key, "(hidden)");
-    assert.equal(only((log) => log.info("x", { bytes })).bytes, "(32 bytes)");
+  it("behind a placeholder", () => {
+    assert.equal(singleLine((log) => log.info("x", { key })).key, "(hidden)");
+    assert.equal(singleLine((log) => log.info("x", { bytes })).bytes, "(32 bytes)");
   });
 });
 
-describe("whatever the context holds", () => {
-  it("a prefix, a date, a set, a map, numbers that JSON has not", () => {
+describe("log context", () => {
+  it("may hold prefixes, dates, sets, maps and non-finite numbers", () => {
     const context = {
       prefix: parsePrefix("10.0.0.0/8"),
       date: new Date(NOW),
@@ -171,7 +171,7 @@ describe("whatever the context holds", () => {
       numbers: [Number.NaN, Number.POSITIVE_INFINITY, 1.5],
       odd: [undefined, null, () => 1, Symbol("s"), true],
     };
-    const line = only((log) => log.info("x", context));
+    const line = singleLine((log) => log.info("x", context));
     assert.equal(Object(line.prefix).text, "10.0.0.0/8");
     assert.equal(line.date, "2026-12-01T12:41:54.007Z");
     assert.deepEqual(line.set, [1, 2]);
@@ -180,16 +180,21 @@ describe("whatever the context holds", () => {
     assert.deepEqual(line.odd, [null, null, "(function)", "(symbol)", true]);
   });
 
-  it("rings, depths, and what throws when it is looked at", () => {
-    const ring: Record<string, unknown> = {};
-    ring.self = ring;
-    const nasty = {
+  it("may be circular, deeply nested or throw when read", () => {
+    const circular: Record<string, unknown> = {};
+    circular.self = circular;
+    const throwing = {
       get value(): never {
         throw new Error("no");
       },
     };
-    const line = only((log) =>
-      log.info("x", { ring, nasty, bad: { toJSON: () => assert.fail("no") }, deep: [[[[[[[1]]]]]]] }),
+    const line = singleLine((log) =>
+      log.info("x", {
+        ring: circular,
+        nasty: throwing,
+        bad: { toJSON: () => assert.fail("no") },
+        deep: [[[[[[[1]]]]]]],
+      }),
     );
     assert.deepEqual(line.ring, { self: "(circular)" });
     assert.equal(line.nasty, "(unprintable)");
@@ -197,8 +202,8 @@ describe("whatever the context holds", () => {
     assert.match(JSON.stringify(line.deep), /"\(deep\)"/);
   });
 
-  it("a line is bounded, and says what it leaves out", () => {
-    const long = only((log) => log.info("x", { text: "a".repeat(10_000), list: Array(300).fill(1) }));
+  it("is truncated with a note of how much was omitted", () => {
+    const long = singleLine((log) => log.info("x", { text: "a".repeat(10_000), list: Array(300).fill(1) }));
     assert.match(String(long.text), /^a{4096}… \(5904 more\)$/);
     assert.equal(Array.isArray(long.list) && long.list.length === 101 && long.list[100], "(200 more)");
     const wide = Array.from({ length: 100 }, () =>
@@ -210,7 +215,7 @@ describe("whatever the context holds", () => {
     assert.match(line, /more/);
   });
 
-  it("the line is JSON, and logging never throws", () => {
+  it("always yields valid JSON and never makes logging throw", () => {
     fc.assert(
       fc.property(
         fc.string(),
@@ -227,7 +232,7 @@ describe("whatever the context holds", () => {
     );
   });
 
-  it("an output or a clock that throws does not reach the caller", () => {
+  it("is dropped silently if the output or the clock throws", () => {
     const write = (): never => assert.fail("full");
     createLogger({ write }).error("x");
     createLogger({ write: () => {}, now: () => Number.NaN }).error("x");
@@ -243,7 +248,7 @@ function logged(
   return lines;
 }
 
-function only(use: (log: ReturnType<typeof createLogger>) => void): Record<string, unknown> {
+function singleLine(use: (log: ReturnType<typeof createLogger>) => void): Record<string, unknown> {
   const [line, ...more] = logged(use);
   assert.deepEqual(more, []);
   return JSON.parse(line ?? "");

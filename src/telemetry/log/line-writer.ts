@@ -1,45 +1,44 @@
-/** Writes whole lines to a file descriptor, at once and without a queue: what was logged before a crash is there. */
+/** Writes log lines synchronously and without a queue, so that a crash loses none. */
 import { writeSync } from "node:fs";
 
-/** Writes some bytes from an offset on and tells how many it took, as `fs.writeSync` does. */
+/** Writes from `offset` and returns the number of bytes written, like `fs.writeSync`. */
 export type WriteBytes = (bytes: Uint8Array, offset: number) => number;
 
 /**
- * How often a line is offered to an output that is full. A reader that is only slow takes it within these; one that hangs must not
- * stop the agent, so the line is then dropped.
+ * Consecutive writes without progress before a line is dropped. A slow reader catches up within these, and a
+ * hung reader must not block the agent.
  */
-const ATTEMPTS = 10;
+const MAX_ATTEMPTS = 10;
 
-/** Writes a line to standard output. Never throws; see `createLineWriter`. */
 export const writeToStdout = createLineWriter((bytes, offset) => writeSync(1, bytes, offset));
 
 /**
- * Makes a function that writes a line (with its line break). Never throws: a line that an output does not take, because it is full or gone,
- * is dropped, and the next one that is taken is preceded by the number of those lost. A line cut short is ended first.
+ * Returns a function that writes one line, including its newline, and never throws. If the output is full or
+ * closed, the line is dropped, and the number of dropped lines is logged before the next one.
  */
 export function createLineWriter(write: WriteBytes): (line: string) => void {
   let lost = 0;
-  let cut = false;
+  let truncated = false;
   return (line) => {
-    const text = (cut ? "\n" : "") + (lost > 0 ? lossNote(lost) : "") + line;
+    const text = (truncated ? "\n" : "") + (lost > 0 ? lossNote(lost) : "") + line;
     const bytes = new TextEncoder().encode(text);
     const written = writeAll(bytes, write);
     if (written === bytes.length) {
       lost = 0;
-      cut = false;
+      truncated = false;
       return;
     }
     lost += 1;
-    if (written > 0) cut = bytes[written - 1] !== LINE_BREAK;
+    if (written > 0) truncated = bytes[written - 1] !== NEWLINE;
   };
 }
 
-const LINE_BREAK = 10;
+const NEWLINE = 10;
 
-/** How many bytes were taken. */
+/** Returns the number of bytes written. */
 function writeAll(bytes: Uint8Array, write: WriteBytes): number {
   let written = 0;
-  for (let attempt = 0; written < bytes.length && attempt < ATTEMPTS; attempt++) {
+  for (let attempt = 0; written < bytes.length && attempt < MAX_ATTEMPTS; attempt++) {
     try {
       const taken = write(bytes, written);
       written += taken;

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { createRegistry, MetricError } from "./metrics.ts";
-import { addProcessMetrics } from "./process-metrics.ts";
+import { addProcessMetrics } from "./process.ts";
+import { createRegistry, MetricError } from "./registry.ts";
 
-describe("the text that Prometheus reads (format 0.0.4)", () => {
-  it("has HELP and TYPE, then the samples, metric by metric", () => {
+describe("Prometheus text format", () => {
+  it("has HELP, TYPE and the samples for each metric", () => {
     const registry = createRegistry();
     const errors = registry.counter({ name: "kilo_errors_total", help: "Errors.", labels: ["event"] });
     const leader = registry.gauge({ name: "kilo_leader", help: "Leader (1) or not (0)." });
@@ -32,7 +32,7 @@ kilo_leader 1
     assert.equal(registry.render(), '# HELP x a\\\\b\\n"c"\n# TYPE x gauge\nx{l="a\\\\b\\n\\"c\\""} 1\n');
   });
 
-  it("writes numbers as Prometheus reads them", () => {
+  it("formats numbers in Prometheus' syntax", () => {
     const registry = createRegistry();
     const gauge = registry.gauge({ name: "x", help: "x", labels: ["l"] });
     const values = [0.5, 1e21, 1e-7, Number.POSITIVE_INFINITY, Number.NEGATIVE_INFINITY, Number.NaN, -3];
@@ -41,7 +41,7 @@ kilo_leader 1
     assert.deepEqual(written, ["0.5", "1e+21", "1e-7", "+Inf", "-Inf", "NaN", "-3"]);
   });
 
-  it("counts into cumulative buckets", () => {
+  it("has cumulative histogram buckets", () => {
     const registry = createRegistry();
     const histogram = registry.histogram({ name: "d_seconds", help: "d", labels: ["k"], buckets: [0.1, 1] });
     for (const value of [0.05, 0.1, 0.5, 2, Number.NaN]) histogram.observe(value, { k: "v" });
@@ -60,7 +60,7 @@ d_seconds_count{k="v"} 4
 });
 
 describe("series", () => {
-  it("of a metric without labels are there from the start, of one with labels from the first use", () => {
+  it("exist from the start without labels, and from their first use with labels", () => {
     const registry = createRegistry();
     registry.counter({ name: "a_total", help: "a" });
     registry.counter({ name: "b_total", help: "b", labels: ["l"] });
@@ -75,7 +75,7 @@ describe("series", () => {
     ]);
   });
 
-  it("beyond the bound share one, and nothing is lost", () => {
+  it("beyond the limit are aggregated in one overflow series", () => {
     const registry = createRegistry();
     const counter = registry.counter({ name: "x_total", help: "x", labels: ["a", "b"], maxSeries: 2 });
     for (let i = 0; i < 100; i++) counter.add(1, { a: String(i), b: "b" });
@@ -87,14 +87,14 @@ describe("series", () => {
     ]);
   });
 
-  it("are bounded by 500 when nothing is said", () => {
+  it("are limited to 500 by default", () => {
     const registry = createRegistry();
     const gauge = registry.gauge({ name: "x", help: "x", labels: ["l"] });
     for (let i = 0; i < 5000; i++) gauge.set(1, { l: String(i) });
     assert.equal(registry.render().match(/^x\{/gm)?.length, 501);
   });
 
-  it("do not mix label sets whose values run together", () => {
+  it("stay distinct when their label values concatenate to the same text", () => {
     const registry = createRegistry();
     const gauge = registry.gauge({ name: "x", help: "x", labels: ["a", "b"] });
     gauge.set(1, { a: 'p","q', b: "r" });
@@ -102,7 +102,7 @@ describe("series", () => {
     assert.equal(registry.render().match(/^x\{/gm)?.length, 2);
   });
 
-  it("of a gauge can be forgotten", () => {
+  it("of a gauge can be cleared", () => {
     const registry = createRegistry();
     const gauge = registry.gauge({ name: "x", help: "x", labels: ["l"] });
     gauge.set(1, { l: "old" });
@@ -112,17 +112,17 @@ describe("series", () => {
   });
 });
 
-it("a counter never goes back", () => {
+it("a counter ignores negative and NaN increments", () => {
   const registry = createRegistry();
   const counter = registry.counter({ name: "x_total", help: "x" });
   for (const by of [2, -1, Number.NaN, 0]) counter.add(by);
   assert.match(registry.render(), /^x_total 2$/m);
 });
 
-it("a metric that cannot be is refused when it is made", () => {
+it("an invalid metric is rejected at registration", () => {
   const registry = createRegistry();
   registry.gauge({ name: "taken", help: "x" });
-  const refused = [
+  const invalid = [
     () => registry.counter({ name: "taken", help: "x" }),
     () => registry.counter({ name: "1x", help: "x" }),
     () => registry.counter({ name: "x-y", help: "x" }),
@@ -134,11 +134,11 @@ it("a metric that cannot be is refused when it is made", () => {
     () => registry.histogram({ name: "x", help: "x", buckets: [1, Number.POSITIVE_INFINITY] }),
     () => registry.histogram({ name: "x", help: "x", buckets: [] }),
   ];
-  for (const make of refused) assert.throws(make, MetricError);
+  for (const make of invalid) assert.throws(make, MetricError);
   registry.gauge({ name: "x", help: "x" });
 });
 
-it("what is updated before a rendering is in it, and a failing update hides nothing", () => {
+it("beforeRender callbacks run before rendering, even if one of them throws", () => {
   const registry = createRegistry();
   const gauge = registry.gauge({ name: "x", help: "x" });
   registry.beforeRender(() => assert.fail("no"));
@@ -146,7 +146,7 @@ it("what is updated before a rendering is in it, and a failing update hides noth
   assert.match(registry.render(), /^x 7$/m);
 });
 
-it("process metrics tell of this process", () => {
+it("process metrics describe this process", () => {
   const registry = createRegistry();
   addProcessMetrics(registry);
   const first = valuesOf(registry.render());
