@@ -1,59 +1,36 @@
-/** The clusters that the meshes name, each with its own connection. */
 import { hostPrefix } from "../../ip/index.ts";
 import { type ClusterConfig, type KubeClient, sameValue } from "../../kube/index.ts";
 import { type ClusterMeshObject, DEFAULT_TOPOLOGY_LABEL } from "../api/mesh-object.ts";
-import type { ClusterId, ClusterView, HeldPeer } from "../plan/index.ts";
-import { ledgerOf } from "./ledger.ts";
-import { MemberCluster } from "./member-cluster.ts";
-import type { Surroundings } from "./surroundings.ts";
+import type { ClusterId, ClusterView } from "../plan/index.ts";
+import { KubernetesCluster, type KubernetesClusterOptions } from "../sources/kubernetes/cluster.ts";
+import { inventoryOf, isDeleting } from "../sync/inventory.ts";
+import type { Owners } from "../sync/ownership.ts";
 
-export interface ClustersOptions {
-  /** Of the cluster in which the controller runs. */
+export interface ClustersOptions extends Omit<KubernetesClusterOptions, "id" | "access" | "topologyLabels"> {
+  /** The configuration of the cluster in which the controller runs. */
   readonly local: ClusterConfig;
   readonly hub: KubeClient;
-  readonly surroundings: Surroundings;
-  readonly onChange: () => void;
-  readonly onPeers: (cluster: MemberCluster, peers: readonly HeldPeer[] | undefined) => void;
 }
 
+/** Keeps a connection to every cluster that a mesh needs, and builds the planner's view of each. */
 export class Clusters {
   readonly #options: ClustersOptions;
-  readonly #members = new Map<ClusterId, MemberCluster>();
-  #servers: ReadonlyMap<string, readonly ClusterId[]> = new Map();
-  #standing: readonly unknown[] = [];
+  readonly #members = new Map<ClusterId, KubernetesCluster>();
+  #views: ReadonlyMap<ClusterId, ClusterView> = new Map();
 
   constructor(options: ClustersOptions) {
     this.#options = options;
   }
 
-  get members(): ReadonlyMap<ClusterId, MemberCluster> {
+  get members(): ReadonlyMap<ClusterId, KubernetesCluster> {
     return this.#members;
   }
 
-  /** See `ClusterView`. The same object while it says the same. */
-  get servers(): ClusterView["servers"] {
-    const found = new Map<string, ClusterId[]>();
-    for (const [id, { server }] of this.#members) {
-      for (const { text } of server.map(hostPrefix)) found.set(text, [...(found.get(text) ?? []), id]);
-    }
-    if (!sameValue([...found], [...this.#servers])) this.#servers = found;
-    return this.#servers;
-  }
-
-  /** Which clusters there are, how each is reached, and when it was listed. The same object while all of that is the same. */
-  get standing(): object {
-    const found = [...this.#members.values()].flatMap((member) => [member, member.client, member.listedAt]);
-    const isSame =
-      found.length === this.#standing.length && found.every((part, i) => part === this.#standing[i]);
-    if (!isSame) this.#standing = found;
-    return this.#standing;
-  }
-
-  /** Connects to what these meshes need, and lets go of the rest. */
-  follow(meshes: readonly ClusterMeshObject[]): void {
-    const needed = labelsById(meshes);
-    const staying = meshes.filter(({ metadata }) => metadata.deletionTimestamp === undefined);
-    const joined = new Set(staying.flatMap((mesh) => [...ledgerOf(mesh).entries.keys()]));
+  /** Connects to the clusters in the inventories of these meshes, and disconnects from all others. */
+  update(meshes: readonly ClusterMeshObject[]): void {
+    const needed = topologyLabelsByCluster(meshes);
+    const active = meshes.filter((mesh) => !isDeleting(mesh));
+    const joined = new Set(active.flatMap((mesh) => [...inventoryOf(mesh).entries.keys()]));
     for (const [id, member] of this.#members) {
       if (needed.has(id)) continue;
       this.#members.delete(id);
@@ -62,9 +39,34 @@ export class Clusters {
     for (const [id, labels] of needed) {
       const member = this.#members.get(id) ?? this.#open(id, labels);
       this.#members.set(id, member);
-      member.keepLabels(labels);
-      member.desert(!joined.has(id));
+      member.setTopologyLabels(labels);
+      member.setLeaving(!joined.has(id));
     }
+  }
+
+  /**
+   * Returns the views of the clusters that have been read completely. An unchanged view is the same object as
+   * in the previous call, which lets the planner reuse its results.
+   */
+  refreshViews(owners: Owners): ReadonlyMap<ClusterId, ClusterView> {
+    const views = new Map<ClusterId, ClusterView>();
+    for (const [id, { source, sink }] of this.#members) {
+      const snapshot = source?.snapshot();
+      const keys = snapshot && sink?.foreignKeys(owners);
+      if (snapshot === undefined || keys === undefined) continue;
+      const previous = this.#views.get(id);
+      const view = { ...snapshot, ...keys, servers: id === "local" ? this.#apiServers(previous) : undefined };
+      views.set(id, previous !== undefined && isShallowEqual(view, previous) ? previous : view);
+    }
+    this.#views = views;
+    return views;
+  }
+
+  /** Whether a node's check-ins have stopped or resumed since the views were built. */
+  hasLivenessChanged(): boolean {
+    return [...this.#views].some(
+      ([id, { stale }]) => this.#members.get(id)?.source?.snapshot()?.stale !== stale,
+    );
   }
 
   async close(): Promise<void> {
@@ -73,29 +75,41 @@ export class Clusters {
     await Promise.all(members.map((member) => member.close()));
   }
 
-  #open(id: ClusterId, labels: ReadonlySet<string>): MemberCluster {
-    const { local, hub, surroundings, onChange, onPeers } = this.#options;
+  #open(id: ClusterId, topologyLabels: ReadonlySet<string>): KubernetesCluster {
+    const { local, hub, ...shared } = this.#options;
     const [namespace = "", name = "", key = ""] = id.split("/");
     const access = id === "local" ? local : { hub, secret: { namespace, name, key } };
-    const member: MemberCluster = new MemberCluster({
-      ...{ id, access, labels, surroundings, onChange },
-      onPeers: (peers) => onPeers(member, peers),
-    });
-    return member;
+    return new KubernetesCluster({ ...shared, id, access, topologyLabels });
+  }
+
+  /** The clusters by the host prefixes of their API servers. */
+  #apiServers(previous: ClusterView | undefined): ClusterView["servers"] {
+    const servers = new Map<string, ClusterId[]>();
+    for (const [id, { source }] of this.#members) {
+      for (const { text } of source?.apiServer.map(hostPrefix) ?? []) {
+        servers.set(text, [...(servers.get(text) ?? []), id]);
+      }
+    }
+    return previous?.servers && sameValue([...servers], [...previous.servers]) ? previous.servers : servers;
   }
 }
 
-/** All clusters that have to be reached, with the labels of nodes that name locations there. */
-function labelsById(meshes: readonly ClusterMeshObject[]): ReadonlyMap<ClusterId, ReadonlySet<string>> {
-  const needed = new Map<ClusterId, Set<string>>();
+function isShallowEqual(a: ClusterView, b: ClusterView): boolean {
+  return (Object.keys(a) as (keyof ClusterView)[]).every((key) => a[key] === b[key]);
+}
+
+function topologyLabelsByCluster(
+  meshes: readonly ClusterMeshObject[],
+): ReadonlyMap<ClusterId, ReadonlySet<string>> {
+  const labels = new Map<ClusterId, Set<string>>();
   for (const mesh of meshes) {
-    const { holders, entries } = ledgerOf(mesh);
-    for (const id of holders) {
-      if (!needed.has(id)) needed.set(id, new Set());
+    const { clusters, entries } = inventoryOf(mesh);
+    for (const id of clusters) {
+      if (!labels.has(id)) labels.set(id, new Set());
     }
     for (const [id, { topologyLabel }] of entries) {
-      needed.get(id)?.add(topologyLabel ?? DEFAULT_TOPOLOGY_LABEL);
+      labels.get(id)?.add(topologyLabel ?? DEFAULT_TOPOLOGY_LABEL);
     }
   }
-  return needed;
+  return labels;
 }

@@ -1,187 +1,215 @@
-/** The controller: reads all clusters, asks the plan, and has each pair of clusters make it so. */
-import { type ClusterConfig, createReflector, type KubeClient, type Reflector } from "../../kube/index.ts";
+/**
+ * The ClusterMesh controller. A change to a ClusterMesh or a member cluster queues one planning run for all
+ * meshes. The plan becomes an assignment for each pair of clusters, the pairs write Peers independently, and
+ * each finished pair queues a status update for its mesh.
+ */
+import {
+  type ClusterConfig,
+  createReflector,
+  type KubeClient,
+  type Reflector,
+  sameValue,
+} from "../../kube/index.ts";
+import { every, WorkQueue } from "../../runtime/index.ts";
 import { CLUSTER_MESHES } from "../api/crd.ts";
 import type { ClusterMeshObject } from "../api/mesh-object.ts";
-import { type ClusterId, type ClustersPlan, type HeldPeer, planClusters } from "../plan/index.ts";
+import { type ClusterId, type ClustersPlan, planClusters } from "../plan/index.ts";
+import type { ClusterDependencies } from "../sources/kubernetes/dependencies.ts";
+import { Assigner } from "../sync/assignments.ts";
+import { Holders, Owners } from "../sync/ownership.ts";
+import { Pairs } from "../sync/pairs.ts";
 import { Clusters } from "./clusters.ts";
-import { EventWriter } from "./events.ts";
-import { fillMetrics } from "./fill-metrics.ts";
-import { Holders } from "./holders.ts";
-import { keptMesh, saysSame } from "./kept-mesh.ts";
-import type { MemberCluster } from "./member-cluster.ts";
 import { Meshes } from "./meshes.ts";
-import { ordersOf } from "./orders.ts";
-import { type Owner, Owners } from "./owners.ts";
-import { Pairs } from "./pairs.ts";
-import type { Surroundings } from "./surroundings.ts";
+import type { ControllerMetrics } from "./metrics.ts";
 
-/**
- * Changes come in crowds: a node that joins is written ten times within a second, and one plan for some of them is enough. Where planning takes longer, it is
- * waited for as long again: the writes need time, too.
- */
-const GATHER_MS = 100;
+/** Changes come in bursts: a joining Node is written ten times within a second. */
+const PLAN_DELAY_MS = 100;
 
-/** How often is looked at what time alone changes: who is alive, what a cluster still holds, how long it has been silent. */
-const LOOK_MS = 1_000;
+/** A node becomes stale by the passing of time, without a watch event. */
+const LIVENESS_POLL_MS = 1_000;
 
-/** Deleted meshes of which is known that they were ours: who makes more within one run of the controller makes them by a program. */
-const MOST_GONE = 1_000;
+const MAX_DELETED_MESHES = 1_000;
+
+export interface ControllerDependencies extends ClusterDependencies {
+  readonly metrics: ControllerMetrics;
+}
 
 export interface ControllerOptions {
-  /** Of the cluster with the ClusterMeshes, which is the `local` one. */
+  /** The configuration of the hub, which holds the ClusterMeshes and is their `local` cluster. */
   readonly config: ClusterConfig;
   readonly hub: KubeClient;
-  readonly surroundings: Surroundings;
-  /** Asked before each write. While it says no, everything is read and planned, so that a takeover finds all of it done. */
+  readonly surroundings: ControllerDependencies;
+  /** Checked before each write. A standby replica still watches and plans, so that it can take over at once. */
   readonly mayWrite: () => boolean;
 }
 
 export class Controller {
-  readonly #options: ControllerOptions;
-  readonly #objects: Reflector<ClusterMeshObject>;
+  readonly #dependencies: ControllerDependencies;
+  readonly #reflector: Reflector<ClusterMeshObject>;
+  readonly #planQueue: WorkQueue;
   readonly #clusters: Clusters;
+  readonly #assigner = new Assigner();
   readonly #pairs: Pairs;
   readonly #meshes: Meshes;
+  /** UIDs of the meshes deleted since the controller started, oldest first. */
+  readonly #deletedMeshes = new Set<string>();
   #owners = new Owners([]);
-  /** UIDs of meshes that were deleted since we run, the oldest first. */
-  readonly #gone = new Set<Owner>();
   #plan: ClustersPlan = { meshes: new Map() };
-  #cancelPass: (() => void) | undefined;
-  #passes = 0;
-  /** What the last pass took. */
-  #passMs = 0;
-  #cancelLook = () => {};
-  #isRunning = false;
-  #fault: unknown;
+  #lastPlanMs = 0;
+  #planError: unknown;
+  #stopPolling: (() => void) | undefined;
 
-  constructor(options: ControllerOptions) {
-    const { config, hub, surroundings, mayWrite } = options;
-    this.#options = options;
-    this.#objects = createReflector<ClusterMeshObject, ClusterMeshObject>({
-      ...{ client: hub, clock: surroundings.clock, random: surroundings.random },
-      resource: CLUSTER_MESHES,
-      project: keptMesh,
-      onChange: (change) => {
-        if (change.kind === "removed") this.#remember(change.previous);
-        if (change.kind !== "changed" || !saysSame(change.previous, change.object)) this.#changed();
-        else this.#meshes.see(change.object);
+  constructor({ config, hub, surroundings: dependencies, mayWrite }: ControllerOptions) {
+    const { clock, random, log, metrics } = dependencies;
+    this.#dependencies = dependencies;
+    this.#planQueue = new WorkQueue({
+      clock,
+      reconcile: () => this.#replan(),
+      // Planning is deterministic, so only a change of input is worth another attempt.
+      retryPolicy: () => ({ failed: () => Number.POSITIVE_INFINITY, succeeded() {} }),
+      onFailure: (error) => {
+        this.#planError = error;
+        log.error("internal error while planning; existing Peers are unchanged", { error });
       },
-      onSynced: () => this.#changed(),
+    });
+    this.#reflector = createReflector<ClusterMeshObject, ClusterMeshObject>({
+      client: hub,
+      clock,
+      random,
+      resource: CLUSTER_MESHES,
+      project: projectMesh,
+      onChange: (change) => {
+        if (change.kind === "removed") this.#recordDeletion(change.previous);
+        if (change.kind === "changed" && differsOnlyInStatus(change.previous, change.object)) {
+          this.#meshes.observe(change.object);
+        } else this.#queuePlan();
+      },
+      onSynced: () => this.#queuePlan(),
       onStatus: (status) => {
-        surroundings.log.debug("watch", { resource: "clustermeshes", ...status });
-        if (status.kind === "failed") surroundings.metrics.failed("hub", status.error);
+        log.debug("watch", { resource: "clustermeshes", ...status });
+        if (status.kind === "failed") metrics.countError("hub", status.error);
       },
     });
     this.#clusters = new Clusters({
-      ...{ local: config, hub, surroundings },
-      onChange: () => this.#changed(),
-      onPeers: (cluster, peers) => this.#peersChanged(cluster, peers),
+      local: config,
+      hub,
+      dependencies,
+      mayWrite,
+      onChange: () => this.#queuePlan(),
+      onPeers: (sink, peers) => {
+        if (peers === undefined) this.#queuePlan();
+        this.#pairs.peersChanged(sink, peers);
+      },
     });
-    this.#pairs = new Pairs({ surroundings, mayWrite });
+    this.#pairs = new Pairs({ clock, random, log, mayWrite, onSynced: (uid) => this.#meshes.notify(uid) });
     this.#meshes = new Meshes({
-      ...{ hub, surroundings, mayWrite, pairs: this.#pairs, clusters: this.#clusters },
-      events: new EventWriter(hub, surroundings),
+      hub,
+      dependencies,
+      mayWrite,
+      pairs: this.#pairs,
+      clusters: this.#clusters,
       owners: () => this.#owners,
       plan: () => this.#plan,
     });
-    surroundings.metrics.registry.beforeRender(() => {
-      const known = { meshes: this.#objects.items().values(), plan: this.#plan, clusters: this.#clusters };
-      const now = surroundings.clock.now() / 1000;
-      fillMetrics(surroundings.metrics, { ...known, pairs: this.#pairs, now });
-    });
+    metrics.registry.beforeRender(() =>
+      metrics.setGauges({
+        meshes: this.#reflector.items().values(),
+        plan: this.#plan,
+        clusters: this.#clusters,
+        pairs: this.#pairs,
+        now: clock.now() / 1000,
+      }),
+    );
   }
 
-  /** Why it does not do its work; empty while it does. A cluster that is away is no reason: the others are served. */
+  /** The reasons for being unready. An unreachable member is not one, because the others are still served. */
   get notReady(): readonly string[] {
-    if (this.#fault !== undefined) return [`cannot plan: ${this.#fault}`];
-    if (this.#objects.synced) return [];
-    const { lastError } = this.#objects;
-    const why = lastError instanceof Error ? `: ${lastError.message}` : "";
-    return [`waiting for the first complete list of ClusterMeshes${why}`];
+    if (this.#planError !== undefined) return [`cannot plan: ${this.#planError}`];
+    if (this.#reflector.synced) return [];
+    const { lastError } = this.#reflector;
+    const cause = lastError instanceof Error ? `: ${lastError.message}` : "";
+    return [`waiting for the first complete list of ClusterMeshes${cause}`];
   }
 
   start(): void {
-    if (this.#isRunning) return;
-    this.#isRunning = true;
-    this.#objects.start();
-    this.#look();
+    this.#planQueue.start();
+    this.#reflector.start();
+    this.#stopPolling ??= every(this.#dependencies.clock, LIVENESS_POLL_MS, () => {
+      if (this.#clusters.hasLivenessChanged()) this.#queuePlan();
+    });
   }
 
-  /** Writes no more from now on; everything that stands stays. */
+  /** Stops all writes and watches. Existing Peers stay. */
   async stop(): Promise<void> {
-    this.#isRunning = false;
-    this.#cancelPass?.();
-    this.#cancelLook();
-    await Promise.all([this.#pairs.close(), this.#meshes.close()]);
-    await Promise.all([this.#objects.stop(), this.#clusters.close()]);
+    this.#stopPolling?.();
+    await Promise.all([this.#planQueue.stop(), this.#pairs.stop(), this.#meshes.stop()]);
+    await Promise.all([this.#reflector.stop(), this.#clusters.close()]);
   }
 
-  /** It may write now: what was only read until here. */
+  /** Call this when `mayWrite` becomes true, to write what was only planned so far. */
   takeOver(): void {
-    this.#pairs.wakeAll();
-    this.#changed();
+    this.#pairs.queueAll();
+    this.#queuePlan();
   }
 
-  /** One that was not being deleted may be missing by mistake, as after an older backup: its Peers are left alone. */
-  #remember({ metadata }: ClusterMeshObject): void {
+  /** A mesh that vanishes without a deletion timestamp may be lost by a restore, so its Peers are kept. */
+  #recordDeletion({ metadata }: ClusterMeshObject): void {
     if (metadata.deletionTimestamp === undefined || metadata.uid === undefined) return;
-    this.#gone.add(metadata.uid);
-    const [oldest] = this.#gone;
-    if (this.#gone.size > MOST_GONE && oldest !== undefined) this.#gone.delete(oldest);
+    const deleted = this.#deletedMeshes.add(metadata.uid);
+    const [oldest] = deleted;
+    if (deleted.size > MAX_DELETED_MESHES && oldest !== undefined) deleted.delete(oldest);
   }
 
-  #changed(): void {
-    if (!this.#isRunning || !this.#objects.synced) return;
-    this.#cancelPass ??= this.#options.surroundings.clock.after(Math.max(GATHER_MS, this.#passMs), () => {
-      this.#cancelPass = undefined;
-      this.#tryPass();
-    });
+  /** Waits at least as long as the last run took, so that planning leaves half of the CPU to the writes. */
+  #queuePlan(): void {
+    if (this.#reflector.synced) this.#planQueue.addAfter(Math.max(PLAN_DELAY_MS, this.#lastPlanMs));
   }
 
-  #peersChanged(cluster: MemberCluster, peers: readonly HeldPeer[] | undefined): void {
-    if (peers === undefined) this.#changed();
-    this.#pairs.peersChanged(cluster, peers);
-  }
-
-  /** A fault of ours in one plan must not end what goes on without it. */
-  #tryPass(): void {
-    try {
-      this.#pass();
-      this.#fault = undefined;
-    } catch (error) {
-      this.#fault = error;
-      this.#options.surroundings.log.error("fault of the program: cannot plan; what stands stays", { error });
-    }
-  }
-
-  #pass(): void {
-    const { clock, metrics } = this.#options.surroundings;
-    const begun = clock.elapsed();
-    const meshes = [...this.#objects.items().values()];
-    if (!this.#owners.isOf(meshes)) this.#owners = new Owners(meshes, this.#gone);
+  #replan(): void {
+    const { clock, metrics } = this.#dependencies;
+    const startedAt = clock.elapsed();
+    const meshes = [...this.#reflector.items().values()];
+    if (!this.#owners.matches(meshes)) this.#owners = new Owners(meshes, this.#deletedMeshes);
     const owners = this.#owners;
-    this.#clusters.follow(meshes);
+    this.#clusters.update(meshes);
     const { members } = this.#clusters;
-    const { servers } = this.#clusters;
-    const views = [...members].flatMap(([id, member]) => {
-      const view = member.view(owners, id === "local" ? servers : undefined);
-      return view === undefined ? [] : [[id, view] as const];
-    });
-    const holders = new Holders({ clusters: members, meshes, owners });
-    const holderOf = (target: ClusterId, text: string) => holders.find(target, text);
-    this.#plan = planClusters({ meshes, clusters: new Map(views), holderOf }, this.#plan);
-    const { standing } = this.#clusters;
-    this.#pairs.follow(ordersOf({ meshes, owners, plan: this.#plan, clusters: members, standing }));
-    this.#meshes.follow(meshes);
-    this.#passes += 1;
-    this.#passMs = clock.elapsed() - begun;
-    metrics.planned(this.#passMs / 1000);
+    const observed = new Map([...members].map(([id, { sink }]) => [id, { peers: sink?.peers }]));
+    const holders = new Holders({ clusters: observed, meshes, owners });
+    const holderOf = (target: ClusterId, claim: string) => holders.find(target, claim);
+    this.#plan = planClusters(
+      { meshes, clusters: this.#clusters.refreshViews(owners), holderOf },
+      this.#plan,
+    );
+    this.#pairs.update(this.#assigner.assign({ meshes, owners, plan: this.#plan, clusters: members }));
+    this.#meshes.update(meshes);
+    this.#planError = undefined;
+    this.#lastPlanMs = clock.elapsed() - startedAt;
+    metrics.observePlan(this.#lastPlanMs / 1000);
   }
+}
 
-  #look(): void {
-    const mayWrite = this.#options.mayWrite();
-    for (const member of this.#clusters.members.values()) member.look(mayWrite);
-    this.#meshes.look(this.#pairs.passes + this.#passes);
-    this.#cancelLook = this.#options.surroundings.clock.after(LOOK_MS, () => this.#look());
-  }
+/** Drops `managedFields` and other metadata that the controller does not read. */
+function projectMesh({ metadata, spec, status }: ClusterMeshObject): ClusterMeshObject {
+  return {
+    metadata: {
+      name: metadata.name,
+      namespace: metadata.namespace,
+      uid: metadata.uid,
+      generation: metadata.generation,
+      resourceVersion: metadata.resourceVersion,
+      creationTimestamp: metadata.creationTimestamp,
+      deletionTimestamp: metadata.deletionTimestamp,
+      finalizers: metadata.finalizers,
+      labels: metadata.labels,
+      annotations: metadata.annotations,
+    },
+    spec,
+    status,
+  };
+}
+
+/** Such a change is usually our own status write, and needs no new plan. */
+function differsOnlyInStatus(a: ClusterMeshObject, b: ClusterMeshObject): boolean {
+  const plannedPart = ({ metadata, spec }: ClusterMeshObject) => [{ ...metadata, resourceVersion: "" }, spec];
+  return sameValue(plannedPart(a), plannedPart(b));
 }

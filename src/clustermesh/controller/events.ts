@@ -1,61 +1,59 @@
-/** Writes events of ClusterMeshes: each is told once, and lost when it cannot be written; status says the same. */
+/**
+ * Writes an Event for each status transition, in the namespace of the mesh. The recorder in `kube` does not
+ * fit: it keeps one Event per ongoing problem of a cluster-scoped object.
+ */
 import { randomBytes } from "node:crypto";
 import { EVENTS, type EventObject, type KubeClient } from "../../kube/index.ts";
 import type { ClusterMeshObject } from "../api/mesh-object.ts";
 import { CLUSTER_MESH_GROUP, CLUSTER_MESH_VERSION, PEER_LABELS } from "../api/names.ts";
 import { type ClusterId, namespaceOf } from "../plan/index.ts";
+import type { ClusterDependencies } from "../sources/kubernetes/dependencies.ts";
 import type { MeshEvent } from "../status/index.ts";
-import type { Remains } from "./departures.ts";
-import type { Surroundings } from "./surroundings.ts";
+import type { RemainingPeers } from "./mesh-reconciler.ts";
 
-/** Whose events these are; the old operator's word (clustermesh-operator.md §5.3). */
+/** The component name that kilo-clustermesh-operator uses. */
 const COMPONENT = "clustermesh-controller";
 
-/** Events of one minute: 50 clusters that are lost at once are told, a mesh that flaps does not fill the hub. */
-const MOST_A_MINUTE = 100;
+/** Enough to report the loss of 50 clusters at once, while a flapping mesh cannot flood the hub. */
+const MAX_EVENTS_PER_MINUTE = 100;
 
-/** The server's own limit of a message in events.k8s.io/v1. */
-const LONGEST_MESSAGE = 1_024;
+/** The API server's limit in events.k8s.io/v1. */
+const MAX_MESSAGE_LENGTH = 1_024;
 
+/** An Event that cannot be written is dropped, because the status has the same information. */
 export class EventWriter {
   readonly #client: Pick<KubeClient, "create">;
-  readonly #surroundings: Pick<Surroundings, "clock" | "log">;
+  readonly #dependencies: Pick<ClusterDependencies, "clock" | "log">;
   #minute = 0;
-  #written = 0;
+  #countThisMinute = 0;
 
-  constructor(client: Pick<KubeClient, "create">, surroundings: Pick<Surroundings, "clock" | "log">) {
+  constructor(client: Pick<KubeClient, "create">, dependencies: Pick<ClusterDependencies, "clock" | "log">) {
     this.#client = client;
-    this.#surroundings = surroundings;
+    this.#dependencies = dependencies;
   }
 
   write(events: readonly MeshEvent[]): void {
-    for (const event of events) if (this.#mayWrite()) void this.#create(event);
-  }
-
-  #mayWrite(): boolean {
-    const minute = Math.floor(this.#surroundings.clock.elapsed() / 60_000);
-    if (minute !== this.#minute) this.#written = 0;
+    const { clock, log } = this.#dependencies;
+    const minute = Math.floor(clock.elapsed() / 60_000);
+    if (minute !== this.#minute) this.#countThisMinute = 0;
     this.#minute = minute;
-    this.#written += 1;
-    return this.#written <= MOST_A_MINUTE;
-  }
-
-  async #create(event: MeshEvent): Promise<void> {
-    const { clock, log } = this.#surroundings;
     const time = new Date(clock.now()).toISOString().replace(/\.\d+Z$/, "Z");
-    try {
-      await this.#client.create(EVENTS, eventObject(event, time));
-    } catch (error) {
-      log.debug("cannot write an event", { reason: event.reason, error });
+    for (const event of events) {
+      if (++this.#countThisMinute > MAX_EVENTS_PER_MINUTE) return;
+      this.#client
+        .create(EVENTS, eventObject(event, time))
+        .catch((error: unknown) => log.debug("cannot write an Event", { reason: event.reason, error }));
     }
   }
 }
 
-/** What the mesh could not take with it, and how to remove it by hand. */
-export function leftBehindEvent(mesh: ClusterMeshObject, cluster: ClusterId, remains: Remains): MeshEvent {
-  const { name, namespace, uid } = mesh.metadata;
-  const count = remains.peers === undefined ? "maybe Peers" : `${remains.peers} Peers`;
-  const why = remains.reason === undefined ? "" : ` (${remains.reason})`;
+export function leftBehindEvent(
+  { metadata: { name, namespace, uid } }: ClusterMeshObject,
+  cluster: ClusterId,
+  { peers, reason }: RemainingPeers,
+): MeshEvent {
+  const subject = peers === undefined ? "Peers of the mesh may remain" : `${peers} Peers of the mesh remain`;
+  const cause = reason === undefined ? "" : ` (${reason})`;
   const command = `kubectl delete peers -l ${PEER_LABELS.owner}=${uid}`;
   return {
     regarding: {
@@ -68,7 +66,7 @@ export function leftBehindEvent(mesh: ClusterMeshObject, cluster: ClusterId, rem
     type: "Warning",
     reason: "PeersLeftBehind",
     action: "Reconcile",
-    message: `${count} of the mesh stay in cluster ${cluster}, which does not remove them${why}; once it is back: ${command}`,
+    message: `${subject} in cluster ${cluster}${cause}; to remove them, run there: ${command}`,
   };
 }
 
@@ -79,8 +77,13 @@ function eventObject({ regarding, type, reason, action, message }: MeshEvent, ti
       namespace: namespaceOf(regarding),
     },
     involvedObject: regarding,
-    ...{ type, reason, action, message: message.slice(0, LONGEST_MESSAGE), count: 1 },
-    ...{ firstTimestamp: time, lastTimestamp: time },
+    type,
+    reason,
+    action,
+    message: message.slice(0, MAX_MESSAGE_LENGTH),
+    count: 1,
+    firstTimestamp: time,
+    lastTimestamp: time,
     source: { component: COMPONENT },
     reportingComponent: COMPONENT,
   };

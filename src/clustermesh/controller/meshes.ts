@@ -1,145 +1,171 @@
-/** All ClusterMesh objects: each is kept by itself, and told what is known of it. */
-import type { KubeClient } from "../../kube/index.ts";
+import { type KubeClient, Retries } from "../../kube/index.ts";
+import { WorkQueue } from "../../runtime/index.ts";
 import type { ClusterMeshObject, ClusterMeshStatus } from "../api/mesh-object.ts";
 import { type ClusterId, type ClustersPlan, confirmedNames, type MeshPlan, meshIdOf } from "../plan/index.ts";
+import type { ClusterDependencies } from "../sources/kubernetes/dependencies.ts";
 import { meshEvents, meshStatus } from "../status/index.ts";
+import { isStillMember } from "../sync/assignments.ts";
+import { idOfEntry, isDeleting } from "../sync/inventory.ts";
+import type { Owners } from "../sync/ownership.ts";
+import type { Pair } from "../sync/pair.ts";
+import type { Pairs } from "../sync/pairs.ts";
 import type { Clusters } from "./clusters.ts";
-import type { Remains } from "./departures.ts";
-import { type EventWriter, leftBehindEvent } from "./events.ts";
-import { idOfEntry } from "./ledger.ts";
-import { MeshKeeper } from "./mesh-keeper.ts";
-import { standsIn } from "./orders.ts";
-import type { Owners } from "./owners.ts";
-import type { Pairs } from "./pairs.ts";
-import type { Surroundings } from "./surroundings.ts";
+import { EventWriter, leftBehindEvent } from "./events.ts";
+import { MeshReconciler, type RemainingPeers } from "./mesh-reconciler.ts";
+
+/** Notifications are batched for this long, because the status of a large mesh is costly to build. */
+const BATCH_MS = 1_000;
+
+/** Status also changes with time alone: a cluster counts as unreachable after a minute without contact. */
+const RESYNC_MS = 10_000;
+
+const EMPTY_PLAN: MeshPlan = { members: [] };
 
 export interface MeshesOptions {
   readonly hub: KubeClient;
-  readonly surroundings: Surroundings;
+  readonly dependencies: Pick<ClusterDependencies, "clock" | "random" | "log">;
   readonly mayWrite: () => boolean;
-  readonly events: EventWriter;
   readonly clusters: Clusters;
   readonly pairs: Pairs;
   readonly owners: () => Owners;
   readonly plan: () => ClustersPlan;
 }
 
+/** Runs a reconciler for each ClusterMesh, and supplies it with the state of the clusters and pairs. */
 export class Meshes {
   readonly #options: MeshesOptions;
-  readonly #keepers = new Map<string, MeshKeeper>();
+  readonly #events: EventWriter;
+  readonly #queue: WorkQueue<MeshReconciler>;
+  /** By the UID of the mesh. */
+  readonly #reconcilers = new Map<string, MeshReconciler>();
 
   constructor(options: MeshesOptions) {
+    const { hub, dependencies, mayWrite } = options;
+    const { clock, random, log } = dependencies;
     this.#options = options;
+    this.#events = new EventWriter(hub, dependencies);
+    this.#queue = new WorkQueue<MeshReconciler>({
+      clock,
+      reconcile: async (reconciler, signal) => {
+        const hasMoreWork = mayWrite() && (await reconciler.reconcile(signal));
+        if (!signal.aborted) this.#queue.addAfter(hasMoreWork ? BATCH_MS : RESYNC_MS, reconciler);
+      },
+      debounce: { quietMs: BATCH_MS, maxMs: BATCH_MS },
+      strictBackoff: true,
+      retryPolicy: () => new Retries(random),
+      onFailure: (error, retryInMs, { mesh }) =>
+        log.warn("cannot write a ClusterMesh", { mesh: mesh.metadata, error, retryInMs }),
+    });
+    this.#queue.start();
   }
 
-  /** These objects are there now, and no others. */
-  follow(meshes: readonly ClusterMeshObject[]): void {
-    const there = new Map(meshes.map((mesh) => [mesh.metadata.uid ?? "", mesh]));
-    for (const [uid, keeper] of this.#keepers) {
-      if (there.has(uid)) continue;
-      this.#keepers.delete(uid);
-      void keeper.close();
+  /** Replaces the set of meshes after a planning run, and queues all of them. */
+  update(meshes: readonly ClusterMeshObject[]): void {
+    const current = new Map(meshes.map((mesh) => [uidOf(mesh), mesh]));
+    for (const [uid, reconciler] of this.#reconcilers) {
+      if (current.has(uid)) continue;
+      this.#reconcilers.delete(uid);
+      void this.#queue.remove(reconciler);
     }
-    for (const [uid, mesh] of there) {
-      const keeper = this.#keepers.get(uid);
-      if (keeper === undefined) this.#keepers.set(uid, this.#keep(mesh));
-      else keeper.see(mesh);
+    for (const [uid, mesh] of current) {
+      if (this.#reconcilers.has(uid)) this.observe(mesh);
+      else this.#add(mesh);
     }
   }
 
-  /** This object has another status. */
-  see(mesh: ClusterMeshObject): void {
-    this.#keepers.get(mesh.metadata.uid ?? "")?.see(mesh);
+  /** Takes a new version of a known mesh. */
+  observe(mesh: ClusterMeshObject): void {
+    this.#reconcilers.get(uidOf(mesh))?.observe(mesh);
+    this.notify(uidOf(mesh));
   }
 
-  /** Has each looked after. To be called every second. @param state see `MeshKeeper.look` */
-  look(state: number): void {
-    for (const keeper of this.#keepers.values()) keeper.look(state);
+  /** Queues a mesh whose status may have changed. */
+  notify(uid: string): void {
+    const reconciler = this.#reconcilers.get(uid);
+    if (reconciler !== undefined) this.#queue.add(reconciler);
   }
 
-  async close(): Promise<void> {
-    const keepers = [...this.#keepers.values()];
-    this.#keepers.clear();
-    await Promise.all(keepers.map((keeper) => keeper.close()));
+  stop(): Promise<void> {
+    return this.#queue.stop();
   }
 
-  #keep(mesh: ClusterMeshObject): MeshKeeper {
-    const { hub, surroundings, mayWrite, events } = this.#options;
-    const keeper = new MeshKeeper(mesh, {
-      ...{ client: hub, surroundings, mayWrite },
-      remainsIn: (newest, id) => this.#remainsIn(newest, id),
-      confirmedBefore: (newest) => this.#confirmedBefore(newest),
-      statusOf: (newest) => this.#statusOf(newest),
-      onStatus: (before, status) => events.write(meshEvents(before, status)),
-      onLeftBehind: (newest, id, remains) => {
-        const { namespace, name } = newest.metadata;
-        surroundings.log.warn("left Peers behind in a cluster", { namespace, name, cluster: id, ...remains });
-        events.write([leftBehindEvent(newest, id, remains)]);
+  #add(initial: ClusterMeshObject): void {
+    const { clock, log } = this.#options.dependencies;
+    const reconciler = new MeshReconciler(initial, {
+      client: this.#options.hub,
+      clock,
+      remainingPeers: (mesh, id) => this.#remainingPeers(mesh, id),
+      usedConfirmations: (mesh) => this.#usedConfirmations(mesh),
+      statusOf: (mesh) => this.#statusOf(mesh),
+      onStatusWritten: (previous, status) => this.#events.write(meshEvents(previous, status)),
+      onLeftBehind: (mesh, id, remaining) => {
+        const { namespace, name } = mesh.metadata;
+        log.warn("left Peers behind in a cluster", { namespace, name, cluster: id, ...remaining });
+        this.#events.write([leftBehindEvent(mesh, id, remaining)]);
       },
     });
-    // A new mesh gets its Peers once it is registered: not after the next look, but now.
-    keeper.look(0);
-    return keeper;
+    this.#reconcilers.set(uidOf(initial), reconciler);
+    // A new mesh gets no Peers until it is registered, so do not batch its first reconcile.
+    this.#queue.addAfter(0, reconciler);
   }
 
-  #remainsIn(mesh: ClusterMeshObject, id: ClusterId): Remains | undefined {
+  #remainingPeers(mesh: ClusterMeshObject, id: ClusterId): RemainingPeers | undefined {
     const { clusters, owners } = this.#options;
     const cluster = clusters.members.get(id);
-    const reason = cluster?.sight.error?.message;
-    if (cluster?.peers === undefined) return { peers: undefined, reason };
-    const isLeaving = mesh.metadata.deletionTimestamp !== undefined;
-    const isMember = isLeaving ? false : standsIn(cluster, mesh, clusters.members);
+    const reason = cluster?.status.error?.message;
+    if (cluster?.sink?.peers === undefined) return { peers: undefined, reason };
+    const isMember = isDeleting(mesh) ? false : isStillMember(cluster, mesh, clusters.members);
     if (isMember === true) return { peers: 0 };
-    const groups = [...cluster.peers.groups()].filter(
-      (group) => owners().ownerOf(group, id) === mesh.metadata.uid,
-    );
-    const peers = groups.reduce((sum, group) => sum + group.peers.length, 0);
+    const peers = [...cluster.sink.peers.groups()]
+      .filter((group) => owners().ownerOf(group, id) === mesh.metadata.uid)
+      .reduce((sum, group) => sum + group.peers.length, 0);
     return isMember === undefined && peers > 0 ? undefined : { peers, reason };
   }
 
   /**
-   * Who was never listed is waited for; a name that no entry has must not wait for one that comes to have it, and one with another's kubeconfig not for the
-   * moment at which that is corrected.
+   * A confirmation waits for a cluster that was never listed. It is dropped at once if no entry has that
+   * name or the kubeconfig leads to the wrong cluster, so that it cannot take effect unexpectedly later.
    */
-  #confirmedBefore(mesh: ClusterMeshObject): string[] {
-    const { pairs, plan } = this.#options;
-    const planned = plan().meshes.get(meshIdOf(mesh));
+  #usedConfirmations(mesh: ClusterMeshObject): string[] {
+    const plan = this.#options.plan().meshes.get(meshIdOf(mesh));
     return confirmedNames(mesh).filter((source) => {
       if (mesh.spec?.clusters.every(({ name }) => name !== source)) return true;
-      const member = planned?.members.find(({ name }) => name === source);
-      if (planned === undefined || member?.exported === undefined) return false;
+      const member = plan?.members.find(({ name }) => name === source);
+      if (plan === undefined || member?.exported === undefined) return false;
       if (member.deserted !== undefined) return true;
-      const idOf = idsOf(planned);
-      return [...member.targets.keys()].every((target) => {
-        const pair = pairs.get(mesh.metadata.uid ?? "", source, idOf.get(target) ?? "");
-        return pair === undefined || pair.hasConfirmed;
-      });
+      const pairOf = this.#pairLookup(mesh, plan);
+      return [...member.targets.keys()].every(
+        (target) => pairOf(source, target)?.hasUsedConfirmation ?? true,
+      );
     });
   }
 
   #statusOf(mesh: ClusterMeshObject): ClusterMeshStatus | undefined {
-    const { clusters, pairs, plan, surroundings } = this.#options;
-    const isLeaving = mesh.metadata.deletionTimestamp !== undefined;
-    const planned = isLeaving ? NOTHING_PLANNED : plan().meshes.get(meshIdOf(mesh));
-    if (planned === undefined) return undefined;
-    const idOf = idsOf(planned);
-    // Asked for with each pair. By the entries: a mesh that is blocked or leaves has no plan, and its clusters are watched all the same.
+    const { clusters, dependencies } = this.#options;
+    const plan = isDeleting(mesh) ? EMPTY_PLAN : this.#options.plan().meshes.get(meshIdOf(mesh));
+    if (plan === undefined) return undefined;
+    const pairOf = this.#pairLookup(mesh, plan);
+    // Built from the spec: a blocked or deleted mesh has no planned members, but its clusters are watched.
     const entries = mesh.spec?.clusters ?? [];
-    const sights = new Map(
-      entries.map((entry) => [entry.name, clusters.members.get(idOfEntry(mesh, entry))?.sight]),
+    const connections = new Map(
+      entries.map((entry) => [entry.name, clusters.members.get(idOfEntry(mesh, entry))?.status]),
     );
     return meshStatus({
       mesh,
-      plan: planned,
-      sightOf: (member) => sights.get(member),
-      workOf: (source, target) => pairs.get(mesh.metadata.uid ?? "", source, idOf.get(target) ?? "")?.work,
-      now: Math.floor(surroundings.clock.now() / 1000),
+      plan,
+      sightOf: (member) => connections.get(member),
+      workOf: (source, target) => pairOf(source, target)?.status,
+      now: Math.floor(dependencies.clock.now() / 1000),
     });
+  }
+
+  /** Finds pairs by the names of their entries. */
+  #pairLookup(mesh: ClusterMeshObject, plan: MeshPlan): (source: string, target: string) => Pair | undefined {
+    const ids = new Map(plan.members.map(({ name, cluster }) => [name, cluster]));
+    return (source, target) => this.#options.pairs.get(uidOf(mesh), source, ids.get(target) ?? "");
   }
 }
 
-const NOTHING_PLANNED: MeshPlan = { members: [] };
-
-function idsOf({ members }: MeshPlan): ReadonlyMap<string, ClusterId> {
-  return new Map(members.map(({ name, cluster }) => [name, cluster]));
+function uidOf({ metadata }: ClusterMeshObject): string {
+  return metadata.uid ?? "";
 }

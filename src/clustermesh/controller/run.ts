@@ -1,4 +1,4 @@
-/** Runs the controller until it is told to stop. */
+/** The entry point of `kg clustermesh`: HTTP endpoints, leader election and shutdown. */
 import { randomBytes } from "node:crypto";
 import { lookup } from "node:dns/promises";
 import { hostname } from "node:os";
@@ -8,35 +8,48 @@ import {
   createLogger,
   healthPage,
   type Logger,
+  type LogLevel,
   metricsPage,
   type Page,
   serveHttp,
 } from "../../telemetry/index.ts";
 import { LEASE } from "../api/names.ts";
 import { createHeldPeerReader } from "../plan/index.ts";
-import { Controller } from "./controller.ts";
-import { installDefinition } from "./install-definition.ts";
+import { Controller, type ControllerDependencies } from "./controller.ts";
 import { createControllerMetrics } from "./metrics.ts";
-import { refuseSecondController } from "./only-one.ts";
-import type { ControllerSettings } from "./options.ts";
-import type { Surroundings } from "./surroundings.ts";
+import { assertNoOtherController, installCrd } from "./startup.ts";
 
-const NAME = "kg clustermesh";
-
-/** As kubectl does where a kubeconfig names no namespace. */
-const DEFAULT_NAMESPACE = "default";
+export interface ControllerSettings {
+  /** The path of the hub's kubeconfig. Without it, the in-cluster credentials are used. */
+  readonly kubeconfig?: string | undefined;
+  /** Overrides the API server's address. */
+  readonly master?: string | undefined;
+  /** Whether to write only while holding the Lease. */
+  readonly leaderElect: boolean;
+  /** The namespace of the Lease. Defaults to that of the credentials, and then to `default`. */
+  readonly namespace?: string | undefined;
+  /** The namespace of the ConfigMap in which each cluster lists the networks it accepts. */
+  readonly acceptNamespace: string;
+  /** The listen address of `/metrics`, if any. */
+  readonly metricsAddress?: string | undefined;
+  /** Requests authenticated metrics. Only plain HTTP is supported, so this turns `/metrics` off. */
+  readonly metricsSecure: boolean;
+  /** The listen address of `/healthz` and `/readyz`, if any. */
+  readonly healthAddress?: string | undefined;
+  readonly logLevel: LogLevel;
+}
 
 /**
- * Runs until SIGTERM or SIGINT. All Peers stay as they are then; the Lease is given back, so that another replica goes on within 3 s.
- * @returns exit code
- * @throws ConfigError, ListenError, OtherControllerError, KubeError: what is wrong at the start, and what to do
+ * Runs until SIGTERM or SIGINT, and resolves to the exit code. On shutdown, Peers are left in place and the
+ * Lease is released, so that another replica takes over within 3 s.
+ * @throws ConfigError, ListenError, OtherControllerError or KubeError if startup fails
  */
 export async function runClusterMesh(settings: ControllerSettings, version: string): Promise<number> {
   const log = createLogger({ level: settings.logLevel, component: "clustermesh" });
   return withResources(log, async (resources) => {
     await start(settings, version, log, resources);
     const signal = await stopSignal();
-    log.info("stopping; all Peers stay as they are", { signal });
+    log.info("stopping; existing Peers are left in place", { signal });
     return 0;
   });
 }
@@ -48,50 +61,63 @@ async function start(
   resources: Resources,
 ): Promise<void> {
   const config = loadClusterConfig(settings);
-  const surroundings = surroundingsOf(settings, version, log);
-  const { clock, metrics } = surroundings;
-  const hub = surroundings.connect(config);
+  const dependencies = systemDependencies(settings, version, log);
+  const { clock, metrics } = dependencies;
+  const hub = dependencies.connect(config);
   resources.push(() => hub.close());
-  const namespace = settings.namespace ?? config.namespace ?? DEFAULT_NAMESPACE;
+  const namespace = settings.namespace ?? config.namespace ?? "default";
 
   let elector: Elector | undefined;
   const mayWrite = () => elector?.leading ?? !settings.leaderElect;
-  const controller = new Controller({ config, hub, surroundings, mayWrite });
+  const controller = new Controller({ config, hub, surroundings: dependencies, mayWrite });
   await serve(settings, resources, {
     "/healthz": () => healthPage(),
     "/readyz": () => healthPage(controller.notReady),
     ...(!settings.metricsSecure && { "/metrics": () => metricsPage(metrics.registry.render()) }),
   });
-  if (settings.leaderElect) await refuseSecondController({ client: hub, namespace, clock, log });
-  await installDefinition(hub, log);
+  if (settings.leaderElect) await assertNoOtherController({ client: hub, namespace, clock, log });
+  await installCrd(hub, log);
 
   log.info("starting", { version, namespace, leaderElect: settings.leaderElect });
   metrics.registry.beforeRender(() => metrics.leading.set(mayWrite() ? 1 : 0));
   controller.start();
   resources.push(() => controller.stop());
   if (!settings.leaderElect) return;
-  let waitingFor: string | undefined;
-  const competing = createElector({
-    ...{ client: hub, namespace, name: LEASE, identity: `${hostname()}_${randomBytes(4).toString("hex")}` },
+
+  let loggedHolder: string | undefined;
+  elector = createElector({
+    client: hub,
+    namespace,
+    name: LEASE,
+    identity: `${hostname()}_${randomBytes(4).toString("hex")}`,
     onChange: (leading) => {
-      log.info(leading ? "leading: writes from now on" : "no longer leading: writes nothing", { namespace });
+      log.info(
+        leading ? "became the leader; writes are enabled" : "no longer the leader; writes are disabled",
+        {
+          namespace,
+        },
+      );
       if (leading) controller.takeOver();
     },
     onContact: (wrote) => {
-      const holder = wrote ? undefined : competing.holder;
-      if (holder !== undefined && holder !== waitingFor) {
-        log.info("another replica leads; waiting for its Lease", { namespace, holder });
+      const holder = wrote ? undefined : elector?.holder;
+      if (holder !== undefined && holder !== loggedHolder) {
+        log.info("another replica is the leader; waiting for the Lease", { namespace, holder });
       }
-      waitingFor = holder;
+      loggedHolder = holder;
     },
-    onFailure: (error, retryInMs) => log.warn("cannot look after the Lease", { namespace, error, retryInMs }),
+    onFailure: (error, retryInMs) =>
+      log.warn("cannot acquire or renew the Lease", { namespace, error, retryInMs }),
   });
-  elector = competing;
-  competing.start();
-  resources.push(() => competing.stop());
+  elector.start();
+  resources.push(() => elector?.stop());
 }
 
-function surroundingsOf(settings: ControllerSettings, version: string, log: Logger): Surroundings {
+function systemDependencies(
+  settings: ControllerSettings,
+  version: string,
+  log: Logger,
+): ControllerDependencies {
   return {
     clock: systemClock,
     random: Math.random,
@@ -104,7 +130,7 @@ function surroundingsOf(settings: ControllerSettings, version: string, log: Logg
   };
 }
 
-/** Metrics and probes have an address each, as with the old operator; both answer everything. */
+/** Metrics and probes have separate addresses, as in kilo-clustermesh-operator. Both serve every page. */
 async function serve(
   { metricsAddress, healthAddress }: ControllerSettings,
   resources: Resources,
@@ -112,7 +138,7 @@ async function serve(
 ): Promise<void> {
   for (const listen of new Set([metricsAddress, healthAddress])) {
     if (listen === undefined) continue;
-    const http = await serveHttp({ listen, name: NAME, pages });
+    const http = await serveHttp({ listen, name: "kg clustermesh", pages });
     resources.push(() => http.close());
   }
 }

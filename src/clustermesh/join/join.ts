@@ -3,7 +3,7 @@ import { isNotFound, StatusError } from "../../kube/index.ts";
 import { CLUSTER_MESHES } from "../api/crd.ts";
 import type { ClusterMeshObject } from "../api/mesh-object.ts";
 import { CLUSTER_UID, REJOIN } from "../api/names.ts";
-import { accountKubeconfig, TOKEN_SECONDS } from "../credentials/index.ts";
+import { accountKubeconfig, TOKEN_SECONDS } from "../sources/kubernetes/credentials.ts";
 import {
   accountName,
   accountObjects,

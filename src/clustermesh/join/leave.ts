@@ -12,8 +12,8 @@ import { type Clock, sleep } from "../../runtime/index.ts";
 import { CLUSTER_MESHES } from "../api/crd.ts";
 import type { ClusterMeshObject } from "../api/mesh-object.ts";
 import { PEER_LABELS } from "../api/names.ts";
-import { idOfEntry, ledgerOf, ledgerPatch } from "../controller/ledger.ts";
 import type { ClusterId } from "../plan/index.ts";
+import { idOfEntry, inventoryOf, inventoryPatch } from "../sync/inventory.ts";
 import { accountObjects, type HubAccount, type Placed, secretAccess } from "./account.ts";
 import { JoinError } from "./errors.ts";
 import { clusterUid, isMesh, joinedBy, type Member, type MeshPlace, meshesOf, type Step } from "./members.ts";
@@ -292,16 +292,16 @@ function forgetStep(input: LeaveInput, patience: Patience, ids: ReadonlySet<Clus
       };
       const [mesh] = await patience.until(look, signal);
       if (mesh === undefined) return undefined;
-      const others = [...ledgerOf(mesh).remembered].filter((id) => !ids.has(id));
+      const others = [...inventoryOf(mesh).recorded].filter((id) => !ids.has(id));
       const options = { kind: "merge", namespace, signal } as const;
-      await hub.client.patch(CLUSTER_MESHES, name, ledgerPatch(mesh, others), options);
+      await hub.client.patch(CLUSTER_MESHES, name, inventoryPatch(mesh, others), options);
       return `no controller said so, so it was made to forget them${leftInOthers(input, mesh)}`;
     },
   };
 }
 
 function holds(mesh: ClusterMeshObject, ids: ReadonlySet<ClusterId>): boolean {
-  const remembered = [...ledgerOf(mesh).remembered];
+  const remembered = [...inventoryOf(mesh).recorded];
   const isEnding = mesh.metadata.deletionTimestamp !== undefined;
   return remembered.some((id) => ids.has(id)) || (isEnding && remembered.every((id) => ids.has(id)));
 }

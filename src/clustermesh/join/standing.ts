@@ -2,7 +2,7 @@
 import { ConfigError, isForbidden, isNotFound, parseClusterConfig, SECRETS } from "../../kube/index.ts";
 import type { ClusterEntry, ClusterMeshObject } from "../api/mesh-object.ts";
 import { REJOIN } from "../api/names.ts";
-import { credentialLife } from "../credentials/index.ts";
+import { credentialLife } from "../sources/kubernetes/credentials.ts";
 import { type Member, meshesOf } from "./members.ts";
 
 export interface MeshStanding {

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { describe, it } from "node:test";
 import { type NodeSketch, node } from "../../../src/clustermesh/plan/plan.test-kit.ts";
-import type { ApiObject, JsonMap } from "../../../src/lab/apiserver/index.ts";
+import type { ApiObject, JsonMap } from "../../../src/lab/control-plane/fake/index.ts";
 import type { NodeObject } from "../../../src/mesh/index.ts";
 import { type Hub, keyOf, until } from "./clusters.ts";
 import { joining } from "./joining.ts";

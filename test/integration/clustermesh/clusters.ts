@@ -19,7 +19,7 @@ import {
   type JsonMap,
   startApiServer,
   type User,
-} from "../../../src/lab/apiserver/index.ts";
+} from "../../../src/lab/control-plane/fake/index.ts";
 import { type Clock, systemClock } from "../../../src/runtime/index.ts";
 import { createLogger } from "../../../src/telemetry/index.ts";
 

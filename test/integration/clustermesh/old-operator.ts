@@ -6,7 +6,7 @@ import {
   parseAddress,
   parsePrefix,
 } from "../../../src/ip/index.ts";
-import type { JsonMap } from "../../../src/lab/apiserver/index.ts";
+import type { JsonMap } from "../../../src/lab/control-plane/fake/index.ts";
 import type { NodeObject } from "../../../src/mesh/index.ts";
 
 export interface OldPair {

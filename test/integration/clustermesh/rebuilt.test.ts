@@ -4,7 +4,7 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
-import { type Certificates, makeCertificates } from "../../../src/lab/apiserver/index.ts";
+import { type Certificates, makeCertificates } from "../../../src/lab/control-plane/fake/index.ts";
 import { fastClock, keyOf, startCluster, type TestCluster, until, userOf } from "./clusters.ts";
 import { hasPeers, joining, readyOf, specOf } from "./joining.ts";
 

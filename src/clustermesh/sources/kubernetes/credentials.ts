@@ -1,0 +1,158 @@
+/**
+ * The hub's credential for a member cluster: a service account token in a kubeconfig. The account may request
+ * tokens for itself only, and the hub does so at half of the token's lifetime. If the hub is down until the
+ * token expires, existing Peers stay, but the cluster must be joined again. Errors never contain a token.
+ */
+import { X509Certificate } from "node:crypto";
+import { dump, load } from "js-yaml";
+import { type ClusterConfig, type KubeClient, parseClusterConfig } from "../../../kube/index.ts";
+
+/** The requested lifetime. It lets a hub be down over a long weekend. The API server may grant less. */
+export const TOKEN_SECONDS = 7 * 24 * 3_600;
+
+/** Bounds what a member cluster can have written to a Secret on the hub. Real tokens have about 1,000. */
+const MAX_TOKEN_LENGTH = 16_384;
+
+export interface AccountAccess {
+  /** `https://host:port`, as reachable from the hub. */
+  readonly server: string;
+  readonly serverName?: string | undefined;
+  /** PEM. Without it, the hub uses its system roots. */
+  readonly ca?: string | undefined;
+  readonly insecureSkipTlsVerify?: boolean | undefined;
+  readonly account: string;
+  readonly namespace: string;
+  readonly token: string;
+}
+
+/** Builds the kubeconfig of a service account. The result is secret. */
+export function accountKubeconfig(access: AccountAccess): string {
+  const { server, serverName, ca, insecureSkipTlsVerify, account, namespace, token } = access;
+  const cluster = {
+    server,
+    "certificate-authority-data": ca === undefined ? undefined : Buffer.from(ca).toString("base64"),
+    "tls-server-name": serverName,
+    "insecure-skip-tls-verify": insecureSkipTlsVerify === true ? true : undefined,
+  };
+  return toYaml({
+    apiVersion: "v1",
+    kind: "Config",
+    clusters: [{ name: "cluster", cluster }],
+    users: [{ name: account, user: { token } }],
+    contexts: [{ name: account, context: { cluster: "cluster", user: account, namespace } }],
+    "current-context": account,
+  });
+}
+
+/** Times are Unix seconds, and undefined if the credential does not state them. */
+export interface CredentialLife {
+  readonly since?: number | undefined;
+  readonly endsAt?: number | undefined;
+  /** Set for a renewable credential: a service account token with an issue time and an expiry. */
+  readonly account?: { readonly namespace: string; readonly name: string } | undefined;
+}
+
+/** Reads the lifetime of the token, or else of the client certificate. Signatures are not verified. */
+export function credentialLife(config: Pick<ClusterConfig, "credentials">): CredentialLife {
+  const { token, certificate } = config.credentials();
+  if (token !== undefined && token !== "") return tokenLifetime(token);
+  return certificate === undefined ? {} : certificateLifetime(certificate);
+}
+
+/** Reads the claims of a JSON Web Token (RFC 7519, section 4.1). An opaque token has no known lifetime. */
+function tokenLifetime(token: string): CredentialLife {
+  const { exp, iat, sub } = claimsOf(token);
+  if (typeof exp !== "number") return {};
+  const [, namespace, name] = /^system:serviceaccount:([^:]+):([^:]+)$/.exec(String(sub)) ?? [];
+  const since = typeof iat === "number" ? iat : undefined;
+  const isRenewable = namespace !== undefined && name !== undefined && since !== undefined;
+  return { since, endsAt: exp, account: isRenewable ? { namespace, name } : undefined };
+}
+
+function claimsOf(token: string): Mapping {
+  try {
+    return mappingOf(JSON.parse(Buffer.from(token.split(".")[1] ?? "", "base64url").toString("utf8")));
+  } catch {
+    return {};
+  }
+}
+
+function certificateLifetime(pem: string): CredentialLife {
+  try {
+    const { validFrom, validTo } = new X509Certificate(pem);
+    return { since: Date.parse(validFrom) / 1_000, endsAt: Date.parse(validTo) / 1_000 };
+  } catch {
+    return {};
+  }
+}
+
+export interface RenewalInput {
+  /** A client that uses the kubeconfig. */
+  readonly client: Pick<KubeClient, "requestToken">;
+  readonly kubeconfig: string;
+  /** Unix seconds. */
+  readonly now: number;
+  /** Called before a token is requested. It rejects if the new token could not be stored. */
+  readonly mayKeep?: (() => Promise<void>) | undefined;
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** Times are Unix seconds. */
+export interface Renewal {
+  /** The kubeconfig with the new token. Undefined if no renewal was due. */
+  readonly kubeconfig?: string | undefined;
+  readonly endsAt?: number | undefined;
+  /** When to renew next. Undefined if the credential cannot be renewed. */
+  readonly dueAt?: number | undefined;
+}
+
+/**
+ * Renews the token of a kubeconfig if it is due. The old token stays valid until it expires.
+ * @throws KubeError if the cluster is unreachable or refuses, or the error of the permission check
+ */
+export async function renewCredential(input: RenewalInput): Promise<Renewal> {
+  const { client, kubeconfig, now, mayKeep, signal } = input;
+  const lifetime = credentialLife(parseClusterConfig(kubeconfig, "kubeconfig"));
+  const dueAt = renewalDueAt(lifetime);
+  if (lifetime.account === undefined || dueAt === undefined || now < dueAt) {
+    return { endsAt: lifetime.endsAt, dueAt };
+  }
+  await mayKeep?.();
+  const { namespace, name } = lifetime.account;
+  const { token, endsAt } = await client.requestToken(name, { namespace, seconds: TOKEN_SECONDS, signal });
+  if (token.length > MAX_TOKEN_LENGTH) {
+    throw new Error(`the cluster issued an oversized token of ${token.length} characters`);
+  }
+  return { kubeconfig: withToken(kubeconfig, token), endsAt, dueAt: Math.ceil((now + endsAt) / 2) };
+}
+
+/** The middle of the lifetime in Unix seconds, or undefined if the credential cannot be renewed. */
+export function renewalDueAt({ account, since, endsAt }: CredentialLife): number | undefined {
+  const isRenewable = account !== undefined && since !== undefined && endsAt !== undefined;
+  return isRenewable ? (since + endsAt) / 2 : undefined;
+}
+
+/** Replaces the token of the current context's user. */
+function withToken(kubeconfig: string, token: string): string {
+  const root = mappingOf(load(kubeconfig));
+  const context = listOf(root.contexts).find(({ name }) => name === root["current-context"]);
+  const userName = mappingOf(context?.context).user;
+  const users = listOf(root.users).map((entry) =>
+    entry.name === userName ? { ...entry, user: { ...mappingOf(entry.user), token } } : entry,
+  );
+  return toYaml({ ...root, users });
+}
+
+type Mapping = Readonly<Record<string, unknown>>;
+
+function toYaml(root: Mapping): string {
+  return dump(root, { lineWidth: -1, noRefs: true, skipInvalid: true });
+}
+
+function listOf(value: unknown): Mapping[] {
+  return Array.isArray(value) ? value.map(mappingOf) : [];
+}
+
+function mappingOf(value: unknown): Mapping {
+  return typeof value === "object" && value !== null ? (value as Mapping) : {};
+}
