@@ -38,7 +38,7 @@ export interface ControllerOptions {
   /** The configuration of the hub, which holds the ClusterMeshes and is their `local` cluster. */
   readonly config: ClusterConfig;
   readonly hub: KubeClient;
-  readonly surroundings: ControllerDependencies;
+  readonly /*@rename surroundings=dependencies*/ surroundings: ControllerDependencies;
   /** Checked before each write. A standby replica still watches and plans, so that it can take over at once. */
   readonly mayWrite: () => boolean;
 }

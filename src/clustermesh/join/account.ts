@@ -1,6 +1,6 @@
 /**
- * The account by which the hub of a ClusterMesh works in another cluster, and what it may do there: read nodes, write Peers, read what is accepted,
- * and renew its own token (clustermesh-operator.md §14.3, less what only the old operator uses; W27).
+ * The service account and RBAC objects that let the hub work in a member cluster: read Nodes, write Peers,
+ * read the accepted networks, and renew its own token.
  */
 import { type AccessRule, MEMBER_ACCESS } from "../../api/index.ts";
 import { type KubeObject, type Resource, SERVICE_ACCOUNTS } from "../../kube/index.ts";
@@ -9,52 +9,57 @@ import { JOINED_BY, PEER_LABELS } from "../api/names.ts";
 import { CLUSTER_ROLE_BINDINGS, CLUSTER_ROLES, ROLE_BINDINGS, ROLES } from "./resources.ts";
 
 export interface HubAccount {
-  /** Name of the ClusterMesh. */
+  /** The name of the ClusterMesh. */
   readonly mesh: string;
-  /** Of Kilo's agents in that cluster. */
+  /** The namespace of the agents in the member cluster. */
   readonly namespace: string;
-  /** `UID/NAMESPACE/NAME`: the cluster of the hub, by its kube-system, and the ClusterMesh there. */
+  /** `UID/NAMESPACE/NAME`: the UID of the hub's kube-system namespace, and the ClusterMesh on that hub. */
   readonly joinedBy: string;
 }
 
-/** An object, and where it belongs. */
-export interface Placed {
+/** An object that `join` creates and `leave` removes. */
+export interface /*@rename Placed=ManagedObject*/ Placed {
   readonly resource: Resource<KubeObject>;
   readonly object: KubeObject & Readonly<Record<string, unknown>>;
 }
 
-/** Everything that a join makes in a cluster has this name, whatever its kind. */
+/** The name of the account, and of its roles and bindings. */
 export function accountName(mesh: string): string {
   return `clustermesh-${mesh}`;
 }
 
-/** As the API server calls a service account. */
-export function userName({ namespace, name }: { readonly namespace: string; readonly name: string }): string {
+export function /*@rename userName=serviceAccountUser*/ userName({
+  namespace,
+  name,
+}: {
+  readonly namespace: string;
+  readonly name: string;
+}): string {
   return `system:serviceaccount:${namespace}:${name}`;
 }
 
-/** In the order in which they are made. */
+/** Returns the objects in creation order. */
 export function accountObjects(account: HubAccount): readonly Placed[] {
   const name = accountName(account.mesh);
   const { namespace } = account;
-  const everywhere = marked(account, { name });
-  const inNamespace = marked(account, { name, namespace });
+  const clusterScoped = withOwnerMetadata(account, { name });
+  const namespaced = withOwnerMetadata(account, { name, namespace });
   const subjects = [{ kind: "ServiceAccount", name, namespace }];
   const roleOf = (kind: string) => ({ apiGroup: CLUSTER_ROLES.group, kind, name });
   return [
-    { resource: SERVICE_ACCOUNTS, object: { metadata: inNamespace, automountServiceAccountToken: false } },
-    { resource: CLUSTER_ROLES, object: { metadata: everywhere, rules: CLUSTER_RULES } },
+    { resource: SERVICE_ACCOUNTS, object: { metadata: namespaced, automountServiceAccountToken: false } },
+    { resource: CLUSTER_ROLES, object: { metadata: clusterScoped, rules: CLUSTER_RULES } },
     {
       resource: CLUSTER_ROLE_BINDINGS,
-      object: { metadata: everywhere, roleRef: roleOf("ClusterRole"), subjects },
+      object: { metadata: clusterScoped, roleRef: roleOf("ClusterRole"), subjects },
     },
-    { resource: ROLES, object: { metadata: inNamespace, rules: namespaceRules(name) } },
-    { resource: ROLE_BINDINGS, object: { metadata: inNamespace, roleRef: roleOf("Role"), subjects } },
+    { resource: ROLES, object: { metadata: namespaced, rules: namespaceRules(name) } },
+    { resource: ROLE_BINDINGS, object: { metadata: namespaced, roleRef: roleOf("Role"), subjects } },
   ];
 }
 
-/** The same labels and annotation for everything that a join makes. */
-export function marked(
+/** Adds the labels and the annotation that identify an object as created by this hub's join. */
+export function withOwnerMetadata(
   { mesh, joinedBy }: Pick<HubAccount, "mesh" | "joinedBy">,
   metadata: KubeObject["metadata"],
 ): KubeObject["metadata"] {
@@ -62,9 +67,9 @@ export function marked(
   return { ...metadata, labels, annotations: { ...metadata.annotations, [JOINED_BY]: joinedBy } };
 }
 
-/** Whose namespace it has: that of the agents, wherever they are. */
-const [CLUSTER_RULES = [], ACCEPT_RULES = []] = [undefined, ACCEPT_NAMESPACE].map((place) => {
-  return MEMBER_ACCESS.filter(({ namespace }) => namespace === place).flatMap(({ rules }) => rules);
+/** The rules for the ConfigMap are granted in the agents' namespace, which need not be the default one. */
+const [CLUSTER_RULES = [], ACCEPT_RULES = []] = [undefined, ACCEPT_NAMESPACE].map((scope) => {
+  return MEMBER_ACCESS.filter(({ namespace }) => namespace === scope).flatMap(({ rules }) => rules);
 });
 
 function namespaceRules(account: string): readonly AccessRule[] {
@@ -78,14 +83,14 @@ export interface ControllerAccount {
   readonly name: string;
 }
 
-/** What lets the controller use and renew this one Secret, and no other (W27). In the order in which they are made. */
+/** The Role and RoleBinding that let the controller watch and update this one Secret, in creation order. */
 export function secretAccess(
   account: HubAccount,
   secret: Placed,
   controller: ControllerAccount,
 ): readonly Placed[] {
   const { name, namespace } = secret.object.metadata;
-  const metadata = marked(account, { name, namespace });
+  const metadata = withOwnerMetadata(account, { name, namespace });
   const rule = {
     apiGroups: [""],
     resources: ["secrets"],

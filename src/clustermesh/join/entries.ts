@@ -1,79 +1,79 @@
-/** What each cluster gets as its entry in the ClusterMesh, and whether a controller would take the whole. */
+/** Builds each cluster's entry in the ClusterMesh, and checks that the controller would accept the result. */
 import { overlaps, type Prefix, parsePrefix } from "../../ip/index.ts";
 import { isNotFound, PEERS } from "../../kube/index.ts";
 import type { ClusterEntry, ClusterMeshObject } from "../api/mesh-object.ts";
 import { meshIdOf, planClusters } from "../plan/index.ts";
-import { JoinError } from "./errors.ts";
-import { isMesh, type Member, type MeshPlace } from "./members.ts";
+import { assertHasNetworksOf, hasNetworksOf } from "./context-checks.ts";
+import { isMesh, JoinError, type Member, type MeshRef } from "./members.ts";
 import {
+  discoverNetworks,
   type FoundNetwork,
-  findNetworks,
   type GivenNetworks,
   type NetworkKind,
   ownServices,
 } from "./networks.ts";
 import { secretName } from "./secrets.ts";
-import { hasNetworksOf, refuseOtherNetworks } from "./wrong-context.ts";
 
-/** Key of the Secrets that hold a kubeconfig. */
+/** The data key of the kubeconfig in a Secret. */
 export const KUBECONFIG_KEY = "kubeconfig";
 
-export interface Described extends Member {
+export interface MemberWithNetworks extends Member {
   readonly networks: GivenNetworks;
 }
 
 export interface MemberEntry {
   readonly name: string;
-  /** `kept`: as the ClusterMesh has them already. */
+  /** `kept` if the networks of the existing entry are unchanged. */
   readonly networks: readonly FoundNetwork[] | "kept";
   readonly entry: ClusterEntry;
-  /** Where it has services, as far as it says so, also when the others do not get them. */
+  /** The service networks that the cluster reports, even if they are not exported. */
   readonly services: readonly Prefix[];
 }
 
-/** What is known of a member stays unless it is said anew: somebody may have corrected it by hand. */
-export async function entryOf(
-  member: Described,
-  input: MeshPlace & { readonly persistentKeepalive?: number | undefined },
+/** Fields of an existing entry are kept unless a flag overrides them, because a user may have edited them. */
+export async function buildEntry(
+  member: MemberWithNetworks,
+  input: MeshRef & { readonly persistentKeepalive?: number | undefined },
   current: ClusterMeshObject | undefined,
   signal?: AbortSignal,
 ): Promise<MemberEntry> {
-  await refuseWithoutPeers(member, signal);
+  await assertPeerCrd(member, signal);
   const { name } = member;
-  const before = current?.spec?.clusters.find((entry) => entry.name === name);
-  const found = await networksOf(member, before, signal);
-  if (before !== undefined && found === "kept") await refuseOtherNetworks(member, before, signal);
+  const existing = current?.spec?.clusters.find((entry) => entry.name === name);
+  const found = await resolveNetworks(member, existing, signal);
+  if (existing !== undefined && found === "kept") await assertHasNetworksOf(member, existing, signal);
   const allowedNetworks =
     found === "kept"
-      ? (before?.allowedNetworks ?? [])
+      ? (existing?.allowedNetworks ?? [])
       : found.flatMap(({ prefixes }) => prefixes.map(({ text }) => text));
   const ref = { name: secretName(input, member, current), key: KUBECONFIG_KEY };
-  const place = member === input.hub ? { local: true } : { kubeconfigSecretRef: ref };
+  const access = member === input.hub ? { local: true } : { kubeconfigSecretRef: ref };
   const keepalive =
     input.persistentKeepalive === undefined ? {} : { persistentKeepalive: input.persistentKeepalive };
-  const entry: ClusterEntry = { ...before, name, ...place, allowedNetworks, ...keepalive };
+  const entry: ClusterEntry = { ...existing, name, ...access, allowedNetworks, ...keepalive };
   return { name, networks: found, entry, services: await ownServices(member.client, signal) };
 }
 
 /**
- * What the mesh knows of a member stays; what is given now takes the place of what the cluster has of these kinds. Where that cannot be told, or the cluster was
- * built anew with other networks, all are looked for.
+ * For an existing entry, a given network replaces only the networks of the same kind. All networks are
+ * discovered again if the old ones of that kind are unknown, or if the cluster was rebuilt with others.
  */
-async function networksOf(
-  member: Described,
-  before: ClusterEntry | undefined,
+async function resolveNetworks(
+  member: MemberWithNetworks,
+  existing: ClusterEntry | undefined,
   signal?: AbortSignal,
 ): Promise<MemberEntry["networks"]> {
   const { client, networks } = member;
-  if (before === undefined) return allNetworks(member, signal);
+  if (existing === undefined) return requireAllNetworks(member, signal);
   if (Object.values(networks).every((prefixes) => prefixes === undefined)) return "kept";
-  const own = await findNetworks(client, {}, signal);
-  const isTold = (["pods", "tunnels", "services"] as const).every((kind) => {
-    return networks[kind] === undefined || own.some((network) => network.kind === kind);
+  const discovered = await discoverNetworks(client, {}, signal);
+  const areKindsKnown = (["pods", "tunnels", "services"] as const).every((kind) => {
+    return networks[kind] === undefined || discovered.some((network) => network.kind === kind);
   });
-  if (!isTold || !(await hasNetworksOf(member, before, signal))) return allNetworks(member, signal);
-  const replaced = own.flatMap(({ kind, prefixes }) => (networks[kind] === undefined ? [] : prefixes));
-  const kept = before.allowedNetworks.flatMap((text) => parsePrefix(text) ?? []);
+  if (!areKindsKnown || !(await hasNetworksOf(member, existing, signal)))
+    return requireAllNetworks(member, signal);
+  const replaced = discovered.flatMap(({ kind, prefixes }) => (networks[kind] === undefined ? [] : prefixes));
+  const kept = existing.allowedNetworks.flatMap((text) => parsePrefix(text) ?? []);
   const given = (["pods", "tunnels", "services", "more"] as const).flatMap((kind) => {
     const prefixes = networks[kind];
     return prefixes === undefined ? [] : { kind, prefixes, from: "given" };
@@ -83,31 +83,34 @@ async function networksOf(
   return [{ kind: "more", prefixes: rest, from: "the ClusterMesh" }, ...given];
 }
 
-async function refuseWithoutPeers({ name, client }: Member, signal?: AbortSignal): Promise<void> {
+async function assertPeerCrd({ name, client }: Member, signal?: AbortSignal): Promise<void> {
   try {
     await client.listPage(PEERS, { limit: 1, signal });
   } catch (error) {
     if (!isNotFound(error)) throw error;
     throw new JoinError(
       "NotInstalled",
-      `cannot join ${name}: it has no Peer definition; install kg or Kilo there first`,
+      `cannot join ${name}: the Peer CRD is not installed; install kg or Kilo there first`,
     );
   }
 }
 
-/** Many clusters have the default range of services and cannot change it: their pods are joined without it. */
+/** Many clusters use the default service range and cannot change it, but their pods can still be joined. */
 const withoutServices = (names: readonly string[]) =>
   `${names.map((name) => `--services ${name}=none`).join(" ")} leaves services out`;
 
-/** How each kind is given where it cannot be found. */
+/** The flag that supplies each kind of network if it cannot be discovered. */
 const FLAG_OF: Readonly<Record<NetworkKind, string>> = {
   pods: "--pods",
   tunnels: "--tunnels",
   services: "--services",
 };
 
-async function allNetworks(member: Described, signal?: AbortSignal): Promise<readonly FoundNetwork[]> {
-  const found = await findNetworks(member.client, member.networks, signal);
+async function requireAllNetworks(
+  member: MemberWithNetworks,
+  signal?: AbortSignal,
+): Promise<readonly FoundNetwork[]> {
+  const found = await discoverNetworks(member.client, member.networks, signal);
   const missing = Object.entries(FLAG_OF).filter(([kind]) => !found.some((network) => network.kind === kind));
   if (missing.length === 0) return found;
   const kinds = missing.map(([kind]) => kind).join(" and ");
@@ -115,17 +118,17 @@ async function allNetworks(member: Described, signal?: AbortSignal): Promise<rea
   const none = missing.some(([kind]) => kind === "services") ? `; ${withoutServices([member.name])}` : "";
   throw new JoinError(
     "NetworksUnknown",
-    `cannot join ${member.name}: it does not say which networks its ${kinds} have; give ${flags}${none}`,
+    `cannot join ${member.name}: cannot discover the networks of its ${kinds}; give ${flags}${none}`,
   );
 }
 
 export function withEntries(
   current: ClusterMeshObject | undefined,
-  { name, namespace }: MeshPlace,
+  { name, namespace }: MeshRef,
   entries: readonly ClusterEntry[],
 ): ClusterMeshObject {
-  const before = current?.spec?.clusters ?? [];
-  const named = new Map([...before, ...entries].map((entry) => [entry.name, entry]));
+  const existing = current?.spec?.clusters ?? [];
+  const named = new Map([...existing, ...entries].map((entry) => [entry.name, entry]));
   return {
     ...current,
     metadata: current?.metadata ?? { name, namespace, creationTimestamp: "9999-12-31T00:00:00Z" },
@@ -133,34 +136,40 @@ export function withEntries(
   };
 }
 
-/** What the controller would refuse is said before anything is made. */
-export function refuseBlocked(
+/** Reports a mesh that the controller would block, before anything is created. */
+export function assertNotBlocked(
   meshes: readonly ClusterMeshObject[],
-  wanted: ClusterMeshObject,
-  place: MeshPlace,
+  desired: ClusterMeshObject,
+  ref: MeshRef,
   members: readonly MemberEntry[],
 ): void {
-  const others = meshes.filter((mesh) => !isMesh(mesh, place));
-  const input = { meshes: [...others, wanted], clusters: new Map(), holderOf: () => undefined };
-  const blocked = planClusters(input).meshes.get(meshIdOf(wanted))?.blocked;
+  const others = meshes.filter((mesh) => !isMesh(mesh, ref));
+  const input = { meshes: [...others, desired], clusters: new Map(), holderOf: () => undefined };
+  const blocked = planClusters(input).meshes.get(meshIdOf(desired))?.blocked;
   if (blocked === undefined) {
-    refuseHiddenServices(wanted, members);
+    assertServicesNotShadowed(desired, members);
     return;
   }
-  const names = members.filter((member) => claimsOn(member, wanted).length > 0).map(({ name }) => name);
+  const names = members
+    .filter((member) => serviceOverlaps(member, desired).length > 0)
+    .map(({ name }) => name);
   const services = names.length === 0 ? "" : `; ${withoutServices(names)}`;
   const advice =
     blocked.reason === "CIDROverlap"
-      ? `; clusters of one mesh need networks of their own (kg's --subnet is one of them)${services}`
+      ? `; the networks of the clusters in a mesh must not overlap (including kg's --subnet)${services}`
       : "";
   throw new JoinError("Blocked", `cannot join: ${blocked.message}${advice}`);
 }
 
-/** Services that a cluster keeps to itself stand in no ClusterMesh, and no controller sees that another's would take their place there. */
-function refuseHiddenServices(wanted: ClusterMeshObject, members: readonly MemberEntry[]): void {
+/**
+ * Service networks that are not exported appear in no ClusterMesh, so the controller cannot see that another
+ * cluster's networks would shadow them.
+ */
+function assertServicesNotShadowed(desired: ClusterMeshObject, members: readonly MemberEntry[]): void {
   for (const member of members) {
-    const [claim] = claimsOn(member, wanted);
-    if (claim === undefined || meeting(member.entry.allowedNetworks, member.services).length > 0) continue;
+    const [claim] = serviceOverlaps(member, desired);
+    if (claim === undefined || overlapping(member.entry.allowedNetworks, member.services).length > 0)
+      continue;
     const { claimant, network } = claim;
     throw new JoinError(
       "Blocked",
@@ -169,11 +178,11 @@ function refuseHiddenServices(wanted: ClusterMeshObject, members: readonly Membe
   }
 }
 
-/** Networks of the others in which a cluster has services itself. */
-function claimsOn({ name, services }: MemberEntry, { spec }: ClusterMeshObject): readonly Claim[] {
+/** The networks of other entries that overlap this cluster's service networks. */
+function serviceOverlaps({ name, services }: MemberEntry, { spec }: ClusterMeshObject): readonly Claim[] {
   const others = (spec?.clusters ?? []).filter((entry) => entry.name !== name);
   return others.flatMap(({ name: claimant, allowedNetworks }) =>
-    meeting(allowedNetworks, services).map((network) => ({ claimant, network })),
+    overlapping(allowedNetworks, services).map((network) => ({ claimant, network })),
   );
 }
 
@@ -182,7 +191,7 @@ interface Claim {
   readonly network: string;
 }
 
-function meeting(texts: readonly string[], prefixes: readonly Prefix[]): string[] {
+function overlapping(texts: readonly string[], prefixes: readonly Prefix[]): string[] {
   return texts.filter((text) => {
     const network = parsePrefix(text);
     return network !== undefined && prefixes.some((prefix) => overlaps(prefix, network));

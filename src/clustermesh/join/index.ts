@@ -1,14 +1,15 @@
 /**
- * join: both sides of a cluster's membership, made by somebody who may: the account, its least role and the guard in the cluster, its kubeconfig
- * and the ClusterMesh on the hub.
+ * `kgctl clustermesh join`, `leave` and `status`. Joining creates a service account, its roles and admission
+ * policies in the member cluster, and a kubeconfig Secret and a ClusterMesh entry on the hub.
  *
- * Promises: a plan changes nothing and names every object; each step may be done again; what another hub or somebody else made is neither changed
- * nor removed; networks that a cluster does not tell are asked for, never guessed; leaving removes everything that joining made.
+ * Planning changes nothing and lists every object. Steps are idempotent. Objects of other owners are never
+ * changed or removed. Networks that cannot be discovered must be given, and are never guessed. Leaving
+ * removes everything that joining created.
  */
 export { accountName, accountObjects, type HubAccount, type Placed, userName } from "./account.ts";
+export { guardObjects } from "./admission-policies.ts";
 export { type JoinInput, type Joining, type JoinPlan, planJoin } from "./join.ts";
 export { planLeave } from "./leave.ts";
 export type { Member, Step } from "./members.ts";
 export type { FoundNetwork } from "./networks.ts";
-export { guardObjects } from "./policy.ts";
-export { type CredentialStanding, type MeshStanding, standingOf } from "./standing.ts";
+export { type CredentialStanding, type MeshStanding, standingOf } from "./report.ts";

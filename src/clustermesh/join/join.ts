@@ -1,4 +1,4 @@
-/** Makes clusters members of a mesh: an account with a guard in each, its kubeconfig on the hub, and the ClusterMesh itself. */
+/** Plans the steps that add clusters to a mesh. */
 import { isNotFound, StatusError } from "../../kube/index.ts";
 import { CLUSTER_MESHES } from "../api/crd.ts";
 import type { ClusterMeshObject } from "../api/mesh-object.ts";
@@ -13,108 +13,116 @@ import {
   secretAccess,
   userName,
 } from "./account.ts";
+import { guardObjects } from "./admission-policies.ts";
+import { assertNotJoinedUnderOtherName } from "./context-checks.ts";
 import {
-  type Described,
-  entryOf,
+  assertNotBlocked,
+  buildEntry,
   KUBECONFIG_KEY,
   type MemberEntry,
-  refuseBlocked,
+  type MemberWithNetworks,
   withEntries,
 } from "./entries.ts";
-import { JoinError } from "./errors.ts";
-import { clusterUid, isMesh, joinedBy, type Member, type MeshPlace, meshesOf, type Step } from "./members.ts";
-import { placedText, put, refuseForeign } from "./placed.ts";
-import { guardObjects } from "./policy.ts";
+import { applyObject, assertNotForeign, describeObject } from "./managed-objects.ts";
+import {
+  clusterUid,
+  isMesh,
+  JoinError,
+  joinedBy,
+  listMeshes,
+  type Member,
+  type MeshRef,
+  type Step,
+} from "./members.ts";
 import { ADMISSION_POLICIES, NAMESPACES } from "./resources.ts";
-import { joinedSecrets, secretName, secretOf } from "./secrets.ts";
-import { refuseJoinedAlready } from "./wrong-context.ts";
+import { kubeconfigSecret, listJoinedSecrets, secretName } from "./secrets.ts";
 
-export interface Joining extends Described {
-  /** Where the hub reaches its API server. @default as the context has it */
+export interface /*@rename Joining=JoiningMember*/ Joining extends MemberWithNetworks {
+  /** The API server's URL as reachable from the hub. Defaults to the one in the context. */
   readonly server?: string | undefined;
-  /** Of the command that joins it anew. */
+  /** The command line that joins this cluster again. */
   readonly rejoin: string;
 }
 
-export interface JoinInput extends MeshPlace {
+export interface JoinInput extends MeshRef {
   readonly hub: Joining;
-  /** Besides the hub. */
+  /** The members other than the hub. */
   readonly others: readonly Joining[];
-  /** Of Kilo's agents, in every cluster. */
+  /** The namespace of the agents in every cluster. */
   readonly kiloNamespace: string;
-  /** Seconds, for all; undefined: as it is. */
+  /** In seconds, for all of these clusters. Undefined keeps the current values. */
   readonly persistentKeepalive?: number | undefined;
-  /** It gets access to the Secrets, and its Peers on the hub are judged as those in the other clusters. */
+  /** The account gets access to the Secrets, and admission policies check the Peers it writes on the hub. */
   readonly controller: ControllerAccount;
 }
 
 export interface JoinPlan {
-  /** What was found out, one for each cluster. */
   readonly clusters: readonly MemberEntry[];
-  /** What will be weaker than it should be, one sentence each. */
-  readonly cautions: readonly string[];
+  /** Warnings about protections that will be missing. */
+  readonly /*@rename cautions=warnings*/ cautions: readonly string[];
   readonly steps: readonly Step[];
 }
 
-/** Looks at all clusters and changes nothing. @throws JoinError, KubeError */
+/** Reads all clusters and changes nothing. @throws JoinError, KubeError */
 export async function planJoin(input: JoinInput, signal?: AbortSignal): Promise<JoinPlan> {
   const all = [input.hub, ...input.others];
-  const uids = await refuseTwice(all, signal);
-  await refuseWithoutNamespace(input, signal);
-  for (const member of input.others) refuseLoopback(member);
-  const meshes = await meshesOf(input.hub, signal);
+  const uids = await distinctClusterUids(all, signal);
+  await assertNamespaceExists(input, signal);
+  for (const member of input.others) assertNotLoopback(member);
+  const meshes = await listMeshes(input.hub, signal);
   const current = meshes.find((mesh) => isMesh(mesh, input));
-  const by = await joinedBy(input, signal);
-  const account: HubAccount = { mesh: input.name, namespace: input.kiloNamespace, joinedBy: by };
-  const known = { ...input, current, secrets: await joinedSecrets(input, by, signal) };
-  for (const member of input.others) await refuseJoinedAlready(member, known, signal);
+  const owner = await joinedBy(input, signal);
+  const account: HubAccount = { mesh: input.name, namespace: input.kiloNamespace, joinedBy: owner };
+  const state = { ...input, current, secrets: await listJoinedSecrets(input, owner, signal) };
+  for (const member of input.others) await assertNotJoinedUnderOtherName(member, state, signal);
 
-  const clusters = await entriesOf(all, input, current, signal);
-  const wanted = withEntries(
+  const clusters = await buildEntries(all, input, current, signal);
+  const desired = withEntries(
     current,
     input,
     clusters.map(({ entry }) => entry),
   );
-  refuseBlocked(meshes, wanted, input, clusters);
+  assertNotBlocked(meshes, desired, input, clusters);
 
-  const cautions: string[] = [];
-  for (const member of all) if (!(await hasPolicies(member, signal))) cautions.push(noGuard(member));
+  const warnings: string[] = [];
+  for (const member of all)
+    if (!(await hasPolicies(member, signal))) warnings.push(noPoliciesWarning(member));
   const steps: Step[] = [];
   for (const member of input.others) {
-    const place = { name: secretName(input, member, current), namespace: input.namespace };
+    const ref = { name: secretName(input, member, current), namespace: input.namespace };
     const annotations = { [REJOIN]: member.rejoin, [CLUSTER_UID]: uids.get(member.name) ?? "" };
-    const secret = secretOf(account, place, annotations);
+    const secret = kubeconfigSecret(account, ref, annotations);
     steps.push(...(await accountSteps(member, input, account, secret, signal)));
   }
-  const guarded = { ...account, user: userName(input.controller), anyMesh: true };
-  steps.push(...(await guardSteps(input.hub, guardObjects(guarded), signal)));
-  steps.push(meshStep(input, current, wanted));
-  return { clusters, cautions, steps };
+  const subject = { ...account, user: userName(input.controller), anyMesh: true };
+  steps.push(...(await policySteps(input.hub, guardObjects(subject), signal)));
+  steps.push(meshStep(input, current, desired));
+  return { clusters, cautions: warnings, steps };
 }
 
-/** What several clusters do not say is asked for at once. */
-async function entriesOf(
+/** Reports the undiscoverable networks of all clusters in one error. */
+async function buildEntries(
   members: readonly Joining[],
   input: JoinInput,
   current: ClusterMeshObject | undefined,
   signal?: AbortSignal,
 ): Promise<readonly MemberEntry[]> {
   const entries: MemberEntry[] = [];
-  const unknown: string[] = [];
+  const messages: string[] = [];
   for (const member of members) {
     try {
-      entries.push(await entryOf(member, input, current, signal));
+      entries.push(await buildEntry(member, input, current, signal));
     } catch (error) {
       if (!(error instanceof JoinError) || error.code !== "NetworksUnknown") throw error;
-      unknown.push(error.message);
+      messages.push(error.message);
     }
   }
-  if (unknown.length === 0) return entries;
-  throw new JoinError("NetworksUnknown", unknown.join("\n"));
+  if (messages.length === 0) return entries;
+  throw new JoinError("NetworksUnknown", messages.join("\n"));
 }
 
-/** Resolves to the UID of each, by name. */
-async function refuseTwice(
+/** Resolves to the UID of each cluster by name. @throws JoinError if two contexts lead to one cluster */
+async function distinctClusterUids(
   members: readonly Member[],
   signal?: AbortSignal,
 ): Promise<ReadonlyMap<string, string>> {
@@ -130,7 +138,7 @@ async function refuseTwice(
   return new Map([...seen].map(([uid, name]) => [name, uid]));
 }
 
-async function refuseWithoutNamespace({ hub, namespace }: MeshPlace, signal?: AbortSignal): Promise<void> {
+async function assertNamespaceExists({ hub, namespace }: MeshRef, signal?: AbortSignal): Promise<void> {
   try {
     await hub.client.get(NAMESPACES, namespace, { signal });
   } catch (error) {
@@ -140,56 +148,56 @@ async function refuseWithoutNamespace({ hub, namespace }: MeshPlace, signal?: Ab
   }
 }
 
-/** A kubeconfig of kind, k3s or a port that is forwarded works on this machine only. */
-function refuseLoopback({ name, config, server }: Joining): void {
+/** A loopback address, as in kubeconfigs of kind, k3s or a port forward, works only on this machine. */
+function assertNotLoopback({ name, config, server }: Joining): void {
   const { hostname } = new URL(server ?? config.server);
   if (server !== undefined || !/^(localhost|127\..*|\[::1\])$/.test(hostname)) return;
   throw new JoinError(
     "NotReachable",
-    `cannot join ${name}: its context reaches the API server at ${hostname}, which is somebody else for the hub; give --server ${name}=URL`,
+    `cannot join ${name}: its context reaches the API server at ${hostname}, which the hub cannot use; give --server ${name}=URL`,
   );
 }
 
-/** The guard stands before the account can do anything. */
+/** The admission policies are created before the account has any permission. */
 async function accountSteps(
   member: Joining,
-  place: JoinInput,
+  input: JoinInput,
   account: HubAccount,
   secret: Placed,
   signal?: AbortSignal,
 ): Promise<readonly Step[]> {
   const objects = accountObjects(account);
-  for (const placed of objects) await refuseForeign(member.client, member.name, placed, signal);
-  const onHub = secretAccess(account, secret, place.controller);
-  for (const placed of [secret, ...onHub]) {
-    await refuseForeign(place.hub.client, place.hub.name, placed, signal);
+  for (const object of objects) await assertNotForeign(member.client, member.name, object, signal);
+  const onHub = secretAccess(account, secret, input.controller);
+  for (const object of [secret, ...onHub]) {
+    await assertNotForeign(input.hub.client, input.hub.name, object, signal);
   }
   const user = userName({ namespace: account.namespace, name: accountName(account.mesh) });
   return [
-    ...(await guardSteps(member, guardObjects({ ...account, user }), signal)),
-    ...objects.map((placed) => putStep(member, placed)),
-    credentialStep(member, place, account, secret),
-    ...onHub.map((placed) => putStep(place.hub, placed)),
+    ...(await policySteps(member, guardObjects({ ...account, user }), signal)),
+    ...objects.map((object) => applyStep(member, object)),
+    credentialStep(member, input, account, secret),
+    ...onHub.map((object) => applyStep(input.hub, object)),
   ];
 }
 
-async function guardSteps(
+async function policySteps(
   member: Member,
   objects: readonly Placed[],
   signal?: AbortSignal,
 ): Promise<readonly Step[]> {
   if (!(await hasPolicies(member, signal))) return [];
-  for (const placed of objects) await refuseForeign(member.client, member.name, placed, signal);
-  return objects.map((placed) => guardStep(member, placed));
+  for (const object of objects) await assertNotForeign(member.client, member.name, object, signal);
+  return objects.map((object) => policyStep(member, object));
 }
 
-/** Kubernetes 1.30 has policies, but none that can read networks: there the one that needs it is left out. */
-function guardStep(member: Member, placed: Placed): Step {
-  const { text, run } = putStep(member, placed);
+/** Kubernetes 1.30 has admission policies but no CIDR library in CEL, so the network policy is skipped. */
+function policyStep(member: Member, object: Placed): Step {
+  const { text, run } = applyStep(member, object);
   const unlessTooOld = (error: unknown) => {
     const isTooOld = error instanceof StatusError && error.status === 422 && error.message.includes("isCIDR");
     if (!isTooOld) throw error;
-    return "its API server is older than 1.31 and cannot read networks: what is accepted is judged by kg alone";
+    return "skipped, because Kubernetes before 1.31 cannot parse CIDRs in a policy; only kg enforces the accepted networks";
   };
   return { text, run: (signal) => run(signal).catch(unlessTooOld) };
 }
@@ -204,28 +212,28 @@ async function hasPolicies({ client }: Member, signal?: AbortSignal): Promise<bo
   }
 }
 
-function noGuard({ name }: Member): string {
-  const reason = "its API server has no ValidatingAdmissionPolicy, which came with Kubernetes 1.30";
-  return `${name} has no guard: ${reason}; what the hub writes there is judged by kg alone`;
+function noPoliciesWarning({ name }: Member): string {
+  const reason = "its API server has no ValidatingAdmissionPolicy, which needs Kubernetes 1.30";
+  return `${name} gets no admission policies: ${reason}; only kg checks the Peers that the hub writes there`;
 }
 
-function putStep({ name, client }: Member, placed: Placed): Step {
+function applyStep({ name, client }: Member, object: Placed): Step {
   return {
-    text: `${name}: ${placedText(placed)}`,
+    text: `${name}: ${describeObject(object)}`,
     run: async (signal) => {
-      await put(client, placed, signal);
+      await applyObject(client, object, signal);
       return undefined;
     },
   };
 }
 
-/** A token of the new account, as a kubeconfig on the hub. */
-function credentialStep(member: Joining, { hub }: MeshPlace, account: HubAccount, secret: Placed): Step {
+/** Requests a token for the new account, and stores it in a kubeconfig on the hub. */
+function credentialStep(member: Joining, { hub }: MeshRef, account: HubAccount, secret: Placed): Step {
   const { config, client } = member;
   const name = accountName(account.mesh);
   const { namespace } = account;
   return {
-    text: `${hub.name}: ${placedText(secret)}, with a token of that account (renewed by the controller)`,
+    text: `${hub.name}: ${describeObject(secret)}, with a token of that account (renewed by the controller)`,
     run: async (signal) => {
       const issued = await client.requestToken(name, { namespace, seconds: TOKEN_SECONDS, signal });
       const kubeconfig = accountKubeconfig({
@@ -238,16 +246,20 @@ function credentialStep(member: Joining, { hub }: MeshPlace, account: HubAccount
         token: issued.token,
       });
       const data = { [KUBECONFIG_KEY]: Buffer.from(kubeconfig).toString("base64") };
-      await put(hub.client, { ...secret, object: { ...secret.object, data } }, signal);
-      return `its token is good until ${new Date(issued.endsAt * 1_000).toISOString()}`;
+      await applyObject(hub.client, { ...secret, object: { ...secret.object, data } }, signal);
+      return `the token expires at ${new Date(issued.endsAt * 1_000).toISOString()}`;
     },
   };
 }
 
-function meshStep(input: JoinInput, current: ClusterMeshObject | undefined, wanted: ClusterMeshObject): Step {
+function meshStep(
+  input: JoinInput,
+  current: ClusterMeshObject | undefined,
+  desired: ClusterMeshObject,
+): Step {
   const { client, name: hub } = input.hub;
   const { name, namespace } = input;
-  const clusters = wanted.spec?.clusters ?? [];
+  const clusters = desired.spec?.clusters ?? [];
   const names = clusters.map((entry) => entry.name).join(", ");
   return {
     text: `${hub}: ClusterMesh ${namespace}/${name} of ${names}`,

@@ -1,4 +1,4 @@
-/** Takes clusters out of a mesh, and with them everything that joining made. */
+/** Plans the steps that take clusters out of a mesh and remove everything that joining created. */
 
 import {
   isNotFound,
@@ -15,65 +15,83 @@ import { PEER_LABELS } from "../api/names.ts";
 import type { ClusterId } from "../plan/index.ts";
 import { idOfEntry, inventoryOf, inventoryPatch } from "../sync/inventory.ts";
 import { accountObjects, type HubAccount, type Placed, secretAccess } from "./account.ts";
-import { JoinError } from "./errors.ts";
-import { clusterUid, isMesh, joinedBy, type Member, type MeshPlace, meshesOf, type Step } from "./members.ts";
-import { isThere, placedText, remove } from "./placed.ts";
-import { guardObjects } from "./policy.ts";
-import { type JoinedSecret, joinedSecrets, secretName, secretOf, usedSecrets } from "./secrets.ts";
-import { type Known, refuseWrongContext } from "./wrong-context.ts";
+import { guardObjects } from "./admission-policies.ts";
+import { assertRightContext, type MeshState } from "./context-checks.ts";
+import { describeObject, objectExists, removeObject } from "./managed-objects.ts";
+import {
+  clusterUid,
+  isMesh,
+  JoinError,
+  joinedBy,
+  listMeshes,
+  type Member,
+  type MeshRef,
+  type Step,
+} from "./members.ts";
+import {
+  type JoinedSecret,
+  kubeconfigSecret,
+  listJoinedSecrets,
+  secretName,
+  usedSecrets,
+} from "./secrets.ts";
 
-export interface LeaveInput extends MeshPlace {
-  /** Those that leave; never the hub, which is out when nobody is left with it. */
+export interface LeaveInput extends MeshRef {
+  /** Never includes the hub, which leaves when the mesh is deleted. */
   readonly leaving: readonly Member[];
-  /** Names of those among them that do not exist any more: nothing is asked of them. @default none */
+  /** The names of leaving clusters that no longer exist. They are not contacted. */
   readonly gone?: readonly string[] | undefined;
   readonly kiloNamespace: string;
-  /** How long the controller has to remove the Peers, before they are removed here. */
-  readonly patienceMs: number;
+  /** How long to wait for the controller to remove the Peers, before deleting them directly. */
+  readonly /*@rename patienceMs=timeoutMs*/ patienceMs: number;
   readonly clock: Clock;
 }
 
-/** Removes one object. */
 interface Removal extends Step {
-  /** Whether there is anything to remove. */
   readonly isNeeded: (signal?: AbortSignal) => Promise<boolean>;
 }
 
 /**
- * Changes nothing. While the mesh is there, clusters that leave may be away; who they are is looked at before anything is removed there. What is gone
- * already is passed over when it is done. Without the mesh only what is there is named; no step: nothing is left of it.
- * @throws JoinError, KubeError; `NoSuchCluster`: the mesh has no cluster of that name, and none that is on its way out
+ * Changes nothing. While the mesh exists, a leaving cluster may be unreachable; a step then verifies its
+ * identity before anything is removed there. Without the mesh, only objects that still exist get a step.
+ *
+ * @throws JoinError, KubeError
  */
 export async function planLeave(input: LeaveInput, signal?: AbortSignal): Promise<readonly Step[]> {
-  const meshes = await meshesOf(input.hub, signal);
+  const meshes = await listMeshes(input.hub, signal);
   const current = meshes.find((mesh) => isMesh(mesh, input));
-  const by = await joinedBy(input, signal);
-  const account: HubAccount = { mesh: input.name, namespace: input.kiloNamespace, joinedBy: by };
-  const known = { ...input, current, secrets: await joinedSecrets(input, by, signal) };
+  const owner = await joinedBy(input, signal);
+  const account: HubAccount = { mesh: input.name, namespace: input.kiloNamespace, joinedBy: owner };
+  const state = { ...input, current, secrets: await listJoinedSecrets(input, owner, signal) };
   const secrets = new Map<Member, Placed>();
   for (const member of input.leaving) {
-    const name = await secretToRemove(member, known, signal);
-    if (current !== undefined) refuseStranger(member, name, current, known.secrets);
-    secrets.set(member, secretOf(account, { name, namespace: input.namespace }));
+    const name = await secretToRemove(member, state, signal);
+    if (current !== undefined) assertKnownMember(member, name, current, state.secrets);
+    secrets.set(member, kubeconfigSecret(account, { name, namespace: input.namespace }));
   }
-  const there = input.leaving.filter((member) => !isGone(member, input));
-  const away = await lookAtContexts({ ...known, leaving: there }, signal);
+  const existing = input.leaving.filter((member) => !isGone(member, input));
+  const deferredChecks = await verifyContexts({ ...state, leaving: existing }, signal);
   const names = new Set(input.leaving.map(({ name }) => name));
   const remaining = (current?.spec?.clusters ?? []).filter(({ name }) => !names.has(name));
-  const isEnd = remaining.length < 2;
+  const deletesMesh = remaining.length < 2;
 
   const steps: Step[] = [];
   if (current !== undefined) {
-    const patience = new Patience(input);
+    const deadline = new Deadline(input);
     const out = (current.spec?.clusters ?? []).filter(
-      ({ name, local }) => names.has(name) || (isEnd && local),
+      ({ name, local }) => names.has(name) || (deletesMesh && local),
     );
-    steps.push(isEnd ? endStep(input) : shrinkStep(input, remaining, current), ...away);
-    steps.push(...peersSteps({ ...input, leaving: there }, patience, current, isEnd ? [] : [...names]));
-    steps.push(forgetStep(input, patience, new Set(out.map((entry) => idOfEntry(current, entry)))));
+    steps.push(
+      deletesMesh ? deleteMeshStep(input) : removeEntriesStep(input, remaining, current),
+      ...deferredChecks,
+    );
+    steps.push(
+      ...peersSteps({ ...input, leaving: existing }, deadline, current, deletesMesh ? [] : [...names]),
+    );
+    steps.push(releaseStep(input, deadline, new Set(out.map((entry) => idOfEntry(current, entry)))));
   }
   const removed = [...secrets].flatMap(([member, secret]) => memberSteps(member, input, account, secret));
-  if (isEnd) removed.push(...removals(input.hub, guardOf(account)));
+  if (deletesMesh) removed.push(...removals(input.hub, policiesOf(account)));
   removed.push(...removals(input.hub, [...secrets.values()]));
   for (const removal of removed) {
     if (current !== undefined || (await removal.isNeeded(signal))) steps.push(removal);
@@ -81,54 +99,58 @@ export async function planLeave(input: LeaveInput, signal?: AbortSignal): Promis
   return steps;
 }
 
-/** Name of its Secret. Who was interrupted has no entry any more that tells it, and may have had another name: then the Secret says which cluster it is for. */
+/**
+ * After an interrupted leave, the entry is gone, and it may have been renamed since the join. The Secret is
+ * then found by its cluster UID.
+ */
 async function secretToRemove(
   member: Member,
-  known: Known & LeaveInput,
+  state: MeshState & LeaveInput,
   signal?: AbortSignal,
 ): Promise<string> {
-  const { current, secrets } = known;
-  const usual = secretName(known, member, current);
+  const { current, secrets } = state;
+  const usual = secretName(state, member, current);
   if (current?.spec?.clusters.some(({ name }) => name === member.name)) return usual;
   const used = usedSecrets(current);
-  const left = secrets.filter(({ name }) => !used.has(name));
-  if (isGone(member, known) || left.length === 0 || left.some(({ name }) => name === usual)) return usual;
+  const leftover = secrets.filter(({ name }) => !used.has(name));
+  if (isGone(member, state) || leftover.length === 0 || leftover.some(({ name }) => name === usual))
+    return usual;
   const uid = await clusterUid(member, signal);
-  return left.find((secret) => secret.uid === uid)?.name ?? usual;
+  return leftover.find((secret) => secret.uid === uid)?.name ?? usual;
 }
 
 /**
- * What a join made in a cluster is named after the mesh alone, so under a wrong name a cluster that stays would lose it. Who was interrupted goes on: the
- * Secrets on the hub are removed last.
+ * The objects in a member cluster are named after the mesh only, so a wrong name could strip a cluster that
+ * stays. An interrupted leave is recognised by its Secret, which is removed last.
  */
-function refuseStranger(
+function assertKnownMember(
   member: Member,
   secret: string,
   { metadata, spec }: ClusterMeshObject,
   secrets: readonly JoinedSecret[],
 ): void {
   const members = (spec?.clusters ?? []).filter(({ local }) => local !== true);
-  const known = members.map(({ name }) => name);
-  if (known.includes(member.name) || secrets.some(({ name }) => name === secret)) return;
+  const names = members.map(({ name }) => name);
+  if (names.includes(member.name) || secrets.some(({ name }) => name === secret)) return;
   const mesh = `ClusterMesh ${metadata.namespace}/${metadata.name}`;
-  const advice = `it joins ${known.join(", ")}; give the name as --context NAME=CONTEXT`;
+  const advice = `it joins ${names.join(", ")}; give the name as --context NAME=CONTEXT`;
   throw new JoinError("NoSuchCluster", `cannot leave: ${mesh} has no cluster ${member.name}; ${advice}`);
 }
 
-/** Refuses wrong contexts now. Resolves to steps that do so as soon as clusters that do not answer now are asked for anything. */
-async function lookAtContexts(known: Known & LeaveInput, signal?: AbortSignal): Promise<readonly Step[]> {
+/** Verifies the contexts of reachable clusters now, and returns steps that verify the others later. */
+async function verifyContexts(state: MeshState & LeaveInput, signal?: AbortSignal): Promise<readonly Step[]> {
   const steps: Step[] = [];
-  for (const member of known.leaving) {
+  for (const member of state.leaving) {
     try {
-      await refuseWrongContext(member, known, signal);
+      await assertRightContext(member, state, signal);
     } catch (error) {
       if (!(error instanceof KubeError) || (error instanceof StatusError && error.status < 500)) throw error;
       const run = async (later?: AbortSignal) => {
-        await refuseWrongContext(member, known, later);
+        await assertRightContext(member, state, later);
         return undefined;
       };
       steps.push({
-        text: `${member.name}: does not answer; see that it is the cluster that joined (or give --gone ${member.name})`,
+        text: `${member.name}: unreachable; verify that it is the cluster that joined (or give --gone ${member.name})`,
         run,
       });
     }
@@ -136,10 +158,10 @@ async function lookAtContexts(known: Known & LeaveInput, signal?: AbortSignal): 
   return steps;
 }
 
-/** First what gives rights, last what limits them; all but the Secret. */
+/** Removes permissions before the policies that restrict them. The Secret is not included. */
 function memberSteps(member: Member, input: LeaveInput, account: HubAccount, secret: Placed): Removal[] {
   const onHub = secretAccess(account, secret, { namespace: "", name: "" });
-  const ofMember = [...[...accountObjects(account)].reverse(), ...guardOf(account)];
+  const ofMember = [...[...accountObjects(account)].reverse(), ...policiesOf(account)];
   return [
     ...(isGone(member, input) ? [] : removals(member, ofMember)),
     ...removals(input.hub, [...onHub].reverse()),
@@ -150,39 +172,39 @@ function isGone({ name }: Member, { gone = [] }: LeaveInput): boolean {
   return gone.includes(name);
 }
 
-/** Names are all that counts here, and they hang on no user. */
-function guardOf(account: HubAccount): readonly Placed[] {
+/** In removal order. Only the names matter, and they do not depend on the user. */
+function policiesOf(account: HubAccount): readonly Placed[] {
   return [...guardObjects({ ...account, user: "" })].reverse();
 }
 
 function removals({ name, client }: Member, objects: readonly Placed[]): Removal[] {
-  return objects.map((placed) => ({
-    isNeeded: (signal) => isThere(client, placed, signal),
-    text: `${name}: remove ${placedText(placed)}`,
+  return objects.map((object) => ({
+    isNeeded: (signal) => objectExists(client, object, signal),
+    text: `${name}: remove ${describeObject(object)}`,
     run: async (signal) => {
-      const isRemoved = await remove(client, placed, signal).catch(goneWithItsKind);
-      return isRemoved ? undefined : "it was not there, or not made by this hub's join";
+      const isRemoved = await removeObject(client, object, signal).catch(ignoreNotFound);
+      return isRemoved ? undefined : "not found, or not created by this hub's join";
     },
   }));
 }
 
-/** An API server without policies has none to remove. */
-function goneWithItsKind(error: unknown): boolean {
+/** An API server also responds with 404 if it does not serve the resource, such as admission policies. */
+function ignoreNotFound(error: unknown): boolean {
   if (isNotFound(error)) return false;
   throw error;
 }
 
-function endStep({ hub, name, namespace }: LeaveInput): Step {
+function deleteMeshStep({ hub, name, namespace }: LeaveInput): Step {
   return {
-    text: `${hub.name}: remove ClusterMesh ${namespace}/${name}, in which fewer than two clusters would be left`,
+    text: `${hub.name}: remove ClusterMesh ${namespace}/${name}, because fewer than two clusters would remain`,
     run: async (signal) => {
-      await hub.client.delete(CLUSTER_MESHES, name, { namespace, signal }).catch(goneWithItsKind);
+      await hub.client.delete(CLUSTER_MESHES, name, { namespace, signal }).catch(ignoreNotFound);
       return undefined;
     },
   };
 }
 
-function shrinkStep(
+function removeEntriesStep(
   { hub, name, namespace }: LeaveInput,
   clusters: NonNullable<ClusterMeshObject["spec"]>["clusters"],
   { metadata: { resourceVersion } }: ClusterMeshObject,
@@ -198,65 +220,66 @@ function shrinkStep(
   };
 }
 
-/** How often is looked whether the controller is done. */
-const LOOK_MS = 500;
+const POLL_MS = 500;
 
 /**
- * The controller removes its Peers by itself; where none runs, they are removed here. Those that carry another owner are of another hub, whose mesh
- * has the same name. @param sources whose Peers leave the hub; empty: all
+ * Waits for the controller to remove the Peers, and deletes those that remain. Peers with another owner label
+ * belong to a mesh of the same name on another hub.
+ *
+ * @param sources the entries whose Peers are removed from the hub, or none for all
  */
 function peersSteps(
   input: LeaveInput,
-  patience: Patience,
+  deadline: Deadline,
   mesh: ClusterMeshObject,
   sources: readonly string[],
 ): Step[] {
   const ofMesh = `${PEER_LABELS.mesh}=${input.name}`;
   const ofSources =
     sources.length === 0 ? ofMesh : `${ofMesh},${PEER_LABELS.source} in (${sources.join(",")})`;
-  const places = [
+  const selections = [
     ...input.leaving.map((member) => [member, ofMesh] as const),
     [input.hub, ofSources] as const,
   ];
-  return places.map(([{ name, client }, labelSelector]) => ({
-    text: `${name}: no Peers with ${labelSelector}`,
+  return selections.map(([{ name, client }, labelSelector]) => ({
+    text: `${name}: remove Peers with ${labelSelector}`,
     run: async (signal) => {
-      const look = () => peersOf(client, labelSelector, mesh, signal);
-      const left = await patience.until(look, signal);
-      for (const { metadata } of left) {
-        await client.delete(PEERS, metadata.name, { signal }).catch(goneWithItsKind);
+      const poll = () => peersOf(client, labelSelector, mesh, signal);
+      const leftover = await deadline.waitUntilEmpty(poll, signal);
+      for (const { metadata } of leftover) {
+        await client.delete(PEERS, metadata.name, { signal }).catch(ignoreNotFound);
       }
-      return left.length === 0
+      return leftover.length === 0
         ? undefined
-        : `no controller removed ${left.length}, so they were removed here`;
+        : `no controller removed them in time, so kgctl deleted ${leftover.length}`;
     },
   }));
 }
 
-/** One time limit for all clusters: a controller that does not run is waited for once. */
-class Patience {
+/** One deadline for all steps, so that a controller that is down is waited for only once. */
+class Deadline {
   readonly #clock: Clock;
   readonly #milliseconds: number;
-  #endsAt: number | undefined;
+  #expiresAt: number | undefined;
 
-  constructor({ clock, patienceMs }: LeaveInput) {
+  constructor({ clock, patienceMs: timeoutMs }: LeaveInput) {
     this.#clock = clock;
-    this.#milliseconds = patienceMs;
+    this.#milliseconds = timeoutMs;
   }
 
-  /** Looks until there is nothing left, or time is up; resolves to what is left. */
-  async until<T>(look: () => Promise<readonly T[]>, signal?: AbortSignal): Promise<readonly T[]> {
-    this.#endsAt ??= this.#clock.elapsed() + this.#milliseconds;
+  /** Polls until the list is empty or the deadline has passed, and resolves to the last list. */
+  async waitUntilEmpty<T>(poll: () => Promise<readonly T[]>, signal?: AbortSignal): Promise<readonly T[]> {
+    this.#expiresAt ??= this.#clock.elapsed() + this.#milliseconds;
     for (;;) {
-      const left = await look();
-      if (left.length === 0 || this.#clock.elapsed() >= this.#endsAt) return left;
-      await sleep(this.#clock, LOOK_MS, signal);
+      const leftover = await poll();
+      if (leftover.length === 0 || this.#clock.elapsed() >= this.#expiresAt) return leftover;
+      await sleep(this.#clock, POLL_MS, signal);
     }
   }
 }
 
-/** The clusters that stay hold Peers of those that leave, and only the hub's controller has their credentials. */
-function leftInOthers({ name, leaving }: LeaveInput, { spec }: ClusterMeshObject): string {
+/** The remaining members still hold Peers of the leaving ones, and only the controller can reach them. */
+function remainingPeersAdvice({ name, leaving }: LeaveInput, { spec }: ClusterMeshObject): string {
   const gone = leaving.map((member) => member.name);
   const staying = (spec?.clusters ?? []).filter(
     (entry) => entry.local !== true && !gone.includes(entry.name),
@@ -264,7 +287,7 @@ function leftInOthers({ name, leaving }: LeaveInput, { spec }: ClusterMeshObject
   if (staying.length === 0) return "";
   const selector = `${PEER_LABELS.mesh}=${name},${PEER_LABELS.source} in (${gone.join(",")})`;
   const names = staying.map((entry) => entry.name).join(", ");
-  return `; ${names} still reach them until one runs, or until you run there: kubectl delete peers -l '${selector}'`;
+  return `; their Peers remain in ${names} until a controller runs, or until you run there: kubectl delete peers -l '${selector}'`;
 }
 
 async function peersOf(
@@ -278,35 +301,35 @@ async function peersOf(
 }
 
 /**
- * The controller remembers which clusters may hold Peers, and looks there with the credentials that are removed next. Where none runs, it is made to
- * forget here: nothing of the mesh is left.
+ * Waits until the controller has dropped the clusters from the mesh's inventory, because it needs the
+ * credentials that are removed next. If it does not, the inventory is patched here.
  */
-function forgetStep(input: LeaveInput, patience: Patience, ids: ReadonlySet<ClusterId>): Step {
+function releaseStep(input: LeaveInput, deadline: Deadline, ids: ReadonlySet<ClusterId>): Step {
   const { hub, name, namespace } = input;
   return {
-    text: `${hub.name}: the controller is done with ${input.leaving.map((member) => member.name).join(", ")}`,
+    text: `${hub.name}: wait for the controller to release ${input.leaving.map(({ name }) => name).join(", ")}`,
     run: async (signal) => {
-      const look = async () => {
-        const mesh = await meshNow(input, signal);
-        return mesh !== undefined && holds(mesh, ids) ? [mesh] : [];
+      const poll = async () => {
+        const mesh = await getMesh(input, signal);
+        return mesh !== undefined && isInInventory(mesh, ids) ? [mesh] : [];
       };
-      const [mesh] = await patience.until(look, signal);
+      const [mesh] = await deadline.waitUntilEmpty(poll, signal);
       if (mesh === undefined) return undefined;
       const others = [...inventoryOf(mesh).recorded].filter((id) => !ids.has(id));
       const options = { kind: "merge", namespace, signal } as const;
       await hub.client.patch(CLUSTER_MESHES, name, inventoryPatch(mesh, others), options);
-      return `no controller said so, so it was made to forget them${leftInOthers(input, mesh)}`;
+      return `no controller did so in time, so kgctl released them${remainingPeersAdvice(input, mesh)}`;
     },
   };
 }
 
-function holds(mesh: ClusterMeshObject, ids: ReadonlySet<ClusterId>): boolean {
-  const remembered = [...inventoryOf(mesh).recorded];
-  const isEnding = mesh.metadata.deletionTimestamp !== undefined;
-  return remembered.some((id) => ids.has(id)) || (isEnding && remembered.every((id) => ids.has(id)));
+function isInInventory(mesh: ClusterMeshObject, ids: ReadonlySet<ClusterId>): boolean {
+  const recorded = [...inventoryOf(mesh).recorded];
+  const isDeleting = mesh.metadata.deletionTimestamp !== undefined;
+  return recorded.some((id) => ids.has(id)) || (isDeleting && recorded.every((id) => ids.has(id)));
 }
 
-async function meshNow(
+async function getMesh(
   { hub, name, namespace }: LeaveInput,
   signal?: AbortSignal,
 ): Promise<ClusterMeshObject | undefined> {

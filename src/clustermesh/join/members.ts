@@ -1,44 +1,42 @@
-/** Clusters as whoever joins them has them: by contexts of a kubeconfig, with rights to make accounts. */
+/** The types and lookups that `join`, `leave` and `status` share. */
 import { type ClusterConfig, isNotFound, type KubeClient } from "../../kube/index.ts";
 import { CLUSTER_MESHES } from "../api/crd.ts";
 import type { ClusterMeshObject } from "../api/mesh-object.ts";
-import { JoinError } from "./errors.ts";
 import { NAMESPACES } from "./resources.ts";
 
-export interface Member {
-  /** Of its entry in the ClusterMesh. */
+/** A cluster as the user reaches it, through a kubeconfig context with administrative permissions. */
+export interface /*@rename Member=ClusterContext*/ Member {
+  /** The name of its entry in the ClusterMesh. */
   readonly name: string;
   readonly client: KubeClient;
   readonly config: ClusterConfig;
 }
 
-/** Which ClusterMesh, on which hub. */
-export interface MeshPlace {
+export interface MeshRef {
   readonly hub: Member;
   readonly namespace: string;
   readonly name: string;
 }
 
-/** One thing that is done when it is wanted. */
-export interface Step {
-  /** What it does, and where: said before it is done. */
+export interface /*@rename Step=MembershipStep*/ Step {
+  /** What the step does and where. It is shown before the step runs. */
   readonly text: string;
-  /** Resolves to what there is to say of it afterwards. Done twice it does no harm. @throws KubeError */
+  /** Idempotent. Resolves to an optional note for the user. @throws KubeError */
   readonly run: (signal?: AbortSignal) => Promise<string | undefined>;
 }
 
-/** Names a cluster for good, whatever it is called: the UID of kube-system, which every cluster has from its beginning. */
+/** Identifies a cluster by the UID of its kube-system namespace, which lasts as long as the cluster. */
 export async function clusterUid({ client }: Member, signal?: AbortSignal): Promise<string> {
   return (await client.get(NAMESPACES, "kube-system", { signal })).metadata.uid ?? "";
 }
 
-/** What `JOINED_BY` says of everything that joins this mesh. */
-export async function joinedBy({ hub, namespace, name }: MeshPlace, signal?: AbortSignal): Promise<string> {
+/** The value of the `JOINED_BY` annotation for this mesh. */
+export async function joinedBy({ hub, namespace, name }: MeshRef, signal?: AbortSignal): Promise<string> {
   return `${await clusterUid(hub, signal)}/${namespace}/${name}`;
 }
 
-/** All ClusterMeshes of the hub. @throws JoinError when it does not know what that is */
-export async function meshesOf(hub: Member, signal?: AbortSignal): Promise<readonly ClusterMeshObject[]> {
+/** @throws JoinError if the ClusterMesh CRD is not installed */
+export async function listMeshes(hub: Member, signal?: AbortSignal): Promise<readonly ClusterMeshObject[]> {
   try {
     return (await hub.client.list(CLUSTER_MESHES, { signal })).items;
   } catch (error) {
@@ -46,12 +44,28 @@ export async function meshesOf(hub: Member, signal?: AbortSignal): Promise<reado
     const advice = "give the context of the hub, or install the controller there first";
     throw new JoinError(
       "NotInstalled",
-      `cannot use ${hub.name} as hub: it has no ClusterMesh definition; ${advice}`,
+      `cannot use ${hub.name} as hub: the ClusterMesh CRD is not installed; ${advice}`,
     );
   }
 }
 
-/** Whether an object is that mesh. */
-export function isMesh({ metadata }: ClusterMeshObject, { namespace, name }: MeshPlace): boolean {
+export function isMesh({ metadata }: ClusterMeshObject, { namespace, name }: MeshRef): boolean {
   return metadata.name === name && metadata.namespace === namespace;
+}
+
+/**
+ * Why a cluster cannot join or leave. The message is for the user and says what to do.
+ *
+ * Codes: `SameCluster`, `WrongCluster` (a context leads to another cluster), `Foreign` (an object has another
+ * owner), `NotInstalled`, `NotReachable`, `NetworksUnknown`, `Blocked` (the controller would reject the mesh)
+ * and `NoSuchCluster`.
+ */
+export class JoinError extends Error {
+  override readonly name = "JoinError";
+  readonly code: string;
+
+  constructor(code: string, message: string) {
+    super(message);
+    this.code = code;
+  }
 }

@@ -1,4 +1,4 @@
-/** Which networks a cluster has, as far as it says so itself. What it does not say is left open, never guessed. */
+/** Discovers a cluster's networks from its API objects. A network that they do not state is never guessed. */
 
 import { projectNode } from "../../api/index.ts";
 import { mergePrefixes, networkOf, type Prefix, parseInterfaceAddress, parsePrefix } from "../../ip/index.ts";
@@ -6,29 +6,28 @@ import { isForbidden, isNotFound, type KubeClient, NODES } from "../../kube/inde
 import { ANNOTATIONS, annotationsOf, type NodeObject } from "../../mesh/index.ts";
 import { PODS, SERVICE_CIDRS } from "./resources.ts";
 
-/** Kinds of networks that every cluster has. */
 export type NetworkKind = "pods" | "services" | "tunnels";
 
-/** What somebody said of a cluster's networks; undefined kinds are looked for. */
+/** Networks from the command line. Kinds that are undefined are discovered. */
 export interface GivenNetworks {
   readonly pods?: readonly Prefix[] | undefined;
   readonly services?: readonly Prefix[] | undefined;
   readonly tunnels?: readonly Prefix[] | undefined;
-  /** Beside those: networks of hosts, further ranges. */
+  /** Additional networks, such as those of the hosts. */
   readonly more?: readonly Prefix[] | undefined;
 }
 
-export interface FoundNetwork {
+export interface /*@rename FoundNetwork=DiscoveredNetwork*/ FoundNetwork {
   readonly kind: NetworkKind | "more";
   readonly prefixes: readonly Prefix[];
-  /** Who says so, for people. */
+  /** Where the value came from, for display. */
   readonly from: string;
-  /** What may be wrong with it. */
-  readonly caution?: string | undefined;
+  /** Why the value may be incomplete. */
+  readonly /*@rename caution=warning*/ caution?: string | undefined;
 }
 
-/** The kinds that are in the answer nowhere could not be found. @throws KubeError */
-export async function findNetworks(
+/** Omits the kinds that are neither given nor discoverable. @throws KubeError */
+export async function discoverNetworks(
   client: KubeClient,
   given: GivenNetworks,
   signal?: AbortSignal,
@@ -36,32 +35,33 @@ export async function findNetworks(
   const { items } = await client.list(NODES, { signal });
   const nodes = items.map(projectNode(""));
   const flags = await controllerManagerFlags(client, signal);
-  const found: readonly FoundNetwork[] = [
-    first("pods", [
+  return [
+    firstAvailable("pods", [
       [GIVEN, given.pods],
       ["kube-controller-manager", flags.get("--cluster-cidr")],
-      ["pod CIDRs of its nodes", podNetworks(nodes), LATER_NODES],
+      ["pod CIDRs of its nodes", podNetworks(nodes), FUTURE_NODES_WARNING],
     ]),
-    first("tunnels", [
+    firstAvailable("tunnels", [
       [GIVEN, given.tunnels],
       ["tunnel addresses of its nodes", tunnelNetworks(nodes)],
     ]),
-    first("services", [[GIVEN, given.services], ...(await toldServices(client, flags, signal))]),
-    first("more", [[GIVEN, given.more]]),
+    firstAvailable("services", [[GIVEN, given.services], ...(await serviceSources(client, flags, signal))]),
+    firstAvailable("more", [[GIVEN, given.more]]),
   ].flat();
-  return found;
 }
 
-/** An answer even if it is that there are none. */
+/** Unlike other sources, the command line counts even if its list is empty. */
 const GIVEN = "given";
 
-/** Service networks that the cluster itself says it has, whatever the others are told; none: it does not say. */
+/** The service networks that the cluster reports, whether or not they are exported. Empty if unknown. */
 export async function ownServices(client: KubeClient, signal?: AbortSignal): Promise<readonly Prefix[]> {
   const flags = await controllerManagerFlags(client, signal);
-  return first("services", await toldServices(client, flags, signal)).flatMap(({ prefixes }) => prefixes);
+  return firstAvailable("services", await serviceSources(client, flags, signal)).flatMap(
+    ({ prefixes }) => prefixes,
+  );
 }
 
-async function toldServices(
+async function serviceSources(
   client: KubeClient,
   flags: ReadonlyMap<string, readonly Prefix[]>,
   signal: AbortSignal | undefined,
@@ -72,17 +72,18 @@ async function toldServices(
   ];
 }
 
-const LATER_NODES = "a node that joins later may get one outside of these; --pods says all";
+const FUTURE_NODES_WARNING =
+  "a future node may get a pod CIDR outside these; give the whole range with --pods";
 
 type Source = readonly [from: string, prefixes: readonly Prefix[] | undefined, caution?: string];
 
-function first(kind: FoundNetwork["kind"], sources: readonly Source[]): FoundNetwork[] {
+function firstAvailable(kind: FoundNetwork["kind"], sources: readonly Source[]): FoundNetwork[] {
   const source = sources.find(
     ([from, prefixes]) => prefixes !== undefined && (from === GIVEN || prefixes.length > 0),
   );
   if (source === undefined) return [];
-  const [from, prefixes = [], caution] = source;
-  return [{ kind, prefixes, from, caution }];
+  const [from, prefixes = [], warning] = source;
+  return [{ kind, prefixes, from, caution: warning }];
 }
 
 function podNetworks(nodes: readonly NodeObject[]): Prefix[] {
@@ -90,7 +91,10 @@ function podNetworks(nodes: readonly NodeObject[]): Prefix[] {
   return mergePrefixes(texts.flatMap((text) => parsePrefix(text) ?? []));
 }
 
-/** Kilo writes a node's tunnel address with the length of `--subnet`; some forks write a single address, which says nothing of the pool. */
+/**
+ * Kilo annotates the tunnel address with the prefix length of `--subnet`. Some forks write a host prefix,
+ * which does not reveal the pool.
+ */
 function tunnelNetworks(nodes: readonly NodeObject[]): Prefix[] {
   const addresses = nodes.flatMap(
     (node) => parseInterfaceAddress(annotationsOf(node)[ANNOTATIONS.wireguardIP] ?? "") ?? [],
@@ -100,21 +104,21 @@ function tunnelNetworks(nodes: readonly NodeObject[]): Prefix[] {
 }
 
 async function serviceRanges(client: KubeClient, signal: AbortSignal | undefined): Promise<Prefix[]> {
-  const ranges = await orNothing(client.list(SERVICE_CIDRS, { signal }));
+  const ranges = await itemsOrNone(client.list(SERVICE_CIDRS, { signal }));
   return ranges.flatMap(({ spec }) => (spec?.cidrs ?? []).flatMap((text) => parsePrefix(text) ?? []));
 }
 
-/** Where the controller manager runs as a pod (kubeadm, kind), its command line names the ranges that it hands out. */
+/** Reads the CIDR flags of kube-controller-manager, if it runs as a pod, as with kubeadm and kind. */
 async function controllerManagerFlags(
   client: KubeClient,
   signal: AbortSignal | undefined,
 ): Promise<ReadonlyMap<string, readonly Prefix[]>> {
   const selection = { namespace: "kube-system", labelSelector: "component=kube-controller-manager" };
-  const pods = await orNothing(client.list(PODS, { ...selection, signal }));
-  const words = pods.flatMap(({ spec }) => commandWords(spec));
+  const pods = await itemsOrNone(client.list(PODS, { ...selection, signal }));
+  const args = pods.flatMap(({ spec }) => commandLine(spec));
   return new Map(
-    words.flatMap((word) => {
-      const [, flag = "", value = ""] = /^(--[a-z-]+)=(.+)$/.exec(word) ?? [];
+    args.flatMap((arg) => {
+      const [, flag = "", value = ""] = /^(--[a-z-]+)=(.+)$/.exec(arg) ?? [];
       const prefixes = value.split(",").flatMap((text) => parsePrefix(text) ?? []);
       return prefixes.length === 0 ? [] : [[flag, prefixes] as const];
     }),
@@ -130,13 +134,13 @@ interface PodSpec {
     | undefined;
 }
 
-function commandWords(spec: unknown): string[] {
+function commandLine(spec: unknown): string[] {
   const { containers = [] } = (spec ?? {}) as PodSpec;
   return containers.flatMap(({ command = [], args = [] }) => [...command, ...args]);
 }
 
-/** What a cluster does not have, or does not let everybody read, is one source less. */
-async function orNothing<T>(list: Promise<{ readonly items: readonly T[] }>): Promise<readonly T[]> {
+/** A resource that is not served or not readable is skipped as a source. */
+async function itemsOrNone<T>(list: Promise<{ readonly items: readonly T[] }>): Promise<readonly T[]> {
   try {
     return (await list).items;
   } catch (error) {

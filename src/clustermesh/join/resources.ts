@@ -1,10 +1,10 @@
-/** Resources that only joining and leaving touch. */
+/** API resources that only `join` and `leave` use. */
 import type { RawObject, Resource } from "../../kube/index.ts";
 
 export const NAMESPACES: Resource = clusterWide("", "v1", "namespaces", "Namespace");
 export const PODS: Resource = { ...clusterWide("", "v1", "pods", "Pod"), namespaced: true };
 
-/** Ranges of services, in Kubernetes from 1.33 on. */
+/** Served from Kubernetes 1.33. */
 export const SERVICE_CIDRS: Resource<ServiceRange> = clusterWide(
   "networking.k8s.io",
   "v1",
@@ -33,7 +33,7 @@ export const ROLE_BINDINGS: Resource = {
 
 const ADMISSION = "admissionregistration.k8s.io";
 
-/** In Kubernetes from 1.30 on. */
+/** Served from Kubernetes 1.30. */
 export const ADMISSION_POLICIES: Resource = clusterWide(
   ADMISSION,
   "v1",

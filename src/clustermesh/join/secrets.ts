@@ -1,19 +1,19 @@
-/** What the hub keeps of each cluster that joined: a Secret with its kubeconfig, and which cluster that is for. */
+/** The Secrets on the hub that hold each member's kubeconfig and cluster UID. */
 import { type KubeObject, SECRETS } from "../../kube/index.ts";
 import type { ClusterMeshObject } from "../api/mesh-object.ts";
 import { CLUSTER_UID, JOINED_BY, PEER_LABELS } from "../api/names.ts";
-import { accountName, type HubAccount, marked, type Placed } from "./account.ts";
-import type { Member, MeshPlace } from "./members.ts";
+import { accountName, type HubAccount, type Placed, withOwnerMetadata } from "./account.ts";
+import type { Member, MeshRef } from "./members.ts";
 
 export interface JoinedSecret {
   readonly name: string;
-  /** See `clusterUid`; undefined: the cluster joined before this was written down. */
+  /** The cluster's UID. Undefined if it was joined by a release that did not record it. */
   readonly uid: string | undefined;
 }
 
-/** Those that joins of this mesh made. @param joinedBy see `HubAccount` */
-export async function joinedSecrets(
-  { hub, namespace, name }: MeshPlace,
+/** Lists the Secrets that joins of this mesh created. */
+export async function listJoinedSecrets(
+  { hub, namespace, name }: MeshRef,
   joinedBy: string,
   signal?: AbortSignal,
 ): Promise<readonly JoinedSecret[]> {
@@ -25,35 +25,35 @@ export async function joinedSecrets(
   });
 }
 
-/** A member keeps the Secret that a join made for it, also when its entry got another name since. Who has that name then gets another Secret. */
+/** A member keeps its Secret when its entry is renamed. A new member with the old name gets a suffix. */
 export function secretName(
-  { name }: Pick<MeshPlace, "name">,
+  { name }: Pick<MeshRef, "name">,
   member: Pick<Member, "name">,
   mesh: ClusterMeshObject | undefined,
 ): string {
   const prefix = `${accountName(name)}-`;
   const entry = mesh?.spec?.clusters.find((each) => each.name === member.name);
-  const known = entry?.kubeconfigSecretRef?.name;
-  if (known?.startsWith(prefix)) return known;
+  const existing = entry?.kubeconfigSecretRef?.name;
+  if (existing?.startsWith(prefix)) return existing;
   const used = usedSecrets(mesh);
   let free = `${prefix}${member.name}`;
-  // Names of entries have no dot, so it is nobody else's.
+  // Entry names contain no dot, so this cannot be another member's default name.
   for (let count = 2; used.has(free); count++) free = `${prefix}${member.name}.${count}`;
   return free;
 }
 
-/** Names of those that the entries have now. */
+/** The names of the Secrets that the entries refer to. */
 export function usedSecrets(mesh: ClusterMeshObject | undefined): ReadonlySet<string> {
   return new Set(mesh?.spec?.clusters.flatMap(({ kubeconfigSecretRef: ref }) => ref?.name ?? []));
 }
 
-/** Without the kubeconfig. */
-export function secretOf(
+/** The Secret without its data. */
+export function kubeconfigSecret(
   account: HubAccount,
-  place: { readonly name: string; readonly namespace: string },
+  ref: { readonly name: string; readonly namespace: string },
   annotations: KubeObject["metadata"]["annotations"] = {},
 ): Placed {
-  const { name, namespace } = place;
-  const metadata = marked(account, { name, namespace, annotations });
+  const { name, namespace } = ref;
+  const metadata = withOwnerMetadata(account, { name, namespace, annotations });
   return { resource: SECRETS, object: { metadata, type: "Opaque" } };
 }

@@ -97,7 +97,7 @@ interface ClusterPeers {
   readonly peers: { all(): Iterable<HeldPeer>; get(name: string): HeldPeer | undefined } | undefined;
 }
 
-interface HoldersInput {
+interface ClaimIndexInput {
   readonly clusters: ReadonlyMap<ClusterId, ClusterPeers>;
   readonly meshes: readonly ClusterMeshObject[];
   readonly owners: Owners;
@@ -107,11 +107,11 @@ interface HoldersInput {
  * Finds the current holder of a contested host address or public key, during one planning run. The index is
  * built on first use: most runs have no conflict, but a hostile cluster can contest every address.
  */
-export class Holders {
-  readonly #input: HoldersInput;
+export class /*@rename Holders=ClaimIndex*/ Holders {
+  readonly #input: ClaimIndexInput;
   #index: ReadonlyMap<string, readonly HeldPeer[]> | undefined;
 
-  constructor(input: HoldersInput) {
+  constructor(input: ClaimIndexInput) {
     this.#input = input;
   }
 

@@ -1,4 +1,6 @@
-/** For tests of the controller: clusters that are embedded API servers, with nodes as their agents describe them, and a hub that joins them. */
+/**
+ * Test clusters on embedded API servers, with annotated Nodes but no agents, and an in-process controller.
+ */
 import { createHash } from "node:crypto";
 import { PEER_CRD } from "../../../src/api/index.ts";
 import { Controller } from "../../../src/clustermesh/controller/controller.ts";
@@ -27,32 +29,32 @@ const NAMESPACE = "kilo";
 const MESH = { apiVersion: "kilo.squat.ai/v1alpha1", kind: "ClusterMesh", namespace: NAMESPACE } as const;
 const PEER = { apiVersion: "kilo.squat.ai/v1alpha1", kind: "Peer" } as const;
 
-/** Longest wait for something that has to come; a busy machine needs some of it. */
-const PATIENCE_MS = 30_000;
+/** Generous, for a busy machine. */
+const TIMEOUT_MS = 30_000;
 
 export interface TestCluster {
   readonly name: string;
-  /** The second byte of its addresses: pods in 10.N.0.0/16, tunnel addresses in 100.64.N.0/24. */
+  /** N in the cluster's networks: 10.N.0.0/16 for pods and 100.64.N.0/24 for tunnel addresses. */
   readonly number: number;
   readonly api: ApiServer;
-  /** Of its own CA; without them it speaks in clear. */
+  /** Without certificates, the server uses plain HTTP. */
   readonly certificates?: Certificates | undefined;
-  /** Tokens that are taken; the controller gets the one of the kubeconfig. */
+  /** The accepted bearer tokens. */
   readonly tokens: Record<string, User>;
-  /** What nobody may do there: `patch peers`; or not by one token: `first list nodes`. */
-  readonly refuses: Set<string>;
-  /** `USER VERB RESOURCE` of every request; the user is named after the token. */
-  readonly asked: string[];
-  /** Called with each, before it is answered. */
+  /** Forbidden requests, as `patch peers` for all users or as `first list nodes` for one. */
+  readonly /*@rename refuses=forbidden*/ refuses: Set<string>;
+  /** Every request so far, as `USER VERB RESOURCE`. Users are named after their tokens. */
+  readonly requests: string[];
+  /** Called with `VERB RESOURCE` before each request is handled. */
   onRequest: (request: string) => void;
-  /** Names of its Peers. */
+  /** The names of its Peers. */
   peers(): string[];
   peer(name: string): ApiObject | undefined;
   addNode(name: string, more?: Readonly<Record<string, string>>): void;
   removeNode(name: string): void;
 }
 
-/** A cluster as a mesh names it. */
+/** An entry of a mesh. */
 export interface Member {
   readonly cluster: TestCluster;
   /** @default the cluster's own name */
@@ -64,28 +66,27 @@ export interface Member {
 export interface Hub extends TestCluster {
   /** Writes the Secret with the kubeconfig of a cluster. */
   putSecret(cluster: TestCluster, more?: { token?: string; name?: string; namespace?: string }): void;
-  /** Makes a mesh, or changes its members. */
+  /** Creates a mesh, or replaces its members. */
   putMesh(name: string, members: readonly Member[], namespace?: string): void;
-  /** Asks for its end, as `kubectl delete` does. */
+  /** Deletes it through the API, so that finalizers apply. */
   removeMesh(name: string): Promise<void>;
   mesh(name: string): ClusterMeshObject | undefined;
 }
 
-export interface Running {
+export interface RunningController {
   readonly log: string[];
   stop(): Promise<void>;
-  /** The value of a metric without labels, or the highest of all that it has. */
+  /** The highest value among the series of a metric. */
   metric(name: string): number;
-  /** Turns writing on and off, as the Lease does. */
-  lead(leading: boolean): void;
+  /** Simulates acquiring or losing the Lease. */
+  setLeader(leading: boolean): void;
 }
 
-/** Whose a token is. */
 export function userOf(token: string): User {
   return { name: token, groups: ["system:masters"] };
 }
 
-/** Starts a cluster with nodes `NAME-1` … */
+/** Starts a cluster with the nodes `NAME-1`, `NAME-2` and so on. */
 export async function startCluster(
   name: string,
   number: number,
@@ -93,10 +94,10 @@ export async function startCluster(
   { certificates, port }: { certificates?: Certificates | undefined; port?: number } = {},
 ): Promise<TestCluster> {
   const tokens: Record<string, User> = { first: userOf("first") };
-  const asked: string[] = [];
+  const requests: string[] = [];
   const authorizer = ({ user, verb, resource }: Access) => {
     const request = `${verb} ${resource}`;
-    asked.push(`${user.name} ${request}`);
+    requests.push(`${user.name} ${request}`);
     cluster.onRequest(request);
     return !cluster.refuses.has(request) && !cluster.refuses.has(`${user.name} ${request}`);
   };
@@ -109,7 +110,13 @@ export async function startCluster(
     ...(port === undefined ? {} : { port }),
   });
   const cluster: TestCluster = {
-    ...{ name, number, api, certificates, tokens, asked, refuses: new Set<string>() },
+    name,
+    number,
+    api,
+    certificates,
+    tokens,
+    requests,
+    refuses: new Set<string>(),
     onRequest: () => {},
     peers: () => api.list(PEER.apiVersion, PEER.kind).map(({ metadata }) => metadata.name ?? ""),
     peer: (peer) => api.get({ ...PEER, name: peer }),
@@ -156,7 +163,7 @@ export async function startHub(name: string, number: number, nodes = 2): Promise
 export function runController(
   hub: TestCluster,
   { leading = true, clock = systemClock, random = Math.random } = {},
-): Running {
+): RunningController {
   const log: string[] = [];
   const config = configOf(hub);
   const connect = (to: ClusterConfig) => createKubeClient({ config: to });
@@ -168,7 +175,10 @@ export function runController(
     hub: client,
     mayWrite: () => mayWrite,
     surroundings: {
-      ...{ clock, random, connect, acceptNamespace: "kube-system" },
+      clock,
+      random,
+      connect,
+      acceptNamespace: "kube-system",
       lookUp: async () => ["127.0.0.1"],
       log: createLogger({ level: "info", write: (line) => void log.push(line) }),
       metrics,
@@ -183,7 +193,7 @@ export function runController(
       const found = lines.filter((line) => line.startsWith(`kilomesh_clustermesh_${name}`));
       return Math.max(...found.map((line) => Number(line.split(" ").at(-1))));
     },
-    lead(now) {
+    setLeader(now) {
       mayWrite = now;
       if (now) controller.takeOver();
     },
@@ -194,14 +204,14 @@ export function runController(
   };
 }
 
-/** Waits until it is so; the message says what was there instead. */
-export async function until<T>(what: string, look: () => T, isSo: (seen: T) => boolean): Promise<T> {
-  const deadline = Date.now() + PATIENCE_MS;
+/** Polls until the predicate holds. On timeout, the error shows the last value. */
+export async function until<T>(what: string, read: () => T, isDone: (value: T) => boolean): Promise<T> {
+  const deadline = Date.now() + TIMEOUT_MS;
   for (;;) {
-    const seen = look();
-    if (isSo(seen)) return seen;
+    const value = read();
+    if (isDone(value)) return value;
     if (Date.now() > deadline)
-      throw new Error(`${what}: still ${JSON.stringify(seen)} after ${PATIENCE_MS} ms`);
+      throw new Error(`${what}: still ${JSON.stringify(value)} after ${TIMEOUT_MS} ms`);
     await sleep(20);
   }
 }
@@ -210,11 +220,11 @@ export function sleep(milliseconds: number): Promise<void> {
   return new Promise((resolve) => setTimeout(resolve, milliseconds));
 }
 
-/** Time that runs so many times as fast, for what takes minutes. */
+/** A clock that runs `times` as fast as real time. */
 export function fastClock(times: number): Clock {
   const start = systemClock.now();
-  const begun = systemClock.elapsed();
-  const elapsed = () => (systemClock.elapsed() - begun) * times;
+  const startedAt = systemClock.elapsed();
+  const elapsed = () => (systemClock.elapsed() - startedAt) * times;
   return {
     elapsed,
     now: () => start + elapsed(),
@@ -222,7 +232,7 @@ export function fastClock(times: number): Clock {
   };
 }
 
-/** A key that is always the same for a text. */
+/** A public key derived from the text. */
 export function keyOf(text: string): string {
   return createHash("sha256").update(text).digest("base64");
 }
@@ -287,7 +297,7 @@ export function kubeconfigOf({ api, certificates }: TestCluster, token: string):
   });
 }
 
-/** As it goes over the wire: without what is undefined. */
+/** Drops undefined fields, as serialization does. */
 function json(value: unknown): JsonMap {
   return JSON.parse(JSON.stringify(value));
 }

@@ -1,34 +1,33 @@
-/** What others have already, with API servers of the lab: it is left to them, and the metric for it counts. */
 import { describe, it } from "node:test";
-import { keyOf, type Running, until } from "./clusters.ts";
-import { hasPeers, joining, putPeer } from "./joining.ts";
+import { keyOf, type RunningController, until } from "./clusters.ts";
+import { putPeer, untilPeers, useMeshFixture } from "./fixture.ts";
 
-describe("the metric for conflicts", () => {
-  const { joined, run } = joining();
-  const countsTo = (running: Running, wanted: number) => {
+describe("the conflicts metric", () => {
+  const { startMesh: joined, run } = useMeshFixture();
+  const untilConflicts = (running: RunningController, expected: number) => {
     return until(
       "conflicts",
       () => running.metric("conflicts"),
-      (count) => count === wanted,
+      (count) => count === expected,
     );
   };
 
-  it("counts nodes whose key a Peer of somebody else has", async () => {
+  it("counts nodes whose key is used by a foreign Peer", async () => {
     const { hub, b } = await joined();
     for (const node of ["a-1", "a-2"]) putPeer(b, `laptop-${node}`, keyOf(node), {});
     const running = run(hub);
-    await hasPeers(hub, ["m--b--b-1", "m--b--b-2"]);
-    await countsTo(running, 2);
+    await untilPeers(hub, ["m--b--b-1", "m--b--b-2"]);
+    await untilConflicts(running, 2);
     b.api.delete({ apiVersion: "kilo.squat.ai/v1alpha1", kind: "Peer", name: "laptop-a-1" });
-    await countsTo(running, 1);
+    await untilConflicts(running, 1);
   });
 
-  it("counts a mesh that joins two clusters that another one joins already", async () => {
+  it("counts a second mesh that joins the same two clusters", async () => {
     const { hub, b } = await joined();
     const running = run(hub);
-    await hasPeers(b, ["m--a--a-1", "m--a--a-2"]);
-    await countsTo(running, 0);
+    await untilPeers(b, ["m--a--a-1", "m--a--a-2"]);
+    await untilConflicts(running, 0);
     hub.putMesh("n", [{ cluster: hub }, { cluster: b }]);
-    await countsTo(running, 1);
+    await untilConflicts(running, 1);
   });
 });

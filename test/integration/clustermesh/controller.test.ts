@@ -1,35 +1,38 @@
-/** The controller with API servers of the lab: what it writes where, what it leaves alone, and what it does when something is away. */
+/**
+ * The controller on embedded API servers: what it writes, what it leaves alone, and how it handles outages.
+ */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { PEER_CRD } from "../../../src/api/index.ts";
 import { type Clock, systemClock } from "../../../src/runtime/index.ts";
 import { fastClock, keyOf, sleep, until, userOf } from "./clusters.ts";
-import { hasPeers, joining, putPeer, readyOf, specOf, warnings } from "./joining.ts";
+import {
+  putPeer,
+  readyOf,
+  specOf,
+  untilPeers,
+  untilReady,
+  untilUnready,
+  useMeshFixture,
+  warnings,
+} from "./fixture.ts";
 
-describe("clustermesh", () => {
-  const { joined, run } = joining();
+describe("the ClusterMesh controller", () => {
+  const { startMesh: joined, run } = useMeshFixture();
 
-  it("two clusters get each other's Peers, and status says so", async () => {
+  it("gives two clusters each other's Peers and reports Ready", async () => {
     const { hub, b } = await joined();
     const running = run(hub);
-    await hasPeers(hub, ["m--b--b-1", "m--b--b-2"]);
-    await hasPeers(b, ["m--a--a-1", "m--a--a-2"]);
-    await until(
-      "ready",
-      () => readyOf(hub),
-      ({ status }) => status === "True",
-    );
+    await untilPeers(hub, ["m--b--b-1", "m--b--b-2"]);
+    await untilPeers(b, ["m--a--a-1", "m--a--a-2"]);
+    await untilReady(hub);
     assert.deepEqual(warnings(running), []);
   });
 
-  it("while nothing changes nothing is written, also by a controller that starts anew", async () => {
+  it("writes nothing while nothing changes, even after a restart", async () => {
     const { hub, b } = await joined();
     const first = run(hub);
-    await until(
-      "ready",
-      () => readyOf(hub),
-      ({ status }) => status === "True",
-    );
+    await untilReady(hub);
     await sleep(1_500);
     const before = [hub.api.revision(), b.api.revision()];
     await first.stop();
@@ -38,18 +41,18 @@ describe("clustermesh", () => {
     assert.deepEqual([hub.api.revision(), b.api.revision()], before);
   });
 
-  it("W19: a cluster that is away delays no other, and gets its Peers when it is back", async () => {
+  it("serves other clusters while one hangs, and catches up when it responds again", async () => {
     const { hub, b, c } = await joined(2);
     await b.api.pause("hang");
     run(hub);
-    await hasPeers(hub, ["m--c--c-1", "m--c--c-2"]);
-    await hasPeers(c, ["m--a--a-1", "m--a--a-2"]);
+    await untilPeers(hub, ["m--c--c-1", "m--c--c-2"]);
+    await untilPeers(c, ["m--a--a-1", "m--a--a-2"]);
     await b.api.resume();
-    await hasPeers(b, ["m--a--a-1", "m--a--a-2", "m--c--c-1", "m--c--c-2"]);
+    await untilPeers(b, ["m--a--a-1", "m--a--a-2", "m--c--c-1", "m--c--c-2"]);
     await until("Peers of b", hub.peers, (peers) => peers.length === 4);
   });
 
-  it("W26: a cluster that refuses writes is not ready, and status says why; another is served", async () => {
+  it("reports a cluster that refuses writes, and keeps serving the others", async () => {
     const { hub, b, c } = await joined(2);
     b.refuses.add("patch peers");
     run(hub);
@@ -61,21 +64,31 @@ describe("clustermesh", () => {
     assert.equal(ready.status, "False");
     await until("Peers of a and b in c", c.peers, (peers) => peers.length === 4);
     b.refuses.clear();
-    await until(
-      "ready",
-      () => readyOf(hub),
-      ({ status }) => status === "True",
-    );
+    await untilReady(hub);
   });
 
-  it("W18: a new credential is used from the next request on, and the old one never again", async () => {
+  it("updates the status when a retried write succeeds, without a new plan or the periodic resync", async () => {
+    const { hub, b } = await joined();
+    b.refuses.add("patch peers");
+    const after: Clock["after"] = (wait, act) => (wait < 5_000 ? systemClock.after(wait, act) : () => {});
+    const running = run(hub, { clock: { ...systemClock, after }, random: () => 0.1 });
+    await untilUnready(hub, /forbidden/i);
+    // Lets the reconcile that follows the status write pass.
+    await sleep(1_500);
+    const plans = running.metric("plan_duration_seconds_count");
+    b.refuses.clear();
+    await untilReady(hub);
+    assert.equal(running.metric("plan_duration_seconds_count"), plans);
+  });
+
+  it("uses a new credential from the next request on, and never the old one again", async () => {
     const { hub, b } = await joined();
     run(hub);
-    await hasPeers(b, ["m--a--a-1", "m--a--a-2"]);
+    await untilPeers(b, ["m--a--a-1", "m--a--a-2"]);
     b.tokens.second = userOf("second");
     hub.putSecret(b, { token: "second" });
     await sleep(500);
-    b.asked.length = 0;
+    b.requests.length = 0;
     hub.addNode("a-3");
     b.addNode("b-3");
     await until(
@@ -87,34 +100,34 @@ describe("clustermesh", () => {
     b.api.dropWatches();
     hub.addNode("a-4");
     await until("another one", b.peers, (peers) => peers.includes("m--a--a-4"));
-    assert.ok(b.asked.length > 0);
+    assert.ok(b.requests.length > 0);
     assert.deepEqual(
-      b.asked.filter((request) => !request.startsWith("second ")),
+      b.requests.filter((request) => !request.startsWith("second ")),
       [],
     );
   });
 
-  it("W18: while a Secret is gone everything stands, and its credential is not used; a new one is", async () => {
+  it("keeps Peers and sends no requests while a Secret is missing, and resumes with a new one", async () => {
     const { hub, b } = await joined();
     run(hub);
-    await hasPeers(b, ["m--a--a-1", "m--a--a-2"]);
+    await untilPeers(b, ["m--a--a-1", "m--a--a-2"]);
     hub.api.delete({ apiVersion: "v1", kind: "Secret", namespace: "kilo", name: "b" });
     await sleep(500);
-    b.asked.length = 0;
+    b.requests.length = 0;
     hub.addNode("a-3");
     await sleep(1_500);
-    assert.deepEqual(b.asked, []);
+    assert.deepEqual(b.requests, []);
     assert.equal(hub.peers().length, 2);
     b.tokens.second = userOf("second");
     hub.putSecret(b, { token: "second" });
     await until("the new node", b.peers, (peers) => peers.includes("m--a--a-3"));
   });
 
-  it("W18: what failed with the old credential is written with the new one at once, not when it was due", async () => {
+  it("retries failed writes as soon as the credential changes, without waiting for the backoff", async () => {
     const { hub, b } = await joined();
     const after: Clock["after"] = (wait, act) => (wait < 800 ? systemClock.after(wait, act) : () => {});
     run(hub, { clock: { ...systemClock, after }, random: () => 1 });
-    await hasPeers(b, ["m--a--a-1", "m--a--a-2"]);
+    await untilPeers(b, ["m--a--a-1", "m--a--a-2"]);
     delete b.tokens.first;
     hub.addNode("a-3");
     await sleep(1_000);
@@ -123,12 +136,12 @@ describe("clustermesh", () => {
     await until("the new node", b.peers, (peers) => peers.includes("m--a--a-3"));
   });
 
-  it("a cluster without Kilo's definition of Peers is told so, and gets them when it has one", async () => {
+  it("reports a cluster without the Peer CRD, and writes Peers once it is installed", async () => {
     const { hub, b } = await joined();
     const definition = { apiVersion: "apiextensions.k8s.io/v1", kind: "CustomResourceDefinition" };
     b.api.delete({ ...definition, name: "peers.kilo.squat.ai" });
     run(hub);
-    await hasPeers(hub, ["m--b--b-1", "m--b--b-2"]);
+    await untilPeers(hub, ["m--b--b-1", "m--b--b-2"]);
     const ready = await until(
       "the reason",
       () => readyOf(hub),
@@ -136,10 +149,10 @@ describe("clustermesh", () => {
     );
     assert.match(ready.message, /peers.*(404|not found)/i);
     b.api.put(JSON.parse(JSON.stringify(PEER_CRD)));
-    await hasPeers(b, ["m--a--a-1", "m--a--a-2"]);
+    await untilPeers(b, ["m--a--a-1", "m--a--a-2"]);
   });
 
-  it("a cluster that does not let its Peers be read is not ready, and status says why; it is still a source", async () => {
+  it("reports a cluster whose Peers it may not read, and still exports its nodes", async () => {
     const { hub, b } = await joined();
     for (const verb of ["list", "watch"]) b.refuses.add(`${verb} peers`);
     run(hub);
@@ -149,12 +162,12 @@ describe("clustermesh", () => {
       ({ message }) => /peers.*forbidden/i.test(message),
     );
     assert.equal(ready.status, "False");
-    await hasPeers(hub, ["m--b--b-1", "m--b--b-2"]);
+    await untilPeers(hub, ["m--b--b-1", "m--b--b-2"]);
     b.refuses.clear();
-    await hasPeers(b, ["m--a--a-1", "m--a--a-2"]);
+    await untilPeers(b, ["m--a--a-1", "m--a--a-2"]);
   });
 
-  it("a Secret that the controller may not read is told", async () => {
+  it("reports a Secret that it may not read", async () => {
     const { hub } = await joined();
     for (const verb of ["list", "watch"]) hub.refuses.add(`${verb} secrets`);
     run(hub);
@@ -166,7 +179,7 @@ describe("clustermesh", () => {
     assert.match(ready.message, /cannot read .*forbidden/i);
   });
 
-  it("a key that changes is one write in each target", async () => {
+  it("makes one write in each target when a node's key changes", async () => {
     const { hub, b, c } = await joined(2);
     run(hub);
     await until(
@@ -174,11 +187,7 @@ describe("clustermesh", () => {
       () => [...b.peers(), ...c.peers()],
       (peers) => peers.length === 8,
     );
-    await until(
-      "ready",
-      () => readyOf(hub),
-      ({ status }) => status === "True",
-    );
+    await untilReady(hub);
     const before = [b, c].map(({ api }) => api.revision());
     hub.addNode("a-1", { key: keyOf("new") });
     for (const cluster of [b, c]) {
@@ -195,14 +204,10 @@ describe("clustermesh", () => {
     );
   });
 
-  it("W20: a check-in of a node causes no planning, a new address does", async () => {
+  it("plans again for a new endpoint, but not for a check-in", async () => {
     const { hub, b } = await joined();
     const running = run(hub);
-    await until(
-      "ready",
-      () => readyOf(hub),
-      ({ status }) => status === "True",
-    );
+    await untilReady(hub);
     await sleep(1_500);
     const before = running.metric("plan_duration_seconds_count");
     for (let second = 1; second <= 5; second++) {
@@ -218,7 +223,7 @@ describe("clustermesh", () => {
     );
   });
 
-  it("W12, W15, W17: what others own stays as it is, also a preshared key in a Peer of ours", async () => {
+  it("leaves foreign Peers unchanged, and keeps a preshared key that was added to its own", async () => {
     const { hub, b } = await joined();
     const foreign = {
       "kilo-clustermesh.io/mesh": "m",
@@ -255,10 +260,10 @@ describe("clustermesh", () => {
     assert.equal(specOf(b, "m--a--a-2").presharedKey, keyOf("psk"));
   });
 
-  it("an endpoint that somebody adds to a Peer of ours is taken away again, as an apply alone would not do", async () => {
+  it("removes endpoint fields that another client added, which an apply alone would keep", async () => {
     const { hub, b } = await joined();
     run(hub);
-    await hasPeers(b, ["m--a--a-1", "m--a--a-2"]);
+    await untilPeers(b, ["m--a--a-1", "m--a--a-2"]);
     const before = specOf(b, "m--a--a-2").endpoint;
     const wrong = { dnsOrIP: { dns: "wrong.example", ip: "192.0.2.99" }, port: 1 };
     b.api.put({ ...b.peer("m--a--a-2"), spec: { ...specOf(b, "m--a--a-2"), endpoint: wrong } });
@@ -269,7 +274,7 @@ describe("clustermesh", () => {
     );
   });
 
-  it("Peers of the old operator are taken over: none is deleted or made anew", async () => {
+  it("adopts the Peers of kilo-clustermesh-operator without recreating them", async () => {
     const { hub, b } = await joined();
     const labels = { "kilo-clustermesh.io/mesh": "m", "kilo-clustermesh.io/source-cluster": "a" };
     for (const node of ["a-1", "a-2", "a-gone"]) putPeer(b, `m--a--${node}`, keyOf(node), labels);
@@ -281,63 +286,59 @@ describe("clustermesh", () => {
       () => b.peer("m--a--a-1")?.metadata.labels,
       (found) => found?.["kilomesh.io/owner"] === uid,
     );
-    await hasPeers(b, ["m--a--a-1", "m--a--a-2"]);
+    await untilPeers(b, ["m--a--a-1", "m--a--a-2"]);
     assert.deepEqual(
       ["m--a--a-1", "m--a--a-2"].map((name) => b.peer(name)?.metadata.uid),
       uids,
     );
   });
 
-  it("W24: an object that the definition would refuse is told so", async () => {
+  it("reports an invalid ClusterMesh that bypassed CRD validation", async () => {
     const { hub } = await joined();
     const mesh = hub.mesh("m");
     const [a, b] = mesh?.spec?.clusters ?? [];
     const spec = { clusters: [a, { ...b, kubeconfigSecretRef: undefined }] };
     hub.api.put(JSON.parse(JSON.stringify({ ...mesh, spec })));
     run(hub);
-    const ready = await until(
-      "the reason",
-      () => readyOf(hub),
-      ({ status }) => status === "False",
-    );
+    const ready = await untilUnready(hub);
     assert.match(ready.message, /has no kubeconfigSecretRef/);
   });
 
-  it("W11: a cluster whose nodes are all gone keeps its Peers until a second list says the same", async () => {
+  it("keeps the Peers of a cluster that lost all its nodes until a second list confirms it", async () => {
     const { hub, b } = await joined();
     run(hub, { clock: fastClock(20) });
-    await hasPeers(hub, ["m--b--b-1", "m--b--b-2"]);
-    const lists = () => b.asked.filter((request) => /(list|watch) nodes$/.test(request)).length;
+    await untilPeers(hub, ["m--b--b-1", "m--b--b-2"]);
+    const lists = () => b.requests.filter((request) => /(list|watch) nodes$/.test(request)).length;
     const before = lists();
     for (const node of ["b-1", "b-2"]) b.removeNode(node);
     await until(
-      "the word",
+      "RemovalHeld",
       () => JSON.stringify(hub.mesh("m")?.status ?? {}),
       (status) => status.includes("RemovalHeld"),
     );
     assert.equal(hub.peers().length, 2);
-    await hasPeers(hub, []);
+    await untilPeers(hub, []);
     assert.ok(lists() > before);
   });
 
-  it("W23: a name means another cluster in another namespace", async () => {
+  it("treats equal entry and Secret names in different namespaces as different clusters", async () => {
     const { hub, b, c } = await joined();
     hub.putSecret(c, { name: "b", namespace: "default" });
     hub.putMesh("n", [{ cluster: hub }, { cluster: c, entry: "b", secret: "b" }], "default");
     run(hub);
-    await hasPeers(b, ["m--a--a-1", "m--a--a-2"]);
-    await hasPeers(c, ["n--a--a-1", "n--a--a-2"]);
-    await hasPeers(hub, ["m--b--b-1", "m--b--b-2", "n--b--c-1", "n--b--c-2"]);
+    await untilPeers(b, ["m--a--a-1", "m--a--a-2"]);
+    await untilPeers(c, ["n--a--a-1", "n--a--a-2"]);
+    await untilPeers(hub, ["m--b--b-1", "m--b--b-2", "n--b--c-1", "n--b--c-2"]);
   });
 
-  it("who does not lead reads everything and writes nothing, and goes on at once when it does", async () => {
+  it("writes nothing as a standby replica, and starts writing when it becomes the leader", async () => {
     const { hub, b } = await joined();
     const before = [hub.api.revision(), b.api.revision()];
     const running = run(hub, { leading: false });
     await sleep(2_000);
     assert.deepEqual([hub.api.revision(), b.api.revision()], before);
-    running.lead(true);
-    await hasPeers(b, ["m--a--a-1", "m--a--a-2"]);
+    running.setLeader(true);
+    await untilPeers(b, ["m--a--a-1", "m--a--a-2"]);
     const second = run(hub, { leading: false });
     await until(
       "its pairs",

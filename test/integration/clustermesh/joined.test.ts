@@ -1,4 +1,4 @@
-/** Three clusters that one ClusterMesh joins: with real agents, the real controller, and all that lies between them. */
+/** Three lab clusters in one ClusterMesh, with real agents, the real controller and real traffic. */
 import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -21,19 +21,19 @@ import {
   peersIn,
   registerNode,
   renameEntry,
-  tracesLeft,
   tracesOn,
-} from "./objects.ts";
+  waitForNoTraces,
+} from "./lab-operations.ts";
 import { MEMBERS, startJoined } from "./start-joined.ts";
 
-/** Milliseconds. What is claimed of times is measured elsewhere: this is for machines that do much else. */
-const PATIENCE = 40_000;
+/** Generous, for a busy machine. The benchmarks measure the actual times. */
+const TIMEOUT_MS = 40_000;
 
-/** Milliseconds in which agents have followed a change that harms nobody, so that there is nothing to wait for. */
-const SEEN = 2_000;
+/** Time for the agents to apply a change that has no visible effect to wait for. */
+const SETTLE_MS = 2_000;
 
-/** The node that is lost on the way. */
-const CUT = "two-1";
+/** The node that one test disconnects for good. */
+const LOST_NODE = "two-1";
 
 describe("joined clusters", () => {
   let lab: Lab;
@@ -41,7 +41,7 @@ describe("joined clusters", () => {
   let joined: JoinedClusters;
 
   before(async () => {
-    ({ lab, sides, joined } = await startJoined(PATIENCE));
+    ({ lab, sides, joined } = await startJoined(TIMEOUT_MS));
   });
 
   after(() => lab?.stop());
@@ -54,7 +54,7 @@ describe("joined clusters", () => {
 
   const assertOk = async (paths: readonly Path[]): Promise<void> => {
     assert.ok(paths.length > 0);
-    const checked = await waitForPaths(paths, { deadline: PATIENCE });
+    const checked = await waitForPaths(paths, { deadline: TIMEOUT_MS });
     assert.equal(describeFailures(checked), "");
   };
 
@@ -64,7 +64,7 @@ describe("joined clusters", () => {
     await assertOk(paths);
   });
 
-  test("between places nothing of the clusters is seen outside of WireGuard, also over IPv6", async () => {
+  test("no cluster traffic between sites is visible outside WireGuard, over IPv4 or IPv6", async () => {
     const capture = await lab.captureLeaks(
       MEMBERS.flatMap(({ pods, services, tunnels }) => [pods, services, tunnels]),
     );
@@ -72,16 +72,16 @@ describe("joined clusters", () => {
     assert.deepEqual(await capture.stop(), []);
   });
 
-  test("an entry that gets another name costs no packet, and nothing is seen outside of WireGuard", async () => {
+  test("renaming an entry loses no packet and leaks none outside WireGuard", async () => {
     const [from, to] = [lab.host("one-2"), side("three").pods[2]];
     const [pod] = from.pods;
     assert.ok(pod !== undefined && to !== undefined);
     const capture = await lab.captureLeaks(MEMBERS.map(({ pods }) => pods));
     const stream = await lab.stream(pod, to.address);
     await renameEntry(joined.hub, "three", "drei");
-    await sleep(SEEN);
+    await sleep(SETTLE_MS);
     await renameEntry(joined.hub, "drei", "three");
-    await sleep(SEEN);
+    await sleep(SETTLE_MS);
     const { lost, sent } = await stream.stop();
     assert.ok(sent > 100);
     assert.equal(lost, 0);
@@ -89,21 +89,21 @@ describe("joined clusters", () => {
     await assertOk(pathsAmong(sides));
   });
 
-  test("a node that leaves its cluster is gone from the others; one that is added is reached from them", async () => {
+  test("a removed node becomes unreachable from other clusters, and an added one reachable", async () => {
     const node = lab.host("three-2");
     const isOf = ({ from, to }: Path): boolean => from.name === node.name || to.name === node.name;
     const paths = pathsAmong([side("one"), side("two"), side("three")]).filter(
       (path) => isOf(path) && crossesBorder(side("three"), path),
     );
     const object = await forgetNode(lab.cluster("three"), node);
-    assert.deepEqual(await waitUntilClosed(paths, { deadline: PATIENCE }), []);
-    // Another machine of that name: it makes a key of its own.
+    assert.deepEqual(await waitUntilClosed(paths, { deadline: TIMEOUT_MS }), []);
+    // Simulates a new machine with the same name, which generates a new key.
     await node.run(["rm", "-r", "/var/lib/kilo/key"]);
     await registerNode(lab.cluster("three"), node, object);
     await assertOk(paths);
   });
 
-  test("a node with public IPv6 only that loses power, or its cable for a while, is reached again", async () => {
+  test("a node with only public IPv6 is reachable again after a reboot or a link failure", async () => {
     const node = lab.host("three-2");
     await node.reboot();
     const [pod] = node.pods;
@@ -118,55 +118,55 @@ describe("joined clusters", () => {
     );
     await assertOk(paths);
     const heal = await applyFault(lab, { fault: "cut", host: node.name });
-    assert.deepEqual(await waitUntilClosed(paths, { deadline: PATIENCE }), []);
+    assert.deepEqual(await waitUntilClosed(paths, { deadline: TIMEOUT_MS }), []);
     await heal();
     await assertOk(paths);
   });
 
-  test("the anchor's node is gone: the services behind it are reached through one other", async () => {
+  test("services stay reachable through exactly one other node when the anchor is removed", async () => {
     const services = CLUSTER_RANGES.two.services;
     const carriers = async (): Promise<string[]> => {
       const peers = await peersIn(lab.cluster("one"));
       return peers.filter(({ allowedIPs }) => allowedIPs.includes(services)).map(({ name }) => name);
     };
     assert.deepEqual(await carriers(), ["all--two--two-1"]);
-    await applyFault(lab, { fault: "cut", host: CUT });
-    await forgetNode(lab.cluster("two"), lab.host(CUT));
+    await applyFault(lab, { fault: "cut", host: LOST_NODE });
+    await forgetNode(lab.cluster("two"), lab.host(LOST_NODE));
     const paths = pathsAmong(sides).filter(({ to }) => to === side("two").service);
     await assertOk(paths);
     assert.deepEqual(await carriers(), ["all--two--two-2"]);
   });
 
-  test("a cluster that leaves reaches nobody, and nothing of it is left on any host, nor of others on its own", async () => {
-    assert.notDeepEqual(await tracesOn(lab.host("one-2"), textsOf("three")), []);
+  test("a cluster that leaves is cut off, and no host keeps state for the other side", async () => {
+    assert.notDeepEqual(await tracesOn(lab.host("one-2"), addressPrefixes("three")), []);
     await joined.setMembers(MEMBERS.filter(({ name }) => name !== "three"));
     const paths = pathsAmong(sides).filter((path) => crossesBorder(side("three"), path));
-    assert.deepEqual(await waitUntilClosed(paths, { deadline: PATIENCE }), []);
+    assert.deepEqual(await waitUntilClosed(paths, { deadline: TIMEOUT_MS }), []);
     const rest = pathsAmong([side("one"), side("two")]).filter(
-      ({ from, to }) => ![from.name, to.name].includes(CUT),
+      ({ from, to }) => ![from.name, to.name].includes(LOST_NODE),
     );
     await assertOk(rest);
-    await assertNothingOf("three", ["one", "two"]);
-    for (const other of ["one", "two"] as const) await assertNothingOf(other, ["three"]);
+    await assertNoTraces("three", ["one", "two"]);
+    for (const other of ["one", "two"] as const) await assertNoTraces(other, ["three"]);
   });
 
-  test("without the ClusterMesh each cluster is alone, and no Peer is left", async () => {
+  test("deleting the ClusterMesh removes all Peers and all host state for other clusters", async () => {
     await deleteMesh(joined.hub);
     for (const cluster of lab.clusters) assert.deepEqual(await peersIn(cluster), [], cluster.name);
-    await assertNothingOf("one", ["two"]);
-    await assertNothingOf("two", ["one"]);
+    await assertNoTraces("one", ["two"]);
+    await assertNoTraces("two", ["one"]);
   });
 
-  /** Looks on the nodes of some clusters for the ranges of another one. */
-  async function assertNothingOf(gone: keyof typeof CLUSTER_RANGES, where: readonly string[]): Promise<void> {
-    const nodes = where.flatMap((name) => lab.cluster(name).nodes).filter(({ name }) => name !== CUT);
+  /** Asserts that no node of the clusters in `where` has state for the networks of `gone`. */
+  async function assertNoTraces(gone: keyof typeof CLUSTER_RANGES, where: readonly string[]): Promise<void> {
+    const nodes = where.flatMap((name) => lab.cluster(name).nodes).filter(({ name }) => name !== LOST_NODE);
     for (const node of nodes)
-      assert.deepEqual(await tracesLeft(node, textsOf(gone)), [], `${gone} on ${node.name}`);
+      assert.deepEqual(await waitForNoTraces(node, addressPrefixes(gone)), [], `${gone} on ${node.name}`);
   }
 });
 
-/** How addresses in the ranges of a cluster begin. */
-function textsOf(cluster: keyof typeof CLUSTER_RANGES): string[] {
+/** The text prefixes of the addresses in a cluster's networks. */
+function addressPrefixes(cluster: keyof typeof CLUSTER_RANGES): string[] {
   const { pods, services, tunnels } = CLUSTER_RANGES[cluster];
   return [pods, services, tunnels].map((range) => ` ${range.replace("0.0/16", "")}`);
 }

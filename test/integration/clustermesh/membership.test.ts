@@ -1,14 +1,14 @@
-/** Who belongs to a mesh, with API servers of the lab: entries that go or get another name, and the end of a mesh. */
+/** Removing and renaming entries, and deleting a mesh, on embedded API servers. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { fastClock, keyOf, sleep, until, userOf } from "./clusters.ts";
-import { hasPeers, joining, putPeer, readyOf, specOf, warnings } from "./joining.ts";
+import { putPeer, specOf, untilPeers, untilUnready, useMeshFixture, warnings } from "./fixture.ts";
 import { proxyByToken } from "./proxy.ts";
 
-describe("clusters that come and go", () => {
-  const { joined, run } = joining();
+describe("changes of membership", () => {
+  const { startMesh: joined, run } = useMeshFixture();
 
-  it("W16: a cluster that leaves the mesh keeps nothing, and leaves nothing, also if nobody ran meanwhile", async () => {
+  it("removes a cluster's Peers in both directions, even if it left while the controller was down", async () => {
     const { hub, b, c } = await joined(2);
     const first = run(hub);
     await until(
@@ -19,14 +19,14 @@ describe("clusters that come and go", () => {
     await first.stop();
     hub.putMesh("m", [{ cluster: hub }, { cluster: b }]);
     run(hub);
-    await hasPeers(c, []);
-    await hasPeers(hub, ["m--b--b-1", "m--b--b-2"]);
-    await hasPeers(b, ["m--a--a-1", "m--a--a-2"]);
+    await untilPeers(c, []);
+    await untilPeers(hub, ["m--b--b-1", "m--b--b-2"]);
+    await untilPeers(b, ["m--a--a-1", "m--a--a-2"]);
     const clusters = () => hub.mesh("m")?.metadata.annotations?.["kilomesh.io/clusters"];
-    await until("the ledger", clusters, (text) => text === "b/kubeconfig local");
+    await until("the inventory", clusters, (text) => text === "b/kubeconfig local");
   });
 
-  it("W16: a cluster leaves the mesh also while another one is away, and was since the controller started", async () => {
+  it("cleans up a leaving cluster while another has been unreachable since startup", async () => {
     const { hub, b, c } = await joined(2);
     const first = run(hub);
     await until("Peers of a and c in b", b.peers, (peers) => peers.length === 4);
@@ -34,35 +34,35 @@ describe("clusters that come and go", () => {
     await c.api.pause();
     hub.putMesh("m", [{ cluster: hub }, { cluster: c }]);
     run(hub);
-    await hasPeers(b, []);
+    await untilPeers(b, []);
   });
 
-  it("a cluster leaves the mesh also while another one was never reached", async () => {
+  it("cleans up a leaving cluster while another was never reachable", async () => {
     const { hub, b, c } = await joined(2);
     hub.putSecret({ ...c, api: { ...c.api, url: "http://127.0.0.1:1" } });
     run(hub);
-    await hasPeers(b, ["m--a--a-1", "m--a--a-2"]);
+    await untilPeers(b, ["m--a--a-1", "m--a--a-2"]);
     hub.putMesh("m", [{ cluster: hub }, { cluster: c }]);
-    await hasPeers(b, []);
+    await untilPeers(b, []);
     const clusters = () => hub.mesh("m")?.metadata.annotations?.["kilomesh.io/clusters"];
-    await until("the ledger", clusters, (text) => text === "c/kubeconfig local");
+    await until("the inventory", clusters, (text) => text === "c/kubeconfig local");
   });
 
-  it("an entry that is renamed has its new Peers when the old ones are gone: agents know a Peer by its key", async () => {
+  it("never has two Peers with one key while an entry is renamed", async () => {
     const { hub, b } = await joined();
     run(hub);
-    await hasPeers(b, ["m--a--a-1", "m--a--a-2"]);
+    await untilPeers(b, ["m--a--a-1", "m--a--a-2"]);
     const twice = new Set<string>();
     b.onRequest = () => {
       const keys = b.peers().map((name) => String(specOf(b, name).publicKey));
       for (const key of keys.filter((each, i) => keys.indexOf(each) !== i)) twice.add(key);
     };
     hub.putMesh("m", [{ cluster: hub, entry: "x" }, { cluster: b }]);
-    await hasPeers(b, ["m--x--a-1", "m--x--a-2"]);
+    await untilPeers(b, ["m--x--a-1", "m--x--a-2"]);
     assert.deepEqual([...twice], []);
   });
 
-  it("a cluster leaves the mesh also where a proxy serves it and one that stays at the same address", async () => {
+  it("cleans up a leaving cluster that shares a proxy address with a remaining one", async () => {
     const { hub, b, c } = await joined(2);
     const proxy = await proxyByToken(new Map([b, c].map((cluster) => [`of-${cluster.name}`, cluster])));
     try {
@@ -74,14 +74,14 @@ describe("clusters that come and go", () => {
       run(hub);
       await until("Peers of a and b in c", c.peers, (peers) => peers.length === 4);
       hub.putMesh("m", [{ cluster: hub }, { cluster: b }]);
-      await hasPeers(c, []);
-      await hasPeers(b, ["m--a--a-1", "m--a--a-2"]);
+      await untilPeers(c, []);
+      await untilPeers(b, ["m--a--a-1", "m--a--a-2"]);
     } finally {
       proxy.close();
     }
   });
 
-  it("a cluster leaves the mesh also where a proxy serves it and one that does not answer at the same address", async () => {
+  it("cleans up a leaving cluster that shares a proxy address with an unreachable one", async () => {
     const { hub, b, c } = await joined(2);
     const served = new Map([b, c].map((cluster) => [`of-${cluster.name}`, cluster]));
     const proxy = await proxyByToken(served);
@@ -97,16 +97,16 @@ describe("clusters that come and go", () => {
       served.delete("of-b");
       hub.putMesh("m", [{ cluster: hub }, { cluster: b }]);
       run(hub);
-      await hasPeers(c, []);
+      await untilPeers(c, []);
     } finally {
       proxy.close();
     }
   });
 
-  it("an entry that is renamed while its cluster is away keeps its Peers until the new ones can be written", async () => {
+  it("keeps the Peers of an entry that is renamed while its cluster is unreachable", async () => {
     const { hub, b } = await joined();
     const first = run(hub);
-    await hasPeers(hub, ["m--b--b-1", "m--b--b-2"]);
+    await untilPeers(hub, ["m--b--b-1", "m--b--b-2"]);
     await first.stop();
     await b.api.pause();
     hub.putMesh("m", [{ cluster: hub }, { cluster: b, entry: "x" }]);
@@ -120,36 +120,32 @@ describe("clusters that come and go", () => {
     await sleep(1_000);
     assert.deepEqual(hub.peers(), ["m--b--b-1", "m--b--b-2"]);
     await b.api.resume();
-    await hasPeers(hub, ["m--x--b-1", "m--x--b-2"]);
+    await untilPeers(hub, ["m--x--b-1", "m--x--b-2"]);
   });
 
-  it("an older mesh that comes to join the clusters of a younger one costs them no Peer, and is told whose they are", async () => {
+  it("keeps a newer mesh's Peers when an older mesh adds the same clusters, and reports the conflict", async () => {
     const { hub, b, c } = await joined();
     run(hub);
-    await hasPeers(b, ["m--a--a-1", "m--a--a-2"]);
-    // Times of creation have whole seconds.
+    await untilPeers(b, ["m--a--a-1", "m--a--a-2"]);
+    // Creation timestamps have a resolution of one second.
     await sleep(1_100);
     hub.putMesh("young", [{ cluster: b }, { cluster: c }]);
-    await hasPeers(c, ["young--b--b-1", "young--b--b-2"]);
+    await untilPeers(c, ["young--b--b-1", "young--b--b-2"]);
     const uids = () => c.peers().map((name) => c.peer(name)?.metadata.uid);
     const before = uids();
     hub.putMesh("m", [{ cluster: hub }, { cluster: b }, { cluster: c }]);
-    await until(
-      "the word",
-      () => readyOf(hub),
-      ({ status, message }) => status === "False" && /"kilo\/young" joins/.test(message),
-    );
+    await untilUnready(hub, /"kilo\/young" joins/);
     await until("Peers of a in c", c.peers, (peers) => peers.length === 4);
     assert.deepEqual(uids().slice(-2), before);
-    await hasPeers(c, ["m--a--a-1", "m--a--a-2", "young--b--b-1", "young--b--b-2"]);
+    await untilPeers(c, ["m--a--a-1", "m--a--a-2", "young--b--b-1", "young--b--b-2"]);
     await sleep(1_000);
     assert.deepEqual(uids().slice(-2), before);
   });
 
-  it("a Peer that somebody touches while it is being removed goes all the same", async () => {
+  it("deletes a Peer that another client modifies during the deletion", async () => {
     const { hub, b } = await joined();
     run(hub);
-    await hasPeers(b, ["m--a--a-1", "m--a--a-2"]);
+    await untilPeers(b, ["m--a--a-1", "m--a--a-2"]);
     let touched = 0;
     b.onRequest = (request) => {
       const peer = b.peer("m--a--a-2");
@@ -159,26 +155,26 @@ describe("clusters that come and go", () => {
       b.api.put({ ...peer, metadata: { ...peer.metadata, annotations } });
     };
     hub.removeNode("a-2");
-    await hasPeers(b, ["m--a--a-1"]);
+    await untilPeers(b, ["m--a--a-1"]);
     assert.equal(touched, 1);
   });
 
-  it("a node with another name gets no second Peer while the first one cannot be removed", async () => {
+  it("creates no second Peer for a renamed node while the first cannot be deleted", async () => {
     const { hub, b } = await joined();
     run(hub);
-    await hasPeers(b, ["m--a--a-1", "m--a--a-2"]);
+    await untilPeers(b, ["m--a--a-1", "m--a--a-2"]);
     b.refuses.add("delete peers");
     hub.addNode("a-3", { key: keyOf("a-2") });
     hub.removeNode("a-2");
     hub.addNode("a-4");
-    await hasPeers(b, ["m--a--a-1", "m--a--a-2", "m--a--a-4"]);
+    await untilPeers(b, ["m--a--a-1", "m--a--a-2", "m--a--a-4"]);
     await sleep(500);
     assert.equal(b.peers().length, 3);
     b.refuses.clear();
-    await hasPeers(b, ["m--a--a-1", "m--a--a-3", "m--a--a-4"]);
+    await untilPeers(b, ["m--a--a-1", "m--a--a-3", "m--a--a-4"]);
   });
 
-  it("a mesh that is removed leaves nothing, anywhere", async () => {
+  it("removes all Peers of a deleted mesh, and no others", async () => {
     const { hub, b, c } = await joined(2);
     const running = run(hub);
     await until(
@@ -189,7 +185,7 @@ describe("clusters that come and go", () => {
     putPeer(b, "laptop", keyOf("laptop"), {});
     await hub.removeMesh("m");
     await until(
-      "the end",
+      "the deletion of the mesh",
       () => hub.mesh("m"),
       (mesh) => mesh === undefined,
     );
@@ -200,7 +196,7 @@ describe("clusters that come and go", () => {
     assert.deepEqual(warnings(running), []);
   });
 
-  it("a mesh that is deleted in one go with its Secrets leaves no Peers behind, whichever went first", async () => {
+  it("removes all Peers of a mesh that is deleted together with its Secrets, in either order", async () => {
     const { hub, b, c } = await joined(2);
     const running = run(hub);
     await until(
@@ -215,26 +211,26 @@ describe("clusters that come and go", () => {
     const removed = hub.removeMesh("m");
     removeSecret("c");
     await removed;
-    for (const cluster of [hub, b, c]) await hasPeers(cluster, []);
+    for (const cluster of [hub, b, c]) await untilPeers(cluster, []);
     await until(
-      "the end",
+      "the deletion of the mesh",
       () => hub.mesh("m"),
       (mesh) => mesh === undefined,
     );
     assert.doesNotMatch(warnings(running).join(""), /left Peers behind/);
   });
 
-  it("an entry that is removed after its Secret leaves no Peers behind", async () => {
+  it("removes the Peers in a cluster whose Secret was deleted before its entry", async () => {
     const { hub, b, c } = await joined(2);
     run(hub);
     await until("Peers of a and c in b", b.peers, (peers) => peers.length === 4);
     hub.api.delete({ apiVersion: "v1", kind: "Secret", namespace: "kilo", name: "b" });
     await sleep(500);
     hub.putMesh("m", [{ cluster: hub }, { cluster: c }]);
-    await hasPeers(b, []);
+    await untilPeers(b, []);
   });
 
-  it("W14: a mesh that is removed does not wait for a dead cluster for ever, and says what stays there", async () => {
+  it("stops waiting for a dead cluster when a mesh is deleted, and reports the Peers left there", async () => {
     const { hub, b, c } = await joined(2);
     const running = run(hub, { clock: fastClock(20) });
     await until(
@@ -245,7 +241,7 @@ describe("clusters that come and go", () => {
     await b.api.pause();
     await hub.removeMesh("m");
     await until(
-      "the end",
+      "the deletion of the mesh",
       () => hub.mesh("m"),
       (mesh) => mesh === undefined,
     );
@@ -257,20 +253,20 @@ describe("clusters that come and go", () => {
       warnings(running).join(""),
       /left Peers behind in a cluster.*"cluster":"kilo\/b\/kubeconfig","peers":4/,
     );
-    const told = () => hub.api.list("v1", "Event").map((event) => String(event.message));
-    await until("the event", told, (texts) =>
+    const messages = () => hub.api.list("v1", "Event").map((event) => String(event.message));
+    await until("the event", messages, (texts) =>
       texts.some((text) => /^4 Peers .*kubectl delete peers -l/.test(text)),
     );
   });
 
-  it("a mesh that is made anew after its removal left Peers in a cluster that was away gets that cluster back", async () => {
+  it("replaces the leftover Peers of a deleted mesh when a new mesh reaches the cluster", async () => {
     const { hub, b } = await joined();
     run(hub, { clock: fastClock(20) });
-    await hasPeers(b, ["m--a--a-1", "m--a--a-2"]);
+    await untilPeers(b, ["m--a--a-1", "m--a--a-2"]);
     await b.api.pause();
     await hub.removeMesh("m");
     await until(
-      "the end",
+      "the deletion of the mesh",
       () => hub.mesh("m"),
       (mesh) => mesh === undefined,
     );
@@ -281,7 +277,7 @@ describe("clusters that come and go", () => {
     await until("Peers of the new mesh", owners, (found) => found.join() === `${uid},${uid}`);
   });
 
-  it("a mesh of the old operator that is removed before we have seen it leaves nothing", async () => {
+  it("cleans up a mesh of kilo-clustermesh-operator that was deleted before the controller started", async () => {
     const { hub, b } = await joined();
     const mesh = hub.mesh("m");
     const metadata = { ...mesh?.metadata, finalizers: ["kilo-clustermesh.io/cleanup"] };
@@ -291,9 +287,9 @@ describe("clusters that come and go", () => {
     putPeer(hub, "m--b--b-1", keyOf("b-1"), { ...labels, "kilo-clustermesh.io/source-cluster": "b" });
     await hub.removeMesh("m");
     run(hub);
-    for (const cluster of [hub, b]) await hasPeers(cluster, []);
+    for (const cluster of [hub, b]) await untilPeers(cluster, []);
     await until(
-      "the end",
+      "the deletion of the mesh",
       () => hub.mesh("m"),
       (found) => found === undefined,
     );

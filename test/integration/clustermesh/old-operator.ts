@@ -1,4 +1,4 @@
-/** Peers as the kilo-clustermesh-operator writes them (clustermesh-operator.md §7, §8), for tests of taking them over. */
+/** A model of the Peers that kilo-clustermesh-operator writes, for adoption tests. */
 import {
   containsAddress,
   containsPrefix,
@@ -13,20 +13,19 @@ export interface OldPair {
   readonly mesh: string;
   readonly source: string;
   readonly allowedNetworks: readonly string[];
-  /** Of the source, in the order of its list. */
+  /** The source cluster's nodes, in list order. */
   readonly nodes: readonly NodeObject[];
-  /** Of the target. */
-  readonly hearing: readonly NodeObject[];
+  readonly targetNodes: readonly NodeObject[];
 }
 
-/** Of a mesh without keepalives. */
+/** Models a mesh without persistent keepalives. */
 export function oldPeers(pair: OldPair): JsonMap[] {
   const { mesh, source } = pair;
   const valid = pair.nodes.filter((node) => annotation(node, "key") !== "" && tunnelOf(node) !== "");
   return valid.map((node, index) => {
     const own = [podsOf(node), hostRoute(tunnelOf(node)), ...addresses(node, "InternalIP").map(hostRoute)];
     const allowedIPs = [...new Set([...own, ...(index === 0 ? residual(pair.allowedNetworks, valid) : [])])];
-    const endpoint = heardAt(annotation(node, "key"), pair.hearing) ?? endpointOf(node);
+    const endpoint = discoveredEndpoint(annotation(node, "key"), pair.targetNodes) ?? endpointOf(node);
     return {
       apiVersion: "kilo.squat.ai/v1alpha1",
       kind: "Peer",
@@ -43,7 +42,7 @@ export function oldPeers(pair: OldPair): JsonMap[] {
   });
 }
 
-/** What the first node carries beside its own: networks in which no valid node has anything. */
+/** The networks in which no valid node has an address or a pod CIDR. The first node carries them. */
 function residual(networks: readonly string[], nodes: readonly NodeObject[]): string[] {
   return networks.filter((text) => {
     const network = parsePrefix(text);
@@ -61,7 +60,7 @@ function residual(networks: readonly string[], nodes: readonly NodeObject[]): st
   });
 }
 
-/** The first that is there: two annotations, an ExternalIP of IPv4, any other. */
+/** In order of precedence: two annotations, an IPv4 ExternalIP, and any other ExternalIP. */
 function endpointOf(node: NodeObject): string | undefined {
   const external = addresses(node, "ExternalIP");
   const address = external.find((each) => !each.includes(":")) ?? external[0];
@@ -72,11 +71,11 @@ function endpointOf(node: NodeObject): string | undefined {
   );
 }
 
-/** Where the first of the target's nodes hears a key: it goes before everything else. */
-function heardAt(key: string, nodes: readonly NodeObject[]): string | undefined {
+/** The first endpoint that a target node discovered for the key. It overrides all others. */
+function discoveredEndpoint(key: string, nodes: readonly NodeObject[]): string | undefined {
   const found = nodes.map((node) => JSON.parse(annotation(node, "discovered-endpoints") || "{}")[key]);
-  const heard = found.find((each) => each !== undefined);
-  return heard && `${heard.IP}:${heard.Port}`;
+  const endpoint = found.find((each) => each !== undefined);
+  return endpoint && `${endpoint.IP}:${endpoint.Port}`;
 }
 
 function peerEndpoint(text: string): JsonMap {

@@ -1,4 +1,4 @@
-/** `kg clustermesh` as a process of its own: what it serves, and how one replica follows another. */
+/** `kg clustermesh` as a process: its endpoints, leader election and recovery from a crash. */
 import assert from "node:assert/strict";
 import { type ChildProcess, spawn } from "node:child_process";
 import { mkdtemp, rm, writeFile } from "node:fs/promises";
@@ -15,7 +15,7 @@ describe("kg clustermesh", () => {
     for (const close of toClose.splice(0).reverse()) await close();
   });
 
-  it("installs its definition, leads, and serves health and metrics; a replica takes over from one that stops", async () => {
+  it("installs the CRD, serves health and metrics, and hands over to a standby replica on SIGTERM", async () => {
     const hub = await startHub("a", 1);
     const b = await startCluster("b", 2);
     toClose.push(
@@ -58,7 +58,7 @@ describe("kg clustermesh", () => {
     await until("the new node's Peer", hub.peers, (peers) => peers.includes("m--b--b-3"));
   });
 
-  it("starts with the old operator's --metrics-secure=true, and shows metrics to nobody", async () => {
+  it("accepts --metrics-secure=true and then serves no metrics", async () => {
     const hub = await startHub("a", 1);
     toClose.push(() => hub.api.close());
     const running = await start(hub, ["--metrics-secure=true"]);
@@ -68,7 +68,7 @@ describe("kg clustermesh", () => {
     assert.match(running.output(), /--metrics-secure: metrics are served in clear only, so none are served/);
   });
 
-  it("killed in the middle of a hundred writes, the next one finishes without a duplicate or a gap", async () => {
+  it("finishes a hundred writes without duplicates or gaps after being killed halfway", async () => {
     const hub = await startHub("a", 1, 100);
     const b = await startCluster("b", 2);
     toClose.push(
@@ -91,10 +91,10 @@ describe("kg clustermesh", () => {
     await until("all Peers", b.peers, (peers) => peers.length === 100);
     const keys = b.peers().map((name) => Object(b.peer(name)?.spec).publicKey);
     assert.equal(new Set(keys).size, 100);
-    assert.ok(writes <= 110, `${writes} writes: what stood was written again`);
+    assert.ok(writes <= 110, `${writes} writes: existing Peers were written again`);
   });
 
-  it("refuses to run beside a controller in another namespace", async () => {
+  it("refuses to start while a controller runs in another namespace", async () => {
     const hub = await startHub("a", 1);
     toClose.push(() => hub.api.close());
     const old = setInterval(() => {

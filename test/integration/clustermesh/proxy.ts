@@ -1,33 +1,38 @@
-/** A proxy as some companies have before all of their clusters: one address, and who asks decides which cluster answers. */
 import { createServer, request } from "node:http";
 import type { AddressInfo } from "node:net";
 import type { TestCluster } from "./clusters.ts";
 
-/** @param clusters by token, as they are when somebody asks; who is missing is away @param mayAnswer each answer waits for it */
+/**
+ * Starts a proxy that serves several clusters at one address and routes by bearer token.
+ *
+ * @param clusters by token. The map is read for each request, and an unknown token gets 502.
+ *
+ * @param beforeResponse delays each response until it resolves
+ */
 export async function proxyByToken(
   clusters: ReadonlyMap<string, TestCluster>,
-  mayAnswer: (method: string | undefined) => Promise<void> = async () => {},
+  beforeResponse: (method: string | undefined) => Promise<void> = async () => {},
 ) {
-  const server = createServer((asked, answer) => {
-    const cluster = clusters.get(asked.headers.authorization?.replace("Bearer ", "") ?? "");
+  const server = createServer((incoming, response) => {
+    const cluster = clusters.get(incoming.headers.authorization?.replace("Bearer ", "") ?? "");
     if (cluster === undefined) {
-      answer.writeHead(502).end();
+      response.writeHead(502).end();
       return;
     }
-    const { method, headers } = asked;
+    const { method, headers } = incoming;
     const forwarded = request(
-      new URL(asked.url ?? "/", cluster.api.url),
+      new URL(incoming.url ?? "/", cluster.api.url),
       { method, headers },
-      async (found) => {
-        await mayAnswer(method);
-        answer.writeHead(found.statusCode ?? 502, found.headers);
-        answer.flushHeaders();
-        found.pipe(answer);
+      async (upstream) => {
+        await beforeResponse(method);
+        response.writeHead(upstream.statusCode ?? 502, upstream.headers);
+        response.flushHeaders();
+        upstream.pipe(response);
       },
     );
-    forwarded.on("error", () => answer.destroy());
-    answer.on("close", () => forwarded.destroy());
-    asked.pipe(forwarded);
+    forwarded.on("error", () => response.destroy());
+    response.on("close", () => forwarded.destroy());
+    incoming.pipe(forwarded);
   });
   await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
   const { port } = server.address() as AddressInfo;

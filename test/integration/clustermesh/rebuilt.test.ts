@@ -1,4 +1,4 @@
-/** A cluster that was built from nothing under its old name, with API servers of the lab: another CA, other credentials, keys and UIDs. */
+/** A rebuilt cluster has a new CA and new credentials, keys and UIDs. */
 import assert from "node:assert/strict";
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -6,10 +6,10 @@ import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { type Certificates, makeCertificates } from "../../../src/lab/control-plane/fake/index.ts";
 import { fastClock, keyOf, startCluster, type TestCluster, until, userOf } from "./clusters.ts";
-import { hasPeers, joining, readyOf, specOf } from "./joining.ts";
+import { specOf, untilPeers, untilReady, useMeshFixture } from "./fixture.ts";
 
-describe("a cluster that is built from nothing under its old name", () => {
-  const { joined, run } = joining();
+describe("a cluster that is rebuilt under the same name", () => {
+  const { startMesh: joined, run } = useMeshFixture();
   const certificates: Certificates[] = [];
   let folder = "";
   before(async () => {
@@ -18,7 +18,7 @@ describe("a cluster that is built from nothing under its old name", () => {
   });
   after(() => rm(folder, { recursive: true }));
 
-  const replaces = async (isAtOldAddress: boolean) => {
+  const testRebuild = async (isAtOldAddress: boolean) => {
     const { hub, c } = await joined(2);
     const old = await startCluster("b", 2, 2, { certificates: certificates[0] });
     let rebuilt = old;
@@ -39,20 +39,20 @@ describe("a cluster that is built from nothing under its old name", () => {
       rebuilt.tokens.second = userOf("second");
       hub.putSecret(rebuilt, { token: "second" });
       await until(
-        "the word",
+        "RemovalHeld",
         () => JSON.stringify(hub.mesh("m")?.status),
         (status) => status.includes("RemovalHeld"),
       );
-      // One has its old name, the other the pod network of the node that had another.
+      // One node reuses an old name, and the other reuses an old pod CIDR under a new name.
       rebuilt.addNode("b-1", { key: keyOf("new-1") });
       rebuilt.addNode("new-2");
 
-      await hasPeers(rebuilt, ["m--a--a-1", "m--a--a-2", "m--c--c-1", "m--c--c-2"]);
+      await untilPeers(rebuilt, ["m--a--a-1", "m--a--a-2", "m--c--c-1", "m--c--c-2"]);
       for (const [target, others] of [
         [hub, "c"],
         [c, "a"],
       ] as const) {
-        await hasPeers(target, [
+        await untilPeers(target, [
           "m--b--b-1",
           "m--b--new-2",
           `m--${others}--${others}-1`,
@@ -60,18 +60,14 @@ describe("a cluster that is built from nothing under its old name", () => {
         ]);
         assert.equal(specOf(target, "m--b--b-1").publicKey, keyOf("new-1"));
       }
-      await until(
-        "ready",
-        () => readyOf(hub),
-        ({ status }) => status === "True",
-      );
+      await untilReady(hub);
     } finally {
       await rebuilt.api.close();
     }
   };
 
-  it("replaces its old Peers once its Secret has the new kubeconfig", () => replaces(false));
-  it("replaces its old Peers also where it has its old address", () => replaces(true));
+  it("gets new Peers once its Secret has the new kubeconfig", () => testRebuild(false));
+  it("gets new Peers even if it has the same server address", () => testRebuild(true));
 });
 
 const KUBE_SYSTEM = { apiVersion: "v1", kind: "Namespace", metadata: { name: "kube-system" } };

@@ -1,4 +1,4 @@
-/** The lab's three clusters, joined by one ClusterMesh: real agents, the real controller, real ways between them. */
+/** Starts three lab clusters with real agents, and joins them with the real controller. */
 import { join } from "node:path";
 import {
   CLUSTER_RANGES,
@@ -12,7 +12,7 @@ import {
 
 export const MEMBERS = Object.values(CLUSTER_RANGES);
 
-/** Where ClusterMesh, Secrets and the controller are. */
+/** The cluster that runs the controller. */
 export const HUB = "one";
 
 export interface JoinedLab {
@@ -22,16 +22,24 @@ export interface JoinedLab {
 }
 
 /**
- * Starts everything; until clusters reach each other takes a moment more. The programs have to be built.
- * @param patience milliseconds that each cluster has for its own paths @param api of the clusters; undefined: what the environment says
+ * Needs the built programs. Paths between the clusters come up shortly after it resolves.
+ *
+ * @param timeoutMs how long each cluster may take to bring up its internal paths
+ *
+ * @param api the kind of API server. Defaults to the one that the environment selects.
  */
-export async function startJoined(patience: number, api?: "embedded"): Promise<JoinedLab> {
+export async function startJoined(timeoutMs: number, api?: "embedded"): Promise<JoinedLab> {
   const [program, kg] = [join(process.cwd(), "dist/lab.cjs"), join(process.cwd(), "bin/kg")];
   const lab = await Lab.start(CLUSTERS, { program, kg: [kg], ...(api && { api }) });
   try {
-    const start = { kgFlags: ["--wireguard=userspace"], patience };
     const sides = await Promise.all(
-      MEMBERS.map((ranges) => startSide(lab.cluster(ranges.name), { ranges, ...start })),
+      MEMBERS.map((ranges) =>
+        startSide(lab.cluster(ranges.name), {
+          ranges,
+          kgFlags: ["--wireguard=userspace"],
+          patience: timeoutMs,
+        }),
+      ),
     );
     return { lab, sides, joined: await joinClusters(lab, { hub: HUB, members: MEMBERS }) };
   } catch (error) {

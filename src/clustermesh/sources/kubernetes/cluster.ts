@@ -5,7 +5,7 @@ import type { ClusterSight } from "../../status/index.ts";
 import type { PeerSink } from "../../sync/sink.ts";
 import type { ClusterSource } from "../source.ts";
 import { type ClusterListener, Connection } from "./connection.ts";
-import { type CredentialLife, credentialLife } from "./credentials.ts";
+import { type CredentialLifetime, credentialLife } from "./credentials.ts";
 import type { ClusterDependencies } from "./dependencies.ts";
 import { type KubeconfigState, type SecretKey, SecretWatch } from "./secret-watch.ts";
 import { TokenRenewer } from "./token-renewer.ts";
@@ -31,7 +31,7 @@ export class KubernetesCluster {
   /** The last usable configuration. It outlives its Secret. */
   #lastConfig: ClusterConfig | undefined;
   #kubeconfigProblem: Problem | undefined;
-  #lifetime: CredentialLife = {};
+  #lifetime: CredentialLifetime = {};
   #isLeaving = false;
 
   constructor(options: KubernetesClusterOptions) {
@@ -69,7 +69,7 @@ export class KubernetesCluster {
       error:
         this.#kubeconfigProblem ??
         unreachable(nodes?.lastError ?? this.#connection?.sink.reflector.lastError),
-      credentialSince: this.#lifetime.since,
+      credentialSince: this.#lifetime.issuedAt,
       credentialEndsAt: this.#lifetime.endsAt,
     };
   }

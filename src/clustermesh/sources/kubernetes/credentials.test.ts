@@ -16,7 +16,7 @@ describe("a client certificate", () => {
     const at = (hour: string) => {
       const status: ClusterSight = {
         live: true,
-        credentialSince: lifetime.since,
+        credentialSince: lifetime.issuedAt,
         credentialEndsAt: lifetime.endsAt,
       };
       return credentialProblems(status, Date.parse(`2020-01-01T${hour}Z`) / 1_000).length;
@@ -55,7 +55,7 @@ describe("a service account token", () => {
     const kubeconfig = kubeconfigWith(old);
     const renewal = await renewCredential({ client: cluster, kubeconfig, now: 4 * DAY });
     assert.deepEqual(cluster.requests, [["hub", "kilo", TOKEN_SECONDS]]);
-    assert.deepEqual([renewal.endsAt, renewal.dueAt], [5 * DAY, 4.5 * DAY]);
+    assert.deepEqual([renewal.expiresAt, renewal.dueAt], [5 * DAY, 4.5 * DAY]);
     assert.equal(renewal.kubeconfig, kubeconfig.replace(old, "renewed"));
   });
 

@@ -45,28 +45,30 @@ export function accountKubeconfig(access: AccountAccess): string {
 }
 
 /** Times are Unix seconds, and undefined if the credential does not state them. */
-export interface CredentialLife {
-  readonly since?: number | undefined;
-  readonly endsAt?: number | undefined;
+export interface CredentialLifetime {
+  readonly issuedAt?: number | undefined;
+  readonly /*@rename endsAt=expiresAt*/ endsAt?: number | undefined;
   /** Set for a renewable credential: a service account token with an issue time and an expiry. */
   readonly account?: { readonly namespace: string; readonly name: string } | undefined;
 }
 
 /** Reads the lifetime of the token, or else of the client certificate. Signatures are not verified. */
-export function credentialLife(config: Pick<ClusterConfig, "credentials">): CredentialLife {
+export function /*@rename credentialLife=credentialLifetime*/ credentialLife(
+  config: Pick<ClusterConfig, "credentials">,
+): CredentialLifetime {
   const { token, certificate } = config.credentials();
   if (token !== undefined && token !== "") return tokenLifetime(token);
   return certificate === undefined ? {} : certificateLifetime(certificate);
 }
 
 /** Reads the claims of a JSON Web Token (RFC 7519, section 4.1). An opaque token has no known lifetime. */
-function tokenLifetime(token: string): CredentialLife {
+function tokenLifetime(token: string): CredentialLifetime {
   const { exp, iat, sub } = claimsOf(token);
   if (typeof exp !== "number") return {};
   const [, namespace, name] = /^system:serviceaccount:([^:]+):([^:]+)$/.exec(String(sub)) ?? [];
-  const since = typeof iat === "number" ? iat : undefined;
-  const isRenewable = namespace !== undefined && name !== undefined && since !== undefined;
-  return { since, endsAt: exp, account: isRenewable ? { namespace, name } : undefined };
+  const issuedAt = typeof iat === "number" ? iat : undefined;
+  const isRenewable = namespace !== undefined && name !== undefined && issuedAt !== undefined;
+  return { issuedAt, endsAt: exp, account: isRenewable ? { namespace, name } : undefined };
 }
 
 function claimsOf(token: string): Mapping {
@@ -77,10 +79,10 @@ function claimsOf(token: string): Mapping {
   }
 }
 
-function certificateLifetime(pem: string): CredentialLife {
+function certificateLifetime(pem: string): CredentialLifetime {
   try {
     const { validFrom, validTo } = new X509Certificate(pem);
-    return { since: Date.parse(validFrom) / 1_000, endsAt: Date.parse(validTo) / 1_000 };
+    return { issuedAt: Date.parse(validFrom) / 1_000, endsAt: Date.parse(validTo) / 1_000 };
   } catch {
     return {};
   }
@@ -93,7 +95,7 @@ export interface RenewalInput {
   /** Unix seconds. */
   readonly now: number;
   /** Called before a token is requested. It rejects if the new token could not be stored. */
-  readonly mayKeep?: (() => Promise<void>) | undefined;
+  readonly assertCanStore?: (() => Promise<void>) | undefined;
   readonly signal?: AbortSignal | undefined;
 }
 
@@ -101,7 +103,7 @@ export interface RenewalInput {
 export interface Renewal {
   /** The kubeconfig with the new token. Undefined if no renewal was due. */
   readonly kubeconfig?: string | undefined;
-  readonly endsAt?: number | undefined;
+  readonly expiresAt?: number | undefined;
   /** When to renew next. Undefined if the credential cannot be renewed. */
   readonly dueAt?: number | undefined;
 }
@@ -111,25 +113,33 @@ export interface Renewal {
  * @throws KubeError if the cluster is unreachable or refuses, or the error of the permission check
  */
 export async function renewCredential(input: RenewalInput): Promise<Renewal> {
-  const { client, kubeconfig, now, mayKeep, signal } = input;
+  const { client, kubeconfig, now, assertCanStore, signal } = input;
   const lifetime = credentialLife(parseClusterConfig(kubeconfig, "kubeconfig"));
   const dueAt = renewalDueAt(lifetime);
   if (lifetime.account === undefined || dueAt === undefined || now < dueAt) {
-    return { endsAt: lifetime.endsAt, dueAt };
+    return { expiresAt: lifetime.endsAt, dueAt };
   }
-  await mayKeep?.();
+  await assertCanStore?.();
   const { namespace, name } = lifetime.account;
-  const { token, endsAt } = await client.requestToken(name, { namespace, seconds: TOKEN_SECONDS, signal });
+  const { token, endsAt: expiresAt } = await client.requestToken(name, {
+    namespace,
+    seconds: TOKEN_SECONDS,
+    signal,
+  });
   if (token.length > MAX_TOKEN_LENGTH) {
     throw new Error(`the cluster issued an oversized token of ${token.length} characters`);
   }
-  return { kubeconfig: withToken(kubeconfig, token), endsAt, dueAt: Math.ceil((now + endsAt) / 2) };
+  return { kubeconfig: withToken(kubeconfig, token), expiresAt, dueAt: Math.ceil((now + expiresAt) / 2) };
 }
 
 /** The middle of the lifetime in Unix seconds, or undefined if the credential cannot be renewed. */
-export function renewalDueAt({ account, since, endsAt }: CredentialLife): number | undefined {
-  const isRenewable = account !== undefined && since !== undefined && endsAt !== undefined;
-  return isRenewable ? (since + endsAt) / 2 : undefined;
+export function renewalDueAt({
+  account,
+  issuedAt,
+  endsAt: expiresAt,
+}: CredentialLifetime): number | undefined {
+  const isRenewable = account !== undefined && issuedAt !== undefined && expiresAt !== undefined;
+  return isRenewable ? (issuedAt + expiresAt) / 2 : undefined;
 }
 
 /** Replaces the token of the current context's user. */

@@ -137,7 +137,7 @@ export class KubernetesPeerSink implements PeerSink {
   }
 }
 
-export interface Target {
+export interface /*@rename Target=WriteTarget*/ Target {
   readonly client: Pick<KubeClient, "get" | "patch" | "delete">;
   readonly signal: AbortSignal;
   readonly read: (raw: RawPeer) => HeldPeer;

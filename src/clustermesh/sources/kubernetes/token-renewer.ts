@@ -1,6 +1,6 @@
 import { isForbidden, type KubeClient, SECRETS } from "../../../kube/index.ts";
 import { WorkQueue } from "../../../runtime/index.ts";
-import { type CredentialLife, renewalDueAt, renewCredential } from "./credentials.ts";
+import { type CredentialLifetime, renewalDueAt, renewCredential } from "./credentials.ts";
 import type { ClusterDependencies } from "./dependencies.ts";
 import type { SecretKey } from "./secret-watch.ts";
 
@@ -55,7 +55,7 @@ export class TokenRenewer {
   }
 
   /** @param kubeconfig the current content of the Secret, or undefined if it is unusable */
-  update(kubeconfig: string | undefined, lifetime: CredentialLife): void {
+  update(kubeconfig: string | undefined, lifetime: CredentialLifetime): void {
     this.#kubeconfig = kubeconfig;
     this.#dueAt = renewalDueAt(lifetime);
     this.#queue.add();
@@ -76,7 +76,13 @@ export class TokenRenewer {
       // A patch with only a test needs the same permission as the real one, and changes nothing.
       const test = { op: "test", path: `/data/${this.#options.secret.key}`, value: toBase64(kubeconfig) };
       const mayKeep = () => this.#patch([test], signal);
-      const renewal = await renewCredential({ client, kubeconfig, now: now / 1000, mayKeep, signal });
+      const renewal = await renewCredential({
+        client,
+        kubeconfig,
+        now: now / 1000,
+        assertCanStore: mayKeep,
+        signal,
+      });
       if (renewal.kubeconfig !== undefined) {
         // The test fails if the Secret has received a newer kubeconfig in the meantime.
         await this.#patch([test, { ...test, op: "replace", value: toBase64(renewal.kubeconfig) }], signal);

@@ -1,8 +1,8 @@
-/** For tests of the controller: a hub whose mesh joins clusters, and what is looked at in them. */
+/** The fixture and helpers of the controller tests. */
 import { afterEach } from "node:test";
 import {
   type Hub,
-  type Running,
+  type RunningController,
   runController,
   startCluster,
   startHub,
@@ -10,21 +10,21 @@ import {
   until,
 } from "./clusters.ts";
 
-export interface Joined {
+export interface MeshClusters {
   readonly hub: Hub;
   readonly b: TestCluster;
   readonly c: TestCluster;
 }
 
-/** Gives what starts clusters and controllers, and ends them after each test. To be called in a `describe`. */
-export function joining() {
+/** Call it inside a `describe`. Clusters and controllers that it starts are stopped after each test. */
+export function useMeshFixture() {
   const toClose: (() => Promise<void>)[] = [];
   afterEach(async () => {
     for (const close of toClose.splice(0).reverse()) await close();
   });
   return {
-    /** A hub `a` and the others `b`, `c` …, joined by the mesh `m`. */
-    async joined(others = 1, nodes = 2): Promise<Joined> {
+    /** Starts the hub `a` and the clusters `b` and `c`. The mesh `m` has the hub and the first `others`. */
+    async startMesh(others = 1, nodes = 2): Promise<MeshClusters> {
       const hub = await startHub("a", 1, nodes);
       const b = await startCluster("b", 2, nodes);
       const c = await startCluster("c", 3, nodes);
@@ -33,7 +33,7 @@ export function joining() {
       hub.putMesh("m", [{ cluster: hub }, { cluster: b }, { cluster: c }].slice(0, others + 1));
       return { hub, b, c };
     },
-    run(hub: Hub, options = {}): Running {
+    run(hub: Hub, options = {}): RunningController {
       const running = runController(hub, options);
       toClose.push(() => running.stop());
       return running;
@@ -41,9 +41,9 @@ export function joining() {
   };
 }
 
-export function hasPeers(cluster: TestCluster, wanted: readonly string[]): Promise<unknown> {
-  const isSo = (seen: readonly string[]) => [...seen].sort().join() === [...wanted].sort().join();
-  return until(`Peers ${wanted.join(", ")} in ${cluster.name}`, cluster.peers, isSo);
+export function untilPeers(cluster: TestCluster, expected: readonly string[]): Promise<unknown> {
+  const matches = (seen: readonly string[]) => [...seen].sort().join() === [...expected].sort().join();
+  return until(`Peers ${expected.join(", ")} in ${cluster.name}`, cluster.peers, matches);
 }
 
 export function putPeer(
@@ -60,8 +60,8 @@ export function specOf(cluster: TestCluster, name: string): Record<string, strin
   return (cluster.peer(name)?.spec ?? {}) as Record<string, string | number>;
 }
 
-/** Of all Peers that stand there: those that are made anew have others. */
-export function uidsIn(...clusters: readonly TestCluster[]): (string | undefined)[] {
+/** The UIDs of all Peers, which show whether any was recreated. */
+export function peerUids(...clusters: readonly TestCluster[]): (string | undefined)[] {
   return clusters
     .flatMap((cluster) => cluster.peers().map((name) => cluster.peer(name)?.metadata.uid))
     .sort();
@@ -72,6 +72,20 @@ export function readyOf(hub: Hub) {
   return conditions.find(({ type }) => type === "Ready") ?? { status: "Unknown", message: "none yet" };
 }
 
-export function warnings({ log }: Running): string[] {
+export function untilReady(hub: Hub) {
+  const isReady = ({ status }: { status: string }) => status === "True";
+  return until("Ready=True", () => readyOf(hub), isReady);
+}
+
+/** Waits for Ready=False with a matching message, and resolves to the condition. */
+export function untilUnready(hub: Hub, pattern = /^/) {
+  return until(
+    `Ready=False with ${pattern}`,
+    () => readyOf(hub),
+    ({ status, message }) => status === "False" && pattern.test(message),
+  );
+}
+
+export function warnings({ log }: RunningController): string[] {
   return log.filter((line) => !line.includes('"level":"info"'));
 }

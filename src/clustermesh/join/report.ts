@@ -1,38 +1,41 @@
-/** A mesh as its hub knows it, for people: the object with its status, and how long the hub can still reach each member. */
+/** Reads what `kgctl clustermesh status` shows: each ClusterMesh, and the state of its credentials. */
 import { ConfigError, isForbidden, isNotFound, parseClusterConfig, SECRETS } from "../../kube/index.ts";
 import type { ClusterEntry, ClusterMeshObject } from "../api/mesh-object.ts";
 import { REJOIN } from "../api/names.ts";
 import { credentialLife } from "../sources/kubernetes/credentials.ts";
-import { type Member, meshesOf } from "./members.ts";
+import { listMeshes, type Member } from "./members.ts";
 
-export interface MeshStanding {
+export interface /*@rename MeshStanding=MeshReport*/ MeshStanding {
   readonly mesh: ClusterMeshObject;
-  /** By the name of the entry; of those that have a kubeconfig. */
+  /** By entry name, without the local cluster. */
   readonly credentials: ReadonlyMap<string, CredentialStanding>;
 }
 
-export interface CredentialStanding {
-  /** Unix seconds; undefined: never, or it cannot be told. */
-  readonly endsAt?: number | undefined;
+export interface /*@rename CredentialStanding=CredentialReport*/ CredentialStanding {
+  /** Unix seconds. Undefined if the credential states no expiry. */
+  readonly /*@rename endsAt=expiresAt*/ endsAt?: number | undefined;
   /** Whether the controller renews it. */
   readonly isRenewed: boolean;
-  /** The command that joins the cluster anew; undefined where no join made the kubeconfig. */
+  /** The command that joins the cluster again. Undefined if `join` did not create the Secret. */
   readonly rejoin?: string | undefined;
-  /** Why nothing is known. */
-  readonly fault?: string | undefined;
+  /** Why the credential cannot be read. */
+  readonly /*@rename fault=error*/ fault?: string | undefined;
 }
 
-/** All meshes of the hub, in its order. @throws JoinError, KubeError */
-export async function standingOf(hub: Member, signal?: AbortSignal): Promise<readonly MeshStanding[]> {
-  const standings: MeshStanding[] = [];
-  for (const mesh of await meshesOf(hub, signal)) {
+/** @throws JoinError, KubeError */
+export async function /*@rename standingOf=readMeshReports*/ standingOf(
+  hub: Member,
+  signal?: AbortSignal,
+): Promise<readonly MeshStanding[]> {
+  const reports: MeshStanding[] = [];
+  for (const mesh of await listMeshes(hub, signal)) {
     const credentials = new Map<string, CredentialStanding>();
     for (const entry of mesh.spec?.clusters ?? []) {
       if (entry.local !== true) credentials.set(entry.name, await credentialOf(hub, mesh, entry, signal));
     }
-    standings.push({ mesh, credentials });
+    reports.push({ mesh, credentials });
   }
-  return standings;
+  return reports;
 }
 
 async function credentialOf(

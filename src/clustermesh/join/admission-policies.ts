@@ -1,35 +1,38 @@
 /**
- * What the API server of a cluster itself refuses to a hub, since a bad one must not be trusted (W28): every Peer that is not of its mesh, whether it
- * would make, change, relabel or delete it, and every prefix that the cluster does not accept. The rule is that of `readAcceptance` in `mesh`, in CEL;
- * test/integration/kube/real compares the two.
+ * Admission policies that protect a member cluster from a compromised hub. The API server rejects changes to
+ * Peers of other owners, and prefixes that the cluster does not accept. The prefix rule restates the agents'
+ * rule in CEL, and a test on a real API server compares the two.
  *
- * Two policies, because one with a parameter does nothing while the ConfigMap is missing: then everything is accepted, but only in Peers of the mesh.
+ * There are two policies because one with a parameter is skipped while its ConfigMap is missing. All prefixes
+ * are accepted then, but the ownership check must still apply.
  */
 import { PEERS } from "../../kube/index.ts";
 import { ACCEPT_CONFIG_MAP } from "../../mesh/index.ts";
 import { PEER_LABELS } from "../api/names.ts";
-import { accountName, type HubAccount, marked, type Placed } from "./account.ts";
+import { accountName, type HubAccount, type Placed, withOwnerMetadata } from "./account.ts";
 import { ADMISSION_POLICIES, ADMISSION_POLICY_BINDINGS } from "./resources.ts";
 
-export interface Guarded extends HubAccount {
-  /** Whose requests are judged, as the API server calls the user. */
+export interface PolicySubject extends HubAccount {
+  /** The user name whose requests are checked. */
   readonly user: string;
-  /** Whether the account writes Peers of all meshes of the hub: the controller's own, in its own cluster. @default false: only of `mesh` */
+  /** Allows the Peers of any mesh, not only of `mesh`. This is for the controller's account on the hub. */
   readonly anyMesh?: boolean | undefined;
 }
 
-/** In the order in which they are made. */
-export function guardObjects(guarded: Guarded): readonly Placed[] {
-  const own = accountName(guarded.mesh);
+/** Returns the objects in creation order. */
+export function /*@rename guardObjects=admissionPolicyObjects*/ guardObjects(
+  subject: PolicySubject,
+): readonly Placed[] {
+  const own = accountName(subject.mesh);
   const accepted = `${own}-accepted`;
   return [
-    policy(guarded, own, ownPeersOnly(guarded)),
-    policy(guarded, accepted, acceptedOnly()),
-    binding(guarded, own, {}),
-    binding(guarded, accepted, {
+    policy(subject, own, ownPeersOnly(subject)),
+    policy(subject, accepted, acceptedOnly()),
+    binding(subject, own, {}),
+    binding(subject, accepted, {
       paramRef: {
         name: ACCEPT_CONFIG_MAP,
-        namespace: guarded.namespace,
+        namespace: subject.namespace,
         parameterNotFoundAction: "Allow",
       },
     }),
@@ -41,25 +44,31 @@ interface Rules {
   readonly [field: string]: unknown;
 }
 
-function policy(guarded: Guarded, name: string, { operations, ...rules }: Rules): Placed {
+function policy(subject: PolicySubject, name: string, { operations, ...rules }: Rules): Placed {
   const { group, plural } = PEERS;
   const peers = { apiGroups: [group], apiVersions: ["*"], operations, resources: [plural] };
   const spec = {
     failurePolicy: "Fail",
     matchConstraints: { resourceRules: [peers] },
-    matchConditions: [{ name: "hub", expression: `request.userInfo.username == ${quote(guarded.user)}` }],
+    matchConditions: [{ name: "hub", expression: `request.userInfo.username == ${quote(subject.user)}` }],
     ...rules,
   };
-  return { resource: ADMISSION_POLICIES, object: { metadata: marked(guarded, { name }), spec } };
+  return { resource: ADMISSION_POLICIES, object: { metadata: withOwnerMetadata(subject, { name }), spec } };
 }
 
-function binding(guarded: Guarded, name: string, more: object): Placed {
+function binding(subject: PolicySubject, name: string, more: object): Placed {
   const spec = { policyName: name, validationActions: ["Deny"], ...more };
-  return { resource: ADMISSION_POLICY_BINDINGS, object: { metadata: marked(guarded, { name }), spec } };
+  return {
+    resource: ADMISSION_POLICY_BINDINGS,
+    object: { metadata: withOwnerMetadata(subject, { name }), spec },
+  };
 }
 
-/** Before and after the change: who could take the labels off would be free of every check, and who could put them on would own any Peer. */
-function ownPeersOnly({ mesh, anyMesh }: Guarded): Rules {
+/**
+ * Checks the old and the new object. Otherwise the hub could evade the checks by removing the labels, or take
+ * over any Peer by adding them.
+ */
+function ownPeersOnly({ mesh, anyMesh }: PolicySubject): Rules {
   const isOwn = (peer: string) => {
     const name = label(peer, PEER_LABELS.mesh);
     const ofMesh = anyMesh === true ? `${name} != ''` : `${name} == ${quote(mesh)}`;
@@ -84,8 +93,9 @@ function ownPeersOnly({ mesh, anyMesh }: Guarded): Rules {
 }
 
 /**
- * `isCIDR` refuses what readers disagree on: IPv4 inside IPv6, leading zeros, zones. An entry of the list that is none allows nothing. Host bits of a
- * Peer's prefix count as written off: a list's prefix that is no longer and holds any address of it holds all.
+ * `isCIDR` rejects notations that parsers disagree on: IPv4-mapped addresses, leading zeros and zones. An
+ * invalid item in the ConfigMap allows nothing. Host bits in a Peer's prefix do not matter: an accepted
+ * prefix that is no longer and contains one of its addresses contains all of them.
  */
 function acceptedOnly(): Rules {
   const holds = "a.prefixLength() <= n.prefixLength() && a.containsIP(n.ip())";
@@ -100,7 +110,7 @@ function acceptedOnly(): Rules {
         expression:
           "params.?data[?variables.source].orValue('').findAll('[^,\\\\s]+').filter(a, isCIDR(a)).map(a, cidr(a))",
       },
-      // Asked for only when something is refused.
+      // Variables are lazy, so this is evaluated only for a rejection.
       { name: "refused", expression: `object.spec.allowedIPs.filter(p, !(${isAccepted}))` },
     ],
     validations: [
@@ -118,7 +128,7 @@ function label(peer: string, name: string): string {
   return `${peer}.metadata.?labels[?${quote(name)}].orValue('')`;
 }
 
-/** Names of Kubernetes objects, which hold no quote; anything else would be a fault of ours. */
+/** Object names contain no quotes, so the escaping is only a safeguard. */
 function quote(text: string): string {
   return `'${text.replaceAll("\\", "\\\\").replaceAll("'", "\\'")}'`;
 }

@@ -1,21 +1,20 @@
-/** What the controller says and does while a mesh has no plan, or Peers change their owner. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { keyOf, sleep, until } from "./clusters.ts";
-import { hasPeers, joining, putPeer, readyOf, uidsIn } from "./joining.ts";
+import { peerUids, putPeer, untilPeers, untilReady, untilUnready, useMeshFixture } from "./fixture.ts";
 
-describe("clustermesh", () => {
-  const { joined, run } = joining();
+describe("a mesh that takes over Peers, is deleted or is blocked", () => {
+  const { startMesh: joined, run } = useMeshFixture();
 
-  it("Peers of a mesh that is no more, whose owner somebody takes off one by one, are adopted: none is deleted", async () => {
+  it("adopts the Peers of a former mesh as their owner labels are removed, and deletes none", async () => {
     const { hub, b } = await joined(1, 6);
     const nodes = [1, 2, 3, 4, 5, 6].map((number) => `a-${number}`);
     const labels = { "kilo-clustermesh.io/mesh": "m", "kilo-clustermesh.io/source-cluster": "a" };
     for (const node of nodes)
       putPeer(b, `m--a--${node}`, keyOf(node), { ...labels, "kilomesh.io/owner": "gone" });
-    const before = uidsIn(b);
+    const before = peerUids(b);
     run(hub);
-    await hasPeers(hub, ["m--b--b-1", "m--b--b-2", "m--b--b-3", "m--b--b-4", "m--b--b-5", "m--b--b-6"]);
+    await untilPeers(hub, ["m--b--b-1", "m--b--b-2", "m--b--b-3", "m--b--b-4", "m--b--b-5", "m--b--b-6"]);
     await sleep(500);
     for (const node of nodes) {
       putPeer(b, `m--a--${node}`, keyOf(node), labels);
@@ -24,29 +23,21 @@ describe("clustermesh", () => {
     const owners = () => nodes.map((node) => b.peer(`m--a--${node}`)?.metadata.labels?.["kilomesh.io/owner"]);
     const { uid } = hub.mesh("m")?.metadata ?? {};
     await until("the owner", owners, (found) => found.every((owner) => owner === uid));
-    assert.deepEqual(uidsIn(b), before);
+    assert.deepEqual(peerUids(b), before);
   });
 
-  it("a mesh that is deleted says so while a cluster is away", async () => {
+  it("reports that it is being deleted while a cluster hangs", async () => {
     const { hub, b } = await joined(2);
     run(hub);
-    await until(
-      "ready",
-      () => readyOf(hub),
-      ({ status }) => status === "True",
-    );
+    await untilReady(hub);
     await b.api.pause("hang");
     await hub.removeMesh("m");
-    const ready = await until(
-      "the reason",
-      () => readyOf(hub),
-      ({ status }) => status === "False",
-    );
+    const ready = await untilUnready(hub);
     assert.match(ready.message, /its Peers are being removed/);
     await b.api.resume();
   });
 
-  it("a mesh that is blocked still says which clusters answer", async () => {
+  it("still reports which clusters are reachable while it is blocked", async () => {
     const { hub } = await joined();
     const mesh = hub.mesh("m");
     const [a, b] = mesh?.spec?.clusters ?? [];
@@ -57,6 +48,6 @@ describe("clustermesh", () => {
       const clusters = hub.mesh("m")?.status?.clusters ?? [];
       return clusters.map(({ conditions }) => conditions?.find(({ type }) => type === "Reachable")?.status);
     };
-    await until("what is reached", reachable, (found) => found.join() === "True,True");
+    await until("the Reachable conditions", reachable, (found) => found.join() === "True,True");
   });
 });
