@@ -39,7 +39,7 @@ export interface ControllerOptions {
   readonly config: ClusterConfig;
   readonly hub: KubeClient;
   readonly /*@rename surroundings=dependencies*/ surroundings: ControllerDependencies;
-  /** Checked before each write. A standby replica still watches and plans, so that it can take over at once. */
+  /** Checked before each write. A standby replica still watches and plans, for a fast takeover. */
   readonly mayWrite: () => boolean;
 }
 

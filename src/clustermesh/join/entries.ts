@@ -56,7 +56,7 @@ export async function buildEntry(
 
 /**
  * For an existing entry, a given network replaces only the networks of the same kind. All networks are
- * discovered again if the old ones of that kind are unknown, or if the cluster was rebuilt with others.
+ * discovered again if the old ones of that kind are unknown, or if the cluster was rebuilt with new ones.
  */
 async function resolveNetworks(
   member: MemberWithNetworks,

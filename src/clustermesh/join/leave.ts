@@ -133,7 +133,7 @@ function assertKnownMember(
   const names = members.map(({ name }) => name);
   if (names.includes(member.name) || secrets.some(({ name }) => name === secret)) return;
   const mesh = `ClusterMesh ${metadata.namespace}/${metadata.name}`;
-  const advice = `it joins ${names.join(", ")}; give the name as --context NAME=CONTEXT`;
+  const advice = `its members are ${names.join(", ")}; give the name as --context NAME=CONTEXT`;
   throw new JoinError("NoSuchCluster", `cannot leave: ${mesh} has no cluster ${member.name}; ${advice}`);
 }
 

@@ -138,7 +138,7 @@ function orphanCleanups({ owners, clusters }: AssignmentInput): AssignmentGroup 
   });
 }
 
-/** Requires a verified identity: a Secret with the wrong kubeconfig must not cost another cluster its Peers. */
+/** Requires a verified identity, so that a wrong kubeconfig cannot remove another cluster's Peers. */
 function mayRemoveStrays(
   cluster: MemberCluster,
   entry: ClusterEntry | undefined,

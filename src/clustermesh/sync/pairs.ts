@@ -17,7 +17,7 @@ export class Pairs {
   readonly #queue: WorkQueue<Pair>;
   readonly #byKey = new Map<string, Pair>();
   #byTarget: ReadonlyMap<PeerSink, readonly Pair[]> = new Map();
-  /** By mesh UID, source and target. With a concatenated key, lookups were a third of the cost of a status. */
+  /** By mesh UID, source and target. Concatenated keys would be a third of the cost of a status. */
   #byMesh: ReadonlyMap<string, ReadonlyMap<string, ReadonlyMap<ClusterId, Pair>>> = new Map();
   #groups: ReadonlySet<AssignmentGroup> = new Set();
 

@@ -34,7 +34,7 @@ describe("joining and leaving", () => {
     const leave = async () => {
       for (const step of await planLeave(leaveInput(hub, b))) await step.run();
     };
-    await assert.rejects(leave(), /ClusterMesh kilo\/m has no cluster b; it joins prod-b, c;/);
+    await assert.rejects(leave(), /ClusterMesh kilo\/m has no cluster b; its members are prod-b, c;/);
     assert.deepEqual(b.peers(), ["m--a--a-1"]);
   });
 
@@ -43,7 +43,7 @@ describe("joining and leaving", () => {
     putJoinSecret(hub, "b", uidOf(b));
     const renamed = { cluster: b, entry: "prod-b", secret: "clustermesh-m-b" };
     hub.putMesh("m", [{ cluster: hub }, renamed, { cluster: c }]);
-    await assert.rejects(planLeave(leaveInput(hub, b)), /has no cluster b; it joins prod-b, c;/);
+    await assert.rejects(planLeave(leaveInput(hub, b)), /has no cluster b; its members are prod-b, c;/);
   });
 
   it("an interrupted leave can be repeated after the entry is gone", async () => {

@@ -6,7 +6,7 @@ import type { ClusterDependencies } from "./dependencies.ts";
 const REFRESH_MS = 5 * 60_000;
 const RETRY_MS = 10_000;
 
-/** Resolves an API server's address in the background, so that the planner can keep Peers from claiming it. */
+/** Resolves an API server's address in the background, so that no Peer is allowed to claim it. */
 export class ServerAddress {
   readonly #queue: WorkQueue;
   /** Empty until the name has been resolved. The array keeps its identity while its content is unchanged. */
