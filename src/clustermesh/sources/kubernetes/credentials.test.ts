@@ -45,7 +45,7 @@ describe("a service account token", () => {
     const cluster = new FakeCluster();
     const kubeconfig = kubeconfigWith(tokenOf({ iat: 0, exp: 8 * DAY }));
     const early = await renewCredential({ client: cluster, kubeconfig, now: 4 * DAY - 1 });
-    assert.deepEqual(early, { endsAt: 8 * DAY, dueAt: 4 * DAY });
+    assert.deepEqual(early, { expiresAt: 8 * DAY, dueAt: 4 * DAY });
     assert.equal(cluster.requests.length, 0);
   });
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { describe, it } from "node:test";
-import { createFakeListWatch } from "../../../kube/fake-list-watch.test-kit.ts";
+import { createFakeListWatch } from "../../../kube/cache/fake-list-watch.test-kit.ts";
 import type { RawObject } from "../../../kube/index.ts";
 import { systemClock } from "../../../runtime/index.ts";
 import { readHeldPeer } from "../../plan/index.ts";
