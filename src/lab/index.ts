@@ -11,9 +11,9 @@
 
 export type { Cluster } from "./control-plane/cluster.ts";
 export { type JoinedClusters, joinClusters } from "./control-plane/join-clusters.ts";
+export { crossesBorder, pathsAmong, type Side, startSide } from "./demo/cluster-ends.ts";
 export { CLUSTER_RANGES, CLUSTERS } from "./demo/clusters-scenario.ts";
 export { DEMO, DEMO_KG_FLAGS } from "./demo/scenario.ts";
-export { crossesBorder, pathsAmong, type Side, startSide } from "./demo/sides.ts";
 export { LabError, ScenarioError } from "./errors.ts";
 export { applyFault, type FaultSpec, type Heal } from "./faults/index.ts";
 export type { LabHost } from "./hosts/host.ts";
@@ -22,6 +22,7 @@ export type { Pod } from "./hosts/pod.ts";
 export { Lab, type LabOptions } from "./lab.ts";
 export { wireguardOfThisMachine } from "./preflight.ts";
 export type { Capture } from "./probes/capture.ts";
+export { fingerprint, waitUntilStill } from "./probes/convergence.ts";
 export {
   allPairs,
   type CheckedPath,
@@ -35,8 +36,7 @@ export {
   waitForPaths,
   waitUntilClosed,
 } from "./probes/paths.ts";
-export { fingerprint, waitUntilStill } from "./probes/still.ts";
 export type { StreamResult } from "./probes/stream-result.ts";
-export { type MeshPlan, meshPrefixes, packetsInClear } from "./run/in-clear.ts";
+export { type MeshPlan, meshPrefixes, packetsInClear } from "./run/inspect/leaks.ts";
 export type { Scenario } from "./scenario/scenario.ts";
 export { patient } from "./wait.ts";

@@ -61,4 +61,3 @@ export function /*@rename apiOfEnvironment=apiKindFromEnvironment*/ apiOfEnviron
 export function isApiKind(text: string): text is ApiKind {
   return KINDS.includes(text);
 }
-export type { AdminClient as ApiAdmin };
