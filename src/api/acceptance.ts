@@ -1,6 +1,7 @@
 /**
- * What a cluster accepts from others (W28): one ConfigMap, watched by name, so that thousands of agents cost the API server one connection each
- * and a word when it changes. Without it, or without the permission to read it, everything is accepted, and the log says so once.
+ * Watches the ConfigMap that lists the prefixes a cluster accepts from other clusters. The watch selects it
+ * by name, so each agent costs the API server one idle connection. If the ConfigMap is missing or may not be
+ * read, all prefixes are accepted, which is logged once.
  */
 
 import type { ConfigMapObject, ListWatch, Reflector, ReflectorStatus } from "../kube/index.ts";
@@ -16,11 +17,12 @@ import { createWarnOnce, type Logger, type WarnOnce } from "../telemetry/index.t
 
 export interface AcceptanceSource {
   /**
-   * Whether the API server has said what is accepted, or that it does not tell. Before, no Peer is judged: a prefix that is refused a moment later
-   * would have had its routes. Once known it stays so, and what was heard last counts.
+   * Whether the ConfigMap has been listed, or access to it is persistently denied. Peers must not be
+   * evaluated before that, or a prefix could get routes and be rejected a moment later. It never turns false
+   * again.
    */
   readonly known: boolean;
-  /** Undefined: everything. */
+  /** The last observed policy. Undefined means that all prefixes are accepted. */
   readonly current: Acceptance | undefined;
 }
 
@@ -33,11 +35,11 @@ export interface AcceptanceOptions {
   readonly client: ListWatch;
   readonly namespace: string;
   readonly log: Logger;
-  /** It is known now, or is another than before. */
+  /** Called when the policy becomes known or may have changed. */
   readonly onChange: () => void;
 }
 
-/** Nothing is asked before `start`. */
+/** Makes no request before `start`. */
 export function watchAcceptance(options: AcceptanceOptions): AcceptanceWatch {
   return new ConfigMapWatch(options);
 }
@@ -47,15 +49,17 @@ type Data = Readonly<Record<string, string>>;
 class ConfigMapWatch implements AcceptanceWatch {
   readonly #options: AcceptanceOptions;
   readonly #reflector: Reflector<Data>;
-  readonly #unreadable: WarnOnce;
-  /** In a row: a server that has just started refuses what it will grant in a moment. */
-  #refusals = 0;
-  #said: string | undefined;
+  readonly #invalidEntries: WarnOnce;
+  /**
+   * Consecutive denials. One is not enough, because a starting server denies requests until it has its roles.
+   */
+  #denials = 0;
+  #loggedReason: string | undefined;
   current: Acceptance | undefined;
 
   constructor(options: AcceptanceOptions) {
     this.#options = options;
-    this.#unreadable = createWarnOnce(options.log);
+    this.#invalidEntries = createWarnOnce(options.log);
     this.#reflector = createReflector<Data, ConfigMapObject>({
       client: options.client,
       resource: CONFIG_MAPS,
@@ -64,15 +68,15 @@ class ConfigMapWatch implements AcceptanceWatch {
       optional: true,
       project: ({ data }) => data ?? {},
       onChange: () => {
-        if (this.known) this.#take();
+        if (this.known) this.#update();
       },
-      onSynced: () => this.#take(),
-      onStatus: (status) => this.#hear(status),
+      onSynced: () => this.#update(),
+      onStatus: (status) => this.#onStatus(status),
     });
   }
 
   get known(): boolean {
-    return this.#reflector.synced || this.#refusals >= DENIALS_UNTIL_MISSING_PERMISSION;
+    return this.#reflector.synced || this.#denials >= DENIALS_UNTIL_MISSING_PERMISSION;
   }
 
   start(): void {
@@ -83,35 +87,38 @@ class ConfigMapWatch implements AcceptanceWatch {
     return this.#reflector.stop();
   }
 
-  #take(): void {
+  #update(): void {
     const [data] = this.#reflector.items().values();
-    const read = data === undefined ? undefined : readAcceptance(data);
-    this.current = read?.acceptance;
-    this.#unreadable.replace(
-      (read?.invalid ?? []).map(({ source, text }) => ({
+    const parsed = data === undefined ? undefined : readAcceptance(data);
+    this.current = parsed?.acceptance;
+    this.#invalidEntries.replace(
+      (parsed?.invalid ?? []).map(({ source, text }) => ({
         key: `${source} ${text}`,
-        message: "an entry of what the cluster accepts is no prefix; it allows nothing",
+        message: "ignoring an invalid prefix in the accepted networks",
         context: { configMap: this.#name, cluster: source, text },
       })),
     );
-    if (data === undefined) this.#say("there is no such ConfigMap");
-    else this.#said = undefined;
+    if (data === undefined) this.#logAcceptAll("the ConfigMap does not exist");
+    else this.#loggedReason = undefined;
     this.#options.onChange();
   }
 
-  /** To be refused again and again before anything was heard is an answer too; later it changes nothing. */
-  #hear(status: ReflectorStatus): void {
+  /**
+   * Persistent denial before the first list means that there is no policy. A later denial keeps the last
+   * policy.
+   */
+  #onStatus(status: ReflectorStatus): void {
     if (status.kind !== "failed" || this.known) return;
-    this.#refusals = isForbidden(status.error) || isNotFound(status.error) ? this.#refusals + 1 : 0;
+    this.#denials = isForbidden(status.error) || isNotFound(status.error) ? this.#denials + 1 : 0;
     if (!this.known) return;
-    this.#say("this account may not read it");
+    this.#logAcceptAll("no permission to read the ConfigMap");
     this.#options.onChange();
   }
 
-  #say(reason: string): void {
-    if (this.#said === reason) return;
-    this.#said = reason;
-    this.#options.log.info("everything is accepted from other clusters", { configMap: this.#name, reason });
+  #logAcceptAll(reason: string): void {
+    if (this.#loggedReason === reason) return;
+    this.#loggedReason = reason;
+    this.#options.log.info("accepting all prefixes from other clusters", { configMap: this.#name, reason });
   }
 
   get #name(): string {

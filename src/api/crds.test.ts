@@ -8,7 +8,7 @@ describe("the Peer CRD", () => {
   const version = PEER_CRD.spec.versions[0];
   const root = version?.schema.openAPIV3Schema;
 
-  it("has Kilo's names, scope and version (kilo.md §3.1), and a status of its own", () => {
+  it("has Kilo's names, scope and version, and a status subresource", () => {
     const { group, scope, names } = PEER_CRD.spec;
     assert.equal(PEER_CRD.metadata.name, "peers.kilo.squat.ai");
     assert.deepEqual(
@@ -21,7 +21,7 @@ describe("the Peer CRD", () => {
     assert.deepEqual([PEERS.group, PEERS.plural, PEERS.kind], [group, names.plural, names.kind]);
   });
 
-  it("takes exactly what Kilo's takes: the same fields, types and required ones", () => {
+  it("has the same spec fields, types and required fields as Kilo's CRD", () => {
     const spec = root?.properties?.spec;
     assert.deepEqual(fieldsOf(root, ["spec"]), { spec: "object!" });
     assert.deepEqual(fieldsOf(spec), {
@@ -39,7 +39,7 @@ describe("the Peer CRD", () => {
     assert.doesNotMatch(JSON.stringify(spec), /"(minimum|pattern|minItems|maxItems|maxLength|enum)"/);
   });
 
-  it("refuses a key that is none, and no key that Kilo's agents read", () => {
+  it("rejects an invalid public key, but accepts every form that Kilo's agents can parse", () => {
     const [{ rule = "" } = {}] =
       root?.properties?.spec?.properties?.publicKey?.["x-kubernetes-validations"] ?? [];
     const text = /^self\.matches\('(.*)'\)$/.exec(rule)?.[1] ?? "";
@@ -54,7 +54,7 @@ describe("the Peer CRD", () => {
   });
 });
 
-/** Field → type, with `!` where it is required. */
+/** Maps each field to its type, with `!` appended if it is required. */
 function fieldsOf(schema: JsonSchema | undefined, only?: readonly string[]): Record<string, string> {
   const entries = Object.entries(schema?.properties ?? {}).filter(([name]) => only?.includes(name) ?? true);
   return Object.fromEntries(

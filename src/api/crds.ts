@@ -1,4 +1,4 @@
-/** The definition of Peers, as data: the chart, the embedded API server and `kubectl apply` take it from here. */
+/** The Peer CRD. The chart's copy is generated from this, and the lab installs it directly. */
 import {
   type CustomResourceDefinition,
   conditionsSchema,
@@ -9,8 +9,9 @@ import {
 } from "../kube/index.ts";
 
 /**
- * A key of which no agent can make a peer. In Kilo's form of base64, which lets lines end anywhere, and with the blanks around it that ours take. The other
- * faults of a Peer are the webhook's: what has one still works with Kilo's agents, in part.
+ * Rejects a public key that no agent could use. It allows line breaks anywhere, as Kilo's base64 decoder
+ * does, and surrounding whitespace, as Kilomesh's does. Other mistakes are left to the webhook, because a
+ * Peer that has them still partly works with Kilo's agents.
  */
 const KEY_RULE: ValidationRule = {
   rule: "self.matches('^\\\\s*([A-Za-z0-9+/][\\\\r\\\\n]*){43}=\\\\s*$')",
@@ -18,18 +19,19 @@ const KEY_RULE: ValidationRule = {
 };
 
 /**
- * Kilo's Peer (kilo.md §3.1): names, types and required fields are Kilo's, so that its agents read ours and the other way round. Added: short name, columns,
- * texts, status, and rules for what no agent understands, Kilo's neither (decision 18). Everything else that Kilo's definition takes is valid under
- * ours, or a cluster that swaps the definition could not change its old Peers any more.
+ * Names, types and required fields are the same as in Kilo's CRD, so both agents read the same Peers. This
+ * version adds a short name, columns, descriptions and a status. It rejects only values that no agent can
+ * use: with stricter validation, a cluster that switches CRDs could no longer update its existing Peers.
  */
 export const PEER_CRD: CustomResourceDefinition = defineResource(PEERS, {
   singular: "peer",
   shortNames: ["kp"],
-  description: "A WireGuard peer that is no node of the cluster: a laptop, a server, another cluster.",
+  description:
+    "A WireGuard peer outside the cluster, such as a laptop, a server or a node of another cluster.",
   spec: specSchema(),
   status: {
     type: "object",
-    description: "What the mesh makes of the peer. Handshakes and traffic are metrics.",
+    description: "Whether the mesh accepts the peer. Handshakes and traffic are reported as metrics.",
     properties: { conditions: conditionsSchema() },
   },
   condition: "Accepted",
@@ -48,24 +50,28 @@ export const PEER_CRD: CustomResourceDefinition = defineResource(PEERS, {
 function specSchema(): JsonSchema {
   return {
     type: "object",
-    description: "What the mesh must know of the peer.",
+    description: "The peer's WireGuard configuration.",
     required: ["allowedIPs", "publicKey"],
     properties: {
       allowedIPs: {
         type: "array",
         description:
-          "Networks behind the peer, as CIDRs. The mesh routes them to it and takes packets from them.",
+          "Networks behind the peer, as CIDRs. The mesh routes them to the peer and accepts packets from them.",
         items: { type: "string" },
       },
       endpoint: peerEndpointSchema(),
       persistentKeepalive: {
         type: "integer",
-        description: "Seconds between keepalive packets that the peer sends; 0 is off. Needed behind NAT.",
+        description:
+          "Seconds between the keepalive packets that the peer sends, or 0 for none. Required behind NAT.",
       },
-      presharedKey: { type: "string", description: "Optional preshared key, base64 of 32 bytes." },
+      presharedKey: {
+        type: "string",
+        description: "An optional WireGuard preshared key: 32 bytes in base64.",
+      },
       publicKey: {
         type: "string",
-        description: "The peer's WireGuard public key, base64 of 32 bytes.",
+        description: "The peer's WireGuard public key: 32 bytes in base64.",
         "x-kubernetes-validations": [KEY_RULE],
       },
     },
@@ -75,7 +81,7 @@ function specSchema(): JsonSchema {
 function peerEndpointSchema(): JsonSchema {
   return {
     type: "object",
-    description: "Where the peer is reached first. Without it the peer must begin.",
+    description: "The peer's initial endpoint. Without it, the peer must initiate the handshake.",
     required: ["dnsOrIP", "port"],
     properties: {
       dnsOrIP: {

@@ -2,5 +2,5 @@
 export * from "./acceptance.ts";
 export * from "./crds.ts";
 export * from "./permissions.ts";
-export { projectNode } from "./project-node.ts";
-export { projectPeer } from "./project-peer.ts";
+export { projectNode } from "./projections/node.ts";
+export { projectPeer } from "./projections/peer.ts";

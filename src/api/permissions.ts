@@ -1,6 +1,6 @@
 /**
- * What each program of ours may do at an API server: all that it uses, and nothing else. The charts, the accounts that kgctl makes, and the
- * lab's users have their roles from here or are compared with it (test/repo/checks/charts.test.ts).
+ * The minimal RBAC permissions of each program. kgctl and the lab build their roles from these tables, and a
+ * test compares the charts with them.
  */
 import { ACCEPT_CONFIG_MAP, ACCEPT_NAMESPACE, EVENTS_LEASE, EVENTS_LEASE_NAMESPACE } from "../mesh/index.ts";
 
@@ -12,16 +12,14 @@ export interface AccessRule {
   readonly verbs: readonly string[];
 }
 
-/** Rules that hold in one namespace, or everywhere. */
+/** A Role, or a ClusterRole if it has no namespace. */
 export interface Access {
-  /** Of the role: unique in its namespace. */
   readonly name: string;
-  /** Undefined: in the whole cluster. */
   readonly namespace?: string;
   readonly rules: readonly AccessRule[];
 }
 
-/** `kg`, the agent. That it patches no Node but its own is the API server's to see to, by the chart's ValidatingAdmissionPolicy. */
+/** The agent. The chart's ValidatingAdmissionPolicy restricts it to patching its own Node. */
 export const AGENT_ACCESS: readonly Access[] = [
   {
     name: "kilomesh",
@@ -32,7 +30,7 @@ export const AGENT_ACCESS: readonly Access[] = [
     ],
   },
   {
-    // Of all agents one writes Events: who holds this Lease (decision 11). Names cannot be given for what does not exist yet.
+    // Only the holder of this Lease writes Events. RBAC cannot restrict `create` to a name.
     name: "kilomesh-events-lease",
     namespace: EVENTS_LEASE_NAMESPACE,
     rules: [
@@ -58,20 +56,23 @@ export const AGENT_ACCESS: readonly Access[] = [
     ],
   },
   {
-    // Where Events of objects without a namespace have to be.
+    // Events about cluster-scoped objects must be in this namespace.
     name: "kilomesh-events",
     namespace: "default",
     rules: [{ apiGroups: [""], resources: ["events"], verbs: ["list", "create", "patch"] }],
   },
 ];
 
-/** `kgctl clean-up`, in the namespace of the agents: what the chart's account for its removal has, for as long as that takes. */
+/** `kgctl clean-up`, in the agents' namespace. The chart grants this only while it is being uninstalled. */
 export const CLEAN_UP_ACCESS: readonly AccessRule[] = [
   { apiGroups: ["apps"], resources: ["daemonsets"], resourceNames: ["kilomesh"], verbs: ["get", "patch"] },
   { apiGroups: [""], resources: ["pods"], verbs: ["list"] },
 ];
 
-/** `kg webhook`: its certificate, and the caBundle by which API servers trust it. Both exist before: who may make Secrets may be anybody. */
+/**
+ * `kg webhook`, which updates its certificate Secret and its caBundle. The chart creates both objects,
+ * because an account that can create and read a Secret can obtain any service account's token.
+ */
 export const WEBHOOK_ACCESS: readonly Access[] = [
   {
     name: "kilomesh-webhook",
@@ -104,15 +105,17 @@ export const CHECK_ACCESS: readonly AccessRule[] = [
   { apiGroups: [""], resources: ["pods"], verbs: ["list"] },
 ];
 
-/** The Lease of the old operator's leader election (clustermesh-operator.md §13.2). */
+/**
+ * The same Lease that kilo-clustermesh-operator uses for leader election, so that the two never run at once.
+ */
 export const CONTROLLER_LEASE = "f27237f1.squat.ai";
 
-/** Where the chart of the controller is installed, if nobody says otherwise. */
+/** The default namespace of the controller's chart. */
 export const CONTROLLER_NAMESPACE = "kilo-system";
 
 /**
- * `kg clustermesh` in each cluster that it joins but the hub (clustermesh-operator.md §14.3, less what only the old operator uses): what `kgctl clustermesh join` gives it there,
- * which adds that the account may renew its own token.
+ * `kg clustermesh` in each member cluster other than the hub. `kgctl clustermesh join` grants this, and also
+ * allows the account to renew its own token.
  */
 export const MEMBER_ACCESS: readonly Access[] = [
   {
@@ -141,8 +144,8 @@ export const MEMBER_ACCESS: readonly Access[] = [
 ];
 
 /**
- * `kg clustermesh` on the hub. It gets a kubeconfig's Secret by name, from `kgctl clustermesh join` or the chart's `kubeconfigSecrets`.
- * In the other clusters it has `MEMBER_ACCESS`.
+ * `kg clustermesh` on the hub. Access to each kubeconfig Secret is granted separately, by `kgctl clustermesh
+ * join` or the chart's `kubeconfigSecrets`.
  */
 export const CONTROLLER_ACCESS: readonly Access[] = [
   {
@@ -151,21 +154,21 @@ export const CONTROLLER_ACCESS: readonly Access[] = [
       { apiGroups: ["kilo.squat.ai"], resources: ["clustermeshes"], verbs: ["list", "watch", "patch"] },
       { apiGroups: ["kilo.squat.ai"], resources: ["clustermeshes/status"], verbs: ["patch"] },
       { apiGroups: [""], resources: ["events"], verbs: ["create"] },
-      // The cluster as a member of its meshes.
+      // The hub can itself be a member of a mesh.
       { apiGroups: [""], resources: ["nodes"], verbs: ["list", "watch"] },
       {
         apiGroups: ["kilo.squat.ai"],
         resources: ["peers"],
         verbs: ["get", "list", "watch", "create", "patch", "delete"],
       },
-      // To find another controller that runs already.
+      // To detect a controller that is already running in another namespace.
       {
         apiGroups: ["coordination.k8s.io"],
         resources: ["leases"],
         resourceNames: [CONTROLLER_LEASE],
         verbs: ["list"],
       },
-      // To install the definition of ClusterMesh and renew it.
+      // To install and update the ClusterMesh CRD.
       { apiGroups: ["apiextensions.k8s.io"], resources: ["customresourcedefinitions"], verbs: ["create"] },
       {
         apiGroups: ["apiextensions.k8s.io"],

@@ -1,15 +1,14 @@
-/** What is kept of a Peer: its spec, in both shapes of the endpoint (src/mesh, PeerObject; report K-89). */
+/** Reduces a Peer to the fields that the mesh reads. */
 
-import type { RawObject } from "../kube/index.ts";
-import { type Fields, fieldsOf } from "../kube/index.ts";
-import { CLUSTERMESH_LABELS, type PeerObject } from "../mesh/index.ts";
+import { type Fields, fieldsOf, type RawObject } from "../../kube/index.ts";
+import { CLUSTERMESH_LABELS, type PeerObject } from "../../mesh/index.ts";
 
 type PeerSpec = NonNullable<PeerObject["spec"]>;
 type PeerEndpoint = NonNullable<PeerSpec["endpoint"]>;
 
 /**
- * The projection of Peers. A field of a wrong type (a CRD without schema lets it in) becomes what nobody can read, so that the mesh names it: left
- * out in silence, a preshared key that is a number would make a tunnel without one.
+ * A CRD without a schema admits fields of the wrong type. They become unparsable values, so that the mesh
+ * reports them. Dropping them would be unsafe: a numeric preshared key would result in a tunnel without one.
  */
 export function projectPeer(raw: RawObject): PeerObject {
   const { name, uid, labels } = raw.metadata;
@@ -19,7 +18,7 @@ export function projectPeer(raw: RawObject): PeerObject {
   };
 }
 
-/** Other labels are nobody's business here, and would be kept in memory for each of thousands of Peers. */
+/** Other labels are unused, and would take memory for each of thousands of Peers. */
 function clustermeshLabels(labels: RawObject["metadata"]["labels"]): PeerObject["metadata"]["labels"] {
   const names: readonly string[] = Object.values(CLUSTERMESH_LABELS);
   const found = Object.entries(labels ?? {}).filter(([name]) => names.includes(name));
@@ -37,6 +36,7 @@ function peerSpec(spec: Fields): PeerSpec {
   };
 }
 
+/** Keeps both the current `dnsOrIP` form and the plain `ip` form of older Kilo versions. */
 function peerEndpoint({ dnsOrIP, ip, port }: Fields): PeerEndpoint {
   const either = fieldsOf(dnsOrIP);
   return {
@@ -46,12 +46,14 @@ function peerEndpoint({ dnsOrIP, ip, port }: Fields): PeerEndpoint {
   };
 }
 
-/** In place of a text: no key, address, prefix or name. Not the value itself, which may be a secret. */
-const UNREADABLE = "(wrong type)";
+/**
+ * Not a valid key, address, prefix or DNS name. The original value is not kept, because it may be a secret.
+ */
+const WRONG_TYPE = "(wrong type)";
 
 function listOf(value: unknown): string[] | undefined {
   if (isAbsent(value)) return undefined;
-  return Array.isArray(value) ? value.map(elementOf) : [UNREADABLE];
+  return Array.isArray(value) ? value.map(elementOf) : [WRONG_TYPE];
 }
 
 function stringOf(value: unknown): string | undefined {
@@ -59,7 +61,7 @@ function stringOf(value: unknown): string | undefined {
 }
 
 function elementOf(value: unknown): string {
-  return typeof value === "string" ? value : UNREADABLE;
+  return typeof value === "string" ? value : WRONG_TYPE;
 }
 
 function numberOf(value: unknown): number | undefined {

@@ -1,24 +1,20 @@
-/** What is kept of a Node: about 1 kB of 10, the parts that the mesh reads (src/mesh, NodeObject). */
+/** Reduces a Node to the fields that the mesh reads, which is about 1 kB out of 10 kB. */
 
-import type { RawObject } from "../kube/index.ts";
-import { fieldsOf } from "../kube/index.ts";
-import type { NodeObject } from "../mesh/index.ts";
-import { createInterner, type Intern } from "./interner.ts";
+import { fieldsOf, type RawObject } from "../../kube/index.ts";
+import type { NodeObject } from "../../mesh/index.ts";
 
-/** Annotations that are kept: Kilo's (kilo.md §2.1) and our own. */
 const KEPT_PREFIXES = ["kilo.squat.ai/", "kilomesh.io/"] as const;
 
-/** Annotations whose values repeat from node to node. */
-const REPEATING = new Set([
+/** Annotations whose values are shared by many nodes, and so are worth interning. */
+const INTERNED_ANNOTATIONS = new Set([
   "kilo.squat.ai/granularity",
   "kilo.squat.ai/location",
   "kilo.squat.ai/persistent-keepalive",
 ]);
 
 /**
- * Makes the projection of Nodes. Keeps name, uid, the one label, the kept annotations, pod CIDRs and addresses; a field of a wrong type
- * is left out, never passed on.
- * @param topologyLabel label that names the location, e.g. `topology.kubernetes.io/region`
+ * Returns a reflector projection. Fields of the wrong type are dropped.
+ * @param topologyLabel the label that names the location, such as `topology.kubernetes.io/region`
  */
 export function projectNode(topologyLabel: string): (raw: RawObject) => NodeObject {
   const intern = createInterner();
@@ -44,7 +40,7 @@ function keptAnnotations(raw: RawObject, intern: Intern): Record<string, string>
   const kept: Record<string, string> = {};
   for (const [name, value] of Object.entries(raw.metadata.annotations ?? {})) {
     if (typeof value !== "string" || !KEPT_PREFIXES.some((prefix) => name.startsWith(prefix))) continue;
-    kept[name] = REPEATING.has(name) ? intern(value) : value;
+    kept[name] = INTERNED_ANNOTATIONS.has(name) ? intern(value) : value;
   }
   return kept;
 }
@@ -65,4 +61,24 @@ function addresses(status: unknown, intern: Intern): { type: string; address: st
     if (typeof type !== "string" || typeof address !== "string") return [];
     return [{ type: intern(type), address }];
   });
+}
+
+/** The interner is cleared when it is full, which bounds its memory. */
+const MAX_INTERNED_STRINGS = 4_096;
+
+type Intern = (text: string) => string;
+
+/**
+ * Deduplicates strings that repeat across objects, such as `InternalIP` or a region, because JSON.parse
+ * allocates each occurrence. Do not use it for unique values such as keys and addresses.
+ */
+function createInterner(): Intern {
+  const known = new Map<string, string>();
+  return (text) => {
+    const same = known.get(text);
+    if (same !== undefined) return same;
+    if (known.size >= MAX_INTERNED_STRINGS) known.clear();
+    known.set(text, text);
+    return text;
+  };
 }

@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { sameValue } from "../kube/index.ts";
-import { projectNode } from "./project-node.ts";
-import { projectPeer } from "./project-peer.ts";
+import { sameValue } from "../../kube/index.ts";
+import { projectNode } from "./node.ts";
+import { projectPeer } from "./peer.ts";
 
-describe("projection of a Node", () => {
+describe("projectNode", () => {
   const project = projectNode("topology.kubernetes.io/region");
 
-  it("keeps what the mesh reads and nothing else", () => {
+  it("keeps only the fields that the mesh reads", () => {
     const node = {
       metadata: {
         name: "a",
@@ -48,19 +48,19 @@ describe("projection of a Node", () => {
     });
   });
 
-  it("takes a bare Node, and leaves out what has a wrong type", () => {
+  it("accepts a Node without spec or status, and drops fields of the wrong type", () => {
     const bare = project({ metadata: { name: "a" } });
-    const odd = project({
+    const malformed = project({
       metadata: { name: "a" },
       spec: { podCIDR: 7, podCIDRs: "x" },
       status: { addresses: [null, 3, { type: "InternalIP" }] },
     });
-    assert.ok(sameValue(bare, odd));
+    assert.ok(sameValue(bare, malformed));
     assert.deepEqual(bare.status, { addresses: [] });
   });
 });
 
-describe("projection of a Peer", () => {
+describe("projectPeer", () => {
   it("keeps the spec", () => {
     const spec = {
       allowedIPs: ["10.5.0.1/32"],
@@ -75,18 +75,18 @@ describe("projection of a Peer", () => {
     });
   });
 
-  it("of a Peer's labels only those of clustermesh are kept", () => {
-    const ours = { "kilo-clustermesh.io/source-cluster": "b", "kilo-clustermesh.io/mesh": "m" };
-    const { metadata } = projectPeer({ metadata: { name: "p", labels: { app: "x", ...ours } } });
-    assert.deepEqual(metadata.labels, ours);
+  it("keeps only the ClusterMesh labels", () => {
+    const labels = { "kilo-clustermesh.io/source-cluster": "b", "kilo-clustermesh.io/mesh": "m" };
+    const { metadata } = projectPeer({ metadata: { name: "p", labels: { app: "x", ...labels } } });
+    assert.deepEqual(metadata.labels, labels);
   });
 
-  it("K-89: the older endpoint {ip, port} is kept as it is", () => {
+  it("keeps the older endpoint form {ip, port}", () => {
     const peer = projectPeer({ metadata: { name: "old" }, spec: { endpoint: { ip: "1.2.3.4", port: 1 } } });
     assert.deepEqual(peer.spec?.endpoint, { dnsOrIP: undefined, ip: "1.2.3.4", port: 1 });
   });
 
-  it("a field of a wrong type becomes one that cannot be read, not one that is missing", () => {
+  it("turns a field of the wrong type into an unparsable value instead of dropping it", () => {
     const spec = {
       allowedIPs: [1, "a"],
       publicKey: {},
@@ -94,15 +94,15 @@ describe("projection of a Peer", () => {
       endpoint: 5,
       persistentKeepalive: "25",
     };
-    const odd = () => projectPeer({ metadata: { name: "odd" }, spec });
-    assert.deepEqual(odd().spec, {
+    const malformed = () => projectPeer({ metadata: { name: "odd" }, spec });
+    assert.deepEqual(malformed().spec, {
       allowedIPs: ["(wrong type)", "a"],
       publicKey: "(wrong type)",
       presharedKey: "(wrong type)",
       persistentKeepalive: Number.NaN,
       endpoint: { dnsOrIP: undefined, ip: undefined, port: undefined },
     });
-    assert.ok(sameValue(odd(), odd()), "and stays equal to itself");
+    assert.ok(sameValue(malformed(), malformed()), "the projection equals itself despite NaN");
     const list = projectPeer({ metadata: { name: "odd" }, spec: { allowedIPs: "10.5.0.1/32" } });
     assert.deepEqual(list.spec?.allowedIPs, ["(wrong type)"]);
     assert.equal(projectPeer({ metadata: { name: "odd" } }).spec?.allowedIPs, undefined);
@@ -114,7 +114,7 @@ describe("projection of a Peer", () => {
 });
 
 describe("equality of projections", () => {
-  it("looks at values, not at order of keys or absent fields", () => {
+  it("compares values and ignores key order and absent fields", () => {
     assert.ok(sameValue({ a: 1, b: [{ c: "x" }] }, { b: [{ c: "x" }], a: 1, d: undefined }));
     assert.ok(!sameValue({ a: 1 }, { a: "1" }));
     assert.ok(!sameValue([1, 2], [2, 1]));
