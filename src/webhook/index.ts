@@ -1,11 +1,13 @@
 /**
- * webhook: says no to a Peer or ClusterMesh that cannot work, before it is stored, and which field is wrong and why.
+ * The validating admission webhook for Peers and ClusterMeshes.
  *
- * Promises: it has no rules of its own about objects; what it refuses is what the mesh itself would leave out. An object that is wrong already can
- * be changed as long as that adds no fault, so nobody is locked out of an old one. It makes and renews its certificate by itself, and no API server ever meets
- * one that it does not trust yet. The mesh does without it: while it is away, objects are taken unseen, and agents say what is wrong.
+ * - It has no validation rules of its own. It rejects what the agents and the controller would ignore.
+ * - An object that is already invalid can be updated, as long as the update adds no new error.
+ * - It issues and renews its own certificate, and publishes a new CA before it serves with it.
+ * - It is optional. While it is down, objects are admitted unchecked, and the agents report their errors.
  */
+
+export { PEER_REVIEWERS } from "./admission/peer-reviewer.ts";
+export type { Finding, Reviewers } from "./admission/review.ts";
 export * from "./options.ts";
-export { PEER_REVIEWERS } from "./peer-reviewer.ts";
-export type { Finding, Reviewers } from "./review.ts";
 export { runWebhook } from "./run.ts";

@@ -1,4 +1,4 @@
-/** What the webhook counts: Kilo's metrics by their names (kilo.md §1.4), and until when its certificate is good. */
+/** The webhook's metrics. Those without the `kilomesh_` prefix have the same names as in Kilo. */
 import {
   addProcessMetrics,
   type Counter,
@@ -9,31 +9,33 @@ import {
 
 export interface WebhookMetrics {
   readonly registry: Registry;
-  /** Requests that could not be answered. */
   readonly errors: Counter;
   readonly admissions: Counter<"operation" | "response">;
   readonly requests: Counter<"handler" | "method">;
-  readonly certificateEnds: Gauge;
+  readonly certificateExpiry: Gauge;
 }
 
 export function createWebhookMetrics(): WebhookMetrics {
   const registry = createRegistry();
   const metrics: WebhookMetrics = {
     registry,
-    errors: registry.counter({ name: "errors_total", help: "Requests that could not be answered." }),
+    errors: registry.counter({
+      name: "errors_total",
+      help: "Requests that were malformed or failed with an internal error.",
+    }),
     admissions: registry.counter({
       name: "admission_requests_total",
-      help: "Objects that were looked at, by operation and answer.",
+      help: "Admission reviews, by operation and response.",
       labels: ["operation", "response"],
     }),
     requests: registry.counter({
       name: "http_requests_total",
-      help: "Requests to the webhook.",
+      help: "HTTP requests to the webhook, by handler and method.",
       labels: ["handler", "method"],
     }),
-    certificateEnds: registry.gauge({
+    certificateExpiry: registry.gauge({
       name: "kilomesh_webhook_certificate_expiry_timestamp_seconds",
-      help: "When the certificate that is served ends, in seconds since 1970.",
+      help: "Expiry time of the serving certificate in Unix seconds.",
     }),
   };
   addProcessMetrics(registry);

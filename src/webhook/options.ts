@@ -1,20 +1,20 @@
-/** What `kg webhook` is told. */
+/** The settings of `kg webhook`. */
 import type { LogLevel } from "../telemetry/index.ts";
 
-/** Of Service, Secret and ValidatingWebhookConfiguration alike: `kubectl get` finds them all by one name. */
+/** The default name shared by the Service, the Secret and the ValidatingWebhookConfiguration. */
 export const WEBHOOK_NAME = "kilomesh-webhook";
 
 export interface WebhookSettings {
-  /** HTTPS, path `/validate`. */
+  /** The HTTPS address that serves `/validate`. */
   readonly listen: string;
-  /** Plain HTTP: `/metrics`, `/healthz`, `/readyz`. */
+  /** The plain HTTP address that serves `/metrics`, `/healthz` and `/readyz`. */
   readonly listenMetrics: string;
   readonly logLevel: LogLevel;
-  /** Where somebody else puts certificate and key; undefined: we make them. */
+  /** An externally managed certificate. Without it, the webhook issues its own. */
   readonly files?: CertificateFiles | undefined;
-  /** See `WEBHOOK_NAME`. Only for a certificate of our own. */
+  /** See `WEBHOOK_NAME`. Unused with `files`. */
   readonly name: string;
-  /** Of Service and Secret. @default that of the credentials */
+  /** The namespace of the Service and the Secret. @default the namespace of the credentials */
   readonly namespace?: string | undefined;
   readonly kubeconfig?: string | undefined;
   readonly master?: string | undefined;

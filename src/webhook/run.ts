@@ -1,22 +1,23 @@
-/** Runs the webhook until it is told to stop. */
+/** Wires up and runs `kg webhook`. */
 import { createKubeClient, loadClusterConfig } from "../kube/index.ts";
+import type { KeyPair } from "../pki/index.ts";
 import { type Resources, stopSignal, withResources } from "../runtime/index.ts";
 import { createLogger, healthPage, type Logger, metricsPage, serveHttp } from "../telemetry/index.ts";
-import { CertificateFilesWatch } from "./certificate-files.ts";
+import type { Reviewers } from "./admission/review.ts";
+import { CertificateController } from "./certificate/controller.ts";
+import { CertificateFilesWatch } from "./certificate/files.ts";
+import { expiryTime } from "./certificate/issue.ts";
 import { createWebhookMetrics } from "./metrics.ts";
 import type { WebhookSettings } from "./options.ts";
-import { OwnCertificate } from "./own-certificate.ts";
-import type { Reviewers } from "./review.ts";
-import { type ServingPair, startReviewServer } from "./server.ts";
-import { endOf } from "./trust.ts";
+import { startReviewServer } from "./server.ts";
 
-/** As kubectl does where a kubeconfig names no namespace. */
+/** As with kubectl, for a kubeconfig without a namespace. */
 const DEFAULT_NAMESPACE = "default";
 
 /**
- * Runs until SIGTERM or SIGINT; what is being answered then is answered.
- * @returns exit code
- * @throws ConfigError, ListenError, CertificateFileError: what is wrong at the start, and what to do
+ * Runs until SIGTERM or SIGINT, then finishes the requests in progress.
+ * @returns the exit code
+ * @throws ConfigError, ListenError or CertificateFileError at startup
  */
 export async function runWebhook(
   settings: WebhookSettings,
@@ -40,7 +41,7 @@ async function start(
   resources: Resources,
 ): Promise<void> {
   const metrics = createWebhookMetrics();
-  let notReady = (): readonly string[] => ["start: not done"];
+  let notReady = (): readonly string[] => ["start: in progress"];
   const http = await serveHttp({
     listen: settings.listenMetrics,
     name: "kg webhook",
@@ -53,11 +54,11 @@ async function start(
   resources.push(() => http.close());
   const server = await startReviewServer({ listen: settings.listen, reviewers, log, metrics });
   resources.push(() => server.close());
-  const serve = (pair: ServingPair) => {
+  const serve = (pair: KeyPair) => {
     server.serve(pair);
-    const ends = endOf(pair.certificate);
-    metrics.certificateEnds.set(ends);
-    log.info("serving with another certificate", { until: new Date(ends * 1000) });
+    const expiresAt = expiryTime(pair.certificate);
+    metrics.certificateExpiry.set(expiresAt);
+    log.info("serving with a new certificate", { until: new Date(expiresAt * 1000) });
   };
 
   log.info("starting", { version, kinds: Object.keys(reviewers) });
@@ -68,25 +69,28 @@ async function start(
     notReady = () => [];
     return;
   }
-  const own = ownCertificate(settings, version, log, serve, resources);
-  notReady = () => own.notReady;
+  const controller = startCertificateController(settings, version, log, serve, resources);
+  notReady = () => controller.notReady;
 }
 
-function ownCertificate(
+function startCertificateController(
   { kubeconfig, master, name, namespace }: WebhookSettings,
   version: string,
   log: Logger,
-  onPair: (pair: ServingPair) => void,
+  onCertificate: (pair: KeyPair) => void,
   resources: Resources,
-): OwnCertificate {
+): CertificateController {
   const config = loadClusterConfig({ kubeconfig, master });
   const client = createKubeClient({ config, userAgent: `kilomesh-webhook/${version}` });
   resources.push(() => client.close());
-  const own = new OwnCertificate({
-    ...{ client, name, log, onPair },
+  const controller = new CertificateController({
+    client,
+    name,
+    log,
+    onCertificate,
     namespace: namespace ?? config.namespace ?? DEFAULT_NAMESPACE,
   });
-  resources.push(() => own.stop());
-  own.start();
-  return own;
+  resources.push(() => controller.stop());
+  controller.start();
+  return controller;
 }

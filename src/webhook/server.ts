@@ -1,38 +1,39 @@
-/** The HTTPS server that API servers call. Its certificate may change while it runs. */
+/** The HTTPS server that API servers call. Its certificate can be replaced while it runs. */
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { createServer, type Server } from "node:https";
+import type { KeyPair } from "../pki/index.ts";
 import { type Logger, limitConnections, listenOn } from "../telemetry/index.ts";
+import {
+  type AdmissionResponse,
+  REVIEW_VERSION,
+  ReviewError,
+  type Reviewers,
+  readReview,
+  reviewRequest,
+} from "./admission/review.ts";
 import type { WebhookMetrics } from "./metrics.ts";
-import { REVIEW_VERSION, ReviewError, readReview } from "./read-review.ts";
-import { type AdmissionResponse, type Reviewers, reviewRequest } from "./review.ts";
 
 const PATH = "/validate";
 
-/** A review holds an object twice, and an API server takes objects up to 3 MiB. */
-const LONGEST_BODY = 8 * 1024 * 1024;
+/** A review contains up to two versions of an object, each of at most 3 MiB. */
+const MAX_BODY_BYTES = 8 * 1024 * 1024;
 
-/** API servers wait for 30 s at the most, by a webhook's `timeoutSeconds`. */
+/** The largest `timeoutSeconds` that a webhook can have. */
 const REQUEST_TIMEOUT_MS = 30_000;
 
-/** What a stop gives to those who are being answered, as Kilo does. */
+/** How long shutdown waits for requests in progress, as in Kilo. */
 const CLOSE_TIMEOUT_MS = 5_000;
 
-/** Connections at a time: some for each API server, which keep theirs open, and no way to fill the memory for anybody else. */
-const MOST_CONNECTIONS = 64;
+/** Enough for a few persistent connections per API server, and a bound on memory use. */
+const MAX_CONNECTIONS = 64;
 
-/** Methods that a client may name are as many as it likes, labels are not. */
+/** Other methods share one label value, so that a client cannot create unlimited series. */
 const METHODS: ReadonlySet<string | undefined> = new Set(["GET", "HEAD", "POST", "PUT", "PATCH", "DELETE"]);
-
-/** In PEM. */
-export interface ServingPair {
-  readonly certificate: string;
-  readonly key: string;
-}
 
 export interface ReviewServer {
   readonly port: number;
-  /** From the next connection on. Before the first call no connection succeeds. @throws what OpenSSL says of a pair that does not fit */
-  serve(pair: ServingPair): void;
+  /** Applies to new connections. TLS handshakes fail before the first call. Throws for a mismatched pair. */
+  serve(pair: KeyPair): void;
   close(): Promise<void>;
 }
 
@@ -43,13 +44,13 @@ export interface ReviewServerOptions {
   readonly metrics: WebhookMetrics;
 }
 
-/** Resolves when it listens. @throws ListenError */
+/** Resolves once the server is listening. @throws ListenError */
 export async function startReviewServer(options: ReviewServerOptions): Promise<ReviewServer> {
   const server = createServer({ minVersion: "TLSv1.2" }, (request, response) => {
     void respond(request, response, options);
   });
   server.requestTimeout = REQUEST_TIMEOUT_MS;
-  limitConnections(server, MOST_CONNECTIONS);
+  limitConnections(server, MAX_CONNECTIONS);
   const port = await listenOn(server, options.listen);
   return {
     port,
@@ -59,12 +60,12 @@ export async function startReviewServer(options: ReviewServerOptions): Promise<R
   };
 }
 
-/** What is being answered is answered first. */
+/** Lets requests in progress finish first. */
 function close(server: Server): Promise<void> {
   return new Promise((resolve) => {
-    const cut = setTimeout(() => server.closeAllConnections(), CLOSE_TIMEOUT_MS);
+    const deadline = setTimeout(() => server.closeAllConnections(), CLOSE_TIMEOUT_MS);
     server.close(() => {
-      clearTimeout(cut);
+      clearTimeout(deadline);
       resolve();
     });
     server.closeIdleConnections();
@@ -80,24 +81,30 @@ async function respond(
   metrics.requests.add(1, { handler: PATH, method: METHODS.has(method) ? String(method) : "other" });
   try {
     if (request.url?.split("?")[0] !== PATH)
-      return answer(response, 404, "text/plain", `only ${PATH} is served\n`);
-    checkType(request.headers["content-type"]);
-    const asked = readReview(await readBody(request));
-    const reviewed = reviewRequest(asked, reviewers);
-    count(metrics, asked.operation, reviewed);
-    if (!reviewed.allowed) log.info("refused", { kind: asked.kind.kind, status: reviewed.status });
-    const review = { apiVersion: REVIEW_VERSION, kind: "AdmissionReview", response: reviewed };
-    answer(response, 200, "application/json", JSON.stringify(review));
+      return send(response, 404, "text/plain", `only ${PATH} is served\n`);
+    checkContentType(request.headers["content-type"]);
+    const admission = readReview(await readBody(request));
+    const result = reviewRequest(admission, reviewers);
+    countAdmission(metrics, admission.operation, result);
+    if (!result.allowed)
+      log.info("denied an admission request", { kind: admission.kind.kind, status: result.status });
+    const review = { apiVersion: REVIEW_VERSION, kind: "AdmissionReview", response: result };
+    send(response, 200, "application/json", JSON.stringify(review));
   } catch (error) {
     metrics.errors.add(1);
-    const isTheirs = error instanceof ReviewError;
-    if (!isTheirs) log.warn("cannot answer a review", { error });
-    answer(response, isTheirs ? 400 : 500, "text/plain", isTheirs ? `${error.message}\n` : "cannot answer\n");
+    const isClientError = error instanceof ReviewError;
+    if (!isClientError) log.warn("cannot process an admission review", { error });
+    send(
+      response,
+      isClientError ? 400 : 500,
+      "text/plain",
+      isClientError ? `${error.message}\n` : "internal error\n",
+    );
   }
 }
 
-/** B44: parameters like `charset` may follow. */
-function checkType(type = ""): void {
+/** Parameters such as `charset` are allowed. */
+function checkContentType(type = ""): void {
   if (/^application\/json\s*(;|$)/i.test(type)) return;
   throw new ReviewError(`received Content-Type=${type.slice(0, 100)}, expected application/json`);
 }
@@ -107,19 +114,24 @@ async function readBody(request: IncomingMessage): Promise<string> {
   let length = 0;
   for await (const chunk of request) {
     length += (chunk as Buffer).length;
-    if (length > LONGEST_BODY) throw new ReviewError(`cannot answer: more than ${LONGEST_BODY} bytes`);
+    if (length > MAX_BODY_BYTES)
+      throw new ReviewError(`invalid request: the body exceeds ${MAX_BODY_BYTES} bytes`);
     chunks.push(chunk as Buffer);
   }
   return Buffer.concat(chunks).toString("utf8");
 }
 
-/** Operations are four; anything else was not sent by an API server. */
-function count({ admissions }: WebhookMetrics, asked: string, { allowed }: AdmissionResponse): void {
-  const operation = ["CREATE", "UPDATE", "DELETE", "CONNECT"].includes(asked) ? asked : "other";
+/** API servers send only these four operations. Anything else shares one label value. */
+function countAdmission(
+  { admissions }: WebhookMetrics,
+  requested: string,
+  { allowed }: AdmissionResponse,
+): void {
+  const operation = ["CREATE", "UPDATE", "DELETE", "CONNECT"].includes(requested) ? requested : "other";
   admissions.add(1, { operation, response: allowed ? "allowed" : "denied" });
 }
 
-function answer(response: ServerResponse, status: number, type: string, body: string): void {
+function send(response: ServerResponse, status: number, type: string, body: string): void {
   response.writeHead(status, { "Content-Type": type, "Content-Length": Buffer.byteLength(body) });
   response.end(body);
 }

@@ -6,8 +6,8 @@ import { type AdmissionRequest, reviewRequest } from "./review.ts";
 const KEY = "AQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQE=";
 const GOOD = { publicKey: KEY, allowedIPs: ["10.5.0.1/32"] };
 
-describe("a Peer under review", () => {
-  it("K-88: one that works is taken, and nothing is said", () => {
+describe("Peer admission", () => {
+  it("allows a valid Peer without warnings", () => {
     const full = {
       ...GOOD,
       endpoint: { dnsOrIP: { dns: "lap.example" }, port: 51820 },
@@ -17,15 +17,15 @@ describe("a Peer under review", () => {
     for (const spec of [GOOD, full]) assert.deepEqual(review(spec), { uid: "u", allowed: true });
   });
 
-  const wrong: Record<string, object> = {
+  const invalid: Record<string, object> = {
     "spec.publicKey": { ...GOOD, publicKey: "k" },
     "spec.allowedIPs[1]": { ...GOOD, allowedIPs: ["10.5.0.1/32", "10.5.0.2"] },
     "spec.endpoint": { ...GOOD, endpoint: { dnsOrIP: { ip: "1.2.3.4" }, port: 70_000 } },
     "spec.persistentKeepalive": { ...GOOD, persistentKeepalive: -1 },
     "spec.presharedKey": { ...GOOD, presharedKey: "secret" },
   };
-  for (const [field, spec] of Object.entries(wrong)) {
-    it(`K-88: a wrong ${field} is refused by that name, for people and for programs`, () => {
+  for (const [field, spec] of Object.entries(invalid)) {
+    it(`rejects an invalid ${field} and names it in the message and the causes`, () => {
       const { allowed, status } = review(spec);
       const { message, code, details } = status as {
         message: string;
@@ -42,26 +42,26 @@ describe("a Peer under review", () => {
     });
   }
 
-  it("K-89: both shapes of an endpoint are read", () => {
+  it("accepts the older endpoint form {ip, port}", () => {
     const old = { ...GOOD, endpoint: { ip: "1.2.3.4", port: 51820 } };
     assert.deepEqual(review(old), { uid: "u", allowed: true });
   });
 
-  it("S-06: one with both name and address is taken, and people hear which one counts", () => {
+  it("warns which one is used if an endpoint has both a name and an address", () => {
     const both = { ...GOOD, endpoint: { dnsOrIP: { dns: "a.example", ip: "1.2.3.4" }, port: 51820 } };
     const { allowed, warnings } = review(both);
     assert.equal(allowed, true);
-    assert.match(String(warnings), /^spec\.endpoint\.dnsOrIP: .*the address is used/);
+    assert.match(String(warnings), /^spec\.endpoint\.dnsOrIP: .*Kilomesh uses the address/);
   });
 
-  it("what Kilo takes and every agent understands is taken with a warning: host bits, no allowed IPs yet", () => {
+  it("only warns about host bits and empty allowed IPs, which Kilo accepts", () => {
     for (const allowedIPs of [["10.5.0.1/24"], []]) {
       const { allowed, warnings = [] } = review({ ...GOOD, allowedIPs });
       assert.deepEqual([allowed, warnings.length], [true, 1]);
     }
   });
 
-  it("one that was wrong before can be changed, but gets no further fault", () => {
+  it("allows updates to an invalid Peer unless they add an error", () => {
     const old = { ...GOOD, allowedIPs: ["foo"] };
     assert.equal(review({ ...old, persistentKeepalive: 5 }, old).allowed, true);
     assert.equal(review({ ...GOOD, allowedIPs: ["10.0.0.0/8", "foo"] }, old).allowed, true);
@@ -71,14 +71,14 @@ describe("a Peer under review", () => {
     assert.doesNotMatch(JSON.stringify(status), /allowedIPs\[0\]/);
   });
 
-  it("a thousand faults are told as ten and a number", () => {
+  it("reports the first ten errors and counts the rest", () => {
     const allowedIPs = Array.from({ length: 1000 }, (_, index) => `x${index}`);
     const { status } = review({ ...GOOD, allowedIPs });
     assert.match((status as { message: string }).message, /; and 990 more$/);
   });
 });
 
-it("a deletion, and a kind that nobody knows, are let through", () => {
+it("admission allows deletions and unknown kinds", () => {
   const request = requestOf(undefined);
   assert.deepEqual(reviewRequest(request, PEER_REVIEWERS), { uid: "u", allowed: true });
   const other = { ...requestOf({}), kind: { group: "", kind: "Node" } };
