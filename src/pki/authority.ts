@@ -103,7 +103,7 @@ export async function createAuthority(options: AuthorityOptions): Promise<Author
   };
 }
 
-/** Each value is tagged as UTF-8, because the library interprets `#`, quotes and backslashes in plain strings. */
+/** Values are tagged as UTF-8, because the library interprets `#`, quotes and `\` in plain strings. */
 function distinguishedName({ commonName, organizations = [] }: Subject): Name {
   return new Name([
     ...organizations.map((organization) => ({ O: [{ utf8String: organization }] })),

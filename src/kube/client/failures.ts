@@ -1,5 +1,6 @@
 /** Converts error responses and connection failures to KubeErrors whose messages suggest a fix. */
 import { type KubeError, StatusError, TlsError, UnreachableError } from "../errors.ts";
+import { fieldsOf } from "../json.ts";
 import { type Operation, operationText } from "../resources.ts";
 
 export interface ErrorResponse {
@@ -143,8 +144,7 @@ function parseStatus(body: Buffer): ParsedStatus | undefined {
 }
 
 function readStatus(value: unknown): ParsedStatus | undefined {
-  if (typeof value !== "object" || value === null) return undefined;
-  const { kind, code, reason, message, details } = value as Record<string, unknown>;
+  const { kind, code, reason, message, details } = fieldsOf(value);
   if (kind !== "Status") return undefined;
   return {
     code: typeof code === "number" ? code : undefined,
@@ -155,8 +155,7 @@ function readStatus(value: unknown): ParsedStatus | undefined {
 }
 
 function retryAfterOf(details: unknown): number | undefined {
-  if (typeof details !== "object" || details === null) return undefined;
-  const seconds = (details as Record<string, unknown>).retryAfterSeconds;
+  const seconds = fieldsOf(details).retryAfterSeconds;
   return typeof seconds === "number" && seconds > 0 ? seconds * 1_000 : undefined;
 }
 
@@ -165,7 +164,7 @@ function bodyExcerpt(body: Buffer): string {
 }
 
 /** Context for the error message. */
-export interface Attempt {
+interface Attempt {
   /** For example `list nodes`. */
   readonly action: string;
   readonly server: string;
@@ -228,8 +227,7 @@ function networkAdvice(code: string, source: string): string {
 
 /** An AggregateError from trying several addresses takes the code of its first error. */
 function codeOf(error: unknown): string {
-  if (typeof error !== "object" || error === null) return "UNKNOWN";
-  const { code, errors } = error as { code?: unknown; errors?: unknown };
+  const { code, errors } = fieldsOf(error);
   if (typeof code === "string" && code !== "") return code;
   return Array.isArray(errors) && errors.length > 0 ? codeOf(errors[0]) : "UNKNOWN";
 }

@@ -1,4 +1,5 @@
 /** The address and credentials of an API server, and access to the files that they come from. */
+import { ConfigError } from "../errors.ts";
 
 /**
  * PEM certificates, a PEM key and a bearer token. Never log or cache them: they are secret and may rotate.
@@ -48,8 +49,6 @@ export interface CredentialPlugin {
   readonly env: Readonly<Record<string, string>>;
   readonly folder: string;
 }
-
-import { ConfigError } from "../errors.ts";
 
 /**
  * A token or certificate file that may be rotated, like a projected token or the kubelet's certificate. It is

@@ -210,14 +210,14 @@ class Kubeconfig {
     return () => credential.read();
   }
 
-  credential(path: string, what: string): CredentialFile {
+  credential(path: string, description: string): CredentialFile {
     const { name, files } = this.origin;
     if (files !== undefined) {
-      return new CredentialFile(resolve(files.folder, path), `${what} of ${name}`, files.host);
+      return new CredentialFile(resolve(files.folder, path), `${description} of ${name}`, files.host);
     }
     throw new ConfigError(
       "Unsupported",
-      `cannot use ${name}: it refers to a file for its ${what}, which is not allowed here; embed the content instead (kubectl config view --flatten)`,
+      `cannot use ${name}: it refers to a file for its ${description}, which is not allowed here; embed the content instead (kubectl config view --flatten)`,
     );
   }
 
