@@ -1,4 +1,5 @@
 /** The fields of Kubernetes objects that Kilomesh reads or writes. The client does not validate them. */
+import { fieldsOf } from "./json.ts";
 
 export interface ObjectMeta {
   readonly name: string;
@@ -119,8 +120,6 @@ export interface PodObject extends KubeObject {
       }
     | undefined;
 }
-
-import { fieldsOf } from "./json.ts";
 
 /** Every object in a list or watch event must have a name, because that is its key in a store. */
 export function isNamed(value: unknown): value is RawObject {
