@@ -9,6 +9,7 @@
  * missing. The clock fault also needs faketime.
  */
 
+export { type ApiKind, apiOfEnvironment } from "./control-plane/api-server.ts";
 export type { Cluster } from "./control-plane/cluster.ts";
 export { type JoinedClusters, joinClusters } from "./control-plane/join-clusters.ts";
 export { crossesBorder, pathsAmong, type Side, startSide } from "./demo/cluster-ends.ts";

@@ -2,10 +2,8 @@
 import { realpathSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { runClustersDemo, runDemo, terminalSteps } from "../../lab/demo/index.ts";
-import { LabError, wireguardOfThisMachine } from "../../lab/index.ts";
+import { type ApiKind, apiOfEnvironment, LabError, wireguardOfThisMachine } from "../../lab/index.ts";
 import {
-  type ApiKind,
-  apiOfEnvironment,
   keepAfterReport,
   REPORT_SCHEMA,
   readPlan,

@@ -4,7 +4,6 @@
  * A report contains only what was observed on the hosts or measured through them, and never a private key.
  * Its schema is published and versioned. The lab is always removed, however the run ends.
  */
-export { type ApiKind, apiOfEnvironment } from "../control-plane/api-server.ts";
 export { keepAfterReport } from "./keep.ts";
 export { readPlan } from "./read-plan.ts";
 export { REPORT_SCHEMA, schemaText } from "./report-schema.ts";

@@ -196,7 +196,7 @@ describe("cluster faults", () => {
     });
     assert.equal(await reaches(lab, "a", ADDRESS.c1), true);
     assert.equal(await external(), ADDRESS.c1);
-    await assert.rejects(applyFault(lab, { fault: "address", host: "c1", address: ADDRESS.a }), /it is used/);
+    await assert.rejects(applyFault(lab, { fault: "address", host: "c1", address: ADDRESS.a }), /is in use/);
   });
 
   describe("api-away", () => {

@@ -152,11 +152,11 @@ describe("NAT", () => {
   test("rejects a site without NAT, and an address that is in use", async () => {
     await assert.rejects(
       applyFault(lab, { fault: "nat-kind", place: "cloud", kind: "symmetric" }),
-      /no such place has one/,
+      /not a site with a NAT/,
     );
     await assert.rejects(
       applyFault(lab, { fault: "nat-address", place: "home", address: ADDRESS.a }),
-      /it is used/,
+      /is in use/,
     );
   });
 });
