@@ -63,14 +63,13 @@ demo-clusters: install build ## three clusters that one ClusterMesh joins, and o
 	$(if $(filter real,$(API)),scripts/kubernetes.sh >/dev/null)
 	bin/lab demo --clusters $(if $(ONCE),--once) $(if $(WIREGUARD),--wireguard=$(WIREGUARD)) $(if $(API),--api=$(API))
 
-.PHONY: prove
-prove: install build ## measures the claims: make prove WHAT=mesh, holds, clustermesh or cluster; API=real: on kube-apiserver and etcd
-	$(if $(filter real,$(API))$(filter holds clustermesh,$(WHAT)),scripts/kubernetes.sh >/dev/null)
-	$(if $(API),LAB_API=$(API)) node scripts/prove.mjs $(WHAT)
-
 .PHONY: bench
-bench: install build ## what agents and their mesh cost, under 10 min: make bench, or some parts: make bench WHAT=traffic. RECORD=1 keeps it
-	node scripts/bench.mjs $(WHAT)
+bench: install build ## Run benchmarks (root). WHAT="a b": these or a group; WHAT=all RECORD=1: regenerate docs/benchmarks.md
+	$(if $(filter real,$(API))$(filter all holds clustermesh api-restart peer-writes,$(WHAT)),scripts/kubernetes.sh >/dev/null)
+	$(if $(API),LAB_API=$(API)) node scripts/bench.mjs $(WHAT)
+
+.PHONY: prove
+prove: bench ## The same as bench. WHAT=mesh, holds, clustermesh or cluster; API=real: on kube-apiserver
 
 .PHONY: release
 release: node_modules/.package-lock.json ## images with SBOMs, charts, manifests and the npm package, into dist/release. REGISTRY=HOST/PATH

@@ -1,5 +1,20 @@
-// Measures what agents and their mesh cost.
-// usage: node scripts/bench.mjs [PART...]     default: all parts
-import { measure } from "./measure.mjs";
+// Bundles and runs the benchmarks. The programs must be built. `make bench` and `make prove` both call this.
+// usage: node scripts/bench.mjs [NAME...]     see bench/main.ts
+import { spawnSync } from "node:child_process";
+import { dirname, join } from "node:path";
+import { build } from "esbuild";
 
-process.exit(await measure("bench", process.argv.slice(2)));
+const root = dirname(import.meta.dirname);
+const program = join(root, ".build/bench.cjs");
+await build({
+  entryPoints: [join(root, "bench/main.ts")],
+  outfile: program,
+  bundle: true,
+  platform: "node",
+  target: "node20",
+  define: { KILOMESH_VERSION: '"bench"' },
+  logLevel: "warning",
+});
+// The heap must hold the half a million Peers of the fake API servers.
+const args = ["--max-old-space-size=4096", program, ...process.argv.slice(2)];
+process.exit(spawnSync(process.execPath, args, { cwd: root, stdio: "inherit" }).status ?? 1);

@@ -1,6 +1,7 @@
 /** A laptop with WireGuard on it becomes a Peer of a real cluster, as a person does it. */
+
+import { generateKeyPair } from "../../../src/lab/hosts/peers/configuration.ts";
 import { connectPeer } from "../../../src/lab/hosts/peers/tunnel.ts";
-import { generateKeyPair } from "../../../src/lab/hosts/peers/wireguard-keys.ts";
 import type { LabHost } from "../../../src/lab/index.ts";
 import type { RealCluster } from "./cluster.ts";
 

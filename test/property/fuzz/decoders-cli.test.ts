@@ -11,7 +11,7 @@ import { checkPlanFlags, PLAN_FLAGS, parseNow } from "../../../src/cli/kg/plan-f
 import { BEHIND_NAT, kg, MISTAKES, TWO_LOCATIONS } from "../../../src/cli/kg/program.test-kit.ts";
 import { readDocuments } from "../../../src/cli/manifests/documents.ts";
 import { ListenError, parseListen } from "../../../src/telemetry/http.ts";
-import { parseLogLevel } from "../../../src/telemetry/log.ts";
+import { parseLogLevel } from "../../../src/telemetry/log/logger.ts";
 import { assertGrowsWithInput, onlyThrows } from "./limits.ts";
 import { damagedText, NASTY_JSON, NASTY_YAML } from "./mutations.ts";
 import { rawNode, rawPeer } from "./objects.ts";

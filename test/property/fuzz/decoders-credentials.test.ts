@@ -6,7 +6,7 @@ import {
   accountKubeconfig,
   credentialLife,
   renewCredential,
-} from "../../../src/clustermesh/credentials/index.ts";
+} from "../../../src/clustermesh/sources/kubernetes/credentials.ts";
 import { ConfigError, parseClusterConfig } from "../../../src/kube/index.ts";
 import { damagedText, NASTY_JSON, NASTY_YAML } from "./mutations.ts";
 import { runs } from "./runs.ts";

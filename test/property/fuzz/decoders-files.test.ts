@@ -7,10 +7,15 @@ import { join } from "node:path";
 import { after, describe, it } from "node:test";
 import fc from "fast-check";
 import { createResolver } from "../../../src/agent/resolver.ts";
-import { readCounter } from "../../../src/lab/run/applies.ts";
-import { readWarnings } from "../../../src/lab/run/log-warnings.ts";
-import { readAddresses, readRoutes, readRules, readSets } from "../../../src/lab/run/read-network.ts";
-import { readDevices } from "../../../src/lab/run/read-wireguard.ts";
+import { readCounter } from "../../../src/lab/run/inspect/convergence.ts";
+import {
+  readAddresses,
+  readDevices,
+  readRoutes,
+  readRules,
+  readSets,
+} from "../../../src/lab/run/inspect/parse.ts";
+import { readWarnings } from "../../../src/lab/run/inspect/problems.ts";
 import { CniFileError, createCniFile } from "../../../src/linux/cni/config-file.ts";
 import { CNI_PLUGINS, CniPluginError, installCniPlugins } from "../../../src/linux/cni/plugins.ts";
 import { DeviceError } from "../../../src/linux/wireguard/errors.ts";

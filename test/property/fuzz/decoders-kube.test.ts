@@ -5,16 +5,18 @@ import { PassThrough } from "node:stream";
 import { describe, it } from "node:test";
 import fc from "fast-check";
 import { projectNode, projectPeer } from "../../../src/api/index.ts";
-import { createKubeClient } from "../../../src/kube/client.ts";
-import { loadClusterConfig } from "../../../src/kube/config.ts";
+import { LineSplitter, readBody } from "../../../src/kube/client/body.ts";
+import { createKubeClient, readPage } from "../../../src/kube/client/client.ts";
+import {
+  parseRetryAfter,
+  statusErrorOfAnswer,
+  statusErrorOfEvent,
+} from "../../../src/kube/client/failures.ts";
+import { readWarnings } from "../../../src/kube/client/transport.ts";
+import { readWatch } from "../../../src/kube/client/watch.ts";
+import { loadClusterConfig } from "../../../src/kube/config/load.ts";
 import { ConfigError, KubeError, ProtocolError, StatusError } from "../../../src/kube/errors.ts";
-import { LineSplitter } from "../../../src/kube/lines.ts";
-import { readBody } from "../../../src/kube/read-body.ts";
-import { readPage } from "../../../src/kube/read-page.ts";
 import { NODES } from "../../../src/kube/resources.ts";
-import { parseRetryAfter, statusErrorOfAnswer, statusErrorOfEvent } from "../../../src/kube/status.ts";
-import { readWarnings } from "../../../src/kube/warnings.ts";
-import { readWatch } from "../../../src/kube/watch.ts";
 import { createFakeClock } from "../../../src/runtime/fake-clock.test-kit.ts";
 import { assertGrowsWithInput, onlyRejects, onlyThrows, retainedBytes } from "./limits.ts";
 import { damagedText, NASTY_JSON, NASTY_YAML } from "./mutations.ts";

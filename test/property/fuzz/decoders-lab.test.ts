@@ -7,7 +7,7 @@ import fc from "fast-check";
 import { projectNode } from "../../../src/api/index.ts";
 import { startApiServer } from "../../../src/lab/control-plane/fake/index.ts";
 import { jsonPath } from "../../../src/lab/control-plane/fake/output/json-path.ts";
-import { pictureOf } from "../../../src/lab/demo/picture-of-objects.ts";
+import { pictureOf } from "../../../src/lab/demo/terminal/diagram.ts";
 import { LabError } from "../../../src/lab/errors.ts";
 import { readPeerConfiguration } from "../../../src/lab/hosts/peers/configuration.ts";
 import { readQuestion, writeAnswer } from "../../../src/lab/network/dns/message.ts";

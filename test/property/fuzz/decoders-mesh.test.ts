@@ -4,10 +4,14 @@ import { describe, it } from "node:test";
 import fc from "fast-check";
 import { parseAddress, parseInterfaceAddress, parsePrefix } from "../../../src/ip/index.ts";
 import { readAcceptance } from "../../../src/mesh/facts/acceptance.ts";
-import { readBareAddress, readGranularity, readKeepalive } from "../../../src/mesh/facts/annotations.ts";
+import {
+  readBareAddress,
+  readGranularity,
+  readKeepalive,
+  readPrefixList,
+} from "../../../src/mesh/facts/annotations.ts";
 import { readDiscoveredEndpoints } from "../../../src/mesh/facts/discovered-endpoints.ts";
 import { meshMode } from "../../../src/mesh/facts/mode.ts";
-import { readPrefixList } from "../../../src/mesh/facts/prefix-list.ts";
 import { f3, key, p1, planInput } from "../../../src/mesh/fixtures.test-kit.ts";
 import { type NodeObject, type PeerObject, planHost } from "../../../src/mesh/index.ts";
 import { parseEndpoint, parsePort, parsePublicKey, SecretKey } from "../../../src/wireguard/index.ts";

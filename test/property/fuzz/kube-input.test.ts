@@ -4,11 +4,11 @@ import { PassThrough } from "node:stream";
 import { describe, it } from "node:test";
 import fc from "fast-check";
 import { projectNode, projectPeer } from "../../../src/api/index.ts";
-import { loadClusterConfig } from "../../../src/kube/config.ts";
+import { parseRetryAfter, statusErrorOfAnswer } from "../../../src/kube/client/failures.ts";
+import { readWatch } from "../../../src/kube/client/watch.ts";
+import { loadClusterConfig } from "../../../src/kube/config/load.ts";
 import { ConfigError, KubeError } from "../../../src/kube/errors.ts";
 import { NODES } from "../../../src/kube/resources.ts";
-import { parseRetryAfter, statusErrorOfAnswer } from "../../../src/kube/status.ts";
-import { readWatch } from "../../../src/kube/watch.ts";
 import { createFakeClock } from "../../../src/runtime/fake-clock.test-kit.ts";
 
 const OPERATION = { verb: "watch", resource: NODES } as const;

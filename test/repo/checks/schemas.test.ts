@@ -2,8 +2,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { readPlan } from "../../../src/lab/run/read-plan.ts";
-import { REPORT_SCHEMA } from "../../../src/lab/run/report-schema.ts";
-import { schemaText } from "../../../src/lab/run/schema-verb.ts";
+import { REPORT_SCHEMA, schemaText } from "../../../src/lab/run/report-schema.ts";
 import { SCENARIO_SCHEMA } from "../../../src/lab/scenario/file/index.ts";
 import { filesBelow, read } from "./sources.ts";
 

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { generateKeyPair } from "../../../../src/lab/hosts/peers/wireguard-keys.ts";
+import { generateKeyPair } from "../../../../src/lab/hosts/peers/configuration.ts";
 import { applyFault } from "../../../../src/lab/index.ts";
 import { eventually, FaultMesh, PEERS, touchedPeers } from "../fault-table/mesh.ts";
 import { TABLE } from "../fault-table/table.ts";

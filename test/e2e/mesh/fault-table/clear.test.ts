@@ -8,7 +8,7 @@ import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { runIp } from "../../../../src/lab/hosts/command.ts";
-import { generateKeyPair } from "../../../../src/lab/hosts/peers/wireguard-keys.ts";
+import { generateKeyPair } from "../../../../src/lab/hosts/peers/configuration.ts";
 import { applyFault, type LabHost, type Scenario } from "../../../../src/lab/index.ts";
 import { FaultMesh, PEERS, THREE_PLACES, untilReady } from "./mesh.ts";
 

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { ApiObject } from "../../../../src/lab/control-plane/objects.ts";
-import { generateKeyPair } from "../../../../src/lab/hosts/peers/wireguard-keys.ts";
+import { generateKeyPair } from "../../../../src/lab/hosts/peers/configuration.ts";
 import { applyFault } from "../../../../src/lab/index.ts";
 import { eventually, FaultMesh, NODES, TWO_AT_HOME, touchedPeers, untilReady } from "./mesh.ts";
 import { TABLE } from "./table.ts";

@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { metricOf } from "../../../../bench/claims/demo-mesh.ts";
-import { cpuOf } from "../../../../bench/readings.ts";
+import { metricOf } from "../../../../bench/mesh/demo-mesh.ts";
+import { cpuOf } from "../../../../bench/process.ts";
 import { runIp } from "../../../../src/lab/hosts/command.ts";
 import { applyFault, fingerprint, type LabHost } from "../../../../src/lab/index.ts";
 import { eventually, FaultMesh } from "./mesh.ts";

@@ -4,7 +4,7 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import type { TestContext } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { type Device, deviceOf, metricOf } from "../../../../bench/claims/demo-mesh.ts";
+import { type Device, deviceOf, metricOf } from "../../../../bench/mesh/demo-mesh.ts";
 import {
   allPairs,
   connectPeers,

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
-import { waitUntilReady } from "../../../../bench/claims/quiet-run.ts";
+import { waitUntilReady } from "../../../../bench/mesh/demo-mesh.ts";
 import {
   allPairs,
   checkPaths,

@@ -7,7 +7,7 @@ import { createInterface } from "node:readline";
 import { describe, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { build } from "esbuild";
-import { changedSince, traces } from "../../../../bench/claims/traces.ts";
+import { changedSince, traces } from "../../../../bench/mesh/traces.ts";
 import { Lab, ScenarioError } from "../../../../src/lab/index.ts";
 import { THREE_PLACES } from "./stand-in.ts";
 import { standInOptions } from "./support.ts";

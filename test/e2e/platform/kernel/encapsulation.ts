@@ -4,7 +4,7 @@ import { resolve } from "node:path";
 import { before, describe, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { isDeepStrictEqual } from "node:util";
-import type { DemoMesh } from "../../../../bench/claims/demo-mesh.ts";
+import type { DemoMesh } from "../../../../bench/mesh/demo-mesh.ts";
 import {
   allPairs,
   applyFault,

@@ -5,10 +5,10 @@
 import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { DemoMesh, metricOf } from "../../../../bench/claims/demo-mesh.ts";
-import { changeObjects } from "../../../../bench/claims/object-changes.ts";
-import { withoutApi } from "../../../../bench/claims/outage-run.ts";
-import { deleteLink, killAgent, lookAtRest } from "../../../../bench/claims/quiet-run.ts";
+import { withoutApi } from "../../../../bench/mesh/api-outage.ts";
+import { DemoMesh, metricOf } from "../../../../bench/mesh/demo-mesh.ts";
+import { deleteLink, killAgent, lookAtRest } from "../../../../bench/mesh/disruptions.ts";
+import { changeObjects } from "../../../../bench/mesh/object-changes.ts";
 import { describeFailures, fingerprint, patient, waitUntilStill } from "../../../../src/lab/index.ts";
 import { describeEncapsulation } from "./encapsulation.ts";
 
@@ -20,11 +20,11 @@ const AWAY = 15;
 
 describe("a mesh on the kernel's WireGuard", () => {
   let mesh: DemoMesh;
-  let wires: Awaited<ReturnType<DemoMesh["watchWires"]>>;
+  let wires: Awaited<ReturnType<DemoMesh["captureLeaks"]>>;
 
   before(async () => {
     mesh = await DemoMesh.build({ wireguard: "kernel" });
-    wires = await mesh.watchWires();
+    wires = await mesh.captureLeaks();
   });
 
   after(() => mesh?.stop());

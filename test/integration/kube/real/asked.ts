@@ -1,7 +1,7 @@
 /** Requests as they are, and what of their answers has to be the same on every API server. */
 import { request } from "node:https";
+import { readWarnings } from "../../../../src/kube/client/transport.ts";
 import type { ClusterConfig } from "../../../../src/kube/index.ts";
-import { readWarnings } from "../../../../src/kube/warnings.ts";
 
 export interface Asked {
   readonly method: "GET" | "POST" | "PUT" | "PATCH" | "DELETE";

@@ -2,8 +2,12 @@
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 import { PEER_CRD } from "../../../../src/api/index.ts";
-import { applyPeer, removePeer, type Target } from "../../../../src/clustermesh/controller/write-peer.ts";
 import { PEER_LABELS, readHeldPeer } from "../../../../src/clustermesh/index.ts";
+import {
+  applyPeer,
+  removePeer,
+  type Target,
+} from "../../../../src/clustermesh/sources/kubernetes/peer-sink.ts";
 import {
   CUSTOM_RESOURCE_DEFINITIONS,
   createKubeClient,

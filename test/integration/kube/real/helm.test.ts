@@ -65,8 +65,7 @@ describe("helm on kube-apiserver", () => {
     const removal = ["uninstall", "kilomesh", kubeconfig, namespace, "--timeout=2s"];
     await assert.rejects(run(program(), removal));
     // What the Job would have done.
-    const patience = { patienceMs: 0, say: () => undefined };
-    await cleanUpEverywhere({ client: admin, name: "kilomesh", ...PLACE, ...patience });
+    await cleanUpNodes({ client: admin, name: "kilomesh", ...PLACE }, 0, () => {});
     assert.deepEqual(await command(), ["kg", "clean-up", "--wait"]);
     await assert.rejects(helm("upgrade", "charts/kilomesh"), /no deployed releases/);
     await run(program(), ["rollback", "kilomesh", "2", ...common(), "--force-conflicts"]);

@@ -1,0 +1,233 @@
+/** What one agent costs in meshes of up to 5,000 nodes. */
+import { setTimeout as sleep } from "node:timers/promises";
+import type { Granularity } from "../../src/mesh/index.ts";
+import {
+  type Benchmark,
+  count,
+  each,
+  type Figure,
+  median,
+  megabytes,
+  quantity,
+  repeat,
+  seconds,
+  using,
+} from "../harness.ts";
+import { memoryOf, preciseCpuOf } from "../process.ts";
+import { Fleet } from "./fleet.ts";
+import { endpointOf, NODES_PER_LOCATION } from "./nodes.ts";
+
+const GRANULARITIES = ["location", "full", "cross"] as const;
+
+/** Seconds between two check-ins of a node, and between two resyncs. */
+const PERIOD = 30;
+
+export const reconcile: Benchmark = {
+  name: "reconcile",
+  title: "Agent: start and changes",
+  method:
+    "One agent, the leader of its location, watches Node objects of 12 kB each over TLS, five per location. The other nodes exist only as objects, and WireGuard is a stand-in whose peers all complete their handshakes. A cold start runs from process start until the agent is idle. In an endpoint change, another leader announces a new port. A no-op reconcile is caused by an annotation that the planner ignores. Both are the median of three.",
+  async run() {
+    const settings = GRANULARITIES.flatMap((granularity) =>
+      (granularity === "location" ? [10, 100, 200, 1_000, 5_000] : [200, 1_000, 5_000]).map((nodes) => ({
+        nodes,
+        granularity,
+      })),
+    );
+    const rows = await each(settings, (setting) => using(Fleet.build(setting), measureReconcile));
+    const row = (nodes: number, granularity: Granularity) => {
+      const found = rows.find((each) => each.nodes === nodes && each.granularity === granularity);
+      if (found === undefined) throw new Error(`${nodes} nodes were not measured`);
+      return found;
+    };
+    const { first, applies, change, noOp } = row(200, "location");
+    const growth = GRANULARITIES.map(
+      (granularity): Figure => ({
+        name: `Cold start CPU with 1,000 nodes relative to 200, \`${granularity}\``,
+        value: row(1_000, granularity).first.cpu / row(200, granularity).first.cpu,
+        unit: "times",
+        // Five times the nodes, and some room for n log n.
+        goal: 6,
+        kind: "size",
+      }),
+    );
+    return {
+      table: [
+        [
+          "Granularity",
+          "Nodes",
+          "Cold start, CPU s",
+          "Cold start, s",
+          "Endpoint change, CPU ms",
+          "No-op reconcile, CPU ms",
+        ],
+        ...rows.map((each) => [
+          each.granularity,
+          ...[each.nodes, each.first.cpu, each.first.seconds, each.change.cpuMs, each.noOp.cpuMs].map(
+            (value) => quantity(value),
+          ),
+        ]),
+      ],
+      figures: [
+        seconds("200 nodes, cold start: CPU", [first.cpu], 2),
+        count("200 nodes, cold start: reconciles that change the host", applies, 1),
+        {
+          name: "200 nodes, endpoint change: CPU",
+          value: change.cpuMs,
+          unit: "ms",
+          goal: 20,
+          kind: "unmet",
+          note: "every change rereads the host and replans the whole mesh",
+        },
+        count("200 nodes, endpoint change: kernel calls", change.kernelCalls, 1),
+        count("200 nodes, no-op reconcile: kernel calls", noOp.kernelCalls),
+        ...growth,
+      ],
+    };
+  },
+};
+
+async function measureReconcile(fleet: Fleet) {
+  const first = await fleet.start();
+  const { applies } = await fleet.counts();
+  const change = await measureEvent(fleet, (round) => moveLeader(fleet, round));
+  const noOp = await measureEvent(fleet, (round) => fleet.annotate(1, "kilomesh.io/bench", String(round)));
+  return { ...fleet.setting, first, applies, change, noOp };
+}
+
+async function measureEvent(fleet: Fleet, cause: (round: number) => Promise<void>) {
+  const ROUNDS = 3;
+  const before = await fleet.counts();
+  let checkedInAt = Number.NEGATIVE_INFINITY;
+  const cpu = await repeat(ROUNDS, async (round) => {
+    // Nodes that became stale would cause reconciles of their own.
+    if (performance.now() - checkedInAt > 20_000) {
+      await fleet.checkInAll();
+      checkedInAt = performance.now();
+      await fleet.untilIdle();
+    }
+    return fleet.costOf(() => cause(round));
+  });
+  const after = await fleet.counts();
+  return { cpuMs: median(cpu) * 1000, kernelCalls: (after.kernelCalls - before.kernelCalls) / ROUNDS };
+}
+
+/** The first node of the last location is a leader in every granularity. */
+function moveLeader(fleet: Fleet, round: number): Promise<void> {
+  const leader = fleet.setting.nodes - NODES_PER_LOCATION;
+  return fleet.annotate(leader, "kilo.squat.ai/endpoint", endpointOf(leader, 40_000 + round));
+}
+
+export const rest: Benchmark = {
+  name: "rest",
+  title: "Agent: idle CPU and memory",
+  method:
+    "The same setup, with every node checking in once in 30 s. Idle CPU is measured over 30 s, which includes one resync. Memory is then sampled every second for 15 s, while an endpoint changes every 5 s. Private memory leaves out pages that other processes can share, mostly the Node.js binary.",
+  async run() {
+    const settings = [
+      { nodes: 100, granularity: "location", goal: 70 } as const,
+      { nodes: 200, granularity: "location", goal: undefined } as const,
+      ...GRANULARITIES.map((granularity) => ({ nodes: 5_000, granularity, goal: 120 })),
+    ];
+    const rows = await each(settings, async (setting) => ({
+      ...setting,
+      ...(await using(Fleet.build(setting), measureIdle)),
+    }));
+    return {
+      table: [
+        ["Granularity", "Nodes", "Idle, % of a core", "Resident MB", "Private MB", "Peak MB"],
+        ...rows.map((row) => [
+          row.granularity,
+          ...[row.nodes, row.cpuPercent, row.resident, row.private, row.peak].map((value) => quantity(value)),
+        ]),
+      ],
+      figures: rows.flatMap(({ nodes, granularity, resident, goal }) =>
+        goal === undefined
+          ? []
+          : [megabytes(`${quantity(nodes)} nodes, \`${granularity}\`: resident memory`, resident, goal)],
+      ),
+    };
+  },
+};
+
+async function measureIdle(fleet: Fleet) {
+  await fleet.start();
+  await fleet.checkInAll();
+  await fleet.untilIdle();
+  await fleet.checkIns(PERIOD);
+  const cpu = fleet.cpu;
+  await sleep(PERIOD * 1000);
+  const cpuPercent = ((fleet.cpu - cpu) / PERIOD) * 100;
+  const samples = await repeat(15, async (second) => {
+    if (second % 5 === 0) await moveLeader(fleet, second);
+    await sleep(1_000);
+    return fleet.memory.resident;
+  });
+  return { ...fleet.memory, resident: median(samples), cpuPercent };
+}
+
+export const start: Benchmark = {
+  name: "start",
+  title: "Agent: time until ready",
+  method:
+    "From process start until `/health` returns 200, among 10 nodes and with wireguard-go. A restart is the median of five.",
+  run: () =>
+    using(Fleet.build({ nodes: 10, granularity: "location", device: "wireguard-go" }), async (fleet) => {
+      const first = await timeUntilReady(fleet);
+      const restarts = await repeat(5, () => fleet.stopAgent().then(() => timeUntilReady(fleet)));
+      return {
+        figures: [],
+        table: [
+          ["First start on a host", "Restart"],
+          [first, median(restarts)].map((ms) => quantity(ms, "ms")),
+        ],
+      };
+    }),
+};
+
+async function timeUntilReady(fleet: Fleet): Promise<number> {
+  const prober = await fleet.host.prober();
+  const begin = performance.now();
+  await fleet.launch();
+  for (let tries = 0; tries < 1_000; tries++) {
+    if ((await prober.http("http://127.0.0.1:1107/health")).status === 200) return performance.now() - begin;
+    await sleep(5);
+  }
+  throw new Error("kg did not become ready");
+}
+
+export const userspace: Benchmark = {
+  name: "userspace",
+  title: "Agent: unreachable peers",
+  method:
+    "The worst case: granularity `full` with a real wireguard-go, and no peer responds. CPU is measured over 10 s, starting 15 s after the host is configured.",
+  async run() {
+    const rows = await each([1_000, 5_000], (nodes) =>
+      using(Fleet.build({ nodes, granularity: "full", device: "wireguard-go" }), async (fleet) => {
+        const configuredAfter = await fleet.startWithoutSettling();
+        const [tunnel = 0] = fleet.host.processes("wireguard-go");
+        await fleet.checkIns(PERIOD);
+        await sleep(15_000);
+        const [agentCpu, tunnelCpu] = [fleet.cpu, preciseCpuOf(tunnel)];
+        await sleep(10_000);
+        const percent = [fleet.cpu - agentCpu, preciseCpuOf(tunnel) - tunnelCpu].map((used) => used * 10);
+        return [await fleet.peers(), configuredAfter, ...percent, memoryOf(tunnel).resident].map((value) =>
+          quantity(value),
+        );
+      }),
+    );
+    return {
+      figures: [],
+      table: [
+        [
+          "Peers",
+          "Configured after, s",
+          "Agent, % of a core",
+          "wireguard-go, % of a core",
+          "wireguard-go, MB",
+        ],
+        ...rows,
+      ],
+    };
+  },
+};

@@ -1,0 +1,91 @@
+/** Generates the page of figures from one run. */
+import { cpus, release, totalmem } from "node:os";
+import { BENCHMARKS, GROUPS } from "./catalogue.ts";
+import { goalText, judge, quantity, type Result } from "./harness.ts";
+
+export const RESULTS = "bench/results.json";
+export const PAGE = "docs/benchmarks.md";
+
+export interface Run {
+  readonly machine: string;
+  readonly minutes: number;
+  /** By the name of the benchmark. */
+  readonly results: Readonly<Record<string, Result>>;
+}
+
+export function describeMachine(): string {
+  const memory = Math.round(totalmem() / 2 ** 30);
+  const kernel = release().split("-")[0];
+  return `${cpus()[0]?.model.trim()}, ${cpus().length} cores, ${memory} GB, Linux ${kernel}, Node.js ${process.versions.node}`;
+}
+
+export function pageText({ machine, minutes, results }: Run): string {
+  const missed = Object.values(results).flatMap(({ figures }) =>
+    figures.filter((figure) => !judge(figure).met),
+  );
+  const sections = BENCHMARKS.flatMap(({ name, title, method }) => {
+    const { figures = [], table } = results[name] ?? {};
+    const rows = figures.map((figure) => {
+      const label = figure.note ? `${figure.name} (${figure.note})` : figure.name;
+      return [
+        label,
+        quantity(figure.value, figure.unit),
+        `${goalText(figure)}${judge(figure).met ? "" : ", **missed**"}`,
+      ];
+    });
+    return [
+      `## ${title}`,
+      `\`make bench WHAT=${name}\`. ${method}`,
+      table && markdownTable(table),
+      rows.length > 0 && markdownTable([["Figure", "Measured", "Goal"], ...rows]),
+    ];
+  });
+  const groups = Object.entries(GROUPS)
+    .filter(([name]) => name !== "all")
+    .map(([name, members]) => [`\`${name}\``, members.map((member) => member.name).join(", ")]);
+  const parts = [
+    "# Benchmarks",
+    `<!-- Generated from ${RESULTS} by \`make bench WHAT=tables\`. The text is in bench/. -->`,
+    `Every Kilomesh figure on this page comes from one run of \`make bench WHAT=all RECORD=1\`, which took ${minutes} minutes on: ${machine}. It missed ${missed.length} goals, which are marked below.`,
+    LIMITS,
+    ...sections,
+    KILO,
+    RUNNING,
+    markdownTable([["Group", "Benchmarks"], ...groups]),
+  ];
+  return `${parts.filter(Boolean).join("\n\n")}\n`;
+}
+
+export function markdownTable([header = [], ...rows]: readonly (readonly string[])[]): string {
+  const line = (cells: readonly string[]) => `| ${cells.join(" | ")} |`;
+  return [line(header), `|${"---|".repeat(header.length)}`, ...rows.map(line)].join("\n");
+}
+
+const LIMITS = `- The programs are the built \`kg\` and \`kgctl\`, started by \`bin/kg\` with the options that the image uses. They run in network namespaces,
+  with the kernel's own routes, rules and nftables. The image has Node.js 24; Node.js 20 needs less memory.
+- WireGuard is wireguard-go. The kernel's WireGuard moves packets faster.
+- The API server is the lab's embedded one, unless a section names kube-apiserver. It responds faster than a real one.
+- CPU is the scheduler's count for all threads of a process, without child processes such as \`nft\`. Memory is the resident set.
+- Times are medians where there are several samples. On a shared virtual machine they can vary by a factor of two between runs.
+- The load that thousands of agents together put on an API server is not measured.`;
+
+const KILO = `## Kilo, for comparison
+
+These figures are not part of the run. Kilo (commit 944dff5) was measured separately, on another, heavily loaded machine, with
+kube-apiserver 1.34 and wireguard-go. CPU and memory are for 200 Nodes in 40 locations. Compare orders of magnitude only.
+
+| Figure | Kilo |
+|---|---|
+| Cold start, CPU, two runs | 6.3 s and 103 s |
+| One endpoint change, CPU in a 6 s window | 0.92 s |
+| Idle with check-ins | 2.8 % of a core |
+| Resident memory | 47 to 60 MB |
+| Outage after a leader is cut off, three runs | 58 to 69 s |
+
+Neither Kilo nor Kilomesh recovers from a leader that keeps checking in but stops forwarding.`;
+
+const RUNNING = `## Running the benchmarks
+
+They need root and an otherwise idle machine. \`WHAT\` takes benchmarks or groups, and \`make prove WHAT=GROUP\` is the same command.
+\`API=real\` puts the labs on kube-apiserver. Each figure is printed with \`ok\` or \`MISS\`. The command fails if a count misses its goal,
+a time exceeds three times its goal, a size 1.5 times, or a rate is more than 10 % too low. The CPU goals for a single change never fail it.`;

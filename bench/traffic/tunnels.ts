@@ -1,0 +1,199 @@
+/**
+ * Two nodes in different locations, connected by the mesh and by a hand-configured ("raw") WireGuard tunnel.
+ */
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { Lab, type LabHost, type Pod, type Scenario } from "../../src/lab/index.ts";
+
+export interface Tunnels {
+  readonly wireguard: "userspace" | "kernel";
+  readonly mtu: number;
+  /** The far host's address in each tunnel. */
+  readonly addresses: { readonly raw: string; readonly mesh: string };
+  /** Mbit/s received from one TCP stream. */
+  stream(address: string, seconds: number): Promise<number>;
+  /** The same between a pod on each host. */
+  podStream(seconds: number): Promise<number>;
+  /** The mean round-trip time in milliseconds. */
+  roundTrip(address: string, pings: number): Promise<number>;
+  stop(): Promise<void>;
+}
+
+const SCENARIO: Scenario = {
+  name: "traffic",
+  places: [
+    site("near", "10.1.0.0/24", "203.0.113.11", "10.244.1.0/24"),
+    site("far", "10.2.0.0/24", "203.0.113.21", "10.244.2.0/24"),
+  ],
+  hosts: [{ name: "api", public: "203.0.113.2", role: { kind: "control-plane" } }],
+};
+
+const RAW = { link: "wg-raw", port: 51_999, near: "10.99.0.1", far: "10.99.0.2" };
+
+const MESH_LINK = "kilo0";
+
+const TIMEOUT_MS = 30_000;
+
+export async function buildTunnels(): Promise<Tunnels> {
+  const wireguard = process.env.WIREGUARD === "kernel" ? "kernel" : "userspace";
+  const program = join(process.cwd(), "dist/lab.cjs");
+  const lab = await Lab.start(SCENARIO, { program, kg: [join(process.cwd(), "bin/kg")], wireguard });
+  try {
+    const [near, far] = [lab.host("near"), lab.host("far")];
+    await lab.startKg([`--wireguard=${wireguard}`, "--encapsulate=never"]);
+    const pods = await lab.addPodOnEveryNode(TIMEOUT_MS);
+    const mesh = await tunnelAddress(far);
+    const { mtu } = await linkOf(near);
+    await connectRaw(near, far, mtu, wireguard);
+    const [nearPod, farPod] = [podOf(pods, near), podOf(pods, far)];
+    await far.startDaemon("iperf3", ["iperf3", "-s"]);
+    await far.startDaemon("iperf3-pod", [...inPod(farPod), "iperf3", "-s"]);
+    return new LabTunnels(lab, { near, nearPod, farPod, mtu, mesh, wireguard });
+  } catch (error) {
+    await lab.stop();
+    throw error;
+  }
+}
+
+interface Setup {
+  readonly near: LabHost;
+  readonly nearPod: Pod;
+  readonly farPod: Pod;
+  readonly mtu: number;
+  readonly mesh: string;
+  readonly wireguard: Tunnels["wireguard"];
+}
+
+class LabTunnels implements Tunnels {
+  readonly wireguard: Tunnels["wireguard"];
+  readonly mtu: number;
+  readonly addresses: Tunnels["addresses"];
+  readonly #lab: Lab;
+  readonly #setup: Setup;
+
+  constructor(lab: Lab, setup: Setup) {
+    this.#lab = lab;
+    this.#setup = setup;
+    this.wireguard = setup.wireguard;
+    this.mtu = setup.mtu;
+    this.addresses = { raw: RAW.far, mesh: setup.mesh };
+  }
+
+  stream(address: string, seconds: number): Promise<number> {
+    return this.#stream([], address, seconds);
+  }
+
+  podStream(seconds: number): Promise<number> {
+    const { nearPod, farPod } = this.#setup;
+    return this.#stream(inPod(nearPod), farPod.address, seconds);
+  }
+
+  async roundTrip(address: string, pings: number): Promise<number> {
+    const command = ["ping", "-q", "-n", "-c", String(pings), "-i", "0.005", "-W", "1", address];
+    const text = await this.#setup.near.run(command);
+    const mean = /= [\d.]+\/([\d.]+)\//.exec(text)?.[1];
+    if (mean === undefined) throw new Error(`cannot read what ping printed: ${text}`);
+    return Number(mean);
+  }
+
+  stop(): Promise<void> {
+    return this.#lab.stop();
+  }
+
+  async #stream(enter: readonly string[], address: string, seconds: number): Promise<number> {
+    const command = ["iperf3", "-J", "-c", address, "-t", String(seconds)];
+    const text = await this.#setup.near.run([...enter, ...command]);
+    const { end } = JSON.parse(text) as { end: { sum_received: { bits_per_second: number } } };
+    return end.sum_received.bits_per_second / 1e6;
+  }
+}
+
+/** A command prefix that enters a pod's network namespace. */
+function inPod(pod: Pod): string[] {
+  return ["nsenter", `--net=/proc/${pod.prober.hello.inner}/ns/net`];
+}
+
+function podOf(pods: readonly Pod[], host: LabHost): Pod {
+  const pod = pods.find((candidate) => candidate.host === host.name);
+  if (pod === undefined) throw new Error(`there is no pod on ${host.name}`);
+  return pod;
+}
+
+async function connectRaw(
+  near: LabHost,
+  far: LabHost,
+  mtu: number,
+  wireguard: Tunnels["wireguard"],
+): Promise<void> {
+  const [nearKey, farKey] = [await makeLink(near, wireguard), await makeLink(far, wireguard)];
+  await configure(near, { own: RAW.near, other: RAW.far, key: farKey, endpoint: publicAddress(far), mtu });
+  await configure(far, { own: RAW.far, other: RAW.near, key: nearKey, endpoint: publicAddress(near), mtu });
+}
+
+/** Returns the link's public key. */
+async function makeLink(host: LabHost, wireguard: Tunnels["wireguard"]): Promise<string> {
+  const { link, port } = RAW;
+  if (wireguard === "kernel") await host.run(["ip", "link", "add", link, "type", "wireguard"]);
+  else await host.startDaemon("wg-raw", ["wireguard-go", "-f", link], { LOG_LEVEL: "silent" });
+  const script = `for try in $(seq 200); do wg show ${link} >/dev/null 2>&1 && break; sleep 0.02; done
+wg genkey >/run/raw.key && wg set ${link} private-key /run/raw.key listen-port ${port} && wg show ${link} public-key`;
+  return (await host.run(["sh", "-c", script])).trim();
+}
+
+interface RawEnd {
+  readonly own: string;
+  readonly other: string;
+  readonly key: string;
+  readonly endpoint: string;
+  readonly mtu: number;
+}
+
+async function configure(host: LabHost, { own, other, key, endpoint, mtu }: RawEnd): Promise<void> {
+  const { link, port } = RAW;
+  await host.run([
+    "wg",
+    "set",
+    link,
+    "peer",
+    key,
+    "allowed-ips",
+    `${other}/32`,
+    "endpoint",
+    `${endpoint}:${port}`,
+  ]);
+  await host.run(["ip", "addr", "add", `${own}/24`, "dev", link]);
+  await host.run(["ip", "link", "set", link, "mtu", String(mtu), "up"]);
+}
+
+function publicAddress(host: LabHost): string {
+  const { publicAddress: address } = host.placed;
+  if (address === undefined) throw new Error(`${host.name} has no public address`);
+  return address;
+}
+
+/** Waits for the host's address on the mesh interface. */
+async function tunnelAddress(host: LabHost): Promise<string> {
+  for (let tries = 0; tries < 500; tries++) {
+    const { addresses } = await linkOf(host);
+    const [address] = addresses;
+    if (address !== undefined) return address;
+    await sleep(50);
+  }
+  throw new Error(`${MESH_LINK} on ${host.name} gets no address`);
+}
+
+async function linkOf(
+  host: LabHost,
+): Promise<{ readonly mtu: number; readonly addresses: readonly string[] }> {
+  const { stdout } = await host.execute(["ip", "-j", "-4", "addr", "show", "dev", MESH_LINK]);
+  const [link] = JSON.parse(stdout || "[]") as { mtu: number; addr_info: { local: string }[] }[];
+  return { mtu: link?.mtu ?? 0, addresses: (link?.addr_info ?? []).map(({ local }) => local) };
+}
+
+function site(name: string, lan: string, address: string, podCIDR: string) {
+  return {
+    name: `${name}-site`,
+    lan,
+    hosts: [{ name, public: address, role: { kind: "node" as const, podCIDR } }],
+  };
+}
