@@ -19,7 +19,6 @@ const SYSTEM_FOLDERS = ["/usr/sbin", "/sbin", "/usr/local/sbin", "/usr/bin", "/b
 /** Lists the missing programs and the packages to install. */
 export class MissingToolError extends Error {
   readonly code = "TOOL_MISSING";
-  readonly tools: readonly Tool[];
 
   constructor(tools: readonly Tool[]) {
     const packages = [...new Set(tools.map((tool) => PACKAGES[tool]))];
@@ -27,7 +26,6 @@ export class MissingToolError extends Error {
       `cannot find ${tools.join(", ")}: not installed; on Debian or Ubuntu: apt-get install ${packages.join(" ")}`,
     );
     this.name = "MissingToolError";
-    this.tools = tools;
   }
 }
 

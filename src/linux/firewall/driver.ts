@@ -20,7 +20,7 @@ import { findForeignDrops } from "./foreign-drops.ts";
 import { parseListing, readFirewall } from "./listing.ts";
 import { firstLine, loadRules, runProgram } from "./nft.ts";
 import { renderElements, renderRemoval, renderTable } from "./render.ts";
-import { guardOf, hasIPv6, TABLE_FAMILY } from "./rules.ts";
+import { guardOf, hasIPv6, TABLE, TABLE_FAMILY } from "./rules.ts";
 
 export interface FirewallOptions {
   readonly links: LinkNames;
@@ -37,7 +37,7 @@ export function createFirewallDriver(options: FirewallOptions): FirewallDriver {
 
 const LINK_ROLES: readonly LinkRole[] = ["mesh", "private", "tunnel"];
 
-const TABLE = `${TABLE_FAMILY} ${NFT_TABLE}`;
+const LIST_TABLE = ["-j", "list", "table", TABLE_FAMILY, NFT_TABLE];
 
 class NftablesDriver implements FirewallDriver {
   readonly #nft: string;
@@ -76,7 +76,7 @@ class NftablesDriver implements FirewallDriver {
 
   remove(): Promise<readonly string[]> {
     return this.#lock.run(async () => {
-      const listing = await runProgram(this.#nft, ["-j", "list", "table", TABLE_FAMILY, NFT_TABLE], "");
+      const listing = await runProgram(this.#nft, LIST_TABLE, "");
       if (listing.status !== 0) return [];
       await this.#write(renderRemoval(), undefined);
       return [`nftables table ${TABLE}`];
@@ -112,11 +112,7 @@ class NftablesDriver implements FirewallDriver {
     if (this.#cache !== undefined && this.#cache.guard === this.#guardKey(this.#cache.firewall))
       return this.#cache.firewall;
     const epoch = this.#epoch;
-    const {
-      status,
-      stdout: output,
-      stderr,
-    } = await runProgram(this.#nft, ["-j", "list", "table", TABLE_FAMILY, NFT_TABLE], "");
+    const { status, stdout, stderr } = await runProgram(this.#nft, LIST_TABLE, "");
     if (status !== 0 && !stderr.includes("No such file or directory")) {
       throw new FirewallError(
         "FIREWALL_REFUSED",
@@ -124,7 +120,7 @@ class NftablesDriver implements FirewallDriver {
       );
     }
     const firewall =
-      status === 0 ? readFirewall(parseListing(output), (role) => this.#links.nameOf(role)) : undefined;
+      status === 0 ? readFirewall(parseListing(stdout), (role) => this.#links.nameOf(role)) : undefined;
     this.#updateCache(firewall, epoch);
     return firewall;
   }

@@ -26,11 +26,11 @@ function createWatcher() {
   const addon = new FakePort();
   const seen = { reported: 0 };
   const watch = new DriftWatcher({ onDrift: () => seen.reported++, addon });
-  return { port: addon, seen, watch };
+  return { addon, seen, watch };
 }
 
 test("reports a foreign transaction once, however many events it has", () => {
-  const { port: addon, seen } = createWatcher();
+  const { addon, seen } = createWatcher();
   addon.emit(tableEvent("kilomesh"), tableEvent("kilomesh"));
   assert.equal(seen.reported, 0, "not reported before the transaction ends");
   addon.emit(generation());
@@ -38,13 +38,13 @@ test("reports a foreign transaction once, however many events it has", () => {
 });
 
 test("ignores other tables, including one with the same name in another family", () => {
-  const { port: addon, seen } = createWatcher();
+  const { addon, seen } = createWatcher();
   addon.emit(tableEvent("other"), generation(), tableEvent("kilomesh", 2), generation());
   assert.equal(seen.reported, 0);
 });
 
 test("ignores its own transaction, whether the events arrive before or after it returns", async () => {
-  const { port: addon, seen, watch } = createWatcher();
+  const { addon, seen, watch } = createWatcher();
   await watch.runOwnTransaction(async () => addon.emit(tableEvent("kilomesh"), generation()));
   await watch.runOwnTransaction(async () => {
     setImmediate(() => addon.emit(tableEvent("kilomesh"), generation()));
@@ -53,7 +53,7 @@ test("ignores its own transaction, whether the events arrive before or after it 
 });
 
 test("reports a second transaction that overlaps its own", async () => {
-  const { port: addon, seen, watch } = createWatcher();
+  const { addon, seen, watch } = createWatcher();
   await watch.runOwnTransaction(async () =>
     addon.emit(tableEvent("kilomesh"), generation(), tableEvent("kilomesh"), generation()),
   );
@@ -61,7 +61,7 @@ test("reports a second transaction that overlaps its own", async () => {
 });
 
 test("reports a change that happened while its own transaction failed", async () => {
-  const { port: addon, seen, watch } = createWatcher();
+  const { addon, seen, watch } = createWatcher();
   const failing = watch.runOwnTransaction(async () => {
     addon.emit(tableEvent("kilomesh"), generation());
     throw new Error("refused");
@@ -71,7 +71,7 @@ test("reports a change that happened while its own transaction failed", async ()
 });
 
 test("reports lost events as drift", () => {
-  const { port: addon, seen } = createWatcher();
+  const { addon, seen } = createWatcher();
   addon.emit(-constants.errno.ENOBUFS);
   assert.equal(seen.reported, 1);
 });

@@ -84,8 +84,8 @@ function listRules(nft: string, { family, table }: ListingEntry) {
     const before = known.get(chain);
     if (before !== undefined || known.size >= MAX_JUMPS) return before ?? [];
     const args = [String(family), String(table), chain];
-    const { status, stdout: output } = await runProgram(nft, ["-j", "list", "chain", ...args], "");
-    const rules = status === 0 ? entriesOfKind(parseListing(output), "rule") : [];
+    const { status, stdout } = await runProgram(nft, ["-j", "list", "chain", ...args], "");
+    const rules = status === 0 ? entriesOfKind(parseListing(stdout), "rule") : [];
     known.set(chain, rules);
     return rules;
   };
@@ -96,8 +96,8 @@ async function legacyDrops(): Promise<string[]> {
   const tables = await readFile("/proc/net/ip_tables_names", "utf8").catch(() => "");
   const program = findTool("iptables-legacy");
   if (!tables.split("\n").includes("filter") || program === undefined) return [];
-  const { stdout: output } = await runProgram(program, ["-w", "5", "-S", "FORWARD"], "");
-  return /^-P FORWARD DROP$/m.test(output)
+  const { stdout } = await runProgram(program, ["-w", "5", "-S", "FORWARD"], "");
+  return /^-P FORWARD DROP$/m.test(stdout)
     ? ["iptables-legacy table filter chain FORWARD (policy drop)"]
     : [];
 }

@@ -12,7 +12,7 @@ import {
 } from "../../ip/index.ts";
 import { type Firewall, type LinkRole, SET_NAMES, type SetName } from "../../mesh/index.ts";
 import { FirewallError } from "./errors.ts";
-import { type FixedChain, fixedChains, kernelSetName, shapeOf } from "./rules.ts";
+import { FAMILIES, type FixedChain, fixedChains, IP_KEYWORD, kernelSetName, shapeOf } from "./rules.ts";
 
 /** One entry of a listing: `{table: …}`, `{chain: …}`, `{set: …}`, `{rule: …}`. */
 export type ListingEntry = Readonly<Record<string, unknown>>;
@@ -70,8 +70,6 @@ const FLAG_COMBINATIONS: readonly Partial<Firewall>[] = [{}, { seesHalves: true 
     { ...flags, guardsTunnel: true, hidesNodes: true },
   ],
 );
-
-const FAMILIES: readonly Family[] = [4, 6];
 
 /** A comparable form of a chain: its hook, then its rule comments in order. */
 function expectedChainKey({ name, hook, rules }: FixedChain): string {
@@ -132,7 +130,7 @@ function readSet(entry: ListingEntry | undefined, family: Family): Prefix[] | un
 function isAddressType(type: unknown, family: Family): boolean {
   if (type === `ipv${family}_addr`) return true;
   const payload = field(field(type, "typeof"), "payload");
-  return field(payload, "protocol") === (family === 4 ? "ip" : "ip6") && field(payload, "field") === "daddr";
+  return field(payload, "protocol") === IP_KEYWORD[family] && field(payload, "field") === "daddr";
 }
 
 /**
@@ -213,7 +211,7 @@ function parseJson(text: string): unknown {
   }
 }
 
-function field(value: unknown, name: string): unknown {
+export function field(value: unknown, name: string): unknown {
   return isRecord(value) ? value[name] : undefined;
 }
 

@@ -1,21 +1,27 @@
 /** Renders input for `nft -f -`. */
 import { comparePrefixes, type Family, type Prefix } from "../../ip/index.ts";
-import { type Firewall, type LinkRole, NFT_TABLE, SET_NAMES, type SetChange } from "../../mesh/index.ts";
-import { fixedChains, type Hook, kernelSetName, shapeOf, TABLE_FAMILY, type TableShape } from "./rules.ts";
-
-const FAMILIES: readonly Family[] = [4, 6];
+import { type Firewall, type LinkRole, SET_NAMES, type SetChange } from "../../mesh/index.ts";
+import {
+  FAMILIES,
+  fixedChains,
+  type Hook,
+  IP_KEYWORD,
+  kernelSetName,
+  shapeOf,
+  TABLE,
+  type TableShape,
+} from "./rules.ts";
 
 /**
  * Replaces the table in one transaction, so it is never absent. Tracked connections keep their NAT mappings.
  */
 export function renderTable(firewall: Firewall, nameOf: (role: LinkRole) => string | undefined): string {
   const shape = shapeOf(firewall, nameOf);
-  const table = `${TABLE_FAMILY} ${NFT_TABLE}`;
   return [
     // `delete` fails if the table does not exist, so add it first.
-    `add table ${table}`,
-    `delete table ${table}`,
-    `table ${table} {`,
+    `add table ${TABLE}`,
+    `delete table ${TABLE}`,
+    `table ${TABLE} {`,
     ...SET_NAMES.flatMap((name) =>
       FAMILIES.flatMap((family) => renderSet(kernelSetName(name, family), family, firewall.sets[name])),
     ),
@@ -34,7 +40,7 @@ export function renderElements(changes: readonly SetChange[]): string {
 
 /** Removes the table. Succeeds even if it does not exist. */
 export function renderRemoval(): string {
-  return `add table ${TABLE_FAMILY} ${NFT_TABLE}\ndelete table ${TABLE_FAMILY} ${NFT_TABLE}\n`;
+  return `add table ${TABLE}\ndelete table ${TABLE}\n`;
 }
 
 function renderSet(name: string, family: Family, prefixes: readonly Prefix[]): string[] {
@@ -43,7 +49,7 @@ function renderSet(name: string, family: Family, prefixes: readonly Prefix[]): s
     `  set ${name} {`,
     // Not `type ipv4_addr`: nft 1.1.3 stores that in a form which crashes nft 1.0.6, and the host may
     // have the older version.
-    `    typeof ${family === 4 ? "ip" : "ip6"} daddr`,
+    `    typeof ${IP_KEYWORD[family]} daddr`,
     "    flags interval",
     ...(elements.length === 0 ? [] : [`    elements = { ${elements.join(", ")} }`]),
     "  }",
@@ -67,9 +73,7 @@ function elementLines(verb: "add" | "delete", change: SetChange, prefixes: reado
   return FAMILIES.flatMap((family) => {
     const elements = ofFamily(prefixes, family);
     if (elements.length === 0) return [];
-    return [
-      `${verb} element ${TABLE_FAMILY} ${NFT_TABLE} ${kernelSetName(change.set, family)} { ${elements.join(", ")} }`,
-    ];
+    return [`${verb} element ${TABLE} ${kernelSetName(change.set, family)} { ${elements.join(", ")} }`];
   });
 }
 

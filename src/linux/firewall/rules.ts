@@ -8,10 +8,16 @@
  */
 import { createHash } from "node:crypto";
 import type { Family } from "../../ip/index.ts";
-import { type Firewall, type LinkRole, SET_NAMES, type SetName } from "../../mesh/index.ts";
+import { type Firewall, type LinkRole, NFT_TABLE, SET_NAMES, type SetName } from "../../mesh/index.ts";
 
 /** One table for both IPv4 and IPv6. */
 export const TABLE_FAMILY = "inet";
+export const TABLE = `${TABLE_FAMILY} ${NFT_TABLE}`;
+
+export const FAMILIES: readonly Family[] = [4, 6];
+
+/** The nft keyword for the header of each address family. */
+export const IP_KEYWORD = { 4: "ip", 6: "ip6" } as const;
 
 /**
  * The only link through which forwarded packets may leave for other locations. `nowhere` drops them all,
@@ -139,7 +145,7 @@ export function kernelSetName(set: SetName, family: Family): string {
  * `fully-random` avoids source port collisions when many pods query one resolver at once.
  */
 function masqueradeRules(family: Family): FixedRule[] {
-  const ip = family === 4 ? "ip" : "ip6";
+  const ip = IP_KEYWORD[family];
   const set = (name: SetName): string => `@${kernelSetName(name, family)}`;
   return [
     rule(`${ip} daddr ${set("keep_source")} return`, "known destinations see the true source"),
@@ -156,14 +162,14 @@ function masqueradeRules(family: Family): FixedRule[] {
 
 /** Must come first, because the `keep_source` rule would otherwise match these packets. */
 function masqueradeNodesRule(family: Family, { link }: { readonly link: string }): FixedRule {
-  const ip = family === 4 ? "ip" : "ip6";
+  const ip = IP_KEYWORD[family];
   const text = `${ip} saddr @${kernelSetName("location_nodes", family)} oifname "${link}" masquerade fully-random`;
   return rule(text, "nodes whose addresses are not known elsewhere");
 }
 
 /** Applies only to forwarded packets. The host must still reach these addresses to send WireGuard packets. */
 function guardRule(family: Family, guard: { readonly link: string } | "nowhere"): FixedRule {
-  const ip = family === 4 ? "ip" : "ip6";
+  const ip = IP_KEYWORD[family];
   const unless = guard === "nowhere" ? "" : ` oifname != "${guard.link}"`;
   const text = `${ip} daddr @${kernelSetName("remote_internal", family)}${unless} counter drop`;
   return rule(text, "never in clear to other locations");
@@ -175,14 +181,14 @@ function guardRule(family: Family, guard: { readonly link: string } | "nowhere")
  * followers send their requests through the leader, which must track those connections in full.
  */
 function asymmetricReplyRule(family: Family, { link }: { readonly link: string }): FixedRule {
-  const ip = family === 4 ? "ip" : "ip6";
+  const ip = IP_KEYWORD[family];
   const text = `iifname "${link}" ${ip} saddr != @${kernelSetName("keep_source", family)} ${ip} daddr @${kernelSetName("location_nodes", family)} fib daddr type != local ct state invalid notrack`;
   return rule(text, "answers to what did not pass here");
 }
 
 /** Drops on every link, because the guarded link may also carry the default route. */
 function absentRule(family: Family): FixedRule {
-  const ip = family === 4 ? "ip" : "ip6";
+  const ip = IP_KEYWORD[family];
   return rule(
     `${ip} daddr @${kernelSetName("absent_internal", family)} counter drop`,
     "no way through the mesh",

@@ -3,7 +3,7 @@
  * evaluated. Rules with other conditions are skipped, because the sample represents many different packets.
  */
 import { type Address, containsAddress } from "../../ip/index.ts";
-import { type ListingEntry, readElement } from "./listing.ts";
+import { field, type ListingEntry, readElement } from "./listing.ts";
 
 /** The first packet of a forwarded connection. Undefined fields are unknown. */
 export interface SamplePacket {
@@ -79,8 +79,4 @@ function matchesValue(actual: string | Address, expected: unknown): boolean | un
     return readElement(expected, actual.family)?.some((prefix) => containsAddress(prefix, actual));
   if (typeof expected !== "string" || expected.startsWith("@")) return undefined;
   return expected.endsWith("*") ? actual.startsWith(expected.slice(0, -1)) : actual === expected;
-}
-
-function field(value: unknown, name: string): unknown {
-  return typeof value === "object" && value !== null ? (value as ListingEntry)[name] : undefined;
 }

@@ -1,5 +1,5 @@
 /** Removes everything that kg created on a host, and nothing else. */
-
+import type { Route } from "../../mesh/index.ts";
 import type { ApplyFailure, DeviceDriver, FirewallDriver, LinkNames, Removal } from "../drivers.ts";
 import { failureOf } from "../failures.ts";
 import { listAddresses, removeAddressRequest } from "../links/addresses.ts";
@@ -20,128 +20,94 @@ export interface CleanupDependencies {
  * Removes the firewall last, so that pod traffic cannot leave unencrypted while its routes still exist. A
  * failed step does not stop the others.
  */
-export async function removeEverything(dependencies: CleanupDependencies): Promise<Removal> {
-  const removed: string[] = [];
+export async function removeEverything(host: CleanupDependencies): Promise<Removal> {
   const failures: ApplyFailure[] = [];
-  const routes = listRoutes(dependencies, failures);
-  await attempt("mesh", "mesh link", failures, async () => {
-    removed.push(...(await dependencies.device.remove()));
-  });
-  removed.push(...removeTunnel(dependencies, failures));
-  removed.push(...removeOwnRoutes(dependencies, routes, failures));
-  removed.push(...removeOwnRules(dependencies, failures));
-  // An externally created link remains, so remove kg's addresses from it. If it still has a key or is not a
-  // WireGuard device, it belongs to another program, and so do its addresses.
-  const remaining = await dependencies.device.read().catch(() => undefined);
-  if (remaining !== undefined && remaining.privateKey === undefined)
-    removed.push(...removeMeshAddresses(dependencies, failures));
-  await attempt("firewall", "table", failures, async () => {
-    removed.push(...(await dependencies.firewall.remove()));
-  });
+  async function attempt<T>(
+    part: ApplyFailure["part"],
+    subject: string,
+    step: () => Promise<readonly T[]> | T[],
+  ): Promise<readonly T[]> {
+    try {
+      return await step();
+    } catch (error) {
+      failures.push(failureOf(part, subject, error));
+      return [];
+    }
+  }
+
+  // List the routes first, so that those that disappear with their link are reported as removed too.
+  const routes = await attempt("route", "own routes", () => listRoutes(host));
+  const removed = [
+    ...(await attempt("mesh", "mesh link", () => host.device.remove())),
+    ...(await attempt("tunnel", host.links.nameOf("tunnel") ?? "tunnel", () => removeTunnel(host))),
+    ...(await attempt("route", "own routes", () => removeOwnRoutes(host, routes, failures))),
+    ...(await attempt("rule", "own rules", () => removeOwnRules(host, failures))),
+    ...(await attempt("mesh", "addresses", () => removeMeshAddresses(host, failures))),
+    ...(await attempt("firewall", "table", () => host.firewall.remove())),
+  ];
   return { removed, failures };
 }
 
 interface NamedRoute {
-  readonly route: ReturnType<typeof readOwnRoutes>[number];
+  readonly route: Route;
   readonly text: string;
 }
 
-function listRoutes(dependencies: CleanupDependencies, failures: ApplyFailure[]): NamedRoute[] {
-  try {
-    const links = LinksByRole.read(dependencies.socket, dependencies.links);
-    return readOwnRoutes(dependencies.socket, links).map((route) => {
-      const name = route.link === undefined ? undefined : links.get(route.link)?.name;
-      return { route, text: `route ${formatRoute(route, name)}` };
-    });
-  } catch (error) {
-    failures.push(failureOf("route", "own routes", error));
-    return [];
-  }
+function listRoutes(host: CleanupDependencies): NamedRoute[] {
+  const links = LinksByRole.read(host.socket, host.links);
+  return readOwnRoutes(host.socket, links).map((route) => {
+    const name = route.link === undefined ? undefined : links.get(route.link)?.name;
+    return { route, text: `route ${formatRoute(route, name)}` };
+  });
 }
 
-function removeTunnel({ socket, links }: CleanupDependencies, failures: ApplyFailure[]): string[] {
-  try {
-    const link = LinksByRole.read(socket, links).get("tunnel");
-    if (link === undefined) return [];
-    socket.request(removeLinkRequest(link));
-    return [`IPIP link ${link.name}`];
-  } catch (error) {
-    failures.push(failureOf("tunnel", links.nameOf("tunnel") ?? "tunnel", error));
-    return [];
-  }
+function removeTunnel({ socket, links }: CleanupDependencies): string[] {
+  const link = LinksByRole.read(socket, links).get("tunnel");
+  if (link === undefined) return [];
+  socket.request(removeLinkRequest(link));
+  return [`IPIP link ${link.name}`];
 }
 
-/** Routes that disappeared with the mesh link are reported as removed too. */
 function removeOwnRoutes(
-  dependencies: CleanupDependencies,
-  routes: readonly NamedRoute[],
+  host: CleanupDependencies,
+  named: readonly NamedRoute[],
   failures: ApplyFailure[],
 ): string[] {
-  try {
-    const links = LinksByRole.read(dependencies.socket, dependencies.links);
-    failures.push(
-      ...removeRoutes(
-        dependencies.socket,
-        links,
-        routes.map(({ route }) => route),
-      ),
-    );
-    const remaining = new Set(
-      readOwnRoutes(dependencies.socket, links).map((route) => route.destination.text),
-    );
-    return routes.filter(({ route }) => !remaining.has(route.destination.text)).map(({ text }) => text);
-  } catch (error) {
-    failures.push(failureOf("route", "own routes", error));
-    return [];
-  }
+  const links = LinksByRole.read(host.socket, host.links);
+  const routes = named.map(({ route }) => route);
+  failures.push(...removeRoutes(host.socket, links, routes));
+  const remaining = new Set(readOwnRoutes(host.socket, links).map((route) => route.destination.text));
+  return named.filter(({ route }) => !remaining.has(route.destination.text)).map(({ text }) => text);
 }
 
-function removeOwnRules(dependencies: CleanupDependencies, failures: ApplyFailure[]): string[] {
-  try {
-    const rules = readOwnRules(dependencies.socket, dependencies.links);
-    const failed = removeRules(dependencies.socket, dependencies.links, rules);
-    failures.push(...failed);
-    const nameOf = (role: Parameters<LinkNames["nameOf"]>[0]) => dependencies.links.nameOf(role);
-    return rules
-      .map((rule) => formatRule(rule, nameOf))
-      .filter((text) => !failed.some((failure) => failure.subject === text))
-      .map((text) => `rule ${text}`);
-  } catch (error) {
-    failures.push(failureOf("rule", "own rules", error));
-    return [];
-  }
+function removeOwnRules({ socket, links }: CleanupDependencies, failures: ApplyFailure[]): string[] {
+  const rules = readOwnRules(socket, links);
+  const failed = removeRules(socket, links, rules);
+  failures.push(...failed);
+  return rules
+    .map((rule) => formatRule(rule, (role) => links.nameOf(role)))
+    .filter((text) => !failed.some((failure) => failure.subject === text))
+    .map((text) => `rule ${text}`);
 }
 
-/** Every address on the mesh link is kg's, except for link-local ones. */
-function removeMeshAddresses({ socket, links }: CleanupDependencies, failures: ApplyFailure[]): string[] {
-  try {
-    const link = LinksByRole.read(socket, links).get("mesh");
-    if (link === undefined) return [];
-    const own = listAddresses(socket).filter((address) => address.link === link.index && !address.linkLocal);
-    const results = socket.batch(own.map(({ cidr }) => removeAddressRequest(link, cidr)));
-    return own.flatMap(({ cidr }, index) => {
-      const error = results[index]?.error;
-      // Removing a primary address also removes its secondaries.
-      if (error === undefined || isNetlinkError(error, "EADDRNOTAVAIL"))
-        return [`address ${cidr.text} of link ${link.name}`];
-      failures.push(failureOf("mesh", link.name, error));
-      return [];
-    });
-  } catch (error) {
-    failures.push(failureOf("mesh", "addresses", error));
+/**
+ * Clears a mesh link that remains because kg did not create it. All but its link-local addresses are kg's.
+ */
+async function removeMeshAddresses(host: CleanupDependencies, failures: ApplyFailure[]): Promise<string[]> {
+  // A link that still has a key, or is not a WireGuard device, belongs to another program.
+  const device = await host.device.read().catch(() => undefined);
+  if (device === undefined || device.privateKey !== undefined) return [];
+  const { socket, links } = host;
+  const link = LinksByRole.read(socket, links).get("mesh");
+  if (link === undefined) return [];
+  const own = listAddresses(socket).filter((address) => address.link === link.index && !address.linkLocal);
+  const results = socket.batch(own.map(({ cidr }) => removeAddressRequest(link, cidr)));
+  return own.flatMap(({ cidr }, index) => {
+    const error = results[index]?.error;
+    // Removing a primary address also removes its secondaries.
+    if (error === undefined || isNetlinkError(error, "EADDRNOTAVAIL"))
+      return [`address ${cidr.text} of link ${link.name}`];
+    failures.push(failureOf("mesh", link.name, error));
     return [];
-  }
-}
-
-async function attempt(
-  part: ApplyFailure["part"],
-  subject: string,
-  failures: ApplyFailure[],
-  action: () => Promise<void>,
-): Promise<void> {
-  try {
-    await action();
-  } catch (error) {
-    failures.push(failureOf(part, subject, error));
-  }
+  });
 }

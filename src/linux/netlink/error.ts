@@ -10,21 +10,14 @@ export class NetlinkError extends Error {
   readonly code: string;
   /** Positive. */
   readonly errno: number;
-  /** The kernel's extended ACK message, if any. */
-  readonly detail: string | undefined;
 
   /** `what` completes "cannot …", e.g. "add route 10.0.0.0/8". */
   constructor(what: string, ack: Ack) {
-    const code = errnoName(ack.errno);
+    const code = ERRNO_NAMES.get(ack.errno) ?? `E${ack.errno}`;
     super(`cannot ${what}: ${ack.text === undefined ? code : `${ack.text} (${code})`}`);
     this.code = code;
     this.errno = ack.errno;
-    this.detail = ack.text;
   }
-}
-
-function errnoName(errno: number): string {
-  return ERRNO_NAMES.get(errno) ?? `E${errno}`;
 }
 
 /** Whether a value is a NetlinkError with one of these codes, or with any code if none is given. */

@@ -3,7 +3,7 @@ import { constants } from "node:os";
 import { test } from "node:test";
 import { NetlinkError } from "./error.ts";
 import { FakePort, kernelDone, kernelMessage, kernelVerdict } from "./fake-addon.test-kit.ts";
-import { type NetlinkMessage, NLM_F_DUMP_INTR, NLM_F_MULTI } from "./message.ts";
+import { NLM_F_DUMP_INTR, NLM_F_MULTI } from "./message.ts";
 import { NETLINK_ROUTE, NetlinkSocket, subscribe } from "./socket.ts";
 
 const EMPTY = new Uint8Array();
@@ -30,25 +30,6 @@ test("a batch returns one result per request, in order, and continues after a fa
   );
   assert.equal(results[200]?.error?.code, "EEXIST");
   assert.equal(socket.mutations, 299);
-});
-
-test("an atOnce batch is one datagram and does not wait for unacknowledged requests", () => {
-  let seen: readonly NetlinkMessage[] = [];
-  const addon = new FakePort((messages) => {
-    seen = messages;
-    return messages.filter((message) => (message.flags & 4) !== 0).map((message) => kernelVerdict(message));
-  });
-  const socket = new NetlinkSocket({ protocol: NETLINK_ROUTE, port: addon });
-  const requests = Array.from({ length: 200 }, (_, i) => ({
-    type: i,
-    payload: EMPTY,
-    acknowledge: i !== 0 && i !== 199,
-  }));
-
-  const results = socket.batch(requests, { atOnce: true });
-
-  assert.equal(seen.length, 200);
-  assert.ok(results.every((result) => result.error === undefined));
 });
 
 test("a request without a reply fails", () => {

@@ -34,7 +34,7 @@ const buffer = new Uint8Array(MAX_DATAGRAM_BYTES);
 /** How often to try a dump that concurrent changes keep interrupting. */
 const DUMP_ATTEMPTS = 10;
 
-/** An nfnetlink transaction is one datagram. This fits a set of about 10,000 elements. */
+/** The send and receive buffer size of a request socket. It must hold a whole batch and its replies. */
 const REQUEST_BUFFER = 1 << 20;
 
 /** Datagrams to read before yielding to the event loop, about 10 ms of work. */
@@ -48,8 +48,6 @@ export interface NetlinkRequest {
   /** The socket adds NLM_F_REQUEST and NLM_F_ACK. @default 0 */
   readonly flags?: number | undefined;
   readonly payload: Uint8Array;
-  /** Whether to request an ACK. The kernel does not acknowledge nfnetlink batch markers. @default true */
-  readonly acknowledge?: boolean | undefined;
   /** Excludes the request from `mutations`. @default false */
   readonly readOnly?: boolean | undefined;
   /** Completes "cannot …" in an error message. @default "complete a netlink request" */
@@ -101,15 +99,13 @@ export class NetlinkSocket {
   }
 
   /**
-   * Returns one result for each request, in order. A failed request does not stop the others. Requests are
-   * sent in chunks, or with `atOnce` as one datagram, which nfnetlink transactions require. Throws
+   * Returns one result for each request, in order. A failed request does not stop the others. Throws
    * NetlinkError only if the socket fails.
    */
-  batch(requests: readonly NetlinkRequest[], options: { atOnce?: boolean } = {}): NetlinkResult[] {
+  batch(requests: readonly NetlinkRequest[]): NetlinkResult[] {
     const results: NetlinkResult[] = [];
-    const size = options.atOnce === true ? Math.max(1, requests.length) : BATCH_SIZE;
-    for (let at = 0; at < requests.length; at += size) {
-      results.push(...this.#exchange(requests.slice(at, at + size)));
+    for (let at = 0; at < requests.length; at += BATCH_SIZE) {
+      results.push(...this.#exchange(requests.slice(at, at + BATCH_SIZE)));
     }
     return results;
   }
@@ -145,10 +141,9 @@ export class NetlinkSocket {
     const waiting = new Set<number>();
     for (const [index, request] of requests.entries()) {
       const sequence = first + index;
-      const acknowledge = request.acknowledge !== false;
-      const flags = NLM_F_REQUEST | (acknowledge ? NLM_F_ACK : 0) | (request.flags ?? 0);
+      const flags = NLM_F_REQUEST | NLM_F_ACK | (request.flags ?? 0);
       writeMessage(writer, { type: request.type, flags, sequence }, request.payload);
-      if (acknowledge) waiting.add(sequence);
+      waiting.add(sequence);
     }
     this.#send(writer.finish());
 

@@ -3,28 +3,20 @@ import { applyToFirewall, type Firewall, type FirewallChange } from "../../mesh/
 import type { FirewallDriver } from "../drivers.ts";
 import { FirewallError } from "../firewall/errors.ts";
 
-/** A `FirewallDriver` that counts transactions and can simulate changes by other programs. */
-export interface MemoryFirewall extends FirewallDriver {
-  /** Transactions so far. Empty changes and the removal of a missing table do not count. */
-  readonly mutations: number;
-  /** Simulates `nft flush ruleset` by another program. */
-  flushExternally(): void;
-  /** Sets the result of `foreignForwardDrops` and notifies the listeners. */
-  setForeignDrops(drops: readonly string[]): void;
-}
-
 /** The table is initially missing. */
 export function createMemoryFirewall(): MemoryFirewall {
-  return new FirewallInMemory();
+  return new MemoryFirewall();
 }
 
-class FirewallInMemory implements MemoryFirewall {
+/** Counts transactions and can simulate changes by other programs. */
+class MemoryFirewall implements FirewallDriver {
   #table: Firewall | undefined;
   #mutations = 0;
   #drops: readonly string[] = [];
   readonly #listeners = new Set<() => void>();
   readonly #foreignListeners = new Set<() => void>();
 
+  /** Transactions so far. Empty changes and the removal of a missing table do not count. */
   get mutations(): number {
     return this.#mutations;
   }
@@ -71,11 +63,13 @@ class FirewallInMemory implements MemoryFirewall {
     this.#foreignListeners.clear();
   }
 
+  /** Simulates `nft flush ruleset` by another program. */
   flushExternally(): void {
     this.#table = undefined;
     for (const listener of this.#listeners) listener();
   }
 
+  /** Sets the result of `foreignForwardDrops` and notifies the listeners. */
   setForeignDrops(drops: readonly string[]): void {
     this.#drops = drops;
     for (const listener of this.#foreignListeners) listener();

@@ -51,37 +51,20 @@ export interface HostCounters {
   readonly cniWrites: number;
 }
 
+/** Creates a host with a private link and no mesh link. */
+export function createMemoryHost(options: MemoryHostOptions = {}): MemoryHost {
+  return new MemoryHost(options);
+}
+
 /** A `HostDriver` whose state tests can inspect and change. */
-export interface MemoryHost extends HostDriver {
-  readonly counters: HostCounters;
-  readonly kernel: MemoryKernel;
+export class MemoryHost implements HostDriver {
+  readonly kernel = new MemoryKernel();
+  readonly forwarding = new MemoryForwarding();
   /** Set it to simulate handshakes and learned endpoints. It is ignored while the mesh link is missing. */
   device: DeviceStatus | undefined;
   firewall: Firewall | undefined;
   cni: CniState | undefined;
-  readonly forwarding: MemoryForwarding;
   /** Simulates a userspace WireGuard implementation that reports no peers. */
-  losePeersOnRead: boolean;
-  /** Injects faults into mutating calls. Pass undefined to stop. */
-  failWhen(fault: FaultInjector | undefined): void;
-  /** Simulates a change by another program: it is not counted, and listeners receive a drift event. */
-  /*@rename changedByOthers=changeExternally*/ changedByOthers(
-    kind: DriftEvent["kind"],
-    action?: (kernel: MemoryKernel) => void,
-  ): void;
-}
-
-/** Creates a host with a private link and no mesh link. */
-export function createMemoryHost(options: MemoryHostOptions = {}): MemoryHost {
-  return new HostInMemory(options);
-}
-
-class HostInMemory implements MemoryHost {
-  readonly kernel = new MemoryKernel();
-  readonly forwarding = new MemoryForwarding();
-  device: DeviceStatus | undefined;
-  firewall: Firewall | undefined;
-  cni: CniState | undefined;
   losePeersOnRead = false;
   readonly #names: LinkRoles;
   readonly #listeners = new Set<(event: DriftEvent) => void>();
@@ -160,10 +143,12 @@ class HostInMemory implements MemoryHost {
     this.#names.set("private", name);
   }
 
+  /** Injects faults into mutating calls. Pass undefined to stop. */
   failWhen(fault: FaultInjector | undefined): void {
     this.kernel.fault = fault;
   }
 
+  /** Simulates a change by another program: it is not counted, and listeners receive a drift event. */
   /*@rename changedByOthers=changeExternally*/ changedByOthers(
     kind: DriftEvent["kind"],
     action: (kernel: MemoryKernel) => void = () => undefined,

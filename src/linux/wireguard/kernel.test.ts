@@ -61,22 +61,22 @@ function kernel(
     protocols.set(fd, protocol);
     return fd;
   };
-  return { port: addon, requests };
+  return { addon, requests };
 }
 
 test("detects kernel support by resolving the family name", () => {
-  const { port: addon, requests } = kernel({});
+  const { addon, requests } = kernel({});
   assert.equal(kernelHasWireguard(addon), true);
   assert.equal(
     readText(readAttributes(requests[0]?.payload.subarray(4) ?? new Uint8Array()).get(2)),
     "wireguard",
   );
-  assert.equal(kernelHasWireguard(kernel({ family: ENOENT }).port), false);
+  assert.equal(kernelHasWireguard(kernel({ family: ENOENT }).addon), false);
   assert.equal(addon.sockets.size, 0, "no socket is left open");
 });
 
 test("creates a link of kind wireguard only if it is missing", () => {
-  const { port: addon, requests } = kernel({});
+  const { addon, requests } = kernel({});
   assert.equal(new KernelDevice("kilo0", addon).create(), true);
   assert.equal(requests[0]?.type, RTM_NEWLINK);
   assert.equal(
@@ -84,13 +84,13 @@ test("creates a link of kind wireguard only if it is missing", () => {
     `${"00".repeat(16)}0a0003006b696c6f30000000140012800e000100${Buffer.from("wireguard\0").toString("hex")}0000`,
   );
   assert.equal((requests[0]?.flags ?? 0) & 0x600, 0x600, "NLM_F_CREATE and NLM_F_EXCL are set");
-  assert.equal(new KernelDevice("kilo0", kernel({ make: EEXIST }).port).create(), false);
+  assert.equal(new KernelDevice("kilo0", kernel({ make: EEXIST }).addon).create(), false);
 });
 
 test("suggests modprobe if the kernel lacks WireGuard", () => {
   const expected = { code: "DEVICE_NO_KERNEL", message: /modprobe wireguard/ };
-  assert.throws(() => new KernelDevice("kilo0", kernel({ make: EOPNOTSUPP }).port).create(), expected);
-  assert.throws(() => new KernelDevice("kilo0", kernel({ family: ENOENT }).port).read(), expected);
+  assert.throws(() => new KernelDevice("kilo0", kernel({ make: EOPNOTSUPP }).addon).create(), expected);
+  assert.throws(() => new KernelDevice("kilo0", kernel({ family: ENOENT }).addon).read(), expected);
 });
 
 test("reads the device with a dump and resolves the family once", () => {
@@ -98,7 +98,7 @@ test("reads the device with a dump and resolves the family once", () => {
     listenPort: 7,
     peers: [{ kind: "add", publicKey: publicKey(2), allowedIPs: prefixes("10.0.0.0/8") }],
   });
-  const { port: addon, requests } = kernel({}, parts);
+  const { addon, requests } = kernel({}, parts);
   const device = new KernelDevice("kilo0", addon);
   assert.equal(device.read()?.listenPort, 7);
   assert.equal(device.read()?.peers[0]?.publicKey, publicKey(2));
@@ -112,11 +112,11 @@ test("reads the device with a dump and resolves the family once", () => {
 });
 
 test("reads a missing device as undefined", () => {
-  assert.equal(new KernelDevice("kilo0", kernel({ get: ENODEV }).port).read(), undefined);
+  assert.equal(new KernelDevice("kilo0", kernel({ get: ENODEV }).addon).read(), undefined);
 });
 
 test("after the module is unloaded, reads no device and resolves the family again", () => {
-  const { port: addon, requests } = kernel({ get: ENOENT });
+  const { addon, requests } = kernel({ get: ENOENT });
   const device = new KernelDevice("kilo0", addon);
   assert.deepEqual([device.read(), device.read()], [undefined, undefined]);
   assert.deepEqual(
@@ -126,7 +126,7 @@ test("after the module is unloaded, reads no device and resolves the family agai
 });
 
 test("includes the port in the error if it is taken", () => {
-  const device = new KernelDevice("kilo0", kernel({ set: EADDRINUSE }).port);
+  const device = new KernelDevice("kilo0", kernel({ set: EADDRINUSE }).addon);
   assert.throws(() => device.apply({ listenPort: 51820, peers: [] }), {
     code: "DEVICE_BUSY_PORT",
     message: /UDP port 51820/,
@@ -134,20 +134,20 @@ test("includes the port in the error if it is taken", () => {
 });
 
 test("removes only a WireGuard link, and ignores a missing one", () => {
-  const { port: addon, requests } = kernel({});
+  const { addon, requests } = kernel({});
   assert.equal(new KernelDevice("kilo0", addon).remove(), true);
   assert.deepEqual(
     requests.map(({ type }) => type),
     [RTM_GETLINK, RTM_DELLINK],
   );
   const other = kernel({}, [], "veth");
-  assert.throws(() => new KernelDevice("kilo0", other.port).remove(), /not a WireGuard device/);
+  assert.throws(() => new KernelDevice("kilo0", other.addon).remove(), /not a WireGuard device/);
   assert.equal(other.requests.length, 1);
-  assert.equal(new KernelDevice("kilo0", kernel({ remove: ENODEV }).port).remove(), false);
+  assert.equal(new KernelDevice("kilo0", kernel({ remove: ENODEV }).addon).remove(), false);
 });
 
 test("fails if a link of another kind has the name", () => {
-  const device = new KernelDevice("br0", kernel({ get: EOPNOTSUPP }).port);
+  const device = new KernelDevice("br0", kernel({ get: EOPNOTSUPP }).addon);
   assert.throws(() => device.read(), {
     code: "DEVICE_START",
     message: /cannot use br0: a link with this name exists/,

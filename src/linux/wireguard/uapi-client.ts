@@ -18,8 +18,8 @@ const MAX_REPLY_BYTES = 16 * 1024 * 1024;
 /** Connection errors that mean that no process is listening. */
 const NO_LISTENER_CODES = new Set(["ENOENT", "ECONNREFUSED", "ENOTSOCK"]);
 
-export function socketPath(name: string, folder: string = SOCKET_FOLDER): string {
-  return join(folder, `${name}.sock`);
+export function socketPath(name: string): string {
+  return join(SOCKET_FOLDER, `${name}.sock`);
 }
 
 /** Resolves to undefined if no process is listening. Throws `DeviceError`. */

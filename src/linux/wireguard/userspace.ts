@@ -24,10 +24,6 @@ const WATCH_INTERVAL_MS = 500;
 export interface UserspaceOptions {
   /** The link name. */
   readonly name: string;
-  /** @default /var/run/wireguard */
-  readonly socketFolder?: string | undefined;
-  /** Search path for the program. @default $PATH */
-  readonly path?: string | undefined;
 }
 
 /**
@@ -35,7 +31,7 @@ export interface UserspaceOptions {
  * /dev/net/tun is unavailable, another link has the name, or wireguard-go exits.
  */
 export async function startUserspace(options: UserspaceOptions, signal: AbortSignal): Promise<void> {
-  const socket = socketPath(options.name, options.socketFolder);
+  const socket = socketPath(options.name);
   if (await isListening(socket, signal)) return;
   const child = await launch(await prepare(options, socket), options.name);
   child.unref();
@@ -53,8 +49,8 @@ export async function startUserspace(options: UserspaceOptions, signal: AbortSig
  * `startUserspace`.
  */
 export async function runUserspace(options: UserspaceOptions, signal: AbortSignal): Promise<string> {
-  const { name, socketFolder } = options;
-  const socket = socketPath(name, socketFolder);
+  const { name } = options;
+  const socket = socketPath(name);
   if (await isListening(socket, signal)) {
     while (await isListening(socket, signal)) await sleep(WATCH_INTERVAL_MS, undefined, { signal });
     return "gone";
@@ -71,7 +67,7 @@ export async function runUserspace(options: UserspaceOptions, signal: AbortSigna
 
 /** Stops wireguard-go, which also removes its link. Resolves to whether it was running. */
 export async function stopUserspace(options: UserspaceOptions): Promise<boolean> {
-  const socket = socketPath(options.name, options.socketFolder);
+  const socket = socketPath(options.name);
   const wasListening = await isListening(socket);
   const pid = await processOfDevice(options.name);
   // wireguard-go watches its socket and exits when the file is removed.
@@ -85,7 +81,7 @@ export async function stopUserspace(options: UserspaceOptions): Promise<boolean>
 
 /** Checks that wireguard-go can start, and resolves to its path. */
 async function prepare(options: UserspaceOptions, socket: string): Promise<string> {
-  const program = requireTools(["wireguard-go"], options.path)["wireguard-go"];
+  const program = requireTools(["wireguard-go"])["wireguard-go"];
   await checkTun(options.name);
   await checkNameIsFree(options.name);
   // Remove the stale socket of a killed wireguard-go now, to avoid connecting to it during startup.

@@ -24,13 +24,7 @@ it("the link and routes converge even if the firewall cannot be read or written"
   const broken = async () => {
     throw new Error("nft is broken");
   };
-  const firewall = {
-    ...createMemoryFirewall(),
-    read: broken,
-    apply: broken,
-    watch: () => () => undefined,
-    close: () => undefined,
-  };
+  const firewall = Object.assign(createMemoryFirewall(), { read: broken, apply: broken });
   const links = new LinkRoles({ mesh: "kilo0", private: "eth0" });
   const host = createHost({ links, device: fakeDevice("kilo0"), firewall });
   const sets = {

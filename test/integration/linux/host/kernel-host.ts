@@ -1,5 +1,4 @@
 /** Runs the host compliance suite against a real kernel, with `ip` making the external changes. */
-
 import { createFirewallDriver } from "../../../../src/linux/firewall/driver.ts";
 import { createHost, type DeviceDriver, LinkRoles } from "../../../../src/linux/index.ts";
 import type { HostSubject } from "../../../../src/linux/testing/host-compliance.test-kit.ts";
