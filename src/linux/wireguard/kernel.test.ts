@@ -22,7 +22,7 @@ const RTM_GETLINK = 18;
 
 /** A fake kernel that fails each request type with the given errno. `kind` is that of the existing link. */
 function kernel(
-  errnos: Partial<Record<"family" | "set" | "get" | "make" | "remove", number>>,
+  errnos: Partial<Record<"family" | "set" | "get" | "create" | "remove", number>>,
   parts: readonly Uint8Array[] = [],
   kind = "wireguard",
 ) {
@@ -35,7 +35,8 @@ function kernel(
       const link = { type: RTM_NEWLINK, sequence: request.sequence, payload: payload.finish() };
       return [kernelMessage(link), kernelVerdict(request)];
     }
-    if (isRoute) return [kernelVerdict(request, request.type === RTM_NEWLINK ? errnos.make : errnos.remove)];
+    if (isRoute)
+      return [kernelVerdict(request, request.type === RTM_NEWLINK ? errnos.create : errnos.remove)];
     if (request.type === CONTROLLER) {
       if (errnos.family !== undefined) return [kernelVerdict(request, errnos.family)];
       const payload = new ByteWriter().u32(0).attributeU16(1, FAMILY).finish();
@@ -84,12 +85,12 @@ test("creates a link of kind wireguard only if it is missing", () => {
     `${"00".repeat(16)}0a0003006b696c6f30000000140012800e000100${Buffer.from("wireguard\0").toString("hex")}0000`,
   );
   assert.equal((requests[0]?.flags ?? 0) & 0x600, 0x600, "NLM_F_CREATE and NLM_F_EXCL are set");
-  assert.equal(new KernelDevice("kilo0", kernel({ make: EEXIST }).addon).create(), false);
+  assert.equal(new KernelDevice("kilo0", kernel({ create: EEXIST }).addon).create(), false);
 });
 
 test("suggests modprobe if the kernel lacks WireGuard", () => {
   const expected = { code: "DEVICE_NO_KERNEL", message: /modprobe wireguard/ };
-  assert.throws(() => new KernelDevice("kilo0", kernel({ make: EOPNOTSUPP }).addon).create(), expected);
+  assert.throws(() => new KernelDevice("kilo0", kernel({ create: EOPNOTSUPP }).addon).create(), expected);
   assert.throws(() => new KernelDevice("kilo0", kernel({ family: ENOENT }).addon).read(), expected);
 });
 
