@@ -2,11 +2,14 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import fc from "fast-check";
-import { issueCertificate } from "../../../src/webhook/issue.ts";
-import { PEER_REVIEWERS } from "../../../src/webhook/peer-reviewer.ts";
-import { ReviewError, readReview } from "../../../src/webhook/read-review.ts";
-import { reviewRequest } from "../../../src/webhook/review.ts";
-import { readBundle, whyRenew, withAuthority } from "../../../src/webhook/trust.ts";
+import { PEER_REVIEWERS } from "../../../src/webhook/admission/peer-reviewer.ts";
+import { ReviewError, readReview, reviewRequest } from "../../../src/webhook/admission/review.ts";
+import {
+  issueCertificate,
+  readBundle,
+  whyRenew,
+  withAuthority,
+} from "../../../src/webhook/certificate/issue.ts";
 import { onlyThrows } from "./limits.ts";
 import { damagedText, NASTY_JSON } from "./mutations.ts";
 import { runs } from "./runs.ts";

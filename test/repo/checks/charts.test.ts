@@ -1,4 +1,6 @@
-/** The charts say what the code says: definitions, permissions, versions. That deploy/ is what helm renders is seen to by test/repo/charts. */
+/**
+ * Compares the charts' CRD, permissions and version with the code. test/repo/charts checks deploy/ itself.
+ */
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { describe, it } from "node:test";
@@ -27,25 +29,25 @@ interface Policy {
   readonly spec: { readonly variables?: readonly { readonly name: string; readonly expression: string }[] };
 }
 
-/** Helm leaves it when the chart is removed: Peers would go with it. */
+/** Makes Helm keep the CRD on uninstall. Deleting it would delete all Peers. */
 const KEPT = { "helm.sh/resource-policy": "keep" };
 
-const UPDATE = "UPDATE_GOLDEN=1 node scripts/test.mjs house test/repo/checks -- charts";
+const UPDATE = "UPDATE_GOLDEN=1 node scripts/test.mjs unit test/repo/checks -- charts";
 
 describe("the charts", () => {
-  it(`charts/kilomesh/files/peers.yaml is the definition of the code (${UPDATE})`, () => {
+  it(`charts/kilomesh/files/peers.yaml matches the code (${UPDATE})`, () => {
     const file = "charts/kilomesh/files/peers.yaml";
     const definition = { ...PEER_CRD, metadata: { ...PEER_CRD.metadata, annotations: KEPT } };
-    const text = `# Made from src/api/crds.ts.\n${dump(definition, { lineWidth: -1, noRefs: true })}`;
+    const text = `# Generated from src/api/crds.ts.\n${dump(definition, { lineWidth: -1, noRefs: true })}`;
     if (process.env.UPDATE_GOLDEN !== undefined) writeFileSync(file, text);
     assert.equal(read(file), text);
   });
 
-  it("the agent may do what src/api/permissions.ts says, and nothing else", () => {
+  it("give the agent exactly the permissions in src/api/permissions.ts", () => {
     assert.deepEqual(accessIn("deploy/kubeadm.yaml"), sorted(AGENT_ACCESS));
   });
 
-  it("the API server lets it write the annotations that it writes, and no others", () => {
+  it("allow the agent to write only its own annotations", () => {
     const policies = loadAll(read("deploy/kubeadm.yaml")) as Policy[];
     const lists = policies
       .flatMap(({ kind, spec }) => (kind === "ValidatingAdmissionPolicy" ? (spec.variables ?? []) : []))
@@ -57,11 +59,11 @@ describe("the charts", () => {
     );
   });
 
-  it("and make the one Lease that they compete for", () => {
+  it("allow the agent to create only the Lease for Events", () => {
     assert.ok(read("deploy/kubeadm.yaml").includes(`object.metadata.name == "${EVENTS_LEASE}"`));
   });
 
-  it("so may the accounts that exist while the chart is tested or removed", () => {
+  it("give the test and clean-up accounts exactly their permissions", () => {
     const rendered = new Map(
       accessIn("test/golden/charts/kilomesh.yaml").map(({ name, rules }) => [name, rules]),
     );
@@ -69,11 +71,11 @@ describe("the charts", () => {
     assert.deepEqual(rendered.get("kilomesh-clean-up"), CLEAN_UP_ACCESS);
   });
 
-  it("so may the controller of clusters", () => {
+  it("give the ClusterMesh controller exactly its permissions", () => {
     assert.deepEqual(accessIn("deploy/clustermesh.yaml"), sorted(CONTROLLER_ACCESS));
   });
 
-  it("so may the webhook", () => {
+  it("give the webhook exactly its permissions", () => {
     assert.deepEqual(accessIn("deploy/webhook.yaml"), sorted(WEBHOOK_ACCESS));
   });
 
@@ -88,7 +90,6 @@ describe("the charts", () => {
   });
 });
 
-/** What the roles of a rendered chart allow. */
 function accessIn(file: string): Access[] {
   const roles = (loadAll(read(file)) as Role[]).filter(
     ({ kind }) => kind === "Role" || kind === "ClusterRole",
@@ -103,6 +104,6 @@ function accessIn(file: string): Access[] {
 }
 
 function sorted(access: readonly Access[]): Access[] {
-  const place = ({ name, namespace = "" }: Access) => `${namespace}/${name}`;
-  return [...access].sort((a, b) => (place(a) < place(b) ? -1 : 1));
+  const key = ({ name, namespace = "" }: Access) => `${namespace}/${name}`;
+  return [...access].sort((a, b) => (key(a) < key(b) ? -1 : 1));
 }

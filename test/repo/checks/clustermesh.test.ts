@@ -1,4 +1,4 @@
-/** What docs/ says of clustermesh is what the code has. */
+/** Compares the ClusterMesh documentation with the code. */
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { describe, it } from "node:test";
@@ -11,7 +11,7 @@ const DEFINITION = "docs/clustermesh-crd.yaml";
 const PAGE = "docs/clustermesh.md";
 
 describe("docs/clustermesh-crd.yaml", () => {
-  it("is the definition of the code (UPDATE_GOLDEN=1 node scripts/test.mjs house test/repo/checks -- clustermesh)", () => {
+  it("matches the code (UPDATE_GOLDEN=1 node scripts/test.mjs unit test/repo/checks -- clustermesh)", () => {
     const head = `# kubectl apply --server-side -f ${DEFINITION}\n# Made from src/clustermesh/crd.ts.\n`;
     const text = head + dump(CLUSTER_MESH_CRD, { lineWidth: -1, noRefs: true });
     if (process.env.UPDATE_GOLDEN !== undefined) writeFileSync(DEFINITION, text);
@@ -20,17 +20,17 @@ describe("docs/clustermesh-crd.yaml", () => {
 });
 
 describe("docs/clustermesh.md", () => {
-  it("has each reason with its meaning, in order", () => {
+  it("lists every reason with its meaning, in order", () => {
     const rows = tableAfter(PAGE, "| Reason |");
-    const wanted = Object.entries(MESH_REASONS).sort(([a], [b]) => (a < b ? -1 : 1));
+    const expected = Object.entries(MESH_REASONS).sort(([a], [b]) => (a < b ? -1 : 1));
     assert.deepEqual(
       rows.map(([reason, meaning]) => [reason, meaning]),
-      wanted.map(([reason, meaning]) => [`\`${reason}\``, meaning]),
+      expected.map(([reason, meaning]) => [`\`${reason}\``, meaning]),
     );
   });
 
-  it("knows every reason that the controller gives, also in events", () => {
-    // What `join` makes for API servers has their reasons.
+  it("covers every reason that the controller uses, including those of Events", () => {
+    // The admission policies in join/ use the API server's own reasons.
     const files = filesBelow("src/clustermesh", [".ts"]).filter((file) => !/test|\/join\//.test(file));
     const given = files.flatMap((file) => [...read(file).matchAll(/\breason: "(\w+)"/g)]);
     const unknown = given.map(([, reason = ""]) => reason).filter((reason) => !(reason in MESH_REASONS));

@@ -1,4 +1,4 @@
-/** Dependencies are pinned: what was tested is what is installed. */
+/** Checks that all dependencies are pinned. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { read } from "./sources.ts";

@@ -1,4 +1,4 @@
-/** docs/problems.md says what the code says. */
+/** Compares docs/problems.md with the code. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { eventReason } from "../../../src/agent/named-problems.ts";
@@ -7,7 +7,7 @@ import { read } from "./sources.ts";
 
 const DOCUMENT = "docs/problems.md";
 
-/** What is never a Node's or a Peer's, or only what `kg plan --peer` tells: no Event. */
+/** These have no Event: they concern no Node or Peer, or only `kg plan --peer` reports them. */
 const WITHOUT_EVENT = [
   "endpoint-hidden",
   "host-left-out",
@@ -18,8 +18,8 @@ const WITHOUT_EVENT = [
 ];
 
 describe("the list of problems", () => {
-  it("has each reason with its meaning and its Event, in order", () => {
-    const wanted = Object.entries(PROBLEM_REASONS).map(([reason, meaning]) => {
+  it("has every reason with its Event and meaning, in order", () => {
+    const expected = Object.entries(PROBLEM_REASONS).map(([reason, meaning]) => {
       const hasEvent = !WITHOUT_EVENT.includes(reason);
       return [
         `\`${reason}\``,
@@ -29,11 +29,11 @@ describe("the list of problems", () => {
     });
     assert.deepEqual(
       rows().map((cells) => cells.slice(0, 3)),
-      wanted.sort(([a = ""], [b = ""]) => (a < b ? -1 : 1)),
+      expected.sort(([a = ""], [b = ""]) => (a < b ? -1 : 1)),
     );
   });
 
-  it("names the Lease's namespace in the Role that it gives", () => {
+  it("shows a Role in the namespace of the Lease", () => {
     assert.ok(read(DOCUMENT).includes(`{name: ${EVENTS_LEASE}, namespace: ${EVENTS_LEASE_NAMESPACE}}`));
   });
 });

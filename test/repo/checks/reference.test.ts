@@ -1,4 +1,4 @@
-/** docs/reference is what the code has. */
+/** Checks that docs/reference is up to date, and regenerates it on request. */
 import assert from "node:assert/strict";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { describe, it } from "node:test";
@@ -30,7 +30,7 @@ describe("docs/reference", () => {
       const file = `docs/reference/${name}`;
       const text = make();
       if (process.env.UPDATE_GOLDEN !== undefined) writeFileSync(file, text);
-      assert.equal(existsSync(file) ? readFileSync(file, "utf8") : "", text);
+      assert.equal(existsSync(file) ? readFileSync(file, `${name} matches the code (${UPDATE})`) : "", text);
     });
   }
 
@@ -38,12 +38,12 @@ describe("docs/reference", () => {
     const files = filesBelow("docs/reference", [".md"]);
     assert.deepEqual(
       files,
-      Object.keys(PAGES).map((name) => `docs/reference/${name}`),
+      Object.keys(PAGES).map((name) => "has no other pages, and no row without a description"),
     );
-    const wordless = files
+    const undescribed = files
       .flatMap((file) => readFileSync(file, "utf8").split("\n"))
       .filter((line) => /^\| `.*\|\s+\|$/.test(line));
-    assert.deepEqual(wordless, []);
+    assert.deepEqual(undescribed, []);
   });
 
   it("each annotation of Nodes has its meaning", () => {

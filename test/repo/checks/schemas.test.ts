@@ -1,4 +1,3 @@
-/** The published schemas are those of the code. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { readPlan } from "../../../src/lab/run/read-plan.ts";
@@ -7,12 +6,12 @@ import { SCENARIO_SCHEMA } from "../../../src/lab/scenario/file/index.ts";
 import { filesBelow, read } from "./sources.ts";
 
 describe("published schemas", () => {
-  it("docs/lab-scenario.schema.json is what files are checked by (bin/lab schema prints it)", () => {
-    assert.equal(read("docs/lab-scenario.schema.json"), schemaText(SCENARIO_SCHEMA), again("scenario"));
+  it("docs/lab-scenario.schema.json matches the code", () => {
+    assert.equal(read("docs/lab-scenario.schema.json"), schemaText(SCENARIO_SCHEMA), outdated("scenario"));
   });
 
-  it("docs/lab-report.schema.json is what reports are made of (bin/lab schema report prints it)", () => {
-    assert.equal(read("docs/lab-report.schema.json"), schemaText(REPORT_SCHEMA), again("report"));
+  it("docs/lab-report.schema.json matches the code", () => {
+    assert.equal(read("docs/lab-report.schema.json"), schemaText(REPORT_SCHEMA), outdated("report"));
   });
 });
 
@@ -22,6 +21,6 @@ it("every example scenario is valid", async () => {
   for (const file of files) await assert.doesNotReject(readPlan(file), file);
 });
 
-function again(name: string): string {
+function outdated(name: string): string {
   return `out of date: make build && bin/lab schema ${name} > docs/lab-${name}.schema.json`;
 }

@@ -1,8 +1,8 @@
-/** The repository as text, for the tests about the house: its files, and what they import. Paths are relative to the root. */
+/** Reads the repository's files and their imports. Paths are relative to its root. */
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { dirname, join, normalize } from "node:path";
 
-/** All files below a folder whose name ends so, sorted. Empty when there is no such folder. */
+/** Sorted. Empty if the folder does not exist. */
 export function filesBelow(folder: string, endings: readonly string[]): string[] {
   if (!existsSync(folder)) return [];
   const entries = readdirSync(folder, { recursive: true, withFileTypes: true });
@@ -12,7 +12,7 @@ export function filesBelow(folder: string, endings: readonly string[]): string[]
     .sort();
 }
 
-/** What a source text imports or exports from, types included, as written; also `import("…")` with a literal. */
+/** The specifiers of all imports and re-exports, including type imports and `import("…")`. */
 export function importsOf(text: string): string[] {
   const code = withoutComments(text);
   const statement = /(?:^|[\s;}])(?:import|export)\b[^;"'`]*?\bfrom\s*["']([^"']+)["']/g;
@@ -25,7 +25,7 @@ export function resolveImport(file: string, specifier: string): string | undefin
   return specifier.startsWith(".") ? normalize(join(dirname(file), specifier)) : undefined;
 }
 
-/** The text with comments blanked. Strings stay, so `//` in a string is told from a comment by what stands before it. */
+/** Removes comments. Strings are matched too, so that `//` inside one is not taken for a comment. */
 export function withoutComments(text: string): string {
   const tokens = /"(?:[^"\\\n]|\\.)*"|'(?:[^'\\\n]|\\.)*'|`(?:[^`\\]|\\.)*`|\/\*[\s\S]*?\*\/|\/\/[^\n]*/g;
   return text.replace(tokens, (token) => (token.startsWith("/") ? " " : token));

@@ -1,4 +1,4 @@
-/** The runner of the suites: what must fail, fails. */
+/** Tests of the test runner. */
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
@@ -20,7 +20,7 @@ describe("scripts/test.mjs", () => {
     assert.deepEqual(run("bad", failing), { status: 1, passed: 1, failed: 1 });
   });
 
-  it("a skipped test, and one to be done, fail the suite", () => {
+  it("skipped and todo tests fail the suite", () => {
     const skipping = `${BEGIN} test("a", () => {}); test("b", { skip: true }, () => {}); test("c", { todo: true }, () => {});`;
     assert.deepEqual(run("skipped", skipping), { status: 1, passed: 1, failed: 2 });
   });
@@ -93,11 +93,11 @@ function runSuites(suites: object, tests: readonly string[]): string {
 }
 
 function run(name: string, source: string): { status: number | null; passed: number; failed: number } {
-  const folder = `.build/house-fixture-${name}`;
+  const folder = `.build/runner-fixture-${name}`;
   mkdirSync(folder, { recursive: true });
   writeFileSync(`${folder}/fixture.test.ts`, source);
   const { NODE_TEST_CONTEXT: _, ...env } = process.env;
-  const suite = `house-fixture-${name}`;
+  const suite = `runner-fixture-${name}`;
   const { status, stdout } = spawnSync(process.execPath, ["scripts/test.mjs", suite, folder], {
     env,
     encoding: "utf8",

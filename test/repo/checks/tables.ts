@@ -1,8 +1,7 @@
-/** Tables in documents. */
 import assert from "node:assert/strict";
 import { read } from "./sources.ts";
 
-/** The cells of the table whose head begins so, without its head. */
+/** The body cells of the Markdown table whose header starts with `head`. */
 export function tableAfter(document: string, head: string): string[][] {
   const [, rest] = read(document).split(`\n${head}`);
   assert.ok(rest !== undefined, `${document} has no table that begins with ${head}`);

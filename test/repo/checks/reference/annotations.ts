@@ -1,24 +1,24 @@
-/** Page for annotations, from the lists beside the code that reads them. */
+/** Generates the page of annotations. */
 import { CLUSTERMESH_ANNOTATIONS } from "../../../../src/clustermesh/api/names.ts";
 import { ANNOTATION_MEANINGS, OWN_ANNOTATIONS } from "../../../../src/mesh/index.ts";
 import { code, page, table } from "./markdown.ts";
 
-const HEAD = ["annotation", "for example", "meaning"];
+const HEAD = ["Annotation", "Example", "Meaning"];
 
 export function annotationsPage(): string {
   const isOwn = ({ annotation }: { readonly annotation: string }) => OWN_ANNOTATIONS.includes(annotation);
   return page(
     "Annotations",
-    "src/mesh/facts/annotation-meanings.ts and src/clustermesh/names.ts",
-    "How to use them: [what a node says of itself](../annotations.md). One that cannot be read is not used, and named as [`annotation-invalid`](../problems.md#the-reasons).",
-    "## Nodes: yours to write",
+    "src/mesh and src/clustermesh/api",
+    "See [Annotations](../annotations.md) for how to use them. An invalid annotation is ignored and reported as [`annotation-invalid`](../problems.md).",
+    "## Node annotations that you set",
     annotationTable(ANNOTATION_MEANINGS.filter((one) => !isOwn(one))),
-    "## Nodes: written by the agent",
-    "Each agent writes its own Node's. `kg clean-up` removes them.",
+    "## Node annotations that the agent sets",
+    "Each agent annotates only its own Node. `kg clean-up` removes these annotations.",
     annotationTable(ANNOTATION_MEANINGS.filter(isOwn)),
     "## Joined clusters",
     table(
-      ["annotation", "on", "written by", "for example", "meaning"],
+      ["Annotation", "Object", "Set by", "Example", "Meaning"],
       CLUSTERMESH_ANNOTATIONS.map(({ annotation, on, writer, example, meaning }) => [
         code(annotation),
         on,

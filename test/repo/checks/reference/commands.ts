@@ -1,6 +1,6 @@
-/** Commands in Markdown: in blocks, and in lines of text between backquotes. */
+/** Finds shell commands in the code blocks and inline code of Markdown. */
 
-/** Each as its words, without what it is piped into. Placeholders stay as they are written. */
+/** Returns the words of each command. Pipelines are split, and placeholders are kept. */
 export function commandsIn(markdown: string): string[][] {
   const inline = [...markdown.replaceAll(/```[\s\S]*?```/g, "").matchAll(/`([^`]+)`/g)].map(
     ([, text = ""]) => text,
@@ -8,7 +8,7 @@ export function commandsIn(markdown: string): string[][] {
   return [...blockLines(markdown), ...inline].flatMap(commandsOf);
 }
 
-/** Lines that are set in or fenced, with those that end in a backslash put together. */
+/** The lines of fenced and indented blocks, with continuation lines joined. */
 function blockLines(markdown: string): string[] {
   const fenced = [...markdown.matchAll(/^ *```[^\n]*\n([\s\S]*?)^ *```/gm)].map(([, text = ""]) => text);
   const indented = markdown.split("\n").filter((line) => line.startsWith("    "));

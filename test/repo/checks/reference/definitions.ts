@@ -1,31 +1,31 @@
-/** Page for the objects that we define: each field, from the definitions that API servers get. */
+/** Generates the page of CRD fields. */
 import type { CustomResourceDefinition, JsonSchema } from "../../../../src/kube/index.ts";
 import { code, page, table } from "./markdown.ts";
 
 export function definitionsPage(definitions: readonly CustomResourceDefinition[]): string {
   return page(
     "Peer and ClusterMesh",
-    "src/api/crds.ts and src/clustermesh/crd.ts",
-    "`kubectl explain peer.spec` and `kubectl explain clustermesh.spec` say the same. A field with a star has to be there.",
+    "the CRDs in src/api and src/clustermesh/api",
+    "`kubectl explain peer.spec` and `kubectl explain clustermesh.spec` show the same descriptions. Fields marked * are required.",
     ...definitions.flatMap(definitionParts),
   );
 }
 
-/** What kubectl takes this one for, whatever else is called so. */
-const OF_CONFIG_MAPS = "cm";
+/** kubectl resolves this short name to ConfigMaps, so it is not worth listing. */
+const CONFIG_MAP_SHORT_NAME = "cm";
 
 function definitionParts({ spec }: CustomResourceDefinition): string[] {
   const { group, scope, names, versions } = spec;
   return versions.flatMap(({ name, schema }) => {
     const { description = "", properties = {} } = schema.openAPIV3Schema;
-    const where = scope === "Cluster" ? "It has no namespace." : "It has a namespace.";
+    const where = scope === "Cluster" ? "Cluster-scoped." : "Namespaced.";
     const short = (names.shortNames ?? [])
-      .filter((name) => name !== OF_CONFIG_MAPS)
+      .filter((name) => name !== CONFIG_MAP_SHORT_NAME)
       .map(code)
       .join(", ");
     return [
       `## ${names.kind}`,
-      `${description} \`${group}/${name}\`, for kubectl also ${short}. ${where}`,
+      `${description} API version \`${group}/${name}\`. Short name: ${short}. ${where}`,
       ...["spec", "status"].flatMap((part) => {
         const below = properties[part];
         return below === undefined ? [] : [`### ${names.kind} ${part}`, fieldTable(below)];
@@ -35,7 +35,7 @@ function definitionParts({ spec }: CustomResourceDefinition): string[] {
 }
 
 function fieldTable(schema: JsonSchema): string {
-  return table(["field", "type", "meaning"], fieldRows(schema, ""));
+  return table(["Field", "Type", "Meaning"], fieldRows(schema, ""));
 }
 
 function fieldRows(schema: JsonSchema, path: string): string[][] {
@@ -44,7 +44,7 @@ function fieldRows(schema: JsonSchema, path: string): string[][] {
     const below = field.items ?? field;
     const own = `${path}${name}${field.items === undefined ? "" : "[]"}`;
     const row = [`${code(own)}${star}`, typeOf(field), meaningOf(field)];
-    // Their fields are Kubernetes' own.
+    // Conditions have the standard Kubernetes fields.
     return name === "conditions" ? [row] : [row, ...fieldRows(below, `${own}.`)];
   });
 }
@@ -63,9 +63,9 @@ function meaningOf(field: JsonSchema): string {
     initial === undefined ? "" : `Default: ${code(String(initial))}.`,
     minimum === undefined ? "" : `At least ${minimum}.`,
     maximum === undefined ? "" : `At most ${maximum}.`,
-    minItems === undefined ? "" : `At least ${minItems} of them.`,
-    maxItems === undefined ? "" : `At most ${maxItems} of them.`,
-    ...rules.map(({ message }) => `Refused otherwise: “${message}”.`),
+    minItems === undefined ? "" : `At least ${minItems} items.`,
+    maxItems === undefined ? "" : `At most ${maxItems} items.`,
+    ...rules.map(({ message }) => `Validation: ${message}.`),
   ];
   return [description, ...bounds].filter((text) => text !== "").join(" ");
 }

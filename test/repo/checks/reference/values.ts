@@ -1,15 +1,15 @@
-/** Page for the values of the charts, from the comments and defaults in their values.yaml. */
+/** Generates the page of chart values from the comments and defaults in values.yaml. */
 import { readFileSync } from "node:fs";
 import { load } from "js-yaml";
 import { code, page, table } from "./markdown.ts";
 
-const CHARTS = { kilomesh: "The mesh", clustermesh: "The controller of clusters" } as const;
+const CHARTS = { kilomesh: "The mesh", clustermesh: "The ClusterMesh controller" } as const;
 
 export function valuesPage(): string {
   return page(
-    "Values of the charts",
+    "Chart values",
     "charts/*/values.yaml",
-    "Helm refuses a value that is not listed here, or of another form. A parent chart may also pass `global` and `enabled`.",
+    "Helm rejects unknown values and values of the wrong type. A parent chart may also pass `global` and `enabled`.",
     ...Object.entries(CHARTS).flatMap(([chart, title]) => chartParts(chart, title)),
   );
 }
@@ -20,8 +20,8 @@ function chartParts(chart: string, title: string): string[] {
   const rows = valueRows(readFileSync(file, "utf8"), schema);
   return [
     `## ${title}`,
-    `The chart \`charts/${chart}\`; as a file: [values.yaml](../../${file}).`,
-    table(["value", "meaning"], rows),
+    `The chart is \`charts/${chart}\`, and these are the defaults in its \`values.yaml\`.`,
+    table(["Value", "Meaning"], rows),
   ];
 }
 
@@ -29,13 +29,13 @@ interface Schema {
   readonly properties?: Readonly<Record<string, Schema>>;
 }
 
-/** A key that others stand below, with the words above it that no row has yet. */
+/** A key that has nested values. */
 interface Group {
   readonly indent: number;
   readonly name: string;
 }
 
-/** One row for each value. Words above a group belong to the first value in it. */
+/** Returns one row for each value. A comment above a group describes the group's first value. */
 function valueRows(text: string, schema: Schema): string[][] {
   const values = load(text);
   const rows: string[][] = [];
@@ -62,7 +62,7 @@ function valueRows(text: string, schema: Schema): string[][] {
   return rows;
 }
 
-/** Undefined for what lies inside of a value. */
+/** Undefined for a key inside a free-form value. */
 function schemaAt(schema: Schema, path: readonly string[]): Schema | undefined {
   return path.reduce<Schema | undefined>((found, name) => found?.properties?.[name], schema);
 }
@@ -71,7 +71,7 @@ function valueAt(values: unknown, path: readonly string[]): unknown {
   return path.reduce((value, name) => (value as Readonly<Record<string, unknown>>)[name], values);
 }
 
-/** What is set in by two blanks is an example. */
+/** An indented comment line is an example. */
 function meaningOf(comments: readonly string[]): string {
   return comments.map((line) => (line.startsWith("  ") ? code(line.trim()) : line)).join(" ");
 }
