@@ -1,233 +1,211 @@
-/** The agent: wires what may call for a pass to the loop, and what a pass found to log, metrics, readiness and the own Node. */
+/** The agent's control loop. Each reconcile observes, plans, applies, and ends by publishing a status. */
 import type { Change } from "../kube/index.ts";
 import { lastSeenOf, type NodeObject, type Plan, versionWithoutTunnel } from "../mesh/index.ts";
-import { createWarnOnce, type WarnOnce } from "../telemetry/index.ts";
+import { errorMessage, exponentialBackoff, WorkQueue } from "../runtime/index.ts";
+import {
+  type AgentStatus,
+  agentStatus,
+  type MeshStatus,
+  meshStatus,
+  type ReconcileStatus,
+  summarizeChanges,
+} from "../status/index.ts";
 import type { PublicKey } from "../wireguard/index.ts";
-import { DeviceWatch } from "./device-watch.ts";
-import { Fitness } from "./fitness.ts";
-import { Health } from "./health.ts";
-import { createLoop, type Loop } from "./loop.ts";
-import { nameProblems } from "./named-problems.ts";
-import { NodeWatch } from "./node-watch.ts";
+import { NodeWatch } from "./cluster/node-watch.ts";
+import { NodePublisher } from "./cluster/publisher.ts";
+import type { AgentDependencies } from "./dependencies.ts";
 import type { AgentOptions } from "./options.ts";
-import type { AgentParts } from "./parts.ts";
-import { ProblemTeller } from "./problem-teller.ts";
-import { Publisher } from "./publisher.ts";
-import { type PassResult, Reconciler } from "./reconciler.ts";
-import { summary } from "./summary.ts";
+import { type ApplyResult, Reconciler } from "./reconciler.ts";
+import { DeviceWatch } from "./wireguard/device-watch.ts";
+import { LeaderEligibility } from "./wireguard/leader-eligibility.ts";
 
-/** A pass in which operations failed; the loop tries it again. What failed was told already. */
-class IncompletePass extends Error {
-  readonly code = "incomplete";
-}
+/** Batches the events of one cause, such as a joining node, without letting a burst delay the reconcile. */
+const DEBOUNCE = { quietMs: 100, maxMs: 500 };
+
+const RETRY = { initialMs: 1_000, maxMs: 30_000, random: Math.random };
+
+/** Makes the queue retry a reconcile whose failures are already in the status. */
+class IncompleteApply extends Error {}
 
 export class Agent {
-  readonly health = new Health();
   readonly #options: AgentOptions;
-  readonly #parts: AgentParts;
-  readonly #loop: Loop;
+  readonly #deps: AgentDependencies;
+  readonly #queue: WorkQueue;
   readonly #reconciler: Reconciler;
-  readonly #publisher: Publisher;
+  readonly #publisher: NodePublisher;
   readonly #deviceWatch: DeviceWatch;
   readonly #nodeWatch: NodeWatch;
-  readonly #fitness = new Fitness();
-  readonly #problems: ProblemTeller;
-  readonly #failures: WarnOnce;
-  readonly #abort = new AbortController();
-  #resync: NodeJS.Timeout | undefined;
-  #farewell: NodeJS.Timeout | undefined;
-  #unwatch: () => void = () => {};
-  #published = false;
-  /** The picture was complete in a pass. */
-  #hasBegun = false;
-  /** Kernel calls that are in the metric already. */
-  #countedCalls = 0;
-  #leads: boolean | undefined;
+  readonly #eligibility = new LeaderEligibility();
+  #status: AgentStatus;
+  #stopHostWatch = () => {};
+  #hasReconciled = false;
 
-  constructor(options: AgentOptions, parts: AgentParts) {
+  constructor(options: AgentOptions, deps: AgentDependencies) {
+    const { clock, nodes } = deps;
+    const enqueue = () => this.#queue.add();
     this.#options = options;
-    this.#parts = parts;
-    this.#reconciler = new Reconciler(options, parts);
-    this.#publisher = new Publisher({
-      parts,
-      onDue: () => this.#loop.trigger("check-in"),
-      onPublished: () => this.#wrote(),
+    this.#deps = deps;
+    this.#queue = new WorkQueue({
+      clock,
+      debounce: DEBOUNCE,
+      reconcile: (_key, signal) => this.#run(signal),
+      retryPolicy: () => exponentialBackoff(RETRY),
+      onFailure: (error, retryInMs) => this.#handleFailure(error, retryInMs),
     });
-    this.#problems = new ProblemTeller({ log: parts.log.component("mesh"), metrics: parts.metrics });
-    this.#failures = createWarnOnce(parts.log.component("host"));
-    this.#loop = createLoop({
-      pass: (reasons, signal) => this.#pass(reasons, signal),
-      onFailure: (error, retryInMs) => this.#passFailed(error, retryInMs),
+    this.#reconciler = new Reconciler(options, deps);
+    this.#nodeWatch = new NodeWatch({ nodes, clock, hostname: options.hostname, onChange: enqueue });
+    this.#deviceWatch = new DeviceWatch(deps, enqueue);
+    this.#publisher = new NodePublisher(deps, {
+      onDue: enqueue,
+      // Other nodes ignored our handshakes until they knew our key.
+      onFirstWrite: () => this.#deviceWatch.restartHandshakes(),
     });
-    this.#nodeWatch = new NodeWatch({
-      nodes: parts.nodes,
-      hostname: options.hostname,
-      onChange: () => this.#loop.trigger("node"),
-    });
-    this.#deviceWatch = new DeviceWatch({ parts, onLearned: () => this.#loop.trigger("endpoint learned") });
+    this.#status = this.#pendingStatus("waiting for the first complete list of nodes and peers");
   }
 
-  /** Begins: passes run as soon as nodes and peers are complete. */
+  get status(): AgentStatus {
+    return this.#status;
+  }
+
+  /** Reconciles begin once the caches are synced. */
   start(): void {
-    this.#unwatch = this.#parts.host.watch(({ kind }) => this.#loop.trigger(`drift of ${kind}`));
-    this.#awaitResync();
+    this.#stopHostWatch = this.#deps.host.watch(() => this.#queue.add());
     this.#nodeWatch.start();
-    this.#loop.start();
-    this.#loop.trigger("start");
+    this.#queue.start();
+    this.#queue.add();
   }
 
-  /** Ends passes and timers. The data plane and the annotations stay as they are, so that the next agent takes over without a loss. */
+  /** Leaves the data plane and the annotations in place, so that the next agent takes over without loss. */
   async stop(): Promise<void> {
-    this.#abort.abort();
     this.#nodeWatch.stop();
-    this.#unwatch();
-    await this.#loop.stop();
-    clearInterval(this.#resync);
-    clearTimeout(this.#farewell);
+    this.#stopHostWatch();
+    await this.#queue.stop();
     await this.#deviceWatch.stop();
     await this.#publisher.stop();
-    await this.#parts.events.stop();
   }
 
-  /** A Node came, changed or went. */
-  nodeChanged(change: Change<NodeObject>): void {
+  /** Requests a reconcile. The first one after the caches are synced is not debounced. */
+  /*@rename changed=requestReconcile*/ changed(reason: string): void {
+    this.#deps.log.debug("reconcile requested", { reason });
+    if (!this.#hasReconciled && this.#isSynced) this.#queue.addAfter(0);
+    else this.#queue.add();
+  }
+
+  handleNodeEvent(change: Change<NodeObject>): void {
     this.#nodeWatch.handle(change);
   }
 
-  /** Something else outside changed: a Peer, the list, a name. */
-  changed(reason: string): void {
-    this.#loop.trigger(reason, !this.#hasBegun && this.#isComplete);
+  handleWatchConnected(): void {
+    this.#publisher.retrySoon();
   }
 
-  /** The API server is heard again: a watch of it lives. */
-  contacted(): void {
-    this.#publisher.heard();
+  /** Before the first complete list, the error is the reason why the agent is not ready. */
+  handleWatchFailed(): void {
+    const error = [this.#deps.nodes, this.#deps.peers].find(({ synced }) => !synced)?.lastError;
+    if (error !== undefined) this.#status = this.#pendingStatus(errorMessage(error));
   }
 
-  /** A list or watch failed: before the first complete list, that is why this agent is not ready. */
-  contactFailed(): void {
-    const { nodes, peers } = this.#parts;
-    if (nodes.synced && peers.synced) return;
-    const error = nodes.synced ? peers.lastError : nodes.lastError;
-    if (error !== undefined) this.health.fail("sync", error instanceof Error ? error.message : String(error));
-  }
-
-  /** The next resync is a whole period away: whatever called for a pass, it looked at everything. With 5,000 nodes a pass takes a second or more. */
-  #awaitResync(): void {
-    clearInterval(this.#resync);
-    this.#resync = setInterval(() => this.#loop.trigger("resync"), this.#options.resyncPeriod * 1000);
-  }
-
-  async #pass(_reasons: readonly string[], signal: AbortSignal): Promise<void> {
-    const { nodes, metrics } = this.#parts;
-    // Nothing is changed, and above all nothing removed, before the first complete list (promise 3).
-    if (!this.#isComplete) return;
-    // Ready is who has the mesh on his host: a roll-out goes on to the next nodes by it.
-    if (!this.#hasBegun) this.health.fail("sync", "the first pass has not ended");
-    this.#hasBegun = true;
-    metrics.reconciles.add(1);
-    const seen = nodes.items().get(this.#options.hostname);
-    if (seen === undefined) return this.#noOwnNode();
-    this.health.ok("node");
-    this.#publisher.resume(lastSeenOf(seen));
-    const heardAt = nodes.heardAt ?? Date.now();
-    const isFit = this.#fitness.isFit(Date.now());
-    const version = isFit ? this.#parts.version : versionWithoutTunnel(this.#parts.version);
-    const result = await this.#reconciler.pass(
-      {
-        version,
-        ownNode: this.#publisher.overlay(seen, heardAt),
-        heardAt: Math.floor(heardAt / 1000),
-        liveness: (host) => this.#nodeWatch.liveness(host),
-      },
-      signal,
-    );
-    this.#awaitResync();
-    clearTimeout(this.#farewell);
-    if (result.restMs !== undefined) {
-      this.#farewell = setTimeout(() => this.#loop.trigger("another cluster's Peer has gone"), result.restMs);
-    }
-    this.#tell(result);
-    if (result.changes?.mesh?.create) this.#deviceWatch.callAgain();
-    if (result.moved) this.#deviceWatch.moved();
-    this.#deviceWatch.peersMoved(movedPeers(result));
-    if (result.lost.length > 0) this.#parts.abandon(result.lost);
-    const { plan, hasTunnel } = result;
-    this.#parts.forwards(plan.forwarded);
-    if (this.#fitness.saw({ wasFit: isFit, hasTunnel, plan, own: seen, now: Date.now() }))
-      this.#publisher.offer(result.patch, version);
-    if (isFit !== this.#fitness.isFit(Date.now())) this.#loop.trigger("another node shall lead");
-    this.#deviceWatch.planned(plan.state.mesh?.device, plan.callers, roamingPeers(plan));
-    if (result.failures.length > 0) throw new IncompletePass(result.failures.join("; "));
-  }
-
-  get #isComplete(): boolean {
-    const { nodes, peers, acceptance } = this.#parts;
+  get #isSynced(): boolean {
+    const { nodes, peers, acceptance } = this.#deps;
     return nodes.synced && peers.synced && acceptance.known;
   }
 
-  #noOwnNode(): void {
-    this.health.ok("sync");
-    const { hostname } = this.#options;
-    const reason = `there is no Node object "${hostname}"; is --hostname the name of this host's Node?`;
-    this.health.fail("node", reason);
-    this.#problems.noOwnNode(reason);
-  }
-
-  #tell({ plan, failures, changes }: PassResult): void {
-    this.health.ok("sync");
-    const { metrics, log, host } = this.#parts;
-    metrics.kernelCalls.add(host.mutations - this.#countedCalls);
-    this.#countedCalls = host.mutations;
-    metrics.leader.set(plan.leader ? 1 : 0);
-    metrics.nodes.set(plan.counts.nodes);
-    metrics.peers.set(plan.counts.peers);
-    if (plan.leader !== this.#leads) log.info(plan.leader ? "leads its segment" : "leads no segment");
-    this.#leads = plan.leader;
-    if (changes !== undefined) {
-      metrics.applies.add(1);
-      log.info("changed the host", summary(changes));
+  async #run(signal: AbortSignal): Promise<void> {
+    try {
+      // With incomplete caches, the plan would remove everything that has not been listed yet.
+      if (this.#isSynced) await this.#reconcile(signal);
+    } finally {
+      // Every reconcile is a full resync, so the period starts again.
+      this.#reconcileAfter(this.#options.resyncPeriod * 1000);
     }
-    metrics.errors.add(failures.length, { event: "apply" });
-    this.#tellProblems(plan);
-    this.#failures.replace(
-      failures.map((message) => ({ key: message, message: "cannot apply", context: { message } })),
+  }
+
+  /** The added debounce period lets one reconcile serve both a resync and a check-in that is due with it. */
+  #reconcileAfter(milliseconds: number): void {
+    this.#queue.addAfter(milliseconds + DEBOUNCE.quietMs);
+  }
+
+  async #reconcile(signal: AbortSignal): Promise<void> {
+    const { nodes, host, clock } = this.#deps;
+    const { hostname } = this.#options;
+    // Stay unready until the first reconcile ends, so that a rolling update waits for this node.
+    if (!this.#hasReconciled) this.#status = this.#pendingStatus("the first reconcile has not finished");
+    this.#hasReconciled = true;
+
+    // Observe.
+    const storedNode = nodes.items().get(hostname);
+    if (storedNode === undefined) {
+      const message = `there is no Node object "${hostname}"; is --hostname the name of this host's Node?`;
+      return this.#publishStatus({ result: "node-missing", message });
+    }
+    this.#publisher.resume(lastSeenOf(storedNode));
+    const lastContact = nodes.heardAt ?? clock.now();
+    const localNode = this.#publisher.withPendingWrites(storedNode, lastContact);
+    const observed = await this.#reconciler.observe(localNode);
+    const liveness = this.#nodeWatch.liveness(observed.state);
+
+    // Plan.
+    const wasEligible = this.#eligibility.isEligible(clock.elapsed());
+    const version = wasEligible ? this.#deps.version : versionWithoutTunnel(this.#deps.version);
+    const { plan, patch } = this.#reconciler.plan(observed, { localNode, version, lastContact, liveness });
+
+    // Apply.
+    const result = await this.#reconciler.apply(plan, observed, signal);
+    this.#followUp(plan, result);
+
+    // Publish.
+    const { changes, failures, wireguardWorks } = result;
+    const now = clock.elapsed();
+    const mayPublish = this.#eligibility.record({ wasEligible, wireguardWorks, plan, storedNode }, now);
+    if (mayPublish) this.#publisher.publish(patch, version);
+    if (wasEligible !== this.#eligibility.isEligible(now)) this.#queue.add();
+    this.#publishStatus(
+      {
+        result: "applied",
+        changes: changes && summarizeChanges(changes),
+        failures,
+        kernelCalls: host.mutations,
+      },
+      meshStatus(plan),
     );
-    if (failures.length === 0) this.health.ok("apply");
-    else this.health.fail("apply", failures.join("; "));
-    if (plan.ready) this.health.ok("device");
-    else
-      this.health.fail(
-        "device",
-        `this node takes no part in the mesh: ${ownReasons(plan, this.#options.hostname)}`,
-      );
+    if (failures.length > 0) throw new IncompleteApply();
   }
 
-  #tellProblems({ problems, topology }: Plan): void {
-    const { events, nodes, peers } = this.#parts;
-    const named = nameProblems(problems);
-    this.#problems.tell(named);
-    events.offer({ problems: named, topology, nodes: nodes.items(), peers: peers.items() });
+  /** Starts the background work that an apply makes necessary. */
+  #followUp(plan: Plan, result: ApplyResult): void {
+    if (result.replanInMs !== undefined) this.#reconcileAfter(result.replanInMs);
+    if (result.lostAddresses.length > 0) this.#deps.closeConnectionsFrom(result.lostAddresses);
+    this.#deps.checkForwarding(plan.forwarded);
+    if (result.changes?.mesh?.create) this.#deviceWatch.restartHandshakes();
+    if (result.addressChanged) this.#deviceWatch.announceToAll();
+    this.#deviceWatch.announceTo(movedKeepalivePeers(plan, result));
+    this.#deviceWatch.update(plan.state.mesh?.device, plan.callers, roamingPeers(plan));
   }
 
-  /** Others know us only from now on, so that calls made before were in vain. */
-  #wrote(): void {
-    if (!this.#published) this.#deviceWatch.callAgain();
-    this.#published = true;
+  #handleFailure(error: unknown, retryInMs: number): void {
+    if (error instanceof IncompleteApply) return;
+    this.#deps.log.error("reconcile failed", { error, retryInMs });
+    this.#publishStatus({ result: "failed", message: errorMessage(error) });
   }
 
-  #passFailed(error: unknown, retryInMs: number): void {
-    if (error instanceof IncompletePass) return;
-    this.health.ok("sync");
-    this.#parts.metrics.errors.add(1, { event: "run" });
-    this.health.fail("apply", error instanceof Error ? error.message : String(error));
-    this.#parts.log.error("pass failed", { error, retryInMs });
+  #publishStatus(reconcile: ReconcileStatus, mesh = this.#status.mesh): void {
+    this.#status = this.#buildStatus(reconcile, mesh);
+    for (const subscriber of this.#deps.subscribers) subscriber(this.#status);
+  }
+
+  #pendingStatus(message: string): AgentStatus {
+    return this.#buildStatus({ result: "pending", message }, undefined);
+  }
+
+  #buildStatus(reconcile: ReconcileStatus, mesh: MeshStatus | undefined): AgentStatus {
+    const { version, clock } = this.#deps;
+    return agentStatus({ node: this.#options.hostname, agentVersion: version, reconcile, mesh }, clock.now());
   }
 }
 
-/** Peers to which a way has to be kept open, by a keepalive, and that have another endpoint now. */
-function movedPeers({ plan, changes }: PassResult): PublicKey[] {
-  const kept = new Set(
+/** Peers with a keepalive whose endpoint was just changed. A keepalive suggests that a NAT is in between. */
+function movedKeepalivePeers(plan: Plan, { changes }: ApplyResult): PublicKey[] {
+  const withKeepalive = new Set(
     (plan.state.mesh?.device.peers ?? [])
       .filter(({ persistentKeepalive }) => persistentKeepalive > 0)
       .map(({ publicKey }) => publicKey),
@@ -235,16 +213,11 @@ function movedPeers({ plan, changes }: PassResult): PublicKey[] {
   return (changes?.device?.peers ?? [])
     .filter((change) => change.kind === "update" && change.endpoint !== undefined)
     .map(({ publicKey }) => publicKey)
-    .filter((key) => kept.has(key));
+    .filter((key) => withKeepalive.has(key));
 }
 
-/** Peers whose objects name no endpoint. */
+/** Peers whose object has no endpoint. */
 function roamingPeers({ topology }: Plan): ReadonlySet<PublicKey> {
   const roaming = topology.peers.filter(({ facts }) => facts.endpoint === undefined);
   return new Set(roaming.map(({ facts }) => facts.publicKey));
-}
-
-function ownReasons(plan: Plan, hostname: string): string {
-  const own = plan.problems.filter(({ object }) => object.name === hostname || object.kind === "Host");
-  return own.map(({ message }) => message).join("; ") || "no reason is known";
 }

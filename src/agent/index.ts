@@ -1,13 +1,10 @@
 /**
- * agent: `kg` itself. Reads Nodes and Peers, asks `mesh` what this host shall have, and makes it so with the fewest changes.
+ * The per-node agent, `kg`. It watches Nodes and Peers, plans the host's state, and applies the difference.
  *
- * Promises: a pass with nothing to do does nothing; nothing is removed before the first complete list; one bad object or name stops
- * nobody; while the API server is away, everything stays as it is; stopping the agent, however it ends, leaves the data plane standing.
+ * A reconcile with nothing to do changes nothing. Nothing is removed before the first complete list. An
+ * invalid object affects only itself. The data plane keeps working while the API server or the agent is down.
  */
-export { askAgents } from "./ask-agents.ts";
-export { cleanUp } from "./clean-up.ts";
-export { cleanUpEverywhere } from "./clean-up-everywhere.ts";
+export { cleanUp, stayClean } from "./host/clean-up.ts";
 export type { AgentOptions } from "./options.ts";
 export { runAgent } from "./run.ts";
-export { stayClean } from "./stay-clean.ts";
-export { runTunnel } from "./tunnel.ts";
+export { runTunnel } from "./wireguard/tunnel.ts";

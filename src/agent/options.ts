@@ -1,38 +1,39 @@
-/** What `kg` was told on its command line, beyond what the whole mesh shares. */
 import type { Prefix } from "../ip/index.ts";
 import type { MeshOptions } from "../mesh/index.ts";
 import type { LogLevel } from "../telemetry/index.ts";
 
+/** The command line of `kg`. */
 export interface AgentOptions {
   readonly mesh: MeshOptions;
-  /** Must equal the Node object's name. */
+  /** Must equal the name of the Node. */
   readonly hostname: string;
-  /** Name of the WireGuard link. @default "kilo0" */
+  /** The name of the WireGuard link. */
   readonly interface: string;
-  /** Who serves WireGuard. `auto`: the kernel where it can, else wireguard-go; `tunnel`: else the one that `runTunnel` keeps. @default "auto" */
+  /**
+   * `auto` and `tunnel` both prefer the kernel. Without it, `auto` starts wireguard-go, and `tunnel` uses the
+   * one that `kg tunnel` runs.
+   */
   readonly wireguard: "auto" | "kernel" | "userspace" | "tunnel";
-  /** Make the link when it is missing. @default true */
+  /** Whether to create the link if it is missing. */
   readonly createInterface: boolean;
-  /** Path of a kubeconfig; undefined: in-cluster credentials. */
+  /** Undefined selects the in-cluster credentials. */
   readonly kubeconfig?: string | undefined;
   /** Overrides the API server's address. */
   readonly master?: string | undefined;
-  /** Where the ConfigMap is that says what this cluster accepts from others. @default "kube-system" */
+  /** The namespace of the ConfigMap that lists the prefixes accepted from other clusters. */
   readonly acceptNamespace: string;
-  /** Where `/health` and `/metrics` are served. @default ":1107" */
+  /** The HTTP address for health, metrics and status. */
   readonly listen: string;
-  /** MTU of the mesh link in bytes, or `auto`: that of the default route's link less 80 (kilo.md §9.3). */
+  /** The MTU of the WireGuard link. `auto` derives it from the link of the default route. */
   readonly mtu: number | "auto";
-  /** Seconds, more than 0. @default 30 */
+  /** In seconds; greater than 0. */
   readonly resyncPeriod: number;
-  /** Private addresses count as internal IP only inside these; empty: all. */
+  /** Only private addresses in these prefixes can become the internal IP. Empty allows all. */
   readonly internalCIDRs: readonly Prefix[];
-  /** Publish the private address as endpoint. @default false */
+  /** Whether to publish the private address as the endpoint. */
   readonly prioritisePrivateAddresses: boolean;
-  /** @default "/etc/cni/net.d/10-kilo.conflist" */
   readonly cniPath: string;
-  /** Folder of the private key. @default "/var/lib/kilo" */
+  /** The directory of the private key. */
   readonly stateFolder: string;
-  /** @default "info" */
   readonly logLevel: LogLevel;
 }

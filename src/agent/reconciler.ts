@@ -1,12 +1,12 @@
 /**
- * One pass: what the cluster says and what the host has become a plan, the plan becomes the fewest changes, and these are applied.
- * Everything is looked at anew in each pass, so a pass that was lost, or that failed half-way, needs no memory to be made good.
+ * The observe, plan and apply steps of a reconcile. Each reconcile reads the whole host again, so the next
+ * one repairs whatever a failed one left behind.
  */
 import type { Liveness } from "../health/index.ts";
 import { type Address, networkOf } from "../ip/index.ts";
 import { type ApplyFailure, type HostFacts, isPortTaken } from "../linux/index.ts";
 import {
-  type AnnotationPatch,
+  type AgentPlan,
   type DiscoveredAddresses,
   diffHost,
   type HostChanges,
@@ -15,7 +15,6 @@ import {
   type NodeObject,
   type OwnHost,
   type Plan,
-  type PlanInput,
   planAgent,
   serverRoutes,
   serverTurn,
@@ -23,211 +22,211 @@ import {
   withoutRemovals,
 } from "../mesh/index.ts";
 import { contactsOf, type DeviceContacts, type DeviceStatus } from "../wireguard/index.ts";
-import { AddressChoice } from "./address-choice.ts";
-import { DeletedNodes } from "./deleted-nodes.ts";
-import { Farewells } from "./farewells.ts";
-import { HostError } from "./host-error.ts";
-import { LearnedEndpoints } from "./learned.ts";
-import { meshMtu } from "./mtu.ts";
+import { DeletedNodes, PeerGracePeriod } from "./cluster/grace-periods.ts";
+import type { AgentDependencies } from "./dependencies.ts";
+import { AddressSelector, meshMtu } from "./host/addresses.ts";
+import { HostError } from "./host/preconditions.ts";
 import type { AgentOptions } from "./options.ts";
-import type { AgentParts } from "./parts.ts";
+import { LearnedEndpoints } from "./wireguard/learned-endpoints.ts";
 
-/** What a pass came to. */
-export interface PassResult {
-  readonly plan: Plan;
-  /** What the own Node has to say beyond what it says; undefined when nothing. */
-  readonly patch: AnnotationPatch | undefined;
-  /** Operations that could not be done, one message each. */
-  readonly failures: readonly string[];
-  /** What was applied; undefined when there was nothing to do, or nothing of it could be done. */
-  readonly changes: HostChanges | undefined;
-  /** WireGuard works here, as far as this pass could tell. */
-  readonly hasTunnel: boolean;
-  /** This host is reached at another address than at the pass before. */
-  readonly moved: boolean;
-  /** Addresses that this host had at the pass before, and has no more. */
-  readonly lost: readonly Address[];
-  /** After so many milliseconds the plan may come out otherwise by itself, see `Farewells`. */
-  readonly restMs: number | undefined;
-}
-
-/** How this pass sees the cluster. */
-export interface View {
-  /** The own Node, with our own writes on top. */
-  readonly ownNode: NodeObject;
-  /** What the own Node shall say of this agent. */
-  readonly version: string;
-  /** Unix seconds at which the API server was last heard. */
-  readonly heardAt: number;
-  readonly liveness: (host: HostState) => Liveness;
-}
-
-/** The host, and what was made of it. */
-interface Surroundings extends HostFacts {
+export interface ObservedHost {
+  /** Unix seconds. */
+  readonly now: number;
+  readonly facts: HostFacts;
   readonly discovered: DiscoveredAddresses;
+  readonly state: HostState;
+  readonly device: DeviceStatus | undefined;
+}
+
+/** What the plan needs to know about the cluster besides the cached objects. */
+export interface ClusterView {
+  /** Includes writes that the watch has not delivered yet. */
+  readonly localNode: NodeObject;
+  /** The version to publish. */
+  readonly version: string;
+  /** When the API server last responded, in Unix milliseconds. */
+  readonly lastContact: number;
+  readonly liveness: Liveness;
+}
+
+export interface ApplyResult {
+  /** Undefined if there was nothing to do, or if every operation failed. */
+  readonly changes: HostChanges | undefined;
+  /** One message per failed operation. */
+  readonly failures: readonly string[];
+  readonly wireguardWorks: boolean;
+  /** Whether the host's external address changed since the previous apply. */
+  readonly addressChanged: boolean;
+  /** Addresses that the host has lost since the previous apply. */
+  readonly lostAddresses: readonly Address[];
+  /** When a grace period ends, which changes the plan without any event. */
+  readonly replanInMs: number | undefined;
 }
 
 export class Reconciler {
   readonly #options: AgentOptions;
-  readonly #parts: AgentParts;
-  /** Of the device that was applied last: tells a changed endpoint from one that WireGuard learned. */
-  #applied: DeviceContacts | undefined;
+  readonly #deps: AgentDependencies;
+  readonly #addressSelector: AddressSelector;
   readonly #learned = new LearnedEndpoints();
-  readonly #farewells = new Farewells();
+  readonly #peerGracePeriod = new PeerGracePeriod();
   readonly #deletedNodes = new DeletedNodes();
-  /** Where this host was reached at the last pass. */
-  #address: Address | undefined;
-  /** All that it had then. */
-  #addresses: readonly Address[] = [];
-  #heardPastMesh = false;
-  readonly #choice: AddressChoice;
+  /** Lets the diff distinguish an endpoint that the plan changed from one that WireGuard learned. */
+  #lastApplied: DeviceContacts | undefined;
+  #lastExternalAddress: Address | undefined;
+  #lastAddresses: readonly Address[] = [];
+  /** Whether the route on which the API server last responded bypasses the mesh. */
+  #contactBypassedMesh = false;
 
-  constructor(options: AgentOptions, parts: AgentParts) {
+  constructor(options: AgentOptions, deps: AgentDependencies) {
     this.#options = options;
-    this.#parts = parts;
-    this.#choice = new AddressChoice(options, parts.hostnameAddresses);
+    this.#deps = deps;
+    this.#addressSelector = new AddressSelector(options, deps.hostnameAddresses);
   }
 
-  async pass(view: View, signal: AbortSignal): Promise<PassResult> {
-    const { host } = this.#parts;
-    const now = Math.floor(Date.now() / 1000);
+  /** @throws HostError if the WireGuard link belongs to something else */
+  async observe(localNode: NodeObject): Promise<ObservedHost> {
+    const { host, clock } = this.#deps;
+    const now = Math.floor(clock.now() / 1000);
     const facts = await host.facts();
-    const discovered = this.#choice.of(view.ownNode, facts);
+    const discovered = this.#addressSelector.select(localNode, facts);
     host.setPrivateLink(discovered.privateLink);
-    const actual = await host.read();
-    this.#refuseOthersLink(deviceOf(actual));
-    const liveness = view.liveness(actual);
-    this.#learned.saw(deviceOf(actual), now);
-    if (serverTurn(now - view.heardAt) === 0)
-      this.#heardPastMesh = serverRoutes(actual, this.#parts.apiServer()).length === 0;
+    const state = await host.read();
+    const device = deviceStatusOf(state);
+    this.#checkLinkOwner(device);
+    this.#learned.observe(device, now);
+    return { now, facts, discovered, state, device };
+  }
+
+  plan(observed: ObservedHost, { localNode, version, lastContact, liveness }: ClusterView): AgentPlan {
+    const { nodes, peers, acceptance, publicKey, resolve, apiServer, clock } = this.#deps;
+    const { hostname, mesh } = this.#options;
+    const { now, discovered, state } = observed;
+    const lastContactSeconds = Math.floor(lastContact / 1000);
+    if (serverTurn(now - lastContactSeconds) === 0) {
+      this.#contactBypassedMesh = serverRoutes(state, apiServer()).length === 0;
+    }
     const { plan, patch } = planAgent(
-      this.#input(view, { ...facts, discovered }, deviceOf(actual), liveness, now),
       {
-        publicKey: this.#parts.publicKey,
-        version: view.version,
-        discovered,
-        heardPastMesh: this.#heardPastMesh,
+        hostname,
+        now,
+        nodes: [...nodes.items().values()].map((node) =>
+          node.metadata.name === hostname ? localNode : node,
+        ),
+        deletedNodes: this.#deletedNodes.update(nodes.items(), clock.elapsed()),
+        peers: this.#peerGracePeriod.update(peers.items(), clock.elapsed()),
+        accepts: acceptance.current,
+        options: mesh,
+        own: this.#describeHost(observed),
+        liveness,
+        heardAt: lastContactSeconds,
+        resolve,
       },
+      { publicKey, version, discovered, heardPastMesh: this.#contactBypassedMesh },
     );
-    this.#learned.heardByOthers(plan.topology.heardByOthers, now);
+    this.#learned.recordReports(plan.topology.heardByOthers, now);
     if (plan.state.mesh !== undefined) this.#learned.retain(plan.state.mesh.device, now);
-    const difference = diffHost(plan.state, actual, { now, previous: this.#applied });
-    const changes = plan.ready ? difference : withoutRemovals(difference, actual);
-    const before = host.mutations;
+    return { plan, patch };
+  }
+
+  async apply(plan: Plan, observed: ObservedHost, signal: AbortSignal): Promise<ApplyResult> {
+    const { host, clock } = this.#deps;
+    const { now, state, facts, discovered } = observed;
+    const difference = diffHost(plan.state, state, { now, previous: this.#lastApplied });
+    const changes = plan.ready ? difference : withoutRemovals(difference, state);
+    const mutationsBefore = host.mutations;
     const failures = isEmptyChange(changes) ? [] : await host.apply(changes, signal);
-    // A try of which nothing succeeded has changed nothing: a foreign route in a place of ours is met again and again.
-    const changed = !isEmptyChange(changes) && (failures.length === 0 || host.mutations > before);
-    const unlikePlanned = failures.filter(({ part }) => part === "mesh" || part === "device");
-    if (unlikePlanned.every(isPortTaken))
-      this.#applied = plan.state.mesh && contactsOf(plan.state.mesh.device);
+    // An operation that keeps failing, such as a route that conflicts with a foreign one, is not a change.
+    const changed = !isEmptyChange(changes) && (failures.length === 0 || host.mutations > mutationsBefore);
+    const deviceFailures = failures.filter(({ part }) => part === "mesh" || part === "device");
+    if (deviceFailures.every(isPortTaken)) {
+      this.#lastApplied = plan.state.mesh && contactsOf(plan.state.mesh.device);
+    }
     return {
-      plan,
-      patch,
-      failures: failures.map((failure) => failure.message),
       changes: changed ? withoutFailedWrites(changes, failures) : undefined,
-      hasTunnel: unlikePlanned.length === 0 || (await this.#hasTunnel(plan)),
-      moved: this.#hasMoved(discovered.external),
-      lost: this.#lost(addressesOf(facts)),
-      restMs: this.#farewells.restMs(Date.now()),
+      failures: failures.map(({ message }) => message),
+      wireguardWorks: deviceFailures.length === 0 || (await this.#isLinkUsable(plan)),
+      addressChanged: this.#trackExternalAddress(discovered.external),
+      lostAddresses: this.#trackAddresses(addressesOf(facts.links)),
+      replanInMs: this.#peerGracePeriod.nextExpiryInMs(clock.elapsed()),
     };
   }
 
   /**
-   * A link that kg is given, not makes, may be in use already, as a bastion's is: the first change would take its key and peers. An empty one has
-   * no key, and one that kg has served has ours.
+   * With `--create-interface=false` the link may already be in use, for example by a bastion, and the first
+   * apply would replace its key and peers.
    */
-  #refuseOthersLink(device: DeviceStatus | undefined): void {
+  #checkLinkOwner(device: DeviceStatus | undefined): void {
     const { createInterface, interface: name } = this.#options;
     const key = device?.privateKey;
-    if (createInterface || key === undefined || key.equals(this.#parts.privateKey.clamped())) return;
+    if (createInterface || key === undefined || key.equals(this.#deps.privateKey.clamped())) return;
     throw new HostError(
-      `cannot use ${name}: it holds another private key than this host's, so it is somebody else's; give kg an empty link, or take the key away with "wg set ${name} private-key /dev/null"`,
+      `cannot use ${name}: it has a different private key and may be in use; give kg an empty link, ` +
+        `or remove the key with "wg set ${name} private-key /dev/null"`,
     );
   }
 
-  /** One bad Peer may keep a device from being all that was planned, and it works. On a host that does not lead the link is down. */
-  async #hasTunnel({ leader }: Plan): Promise<boolean> {
-    const { mesh } = await this.#parts.host.read();
+  /** A device can work although one peer could not be configured. A follower's link is down by design. */
+  async #isLinkUsable({ leader }: Plan): Promise<boolean> {
+    const { mesh } = await this.#deps.host.read();
     return mesh !== undefined && (mesh.up || !leader);
   }
 
-  /** A host that has no address for a while and then the one it had has not moved. */
-  #hasMoved(address: Address | undefined): boolean {
+  /** Returns whether it changed. Losing the address and getting the same one back is not a change. */
+  #trackExternalAddress(address: Address | undefined): boolean {
     if (address === undefined) return false;
-    const before = this.#address;
-    this.#address = address;
-    return before !== undefined && before.text !== address.text;
+    const previous = this.#lastExternalAddress;
+    this.#lastExternalAddress = address;
+    return previous !== undefined && previous.text !== address.text;
   }
 
-  #lost(addresses: readonly Address[]): readonly Address[] {
-    const still = new Set(addresses.map(({ text }) => text));
-    const lost = this.#addresses.filter(({ text }) => !still.has(text));
-    this.#addresses = addresses;
+  /** Returns the addresses that are gone. */
+  #trackAddresses(addresses: readonly Address[]): readonly Address[] {
+    const current = new Set(addresses.map(({ text }) => text));
+    const lost = this.#lastAddresses.filter(({ text }) => !current.has(text));
+    this.#lastAddresses = addresses;
     return lost;
   }
 
-  #input(
-    view: View,
-    facts: Surroundings,
-    device: DeviceStatus | undefined,
-    liveness: Liveness,
-    now: number,
-  ): PlanInput {
-    const { nodes, peers, publicKey, privateKey, resolve } = this.#parts;
-    const { hostname } = this.#options;
-    const foreign = facts.links.filter(
-      ({ name }) => name !== this.#options.interface && name !== TUNNEL_LINK,
-    );
+  #describeHost({ facts, discovered, device }: ObservedHost): OwnHost {
+    const { publicKey, privateKey, apiServer } = this.#deps;
+    const { mtu, interface: meshLink } = this.#options;
+    const otherLinks = facts.links.filter(({ name }) => name !== meshLink && name !== TUNNEL_LINK);
+    const privateLink = facts.links.find(({ name }) => name === discovered.privateLink);
+    const { internalIP } = discovered;
     return {
-      hostname,
-      now,
-      nodes: [...nodes.items().values()].map((node) =>
-        node.metadata.name === hostname ? view.ownNode : node,
-      ),
-      deletedNodes: this.#deletedNodes.list(nodes.items(), Date.now()),
-      peers: this.#farewells.peers(peers.items(), Date.now()),
-      accepts: this.#parts.acceptance.current,
-      options: this.#options.mesh,
-      own: {
-        publicKey,
-        privateKey,
-        mtu: meshMtu(facts, this.#options.mtu, this.#options.interface),
-        learned: this.#learned.list(),
-        sendsTo: (device?.peers ?? []).flatMap(({ endpoint }) => (endpoint ? [endpoint.address] : [])),
-        addresses: addressesOf({ links: foreign }),
-        location: locationOf(facts),
-        connected: foreign.flatMap(({ addresses }) => addresses.map(networkOf)),
-        family: facts.defaultRoute?.family,
-        apiServer: this.#parts.apiServer(),
-      },
-      liveness,
-      heardAt: view.heardAt,
-      resolve,
+      publicKey,
+      privateKey,
+      mtu: meshMtu(facts, mtu, meshLink),
+      learned: this.#learned.list(),
+      sendsTo: (device?.peers ?? []).flatMap(({ endpoint }) => (endpoint ? [endpoint.address] : [])),
+      addresses: addressesOf(otherLinks),
+      location: privateLink && internalIP && { address: internalIP.address, mtu: privateLink.mtu },
+      connected: otherLinks.flatMap(({ addresses }) => addresses.map(networkOf)),
+      family: facts.defaultRoute?.family,
+      apiServer: apiServer(),
     };
   }
 }
 
-/** Keeps the log from reporting a table or CNI file as written when it was not. */
+/**
+ * Keeps the status from reporting a write that did not happen. If the firewall fails, the host driver skips
+ * the
+ * CNI file without reporting a failure for it.
+ */
 function withoutFailedWrites(changes: HostChanges, failures: readonly ApplyFailure[]): HostChanges {
-  if (failures.some(({ part, subject }) => part === "firewall" && subject !== "read"))
+  if (failures.some(({ part, subject }) => part === "firewall" && subject !== "read")) {
     return { ...changes, firewall: undefined, cni: undefined };
+  }
   return failures.some(({ part }) => part === "cni") ? { ...changes, cni: undefined } : changes;
 }
 
-function locationOf({ links, discovered }: Surroundings): OwnHost["location"] {
-  const link = links.find(({ name }) => name === discovered.privateLink);
-  return link && discovered.internalIP && { address: discovered.internalIP.address, mtu: link.mtu };
-}
-
-function addressesOf({ links }: Pick<HostFacts, "links">): readonly Address[] {
+function addressesOf(links: HostFacts["links"]): readonly Address[] {
   return links.flatMap((link) => link.addresses.map(({ address }) => address));
 }
 
-/** What was read of a device has the handshakes of its peers. */
-function deviceOf(state: HostState): DeviceStatus | undefined {
-  const device = state.mesh?.device;
-  if (device === undefined) return undefined;
-  return isStatus(device) ? device : undefined;
+/** `HostState` also describes desired state, so its type lacks the handshake times that a read returns. */
+function deviceStatusOf({ mesh }: HostState): DeviceStatus | undefined {
+  return mesh !== undefined && isStatus(mesh.device) ? mesh.device : undefined;
 }
 
 function isStatus(device: NonNullable<HostState["mesh"]>["device"]): device is DeviceStatus {

@@ -1,7 +1,7 @@
-/** Builds the agent from real parts, runs it until it is told to stop, and gives everything back. */
+/** Wires the agent to the real host and API server. */
 import { lookup } from "node:dns/promises";
 import { join } from "node:path";
-import { type Address, parseAddress } from "../ip/index.ts";
+import { parseAddress } from "../ip/index.ts";
 import {
   createCniFile,
   createDeviceDriver,
@@ -10,144 +10,125 @@ import {
   LinkRoles,
   loadOrCreateKey,
 } from "../linux/index.ts";
-import { type Resources, stopSignal, withResources } from "../runtime/index.ts";
-import { createLogger, healthPage, type Logger, metricsPage, serveHttp } from "../telemetry/index.ts";
+import { every, type Resources, stopSignal, systemClock, withResources } from "../runtime/index.ts";
+import { createLogger, type Logger, serveHttp } from "../telemetry/index.ts";
 import { Agent } from "./agent.ts";
-import { firstContact } from "./first-contact.ts";
-import { ForwardWatch } from "./forward-watch.ts";
-import { guardFreshHost } from "./fresh-host.ts";
-import { requireRoot } from "./host-error.ts";
-import { hostnameAddresses } from "./hostname.ts";
-import { connectKubernetes } from "./kubernetes.ts";
-import { createAgentMetrics } from "./metrics.ts";
-import { takeLink } from "./only-one.ts";
+import { connectKubernetes } from "./cluster/kubernetes.ts";
+import { hostnameAddresses } from "./host/addresses.ts";
+import { ForwardWatch } from "./host/forward-watch.ts";
+import { lockLink, requireRoot } from "./host/preconditions.ts";
+import { createResolver } from "./host/resolver.ts";
+import { applyBootGuard, awaitFirstContact } from "./host/startup.ts";
 import type { AgentOptions } from "./options.ts";
-import { createProblemEvents } from "./problem-events.ts";
-import { createResolver } from "./resolver.ts";
+import { statusLogger } from "./status/log.ts";
+import { createAgentMetrics, statusMetrics } from "./status/metrics.ts";
+import { agentPages } from "./status/pages.ts";
+import { ProblemEvents } from "./status/problem-events.ts";
 
-/** How often is looked which names are due, although nobody asks: an address that moved must be noticed in a still mesh. */
-const REFRESH_NAMES_MS = 1_000;
+/** How often expired DNS answers are looked for, so that a change is noticed between reconciles. */
+const DNS_REFRESH_MS = 1_000;
+
+const clock = systemClock;
 
 /**
- * Runs the agent of this host until SIGTERM or SIGINT. The data plane and the annotations stay as they are then: what is removed, is
- * removed by `kg clean-up`.
- * @param version what `kilomesh.io/agent` and the log say
- * @returns exit code
- * @throws HostError, KeyFileError, MissingToolError, DeviceError, AddonError, ConfigError, ListenError, NoContactError: what is wrong at
- * the start, and what to do
+ * Runs the agent until SIGTERM or SIGINT, and returns the exit code. The data plane and the annotations stay
+ * in
+ * place; `kg clean-up` removes them.
+ * @throws HostError, KeyFileError, MissingToolError, DeviceError, AddonError, ConfigError, ListenError or
+ * NoContactError if it cannot start
  */
 export async function runAgent(options: AgentOptions, version: string): Promise<number> {
   const log = createLogger({ level: options.logLevel });
   return withResources(log, async (resources) => {
-    const { contact } = await start(options, version, log, resources);
-    const signal = await Promise.race([stopSignal(), contact]);
-    log.info("stopping; the data plane stays as it is", { signal });
+    const dependencies = await start(options, version, log, resources);
+    const shutdown = new AbortController();
+    resources.push(() => shutdown.abort());
+    const stopped = stopSignal();
+    const signal = await Promise.race([
+      stopped,
+      awaitFirstContact(dependencies, shutdown.signal).then(() => stopped),
+    ]);
+    log.info("stopping; the data plane is left in place", { signal });
     return 0;
   });
 }
 
-/**
- * What can be wrong is looked at first, and a key is made last: a start that fails leaves nothing behind.
- * @returns in an object, so that who awaits the start does not await it: rejects when the API server cannot be reached at all (see
- * `firstContact`), never resolves
- */
-async function start(
-  options: AgentOptions,
-  version: string,
-  log: Logger,
-  resources: Resources,
-): Promise<{ readonly contact: Promise<never> }> {
+/** The private key is created after everything else that can fail, so that a failed start leaves nothing. */
+async function start(options: AgentOptions, version: string, log: Logger, resources: Resources) {
+  const { hostname, stateFolder } = options;
   requireRoot("run the agent");
-  resources.push(await takeLink(options.interface));
+  resources.push(await lockLink(options.interface));
   const metrics = createAgentMetrics();
   let agent: Agent | undefined;
   const kubernetes = connectKubernetes(options, log.component("kube"), {
-    onNode: (change) => agent?.nodeChanged(change),
-    onChange: (what) => agent?.changed(what),
-    onLive: () => agent?.contacted(),
-    onFailed: () => agent?.contactFailed(),
+    onNode: (change) => agent?.handleNodeEvent(change),
+    onChange: (reason) => agent?.changed(reason),
+    onConnected: () => agent?.handleWatchConnected(),
+    onFailed: () => agent?.handleWatchFailed(),
   });
   resources.push(() => kubernetes.stop());
   const { host, device } = await connectHost(options, log, resources);
-  const health = () => healthPage(agent?.health.reasons() ?? ["start: not done"]);
-  const http = await serveHttp({
-    listen: options.listen,
-    name: "kilomesh agent",
-    pages: {
-      "/livez": () => healthPage(),
-      "/health": health,
-      "/healthz": health,
-      "/readyz": health,
-      "/metrics": () => metricsPage(metrics.registry.render()),
+  const pages = agentPages(() => agent?.status, metrics);
+  const http = await serveHttp({ listen: options.listen, name: "kilomesh agent", pages });
+  resources.push(() => http.close());
+  const { privateKey, publicKey, created } = await loadOrCreateKey(join(stateFolder, "key"));
+  if (created) log.info("generated a private key", { folder: stateFolder, publicKey });
+  await applyBootGuard({ host, log });
+
+  const { nodes, peers, client, serverHost } = kubernetes;
+  const resolver = createResolver({
+    lookup: lookUpAll,
+    now: clock.elapsed,
+    onChange: (name) => agent?.changed(`name ${name}`),
+    onFailure: (name, error) => {
+      const subject = name === serverHost ? "the API server's name" : "an endpoint's name";
+      log.warn(`cannot resolve ${subject}; using its last known address`, { name, error });
     },
   });
-  resources.push(() => http.close());
-  const { privateKey, publicKey, created } = await loadOrCreateKey(join(options.stateFolder, "key"));
-  if (created) log.info("made a new private key", { folder: options.stateFolder, publicKey });
-  await guardFreshHost({ host, log });
-
-  const resolve = resolveNames({
-    log,
-    resources,
-    serverHost: kubernetes.serverHost,
-    onChange: (name) => agent?.changed(`name ${name}`),
+  resources.push(every(clock, DNS_REFRESH_MS, () => resolver.refresh()));
+  const forwardWatch = new ForwardWatch({ host, log, metrics, clock });
+  resources.push(() => forwardWatch.stop());
+  const events = new ProblemEvents({
+    client,
+    nodes,
+    peers,
+    hostname,
+    metrics,
+    clock,
+    log: log.component("events"),
   });
-  const forward = new ForwardWatch({ host, log, metrics });
-  resources.push(() => forward.stop());
-  const apiServer = () => addressesOf(kubernetes.serverHost, resolve);
-  const running = new Agent(options, {
-    nodes: kubernetes.nodes,
-    peers: kubernetes.peers,
+  resources.push(() => events.stop());
+  const apiServer = () => {
+    if (serverHost === undefined) return [];
+    const address = parseAddress(serverHost);
+    return address === undefined ? resolver.resolve(serverHost) : [address];
+  };
+
+  agent = new Agent(options, {
+    nodes,
+    peers,
     acceptance: kubernetes.acceptance,
-    patchOwnNode: kubernetes.patchOwnNode,
-    events: createProblemEvents({
-      client: kubernetes.client,
-      hostname: options.hostname,
-      log: log.component("events"),
-      metrics,
-    }),
-    abandon: kubernetes.abandon,
-    host,
-    caller: device,
-    resolve,
-    forwards: (packets) => forward.start(packets),
+    patchLocalNode: kubernetes.patchLocalNode,
+    closeConnectionsFrom: kubernetes.closeConnectionsFrom,
     apiServer,
-    hostnameAddresses: await hostnameAddresses(options.hostname, lookUp),
+    host,
+    device,
+    checkForwarding: (packets) => forwardWatch.update(packets),
+    resolve: (name) => resolver.resolve(name),
+    hostnameAddresses: await hostnameAddresses(hostname, lookUpAll, clock),
     privateKey,
     publicKey,
     version,
+    subscribers: [statusMetrics(metrics), statusLogger(log), events.subscriber],
+    clock,
     log,
     metrics,
   });
-  agent = running;
-
-  log.info("starting", { version, hostname: options.hostname, wireguard: device.kind });
+  log.info("starting", { version, hostname, wireguard: device.kind });
   kubernetes.start();
-  running.start();
-  resources.push(() => running.stop());
-  return { contact: firstContact({ nodes: kubernetes.nodes, host, apiServer, log }) };
-}
-
-interface NameParts {
-  readonly log: Logger;
-  readonly resources: Resources;
-  /** Name or address of the API server. */
-  readonly serverHost: string | undefined;
-  readonly onChange: (name: string) => void;
-}
-
-function resolveNames({ log, resources, serverHost, onChange }: NameParts) {
-  const resolver = createResolver({
-    lookup: lookUp,
-    onChange,
-    onFailure: (name, error) => {
-      const whose = name === serverHost ? "the API server's name" : "an endpoint's name";
-      log.warn(`cannot resolve ${whose}; its last address counts`, { name, error });
-    },
-  });
-  const refresh = setInterval(() => resolver.refresh(), REFRESH_NAMES_MS);
-  resources.push(() => clearInterval(refresh));
-  return (name: string) => resolver.resolve(name);
+  agent.start();
+  resources.push(() => agent.stop());
+  return { nodes, host, apiServer, log, clock };
 }
 
 async function connectHost(options: AgentOptions, log: Logger, resources: Resources) {
@@ -168,16 +149,6 @@ async function connectHost(options: AgentOptions, log: Logger, resources: Resour
   return { host, device };
 }
 
-/** Its address is known at once; a name's from the first answer on. */
-function addressesOf(
-  host: string | undefined,
-  resolve: (name: string) => readonly Address[],
-): readonly Address[] {
-  if (host === undefined) return [];
-  const address = parseAddress(host);
-  return address === undefined ? resolve(host) : [address];
-}
-
-async function lookUp(name: string): Promise<string[]> {
+async function lookUpAll(name: string): Promise<string[]> {
   return (await lookup(name, { all: true, verbatim: true })).map(({ address }) => address);
 }

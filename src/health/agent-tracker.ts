@@ -1,6 +1,6 @@
 /**
- * Liveness as an agent sees it. The agent's own check-ins serve as a probe: while they do not come back through
- * the watch, those of other nodes probably cannot either. All times in this file are Unix seconds.
+ * Liveness as an agent sees it. The agent's own check-ins serve as a probe: while they do not come back
+ * through the watch, those of other nodes probably cannot either. All times in this file are Unix seconds.
  */
 import { type CheckIn, evaluateLiveness, isInGracePeriod, type Liveness, type Outage } from "./liveness.ts";
 
@@ -57,8 +57,8 @@ export class AgentLivenessTracker {
   }
 
   /**
-   * Counts the nodes that are configured on the host as having just checked in. Otherwise every restart of the
-   * agent would drop the nodes whose clock is slow. The cost is that a dead node stays for another 60 s.
+   * Counts the nodes that are configured on the host as having just checked in. Otherwise every restart of
+   * the agent would drop the nodes whose clock is slow. The cost is that a dead node stays for another 60 s.
    */
   adopt(nodes: readonly NodeIdentity[], existing: ExistingConfiguration, lastContact: number): void {
     const claimed = new Set<string | undefined>();
@@ -73,7 +73,9 @@ export class AgentLivenessTracker {
     }
   }
 
-  /** The liveness to plan with. Call it once per reconcile, and use the result before recording more events. */
+  /**
+   * The liveness to plan with. Call it once per reconcile, and use the result before recording more events.
+   */
   evaluate({ now, lastContact, localLastSeen }: WatchState): Liveness {
     const time = referenceTime(lastContact, localLastSeen);
     const outage = this.#outages.update(time, localLastSeen);

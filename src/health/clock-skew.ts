@@ -10,7 +10,9 @@ export interface ClockSkew {
   readonly seconds: number;
 }
 
-/** Lists the nodes whose clock is off. If most are off in the same direction, lists the local node instead. */
+/**
+ * Lists the nodes whose clock is off. If most are off in the same direction, lists the local node instead.
+ */
 export function findClockSkew(nodes: readonly CheckIn[], localName: string, liveness: Liveness): ClockSkew[] {
   const others = nodes.filter(({ name }) => name !== localName);
   const known = others.flatMap((node) => {

@@ -3,8 +3,8 @@ import { type CheckIn, STALE_AFTER_SECONDS } from "./liveness.ts";
 const STALE_AFTER_MS = STALE_AFTER_SECONDS * 1000;
 
 /**
- * Check-ins of one node arrive 30 s apart, plus some latency. If none arrives from any node for this long, the
- * API server, the connection to it or all agents are down.
+ * Check-ins of one node arrive 30 s apart, plus some latency. If none arrives from any node for this long,
+ * the API server, the connection to it or all agents are down.
  */
 const OUTAGE_MS = 35_000;
 
@@ -18,7 +18,9 @@ const OUTAGE_MS = 35_000;
 export class ClusterLivenessTracker {
   readonly #checkIns = new Map<string, { readonly lastSeen: number; readonly at: number }>();
   #latestCheckInAt = Number.NEGATIVE_INFINITY;
-  /** Differs from `#latestCheckInAt` in the initial list, whose old timestamps are not evidence of an outage. */
+  /**
+   * Differs from `#latestCheckInAt` in the initial list, whose old timestamps are not evidence of an outage.
+   */
   #latestEventAt = Number.NEGATIVE_INFINITY;
   #stale: ReadonlySet<string> = new Set();
   /** When `#stale` must be computed again. */

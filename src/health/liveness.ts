@@ -1,9 +1,11 @@
 /**
- * The liveness rule. Every agent checks in every 30 s by writing the time to the `last-seen` annotation of its
- * Node. All times in this file are Unix seconds.
+ * The liveness rule. Every agent checks in every 30 s by writing the time to the `last-seen` annotation of
+ * its Node. All times in this file are Unix seconds.
  */
 
-/** A node is stale this long after its last check-in. Kilo's agents use the same value, so it cannot change. */
+/**
+ * A node is stale this long after its last check-in. Kilo's agents use the same value, so it cannot change.
+ */
 export const STALE_AFTER_SECONDS = 60;
 
 export interface CheckIn {
@@ -41,7 +43,9 @@ export interface Observations {
   readonly referenceTime?: number | undefined;
   /** The most recent outage. Nodes that were alive at its start get 60 s from its end to check in again. */
   readonly outage?: Outage | undefined;
-  /** By node name, the local time at which `last-seen` was seen to change. The initial list does not count. */
+  /**
+   * By node name, the local time at which `last-seen` was seen to change. The initial list does not count.
+   */
   readonly receivedAt?: ReadonlyMap<string, number> | undefined;
 }
 

@@ -1,0 +1,164 @@
+/** The agent's connection to the API server. */
+import { type AcceptanceSource, projectNode, watchAcceptance } from "../../api/index.ts";
+import type { Address } from "../../ip/index.ts";
+import {
+  type Change,
+  createKubeClient,
+  createReflector,
+  type KubeClient,
+  loadClusterConfig,
+  NODES,
+  PEERS,
+  type Reflector,
+  type ReflectorStatus,
+  sameValue,
+} from "../../kube/index.ts";
+import type { NodeObject } from "../../mesh/index.ts";
+import { createWarnOnce, type Logger, type WarnOnce } from "../../telemetry/index.ts";
+import type { AgentOptions } from "../options.ts";
+import { type WatchedPeer, watchedPeer } from "../status/peer-status.ts";
+
+/** Bounds the distinct API server warnings that are logged. A webhook may word each one differently. */
+const MAX_WARNINGS = 20;
+
+export interface Kubernetes {
+  readonly nodes: Reflector<NodeObject>;
+  readonly peers: Reflector<WatchedPeer>;
+  readonly acceptance: AcceptanceSource;
+  readonly client: KubeClient;
+  /** The API server's name or address; undefined for a Unix socket. */
+  readonly serverHost: string | undefined;
+  patchLocalNode(annotations: Readonly<Record<string, string>>, signal: AbortSignal): Promise<void>;
+  closeConnectionsFrom(addresses: readonly Address[]): void;
+  start(): void;
+  stop(): Promise<void>;
+}
+
+export interface KubernetesHandlers {
+  readonly onNode: (change: Change<NodeObject>) => void;
+  /** A Peer or the accepted prefixes changed, or a list completed. */
+  readonly onChange: (reason: string) => void;
+  /** A watch connected or reconnected. */
+  readonly onConnected: () => void;
+  /** A list or watch failed. */
+  readonly onFailed: () => void;
+}
+
+/**
+ * Loads the credentials, but makes no request before `start`. After that the watches retry every failure,
+ * including a Peer CRD that is not installed yet.
+ * @throws ConfigError
+ */
+export function connectKubernetes(
+  options: AgentOptions,
+  log: Logger,
+  handlers: KubernetesHandlers,
+): Kubernetes {
+  const config = loadClusterConfig({ kubeconfig: options.kubeconfig, master: options.master });
+  const watchWarnings = createWarnOnce(log);
+  const serverWarnings = createWarnOnce(log, MAX_WARNINGS);
+  const onWarning = (call: string, warning: string) =>
+    serverWarnings.raise({
+      key: warning,
+      message: "warning from the API server",
+      context: { call, warning },
+    });
+  const client = createKubeClient({ config, userAgent: "kg", onWarning });
+  const handleStatus = (resource: string, status: ReflectorStatus) => {
+    logStatus(log, watchWarnings, resource, status);
+    if (status.kind === "failed") handlers.onFailed();
+    if (status.kind === "live") handlers.onConnected();
+  };
+  const nodes = createReflector<NodeObject>({
+    client,
+    resource: NODES,
+    watchList: true,
+    project: projectNode(options.mesh.topologyLabel),
+    onChange: handlers.onNode,
+    onSynced: () => handlers.onChange("nodes"),
+    onStatus: (status) => handleStatus("nodes", status),
+  });
+  const peers = createReflector<WatchedPeer>({
+    client,
+    resource: PEERS,
+    watchList: true,
+    project: watchedPeer,
+    onChange: (change) => {
+      if (!isStatusOnly(change)) handlers.onChange(`peer ${change.name}`);
+    },
+    onSynced: () => handlers.onChange("peers"),
+    onStatus: (status) => handleStatus("peers", status),
+  });
+  const acceptance = watchAcceptance({
+    client,
+    namespace: options.acceptNamespace,
+    log,
+    onChange: () => handlers.onChange("acceptance"),
+  });
+  return {
+    nodes,
+    peers,
+    acceptance,
+    client,
+    serverHost: hostOf(config.server),
+    patchLocalNode: (annotations, signal) => patchAnnotations(client, options.hostname, annotations, signal),
+    closeConnectionsFrom: (addresses) => client.abandon(addresses.map(({ text }) => text)),
+    start() {
+      nodes.start();
+      peers.start();
+      acceptance.start();
+    },
+    async stop() {
+      await Promise.all([nodes.stop(), peers.stop(), acceptance.stop()]);
+      client.close();
+    },
+  };
+}
+
+/** A status write must not cost a reconcile on every host. */
+function isStatusOnly(change: Change<WatchedPeer>): boolean {
+  if (change.kind !== "changed") return false;
+  const { object, previous } = change;
+  return sameValue({ ...object, condition: undefined }, { ...previous, condition: undefined });
+}
+
+function hostOf(server: string): string | undefined {
+  const { hostname } = new URL(server);
+  return hostname === "" ? undefined : hostname.replace(/^\[|\]$/g, "");
+}
+
+/** `null` removes an annotation. */
+export async function patchAnnotations(
+  client: KubeClient,
+  name: string,
+  annotations: Readonly<Record<string, string | null>>,
+  signal: AbortSignal,
+): Promise<void> {
+  await client.patch(NODES, name, { metadata: { annotations } }, { kind: "merge", signal });
+}
+
+/** Logs only the start and end of an outage, during which every watch fails every few seconds. */
+function logStatus(log: Logger, watchWarnings: WarnOnce, resource: string, status: ReflectorStatus): void {
+  switch (status.kind) {
+    case "failed":
+      watchWarnings.raise({
+        key: resource,
+        message: "cannot list and watch; using cached objects",
+        context: { resource, error: status.error },
+      });
+      break;
+    case "live":
+    case "synced":
+      watchWarnings.clear(resource);
+      break;
+    case "left-out":
+      // This status repeats with every change to the object.
+      watchWarnings.raise({
+        key: `${resource}/${status.name}`,
+        message: "ignoring an invalid object",
+        context: { resource, name: status.name, error: status.error },
+      });
+      break;
+  }
+  log.debug("watch", { resource, ...status });
+}

@@ -1,0 +1,145 @@
+/** Feeds Node events to the liveness tracker, and decides which of them need a reconcile. */
+import {
+  AgentLivenessTracker,
+  type CheckInTiming,
+  type Liveness,
+  type WatchState,
+} from "../../health/index.ts";
+import { parsePrefix } from "../../ip/index.ts";
+import type { Change } from "../../kube/index.ts";
+import {
+  AGENT_ANNOTATION,
+  ANNOTATIONS,
+  annotationsOf,
+  checkInTiming,
+  type HostState,
+  hasOurAgent,
+  lastSeenOf,
+  meshMode,
+  type NodeObject,
+  saysNoTunnel,
+  serverTurn,
+} from "../../mesh/index.ts";
+import { type Clock, every } from "../../runtime/index.ts";
+import type { ObjectCache } from "../dependencies.ts";
+
+/** A missing check-in produces no event, so it is polled for. This bounds the delay in noticing it. */
+const POLL_MS = 2_000;
+
+export interface NodeWatchOptions {
+  readonly nodes: ObjectCache<NodeObject>;
+  readonly clock: Clock;
+  readonly hostname: string;
+  /** Requests a reconcile. */
+  readonly onChange: () => void;
+}
+
+export class NodeWatch {
+  readonly #options: NodeWatchOptions;
+  readonly #tracker = new AgentLivenessTracker();
+  /** As of the last reconcile. An event that can change it triggers the next one. */
+  #timing: CheckInTiming = "timestamp";
+  #aliveCount = 0;
+  /** Which route to the API server is being tried. */
+  #routeAttempt = 0;
+  #hasAdopted = false;
+  #stopPolling: (() => void) | undefined;
+
+  constructor(options: NodeWatchOptions) {
+    this.#options = options;
+  }
+
+  start(): void {
+    this.#stopPolling ??= every(this.#options.clock, POLL_MS, () => this.#poll());
+  }
+
+  stop(): void {
+    this.#stopPolling?.();
+  }
+
+  /** In a large mesh nearly every event is the check-in of a live node, which must not cost a reconcile. */
+  handle(change: Change<NodeObject>): void {
+    const state = this.#watchState();
+    this.#tracker.recordContact(state);
+    const isRoutine =
+      change.kind === "changed" &&
+      this.#isAlive(change.previous, this.#tracker.peek(state)) &&
+      differsOnlyInCheckIn(change.previous, change.object);
+    if (!isRoutine) this.#options.onChange();
+    if (change.kind === "removed") this.#tracker.forget(change.name);
+    if (change.kind === "changed" && lastSeenOf(change.previous) !== lastSeenOf(change.object)) {
+      this.#tracker.recordCheckIn(change.name, state.now);
+    }
+  }
+
+  /** The liveness for one reconcile. The first call adopts the nodes that are configured on the host. */
+  liveness(host: HostState): Liveness {
+    const nodes = [...this.#options.nodes.items().values()];
+    const state = this.#watchState();
+    if (!this.#hasAdopted)
+      this.#tracker.adopt(nodes.map(identityOf), configurationOf(host), state.lastContact);
+    this.#hasAdopted = true;
+    this.#timing = checkInTiming(meshMode(nodes));
+    this.#aliveCount = this.#countAlive(state);
+    return this.#tracker.evaluate(state);
+  }
+
+  #poll(): void {
+    const state = this.#watchState();
+    const aliveCount = this.#countAlive(state);
+    const routeAttempt = serverTurn(state.now - state.lastContact);
+    if (aliveCount < this.#aliveCount || routeAttempt !== this.#routeAttempt) this.#options.onChange();
+    this.#aliveCount = aliveCount;
+    this.#routeAttempt = routeAttempt;
+  }
+
+  #countAlive(state: WatchState): number {
+    const liveness = this.#tracker.peek(state);
+    let count = 0;
+    for (const node of this.#options.nodes.items().values()) if (this.#isAlive(node, liveness)) count += 1;
+    return count;
+  }
+
+  #isAlive(node: NodeObject, liveness: Liveness): boolean {
+    return liveness.isAlive({ name: node.metadata.name, lastSeen: lastSeenOf(node) }, this.#timing);
+  }
+
+  #watchState(): WatchState {
+    const { nodes, hostname, clock } = this.#options;
+    const now = clock.now();
+    return {
+      now: Math.floor(now / 1000),
+      lastContact: Math.floor((nodes.heardAt ?? now) / 1000),
+      localLastSeen: lastSeenOf(nodes.items().get(hostname)),
+    };
+  }
+}
+
+function differsOnlyInCheckIn(a: NodeObject, b: NodeObject): boolean {
+  const isSameAgent = hasOurAgent(a) === hasOurAgent(b) && saysNoTunnel(a) === saysNoTunnel(b);
+  return isSameAgent && jsonWithoutCheckIn(a) === jsonWithoutCheckIn(b);
+}
+
+function jsonWithoutCheckIn(node: NodeObject): string {
+  const annotations = { ...node.metadata.annotations };
+  delete annotations[ANNOTATIONS.lastSeen];
+  delete annotations[AGENT_ANNOTATION];
+  return JSON.stringify({ ...node, metadata: { ...node.metadata, annotations } });
+}
+
+function identityOf(node: NodeObject) {
+  return {
+    name: node.metadata.name,
+    lastSeen: lastSeenOf(node),
+    publicKey: annotationsOf(node)[ANNOTATIONS.key]?.trim() || undefined,
+    podCIDR: parsePrefix(node.spec?.podCIDR ?? node.spec?.podCIDRs?.[0] ?? "")?.text,
+  };
+}
+
+function configurationOf({ mesh, routes }: HostState) {
+  const unicast = routes.filter(({ kind }) => kind === "unicast");
+  return {
+    peerKeys: new Set(mesh?.device.peers.map(({ publicKey }) => publicKey)),
+    routedPrefixes: new Set(unicast.map(({ destination }) => destination.text)),
+  };
+}

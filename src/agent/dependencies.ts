@@ -1,0 +1,47 @@
+import type { AcceptanceSource } from "../api/index.ts";
+import type { Address } from "../ip/index.ts";
+import type { Reflector } from "../kube/index.ts";
+import type { createDeviceDriver, HostDriver } from "../linux/index.ts";
+import type { AnnotationPatch, ForwardedPacket, NodeObject, PeerObject } from "../mesh/index.ts";
+import type { Clock } from "../runtime/index.ts";
+import type { AgentStatus } from "../status/index.ts";
+import type { Logger } from "../telemetry/index.ts";
+import type { PublicKey, SecretKey } from "../wireguard/index.ts";
+import type { AgentMetrics } from "./status/metrics.ts";
+
+/** The read side of a reflector. */
+export type ObjectCache<T extends NodeObject | PeerObject> = Pick<
+  Reflector<T>,
+  "items" | "synced" | "heardAt" | "lastError"
+>;
+
+/** Called at the end of every reconcile. It must not throw or block. */
+export type StatusSubscriber = (status: AgentStatus) => void;
+
+/** Everything that the agent uses to reach the outside world. Tests pass fakes. */
+export interface AgentDependencies {
+  readonly nodes: ObjectCache<NodeObject>;
+  readonly peers: ObjectCache<PeerObject>;
+  readonly acceptance: AcceptanceSource;
+  readonly patchLocalNode: (annotations: AnnotationPatch, signal: AbortSignal) => Promise<void>;
+  /** Closes the connections to the API server from addresses that this host has lost. */
+  readonly closeConnectionsFrom: (addresses: readonly Address[]) => void;
+  /** The known addresses of the API server. */
+  readonly apiServer: () => readonly Address[];
+  readonly host: HostDriver;
+  readonly device: Pick<Awaited<ReturnType<typeof createDeviceDriver>>, "renew" | "announce">;
+  /** Checks in the background that nothing on the host blocks these packets. */
+  readonly checkForwarding: (packets: readonly ForwardedPacket[]) => void;
+  /** The last known addresses of a DNS name. Starts a lookup if one is due. */
+  readonly resolve: (name: string) => readonly Address[];
+  /** What the hostname resolved to at startup. */
+  readonly hostnameAddresses: readonly Address[];
+  readonly privateKey: SecretKey;
+  readonly publicKey: PublicKey;
+  /** The program's version, for the `kilomesh.io/agent` annotation. */
+  readonly version: string;
+  readonly subscribers: readonly StatusSubscriber[];
+  readonly clock: Clock;
+  readonly log: Logger;
+  readonly metrics: AgentMetrics;
+}

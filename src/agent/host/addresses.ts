@@ -1,0 +1,119 @@
+/** Chooses the addresses that this host publishes, and the MTU of its WireGuard link. */
+import { type Address, parseAddress } from "../../ip/index.ts";
+import type { HostFacts } from "../../linux/index.ts";
+import {
+  ANNOTATIONS,
+  annotationsOf,
+  type DiscoveredAddresses,
+  discoverAddresses,
+  type NodeObject,
+} from "../../mesh/index.ts";
+import type { Clock } from "../../runtime/index.ts";
+import { parseEndpoint } from "../../wireguard/index.ts";
+import type { AgentOptions } from "../options.ts";
+
+/**
+ * The hostname is usually in /etc/hosts. It is only a hint, so a dead DNS server must not delay the start.
+ */
+const HOSTNAME_TIMEOUT_MS = 1_000;
+
+/** IPv6 (40), UDP (8) and WireGuard (32) bytes. IPv4 needs 20 fewer, so this fits both. */
+const WIREGUARD_OVERHEAD = 80;
+
+/** For an underlay of 1500 bytes. */
+const DEFAULT_MTU = 1420;
+
+/** The minimum for IPv6 (RFC 8200, section 5). */
+const MIN_MTU = 1280;
+
+interface PublishedAddresses {
+  readonly endpoint?: Address | undefined;
+  readonly internalIP?: Address | undefined;
+}
+
+/** Keeps the choice stable across reconciles by preferring the addresses that are already published. */
+export class AddressSelector {
+  readonly #options: AgentOptions;
+  readonly #hostnameAddresses: readonly Address[];
+  /** The internal IP chosen before the Node listed one. A cloud controller may set another minutes later. */
+  #guess: Address | undefined;
+  /** Published addresses that went missing, as before a DHCP lease. They are preferred when they return. */
+  #displaced: PublishedAddresses = {};
+
+  constructor(options: AgentOptions, hostnameAddresses: readonly Address[]) {
+    this.#options = options;
+    this.#hostnameAddresses = hostnameAddresses;
+  }
+
+  select(localNode: NodeObject, { links, defaultRoute }: HostFacts): DiscoveredAddresses {
+    const published = publishedAddresses(localNode);
+    const nodeInternalIPs = (localNode.status?.addresses ?? [])
+      .filter(({ type }) => type === "InternalIP")
+      .flatMap(({ address }) => parseAddress(address) ?? []);
+    const dropGuess = nodeInternalIPs.length > 0 && published.internalIP?.text === this.#guess?.text;
+    const preferred = (kind: keyof PublishedAddresses) =>
+      [this.#displaced[kind], published[kind]].filter((address) => address !== undefined);
+    const discovered = discoverAddresses(
+      {
+        links: links.filter(({ name }) => name !== this.#options.interface),
+        defaultRoute,
+        hostnameAddresses: this.#hostnameAddresses,
+        nodeInternalIPs,
+        announced: { endpoint: preferred("endpoint"), internalIP: dropGuess ? [] : preferred("internalIP") },
+      },
+      this.#options,
+    );
+    const internalIP = discovered.internalIP?.address;
+    this.#displaced = {
+      endpoint: displaced(this.#displaced.endpoint, published.endpoint, discovered.external),
+      internalIP: dropGuess
+        ? undefined
+        : displaced(this.#displaced.internalIP, published.internalIP, internalIP),
+    };
+    if (published.internalIP === undefined && nodeInternalIPs.length === 0) this.#guess = internalIP;
+    return discovered;
+  }
+}
+
+/** An address is displaced from when another is selected in its place until it is published again. */
+function displaced(
+  previous: Address | undefined,
+  published: Address | undefined,
+  selected: Address | undefined,
+): Address | undefined {
+  if (previous !== undefined) return previous.text === published?.text ? undefined : previous;
+  return published?.text === selected?.text ? undefined : published;
+}
+
+function publishedAddresses(node: NodeObject): PublishedAddresses {
+  const annotations = annotationsOf(node);
+  const endpoint = parseEndpoint(annotations[ANNOTATIONS.endpoint] ?? "");
+  return {
+    endpoint: endpoint?.kind === "address" ? endpoint.address : undefined,
+    internalIP: parseAddress(annotations[ANNOTATIONS.internalIP]?.split("/")[0] ?? ""),
+  };
+}
+
+/** Empty if the lookup fails or times out. It runs only at startup: addresses in use do not follow DNS. */
+export async function hostnameAddresses(
+  hostname: string,
+  lookup: (name: string) => Promise<readonly string[]>,
+  clock: Clock,
+): Promise<Address[]> {
+  const texts = await new Promise<readonly string[]>((resolve) => {
+    const cancel = clock.after(HOSTNAME_TIMEOUT_MS, () => resolve([]));
+    void lookup(hostname)
+      .then(resolve, () => resolve([]))
+      .finally(cancel);
+  });
+  return texts.map(parseAddress).filter((address) => address !== undefined);
+}
+
+/**
+ * `auto` subtracts the overhead from the MTU of the default route, unless that route uses the mesh itself.
+ */
+export function meshMtu({ defaultRoute }: HostFacts, configured: number | "auto", meshLink: string): number {
+  if (configured !== "auto") return configured;
+  if (defaultRoute === undefined || defaultRoute.link === meshLink) return DEFAULT_MTU;
+  return Math.max(MIN_MTU, defaultRoute.mtu - WIREGUARD_OVERHEAD);
+}

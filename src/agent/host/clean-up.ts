@@ -1,0 +1,160 @@
+/**
+ * `kg clean-up` removes everything that the agent created on this host, and its Node annotations. It keeps
+ * the private key, which is the node's identity.
+ */
+import { dirname, join } from "node:path";
+import { createKubeClient, isNotFound, loadClusterConfig } from "../../kube/index.ts";
+import {
+  createCniFile,
+  createDeviceDriver,
+  createFirewallDriver,
+  createHost,
+  LinkRoles,
+  type PodBridge,
+  readKey,
+  removePodBridge,
+} from "../../linux/index.ts";
+import { OWN_ANNOTATIONS } from "../../mesh/index.ts";
+import { errorMessage, sleep, stopSignal, systemClock, withTimeout } from "../../runtime/index.ts";
+import { healthPage, serveHttp } from "../../telemetry/index.ts";
+import { patchAnnotations } from "../cluster/kubernetes.ts";
+import type { AgentOptions } from "../options.ts";
+import { HostError, isLinkLocked, requireRoot } from "./preconditions.ts";
+
+/** The API server may be reachable only through the mesh that is being removed. */
+const API_TIMEOUT_MS = 10_000;
+
+/** The usual obstacles, an API server outage or an agent that is still stopping, last seconds. */
+const RETRY_MS = 5_000;
+
+/** Prints one line, given without the newline. */
+type Print = (line: string) => void;
+
+/**
+ * Prints what it removed and what it kept. Returns the exit code: 0 if everything is gone, otherwise 1.
+ * @throws HostError if not root or if the agent is still running; MissingToolError, AddonError
+ */
+export async function cleanUp(options: AgentOptions, print: Print): Promise<number> {
+  requireRoot("clean up");
+  if (await isLinkLocked(options.interface)) {
+    throw new HostError(
+      `cannot clean up: kg still manages ${options.interface} on this host and would restore everything; stop it first`,
+    );
+  }
+  // The Node comes first: other nodes should stop sending, and the route to the API server may disappear.
+  const results = [
+    await cleanNode(options, print),
+    await cleanHost(options, print),
+    await cleanCni(options, print),
+  ];
+  const isClean = !results.includes(false);
+  print(isClean ? "clean; the private key is kept" : "not clean: see what was kept above");
+  return isClean ? 0 : 1;
+}
+
+/**
+ * `kg clean-up --wait`, which a DaemonSet runs in place of the agent. It retries until the host is clean,
+ * then reports ready on `/readyz` and waits for SIGTERM or SIGINT. Returns the exit code, as `cleanUp` does.
+ * @throws HostError if not root; ListenError
+ */
+export async function /*@rename stayClean=cleanUpAndWait*/ stayClean(
+  options: AgentOptions,
+  print: Print,
+): Promise<number> {
+  requireRoot("clean up");
+  const stop = new AbortController();
+  const stopped = stopSignal().then(() => stop.abort());
+  let isClean = false;
+  const http = await serveHttp({
+    listen: options.listen,
+    name: "kilomesh clean-up",
+    pages: {
+      "/livez": () => healthPage(),
+      "/readyz": () => healthPage(isClean ? [] : ["clean-up: not done"]),
+    },
+  });
+  try {
+    while (!stop.signal.aborted && !isClean) {
+      try {
+        isClean = (await cleanUp(options, print)) === 0;
+      } catch (error) {
+        print(errorMessage(error));
+      }
+      if (!isClean) await sleep(systemClock, RETRY_MS, stop.signal).catch(() => {});
+    }
+    // The listening server keeps the process alive.
+    await stopped;
+    return isClean ? 0 : 1;
+  } finally {
+    await http.close();
+  }
+}
+
+async function cleanNode(options: AgentOptions, print: Print): Promise<boolean> {
+  const { hostname } = options;
+  try {
+    const client = createKubeClient({ config: loadClusterConfig(options), userAgent: "kg" });
+    const removals = Object.fromEntries(OWN_ANNOTATIONS.map((name) => [name, null]));
+    await withTimeout({ clock: systemClock, milliseconds: API_TIMEOUT_MS }, (signal) =>
+      patchAnnotations(client, hostname, removals, signal),
+    ).finally(() => client.close());
+    print(`removed annotations of Node ${hostname}`);
+    return true;
+  } catch (error) {
+    if (isNotFound(error)) {
+      print(
+        `there is no Node ${hostname}, so no annotations were removed; set --hostname if it has another name`,
+      );
+      return true;
+    }
+    print(
+      `kept annotations of Node ${hostname}: ${errorMessage(error)}; remove them with kubectl, or run clean-up again`,
+    );
+    return false;
+  }
+}
+
+async function cleanHost(options: AgentOptions, print: Print): Promise<boolean> {
+  const links = new LinkRoles({ mesh: options.interface });
+  const key = await readKey(join(options.stateFolder, "key")).catch(() => undefined);
+  const device = await createDeviceDriver({
+    name: options.interface,
+    mode: options.wireguard,
+    create: options.createInterface,
+    isOwnKey: (other) => other.equals(key?.clamped()),
+    mustBeMakeable: false,
+  });
+  const firewall = createFirewallDriver({ links });
+  const host = createHost({ links, device, firewall });
+  try {
+    const { removed, failures } = await host.removeEverything();
+    for (const line of removed) print(`removed ${line}`);
+    for (const { message } of failures) print(`kept: ${message}`);
+    return failures.length === 0;
+  } finally {
+    host.close();
+    firewall.close();
+    device.close();
+  }
+}
+
+async function cleanCni({ mesh, cniPath: path, stateFolder }: AgentOptions, print: Print): Promise<boolean> {
+  if (!mesh.cni) return true;
+  try {
+    const file = await createCniFile({ path, stateFolder }).remove();
+    if (file === "removed") print(`removed CNI file ${path}`);
+    if (file === "kept") print(`kept CNI file ${path}: another program wrote or changed it`);
+    const bridge = await removePodBridge(dirname(path));
+    if (bridge !== undefined) print(describeBridge(bridge));
+    return true;
+  } catch (error) {
+    print(`kept: ${errorMessage(error)}`);
+    return false;
+  }
+}
+
+/** Keeping the bridge is not a failure: running pods need it, and it is harmless. */
+function describeBridge({ name, pods }: PodBridge): string {
+  if (pods === 0) return `removed bridge ${name}`;
+  return `kept bridge ${name} until the next reboot: ${pods === 1 ? "1 pod is" : `${pods} pods are`} attached`;
+}

@@ -1,0 +1,95 @@
+/** The host changes that the agent makes before its first reconcile, when it knows nothing about the mesh. */
+import type { Address } from "../../ip/index.ts";
+import type { HostDriver } from "../../linux/index.ts";
+import { closeFreshHost, freeServer, type HostChanges } from "../../mesh/index.ts";
+import { type Clock, sleep } from "../../runtime/index.ts";
+import type { Logger } from "../../telemetry/index.ts";
+import type { AgentDependencies } from "../dependencies.ts";
+
+/**
+ * Long enough for an API server or DNS server that starts with this host, and short enough for a terminal.
+ */
+const FIRST_CONTACT_MS = 30_000;
+
+/** The API server was never reached. */
+export class NoContactError extends Error {
+  readonly code = "no-contact";
+}
+
+export interface StartupDependencies {
+  readonly nodes: Pick<AgentDependencies["nodes"], "synced" | "lastError">;
+  readonly host: Pick<HostDriver, "readDevice" | "read" | "apply">;
+  readonly apiServer: () => readonly Address[];
+  readonly log: Logger;
+  readonly clock: Clock;
+}
+
+/**
+ * After a reboot the kubelet can start pods from the CNI file on disk before any mesh route exists, and their
+ * traffic would leave unencrypted. This blocks it until the first reconcile. A failure is only logged.
+ */
+export async function applyBootGuard({
+  host,
+  log,
+}: Pick<StartupDependencies, "host" | "log">): Promise<void> {
+  try {
+    const changes = closeFreshHost(await host.read());
+    if (changes === undefined) return;
+    await applyOrThrow(host, changes);
+    log.info("the host has just booted; blocking pod traffic until the first reconcile");
+  } catch (error) {
+    log.warn("cannot block pod traffic until the first reconcile; it may leave unencrypted", { error });
+  }
+}
+
+/**
+ * Resolves some time after the Nodes have been listed. On a host without a mesh it gives up after 30 s, so
+ * that
+ * a wrong configuration is noticed. With a mesh it waits indefinitely, because exiting would only delay the
+ * recovery, and it removes the routes that may be sending API server traffic into dead tunnels.
+ * @throws NoContactError
+ */
+export async function awaitFirstContact(deps: StartupDependencies, signal: AbortSignal): Promise<void> {
+  const { nodes, host, log, apiServer, clock } = deps;
+  // Starts the DNS lookup, so that the address is known when it is needed.
+  apiServer();
+  await sleep(clock, FIRST_CONTACT_MS, signal);
+  if (nodes.synced) return;
+  const device = await host.readDevice().catch(() => undefined);
+  // A device without a key is the empty one that `kg tunnel` creates.
+  if (device?.privateKey === undefined) {
+    const cause = nodes.lastError;
+    const reason = cause instanceof Error ? cause.message : "the list of Nodes did not arrive";
+    throw new NoContactError(
+      `cannot start: no contact with the API server within ${FIRST_CONTACT_MS / 1000} s: ${reason}`,
+      { cause },
+    );
+  }
+  log.warn("no contact with the API server yet; keeping the existing mesh", { error: nodes.lastError });
+  // Repeated, because the name may not resolve yet or the change may fail.
+  while (!nodes.synced) {
+    await routeApiServerOutsideMesh(deps);
+    await sleep(clock, FIRST_CONTACT_MS, signal);
+  }
+}
+
+async function routeApiServerOutsideMesh({
+  nodes,
+  host,
+  apiServer,
+  log,
+}: StartupDependencies): Promise<void> {
+  try {
+    const changes = freeServer(await host.read(), apiServer());
+    if (changes === undefined || nodes.synced) return;
+    await applyOrThrow(host, changes);
+    log.info("routing API server traffic outside the mesh until the server responds");
+  } catch (error) {
+    log.warn("cannot route API server traffic outside the mesh", { error });
+  }
+}
+
+async function applyOrThrow(host: StartupDependencies["host"], changes: HostChanges): Promise<void> {
+  const failures = await host.apply(changes, new AbortController().signal);
+  if (failures.length > 0) throw new Error(failures.map(({ message }) => message).join("; "));
+}

@@ -1,0 +1,114 @@
+import assert from "node:assert/strict";
+import { afterEach, beforeEach, describe, it } from "node:test";
+import { StatusError } from "../../kube/index.ts";
+import { peerProblem } from "../../mesh/index.ts";
+import { groupProblems } from "../../status/index.ts";
+import { EventWriters } from "../testing/event-writers.test-kit.ts";
+import { holdClock, releaseClock } from "../testing/harness.test-kit.ts";
+import { statusUpdates } from "./peer-status.ts";
+
+describe("the Accepted condition of a Peer", () => {
+  let agents: EventWriters;
+  beforeEach(() => {
+    holdClock();
+    agents = new EventWriters(5);
+  });
+  afterEach(async () => {
+    await agents.stopAll();
+    releaseClock();
+  });
+
+  const conditionOf = (name: string) => {
+    const { conditions = [] } = (agents.server.peers.get(name)?.status ?? {}) as {
+      conditions?: Record<string, string>[];
+    };
+    return conditions[0];
+  };
+  const statusWrites = () => agents.server.requests.filter((request) => request.includes("status")).length;
+
+  it("is written once for a valid Peer, after which the agents make no requests", async () => {
+    agents.addPeer("lap");
+    await agents.advance(60_000);
+    const { type, status, reason } = conditionOf("lap") ?? {};
+    assert.deepEqual([type, status, reason], ["Accepted", "True", "Accepted"]);
+    assert.equal(statusWrites(), 1);
+    assert.equal(agents.server.holder, undefined);
+    const before = agents.server.requests.length;
+    await agents.advance(120_000);
+    assert.equal(agents.server.requests.length, before);
+  });
+
+  it("gives the reason and transition time, and is not rewritten by the next Lease holder", async () => {
+    agents.addPeer("lap");
+    await agents.advance(60_000);
+    const good = conditionOf("lap");
+    agents.good.delete("lap");
+    await agents.advance(30_000);
+    const bad = conditionOf("lap");
+    assert.deepEqual([bad?.status, bad?.reason, bad?.message], ["False", "PeerWithoutKey", "no key"]);
+    assert.notEqual(bad?.lastTransitionTime, good?.lastTransitionTime);
+    await agents.stop(agents.server.holder ?? "");
+    await agents.advance(60_000);
+    assert.equal(statusWrites(), 2);
+  });
+
+  it("is written at most once a minute for a flapping Peer", async () => {
+    agents.addPeer("lap");
+    for (let turn = 0; turn < 100; turn++) {
+      if (turn % 2 === 0) agents.good.delete("lap");
+      else agents.good.add("lap");
+      await agents.advance(1_000);
+    }
+    assert.ok(statusWrites() <= 3, `${statusWrites()} writes`);
+  });
+
+  const refusals = {
+    "Kilo's CRD, which has no status": new StatusError(
+      404,
+      "NotFound",
+      "cannot patch status of Peer lap: 404 the server could not find the requested resource",
+    ),
+    "a missing permission": new StatusError(403, "Forbidden", "cannot patch status of Peer lap: 403"),
+  };
+  for (const [what, refusal] of Object.entries(refusals)) {
+    it(`with ${what}, each candidate warns once and retries hourly until the write succeeds`, async () => {
+      agents.server.statusError = refusal;
+      agents.addPeer("lap");
+      agents.addPeer("phone");
+      await agents.advance(10 * 60_000);
+      const warnings = agents.lines.filter(({ level }) => level === "warn");
+      assert.ok(warnings.length >= 1 && warnings.length <= 3, JSON.stringify(warnings));
+      assert.equal(warnings[0]?.msg, "cannot write Peer status; the mesh is not affected");
+      assert.ok(statusWrites() <= 3, `${statusWrites()} writes`);
+      assert.equal(agents.server.holder, undefined);
+      agents.server.statusError = undefined;
+      await agents.advance(61 * 60_000);
+      assert.equal(conditionOf("phone")?.status, "True");
+    });
+  }
+
+  it("is written for a ClusterMesh Peer only if it has a problem", async () => {
+    agents.addPeer("m--a--n", { "kilo-clustermesh.io/mesh": "m" });
+    await agents.advance(60_000);
+    assert.deepEqual(agents.server.requests, []);
+    agents.good.clear();
+    await agents.advance(30_000);
+    assert.equal(conditionOf("m--a--n")?.status, "False");
+  });
+});
+
+it("keeps a Peer accepted for warnings, and prefers rejection reasons over them", () => {
+  const condition = { status: "", reason: "", message: "", lastTransitionTime: "" };
+  const peers = new Map([["lap", { metadata: { name: "lap" }, condition }]]);
+  const of = (...reasons: Parameters<typeof peerProblem>[1][]) => {
+    const problems = groupProblems(reasons.map((reason) => peerProblem("lap", reason, reason)));
+    const desired = statusUpdates(problems, peers)[0]?.condition;
+    return [desired?.status, desired?.reason, desired?.message];
+  };
+  assert.deepEqual(of("host-bits-masked"), ["True", "HostBitsMasked", "host-bits-masked"]);
+  assert.deepEqual(of("host-bits-masked", "peer-invalid", "peer-not-accepted", "name-unresolved"), [
+    "False",
+    "PeerInvalid",
+    "peer-invalid; peer-not-accepted",
+  ]);
+});

@@ -1,0 +1,155 @@
+import { WorkQueue } from "../../runtime/index.ts";
+import { contactsOf, type DeviceConfig, type DeviceContacts, type PublicKey } from "../../wireguard/index.ts";
+import type { AgentDependencies } from "../dependencies.ts";
+import {
+  type EndpointSnapshot,
+  endpointsChanged,
+  HandshakeRetries,
+  peersAwaitingHandshake,
+  snapshotEndpoints,
+  UnresponsivePeers,
+} from "./handshakes.ts";
+
+/** Also bounds the delay until a learned endpoint is published, unless polls are expensive. */
+const POLL_MS = 1_000;
+
+/**
+ * The pause after a poll is at least this multiple of its CPU time, which limits polling to 5% of a core.
+ * That is under a second for up to about 1,000 peers, and about four seconds for 5,000.
+ */
+const PAUSE_PER_CPU_TIME = 20;
+
+type Dependencies = Pick<AgentDependencies, "host" | "device" | "clock" | "log" | "metrics">;
+
+/**
+ * Polls the WireGuard device, which emits no events: after each reconcile, and every second while a handshake
+ * is
+ * outstanding. It also speeds up handshakes for new peers and after address changes.
+ */
+export class DeviceWatch {
+  readonly #deps: Dependencies;
+  readonly #onEndpointChange: () => void;
+  readonly #queue: WorkQueue;
+  readonly #retries = new HandshakeRetries();
+  readonly #unresponsive = new UnresponsivePeers();
+  #planned: DeviceContacts | undefined;
+  #inboundOnly: ReadonlySet<PublicKey> = new Set();
+  #roaming: ReadonlySet<PublicKey> = new Set();
+  #endpoints: EndpointSnapshot = new Map();
+  #isPolling = false;
+  #announceToAll = false;
+  #announceTo = new Set<PublicKey>();
+
+  /** @param onEndpointChange called when an endpoint was learned, moved or lost */
+  constructor(deps: Dependencies, onEndpointChange: () => void) {
+    this.#deps = deps;
+    this.#onEndpointChange = onEndpointChange;
+    this.#queue = new WorkQueue({
+      clock: deps.clock,
+      reconcile: (_key, signal) => this.#run(signal),
+      retryPolicy: () => ({ failed: () => POLL_MS, succeeded() {} }),
+    });
+    this.#queue.start();
+  }
+
+  /**
+   * Sets the desired device after a reconcile, and polls.
+   * @param inboundOnly peers that cannot be reached first, and so get no handshake retries. A retry recreates
+   * the
+   * peer; if that discards a handshake that the peer has just initiated, the peer takes 15 s to notice.
+   * @param roaming peers without a configured endpoint
+   */
+  update(
+    device: DeviceConfig | undefined,
+    inboundOnly: ReadonlySet<PublicKey> = new Set(),
+    roaming: ReadonlySet<PublicKey> = new Set(),
+  ): void {
+    this.#planned = device && contactsOf(device);
+    this.#inboundOnly = inboundOnly;
+    this.#roaming = roaming;
+    this.#queue.addAfter(this.#isPolling ? POLL_MS : 0);
+  }
+
+  /** Gives every peer a new set of handshake retries. */
+  restartHandshakes(): void {
+    this.#retries.reset();
+    this.#queue.addAfter(POLL_MS);
+  }
+
+  /**
+   * Sends a packet to every peer in the next poll, so that they learn this host's new address. Otherwise they
+   * use the old one until the annotation is updated or they miss replies for 15 s.
+   */
+  announceToAll(): void {
+    this.#announceToAll = true;
+  }
+
+  /**
+   * Sends a packet to these peers in the next poll, to open a local NAT for their new endpoints. The next
+   * keepalive may be half a minute away.
+   */
+  announceTo(publicKeys: Iterable<PublicKey>): void {
+    for (const key of publicKeys) this.#announceTo.add(key);
+  }
+
+  stop(): Promise<void> {
+    return this.#queue.stop();
+  }
+
+  get #hasAnnouncements(): boolean {
+    return this.#announceToAll || this.#announceTo.size > 0;
+  }
+
+  async #run(signal: AbortSignal): Promise<void> {
+    const cpuBefore = process.cpuUsage();
+    this.#isPolling = true;
+    const pollAgain = await this.#poll(signal).catch((error: unknown) => {
+      this.#deps.log.debug("cannot poll the WireGuard device", { error });
+      return this.#hasAnnouncements;
+    });
+    this.#isPolling = false;
+    const { user, system } = process.cpuUsage(cpuBefore);
+    if (pollAgain) this.#queue.addAfter(Math.max(POLL_MS, ((user + system) / 1_000) * PAUSE_PER_CPU_TIME));
+  }
+
+  /** Returns whether anything is outstanding. */
+  async #poll(signal: AbortSignal): Promise<boolean> {
+    const { host, device, metrics, clock } = this.#deps;
+    const planned = this.#planned;
+    if (planned === undefined) {
+      metrics.silentPeers.set(0);
+      return false;
+    }
+    const observed = await host.readDevice();
+    if (observed === undefined) return false;
+    if (this.#hasAnnouncements) await this.#announce(planned, signal);
+    const now = clock.now() / 1000;
+    const unresponsive = this.#unresponsive.count(planned, observed, this.#roaming, now);
+    metrics.silentPeers.set(unresponsive);
+    const endpoints = snapshotEndpoints(planned, observed, now);
+    if (endpointsChanged(this.#endpoints, endpoints)) this.#onEndpointChange();
+    this.#endpoints = endpoints;
+    const awaited = peersAwaitingHandshake(planned, observed, now);
+    const due = this.#retries.next(awaited.filter((key) => !this.#inboundOnly.has(key)));
+    if (due.length > 0) await device.renew(due, signal);
+    return awaited.length > 0 || unresponsive > 0 || this.#hasAnnouncements;
+  }
+
+  /** The requests are cleared first, so that those made meanwhile are kept, and restored on failure. */
+  async #announce(planned: DeviceContacts, signal: AbortSignal): Promise<void> {
+    const toAll = this.#announceToAll;
+    const keys = this.#announceTo;
+    this.#announceToAll = false;
+    this.#announceTo = new Set();
+    try {
+      await this.#deps.device.announce(
+        toAll ? planned.peers.map(({ publicKey }) => publicKey) : keys,
+        signal,
+      );
+    } catch (error) {
+      this.#announceToAll ||= toAll;
+      this.announceTo(keys);
+      throw error;
+    }
+  }
+}
