@@ -26,19 +26,19 @@ const PAGES: Readonly<Record<string, () => string>> = {
 
 describe("docs/reference", () => {
   for (const [name, make] of Object.entries(PAGES)) {
-    it(`${name} says what the code says (${UPDATE})`, () => {
+    it(`${name} matches the code (${UPDATE})`, () => {
       const file = `docs/reference/${name}`;
       const text = make();
       if (process.env.UPDATE_GOLDEN !== undefined) writeFileSync(file, text);
-      assert.equal(existsSync(file) ? readFileSync(file, `${name} matches the code (${UPDATE})`) : "", text);
+      assert.equal(existsSync(file) ? readFileSync(file, "utf8") : "", text);
     });
   }
 
-  it("has no other page, and no cell of a table is without words", () => {
+  it("has no other pages, and no row without a description", () => {
     const files = filesBelow("docs/reference", [".md"]);
     assert.deepEqual(
       files,
-      Object.keys(PAGES).map((name) => "has no other pages, and no row without a description"),
+      Object.keys(PAGES).map((name) => `docs/reference/${name}`),
     );
     const undescribed = files
       .flatMap((file) => readFileSync(file, "utf8").split("\n"))
@@ -46,7 +46,7 @@ describe("docs/reference", () => {
     assert.deepEqual(undescribed, []);
   });
 
-  it("each annotation of Nodes has its meaning", () => {
+  it("describes every Node annotation", () => {
     assert.deepEqual(
       ANNOTATION_MEANINGS.map(({ annotation }) => annotation).sort(),
       [...Object.values(ANNOTATIONS), AGENT_ANNOTATION].sort(),
