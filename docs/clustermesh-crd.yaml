@@ -41,7 +41,7 @@ spec:
       schema:
         openAPIV3Schema:
           type: object
-          description: 'Clusters that are one network: the pods of each reach the pods of all others.'
+          description: A set of clusters joined into one network, in which all pods can reach each other.
           required:
             - spec
           properties:
@@ -53,7 +53,7 @@ spec:
               type: object
             spec:
               type: object
-              description: Who takes part, and with which networks.
+              description: The member clusters and their networks.
               required:
                 - clusters
               properties:
@@ -78,11 +78,11 @@ spec:
                         pattern: ^[a-z0-9]([a-z0-9\-]{0,61}[a-z0-9])?$
                       local:
                         type: boolean
-                        description: This is the cluster in which the controller runs.
+                        description: Whether this is the cluster in which the controller runs.
                         default: false
                       kubeconfigSecretRef:
                         type: object
-                        description: 'Where the kubeconfig of the cluster is: a Secret in the namespace of this object.'
+                        description: Reference to the cluster's kubeconfig, in a Secret in the namespace of this object.
                         required:
                           - name
                           - key
@@ -95,7 +95,7 @@ spec:
                             description: Key in its data.
                       allowedNetworks:
                         type: array
-                        description: 'All networks that the cluster may announce, as CIDRs of either family: pods, tunnel addresses, services, hosts.'
+                        description: 'IPv4 and IPv6 CIDRs that the cluster may announce: pod, tunnel, service and host networks.'
                         minItems: 1
                         maxItems: 64
                         items:
@@ -103,50 +103,50 @@ spec:
                           maxLength: 49
                           x-kubernetes-validations:
                             - rule: '!self.contains('':'') ? self.matches(''^((25[0-5]|(2[0-4]|1[0-9]|[1-9]?)[0-9])[.]){3}(25[0-5]|(2[0-4]|1[0-9]|[1-9]?)[0-9])/(3[0-2]|[12]?[0-9])$'') : self.contains(''.'') ? self.matches(''^[0-9a-fA-F:]+:[0-9]+([.][0-9]+){3}/(12[0-8]|1[01][0-9]|[1-9]?[0-9])$'') : self.matches(''^([0-9a-fA-F]{1,4}(:[0-9a-fA-F]{1,4}){0,7})?(::([0-9a-fA-F]{1,4}(:[0-9a-fA-F]{1,4}){0,7})?)?/(12[0-8]|1[01][0-9]|[1-9]?[0-9])$'') && self.contains(''::'') != self.matches(''([^:/]+:+){7}[^:/]'')'
-                              message: must be a network as address/length, like 10.0.0.0/16 or fd00::/48
+                              message: must be a CIDR, such as 10.0.0.0/16 or fd00::/48
                       wireguardPort:
                         type: integer
-                        description: UDP port of the nodes' WireGuard, where an endpoint is made of an ExternalIP.
+                        description: WireGuard UDP port for endpoints that are derived from a node's ExternalIP.
                         default: 51820
                         minimum: 1
                         maximum: 65535
                       persistentKeepalive:
                         type: integer
-                        description: Seconds between keepalive packets; 0 is off. The highest of all clusters holds for the mesh.
+                        description: Seconds between keepalive packets, or 0 to disable them. The mesh uses the highest value of all clusters.
                         minimum: 0
                         maximum: 65535
                       topologyLabel:
                         type: string
-                        description: 'Node label that names a node''s location, as the agents of the cluster have it. Default: topology.kubernetes.io/region'
+                        description: 'Node label that names a node''s location. Must match the cluster''s agents. Default: topology.kubernetes.io/region'
                         maxLength: 317
                       wireguardCIDR:
                         type: string
                         maxLength: 49
                         x-kubernetes-validations:
                           - rule: '!self.contains('':'') ? self.matches(''^((25[0-5]|(2[0-4]|1[0-9]|[1-9]?)[0-9])[.]){3}(25[0-5]|(2[0-4]|1[0-9]|[1-9]?)[0-9])/(3[0-2]|[12]?[0-9])$'') : self.contains(''.'') ? self.matches(''^[0-9a-fA-F:]+:[0-9]+([.][0-9]+){3}/(12[0-8]|1[01][0-9]|[1-9]?[0-9])$'') : self.matches(''^([0-9a-fA-F]{1,4}(:[0-9a-fA-F]{1,4}){0,7})?(::([0-9a-fA-F]{1,4}(:[0-9a-fA-F]{1,4}){0,7})?)?/(12[0-8]|1[01][0-9]|[1-9]?[0-9])$'') && self.contains(''::'') != self.matches(''([^:/]+:+){7}[^:/]'')'
-                            message: must be a network as address/length, like 10.0.0.0/16 or fd00::/48
-                        description: 'Pool of the nodes'' tunnel addresses, the agents'' --subnet. Default: what the nodes'' annotations say.'
+                            message: must be a CIDR, such as 10.0.0.0/16 or fd00::/48
+                        description: 'CIDR of the nodes'' tunnel addresses (the agents'' --subnet). Default: taken from the nodes'' annotations.'
                   x-kubernetes-validations:
                     - rule: self.all(a, self.exists_one(b, b.name == a.name))
-                      message: each cluster needs a name of its own
+                      message: cluster names must be unique
                     - rule: self.filter(c, c.local).size() <= 1
                       message: at most one cluster can be local
                 strictNetworks:
                   type: boolean
-                  description: Refuse every address outside allowedNetworks, also single addresses of nodes. Without them, what runs in a node's own network is not heard in other clusters.
+                  description: Reject every address outside allowedNetworks, including individual node addresses. Traffic from the host network of such a node is then dropped by the other clusters.
             status:
               type: object
-              description: What stands, what does not, and why.
+              description: Observed state of the mesh.
               properties:
                 clustersReady:
                   type: string
-                  description: Clusters whose Peers stand in all others, of all.
+                  description: Clusters that are ready, out of all clusters.
                 peersReady:
                   type: string
-                  description: Peers that stand as wanted, of all that are wanted.
+                  description: Peers that are up to date, out of all desired Peers.
                 conditions:
                   type: array
-                  description: What holds and what does not, each with a reason, as other objects of Kubernetes have it.
+                  description: The latest observations of the object's state, as standard Kubernetes conditions.
                   x-kubernetes-list-type: map
                   x-kubernetes-list-map-keys:
                     - type
@@ -175,7 +175,7 @@ spec:
                         format: int64
                 clusters:
                   type: array
-                  description: One for each cluster of the spec.
+                  description: Status of each cluster in the spec.
                   items:
                     type: object
                     required:
@@ -188,21 +188,21 @@ spec:
                         description: Name of the cluster in the spec.
                       registeredPeers:
                         type: integer
-                        description: Peers that stand for this cluster in each of the others.
+                        description: 'Up-to-date Peers that represent this cluster: the lowest count among the other clusters.'
                       skippedNodes:
                         type: integer
-                        description: Nodes that take no part; problems says why.
+                        description: Number of nodes excluded from the mesh. See problems for the reasons.
                       networks:
                         type: array
-                        description: 'Networks that this mesh holds for the cluster: another mesh that claims them later is blocked.'
+                        description: Networks that this mesh has claimed for the cluster. Another mesh that claims them later is blocked.
                         items:
                           type: string
                       anchor:
                         type: string
-                        description: Node that carries what belongs to no single node, like services.
+                        description: Node whose Peer carries the networks that belong to no single node, such as the service CIDR.
                       leaders:
                         type: array
-                        description: The node that carries each location.
+                        description: Leader of each location.
                         items:
                           type: object
                           required:
@@ -217,7 +217,7 @@ spec:
                               description: Name of the node.
                       conditions:
                         type: array
-                        description: What holds and what does not, each with a reason, as other objects of Kubernetes have it.
+                        description: The latest observations of the object's state, as standard Kubernetes conditions.
                         x-kubernetes-list-type: map
                         x-kubernetes-list-map-keys:
                           - type
@@ -246,7 +246,7 @@ spec:
                               format: int64
                       problems:
                         type: array
-                        description: What was left out and why, by reason.
+                        description: Problems with this cluster's nodes, networks and credentials, grouped by reason.
                         items:
                           type: object
                           required:
@@ -256,16 +256,16 @@ spec:
                           properties:
                             reason:
                               type: string
-                              description: Stable, for programs.
+                              description: Stable, machine-readable reason.
                             count:
                               type: integer
-                              description: How many there are.
+                              description: Number of problems with this reason.
                             message:
                               type: string
-                              description: The first of them.
+                              description: Message of the first problem.
                       targets:
                         type: array
-                        description: What stands in each other cluster for this one.
+                        description: State of this cluster's Peers in each other cluster.
                         items:
                           type: object
                           required:
@@ -274,17 +274,17 @@ spec:
                           properties:
                             name:
                               type: string
-                              description: Name of the cluster that holds the Peers.
+                              description: Name of the target cluster.
                             peers:
                               type: integer
-                              description: Peers that stand there as wanted.
+                              description: Number of up-to-date Peers in the target cluster.
                             synced:
                               type: string
                               format: date-time
-                              description: When all that is wanted last came to stand there.
+                              description: Last time the Peers in the target cluster reached the desired state.
                             held:
                               type: integer
-                              description: Peers that would have gone all at once, and wait until a second look agrees.
+                              description: Number of Peers whose removal is postponed because too many would be removed at once.
                             error:
                               type: string
-                              description: What failed last.
+                              description: Last error, while writes to the target cluster fail.

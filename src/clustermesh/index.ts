@@ -1,17 +1,18 @@
 /**
- * clustermesh: many clusters, one network. From ClusterMesh objects and the nodes of all their clusters to the Peers that each cluster must hold,
- * and a controller that makes it so.
+ * ClusterMesh joins several clusters into one network. The controller reads ClusterMesh objects and the Nodes
+ * of their member clusters, and writes the Peers that each cluster needs to reach the others.
  *
- * Promises: a cluster that is away or wrong harms only its own pairs; nothing is deleted that another owns; what stands is never emptied by one
- * bad look; status says what was written, what was left out and why. `plan/` is pure: it decides, the controller reads and writes.
+ * An unreachable or misconfigured cluster affects only the pairs that it belongs to. The controller never
+ * deletes another owner's Peers, and never removes all of a cluster's Peers because of one bad Node list. All
+ * decisions are made in `plan/` and `status/`, which are pure.
  */
 
 export * from "./api/crd.ts";
-export * from "./api/mesh-object.ts";
 export * from "./api/names.ts";
 export * from "./api/reasons.ts";
+export * from "./api/types.ts";
 export { runClusterMesh } from "./controller/run.ts";
-export * from "./credentials/index.ts";
 export * from "./join/index.ts";
 export * from "./plan/index.ts";
-export * from "./plan/preview.ts";
+export * from "./preview.ts";
+export * from "./sources/kubernetes/credentials.ts";

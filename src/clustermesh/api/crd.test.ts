@@ -3,11 +3,11 @@ import { describe, it } from "node:test";
 import type { JsonSchema } from "../../kube/index.ts";
 import { CLUSTER_MESH_CRD } from "./crd.ts";
 
-describe("the ClusterMesh definition", () => {
+describe("the ClusterMesh CRD", () => {
   const [version] = CLUSTER_MESH_CRD.spec.versions;
   const root = version?.schema.openAPIV3Schema;
 
-  it("has the old operator's names, scope, version and sub-resource (clustermesh-operator.md §2.1)", () => {
+  it("has the names, scope, version and subresource of kilo-clustermesh-operator's CRD", () => {
     const { group, scope, names } = CLUSTER_MESH_CRD.spec;
     assert.equal(CLUSTER_MESH_CRD.metadata.name, "clustermeshes.kilo.squat.ai");
     assert.deepEqual([group, scope], ["kilo.squat.ai", "Namespaced"]);
@@ -20,7 +20,7 @@ describe("the ClusterMesh definition", () => {
     assert.deepEqual(version?.subresources, { status: {} });
   });
 
-  it("has the old operator's fields with their types, defaults and required ones, and ours are optional (§2.2, §2.4)", () => {
+  it("keeps that operator's field types, defaults and required fields, and adds only optional fields", () => {
     assert.deepEqual(fieldsOf(root?.properties?.spec?.properties?.clusters?.items), {
       name: "string!",
       local: "boolean=false",
@@ -42,20 +42,20 @@ describe("the ClusterMesh definition", () => {
     assert.deepEqual(status?.properties?.conditions?.["x-kubernetes-list-map-keys"], ["type"]);
   });
 
-  it("has nothing in it that is not there: a server refuses a rule without a text, and with it the whole definition", () => {
+  it("contains no null, because one rule without an expression makes the API server reject the CRD", () => {
     assert.doesNotMatch(JSON.stringify(CLUSTER_MESH_CRD), /null/);
   });
 
-  it("W24: has a rule for each thing that was only documented, with words for people", () => {
+  it("enforces the spec's constraints with validation rules that have readable messages", () => {
     const clusters = root?.properties?.spec?.properties?.clusters;
     const fields = clusters?.items?.properties;
-    const ruled = [clusters, clusters?.items, fields?.allowedNetworks?.items, fields?.wireguardCIDR];
-    const rules = ruled.flatMap((schema) => schema?.["x-kubernetes-validations"]);
+    const validated = [clusters, clusters?.items, fields?.allowedNetworks?.items, fields?.wireguardCIDR];
+    const rules = validated.flatMap((schema) => schema?.["x-kubernetes-validations"]);
     assert.equal(rules.length, 5);
     for (const rule of rules) assert.match(`${rule?.rule}: ${rule?.message}`, /self\..*: [a-z].* /);
   });
 
-  it("W24: every list and text that a rule looks at is bounded, or a server refuses the definition for its cost", () => {
+  it("bounds every list and string that a rule reads, to stay within the API server's CEL cost limit", () => {
     const clusters = root?.properties?.spec?.properties?.clusters;
     const networks = clusters?.items?.properties?.allowedNetworks;
     assert.deepEqual(
@@ -70,12 +70,12 @@ describe("the ClusterMesh definition", () => {
   });
 });
 
-/** Field → type, with `!` where it is required, and its default. */
+/** Maps each field to its type, followed by `!` if it is required and by `=` and its default. */
 function fieldsOf(schema: JsonSchema | undefined): Record<string, string> {
   return Object.fromEntries(
     Object.entries(schema?.properties ?? {}).map(([name, field]) => {
-      const standard = field.default === undefined ? "" : `=${field.default}`;
-      return [name, `${field.type}${schema?.required?.includes(name) ? "!" : ""}${standard}`];
+      const defaultValue = field.default === undefined ? "" : `=${field.default}`;
+      return [name, `${field.type}${schema?.required?.includes(name) ? "!" : ""}${defaultValue}`];
     }),
   );
 }

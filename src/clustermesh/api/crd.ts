@@ -1,17 +1,17 @@
-/** The ClusterMesh CustomResourceDefinition, as data. docs/clustermesh-crd.yaml is the same as a file, for `kubectl apply`. */
+/** The ClusterMesh CustomResourceDefinition. docs/clustermesh-crd.yaml is generated from it. */
 import {
   type CustomResourceDefinition,
+  conditionsSchema,
   defineResource,
   type JsonSchema,
   type Resource,
 } from "../../kube/index.ts";
-import { statusSchema } from "./crd-status.ts";
-import { type ClusterMeshObject, MOST_CLUSTERS, MOST_NETWORKS } from "./mesh-object.ts";
+import { CIDR_RULE, MAX_CIDR_LENGTH } from "./cidr-rule.ts";
 import { CLUSTER_MESH_GROUP, CLUSTER_MESH_VERSION } from "./names.ts";
-import { LONGEST_NETWORK, NETWORK_RULE } from "./network-rule.ts";
+import { type ClusterMeshObject, MOST_CLUSTERS, MOST_NETWORKS } from "./types.ts";
 
-/** A label key: prefix of 253 characters, slash, name of 63. */
-const LONGEST_LABEL_KEY = 317;
+/** A prefix of 253 characters, a slash and a name of 63. */
+const MAX_LABEL_KEY_LENGTH = 317;
 
 export const CLUSTER_MESHES: Resource<ClusterMeshObject> = {
   group: CLUSTER_MESH_GROUP,
@@ -22,15 +22,18 @@ export const CLUSTER_MESHES: Resource<ClusterMeshObject> = {
 };
 
 /**
- * Names, types, defaults and required fields are the old operator's (clustermesh-operator.md §2); what it only documented is enforced (W24). Each
- * rule holds for every object that worked. The lists stay atomic: with `name` as a map key a stored object with a name twice could not even be
- * told so in its status, while a server from 1.30 on forgives a rule that an update did not touch.
+ * Names, types, defaults and required fields match kilo-clustermesh-operator's CRD. The validation rules
+ * enforce constraints which that operator only documented, so every object that worked with it is valid.
+ *
+ * The lists are atomic. With `name` as a list map key, the status of a stored object with a duplicate name
+ * could not be updated to report that. A violated rule does not block the update: since Kubernetes 1.30 the
+ * API server ignores violations in unchanged fields.
  */
 export const CLUSTER_MESH_CRD: CustomResourceDefinition = defineResource(CLUSTER_MESHES, {
   singular: "clustermesh",
-  // The first is the old one, which kubectl takes for ConfigMaps.
+  // "cm" is kept for compatibility, but kubectl resolves it to ConfigMaps.
   shortNames: ["cm", "cmesh"],
-  description: "Clusters that are one network: the pods of each reach the pods of all others.",
+  description: "A set of clusters joined into one network, in which all pods can reach each other.",
   spec: specSchema(),
   status: statusSchema(),
   condition: "Ready",
@@ -43,7 +46,7 @@ export const CLUSTER_MESH_CRD: CustomResourceDefinition = defineResource(CLUSTER
 function specSchema(): JsonSchema {
   return {
     type: "object",
-    description: "Who takes part, and with which networks.",
+    description: "The member clusters and their networks.",
     required: ["clusters"],
     properties: {
       clusters: {
@@ -55,7 +58,7 @@ function specSchema(): JsonSchema {
         "x-kubernetes-validations": [
           {
             rule: "self.all(a, self.exists_one(b, b.name == a.name))",
-            message: "each cluster needs a name of its own",
+            message: "cluster names must be unique",
           },
           { rule: "self.filter(c, c.local).size() <= 1", message: "at most one cluster can be local" },
         ],
@@ -63,7 +66,7 @@ function specSchema(): JsonSchema {
       strictNetworks: {
         type: "boolean",
         description:
-          "Refuse every address outside allowedNetworks, also single addresses of nodes. Without them, what runs in a node's own network is not heard in other clusters.",
+          "Reject every address outside allowedNetworks, including individual node addresses. Traffic from the host network of such a node is then dropped by the other clusters.",
       },
     },
   };
@@ -88,12 +91,12 @@ function entrySchema(): JsonSchema {
       },
       local: {
         type: "boolean",
-        description: "This is the cluster in which the controller runs.",
+        description: "Whether this is the cluster in which the controller runs.",
         default: false,
       },
       kubeconfigSecretRef: {
         type: "object",
-        description: "Where the kubeconfig of the cluster is: a Secret in the namespace of this object.",
+        description: "Reference to the cluster's kubeconfig, in a Secret in the namespace of this object.",
         required: ["name", "key"],
         properties: {
           name: { type: "string", description: "Name of the Secret." },
@@ -103,14 +106,14 @@ function entrySchema(): JsonSchema {
       allowedNetworks: {
         type: "array",
         description:
-          "All networks that the cluster may announce, as CIDRs of either family: pods, tunnel addresses, services, hosts.",
+          "IPv4 and IPv6 CIDRs that the cluster may announce: pod, tunnel, service and host networks.",
         minItems: 1,
         maxItems: MOST_NETWORKS,
         items: networkSchema(),
       },
       wireguardPort: {
         type: "integer",
-        description: "UDP port of the nodes' WireGuard, where an endpoint is made of an ExternalIP.",
+        description: "WireGuard UDP port for endpoints that are derived from a node's ExternalIP.",
         default: 51820,
         minimum: 1,
         maximum: 65535,
@@ -118,25 +121,106 @@ function entrySchema(): JsonSchema {
       persistentKeepalive: {
         type: "integer",
         description:
-          "Seconds between keepalive packets; 0 is off. The highest of all clusters holds for the mesh.",
+          "Seconds between keepalive packets, or 0 to disable them. The mesh uses the highest value of all clusters.",
         minimum: 0,
         maximum: 65535,
       },
       topologyLabel: {
         type: "string",
         description:
-          "Node label that names a node's location, as the agents of the cluster have it. Default: topology.kubernetes.io/region",
-        maxLength: LONGEST_LABEL_KEY,
+          "Node label that names a node's location. Must match the cluster's agents. Default: topology.kubernetes.io/region",
+        maxLength: MAX_LABEL_KEY_LENGTH,
       },
       wireguardCIDR: {
         ...networkSchema(),
         description:
-          "Pool of the nodes' tunnel addresses, the agents' --subnet. Default: what the nodes' annotations say.",
+          "CIDR of the nodes' tunnel addresses (the agents' --subnet). Default: taken from the nodes' annotations.",
       },
     },
   };
 }
 
 function networkSchema(): JsonSchema {
-  return { type: "string", maxLength: LONGEST_NETWORK, "x-kubernetes-validations": [NETWORK_RULE] };
+  return { type: "string", maxLength: MAX_CIDR_LENGTH, "x-kubernetes-validations": [CIDR_RULE] };
+}
+
+/** Status fields are restricted only by type, so that the API server never rejects a status update. */
+function statusSchema(): JsonSchema {
+  return {
+    type: "object",
+    description: "Observed state of the mesh.",
+    properties: {
+      clustersReady: text("Clusters that are ready, out of all clusters."),
+      peersReady: text("Peers that are up to date, out of all desired Peers."),
+      conditions: conditionsSchema(),
+      clusters: listOf("Status of each cluster in the spec.", clusterSchema()),
+    },
+  };
+}
+
+function clusterSchema(): JsonSchema {
+  return {
+    type: "object",
+    required: ["name", "registeredPeers", "skippedNodes"],
+    properties: {
+      name: text("Name of the cluster in the spec."),
+      registeredPeers: count(
+        "Up-to-date Peers that represent this cluster: the lowest count among the other clusters.",
+      ),
+      skippedNodes: count("Number of nodes excluded from the mesh. See problems for the reasons."),
+      networks: listOf(
+        "Networks that this mesh has claimed for the cluster. Another mesh that claims them later is blocked.",
+        { type: "string" },
+      ),
+      anchor: text(
+        "Node whose Peer carries the networks that belong to no single node, such as the service CIDR.",
+      ),
+      leaders: listOf("Leader of each location.", {
+        type: "object",
+        required: ["location", "node"],
+        properties: { location: text("Name of the location."), node: text("Name of the node.") },
+      }),
+      conditions: conditionsSchema(),
+      problems: listOf("Problems with this cluster's nodes, networks and credentials, grouped by reason.", {
+        type: "object",
+        required: ["reason", "count", "message"],
+        properties: {
+          reason: text("Stable, machine-readable reason."),
+          count: count("Number of problems with this reason."),
+          message: text("Message of the first problem."),
+        },
+      }),
+      targets: listOf("State of this cluster's Peers in each other cluster.", targetSchema()),
+    },
+  };
+}
+
+function targetSchema(): JsonSchema {
+  return {
+    type: "object",
+    required: ["name", "peers"],
+    properties: {
+      name: text("Name of the target cluster."),
+      peers: count("Number of up-to-date Peers in the target cluster."),
+      synced: {
+        type: "string",
+        format: "date-time",
+        description: "Last time the Peers in the target cluster reached the desired state.",
+      },
+      held: count("Number of Peers whose removal is postponed because too many would be removed at once."),
+      error: text("Last error, while writes to the target cluster fail."),
+    },
+  };
+}
+
+function listOf(description: string, items: JsonSchema): JsonSchema {
+  return { type: "array", description, items };
+}
+
+function text(description: string): JsonSchema {
+  return { type: "string", description };
+}
+
+function count(description: string): JsonSchema {
+  return { type: "integer", description };
 }

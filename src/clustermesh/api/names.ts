@@ -1,49 +1,50 @@
-/** Names that clustermesh leaves in clusters. Contract with the kilo-clustermesh-operator (clustermesh-operator.md §2, §8, §21) where it has them too. */
+/** Names stored in clusters. Those shared with kilo-clustermesh-operator must match it, for upgrades. */
 
 export const CLUSTER_MESH_GROUP = "kilo.squat.ai";
 export const CLUSTER_MESH_VERSION = "v1alpha1";
 
-/** Finalizer of a ClusterMesh: its Peers in other clusters go first. */
+/** Keeps a deleted ClusterMesh until its Peers have been removed from the member clusters. */
 export const FINALIZER = "kilo-clustermesh.io/cleanup";
 
-/** Agents go by them too, so they stand in `mesh`. */
+/** Defined in `mesh`, because the agents read these labels too. */
 export { CLUSTERMESH_LABELS as PEER_LABELS } from "../../mesh/index.ts";
 
-/** Node annotation that only clustermesh reads: where other clusters reach the node. */
+/** Node annotation with the endpoint that other clusters use. The agents do not read it. */
 export const CLUSTERMESH_ENDPOINT = "kilo.squat.ai/clustermesh-endpoint";
 
-/** Who owns the fields that we apply to a Peer. */
+/** The server-side apply field manager. */
 export const FIELD_MANAGER = "kilomesh-clustermesh";
 
-/** Annotation of a ClusterMesh: names of entries, separated by commas, whose Peers may go all at once (see the shrink guard). */
+/** ClusterMesh annotation: comma-separated entry names whose Peers may bypass the shrink guard. */
 export const CONFIRM_REMOVAL = "kilomesh.io/confirm-removal";
 
-/** The old operator's Lease. Ours holds it too, so that old and new never run at once. */
+/** The same Lease as kilo-clustermesh-operator's, so that the two controllers never write at once. */
 export { CONTROLLER_LEASE as LEASE } from "../../api/index.ts";
 
 /**
- * Annotation of a ClusterMesh: the clusters that may hold Peers of it, also those whose entries are gone, as `local` or `SECRET/KEY` with blanks
- * between.
+ * ClusterMesh annotation that lists the clusters that may contain its Peers, including clusters whose entries
+ * were removed. The items are `local` or `SECRET/KEY`, separated by spaces.
  */
-export const CLUSTERS = "kilomesh.io/clusters";
+export const /*@rename CLUSTERS=CLUSTER_INVENTORY*/ CLUSTERS = "kilomesh.io/clusters";
 
-/** Whose join it was, on everything that it made: another hub with a mesh of the same name must not take it over. */
+/** Marks objects created by `join`, so that another hub with a mesh of the same name does not adopt them. */
 export const JOINED_BY = "kilomesh.io/joined-by";
 
-/** On a Secret with a kubeconfig: the cluster that it is for, by the UID of its namespace kube-system. */
+/** On a kubeconfig Secret: the UID of the `kube-system` namespace of the cluster that it is for. */
 export const CLUSTER_UID = "kilomesh.io/cluster-uid";
 
-/** On a Secret with a kubeconfig: the command that joins the cluster anew, for when its token has ended. */
+/** On a kubeconfig Secret: the command that joins the cluster again after its token has expired. */
 export const REJOIN = "kilomesh.io/rejoin";
 
-/** What people may write on a Node or ClusterMesh, and what is written there by itself. docs/reference/annotations.md is made of it. */
+/** The source of the ClusterMesh rows in docs/reference/annotations.md. */
 export const CLUSTERMESH_ANNOTATIONS = [
   {
     annotation: CLUSTERMESH_ENDPOINT,
     on: "Node",
     writer: "admin",
     example: "203.0.113.7:51820",
-    meaning: "Where other clusters call the node, before `kilo.squat.ai/force-endpoint` and its ExternalIP.",
+    meaning:
+      "Endpoint at which other clusters reach the node. Takes precedence over `kilo.squat.ai/force-endpoint` and the ExternalIP.",
   },
   {
     annotation: CONFIRM_REMOVAL,
@@ -51,13 +52,13 @@ export const CLUSTERMESH_ANNOTATIONS = [
     writer: "admin",
     example: "cluster-b",
     meaning:
-      "Clusters, separated by commas, whose Peers may go all at once, one time: then the controller takes the name out. Set it by hand: a GitOps tool would put it back, and it would count again.",
+      "Comma-separated clusters whose Peers may all be removed at once. The controller deletes each name after using it. Set it manually: a GitOps tool would restore it, which confirms the removal again.",
   },
   {
     annotation: CLUSTERS,
     on: "ClusterMesh",
     writer: "controller",
     example: "local cluster-b-kubeconfig/kubeconfig",
-    meaning: "The clusters that may hold Peers of the object, also those whose entries are gone.",
+    meaning: "Clusters that may contain Peers of this mesh, including clusters whose entries were removed.",
   },
 ] as const;

@@ -1,66 +1,66 @@
 /**
- * Every reason that clustermesh gives, in conditions, in `problems` of a status, in events and in metrics, and what it means. They are stable: alerts
- * and docs/clustermesh.md refer to them. A new one needs a line here and one there, which a test compares. A message names values and owners.
+ * The reasons used in conditions, status problems, Events and metrics, with their meanings. Alerts depend on
+ * the names, so they must not change. A test compares this table with docs/clustermesh.md.
  */
 
-/** Why a node takes no part. The old operator's names (clustermesh-operator.md §5.2). */
+/** Why a node is skipped. Reasons that kilo-clustermesh-operator also has keep its names. */
 export const NODE_REASONS = {
-  NodeEndpointInvalid: "An annotation that names the node's endpoint cannot be read.",
-  NodeNoEndpoint: "Nobody in the other cluster can reach the node first, and it reaches nobody there first.",
-  NodeNoPodCIDR: "The node has no pod network yet.",
-  NodeNoPublicKey: "The node has no usable WireGuard key yet.",
+  NodeEndpointInvalid: "An endpoint annotation of the node is invalid.",
+  NodeNoEndpoint: "Neither the node nor any node of the target cluster has an endpoint.",
+  NodeNoPodCIDR: "The node has no pod CIDR yet.",
+  NodeNoPublicKey: "The node has no WireGuard public key yet.",
   NodeNoWireguardIP: "The node has no tunnel address yet.",
-  NodePublicKeyInvalid: "The node's annotation holds no WireGuard key.",
-  NodePodCIDROutOfRange: "The node's pod network lies outside allowedNetworks.",
+  NodePublicKeyInvalid: "The node's key annotation is not a valid WireGuard public key.",
+  NodePodCIDROutOfRange: "The node's pod CIDR is outside allowedNetworks.",
   WGIPDuplicate: "Another node has the same tunnel address.",
-  WGIPInvalid: "The node's tunnel address cannot be read.",
-  WGIPOutOfRange: "The node's tunnel address lies outside allowedNetworks.",
+  WGIPInvalid: "The node's tunnel address is invalid.",
+  WGIPOutOfRange: "The node's tunnel address is outside allowedNetworks.",
 } as const;
 
-/** What other clusters do not get of a node or network, and why. */
+/** Why a Peer, a network or an endpoint is withheld from other clusters. */
 export const PLAN_REASONS = {
-  AcceptInvalid: "The other cluster's clustermesh-accept has something for this one that is no network.",
+  AcceptInvalid: "The target cluster's clustermesh-accept ConfigMap has an invalid CIDR for this cluster.",
   AddressNotAllowed:
-    "A node's address lies outside allowedNetworks, and in those of others or strictNetworks forbids it.",
-  Conflict: "Somebody else has the Peer, the key or the two clusters already, and keeps them.",
-  DuplicateKey: "Two nodes have the same WireGuard key; one of them is left out.",
-  DuplicateNetwork: "Two nodes have the same address or pod network; one of them keeps it.",
-  EndpointInNetwork: "A network or address holds an endpoint, so it is not sent through the tunnel.",
-  EndpointInTunnel: "An endpoint could only be reached through its own tunnel, so nobody dials it.",
-  LeaderNotAgreed: "Who should lead a location has no tunnel address yet, so the one before stays.",
-  NetworkInTarget: "A cluster does not get what it has itself: a node, a pod network, its API server.",
-  NoSharedFamily: "A node's endpoint is of a family that the other cluster's nodes do not have.",
-  NodeTooLarge: "A Node object says more than any real node does; what is beyond is not read.",
-  NotAccepted: "The other cluster's clustermesh-accept does not list the network.",
+    "A node address outside allowedNetworks is in another cluster's networks, or strictNetworks forbids it.",
+  Conflict: "Another owner already has the Peer name or the key, or another mesh joins the two clusters.",
+  DuplicateKey: "Two nodes have the same WireGuard key; one of them is skipped.",
+  DuplicateNetwork: "Two nodes have the same address or pod CIDR; only one of them keeps it.",
+  EndpointInNetwork: "A network or address contains an endpoint, so it is not routed through the tunnel.",
+  EndpointInTunnel: "An endpoint is reachable only through the tunnel itself, so it is not used.",
+  LeaderNotAgreed: "The elected leader of a location has no tunnel address yet, so the previous one is kept.",
+  NetworkInTarget: "A network overlaps the target cluster's nodes or pods, or an API server that it uses.",
+  NoSharedFamily: "The target cluster's nodes do not have the address family of a node's endpoint.",
+  NodeTooLarge: "A Node object exceeds the size limits; the excess is ignored.",
+  NotAccepted: "The target cluster's clustermesh-accept ConfigMap does not list the network.",
 } as const;
 
-/** Why a whole mesh waits: what stands is left as it is. */
+/** Why a whole mesh is blocked. Its existing Peers are left unchanged. */
 export const BLOCK_REASONS = {
-  CIDROverlap: "Networks of two clusters meet, in this mesh or with another that was there first.",
-  SpecInvalid: "The object breaks a rule that its definition has, too.",
+  CIDROverlap: "Networks overlap within this mesh, or with a mesh that claimed them first.",
+  SpecInvalid: "The ClusterMesh fails validation.",
 } as const;
 
-/** What a condition says. `Reconciled`, `NetworksOverlap` and `NoOverlap` are the old operator's (§2.5). */
+/** `Reconciled`, `NetworksOverlap` and `NoOverlap` come from kilo-clustermesh-operator. */
 export const CONDITION_REASONS = {
-  ClusterReached: "The cluster's nodes are watched.",
-  ClusterUnreachable: "The cluster has not been heard for a minute; what stands stays.",
-  CredentialExpired: "The credential for the cluster has ended; what stands stays.",
-  NetworksOverlap: "The mesh waits because its networks meet others; see the condition of that name.",
+  ClusterReached: "The controller is watching the cluster's nodes.",
+  ClusterUnreachable: "The cluster has not responded for a minute; existing Peers are kept.",
+  CredentialExpired: "The credential for the cluster has expired; existing Peers are kept.",
+  NetworksOverlap: "The mesh is blocked by overlapping networks; see the NetworksOverlap condition.",
   NoNodes: "The cluster has no nodes.",
-  NoOtherCluster: "No other cluster of the mesh can be reached.",
-  NoOverlap: "No networks meet.",
-  NoUsableNode: "The cluster has nodes, and none of them can take part.",
-  NotCheckedYet: "Nothing is known yet, since the controller or the mesh is new.",
-  PeersNotWritten: "Writing Peers into another cluster fails; it is tried again.",
-  Reconciled: "All Peers stand as wanted.",
-  RemovingPeers: "The mesh is being deleted, and its Peers with it.",
-  WritingPeers: "Peers are on their way.",
+  NoOtherCluster: "No other cluster of the mesh is reachable.",
+  NoOverlap: "No networks overlap.",
+  NoUsableNode: "All nodes of the cluster are skipped.",
+  NotCheckedYet: "The cluster has not been checked yet, because the controller or the mesh is new.",
+  PeersNotWritten: "Writing Peers to another cluster fails and is being retried.",
+  Reconciled: "All Peers are up to date.",
+  RemovingPeers: "The mesh is being deleted, and its Peers are being removed.",
+  WritingPeers: "Peers are being written.",
 } as const;
 
-/** Why a cluster cannot be reached, where its API server has no part in it. */
+/** Why the controller cannot connect to a cluster at all. */
 export const ACCESS_REASONS = {
-  KubeconfigInvalid: "The kubeconfig of the cluster cannot be used; what stands stays.",
-  KubeconfigMissing: "The Secret or its key is not there, or may not be read; what stands stays.",
+  KubeconfigInvalid: "The cluster's kubeconfig is invalid; existing Peers are kept.",
+  KubeconfigMissing: "The Secret or its key is missing or cannot be read; existing Peers are kept.",
 } as const;
 
 export const MESH_REASONS = {
@@ -69,10 +69,12 @@ export const MESH_REASONS = {
   ...BLOCK_REASONS,
   ...ACCESS_REASONS,
   ...CONDITION_REASONS,
-  CredentialEnds: "The credential for the cluster ends soon, and was not renewed.",
-  HostBitsMasked: "A network was written with host bits; they are read as zero.",
-  PeersLeftBehind: "The mesh is gone, but a cluster that was away or refused still has Peers of it.",
-  RemovalHeld: "Most Peers of the cluster would go at once; they stay until a second look agrees.",
+  CredentialEnds: "The credential for the cluster expires soon and has not been renewed.",
+  HostBitsMasked: "A network in the spec has host bits set; they are ignored.",
+  PeersLeftBehind:
+    "The mesh is deleted, but its Peers remain in a cluster that was unreachable or denied access.",
+  RemovalHeld:
+    "Most of the cluster's Peers would be removed at once; they are kept until a later list confirms it.",
 } as const;
 
 export type MeshReason = keyof typeof MESH_REASONS;

@@ -1,4 +1,4 @@
-/** A large hub: many clusters of many nodes, as `make prove` and the property tests need them. */
+/** Planner input with many clusters of many nodes, for benchmarks and scale tests. */
 import type { Granularity, NodeObject } from "../../mesh/index.ts";
 import type { ClusterId, ClusterView, PlanInput } from "./model.ts";
 import { entry, idOf, key, mesh, node, view } from "./plan.test-kit.ts";
@@ -6,14 +6,14 @@ import { entry, idOf, key, mesh, node, view } from "./plan.test-kit.ts";
 export interface FleetSize {
   /** At most 100. */
   readonly clusters: number;
-  /** Of each cluster; at most 250. */
+  /** Per cluster; at most 250. */
   readonly nodes: number;
-  /** Of each cluster. */
-  readonly places: number;
+  /** Locations per cluster. */
+  readonly /*@rename places=locations*/ places: number;
   readonly granularity: Granularity;
 }
 
-/** One mesh of clusters that declare pods, tunnel addresses and services, but not the networks of their nodes. */
+/** One mesh whose clusters declare their pod, tunnel and service networks, but not their host networks. */
 export function fleet(size: FleetSize): PlanInput {
   const names = Array.from({ length: size.clusters }, (_, i) => `c${i}`);
   const entries = names.map((name, i) => {
@@ -26,7 +26,7 @@ export function fleet(size: FleetSize): PlanInput {
   };
 }
 
-/** The same hub after one node of a cluster said something else. */
+/** The same input with one node replaced. */
 export function withNode(input: PlanInput, cluster: ClusterId, changed: NodeObject): PlanInput {
   const before = input.clusters.get(cluster);
   if (before === undefined) throw new RangeError(`no such cluster (${cluster})`);
@@ -35,18 +35,18 @@ export function withNode(input: PlanInput, cluster: ClusterId, changed: NodeObje
   return { ...input, clusters: new Map(input.clusters).set(cluster, after) };
 }
 
-/** Node `number` of a cluster of a fleet, dialled at this port. */
+/** @param port The port in the node's `force-endpoint` annotation. */
 export function fleetNode(cluster: number, number: number, size: FleetSize, port = 51820): NodeObject {
-  const isLead = size.granularity !== "location" || number < size.places;
+  const isLeader = size.granularity !== "location" || number < size.places;
   const external = `203.${cluster}.0.${number + 1}`;
   return node({
     name: `c${cluster}-node-${String(number).padStart(3, "0")}`,
     key: key(cluster * 1000 + number),
     pods: [`10.${cluster}.${number}.0/24`],
-    wireguardIP: isLead ? `100.${64 + (cluster >> 1)}.${(cluster & 1) * 128}.${number + 1}/24` : "",
+    wireguardIP: isLeader ? `100.${64 + (cluster >> 1)}.${(cluster & 1) * 128}.${number + 1}/24` : "",
     internal: [`192.168.${cluster}.${number + 1}`],
     external: [external],
-    location: `place-${number % size.places}`,
+    location: `location-${number % size.places}`,
     granularity: size.granularity,
     annotations: { "force-endpoint": `${external}:${port}` },
   });

@@ -1,17 +1,17 @@
-/** A plan takes what did not change from the one before: what comes out has to be what a plan from nothing gives. */
+/** A plan that uses the cache must equal a plan from scratch, and must keep unchanged objects. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import fc from "fast-check";
-import { CLUSTERS, inputs, meshes, nodes, plain, RUNS, views, withStatus } from "./drawn-hubs.test-kit.ts";
+import { CLUSTERS, inputs, meshes, nodes, plain, RUNS, views, withStatus } from "./arbitraries.test-kit.ts";
 import { withNode } from "./fleet.test-kit.ts";
-import type { ClusterId, ClustersPlan, ClusterView, PlanInput } from "./model.ts";
+import type { ClusterId, ClusterView, MemberPlan, PlanInput } from "./model.ts";
 import { A, A1, B, hub, idOf, node } from "./plan.test-kit.ts";
-import { planClusters } from "./plan.ts";
+import { type ClustersPlan, planClusters } from "./plan.ts";
 
-/** One thing that changes; all else stays the same objects, as in the controller. */
+/** Changes one part of the input. All other objects keep their identity, as in the controller. */
 type Change = (input: PlanInput, last: ClustersPlan) => PlanInput;
 
-/** Another thing for one cluster, where it is known. */
+/** Changes the view of one cluster, if it has one. */
 function inCluster(id: ClusterId, change: (view: ClusterView) => Partial<ClusterView>): Change {
   return (input) => {
     const view = input.clusters.get(id);
@@ -48,8 +48,12 @@ const otherChanges: fc.Arbitrary<Change> = fc.oneof(
   })),
 );
 
-describe("a plan after another", () => {
-  it("refuses the target's own addresses still, after the node that claims one has said something else", () => {
+function memberAt({ meshes }: ClustersPlan, index: number): MemberPlan {
+  return meshes.get("kilo/mesh")?.members[index] ?? assert.fail(`no member ${index}`);
+}
+
+describe("an incremental plan", () => {
+  it("still rejects a target's address after the node that claims it has changed its endpoint", () => {
     const claiming = (external: string) =>
       node({ ...A1, internal: ["192.168.2.1"], annotations: { "force-endpoint": external } });
     const input = hub({ a: { ...A, nodes: [claiming("203.0.113.1:1")] }, b: B });
@@ -59,7 +63,7 @@ describe("a plan after another", () => {
     assert.doesNotMatch(JSON.stringify(plain(plan)), /192\.168\.2\.1\/32"/);
   });
 
-  it("is the plan from nothing, whatever changed one after the other", () => {
+  it("equals a plan from scratch after any sequence of changes", () => {
     const changes = fc.array(fc.oneof({ weight: 3, arbitrary: nodeChanges }, otherChanges), {
       maxLength: 12,
     });
@@ -75,5 +79,24 @@ describe("a plan after another", () => {
       }),
       RUNS,
     );
+  });
+  it("keeps every member plan when a node checks in, or when the status records the plan", () => {
+    const input = hub({ a: A, b: B });
+    const first = planClusters(input);
+    const checkedIn = withNode(input, idOf("a"), node({ ...A1, annotations: { "last-seen": "1700000000" } }));
+    const second = planClusters(checkedIn, first);
+    const recorded = { ...checkedIn, meshes: input.meshes.map((mesh) => withStatus(mesh, second)) };
+    for (const plan of [second, planClusters(recorded, second)]) {
+      for (const i of [0, 1]) assert.equal(memberAt(plan, i), memberAt(first, i));
+    }
+  });
+
+  it("keeps the plans of the other pairs when one entry is edited", () => {
+    const c = { networks: ["10.3.0.0/16"] };
+    const input = hub({ a: A, b: B, c });
+    const first = planClusters(input);
+    const { meshes } = hub({ a: A, b: B, c: { networks: ["10.4.0.0/16"] } });
+    const second = planClusters({ ...input, meshes }, first);
+    assert.equal(memberAt(second, 0).targets.get("b"), memberAt(first, 0).targets.get("b"));
   });
 });

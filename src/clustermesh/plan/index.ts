@@ -1,19 +1,18 @@
 /**
- * plan: from ClusterMesh objects and what is known of their clusters to the Peers that each cluster must hold, and from the Peers that it holds to
- * what has to be written and removed.
+ * The ClusterMesh planner. It computes the Peers that each cluster needs for each other member of a mesh, and
+ * compares them with the Peers that exist.
  *
- * Pure: no clusters, clocks or names to look up. The same facts in any order give the same plan; a bad node, cluster or mesh harms only itself and is
- * named with a reason; what did not change since the last plan is the same object.
+ * The stages are `spec/` (parse the ClusterMesh objects), `export/` (what each source cluster announces),
+ * `conflicts/` (what a target cluster must not receive) and `peers/` (desired Peers and their diff).
+ *
+ * The planner is pure, and the order of its input does not matter. An invalid node, cluster or mesh affects
+ * only itself and is reported with a reason.
  */
-export { pairChanges } from "./changes.ts";
-export { confirmedNames } from "./confirmed.ts";
-export { createHeldPeerReader, type RawPeer, readHeldPeer } from "./held-peer.ts";
-export { clusterIdOf, meshIdOf, namespaceOf } from "./identity.ts";
+export { cutToSize } from "./export/node-limits.ts";
 export * from "./model.ts";
-export { cutToSize } from "./node-size.ts";
-export { endpointPatch } from "./peer-text.ts";
-export { planClusters } from "./plan.ts";
-export * from "./review.ts";
-export { strayFinder } from "./strays.ts";
-export { canBe } from "./which-cluster.ts";
-export * from "./wish.ts";
+export * from "./peers/diff.ts";
+export { createHeldPeerReader, endpointPatch, type RawPeer, readHeldPeer } from "./peers/manifest.ts";
+export { type ShrinkGuard, strayFinder } from "./peers/removal.ts";
+export * from "./plan.ts";
+export { canBe, clusterIdOf, meshIdOf, namespaceOf } from "./spec/identity.ts";
+export { confirmedNames } from "./spec/parse.ts";

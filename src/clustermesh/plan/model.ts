@@ -1,175 +1,145 @@
-/** What the plan is made of and what it gives. All of it is data; times, DNS and clusters stay outside. */
-
+/** The input and output of the planner. */
 import type { Address, Prefix } from "../../ip/index.ts";
 import type { Acceptance, NodeObject } from "../../mesh/index.ts";
 import type { PublicKey } from "../../wireguard/index.ts";
-import type { ClusterMeshObject } from "../api/mesh-object.ts";
 import type { BLOCK_REASONS, MeshReason } from "../api/reasons.ts";
-import type { Memory } from "./memory.ts";
+import type { ClusterMeshObject } from "../api/types.ts";
 
-/** Names a cluster among all that the hub knows: `local`, or `NAMESPACE/SECRET/KEY` of its kubeconfig. Entry names are no identity (W23). */
+/**
+ * Identifies a cluster across all meshes: `local`, or `NAMESPACE/SECRET/KEY` of its kubeconfig. Entry names
+ * cannot do that, because they are unique only within one mesh.
+ */
 export type ClusterId = string;
 
 /** `NAMESPACE/NAME` of a ClusterMesh. */
 export type MeshId = string;
 
 /**
- * What is known of one cluster. Immutable: who changes something makes a new one, and what did not change stays the same object, by which the
- * plan knows what it can keep.
+ * The observed state of one cluster. The planner detects changes by object identity, so callers must replace
+ * what changed and should keep the objects that did not.
  */
 export interface ClusterView {
   readonly nodes: readonly NodeObject[];
-  /** Names of nodes that have not checked in for 60 s, judged only while the cluster is heard. They lead nothing and are no anchor. */
+  /** Names of nodes that stopped checking in. Live nodes are preferred as leaders and as the anchor. */
   readonly stale: ReadonlySet<string>;
-  /** Keys of Peers that are nobody's of ours (laptops, another hub's), and the names of those Peers. */
+  /** Keys of Peers that this controller does not manage, such as laptops, with the names of those Peers. */
   readonly foreignKeys: ReadonlyMap<PublicKey, string>;
-  /** The same, where a Peer of ours has the key too and keeps it. @default none */
+  /** Like `foreignKeys`, for keys that a managed Peer also has and keeps. */
   readonly sharedKeys?: ReadonlyMap<PublicKey, string> | undefined;
-  /** Addresses of its API server: nobody may claim them there. */
+  /** Addresses of the cluster's API server, which its Peers must not carry. */
   readonly apiServer: readonly Address[];
-  /** Of the cluster that the hub is in: whose API server is where, by host prefix. Traffic to those must not be led away by another cluster. */
+  /**
+   * Set for the cluster that runs the controller: the clusters whose API server is at each host prefix.
+   * Another cluster's Peer must not divert the controller's traffic to them.
+   */
   readonly servers?: ReadonlyMap<string, readonly ClusterId[]> | undefined;
-  /** What it accepts from which cluster; undefined: it does not say, so everything. */
+  /** The networks that the cluster accepts from each source. Undefined accepts everything. */
   readonly accepts?: Acceptance | undefined;
 }
 
 export interface PlanInput {
-  /** All of the hub, also those being deleted: they want nothing and claim nothing. */
+  /** All ClusterMesh objects. Those that are being deleted are ignored. */
   readonly meshes: readonly ClusterMeshObject[];
-  /** Clusters that were listed completely at least once. */
+  /** The clusters that have been listed completely at least once. */
   readonly clusters: ReadonlyMap<ClusterId, ClusterView>;
-  /** Whose Peer in a target holds a prefix or key now: of two that claim the same, that one keeps it. Asked for contested ones only. */
-  readonly holderOf: (target: ClusterId, text: string) => PeerOwner | undefined;
+  /**
+   * Finds the owner of the Peer that currently has a key or host prefix in a target. It is called only for
+   * contested claims, which the current holder wins.
+   */
+  readonly holderOf: (target: ClusterId, claim: string) => PeerOwner | undefined;
 }
 
-/** Whose a Peer is: one entry of one mesh. */
 export interface PeerOwner {
   readonly mesh: MeshId;
-  /** Name of the entry. */
+  /** The name of the source cluster's entry. */
   readonly source: string;
 }
 
-export interface ClustersPlan {
-  readonly meshes: ReadonlyMap<MeshId, MeshPlan>;
-  /** What the next plan can keep. Nobody else reads it. */
-  readonly memory?: Memory | undefined;
+export interface MeshPlan {
+  /** Set if the spec is invalid or its networks overlap. Existing Peers must then be left unchanged. */
+  readonly blocked?: Blocked | undefined;
+  /** In the order of the spec. */
+  readonly members: readonly MemberPlan[];
 }
 
-export interface MeshPlan {
-  /** The object is wrong, or its networks meet another's: what stands is left as it is, nothing is written. */
-  readonly blocked?: { readonly reason: keyof typeof BLOCK_REASONS; readonly message: string } | undefined;
-  /** In the order of the entries. */
-  readonly members: readonly MemberPlan[];
+export interface Blocked {
+  readonly reason: keyof typeof BLOCK_REASONS;
+  readonly message: string;
 }
 
 export interface MemberPlan {
   readonly name: string;
   readonly cluster: ClusterId;
-  /** Undefined while the cluster was never listed. */
-  readonly exported?: ClusterExport | undefined;
-  /** What each other member must hold for this one, by the name of its entry. Only of those that were listed, and are who they should be. */
+  /** Undefined until the cluster has been listed. */
+  readonly exported?: ExportSummary | undefined;
+  /** This member's Peers in each other member, by entry name. Omits unlisted and mismatched clusters. */
   readonly targets: ReadonlyMap<string, PairPlan>;
   /**
-   * Set where the cluster is another than the entry means, most often by a wrong kubeconfig: the networks of the entry. Nothing is written there: once that
-   * is corrected, nobody would find it again to clean it. And see `PairInput.deserted`.
+   * The entry's networks, set only if no node of the cluster is in them. That usually means a wrong
+   * kubeconfig. Nothing is written to such a cluster, because it could not be cleaned up once the kubeconfig
+   * is corrected.
    */
-  readonly deserted?: readonly Prefix[] | undefined;
-  /** Its owner confirmed that its Peers may go at once (`CONFIRM_REMOVAL`). */
+  readonly /*@rename deserted=mismatchedNetworks*/ deserted?: readonly Prefix[] | undefined;
+  /** The `CONFIRM_REMOVAL` annotation names this member. */
   readonly isConfirmed?: true | undefined;
-  /** Host bits in its networks and the like: it works, but somebody should look. */
+  /** Problems that do not exclude a node, such as host bits in a network. */
   readonly warnings: readonly Problem[];
 }
 
-/** What a cluster offers, whoever looks. */
-export interface ClusterExport {
+/** Choices that are recorded in the status, so that a restarted controller makes the same ones. */
+export interface NodeRoles {
   readonly anchor?: string | undefined;
   readonly leaders: readonly { readonly location: string; readonly node: string }[];
-  /** One for each node that takes no part, by name. `transient`: it will mend by itself, e.g. a node that is still joining. */
-  readonly skipped: readonly (Problem & { readonly node: string; readonly transient: boolean })[];
 }
 
+/** The part of a cluster export that appears in the status. */
+export interface ExportSummary extends NodeRoles {
+  /** Sorted by node name. */
+  readonly skipped: readonly (NodeProblem & { readonly node: string })[];
+}
+
+/** The desired Peers of one source cluster in one target cluster. */
 export interface PairPlan {
-  /** By name of the Peer, in byte order. Equal Peers of different targets are the same object. */
+  /** By Peer name, in byte order. Equal Peers in different targets are the same object. */
   readonly peers: ReadonlyMap<string, WantedPeer>;
-  /** What this target does not get, and why. */
+  /** What was withheld from this target, and why. */
   readonly problems: readonly Problem[];
-  /**
-   * Another mesh writes for these two clusters, or the target accepts nothing of this source: what still stands goes at once, however much it is
-   * (`PairInput.removeAtOnce`).
-   */
+  /** Bypasses the shrink guard: another mesh manages this pair, or the target does not list the source. */
   readonly removeAtOnce?: true | undefined;
-  /** None of these Peers can be reached, and none can begin: no node of either cluster has an endpoint that the other could dial. */
-  readonly isSilent?: true | undefined;
+  /** Neither cluster can initiate a handshake, because no node of either has an endpoint. */
+  readonly hasNoEndpoints?: true | undefined;
 }
 
 export interface Problem {
-  /** In CamelCase, as conditions and events have it: `NodeNoPodCIDR`. Each has its line in reasons.ts. */
   readonly reason: MeshReason;
-  /** One sentence with the values that matter. */
   readonly message: string;
-  /** How many it stands for, where a list would be too long. @default 1 */
+  /** The number of problems that this one summarizes. @default 1 */
   readonly count?: number | undefined;
 }
 
-/** A Peer as it shall stand. */
-export interface WantedPeer {
+/** Why a node is skipped. */
+export interface NodeProblem extends Problem {
+  /** The problem is expected to resolve by itself, for example because the node is still joining. */
+  readonly transient: boolean;
+}
+
+export interface /*@rename WantedPeer=DesiredPeer*/ WantedPeer {
   readonly name: string;
   readonly publicKey: PublicKey;
-  /** The body of a server-side apply, as JSON: the same text exactly when nothing has to be written. */
+  /** The server-side apply body as canonical JSON. A Peer is up to date if its observed text is equal. */
   readonly text: string;
-  /** Of its allowed IPs, networks that are no single node's. @default none */
+  /** Those of its allowed IPs that belong to no single node. Only the anchor has any. */
   readonly shared?: readonly string[] | undefined;
 }
 
-/** A Peer as it stands in a target. Equal texts mean that nothing has to be written. */
-export interface HeldPeer {
+/** A Peer that exists in a target cluster. */
+export interface /*@rename HeldPeer=ObservedPeer*/ HeldPeer {
   readonly name: string;
   readonly publicKey?: PublicKey | undefined;
-  /** Labels, undefined where it has none: see `PEER_LABELS`. */
+  /** The values of the `PEER_LABELS`. */
   readonly mesh?: string | undefined;
   readonly source?: string | undefined;
   readonly owner?: string | undefined;
-  /** What of it a server-side apply of ours would say, in the form of `WantedPeer.text`. */
+  /** The fields that the controller manages, in the format of `DesiredPeer.text`. */
   readonly text: string;
-}
-
-/** What has to be done in one target for one source. `held` of all others' Peers is not looked at. */
-export interface PairInput {
-  readonly mesh: { readonly name: string; readonly uid: string };
-  readonly source: string;
-  readonly wanted: ReadonlyMap<string, WantedPeer>;
-  /** Peers of the target that carry the labels of this mesh and source, those with a wanted name, and those with a wanted key that is missing. */
-  readonly held: Iterable<HeldPeer>;
-  /** Whether a Peer with both labels and no owner, as the old operator made them, is this mesh's: another one may have the same name. */
-  readonly adopts: boolean;
-  /** The entry or the mesh is gone, or its owner confirmed: nothing is held back. */
-  readonly removeAtOnce: boolean;
-  /**
-   * Networks of the source, where it has nodes and none of them lies in these: its kubeconfig leads to another cluster. Peers in these networks stay until
-   * somebody corrects it, however often that cluster is listed. @default none
-   */
-  readonly deserted?: readonly Prefix[] | undefined;
-  /** What `pairChanges` gave last time. */
-  readonly guard?: ShrinkGuard | undefined;
-  /** Now, and when the source's nodes were last listed completely, in seconds by a clock that nobody sets. */
-  readonly now: number;
-  readonly listedAt: number;
-}
-
-/** Which Peers were too many to go at once, and since when: they go when a list at least 60 s later still lacks them. */
-export interface ShrinkGuard {
-  readonly firstSeenAt: number;
-  readonly names: ReadonlySet<string>;
-}
-
-export interface PairChanges {
-  /** Sorted so that a prefix that moves between Peers is given up first. */
-  readonly apply: readonly WantedPeer[];
-  /** Before anything is applied: a key may come back on another Peer, and agents know a Peer by its key. One that stands in `apply`, too, is made anew. */
-  readonly remove: readonly HeldPeer[];
-  /** Would go, but too many would at once; without the prefixes that others claim now. Those of them that changed stand in `apply` too. */
-  readonly heldBack: readonly HeldPeer[];
-  /** Names that others own. */
-  readonly conflicts: readonly Problem[];
-  readonly guard?: ShrinkGuard | undefined;
 }

@@ -1,12 +1,12 @@
-/** Small hubs for the tests of this folder. */
+/** Builders for small planner inputs, and helpers that read the resulting plans. */
 import { type Address, parseAddress } from "../../ip/index.ts";
 import type { NodeObject } from "../../mesh/index.ts";
 import { type PublicKey, publicKeyFromBytes } from "../../wireguard/index.ts";
-import type { ClusterEntry, ClusterMeshObject, ClusterMeshStatus } from "../api/mesh-object.ts";
+import type { ClusterEntry, ClusterMeshObject, ClusterMeshStatus } from "../api/types.ts";
 import type { ClusterId, ClusterView, PairPlan, PlanInput, WantedPeer } from "./model.ts";
 import { planClusters } from "./plan.ts";
 
-export interface NodeSketch {
+export interface /*@rename NodeSketch=NodeOptions*/ NodeSketch {
   readonly name: string;
   readonly key?: PublicKey | string | undefined;
   /** @default "10.244.1.0/24" */
@@ -16,28 +16,28 @@ export interface NodeSketch {
   readonly external?: readonly string[] | undefined;
   readonly location?: string | undefined;
   readonly granularity?: string | undefined;
-  /** By short name, e.g. `force-endpoint`. */
+  /** Without the `kilo.squat.ai/` prefix, such as `force-endpoint`. */
   readonly annotations?: Readonly<Record<string, string>> | undefined;
 }
 
-/** A node whose agent has written what agents write. */
-export function node(sketch: NodeSketch): NodeObject {
-  const { internal = [], external = [], pods = ["10.244.1.0/24"] } = sketch;
+/** A Node with the annotations that its agent would publish. */
+export function node(options: NodeSketch): NodeObject {
+  const { internal = [], external = [], pods = ["10.244.1.0/24"] } = options;
   const annotations: Record<string, string | undefined> = {
-    key: sketch.key,
-    "wireguard-ip": sketch.wireguardIP,
-    granularity: sketch.granularity,
-    location: sketch.location,
+    key: options.key,
+    "wireguard-ip": options.wireguardIP,
+    granularity: options.granularity,
+    location: options.location,
     "internal-ip":
       internal[0] === undefined ? undefined : `${internal[0]}/${internal[0].includes(":") ? 64 : 24}`,
     endpoint: external[0] === undefined ? undefined : `${external[0]}:51820`,
-    ...sketch.annotations,
+    ...options.annotations,
   };
   const present = Object.entries(annotations).flatMap(([name, value]) =>
     value === undefined ? [] : [[`kilo.squat.ai/${name}`, value]],
   );
   return {
-    metadata: { name: sketch.name, annotations: Object.fromEntries(present) },
+    metadata: { name: options.name, annotations: Object.fromEntries(present) },
     spec: { podCIDRs: pods, podCIDR: pods[0] },
     status: {
       addresses: [
@@ -48,7 +48,7 @@ export function node(sketch: NodeSketch): NodeObject {
   };
 }
 
-/** A key that is easy to tell from others. */
+/** A valid public key that is distinct for each number. */
 export function key(number: number): PublicKey {
   const bytes = new Uint8Array(32);
   new DataView(bytes.buffer).setUint32(0, number + 1);
@@ -63,17 +63,17 @@ export function address(text: string): Address {
   return parsed;
 }
 
-export interface ClusterSketch extends Partial<Omit<ClusterView, "nodes">> {
+export interface ClusterOptions extends Partial<Omit<ClusterView, "nodes">> {
   readonly nodes?: readonly NodeObject[];
   readonly entry?: Partial<ClusterEntry>;
   readonly networks: readonly string[];
 }
 
-export function view(sketch: Partial<ClusterView>): ClusterView {
-  return { nodes: [], stale: new Set(), foreignKeys: new Map(), apiServer: [], ...sketch };
+export function view(options: Partial<ClusterView>): ClusterView {
+  return { nodes: [], stale: new Set(), foreignKeys: new Map(), apiServer: [], ...options };
 }
 
-export interface MeshSketch {
+export interface MeshOptions {
   readonly name?: string;
   readonly namespace?: string;
   readonly createdAt?: string;
@@ -82,45 +82,45 @@ export interface MeshSketch {
   readonly clusters: readonly ClusterEntry[];
 }
 
-export function mesh(sketch: MeshSketch): ClusterMeshObject {
-  const { name = "mesh", namespace = "kilo", createdAt = "2026-01-01T00:00:00Z" } = sketch;
+export function mesh(options: MeshOptions): ClusterMeshObject {
+  const { name = "mesh", namespace = "kilo", createdAt = "2026-01-01T00:00:00Z" } = options;
   return {
     metadata: { name, namespace, uid: `uid-of-${namespace}-${name}`, creationTimestamp: createdAt },
-    spec: { clusters: sketch.clusters, strictNetworks: sketch.strictNetworks },
-    status: sketch.status,
+    spec: { clusters: options.clusters, strictNetworks: options.strictNetworks },
+    status: options.status,
   };
 }
 
-/** An entry whose Secret has its name, so that its cluster is `kilo/NAME/kubeconfig`. */
+/** An entry whose Secret has the same name, so that its cluster ID is `kilo/NAME/kubeconfig`. */
 export function entry(
   name: string,
   allowedNetworks: readonly string[],
-  more: Partial<ClusterEntry> = {},
+  overrides: Partial<ClusterEntry> = {},
 ): ClusterEntry {
-  return { name, allowedNetworks, kubeconfigSecretRef: { name, key: "kubeconfig" }, ...more };
+  return { name, allowedNetworks, kubeconfigSecretRef: { name, key: "kubeconfig" }, ...overrides };
 }
 
-/** One mesh `mesh` of these clusters, by name. */
-export function hub(
-  clusters: Readonly<Record<string, ClusterSketch>>,
-  more: Partial<MeshSketch> & Pick<Partial<PlanInput>, "holderOf"> = {},
+/** Planner input with one mesh, `kilo/mesh`, of these clusters. */
+export function /*@rename hub=planInput*/ hub(
+  clusters: Readonly<Record<string, ClusterOptions>>,
+  overrides: Partial<MeshOptions> & Pick<Partial<PlanInput>, "holderOf"> = {},
 ): PlanInput {
   const entries = Object.entries(clusters).map(([name, each]) => entry(name, each.networks, each.entry));
   return {
-    meshes: [mesh({ clusters: entries, ...more })],
+    meshes: [mesh({ clusters: entries, ...overrides })],
     clusters: new Map(
       Object.entries(clusters).map(([name, { networks, entry: _, ...rest }]) => [idOf(name), view(rest)]),
     ),
-    holderOf: more.holderOf ?? (() => undefined),
+    holderOf: overrides.holderOf ?? (() => undefined),
   };
 }
 
-/** Of a cluster whose entry was made by `entry` in namespace `kilo`. */
+/** The cluster ID of an entry created by `entry` in the namespace `kilo`. */
 export function idOf(name: string): ClusterId {
   return `kilo/${name}/kubeconfig`;
 }
 
-/** What one target gets of one source. */
+/** Plans the input and returns one pair. */
 export function pair(input: PlanInput, source: string, target: string, meshId = "kilo/mesh"): PairPlan {
   const plan = planClusters(input).meshes.get(meshId);
   const found = plan?.members.find(({ name }) => name === source)?.targets.get(target);
@@ -128,32 +128,29 @@ export function pair(input: PlanInput, source: string, target: string, meshId = 
   return found;
 }
 
-export interface PeerWords {
+export interface PeerSummary {
   readonly name: string;
   readonly allowedIPs: readonly string[];
   readonly endpoint?: string | undefined;
   readonly keepalive: number;
 }
 
-/** What a wanted Peer says, in few words. */
-export function read({ name, text }: WantedPeer): PeerWords {
+export function summarizePeer({ name, text }: WantedPeer): PeerSummary {
   const { spec } = JSON.parse(text);
   const { dnsOrIP = {}, port } = spec.endpoint ?? {};
   const endpoint = spec.endpoint && `${dnsOrIP.dns ?? dnsOrIP.ip}:${port}`;
   return { name, allowedIPs: spec.allowedIPs, endpoint, keepalive: spec.persistentKeepalive };
 }
 
-/** All Peers of a pair, read. */
-export function peersOf({ peers }: PairPlan): PeerWords[] {
-  return [...peers.values()].map(read);
+export function peersOf({ peers }: PairPlan): PeerSummary[] {
+  return [...peers.values()].map(summarizePeer);
 }
 
-/** Reasons, sorted. */
 export function reasonsOf(problems: readonly { readonly reason: string }[]): string[] {
   return problems.map(({ reason }) => reason).sort();
 }
 
-/** Two clusters of one node each, and a second node for the first. */
+/** Fixtures: clusters A and B have one node each, and A2 is an optional second node for A. */
 export const A1: NodeSketch = {
   name: "a1",
   key: key(1),
@@ -179,11 +176,14 @@ export const B1: NodeSketch = {
   internal: ["192.168.2.1"],
   external: ["203.0.113.11"],
 };
-export const A: ClusterSketch = { networks: ["10.1.0.0/16", "10.96.0.0/16"], nodes: [node(A1)] };
-export const B: ClusterSketch = { networks: ["10.2.0.0/16"], nodes: [node(B1)] };
+export const A: ClusterOptions = { networks: ["10.1.0.0/16", "10.96.0.0/16"], nodes: [node(A1)] };
+export const B: ClusterOptions = { networks: ["10.2.0.0/16"], nodes: [node(B1)] };
 
-/** Allowed IPs by node, as b gets them of a. */
-export function carried(a: ClusterSketch, b: ClusterSketch = B): Record<string, readonly string[]> {
+/** The allowed IPs of a's Peers in b, by node name. */
+export function allowedIPsByNode(
+  a: ClusterOptions,
+  b: ClusterOptions = B,
+): Record<string, readonly string[]> {
   return Object.fromEntries(
     peersOf(pair(hub({ a, b }), "a", "b")).map((peer) => [
       peer.name.replace("mesh--a--", ""),

@@ -1,16 +1,15 @@
-/** What a cluster gets of another. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { readAcceptance } from "../../mesh/index.ts";
-import type { ClusterMeshStatus } from "../api/mesh-object.ts";
+import type { ClusterMeshStatus } from "../api/types.ts";
 import {
   A,
   A1,
   A2,
+  allowedIPsByNode,
   B,
   B1,
-  type ClusterSketch,
-  carried,
+  type ClusterOptions,
   entry,
   hub,
   idOf,
@@ -25,7 +24,7 @@ import {
 import { planClusters } from "./plan.ts";
 
 describe("a Peer", () => {
-  it("carries pods, tunnel address, node address and services, and is dialled at the node", () => {
+  it("carries the pod CIDR, tunnel address, node address and services, and has the node's endpoint", () => {
     assert.deepEqual(peersOf(pair(hub({ a: A, b: B }), "a", "b")), [
       {
         name: "mesh--a--a1",
@@ -36,7 +35,7 @@ describe("a Peer", () => {
     ]);
   });
 
-  it("has the old operator's labels and an owner, and no preshared key (W15, W17)", () => {
+  it("has the mesh, source and owner labels, and no preshared key", () => {
     const [peer] = pair(hub({ a: A, b: B }), "a", "b").peers.values();
     const { apiVersion, kind, metadata, spec } = JSON.parse(peer?.text ?? "");
     assert.deepEqual([apiVersion, kind], ["kilo.squat.ai/v1alpha1", "Peer"]);
@@ -48,9 +47,9 @@ describe("a Peer", () => {
     assert.deepEqual(Object.keys(spec), ["allowedIPs", "endpoint", "persistentKeepalive", "publicKey"]);
   });
 
-  it("has an address once, also when the tunnel's is the node's", () => {
+  it("lists an address once, even if it is both the tunnel address and the node address", () => {
     const same = node({ ...A1, internal: ["10.1.255.1"] });
-    assert.deepEqual(carried({ networks: ["10.1.0.0/16"], nodes: [same] }), {
+    assert.deepEqual(allowedIPsByNode({ networks: ["10.1.0.0/16"], nodes: [same] }), {
       a1: ["10.1.1.0/24", "10.1.255.1/32"],
     });
   });
@@ -70,13 +69,13 @@ describe("a Peer", () => {
     assert.deepEqual(keepalives(0, 0), [0, 0]);
   });
 
-  it("W9: of a node that nobody can dial is kept alive, or agents would set their device up anew every 30 s", () => {
+  it("has a keepalive if its node has no endpoint, or agents would reconfigure the device every 30 s", () => {
     const roaming = { ...A, nodes: [node({ ...A1, external: [] })] };
     const [peer] = peersOf(pair(hub({ a: roaming, b: B }), "a", "b"));
     assert.deepEqual([peer?.endpoint, peer?.keepalive], [undefined, 25]);
   });
 
-  it("is the same object in all targets that take it, and changes in none but for the node that changed", () => {
+  it("is the same object in all targets, and is replaced only if its own node changes", () => {
     const c = {
       networks: ["10.3.0.0/16"],
       nodes: [
@@ -107,8 +106,8 @@ describe("a Peer", () => {
 
 describe("the endpoint for a target", () => {
   const both = { ...A, nodes: [node({ ...A1, external: ["203.0.113.1", "2001:db8::1"] })] };
-  const dialledFrom = (
-    a: ClusterSketch,
+  const endpointFor = (
+    a: ClusterOptions,
     external: readonly string[],
     internal: readonly string[] = ["192.168.2.1"],
   ) => {
@@ -120,20 +119,20 @@ describe("the endpoint for a target", () => {
     return [peersOf({ peers, problems })[0]?.endpoint, ...reasonsOf(problems)];
   };
 
-  it("is of the first family that its nodes have, IPv4 first", () => {
-    assert.deepEqual(dialledFrom(both, ["203.0.113.11", "2001:db8::11"]), ["203.0.113.1:51820"]);
-    assert.deepEqual(dialledFrom(both, ["2001:db8::11"]), ["2001:db8::1:51820"]);
-    assert.deepEqual(dialledFrom(both, []), ["203.0.113.1:51820"]);
+  it("has an address family of the target's nodes, preferably IPv4", () => {
+    assert.deepEqual(endpointFor(both, ["203.0.113.11", "2001:db8::11"]), ["203.0.113.1:51820"]);
+    assert.deepEqual(endpointFor(both, ["2001:db8::11"]), ["2001:db8::1:51820"]);
+    assert.deepEqual(endpointFor(both, []), ["203.0.113.1:51820"]);
   });
 
-  it("is named when nobody shares its family", () => {
-    assert.deepEqual(dialledFrom(A, ["2001:db8::11"]), ["203.0.113.1:51820", "NoSharedFamily"]);
+  it("is reported if the target lacks its address family", () => {
+    assert.deepEqual(endpointFor(A, ["2001:db8::11"]), ["203.0.113.1:51820", "NoSharedFamily"]);
   });
 });
 
-describe("W6: where the target's nodes hear a node that nobody can dial", () => {
-  const heard = (...said: readonly unknown[]) => {
-    const nodes = said.map((entry, i) =>
+describe("an endpoint that the target discovered for a roaming node", () => {
+  const discovered = (...reports: readonly unknown[]) => {
+    const nodes = reports.map((entry, i) =>
       node({
         ...B1,
         name: `b${i}`,
@@ -148,14 +147,14 @@ describe("W6: where the target's nodes hear a node that nobody can dial", () => 
   };
   const at = (IP: string, Port = 51820) => ({ IP, Port, Zone: "" });
 
-  it("is its endpoint there", () => assert.equal(heard(at("203.0.113.7")), "203.0.113.7:51820"));
+  it("becomes the Peer's endpoint", () => assert.equal(discovered(at("203.0.113.7")), "203.0.113.7:51820"));
 
-  it("counts as most of them say, whatever one of them says", () => {
-    assert.equal(heard(at("198.51.100.1"), at("203.0.113.7"), at("203.0.113.7")), "203.0.113.7:51820");
-    assert.equal(heard(at("203.0.113.7"), at("198.51.100.1")), "198.51.100.1:51820");
+  it("is chosen by majority, and then by sort order", () => {
+    assert.equal(discovered(at("198.51.100.1"), at("203.0.113.7"), at("203.0.113.7")), "203.0.113.7:51820");
+    assert.equal(discovered(at("203.0.113.7"), at("198.51.100.1")), "198.51.100.1:51820");
   });
 
-  it("is nothing when it is malformed, private, local, empty or without a port", () => {
+  it("is ignored if it is malformed, private, local, empty or has no port", () => {
     for (const bad of [
       "{",
       "[]",
@@ -168,11 +167,11 @@ describe("W6: where the target's nodes hear a node that nobody can dial", () => 
       7,
       null,
     ]) {
-      assert.equal(heard(bad), undefined, JSON.stringify(bad));
+      assert.equal(discovered(bad), undefined, JSON.stringify(bad));
     }
   });
 
-  it("does not override what the node's owner said", () => {
+  it("does not override a configured endpoint", () => {
     const b = {
       ...B,
       nodes: [
@@ -186,8 +185,8 @@ describe("W6: where the target's nodes hear a node that nobody can dial", () => 
   });
 });
 
-describe("W28: a target that lists what it accepts", () => {
-  it("gets no more, and says what it refused", () => {
+describe("a target with an accept list", () => {
+  it("gets only the listed networks, and the others are reported", () => {
     const accepts = readAcceptance({ a: "10.1.0.0/16" }).acceptance;
     const { peers, problems } = pair(hub({ a: A, b: { ...B, accepts } }), "a", "b");
     assert.deepEqual(peersOf({ peers, problems })[0]?.allowedIPs, ["10.1.1.0/24", "10.1.255.1/32"]);
@@ -199,32 +198,31 @@ describe("W28: a target that lists what it accepts", () => {
   });
 });
 
-describe("W28: a target that accepts nothing more of a cluster", () => {
-  it("is rid of its Peers at once: it said so itself, and no bad look is to be feared", () => {
+describe("a target that accepts nothing from a source", () => {
+  it("bypasses the shrink guard if the source is not listed and has nodes", () => {
     const accepts = readAcceptance({}).acceptance;
     const target = { ...B, accepts };
     assert.equal(pair(hub({ a: A, b: target }), "a", "b").removeAtOnce, true);
     assert.equal(pair(hub({ a: { ...A, nodes: [] }, b: target }), "a", "b").removeAtOnce, undefined);
   });
 
-  it("a slip in its list names the entry, and does not free the Peers that stand there", () => {
+  it("reports an invalid CIDR in its list, and does not bypass the shrink guard", () => {
     const planOf = (text: string) => {
       const accepts = readAcceptance({ a: text }).acceptance;
       return pair(hub({ a: A, b: { ...B, accepts } }), "a", "b");
     };
-    const slip = planOf("10.1.0.0.0/16");
-    assert.deepEqual([slip.peers.size, slip.removeAtOnce], [0, undefined]);
-    assert.deepEqual(slip.problems[0], {
+    const invalid = planOf("10.1.0.0.0/16");
+    assert.deepEqual([invalid.peers.size, invalid.removeAtOnce], [0, undefined]);
+    assert.deepEqual(invalid.problems[0], {
       reason: "AcceptInvalid",
-      message:
-        'clustermesh-accept of cluster "b", key "a": "10.1.0.0.0/16" is no network, and allows nothing',
+      message: 'clustermesh-accept of cluster "b", key "a": ignoring invalid CIDR "10.1.0.0.0/16"',
     });
-    // Also where nothing hangs on it.
+    // The error is reported even if no network is rejected.
     const { peers, problems } = planOf("0.0.0.0/0, oops");
     assert.deepEqual([peers.size, reasonsOf(problems)], [1, ["AcceptInvalid"]]);
   });
 
-  it("one node that is not accepted, alone for a moment, does not free the Peers of all others", () => {
+  it("does not bypass the shrink guard just because the only current node is not accepted", () => {
     const accepts = readAcceptance({ a: "10.1.2.0/24" }).acceptance;
     const { peers, problems, removeAtOnce } = pair(hub({ a: A, b: { ...B, accepts } }), "a", "b");
     assert.deepEqual([peers.size, new Set(reasonsOf(problems))], [0, new Set(["NotAccepted"])]);
@@ -233,36 +231,36 @@ describe("W28: a target that accepts nothing more of a cluster", () => {
 });
 
 describe("two meshes that join the same two clusters", () => {
-  it("the older one writes, the other says so and lets go of what it has", () => {
+  it("leave the pair to the older mesh; the newer one reports a conflict and removes its Peers", () => {
     const input = hub({ a: A, b: B });
     const clusters = [entry("a", A.networks), entry("b", B.networks)];
-    const younger = mesh({ name: "again", createdAt: "2026-02-01T00:00:00Z", clusters });
-    const both = { ...input, meshes: [younger, ...input.meshes] };
+    const newer = mesh({ name: "again", createdAt: "2026-02-01T00:00:00Z", clusters });
+    const both = { ...input, meshes: [newer, ...input.meshes] };
     assert.equal(pair(both, "a", "b").peers.size, 1);
     const { peers, problems, removeAtOnce } = pair(both, "a", "b", "kilo/again");
     assert.deepEqual([peers.size, reasonsOf(problems), removeAtOnce], [0, ["Conflict"], true]);
   });
 
-  it("an older one that comes to join them takes nothing from the younger, whose Peers stand there", () => {
+  it("leave the pair to the newer mesh if its Peers already exist", () => {
     const input = hub({ a: A, b: B });
     const clusters = [entry("a", A.networks), entry("b", B.networks)];
-    const younger = mesh({ name: "again", createdAt: "2026-02-01T00:00:00Z", clusters });
+    const newer = mesh({ name: "again", createdAt: "2026-02-01T00:00:00Z", clusters });
     const holderOf = (target: string, text: string) => {
       const isThere = target === idOf("b") && text === key(1);
       return isThere ? { mesh: "kilo/again", source: "a" } : undefined;
     };
-    const both = { ...input, meshes: [...input.meshes, younger], holderOf };
+    const both = { ...input, meshes: [...input.meshes, newer], holderOf };
     assert.deepEqual(pair(both, "a", "b", "kilo/again").problems, []);
     assert.equal(pair(both, "a", "b", "kilo/again").peers.size, 1);
     assert.deepEqual(pair(both, "a", "b").problems, [
-      { reason: "Conflict", message: 'mesh "kilo/again" joins the clusters of "a" and "b" already' },
+      { reason: "Conflict", message: 'mesh "kilo/again" already joins clusters "a" and "b"' },
     ]);
-    assert.equal(pair(both, "b", "a").peers.size, 1, "the other way nobody was there before");
+    assert.equal(pair(both, "b", "a").peers.size, 1, "the opposite direction has no Peers yet");
   });
 
-  it("the younger, whose Peers stand there, keeps them through one bad look and a wrong kubeconfig", () => {
+  it("do not remove the newer mesh's Peers after a bad Node list or with a wrong kubeconfig", () => {
     const clusters = [entry("a", A.networks), entry("b", B.networks)];
-    const younger = mesh({ name: "again", createdAt: "2026-02-01T00:00:00Z", clusters });
+    const newer = mesh({ name: "again", createdAt: "2026-02-01T00:00:00Z", clusters });
     const holderOf = (_: string, text: string) => {
       return text === key(1) ? { mesh: "kilo/again", source: "a" } : undefined;
     };
@@ -270,33 +268,33 @@ describe("two meshes that join the same two clusters", () => {
     const another = node({ ...A1, name: "x1", key: key(30), pods: ["10.9.1.0/24"] });
     for (const seen of [withoutKey, another]) {
       const input = hub({ a: { ...A, nodes: [seen] }, b: B });
-      const both = { ...input, meshes: [...input.meshes, younger], holderOf };
+      const both = { ...input, meshes: [...input.meshes, newer], holderOf };
       assert.equal(pair(both, "a", "b", "kilo/again").removeAtOnce, undefined);
     }
   });
 
-  it("one whose entry means another cluster does not keep the other from writing", () => {
+  it("leave the pair to the newer mesh if the older one's entry does not match its cluster", () => {
     const input = hub({ a: A, b: { ...B, entry: { allowedNetworks: ["10.9.0.0/16"] } } });
     const clusters = [entry("a", A.networks), entry("b", B.networks)];
-    const younger = mesh({ name: "again", createdAt: "2026-02-01T00:00:00Z", clusters });
-    const both = { ...input, meshes: [...input.meshes, younger] };
+    const newer = mesh({ name: "again", createdAt: "2026-02-01T00:00:00Z", clusters });
+    const both = { ...input, meshes: [...input.meshes, newer] };
     assert.equal(pair(both, "a", "b", "kilo/again").peers.size, 1);
     assert.equal(pair(both, "b", "a", "kilo/again").peers.size, 1);
     const { members = [] } = planClusters(both).meshes.get("kilo/mesh") ?? {};
-    assert.deepEqual([...(members[0]?.targets.keys() ?? [])], [], "nothing is written into a stranger");
+    assert.deepEqual([...(members[0]?.targets.keys() ?? [])], [], "a mismatched cluster gets no Peers");
     assert.deepEqual(
       members[1]?.deserted?.map(({ text }) => text),
       ["10.9.0.0/16"],
     );
   });
 
-  it("an older one that waits keeps what it had, and takes nothing that it never had", () => {
+  it("leave the pair to a blocked older mesh only if its status records both clusters", () => {
     const input = hub({ a: A, b: B });
     const clusters = [entry("a", A.networks), entry("b", B.networks)];
-    const younger = mesh({ name: "again", createdAt: "2026-02-01T00:00:00Z", clusters });
+    const newer = mesh({ name: "again", createdAt: "2026-02-01T00:00:00Z", clusters });
     const sizeBeside = (status: ClusterMeshStatus) => {
       const older = mesh({ clusters: [...clusters, entry("c", B.networks)], status });
-      return pair({ ...input, meshes: [younger, older] }, "a", "b", "kilo/again").peers.size;
+      return pair({ ...input, meshes: [newer, older] }, "a", "b", "kilo/again").peers.size;
     };
     const had = (name: string, networks: readonly string[]) => {
       return { name, networks, registeredPeers: 1, skippedNodes: 0 };

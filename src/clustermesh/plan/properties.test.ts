@@ -1,15 +1,15 @@
-/** What holds for every hub. */
+/** Invariants of the planner, checked on random inputs. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import fc from "fast-check";
 import { containsAddress, overlaps, parseAddress, parsePrefix } from "../../ip/index.ts";
-import { inputs, plain, RUNS, withStatus } from "./drawn-hubs.test-kit.ts";
-import type { ClusterId, ClustersPlan, PlanInput, WantedPeer } from "./model.ts";
+import { inputs, plain, RUNS, withStatus } from "./arbitraries.test-kit.ts";
+import type { ClusterId, PlanInput, WantedPeer } from "./model.ts";
 import { idOf } from "./plan.test-kit.ts";
-import { planClusters } from "./plan.ts";
+import { type ClustersPlan, planClusters } from "./plan.ts";
 
-/** Peers of all meshes and sources, by target. */
-function standing(
+/** The desired Peers of all meshes and sources, by target. */
+function peersByTarget(
   input: PlanInput,
 ): Map<ClusterId, { readonly source: string; readonly peer: WantedPeer }[]> {
   const found = new Map<ClusterId, { source: string; peer: WantedPeer }[]>();
@@ -25,13 +25,13 @@ function standing(
 }
 
 describe("every plan", () => {
-  it("is the same whatever came before it", () => {
+  it("is independent of earlier plans", () => {
     fc.assert(
       fc.property(
         fc.array(inputs, { minLength: 2, maxLength: 4 }),
         fc.array(fc.nat(), { maxLength: 6 }),
         (all, picks) => {
-          // Parts of earlier inputs come back as the same objects, as they do when only one cluster changes.
+          // Mix in objects of earlier inputs, as happens when only one cluster changes.
           const mixed = picks.map((pick): PlanInput => {
             const [first, second] = [all[pick % all.length], all[(pick >> 3) % all.length]] as [
               PlanInput,
@@ -56,44 +56,44 @@ describe("every plan", () => {
     );
   });
 
-  it("is the same whatever the order of its input", () => {
+  it("is independent of the order of its input", () => {
     fc.assert(
       fc.property(inputs, (input) => {
         const clusters = [...input.clusters]
           .reverse()
           .map(([id, each]) => [id, { ...each, nodes: [...each.nodes].reverse() }] as const);
-        const turned = { ...input, meshes: [...input.meshes].reverse(), clusters: new Map(clusters) };
-        assert.deepEqual(plain(planClusters(turned)), plain(planClusters(input)));
+        const reversed = { ...input, meshes: [...input.meshes].reverse(), clusters: new Map(clusters) };
+        assert.deepEqual(plain(planClusters(reversed)), plain(planClusters(input)));
       }),
       RUNS,
     );
   });
 
-  it("stays as it is when status has come to say what was decided", () => {
+  it("is stable after the status has recorded it", () => {
     fc.assert(
       fc.property(inputs, (input) => {
         const first = planClusters(input);
-        const told = { ...input, meshes: input.meshes.map((each) => withStatus(each, first)) };
-        const second = planClusters(told, first);
-        assert.deepEqual(plain(second), plain(planClusters(told)));
+        const recorded = { ...input, meshes: input.meshes.map((each) => withStatus(each, first)) };
+        const second = planClusters(recorded, first);
+        assert.deepEqual(plain(second), plain(planClusters(recorded)));
         if (input.meshes.length === 1) assert.deepEqual(plain(second), plain(first));
       }),
       RUNS,
     );
   });
 
-  it("gives no target a network of one cluster inside of another's", () => {
+  it("gives no target overlapping prefixes from different sources", () => {
     fc.assert(
       fc.property(inputs, (input) => {
-        for (const [target, all] of standing(input)) {
+        for (const [target, all] of peersByTarget(input)) {
           const owned = all.flatMap(({ source, peer }) => {
             const texts = JSON.parse(peer.text).spec.allowedIPs as string[];
             return texts.flatMap((text) => parsePrefix(text) ?? []).map((prefix) => ({ source, prefix }));
           });
-          const met = owned.filter((a) =>
+          const overlapping = owned.filter((a) =>
             owned.some((b) => a.source !== b.source && overlaps(a.prefix, b.prefix)),
           );
-          assert.deepEqual(met, [], target);
+          assert.deepEqual(overlapping, [], target);
         }
       }),
       RUNS,
@@ -103,7 +103,7 @@ describe("every plan", () => {
   it("gives no target a key or a prefix twice", () => {
     fc.assert(
       fc.property(inputs, (input) => {
-        for (const [target, all] of standing(input)) {
+        for (const [target, all] of peersByTarget(input)) {
           const keys = all.map(({ peer }) => peer.publicKey);
           const prefixes = all.flatMap(({ peer }) => JSON.parse(peer.text).spec.allowedIPs as string[]);
           assert.deepEqual([...new Set(keys)], keys, `keys in ${target}`);
@@ -114,10 +114,10 @@ describe("every plan", () => {
     );
   });
 
-  it("W1: sends no tunnel's packets into a tunnel of the same cluster", () => {
+  it("never routes a Peer's endpoint through a Peer of the same source", () => {
     fc.assert(
       fc.property(inputs, (input) => {
-        for (const all of standing(input).values()) {
+        for (const all of peersByTarget(input).values()) {
           for (const { source, peer } of all) {
             const endpoint = parseAddress(JSON.parse(peer.text).spec.endpoint?.dnsOrIP.ip ?? "");
             if (endpoint === undefined) continue;
@@ -125,11 +125,11 @@ describe("every plan", () => {
             const prefixes = siblings.flatMap(
               (other) => JSON.parse(other.peer.text).spec.allowedIPs as string[],
             );
-            const around = prefixes.filter((text) => {
+            const enclosing = prefixes.filter((text) => {
               const prefix = parsePrefix(text);
               return prefix !== undefined && containsAddress(prefix, endpoint);
             });
-            assert.deepEqual(around, [], `${endpoint.text} of ${peer.name}`);
+            assert.deepEqual(enclosing, [], `${endpoint.text} of ${peer.name}`);
           }
         }
       }),

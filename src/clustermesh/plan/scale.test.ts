@@ -1,10 +1,10 @@
-/** Large hubs fit, and a change touches little. Times stand in bench/, as they hang on the machine. */
+/** Checks object sharing in a large mesh. Timings depend on the machine and are measured in bench/. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { fleet, fleetNode, withNode } from "./fleet.test-kit.ts";
-import type { ClustersPlan, WantedPeer } from "./model.ts";
+import type { WantedPeer } from "./model.ts";
 import { idOf } from "./plan.test-kit.ts";
-import { planClusters } from "./plan.ts";
+import { type ClustersPlan, planClusters } from "./plan.ts";
 
 const SIZE = { clusters: 20, nodes: 50, places: 5 };
 
@@ -15,7 +15,7 @@ function peersIn({ meshes }: ClustersPlan): WantedPeer[] {
 
 describe("twenty clusters of fifty nodes", () => {
   for (const granularity of ["location", "full"] as const) {
-    it(`${granularity}: a Peer is one object in all targets, and one node's change makes one new`, () => {
+    it(`${granularity}: all targets share each Peer object, and changing one node replaces one Peer`, () => {
       const size = { ...SIZE, granularity };
       const segments = SIZE.clusters * (granularity === "full" ? SIZE.nodes : SIZE.places);
       const input = fleet(size);

@@ -1,100 +1,106 @@
-/** What is said of one member. */
+/** Builds the status of one member cluster. */
 import { parsePrefix } from "../../ip/index.ts";
-import type { ClusterEntry, ClusterStatus, Condition, TargetStatus } from "../api/mesh-object.ts";
 import { CONFIRM_REMOVAL } from "../api/names.ts";
 import { BLOCK_REASONS } from "../api/reasons.ts";
-import type { MemberPlan, MeshPlan, Problem } from "../plan/model.ts";
-import { ConditionMaker } from "./conditions.ts";
+import type { ClusterEntry, ClusterStatus, Condition, StatusProblem, TargetStatus } from "../api/types.ts";
+import type { MemberPlan, Problem } from "../plan/model.ts";
+import {
+  buildCondition,
+  type ConditionState,
+  findCondition,
+  formatTime,
+  truncateMessage,
+} from "./conditions.ts";
 import type { PairWork, StatusInput } from "./input.ts";
-import { optional } from "./optional.ts";
-import { gathered } from "./problems.ts";
-import { type Readiness, readinessOf } from "./readiness.ts";
-import { credentialProblems, reachability } from "./sight.ts";
-import { shortened, timeText } from "./text.ts";
+import { credentialProblems, reachability, readiness } from "./readiness.ts";
 
-/** What is not known anew, e.g. after a restart of the controller, stays as it was said last. */
+const NOT_CONTACTED: ConditionState = {
+  status: "Unknown",
+  reason: "NotCheckedYet",
+  message: "it has not been contacted yet",
+};
+
+/** Values that are not known, for example just after a restart, are taken from the previous status. */
 export function clusterStatus(entry: ClusterEntry, input: StatusInput): ClusterStatus {
   const { mesh, plan } = input;
-  const earlier = mesh.status?.clusters?.find(({ name }) => name === entry.name);
+  const previous = mesh.status?.clusters?.find(({ name }) => name === entry.name);
   const member = plan.members.find(({ name }) => name === entry.name);
   const exported = member?.exported;
-  const works = worksOf(entry.name, input);
-  const isLeaving = mesh.metadata.deletionTimestamp !== undefined;
+  const roles = exported ?? previous;
+  const targets = (mesh.spec?.clusters ?? [])
+    .filter(({ name }) => name !== entry.name)
+    .map(({ name }) => ({ name, sync: input.workOf(entry.name, name) }));
+  const peerCounts = targets.flatMap(({ sync }) => sync?.standing ?? []);
+  const problems = member?.exported && groupProblems(problemsOf(member, input));
   return {
     name: entry.name,
-    registeredPeers: registeredPeers(works, earlier),
-    skippedNodes: exported?.skipped.length ?? earlier?.skippedNodes ?? 0,
-    ...optional("networks", isLeaving ? undefined : networksOf(entry, earlier, plan)),
-    ...optional("anchor", exported === undefined ? earlier?.anchor : exported.anchor),
-    ...optional("leaders", exported === undefined ? earlier?.leaders : exported.leaders),
-    conditions: conditionsOf(entry.name, member, earlier, input),
-    ...optional(
-      "problems",
-      member?.exported === undefined ? earlier?.problems : gathered(problemsOf(member, input)),
-    ),
-    targets: works.map((work) => targetStatus(work, earlier)),
+    registeredPeers: peerCounts.length === 0 ? (previous?.registeredPeers ?? 0) : Math.min(...peerCounts),
+    skippedNodes: exported?.skipped.length ?? previous?.skippedNodes ?? 0,
+    ...omitEmpty("networks", claimedNetworks(entry, previous, input)),
+    ...omitEmpty("anchor", roles?.anchor),
+    ...omitEmpty("leaders", roles?.leaders),
+    conditions: [
+      readyCondition(readiness(entry.name, member, input), previous, input),
+      reachableCondition(entry.name, previous, input),
+    ],
+    ...omitEmpty("problems", problems ?? previous?.problems),
+    targets: targets.map(({ name, sync }) => targetStatus(name, sync, previous)),
   };
 }
 
-/** What was done for a member in another one; undefined: nothing that is known. */
-interface TargetWork {
-  readonly name: string;
-  readonly work: PairWork | undefined;
-}
-
-/** For each other member. */
-function worksOf(source: string, { mesh, workOf }: StatusInput): TargetWork[] {
-  const others = (mesh.spec?.clusters ?? []).filter(({ name }) => name !== source);
-  return others.map(({ name }) => ({ name, work: workOf(source, name) }));
-}
-
-function conditionsOf(
-  name: string,
-  member: MemberPlan | undefined,
-  earlier: ClusterStatus | undefined,
-  input: StatusInput,
-): Condition[] {
-  const { mesh, now } = input;
-  const maker = new ConditionMaker(earlier?.conditions, mesh.metadata.generation, timeText(now));
-  const reached = reachability(input.sightOf(name), now);
-  const readiness = readinessOf(name, member, input);
-  return [
-    kept(maker.earlier("Ready"), readiness) ?? maker.make("Ready", readiness),
-    (reached === undefined ? maker.earlier("Reachable") : undefined) ??
-      maker.make(
-        "Reachable",
-        reached ?? { status: "Unknown", reason: "NotCheckedYet", message: "not asked yet" },
-      ),
-  ];
+/** In canonical form, so that claims can be compared as strings. A blocked mesh makes no new claims. */
+function claimedNetworks(
+  { allowedNetworks }: ClusterEntry,
+  previous: ClusterStatus | undefined,
+  { mesh, plan }: StatusInput,
+): readonly string[] | undefined {
+  if (mesh.metadata.deletionTimestamp !== undefined) return undefined;
+  if (plan.blocked !== undefined) return previous?.networks;
+  return allowedNetworks.map((text) => parsePrefix(text)?.text ?? text);
 }
 
 /**
- * Whoever is ready stays so while Peers are on their way, or each node that joins would be an alarm; and what was said before a restart holds until
- * it was looked at again.
+ * A ready cluster stays ready while Peers are being written, or every node that joins would trigger an alert.
+ * After a restart, the previous condition is kept until the cluster has been checked.
  */
-function kept(earlier: Condition | undefined, readiness: Readiness): Condition | undefined {
-  if (readiness.isPassing !== true || earlier === undefined) return undefined;
-  if (earlier.status === "True") return earlier;
-  return readiness.reason === "NotCheckedYet" && !(earlier.reason in BLOCK_REASONS) ? earlier : undefined;
+function readyCondition(
+  state: ConditionState,
+  previous: ClusterStatus | undefined,
+  input: StatusInput,
+): Condition {
+  const last = findCondition(previous, "Ready");
+  const isUnchecked = state.reason === "NotCheckedYet";
+  if (last?.status === "True" && (isUnchecked || state.reason === "WritingPeers")) return last;
+  if (last !== undefined && isUnchecked && !(last.reason in BLOCK_REASONS)) return last;
+  return buildCondition("Ready", state, previous, input);
 }
 
-/** The fewest that any target has. One that was never reached says nothing. */
-function registeredPeers(works: readonly TargetWork[], earlier: ClusterStatus | undefined): number {
-  const counts = works.flatMap(({ work }) => work?.standing ?? []);
-  return counts.length === 0 ? (earlier?.registeredPeers ?? 0) : Math.min(...counts);
+function reachableCondition(
+  name: string,
+  previous: ClusterStatus | undefined,
+  input: StatusInput,
+): Condition {
+  const state = reachability(input.sightOf(name), input.now);
+  const last = findCondition(previous, "Reachable");
+  if (state === undefined && last !== undefined) return last;
+  return buildCondition("Reachable", state ?? NOT_CONTACTED, previous, input);
 }
 
-/** A controller that found everything as wanted has nothing to say about when it came to be so: what was said before holds. */
-function targetStatus({ name, work }: TargetWork, earlier: ClusterStatus | undefined): TargetStatus {
-  const before = earlier?.targets?.find((target) => target.name === name);
-  if (work === undefined) return before ?? { name, peers: 0 };
-  const { standing, heldBack, syncedAt, error } = work;
+/** A controller that found nothing to write does not know when the Peers were synced, and keeps that time. */
+function targetStatus(
+  name: string,
+  sync: PairWork | undefined,
+  previous: ClusterStatus | undefined,
+): TargetStatus {
+  const last = previous?.targets?.find((target) => target.name === name);
+  if (sync === undefined) return last ?? { name, peers: 0 };
+  const { heldBack, syncedAt, error } = sync;
   return {
     name,
-    peers: standing,
-    ...optional("synced", syncedAt === undefined ? before?.synced : timeText(syncedAt)),
-    ...optional("held", heldBack === 0 ? undefined : heldBack),
-    ...optional("error", error === undefined ? undefined : shortened(error)),
+    peers: sync.standing,
+    ...omitEmpty("synced", syncedAt === undefined ? last?.synced : formatTime(syncedAt)),
+    ...omitEmpty("held", heldBack === 0 ? undefined : heldBack),
+    ...omitEmpty("error", error === undefined ? undefined : truncateMessage(error)),
   };
 }
 
@@ -104,28 +110,45 @@ function* problemsOf(member: MemberPlan, input: StatusInput): Iterable<Problem> 
   yield* credentialProblems(input.sightOf(member.name), input.now);
   for (const [target, { problems }] of member.targets) {
     yield* problems;
-    const work = input.workOf(member.name, target);
-    yield* work?.conflicts ?? [];
-    if (work === undefined || work.heldBack === 0) continue;
-    yield removalHeld(member.name, target, work.heldBack, member.deserted !== undefined);
+    const sync = input.workOf(member.name, target);
+    yield* sync?.conflicts ?? [];
+    if (sync !== undefined && sync.heldBack > 0) yield postponedRemoval(member, target, sync.heldBack);
   }
 }
 
-/** Who has a wrong kubeconfig must not be told how to remove the right cluster's Peers. */
-function removalHeld(source: string, target: string, count: number, isDeserted: boolean): Problem {
-  const way = `annotate the ClusterMesh with ${CONFIRM_REMOVAL}=${source} to remove them now`;
-  const until = isDeserted
-    ? `as long as no node of ${source} has a pod network of its entry; correct its kubeconfig, or its allowedNetworks`
-    : `until a second look agrees; ${way}`;
+/** With a wrong kubeconfig, the message must not suggest removing the Peers of the right cluster. */
+function postponedRemoval({ name, deserted }: MemberPlan, target: string, count: number): Problem {
+  const until =
+    deserted === undefined
+      ? `until a later Node list confirms their removal; annotate the ClusterMesh with ${CONFIRM_REMOVAL}=${name} to remove them now`
+      : `while no node of ${name} has a pod CIDR in its allowedNetworks; correct its kubeconfig or its allowedNetworks`;
   return { reason: "RemovalHeld", message: `${count} Peers in ${target} are kept ${until}` };
 }
 
-/** In the form in which all of them are compared. A mesh that waits claims no more than it had. */
-function networksOf(
-  { allowedNetworks }: ClusterEntry,
-  earlier: ClusterStatus | undefined,
-  { blocked }: MeshPlan,
-): readonly string[] | undefined {
-  if (blocked !== undefined) return earlier?.networks;
-  return allowedNetworks.map((text) => parsePrefix(text)?.text ?? text);
+/**
+ * Groups problems by reason. A problem that occurs in several targets counts once. Reasons and messages are
+ * chosen in sort order, so that the order of the nodes does not change the status.
+ */
+function groupProblems(problems: Iterable<Problem>): StatusProblem[] {
+  const byReason = new Map<string, Map<string, number>>();
+  for (const { reason, message, count = 1 } of problems) {
+    const counts = byReason.get(reason) ?? new Map<string, number>();
+    byReason.set(reason, counts.set(message, Math.max(count, counts.get(message) ?? 0)));
+  }
+  return [...byReason]
+    .sort(([a], [b]) => (a < b ? -1 : 1))
+    .map(([reason, counts]) => ({
+      reason,
+      count: [...counts.values()].reduce((sum, count) => sum + count),
+      message: truncateMessage([...counts.keys()].sort()[0] ?? ""),
+    }));
+}
+
+/** Omits undefined values and empty lists, so that the status compares equal to its stored copy. */
+function omitEmpty<Name extends string, Value>(
+  name: Name,
+  value: Value | undefined,
+): Partial<Record<Name, Value>> {
+  const isEmpty = value === undefined || (Array.isArray(value) && value.length === 0);
+  return isEmpty ? {} : ({ [name]: value } as Record<Name, Value>);
 }

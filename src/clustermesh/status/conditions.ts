@@ -1,41 +1,50 @@
-/** Conditions as Kubernetes has them: the time of a transition is that of `status`, whatever reason and message do. */
-import type { Condition } from "../api/mesh-object.ts";
+/** Builds Kubernetes conditions, and formats the messages and timestamps of a status. */
 import type { MeshReason } from "../api/reasons.ts";
-import { shortened } from "./text.ts";
+import type { Condition } from "../api/types.ts";
+import type { StatusInput } from "./input.ts";
 
-/** What a condition says, before it is known since when. */
-export interface Finding {
+/** Messages quote annotations, which a hostile cluster could use to fill the object. */
+const MAX_MESSAGE_LENGTH = 512;
+
+export interface ConditionState {
   readonly status: Condition["status"];
   readonly reason: MeshReason;
   readonly message: string;
 }
 
-/** Makes the conditions of one object or cluster out of those that were written last. */
-export class ConditionMaker {
-  readonly #earlier: readonly Condition[];
-  readonly #generation: number | undefined;
-  readonly #now: string;
+/** The status of a mesh or of one of its clusters. */
+type HasConditions = { readonly conditions?: readonly Condition[] | undefined } | undefined;
 
-  /** @param now RFC 3339 */
-  constructor(earlier: readonly Condition[] | undefined, generation: number | undefined, now: string) {
-    this.#earlier = earlier ?? [];
-    this.#generation = generation;
-    this.#now = now;
-  }
+export function findCondition(status: HasConditions, type: string): Condition | undefined {
+  return status?.conditions?.find((condition) => condition.type === type);
+}
 
-  earlier(type: string): Condition | undefined {
-    return this.#earlier.find((condition) => condition.type === type);
-  }
+/** `lastTransitionTime` changes only with `status`, not with the reason or the message. */
+export function buildCondition(
+  type: string,
+  { status, reason, message }: ConditionState,
+  previous: HasConditions,
+  { mesh, now }: StatusInput,
+): Condition {
+  const last = findCondition(previous, type);
+  const { generation } = mesh.metadata;
+  return {
+    type,
+    status,
+    reason,
+    message: truncateMessage(message),
+    lastTransitionTime: last?.status === status ? last.lastTransitionTime : formatTime(now),
+    ...(generation === undefined ? {} : { observedGeneration: generation }),
+  };
+}
 
-  make(type: string, { status, reason, message }: Finding): Condition {
-    const earlier = this.earlier(type);
-    return {
-      type,
-      status,
-      reason,
-      message: shortened(message),
-      lastTransitionTime: earlier?.status === status ? earlier.lastTransitionTime : this.#now,
-      ...(this.#generation === undefined ? {} : { observedGeneration: this.#generation }),
-    };
-  }
+export function truncateMessage(text: string): string {
+  if (text.length <= MAX_MESSAGE_LENGTH) return text;
+  // Do not split a surrogate pair: the API server would not store half of one.
+  return `${text.slice(0, MAX_MESSAGE_LENGTH - 2).replace(/[\ud800-\udbff]$/, "")} …`;
+}
+
+/** Formats Unix seconds as RFC 3339, without a fraction. */
+export function formatTime(seconds: number): string {
+  return new Date(seconds * 1000).toISOString().replace(/\.\d+Z$/, "Z");
 }

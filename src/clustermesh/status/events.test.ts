@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { meshEvents } from "./events.ts";
 import { meshStatus } from "./mesh-status.ts";
-import { type Otherwise, statusInput } from "./status.test-kit.ts";
+import { type StatusOverrides, statusInput } from "./status.test-kit.ts";
 
 const skip = (node: string) =>
   ({
@@ -12,9 +12,9 @@ const skip = (node: string) =>
     transient: false,
   }) as const;
 
-/** What is told when a mesh goes from one state to the next. */
-function told(...steps: readonly Otherwise[]): string[] {
-  let status: Otherwise["status"];
+/** The Events of the last transition when a mesh goes through these states. */
+function lastEvents(...steps: readonly StatusOverrides[]): string[] {
+  let status: StatusOverrides["status"];
   let events: string[] = [];
   for (const step of steps) {
     const input = statusInput({ ...step, status });
@@ -26,37 +26,37 @@ function told(...steps: readonly Otherwise[]): string[] {
   return events;
 }
 
-describe("events of a mesh", () => {
-  const overlap: Otherwise = { blocked: { reason: "CIDROverlap", message: "10.0.0.0/16 is o's" } };
-  const failing: Otherwise = { work: { "b>c": { error: "403" } } };
-  const writing: Otherwise = { work: { "b>c": { standing: 1 } } };
+describe("meshEvents", () => {
+  const overlap: StatusOverrides = { blocked: { reason: "CIDROverlap", message: "10.0.0.0/16 is o's" } };
+  const failing: StatusOverrides = { syncs: { "b>c": { error: "403" } } };
+  const writing: StatusOverrides = { syncs: { "b>c": { standing: 1 } } };
   const ready = "Normal Reconciled Reconcile: all clusters reconciled successfully";
-  const table: Record<string, [Otherwise[], string[]]> = {
-    "a new mesh that works": [[{}], [ready]],
-    "nothing changed": [[{}, {}], []],
-    "a new mesh whose Peers are on their way": [[writing], []],
-    "a node joins": [[{}, writing], []],
-    "an overlap": [[{}, overlap], ["Warning CIDROverlap Reconcile: 10.0.0.0/16 is o's"]],
-    "an overlap that stays": [[overlap, overlap], []],
-    "an overlap that is gone": [[overlap, {}], [ready]],
-    "a cluster into which nothing can be written": [
+  const table: Record<string, [StatusOverrides[], string[]]> = {
+    "reports a new mesh that is ready": [[{}], [ready]],
+    "reports nothing if nothing changed": [[{}, {}], []],
+    "reports nothing while a new mesh writes its Peers": [[writing], []],
+    "reports nothing when a node joins": [[{}, writing], []],
+    "reports an overlap": [[{}, overlap], ["Warning CIDROverlap Reconcile: 10.0.0.0/16 is o's"]],
+    "does not repeat an overlap": [[overlap, overlap], []],
+    "reports readiness after an overlap is resolved": [[overlap, {}], [ready]],
+    "reports failing writes": [
       [{}, failing],
-      ["Warning PeersNotWritten Reconcile: cluster b: cannot write into c: 403"],
+      ["Warning PeersNotWritten Reconcile: cluster b: cannot write to c: 403"],
     ],
-    "it still cannot": [[failing, failing], []],
-    "it can again": [[failing, {}], [ready]],
-    "a node is skipped": [
+    "does not repeat failing writes": [[failing, failing], []],
+    "reports readiness after writes recover": [[failing, {}], [ready]],
+    "reports a skipped node": [
       [{}, { exported: { a: { skipped: [skip("x")] } } }],
       ["Warning WGIPDuplicate SkipNodePeering: cluster a: node x has duplicate WireGuard IP"],
     ],
-    "another one is": [
+    "reports a further skipped node": [
       [
         { exported: { a: { skipped: [skip("x")] } } },
         { exported: { a: { skipped: [skip("x"), skip("y")] } } },
       ],
       ["Warning WGIPDuplicate SkipNodePeering: cluster a: node x has duplicate WireGuard IP (and 1 more)"],
     ],
-    "one of them is not any more": [
+    "reports nothing when fewer nodes are skipped": [
       [
         { exported: { a: { skipped: [skip("x"), skip("y")] } } },
         { exported: { a: { skipped: [skip("x")] } } },
@@ -64,16 +64,19 @@ describe("events of a mesh", () => {
       [],
     ],
   };
-  for (const [what, [steps, wanted]] of Object.entries(table)) {
-    it(`W20: ${what}`, () => assert.deepEqual(told(...steps), wanted));
+  for (const [what, [steps, expected]] of Object.entries(table)) {
+    it(what, () => assert.deepEqual(lastEvents(...steps), expected));
   }
 
-  it("are about the ClusterMesh", () => {
+  it("refers to the ClusterMesh", () => {
     const { mesh } = statusInput();
     const [event] = meshEvents(mesh, meshStatus(statusInput()));
     assert.deepEqual(event?.regarding, {
-      ...{ apiVersion: "kilo.squat.ai/v1alpha1", kind: "ClusterMesh" },
-      ...{ name: "m", namespace: "n", uid: "u" },
+      apiVersion: "kilo.squat.ai/v1alpha1",
+      kind: "ClusterMesh",
+      name: "m",
+      namespace: "n",
+      uid: "u",
     });
   });
 });

@@ -1,43 +1,42 @@
-/** What the controller knows of its own work, for status, conditions, events and metrics. */
-import type { ClusterMeshObject } from "../api/mesh-object.ts";
+/** What the controller reports about its connections and writes, for status, Events and metrics. */
+import type { ClusterMeshObject } from "../api/types.ts";
 import type { MeshPlan, Problem } from "../plan/model.ts";
 
-/** What `meshStatus` makes a status of. Names are those of entries. */
+/** Clusters are identified by their entry names. Times are Unix seconds. */
 export interface StatusInput {
-  /** With the status that was written last: times of transitions, and what is not known anew yet, are taken from it. */
+  /** Its current status supplies the transition times, and the values that are not known yet. */
   readonly mesh: ClusterMeshObject;
   readonly plan: MeshPlan;
-  /** Undefined: nothing was tried yet. */
-  readonly sightOf: (member: string) => ClusterSight | undefined;
-  /** Undefined: what stands of `source` in `target` was not compared with this plan yet. */
-  readonly workOf: (source: string, target: string) => PairWork | undefined;
-  /** Unix seconds. */
+  /** Undefined before the first connection attempt. */
+  readonly /*@rename sightOf=connectionOf*/ sightOf: (member: string) => ClusterSight | undefined;
+  /** Undefined until the pair's Peers have been compared with this plan. */
+  readonly /*@rename workOf=syncStatusOf*/ workOf: (source: string, target: string) => PairWork | undefined;
   readonly now: number;
 }
 
-/** How one member cluster is reached. */
-export interface ClusterSight {
-  /** Whether its nodes are watched right now. */
+/** The state of the connection to one member cluster. Times are Unix seconds. */
+export interface /*@rename ClusterSight=ClusterConnectionStatus*/ ClusterSight {
+  /** Whether the Node watch is established. */
   readonly live: boolean;
-  /** Unix seconds; undefined: never. */
-  readonly heardAt?: number | undefined;
-  /** Why not: no Secret, a kubeconfig that cannot be used, no answer. */
+  /** Undefined if the cluster has never responded. */
+  readonly /*@rename heardAt=lastContactAt*/ heardAt?: number | undefined;
+  /** For example a missing Secret, an invalid kubeconfig or a timeout. */
   readonly error?: Problem | undefined;
-  /** Unix seconds at which its credential ends, where that can be told. */
-  readonly credentialEndsAt?: number | undefined;
-  /** Unix seconds at which it began; with it, status warns in time of one that nobody renews. */
-  readonly credentialSince?: number | undefined;
+  /** Undefined if the credential does not state it. */
+  readonly /*@rename credentialEndsAt=credentialExpiresAt*/ credentialEndsAt?: number | undefined;
+  readonly /*@rename credentialSince=credentialIssuedAt*/ credentialSince?: number | undefined;
 }
 
-/** What was done in one target for one source. */
-export interface PairWork {
-  /** Peers that stand there as wanted. */
-  readonly standing: number;
-  readonly wanted: number;
+/** The progress of writing one source's Peers to one target. */
+export interface /*@rename PairWork=PairSyncStatus*/ PairWork {
+  /** The number of desired Peers that exist and are up to date. */
+  readonly /*@rename standing=upToDate*/ standing: number;
+  readonly /*@rename wanted=desired*/ wanted: number;
+  /** The number of Peers whose removal is postponed. */
   readonly heldBack: number;
-  /** Unix seconds at which all that is wanted last came to stand there after a change; undefined: it did before this controller ran. */
+  /** When the Peers last reached the desired state, in Unix seconds. Undefined if no write was needed. */
   readonly syncedAt?: number | undefined;
-  /** What failed last; undefined while nothing fails. */
+  /** The last error, while writes fail. */
   readonly error?: string | undefined;
   readonly conflicts: readonly Problem[];
 }

@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import type { ClusterSight, PairWork } from "./input.ts";
 import { meshStatus } from "./mesh-status.ts";
-import { NOW, type Otherwise, said, statusInput } from "./status.test-kit.ts";
+import { conditionText, NOW, type StatusOverrides, statusInput } from "./status.test-kit.ts";
 
 const NOW_TEXT = "2026-12-01T00:00:00Z";
 const NO_KEY = {
@@ -13,18 +14,22 @@ const NO_KEY = {
 const NO_PEERS = { peers: new Map() };
 
 describe("the status of a mesh", () => {
-  it("in which all is well: what stands where, since when, and whose networks are claimed", () => {
+  it("lists the Peers, sync times and claimed networks of a healthy mesh", () => {
     const status = meshStatus(statusInput({ networks: { a: ["10.0.1.5/16", "fd00:0::/48"] } }));
     assert.deepEqual([status.clustersReady, status.peersReady], ["3/3", "12/12"]);
     const since = { lastTransitionTime: NOW_TEXT, observedGeneration: 1 };
     assert.deepEqual(status.conditions, [
       {
-        ...{ type: "Ready", status: "True", reason: "Reconciled" },
+        type: "Ready",
+        status: "True",
+        reason: "Reconciled",
         message: "all clusters reconciled successfully",
         ...since,
       },
       {
-        ...{ type: "NetworksOverlap", status: "False", reason: "NoOverlap" },
+        type: "NetworksOverlap",
+        status: "False",
+        reason: "NoOverlap",
         message: "all CIDRs are disjoint",
         ...since,
       },
@@ -36,7 +41,10 @@ describe("the status of a mesh", () => {
     );
     const synced = "2026-11-30T23:58:20Z";
     assert.deepEqual(first, {
-      ...{ name: "a", registeredPeers: 2, skippedNodes: 0, anchor: "a1" },
+      name: "a",
+      registeredPeers: 2,
+      skippedNodes: 0,
+      anchor: "a1",
       networks: ["10.0.0.0/16", "fd00::/48"],
       targets: [
         { name: "b", peers: 2, synced },
@@ -46,33 +54,33 @@ describe("the status of a mesh", () => {
   });
 
   const overlap = { reason: "CIDROverlap", message: 'CIDR overlap between mesh "m" and mesh "o"' } as const;
-  const table: Record<string, [Otherwise, string]> = {
+  const table: Record<string, [StatusOverrides, string]> = {
     "networks overlap": [{ blocked: overlap }, "False NetworksOverlap: CIDR overlap detected across meshes"],
-    "the object is wrong": [
+    "the spec is invalid": [
       { blocked: { reason: "SpecInvalid", message: "two clusters are local" } },
       "False SpecInvalid: two clusters are local",
     ],
-    "a cluster is away": [
-      { sights: { b: { live: false, heardAt: NOW - 60 } } },
-      "False ClusterUnreachable: b: not heard since 2026-11-30T23:59:00Z",
+    "a cluster is unreachable": [
+      { connections: { b: { live: false, heardAt: NOW - 60 } } },
+      "False ClusterUnreachable: b: unreachable since 2026-11-30T23:59:00Z",
     ],
-    "a cluster was away for a moment": [
-      { sights: { b: { live: false, heardAt: NOW - 59 } } },
+    "a cluster has been unreachable for less than a minute": [
+      { connections: { b: { live: false, heardAt: NOW - 59 } } },
       "True Reconciled: all clusters reconciled successfully",
     ],
-    "a credential has ended": [
-      { sights: { b: { live: false, heardAt: NOW - 99, credentialEndsAt: NOW - 99 } } },
-      "False CredentialExpired: b: its credential ended at 2026-11-30T23:58:21Z; join it again (kgctl clustermesh join)",
+    "a credential has expired": [
+      { connections: { b: { live: false, heardAt: NOW - 99, credentialEndsAt: NOW - 99 } } },
+      "False CredentialExpired: b: its credential expired at 2026-11-30T23:58:21Z; join it again (kgctl clustermesh join)",
     ],
-    "all others are away": [
-      { sights: { b: { live: false, heardAt: 0 }, c: { live: false, heardAt: 0 } } },
-      "False ClusterUnreachable: b: not heard since 1970-01-01T00:00:00Z (and 2 more of 3 clusters)",
+    "all other clusters are unreachable": [
+      { connections: { b: { live: false, heardAt: 0 }, c: { live: false, heardAt: 0 } } },
+      "False ClusterUnreachable: b: unreachable since 1970-01-01T00:00:00Z (and 2 more of 3 clusters)",
     ],
-    "no node can take part": [
+    "all nodes of a cluster are skipped": [
       { exported: { b: { skipped: [NO_KEY] } }, pairs: { "b>a": NO_PEERS, "b>c": NO_PEERS } },
-      'False NoUsableNode: b: none of its nodes can take part (1): node "b1" is missing',
+      'False NoUsableNode: b: all of its nodes are skipped (1): node "b1" is missing',
     ],
-    "one node of several cannot take part": [
+    "only some nodes of a cluster are skipped": [
       { exported: { b: { skipped: [NO_KEY] } } },
       "True Reconciled: all clusters reconciled successfully",
     ],
@@ -87,47 +95,50 @@ describe("the status of a mesh", () => {
       "False NotAccepted: b: c gets none of its Peers: c refuses all",
     ],
     "writing fails": [
-      { work: { "b>c": { standing: 0, error: "403 forbidden" } } },
-      "False PeersNotWritten: b: cannot write into c: 403 forbidden",
+      { syncs: { "b>c": { standing: 0, error: "403 forbidden" } } },
+      "False PeersNotWritten: b: cannot write to c: 403 forbidden",
     ],
-    "somebody else owns a Peer": [
+    "another owner has a Peer's name": [
       {
-        work: { "c>a": { standing: 1, conflicts: [{ reason: "Conflict", message: "m--c--1 is x's" }] } },
+        syncs: { "c>a": { standing: 1, conflicts: [{ reason: "Conflict", message: "m--c--1 is x's" }] } },
       },
       "False Conflict: c: in a: m--c--1 is x's",
     ],
-    "somebody else has a node's key": [
+    "another Peer has a node's key": [
       { pairs: { "c>a": { problems: [{ reason: "Conflict", message: "the laptop has the key of 1" }] } } },
       "False Conflict: c: in a: the laptop has the key of 1",
     ],
-    "Peers are on their way": [
-      { work: { "c>a": { standing: 1 } } },
+    "Peers are being written": [
+      { syncs: { "c>a": { standing: 1 } } },
       "False WritingPeers: c: its Peers are being written",
     ],
-    "nothing was compared yet": [
-      { work: { "a>b": undefined } },
-      "False NotCheckedYet: a: nothing is known of it yet",
+    "a pair has not been compared yet": [
+      { syncs: { "a>b": undefined } },
+      "False NotCheckedYet: a: it has not been checked yet",
     ],
     "the mesh is being deleted": [
       { mesh: { deletionTimestamp: NOW_TEXT } },
       "False RemovingPeers: a: its Peers are being removed (and 2 more of 3 clusters)",
     ],
   };
-  for (const [what, [otherwise, wanted]] of Object.entries(table)) {
-    it(`W26: Ready when ${what}`, () =>
-      assert.equal(said(meshStatus(statusInput(otherwise)), "Ready"), wanted));
+  for (const [what, [overrides, expected]] of Object.entries(table)) {
+    it(`sets Ready when ${what}`, () =>
+      assert.equal(conditionText(meshStatus(statusInput(overrides)), "Ready"), expected));
   }
 
-  it("tells of each cluster what is wrong with its own Peers", () => {
-    const away = { live: false, heardAt: 0 };
-    const status = meshStatus(statusInput({ sights: { b: away, c: away } }));
-    assert.equal(said(status, "Ready", "a"), "False NoOtherCluster: no other cluster can be reached");
-    assert.equal(said(status, "Reachable", "a"), "True ClusterReached: its nodes are watched");
+  it("has separate Ready and Reachable conditions for each cluster", () => {
+    const unreachable: ClusterSight = { live: false, heardAt: 0 };
+    const status = meshStatus(statusInput({ connections: { b: unreachable, c: unreachable } }));
+    assert.equal(
+      conditionText(status, "Ready", "a"),
+      "False NoOtherCluster: no other cluster can be reached",
+    );
+    assert.equal(conditionText(status, "Reachable", "a"), "True ClusterReached: its nodes are being watched");
   });
 
-  it("says an overlap in full in its own condition, and claims no more than before", () => {
+  it("describes an overlap in its own condition, and claims no new networks", () => {
     const status = meshStatus(statusInput({ blocked: overlap }));
-    assert.equal(said(status, "NetworksOverlap"), `True CIDROverlap: ${overlap.message}`);
+    assert.equal(conditionText(status, "NetworksOverlap"), `True CIDROverlap: ${overlap.message}`);
     assert.deepEqual(
       status.clusters?.map(({ networks }) => networks),
       [undefined, undefined, undefined],
@@ -138,51 +149,51 @@ describe("the status of a mesh", () => {
   });
 });
 
-describe("a status after another", () => {
+describe("a status update", () => {
   const before = meshStatus(statusInput());
   const later = { status: before, now: NOW + 3600 };
 
-  it("is the same to the letter when nothing changed but the time", () => {
+  it("is identical if only the time has changed", () => {
     assert.equal(JSON.stringify(meshStatus(statusInput(later))), JSON.stringify(before));
   });
 
-  it("has a new time only where the status of a condition changed", () => {
-    const failing = meshStatus(statusInput({ ...later, work: { "b>c": { error: "timeout" } } }));
+  it("changes a transition time only if the condition's status changes", () => {
+    const failing = meshStatus(statusInput({ ...later, syncs: { "b>c": { error: "timeout" } } }));
     const times = (status: typeof before) =>
       [...(status.conditions ?? []), ...(status.clusters?.[1]?.conditions ?? [])].map(
         ({ type, lastTransitionTime }) => `${type} ${lastTransitionTime}`,
       );
     const changed = "2026-12-01T01:00:00Z";
-    const wanted = [
+    const expected = [
       `Ready ${changed}`,
       `NetworksOverlap ${NOW_TEXT}`,
       `Ready ${changed}`,
       `Reachable ${NOW_TEXT}`,
     ];
-    assert.deepEqual(times(failing), wanted);
-    const otherwise = { status: failing, now: NOW + 7200, work: { "b>c": { error: "refused" } } };
-    assert.deepEqual(times(meshStatus(statusInput(otherwise))), wanted);
+    assert.deepEqual(times(failing), expected);
+    const stillFailing = { status: failing, now: NOW + 7200, syncs: { "b>c": { error: "refused" } } };
+    assert.deepEqual(times(meshStatus(statusInput(stillFailing))), expected);
   });
 
-  it("stays as it was after a restart of the controller, until something is known", () => {
+  it("keeps the previous status after a restart, until the clusters have been checked", () => {
     const unknown = Object.fromEntries(["a", "b", "c"].map((name) => [name, undefined]));
     const pairs = ["a>b", "a>c", "b>a", "b>c", "c>a", "c>b"];
-    const work = Object.fromEntries(pairs.map((pair) => [pair, undefined]));
-    const fresh = statusInput({ ...later, sights: unknown, exported: unknown, work });
+    const syncs = Object.fromEntries(pairs.map((pair) => [pair, undefined]));
+    const fresh = statusInput({ ...later, connections: unknown, exported: unknown, syncs });
     assert.equal(JSON.stringify(meshStatus(fresh)), JSON.stringify(before));
   });
 
-  it("stays ready while the Peer of a new node is on its way, but not for a newer generation", () => {
-    const way = { ...later, mesh: { generation: 2 }, work: { "b>c": { wanted: 3 } } };
-    const status = meshStatus(statusInput(way));
+  it("stays ready while a new Peer is written, but only for the previous generation", () => {
+    const writing: StatusOverrides = { ...later, mesh: { generation: 2 }, syncs: { "b>c": { wanted: 3 } } };
+    const status = meshStatus(statusInput(writing));
     const ready = status.conditions?.[0];
     assert.deepEqual([ready?.status, ready?.observedGeneration, status.peersReady], ["True", 1, "12/13"]);
-    const done = meshStatus(statusInput({ ...way, status, work: {} }));
+    const done = meshStatus(statusInput({ ...writing, status, syncs: {} }));
     assert.equal(done.conditions?.[0]?.observedGeneration, 2);
   });
 });
 
-describe("what was left out", () => {
+describe("problems in a status", () => {
   const skipped = (count: number) =>
     Array.from({ length: count }, (_, index) => ({
       ...NO_KEY,
@@ -190,7 +201,7 @@ describe("what was left out", () => {
       message: `node "n${index}"`,
     }));
 
-  it("is counted by reason with the first, whatever the order; the same in two targets counts once", () => {
+  it("are grouped by reason regardless of order, and count once if they occur in two targets", () => {
     const problem = { reason: "HostBitsMasked", message: "x" } as const;
     const pairs = { "a>b": { problems: [problem] }, "a>c": { problems: [problem] } };
     const inOrder = meshStatus(statusInput({ pairs, exported: { a: { skipped: skipped(3) } } }));
@@ -202,39 +213,40 @@ describe("what was left out", () => {
     assert.deepEqual(meshStatus(reversed), inOrder);
   });
 
-  it("W11: Peers that are held back are told with what confirms their end", () => {
-    const status = meshStatus(statusInput({ work: { "a>b": { heldBack: 7 } } }));
+  it("include postponed removals, with the annotation that confirms them", () => {
+    const status = meshStatus(statusInput({ syncs: { "a>b": { heldBack: 7 } } }));
     assert.equal(status.clusters?.[0]?.targets?.[0]?.held, 7);
     assert.match(status.clusters?.[0]?.problems?.[0]?.message ?? "", /^7 Peers in b .*confirm-removal=a/);
   });
 
-  it("a credential that nobody renews is told after three quarters of its life", () => {
-    const sight = (left: number) => ({
+  it("include a credential in the last quarter of its lifetime", () => {
+    const connection = (left: number): ClusterSight => ({
       live: true,
       credentialSince: NOW + left - 4000,
       credentialEndsAt: NOW + left,
     });
     const problemsWith = (left: number) =>
-      meshStatus(statusInput({ sights: { a: sight(left) } })).clusters?.[0]?.problems?.map(
+      meshStatus(statusInput({ connections: { a: connection(left) } })).clusters?.[0]?.problems?.map(
         ({ reason }) => reason,
       );
     assert.deepEqual([problemsWith(1000), problemsWith(999)], [undefined, ["CredentialEnds"]]);
   });
 
-  it("a credential that does not say when it began is told a week before its end", () => {
-    const sight = { live: true, credentialEndsAt: NOW + 6 * 86_400 };
-    const [problem] = meshStatus(statusInput({ sights: { a: sight } })).clusters?.[0]?.problems ?? [];
+  it("include a credential with an unknown issue time in its last week", () => {
+    const connection: ClusterSight = { live: true, credentialEndsAt: NOW + 6 * 86_400 };
+    const [problem] =
+      meshStatus(statusInput({ connections: { a: connection } })).clusters?.[0]?.problems ?? [];
     assert.equal(problem?.reason, "CredentialEnds");
   });
 
-  it("is cut to size: a message of a million characters, and 128 clusters that all fail", () => {
+  it("are truncated, both for a huge message and for 128 failing clusters", () => {
     const long = { ...NO_KEY, message: "😀".repeat(500_000) };
-    const [told] =
+    const [problem] =
       meshStatus(statusInput({ exported: { a: { skipped: [long] } } })).clusters?.[0]?.problems ?? [];
     assert.ok(
-      told !== undefined &&
-        told.message.length <= 512 &&
-        !/[\ud800-\udbff](?![\udc00-\udfff])/.test(told.message),
+      problem !== undefined &&
+        problem.message.length <= 512 &&
+        !/[\ud800-\udbff](?![\udc00-\udfff])/.test(problem.message),
     );
 
     const base = statusInput();
@@ -242,8 +254,14 @@ describe("what was left out", () => {
       name: `c${index}`,
       allowedNetworks: ["10.0.0.0/8"],
     }));
-    const workOf = () => ({ standing: 0, wanted: 1, heldBack: 0, conflicts: [], error: "x".repeat(1000) });
-    const huge = meshStatus({ ...base, mesh: { ...base.mesh, spec: { clusters } }, workOf });
+    const failing = (): PairWork => ({
+      standing: 0,
+      wanted: 1,
+      heldBack: 0,
+      conflicts: [],
+      error: "x".repeat(1000),
+    });
+    const huge = meshStatus({ ...base, mesh: { ...base.mesh, spec: { clusters } }, workOf: failing });
     assert.ok(JSON.stringify(huge).length < 1_000_000);
     assert.equal(huge.clusters?.length, 128);
   });

@@ -1,79 +1,96 @@
-/** The status of a ClusterMesh. */
-import type { ClusterMeshStatus, ClusterStatus, Condition } from "../api/mesh-object.ts";
+/** Builds the status of a ClusterMesh. */
 import type { MeshReason } from "../api/reasons.ts";
-import type { MeshPlan } from "../plan/model.ts";
+import type { ClusterMeshStatus, ClusterStatus, Condition, TargetStatus } from "../api/types.ts";
+import type { Blocked } from "../plan/model.ts";
 import { clusterStatus } from "./cluster-status.ts";
-import { ConditionMaker, type Finding } from "./conditions.ts";
+import { buildCondition, type ConditionState, findCondition } from "./conditions.ts";
 import type { StatusInput } from "./input.ts";
-import { fitted } from "./size.ts";
-import { timeText } from "./text.ts";
 
 /**
- * What to write, whole. Equal in value to `mesh.status` when nothing has to be written; the server keeps fields in another order. To be asked again
- * when something changed, and while a cluster is silent, since a minute of that makes a difference.
+ * In characters of JSON. etcd limits an object to 1.5 MB, including its spec and managed fields. The status
+ * of 50 clusters with all their 2,450 pairs has about 250,000.
+ */
+const MAX_STATUS_SIZE = 800_000;
+
+/** Increasingly drastic ways to shrink a status. Conditions, counts and claimed networks are always kept. */
+const REDUCTIONS: readonly ((cluster: ClusterStatus) => ClusterStatus)[] = [
+  (cluster) => ({ ...cluster, targets: (cluster.targets ?? []).filter(needsAttention) }),
+  ({ targets: _targets, ...cluster }) => cluster,
+  ({ targets: _targets, problems: _problems, leaders: _leaders, ...cluster }) => cluster,
+];
+
+/**
+ * Returns the complete status. If no write is needed, it equals `mesh.status` apart from the order of keys.
+ * The result depends on the time, so call this periodically while a cluster is not responding.
  */
 export function meshStatus(input: StatusInput): ClusterMeshStatus {
-  const clusters = (input.mesh.spec?.clusters ?? []).map((entry) => clusterStatus(entry, input));
-  const ready = clusters.filter((cluster) => readyOf(cluster)?.status === "True");
-  return fitted({
-    clustersReady: `${ready.length}/${clusters.length}`,
+  const { mesh, plan } = input;
+  const clusters = (mesh.spec?.clusters ?? []).map((entry) => clusterStatus(entry, input));
+  const readyClusters = clusters.filter((cluster) => findCondition(cluster, "Ready")?.status === "True");
+  const ready = buildCondition("Ready", meshReadiness(clusters, plan.blocked), mesh.status, input);
+  let status: ClusterMeshStatus = {
+    clustersReady: `${readyClusters.length}/${clusters.length}`,
     peersReady: peersReady(clusters, input),
-    conditions: meshConditions(clusters, input),
+    conditions: [
+      withOldestGeneration(ready, clusters),
+      buildCondition("NetworksOverlap", overlapState(plan.blocked), mesh.status, input),
+    ],
     clusters,
-  });
+  };
+  for (const reduce of REDUCTIONS) {
+    if (JSON.stringify(status).length <= MAX_STATUS_SIZE) break;
+    status = { ...status, clusters: clusters.map(reduce) };
+  }
+  return status;
 }
 
-function meshConditions(clusters: readonly ClusterStatus[], { mesh, plan, now }: StatusInput): Condition[] {
-  const maker = new ConditionMaker(mesh.status?.conditions, mesh.metadata.generation, timeText(now));
-  const ready = maker.make("Ready", meshReadiness(clusters, plan.blocked));
-  return [withOldestGeneration(ready, clusters), maker.make("NetworksOverlap", overlap(plan.blocked))];
-}
-
-function meshReadiness(clusters: readonly ClusterStatus[], blocked: MeshPlan["blocked"]): Finding {
+function meshReadiness(clusters: readonly ClusterStatus[], blocked: Blocked | undefined): ConditionState {
   if (blocked?.reason === "CIDROverlap") {
     return { status: "False", reason: "NetworksOverlap", message: "CIDR overlap detected across meshes" };
   }
   if (blocked !== undefined) return { status: "False", ...blocked };
-  const waiting = clusters.flatMap((cluster) => {
-    const ready = readyOf(cluster);
+  const unready = clusters.flatMap((cluster) => {
+    const ready = findCondition(cluster, "Ready");
     return ready === undefined || ready.status === "True" ? [] : [{ name: cluster.name, ready }];
   });
-  // The cause, not what follows from it.
-  const first = waiting.find(({ ready }) => ready.reason !== "NoOtherCluster") ?? waiting[0];
+  // NoOtherCluster is a consequence of the other clusters' problems, so report one of those if possible.
+  const first = unready.find(({ ready }) => ready.reason !== "NoOtherCluster") ?? unready[0];
   if (first === undefined) {
     return { status: "True", reason: "Reconciled", message: "all clusters reconciled successfully" };
   }
-  const others = waiting.length > 1 ? ` (and ${waiting.length - 1} more of ${clusters.length} clusters)` : "";
+  const others = unready.length > 1 ? ` (and ${unready.length - 1} more of ${clusters.length} clusters)` : "";
   const message = `${first.name}: ${first.ready.message}${others}`;
   return { status: "False", reason: first.ready.reason as MeshReason, message };
 }
 
-/** Who waits for the object's newest generation to be ready must not be told so by clusters that were ready for the one before. */
+/**
+ * Clusters stay ready while a new generation is applied, which must not satisfy a wait for that generation.
+ */
 function withOldestGeneration(ready: Condition, clusters: readonly ClusterStatus[]): Condition {
   if (ready.status !== "True" || ready.observedGeneration === undefined) return ready;
-  const generations = clusters.map((cluster) => readyOf(cluster)?.observedGeneration ?? 0);
+  const generations = clusters.map((cluster) => findCondition(cluster, "Ready")?.observedGeneration ?? 0);
   return { ...ready, observedGeneration: Math.min(ready.observedGeneration, ...generations) };
 }
 
-function overlap(blocked: MeshPlan["blocked"]): Finding {
-  if (blocked === undefined)
-    return { status: "False", reason: "NoOverlap", message: "all CIDRs are disjoint" };
-  return { status: blocked.reason === "CIDROverlap" ? "True" : "Unknown", ...blocked };
+function overlapState(blocked: Blocked | undefined): ConditionState {
+  if (blocked !== undefined)
+    return { status: blocked.reason === "CIDROverlap" ? "True" : "Unknown", ...blocked };
+  return { status: "False", reason: "NoOverlap", message: "all CIDRs are disjoint" };
 }
 
-/** Of all pairs; where nothing was compared yet, what stood last is what is wanted. */
-function peersReady(clusters: readonly ClusterStatus[], { workOf }: StatusInput): string {
-  let standing = 0;
-  let wanted = 0;
+/** A pair that has not been compared yet counts as up to date with its last known number of Peers. */
+function peersReady(clusters: readonly ClusterStatus[], input: StatusInput): string {
+  let upToDate = 0;
+  let desired = 0;
   for (const { name: source, targets = [] } of clusters) {
     for (const { name: target, peers } of targets) {
-      standing += peers;
-      wanted += workOf(source, target)?.wanted ?? peers;
+      upToDate += peers;
+      desired += input.workOf(source, target)?.wanted ?? peers;
     }
   }
-  return `${standing}/${wanted}`;
+  return `${upToDate}/${desired}`;
 }
 
-function readyOf({ conditions = [] }: ClusterStatus): Condition | undefined {
-  return conditions.find(({ type }) => type === "Ready");
+function needsAttention({ held, error }: TargetStatus): boolean {
+  return held !== undefined || error !== undefined;
 }

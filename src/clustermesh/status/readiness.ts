@@ -1,46 +1,81 @@
-/** Whether the Peers of one member stand where they should: the first thing that is wrong, the cause before what follows from it. */
+/** Evaluates the health of one member cluster: its `Reachable` and `Ready` conditions, and its credential. */
 import { CLUSTERMESH_ENDPOINT } from "../api/names.ts";
-import type { MemberPlan } from "../plan/model.ts";
-import type { Finding } from "./conditions.ts";
-import type { StatusInput } from "./input.ts";
-import { isHeard, reachability } from "./sight.ts";
+import type { MemberPlan, Problem } from "../plan/model.ts";
+import { type ConditionState, formatTime } from "./conditions.ts";
+import type { ClusterSight, StatusInput } from "./input.ts";
 
-/** `isPassing`: nothing is wrong, but not everything is done or known. */
-export interface Readiness extends Finding {
-  readonly isPassing?: boolean | undefined;
+/** Broken watches reconnect within seconds. This is the timeout that Kilo's agents use for nodes. */
+const UNREACHABLE_AFTER_SECONDS = 60;
+
+/** Keeps a credential with a long lifetime from causing a warning for months. */
+const MAX_EXPIRY_WARNING_SECONDS = 7 * 86_400;
+
+/** The state of the `Reachable` condition, or undefined while it is unknown. */
+export function reachability(connection: ClusterSight | undefined, now: number): ConditionState | undefined {
+  if (connection === undefined) return undefined;
+  const { live, heardAt, error, credentialEndsAt } = connection;
+  if (live || (heardAt !== undefined && now - heardAt < UNREACHABLE_AFTER_SECONDS)) {
+    return { status: "True", reason: "ClusterReached", message: "its nodes are being watched" };
+  }
+  if (heardAt === undefined && error === undefined) return undefined;
+  if (credentialEndsAt !== undefined && credentialEndsAt <= now) {
+    const message = `its credential expired at ${formatTime(credentialEndsAt)}; join it again (kgctl clustermesh join)`;
+    return { status: "False", reason: "CredentialExpired", message };
+  }
+  const since = heardAt === undefined ? "never reached" : `unreachable since ${formatTime(heardAt)}`;
+  const message = error === undefined ? since : `${since}: ${error.message}`;
+  return { status: "False", reason: error?.reason ?? "ClusterUnreachable", message };
 }
 
-const NOT_CHECKED: Readiness = notReady("NotCheckedYet", "nothing is known of it yet", true);
-const WRITING: Readiness = notReady("WritingPeers", "its Peers are being written", true);
-const REMOVING: Readiness = notReady("RemovingPeers", "its Peers are being removed");
-const DONE: Readiness = {
+/**
+ * Credentials are renewed halfway through their lifetime, so one that reaches its last quarter needs
+ * attention. The warning starts at most a week before it expires.
+ */
+export function credentialProblems(connection: ClusterSight | undefined, now: number): Problem[] {
+  const { credentialSince: issuedAt, credentialEndsAt: expiresAt } = connection ?? {};
+  if (expiresAt === undefined || expiresAt <= now) return [];
+  const quarter = issuedAt === undefined ? Number.POSITIVE_INFINITY : (expiresAt - issuedAt) / 4;
+  if (expiresAt - now >= Math.min(quarter, MAX_EXPIRY_WARNING_SECONDS)) return [];
+  return [{ reason: "CredentialEnds", message: `its credential expires at ${formatTime(expiresAt)}` }];
+}
+
+const NOT_CHECKED = notReady("NotCheckedYet", "it has not been checked yet");
+const WRITING = notReady("WritingPeers", "its Peers are being written");
+const REMOVING = notReady("RemovingPeers", "its Peers are being removed");
+const RECONCILED: ConditionState = {
   status: "True",
   reason: "Reconciled",
-  message: "its Peers stand in the other clusters",
+  message: "its Peers are up to date in the other clusters",
 };
 
-/** Of the member of this name; `member` is undefined where the plan has none, as in a mesh that waits. */
-export function readinessOf(name: string, member: MemberPlan | undefined, input: StatusInput): Readiness {
+/**
+ * The state of a cluster's `Ready` condition. It reports the first failed check, and checks causes before
+ * their effects.
+ * @param member Undefined if the mesh is blocked.
+ */
+export function readiness(name: string, member: MemberPlan | undefined, input: StatusInput): ConditionState {
   const { mesh, plan, now } = input;
   if (mesh.metadata.deletionTimestamp !== undefined) return REMOVING;
   if (plan.blocked !== undefined) return notReady(plan.blocked.reason, plan.blocked.message);
-  const reached = reachability(input.sightOf(name), now);
-  if (reached?.status === "False") return reached;
-  if (reached === undefined || member?.exported === undefined) return NOT_CHECKED;
-  return sourceTrouble(member) ?? targetTrouble(member, input);
+  const reachable = reachability(input.sightOf(name), now);
+  if (reachable?.status === "False") return reachable;
+  if (reachable === undefined || member?.exported === undefined) return NOT_CHECKED;
+  return checkSource(member) ?? checkTargets(member, input);
 }
 
-/** A cluster that has nothing to offer. */
-function sourceTrouble({ exported, targets, deserted }: MemberPlan): Readiness | undefined {
+/** Explains why no target gets any Peer of this cluster, if that is the case. */
+function checkSource({ exported, targets, deserted }: MemberPlan): ConditionState | undefined {
   const pairs = [...targets.values()];
   if (pairs.some(({ peers }) => peers.size > 0)) return undefined;
-  const [skipped] = exported?.skipped ?? [];
-  if (skipped !== undefined) {
-    const count = exported?.skipped.length;
+  const skipped = exported?.skipped ?? [];
+  if (skipped[0] !== undefined) {
     const hint = deserted !== undefined ? "; is this another cluster's kubeconfig?" : "";
-    return notReady("NoUsableNode", `none of its nodes can take part (${count})${hint}: ${skipped.message}`);
+    return notReady(
+      "NoUsableNode",
+      `all of its nodes are skipped (${skipped.length})${hint}: ${skipped[0].message}`,
+    );
   }
-  // Without a target nothing is wanted, whatever there is.
+  // Without targets there are no desired Peers, even if the cluster has usable nodes.
   if (pairs.length === 0) return undefined;
   const [problem] = pairs.flatMap(({ problems }) => problems);
   return problem === undefined
@@ -48,40 +83,44 @@ function sourceTrouble({ exported, targets, deserted }: MemberPlan): Readiness |
     : notReady(problem.reason, `no other cluster gets any of its Peers: ${problem.message}`);
 }
 
-/** Targets that are away, or another cluster than they should be, are not this member's fault: they are not ready themselves. */
-function targetTrouble(member: MemberPlan, { plan, sightOf, workOf, now }: StatusInput): Readiness {
-  const targets = [...member.targets].filter(([name]) => isHeard(sightOf(name), now));
-  if (targets.length === 0) {
-    const others = plan.members.filter(({ name }) => name !== member.name);
-    const areAway = others.every(({ name, deserted }) => {
-      return deserted !== undefined || reachability(sightOf(name), now)?.status === "False";
+/** Ignores unreachable and mismatched targets, which report that in their own conditions. */
+function checkTargets(member: MemberPlan, input: StatusInput): ConditionState {
+  const reachableStatus = (name: string) => reachability(input.sightOf(name), input.now)?.status;
+  const pairs = [...member.targets]
+    .filter(([target]) => reachableStatus(target) === "True")
+    .map(([target, plan]) => ({ target, plan, sync: input.workOf(member.name, target) }));
+  if (pairs.length === 0) {
+    const isAlone = input.plan.members.every(({ name, deserted }) => {
+      return name === member.name || deserted !== undefined || reachableStatus(name) === "False";
     });
-    return areAway ? notReady("NoOtherCluster", "no other cluster can be reached") : NOT_CHECKED;
+    return isAlone ? notReady("NoOtherCluster", "no other cluster can be reached") : NOT_CHECKED;
   }
-  const pairs = targets.map(([target, plan]) => ({ target, plan, work: workOf(member.name, target) }));
-  for (const { target, work } of pairs) {
-    if (work?.error !== undefined)
-      return notReady("PeersNotWritten", `cannot write into ${target}: ${work.error}`);
+  for (const { target, sync } of pairs) {
+    if (sync?.error === undefined) continue;
+    return notReady("PeersNotWritten", `cannot write to ${target}: ${sync.error}`);
   }
   for (const { target, plan } of pairs) {
     if (plan.peers.size > 0) continue;
     const [problem] = plan.problems;
-    const why = problem === undefined ? "" : `: ${problem.message}`;
-    return notReady(problem?.reason ?? "NoUsableNode", `${target} gets none of its Peers${why}`);
+    const cause = problem === undefined ? "" : `: ${problem.message}`;
+    return notReady(problem?.reason ?? "NoUsableNode", `${target} gets none of its Peers${cause}`);
   }
-  for (const { target, plan, work } of pairs) {
-    const conflict = work?.conflicts[0] ?? plan.problems.find(({ reason }) => reason === "Conflict");
+  for (const { target, plan, sync } of pairs) {
+    const conflict = sync?.conflicts[0] ?? plan.problems.find(({ reason }) => reason === "Conflict");
     if (conflict !== undefined) return notReady("Conflict", `in ${target}: ${conflict.message}`);
   }
   for (const { target, plan } of pairs) {
-    if (plan.isSilent !== true) continue;
-    const way = `annotate nodes of one of them with ${CLUSTERMESH_ENDPOINT}`;
-    return notReady("NodeNoEndpoint", `nothing connects it with ${target}: neither has an endpoint; ${way}`);
+    if (plan.hasNoEndpoints !== true) continue;
+    const advice = `annotate nodes of one of them with ${CLUSTERMESH_ENDPOINT}`;
+    return notReady(
+      "NodeNoEndpoint",
+      `cannot connect to ${target}: neither cluster has an endpoint; ${advice}`,
+    );
   }
-  if (pairs.some(({ work }) => work === undefined)) return NOT_CHECKED;
-  return pairs.every(({ work }) => work !== undefined && work.standing >= work.wanted) ? DONE : WRITING;
+  if (pairs.some(({ sync }) => sync === undefined)) return NOT_CHECKED;
+  return pairs.every(({ sync }) => sync !== undefined && sync.standing >= sync.wanted) ? RECONCILED : WRITING;
 }
 
-function notReady(reason: Finding["reason"], message: string, isPassing = false): Readiness {
-  return { status: "False", reason, message, isPassing };
+function notReady(reason: ConditionState["reason"], message: string): ConditionState {
+  return { status: "False", reason, message };
 }

@@ -1,0 +1,166 @@
+/** Builds the cluster export: everything that a source cluster announces to the other members of a mesh. */
+import { containsAddress, containsPrefix, hostPrefix, overlaps, type Prefix } from "../../../ip/index.ts";
+import { compareBytes, type Mode } from "../../../mesh/index.ts";
+import type { PublicKey } from "../../../wireguard/index.ts";
+import { reuseIfEqual } from "../memoize.ts";
+import type { ExportSummary, NodeRoles, Problem } from "../model.ts";
+import type { Member } from "../spec/parse.ts";
+import { isRoaming, type NodeEndpoints } from "./endpoint.ts";
+import { ExportProblems, findSegments, liveFirst, type SourceSegment } from "./leaders.ts";
+import { isAllowed, isProblem, permanentProblem, type SourceNode } from "./node.ts";
+
+/**
+ * Plain data that does not depend on any target and does not refer to Node objects or to the spec. It
+ * survives `structuredClone`. JSON needs a replacer, because IPv6 addresses contain a bigint.
+ */
+export interface ClusterExport {
+  /** Sorted by node name. Each becomes one Peer, and no prefix is in two of them. */
+  readonly segments: readonly ExportedSegment[];
+  /** Networks that belong to no single node, such as the service CIDR. The anchor's Peer carries them. */
+  readonly shared: readonly SharedNetwork[];
+  readonly roamingKeys: readonly PublicKey[];
+  readonly summary: ExportSummary;
+  readonly warnings: readonly Problem[];
+}
+
+export interface ExportedSegment {
+  /** The name of the leader. */
+  readonly node: string;
+  readonly publicKey: PublicKey;
+  readonly endpoints: NodeEndpoints;
+  readonly tunnel: Prefix;
+  readonly pods: readonly Prefix[];
+  /** Node addresses inside `allowedNetworks`. */
+  readonly hosts: readonly Prefix[];
+  /** Node addresses outside `allowedNetworks`. Each is checked for conflicts with other clusters. */
+  readonly undeclared: readonly Prefix[];
+}
+
+interface SharedNetwork {
+  readonly prefix: Prefix;
+  /** The network contains nodes, so it may also contain endpoints. */
+  readonly isLan: boolean;
+}
+
+/** @param previous The member's last export. It, or its unchanged segments, are reused. */
+export function buildExport(
+  member: Member,
+  unsortedNodes: readonly SourceNode[],
+  mode: Mode,
+  stale: ReadonlySet<string>,
+  recorded: NodeRoles,
+  previous?: ClusterExport,
+): ClusterExport {
+  const nodes = [...unsortedNodes].sort((a, b) => compareBytes(a.name, b.name));
+  const problems = new ExportProblems();
+  const found = findSegments(nodes, mode, stale, recorded, problems);
+  const ordered = liveFirst(found, ({ leader }) => stale.has(leader.name));
+  const previousSegments = new Map(previous?.segments.map((segment) => [segment.node, segment]));
+  const segments = assignPrefixes(usableSegments(ordered, problems), member, problems)
+    .map((segment) => reuseIfEqual(segment, previousSegments.get(segment.node)))
+    .sort((a, b) => compareBytes(a.node, b.node));
+  const exported: ClusterExport = {
+    segments,
+    shared: sharedNetworks(member, nodes),
+    roamingKeys: segments.filter(({ endpoints }) => isRoaming(endpoints)).map(({ publicKey }) => publicKey),
+    summary: {
+      anchor: chooseAnchor(segments, stale, recorded.anchor),
+      leaders: found.flatMap(({ location, leader }) =>
+        location === undefined ? [] : { location, node: leader.name },
+      ),
+      skipped: problems.skipped(),
+    },
+    warnings: [
+      ...member.warnings,
+      ...nodes.flatMap(({ warnings }) => warnings),
+      ...found.flatMap(({ warning }) => warning ?? []),
+      ...problems.warnings,
+    ],
+  };
+  return reuseIfEqual(exported, previous);
+}
+
+interface UsableSegment extends Pick<ExportedSegment, "node" | "publicKey" | "endpoints" | "tunnel"> {
+  /** The members whose networks can be exported; at least one. */
+  readonly members: readonly SourceNode[];
+}
+
+/** Drops segments whose leader has an invalid endpoint, or a tunnel address that an earlier one has. */
+function usableSegments(segments: readonly SourceSegment[], problems: ExportProblems): UsableSegment[] {
+  const tunnels = new Set<string>();
+  return segments.flatMap(({ leader: { name, key, endpoints: own }, members: all, tunnel }) => {
+    if (isProblem(key)) return [];
+    // The message is that of kilo-clustermesh-operator.
+    const endpoints = tunnels.has(tunnel.text)
+      ? permanentProblem("WGIPDuplicate", `node ${name} has duplicate WireGuard IP`)
+      : own;
+    if (isProblem(endpoints)) {
+      problems.skipSegment(name, all, endpoints);
+      return [];
+    }
+    const members = all.filter(({ name, podProblem }) => !podProblem || problems.skip(name, podProblem));
+    if (members.length === 0) return [];
+    tunnels.add(tunnel.text);
+    return { node: name, publicKey: key, endpoints, tunnel: hostPrefix(tunnel), members };
+  });
+}
+
+/** WireGuard routes a prefix to only one peer, so the first node that claims a prefix keeps it. */
+function assignPrefixes(
+  segments: readonly UsableSegment[],
+  member: Member,
+  { warnings }: ExportProblems,
+): ExportedSegment[] {
+  // Tunnel addresses are assigned first, because a segment is unreachable without its own.
+  const owners = new Map(segments.map(({ tunnel, node }) => [tunnel.text, node]));
+  const claim = ({ text }: Prefix, node: string) => {
+    const owner = owners.get(text);
+    if (owner === undefined) owners.set(text, node);
+    else if (owner !== node) {
+      const message = `nodes "${owner}" and "${node}" both claim ${text}; it is routed to "${owner}"`;
+      warnings.push({ reason: "DuplicateNetwork", message });
+    }
+    return owner === undefined;
+  };
+  return segments.map(({ node, publicKey, endpoints, tunnel, members }) => {
+    const pods = members.flatMap(({ name, pods }) => pods.filter((pod) => claim(pod, name)));
+    const addresses = members.flatMap(({ name, hosts }) =>
+      hosts.filter((host) => host.text !== tunnel.text && claim(host, name)),
+    );
+    const hosts = addresses.filter((address) => isAllowed(address, member));
+    const undeclared = addresses.filter((address) => !isAllowed(address, member));
+    if (!member.mesh.strictNetworks) return { node, publicKey, endpoints, tunnel, pods, hosts, undeclared };
+    for (const { text } of undeclared) {
+      const message = `node "${node}": ${text} is outside allowedNetworks, which strictNetworks forbids`;
+      warnings.push({ reason: "AddressNotAllowed", message });
+    }
+    return { node, publicKey, endpoints, tunnel, pods, hosts, undeclared: [] };
+  });
+}
+
+/**
+ * The allowed networks that contain no pod CIDR or tunnel address, not even of a skipped node. A LAN is
+ * shared although it contains nodes: their own addresses are the longer match.
+ */
+function sharedNetworks({ networks, tunnelPool }: Member, nodes: readonly SourceNode[]): SharedNetwork[] {
+  return networks.flatMap((prefix) => {
+    const contains = (inner: Prefix) => containsPrefix(prefix, inner);
+    if (tunnelPool !== undefined && overlaps(prefix, tunnelPool)) return [];
+    if (nodes.some(({ tunnel }) => !isProblem(tunnel) && containsAddress(prefix, tunnel))) return [];
+    if (nodes.some(({ pods }) => pods.some(contains))) return [];
+    return { prefix, isLan: nodes.some(({ hosts }) => hosts.some(contains)) };
+  });
+}
+
+/** Keeps the recorded anchor while it is live. Otherwise prefers live nodes, then those with an endpoint. */
+function chooseAnchor(
+  segments: readonly ExportedSegment[],
+  stale: ReadonlySet<string>,
+  recorded: string | undefined,
+): string | undefined {
+  if (segments.some(({ node }) => node === recorded && !stale.has(node))) return recorded;
+  const ranks = segments.map(
+    ({ node, endpoints }) => (stale.has(node) ? 2 : 0) + (isRoaming(endpoints) ? 1 : 0),
+  );
+  return segments[ranks.indexOf(Math.min(...ranks))]?.node;
+}
