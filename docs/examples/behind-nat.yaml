@@ -1,5 +1,5 @@
-# As two-places.yaml, but b1 is behind NAT: its endpoint is private, and its keepalive says that it moves.
-# a1 has seen it at another address and tells so. lap is a laptop, an external Peer.
+# Like two-places.yaml, but b1 is behind NAT: it has a private endpoint and a keepalive annotation.
+# a1 publishes the public endpoint at which it has observed b1. The Peer lap is a laptop.
 #   kg plan -f docs/examples/behind-nat.yaml --encapsulate=never --peer lap
 ---
 apiVersion: v1

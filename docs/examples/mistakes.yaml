@@ -1,5 +1,6 @@
-# A cluster full of mistakes: a and b have the same internal IP, Peer a has the key of node d, three allowed IPs have host bits.
-# No node carries kilomesh.io/agent, so Kilo's rules hold. The plan says what is left out and why.
+# A cluster with deliberate errors: nodes a and b share an internal IP, Peer a has the key of node d, and
+# three allowed IPs have host bits set. No node has the kilomesh.io/agent annotation, so Kilo's rules apply.
+# The plan reports what it ignores and why:
 #   kg plan -f docs/examples/mistakes.yaml --encapsulate=never --hostname a
 ---
 apiVersion: v1

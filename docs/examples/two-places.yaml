@@ -1,4 +1,4 @@
-# Three nodes in two places. a1 and b1 have public addresses and lead their places; a2 is reached through a1.
+# Three nodes in two locations. The leaders a1 and b1 have public addresses; a2 is reached through a1.
 #   kg plan -f docs/examples/two-places.yaml --encapsulate=never --hostname a1
 ---
 apiVersion: v1

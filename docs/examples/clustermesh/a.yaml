@@ -1,4 +1,5 @@
-# Nodes and Peers of cluster-a. One Peer stands since b1 had another address; the laptop is nobody's business.
+# The Nodes and Peers of cluster-a. The Peer for b1 has an outdated endpoint, so the controller updates it.
+# The Peer laptop does not belong to the ClusterMesh and is left alone.
 apiVersion: v1
 kind: Node
 metadata:

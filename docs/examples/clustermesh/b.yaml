@@ -1,4 +1,4 @@
-# Nodes of cluster-b. No Peers stand there.
+# The Nodes of cluster-b, which has no Peers yet.
 apiVersion: v1
 kind: Node
 metadata:

@@ -1,4 +1,4 @@
-# Two clusters. What would be written into each:
+# A ClusterMesh of two clusters. To see the Peers that each would get:
 #   cd docs/examples/clustermesh && kg clustermesh plan -f mesh.yaml --cluster cluster-a=a.yaml --cluster cluster-b=b.yaml
 apiVersion: kilo.squat.ai/v1alpha1
 kind: ClusterMesh
