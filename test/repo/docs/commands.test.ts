@@ -1,6 +1,6 @@
 /**
- * Commands on the pages are run, as they stand there: blocks that are marked with `console run`. What stands behind a `$` is typed, at the root of the
- * checkout; the lines below it have to come back in that order, and where there is a `…` others may stand between.
+ * Runs the documentation's `console run` blocks from the repository root. A line that starts with `$` is a
+ * command, and the lines below it must appear in its output in order. A `…` line skips any number of lines.
  */
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
@@ -9,18 +9,18 @@ import { before, describe, it } from "node:test";
 import { commandsIn } from "../checks/reference/commands.ts";
 import { filesBelow, read } from "../checks/sources.ts";
 
-/** Flags of `helm install` and `helm upgrade` that say nothing of what is rendered. */
-const OF_RELEASES = ["--reset-then-reuse-values", "--take-ownership", "--create-namespace"];
+/** Flags of `helm install` and `helm upgrade` that do not affect rendering. */
+const RELEASE_FLAGS = ["--reset-then-reuse-values", "--take-ownership", "--create-namespace"];
 
-const BLOCK = /^ *```console run\n([\s\S]*?)^ *```/gm;
+const RUNNABLE_BLOCK = /^ *```console run\n([\s\S]*?)^ *```/gm;
 
-interface Dialogue {
+interface Example {
   readonly command: string;
-  readonly answer: readonly string[];
+  readonly expected: readonly string[];
 }
 
-describe("commands on the pages", () => {
-  const pages = filesBelow("docs", [".md"]).filter((page) => dialogues(page).length > 0);
+describe("commands in the documentation", () => {
+  const pages = filesBelow("docs", [".md"]).filter((page) => examplesIn(page).length > 0);
   let path: string;
 
   before(() => {
@@ -28,29 +28,29 @@ describe("commands on the pages", () => {
     path = [resolve("bin"), dirname(helm), process.env.PATH].join(":");
   });
 
-  it("some are marked", () => assert.ok(pages.length >= 5, String(pages)));
+  it("at least five pages have runnable examples", () => assert.ok(pages.length >= 5, String(pages)));
 
   for (const page of pages) {
-    for (const { command, answer } of dialogues(page)) {
+    for (const { command, expected } of examplesIn(page)) {
       it(`${page}: ${command}`, () => {
         const options = { encoding: "utf8", env: { ...process.env, PATH: path } } as const;
         const { status, stdout, stderr } = spawnSync("sh", ["-c", command], options);
         assert.equal(status, 0, stderr);
-        assert.equal(firstMissing(answer, stdout.split("\n")), undefined, stdout);
+        assert.equal(firstMissing(expected, stdout.split("\n")), undefined, stdout);
       });
     }
   }
 
-  it("the charts render with what each `helm install` and `helm upgrade` gives them", () => {
+  it("the charts render with the arguments of every `helm install` and `helm upgrade`", () => {
     const commands = [...filesBelow("docs", [".md"]), "README.md"]
       .flatMap((page) => commandsIn(read(page)))
       .filter(
-        ([name, verb = "", , chart = ""]) =>
-          name === "helm" && /^(install|upgrade)$/.test(verb) && chart.startsWith("charts/"),
+        ([name, subcommand = "", , chart = ""]) =>
+          name === "helm" && /^(install|upgrade)$/.test(subcommand) && chart.startsWith("charts/"),
       );
     assert.ok(commands.length >= 5);
     for (const [, , ...rest] of commands) {
-      const args = ["template", ...rest.filter((word) => !OF_RELEASES.includes(word))];
+      const args = ["template", ...rest.filter((word) => !RELEASE_FLAGS.includes(word))];
       const { status, stderr } = spawnSync("helm", args, {
         encoding: "utf8",
         env: { ...process.env, PATH: path },
@@ -59,7 +59,7 @@ describe("commands on the pages", () => {
     }
   });
 
-  it("an answer that is another one would be noticed", () => {
+  it("the comparison detects missing and reordered lines", () => {
     const lines = ["one", "two", "three"];
     assert.equal(firstMissing(["one", "…", "three"], lines), undefined);
     assert.equal(firstMissing(["one", "three"], lines), "three");
@@ -67,32 +67,32 @@ describe("commands on the pages", () => {
   });
 });
 
-function dialogues(page: string): Dialogue[] {
-  const blocks = [...read(page).matchAll(BLOCK)].map(([, text = ""]) => text.trimEnd());
+function examplesIn(page: string): Example[] {
+  const blocks = [...read(page).matchAll(RUNNABLE_BLOCK)].map(([, text = ""]) => text.trimEnd());
   return blocks.flatMap((text) =>
     text
       .split(/^\$ /m)
       .slice(1)
-      .map((one) => {
-        const [command = "", ...answer] = one.trimEnd().split("\n");
-        return { command, answer };
+      .map((example) => {
+        const [command = "", ...expected] = example.trimEnd().split("\n");
+        return { command, expected };
       }),
   );
 }
 
-/** The first line of an answer that did not come where it should; undefined when all did. */
-function firstMissing(answer: readonly string[], lines: readonly string[]): string | undefined {
+/** Returns the first expected line that is missing or out of place. */
+function firstMissing(expected: readonly string[], lines: readonly string[]): string | undefined {
   let next = 0;
-  let mayPass = false;
-  for (const wanted of answer) {
-    if (wanted.trim() === "…") {
-      mayPass = true;
+  let canSkip = false;
+  for (const line of expected) {
+    if (line.trim() === "…") {
+      canSkip = true;
       continue;
     }
-    const found = lines.indexOf(wanted, next);
-    if (found < 0 || (!mayPass && found !== next)) return wanted;
+    const found = lines.indexOf(line, next);
+    if (found < 0 || (!canSkip && found !== next)) return line;
     next = found + 1;
-    mayPass = false;
+    canSkip = false;
   }
   return undefined;
 }

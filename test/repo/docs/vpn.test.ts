@@ -1,4 +1,7 @@
-/** docs/vpn.md, done as it says: its commands on a laptop, its Peer in a cluster of the lab. There, too: who sees whom, as docs/network-policies.md has it. */
+/**
+ * Follows the steps of docs/vpn.md in the lab, and checks the source addresses listed in
+ * docs/network-policies.md on the resulting mesh.
+ */
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -12,10 +15,10 @@ import { Lab, type LabHost, type Pod, type Scenario } from "../../../src/lab/ind
 import { read } from "../checks/sources.ts";
 
 const KEEPALIVE = { "kilo.squat.ai/persistent-keepalive": "5" };
-const WORLD = "203.0.113.99";
+const INTERNET_HOST = "203.0.113.99";
 const GATEWAY = "203.0.113.11";
 
-const TWO_PLACES: Scenario = {
+const TWO_LOCATIONS: Scenario = {
   name: "vpn",
   places: [
     {
@@ -33,7 +36,7 @@ const TWO_PLACES: Scenario = {
   hosts: [
     { name: "api", public: "203.0.113.2", role: { kind: "control-plane" } },
     { name: "laptop", public: "203.0.113.200" },
-    { name: "world", public: WORLD },
+    { name: "world", public: INTERNET_HOST },
   ],
 };
 
@@ -45,7 +48,7 @@ describe("docs/vpn.md", () => {
 
   before(async () => {
     folder = mkdtempSync(join(tmpdir(), "kilomesh-vpn-"));
-    lab = await Lab.start(TWO_PLACES, { program: resolve("dist/lab.cjs"), kg: [resolve("bin/kg")] });
+    lab = await Lab.start(TWO_LOCATIONS, { program: resolve("dist/lab.cjs"), kg: [resolve("bin/kg")] });
     [pods] = await Promise.all([lab.addPodOnEveryNode(), lab.startKg(["--encapsulate=never"])]);
     laptop = lab.host("laptop");
   });
@@ -55,30 +58,30 @@ describe("docs/vpn.md", () => {
     rmSync(folder, { recursive: true });
   });
 
-  test("its four steps bring a laptop to the pods of all places", async () => {
-    const [makeKey = "", peer = "", makeFile = "", start = ""] = steps();
-    const publicKey = await onLaptop(makeKey);
-    writeFileSync(join(folder, "peer.yaml"), peer.replace("WHAT-WG-PUBKEY-PRINTED", publicKey.trim()));
+  test("the four steps connect a laptop to the pods of all locations", async () => {
+    const [generateKey = "", peer = "", generateConfig = "", start = ""] = steps();
+    const publicKey = await onLaptop(generateKey);
+    writeFileSync(join(folder, "peer.yaml"), peer.replace("PUBLIC-KEY", publicKey.trim()));
     await withCluster("kubectl apply -f peer.yaml");
-    await withCluster(makeFile);
+    await withCluster(generateConfig);
     await onLaptop(start);
-    for (const { address } of pods) await until(() => answers(address));
+    for (const { address } of pods) await until(() => laptopReaches(address));
   });
 
-  /** Page and table: from, to, source address. What ends a path is seen on the last link before it. */
-  test("docs/network-policies.md: a packet has the source that the table says", async () => {
+  // Each packet is captured on the last link before its destination.
+  test("packets have the source addresses listed in docs/network-policies.md", async () => {
     const [cloud, home] = pods;
     assert.ok(cloud !== undefined && home !== undefined);
     const [gateway, router] = [lab.host("c1").address, "192.168.1.1"];
-    const ways = [
-      { from: cloud.site, to: home.address, seenOn: ["h1", "kube-bridge"], source: cloud.address },
-      { from: laptop.site, to: home.address, seenOn: ["h1", "kube-bridge"], source: "10.5.0.1" },
-      { from: lab.host("c1").site, to: home.address, seenOn: ["h1", "kube-bridge"], source: gateway },
-      { from: cloud.site, to: router, seenOn: ["home", undefined], source: lab.host("h1").address },
+    const paths = [
+      { from: cloud.site, to: home.address, captureOn: ["h1", "kube-bridge"], source: cloud.address },
+      { from: laptop.site, to: home.address, captureOn: ["h1", "kube-bridge"], source: "10.5.0.1" },
+      { from: lab.host("c1").site, to: home.address, captureOn: ["h1", "kube-bridge"], source: gateway },
+      { from: cloud.site, to: router, captureOn: ["home", undefined], source: lab.host("h1").address },
     ] as const;
     await withCluster("kubectl annotate node h1 kilo.squat.ai/allowed-location-ips=192.168.1.1/32");
-    for (const { from, to, seenOn, source } of ways) {
-      const capture = await lab.capture(seenOn[0], `icmp[icmptype] == icmp-echo and dst ${to}`, seenOn[1]);
+    for (const { from, to, captureOn, source } of paths) {
+      const capture = await lab.capture(captureOn[0], `icmp[icmptype] == icmp-echo and dst ${to}`, captureOn[1]);
       await until(async () => (await execute(from, ["ping", "-c", "1", "-W", "1", to])).status === 0);
       const seen = await capture.stop();
       assert.ok(seen.length > 0, to);
@@ -89,16 +92,16 @@ describe("docs/vpn.md", () => {
     }
   });
 
-  test("the internet through the cluster: the world sees the node that was chosen", async () => {
+  test("internet traffic through the cluster has the chosen leader's address", async () => {
     const file = join(folder, "mesh.conf");
     const line = /(leader of location:cloud\n\[Peer\]\n)AllowedIPs = .*/;
     assert.match(readFileSync(file, "utf8"), line);
     await onLaptop("wg-quick down ./mesh.conf");
-    const [, all = ""] = /^ {4}(AllowedIPs = .*)$/m.exec(read("docs/vpn.md")) ?? [];
-    writeFileSync(file, readFileSync(file, "utf8").replace(line, `$1${all}`));
+    const [, allowAll = ""] = /^```ini\n(AllowedIPs = .*)$/m.exec(read("docs/vpn.md")) ?? [];
+    writeFileSync(file, readFileSync(file, "utf8").replace(line, `$1${allowAll}`));
     await onLaptop("wg-quick up ./mesh.conf");
-    const capture = await lab.capture("internet", `icmp and host ${WORLD}`);
-    await until(() => answers(WORLD));
+    const capture = await lab.capture("internet", `icmp and host ${INTERNET_HOST}`);
+    await until(() => laptopReaches(INTERNET_HOST));
     const seen = await capture.stop();
     assert.ok(seen.length > 0);
     assert.deepEqual(
@@ -120,20 +123,20 @@ describe("docs/vpn.md", () => {
     await promisify(execFile)("sh", ["-ec", script], { cwd: folder, env });
   }
 
-  async function answers(address: string): Promise<boolean> {
+  async function laptopReaches(address: string): Promise<boolean> {
     return (await laptop.execute(["ping", "-c", "1", "-W", "1", address])).status === 0;
   }
 });
 
-/** The blocks of the numbered steps, in their order. */
+/** Returns the code block of each numbered step. */
 function steps(): string[] {
   const [, list = ""] = /\n(1\. [\s\S]*?)\n\n`kubectl get peers`/.exec(read("docs/vpn.md")) ?? [];
-  const blocks = list.match(/(?:^ {7}.*\n?)+|^ {3}```yaml\n[\s\S]*?^ {3}```/gm) ?? [];
+  const blocks = list.match(/^ {3}```\w+\n[\s\S]*?^ {3}```/gm) ?? [];
   assert.equal(blocks.length, 4);
   return blocks.map((block) => block.replaceAll(/^ *```.*$/gm, "").replaceAll(/^ {3}/gm, ""));
 }
 
-async function until(holds: () => Promise<boolean>): Promise<void> {
-  for (const deadline = Date.now() + 30_000; !(await holds()); await sleep(200))
-    assert.ok(Date.now() < deadline, "not within 30 s");
+async function until(condition: () => Promise<boolean>): Promise<void> {
+  for (const deadline = Date.now() + 30_000; !(await condition()); await sleep(200))
+    assert.ok(Date.now() < deadline, "timed out after 30 s");
 }
