@@ -81,7 +81,11 @@ describe("docs/vpn.md", () => {
     ] as const;
     await withCluster("kubectl annotate node h1 kilo.squat.ai/allowed-location-ips=192.168.1.1/32");
     for (const { from, to, captureOn, source } of paths) {
-      const capture = await lab.capture(captureOn[0], `icmp[icmptype] == icmp-echo and dst ${to}`, captureOn[1]);
+      const capture = await lab.capture(
+        captureOn[0],
+        `icmp[icmptype] == icmp-echo and dst ${to}`,
+        captureOn[1],
+      );
       await until(async () => (await execute(from, ["ping", "-c", "1", "-W", "1", to])).status === 0);
       const seen = await capture.stop();
       assert.ok(seen.length > 0, to);
