@@ -29,14 +29,14 @@ describe("watchAcceptance", () => {
     assert.equal(watch.current?.accepts("b", prefixOf("10.3.1.0/24")), true);
     assert.ok(changes.count > before);
     await watch.stop();
-    assert.match(changes.log[0] ?? "", /"level":"warn".*no prefix.*"text":"oops"/);
+    assert.match(changes.log[0] ?? "", /"level":"warn".*invalid prefix.*"text":"oops"/);
   });
 
   it("accepts everything while the ConfigMap is missing, and logs that once", async () => {
     const { api, watch, changes } = watched([]);
     await api.opened();
     assert.deepEqual([watch.known, watch.current], [true, undefined]);
-    assert.match(changes.log.join(""), /everything is accepted from other clusters.*no such ConfigMap/);
+    assert.match(changes.log.join(""), /accepting all prefixes from other clusters.*does not exist/);
     api.send({ type: "ADDED", object: configMap({}) });
     assert.equal(watch.current?.accepts("b", prefixOf("10.2.1.0/24")), false);
     api.send({ type: "DELETED", object: configMap({}) });
@@ -55,7 +55,7 @@ describe("watchAcceptance", () => {
     releaseClock();
     await watch.stop();
     assert.deepEqual(changes.log.length, 1);
-    assert.match(changes.log[0] ?? "", /may not read it/);
+    assert.match(changes.log[0] ?? "", /no permission to read/);
   });
 
   it("keeps waiting after any other error", async () => {
