@@ -1,80 +1,80 @@
-# For one cluster of those that are joined, the hub. The values of the chart kilo-clustermesh-operator have their names and meanings here.
+# Install this chart in one cluster, the hub. It accepts the values of the kilo-clustermesh-operator chart.
 #   helm install clustermesh charts/clustermesh --namespace kilo-system --create-namespace
 
 image:
-  # The image of the Dockerfile, where you put it.
+  # Repository of the Kilomesh image.
   repository: kilomesh/kg
-  # The chart's appVersion when empty.
+  # Image tag. Empty means the chart's appVersion.
   tag: ""
-  # Always, IfNotPresent or Never
+  # Always, IfNotPresent or Never.
   pullPolicy: IfNotPresent
-# Secrets for a registry that wants to know who asks: [{name: SECRET}]
+# Pull secrets for a private registry, as `[{name: SECRET}]`.
 imagePullSecrets: []
 
-# Of several replicas one writes, and another goes on within seconds when that one ends.
+# Number of replicas. Only the leader writes; another replica takes over within seconds when it stops.
 replicaCount: 1
-# Has to be true with more than one replica.
+# Enable leader election. Required with more than one replica.
 leaderElect: true
-# Where metrics are served; 0 is nowhere.
+# Listen address for metrics. "0" disables them.
 metricsBindAddress: ":8080"
-# Not served: metrics are in clear, and hold no secret.
+# Must be false. Metrics contain no secrets and are served over plain HTTP.
 metricsSecure: false
-# Where /healthz and /readyz are served; 0 is nowhere.
+# Listen address for /healthz and /readyz. "0" disables them.
 healthProbeBindAddress: ":8081"
-# all, debug, info, warn, error, none
+# all, debug, info, warn, error or none.
 logLevel: info
 
-# Secrets of this namespace with kubeconfigs that you wrote yourself. They are only read: a token that ends is yours to renew. `kgctl clustermesh join`
-# grants those that it makes.
+# Names of your own kubeconfig Secrets in the release namespace. The controller gets read-only access, so you
+# must renew their tokens. `kgctl clustermesh join` grants access to the Secrets that it creates.
 kubeconfigSecrets: []
-# Where the ConfigMap clustermesh-accept of each cluster is: the namespace of its agents.
+# Namespace of the clustermesh-accept ConfigMap in each cluster. Use the namespace of the agents.
 acceptNamespace: kube-system
 
-# Enough for 50 clusters and 490,000 Peers.
+# Resources of the controller. The defaults are enough for 50 clusters and 490,000 Peers.
 resources:
   limits: {cpu: 500m, memory: 256Mi}
   requests: {cpu: 10m, memory: 64Mi}
 
-# Only Linux nodes with these labels get the controller.
+# Node selector of the controller pods, in addition to `kubernetes.io/os: linux`.
 nodeSelector: {}
-# As in the spec of a pod, as the next two.
+# Tolerations of the controller pods.
 tolerations: []
-# Which nodes, and beside what.
+# Affinity of the controller pods.
 affinity: {}
-# None when empty.
+# Priority class of the controller pods.
 priorityClassName: ""
-# More annotations.
+# Extra annotations for the controller pods.
 podAnnotations: {}
-# More labels.
+# Extra labels for the controller pods.
 podLabels: {}
 
 serviceAccount:
-  # false: the account that `name` says is there already.
+  # Create the ServiceAccount. Set to false to use an existing one.
   create: true
-  # The chart's full name when empty.
+  # Name of the ServiceAccount. Empty means the chart's full name, or `default` if `create` is false.
   name: ""
-  # Of that account.
+  # Annotations for the ServiceAccount.
   annotations: {}
 
-# In place of the chart's name in names of objects.
+# Replaces the chart name in object names.
 nameOverride: ""
-# In place of the whole name of objects.
+# Replaces the full name of the objects.
 fullnameOverride: ""
 
-# For the Prometheus operator.
 podMonitor:
+  # Create a PodMonitor for the Prometheus Operator.
   enabled: false
-  # How often metrics are read.
+  # Scrape interval.
   interval: 30s
-  # By which the operator finds it, where it looks for some.
+  # Extra labels, to match the operator's podMonitorSelector.
   labels: {}
-# A PrometheusRule for the same operator; without it, give files/alerts.yaml to Prometheus.
 alerts:
+  # Create a PrometheusRule. Without the Prometheus Operator, load files/alerts.yaml into Prometheus.
   enabled: false
-  # By which the operator finds it, where it looks for some.
+  # Extra labels, to match the operator's ruleSelector.
   labels: {}
-# For Grafana, as a ConfigMap with the label that its sidecar looks for; without it, import files/dashboard.json.
 dashboard:
+  # Create a dashboard ConfigMap for Grafana's sidecar. Without the sidecar, import files/dashboard.json.
   enabled: false
-  # By which the sidecar finds it.
+  # Labels that the sidecar selects.
   labels: {grafana_dashboard: "1"}

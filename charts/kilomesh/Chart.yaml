@@ -4,6 +4,6 @@ description: One encrypted layer-3 network for the nodes and pods of a cluster, 
 type: application
 version: 0.1.0
 appVersion: 0.1.0
-# ValidatingAdmissionPolicies are used where the API server has them (1.30).
+# The ValidatingAdmissionPolicies are installed only on Kubernetes 1.30 and newer.
 kubeVersion: ">=1.28.0-0"
 keywords: [wireguard, cni, mesh, kilo]

@@ -1,3 +1,3 @@
-# Values for clusters made by kubeadm: the kubeconfig of kube-proxy names the control plane's own address and holds no secret.
+# Values for kubeadm. kube-proxy's kubeconfig has the control plane's address and contains no credentials.
 api:
   kubeconfig: {configMap: kube-proxy, key: kubeconfig.conf}

@@ -1,150 +1,158 @@
-# Install into kube-system: there Kilo's own objects are, and what a cluster accepts from others.
+# Install into kube-system, where Kilo's objects and the clustermesh-accept ConfigMap are expected.
 #   helm install kilomesh charts/kilomesh --namespace kube-system
 
 image:
-  # The image of the Dockerfile, where you put it.
+  # Repository of the Kilomesh image.
   repository: kilomesh/kg
-  # The chart's appVersion when empty.
+  # Image tag. Empty means the chart's appVersion.
   tag: ""
-  # Always, IfNotPresent or Never
+  # Always, IfNotPresent or Never.
   pullPolicy: IfNotPresent
-# Secrets for a registry that wants to know who asks: [{name: SECRET}]
+# Pull secrets for a private registry, as `[{name: SECRET}]`.
 imagePullSecrets: []
 
-# How agents reach the API server. It must not need the mesh, and a service address may: give one of these where nodes lie in several places.
 api:
-  # Address at which each node reaches it: https://HOST:PORT. k3s has one on every node: https://127.0.0.1:6444
+  # URL at which every node reaches the API server without the mesh, as `https://HOST:PORT`. The default is
+  # the Service IP, which may depend on the mesh, so set this or `api.kubeconfig` if you have several
+  # locations. On k3s, use `https://127.0.0.1:6444`.
   server: ""
-  # Or a ConfigMap of the release's namespace that holds a kubeconfig without a secret, as kubeadm makes for kube-proxy:
-  #   kubeconfig: {configMap: kube-proxy, key: kubeconfig.conf}
   kubeconfig:
+    # Alternative to `api.server`: a ConfigMap in the release namespace that holds a kubeconfig without
+    # credentials. On kubeadm, use `kube-proxy`.
     configMap: ""
-    # The key of that ConfigMap under which the kubeconfig stands.
+    # Key of the kubeconfig in that ConfigMap.
     key: kubeconfig.conf
 
-# The same on every node of a mesh, also on those that run Kilo.
+# All `mesh` values must be the same on every node, including nodes that run Kilo.
 mesh:
-  # Pool of tunnel addresses; must not meet pods, services or any node's network.
+  # Pool of WireGuard interface addresses. It must not overlap any pod, Service or node network.
   subnet: 10.4.0.0/16
-  # location: one leader for each place; full: every node for itself; cross: every node, to other places only
+  # Which nodes have tunnels. `location`: one leader per location. `full`: every node, to every other node.
+  # `cross`: every node, but only to nodes in other locations.
   granularity: location
-  # How pods' packets travel between nodes of one place. never: plainly, which needs one layer-2 network that lets them pass, as a LAN does; crosssubnet:
-  # plainly inside a subnet, in IPIP to others; always: in IPIP, Kilo's default, for clouds that drop pods' addresses. Nodes must let IP protocol 4 in then.
+  # IPIP encapsulation of pod traffic within a location. `never` needs a layer-2 network that forwards pod
+  # addresses, such as a LAN. `crosssubnet` encapsulates only between subnets. `always`, Kilo's default, suits
+  # clouds that drop pod addresses. IPIP needs IP protocol 4 to be allowed between the nodes.
   encapsulate: never
-  # Label of nodes that names their place. A kubelet may write this one, so a node that was broken into can move; not node-restriction.kubernetes.io/place
+  # Node label that names the location. A kubelet can change the default label, so a compromised node could
+  # change its location. To prevent that, use a label with the prefix `node-restriction.kubernetes.io/`.
   topologyLabel: topology.kubernetes.io/region
-  # UDP port at which nodes are reached from outside.
+  # UDP port of WireGuard.
   port: 51820
-  # Of the WireGuard link and of pods, in bytes; auto: the default route's less 80
+  # MTU of the WireGuard interface and of pods, in bytes. `auto` is the default route's MTU minus 80.
   mtu: auto
-  # Prefixes of services. Give it where services are reached from outside the cluster: they are not masqueraded then.
+  # Service CIDRs. Set them if Services are reached from outside the cluster; they are then not masqueraded.
   serviceCIDRs: []
-  # Private addresses count as a node's internal IP only inside these; empty: all
+  # A private address counts as a node's internal IP only if it is in one of these CIDRs. Empty allows all.
   internalCIDRs: []
-  # Name of the WireGuard link.
+  # Name of the WireGuard interface.
   interface: kilo0
 
-# Pods get their addresses and links from kg. false: from another network, which must carry packets inside a place.
 cni:
+  # Set up pod networking. If false, another CNI must do so and carry the traffic within each location.
   enabled: true
-  # Where the container runtime looks for CNI files.
+  # Directory in which the container runtime looks for CNI configuration.
   configFolder: /etc/cni/net.d
-  # The plugins bridge, host-local, loopback and portmap are put here where they are missing. What others put there stays.
+  # Directory for the bridge, host-local, loopback and portmap plugins. Plugins installed by others are kept.
   pluginFolder: /opt/cni/bin
 
-# Where the kernel has no WireGuard, wireguard-go runs in a DaemonSet of its own, so that replacing the agent loses no packet.
-# false: all nodes have WireGuard in their kernel.
 tunnel:
+  # Run wireguard-go on nodes without kernel WireGuard. It has its own DaemonSet, so that replacing an agent
+  # drops no packets. Set to false if every node has kernel WireGuard.
   enabled: true
-  # Restarting a tunnel pod interrupts a node without kernel WireGuard for some seconds. KeepImage: an upgrade keeps the installed image tag, and
-  # restarts the pods only if their other settings change. RollingUpdate: they follow image.tag. OnDelete: a pod is updated when you delete it.
+  # Restarting a tunnel pod interrupts a node without kernel WireGuard for a few seconds. `KeepImage` keeps
+  # the installed image tag and restarts the pods only if other settings change. `RollingUpdate` follows
+  # `image.tag`. `OnDelete` updates a pod when you delete it.
   updateStrategy: KeepImage
-  # Of each pod.
+  # Resources of each tunnel pod.
   resources:
     requests: {cpu: 10m, memory: 48Mi}
 
 agent:
-  # all, debug, info, warn, error, none
+  # all, debug, info, warn, error or none.
   logLevel: info
-  # Health and metrics.
+  # TCP port for health checks and metrics.
   port: 1107
-  # As with Kilo's agents. false: only on the address by which the cluster knows the node, so that a public one shows nothing. It has to be on a link
-  # of the node: with some clouds a node's only address is not.
+  # Serve that port on all addresses, as Kilo does. If false, listen only on the node IP, so that other,
+  # public addresses expose nothing. The node IP must then be on a local interface; in some clouds it is not.
   listenOnAllAddresses: true
-  # Any other flag of kg: ["--prioritise-private-addresses"]
+  # Extra flags for `kg`, for example `["--prioritise-private-addresses"]`.
   extraArgs: []
-  # Of each pod.
+  # Resources of each agent pod.
   resources:
     requests: {cpu: 10m, memory: 64Mi}
-  # How many nodes at once get a new agent. Their packets flow on meanwhile. Also limits a rolling update of the tunnel pods.
+  # Number or percentage of agents that are updated at once. Traffic keeps flowing during the update. This
+  # also limits a rolling update of the tunnel pods.
   maxUnavailable: 10%
 
-# Of the pods of both DaemonSets, as the next five.
+# Priority class of the agent and tunnel pods.
 priorityClassName: system-node-critical
-# A node without an agent has no way to the others, so all taints are tolerated.
+# Tolerations of those pods. All taints are tolerated, because a node without an agent is cut off.
 tolerations:
   - operator: Exists
-# Only Linux nodes with these labels take part.
+# Node selector of all pods, in addition to `kubernetes.io/os: linux`. Other nodes are not in the mesh.
 nodeSelector: {}
-# As in the spec of a pod.
+# Affinity of the agent and tunnel pods.
 affinity: {}
-# More annotations.
+# Extra annotations for the agent and tunnel pods.
 podAnnotations: {}
-# More labels.
+# Extra labels for the agent and tunnel pods.
 podLabels: {}
 
 serviceAccount:
-  # Of the agents' account.
+  # Annotations for the agents' ServiceAccount.
   annotations: {}
 
-# The definition of Peers. It is renewed with each upgrade and stays when the chart is removed, and so do the Peers.
-# false: you apply it yourself, or Kilo's is there and shall stay: charts/kilomesh/files/peers.yaml
 crds:
+  # Install and upgrade the Peer CRD. The CRD and the Peers remain after an uninstall. Set to false to keep
+  # Kilo's CRD, or to apply charts/kilomesh/files/peers.yaml yourself.
   install: true
 
-# `helm uninstall` takes links, routes, rules, annotations and the CNI file off all nodes first. Only the keys in /var/lib/kilo and the CNI plugins
-# stay. A node that does not report in time stops it, and is named in the log of the Job; --no-hooks goes on without.
 cleanUp:
+  # On `helm uninstall`, first remove links, routes, rules, annotations and the CNI configuration from all
+  # nodes. The keys in /var/lib/kilo and the CNI plugins remain. If a node does not finish in time, the
+  # uninstall fails and the Job's log names the node; `--no-hooks` skips the cleanup.
   enabled: true
-  # Less than helm's own --timeout, which is 5m.
+  # Timeout of the cleanup. Keep it below Helm's `--timeout`, which defaults to 5m.
   patience: 4m
 
-# The API server lets each agent change the annotations of its own Node and nothing else. From Kubernetes 1.30 on.
 nodeGuard:
+  # Install admission policies that limit each agent to its own Node's annotations. Needs Kubernetes 1.30.
   enabled: true
-  # Kubelets may not change annotations by which you decide, as leader and location. false: where you set these by a kubelet's kubeconfig, as
-  # Talos does.
+  # Also stop kubelets from changing administrator annotations, such as leader and location. Set to false if
+  # you apply these with a kubelet's credentials, as Talos does.
   kubelets: true
 
-# Refuses Peers and ClusterMeshes that cannot work before they are stored, and says why: docs/webhook.md
 webhook:
+  # Install the validating webhook, which rejects invalid Peers and ClusterMeshes. See docs/webhook.md.
   enabled: false
-  # While the webhook is unreachable, Ignore accepts objects unchecked and Fail, which Kilo uses, refuses them.
+  # What happens while the webhook is unreachable. `Ignore` accepts objects unchecked. `Fail`, which Kilo
+  # uses, rejects them.
   failurePolicy: Ignore
-  # One is enough; more share the certificate.
+  # Number of replicas. One is enough; several share one certificate.
   replicas: 1
-  # Of each pod.
+  # Resources of each webhook pod.
   resources:
     requests: {cpu: 10m, memory: 64Mi}
 
-# What this cluster accepts from others that a ClusterMesh joins: their names with the networks they may announce here. null: everything.
+# The networks that each remote ClusterMesh cluster may announce to this one. null accepts all. Example:
 #   accept: {cluster-b: [10.2.0.0/16, 10.200.1.0/24]}
 accept: null
 
-# For the Prometheus operator.
 podMonitor:
+  # Create PodMonitors for the Prometheus Operator.
   enabled: false
-  # How often metrics are read.
+  # Scrape interval.
   interval: 30s
-  # By which the operator finds it, where it looks for some.
+  # Extra labels, to match the operator's podMonitorSelector.
   labels: {}
-# A PrometheusRule for the same operator; without it, give files/alerts.yaml to Prometheus.
 alerts:
+  # Create a PrometheusRule. Without the Prometheus Operator, load files/alerts.yaml into Prometheus.
   enabled: false
-  # By which the operator finds it, where it looks for some.
+  # Extra labels, to match the operator's ruleSelector.
   labels: {}
-# For Grafana, as a ConfigMap with the label that its sidecar looks for; without it, import files/dashboard.json.
 dashboard:
+  # Create a dashboard ConfigMap for Grafana's sidecar. Without the sidecar, import files/dashboard.json.
   enabled: false
-  # By which the sidecar finds it.
+  # Labels that the sidecar selects.
   labels: {grafana_dashboard: "1"}

@@ -1,6 +1,6 @@
 {{- $name := include "clustermesh.fullname" . }}
-# Who the controller is, and what it may do here: CONTROLLER_ACCESS in src/api/permissions.ts, compared by a test. What it may do in the other clusters
-# is in their hands: `kgctl clustermesh join` makes an account there.
+# The controller's permissions in the hub. A test compares them with CONTROLLER_ACCESS in
+# src/api/permissions.ts. In other clusters it uses the account that `kgctl clustermesh join` creates there.
 {{- if .Values.serviceAccount.create }}
 apiVersion: v1
 kind: ServiceAccount
@@ -22,12 +22,12 @@ rules:
   - {apiGroups: [kilo.squat.ai], resources: [clustermeshes], verbs: [list, watch, patch]}
   - {apiGroups: [kilo.squat.ai], resources: [clustermeshes/status], verbs: [patch]}
   - {apiGroups: [""], resources: [events], verbs: [create]}
-  # The cluster as a member of its meshes.
+  # The hub can itself be a member of a mesh.
   - {apiGroups: [""], resources: [nodes], verbs: [list, watch]}
   - {apiGroups: [kilo.squat.ai], resources: [peers], verbs: [get, list, watch, create, patch, delete]}
-  # To find another controller that runs already.
+  # Detects a controller that already runs in another namespace.
   - {apiGroups: [coordination.k8s.io], resources: [leases], resourceNames: [f27237f1.squat.ai], verbs: [list]}
-  # It installs the definition of ClusterMesh at each start, so that it is as new as the program.
+  # The controller applies the ClusterMesh CRD at every start, so that the CRD matches its version.
   - {apiGroups: [apiextensions.k8s.io], resources: [customresourcedefinitions], verbs: [create]}
   - apiGroups: [apiextensions.k8s.io]
     resources: [customresourcedefinitions]
@@ -64,7 +64,7 @@ metadata:
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ $name }}}
 {{ include "clustermesh.subjects" . }}
 ---
-# What this cluster accepts from others.
+# Reads the ConfigMap that lists the networks this cluster accepts from other clusters.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:

@@ -32,7 +32,7 @@ spec:
       {{- with .Values.affinity }}
       affinity: {{- toYaml . | nindent 8 }}
       {{- end }}
-      # Replicas on one node end together.
+      # Spread the replicas, so that one node failure does not stop them all.
       topologySpreadConstraints:
         - maxSkew: 1
           topologyKey: kubernetes.io/hostname

@@ -12,6 +12,6 @@ spec:
   podMetricsEndpoints:
     - port: metrics
       interval: {{ .Values.podMonitor.interval }}
-      # Metrics say by `cluster` which one they are about; a label of the same name that all of a Prometheus's targets have would take its place.
+      # Keep the metrics' own `cluster` label, which a target label of the same name would otherwise replace.
       honorLabels: true
 {{- end }}

@@ -1,9 +1,10 @@
 {{- /*
 How the tunnel DaemonSet is updated, as JSON.
 
-Restarting a tunnel pod drops its node's WireGuard sessions. OnDelete avoids that, but Helm 4's --wait then waits for pods that nothing
-replaces. So KeepImage uses RollingUpdate, and copies from the installed DaemonSet what would otherwise restart the pods for no good reason:
-the image tag, the log level, and the absence of the OS selector in chart 0.1.0.
+Restarting a tunnel pod drops its node's WireGuard sessions. OnDelete avoids that, but Helm 4's --wait then
+waits for pods that are never replaced. So KeepImage uses RollingUpdate, and copies from the installed
+DaemonSet the fields that would restart the pods needlessly: the image tag, the log level, and the absence of
+the OS selector in chart 0.1.0.
 
 `lookup` finds nothing under `helm template`. The strategy is then OnDelete.
 */ -}}
@@ -15,7 +16,7 @@ the image tag, the log level, and the absence of the OS selector in chart 0.1.0.
   {{- $installed := lookup "apps/v1" "DaemonSet" .Release.Namespace (printf "%s-tunnel" (include "kilomesh.name" .)) -}}
   {{- $ready := dig "status" "numberReady" 0 $installed | int -}}
   {{- $scheduled := dig "status" "currentNumberScheduled" 0 $installed | int -}}
-  {{- /* The image of an unfinished rollout may be broken. Another repository may mean that the old one is going away. */ -}}
+  {{- /* Do not keep the image of an unfinished rollout (it may be broken) or of another repository. */ -}}
   {{- if and $ready (eq $scheduled (dig "status" "updatedNumberScheduled" 0 $installed | int)) -}}
     {{- $pod := $installed.spec.template.spec -}}
     {{- range $pod.containers -}}
@@ -27,7 +28,7 @@ the image tag, the log level, and the absence of the OS selector in chart 0.1.0.
         {{- end -}}
       {{- end -}}
     {{- end -}}
-    {{- /* A pod on a Windows node never gets ready, so there the selector is worth a restart. */ -}}
+    {{- /* A pod on a Windows node never becomes ready, so in that case the selector is worth a restart. */ -}}
     {{- if and (not $update.selectsOS) (lt $ready $scheduled) -}}
       {{- range (lookup "v1" "Node" "" "").items -}}
         {{- if ne (dig "labels" "kubernetes.io/os" "linux" .metadata) "linux" }}{{ $_ := set $update "selectsOS" true }}{{ end -}}

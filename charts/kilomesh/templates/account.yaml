@@ -1,4 +1,4 @@
-# Who the agents are, and what they may do: AGENT_ACCESS in src/api/permissions.ts, compared by a test.
+# The agents' permissions. A test compares them with AGENT_ACCESS in src/api/permissions.ts.
 apiVersion: v1
 kind: ServiceAccount
 metadata:
@@ -28,7 +28,7 @@ roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: {{ inclu
 subjects:
   - {kind: ServiceAccount, name: {{ include "kilomesh.name" . }}, namespace: {{ .Release.Namespace }}}
 ---
-# One agent of the mesh writes Events: who holds this Lease.
+# Only the agent that holds this Lease writes Events.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -49,7 +49,7 @@ roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ include "kil
 subjects:
   - {kind: ServiceAccount, name: {{ include "kilomesh.name" . }}, namespace: {{ .Release.Namespace }}}
 ---
-# What this cluster accepts from others.
+# Reads the ConfigMap that lists the networks this cluster accepts from other clusters.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -69,7 +69,7 @@ roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ include "kil
 subjects:
   - {kind: ServiceAccount, name: {{ include "kilomesh.name" . }}, namespace: {{ .Release.Namespace }}}
 ---
-# Events of Nodes and Peers: objects without a namespace have theirs in this one.
+# Nodes and Peers are cluster-scoped, so their Events go to the default namespace.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:

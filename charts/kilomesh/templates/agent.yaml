@@ -1,4 +1,4 @@
-# The agent of each node. Stopping or replacing it leaves links, routes and rules standing.
+# The per-node agent. Stopping or replacing it leaves links, routes and rules in place.
 apiVersion: apps/v1
 kind: DaemonSet
 metadata:
@@ -16,7 +16,7 @@ spec:
       maxUnavailable: {{ .Values.agent.maxUnavailable }}
   template:
     metadata:
-      # Without versions: they alone are no reason to replace pods.
+      # No version labels here, so that a new chart version alone does not restart the pods.
       labels: {{- include "kilomesh.selector" . | nindent 8 }}
         app.kubernetes.io/component: agent
         {{- with .Values.podLabels }}{{ toYaml . | nindent 8 }}{{ end }}
@@ -26,11 +26,11 @@ spec:
     spec:
       serviceAccountName: {{ include "kilomesh.name" . }}
       hostNetwork: true
-      # Names of endpoints are looked up as the node does: the cluster's DNS may be behind the mesh.
+      # Resolve endpoint names with the node's resolver, because cluster DNS may depend on the mesh.
       dnsPolicy: Default
       {{- include "kilomesh.placement" . | nindent 6 }}
       {{- include "kilomesh.nodeSelector" . | nindent 6 }}
-      {{- with include "kilomesh.everywhere" . }}{{ . | nindent 6 }}{{ end }}
+      {{- with include "kilomesh.daemonSetTolerations" . }}{{ . | nindent 6 }}{{ end }}
       securityContext:
         seccompProfile: {type: RuntimeDefault}
       {{- if .Values.cni.enabled }}
@@ -39,8 +39,8 @@ spec:
           image: {{ include "kilomesh.image" . }}
           imagePullPolicy: {{ .Values.image.pullPolicy }}
           command: [kg, install-cni]
-          securityContext: {{- include "kilomesh.confined" . | nindent 12 }}
-              # Some installers give the CNI folders to another user, and root without this may not write there then.
+          securityContext: {{- include "kilomesh.rootSecurityContext" . | nindent 12 }}
+              # Some installers make another user the owner of the CNI directories.
               add: [DAC_OVERRIDE]
           volumeMounts:
             - {name: state, mountPath: /var/lib/kilo}
@@ -84,7 +84,7 @@ spec:
             {{- end }}
           ports:
             - {name: metrics, containerPort: {{ .Values.agent.port }}, protocol: TCP}
-          # Ready: the mesh of this node is as it shall be. A roll-out waits for that.
+          # The agent is ready once it has configured its node. A rolling update waits for that.
           readinessProbe:
             httpGet: {path: /readyz, port: metrics}
             periodSeconds: 5
@@ -95,8 +95,8 @@ spec:
             timeoutSeconds: 5
             failureThreshold: 5
           resources: {{- toYaml .Values.agent.resources | nindent 12 }}
-          securityContext: {{- include "kilomesh.confined" . | nindent 12 }}
-              # Links, addresses, routes, rules, nftables, WireGuard; and the CNI file, as above.
+          securityContext: {{- include "kilomesh.rootSecurityContext" . | nindent 12 }}
+              # NET_ADMIN is for links, routes, nftables and WireGuard; DAC_OVERRIDE for the CNI directory.
               add: [NET_ADMIN{{ if .Values.cni.enabled }}, DAC_OVERRIDE{{ end }}]
           volumeMounts:
             - {name: state, mountPath: /var/lib/kilo}
@@ -110,7 +110,7 @@ spec:
             - {name: kubeconfig, mountPath: /etc/kubernetes/kubeconfig, readOnly: true}
             {{- end }}
       volumes:
-        # The private key.
+        # Holds the node's private key.
         - name: state
           hostPath: {path: /var/lib/kilo, type: DirectoryOrCreate}
         {{- if .Values.tunnel.enabled }}

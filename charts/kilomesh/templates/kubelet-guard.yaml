@@ -1,13 +1,13 @@
 {{- if and .Values.nodeGuard.enabled .Values.nodeGuard.kubelets (semverCompare ">=1.30-0" .Capabilities.KubeVersion.Version) }}
-# A kubelet may change any annotation of its Node, so a node that was broken into could make itself the leader of any place. What agents write stays
-# allowed: some agents of Kilo use the kubelet's kubeconfig.
+# A kubelet can change any annotation of its Node, so a compromised node could make itself the leader of any
+# location. The annotations that agents write stay allowed, because some Kilo agents use the kubelet's kubeconfig.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
   name: {{ include "kilomesh.name" . }}-kubelets
   labels: {{- include "kilomesh.labels" . | nindent 4 }}
 spec:
-  # Each heartbeat of a kubelet passes here: an error of this rule must not cost a cluster its nodes.
+  # This policy sees every kubelet heartbeat, so an evaluation error must not block the request.
   failurePolicy: Ignore
   matchConstraints:
     resourceRules:
@@ -30,7 +30,7 @@ spec:
         && variables.before.all(name, !(name.startsWith("kilo.squat.ai/") || name.startsWith("kilomesh.io/")) || name in variables.own
         || name in variables.after)
       message: >-
-        a kubelet may not change the annotations by which an administrator decides about the mesh;
+        a kubelet may not change the annotations that configure the mesh;
         if your nodes set their own annotations, as on Talos, set the Kilomesh chart value nodeGuard.kubelets=false
 ---
 apiVersion: admissionregistration.k8s.io/v1

@@ -1,6 +1,6 @@
 {{- if and .Values.nodeGuard.enabled (semverCompare ">=1.30-0" .Capabilities.KubeVersion.Version) }}
-# RBAC cannot say "its own Node": this does, by the node that the API server has put into the pod's token. So a node that was broken into can
-# announce nothing in another's name.
+# RBAC cannot limit an agent to its own Node. This policy does, using the node name in the pod's token, so that
+# a compromised node cannot change another node's key or endpoint.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
@@ -25,8 +25,8 @@ spec:
       expression: "has(oldObject.metadata.annotations) ? oldObject.metadata.annotations : {}"
     - name: after
       expression: "has(object.metadata.annotations) ? object.metadata.annotations : {}"
-    # Tokens of an API server before 1.30 name no node, and are used for up to an hour after its upgrade. Without check-ins all nodes would be gone
-    # for each other until then; anything else waits for the next token.
+    # Tokens issued before Kubernetes 1.30 have no node name and stay in use for up to an hour after an upgrade.
+    # Allow check-ins with them, or every node would drop out of the mesh. Other changes wait for a new token.
     - name: checksIn
       expression: >-
         size(variables.nodes) == 0 && variables.after.all(name, name in ["kilo.squat.ai/last-seen", "kilomesh.io/agent"]
@@ -35,13 +35,13 @@ spec:
   validations:
     - expression: request.name in variables.nodes || variables.checksIn
       messageExpression: >-
-        size(variables.nodes) == 0 ? "an agent whose token names no node may check in and nothing else: restart its pod"
+        size(variables.nodes) == 0 ? "an agent whose token has no node name may only check in; restart its pod"
         : "the agent of " + variables.nodes[0] + " may not change Node " + request.name
     - expression: >-
         variables.after.all(name, name in variables.own
         || (name in variables.before && variables.before[name] == variables.after[name]))
         && variables.before.all(name, name in variables.own || name in variables.after)
-      message: an agent may change the annotations that it writes itself, and no others
+      message: an agent may change only the annotations that agents write
     - expression: >-
         object.spec == oldObject.spec
         && has(object.metadata.labels) == has(oldObject.metadata.labels)
@@ -61,7 +61,8 @@ spec:
   policyName: {{ include "kilomesh.name" . }}-own-node
   validationActions: [Deny]
 ---
-# RBAC cannot name what does not exist yet. Who could make any Lease in kube-system could keep another program there from leading.
+# RBAC cannot limit `create` to one name. An agent that could create any Lease in kube-system could block the
+# leader election of another component.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
@@ -77,7 +78,7 @@ spec:
       expression: request.userInfo.username == "system:serviceaccount:{{ .Release.Namespace }}:{{ include "kilomesh.name" . }}"
   validations:
     - expression: object.metadata.name == "kilomesh-events"
-      message: an agent may make the Lease kilomesh-events, and no other
+      message: an agent may create only the Lease kilomesh-events
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding

@@ -1,6 +1,6 @@
 {{- if .Values.tunnel.enabled }}
 {{- $update := include "kilomesh.tunnelUpdate" . | fromJson }}
-# Serves WireGuard where the kernel has none, and waits where it has.
+# Runs wireguard-go on nodes without kernel WireGuard, and idles on the others.
 apiVersion: apps/v1
 kind: DaemonSet
 metadata:
@@ -13,7 +13,7 @@ spec:
     matchLabels: {{- include "kilomesh.selector" . | nindent 6 }}
       app.kubernetes.io/component: tunnel
   {{- if $update.rolling }}
-  # There is no readiness probe, so this is what stops a rollout of pods that crash.
+  # The pods have no readiness probe, so this delay is what stops a rollout of crashing pods.
   minReadySeconds: 5
   updateStrategy:
     type: RollingUpdate
@@ -26,7 +26,7 @@ spec:
   {{- end }}
   template:
     metadata:
-      # Without versions: they alone are no reason to replace pods.
+      # No version labels here, so that a new chart version alone does not restart the pods.
       labels: {{- include "kilomesh.selector" . | nindent 8 }}
         app.kubernetes.io/component: tunnel
         {{- with .Values.podLabels }}{{ toYaml . | nindent 8 }}{{ end }}
@@ -44,7 +44,7 @@ spec:
       {{- else if .Values.nodeSelector }}
       nodeSelector: {{- toYaml .Values.nodeSelector | nindent 8 }}
       {{- end }}
-      {{- with include "kilomesh.everywhere" . }}{{ . | nindent 6 }}{{ end }}
+      {{- with include "kilomesh.daemonSetTolerations" . }}{{ . | nindent 6 }}{{ end }}
       securityContext:
         seccompProfile: {type: RuntimeDefault}
       containers:
@@ -56,8 +56,8 @@ spec:
             - --interface={{ .Values.mesh.interface }}
             - --log-level={{ $update.logLevel }}
           resources: {{- toYaml .Values.tunnel.resources | nindent 12 }}
-          securityContext: {{- include "kilomesh.confined" . | nindent 12 }}
-              # Makes the link.
+          securityContext: {{- include "kilomesh.rootSecurityContext" . | nindent 12 }}
+              # Needed to create the interface.
               add: [NET_ADMIN]
           volumeMounts:
             - {name: wireguard, mountPath: /var/run/wireguard}
@@ -65,7 +65,7 @@ spec:
       volumes:
         - name: wireguard
           hostPath: {path: /var/run/wireguard, type: DirectoryOrCreate}
-        # The folder, not /dev/net/tun itself: a node whose kernel has WireGuard may lack the device.
+        # Mount the directory, because a node with kernel WireGuard may have no /dev/net/tun.
         - name: dev-net
           hostPath: {path: /dev/net, type: DirectoryOrCreate}
 {{- end }}

@@ -1,23 +1,23 @@
 {{- if .Values.cleanUp.enabled }}
 {{- $name := include "kilomesh.name" . }}
-# Before the chart is removed: every agent is replaced by `kg clean-up --wait`, and helm goes on when all nodes have reported. The account may
-# change the agents' DaemonSet, so it exists only meanwhile.
+# Before the release is deleted, this Job replaces every agent with `kg clean-up --wait` and waits until all
+# nodes are clean. Its account can patch the agent DaemonSet, so it exists only during the uninstall.
 apiVersion: v1
 kind: ServiceAccount
 metadata:
   name: {{ $name }}-clean-up
   namespace: {{ .Release.Namespace }}
   labels: {{- include "kilomesh.labels" . | nindent 4 }}
-  annotations: {{- include "kilomesh.uninstall" "-2" | nindent 4 }}
+  annotations: {{- include "kilomesh.uninstallHook" "-2" | nindent 4 }}
 ---
-# CLEAN_UP_ACCESS in src/api/permissions.ts
+# Must match CLEAN_UP_ACCESS in src/api/permissions.ts.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
   name: {{ $name }}-clean-up
   namespace: {{ .Release.Namespace }}
   labels: {{- include "kilomesh.labels" . | nindent 4 }}
-  annotations: {{- include "kilomesh.uninstall" "-2" | nindent 4 }}
+  annotations: {{- include "kilomesh.uninstallHook" "-2" | nindent 4 }}
 rules:
   - {apiGroups: [apps], resources: [daemonsets], resourceNames: [{{ $name }}], verbs: [get, patch]}
   - {apiGroups: [""], resources: [pods], verbs: [list]}
@@ -28,7 +28,7 @@ metadata:
   name: {{ $name }}-clean-up
   namespace: {{ .Release.Namespace }}
   labels: {{- include "kilomesh.labels" . | nindent 4 }}
-  annotations: {{- include "kilomesh.uninstall" "-1" | nindent 4 }}
+  annotations: {{- include "kilomesh.uninstallHook" "-1" | nindent 4 }}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ $name }}-clean-up}
 subjects:
   - {kind: ServiceAccount, name: {{ $name }}-clean-up, namespace: {{ .Release.Namespace }}}
@@ -39,7 +39,7 @@ metadata:
   name: {{ $name }}-clean-up
   namespace: {{ .Release.Namespace }}
   labels: {{- include "kilomesh.labels" . | nindent 4 }}
-  annotations: {{- include "kilomesh.uninstall" "0" | nindent 4 }}
+  annotations: {{- include "kilomesh.uninstallHook" "0" | nindent 4 }}
 spec:
   backoffLimit: 0
   template:
@@ -49,11 +49,11 @@ spec:
     spec:
       serviceAccountName: {{ $name }}-clean-up
       restartPolicy: Never
-      # Pods lose their network while it runs.
+      # The pod network goes down while the Job runs.
       hostNetwork: true
       {{- include "kilomesh.placement" . | nindent 6 }}
       {{- include "kilomesh.nodeSelector" . | nindent 6 }}
-      {{- include "kilomesh.alive" . | nindent 6 }}
+      {{- include "kilomesh.hookTolerations" . | nindent 6 }}
       securityContext:
         runAsNonRoot: true
         runAsUser: 65532

@@ -1,6 +1,6 @@
 {{- if .Values.webhook.enabled }}
 {{- $name := printf "%s-webhook" (include "kilomesh.name" .) }}
-# Who the webhook is, and what it may do: WEBHOOK_ACCESS in src/api/permissions.ts, compared by a test.
+# The webhook's permissions. A test compares them with WEBHOOK_ACCESS in src/api/permissions.ts.
 apiVersion: v1
 kind: ServiceAccount
 metadata:
@@ -8,8 +8,8 @@ metadata:
   namespace: {{ .Release.Namespace }}
   labels: {{- include "kilomesh.labels" . | nindent 4 }}
 ---
-# Its certificate, which the webhook makes and replicas share. It is made here, empty, so that the webhook's account need not make Secrets: who may,
-# can have the API server put the token of any account of the namespace into one.
+# The webhook stores its certificate here for all replicas. The chart creates the empty Secret, because the
+# permission to create Secrets would let the webhook obtain the token of any ServiceAccount in the namespace.
 apiVersion: v1
 kind: Secret
 metadata:
@@ -37,7 +37,7 @@ roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ $name }}}
 subjects:
   - {kind: ServiceAccount, name: {{ $name }}, namespace: {{ .Release.Namespace }}}
 ---
-# The caBundle of its configuration.
+# Lets the webhook set the caBundle of its own configuration.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -136,7 +136,7 @@ spec:
       app.kubernetes.io/component: webhook
 {{- end }}
 ---
-# Without caBundle: the webhook writes it, and renews it.
+# The webhook sets and renews caBundle itself.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingWebhookConfiguration
 metadata:

@@ -1,4 +1,4 @@
-/** The alerts of the charts: when each fires, when not, and that people find what to do. Judged by promtool. */
+/** Tests the charts' alert rules with promtool. */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -12,11 +12,11 @@ const FILES = ["kilomesh", "clustermesh"].map((chart) => resolve(`charts/${chart
 
 interface Case {
   readonly alert: string;
-  /** By series, as promtool writes values: one a minute, `0x9` is ten zeros. */
+  /** Values by series in promtool's notation, one per minute: `0x9` is ten zeros. */
   readonly series: Readonly<Record<string, string>>;
-  /** Minutes after which it is looked at. */
+  /** The minute at which the rule is evaluated. */
   readonly at: number;
-  /** Of the alert that fires; none: nothing does. */
+  /** The expected alert. Omit it if none should fire. */
   readonly fires?: { readonly labels: Readonly<Record<string, string>>; readonly summary: string };
 }
 
@@ -27,7 +27,7 @@ const CASES: readonly Case[] = [
     alert: "KilomeshPeersSilent",
     series: { 'kilomesh_silent_peers{node="a"}': "0x2 2x9", 'kilomesh_silent_peers{node="b"}': "0x3 1 0x9" },
     at: 9,
-    fires: { labels: NODE, summary: "a has 2 WireGuard peers that should talk and do not." },
+    fires: { labels: NODE, summary: "a has 2 WireGuard peers that do not respond." },
   },
   {
     alert: "KilomeshHostNotAsWanted",
@@ -37,7 +37,7 @@ const CASES: readonly Case[] = [
       'kilo_errors_total{node="c",event="checkin"}': "0+2x30",
     },
     at: 20,
-    fires: { labels: NODE, summary: "kg cannot make a as it shall be, again and again." },
+    fires: { labels: NODE, summary: "The agent on a repeatedly fails to configure its host." },
   },
   {
     alert: "KilomeshForwardingDropped",
@@ -45,14 +45,17 @@ const CASES: readonly Case[] = [
     at: 6,
     fires: {
       labels: { severity: "critical", node: "a" },
-      summary: "A firewall rule on a that is not kg's drops packets of the mesh.",
+      summary: "A firewall rule on a that Kilomesh does not manage drops mesh traffic.",
     },
   },
   {
     alert: "KilomeshAgentsDisagree",
     series: { 'kilo_nodes{node="a"}': "3x20", 'kilo_nodes{node="b"}': "3 2x20" },
     at: 12,
-    fires: { labels: { severity: "warning" }, summary: "Agents see meshes of different sizes." },
+    fires: {
+      labels: { severity: "warning" },
+      summary: "Agents disagree on the number of nodes in the mesh.",
+    },
   },
   {
     alert: "KilomeshAgentsDisagree",
@@ -60,7 +63,7 @@ const CASES: readonly Case[] = [
     at: 25,
   },
   {
-    // Two healthy clusters of different sizes, watched by one Prometheus.
+    // Two healthy clusters of different sizes, scraped by one Prometheus.
     alert: "KilomeshAgentsDisagree",
     series: { 'kilo_nodes{cluster="x",node="a"}': "3x20", 'kilo_nodes{cluster="y",node="a"}': "5x20" },
     at: 12,
@@ -74,12 +77,12 @@ const CASES: readonly Case[] = [
     at: 16,
     fires: {
       labels: { severity: "info", reason: "node-stale" },
-      summary: "2 Nodes or Peers are left out or corrected: node-stale.",
+      summary: "2 Nodes or Peers are excluded or only partly applied: node-stale.",
     },
   },
   {
     alert: "KilomeshWebhookCertificateEnds",
-    // Two replicas, of which one has a certificate for 20 days and two hours.
+    // One of two replicas has a certificate that expires in 20 days and two hours.
     series: {
       'kilomesh_webhook_certificate_expiry_timestamp_seconds{pod="1"}': "1735200x70",
       'kilomesh_webhook_certificate_expiry_timestamp_seconds{pod="2"}': "9999999x70",
@@ -87,7 +90,7 @@ const CASES: readonly Case[] = [
     at: 70,
     fires: {
       labels: { severity: "warning" },
-      summary: "The webhook has no certificate for the next 25 days: it was not made or not renewed.",
+      summary: "The webhook certificate is missing or expires within 25 days.",
     },
   },
   {
@@ -99,17 +102,17 @@ const CASES: readonly Case[] = [
     at: 7,
     fires: {
       labels: { severity: "warning" },
-      summary: "No replica of the controller holds the Lease: changes of the clusters wait.",
+      summary: "No controller replica holds the Lease, so changes in the clusters are not synchronized.",
     },
   },
   {
-    // No replica runs: nobody says anything.
+    // No replica runs, so the metric is absent.
     alert: "ClusterMeshNobodyWrites",
     series: { 'up{job="other"}': "1x9" },
     at: 7,
     fires: {
       labels: { severity: "warning" },
-      summary: "No replica of the controller holds the Lease: changes of the clusters wait.",
+      summary: "No controller replica holds the Lease, so changes in the clusters are not synchronized.",
     },
   },
   {
@@ -121,7 +124,7 @@ const CASES: readonly Case[] = [
     at: 16,
     fires: {
       labels: { severity: "warning", cluster: "b" },
-      summary: "The hub does not reach cluster b; what stands there stays.",
+      summary: "The hub cannot reach cluster b; its existing Peers are unchanged.",
     },
   },
   {
@@ -133,7 +136,7 @@ const CASES: readonly Case[] = [
     at: 60,
     fires: {
       labels: { severity: "warning", cluster: "b" },
-      summary: "The credential for cluster b ends soon and was not renewed.",
+      summary: "The credential for cluster b expires soon and was not renewed.",
     },
   },
   {
@@ -142,17 +145,17 @@ const CASES: readonly Case[] = [
     at: 16,
     fires: {
       labels: { severity: "warning", mesh: "m", source: "a", target: "b" },
-      summary: "Peers of a in b have not been as wanted for 16m 0s.",
+      summary: "Peers of a in b have been out of sync for 16m 0s.",
     },
   },
 ];
 
-describe("the alerts of the charts", () => {
-  it("fire when they should, and not otherwise", () => {
+describe("the charts' alerts", () => {
+  it("fire exactly in the expected cases", () => {
     const file = join(tmpdir(), `kilomesh-alerts-${process.pid}.json`);
     writeFileSync(
       file,
-      JSON.stringify({ rule_files: FILES, evaluation_interval: "1m", tests: CASES.map(testOf) }),
+      JSON.stringify({ rule_files: FILES, evaluation_interval: "1m", tests: CASES.map(toPromtoolTest) }),
     );
     try {
       const promtool = execFileSync("sh", ["scripts/promtool.sh"], { encoding: "utf8" }).trim();
@@ -162,7 +165,7 @@ describe("the alerts of the charts", () => {
     }
   });
 
-  it("each has a case above, a section that says what to do, and metrics that the programs have", () => {
+  it("each have a test case and a runbook, and query only existing metrics", () => {
     const alerts = FILES.flatMap(alertsIn);
     const firing = CASES.filter(({ fires }) => fires !== undefined).map(({ alert }) => alert);
     assert.deepEqual(
@@ -189,8 +192,7 @@ function alertsIn(file: string): Alert[] {
   return groups.flatMap(({ rules }) => rules);
 }
 
-/** In promtool's words. */
-function testOf({ alert, series, at, fires }: Case): object {
+function toPromtoolTest({ alert, series, at, fires }: Case): object {
   const annotations = { summary: fires?.summary, runbook: `docs/alerts.md#${alert.toLowerCase()}` };
   return {
     interval: "1m",

@@ -1,4 +1,3 @@
-/** The dashboards ask Prometheus questions that it understands, about metrics that there are. */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -15,9 +14,9 @@ interface Dashboard {
   }[];
 }
 
-describe("the dashboards of the charts", () => {
+describe("the charts' dashboards", () => {
   for (const chart of ["kilomesh", "clustermesh"]) {
-    it(`${chart}: every query can be read, and its metrics exist`, () => {
+    it(`${chart}: every query is valid PromQL and uses existing metrics`, () => {
       const { panels } = JSON.parse(
         readFileSync(`charts/${chart}/files/dashboard.json`, "utf8"),
       ) as Dashboard;
@@ -25,7 +24,7 @@ describe("the dashboards of the charts", () => {
       assert.ok(queries.length >= 6, `${queries.length} queries`);
       assert.equal(new Set(panels.map(({ id }) => id)).size, panels.length, "each panel has its own id");
       for (const query of queries) assertMetricsExist(query);
-      // promtool reads queries only as rules.
+      // promtool can check a query only as part of a rule.
       const rules = queries.map((expr, index) => ({ record: `query_${index}`, expr }));
       const file = join(tmpdir(), `kilomesh-queries-${process.pid}.json`);
       writeFileSync(file, JSON.stringify({ groups: [{ name: "queries", rules }] }));

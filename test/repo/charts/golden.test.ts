@@ -1,4 +1,4 @@
-/** What the charts render to is reviewed as text: deploy/ is for people without helm, test/golden/charts for the other forms. */
+/** Compares the rendered charts with the manifests in deploy/ and the golden files in test/golden/charts. */
 import assert from "node:assert/strict";
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
@@ -18,7 +18,7 @@ const MANIFESTS: Readonly<Record<string, Rendering>> = {
   "deploy/webhook.yaml": { ...MESH, values: { "webhook.enabled": true }, only: "webhook.yaml" },
 };
 
-const FORMS: Readonly<Record<string, Rendering>> = {
+const GOLDEN_FILES: Readonly<Record<string, Rendering>> = {
   "test/golden/charts/kilomesh.yaml": MESH,
   "test/golden/charts/kilomesh-everything.yaml": {
     ...MESH,
@@ -77,23 +77,23 @@ const FORMS: Readonly<Record<string, Rendering>> = {
   },
 };
 
-describe("the charts, as they are rendered", () => {
+describe("the rendered charts", () => {
   for (const [file, rendering] of Object.entries(MANIFESTS)) {
-    it(`${file} is the chart's, without helm's own marks (${UPDATE})`, () => {
-      const head = "# Made from charts/ by a test. kubectl apply --server-side -f THIS-FILE\n";
-      compare(file, head + withoutHelm(renderChart(rendering)));
+    it(`match ${file}, without Helm's hooks and labels (${UPDATE})`, () => {
+      const header = "# Generated from charts/. Install with: kubectl apply --server-side -f THIS-FILE\\n";
+      compare(file, header + withoutHelm(renderChart(rendering)));
     });
   }
-  for (const [file, rendering] of Object.entries(FORMS)) {
-    it(`${file} (${UPDATE})`, () => compare(file, renderChart(rendering)));
+  for (const [file, rendering] of Object.entries(GOLDEN_FILES)) {
+    it(`match ${file} (${UPDATE})`, () => compare(file, renderChart(rendering)));
   }
 });
 
-/** Hooks are helm's to run; labels that name it would be wrong. */
+/** Removes hooks, which only Helm can run, and the labels that claim that Helm manages an object. */
 function withoutHelm(text: string): string {
   const documents = text.split(/^---\n/m).filter((document) => !document.includes("helm.sh/hook"));
-  const marks = /^ *(helm\.sh\/chart|app\.kubernetes\.io\/managed-by): .*\n/gm;
-  return documents.join("---\n").replaceAll(marks, "");
+  const helmLabels = /^ *(helm\.sh\/chart|app\.kubernetes\.io\/managed-by): .*\n/gm;
+  return documents.join("---\n").replaceAll(helmLabels, "");
 }
 
 function compare(file: string, text: string): void {

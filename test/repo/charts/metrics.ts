@@ -1,15 +1,16 @@
-/** Whether queries in the charts ask for what there is. */
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
+import { readdirSync, readFileSync } from "node:fs";
 
-const SOURCES = ["src/agent/metrics.ts", "src/webhook/metrics.ts", "src/clustermesh/controller/metrics.ts"];
+const METRICS_SOURCE = readdirSync("src", { recursive: true, encoding: "utf8" })
+  .filter((file) => /^(agent|webhook|clustermesh)\/(.+\/)?metrics\.ts$/.test(file))
+  .map((file) => readFileSync(`src/${file}`, "utf8"))
+  .join("\n");
 
-/** Fails for a metric of ours that no program has. */
+/** Fails if the query uses a `kilo_` or `kilomesh_` metric that no program defines. */
 export function assertMetricsExist(query: string): void {
-  const code = SOURCES.map((file) => readFileSync(file, "utf8")).join("\n");
   for (const [metric] of query.matchAll(/\bkilo(?:mesh)?_\w+/g)) {
-    // Some names are put together there.
+    // The ClusterMesh controller adds this prefix at run time.
     const short = metric.replace("kilomesh_clustermesh_", "");
-    assert.ok(code.includes(`"${metric}"`) || code.includes(`"${short}"`), metric);
+    assert.ok(METRICS_SOURCE.includes(`"${metric}"`) || METRICS_SOURCE.includes(`"${short}"`), metric);
   }
 }

@@ -1,4 +1,4 @@
-/** What helm makes of our charts: as text, and as objects. */
+/** Renders the charts with Helm. */
 import { execFileSync } from "node:child_process";
 import { resolve } from "node:path";
 import { loadAll } from "js-yaml";
@@ -9,13 +9,13 @@ export interface Rendering {
   readonly release: string;
   /** @default kube-system */
   readonly namespace?: string;
-  /** As `--set-json`: `{"mesh.port": 51821}`. */
+  /** Passed with `--set-json`, for example `{"mesh.port": 51821}`. */
   readonly values?: Readonly<Record<string, unknown>>;
   /** @default none */
   readonly valuesFile?: string;
   /** One file below `templates/`. @default all */
   readonly only?: string;
-  /** Version of the API server. @default what helm takes where it does not see one, the newest it knows */
+  /** The Kubernetes version. @default the newest that Helm knows */
   readonly kubernetes?: string;
 }
 
@@ -31,7 +31,7 @@ export interface ApiObject {
   readonly [field: string]: unknown;
 }
 
-/** Runs `helm template`, which also holds the values against the chart's schema. Throws with helm's own words. */
+/** Runs `helm template`, which also validates the values against the schema. Throws Helm's error. */
 export function renderChart(rendering: Rendering): string {
   const { chart, release, namespace = "kube-system", values = {}, valuesFile, only, kubernetes } = rendering;
   const set = Object.entries(values).flatMap(([name, value]) => [
@@ -54,17 +54,17 @@ export function renderChart(rendering: Rendering): string {
   return execFileSync(helm(), args, { encoding: "utf8", stdio: ["ignore", "pipe", "pipe"] });
 }
 
-/** The objects of a YAML text with several documents. */
+/** Parses a multi-document YAML text. */
 export function objectsOf(text: string): ApiObject[] {
-  return loadAll(text).filter((one): one is ApiObject => typeof one === "object" && one !== null);
+  return loadAll(text).filter((item): item is ApiObject => typeof item === "object" && item !== null);
 }
 
-let found: string | undefined;
+let helmPath: string | undefined;
 
 function helm(): string {
-  found ??= execFileSync("sh", ["scripts/helm.sh"], {
+  helmPath ??= execFileSync("sh", ["scripts/helm.sh"], {
     encoding: "utf8",
     stdio: ["ignore", "pipe", "inherit"],
   }).trim();
-  return found;
+  return helmPath;
 }

@@ -1,4 +1,3 @@
-/** What helm says of values that make no sense, before anything is installed. */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -10,8 +9,8 @@ import { objectsOf, renderChart } from "./render.ts";
 
 const CHARTS = ["kilomesh", "clustermesh"];
 
-describe("values of the charts", () => {
-  const WRONG: readonly (readonly [chart: string, name: string, value: unknown, says: RegExp])[] = [
+describe("the charts' values", () => {
+  const INVALID: readonly (readonly [chart: string, name: string, value: unknown, error: RegExp])[] = [
     ["kilomesh", "mesh.port", 0, /mesh\/port.*minimum/s],
     ["kilomesh", "mesh.subnet", "10.4.0.0", /mesh\/subnet/],
     ["kilomesh", "mesh.granularity", "region", /mesh\/granularity/],
@@ -25,13 +24,13 @@ describe("values of the charts", () => {
     ["clustermesh", "metricsSecure", true, /metricsSecure/],
     ["clustermesh", "healthProbeBindAddress", "8081", /healthProbeBindAddress/],
   ];
-  for (const [chart, name, value, says] of WRONG) {
-    it(`${chart}, ${name}: ${JSON.stringify(value)} is refused by name`, () => {
-      assert.throws(() => renderChart({ chart, release: chart, values: { [name]: value } }), says);
+  for (const [chart, name, value, error] of INVALID) {
+    it(`${chart}: ${name}=${JSON.stringify(value)} is rejected with an error that names it`, () => {
+      assert.throws(() => renderChart({ chart, release: chart, values: { [name]: value } }), error);
     });
   }
 
-  it("several replicas without election would all write: refused", () => {
+  it("several replicas are rejected without leader election", () => {
     const values = { leaderElect: false, replicaCount: 2 };
     assert.throws(() => renderChart({ chart: "clustermesh", release: "c", values }), /replicaCount/);
   });
@@ -50,13 +49,13 @@ describe("values of the charts", () => {
       assert.equal(selectors.length, json.match(/"containers":/g)?.length);
     });
 
-    it(`${chart}: works as a conditional subchart, and any version makes valid labels`, (t) => {
+    it(`${chart}: works as a conditional subchart, and any version yields valid labels`, (t) => {
       const parent = mkdtempSync(join(tmpdir(), "kilomesh-parent-"));
       t.after(() => rmSync(parent, { recursive: true }));
       cpSync(`charts/${chart}`, join(parent, "charts", chart), { recursive: true });
       const render = (enabled: boolean) =>
         objectsOf(renderChart({ chart: parent, release: "parent", values: { [chart]: { enabled } } }));
-      // One of the long ones is cut right after a dot.
+      // One of the long versions is truncated right after a dot.
       for (const version of ["0.1.0+abc123", `0.1.0+${"a.".repeat(40)}a`, `0.1.0+b${"a.".repeat(40)}a`]) {
         const own = { apiVersion: "v2", name: chart, version, appVersion: version };
         const dependencies = [{ name: chart, version, condition: `${chart}.enabled` }];
@@ -72,10 +71,10 @@ describe("values of the charts", () => {
     it(`${chart}: each default is in the schema, and each value of the schema has a default`, () => {
       const values = load(readFileSync(`charts/${chart}/values.yaml`, "utf8"));
       const schema = JSON.parse(readFileSync(`charts/${chart}/values.schema.json`, "utf8"));
-      assert.deepEqual(namesOf(schema), namesOfValues(values, schema));
+      assert.deepEqual(schemaPaths(schema), valuePaths(values, schema));
     });
 
-    it(`${chart}: helm's own lint finds no fault`, () => {
+    it(`${chart}: passes helm lint --strict`, () => {
       const helm = execFileSync("sh", ["scripts/helm.sh"], { encoding: "utf8" }).trim();
       execFileSync(helm, ["lint", "--strict", `charts/${chart}`], { stdio: "pipe" });
     });
@@ -87,21 +86,21 @@ interface Schema {
 }
 
 /** Paths of all leaves. `global` and `enabled` come from a parent chart. */
-function namesOf({ properties = {} }: Schema, path = ""): string[] {
+function schemaPaths({ properties = {} }: Schema, path = ""): string[] {
   return Object.entries(properties)
     .filter(([name]) => !["global", "enabled"].includes(`${path}${name}`))
     .flatMap(([name, schema]) =>
-      schema.properties === undefined ? [`${path}${name}`] : namesOf(schema, `${path}${name}.`),
+      schema.properties === undefined ? [`${path}${name}`] : schemaPaths(schema, `${path}${name}.`),
     )
     .sort();
 }
 
-function namesOfValues(values: unknown, schema: Schema, path = ""): string[] {
+function valuePaths(values: unknown, schema: Schema, path = ""): string[] {
   return Object.entries(values as object)
     .flatMap(([name, value]) => {
-      const below = schema.properties?.[name];
-      const isLeaf = below?.properties === undefined;
-      return isLeaf ? [`${path}${name}`] : namesOfValues(value, below, `${path}${name}.`);
+      const child = schema.properties?.[name];
+      const isLeaf = child?.properties === undefined;
+      return isLeaf ? [`${path}${name}`] : valuePaths(value, child, `${path}${name}.`);
     })
     .sort();
 }

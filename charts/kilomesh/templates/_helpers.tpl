@@ -1,4 +1,4 @@
-{{- /* Names and labels that several files share. */ -}}
+{{- /* Shared names, labels and pod spec fragments. */ -}}
 
 {{- define "kilomesh.name" -}}
 {{- .Release.Name | trunc 50 | trimSuffix "-" -}}
@@ -16,7 +16,7 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 helm.sh/chart: {{ include "kilomesh.labelValue" (printf "%s-%s" .Chart.Name .Chart.Version) }}
 {{- end -}}
 
-{{- /* A version may be long, or carry build metadata after a "+" as Flux's do. A label may not. */ -}}
+{{- /* Makes a version a valid label value. Versions may be too long, and Flux appends "+METADATA". */ -}}
 {{- define "kilomesh.labelValue" -}}
 {{ . | replace "+" "_" | trunc 63 | trimAll "-_." }}
 {{- end -}}
@@ -29,7 +29,7 @@ nodeSelector: {{- merge (dict) (.Values.nodeSelector | default dict) (dict "kube
 {{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}
 {{- end -}}
 
-{{- /* Where pods may run, and how they come by their image. */ -}}
+{{- /* Priority, pull secrets and affinity of every pod except the webhook's. */ -}}
 {{- define "kilomesh.placement" -}}
 priorityClassName: {{ .Values.priorityClassName }}
 {{- with .Values.imagePullSecrets }}
@@ -40,18 +40,17 @@ affinity: {{- toYaml . | nindent 2 }}
 {{- end }}
 {{- end -}}
 
-{{- /* Of the DaemonSets' pods. */ -}}
-{{- define "kilomesh.everywhere" -}}
+{{- define "kilomesh.daemonSetTolerations" -}}
 {{- with .Values.tolerations -}}
 tolerations: {{- toYaml . | nindent 2 }}
 {{- end }}
 {{- end -}}
 
-{{- /* Of a pod that is started once: who tolerates all taints may be sent to a node that is down, and waits there for ever. */ -}}
-{{- define "kilomesh.alive" -}}
+{{- /* A pod that runs once must not tolerate every taint: it could be scheduled on a dead node and hang. */ -}}
+{{- define "kilomesh.hookTolerations" -}}
 tolerations:
   - {key: node-role.kubernetes.io/control-plane, operator: Exists}
-  # A node without a CNI file.
+  # Nodes are not ready until they have a CNI configuration.
   - {key: node.kubernetes.io/not-ready, operator: Exists}
   - {operator: Exists, effect: NoExecute}
   {{- range .Values.tolerations }}
@@ -61,19 +60,19 @@ tolerations:
   {{- end }}
 {{- end -}}
 
-{{- /* Root, because what it changes in the kernel is root's; and of root's powers only those named. */ -}}
-{{- define "kilomesh.confined" -}}
+{{- /* Runs as root without capabilities. The caller appends an `add:` list with those that it needs. */ -}}
+{{- define "kilomesh.rootSecurityContext" -}}
 runAsUser: 0
 privileged: false
 allowPrivilegeEscalation: false
 readOnlyRootFilesystem: true
-# Where SELinux enforces, other types than this one may not write to folders of the host. Ignored where there is none.
+# Under SELinux, only this type may write to host directories. It is ignored without SELinux.
 seLinuxOptions: {type: spc_t, level: s0}
 capabilities:
   drop: [ALL]
 {{- end -}}
 
-{{- /* Flags that say how the API server is reached. */ -}}
+{{- /* The flag that selects the API server. */ -}}
 {{- define "kilomesh.apiFlags" -}}
 {{- if .Values.api.server -}}
 - --master={{ .Values.api.server }}
@@ -82,21 +81,24 @@ capabilities:
 {{- end -}}
 {{- end -}}
 
-{{- /* Marks what exists only while the chart is removed; the argument is its place in the order. */ -}}
-{{- define "kilomesh.uninstall" -}}
+{{- /* Annotations for objects that exist only during `helm uninstall`. The argument is the hook weight. */ -}}
+{{- define "kilomesh.uninstallHook" -}}
 helm.sh/hook: pre-delete
 helm.sh/hook-weight: {{ . | quote }}
 helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
 {{- end -}}
 
-{{- /* The same for `helm test`. */ -}}
-{{- define "kilomesh.test" -}}
+{{- /* Annotations for objects that exist only during `helm test`. The argument is the hook weight. */ -}}
+{{- define "kilomesh.testHook" -}}
 helm.sh/hook: test
 helm.sh/hook-weight: {{ . | quote }}
 helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
 {{- end -}}
 
-{{- /* OWN_ANNOTATIONS in src/mesh, compared by a test. Those by which an administrator decides, as leader and location, are not among them. */ -}}
+{{- /*
+The annotations that agents write, as opposed to those that administrators set, such as leader and location.
+A test compares this list with OWN_ANNOTATIONS in src/mesh.
+*/ -}}
 {{- define "kilomesh.ownAnnotations" -}}
 ["kilo.squat.ai/endpoint", "kilo.squat.ai/internal-ip", "kilo.squat.ai/key", "kilo.squat.ai/last-seen",
 "kilo.squat.ai/wireguard-ip", "kilo.squat.ai/discovered-endpoints", "kilo.squat.ai/granularity",

@@ -1,4 +1,4 @@
-{{- /* Names and labels that several files share; the names are made as most charts make them. */ -}}
+{{- /* Shared names and labels. The names follow the usual Helm conventions. */ -}}
 
 {{- define "clustermesh.name" -}}
 {{- .Values.nameOverride | default .Chart.Name | trunc 50 | trimSuffix "-" -}}
@@ -26,7 +26,7 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 helm.sh/chart: {{ include "clustermesh.labelValue" (printf "%s-%s" .Chart.Name .Chart.Version) }}
 {{- end -}}
 
-{{- /* A version may be long, or carry build metadata after a "+" as Flux's do. A label may not. */ -}}
+{{- /* Makes a version a valid label value. Versions may be too long, and Flux appends "+METADATA". */ -}}
 {{- define "clustermesh.labelValue" -}}
 {{ . | replace "+" "_" | trunc 63 | trimAll "-_." }}
 {{- end -}}
