@@ -1,6 +1,6 @@
-# kg and kgctl with the programs that they start, for linux/amd64 and linux/arm64:
+# The image with kg, kgctl and the programs that they run, for linux/amd64 and linux/arm64:
 #   docker buildx build --platform linux/amd64,linux/arm64 -t NAME:TAG .
-# What is in it, and why, says scripts/image/root.sh. Without Docker: scripts/image/build.sh.
+# scripts/image/root.sh lists the contents. To build without Docker, use scripts/image/build.sh.
 FROM node:24-trixie AS root
 WORKDIR /kilomesh
 COPY package.json package-lock.json ./

@@ -1,6 +1,7 @@
 /**
- * `kg` as npm installs it. It is a Node.js script, so that `kg plan` runs on any system. The daemons are handed to bin/kg for its
- * memory options where Node.js can replace its own process; a waiting parent would cost more memory than the options save.
+ * The `kg` that npm installs. It is a Node.js script, so that `kg plan` runs on any system. For daemons it
+ * execs bin/kg to get its memory options. Without `process.execve` it runs them directly, because a waiting
+ * parent process would cost more memory than the options save.
  */
 import { existsSync } from "node:fs";
 import { createRequire } from "node:module";

@@ -1,6 +1,6 @@
-# Sourced: unpacks packages of a given Debian release, whatever this machine runs. apt gets its own state, so the
-# machine's packages and lists stay as they are. Needs a function `fail MESSAGE` and a temporary folder $work.
-# DEBIAN_MIRROR: a server with /debian and /debian-security, instead of Debian's own.
+# Sourced. Unpacks packages of a given Debian release on any host. apt uses a private state directory, so the
+# host's packages and lists do not change. The caller defines `fail MESSAGE` and a temporary directory $work.
+# DEBIAN_MIRROR replaces Debian's server; it must serve /debian and /debian-security.
 
 # configure_apt RELEASE ARCHITECTURE: writes $work/apt/apt.conf.
 configure_apt() {
@@ -25,7 +25,8 @@ Dir::Etc { SourceList "$work/apt/sources.list"; SourceParts "/dev/null"; Prefere
 END
 }
 
-# unpack_release RELEASE ARCHITECTURE FOLDER PACKAGE...: with their dependencies. The .deb files stay in $work/apt/archives.
+# unpack_release RELEASE ARCHITECTURE FOLDER PACKAGE...: unpacks the packages and their dependencies.
+# The .deb files stay in $work/apt/archives.
 unpack_release() (
   configure_apt "$1" "$2"
   folder=$3

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Prints the path of the pinned helm 4.1, which scripts/kubectl.sh fetches; --present means the same as there.
+# Prints the path of the pinned Helm 4.1, which scripts/kubectl.sh fetches. Accepts that script's --present.
 # The tests compare rendered charts as text, and other versions may format them differently.
 set -eu
 

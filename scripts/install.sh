@@ -1,23 +1,30 @@
 #!/bin/sh
-# Installs what building, tests and demo need and this machine lacks: Debian packages, by apt-get, asked only for those missing.
-# Checks Node.js too, which has to be there already. Exit code 1 with a message when something cannot be had.
-# usage: scripts/install.sh [guest] [image] [go]      guest: what make test-kernel needs beside that; image: images for other architectures
+# Installs the missing Debian packages that the build, the tests and the demo need. Node.js must already be
+# installed; its version is checked.
+# usage: scripts/install.sh [guest] [image] [go]
+#   guest   also QEMU, for make test-kernel
+#   image   also the tools to build images for the other architecture
+#   go      also Go, unless it is installed
 set -eu
 
 OLDEST_NODE=20.19
-# wireguard-go, wireguard-tools: the device and its judge; nftables, iproute2: tools the tests compare with;
-# containernetworking-plugins: attach the lab's pods; iputils-ping, fping, tcpdump, conntrack: look at packets;
-# iperf3: streams of make bench; iptables, faketime: the lab's delays (queues that nftables lacks in some kernels) and clocks;
-# procps, util-linux: sysctl, unshare; openssl: certificates of test servers; gcc, libc6-dev: the netlink addon;
-# python3: the routing model that the topology is compared with; ca-certificates, make: what the rest leans on;
-# debian-archive-keyring: verifies the packages of the image; git: builds the last release for the compatibility tests.
+# wireguard-go, wireguard-tools, nftables, iproute2   run by the agent, or by tests to check its work
+# containernetworking-plugins                         attaches the lab's pods
+# iputils-ping, fping, tcpdump, conntrack, iperf3     send and inspect test traffic
+# iptables                                            the lab's delay queues, which nftables lacks on some kernels
+# faketime                                            clock skew in the lab
+# procps, util-linux                                  sysctl and unshare
+# gcc, libc6-dev                                      compile the netlink addon
+# python3                                             the routing model that the planner is compared with
+# debian-archive-keyring                              verifies the packages of the image
+# git                                                 builds the last release for the compatibility tests
 PACKAGES="wireguard-go wireguard-tools nftables iproute2 containernetworking-plugins iputils-ping fping tcpdump conntrack
-iperf3 iptables faketime procps util-linux openssl gcc libc6-dev python3 ca-certificates make debian-archive-keyring git"
+iperf3 iptables faketime procps util-linux gcc libc6-dev python3 ca-certificates make debian-archive-keyring git"
 
-# qemu-system-x86: the emulated machine, whose kernel is fetched by scripts/guest/image.sh and not installed; kmod: its modules.
+# scripts/guest/image.sh fetches the guest's kernel, and needs kmod to index its modules.
 PACKAGES_guest="qemu-system-x86 kmod"
 
-# A cross compiler, and an emulator of the other processor alone. Ubuntu and Debian name them alike.
+# A cross compiler and a user-mode emulator. The names are the same on Debian and Ubuntu.
 case $(uname -m) in
   aarch64) PACKAGES_image="gcc-x86-64-linux-gnu libc6-dev-amd64-cross qemu-user-static" ;;
   *) PACKAGES_image="gcc-aarch64-linux-gnu libc6-dev-arm64-cross qemu-user-static" ;;
@@ -58,7 +65,7 @@ is_installed() {
 command -v node >/dev/null || fail "Node.js is missing; install $OLDEST_NODE or newer with npm (nodejs.org, or NodeSource's packages)"
 node_is_new_enough || fail "Node.js $(node --version) is too old; $OLDEST_NODE or newer is needed"
 command -v npm >/dev/null || fail "npm is missing; it comes with Node.js, or as Debian's package npm"
-command -v dpkg-query >/dev/null || fail "this is neither Debian nor Ubuntu; install by hand what these packages hold: $PACKAGES"
+command -v dpkg-query >/dev/null || fail "this system is not Debian or Ubuntu; install the equivalents of these packages: $PACKAGES"
 
 missing=
 for package in $PACKAGES; do
@@ -71,5 +78,5 @@ has_node_headers || missing="$missing libnode-dev"
 echo "installing:$missing"
 export DEBIAN_FRONTEND=noninteractive
 apt-get update -q >/dev/null || fail "apt-get update failed (no network?)"
-# shellcheck disable=SC2086  # a list of words
+# shellcheck disable=SC2086  # word splitting is intended
 apt-get install -q -y --no-install-recommends $missing >/dev/null || fail "apt-get install$missing failed"

@@ -21,8 +21,8 @@ NODE_PROGRAMS="kubelet kube-proxy kube-controller-manager kube-scheduler"
 
 only_present=
 with_nodes=
-for word in "$@"; do
-  case $word in
+for argument in "$@"; do
+  case $argument in
   --present) only_present=1 ;;
   nodes) with_nodes=1 ;;
   *) echo "usage: scripts/kubernetes.sh [--present] [nodes]" >&2 && exit 2 ;;
@@ -37,7 +37,7 @@ fail() {
 # shellcheck source=scripts/packages.sh
 . "$ROOT/scripts/packages.sh"
 
-# ensure PATH FUNCTION ARGUMENT...: unless PATH exists, calls FUNCTION PATH ARGUMENT..., which makes it in one rename.
+# ensure PATH FUNCTION ARGUMENT...: if PATH is missing, calls FUNCTION PATH ARGUMENT... to create it atomically.
 ensure() {
   path=$1 make=$2
   shift 2
@@ -47,12 +47,12 @@ ensure() {
   [ -e "$path" ] || "$make" "$path" "$@"
 }
 
-# version_of PROGRAM: 1.34.3, for example.
+# version_of PROGRAM: prints its version, such as 1.34.3.
 version_of() {
   "$1" --version | grep -oE '[0-9]+\.[0-9]+\.[0-9]+' | head -n 1 | grep . || fail "$1 --version printed no version"
 }
 
-# version_in FILE MODULE: the version that a Go module file requires.
+# version_in FILE MODULE: prints the version of MODULE that a Go module file requires.
 version_in() {
   sed -n "s|^\(require\)\{0,1\}[[:space:]]*$2 v\([0-9][0-9.]*\).*|\2|p" "$SOURCES/$1" | head -n 1 | grep . ||
     fail "scripts/kubernetes/$1 does not require $2"
@@ -71,7 +71,7 @@ build() {
   mv "$work/built" "$1"
 }
 
-# Without these flags Kubernetes reports v0.0.0, and clients believe it.
+# Without these flags Kubernetes reports its version as v0.0.0, which misleads clients.
 version_flags() {
   printf -- '-X k8s.io/component-base/version.%s ' "gitVersion=v$1" gitMajor=1 "gitMinor=$(echo "$1" | cut -d . -f 2)"
 }
@@ -106,14 +106,14 @@ unpack_containerd() {
 
 # envtest's folders have no node programs. A cluster then takes all of Kubernetes from the next source,
 # because a kubelet must not be newer than its API server.
-assets_fit() {
+assets_match() {
   [ -n "$ASSETS" ] || return 1
   for program in ${with_nodes:+$NODE_PROGRAMS}; do [ -x "$ASSETS/$program" ] || return 1; done
   version=$(version_of "$ASSETS/kube-apiserver") || exit 1
   [ -z "$MINOR" ] || [ "${version%.*}" = "$MINOR" ]
 }
 
-conda_fits() {
+conda_has_version() {
   case ${MINOR:-1.34} in
   1.29) version=1.29.4 ;;
   1.34) version=1.34.3 ;;
@@ -123,9 +123,9 @@ conda_fits() {
 }
 
 provide_kubernetes() {
-  if assets_fit; then
+  if assets_match; then
     nodes=$ASSETS server=$ASSETS/kube-apiserver
-  elif conda_fits; then
+  elif conda_has_version; then
     nodes=$CACHE/conda-$version server=$CACHE/conda-$version/kube-apiserver
     ensure "$nodes" unpack_conda "kubernetes-server=$version" "kubernetes-node=$version"
   else

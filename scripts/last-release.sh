@@ -1,6 +1,6 @@
 #!/bin/sh
-# Builds the last release from git history, once, and prints its folder: a checkout with dist/.
-# usage: scripts/last-release.sh [image]     image: also its container image, as image.tar in that folder
+# Builds the last release from git history, once, and prints the path of that checkout.
+# usage: scripts/last-release.sh [image]     image: also build its container image, as image.tar in the checkout
 set -eu
 
 COMMIT=36eba798547e094aa1c6e768aa369e8f80ac331f
@@ -25,7 +25,7 @@ build_programs() {
 }
 
 build_image() {
-  # Its script takes packages from the machine's apt, and its Dockerfile ran on Debian 12.
+  # That release's script uses the host's apt configuration, and its Dockerfile was based on Debian 12.
   configure_apt bookworm "$(dpkg --print-architecture)"
   APT_CONFIG=$work/apt/apt.conf "$TARGET/scripts/image/build.sh" kilomesh.local/kilomesh:released "$work/image.tar" >&2
   mv "$work/image.tar" "$TARGET"

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Prints a folder with the nft of a Debian release, which runs with that release's libraries. Fetches it once.
+# Prints a directory with a Debian release's nft, wrapped to use that release's libraries. Fetches it once.
 # usage: scripts/nft.sh bookworm|trixie
 set -eu
 

@@ -1,7 +1,7 @@
-# Sourced: unpacks prebuilt programs without installing them, so that no service starts.
-# Needs a function `fail MESSAGE` that ends the script. Call lock_cache first.
+# Sourced. Unpacks prebuilt programs without installing them, so that no service starts.
+# The caller defines `fail MESSAGE`, which must exit, and calls lock_cache first.
 
-# lock_cache FOLDER: waits for others that fill it, and sets $work to a temporary folder inside it.
+# lock_cache FOLDER: locks the cache until the script exits, and sets $work to a temporary directory in it.
 lock_cache() {
   [ -z "$work" ] || return 0
   mkdir -p "$1"
@@ -17,7 +17,7 @@ has_micromamba() {
   command -v micromamba >/dev/null
 }
 
-# unpack_conda FOLDER NAME=VERSION...: the programs of conda-forge packages, as the new FOLDER.
+# unpack_conda FOLDER NAME=VERSION...: creates FOLDER with the programs of these conda-forge packages.
 # These are Go programs that need only the system's libc, so they run outside their environment.
 unpack_conda() {
   target=$1
@@ -29,7 +29,7 @@ unpack_conda() {
   rm -rf "$work/mamba/env"
 }
 
-# unpack_debian PACKAGE...: packages of this system, into $work/debian.
+# unpack_debian PACKAGE...: unpacks packages from the host's apt sources into $work/debian.
 unpack_debian() {
   echo "fetching the system packages $*" >&2
   download_debian "$@" || { apt-get update -q >/dev/null 2>&1 && download_debian "$@"; } ||

@@ -21,8 +21,9 @@ if (!existsSync(join(root, "node_modules/esbuild"))) {
 node("scripts/build.mjs", "--package");
 
 /**
- * For a git URL, npm runs a second `npm install` in a temporary clone (pacote's lib/git.js). That one inherits --global, so it links the
- * global package folder to the clone. The first npm would then unpack through the link and delete the clone, leaving no working command.
+ * For a git URL, npm runs a second `npm install` in a temporary clone (pacote's lib/git.js). It inherits
+ * --global, so it links the global package folder to the clone. The first npm would then unpack through the
+ * link and delete the clone, leaving no working command.
  */
 function undoLinkToClone() {
   if (env._PACOTE_NO_PREPARE_ !== undefined || env.npm_config_global_prefix === undefined) return;

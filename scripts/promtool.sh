@@ -1,6 +1,6 @@
 #!/bin/sh
-# Prints the path of promtool, by which the charts' alerts are tested: the one on the PATH, else that of Debian's package prometheus, unpacked once
-# into ${KILOMESH_PROMTOOL_CACHE:-~/.cache/kilomesh/promtool} (19 MB to fetch); nothing is installed, no service is started.
+# Prints the path of promtool, for the tests of the charts' alerts. If it is not on the PATH, Debian's prometheus
+# package (19 MB) is unpacked once into ${KILOMESH_PROMTOOL_CACHE:-~/.cache/kilomesh/promtool}.
 set -eu
 
 CACHE=${KILOMESH_PROMTOOL_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/kilomesh/promtool}

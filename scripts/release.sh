@@ -69,7 +69,7 @@ publish() {
     set -- "$@" --manifest "$image"
   done
   "$crane" index append --docker-empty-base --tag "$REGISTRY/kg:$VERSION" "$@"
-  # crane and oras use HTTP for localhost without being told.
+  # crane and oras use HTTP for localhost by default; Helm needs a flag.
   case $REGISTRY in localhost:*) plain=true ;; *) plain=false ;; esac
   for chart in chart-*.tgz; do "$helm" push --plain-http=$plain "$chart" "oci://$REGISTRY/charts"; done
   case $VERSION in *-*) channel=next ;; *) channel=latest ;; esac

@@ -1,16 +1,18 @@
-// A reporter for node's test runner: one line for each test that ended, suites left out: `pass`, or `fail`, `skip`, `todo` with the test's name
-// and what was wrong, on the same line.
+// A node:test reporter that prints one line per finished test: `pass`, or else `fail`, `skip` or `todo`
+// followed by the test's location, name and error.
 export default async function* report(events) {
   for await (const { type, data } of events) {
     if (type !== "test:pass" && type !== "test:fail") continue;
-    if (isOnlySum(type, data)) continue;
-    const ended = outcome(type, data);
-    yield ended === "pass" ? "pass\n" : `${ended} ${place(data)}${data.name}${reason(data)}\n`;
+    if (isSuiteSummary(type, data)) continue;
+    const result = outcome(type, data);
+    yield result === "pass" ? "pass\n" : `${result} ${location(data)}${data.name}${reason(data)}\n`;
   }
 }
 
-/** A suite counts only when it failed by itself, as when its body threw. */
-function isOnlySum(type, { details }) {
+/**
+ * A suite's event only repeats its tests' results, unless the suite itself failed, for example by throwing.
+ */
+function isSuiteSummary(type, { details }) {
   if (details?.type !== "suite") return false;
   return type === "test:pass" || details.error?.failureType === "subtestsFailed";
 }
@@ -21,11 +23,11 @@ function outcome(type, data) {
   return type === "test:pass" ? "pass" : "fail";
 }
 
-function place({ file, line }) {
+function location({ file, line }) {
   return file === undefined ? "" : `${file.split("/").slice(-2).join("/")}:${line} `;
 }
 
-/** The error's text on one line, as long as it can be read at a glance. */
+/** The error message, truncated and on one line. */
 function reason({ details }) {
   const error = details?.error?.cause ?? details?.error;
   if (error === undefined) return "";

@@ -1,7 +1,7 @@
-// Runs the suites of scripts/suites/table.mjs in parallel, and ends with "N passed, N failed".
-// usage: node scripts/suites.mjs [--full] [NAME...]     default: the suites of `make test`, or with --full all
+// Runs the suites of scripts/suites/table.mjs in parallel. The last line is "N passed, N failed".
+// usage: node scripts/suites.mjs [--full] [NAME...]     default: the suites of `make test`; --full: all
 //        node scripts/suites.mjs --list
-// Each process logs to .build/logs. It goes on after a failure, so that one run reports all of them.
+// Each process logs to .build/logs. The run continues after a failure, so that it reports all of them.
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import { closeSync, mkdirSync, openSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -11,16 +11,16 @@ import { environmentOf, readReport, reportFile, testFiles } from "./suites/proce
 import { schedule } from "./suites/schedule.mjs";
 import { SUITES } from "./suites/table.mjs";
 
-/** Most tests wait half of the time. The limit is for memory, and for the kernel's shared neighbour table. */
+/** Most tests wait half of the time. The cap protects memory and the kernel's shared neighbour table. */
 const SLOTS = Number(process.env.JOBS || Math.min(2 * availableParallelism(), 6));
 
-/** Enough to build Kubernetes on two slow cores beside the tests. */
+/** Enough to build Kubernetes on two slow cores while tests run. */
 const COMMAND_TIMEOUT = "60m";
 
-/** The loss meter's error when its sender paused (src/lab/stream-result.ts). */
+/** The loss meter's error when its sender paused (src/lab/probes/stream-result.ts). */
 const STALLED = /stalled: it sent \d+ of \d+ pings/;
 
-// Virtual machines are sometimes paused as a whole. This process is idle, so a late timer shows it.
+// A virtual machine is sometimes paused as a whole. This process is idle, so a late timer reveals that.
 let machinePauses = 0;
 let lastTick = Date.now();
 setInterval(() => {
@@ -39,7 +39,7 @@ async function main(args) {
     console.log(all.join("\n"));
     return 0;
   }
-  const named = args.filter((word) => word !== "--full");
+  const named = args.filter((arg) => arg !== "--full");
   const unknown = named.find((name) => !all.includes(name));
   if (unknown !== undefined) return usage(`there is no suite ${unknown} (choose from ${all.join(", ")})`);
   if (!(SLOTS >= 1)) return usage(`JOBS must be a positive number, not ${process.env.JOBS}`);
@@ -52,9 +52,9 @@ async function main(args) {
 
   mkdirSync(".build/logs", { recursive: true });
   const jobs = jobsOf(names);
-  const before = isWholeRun ? traces() : [];
+  const before = isWholeRun ? listResources() : [];
   await schedule(jobs, SLOTS, runJob);
-  const leftovers = isWholeRun ? traces().filter((line) => !before.includes(line)) : [];
+  const leftovers = isWholeRun ? listResources().filter((line) => !before.includes(line)) : [];
   return summarize(jobs, leftovers);
 }
 
@@ -88,7 +88,7 @@ function jobsOf(names) {
       ...(alone.includes(file) && { weight: Infinity }),
     }));
   });
-  // Waiting for an idle machine costs least at the end.
+  // Jobs that must run alone go last, where waiting for an idle machine costs least.
   return [...setup, ...tests.sort((a, b) => (a.weight === Infinity) - (b.weight === Infinity))];
 }
 
@@ -122,7 +122,7 @@ async function attempt(job, log) {
       : ["timeout", "--verbose", "--kill-after=10", COMMAND_TIMEOUT, "sh", "-c", job.command];
   const env = job.command === undefined ? { ...process.env, KILOMESH_BUILT: "1" } : environmentOf(job);
   const file = openSync(log, "a");
-  // Linux may share the CPU by session, and every daemon of a lab has its own. A job must not get less.
+  // Linux may divide CPU time by session, and each lab daemon has its own, so give each job one too.
   const child = spawn(program, args, { env, stdio: ["ignore", file, file], detached: true });
   closeSync(file);
   children.add(child);
@@ -140,7 +140,7 @@ function interrupt(signal) {
 }
 
 function summarize(jobs, leftovers) {
-  const sum = (some, of) => some.reduce((total, { result }) => total + of(result), 0);
+  const sum = (list, count) => list.reduce((total, { result }) => total + count(result), 0);
   console.log(
     `\nFinished in ${duration(process.uptime()).trim()}. Suites, with the summed time of their processes:`,
   );
@@ -160,8 +160,10 @@ function summarize(jobs, leftovers) {
   return failures.length === 0 ? 0 : 1;
 }
 
-function traces() {
-  return execFileSync("bash", ["scripts/suites/traces.sh"], { encoding: "utf8" }).split("\n").filter(Boolean);
+function listResources() {
+  return execFileSync("bash", ["scripts/suites/list-resources.sh"], { encoding: "utf8" })
+    .split("\n")
+    .filter(Boolean);
 }
 
 function duration(seconds) {

@@ -1,7 +1,10 @@
 // Bundles test files and runs them in one process with Node's test runner.
-// usage: node scripts/test.mjs NAME PATH... [-- FILTER]     PATH: a file or folder; FILTER: part of a file's path
-// NAME names the files in .build. If it is SUITE or SUITE+PART, that suite's variables, namespaces and time limit apply.
-// Ends with "NAME: N passed, N failed". No test at all, a skipped test and a test that is left "to do" are failures.
+// usage: node scripts/test.mjs NAME PATH... [-- FILTER]
+//   NAME    names the files in .build. With SUITE or SUITE+PART, that suite's variables, namespaces and
+//           time limit apply
+//   PATH    a test file or folder
+//   FILTER  runs only the files whose path contains it
+// The last line is "NAME: N passed, N failed". Skipped tests, todo tests and an empty run are failures.
 import { spawnSync } from "node:child_process";
 import { existsSync, mkdirSync, rmSync } from "node:fs";
 import { dirname, join, relative, resolve } from "node:path";
@@ -9,11 +12,11 @@ import { build } from "esbuild";
 import { environmentOf, readReport, reportFile, testFiles } from "./suites/process.mjs";
 import { BUILD, SUITES } from "./suites/table.mjs";
 
-/** On two slow cores, and beside others, the longest suite was seen to take 20; one that takes twice that hangs. */
-const USUAL_LIMIT_MINUTES = 40;
+/** Twice the time of the longest suite on two slow, shared cores. */
+const DEFAULT_LIMIT_MINUTES = 40;
 
-/** A test that failed may leave a daemon behind, and one that outlives its agent outlives the tests too: what is in their namespaces ends with them. */
-const RUN_AND_TIDY = `"$@"
+/** Runs the tests, then kills every process in their namespaces, because a failed test may leak a daemon. */
+const RUN_AND_CLEAN_UP = `"$@"
 status=$?
 for process in /proc/[0-9]*; do
   pid=\${process#/proc/}
@@ -27,7 +30,7 @@ const root = dirname(import.meta.dirname);
 const [suite, ...rest] = process.argv.slice(2);
 process.chdir(root);
 const settings = SUITES[suite?.split("+")[0]] ?? {};
-const limitMinutes = settings.minutes ?? USUAL_LIMIT_MINUTES;
+const limitMinutes = settings.minutes ?? DEFAULT_LIMIT_MINUTES;
 const split = rest.indexOf("--");
 const paths = split < 0 ? rest : rest.slice(0, split);
 const filter = split < 0 ? "" : (rest[split + 1] ?? "");
@@ -43,9 +46,9 @@ if (missing !== undefined) {
 }
 
 const files = testFiles({ ...settings, paths }).filter((file) => file.includes(filter));
-/** The suites that these files belong to, for a run under another name. */
+/** The suites that contain these files. Their setup also applies when the files run under another name. */
 const owners = Object.values(SUITES).filter((other) =>
-  other.paths?.some((own) => files.some((file) => isBelow(file, own))),
+  other.paths?.some((path) => files.some((file) => isBelow(file, path))),
 );
 const bundle = join(root, ".build", `${suite}.test.mjs`);
 const report = join(root, reportFile(suite));
@@ -53,13 +56,13 @@ mkdirSync(dirname(bundle), { recursive: true });
 rmSync(report, { force: true });
 if (files.length === 0) {
   console.error(`cannot run suite ${suite}: no *.test.ts below ${paths.join(", ")} matches "${filter}"`);
-  process.exit(conclude(1));
+  process.exit(summarize(1));
 }
 await bundleTests();
 if (process.env.KILOMESH_BUILT === undefined && owners.some(({ needs }) => needs?.includes(BUILD)))
   buildPrograms();
 const status = runTests();
-process.exit(conclude(status));
+process.exit(summarize(status));
 
 async function bundleTests() {
   await build({
@@ -83,7 +86,7 @@ function buildPrograms() {
   const build = spawnSync(process.execPath, [join(root, "scripts/build.mjs")], {
     stdio: ["ignore", "ignore", "inherit"],
   });
-  if (build.status !== 0) process.exit(conclude(1));
+  if (build.status !== 0) process.exit(summarize(1));
 }
 
 function runTests() {
@@ -101,8 +104,7 @@ function runTests() {
     timeout: limitMinutes * 60_000,
     killSignal: "SIGKILL",
   });
-  if (run.error?.code === "ETIMEDOUT")
-    console.error(`suite ${suite}: not done after ${limitMinutes} minutes, killed`);
+  if (run.error?.code === "ETIMEDOUT") console.error(`suite ${suite}: killed after ${limitMinutes} minutes`);
   else if (run.error !== undefined) console.error(`cannot run suite ${suite}: ${run.error.message}`);
   return run.status ?? 1;
 }
@@ -111,28 +113,30 @@ function reporter(name, destination) {
   return [`--test-reporter=${name}`, `--test-reporter-destination=${destination}`];
 }
 
-/** The command that puts the tests into namespaces of their own, if their suite asks for that. */
+/** The command prefix that runs the tests in their own namespaces, if their suite requires that. */
 function isolation() {
   const isolated = [settings, ...owners].find(({ unshare }) => unshare !== undefined);
   if (isolated === undefined) return [];
   if (process.getuid() !== 0) {
-    console.error(`cannot run suite ${suite}: it makes network namespaces and needs root (run it with sudo)`);
-    process.exit(conclude(1));
+    console.error(
+      `cannot run suite ${suite}: it creates network namespaces and needs root (run it with sudo)`,
+    );
+    process.exit(summarize(1));
   }
   const hide = isolated.hide === undefined ? "" : `mount -t tmpfs tmpfs ${isolated.hide} || exit 1`;
   if (isolated.hide !== undefined) mkdirSync(isolated.hide, { recursive: true });
-  const namespaces = ["unshare", ...isolated.unshare, "sh", "-c", `${hide}\n${RUN_AND_TIDY}`, "sh"];
-  // The guest ends a little earlier, to tell what its console said last.
+  const namespaces = ["unshare", ...isolated.unshare, "sh", "-c", `${hide}\n${RUN_AND_CLEAN_UP}`, "sh"];
+  // The guest times out a minute earlier, so that it can still print its console.
   const guest = [process.execPath, "scripts/guest/run.mjs", `--minutes=${limitMinutes - 1}`];
   return isolated.guest ? [...guest, ...namespaces] : namespaces;
 }
 
-function isBelow(folder, own) {
-  return !relative(own, folder).startsWith("..");
+function isBelow(path, folder) {
+  return !relative(folder, path).startsWith("..");
 }
 
 /** Prints the counts. The exit code is 0 only if tests ran and none of them failed. */
-function conclude(exitCode) {
+function summarize(exitCode) {
   const { passed, failures } = readReport(suite);
   if (passed + failures.length === 0) console.error(`suite ${suite}: no test ran`);
   const failed = Math.max(failures.length, exitCode !== 0 || passed === 0 ? 1 : 0);

@@ -1,9 +1,10 @@
-// Runs a command in a guest of its own: Debian's kernel in an emulated machine, the host's root as its root (what it changes is lost),
-// and .build of this checkout shared, where it may write. For tests on a kernel that has what this machine's may lack: WireGuard, IPIP.
+// Runs a command on Debian's kernel in a QEMU guest, for tests that need WireGuard or IPIP in the kernel.
+// The guest sees the host's root filesystem through a temporary overlay; only writes to .build persist.
 // usage: node scripts/guest/run.mjs [--minutes=N] [--silence=N] COMMAND...
-// Ends with the command's exit code; 1 and the console's last lines when the guest dies, hangs, or is not done in time.
-// The emulator itself stands still at times, idle, in the middle of a test (seen once in some ten runs of half an hour). So a guest that prints nothing for
-// --silence minutes (default: 15) tells what ran in it, and is started anew, once: a test that hangs does so again.
+//
+// Exits with the command's code. If the guest crashes, hangs or times out, prints the end of its console and
+// exits with 1. QEMU itself occasionally freezes, so a guest that prints nothing for --silence minutes is
+// restarted once. A test that really hangs will hang again.
 import { execFileSync, spawn, spawnSync } from "node:child_process";
 import {
   copyFileSync,
@@ -23,22 +24,25 @@ const build = join(root, ".build");
 const folder = join(build, "guest");
 const consoleLog = join(folder, "console.log");
 
-/** Booting takes 15 to 20 s; on a machine that is busy with other things several times that. */
+/** Booting takes 15 to 20 s, and several times as long on a busy machine. */
 const BOOT_LIMIT_SECONDS = 180;
 
-/** As long as a suite may take at most, less the time to say why. */
+/** The time limit of a guest. scripts/test.mjs passes its suite's limit instead. */
 const DEFAULT_MINUTES = 19;
 
-/** Enough for a panic with its trace. */
-const LAST_LINES = 80;
+/** Enough for a kernel panic with its stack trace. */
+const CONSOLE_TAIL_LINES = 80;
 
-/** It computes all the time, and what runs beside it mostly waits and then has to be quick. Where Linux shares processors by session, nice alone means nothing. */
+/**
+ * QEMU is CPU-bound and must not delay timing-sensitive tests. With autogroup scheduling, nice alone has no
+ * effect.
+ */
 const WITH_LOW_PRIORITY = 'echo 5 >/proc/self/autogroup; exec nice -n 5 "$0" "$@"';
 
-/** What init.sh loads before there is a root; each needs others, which modules.dep names. */
-const FIRST_MODULES = ["virtio_pci", "9pnet_virtio", "9p", "overlay"];
+/** The modules that init.sh loads before it mounts the root filesystem. */
+const BOOT_MODULES = ["virtio_pci", "9pnet_virtio", "9p", "overlay"];
 
-/** Minutes. On a processor of 2.0 GHz a test of the mesh was seen to be silent for seven. */
+/** In minutes. A healthy mesh test can be silent for seven on a 2.0 GHz processor. */
 const DEFAULT_SILENCE = 15;
 
 const { minutes, silence, command } = readArguments(process.argv.slice(2));
@@ -51,9 +55,9 @@ prepareFolder();
 makeInitramfs();
 process.exitCode = await boot();
 
-function readArguments(words) {
+function readArguments(args) {
   const limits = { minutes: DEFAULT_MINUTES, silence: DEFAULT_SILENCE };
-  const command = [...words];
+  const command = [...args];
   for (;;) {
     const [, name, value] = /^--(minutes|silence)=([\d.]+)$/.exec(command[0] ?? "") ?? [];
     if (name === undefined) break;
@@ -65,12 +69,14 @@ function readArguments(words) {
   return { ...limits, command };
 }
 
-/** What the guest reads once it has a root, below .build. A guest that runs there already would lose it. */
+/**
+ * Writes the files that the guest reads after switching root. Only one guest can use the folder at a time.
+ */
 function prepareFolder() {
   const runner = join(folder, "runner");
   const other = existsSync(runner) ? readFileSync(runner, "utf8") : "";
   if (other !== "" && isGuestRunner(other))
-    fail(`another guest of this checkout runs (process ${other}): wait for its end`);
+    fail(`another guest of this checkout runs (process ${other}); wait until it exits`);
   rmSync(folder, { recursive: true, force: true });
   mkdirSync(folder, { recursive: true });
   writeFileSync(runner, String(process.pid));
@@ -79,10 +85,10 @@ function prepareFolder() {
   symlinkSync(image, join(folder, "image"));
   const environment = Object.entries(process.env)
     .filter(([name]) => /^(PATH|HOME|LANG|NODE_OPTIONS|KILOMESH_\w+)$/.test(name))
-    .map(([name, value]) => `export ${name}=${quoted(value)}\n`)
+    .map(([name, value]) => `export ${name}=${shellQuote(value)}\n`)
     .join("");
-  const line = command.map(quoted).join(" ");
-  writeFileSync(join(folder, "command.sh"), `${environment}cd ${quoted(root)} && ${line}\n`);
+  const line = command.map(shellQuote).join(" ");
+  writeFileSync(join(folder, "command.sh"), `${environment}cd ${shellQuote(root)} && ${line}\n`);
 }
 
 function isGuestRunner(pid) {
@@ -92,21 +98,22 @@ function isGuestRunner(pid) {
 
 function makeInitramfs() {
   const tree = join(folder, "initramfs");
-  for (const place of ["bin", "dev", "proc", "sys"]) mkdirSync(join(tree, place), { recursive: true });
+  for (const name of ["bin", "dev", "proc", "sys"]) mkdirSync(join(tree, name), { recursive: true });
   copyFileSync(join(import.meta.dirname, "init.sh"), join(tree, "init"));
   copyFileSync(join(image, "bin/busybox"), join(tree, "bin/busybox"));
-  for (const module of firstModules()) cpSync(join(image, module), join(tree, module), { recursive: true });
+  for (const module of bootModuleFiles())
+    cpSync(join(image, module), join(tree, module), { recursive: true });
   const pack = `find . | "$0" cpio -o -H newc >../initramfs.cpio`;
   const packed = spawnSync("sh", ["-c", pack, join(image, "bin/busybox")], { cwd: tree, encoding: "utf8" });
-  if (packed.status !== 0) fail(`cpio ended with exit code ${packed.status}: ${packed.stderr}`);
+  if (packed.status !== 0) fail(`cpio exited with code ${packed.status}: ${packed.stderr}`);
   rmSync(tree, { recursive: true });
 }
 
-/** Paths below the image: the modules that are needed first, those which they need, and the index. */
-function firstModules() {
+/** Paths of the boot modules, their dependencies and modules.dep, relative to the image. */
+function bootModuleFiles() {
   const modules = join("lib/modules", readdirSync(join(image, "lib/modules"))[0] ?? "");
   const dependencies = readFileSync(join(image, modules, "modules.dep"), "utf8");
-  const files = FIRST_MODULES.flatMap((name) => {
+  const files = BOOT_MODULES.flatMap((name) => {
     const line = dependencies
       .split("\n")
       .find((entry) => /([^/]+)\.ko/.exec(entry.split(":")[0])?.[1] === name);
@@ -115,9 +122,9 @@ function firstModules() {
   return [...new Set(files), "modules.dep"].map((file) => join(modules, file));
 }
 
-/** Resolves to the command's exit code. @param mayStartAnew whether one that stands still gets a second try */
-function boot(mayStartAnew = true) {
-  const words = [
+/** Resolves to the command's exit code. `mayRestart` allows one more attempt if the guest goes silent. */
+function boot(mayRestart = true) {
+  const args = [
     "--pdeathsig",
     "KILL",
     "setsid",
@@ -125,39 +132,40 @@ function boot(mayStartAnew = true) {
     "-c",
     WITH_LOW_PRIORITY,
     "qemu-system-x86_64",
-    ...machine(),
+    ...qemuArguments(),
   ];
-  // Its input must not be a terminal, which qemu would change.
-  const guest = spawn("setpriv", words, { stdio: ["ignore", "pipe", "inherit"] });
+  // stdin must not be a terminal, because QEMU would change its mode.
+  const guest = spawn("setpriv", args, { stdio: ["ignore", "pipe", "inherit"] });
   const bootedAt = performance.now();
-  // Its first line comes when it is up.
-  let heardAt;
+  // Unset until the guest has booted and printed its first line.
+  let lastOutputAt;
   guest.stdout.setEncoding("utf8");
   guest.stdout.on("data", (text) => {
-    heardAt = performance.now();
+    lastOutputAt = performance.now();
     process.stdout.write(text.replaceAll("\r", ""));
   });
-  let gaveUp;
-  let isStill = false;
-  const watch = setInterval(() => {
+  let failure;
+  let isSilent = false;
+  const watchdog = setInterval(() => {
     if (secondsSince(bootedAt) > BOOT_LIMIT_SECONDS && !consoleText().includes("guest: up"))
-      gaveUp = `was not up after ${BOOT_LIMIT_SECONDS} s`;
-    isStill = gaveUp === undefined && heardAt !== undefined && secondsSince(heardAt) > silence * 60;
-    if (isStill) gaveUp = `printed nothing for ${silence} minutes`;
-    if (secondsSince(started) > minutes * 60) gaveUp = `was not done after ${minutes} minutes`;
-    if (gaveUp === undefined) return;
-    clearInterval(watch);
+      failure = `was not up after ${BOOT_LIMIT_SECONDS} s`;
+    isSilent =
+      failure === undefined && lastOutputAt !== undefined && secondsSince(lastOutputAt) > silence * 60;
+    if (isSilent) failure = `printed nothing for ${silence} minutes`;
+    if (secondsSince(started) > minutes * 60) failure = `was not done after ${minutes} minutes`;
+    if (failure === undefined) return;
+    clearInterval(watchdog);
     guest.kill("SIGKILL");
   }, 500);
   return new Promise((resolve) => {
-    guest.once("error", (error) => fail(`qemu-system-x86_64 cannot be run: ${error.message}`));
+    guest.once("error", (error) => fail(`cannot start qemu-system-x86_64: ${error.message}`));
     guest.once("close", (code) => {
-      clearInterval(watch);
+      clearInterval(watchdog);
       const status = existsSync(join(folder, "status")) ? readFileSync(join(folder, "status"), "utf8") : "";
-      const isDone = gaveUp === undefined && /^\d+\n$/.test(status);
-      if (!isDone) tellConsole(gaveUp ?? `ended before its command did (qemu: exit code ${code})`);
-      if (!isStill || !mayStartAnew) return resolve(isDone ? Number(status) : 1);
-      console.error("the guest is started anew, once");
+      const isDone = failure === undefined && /^\d+\n$/.test(status);
+      if (!isDone) reportFailure(failure ?? `ended before its command did (qemu: exit code ${code})`);
+      if (!isSilent || !mayRestart) return resolve(isDone ? Number(status) : 1);
+      console.error("restarting the guest once");
       resolve(boot(false));
     });
   });
@@ -167,7 +175,7 @@ function secondsSince(moment) {
   return (performance.now() - moment) / 1000;
 }
 
-function machine() {
+function qemuArguments() {
   const share = (name, path, more) => [
     "-fsdev",
     `local,id=${name},path=${path},security_model=none,multidevs=remap${more}`,
@@ -179,8 +187,9 @@ function machine() {
     ...["-nodefaults", "-no-user-config", "-display", "none", "-no-reboot"],
     ...["-serial", `file:${consoleLog}`, "-serial", "stdio"],
     ...["-kernel", join(image, "vmlinuz"), "-initrd", join(folder, "initramfs.cpio")],
-    // A panic reboots at once, and -no-reboot makes an end of it. Nobody attacks this kernel, and its defences are dear (docs/decisions/0015). It would not
-    // trust the emulated processor's counter, and ask the machine's clock for the time, which stops both of its cores.
+    // A panic reboots at once, which -no-reboot turns into an exit. CPU mitigations are slow under emulation
+    // and pointless for a test guest. Without tsc=reliable the kernel distrusts the emulated TSC and reads an
+    // emulated clock device instead, which blocks both cores.
     ...[
       "-append",
       `console=ttyS0 quiet mitigations=off tsc=reliable panic=-1 oops=panic guest_build=${build}`,
@@ -190,17 +199,17 @@ function machine() {
   ];
 }
 
-function tellConsole(what) {
-  const lines = consoleText().replaceAll("\r", "").trimEnd().split("\n").slice(-LAST_LINES);
-  console.error(`the guest ${what}; its console's last lines:\n${lines.join("\n")}`);
+function reportFailure(reason) {
+  const lines = consoleText().replaceAll("\r", "").trimEnd().split("\n").slice(-CONSOLE_TAIL_LINES);
+  console.error(`the guest ${reason}; its console's last lines:\n${lines.join("\n")}`);
 }
 
 function consoleText() {
   return existsSync(consoleLog) ? readFileSync(consoleLog, "utf8") : "";
 }
 
-function quoted(word) {
-  return `'${word.replaceAll("'", "'\\''")}'`;
+function shellQuote(text) {
+  return `'${text.replaceAll("'", "'\\''")}'`;
 }
 
 function fail(reason) {

@@ -1,7 +1,9 @@
 #!/bin/sh
-# Makes a docker archive of a folder, as `docker load` and `ctr images import` take it: one layer, no registry, no daemon.
-# The same folder gives the same bytes. ARCHITECTURE in the environment: of the programs in the folder, if not this machine's.
-# usage: scripts/image/archive.sh FOLDER NAME:TAG FILE CONFIG     CONFIG: {"Entrypoint": …}, as in the image's specification (OCI)
+# Packs a directory as a single-layer image archive for `docker load` or `ctr images import`. The output is
+# reproducible, and needs no registry or daemon.
+# usage: scripts/image/archive.sh FOLDER NAME:TAG FILE CONFIG
+#   CONFIG        the `config` object of the OCI image configuration, such as {"Entrypoint": [...]}
+#   ARCHITECTURE  in the environment: the image's architecture. Default: this machine's
 set -eu
 
 [ $# = 4 ] || { echo "usage: scripts/image/archive.sh FOLDER NAME:TAG FILE CONFIG" >&2 && exit 2; }
@@ -11,8 +13,8 @@ work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 trap 'exit 1' INT TERM
 
-# archive_of FOLDER FILE: in a fixed order, of root, at the beginning of time.
-archive_of() {
+# make_tar FOLDER FILE: a reproducible tar, with fixed order, owner and timestamps.
+make_tar() {
   tar --sort=name --owner=0 --group=0 --numeric-owner --mtime=@0 --format=gnu -C "$1" -cf "$2" $(ls -A "$1")
 }
 
@@ -21,7 +23,7 @@ digest_of() {
 }
 
 mkdir "$work/archive"
-archive_of "$folder" "$work/archive/layer.tar"
+make_tar "$folder" "$work/archive/layer.tar"
 architecture=${ARCHITECTURE:-$(dpkg --print-architecture)}
 cat >"$work/config" <<END
 {"architecture":"$architecture","os":"linux","created":"1970-01-01T00:00:00Z","config":$config,
@@ -30,4 +32,4 @@ END
 id=$(digest_of "$work/config")
 mv "$work/config" "$work/archive/$id.json"
 echo "[{\"Config\":\"$id.json\",\"RepoTags\":[\"$name\"],\"Layers\":[\"layer.tar\"]}]" >"$work/archive/manifest.json"
-archive_of "$work/archive" "$file"
+make_tar "$work/archive" "$file"

@@ -1,7 +1,7 @@
 #!/bin/sh
-# Builds the container image without Docker: the root filesystem that the Dockerfile makes too, as a docker archive.
+# Builds the container image without Docker, as an archive with the same root filesystem as the Dockerfile's.
 # usage: scripts/image/build.sh NAME:TAG FILE [ROOT]     then: docker load -i FILE, or ctr -n k8s.io images import FILE
-# ROOT: a folder that does not exist yet, where the root filesystem is made and stays. ARCHITECTURE=arm64 or amd64: see root.sh.
+# ROOT is a new directory in which the root filesystem is built and kept. For ARCHITECTURE, see root.sh.
 set -eu
 
 [ $# -ge 2 ] || { echo "usage: scripts/image/build.sh NAME:TAG FILE [ROOT]" >&2 && exit 2; }

@@ -1,31 +1,32 @@
 #!/bin/sh
-# Makes the root filesystem of the container image: kg and kgctl with the programs that they start, and no others.
-#   /opt/kilomesh        our own: bin/ and dist/ as in the checkout
-#   /usr/bin/node        from the npm package of the Node.js project, because Debian 13 has 20
-#   nft, wireguard-go    what the drivers of src/linux start
-#   openssl              signs the certificate of kg webhook
-#   /opt/cni/bin         the CNI plugins that the CNI file of kg names, for an installer to copy to the host: linked statically, since they have to
-#                        run with the libraries of any host, or none; built from their Go module (cni/go.mod), as Debian's are not
-#   busybox              sh and the few applets that bin/kg and an installer need
-# All other programs and libraries come from Debian's packages, unpacked and not installed: only what is linked is taken.
-# usage: scripts/image/root.sh FOLDER     FOLDER must not exist. Needs apt-get, dpkg, npm and the dependencies of package.json, and installs Go where
-# there is none. ARCHITECTURE=arm64 or amd64 in the environment, if it shall not be this machine's, takes a cross compiler and qemu-user-static too.
+# Builds the root filesystem of the container image. It contains only:
+#   /opt/kilomesh        bin/ and dist/, laid out as in the checkout
+#   /usr/bin/node        from the Node.js project's npm package, because Debian 13 has only Node.js 20
+#   nft, wireguard-go    run by the drivers in src/linux
+#   /opt/cni/bin         the CNI plugins that `kg install-cni` copies to the host. They must run on any host, so
+#                        they are built statically from cni/go.mod; Debian's are linked dynamically
+#   busybox              sh and the few applets that bin/kg and install scripts need
+# Debian's packages are unpacked, not installed, and only the libraries that these programs link are copied.
+#
+# usage: scripts/image/root.sh FOLDER     FOLDER must not exist
+# Needs apt-get, dpkg, npm and node_modules, and installs Go if it is missing. Set ARCHITECTURE to arm64 or
+# amd64 to cross-build, which also needs a cross compiler and qemu-user-static.
 set -eu
 
 NODE=24.24.0
-# Debian 13, for nft 1.1.3: older versions crash on the sets that it writes, and hosts have it.
+# Debian 13 has nft 1.1.3. Older versions crash on sets that nft 1.1.3 on the host has written.
 DEBIAN=trixie
-PACKAGES="nftables wireguard-go openssl busybox-static libstdc++6 base-files"
-PROGRAMS="/usr/sbin/nft /usr/bin/wireguard-go /usr/bin/openssl"
+PACKAGES="nftables wireguard-go busybox-static libstdc++6 base-files"
+PROGRAMS="/usr/sbin/nft /usr/bin/wireguard-go"
 APPLETS="sh readlink dirname cp mv mkdir rm ls cat sleep"
 
 ROOT=$(cd "$(dirname "$0")/../.." && pwd)
-HERE=$(dpkg --print-architecture)
-ARCHITECTURE=${ARCHITECTURE:-$HERE}
+HOST_ARCHITECTURE=$(dpkg --print-architecture)
+ARCHITECTURE=${ARCHITECTURE:-$HOST_ARCHITECTURE}
 TARGET=${1:?usage: scripts/image/root.sh FOLDER}
 
 fail() {
-  echo "cannot make the root of the image: $1" >&2
+  echo "cannot build the image's root filesystem: $1" >&2
   exit 1
 }
 
@@ -41,9 +42,9 @@ trap 'exit 1' INT TERM
 debian=$work/debian
 . "$ROOT/scripts/debian.sh"
 
-# The compiler prefix and the emulator, for another architecture.
+# A cross-build needs a compiler prefix and an emulator.
 tools='' emulator=''
-if [ "$ARCHITECTURE" != "$HERE" ]; then
+if [ "$ARCHITECTURE" != "$HOST_ARCHITECTURE" ]; then
   tools=$machine-linux-gnu- emulator=qemu-$machine-static
   for tool in "${tools}gcc" "$emulator"; do
     command -v "$tool" >/dev/null || fail "$tool is missing (run scripts/install.sh image)"
@@ -63,23 +64,23 @@ build_plugins() {
   (cd "$ROOT/scripts/image/cni" && export GOARCH="$ARCHITECTURE" CGO_ENABLED=0 && go_build -trimpath -buildvcs=false -ldflags '-s -w' -o "$TARGET/opt/cni/bin/" tool) || fail "building the CNI plugins failed"
 }
 
-# take FILE [NAME]: a program of Debian's packages, where it was or as NAME.
-take() {
+# copy_file FILE [DESTINATION]: copies a file from the Debian packages, by default to the same path.
+copy_file() {
   install -D -m 755 "$debian$1" "$TARGET${2:-$1}"
-  echo ".$1" >>"$work/taken"
+  echo ".$1" >>"$work/copied"
 }
 
-# Every library that the programs are linked with, as the loader of the packages finds them.
-take_libraries() {
+# Copies every shared library that the programs link, as resolved by the packages' own dynamic loader.
+copy_libraries() {
   libraries=$debian/usr/lib/$machine-linux-gnu
   loader=$(find "$libraries" -name 'ld-linux*')
   for program in /usr/bin/node $PROGRAMS; do
     $emulator "$loader" --inhibit-cache --library-path "$libraries" --list "$TARGET$program" >"$work/list" || fail "$program lacks a library"
     sed -n "s|.*=> \($debian/[^ ]*\) .*|\1|p" "$work/list"
   done | grep -v '/ld-linux' | sort -u | while read -r library; do
-    take "${library#"$debian"}" "/usr/lib/${library##*/}"
+    copy_file "${library#"$debian"}" "/usr/lib/${library##*/}"
   done
-  # The programs name the loader by its path of old.
+  # The programs refer to the loader by its traditional path, outside /usr.
   name=$(readelf -l "$TARGET/usr/bin/node" | sed -n 's/.*interpreter: \(.*\)\]/\1/p')
   install -D -m 755 "$loader" "$TARGET$name"
 }
@@ -90,13 +91,13 @@ record_packages() {
   mkdir -p "$TARGET/var/lib/dpkg/status.d"
   for package in "$work"/apt/archives/*.deb; do
     dpkg-deb --fsys-tarfile "$package" | tar -t >"$work/list"
-    grep -qxFf "$work/taken" "$work/list" || continue
+    grep -qxFf "$work/copied" "$work/list" || continue
     dpkg-deb --field "$package" >"$TARGET/var/lib/dpkg/status.d/$(dpkg-deb --field "$package" Package)"
   done
 }
 
-# What licences ask for.
-take_notices() {
+# Copies the notices that the licenses require.
+copy_notices() {
   for notice in "$debian"/usr/share/doc/*/copyright; do
     package=$(basename "$(dirname "$notice")")
     install -D -m 644 "$notice" "$TARGET/usr/share/doc/$package/copyright"
@@ -107,9 +108,9 @@ take_notices() {
   install -D -m 644 "$ROOT/package.json" "$TARGET/opt/kilomesh/package.json"
 }
 
-# It takes no second; so what is in the image is never older than the checkout.
+# Always rebuild, which is quick, so that the image is never older than the checkout.
 CC=${tools}gcc node "$ROOT/scripts/build.mjs" "$work/dist" >/dev/null || fail "scripts/build.mjs failed"
-# shellcheck disable=SC2086  # a list of words
+# shellcheck disable=SC2086  # word splitting is intended
 unpack_release "$DEBIAN" "$ARCHITECTURE" "$debian" $PACKAGES
 unpack_node
 mkdir -p "$TARGET/usr/bin" "$TARGET/etc" "$TARGET/opt/bin" "$TARGET/tmp" "$TARGET/run" "$TARGET/var"
@@ -117,19 +118,19 @@ ln -s usr/bin "$TARGET/bin"
 ln -s usr/lib "$TARGET/lib"
 ln -s ../run "$TARGET/var/run"
 "${tools}strip" -s -o "$TARGET/usr/bin/node" "$work/node/bin/node"
-for program in $PROGRAMS; do take "$program"; done
+for program in $PROGRAMS; do copy_file "$program"; done
 build_plugins
-take /usr/bin/busybox
+copy_file /usr/bin/busybox
 for applet in $APPLETS; do ln -s busybox "$TARGET/usr/bin/$applet"; done
-take_libraries
+copy_libraries
 record_packages
-take_notices
+copy_notices
 echo 'root:x:0:0:root:/:/bin/sh' >"$TARGET/etc/passwd"
 for program in kg kgctl; do
   install -D -m 755 "$ROOT/bin/$program" "$TARGET/opt/kilomesh/bin/$program"
   install -D -m 644 "$work/dist/$program.cjs" "$TARGET/opt/kilomesh/dist/$program.cjs"
   ln -s "../../opt/kilomesh/bin/$program" "$TARGET/usr/bin/$program"
-  # Where Kilo's image has them, and its manifests look for them.
+  # The path that Kilo's image and manifests use.
   ln -s "../kilomesh/bin/$program" "$TARGET/opt/bin/$program"
 done
 for role in agent clustermesh webhook tools; do install -m 644 "$work/dist/kg-$role.cjs" "$TARGET/opt/kilomesh/dist"; done

@@ -1,4 +1,4 @@
-// What goes into a test process, and what it reports. Paths are relative to the repository's root.
+// The environment, files and report of a test process. Paths are relative to the repository root.
 import { execFileSync } from "node:child_process";
 import { existsSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";

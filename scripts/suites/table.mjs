@@ -3,7 +3,7 @@
 //   paths     test files, or folders of them; `leaveOut` names exceptions
 //   command   a shell command to run instead of test files
 //   full      part of `make test-full` only
-//   split     one process per file, for tests that mostly wait; files listed in `alone` run with nothing beside them
+//   split     one process per file, for tests that mostly wait; files listed in `alone` run exclusively
 //   weight    how many of the runner's slots a process takes (default 1)
 //   lock      processes with the same lock run one at a time, because they share a folder in .build
 //   needs     shell commands that provide programs; each runs once, before the suite
@@ -11,7 +11,7 @@
 //   unshare   flags of unshare(1), for a suite that needs its own namespaces
 //   hide      a folder that is an empty tmpfs in those namespaces
 //   guest     run on Debian's kernel in an emulated machine (scripts/guest)
-//   minutes   after which a process counts as hung
+//   minutes   the time limit of each process
 import { spawnSync } from "node:child_process";
 import { homedir } from "node:os";
 
@@ -23,7 +23,7 @@ export const BUILD = "node scripts/build.mjs";
 const HELM = "scripts/helm.sh";
 const NFT = "scripts/nft.sh bookworm && scripts/nft.sh trixie";
 const GUEST = "scripts/install.sh guest && scripts/guest/image.sh";
-/** Building the image would install Go by itself, but could then collide with another user of apt. */
+/** The image build would install Go itself, but could then collide with another apt process. */
 const GO = "scripts/install.sh go";
 const API_SERVER = "scripts/kubernetes.sh";
 const NODES = "scripts/kubernetes.sh nodes";
@@ -45,7 +45,7 @@ const IN_GUEST = {
 
 const LAB = { split: true, needs: [BUILD, KUBECTL] };
 
-/** It recognizes namespaces by inode number, and another lab would reuse those numbers at once. */
+/** This test identifies namespaces by inode number, and a concurrent lab would reuse those numbers. */
 const LEFTOVERS = "test/e2e/mesh/lab/leftovers.test.ts";
 
 export const SUITES = {
@@ -168,7 +168,7 @@ export const SUITES = {
       (name) => `test/integration/linux/device/${name}.test.ts`,
     ),
   },
-  // Five hosts in one emulated machine are slow enough by themselves.
+  // Five hosts in one emulated machine are slow, so nothing else runs at the same time.
   kernel: { ...IN_GUEST, full: true, paths: ["test/e2e/platform/kernel"], weight: Infinity },
 };
 

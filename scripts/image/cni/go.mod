@@ -1,4 +1,4 @@
-// The CNI plugins that the CNI file of kg names, for scripts/image/root.sh.
+// The CNI plugins that kg's CNI configuration uses. scripts/image/root.sh builds them.
 module kilomesh.io/image/cni
 
 go 1.26.8

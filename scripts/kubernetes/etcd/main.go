@@ -1,4 +1,4 @@
-// Command etcd is etcd's own server, built from its Go module for the tests: Debian's is 3.4, and WatchList needs 3.5 or newer.
+// Command etcd builds the etcd server for the tests. Debian 12 has 3.4, and WatchList needs 3.5 or newer.
 package main
 
 import (

@@ -1,5 +1,5 @@
-// Command kube-apiserver is Kubernetes' own API server, built from its Go module for the tests. Which minor it is, is decided by the module
-// file it is built with: go.mod is the newest one, v1.34.mod an older one that users still run (go build -modfile=v1.34.mod).
+// Command kube-apiserver builds the Kubernetes API server for the tests. The module file selects the version:
+// go.mod is the newest, and v1.34.mod an older one (go build -modfile=v1.34.mod).
 package main
 
 import (

@@ -1,6 +1,6 @@
-// Command kube is what runs beside the API server of a real cluster, built from Kubernetes' own module for the tests: kubelet and kube-proxy of
-// the nodes, controller manager and scheduler. One program of four, because they share most of their code: a fourth of the size and of the
-// time to link, and nodes share its pages in memory. The name it is called by selects the program.
+// Command kube combines kubelet, kube-proxy, kube-controller-manager and kube-scheduler for the tests, and
+// selects one by the name it is invoked with. They share most of their code, so one binary takes a quarter of
+// the size and link time, and the nodes share its pages in memory.
 package main
 
 import (

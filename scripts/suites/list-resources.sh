@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Lists what tests could leave behind on this machine. The runner compares it before and after a run.
+# Lists the resources that tests could leak. The runner compares the list before and after a run.
 ip netns list 2>/dev/null | awk '{ print "namespace " $1 }'
 ip -o link 2>/dev/null | awk -F ': ' '{ sub(/@.*/, "", $2); print "link " $2 }'
 ps -eo pid=,args= | HERE="$PWD/" awk '
