@@ -1,68 +1,150 @@
-/** `npm run docs:build`: the site is whole, and what is broken fails it. */
+/** The VitePress site. The build checks that linked pages and files exist; these tests check the anchors. */
 import assert from "node:assert/strict";
-import { execFileSync } from "node:child_process";
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { spawnSync } from "node:child_process";
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
-import { pathToFileURL } from "node:url";
 
-interface Site {
-  readonly files: ReadonlyMap<string, string>;
-  readonly faults: readonly string[];
+interface Page {
+  readonly html: string;
+  readonly ids: ReadonlySet<string>;
+  /** Internal links in the page's own text, without the sidebar. Paths are relative to the site's root. */
+  readonly links: readonly { readonly path: string; readonly anchor: string }[];
 }
 
-describe("the documentation as a site", () => {
-  let folder: string;
-  let makeSite: (folder: string) => Site;
+/** Pages by their path in the site. */
+type Site = ReadonlyMap<string, Page>;
 
-  before(async () => {
-    folder = mkdtempSync(join(tmpdir(), "kilomesh-docs-"));
-    ({ makeSite } = await import(pathToFileURL("scripts/docs/site.mjs").href));
+describe("the documentation site", () => {
+  let site: Site;
+
+  before(() => {
+    const { status, stderr } = spawnSync("npm", ["run", "--silent", "docs:build"], { encoding: "utf8" });
+    assert.equal(status, 0, stderr);
+    site = readSite("dist/docs");
   });
 
-  after(() => rmSync(folder, { recursive: true }));
-
-  it("is built: every page, what it links to, styles and the search", () => {
-    execFileSync("npm", ["run", "--silent", "docs:build"], { stdio: ["ignore", "ignore", "inherit"] });
-    for (const file of ["index", "topology", "reference/kg", "files/deploy/kubeadm.yaml"])
-      assert.ok(existsSync(`dist/docs/${file}.html`), file);
-    const page = readFileSync("dist/docs/reference/kg.html", "utf8");
-    const parts = [...page.matchAll(/(?:src|href)="([^"#]+)"/g)].map(([, address = ""]) => address);
-    assert.ok(parts.length >= 30);
+  it("has every page and every linked file", () => {
+    for (const page of ["index.html", "topology.html", "reference/kg.html"]) assert.ok(site.has(page), page);
+    const paths = [...site.values()].flatMap(({ links }) => links.map(({ path }) => path));
+    assert.ok(paths.includes("files/deploy/kubeadm.yaml.txt"));
     assert.deepEqual(
-      parts.filter((part) => !existsSync(join("dist/docs/reference", part))),
+      paths.filter((path) => !existsSync(join("dist/docs", path))),
       [],
     );
   });
 
-  it("a link, a heading or a file that is not there is named with its line, and so is a page that nobody would find", () => {
-    write("index.md", "# Start\n\n## Read\n\n- [One](one.md)\n");
-    write(
-      "one.md",
-      "# One\n\n[good](#one) [itself](one.md#one)\n\n[a](two.md) [b](index.md#nowhere) [c](../no/file.yaml)\n",
-    );
-    write("lost.md", "# Lost\n");
-    const { faults } = makeSite(folder);
-    assert.deepEqual(
-      faults.map((fault) => fault.replace(`${folder}/`, "")),
-      [
-        "lost.md: index.md does not list it",
-        "one.md:5: broken link two.md: there is no such file",
-        "one.md:5: broken link index.md#nowhere: index.md has no heading #nowhere",
-        "one.md:5: broken link ../no/file.yaml: there is no such file",
-      ],
-    );
+  it("has no link to a missing heading", () => {
+    assert.deepEqual(deadAnchors(site), []);
   });
 
-  it("headings have the addresses that GitHub gives them", () => {
-    write("one.md", "# What `kg` does, and why\n\n## Twice\n\n## Twice\n");
-    const page = makeSite(folder).files.get("one.html") ?? "";
-    for (const id of ["what-kg-does-and-why", "twice", "twice-1"]) assert.ok(page.includes(`id="${id}"`), id);
+  it("has no page that is unreachable from the index", () => {
+    assert.deepEqual(unreachablePages(site), []);
+  });
+});
+
+describe("the site's configuration, on sample pages", () => {
+  let root: string;
+  let site: Site;
+
+  before(() => {
+    // Inside the checkout, so that the configuration can import from node_modules.
+    root = mkdtempSync(".build/site-");
+    mkdirSync(join(root, "docs"));
+    cpSync("docs/.vitepress", join(root, "docs/.vitepress"), { recursive: true });
+    writeFileSync(join(root, "package.json"), '{"type": "module"}');
+    const { status, stderr } = build({
+      "index.md": "# Start\n\n## Guides\n\n- [First page](one.md)\n",
+      "one.md": [
+        "# What `kg` does, and why",
+        "## Twice",
+        "## Twice",
+        "## 1.2 `--flag_name`",
+        "[good](#twice-1) [bad](index.md#nowhere) [file](../package.json) `{{ .Values.port }}`",
+      ].join("\n\n"),
+      "orphan.md": "# Orphan\n",
+    });
+    assert.equal(status, 0, stderr);
+    site = readSite(join(root, "dist/docs"));
   });
 
-  function write(page: string, text: string): void {
-    mkdirSync(folder, { recursive: true });
-    writeFileSync(join(folder, page), text);
+  after(() => rmSync(root, { recursive: true }));
+
+  it("gives headings the same anchors as GitHub", () => {
+    for (const id of ["what-kg-does-and-why", "twice", "twice-1", "12---flag_name"])
+      assert.ok(site.get("one.html")?.ids.has(id), id);
+  });
+
+  it("takes the sidebar from the index", () => {
+    assert.match(site.get("orphan.html")?.html ?? "", />Guides<.*href="\/one\.html".*>First page</s);
+  });
+
+  it("leaves template syntax in inline code unevaluated", () => {
+    assert.ok(site.get("one.html")?.html.includes("<code>{{ .Values.port }}</code>"));
+  });
+
+  it("detects a dead anchor and an unreachable page", () => {
+    assert.deepEqual(deadAnchors(site), ["one.html: index.html#nowhere"]);
+    assert.deepEqual(unreachablePages(site), ["orphan.html"]);
+  });
+
+  for (const [target, message] of [
+    ["two.md", /dead link \.\/two in file one\.md/],
+    ["../no/file.yaml", /dead link in docs\/one\.md: \.\.\/no\/file\.yaml/],
+  ] as const) {
+    it(`fails the build for a link to the missing ${target}`, () => {
+      const { status, stdout, stderr } = build({ "one.md": `# One\n\n[link](${target})\n` });
+      assert.equal(status, 1);
+      assert.match(stdout + stderr, message);
+    });
+  }
+
+  function build(pages: Readonly<Record<string, string>>) {
+    for (const [page, text] of Object.entries(pages)) writeFileSync(join(root, "docs", page), text);
+    const env = { ...process.env, NO_COLOR: "1" };
+    return spawnSync("node_modules/.bin/vitepress", ["build", join(root, "docs")], { env, encoding: "utf8" });
   }
 });
+
+function readSite(folder: string): Site {
+  const files = readdirSync(folder, { recursive: true, encoding: "utf8" });
+  const pages = files.filter((file) => file.endsWith(".html") && file !== "404.html");
+  return new Map(pages.map((page) => [page, parsePage(page, readFileSync(join(folder, page), "utf8"))]));
+}
+
+function parsePage(page: string, html: string): Page {
+  const main = /<main\b.*<\/main>/s.exec(html)?.[0] ?? "";
+  const values = (pattern: RegExp) => [...main.matchAll(pattern)].map(([, value = ""]) => value);
+  const links = values(/<a\b[^>]* href="([^"]*)"/g)
+    .map((href) => new URL(href, `file:///${page}`))
+    .filter(({ protocol }) => protocol === "file:")
+    .map(({ pathname, hash }) => ({
+      path: decodeURI(pathname).replace(/\/$/, "/index.html").slice(1),
+      anchor: decodeURI(hash.slice(1)),
+    }));
+  return { html, ids: new Set(values(/ id="([^"]+)"/g)), links };
+}
+
+function deadAnchors(site: Site): string[] {
+  return [...site].flatMap(([page, { links }]) =>
+    links
+      .filter(({ path, anchor }) => anchor !== "" && !site.get(path)?.ids.has(anchor))
+      .map(({ path, anchor }) => `${page}: ${path}#${anchor}`),
+  );
+}
+
+function unreachablePages(site: Site): string[] {
+  // Iterating over a Set also visits the entries that are added during the loop.
+  const reached = new Set(["index.html"]);
+  for (const page of reached) for (const { path } of site.get(page)?.links ?? []) reached.add(path);
+  return [...site.keys()].filter((page) => !reached.has(page));
+}
