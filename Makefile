@@ -1,94 +1,105 @@
-# Kilomesh. `make help` lists the targets.
+# `make help` lists the targets and prints the lines that start with ##.
+##
+## Variables:
+##   SUITES="a b"        test, test-full: run only these suites
+##   ONCE=1              demos: check all paths, then exit
+##   WIREGUARD=userspace demos: use wireguard-go even if the kernel has WireGuard
+##   API=real            demos, bench: use kube-apiserver and etcd
+##   WHAT="a b"          bench: run these benchmarks, or a group (mesh, holds, clustermesh, cluster, all)
+##   RECORD=1            bench, with WHAT=all: regenerate docs/benchmarks.md
+##   REGISTRY=HOST/PATH  release, publish: the registry for images and charts
+
 SHELL := /bin/sh
 .DEFAULT_GOAL := help
 .SUFFIXES:
 BIN := node_modules/.bin
 
 .PHONY: help
-help: ## this list
+help: ## List the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-14s %s\n", $$1, $$2 }' Makefile
+	@sed -n 's/^## \{0,1\}//p' Makefile
 
 .PHONY: check
-check: lint unit ## lint and unit; needs no root
+check: lint unit ## Run lint and unit
 
 .PHONY: lint
-lint: node_modules/.package-lock.json ## format, lint, types and dead code
+lint: node_modules/.package-lock.json ## Check formatting, lint rules, types and dead code
 	$(BIN)/biome check --error-on-warnings
 	$(BIN)/tsc -p .
 	$(BIN)/knip
 
 .PHONY: unit
-unit: node_modules/.package-lock.json ## unit tests, seeded property tests, import rules and generated files
+unit: node_modules/.package-lock.json ## Run unit and seeded property tests, and check import rules and generated files
 	node scripts/suites.mjs unit
 
 .PHONY: fix
-fix: node_modules/.package-lock.json ## format, and repair what the linter can repair by itself
+fix: node_modules/.package-lock.json ## Format the code and apply automatic lint fixes
 	$(BIN)/biome check --write
 
 .PHONY: build
-build: node_modules/.package-lock.json ## the programs, into dist/
+build: node_modules/.package-lock.json ## Build the programs into dist/
 	node scripts/build.mjs
 
 .PHONY: test
-test: install build ## what CI runs (root): check, drivers, the lab, a real API server, e2e, kernel WireGuard. SUITES="a b": only those
+test: install build ## Run what CI runs: check, drivers, lab, a real API server, e2e, kernel WireGuard (root)
 	node scripts/suites.mjs $(SUITES)
 
 .PHONY: test-full
-test-full: install build ## test, plus other Kubernetes versions, emulated machines and long faults (root). SUITES="a b": only those
+test-full: install build ## Run test, plus other Kubernetes versions, emulated machines and long faults (root)
 	node scripts/suites.mjs --full $(SUITES)
 
 .PHONY: e2e
-e2e: install build ## the chart in one real cluster: install, upgrade under traffic, uninstall (root)
+e2e: install build ## Install, upgrade and uninstall the chart in a real cluster, under traffic (root)
 	node scripts/suites.mjs e2e
 
 .PHONY: test-apiserver
-test-apiserver: install build ## the client, the CRDs and the lab on real API servers; builds Kubernetes 1.37 once (root)
+test-apiserver: install build ## Test the client, CRDs and lab on real API servers; builds Kubernetes 1.37 once (root)
 	node scripts/suites.mjs contract kubernetes kubernetes-1.37 etcd-3.4 lab-real
 
 .PHONY: test-cluster
-test-cluster: install build ## real clusters on Kubernetes 1.37, which it builds once; cgroup v2; the image for another architecture (root)
+test-cluster: install build ## Test real clusters on Kubernetes 1.37, cgroup v2 and the cross-built image (root)
 	node scripts/suites.mjs cluster cluster-v2 image
 
 .PHONY: test-kernel
-test-kernel: install build ## drivers and demo on the WireGuard of Debian's kernel, in an emulated machine (root; installs qemu)
+test-kernel: install build ## Test the drivers and the demo on kernel WireGuard in a VM; installs QEMU (root)
 	node scripts/suites.mjs guest kernel-drivers kernel
 
 .PHONY: demo
-demo: install build ## a real mesh on this machine (root). ONCE=1: check all paths and take it down; WIREGUARD=userspace: wireguard-go also where the kernel has WireGuard; API=real: kube-apiserver
+demo: install build ## Run a mesh on this machine (root)
 	$(if $(filter real,$(API)),scripts/kubernetes.sh >/dev/null)
 	bin/lab demo $(if $(ONCE),--once) $(if $(WIREGUARD),--wireguard=$(WIREGUARD)) $(if $(API),--api=$(API))
 
 .PHONY: demo-clusters
-demo-clusters: install build ## three clusters that one ClusterMesh joins, and one that leaves again (root); ONCE, WIREGUARD and API as for demo
+demo-clusters: install build ## Join three clusters with a ClusterMesh, then remove one (root)
 	$(if $(filter real,$(API)),scripts/kubernetes.sh >/dev/null)
 	bin/lab demo --clusters $(if $(ONCE),--once) $(if $(WIREGUARD),--wireguard=$(WIREGUARD)) $(if $(API),--api=$(API))
 
 .PHONY: bench
-bench: install build ## Run benchmarks (root). WHAT="a b": these or a group; WHAT=all RECORD=1: regenerate docs/benchmarks.md
+bench: install build ## Run benchmarks (root)
 	$(if $(filter real,$(API))$(filter all holds clustermesh api-restart peer-writes,$(WHAT)),scripts/kubernetes.sh >/dev/null)
 	$(if $(API),LAB_API=$(API)) node scripts/bench.mjs $(WHAT)
 
 .PHONY: prove
-prove: bench ## The same as bench. WHAT=mesh, holds, clustermesh or cluster; API=real: on kube-apiserver
+prove: bench ## Alias of bench
 
 .PHONY: release
-release: node_modules/.package-lock.json ## images with SBOMs, charts, manifests and the npm package, into dist/release. REGISTRY=HOST/PATH
+release: node_modules/.package-lock.json ## Build images with SBOMs, charts, manifests and the npm package into dist/release
 	@scripts/install.sh image go
 	scripts/release.sh build
 
 .PHONY: publish
-publish: ## uploads what make release built. REGISTRY=HOST/PATH
+publish: ## Upload the output of make release
 	scripts/release.sh publish
 
 .PHONY: install
-install: ## Debian packages that are missing (root); make test, demo, prove and bench do it by themselves
+install: ## Install missing Debian packages; test, demo and bench targets do this too (root)
 	@scripts/install.sh
 
 .PHONY: clean
-clean: ## removes what was built, not node_modules
+clean: ## Remove build output, but not node_modules
 	rm -rf dist .build
 
-# npm writes this file last; it is older than the lock after a pull that changed a dependency.
+# npm writes this file last, so it is older than the lock file after a pull that changed a dependency.
 node_modules/.package-lock.json: package-lock.json
 	npm ci --ignore-scripts --no-audit --no-fund
 	@touch $@

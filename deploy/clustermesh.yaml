@@ -1,8 +1,7 @@
-# Made from charts/ by a test. kubectl apply --server-side -f THIS-FILE
----
+# Generated from charts/. Install with: kubectl apply --server-side -f THIS-FILE\n---
 # Source: clustermesh/templates/account.yaml
-# Who the controller is, and what it may do here: CONTROLLER_ACCESS in src/api/permissions.ts, compared by a test. What it may do in the other clusters
-# is in their hands: `kgctl clustermesh join` makes an account there.
+# The controller's permissions in the hub. A test compares them with CONTROLLER_ACCESS in
+# src/api/permissions.ts. In other clusters it uses the account that `kgctl clustermesh join` creates there.
 apiVersion: v1
 kind: ServiceAccount
 metadata:
@@ -26,12 +25,12 @@ rules:
   - {apiGroups: [kilo.squat.ai], resources: [clustermeshes], verbs: [list, watch, patch]}
   - {apiGroups: [kilo.squat.ai], resources: [clustermeshes/status], verbs: [patch]}
   - {apiGroups: [""], resources: [events], verbs: [create]}
-  # The cluster as a member of its meshes.
+  # The hub can itself be a member of a mesh.
   - {apiGroups: [""], resources: [nodes], verbs: [list, watch]}
   - {apiGroups: [kilo.squat.ai], resources: [peers], verbs: [get, list, watch, create, patch, delete]}
-  # To find another controller that runs already.
+  # Detects a controller that already runs in another namespace.
   - {apiGroups: [coordination.k8s.io], resources: [leases], resourceNames: [f27237f1.squat.ai], verbs: [list]}
-  # It installs the definition of ClusterMesh at each start, so that it is as new as the program.
+  # The controller applies the ClusterMesh CRD at every start, so that the CRD matches its version.
   - {apiGroups: [apiextensions.k8s.io], resources: [customresourcedefinitions], verbs: [create]}
   - apiGroups: [apiextensions.k8s.io]
     resources: [customresourcedefinitions]
@@ -66,7 +65,7 @@ rules:
   - {apiGroups: [coordination.k8s.io], resources: [leases], resourceNames: [f27237f1.squat.ai], verbs: [get, patch]}
 ---
 # Source: clustermesh/templates/account.yaml
-# What this cluster accepts from others.
+# Reads the ConfigMap that lists the networks this cluster accepts from other clusters.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -132,7 +131,7 @@ spec:
       serviceAccountName: clustermesh
       nodeSelector:
         kubernetes.io/os: linux
-      # Replicas on one node end together.
+      # Spread the replicas, so that one node failure does not stop them all.
       topologySpreadConstraints:
         - maxSkew: 1
           topologyKey: kubernetes.io/hostname

@@ -1,7 +1,6 @@
-# Made from charts/ by a test. kubectl apply --server-side -f THIS-FILE
----
+# Generated from charts/. Install with: kubectl apply --server-side -f THIS-FILE\n---
 # Source: kilomesh/templates/account.yaml
-# Who the agents are, and what they may do: AGENT_ACCESS in src/api/permissions.ts, compared by a test.
+# The agents' permissions. A test compares them with AGENT_ACCESS in src/api/permissions.ts.
 apiVersion: v1
 kind: ServiceAccount
 metadata:
@@ -13,7 +12,7 @@ metadata:
     app.kubernetes.io/version: "0.1.0"
 ---
 # Source: kilomesh/templates/crds.yaml
-# Made from src/api/crds.ts.
+# Generated from src/api/crds.ts.
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
@@ -72,7 +71,7 @@ spec:
       schema:
         openAPIV3Schema:
           type: object
-          description: 'A WireGuard peer that is no node of the cluster: a laptop, a server, another cluster.'
+          description: A WireGuard peer outside the cluster, such as a laptop, a server or a node of another cluster.
           required:
             - spec
           properties:
@@ -84,19 +83,19 @@ spec:
               type: object
             spec:
               type: object
-              description: What the mesh must know of the peer.
+              description: The peer's WireGuard configuration.
               required:
                 - allowedIPs
                 - publicKey
               properties:
                 allowedIPs:
                   type: array
-                  description: Networks behind the peer, as CIDRs. The mesh routes them to it and takes packets from them.
+                  description: Networks behind the peer, as CIDRs. The mesh routes them to the peer and accepts packets from them.
                   items:
                     type: string
                 endpoint:
                   type: object
-                  description: Where the peer is reached first. Without it the peer must begin.
+                  description: The peer's initial endpoint. Without it, the peer must initiate the handshake.
                   required:
                     - dnsOrIP
                     - port
@@ -118,23 +117,23 @@ spec:
                       maximum: 65535
                 persistentKeepalive:
                   type: integer
-                  description: Seconds between keepalive packets that the peer sends; 0 is off. Needed behind NAT.
+                  description: Seconds between the keepalive packets that the peer sends, or 0 for none. Required behind NAT.
                 presharedKey:
                   type: string
-                  description: Optional preshared key, base64 of 32 bytes.
+                  description: 'An optional WireGuard preshared key: 32 bytes in base64.'
                 publicKey:
                   type: string
-                  description: The peer's WireGuard public key, base64 of 32 bytes.
+                  description: 'The peer''s WireGuard public key: 32 bytes in base64.'
                   x-kubernetes-validations:
                     - rule: self.matches('^\\s*([A-Za-z0-9+/][\\r\\n]*){43}=\\s*$')
                       message: 'must be a WireGuard public key: 32 bytes in base64, as `wg pubkey` prints it'
             status:
               type: object
-              description: What the mesh makes of the peer. Handshakes and traffic are metrics.
+              description: Whether the mesh accepts the peer. Handshakes and traffic are reported as metrics.
               properties:
                 conditions:
                   type: array
-                  description: What holds and what does not, each with a reason, as other objects of Kubernetes have it.
+                  description: The latest observations of the object's state, as standard Kubernetes conditions.
                   x-kubernetes-list-type: map
                   x-kubernetes-list-map-keys:
                     - type
@@ -190,7 +189,7 @@ subjects:
   - {kind: ServiceAccount, name: kilomesh, namespace: kube-system}
 ---
 # Source: kilomesh/templates/account.yaml
-# One agent of the mesh writes Events: who holds this Lease.
+# Only the agent that holds this Lease writes Events.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -205,7 +204,7 @@ rules:
   - {apiGroups: [coordination.k8s.io], resources: [leases], resourceNames: [kilomesh-events], verbs: [get, patch]}
 ---
 # Source: kilomesh/templates/account.yaml
-# What this cluster accepts from others.
+# Reads the ConfigMap that lists the networks this cluster accepts from other clusters.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -219,7 +218,7 @@ rules:
   - {apiGroups: [""], resources: [configmaps], resourceNames: [clustermesh-accept], verbs: [list, watch]}
 ---
 # Source: kilomesh/templates/account.yaml
-# Events of Nodes and Peers: objects without a namespace have theirs in this one.
+# Nodes and Peers are cluster-scoped, so their Events go to the default namespace.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -275,7 +274,7 @@ subjects:
   - {kind: ServiceAccount, name: kilomesh, namespace: kube-system}
 ---
 # Source: kilomesh/templates/agent.yaml
-# The agent of each node. Stopping or replacing it leaves links, routes and rules standing.
+# The per-node agent. Stopping or replacing it leaves links, routes and rules in place.
 apiVersion: apps/v1
 kind: DaemonSet
 metadata:
@@ -298,7 +297,7 @@ spec:
       maxUnavailable: 10%
   template:
     metadata:
-      # Without versions: they alone are no reason to replace pods.
+      # No version labels here, so that a new chart version alone does not restart the pods.
       labels:
         app.kubernetes.io/name: kilomesh
         app.kubernetes.io/instance: kilomesh
@@ -306,7 +305,7 @@ spec:
     spec:
       serviceAccountName: kilomesh
       hostNetwork: true
-      # Names of endpoints are looked up as the node does: the cluster's DNS may be behind the mesh.
+      # Resolve endpoint names with the node's resolver, because cluster DNS may depend on the mesh.
       dnsPolicy: Default
       priorityClassName: system-node-critical
       nodeSelector:
@@ -325,11 +324,11 @@ spec:
             privileged: false
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
-            # Where SELinux enforces, other types than this one may not write to folders of the host. Ignored where there is none.
+            # Under SELinux, only this type may write to host directories. It is ignored without SELinux.
             seLinuxOptions: {type: spc_t, level: s0}
             capabilities:
               drop: [ALL]
-              # Some installers give the CNI folders to another user, and root without this may not write there then.
+              # Some installers make another user the owner of the CNI directories.
               add: [DAC_OVERRIDE]
           volumeMounts:
             - {name: state, mountPath: /var/lib/kilo}
@@ -359,7 +358,7 @@ spec:
               valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
           ports:
             - {name: metrics, containerPort: 1107, protocol: TCP}
-          # Ready: the mesh of this node is as it shall be. A roll-out waits for that.
+          # The agent is ready once it has configured its node. A rolling update waits for that.
           readinessProbe:
             httpGet: {path: /readyz, port: metrics}
             periodSeconds: 5
@@ -378,11 +377,11 @@ spec:
             privileged: false
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
-            # Where SELinux enforces, other types than this one may not write to folders of the host. Ignored where there is none.
+            # Under SELinux, only this type may write to host directories. It is ignored without SELinux.
             seLinuxOptions: {type: spc_t, level: s0}
             capabilities:
               drop: [ALL]
-              # Links, addresses, routes, rules, nftables, WireGuard; and the CNI file, as above.
+              # NET_ADMIN is for links, routes, nftables and WireGuard; DAC_OVERRIDE for the CNI directory.
               add: [NET_ADMIN, DAC_OVERRIDE]
           volumeMounts:
             - {name: state, mountPath: /var/lib/kilo}
@@ -390,7 +389,7 @@ spec:
             - {name: cni-config, mountPath: /etc/cni/net.d}
             - {name: kubeconfig, mountPath: /etc/kubernetes/kubeconfig, readOnly: true}
       volumes:
-        # The private key.
+        # Holds the node's private key.
         - name: state
           hostPath: {path: /var/lib/kilo, type: DirectoryOrCreate}
         - name: wireguard
@@ -403,7 +402,7 @@ spec:
           configMap: {name: kube-proxy}
 ---
 # Source: kilomesh/templates/tunnel.yaml
-# Serves WireGuard where the kernel has none, and waits where it has.
+# Runs wireguard-go on nodes without kernel WireGuard, and idles on the others.
 apiVersion: apps/v1
 kind: DaemonSet
 metadata:
@@ -425,7 +424,7 @@ spec:
     type: OnDelete
   template:
     metadata:
-      # Without versions: they alone are no reason to replace pods.
+      # No version labels here, so that a new chart version alone does not restart the pods.
       labels:
         app.kubernetes.io/name: kilomesh
         app.kubernetes.io/instance: kilomesh
@@ -459,11 +458,11 @@ spec:
             privileged: false
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
-            # Where SELinux enforces, other types than this one may not write to folders of the host. Ignored where there is none.
+            # Under SELinux, only this type may write to host directories. It is ignored without SELinux.
             seLinuxOptions: {type: spc_t, level: s0}
             capabilities:
               drop: [ALL]
-              # Makes the link.
+              # Needed to create the interface.
               add: [NET_ADMIN]
           volumeMounts:
             - {name: wireguard, mountPath: /var/run/wireguard}
@@ -471,13 +470,13 @@ spec:
       volumes:
         - name: wireguard
           hostPath: {path: /var/run/wireguard, type: DirectoryOrCreate}
-        # The folder, not /dev/net/tun itself: a node whose kernel has WireGuard may lack the device.
+        # Mount the directory, because a node with kernel WireGuard may have no /dev/net/tun.
         - name: dev-net
           hostPath: {path: /dev/net, type: DirectoryOrCreate}
 ---
 # Source: kilomesh/templates/kubelet-guard.yaml
-# A kubelet may change any annotation of its Node, so a node that was broken into could make itself the leader of any place. What agents write stays
-# allowed: some agents of Kilo use the kubelet's kubeconfig.
+# A kubelet can change any annotation of its Node, so a compromised node could make itself the leader of any
+# location. The annotations that agents write stay allowed, because some Kilo agents use the kubelet's kubeconfig.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
@@ -487,7 +486,7 @@ metadata:
     app.kubernetes.io/instance: kilomesh
     app.kubernetes.io/version: "0.1.0"
 spec:
-  # Each heartbeat of a kubelet passes here: an error of this rule must not cost a cluster its nodes.
+  # This policy sees every kubelet heartbeat, so an evaluation error must not block the request.
   failurePolicy: Ignore
   matchConstraints:
     resourceRules:
@@ -512,12 +511,12 @@ spec:
         && variables.before.all(name, !(name.startsWith("kilo.squat.ai/") || name.startsWith("kilomesh.io/")) || name in variables.own
         || name in variables.after)
       message: >-
-        a kubelet may not change the annotations by which an administrator decides about the mesh;
+        a kubelet may not change the annotations that configure the mesh;
         if your nodes set their own annotations, as on Talos, set the Kilomesh chart value nodeGuard.kubelets=false
 ---
 # Source: kilomesh/templates/node-guard.yaml
-# RBAC cannot say "its own Node": this does, by the node that the API server has put into the pod's token. So a node that was broken into can
-# announce nothing in another's name.
+# RBAC cannot limit an agent to its own Node. This policy does, using the node name in the pod's token, so that
+# a compromised node cannot change another node's key or endpoint.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
@@ -547,8 +546,8 @@ spec:
       expression: "has(oldObject.metadata.annotations) ? oldObject.metadata.annotations : {}"
     - name: after
       expression: "has(object.metadata.annotations) ? object.metadata.annotations : {}"
-    # Tokens of an API server before 1.30 name no node, and are used for up to an hour after its upgrade. Without check-ins all nodes would be gone
-    # for each other until then; anything else waits for the next token.
+    # Tokens issued before Kubernetes 1.30 have no node name and stay in use for up to an hour after an upgrade.
+    # Allow check-ins with them, or every node would drop out of the mesh. Other changes wait for a new token.
     - name: checksIn
       expression: >-
         size(variables.nodes) == 0 && variables.after.all(name, name in ["kilo.squat.ai/last-seen", "kilomesh.io/agent"]
@@ -557,13 +556,13 @@ spec:
   validations:
     - expression: request.name in variables.nodes || variables.checksIn
       messageExpression: >-
-        size(variables.nodes) == 0 ? "an agent whose token names no node may check in and nothing else: restart its pod"
+        size(variables.nodes) == 0 ? "an agent whose token has no node name may only check in; restart its pod"
         : "the agent of " + variables.nodes[0] + " may not change Node " + request.name
     - expression: >-
         variables.after.all(name, name in variables.own
         || (name in variables.before && variables.before[name] == variables.after[name]))
         && variables.before.all(name, name in variables.own || name in variables.after)
-      message: an agent may change the annotations that it writes itself, and no others
+      message: an agent may change only the annotations that agents write
     - expression: >-
         object.spec == oldObject.spec
         && has(object.metadata.labels) == has(oldObject.metadata.labels)
@@ -575,7 +574,8 @@ spec:
       message: an agent may change annotations only
 ---
 # Source: kilomesh/templates/node-guard.yaml
-# RBAC cannot name what does not exist yet. Who could make any Lease in kube-system could keep another program there from leading.
+# RBAC cannot limit `create` to one name. An agent that could create any Lease in kube-system could block the
+# leader election of another component.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
@@ -594,7 +594,7 @@ spec:
       expression: request.userInfo.username == "system:serviceaccount:kube-system:kilomesh"
   validations:
     - expression: object.metadata.name == "kilomesh-events"
-      message: an agent may make the Lease kilomesh-events, and no other
+      message: an agent may create only the Lease kilomesh-events
 ---
 # Source: kilomesh/templates/kubelet-guard.yaml
 apiVersion: admissionregistration.k8s.io/v1

@@ -1,7 +1,6 @@
-# Made from charts/ by a test. kubectl apply --server-side -f THIS-FILE
----
+# Generated from charts/. Install with: kubectl apply --server-side -f THIS-FILE\n---
 # Source: kilomesh/templates/webhook.yaml
-# Who the webhook is, and what it may do: WEBHOOK_ACCESS in src/api/permissions.ts, compared by a test.
+# The webhook's permissions. A test compares them with WEBHOOK_ACCESS in src/api/permissions.ts.
 apiVersion: v1
 kind: ServiceAccount
 metadata:
@@ -13,8 +12,8 @@ metadata:
     app.kubernetes.io/version: "0.1.0"
 ---
 # Source: kilomesh/templates/webhook.yaml
-# Its certificate, which the webhook makes and replicas share. It is made here, empty, so that the webhook's account need not make Secrets: who may,
-# can have the API server put the token of any account of the namespace into one.
+# The webhook stores its certificate here for all replicas. The chart creates the empty Secret, because the
+# permission to create Secrets would let the webhook obtain the token of any ServiceAccount in the namespace.
 apiVersion: v1
 kind: Secret
 metadata:
@@ -27,7 +26,7 @@ metadata:
 type: Opaque
 ---
 # Source: kilomesh/templates/webhook.yaml
-# The caBundle of its configuration.
+# Lets the webhook set the caBundle of its own configuration.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -162,7 +161,7 @@ spec:
             capabilities: {drop: [ALL]}
 ---
 # Source: kilomesh/templates/webhook.yaml
-# Without caBundle: the webhook writes it, and renews it.
+# The webhook sets and renews caBundle itself.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingWebhookConfiguration
 metadata:

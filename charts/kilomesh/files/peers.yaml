@@ -1,4 +1,4 @@
-# Made from src/api/crds.ts.
+# Generated from src/api/crds.ts.
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
@@ -57,7 +57,7 @@ spec:
       schema:
         openAPIV3Schema:
           type: object
-          description: 'A WireGuard peer that is no node of the cluster: a laptop, a server, another cluster.'
+          description: A WireGuard peer outside the cluster, such as a laptop, a server or a node of another cluster.
           required:
             - spec
           properties:
@@ -69,19 +69,19 @@ spec:
               type: object
             spec:
               type: object
-              description: What the mesh must know of the peer.
+              description: The peer's WireGuard configuration.
               required:
                 - allowedIPs
                 - publicKey
               properties:
                 allowedIPs:
                   type: array
-                  description: Networks behind the peer, as CIDRs. The mesh routes them to it and takes packets from them.
+                  description: Networks behind the peer, as CIDRs. The mesh routes them to the peer and accepts packets from them.
                   items:
                     type: string
                 endpoint:
                   type: object
-                  description: Where the peer is reached first. Without it the peer must begin.
+                  description: The peer's initial endpoint. Without it, the peer must initiate the handshake.
                   required:
                     - dnsOrIP
                     - port
@@ -103,23 +103,23 @@ spec:
                       maximum: 65535
                 persistentKeepalive:
                   type: integer
-                  description: Seconds between keepalive packets that the peer sends; 0 is off. Needed behind NAT.
+                  description: Seconds between the keepalive packets that the peer sends, or 0 for none. Required behind NAT.
                 presharedKey:
                   type: string
-                  description: Optional preshared key, base64 of 32 bytes.
+                  description: 'An optional WireGuard preshared key: 32 bytes in base64.'
                 publicKey:
                   type: string
-                  description: The peer's WireGuard public key, base64 of 32 bytes.
+                  description: 'The peer''s WireGuard public key: 32 bytes in base64.'
                   x-kubernetes-validations:
                     - rule: self.matches('^\\s*([A-Za-z0-9+/][\\r\\n]*){43}=\\s*$')
                       message: 'must be a WireGuard public key: 32 bytes in base64, as `wg pubkey` prints it'
             status:
               type: object
-              description: What the mesh makes of the peer. Handshakes and traffic are metrics.
+              description: Whether the mesh accepts the peer. Handshakes and traffic are reported as metrics.
               properties:
                 conditions:
                   type: array
-                  description: What holds and what does not, each with a reason, as other objects of Kubernetes have it.
+                  description: The latest observations of the object's state, as standard Kubernetes conditions.
                   x-kubernetes-list-type: map
                   x-kubernetes-list-map-keys:
                     - type

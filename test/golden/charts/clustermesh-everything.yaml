@@ -19,8 +19,8 @@ spec:
       app.kubernetes.io/instance: hub
 ---
 # Source: clustermesh/templates/account.yaml
-# Who the controller is, and what it may do here: CONTROLLER_ACCESS in src/api/permissions.ts, compared by a test. What it may do in the other clusters
-# is in their hands: `kgctl clustermesh join` makes an account there.
+# The controller's permissions in the hub. A test compares them with CONTROLLER_ACCESS in
+# src/api/permissions.ts. In other clusters it uses the account that `kgctl clustermesh join` creates there.
 apiVersion: v1
 kind: ServiceAccount
 metadata:
@@ -52,7 +52,7 @@ data:
   clustermesh.json: |
     {
       "uid": "clustermesh",
-      "title": "Clusters that are joined",
+      "title": "Kilomesh ClusterMesh",
       "tags": [
         "kilomesh"
       ],
@@ -76,7 +76,7 @@ data:
         {
           "id": 1,
           "type": "timeseries",
-          "title": "Clusters that the hub reaches",
+          "title": "Clusters reachable from the hub",
           "datasource": {
             "type": "prometheus",
             "uid": "${datasource}"
@@ -105,7 +105,7 @@ data:
         {
           "id": 2,
           "type": "timeseries",
-          "title": "Peers that stand, of those wanted",
+          "title": "Share of desired Peers in sync",
           "datasource": {
             "type": "prometheus",
             "uid": "${datasource}"
@@ -134,8 +134,8 @@ data:
         {
           "id": 3,
           "type": "timeseries",
-          "title": "How long a cluster has not been as wanted",
-          "description": "Alert ClusterMeshBehind.",
+          "title": "Time out of sync",
+          "description": "Triggers the ClusterMeshBehind alert.",
           "datasource": {
             "type": "prometheus",
             "uid": "${datasource}"
@@ -164,7 +164,7 @@ data:
         {
           "id": 4,
           "type": "timeseries",
-          "title": "Nodes that take no part",
+          "title": "Skipped nodes",
           "datasource": {
             "type": "prometheus",
             "uid": "${datasource}"
@@ -193,7 +193,7 @@ data:
         {
           "id": 5,
           "type": "timeseries",
-          "title": "Life left of credentials",
+          "title": "Time until credentials expire",
           "datasource": {
             "type": "prometheus",
             "uid": "${datasource}"
@@ -266,12 +266,12 @@ rules:
   - {apiGroups: [kilo.squat.ai], resources: [clustermeshes], verbs: [list, watch, patch]}
   - {apiGroups: [kilo.squat.ai], resources: [clustermeshes/status], verbs: [patch]}
   - {apiGroups: [""], resources: [events], verbs: [create]}
-  # The cluster as a member of its meshes.
+  # The hub can itself be a member of a mesh.
   - {apiGroups: [""], resources: [nodes], verbs: [list, watch]}
   - {apiGroups: [kilo.squat.ai], resources: [peers], verbs: [get, list, watch, create, patch, delete]}
-  # To find another controller that runs already.
+  # Detects a controller that already runs in another namespace.
   - {apiGroups: [coordination.k8s.io], resources: [leases], resourceNames: [f27237f1.squat.ai], verbs: [list]}
-  # It installs the definition of ClusterMesh at each start, so that it is as new as the program.
+  # The controller applies the ClusterMesh CRD at every start, so that the CRD matches its version.
   - {apiGroups: [apiextensions.k8s.io], resources: [customresourcedefinitions], verbs: [create]}
   - apiGroups: [apiextensions.k8s.io]
     resources: [customresourcedefinitions]
@@ -311,7 +311,7 @@ rules:
   - {apiGroups: [""], resources: [secrets], resourceNames: ["cluster-b","cluster-c"], verbs: [list, watch]}
 ---
 # Source: clustermesh/templates/account.yaml
-# What this cluster accepts from others.
+# Reads the ConfigMap that lists the networks this cluster accepts from other clusters.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -386,7 +386,7 @@ spec:
       priorityClassName: high
       nodeSelector:
         kubernetes.io/os: linux
-      # Replicas on one node end together.
+      # Spread the replicas, so that one node failure does not stop them all.
       topologySpreadConstraints:
         - maxSkew: 1
           topologyKey: kubernetes.io/hostname
@@ -456,7 +456,7 @@ spec:
   podMetricsEndpoints:
     - port: metrics
       interval: 30s
-      # Metrics say by `cluster` which one they are about; a label of the same name that all of a Prometheus's targets have would take its place.
+      # Keep the metrics' own `cluster` label, which a target label of the same name would otherwise replace.
       honorLabels: true
 ---
 # Source: clustermesh/templates/alerts.yaml
@@ -473,35 +473,35 @@ metadata:
     helm.sh/chart: clustermesh-0.1.0
     release: prometheus
 spec:
-  # For Prometheus, also without its operator. What each means and what to do: docs/alerts.md
+  # Prometheus rules, usable with or without the Prometheus Operator. Runbooks are in docs/alerts.md.
   groups:
     - name: clustermesh
       rules:
         - alert: ClusterMeshNobodyWrites
-          # Also where no replica runs, and so none says anything.
+  # `or vector(0)` makes this fire when no replica runs and the metric is absent.
           expr: (max(kilomesh_clustermesh_leading) or vector(0)) == 0
           for: 5m
           labels: {severity: warning}
           annotations:
-            summary: 'No replica of the controller holds the Lease: changes of the clusters wait.'
+            summary: 'No controller replica holds the Lease, so changes in the clusters are not synchronized.'
             runbook: docs/alerts.md#clustermeshnobodywrites
         - alert: ClusterMeshClusterUnreachable
           expr: max by (cluster) (kilomesh_clustermesh_cluster_reachable) == 0
           for: 15m
           labels: {severity: warning}
           annotations:
-            summary: 'The hub does not reach cluster {{ $labels.cluster }}; what stands there stays.'
+            summary: 'The hub cannot reach cluster {{ $labels.cluster }}; its existing Peers are unchanged.'
             runbook: docs/alerts.md#clustermeshclusterunreachable
         - alert: ClusterMeshCredentialEnds
           expr: max by (cluster) (kilomesh_clustermesh_credential_ends_soon) > 0
           for: 1h
           labels: {severity: warning}
           annotations:
-            summary: 'The credential for cluster {{ $labels.cluster }} ends soon and was not renewed.'
+            summary: 'The credential for cluster {{ $labels.cluster }} expires soon and was not renewed.'
             runbook: docs/alerts.md#clustermeshcredentialends
         - alert: ClusterMeshBehind
           expr: max by (mesh, source, target) (kilomesh_clustermesh_behind_seconds) > 900
           labels: {severity: warning}
           annotations:
-            summary: 'Peers of {{ $labels.source }} in {{ $labels.target }} have not been as wanted for {{ $value | humanizeDuration }}.'
+            summary: 'Peers of {{ $labels.source }} in {{ $labels.target }} have been out of sync for {{ $value | humanizeDuration }}.'
             runbook: docs/alerts.md#clustermeshbehind

@@ -20,7 +20,7 @@ spec:
       app.kubernetes.io/component: webhook
 ---
 # Source: kilomesh/templates/account.yaml
-# Who the agents are, and what they may do: AGENT_ACCESS in src/api/permissions.ts, compared by a test.
+# The agents' permissions. A test compares them with AGENT_ACCESS in src/api/permissions.ts.
 apiVersion: v1
 kind: ServiceAccount
 metadata:
@@ -34,7 +34,7 @@ metadata:
     helm.sh/chart: kilomesh-0.1.0
 ---
 # Source: kilomesh/templates/webhook.yaml
-# Who the webhook is, and what it may do: WEBHOOK_ACCESS in src/api/permissions.ts, compared by a test.
+# The webhook's permissions. A test compares them with WEBHOOK_ACCESS in src/api/permissions.ts.
 apiVersion: v1
 kind: ServiceAccount
 metadata:
@@ -48,8 +48,8 @@ metadata:
     helm.sh/chart: kilomesh-0.1.0
 ---
 # Source: kilomesh/templates/webhook.yaml
-# Its certificate, which the webhook makes and replicas share. It is made here, empty, so that the webhook's account need not make Secrets: who may,
-# can have the API server put the token of any account of the namespace into one.
+# The webhook stores its certificate here for all replicas. The chart creates the empty Secret, because the
+# permission to create Secrets would let the webhook obtain the token of any ServiceAccount in the namespace.
 apiVersion: v1
 kind: Secret
 metadata:
@@ -121,8 +121,8 @@ data:
         {
           "id": 1,
           "type": "timeseries",
-          "title": "Nodes, as each agent sees them",
-          "description": "One line when all agree.",
+          "title": "Nodes seen by each agent",
+          "description": "The lines overlap when all agents agree.",
           "datasource": {
             "type": "prometheus",
             "uid": "${datasource}"
@@ -181,7 +181,7 @@ data:
           "id": 3,
           "type": "timeseries",
           "title": "Segments",
-          "description": "Places, or nodes by themselves, that have a tunnel of their own.",
+          "description": "Locations or single nodes that have their own WireGuard endpoint.",
           "datasource": {
             "type": "prometheus",
             "uid": "${datasource}"
@@ -210,8 +210,8 @@ data:
         {
           "id": 4,
           "type": "timeseries",
-          "title": "Peers that should talk and do not",
-          "description": "Alert KilomeshPeersSilent.",
+          "title": "Unresponsive WireGuard peers",
+          "description": "Triggers the KilomeshPeersSilent alert.",
           "datasource": {
             "type": "prometheus",
             "uid": "${datasource}"
@@ -240,8 +240,8 @@ data:
         {
           "id": 5,
           "type": "timeseries",
-          "title": "Faulty objects, by reason",
-          "description": "docs/problems.md says what to do about each.",
+          "title": "Nodes and Peers with problems, by reason",
+          "description": "See docs/problems.md for each reason.",
           "datasource": {
             "type": "prometheus",
             "uid": "${datasource}"
@@ -299,8 +299,8 @@ data:
         {
           "id": 7,
           "type": "timeseries",
-          "title": "Changes made on hosts",
-          "description": "At rest there are none.",
+          "title": "Host configuration changes",
+          "description": "Zero while the mesh is stable.",
           "datasource": {
             "type": "prometheus",
             "uid": "${datasource}"
@@ -329,7 +329,7 @@ data:
         {
           "id": 8,
           "type": "timeseries",
-          "title": "Memory of agents",
+          "title": "Agent memory",
           "datasource": {
             "type": "prometheus",
             "uid": "${datasource}"
@@ -358,7 +358,7 @@ data:
         {
           "id": 9,
           "type": "timeseries",
-          "title": "Processor time of agents",
+          "title": "Agent CPU",
           "datasource": {
             "type": "prometheus",
             "uid": "${datasource}"
@@ -388,7 +388,7 @@ data:
     }
 ---
 # Source: kilomesh/templates/crds.yaml
-# Made from src/api/crds.ts.
+# Generated from src/api/crds.ts.
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
@@ -447,7 +447,7 @@ spec:
       schema:
         openAPIV3Schema:
           type: object
-          description: 'A WireGuard peer that is no node of the cluster: a laptop, a server, another cluster.'
+          description: A WireGuard peer outside the cluster, such as a laptop, a server or a node of another cluster.
           required:
             - spec
           properties:
@@ -459,19 +459,19 @@ spec:
               type: object
             spec:
               type: object
-              description: What the mesh must know of the peer.
+              description: The peer's WireGuard configuration.
               required:
                 - allowedIPs
                 - publicKey
               properties:
                 allowedIPs:
                   type: array
-                  description: Networks behind the peer, as CIDRs. The mesh routes them to it and takes packets from them.
+                  description: Networks behind the peer, as CIDRs. The mesh routes them to the peer and accepts packets from them.
                   items:
                     type: string
                 endpoint:
                   type: object
-                  description: Where the peer is reached first. Without it the peer must begin.
+                  description: The peer's initial endpoint. Without it, the peer must initiate the handshake.
                   required:
                     - dnsOrIP
                     - port
@@ -493,23 +493,23 @@ spec:
                       maximum: 65535
                 persistentKeepalive:
                   type: integer
-                  description: Seconds between keepalive packets that the peer sends; 0 is off. Needed behind NAT.
+                  description: Seconds between the keepalive packets that the peer sends, or 0 for none. Required behind NAT.
                 presharedKey:
                   type: string
-                  description: Optional preshared key, base64 of 32 bytes.
+                  description: 'An optional WireGuard preshared key: 32 bytes in base64.'
                 publicKey:
                   type: string
-                  description: The peer's WireGuard public key, base64 of 32 bytes.
+                  description: 'The peer''s WireGuard public key: 32 bytes in base64.'
                   x-kubernetes-validations:
                     - rule: self.matches('^\\s*([A-Za-z0-9+/][\\r\\n]*){43}=\\s*$')
                       message: 'must be a WireGuard public key: 32 bytes in base64, as `wg pubkey` prints it'
             status:
               type: object
-              description: What the mesh makes of the peer. Handshakes and traffic are metrics.
+              description: Whether the mesh accepts the peer. Handshakes and traffic are reported as metrics.
               properties:
                 conditions:
                   type: array
-                  description: What holds and what does not, each with a reason, as other objects of Kubernetes have it.
+                  description: The latest observations of the object's state, as standard Kubernetes conditions.
                   x-kubernetes-list-type: map
                   x-kubernetes-list-map-keys:
                     - type
@@ -554,7 +554,7 @@ rules:
   - {apiGroups: [kilo.squat.ai], resources: [peers/status], verbs: [patch]}
 ---
 # Source: kilomesh/templates/webhook.yaml
-# The caBundle of its configuration.
+# Lets the webhook set the caBundle of its own configuration.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -602,7 +602,7 @@ subjects:
   - {kind: ServiceAccount, name: net-webhook, namespace: mesh}
 ---
 # Source: kilomesh/templates/account.yaml
-# One agent of the mesh writes Events: who holds this Lease.
+# Only the agent that holds this Lease writes Events.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -619,7 +619,7 @@ rules:
   - {apiGroups: [coordination.k8s.io], resources: [leases], resourceNames: [kilomesh-events], verbs: [get, patch]}
 ---
 # Source: kilomesh/templates/account.yaml
-# What this cluster accepts from others.
+# Reads the ConfigMap that lists the networks this cluster accepts from other clusters.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -635,7 +635,7 @@ rules:
   - {apiGroups: [""], resources: [configmaps], resourceNames: [clustermesh-accept], verbs: [list, watch]}
 ---
 # Source: kilomesh/templates/account.yaml
-# Events of Nodes and Peers: objects without a namespace have theirs in this one.
+# Nodes and Peers are cluster-scoped, so their Events go to the default namespace.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -750,7 +750,7 @@ spec:
     - {name: https, port: 443, targetPort: https}
 ---
 # Source: kilomesh/templates/agent.yaml
-# The agent of each node. Stopping or replacing it leaves links, routes and rules standing.
+# The per-node agent. Stopping or replacing it leaves links, routes and rules in place.
 apiVersion: apps/v1
 kind: DaemonSet
 metadata:
@@ -775,7 +775,7 @@ spec:
       maxUnavailable: 3
   template:
     metadata:
-      # Without versions: they alone are no reason to replace pods.
+      # No version labels here, so that a new chart version alone does not restart the pods.
       labels:
         app.kubernetes.io/name: kilomesh
         app.kubernetes.io/instance: net
@@ -786,7 +786,7 @@ spec:
     spec:
       serviceAccountName: net
       hostNetwork: true
-      # Names of endpoints are looked up as the node does: the cluster's DNS may be behind the mesh.
+      # Resolve endpoint names with the node's resolver, because cluster DNS may depend on the mesh.
       dnsPolicy: Default
       priorityClassName: system-node-critical
       imagePullSecrets:
@@ -807,11 +807,11 @@ spec:
             privileged: false
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
-            # Where SELinux enforces, other types than this one may not write to folders of the host. Ignored where there is none.
+            # Under SELinux, only this type may write to host directories. It is ignored without SELinux.
             seLinuxOptions: {type: spc_t, level: s0}
             capabilities:
               drop: [ALL]
-              # Some installers give the CNI folders to another user, and root without this may not write there then.
+              # Some installers make another user the owner of the CNI directories.
               add: [DAC_OVERRIDE]
           volumeMounts:
             - {name: state, mountPath: /var/lib/kilo}
@@ -847,7 +847,7 @@ spec:
               valueFrom: {fieldRef: {fieldPath: status.hostIP}}
           ports:
             - {name: metrics, containerPort: 1107, protocol: TCP}
-          # Ready: the mesh of this node is as it shall be. A roll-out waits for that.
+          # The agent is ready once it has configured its node. A rolling update waits for that.
           readinessProbe:
             httpGet: {path: /readyz, port: metrics}
             periodSeconds: 5
@@ -866,18 +866,18 @@ spec:
             privileged: false
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
-            # Where SELinux enforces, other types than this one may not write to folders of the host. Ignored where there is none.
+            # Under SELinux, only this type may write to host directories. It is ignored without SELinux.
             seLinuxOptions: {type: spc_t, level: s0}
             capabilities:
               drop: [ALL]
-              # Links, addresses, routes, rules, nftables, WireGuard; and the CNI file, as above.
+              # NET_ADMIN is for links, routes, nftables and WireGuard; DAC_OVERRIDE for the CNI directory.
               add: [NET_ADMIN, DAC_OVERRIDE]
           volumeMounts:
             - {name: state, mountPath: /var/lib/kilo}
             - {name: wireguard, mountPath: /var/run/wireguard}
             - {name: cni-config, mountPath: /etc/cni/net.d}
       volumes:
-        # The private key.
+        # Holds the node's private key.
         - name: state
           hostPath: {path: /var/lib/kilo, type: DirectoryOrCreate}
         - name: wireguard
@@ -888,7 +888,7 @@ spec:
           hostPath: {path: /opt/cni/bin, type: DirectoryOrCreate}
 ---
 # Source: kilomesh/templates/tunnel.yaml
-# Serves WireGuard where the kernel has none, and waits where it has.
+# Runs wireguard-go on nodes without kernel WireGuard, and idles on the others.
 apiVersion: apps/v1
 kind: DaemonSet
 metadata:
@@ -912,7 +912,7 @@ spec:
     type: OnDelete
   template:
     metadata:
-      # Without versions: they alone are no reason to replace pods.
+      # No version labels here, so that a new chart version alone does not restart the pods.
       labels:
         app.kubernetes.io/name: kilomesh
         app.kubernetes.io/instance: net
@@ -951,11 +951,11 @@ spec:
             privileged: false
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
-            # Where SELinux enforces, other types than this one may not write to folders of the host. Ignored where there is none.
+            # Under SELinux, only this type may write to host directories. It is ignored without SELinux.
             seLinuxOptions: {type: spc_t, level: s0}
             capabilities:
               drop: [ALL]
-              # Makes the link.
+              # Needed to create the interface.
               add: [NET_ADMIN]
           volumeMounts:
             - {name: wireguard, mountPath: /var/run/wireguard}
@@ -963,7 +963,7 @@ spec:
       volumes:
         - name: wireguard
           hostPath: {path: /var/run/wireguard, type: DirectoryOrCreate}
-        # The folder, not /dev/net/tun itself: a node whose kernel has WireGuard may lack the device.
+        # Mount the directory, because a node with kernel WireGuard may have no /dev/net/tun.
         - name: dev-net
           hostPath: {path: /dev/net, type: DirectoryOrCreate}
 ---
@@ -1033,7 +1033,7 @@ spec:
             capabilities: {drop: [ALL]}
 ---
 # Source: kilomesh/templates/webhook.yaml
-# Without caBundle: the webhook writes it, and renews it.
+# The webhook sets and renews caBundle itself.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingWebhookConfiguration
 metadata:
@@ -1134,7 +1134,7 @@ metadata:
     helm.sh/chart: kilomesh-0.1.0
     release: prometheus
 spec:
-  # For Prometheus, also without its operator. What each means and what to do: docs/alerts.md
+  # Prometheus rules, usable with or without the Prometheus Operator. Runbooks are in docs/alerts.md.
   groups:
     - name: kilomesh
       rules:
@@ -1143,49 +1143,49 @@ spec:
           for: 5m
           labels: {severity: warning}
           annotations:
-            summary: '{{ $labels.node }} has {{ $value }} WireGuard peers that should talk and do not.'
+            summary: '{{ $labels.node }} has {{ $value }} WireGuard peers that do not respond.'
             runbook: docs/alerts.md#kilomeshpeerssilent
         - alert: KilomeshHostNotAsWanted
           expr: sum without (event) (increase(kilo_errors_total{event!="checkin"}[5m])) > 0
           for: 10m
           labels: {severity: warning}
           annotations:
-            summary: 'kg cannot make {{ $labels.node }} as it shall be, again and again.'
+            summary: 'The agent on {{ $labels.node }} repeatedly fails to configure its host.'
             runbook: docs/alerts.md#kilomeshhostnotaswanted
         - alert: KilomeshForwardingDropped
           expr: kilomesh_foreign_forward_drops > 0
           for: 5m
           labels: {severity: critical}
           annotations:
-            summary: 'A firewall rule on {{ $labels.node }} that is not kg''s drops packets of the mesh.'
+            summary: 'A firewall rule on {{ $labels.node }} that Kilomesh does not manage drops mesh traffic.'
             runbook: docs/alerts.md#kilomeshforwardingdropped
         - alert: KilomeshAgentsDisagree
-          # Where one Prometheus watches several clusters, `cluster` tells them apart.
+          # Grouped by `cluster`, because one Prometheus may scrape several clusters.
           expr: max by (cluster) (kilo_nodes) != min by (cluster) (kilo_nodes)
           for: 10m
           labels: {severity: warning}
           annotations:
-            summary: 'Agents see meshes of different sizes.'
+            summary: 'Agents disagree on the number of nodes in the mesh.'
             runbook: docs/alerts.md#kilomeshagentsdisagree
         - alert: KilomeshObjectsFaulty
           expr: max by (cluster, reason) (kilomesh_problems) > 0
           for: 15m
           labels: {severity: info}
           annotations:
-            summary: '{{ $value }} Nodes or Peers are left out or corrected: {{ $labels.reason }}.'
+            summary: '{{ $value }} Nodes or Peers are excluded or only partly applied: {{ $labels.reason }}.'
             runbook: docs/alerts.md#kilomeshobjectsfaulty
         - alert: KilomeshWebhookCertificateEnds
-          # It is renewed 30 days before its end.
+          # The webhook renews its certificate 30 days before it expires.
           expr: min(kilomesh_webhook_certificate_expiry_timestamp_seconds) - time() < 25 * 86400
           for: 1h
           labels: {severity: warning}
           annotations:
-            summary: 'The webhook has no certificate for the next 25 days: it was not made or not renewed.'
+            summary: 'The webhook certificate is missing or expires within 25 days.'
             runbook: docs/alerts.md#kilomeshwebhookcertificateends
 ---
 # Source: kilomesh/templates/kubelet-guard.yaml
-# A kubelet may change any annotation of its Node, so a node that was broken into could make itself the leader of any place. What agents write stays
-# allowed: some agents of Kilo use the kubelet's kubeconfig.
+# A kubelet can change any annotation of its Node, so a compromised node could make itself the leader of any
+# location. The annotations that agents write stay allowed, because some Kilo agents use the kubelet's kubeconfig.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
@@ -1197,7 +1197,7 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     helm.sh/chart: kilomesh-0.1.0
 spec:
-  # Each heartbeat of a kubelet passes here: an error of this rule must not cost a cluster its nodes.
+  # This policy sees every kubelet heartbeat, so an evaluation error must not block the request.
   failurePolicy: Ignore
   matchConstraints:
     resourceRules:
@@ -1222,12 +1222,12 @@ spec:
         && variables.before.all(name, !(name.startsWith("kilo.squat.ai/") || name.startsWith("kilomesh.io/")) || name in variables.own
         || name in variables.after)
       message: >-
-        a kubelet may not change the annotations by which an administrator decides about the mesh;
+        a kubelet may not change the annotations that configure the mesh;
         if your nodes set their own annotations, as on Talos, set the Kilomesh chart value nodeGuard.kubelets=false
 ---
 # Source: kilomesh/templates/node-guard.yaml
-# RBAC cannot say "its own Node": this does, by the node that the API server has put into the pod's token. So a node that was broken into can
-# announce nothing in another's name.
+# RBAC cannot limit an agent to its own Node. This policy does, using the node name in the pod's token, so that
+# a compromised node cannot change another node's key or endpoint.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
@@ -1259,8 +1259,8 @@ spec:
       expression: "has(oldObject.metadata.annotations) ? oldObject.metadata.annotations : {}"
     - name: after
       expression: "has(object.metadata.annotations) ? object.metadata.annotations : {}"
-    # Tokens of an API server before 1.30 name no node, and are used for up to an hour after its upgrade. Without check-ins all nodes would be gone
-    # for each other until then; anything else waits for the next token.
+    # Tokens issued before Kubernetes 1.30 have no node name and stay in use for up to an hour after an upgrade.
+    # Allow check-ins with them, or every node would drop out of the mesh. Other changes wait for a new token.
     - name: checksIn
       expression: >-
         size(variables.nodes) == 0 && variables.after.all(name, name in ["kilo.squat.ai/last-seen", "kilomesh.io/agent"]
@@ -1269,13 +1269,13 @@ spec:
   validations:
     - expression: request.name in variables.nodes || variables.checksIn
       messageExpression: >-
-        size(variables.nodes) == 0 ? "an agent whose token names no node may check in and nothing else: restart its pod"
+        size(variables.nodes) == 0 ? "an agent whose token has no node name may only check in; restart its pod"
         : "the agent of " + variables.nodes[0] + " may not change Node " + request.name
     - expression: >-
         variables.after.all(name, name in variables.own
         || (name in variables.before && variables.before[name] == variables.after[name]))
         && variables.before.all(name, name in variables.own || name in variables.after)
-      message: an agent may change the annotations that it writes itself, and no others
+      message: an agent may change only the annotations that agents write
     - expression: >-
         object.spec == oldObject.spec
         && has(object.metadata.labels) == has(oldObject.metadata.labels)
@@ -1287,7 +1287,8 @@ spec:
       message: an agent may change annotations only
 ---
 # Source: kilomesh/templates/node-guard.yaml
-# RBAC cannot name what does not exist yet. Who could make any Lease in kube-system could keep another program there from leading.
+# RBAC cannot limit `create` to one name. An agent that could create any Lease in kube-system could block the
+# leader election of another component.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
@@ -1308,7 +1309,7 @@ spec:
       expression: request.userInfo.username == "system:serviceaccount:mesh:net"
   validations:
     - expression: object.metadata.name == "kilomesh-events"
-      message: an agent may make the Lease kilomesh-events, and no other
+      message: an agent may create only the Lease kilomesh-events
 ---
 # Source: kilomesh/templates/kubelet-guard.yaml
 apiVersion: admissionregistration.k8s.io/v1
@@ -1356,7 +1357,8 @@ spec:
   validationActions: [Deny]
 ---
 # Source: kilomesh/templates/test.yaml
-# `helm test`: from a pod, every agent is asked by its node's address, so packets have to cross the mesh. The account exists only meanwhile.
+# `helm test` queries every agent from a pod, so that the requests cross the mesh. The account exists only
+# while the test runs.
 apiVersion: v1
 kind: ServiceAccount
 metadata:
@@ -1374,8 +1376,8 @@ metadata:
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
 ---
 # Source: kilomesh/templates/uninstall.yaml
-# Before the chart is removed: every agent is replaced by `kg clean-up --wait`, and helm goes on when all nodes have reported. The account may
-# change the agents' DaemonSet, so it exists only meanwhile.
+# Before the release is deleted, this Job replaces every agent with `kg clean-up --wait` and waits until all
+# nodes are clean. Its account can patch the agent DaemonSet, so it exists only during the uninstall.
 apiVersion: v1
 kind: ServiceAccount
 metadata:
@@ -1393,7 +1395,7 @@ metadata:
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
 ---
 # Source: kilomesh/templates/test.yaml
-# CHECK_ACCESS in src/api/permissions.ts
+# Must match CHECK_ACCESS in src/api/permissions.ts.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -1414,7 +1416,7 @@ rules:
   - {apiGroups: [""], resources: [pods], verbs: [list]}
 ---
 # Source: kilomesh/templates/uninstall.yaml
-# CLEAN_UP_ACCESS in src/api/permissions.ts
+# Must match CLEAN_UP_ACCESS in src/api/permissions.ts.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -1489,7 +1491,7 @@ metadata:
     app.kubernetes.io/component: test
   annotations:
     helm.sh/hook: test
-    # It stays until the next one, for `helm test --logs`.
+    # Keep the pod until the next test, for `helm test --logs`.
     helm.sh/hook-delete-policy: before-hook-creation
 spec:
   serviceAccountName: net-test
@@ -1501,7 +1503,7 @@ spec:
     kubernetes.io/os: linux
   tolerations:
     - {key: node-role.kubernetes.io/control-plane, operator: Exists}
-    # A node without a CNI file.
+    # Nodes are not ready until they have a CNI configuration.
     - {key: node.kubernetes.io/not-ready, operator: Exists}
     - {operator: Exists, effect: NoExecute}
   securityContext:
@@ -1549,7 +1551,7 @@ spec:
     spec:
       serviceAccountName: net-clean-up
       restartPolicy: Never
-      # Pods lose their network while it runs.
+      # The pod network goes down while the Job runs.
       hostNetwork: true
       priorityClassName: system-node-critical
       imagePullSecrets:
@@ -1558,7 +1560,7 @@ spec:
         kubernetes.io/os: linux
       tolerations:
         - {key: node-role.kubernetes.io/control-plane, operator: Exists}
-        # A node without a CNI file.
+        # Nodes are not ready until they have a CNI configuration.
         - {key: node.kubernetes.io/not-ready, operator: Exists}
         - {operator: Exists, effect: NoExecute}
       securityContext:

@@ -1,6 +1,6 @@
 ---
 # Source: kilomesh/templates/account.yaml
-# Who the agents are, and what they may do: AGENT_ACCESS in src/api/permissions.ts, compared by a test.
+# The agents' permissions. A test compares them with AGENT_ACCESS in src/api/permissions.ts.
 apiVersion: v1
 kind: ServiceAccount
 metadata:
@@ -59,7 +59,7 @@ subjects:
   - {kind: ServiceAccount, name: kilomesh, namespace: kube-system}
 ---
 # Source: kilomesh/templates/account.yaml
-# One agent of the mesh writes Events: who holds this Lease.
+# Only the agent that holds this Lease writes Events.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -76,7 +76,7 @@ rules:
   - {apiGroups: [coordination.k8s.io], resources: [leases], resourceNames: [kilomesh-events], verbs: [get, patch]}
 ---
 # Source: kilomesh/templates/account.yaml
-# What this cluster accepts from others.
+# Reads the ConfigMap that lists the networks this cluster accepts from other clusters.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -92,7 +92,7 @@ rules:
   - {apiGroups: [""], resources: [configmaps], resourceNames: [clustermesh-accept], verbs: [list, watch]}
 ---
 # Source: kilomesh/templates/account.yaml
-# Events of Nodes and Peers: objects without a namespace have theirs in this one.
+# Nodes and Peers are cluster-scoped, so their Events go to the default namespace.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -156,7 +156,7 @@ subjects:
   - {kind: ServiceAccount, name: kilomesh, namespace: kube-system}
 ---
 # Source: kilomesh/templates/agent.yaml
-# The agent of each node. Stopping or replacing it leaves links, routes and rules standing.
+# The per-node agent. Stopping or replacing it leaves links, routes and rules in place.
 apiVersion: apps/v1
 kind: DaemonSet
 metadata:
@@ -181,7 +181,7 @@ spec:
       maxUnavailable: 10%
   template:
     metadata:
-      # Without versions: they alone are no reason to replace pods.
+      # No version labels here, so that a new chart version alone does not restart the pods.
       labels:
         app.kubernetes.io/name: kilomesh
         app.kubernetes.io/instance: kilomesh
@@ -189,7 +189,7 @@ spec:
     spec:
       serviceAccountName: kilomesh
       hostNetwork: true
-      # Names of endpoints are looked up as the node does: the cluster's DNS may be behind the mesh.
+      # Resolve endpoint names with the node's resolver, because cluster DNS may depend on the mesh.
       dnsPolicy: Default
       priorityClassName: system-node-critical
       nodeSelector:
@@ -222,7 +222,7 @@ spec:
               valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
           ports:
             - {name: metrics, containerPort: 1107, protocol: TCP}
-          # Ready: the mesh of this node is as it shall be. A roll-out waits for that.
+          # The agent is ready once it has configured its node. A rolling update waits for that.
           readinessProbe:
             httpGet: {path: /readyz, port: metrics}
             periodSeconds: 5
@@ -241,21 +241,22 @@ spec:
             privileged: false
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
-            # Where SELinux enforces, other types than this one may not write to folders of the host. Ignored where there is none.
+            # Under SELinux, only this type may write to host directories. It is ignored without SELinux.
             seLinuxOptions: {type: spc_t, level: s0}
             capabilities:
               drop: [ALL]
-              # Links, addresses, routes, rules, nftables, WireGuard; and the CNI file, as above.
+              # NET_ADMIN is for links, routes, nftables and WireGuard; DAC_OVERRIDE for the CNI directory.
               add: [NET_ADMIN]
           volumeMounts:
             - {name: state, mountPath: /var/lib/kilo}
       volumes:
-        # The private key.
+        # Holds the node's private key.
         - name: state
           hostPath: {path: /var/lib/kilo, type: DirectoryOrCreate}
 ---
 # Source: kilomesh/templates/test.yaml
-# `helm test`: from a pod, every agent is asked by its node's address, so packets have to cross the mesh. The account exists only meanwhile.
+# `helm test` queries every agent from a pod, so that the requests cross the mesh. The account exists only
+# while the test runs.
 apiVersion: v1
 kind: ServiceAccount
 metadata:
@@ -273,7 +274,7 @@ metadata:
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
 ---
 # Source: kilomesh/templates/test.yaml
-# CHECK_ACCESS in src/api/permissions.ts
+# Must match CHECK_ACCESS in src/api/permissions.ts.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -328,7 +329,7 @@ metadata:
     app.kubernetes.io/component: test
   annotations:
     helm.sh/hook: test
-    # It stays until the next one, for `helm test --logs`.
+    # Keep the pod until the next test, for `helm test --logs`.
     helm.sh/hook-delete-policy: before-hook-creation
 spec:
   serviceAccountName: kilomesh-test
@@ -338,7 +339,7 @@ spec:
     kubernetes.io/os: linux
   tolerations:
     - {key: node-role.kubernetes.io/control-plane, operator: Exists}
-    # A node without a CNI file.
+    # Nodes are not ready until they have a CNI configuration.
     - {key: node.kubernetes.io/not-ready, operator: Exists}
     - {operator: Exists, effect: NoExecute}
   securityContext:

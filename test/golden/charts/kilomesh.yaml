@@ -1,6 +1,6 @@
 ---
 # Source: kilomesh/templates/account.yaml
-# Who the agents are, and what they may do: AGENT_ACCESS in src/api/permissions.ts, compared by a test.
+# The agents' permissions. A test compares them with AGENT_ACCESS in src/api/permissions.ts.
 apiVersion: v1
 kind: ServiceAccount
 metadata:
@@ -14,7 +14,7 @@ metadata:
     helm.sh/chart: kilomesh-0.1.0
 ---
 # Source: kilomesh/templates/crds.yaml
-# Made from src/api/crds.ts.
+# Generated from src/api/crds.ts.
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
@@ -73,7 +73,7 @@ spec:
       schema:
         openAPIV3Schema:
           type: object
-          description: 'A WireGuard peer that is no node of the cluster: a laptop, a server, another cluster.'
+          description: A WireGuard peer outside the cluster, such as a laptop, a server or a node of another cluster.
           required:
             - spec
           properties:
@@ -85,19 +85,19 @@ spec:
               type: object
             spec:
               type: object
-              description: What the mesh must know of the peer.
+              description: The peer's WireGuard configuration.
               required:
                 - allowedIPs
                 - publicKey
               properties:
                 allowedIPs:
                   type: array
-                  description: Networks behind the peer, as CIDRs. The mesh routes them to it and takes packets from them.
+                  description: Networks behind the peer, as CIDRs. The mesh routes them to the peer and accepts packets from them.
                   items:
                     type: string
                 endpoint:
                   type: object
-                  description: Where the peer is reached first. Without it the peer must begin.
+                  description: The peer's initial endpoint. Without it, the peer must initiate the handshake.
                   required:
                     - dnsOrIP
                     - port
@@ -119,23 +119,23 @@ spec:
                       maximum: 65535
                 persistentKeepalive:
                   type: integer
-                  description: Seconds between keepalive packets that the peer sends; 0 is off. Needed behind NAT.
+                  description: Seconds between the keepalive packets that the peer sends, or 0 for none. Required behind NAT.
                 presharedKey:
                   type: string
-                  description: Optional preshared key, base64 of 32 bytes.
+                  description: 'An optional WireGuard preshared key: 32 bytes in base64.'
                 publicKey:
                   type: string
-                  description: The peer's WireGuard public key, base64 of 32 bytes.
+                  description: 'The peer''s WireGuard public key: 32 bytes in base64.'
                   x-kubernetes-validations:
                     - rule: self.matches('^\\s*([A-Za-z0-9+/][\\r\\n]*){43}=\\s*$')
                       message: 'must be a WireGuard public key: 32 bytes in base64, as `wg pubkey` prints it'
             status:
               type: object
-              description: What the mesh makes of the peer. Handshakes and traffic are metrics.
+              description: Whether the mesh accepts the peer. Handshakes and traffic are reported as metrics.
               properties:
                 conditions:
                   type: array
-                  description: What holds and what does not, each with a reason, as other objects of Kubernetes have it.
+                  description: The latest observations of the object's state, as standard Kubernetes conditions.
                   x-kubernetes-list-type: map
                   x-kubernetes-list-map-keys:
                     - type
@@ -195,7 +195,7 @@ subjects:
   - {kind: ServiceAccount, name: kilomesh, namespace: kube-system}
 ---
 # Source: kilomesh/templates/account.yaml
-# One agent of the mesh writes Events: who holds this Lease.
+# Only the agent that holds this Lease writes Events.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -212,7 +212,7 @@ rules:
   - {apiGroups: [coordination.k8s.io], resources: [leases], resourceNames: [kilomesh-events], verbs: [get, patch]}
 ---
 # Source: kilomesh/templates/account.yaml
-# What this cluster accepts from others.
+# Reads the ConfigMap that lists the networks this cluster accepts from other clusters.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -228,7 +228,7 @@ rules:
   - {apiGroups: [""], resources: [configmaps], resourceNames: [clustermesh-accept], verbs: [list, watch]}
 ---
 # Source: kilomesh/templates/account.yaml
-# Events of Nodes and Peers: objects without a namespace have theirs in this one.
+# Nodes and Peers are cluster-scoped, so their Events go to the default namespace.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -292,7 +292,7 @@ subjects:
   - {kind: ServiceAccount, name: kilomesh, namespace: kube-system}
 ---
 # Source: kilomesh/templates/agent.yaml
-# The agent of each node. Stopping or replacing it leaves links, routes and rules standing.
+# The per-node agent. Stopping or replacing it leaves links, routes and rules in place.
 apiVersion: apps/v1
 kind: DaemonSet
 metadata:
@@ -317,7 +317,7 @@ spec:
       maxUnavailable: 10%
   template:
     metadata:
-      # Without versions: they alone are no reason to replace pods.
+      # No version labels here, so that a new chart version alone does not restart the pods.
       labels:
         app.kubernetes.io/name: kilomesh
         app.kubernetes.io/instance: kilomesh
@@ -325,7 +325,7 @@ spec:
     spec:
       serviceAccountName: kilomesh
       hostNetwork: true
-      # Names of endpoints are looked up as the node does: the cluster's DNS may be behind the mesh.
+      # Resolve endpoint names with the node's resolver, because cluster DNS may depend on the mesh.
       dnsPolicy: Default
       priorityClassName: system-node-critical
       nodeSelector:
@@ -344,11 +344,11 @@ spec:
             privileged: false
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
-            # Where SELinux enforces, other types than this one may not write to folders of the host. Ignored where there is none.
+            # Under SELinux, only this type may write to host directories. It is ignored without SELinux.
             seLinuxOptions: {type: spc_t, level: s0}
             capabilities:
               drop: [ALL]
-              # Some installers give the CNI folders to another user, and root without this may not write there then.
+              # Some installers make another user the owner of the CNI directories.
               add: [DAC_OVERRIDE]
           volumeMounts:
             - {name: state, mountPath: /var/lib/kilo}
@@ -377,7 +377,7 @@ spec:
               valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
           ports:
             - {name: metrics, containerPort: 1107, protocol: TCP}
-          # Ready: the mesh of this node is as it shall be. A roll-out waits for that.
+          # The agent is ready once it has configured its node. A rolling update waits for that.
           readinessProbe:
             httpGet: {path: /readyz, port: metrics}
             periodSeconds: 5
@@ -396,18 +396,18 @@ spec:
             privileged: false
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
-            # Where SELinux enforces, other types than this one may not write to folders of the host. Ignored where there is none.
+            # Under SELinux, only this type may write to host directories. It is ignored without SELinux.
             seLinuxOptions: {type: spc_t, level: s0}
             capabilities:
               drop: [ALL]
-              # Links, addresses, routes, rules, nftables, WireGuard; and the CNI file, as above.
+              # NET_ADMIN is for links, routes, nftables and WireGuard; DAC_OVERRIDE for the CNI directory.
               add: [NET_ADMIN, DAC_OVERRIDE]
           volumeMounts:
             - {name: state, mountPath: /var/lib/kilo}
             - {name: wireguard, mountPath: /var/run/wireguard}
             - {name: cni-config, mountPath: /etc/cni/net.d}
       volumes:
-        # The private key.
+        # Holds the node's private key.
         - name: state
           hostPath: {path: /var/lib/kilo, type: DirectoryOrCreate}
         - name: wireguard
@@ -418,7 +418,7 @@ spec:
           hostPath: {path: /opt/cni/bin, type: DirectoryOrCreate}
 ---
 # Source: kilomesh/templates/tunnel.yaml
-# Serves WireGuard where the kernel has none, and waits where it has.
+# Runs wireguard-go on nodes without kernel WireGuard, and idles on the others.
 apiVersion: apps/v1
 kind: DaemonSet
 metadata:
@@ -442,7 +442,7 @@ spec:
     type: OnDelete
   template:
     metadata:
-      # Without versions: they alone are no reason to replace pods.
+      # No version labels here, so that a new chart version alone does not restart the pods.
       labels:
         app.kubernetes.io/name: kilomesh
         app.kubernetes.io/instance: kilomesh
@@ -476,11 +476,11 @@ spec:
             privileged: false
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
-            # Where SELinux enforces, other types than this one may not write to folders of the host. Ignored where there is none.
+            # Under SELinux, only this type may write to host directories. It is ignored without SELinux.
             seLinuxOptions: {type: spc_t, level: s0}
             capabilities:
               drop: [ALL]
-              # Makes the link.
+              # Needed to create the interface.
               add: [NET_ADMIN]
           volumeMounts:
             - {name: wireguard, mountPath: /var/run/wireguard}
@@ -488,13 +488,13 @@ spec:
       volumes:
         - name: wireguard
           hostPath: {path: /var/run/wireguard, type: DirectoryOrCreate}
-        # The folder, not /dev/net/tun itself: a node whose kernel has WireGuard may lack the device.
+        # Mount the directory, because a node with kernel WireGuard may have no /dev/net/tun.
         - name: dev-net
           hostPath: {path: /dev/net, type: DirectoryOrCreate}
 ---
 # Source: kilomesh/templates/kubelet-guard.yaml
-# A kubelet may change any annotation of its Node, so a node that was broken into could make itself the leader of any place. What agents write stays
-# allowed: some agents of Kilo use the kubelet's kubeconfig.
+# A kubelet can change any annotation of its Node, so a compromised node could make itself the leader of any
+# location. The annotations that agents write stay allowed, because some Kilo agents use the kubelet's kubeconfig.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
@@ -506,7 +506,7 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     helm.sh/chart: kilomesh-0.1.0
 spec:
-  # Each heartbeat of a kubelet passes here: an error of this rule must not cost a cluster its nodes.
+  # This policy sees every kubelet heartbeat, so an evaluation error must not block the request.
   failurePolicy: Ignore
   matchConstraints:
     resourceRules:
@@ -531,12 +531,12 @@ spec:
         && variables.before.all(name, !(name.startsWith("kilo.squat.ai/") || name.startsWith("kilomesh.io/")) || name in variables.own
         || name in variables.after)
       message: >-
-        a kubelet may not change the annotations by which an administrator decides about the mesh;
+        a kubelet may not change the annotations that configure the mesh;
         if your nodes set their own annotations, as on Talos, set the Kilomesh chart value nodeGuard.kubelets=false
 ---
 # Source: kilomesh/templates/node-guard.yaml
-# RBAC cannot say "its own Node": this does, by the node that the API server has put into the pod's token. So a node that was broken into can
-# announce nothing in another's name.
+# RBAC cannot limit an agent to its own Node. This policy does, using the node name in the pod's token, so that
+# a compromised node cannot change another node's key or endpoint.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
@@ -568,8 +568,8 @@ spec:
       expression: "has(oldObject.metadata.annotations) ? oldObject.metadata.annotations : {}"
     - name: after
       expression: "has(object.metadata.annotations) ? object.metadata.annotations : {}"
-    # Tokens of an API server before 1.30 name no node, and are used for up to an hour after its upgrade. Without check-ins all nodes would be gone
-    # for each other until then; anything else waits for the next token.
+    # Tokens issued before Kubernetes 1.30 have no node name and stay in use for up to an hour after an upgrade.
+    # Allow check-ins with them, or every node would drop out of the mesh. Other changes wait for a new token.
     - name: checksIn
       expression: >-
         size(variables.nodes) == 0 && variables.after.all(name, name in ["kilo.squat.ai/last-seen", "kilomesh.io/agent"]
@@ -578,13 +578,13 @@ spec:
   validations:
     - expression: request.name in variables.nodes || variables.checksIn
       messageExpression: >-
-        size(variables.nodes) == 0 ? "an agent whose token names no node may check in and nothing else: restart its pod"
+        size(variables.nodes) == 0 ? "an agent whose token has no node name may only check in; restart its pod"
         : "the agent of " + variables.nodes[0] + " may not change Node " + request.name
     - expression: >-
         variables.after.all(name, name in variables.own
         || (name in variables.before && variables.before[name] == variables.after[name]))
         && variables.before.all(name, name in variables.own || name in variables.after)
-      message: an agent may change the annotations that it writes itself, and no others
+      message: an agent may change only the annotations that agents write
     - expression: >-
         object.spec == oldObject.spec
         && has(object.metadata.labels) == has(oldObject.metadata.labels)
@@ -596,7 +596,8 @@ spec:
       message: an agent may change annotations only
 ---
 # Source: kilomesh/templates/node-guard.yaml
-# RBAC cannot name what does not exist yet. Who could make any Lease in kube-system could keep another program there from leading.
+# RBAC cannot limit `create` to one name. An agent that could create any Lease in kube-system could block the
+# leader election of another component.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
@@ -617,7 +618,7 @@ spec:
       expression: request.userInfo.username == "system:serviceaccount:kube-system:kilomesh"
   validations:
     - expression: object.metadata.name == "kilomesh-events"
-      message: an agent may make the Lease kilomesh-events, and no other
+      message: an agent may create only the Lease kilomesh-events
 ---
 # Source: kilomesh/templates/kubelet-guard.yaml
 apiVersion: admissionregistration.k8s.io/v1
@@ -665,7 +666,8 @@ spec:
   validationActions: [Deny]
 ---
 # Source: kilomesh/templates/test.yaml
-# `helm test`: from a pod, every agent is asked by its node's address, so packets have to cross the mesh. The account exists only meanwhile.
+# `helm test` queries every agent from a pod, so that the requests cross the mesh. The account exists only
+# while the test runs.
 apiVersion: v1
 kind: ServiceAccount
 metadata:
@@ -683,8 +685,8 @@ metadata:
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
 ---
 # Source: kilomesh/templates/uninstall.yaml
-# Before the chart is removed: every agent is replaced by `kg clean-up --wait`, and helm goes on when all nodes have reported. The account may
-# change the agents' DaemonSet, so it exists only meanwhile.
+# Before the release is deleted, this Job replaces every agent with `kg clean-up --wait` and waits until all
+# nodes are clean. Its account can patch the agent DaemonSet, so it exists only during the uninstall.
 apiVersion: v1
 kind: ServiceAccount
 metadata:
@@ -702,7 +704,7 @@ metadata:
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
 ---
 # Source: kilomesh/templates/test.yaml
-# CHECK_ACCESS in src/api/permissions.ts
+# Must match CHECK_ACCESS in src/api/permissions.ts.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -723,7 +725,7 @@ rules:
   - {apiGroups: [""], resources: [pods], verbs: [list]}
 ---
 # Source: kilomesh/templates/uninstall.yaml
-# CLEAN_UP_ACCESS in src/api/permissions.ts
+# Must match CLEAN_UP_ACCESS in src/api/permissions.ts.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -798,7 +800,7 @@ metadata:
     app.kubernetes.io/component: test
   annotations:
     helm.sh/hook: test
-    # It stays until the next one, for `helm test --logs`.
+    # Keep the pod until the next test, for `helm test --logs`.
     helm.sh/hook-delete-policy: before-hook-creation
 spec:
   serviceAccountName: kilomesh-test
@@ -808,7 +810,7 @@ spec:
     kubernetes.io/os: linux
   tolerations:
     - {key: node-role.kubernetes.io/control-plane, operator: Exists}
-    # A node without a CNI file.
+    # Nodes are not ready until they have a CNI configuration.
     - {key: node.kubernetes.io/not-ready, operator: Exists}
     - {operator: Exists, effect: NoExecute}
   securityContext:
@@ -856,14 +858,14 @@ spec:
     spec:
       serviceAccountName: kilomesh-clean-up
       restartPolicy: Never
-      # Pods lose their network while it runs.
+      # The pod network goes down while the Job runs.
       hostNetwork: true
       priorityClassName: system-node-critical
       nodeSelector:
         kubernetes.io/os: linux
       tolerations:
         - {key: node-role.kubernetes.io/control-plane, operator: Exists}
-        # A node without a CNI file.
+        # Nodes are not ready until they have a CNI configuration.
         - {key: node.kubernetes.io/not-ready, operator: Exists}
         - {operator: Exists, effect: NoExecute}
       securityContext:
