@@ -50,9 +50,7 @@ class ConfigMapWatch implements AcceptanceWatch {
   readonly #options: AcceptanceOptions;
   readonly #reflector: Reflector<Data>;
   readonly #invalidEntries: WarnOnce;
-  /**
-   * Consecutive denials. One is not enough, because a starting server denies requests until it has its roles.
-   */
+  /** Consecutive denials. One is not enough, because a starting server denies requests briefly. */
   #denials = 0;
   #loggedReason: string | undefined;
   current: Acceptance | undefined;
@@ -103,10 +101,7 @@ class ConfigMapWatch implements AcceptanceWatch {
     this.#options.onChange();
   }
 
-  /**
-   * Persistent denial before the first list means that there is no policy. A later denial keeps the last
-   * policy.
-   */
+  /** Persistent denial before the first list means no policy. A later denial keeps the last one. */
   #onStatus(status: ReflectorStatus): void {
     if (status.kind !== "failed" || this.known) return;
     this.#denials = isForbidden(status.error) || isNotFound(status.error) ? this.#denials + 1 : 0;

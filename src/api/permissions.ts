@@ -105,9 +105,7 @@ export const CHECK_ACCESS: readonly AccessRule[] = [
   { apiGroups: [""], resources: ["pods"], verbs: ["list"] },
 ];
 
-/**
- * The same Lease that kilo-clustermesh-operator uses for leader election, so that the two never run at once.
- */
+/** The leader election Lease of kilo-clustermesh-operator, shared so that the two never run at once. */
 export const CONTROLLER_LEASE = "f27237f1.squat.ai";
 
 /** The default namespace of the controller's chart. */

@@ -1,6 +1,4 @@
-/**
- * The client's errors. Each message states what was attempted, why it failed and, if known, how to fix it.
- */
+/** The client's errors. Each message states what failed, why and, if known, how to fix it. */
 
 /** `code` is stable and may be compared. The message may change. */
 export abstract class KubeError extends Error {
@@ -25,10 +23,7 @@ export class UnreachableError extends KubeError {}
 /** The TLS handshake failed. `code` is Node.js's, such as `CERT_HAS_EXPIRED`. */
 export class TlsError extends KubeError {}
 
-/**
- * The response is malformed or incomplete. Codes: `NotJson`, `NotHttp`, `TooLarge`, `CutOff`, `Silent`,
- * `NoToken`.
- */
+/** An unusable response. Codes: `NotJson`, `NotHttp`, `TooLarge`, `CutOff`, `Silent`, `NoToken`. */
 export class ProtocolError extends KubeError {}
 
 export interface StatusErrorOptions extends ErrorOptions {

@@ -128,10 +128,7 @@ export function isNamed(value: unknown): value is RawObject {
 
 const VERSION_NUMBER = /^[1-9][0-9]*$/;
 
-/**
- * Compares resource versions as decimal numbers of any length (KEP-5504). Returns false if either is not such
- * a number.
- */
+/** Compares resource versions as decimal numbers of any length (KEP-5504). False for non-numbers. */
 export function isOlderVersion(version: string, than: string): boolean {
   if (!VERSION_NUMBER.test(version) || !VERSION_NUMBER.test(than)) return false;
   if (version.length !== than.length) return version.length < than.length;

@@ -46,9 +46,7 @@ function peerEndpoint({ dnsOrIP, ip, port }: Fields): PeerEndpoint {
   };
 }
 
-/**
- * Not a valid key, address, prefix or DNS name. The original value is not kept, because it may be a secret.
- */
+/** Invalid as a key, address, prefix or DNS name. It replaces the value, which may be a secret. */
 const WRONG_TYPE = "(wrong type)";
 
 function listOf(value: unknown): string[] | undefined {

@@ -60,10 +60,7 @@ export type ReflectorStatus =
   | { readonly kind: "failed"; readonly error: unknown; readonly retryInMs: number };
 
 export interface Reflector<T> {
-  /**
-   * A live view of the store, keyed by `name` or `namespace/name`. A connection failure never removes an
-   * entry.
-   */
+  /** A live view, keyed by `name` or `namespace/name`. A connection failure never removes an entry. */
   items(): ReadonlyMap<string, T>;
   /** Whether the first list has completed. */
   readonly synced: boolean;
@@ -71,19 +68,13 @@ export interface Reflector<T> {
   readonly live: boolean;
   /** The monotonic time of the last complete list. */
   readonly listedAt: number | undefined;
-  /**
-   * When a list or watch last received data, in Unix milliseconds. TCP keepalive detects a vanished server
-   * after 20 s.
-   */
+  /** When a list or watch last received data, in Unix milliseconds. */
   readonly /*@rename heardAt=lastContactAt*/ heardAt: number | undefined;
   /** The last error. A successful list or watch clears it. */
   readonly lastError: unknown;
   /** Idempotent. After `stop`, it resumes from the last resource version. */
   start(): void;
-  /**
-   * Aborts the watch and lists again, for example because the projection changed. The store is kept
-   * meanwhile.
-   */
+  /** Aborts the watch and lists again, for example after the projection changed. Keeps the store. */
   relist(): void;
   /** Idempotent. No callback runs after it resolves. */
   stop(): Promise<void>;

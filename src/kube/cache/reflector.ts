@@ -1,6 +1,4 @@
-/**
- * Mirrors one resource into a store: it lists, watches, and lists again when its resource version expires.
- */
+/** Mirrors one resource into a store: it lists, watches, and relists when its resource version expires. */
 
 import { type Clock, sleep, systemClock } from "../../runtime/index.ts";
 import { DEFAULT_PAGE_SIZE } from "../client/client.ts";

@@ -52,9 +52,7 @@ const MAX_LINE_BYTES = 8 * 1024 * 1024;
 
 const NEWLINE = 0x0a;
 
-/**
- * Splits a stream into non-empty lines. It works on bytes, because a chunk can end inside a UTF-8 character.
- */
+/** Splits a stream into non-empty lines. It uses bytes, since a chunk can end inside a UTF-8 character. */
 export class LineSplitter {
   readonly #onLine: (line: Buffer) => void;
   readonly #maxBytes: number;

@@ -96,10 +96,7 @@ export interface KubeClientOptions {
   /** Appears in the server's audit log. @default "kilomesh" */
   readonly userAgent?: string | undefined;
   readonly clock?: Clock | undefined;
-  /**
-   * Receives the server's warnings, such as a dropped field. `action` is a text like `patch Node a`. Must not
-   * throw.
-   */
+  /** Receives the server's warnings, with an `action` such as `patch Node a`. Must not throw. */
   readonly onWarning?: ((action: string, text: string) => void) | undefined;
 }
 

@@ -16,10 +16,7 @@ import { connectionError, parseRetryAfter } from "./failures.ts";
  */
 const TCP_PROBE_AFTER_MS = 10_000;
 
-/**
- * Covers DNS, TCP and TLS. It allows for three SYNs, and for emulated machines, where TLS takes over a
- * second.
- */
+/** Covers DNS, TCP and TLS. Allows for three SYNs, and for emulators, where TLS takes over a second. */
 const CONNECT_TIMEOUT_MS = 10_000;
 
 /**
@@ -28,10 +25,7 @@ const CONNECT_TIMEOUT_MS = 10_000;
  */
 const ADDRESS_TIMEOUT_MS = 3_000;
 
-/**
- * The time until the response headers arrive. API servers time out after 60 s, but usually respond far
- * sooner.
- */
+/** Until the response headers arrive. API servers time out after 60 s, but usually respond far sooner. */
 const RESPONSE_TIMEOUT_MS = 30_000;
 
 /** Few are needed: the agent sends its requests one at a time, and a watch's connection is never idle. */
@@ -117,9 +111,7 @@ export class Transport {
     return { status: response.status, retryAfterMs: response.retryAfterMs, body };
   }
 
-  /**
-   * Closes the connections from these local addresses. Their requests fail as if the server had closed them.
-   */
+  /** Requests on these connections fail as if the server had closed them. */
   closeConnectionsFrom(localAddresses: readonly string[]): void {
     const { sockets, freeSockets } = this.#agent;
     for (const socket of [...Object.values(sockets), ...Object.values(freeSockets)].flat()) {

@@ -1,9 +1,7 @@
 /** The address and credentials of an API server, and access to the files that they come from. */
 import { ConfigError } from "../errors.ts";
 
-/**
- * PEM certificates, a PEM key and a bearer token. Never log or cache them: they are secret and may rotate.
- */
+/** PEM certificates, a PEM key and a bearer token. They are secret and rotate: never log or cache them. */
 export interface Credentials {
   readonly ca?: string | undefined;
   readonly certificate?: string | undefined;
@@ -22,10 +20,7 @@ export interface ClusterConfig {
   readonly source: string;
   /** The default namespace, if the configuration has one. */
   readonly namespace?: string | undefined;
-  /**
-   * Returns the current credentials. Because this is a function, printing the configuration reveals no
-   * secret.
-   */
+  /** Returns the current credentials. As a function, it reveals nothing if the object is printed. */
   readonly credentials: () => Credentials;
 }
 

@@ -193,9 +193,7 @@ class Kubeconfig {
     return value;
   }
 
-  /**
-   * Returns a reader for PEM data that is either inline in `<field>-data` or in the file named by `<field>`.
-   */
+  /** Returns a reader for PEM data that is inline in `<field>-data` or in the file named by `<field>`. */
   pem(fields: Fields, field: string, where: string): (() => string) | undefined {
     const data = this.string(fields, `${field}-data`, where);
     if (data !== undefined && data !== "") {

@@ -43,10 +43,7 @@ export interface EventRecorderOptions {
  * `create` and `patch` on Events in the `default` namespace.
  */
 export interface /*@rename EventKeeper=EventRecorder*/ EventKeeper {
-  /**
-   * Replaces the active warnings. Pass important ones first, because only 1,000 get an Event. May be called
-   * before `start`.
-   */
+  /** Replaces the active warnings, even before `start`. Only the first 1,000 get an Event. */
   /*@rename want=setWarnings*/ want(events: Iterable<WantedEvent>): void;
   /**
    * Milliseconds until the recorder has work: 0 if an Event is due or a Warning needs maintaining, undefined
@@ -119,9 +116,7 @@ class Recorder implements EventKeeper {
     return this.#stopping;
   }
 
-  /**
-   * Loads the Events of earlier recorders, so that they are not counted twice and can be marked as resolved.
-   */
+  /** Loads the Events of earlier recorders, so that they keep their counts and can be resolved. */
   async #adopt(signal: AbortSignal): Promise<void> {
     const { client, component } = this.#options;
     const { items } = await this.#withTimeout(signal, (limited) =>

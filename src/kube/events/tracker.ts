@@ -6,9 +6,7 @@
 import type { EventObject } from "../objects.ts";
 import { eventMessage, eventName, type WantedEvent } from "./warning.ts";
 
-/**
- * A warning gets an Event only after this time, which hides transient ones such as those of a joining node.
- */
+/** A warning gets an Event only after this time. That hides transient ones, as when a node joins. */
 const SETTLE_MS = 5_000;
 
 /**

@@ -10,10 +10,7 @@ export type LogLevel = (typeof LOG_LEVELS)[number];
 /** The fields of a line. Any value is allowed, and `undefined` is omitted. */
 export type LogContext = Readonly<Record<string, unknown>>;
 
-/**
- * Use constant messages, so that lines are easy to search for, and put variable data in the context. No
- * method throws.
- */
+/** Use constant, searchable messages and put variable data in the context. No method throws. */
 export interface Logger {
   debug(message: string, context?: LogContext): void;
   info(message: string, context?: LogContext): void;

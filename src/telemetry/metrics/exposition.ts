@@ -7,9 +7,7 @@ export interface Sample {
   readonly value: number;
 }
 
-/**
- * The HELP and TYPE lines are written even without samples, so that a scrape shows that the metric exists.
- */
+/** HELP and TYPE are written even without samples, so that a scrape shows that the metric exists. */
 export function renderFamily(
   name: string,
   help: string,

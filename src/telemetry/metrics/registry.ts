@@ -184,9 +184,7 @@ function checkBuckets(options: MetricOptions<string>, bounds: readonly number[])
   }
 }
 
-/**
- * Enough for a per-peer metric in a large location, while a bug that labels by address cannot exhaust memory.
- */
+/** Enough for a per-peer metric in a large location, and a bound on memory if labels are misused. */
 const DEFAULT_MAX_SERIES = 500;
 
 /** The label argument of a metric update: all labels, or no argument for a metric without labels. */

@@ -157,9 +157,7 @@ export class CertificateController {
     return RESYNC_INTERVAL_MS;
   }
 
-  /**
-   * If replicas race, the resource version lets one write succeed. The others get its result from the watch.
-   */
+  /** If replicas race, the resource version lets one write win. The others see it on their watch. */
   async #renew({ version }: StoredCertificate, reason: string): Promise<void> {
     const { client, namespace, name, log } = this.#options;
     log.info("issuing a new certificate", { secret: this.#secretName, reason });

@@ -13,10 +13,7 @@ export class CertificateFileError extends Error {
   readonly code = "certificate-file";
 }
 
-/**
- * The two files do not change atomically, so a mismatched pair is skipped and the last valid one stays in
- * use.
- */
+/** The two files do not change atomically, so a mismatched pair is skipped and the last valid one kept. */
 export class CertificateFilesWatch {
   readonly #files: CertificateFiles;
   readonly #onCertificate: (pair: KeyPair) => void;

@@ -2,10 +2,7 @@
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import { createAuthority, type KeyPair } from "../../pki/index.ts";
 
-/**
- * Long enough for a cluster that is switched off for a month, and short enough to limit the use of a leaked
- * key.
- */
+/** Long enough for a cluster that is off for a month, and short enough to limit a leaked key's use. */
 const LIFETIME_MS = 90 * 86_400_000;
 
 /** `ub-common-name` in RFC 5280. */
