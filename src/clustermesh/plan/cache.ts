@@ -1,7 +1,7 @@
 /**
  * The state that the planner keeps between plans, so that the cost of a plan follows the size of the change.
- * The caches never affect the value of a plan. They do preserve object identity: an unchanged `MemberPlan`,
- * `PairPlan` or Peer is the same object as before, which lets the controller skip it.
+ * The caches never affect the value of a plan. They do preserve object identity: a `MemberPlan`, `PairPlan`
+ * or Peer whose inputs are unchanged is the same object as before, which lets the controller skip it.
  */
 import { meshMode, type NodeObject } from "../../mesh/index.ts";
 import type { PublicKey } from "../../wireguard/index.ts";
