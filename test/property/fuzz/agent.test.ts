@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import fc from "fast-check";
-import { keyOf, peerOf, prefixOf } from "../../../src/agent/cluster.test-kit.ts";
-import { holdClock, releaseClock, Stage } from "../../../src/agent/stage.test-kit.ts";
+import { keyOf, peerOf, prefixOf } from "../../../src/agent/testing/fake-cluster.test-kit.ts";
+import { holdClock, releaseClock, Stage } from "../../../src/agent/testing/harness.test-kit.ts";
 import {
   diffHost,
   type HostChanges,

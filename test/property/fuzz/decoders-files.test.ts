@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, describe, it } from "node:test";
 import fc from "fast-check";
-import { createResolver } from "../../../src/agent/resolver.ts";
+import { createResolver } from "../../../src/agent/host/resolver.ts";
 import { readCounter } from "../../../src/lab/run/inspect/convergence.ts";
 import {
   readAddresses,

@@ -1,7 +1,7 @@
 /** What can happen to an agent, in any order: objects change, somebody else changes the host, the API server goes, the agent is restarted. */
 import fc from "fast-check";
-import { keyOf, type NodeSketch, nodeOf, peerOf } from "../../../src/agent/cluster.test-kit.ts";
-import type { Stage } from "../../../src/agent/stage.test-kit.ts";
+import { keyOf, type NodeSketch, nodeOf, peerOf } from "../../../src/agent/testing/fake-cluster.test-kit.ts";
+import type { Stage } from "../../../src/agent/testing/harness.test-kit.ts";
 import type { MemoryHost } from "../../../src/linux/testing/index.ts";
 import { prefix } from "../../../src/mesh/fixtures.test-kit.ts";
 import { ANNOTATIONS, ROUTE_PROTOCOL, routeKey } from "../../../src/mesh/index.ts";

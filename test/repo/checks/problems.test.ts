@@ -1,8 +1,8 @@
 /** Compares docs/problems.md with the code. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { eventReason } from "../../../src/agent/named-problems.ts";
 import { EVENTS_LEASE, EVENTS_LEASE_NAMESPACE, PROBLEM_REASONS } from "../../../src/mesh/index.ts";
+import { eventReason } from "../../../src/status/index.ts";
 import { read } from "./sources.ts";
 
 const DOCUMENT = "docs/problems.md";

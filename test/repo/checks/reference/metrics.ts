@@ -1,5 +1,5 @@
 /** Generates the page of metrics from the programs' registries. */
-import { createAgentMetrics } from "../../../../src/agent/metrics.ts";
+import { createAgentMetrics } from "../../../../src/agent/status/metrics.ts";
 import { createControllerMetrics } from "../../../../src/clustermesh/controller/metrics.ts";
 import type { Registry } from "../../../../src/telemetry/index.ts";
 import { createWebhookMetrics } from "../../../../src/webhook/metrics.ts";
