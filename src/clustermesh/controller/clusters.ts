@@ -1,6 +1,6 @@
 import { hostPrefix } from "../../ip/index.ts";
 import { type ClusterConfig, type KubeClient, sameValue } from "../../kube/index.ts";
-import { type ClusterMeshObject, DEFAULT_TOPOLOGY_LABEL } from "../api/mesh-object.ts";
+import { type ClusterMeshObject, DEFAULT_TOPOLOGY_LABEL } from "../api/types.ts";
 import type { ClusterId, ClusterView } from "../plan/index.ts";
 import { KubernetesCluster, type KubernetesClusterOptions } from "../sources/kubernetes/cluster.ts";
 import { inventoryOf, isDeleting } from "../sync/inventory.ts";

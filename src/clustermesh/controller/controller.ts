@@ -12,7 +12,7 @@ import {
 } from "../../kube/index.ts";
 import { every, WorkQueue } from "../../runtime/index.ts";
 import { CLUSTER_MESHES } from "../api/crd.ts";
-import type { ClusterMeshObject } from "../api/mesh-object.ts";
+import type { ClusterMeshObject } from "../api/types.ts";
 import { type ClusterId, type ClustersPlan, planClusters } from "../plan/index.ts";
 import type { ClusterDependencies } from "../sources/kubernetes/dependencies.ts";
 import { Assigner } from "../sync/assignments.ts";

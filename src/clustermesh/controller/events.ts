@@ -4,8 +4,8 @@
  */
 import { randomBytes } from "node:crypto";
 import { EVENTS, type EventObject, type KubeClient } from "../../kube/index.ts";
-import type { ClusterMeshObject } from "../api/mesh-object.ts";
 import { CLUSTER_MESH_GROUP, CLUSTER_MESH_VERSION, PEER_LABELS } from "../api/names.ts";
+import type { ClusterMeshObject } from "../api/types.ts";
 import { type ClusterId, namespaceOf } from "../plan/index.ts";
 import type { ClusterDependencies } from "../sources/kubernetes/dependencies.ts";
 import type { MeshEvent } from "../status/index.ts";

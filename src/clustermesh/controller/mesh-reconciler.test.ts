@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { createFakeClock } from "../../runtime/fake-clock.test-kit.ts";
-import type { ClusterMeshObject, ClusterMeshStatus } from "../api/mesh-object.ts";
 import { CLUSTERS, FINALIZER } from "../api/names.ts";
+import type { ClusterMeshObject, ClusterMeshStatus } from "../api/types.ts";
 import { MeshReconciler, type MeshReconcilerOptions } from "./mesh-reconciler.ts";
 
 /** Without a finalizer, a deleted mesh has only its status to write. */

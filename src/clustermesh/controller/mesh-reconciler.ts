@@ -1,8 +1,8 @@
 import { isConflict, isNotFound, isOlderVersion, type KubeClient, sameValue } from "../../kube/index.ts";
 import type { Clock } from "../../runtime/index.ts";
 import { CLUSTER_MESHES } from "../api/crd.ts";
-import type { ClusterMeshObject, ClusterMeshStatus } from "../api/mesh-object.ts";
 import { CLUSTER_MESH_GROUP, CLUSTER_MESH_VERSION, CONFIRM_REMOVAL, FIELD_MANAGER } from "../api/names.ts";
+import type { ClusterMeshObject, ClusterMeshStatus } from "../api/types.ts";
 import { type ClusterId, confirmedNames } from "../plan/index.ts";
 import { hasFinalizer, inventoryOf, inventoryPatch, isDeleting } from "../sync/inventory.ts";
 

@@ -1,6 +1,6 @@
 import { type KubeClient, Retries } from "../../kube/index.ts";
 import { WorkQueue } from "../../runtime/index.ts";
-import type { ClusterMeshObject, ClusterMeshStatus } from "../api/mesh-object.ts";
+import type { ClusterMeshObject, ClusterMeshStatus } from "../api/types.ts";
 import { type ClusterId, type ClustersPlan, confirmedNames, type MeshPlan, meshIdOf } from "../plan/index.ts";
 import type { ClusterDependencies } from "../sources/kubernetes/dependencies.ts";
 import { meshEvents, meshStatus } from "../status/index.ts";

@@ -1,7 +1,7 @@
 /** The controller's metrics. Label values are object names, and the registry limits their number. */
 import { KubeError } from "../../kube/index.ts";
 import { addProcessMetrics, createRegistry, type Gauge, type Registry } from "../../telemetry/index.ts";
-import type { ClusterMeshObject } from "../api/mesh-object.ts";
+import type { ClusterMeshObject } from "../api/types.ts";
 import { type ClustersPlan, meshIdOf, type PairPlan } from "../plan/index.ts";
 import type { RequestMetrics } from "../sources/kubernetes/dependencies.ts";
 import { credentialProblems } from "../status/index.ts";

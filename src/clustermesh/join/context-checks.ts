@@ -6,7 +6,7 @@
 
 import { projectNode } from "../../api/index.ts";
 import { NODES } from "../../kube/index.ts";
-import type { ClusterEntry, ClusterMeshObject } from "../api/mesh-object.ts";
+import type { ClusterEntry, ClusterMeshObject } from "../api/types.ts";
 import { canBe } from "../plan/index.ts";
 import { clusterUid, JoinError, type Member, type MeshRef } from "./members.ts";
 import { type JoinedSecret, secretName } from "./secrets.ts";

@@ -1,7 +1,7 @@
 /** Builds each cluster's entry in the ClusterMesh, and checks that the controller would accept the result. */
 import { overlaps, type Prefix, parsePrefix } from "../../ip/index.ts";
 import { isNotFound, PEERS } from "../../kube/index.ts";
-import type { ClusterEntry, ClusterMeshObject } from "../api/mesh-object.ts";
+import type { ClusterEntry, ClusterMeshObject } from "../api/types.ts";
 import { meshIdOf, planClusters } from "../plan/index.ts";
 import { assertHasNetworksOf, hasNetworksOf } from "./context-checks.ts";
 import { isMesh, JoinError, type Member, type MeshRef } from "./members.ts";

@@ -1,8 +1,8 @@
 /** Plans the steps that add clusters to a mesh. */
 import { isNotFound, StatusError } from "../../kube/index.ts";
 import { CLUSTER_MESHES } from "../api/crd.ts";
-import type { ClusterMeshObject } from "../api/mesh-object.ts";
 import { CLUSTER_UID, REJOIN } from "../api/names.ts";
+import type { ClusterMeshObject } from "../api/types.ts";
 import { accountKubeconfig, TOKEN_SECONDS } from "../sources/kubernetes/credentials.ts";
 import {
   accountName,

@@ -10,8 +10,8 @@ import {
 } from "../../kube/index.ts";
 import { type Clock, sleep } from "../../runtime/index.ts";
 import { CLUSTER_MESHES } from "../api/crd.ts";
-import type { ClusterMeshObject } from "../api/mesh-object.ts";
 import { PEER_LABELS } from "../api/names.ts";
+import type { ClusterMeshObject } from "../api/types.ts";
 import type { ClusterId } from "../plan/index.ts";
 import { idOfEntry, inventoryOf, inventoryPatch } from "../sync/inventory.ts";
 import { accountObjects, type HubAccount, type Placed, secretAccess } from "./account.ts";

@@ -1,7 +1,7 @@
 /** The types and lookups that `join`, `leave` and `status` share. */
 import { type ClusterConfig, isNotFound, type KubeClient } from "../../kube/index.ts";
 import { CLUSTER_MESHES } from "../api/crd.ts";
-import type { ClusterMeshObject } from "../api/mesh-object.ts";
+import type { ClusterMeshObject } from "../api/types.ts";
 import { NAMESPACES } from "./resources.ts";
 
 /** A cluster as the user reaches it, through a kubeconfig context with administrative permissions. */

@@ -1,7 +1,7 @@
 /** Reads what `kgctl clustermesh status` shows: each ClusterMesh, and the state of its credentials. */
 import { ConfigError, isForbidden, isNotFound, parseClusterConfig, SECRETS } from "../../kube/index.ts";
-import type { ClusterEntry, ClusterMeshObject } from "../api/mesh-object.ts";
 import { REJOIN } from "../api/names.ts";
+import type { ClusterEntry, ClusterMeshObject } from "../api/types.ts";
 import { credentialLife } from "../sources/kubernetes/credentials.ts";
 import { listMeshes, type Member } from "./members.ts";
 

@@ -1,7 +1,7 @@
 /** The Secrets on the hub that hold each member's kubeconfig and cluster UID. */
 import { type KubeObject, SECRETS } from "../../kube/index.ts";
-import type { ClusterMeshObject } from "../api/mesh-object.ts";
 import { CLUSTER_UID, JOINED_BY, PEER_LABELS } from "../api/names.ts";
+import type { ClusterMeshObject } from "../api/types.ts";
 import { accountName, type HubAccount, type Placed, withOwnerMetadata } from "./account.ts";
 import type { Member, MeshRef } from "./members.ts";
 

@@ -1,5 +1,5 @@
 /** Turns the plan into one assignment per pair, and adds assignments that clean up stray Peers. */
-import type { ClusterEntry, ClusterMeshObject } from "../api/mesh-object.ts";
+import type { ClusterEntry, ClusterMeshObject } from "../api/types.ts";
 import {
   type ClusterId,
   type ClustersPlan,

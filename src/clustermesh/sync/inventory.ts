@@ -4,8 +4,8 @@
  * An annotation therefore records each cluster from before its first Peer is written until its last is gone.
  */
 import { onceFor } from "../../mesh/index.ts";
-import type { ClusterEntry, ClusterMeshObject } from "../api/mesh-object.ts";
 import { CLUSTERS, FINALIZER } from "../api/names.ts";
+import type { ClusterEntry, ClusterMeshObject } from "../api/types.ts";
 import { type ClusterId, clusterIdOf, namespaceOf } from "../plan/index.ts";
 
 const LOCAL: ClusterId = "local";

@@ -1,7 +1,7 @@
 /** Decides which mesh owns a Peer, and which Peer holds an address or a public key. */
 import { compareBytes } from "../../mesh/index.ts";
 import type { PublicKey } from "../../wireguard/index.ts";
-import type { ClusterMeshObject } from "../api/mesh-object.ts";
+import type { ClusterMeshObject } from "../api/types.ts";
 import { type ClusterId, type ClusterView, type HeldPeer, meshIdOf, type PeerOwner } from "../plan/index.ts";
 import { inventoryOf } from "./inventory.ts";
 

@@ -58,10 +58,10 @@ const LOCATION: Case = {
 };
 
 describe("adopting the Peers of kilo-clustermesh-operator", () => {
-  const { startMesh: joined, run } = useMeshFixture();
+  const { startMesh, run } = useMeshFixture();
 
   const adopted = async ({ networks, nodes: sketches }: Case) => {
-    const { hub, b } = await joined(1, 1);
+    const { hub, b } = await startMesh(1, 1);
     const nodes = Object.entries(sketches).map(([number, sketch]) => sourceNode(Number(number), sketch));
     b.removeNode("b-1");
     for (const each of nodes) b.api.put(json({ apiVersion: "v1", kind: "Node", ...each }));

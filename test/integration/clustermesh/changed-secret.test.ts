@@ -5,10 +5,10 @@ import { peerUids, untilPeers, useMeshFixture } from "./fixture.ts";
 import { proxyByToken } from "./proxy.ts";
 
 describe("an entry that switches to another Secret", () => {
-  const { startMesh: joined, run } = useMeshFixture();
+  const { startMesh, run } = useMeshFixture();
 
   it("keeps its Peers if the Secret leads to the same cluster", async () => {
-    const { hub, b } = await joined();
+    const { hub, b } = await startMesh();
     run(hub);
     await untilPeers(b, ["m--a--a-1", "m--a--a-2"]);
     const uids = peerUids(b);
@@ -20,7 +20,7 @@ describe("an entry that switches to another Secret", () => {
   });
 
   it("keeps its Peers if all nodes were replaced since the old credential last listed them", async () => {
-    const { hub, b } = await joined();
+    const { hub, b } = await startMesh();
     run(hub);
     await untilPeers(b, ["m--a--a-1", "m--a--a-2"]);
     await until("Peers of b", hub.peers, (peers) => peers.length === 2);
@@ -40,7 +40,7 @@ describe("an entry that switches to another Secret", () => {
   });
 
   it("keeps its Peers if the server address changes and the cluster has no nodes", async () => {
-    const { hub, b } = await joined();
+    const { hub, b } = await startMesh();
     for (const node of ["b-1", "b-2"]) b.removeNode(node);
     const proxy = await proxyByToken(new Map([["second", b]]));
     try {
@@ -63,7 +63,7 @@ describe("an entry that switches to another Secret", () => {
   });
 
   it("keeps its Peers while the new kubeconfig leads to no server", async () => {
-    const { hub, b } = await joined();
+    const { hub, b } = await startMesh();
     run(hub);
     await untilPeers(b, ["m--a--a-1", "m--a--a-2"]);
     const uids = peerUids(b);

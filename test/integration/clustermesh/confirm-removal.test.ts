@@ -5,10 +5,10 @@ import { type Hub, sleep, until } from "./clusters.ts";
 import { untilPeers, useMeshFixture } from "./fixture.ts";
 
 describe("the confirm-removal annotation", () => {
-  const { startMesh: joined, run } = useMeshFixture();
+  const { startMesh, run } = useMeshFixture();
 
   it("removes held Peers at once, and does not apply to the next mass removal", async () => {
-    const { hub, b } = await joined();
+    const { hub, b } = await startMesh();
     run(hub);
     const peers = ["m--b--b-1", "m--b--b-2"];
     const nodes = ["b-1", "b-2"];

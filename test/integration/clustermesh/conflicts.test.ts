@@ -3,7 +3,7 @@ import { keyOf, type RunningController, until } from "./clusters.ts";
 import { putPeer, untilPeers, useMeshFixture } from "./fixture.ts";
 
 describe("the conflicts metric", () => {
-  const { startMesh: joined, run } = useMeshFixture();
+  const { startMesh, run } = useMeshFixture();
   const untilConflicts = (running: RunningController, expected: number) => {
     return until(
       "conflicts",
@@ -13,7 +13,7 @@ describe("the conflicts metric", () => {
   };
 
   it("counts nodes whose key is used by a foreign Peer", async () => {
-    const { hub, b } = await joined();
+    const { hub, b } = await startMesh();
     for (const node of ["a-1", "a-2"]) putPeer(b, `laptop-${node}`, keyOf(node), {});
     const running = run(hub);
     await untilPeers(hub, ["m--b--b-1", "m--b--b-2"]);
@@ -23,7 +23,7 @@ describe("the conflicts metric", () => {
   });
 
   it("counts a second mesh that joins the same two clusters", async () => {
-    const { hub, b } = await joined();
+    const { hub, b } = await startMesh();
     const running = run(hub);
     await untilPeers(b, ["m--a--a-1", "m--a--a-2"]);
     await untilConflicts(running, 0);

@@ -18,10 +18,10 @@ import {
 } from "./fixture.ts";
 
 describe("the ClusterMesh controller", () => {
-  const { startMesh: joined, run } = useMeshFixture();
+  const { startMesh, run } = useMeshFixture();
 
   it("gives two clusters each other's Peers and reports Ready", async () => {
-    const { hub, b } = await joined();
+    const { hub, b } = await startMesh();
     const running = run(hub);
     await untilPeers(hub, ["m--b--b-1", "m--b--b-2"]);
     await untilPeers(b, ["m--a--a-1", "m--a--a-2"]);
@@ -30,7 +30,7 @@ describe("the ClusterMesh controller", () => {
   });
 
   it("writes nothing while nothing changes, even after a restart", async () => {
-    const { hub, b } = await joined();
+    const { hub, b } = await startMesh();
     const first = run(hub);
     await untilReady(hub);
     await sleep(1_500);
@@ -42,7 +42,7 @@ describe("the ClusterMesh controller", () => {
   });
 
   it("serves other clusters while one hangs, and catches up when it responds again", async () => {
-    const { hub, b, c } = await joined(2);
+    const { hub, b, c } = await startMesh(2);
     await b.api.pause("hang");
     run(hub);
     await untilPeers(hub, ["m--c--c-1", "m--c--c-2"]);
@@ -53,7 +53,7 @@ describe("the ClusterMesh controller", () => {
   });
 
   it("reports a cluster that refuses writes, and keeps serving the others", async () => {
-    const { hub, b, c } = await joined(2);
+    const { hub, b, c } = await startMesh(2);
     b.refuses.add("patch peers");
     run(hub);
     const ready = await until(
@@ -68,7 +68,7 @@ describe("the ClusterMesh controller", () => {
   });
 
   it("updates the status when a retried write succeeds, without a new plan or the periodic resync", async () => {
-    const { hub, b } = await joined();
+    const { hub, b } = await startMesh();
     b.refuses.add("patch peers");
     const after: Clock["after"] = (wait, act) => (wait < 5_000 ? systemClock.after(wait, act) : () => {});
     const running = run(hub, { clock: { ...systemClock, after }, random: () => 0.1 });
@@ -82,7 +82,7 @@ describe("the ClusterMesh controller", () => {
   });
 
   it("uses a new credential from the next request on, and never the old one again", async () => {
-    const { hub, b } = await joined();
+    const { hub, b } = await startMesh();
     run(hub);
     await untilPeers(b, ["m--a--a-1", "m--a--a-2"]);
     b.tokens.second = userOf("second");
@@ -108,7 +108,7 @@ describe("the ClusterMesh controller", () => {
   });
 
   it("keeps Peers and sends no requests while a Secret is missing, and resumes with a new one", async () => {
-    const { hub, b } = await joined();
+    const { hub, b } = await startMesh();
     run(hub);
     await untilPeers(b, ["m--a--a-1", "m--a--a-2"]);
     hub.api.delete({ apiVersion: "v1", kind: "Secret", namespace: "kilo", name: "b" });
@@ -124,7 +124,7 @@ describe("the ClusterMesh controller", () => {
   });
 
   it("retries failed writes as soon as the credential changes, without waiting for the backoff", async () => {
-    const { hub, b } = await joined();
+    const { hub, b } = await startMesh();
     const after: Clock["after"] = (wait, act) => (wait < 800 ? systemClock.after(wait, act) : () => {});
     run(hub, { clock: { ...systemClock, after }, random: () => 1 });
     await untilPeers(b, ["m--a--a-1", "m--a--a-2"]);
@@ -137,7 +137,7 @@ describe("the ClusterMesh controller", () => {
   });
 
   it("reports a cluster without the Peer CRD, and writes Peers once it is installed", async () => {
-    const { hub, b } = await joined();
+    const { hub, b } = await startMesh();
     const definition = { apiVersion: "apiextensions.k8s.io/v1", kind: "CustomResourceDefinition" };
     b.api.delete({ ...definition, name: "peers.kilo.squat.ai" });
     run(hub);
@@ -153,7 +153,7 @@ describe("the ClusterMesh controller", () => {
   });
 
   it("reports a cluster whose Peers it may not read, and still exports its nodes", async () => {
-    const { hub, b } = await joined();
+    const { hub, b } = await startMesh();
     for (const verb of ["list", "watch"]) b.refuses.add(`${verb} peers`);
     run(hub);
     const ready = await until(
@@ -168,7 +168,7 @@ describe("the ClusterMesh controller", () => {
   });
 
   it("reports a Secret that it may not read", async () => {
-    const { hub } = await joined();
+    const { hub } = await startMesh();
     for (const verb of ["list", "watch"]) hub.refuses.add(`${verb} secrets`);
     run(hub);
     const ready = await until(
@@ -180,7 +180,7 @@ describe("the ClusterMesh controller", () => {
   });
 
   it("makes one write in each target when a node's key changes", async () => {
-    const { hub, b, c } = await joined(2);
+    const { hub, b, c } = await startMesh(2);
     run(hub);
     await until(
       "all Peers",
@@ -205,7 +205,7 @@ describe("the ClusterMesh controller", () => {
   });
 
   it("plans again for a new endpoint, but not for a check-in", async () => {
-    const { hub, b } = await joined();
+    const { hub, b } = await startMesh();
     const running = run(hub);
     await untilReady(hub);
     await sleep(1_500);
@@ -224,7 +224,7 @@ describe("the ClusterMesh controller", () => {
   });
 
   it("leaves foreign Peers unchanged, and keeps a preshared key that was added to its own", async () => {
-    const { hub, b } = await joined();
+    const { hub, b } = await startMesh();
     const foreign = {
       "kilo-clustermesh.io/mesh": "m",
       "kilo-clustermesh.io/source-cluster": "a",
@@ -261,7 +261,7 @@ describe("the ClusterMesh controller", () => {
   });
 
   it("removes endpoint fields that another client added, which an apply alone would keep", async () => {
-    const { hub, b } = await joined();
+    const { hub, b } = await startMesh();
     run(hub);
     await untilPeers(b, ["m--a--a-1", "m--a--a-2"]);
     const before = specOf(b, "m--a--a-2").endpoint;
@@ -275,7 +275,7 @@ describe("the ClusterMesh controller", () => {
   });
 
   it("adopts the Peers of kilo-clustermesh-operator without recreating them", async () => {
-    const { hub, b } = await joined();
+    const { hub, b } = await startMesh();
     const labels = { "kilo-clustermesh.io/mesh": "m", "kilo-clustermesh.io/source-cluster": "a" };
     for (const node of ["a-1", "a-2", "a-gone"]) putPeer(b, `m--a--${node}`, keyOf(node), labels);
     const uids = ["m--a--a-1", "m--a--a-2"].map((name) => b.peer(name)?.metadata.uid);
@@ -294,7 +294,7 @@ describe("the ClusterMesh controller", () => {
   });
 
   it("reports an invalid ClusterMesh that bypassed CRD validation", async () => {
-    const { hub } = await joined();
+    const { hub } = await startMesh();
     const mesh = hub.mesh("m");
     const [a, b] = mesh?.spec?.clusters ?? [];
     const spec = { clusters: [a, { ...b, kubeconfigSecretRef: undefined }] };
@@ -305,7 +305,7 @@ describe("the ClusterMesh controller", () => {
   });
 
   it("keeps the Peers of a cluster that lost all its nodes until a second list confirms it", async () => {
-    const { hub, b } = await joined();
+    const { hub, b } = await startMesh();
     run(hub, { clock: fastClock(20) });
     await untilPeers(hub, ["m--b--b-1", "m--b--b-2"]);
     const lists = () => b.requests.filter((request) => /(list|watch) nodes$/.test(request)).length;
@@ -322,7 +322,7 @@ describe("the ClusterMesh controller", () => {
   });
 
   it("treats equal entry and Secret names in different namespaces as different clusters", async () => {
-    const { hub, b, c } = await joined();
+    const { hub, b, c } = await startMesh();
     hub.putSecret(c, { name: "b", namespace: "default" });
     hub.putMesh("n", [{ cluster: hub }, { cluster: c, entry: "b", secret: "b" }], "default");
     run(hub);
@@ -332,7 +332,7 @@ describe("the ClusterMesh controller", () => {
   });
 
   it("writes nothing as a standby replica, and starts writing when it becomes the leader", async () => {
-    const { hub, b } = await joined();
+    const { hub, b } = await startMesh();
     const before = [hub.api.revision(), b.api.revision()];
     const running = run(hub, { leading: false });
     await sleep(2_000);

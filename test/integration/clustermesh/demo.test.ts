@@ -28,7 +28,7 @@ describe("the running multi-cluster demo", () => {
   }
 
   test("reports the reachable paths, and that one cluster has left", () => {
-    assert.match(demo.output, /(\d+)\/\1 paths ok, (\d+)\/\2 closed when cluster three had left/);
+    assert.match(demo.output, /(\d+)\/\1 paths ok, (\d+)\/\2 closed after removing cluster three/);
     assert.equal(
       runSuggested(/get peers/)
         .trim()

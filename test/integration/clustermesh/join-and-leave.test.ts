@@ -21,14 +21,14 @@ import { proxyByToken } from "./proxy.ts";
 const NAMESPACE = "kilo";
 
 describe("joining and leaving", () => {
-  const { startMesh: joined } = useMeshFixture();
+  const { startMesh } = useMeshFixture();
   const clients: KubeClient[] = [];
   afterEach(() => {
     for (const client of clients.splice(0)) client.close();
   });
 
   it("leave rejects a name that is not in the mesh, and removes nothing", async () => {
-    const { hub, b, c } = await joined(2);
+    const { hub, b, c } = await startMesh(2);
     hub.putMesh("m", [{ cluster: hub }, { cluster: b, entry: "prod-b" }, { cluster: c }]);
     putPeer(b, "m--a--a-1", "k", { "kilo-clustermesh.io/mesh": "m" });
     const leave = async () => {
@@ -39,7 +39,7 @@ describe("joining and leaving", () => {
   });
 
   it("leave rejects the former name of a renamed entry", async () => {
-    const { hub, b, c } = await joined(2);
+    const { hub, b, c } = await startMesh(2);
     putJoinSecret(hub, "b", uidOf(b));
     const renamed = { cluster: b, entry: "prod-b", secret: "clustermesh-m-b" };
     hub.putMesh("m", [{ cluster: hub }, renamed, { cluster: c }]);
@@ -47,7 +47,7 @@ describe("joining and leaving", () => {
   });
 
   it("an interrupted leave can be repeated after the entry is gone", async () => {
-    const { hub, b } = await joined(2);
+    const { hub, b } = await startMesh(2);
     const input = leaveInput(hub, b);
     const { client } = input.hub;
     putJoinSecret(hub, "b", undefined);
@@ -63,7 +63,7 @@ describe("joining and leaving", () => {
   });
 
   it("an interrupted leave finds the Secret of a renamed entry", async () => {
-    const { hub, b, c } = await joined(2);
+    const { hub, b, c } = await startMesh(2);
     putJoinSecret(hub, "b", uidOf(b));
     const leave = () => planLeave({ ...leaveInput(hub, b), leaving: [{ ...memberOf(b), name: "prod-b" }] });
     hub.putMesh("m", [{ cluster: hub }, { cluster: c }]);
@@ -77,7 +77,7 @@ describe("joining and leaving", () => {
     [", even without recorded cluster UIDs", false],
   ] as const) {
     it(`leave rejects the context of another member${when}`, async () => {
-      const { hub, b, c } = await joined(2);
+      const { hub, b, c } = await startMesh(2);
       for (const cluster of [b, c]) putJoinSecret(hub, cluster.name, isRecorded ? uidOf(cluster) : undefined);
       const [ofB, ofC] = ["clustermesh-m-b", "clustermesh-m-c"];
       hub.putMesh("m", [{ cluster: hub }, { cluster: b, secret: ofB }, { cluster: c, secret: ofC }]);
@@ -96,7 +96,7 @@ describe("joining and leaving", () => {
   }
 
   it("an interrupted leave rejects the context of another member", async () => {
-    const { hub, b, c } = await joined(2);
+    const { hub, b, c } = await startMesh(2);
     for (const cluster of [b, c]) putJoinSecret(hub, cluster.name, undefined);
     hub.putMesh("m", [{ cluster: hub }, { cluster: c, secret: "clustermesh-m-c" }]);
     const leave = (cluster: TestCluster) =>
@@ -106,7 +106,7 @@ describe("joining and leaving", () => {
   });
 
   it("leave rejects a cluster that never joined, with advice for a rebuilt one", async () => {
-    const { hub, b } = await joined(2);
+    const { hub, b } = await startMesh(2);
     putJoinSecret(hub, "b", "another");
     await assert.rejects(
       planLeave(leaveInput(hub, b)),
@@ -115,7 +115,7 @@ describe("joining and leaving", () => {
   });
 
   it("leave verifies an unreachable cluster before it removes anything there", async () => {
-    const { hub, b } = await joined(2);
+    const { hub, b } = await startMesh(2);
     putJoinSecret(hub, "b", "another");
     await b.api.pause();
     const steps = await planLeave(leaveInput(hub, b));
@@ -126,7 +126,7 @@ describe("joining and leaving", () => {
   });
 
   it("leave treats a proxy's 502 as an unreachable cluster", async () => {
-    const { hub, b } = await joined(2);
+    const { hub, b } = await startMesh(2);
     const proxy = await proxyByToken(new Map());
     try {
       const steps = await planLeave(leaveInput(hub, { ...b, api: { ...b.api, url: proxy.url } }));
@@ -138,7 +138,7 @@ describe("joining and leaving", () => {
   });
 
   it("leave with --gone cleans up the hub without contacting the cluster", async () => {
-    const { hub, b } = await joined(2);
+    const { hub, b } = await startMesh(2);
     putJoinSecret(hub, "b", uidOf(b));
     hub.putMesh("m", [{ cluster: hub }, { cluster: b, secret: "clustermesh-m-b" }]);
     await b.api.pause();
@@ -153,7 +153,7 @@ describe("joining and leaving", () => {
   });
 
   it("join rejects the context of another member", async () => {
-    const { hub, b, c } = await joined(2);
+    const { hub, b, c } = await startMesh(2);
     putJoinSecret(hub, "b", uidOf(b));
     hub.putMesh("m", [{ cluster: hub }, { cluster: b, secret: "clustermesh-m-b" }, { cluster: c }]);
     const join = (cluster: TestCluster, name: string) => planJoin(joinInput(hub, cluster, name));
@@ -170,7 +170,7 @@ describe("joining and leaving", () => {
   });
 
   it("join and leave use the existing Secret of a renamed entry", async () => {
-    const { hub, b } = await joined();
+    const { hub, b } = await startMesh();
     putJoinSecret(hub, "b", uidOf(b));
     hub.putMesh("m", [{ cluster: hub }, { cluster: b, entry: "prod-b", secret: "clustermesh-m-b" }]);
     const { steps } = await planJoin(joinInput(hub, b, "prod-b"));
@@ -180,7 +180,7 @@ describe("joining and leaving", () => {
   });
 
   it("a repeated join with one kind of networks keeps the other kinds", async () => {
-    const { hub, b } = await joined();
+    const { hub, b } = await startMesh();
     putJoinSecret(hub, "b", uidOf(b));
     hub.putMesh("m", [{ cluster: hub }, { cluster: b, secret: "clustermesh-m-b" }]);
     const known = hub.mesh("m")?.spec?.clusters.find(({ name }) => name === "b")?.allowedNetworks ?? [];
@@ -194,7 +194,7 @@ describe("joining and leaving", () => {
   });
 
   it("join under another member's former name creates a separate Secret", async () => {
-    const { hub, b, c } = await joined();
+    const { hub, b, c } = await startMesh();
     putJoinSecret(hub, "b", uidOf(b));
     hub.putMesh("m", [{ cluster: hub }, { cluster: b, entry: "prod-b", secret: "clustermesh-m-b" }]);
     const input = joinInput(hub, c, "b");
@@ -204,7 +204,7 @@ describe("joining and leaving", () => {
   });
 
   it("status reports an unusable kubeconfig, and still reads the others", async () => {
-    const { hub } = await joined(2);
+    const { hub } = await startMesh(2);
     const user = { exec: { apiVersion: "client.authentication.k8s.io/v1", command: "aws" } };
     const kubeconfig = {
       clusters: [{ name: "b", cluster: { server: "https://192.0.2.1" } }],

@@ -6,10 +6,10 @@ import { putPeer, specOf, untilPeers, untilUnready, useMeshFixture, warnings } f
 import { proxyByToken } from "./proxy.ts";
 
 describe("changes of membership", () => {
-  const { startMesh: joined, run } = useMeshFixture();
+  const { startMesh, run } = useMeshFixture();
 
   it("removes a cluster's Peers in both directions, even if it left while the controller was down", async () => {
-    const { hub, b, c } = await joined(2);
+    const { hub, b, c } = await startMesh(2);
     const first = run(hub);
     await until(
       "all Peers",
@@ -27,7 +27,7 @@ describe("changes of membership", () => {
   });
 
   it("cleans up a leaving cluster while another has been unreachable since startup", async () => {
-    const { hub, b, c } = await joined(2);
+    const { hub, b, c } = await startMesh(2);
     const first = run(hub);
     await until("Peers of a and c in b", b.peers, (peers) => peers.length === 4);
     await first.stop();
@@ -38,7 +38,7 @@ describe("changes of membership", () => {
   });
 
   it("cleans up a leaving cluster while another was never reachable", async () => {
-    const { hub, b, c } = await joined(2);
+    const { hub, b, c } = await startMesh(2);
     hub.putSecret({ ...c, api: { ...c.api, url: "http://127.0.0.1:1" } });
     run(hub);
     await untilPeers(b, ["m--a--a-1", "m--a--a-2"]);
@@ -49,7 +49,7 @@ describe("changes of membership", () => {
   });
 
   it("never has two Peers with one key while an entry is renamed", async () => {
-    const { hub, b } = await joined();
+    const { hub, b } = await startMesh();
     run(hub);
     await untilPeers(b, ["m--a--a-1", "m--a--a-2"]);
     const twice = new Set<string>();
@@ -63,7 +63,7 @@ describe("changes of membership", () => {
   });
 
   it("cleans up a leaving cluster that shares a proxy address with a remaining one", async () => {
-    const { hub, b, c } = await joined(2);
+    const { hub, b, c } = await startMesh(2);
     const proxy = await proxyByToken(new Map([b, c].map((cluster) => [`of-${cluster.name}`, cluster])));
     try {
       for (const cluster of [b, c]) {
@@ -82,7 +82,7 @@ describe("changes of membership", () => {
   });
 
   it("cleans up a leaving cluster that shares a proxy address with an unreachable one", async () => {
-    const { hub, b, c } = await joined(2);
+    const { hub, b, c } = await startMesh(2);
     const served = new Map([b, c].map((cluster) => [`of-${cluster.name}`, cluster]));
     const proxy = await proxyByToken(served);
     try {
@@ -104,7 +104,7 @@ describe("changes of membership", () => {
   });
 
   it("keeps the Peers of an entry that is renamed while its cluster is unreachable", async () => {
-    const { hub, b } = await joined();
+    const { hub, b } = await startMesh();
     const first = run(hub);
     await untilPeers(hub, ["m--b--b-1", "m--b--b-2"]);
     await first.stop();
@@ -124,7 +124,7 @@ describe("changes of membership", () => {
   });
 
   it("keeps a newer mesh's Peers when an older mesh adds the same clusters, and reports the conflict", async () => {
-    const { hub, b, c } = await joined();
+    const { hub, b, c } = await startMesh();
     run(hub);
     await untilPeers(b, ["m--a--a-1", "m--a--a-2"]);
     // Creation timestamps have a resolution of one second.
@@ -134,7 +134,7 @@ describe("changes of membership", () => {
     const uids = () => c.peers().map((name) => c.peer(name)?.metadata.uid);
     const before = uids();
     hub.putMesh("m", [{ cluster: hub }, { cluster: b }, { cluster: c }]);
-    await untilUnready(hub, /"kilo\/young" joins/);
+    await untilUnready(hub, /"kilo\/young" already joins/);
     await until("Peers of a in c", c.peers, (peers) => peers.length === 4);
     assert.deepEqual(uids().slice(-2), before);
     await untilPeers(c, ["m--a--a-1", "m--a--a-2", "young--b--b-1", "young--b--b-2"]);
@@ -143,7 +143,7 @@ describe("changes of membership", () => {
   });
 
   it("deletes a Peer that another client modifies during the deletion", async () => {
-    const { hub, b } = await joined();
+    const { hub, b } = await startMesh();
     run(hub);
     await untilPeers(b, ["m--a--a-1", "m--a--a-2"]);
     let touched = 0;
@@ -160,7 +160,7 @@ describe("changes of membership", () => {
   });
 
   it("creates no second Peer for a renamed node while the first cannot be deleted", async () => {
-    const { hub, b } = await joined();
+    const { hub, b } = await startMesh();
     run(hub);
     await untilPeers(b, ["m--a--a-1", "m--a--a-2"]);
     b.refuses.add("delete peers");
@@ -175,7 +175,7 @@ describe("changes of membership", () => {
   });
 
   it("removes all Peers of a deleted mesh, and no others", async () => {
-    const { hub, b, c } = await joined(2);
+    const { hub, b, c } = await startMesh(2);
     const running = run(hub);
     await until(
       "all Peers",
@@ -197,7 +197,7 @@ describe("changes of membership", () => {
   });
 
   it("removes all Peers of a mesh that is deleted together with its Secrets, in either order", async () => {
-    const { hub, b, c } = await joined(2);
+    const { hub, b, c } = await startMesh(2);
     const running = run(hub);
     await until(
       "all Peers",
@@ -221,7 +221,7 @@ describe("changes of membership", () => {
   });
 
   it("removes the Peers in a cluster whose Secret was deleted before its entry", async () => {
-    const { hub, b, c } = await joined(2);
+    const { hub, b, c } = await startMesh(2);
     run(hub);
     await until("Peers of a and c in b", b.peers, (peers) => peers.length === 4);
     hub.api.delete({ apiVersion: "v1", kind: "Secret", namespace: "kilo", name: "b" });
@@ -231,7 +231,7 @@ describe("changes of membership", () => {
   });
 
   it("stops waiting for a dead cluster when a mesh is deleted, and reports the Peers left there", async () => {
-    const { hub, b, c } = await joined(2);
+    const { hub, b, c } = await startMesh(2);
     const running = run(hub, { clock: fastClock(20) });
     await until(
       "all Peers",
@@ -260,7 +260,7 @@ describe("changes of membership", () => {
   });
 
   it("replaces the leftover Peers of a deleted mesh when a new mesh reaches the cluster", async () => {
-    const { hub, b } = await joined();
+    const { hub, b } = await startMesh();
     run(hub, { clock: fastClock(20) });
     await untilPeers(b, ["m--a--a-1", "m--a--a-2"]);
     await b.api.pause();
@@ -278,7 +278,7 @@ describe("changes of membership", () => {
   });
 
   it("cleans up a mesh of kilo-clustermesh-operator that was deleted before the controller started", async () => {
-    const { hub, b } = await joined();
+    const { hub, b } = await startMesh();
     const mesh = hub.mesh("m");
     const metadata = { ...mesh?.metadata, finalizers: ["kilo-clustermesh.io/cleanup"] };
     hub.api.put(JSON.parse(JSON.stringify({ ...mesh, metadata })));

@@ -4,10 +4,10 @@ import { keyOf, sleep, until } from "./clusters.ts";
 import { peerUids, putPeer, untilPeers, untilReady, untilUnready, useMeshFixture } from "./fixture.ts";
 
 describe("a mesh that takes over Peers, is deleted or is blocked", () => {
-  const { startMesh: joined, run } = useMeshFixture();
+  const { startMesh, run } = useMeshFixture();
 
   it("adopts the Peers of a former mesh as their owner labels are removed, and deletes none", async () => {
-    const { hub, b } = await joined(1, 6);
+    const { hub, b } = await startMesh(1, 6);
     const nodes = [1, 2, 3, 4, 5, 6].map((number) => `a-${number}`);
     const labels = { "kilo-clustermesh.io/mesh": "m", "kilo-clustermesh.io/source-cluster": "a" };
     for (const node of nodes)
@@ -27,7 +27,7 @@ describe("a mesh that takes over Peers, is deleted or is blocked", () => {
   });
 
   it("reports that it is being deleted while a cluster hangs", async () => {
-    const { hub, b } = await joined(2);
+    const { hub, b } = await startMesh(2);
     run(hub);
     await untilReady(hub);
     await b.api.pause("hang");
@@ -38,7 +38,7 @@ describe("a mesh that takes over Peers, is deleted or is blocked", () => {
   });
 
   it("still reports which clusters are reachable while it is blocked", async () => {
-    const { hub } = await joined();
+    const { hub } = await startMesh();
     const mesh = hub.mesh("m");
     const [a, b] = mesh?.spec?.clusters ?? [];
     const spec = { clusters: [a, { ...b, allowedNetworks: ["nonsense"] }] };

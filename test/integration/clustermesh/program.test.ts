@@ -65,7 +65,7 @@ describe("kg clustermesh", () => {
     await until("the start", running.output, (text) => text.includes('"starting"'));
     assert.equal(await ask(running.port, "/healthz"), "200 ok\n");
     assert.match(await ask(running.port, "/metrics"), /^404 /);
-    assert.match(running.output(), /--metrics-secure: metrics are served in clear only, so none are served/);
+    assert.match(running.output(), /--metrics-secure disables metrics, because only plain HTTP is supported/);
   });
 
   it("finishes a hundred writes without duplicates or gaps after being killed halfway", async () => {

@@ -9,7 +9,7 @@ import { fastClock, keyOf, startCluster, type TestCluster, until, userOf } from 
 import { specOf, untilPeers, untilReady, useMeshFixture } from "./fixture.ts";
 
 describe("a cluster that is rebuilt under the same name", () => {
-  const { startMesh: joined, run } = useMeshFixture();
+  const { startMesh, run } = useMeshFixture();
   const certificates: Certificates[] = [];
   let folder = "";
   before(async () => {
@@ -19,7 +19,7 @@ describe("a cluster that is rebuilt under the same name", () => {
   after(() => rm(folder, { recursive: true }));
 
   const testRebuild = async (isAtOldAddress: boolean) => {
-    const { hub, c } = await joined(2);
+    const { hub, c } = await startMesh(2);
     const old = await startCluster("b", 2, 2, { certificates: certificates[0] });
     let rebuilt = old;
     try {

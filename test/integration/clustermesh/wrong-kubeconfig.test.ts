@@ -6,10 +6,10 @@ import { peerUids, readyOf, untilPeers, untilReady, untilUnready, useMeshFixture
 import { proxyByToken } from "./proxy.ts";
 
 describe("a wrong kubeconfig", () => {
-  const { startMesh: joined, run } = useMeshFixture();
+  const { startMesh, run } = useMeshFixture();
 
   it("of another member removes no Peer, however long it stays", async () => {
-    const { hub, b, c } = await joined(2);
+    const { hub, b, c } = await startMesh(2);
     run(hub, { clock: fastClock(20) });
     const uids = () => peerUids(hub, b, c);
     const before = await until("all Peers", uids, (found) => found.length === 12);
@@ -24,7 +24,7 @@ describe("a wrong kubeconfig", () => {
   });
 
   it("in two Secrets that were swapped removes no Peer, however long they stay", async () => {
-    const { hub, b, c } = await joined(2);
+    const { hub, b, c } = await startMesh(2);
     run(hub, { clock: fastClock(20) });
     const uids = () => peerUids(hub, b, c);
     const before = await until("all Peers", uids, (found) => found.length === 12);
@@ -41,7 +41,7 @@ describe("a wrong kubeconfig", () => {
   });
 
   it("of an unrelated cluster creates no Peer there, and is reported", async () => {
-    const { hub, b, c } = await joined();
+    const { hub, b, c } = await startMesh();
     hub.putSecret(c, { name: "b" });
     run(hub);
     await untilUnready(hub, /^b: .*another cluster's kubeconfig/);
@@ -53,7 +53,7 @@ describe("a wrong kubeconfig", () => {
   });
 
   it("with another server does not write the Peers planned for the old one there", async () => {
-    const { hub, b, c } = await joined();
+    const { hub, b, c } = await startMesh();
     run(hub);
     await untilPeers(b, ["m--a--a-1", "m--a--a-2"]);
     hub.putSecret(c, { name: "b" });
@@ -67,7 +67,7 @@ describe("a wrong kubeconfig", () => {
   });
 
   it("that a proxy routes to an unrelated cluster creates and removes no Peer", async () => {
-    const { hub, b, c } = await joined();
+    const { hub, b, c } = await startMesh();
     const proxy = await proxyByToken(new Map([b, c].map((cluster) => [`of-${cluster.name}`, cluster])));
     try {
       for (const { name, tokens } of [b, c]) tokens[`of-${name}`] = userOf(`of-${name}`);
@@ -91,18 +91,18 @@ describe("a wrong kubeconfig", () => {
   });
 
   it("with a rejected token is reported while the watches still run on the old token", async () => {
-    const { hub, b } = await joined();
+    const { hub, b } = await startMesh();
     run(hub);
     await untilPeers(b, ["m--a--a-1", "m--a--a-2"]);
     hub.putSecret(b, { token: "wrong" });
-    await untilUnready(hub, /^a: cannot write into b: .* 401 /);
+    await untilUnready(hub, /^a: cannot write to b: .* 401 /);
     hub.addNode("a-3");
     hub.putSecret(b);
     await untilPeers(b, ["m--a--a-1", "m--a--a-2", "m--a--a-3"]);
   });
 
   it("that a proxy first fails and then routes to an unrelated cluster creates no Peer there", async () => {
-    const { hub, b, c } = await joined();
+    const { hub, b, c } = await startMesh();
     const served = new Map([["of-b", b]]);
     const proxy = await proxyByToken(served);
     try {
@@ -126,7 +126,7 @@ describe("a wrong kubeconfig", () => {
   });
 
   it("that a proxy routes to an unrelated cluster does not redirect writes in flight", async () => {
-    const { hub, b, c } = await joined();
+    const { hub, b, c } = await startMesh();
     const clusters = new Map([b, c].map((cluster) => [`of-${cluster.name}`, cluster]));
     let held: Promise<void> | undefined;
     const proxy = await proxyByToken(clusters, async (method) => {
@@ -150,7 +150,7 @@ describe("a wrong kubeconfig", () => {
   });
 
   it("of a cluster without pod CIDRs removes no Peer, however long it stays", async () => {
-    const { hub, b, c } = await joined();
+    const { hub, b, c } = await startMesh();
     for (const node of c.api.list("v1", "Node")) c.api.put({ ...node, spec: {} });
     run(hub, { clock: fastClock(20) });
     await untilPeers(hub, ["m--b--b-1", "m--b--b-2"]);
@@ -170,6 +170,6 @@ describe("a wrong kubeconfig", () => {
   });
 });
 
-function writesIn({ requests: asked }: TestCluster): string[] {
-  return asked.filter((request) => / (patch|create) peers$/.test(request));
+function writesIn({ requests }: TestCluster): string[] {
+  return requests.filter((request) => / (patch|create) peers$/.test(request));
 }
