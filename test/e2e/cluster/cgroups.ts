@@ -1,4 +1,4 @@
-/** The places of nodes in the cgroups of this machine, which nothing removes by itself. */
+/** Names and removes the nodes' cgroups, which outlive the lab's namespaces. */
 import { existsSync, readdirSync, rmdirSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
@@ -7,15 +7,15 @@ import type { Lab, LabHost } from "../../../src/lab/index.ts";
 
 const ROOT = "/sys/fs/cgroup";
 
-/** Tries before it counts as in use: killed processes leave theirs within some milliseconds. */
+/** A cgroup stays busy for a few milliseconds after its processes are killed. */
 const TRIES = 50;
 
-/** One for each host of each lab of this machine. */
+/** The name is unique across the labs on this machine. */
 export function cgroupOf(lab: Lab, host: LabHost): string {
   return `${basename(lab.state.path)}.${host.name}`;
 }
 
-/** Removes those of labs that were killed, whose folders are gone by now. */
+/** Removes the cgroups of killed labs, which are recognized by their missing state folder. */
 export async function removeStaleCgroups(): Promise<void> {
   for (const name of new Set(hierarchies().flatMap((folder) => readdirSync(folder)))) {
     const lab = /^(kilomesh-lab\..+)\.[^.]+$/.exec(name)?.[1];
@@ -23,12 +23,12 @@ export async function removeStaleCgroups(): Promise<void> {
   }
 }
 
-/** Removes an empty cgroup with all below it, from every hierarchy. @throws Error (EBUSY) while processes are in it */
+/** Removes a cgroup and its children from every hierarchy. @throws Error (EBUSY) if it has processes */
 export async function removeCgroups(name: string): Promise<void> {
   for (const hierarchy of hierarchies()) await remove(join(hierarchy, name), TRIES);
 }
 
-/** A folder for each controller with cgroup v1, a single one with version 2. */
+/** cgroup v1 has one hierarchy per controller; v2 has a single one. */
 function hierarchies(): readonly string[] {
   if (existsSync(join(ROOT, "cgroup.controllers"))) return [ROOT];
   return readdirSync(ROOT).map((name) => join(ROOT, name));

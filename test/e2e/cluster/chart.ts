@@ -1,4 +1,4 @@
-/** Installing, upgrading and removing the chart, as people do. */
+/** Installs, upgrades and uninstalls the charts with Helm. */
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";
 import { RELEASED } from "../release/compatibility/released.ts";
@@ -7,18 +7,24 @@ import type { RealCluster } from "./cluster.ts";
 const RELEASE = "kilomesh";
 const NAMESPACE = "kube-system";
 
-/** For kubectl. */
+/** kubectl flags. */
 export const IN_NAMESPACE = ["--namespace", NAMESPACE];
 export const AGENTS = `daemonset/${RELEASE}`;
 
 const IMAGE = ["image.repository=kilomesh.local/kilomesh", "image.tag=test", "image.pullPolicy=Never"];
 
-/** Installs the mesh, or again what is missing of it, and waits until every pod of it is ready. @param values `name=value`, as for --set */
+/**
+ * Installs the chart, or restores its missing objects, and waits until its pods are ready.
+ * @param values `name=value`, as for --set
+ */
 export function install(cluster: RealCluster, ...values: readonly string[]): Promise<void> {
   return installChart(cluster, `${CHARTS}/kilomesh`, settings([serverOf(cluster), ...values]));
 }
 
-/** As `install`, with the values for kubeadm's clusters, and what these have for kube-proxy: a kubeconfig that each pod completes by its own account. */
+/**
+ * Installs the chart with kubeadm.yaml. Those values read the API server address from kube-proxy's ConfigMap,
+ * so this creates the ConfigMap first, as kubeadm would.
+ */
 export async function installLikeKubeadm(cluster: RealCluster, ...values: readonly string[]): Promise<void> {
   const account = "/var/run/secrets/kubernetes.io/serviceaccount";
   const server = { server: cluster.kubernetes.url, "certificate-authority": `${account}/ca.crt` };
@@ -40,7 +46,7 @@ export async function installLikeKubeadm(cluster: RealCluster, ...values: readon
   await installChart(cluster, chart, [`--values=${chart}/kubeadm.yaml`, ...settings(values)]);
 }
 
-/** As `install`, with the chart and the image of the last release. */
+/** Installs the chart and image of the last release. */
 export function installLastVersion(cluster: RealCluster): Promise<void> {
   return installChart(
     cluster,
@@ -49,23 +55,22 @@ export function installLastVersion(cluster: RealCluster): Promise<void> {
   );
 }
 
-/** Upgrades it as docs/install.md says, with Helm's default wait. */
+/** Upgrades the chart with the command from the installation guide. */
 export async function upgrade(cluster: RealCluster, ...values: readonly string[]): Promise<void> {
-  const words = ["upgrade", RELEASE, `${CHARTS}/kilomesh`, "--reset-then-reuse-values"];
-  await helm(cluster, NAMESPACE, ...words, ...WAIT, ...settings([...IMAGE, ...values]));
+  const args = ["upgrade", RELEASE, `${CHARTS}/kilomesh`, "--reset-then-reuse-values"];
+  await helm(cluster, NAMESPACE, ...args, ...WAIT, ...settings([...IMAGE, ...values]));
 }
 
-/** Asks the agent of every node whether its mesh stands. */
+/** Runs `helm test`, which checks the agent on every node. */
 export async function test(cluster: RealCluster): Promise<void> {
-  await helm(cluster, NAMESPACE, "test", RELEASE, PATIENCE);
+  await helm(cluster, NAMESPACE, "test", RELEASE, TIMEOUT);
 }
 
-/** Removes it, and waits until that is done. */
 export async function uninstall(cluster: RealCluster): Promise<void> {
   await helm(cluster, NAMESPACE, "uninstall", RELEASE, ...WAIT);
 }
 
-/** Installs the controller that joins clusters, and waits until it runs. */
+/** Installs the ClusterMesh controller and waits until it is ready. */
 export async function installController(cluster: RealCluster, ...values: readonly string[]): Promise<void> {
   const chart = ["install", "clustermesh", `${CHARTS}/clustermesh`, "--create-namespace"];
   await helm(cluster, "kilo-system", ...chart, ...WAIT, ...settings([...IMAGE, ...values]));
@@ -73,10 +78,10 @@ export async function installController(cluster: RealCluster, ...values: readonl
 
 const CHARTS = `${process.cwd()}/charts`;
 
-const PATIENCE = "--timeout=5m";
-const WAIT = ["--wait", PATIENCE];
+const TIMEOUT = "--timeout=5m";
+const WAIT = ["--wait", TIMEOUT];
 
-/** @param flags for helm, beside those for the image */
+/** @param flags additional Helm flags */
 async function installChart(cluster: RealCluster, chart: string, flags: readonly string[]): Promise<void> {
   const all = [...WAIT, ...settings(IMAGE), ...flags];
   await helm(cluster, NAMESPACE, "upgrade", "--install", RELEASE, chart, ...all);

@@ -1,6 +1,7 @@
 /**
- * A real cluster on hosts of a lab: etcd, API server, controller manager and scheduler on the first of them, and containerd, kubelet and
- * kube-proxy on all. What is not there yet is a network for pods, so its nodes are not ready.
+ * A real Kubernetes cluster on lab hosts. The first host runs etcd, the API server, the controller manager
+ * and the scheduler; every host runs containerd, the kubelet and kube-proxy. No pod network is installed, so
+ * the nodes start NotReady.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Kubernetes, startKubernetes } from "../../../src/lab/control-plane/real/index.ts";
@@ -11,24 +12,27 @@ import { cgroupOf, removeCgroups, removeStaleCgroups } from "./cgroups.ts";
 import { kubeconfigOf } from "./kubeconfig.ts";
 import { nodeFiles } from "./node-files.ts";
 import { type ClusterPrograms, clusterPrograms } from "./programs.ts";
-import { auditFlags } from "./rights.ts";
+import { auditFlags } from "./rbac.ts";
 
 export interface ClusterOptions {
   readonly lab: Lab;
-  /** Its nodes. The first one runs the control plane too and is tainted; it has a public address. */
+  /** The nodes. The first also runs the control plane, is tainted, and needs a public address. */
   readonly hosts: readonly LabHost[];
-  /** IPv4 prefix of 16 bits, of which each node gets one of 24 bits for its pods. */
+  /** An IPv4 /16, from which each node gets a /24 for its pods. */
   readonly podRange: string;
-  /** Of its services. @default kubeadm's: 10.96.0.0/12 */
+  /** @default 10.96.0.0/12, as with kubeadm */
   readonly serviceRange?: string | undefined;
-  /** Names of nodes whose kube-proxy writes iptables instead of nftables. @default none */
+  /** Nodes whose kube-proxy runs in iptables mode instead of nftables mode. @default none */
   readonly iptables?: readonly string[] | undefined;
   /** Run the default Kubernetes on etcd 3.4, whichever versions the suite selects. @default false */
   readonly older?: boolean | undefined;
 }
 
-/** Ends a command with status 124 that would wait for ever, as `kubectl delete` does for a pod whose node is gone. Helm gives up after 5 minutes itself. */
-const LIMITED = ["timeout", "6m"];
+/**
+ * Some commands can hang, such as `kubectl delete` for a pod whose node is gone. The limit is longer than
+ * Helm's own timeout of 5 minutes.
+ */
+const WITH_TIMEOUT = ["timeout", "6m"];
 
 const PORTS = { api: 6443, etcd: 2379, etcdPeer: 2380 };
 
@@ -64,7 +68,7 @@ export class RealCluster {
     this.#adminFile = state.write("admin.conf", kubeconfigOf(kubernetes, ADMIN));
   }
 
-  /** Starts everything; resolves when all nodes have registered. It ends with its lab. */
+  /** Resolves when all nodes have registered. The cluster stops with its lab. */
   static async start(options: ClusterOptions): Promise<RealCluster> {
     await removeStaleCgroups();
     const programs = await clusterPrograms(options.older);
@@ -76,36 +80,35 @@ export class RealCluster {
     return cluster;
   }
 
-  /** Runs kubectl as administrator, on the control plane's host, and gives what it printed. */
+  /** Runs kubectl as administrator on the control plane host and returns its output. */
   kubectl(args: readonly string[], input?: string): Promise<string> {
-    const command = [...LIMITED, "kubectl", `--kubeconfig=${this.#adminFile}`, ...args];
+    const command = [...WITH_TIMEOUT, "kubectl", `--kubeconfig=${this.#adminFile}`, ...args];
     return this.controlPlane.run(command, { input });
   }
 
-  /** Runs another program there that takes a kubeconfig by its flag, e.g. helm. */
+  /** Like `kubectl`, for another program that accepts --kubeconfig, such as Helm. */
   run(program: string, args: readonly string[]): Promise<string> {
     const environment = { HOME: this.#state.folder("home") };
-    const command = [...LIMITED, program, `--kubeconfig=${this.#adminFile}`, ...args];
+    const command = [...WITH_TIMEOUT, program, `--kubeconfig=${this.#adminFile}`, ...args];
     return this.controlPlane.run(command, { environment });
   }
 
-  /** Applies objects as `kubectl apply` does. */
   async apply(...items: readonly object[]): Promise<void> {
     await this.kubectl(["apply", "-f", "-"], JSON.stringify({ apiVersion: "v1", kind: "List", items }));
   }
 
-  /** The machine dies: all at once, without a word. */
+  /** Simulates a power failure. */
   async kill(host: LabHost): Promise<void> {
     await this.lab.underlay.namespace(host.name).destroy();
   }
 
-  /** The machine starts again, after a power cut where it still runs: with the same disk and cables, and nothing else. */
+  /** Boots the host with only its disk and links preserved. A running host is power-cycled. */
   async boot(host: LabHost): Promise<void> {
     await this.lab.underlay.reboot(host.name);
     await this.#startNode(host);
   }
 
-  /** Starts what a node runs, and waits for its Node object. */
+  /** Starts the node's daemons and waits for its Node object. */
   async #startNode(host: LabHost): Promise<void> {
     const { lab, kubernetes, programs } = this;
     const { name } = host;
@@ -125,13 +128,13 @@ export class RealCluster {
     });
     for (const [file, text] of Object.entries(files)) lab.state.write(`hosts/${name}/node/${file}`, text);
     const cgroup = cgroupOf(lab, host);
-    // As after a reboot: a kubelet that finds those of old pods waits for each of them.
+    // A reboot would clear the cgroups. A kubelet that finds those of old pods waits for each of them.
     await removeCgroups(cgroup);
     const script = `${process.cwd()}/test/e2e/cluster/node.sh`;
     const paths = [folder, cgroup, programs.containerd, programs.kube, programs.images];
     const node = await host.startDaemon("node", ["bash", script, ...paths]);
     await until(`node ${name} has registered`, async () => {
-      if (!node.running) throw new Error(`cannot start node ${name}: it ended\n${node.tail()}`);
+      if (!node.running) throw new Error(`cannot start node ${name}: node.sh exited\n${node.tail()}`);
       return (await kubernetes.send("GET", `/api/v1/nodes/${name}`)).status === 200;
     });
   }
@@ -193,14 +196,14 @@ function controlPlaneOf({ hosts: [first] }: ClusterOptions): LabHost {
   return first;
 }
 
-/** Milliseconds for what takes some seconds on a machine with nothing else to do. */
+/** Milliseconds. The awaited conditions take a few seconds on an idle machine. */
 const LIMIT = 120_000;
 
-/** Asks until it is so. @param limit milliseconds @throws Error that says what was waited for in vain */
-export async function until(what: string, isSo: () => Promise<boolean>, limit = LIMIT): Promise<void> {
+/** Polls until the condition holds. @param limit milliseconds */
+export async function until(what: string, condition: () => Promise<boolean>, limit = LIMIT): Promise<void> {
   const deadline = Date.now() + patient(limit);
-  while (!(await isSo())) {
-    if (Date.now() > deadline) throw new Error(`waited ${limit / 1000} s in vain: ${what}`);
+  while (!(await condition())) {
+    if (Date.now() > deadline) throw new Error(`timed out after ${limit / 1000} s waiting until ${what}`);
     await sleep(200);
   }
 }

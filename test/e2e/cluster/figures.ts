@@ -1,7 +1,7 @@
-/** What these tests measure, kept for `make prove WHAT=cluster`. */
+/** Measurements that the cluster tests record for bench/cluster.ts. */
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 
-/** Pings lost by all streams together, seconds of silence, or a number of things. */
+/** `lostIn*` and `lostElsewhere` count pings over all streams; `*Silence` is an outage in seconds. */
 export interface Figures {
   readonly lostInUpgrade: number;
   readonly lostInRollingUpdate: number;
@@ -17,12 +17,12 @@ export interface Figures {
 
 export const FIGURES_FILE = ".build/cluster.figures.json";
 
-/** Adds a figure to the file, before it is judged. */
-export function keepFigure(name: keyof Figures, value: number): void {
+/** Call this before asserting on the value, so that a failing run records it too. */
+export function recordFigure(name: keyof Figures, value: number): void {
   writeFileSync(FIGURES_FILE, `${JSON.stringify({ ...readFigures(), [name]: value })}\n`);
 }
 
-/** Those of the last run; none of a test that failed before it had measured. */
+/** Returns the figures of the last run. A test that failed before measuring has none. */
 export function readFigures(): Partial<Figures> {
   return existsSync(FIGURES_FILE) ? JSON.parse(readFileSync(FIGURES_FILE, "utf8")) : {};
 }

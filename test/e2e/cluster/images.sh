@@ -1,9 +1,9 @@
 #!/bin/sh
-# Makes the images that the nodes of a real cluster have before anything runs, as docker archives in a folder:
-#   kilomesh.local/kilomesh:test   as people get it
+# Builds the images that are preloaded on the nodes of a real cluster, as Docker archives:
+#   kilomesh.local/kilomesh:test       this checkout
 #   kilomesh.local/kilomesh:released   the last release
-#   kilomesh.local/busybox:test    sleeps: for the sandbox of each pod, and for pods of the tests
-# Old ones are replaced whole: a node of another suite may import them just now.
+#   kilomesh.local/busybox:test        the pod sandbox and the test pods
+# Existing archives are replaced atomically, because another suite may be importing them.
 # usage: test/e2e/cluster/images.sh FOLDER
 set -eu
 
@@ -11,7 +11,7 @@ ROOT=$(cd "$(dirname "$0")/../../.." && pwd)
 FOLDER=${1:?usage: test/e2e/cluster/images.sh FOLDER}
 
 mkdir -p "$FOLDER"
-# In that folder, as only there a rename is one step.
+# A rename is atomic only within one file system.
 work=$(mktemp -d "$FOLDER/new.XXXXXX")
 trap 'rm -rf "$work"' EXIT
 trap 'exit 1' INT TERM

@@ -1,12 +1,12 @@
-/** Kubeconfigs for real clusters. Pure. */
+/** Builds kubeconfigs for real clusters. */
 import type { Kubernetes } from "../../../src/lab/control-plane/real/index.ts";
 
-/** For one program, as this user. @throws Error when the user got no certificate */
+/** @throws Error if no client certificate was issued for the user */
 export function kubeconfigOf(kubernetes: Kubernetes, user: string): string {
   return withContexts({ cluster: kubernetes }, user);
 }
 
-/** For a person who has several clusters: a context for each, by these names; the first one is the current one. */
+/** A kubeconfig with one context per cluster, named by its key. The first is the current context. */
 export function withContexts(clusters: Readonly<Record<string, Kubernetes>>, user: string): string {
   const named = Object.entries(clusters);
   return JSON.stringify({
@@ -18,7 +18,7 @@ export function withContexts(clusters: Readonly<Record<string, Kubernetes>>, use
     })),
     users: named.map(([name, { clients }]) => {
       const pair = clients[user];
-      if (pair === undefined) throw new Error(`cannot write a kubeconfig: no certificate of ${user}`);
+      if (pair === undefined) throw new Error(`cannot write a kubeconfig: ${user} has no certificate`);
       return {
         name,
         user: { "client-certificate-data": encode(pair.cert), "client-key-data": encode(pair.key) },

@@ -6,17 +6,17 @@ import { Lab, type Scenario } from "../../../src/lab/index.ts";
 import { labProgram } from "../mesh/lab/support.ts";
 import { cgroupOf, removeCgroups } from "./cgroups.ts";
 
-/** Its hosts have no role in the lab: what they are, real programs make of them. */
+/** The lab provides only the hosts and their network. It starts no agents, so `kg` is a dummy. */
 export async function startLab(scenario: Scenario): Promise<Lab> {
   return Lab.start(scenario, { program: await labProgram(), kg: ["false"] });
 }
 
-/** Folders with the logs of the labs that this process has ended. */
-export const keptLogs: string[] = [];
+/** The log folders of the labs that this process has stopped. */
+export const savedLogs: string[] = [];
 
-/** Ends it and removes every trace, but keeps the logs of all programs and pods in .build/logs-of-SCENARIO, until the next run. */
+/** Removes the lab, and saves the logs of its daemons and pods in .build/logs-of-SCENARIO. */
 export async function stopLab(lab: Lab): Promise<void> {
-  await keepLogs(lab);
+  await saveLogs(lab);
   await lab.stop();
   for (const host of lab.hosts) await removeCgroups(cgroupOf(lab, host));
 }
@@ -24,9 +24,9 @@ export async function stopLab(lab: Lab): Promise<void> {
 const COPY =
   'mkdir -p "$1" && cd "$2" && find . -name "*.log*" -type f -print0 | tar -c --ignore-failed-read --null -T - | tar -x -C "$1"';
 
-async function keepLogs(lab: Lab): Promise<void> {
+async function saveLogs(lab: Lab): Promise<void> {
   const folder = `${process.cwd()}/.build/logs-of-${lab.scenario.name}`;
   await rm(folder, { recursive: true, force: true });
   await promisify(execFile)("sh", ["-c", COPY, "keep-logs", folder, lab.state.path]);
-  keptLogs.push(folder);
+  savedLogs.push(folder);
 }

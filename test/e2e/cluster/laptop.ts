@@ -1,11 +1,11 @@
-/** A laptop with WireGuard on it becomes a Peer of a real cluster, as a person does it. */
+/** Connects a laptop to a real cluster as a Peer, using the same commands as a user. */
 
 import { generateKeyPair } from "../../../src/lab/hosts/peers/configuration.ts";
 import { connectPeer } from "../../../src/lab/hosts/peers/tunnel.ts";
 import type { LabHost } from "../../../src/lab/index.ts";
 import type { RealCluster } from "./cluster.ts";
 
-/** Applies its Peer, and gives the laptop what `kg plan` prints for it of the cluster's objects. */
+/** Creates the Peer and configures the laptop with the output of `kg plan`. */
 export async function connectLaptop(cluster: RealCluster, host: LabHost, address: string): Promise<void> {
   const { privateKey, publicKey } = generateKeyPair();
   await cluster.apply(peer(host.name, { publicKey, allowedIPs: [`${address}/32`], persistentKeepalive: 10 }));

@@ -1,4 +1,4 @@
-/** The mesh in a real cluster: what happens to it in its life, with traffic running. The tests build on each other. */
+/** The mesh in a real cluster, from installation to removal, under traffic. The tests run in order. */
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 import { isDeepStrictEqual } from "node:util";
@@ -6,22 +6,22 @@ import type { Lab, LabHost } from "../../../src/lab/index.ts";
 import { leakFilter } from "../../../src/lab/probes/capture.ts";
 import { AGENTS, IN_NAMESPACE, install, installLastVersion, test, uninstall, upgrade } from "./chart.ts";
 import { RealCluster, until } from "./cluster.ts";
-import { type Figures, keepFigure } from "./figures.ts";
+import { type Figures, recordFigure } from "./figures.ts";
+import { ownAnnotations, putForeignFiles, readyNodes, snapshotHost } from "./host-state.ts";
 import { startLab, stopLab } from "./lab.ts";
 import { connectLaptop, peer } from "./laptop.ts";
 import { BUSYBOX } from "./node-files.ts";
-import { answersTo, pings, removeProbes } from "./pods.ts";
-import { readAudits, refused } from "./rights.ts";
+import { pings, removeProbes, responsesFrom } from "./pods.ts";
+import { deniedRequests, readAudits } from "./rbac.ts";
 import { CLUSTER } from "./scenario.ts";
-import { ownAnnotations, putForeignFiles, readyNodes, traces } from "./traces.ts";
-import { sumOf, Traffic } from "./traffic.ts";
+import { Traffic, totalLost } from "./traffic.ts";
 
 describe("the mesh in a real cluster", () => {
   let lab: Lab;
   let cluster: RealCluster;
   let traffic: Traffic;
-  /** What hosts were like before there was a mesh. */
-  const untouched = new Map<LabHost, readonly string[]>();
+  /** The state of each host before the chart is installed. */
+  const baseline = new Map<LabHost, readonly string[]>();
 
   before(async () => {
     lab = await startLab(CLUSTER);
@@ -30,10 +30,10 @@ describe("the mesh in a real cluster", () => {
   });
   after(() => stopLab(lab));
 
-  it("nodes become ready because of our CNI file", async () => {
+  it("nodes become ready once the chart installs the CNI configuration", async () => {
     for (const host of cluster.hosts) {
       await putForeignFiles(host);
-      untouched.set(host, await traces(host));
+      baseline.set(host, await snapshotHost(host));
     }
     assert.deepEqual(await readyNodes(cluster), []);
     await installLastVersion(cluster);
@@ -43,17 +43,17 @@ describe("the mesh in a real cluster", () => {
     );
   });
 
-  it("pods of all places reach each other", async () => {
+  it("pods in all locations reach each other", async () => {
     traffic = await Traffic.start(cluster);
     await allPodsConnect();
   });
 
   it("upgrading chart and image from the last release loses no packet", async () => {
-    await losesNothing("lostInUpgrade", () => upgrade(cluster));
+    await assertNoLoss("lostInUpgrade", () => upgrade(cluster));
     assert.deepEqual([await imageTags("agent"), await imageTags("tunnel")], [["test"], ["released"]]);
   });
 
-  it("the CNI plugins that were installed run without any library of the host", async () => {
+  it("the installed CNI plugins run without the host's libraries", async () => {
     const script = `cd "$(mktemp -d)" && trap 'rm -rf "$PWD"' EXIT && cp /opt/cni/bin/* . && for plugin in bridge host-local loopback portmap; do
       CNI_COMMAND=VERSION chroot . /$plugin </dev/null || exit; done`;
     const answers = await lab.host("north-1").run(["sh", "-c", script]);
@@ -64,19 +64,19 @@ describe("the mesh in a real cluster", () => {
     const nodes = traffic.probes.map(({ node }) => node).sort();
     const url = await serviceUrl();
     for (const from of traffic.probes) {
-      await until(`${from.node} gets answers from pods of all places`, async () =>
-        isDeepStrictEqual(await answersTo(from, url), nodes),
+      await until(`${from.node} gets responses from pods in all locations`, async () =>
+        isDeepStrictEqual(await responsesFrom(from, url), nodes),
       );
-      // The API server's own words to those who come without TLS.
-      assert.deepEqual(await answersTo(from, "http://10.96.0.1:443/"), [
+      // The API server sends this response to plain HTTP requests.
+      assert.deepEqual(await responsesFrom(from, "http://10.96.0.1:443/"), [
         "Client sent an HTTP request to an HTTPS server.",
       ]);
     }
   });
 
-  it("people reach pods of every place by exec and logs, and the chart's own test every agent", async () => {
-    // Says that it is behind NAT: others take the endpoint at which they hear it then, and its internal IP, where the API server calls kubelets, is
-    // free to go through the tunnel.
+  it("kubectl exec and logs work in every location, and helm test passes", async () => {
+    // The keepalive marks the node as behind NAT. Other nodes then use its discovered endpoint, so its
+    // internal IP, at which the API server reaches the kubelet, can be routed through the tunnel.
     await cluster.kubectl(["annotate", "node", "home-1", "kilo.squat.ai/persistent-keepalive=10"]);
     await until("the API server reaches the kubelet at home", async () => {
       const log = "/api/v1/nodes/home-1/proxy/healthz";
@@ -89,35 +89,36 @@ describe("the mesh in a real cluster", () => {
     await test(cluster);
   });
 
-  // Only now: without its keepalive, the node behind NAT would not reconnect to a restarted peer until it had something to send.
-  it("the tunnel pods get the new image when asked", async () => {
+  // This needs the keepalive set above. Without it, the node behind NAT would not reconnect to a restarted
+  // peer until it had something to send.
+  it("the tunnel pods are upgraded when their update strategy is RollingUpdate", async () => {
     await upgrade(cluster, "tunnel.updateStrategy=RollingUpdate");
     assert.deepEqual(await imageTags("tunnel"), ["test"]);
     await allPodsConnect();
   });
 
-  it("a laptop reaches pods and services of all places", async () => {
-    // One of the nodes takes its requests for services, and spreads them.
+  it("a laptop reaches pods and services in all locations", async () => {
+    // Route the service range to one node, whose kube-proxy balances the laptop's requests.
     await cluster.kubectl(["annotate", "node", "api", "kilo.squat.ai/allowed-location-ips=10.96.0.0/12"]);
     const laptop = lab.host("laptop");
     await connectLaptop(cluster, laptop, "10.5.0.1");
     for (const { node, address } of traffic.probes)
       await until(`the laptop reaches ${node}`, () => pings(laptop, address));
     const nodes = traffic.probes.map(({ node }) => node).sort();
-    assert.deepEqual(await answersTo(laptop, await serviceUrl()), nodes);
+    assert.deepEqual(await responsesFrom(laptop, await serviceUrl()), nodes);
     await cluster.kubectl(["annotate", "node", "api", "kilo.squat.ai/allowed-location-ips-"]);
   });
 
-  it("a Peer that is written badly is told of by an Event", () => tellsOfBadPeer("10.9.0.7/24"));
+  it("a misconfigured Peer is reported in an Event", () => assertBadPeerReported("10.9.0.7/24"));
 
-  it("a new agent on every node loses no packet", () =>
-    losesNothing("lostInRollingUpdate", async () => {
+  it("a rolling restart of the agents loses no packet", () =>
+    assertNoLoss("lostInRollingUpdate", async () => {
       await cluster.kubectl([...IN_NAMESPACE, "rollout", "restart", AGENTS]);
       await cluster.kubectl([...IN_NAMESPACE, "rollout", "status", AGENTS, "--timeout=5m"]);
     }));
 
-  it("draining a leader's node loses no packet of pods that stay", async () => {
-    const { leader } = await northOf();
+  it("draining a leader's node loses no packet of the remaining pods", async () => {
+    const { leader } = await northRoles();
     const guest = { name: "guest", image: BUSYBOX, imagePullPolicy: "Never" };
     const spec = { nodeName: leader, terminationGracePeriodSeconds: 1, containers: [guest] };
     await cluster.apply({
@@ -127,7 +128,7 @@ describe("the mesh in a real cluster", () => {
       spec,
     });
     await cluster.kubectl(["wait", "pod/guest", "--for=condition=Ready", "--timeout=60s"]);
-    await losesNothing("lostInDrain", async () => {
+    await assertNoLoss("lostInDrain", async () => {
       await cluster.kubectl(["drain", leader, "--ignore-daemonsets", "--force", "--timeout=60s"]);
       assert.equal(await cluster.kubectl(["get", "pod", "guest", "--ignore-not-found"]), "");
     });
@@ -135,18 +136,18 @@ describe("the mesh in a real cluster", () => {
   });
 
   it("deleting the agents and installing them again loses no packet", () =>
-    losesNothing("lostInReinstallation", async () => {
+    assertNoLoss("lostInReinstallation", async () => {
       await cluster.kubectl([...IN_NAMESPACE, "delete", AGENTS, "--cascade=foreground", "--wait"]);
       await install(cluster);
     }));
 
-  it("the new agents go on with the Events of those before", async () => {
-    await tellsOfBadPeer("10.9.0.8/24");
+  it("the new agents update the existing Event instead of creating another", async () => {
+    await assertBadPeerReported("10.9.0.8/24");
     assert.equal((await eventsOfBadPeer()).split("\n").length, 1);
     await cluster.kubectl(["delete", "peers.kilo.squat.ai", "bad"]);
   });
 
-  it("a replaced tunnel process costs its own node some seconds, and nothing leaves in clear", async () => {
+  it("replacing a tunnel pod briefly interrupts only its own node, and leaks no unencrypted packet", async () => {
     const capture = await lab.capture("internet", leakFilter(["10.4.0.0/16"], [6443]));
     const lost = await traffic.lostDuring(async () => {
       await cluster.kubectl([
@@ -156,60 +157,62 @@ describe("the mesh in a real cluster", () => {
         ...TUNNELS,
         "--field-selector=spec.nodeName=home-1",
       ]);
-      await until("it is reached again", () => pings(traffic.on("north-1"), traffic.on("home-1").address));
+      await until("home-1 is reachable again", () =>
+        pings(traffic.on("north-1"), traffic.on("home-1").address),
+      );
     });
     const elsewhere = lost.filter(({ from, to }) => from !== "home-1" && to !== "home-1");
-    const silence = Math.max(0, ...lost.map(({ longestGap }) => longestGap)) / 1000;
-    const inClear = await capture.stop();
-    keepFigure("tunnelSilence", silence);
-    keepFigure("lostElsewhere", sumOf(elsewhere));
-    keepFigure("packetsInClear", inClear.length);
-    // Promised are 7 s, which `make prove WHAT=cluster` judges; a handshake that is lost on the way takes 5 s more.
-    assert.ok(silence < 15, `silent for ${silence} s`);
-    assert.deepEqual([elsewhere, inClear], [[], []]);
+    const outage = Math.max(0, ...lost.map(({ longestGap }) => longestGap)) / 1000;
+    const leaks = await capture.stop();
+    recordFigure("tunnelSilence", outage);
+    recordFigure("lostElsewhere", totalLost(elsewhere));
+    recordFigure("packetsInClear", leaks.length);
+    // The benchmark checks the target of 7 s. Here there is room for a lost handshake, which adds 5 s.
+    assert.ok(outage < 15, `outage of ${outage} s`);
+    assert.deepEqual([elsewhere, leaks], [[], []]);
   });
 
-  it("the other node of a place is reached again when its leader's machine dies", async () => {
-    const { leader, other } = await northOf();
+  it("a follower becomes reachable again after its leader loses power", async () => {
+    const { leader, other } = await northRoles();
     const [from, to] = [traffic.on("home-1"), traffic.on(other).address];
     const stream = await lab.stream(from, to);
     const elsewhere = await lab.stream(from, traffic.on("api").address);
     await cluster.kill(lab.host(leader));
-    await until("it is silent", async () => !(await pings(from, to)));
-    await until("it answers again", () => pings(from, to));
-    const silence = (await stream.stop()).longestGap / 1000;
-    keepFigure("leaderSilence", silence);
-    assert.ok(silence < KILO_FAILOVER, `silent for ${silence} s`);
-    assert.equal((await elsewhere.stop()).lost, 0, "its death is felt elsewhere");
+    await until("the follower is unreachable", async () => !(await pings(from, to)));
+    await until("the follower is reachable again", () => pings(from, to));
+    const outage = (await stream.stop()).longestGap / 1000;
+    recordFigure("leaderSilence", outage);
+    assert.ok(outage < KILO_FAILOVER, `outage of ${outage} s`);
+    assert.equal((await elsewhere.stop()).lost, 0, "the leader's failure affected another location");
 
     const meanwhile = await lab.stream(from, traffic.on("api").address);
     await cluster.boot(lab.host(leader));
-    assert.equal((await meanwhile.stop()).lost, 0, "its return is felt elsewhere");
-    await traffic.renew();
+    assert.equal((await meanwhile.stop()).lost, 0, "the leader's return affected another location");
+    await traffic.refresh();
     for (const probe of traffic.probes)
-      await until(`${probe.node} reaches it`, () => pings(probe, traffic.on(leader).address));
+      await until(`${probe.node} reaches the rebooted node`, () => pings(probe, traffic.on(leader).address));
   });
 
-  it("removing the chart leaves nothing behind, and foreign CNI files as they were", async () => {
+  it("uninstalling the chart leaves nothing behind and keeps foreign CNI files", async () => {
     await removeProbes(cluster);
     await uninstall(cluster);
     const changed: string[] = [];
-    for (const [host, before] of untouched) {
-      const now = await traces(host);
+    for (const [host, before] of baseline) {
+      const now = await snapshotHost(host);
       changed.push(...now.filter((line) => !before.includes(line)).map((line) => `${host.name} has ${line}`));
       changed.push(
         ...before.filter((line) => !now.includes(line)).map((line) => `${host.name} lacks ${line}`),
       );
     }
     changed.push(...(await ownAnnotations(cluster)));
-    keepFigure("tracesLeft", changed.length);
+    recordFigure("tracesLeft", changed.length);
     assert.deepEqual(changed, []);
   });
 
   it("the API server denied no request of the chart's service accounts", () => {
     const events = readAudits([lab.state.part("cluster-api").path]);
     assert.ok(events.length > 0);
-    assert.deepEqual(refused(events), []);
+    assert.deepEqual(deniedRequests(events), []);
   });
 
   async function allPodsConnect() {
@@ -228,13 +231,13 @@ describe("the mesh in a real cluster", () => {
     return [...new Set(images.match(/(?<=:)\w+/g))];
   }
 
-  async function tellsOfBadPeer(prefix: string): Promise<void> {
+  async function assertBadPeerReported(prefix: string): Promise<void> {
     const publicKey = Buffer.alloc(32, 101).toString("base64");
     await cluster.apply(peer("bad", { publicKey, allowedIPs: [prefix] }));
-    await until("an Event tells of it", async () => (await eventsOfBadPeer()).includes(prefix));
+    await until("an Event reports the prefix", async () => (await eventsOfBadPeer()).includes(prefix));
   }
 
-  /** Their messages, one a line. */
+  /** Returns one message per line. */
   async function eventsOfBadPeer(): Promise<string> {
     const output = 'jsonpath={range .items[*]}{.message}{"\\n"}{end}';
     const events = await cluster.kubectl([
@@ -247,14 +250,14 @@ describe("the mesh in a real cluster", () => {
     return events.trim();
   }
 
-  async function losesNothing(figure: keyof Figures, happening: () => Promise<void>): Promise<void> {
-    const lost = await traffic.lostDuring(happening);
-    keepFigure(figure, sumOf(lost));
+  async function assertNoLoss(figure: keyof Figures, change: () => Promise<void>): Promise<void> {
+    const lost = await traffic.lostDuring(change);
+    recordFigure(figure, totalLost(lost));
     assert.deepEqual(lost, []);
   }
 
-  /** Who leads the place with two nodes: the one that others call. */
-  async function northOf(): Promise<{ readonly leader: string; readonly other: string }> {
+  /** Finds the leader of "north" from the endpoint that a node in another location uses. */
+  async function northRoles(): Promise<{ readonly leader: string; readonly other: string }> {
     const endpoints = await lab.host("home-1").run(["wg", "show", "kilo0", "endpoints"]);
     const isFirst = endpoints.includes("203.0.113.11");
     return isFirst ? { leader: "north-1", other: "north-2" } : { leader: "north-2", other: "north-1" };
@@ -266,8 +269,8 @@ describe("the mesh in a real cluster", () => {
   }
 });
 
-/** Seconds that Kilo takes at the most: 60 until the node counts as dead, and 30 until all have looked. */
+/** Kilo's worst case in seconds: 60 until the node is considered dead, plus a resync period of 30. */
 const KILO_FAILOVER = 90;
 
-/** For kubectl. */
+/** kubectl flags. */
 const TUNNELS = ["--selector=app.kubernetes.io/component=tunnel", "--wait"];

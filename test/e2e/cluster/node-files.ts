@@ -1,27 +1,27 @@
-/** The configurations of a node's programs. Pure. */
+/** Builds the configuration files of containerd, the kubelet and kube-proxy. */
 
-/** The image that holds each pod's namespaces; the kubelet never removes it. */
+/** Also the sandbox image, which the kubelet never garbage-collects. */
 export const BUSYBOX = "kilomesh.local/busybox:test";
 
 export interface NodeSettings {
   readonly name: string;
-  /** Its internal IP. */
+  /** The internal IP. */
   readonly address: string;
-  /** Where it lies: its region label. */
+  /** The value of the region label. */
   readonly location: string;
   readonly isControlPlane: boolean;
   readonly podRange: string;
   readonly proxyMode: "nftables" | "iptables";
-  /** Folder of these files on the host. */
+  /** The folder that will hold the files on the host. */
   readonly folder: string;
-  /** Texts of kubeconfigs. */
+  /** Kubeconfig contents, as is `kubeProxy`. */
   readonly kubelet: string;
   readonly kubeProxy: string;
-  /** PEM text of who signs clients of the kubelet. */
+  /** The CA for the kubelet's clients, in PEM. */
   readonly ca: string;
 }
 
-/** File name → text. */
+/** Returns the contents by file name. */
 export function nodeFiles(node: NodeSettings): Readonly<Record<string, string>> {
   const { folder } = node;
   return {
@@ -41,10 +41,10 @@ export function nodeFiles(node: NodeSettings): Readonly<Record<string, string>> 
       authorization: { mode: "Webhook" },
       containerRuntimeEndpoint: "unix:///run/containerd/containerd.sock",
       cgroupDriver: "cgroupfs",
-      // Both are about the machine, which is not ours to change.
+      // The tests cannot change the machine's cgroup version or swap.
       failCgroupV1: false,
       failSwapOn: false,
-      // The machine's disk may be fuller than a kubelet likes.
+      // The machine's disk may be fuller than the default thresholds allow.
       evictionHard: { "memory.available": "50Mi", "nodefs.available": "1%", "imagefs.available": "1%" },
       imageGCHighThresholdPercent: 100,
     }),
@@ -55,7 +55,7 @@ export function nodeFiles(node: NodeSettings): Readonly<Record<string, string>> 
       clusterCIDR: node.podRange,
       hostnameOverride: node.name,
       clientConnection: { kubeconfig: `${folder}/kube-proxy.conf` },
-      // Zero leaves the machine's connection tracking as it is.
+      // Zero leaves the machine's conntrack settings unchanged.
       conntrack: { maxPerCore: 0, min: 0, tcpEstablishedTimeout: "0s", tcpCloseWaitTimeout: "0s" },
     }),
   };
@@ -73,7 +73,10 @@ function kubeletFlags({ name, address, location, isControlPlane, folder }: NodeS
   ];
 }
 
-/** Version 2 of the format, which containerd 1.6 and 2 read. Root may lack CAP_SYS_RESOURCE here, without which scores cannot be lowered. */
+/**
+ * containerd 1.6 and 2 both read format version 2. OOM scores are restricted because lowering them needs
+ * CAP_SYS_RESOURCE, which root may lack here.
+ */
 const CONTAINERD = `version = 2
 [plugins."io.containerd.grpc.v1.cri"]
   sandbox_image = "${BUSYBOX}"

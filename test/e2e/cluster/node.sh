@@ -1,12 +1,13 @@
 #!/bin/bash
-# What runs on a node of a real cluster, started on a host of the lab: containerd with the images, kubelet, kube-proxy. The host has its own network,
-# processes and mounts already; cgroups and the folders of these programs are added here.
+# Runs containerd, the kubelet and kube-proxy on a lab host. The host already has its own network, PID and
+# mount namespaces; this script adds a cgroup namespace and the daemons' data folders.
 # usage: node.sh FOLDER CGROUP CONTAINERD KUBE IMAGES
-#   FOLDER: the host's disk for these programs, with their configurations; CGROUP: name below each hierarchy of the machine
+#   FOLDER   persistent storage, which holds the configuration files
+#   CGROUP   the name of the node's cgroup in each hierarchy
 set -e
 folder=$1 cgroup=$2 containerd=$3 kube=$4 images=$5
 
-# Controllers of cgroup v1, in which the kubelet puts pods, and systemd's hierarchy without one, which container runtimes look for.
+# The cgroup v1 controllers that the kubelet uses, and the systemd hierarchy that container runtimes expect.
 hierarchies="cpu cpuacct cpuset memory devices freezer blkio pids systemd"
 
 mount_v1() {
@@ -20,10 +21,10 @@ mount_v1() {
 
 enter_v1() {
   for name in $hierarchies; do
-    place=/sys/fs/cgroup/$name/$cgroup
-    mkdir -p "$place"
-    [ "$name" != cpuset ] || for list in cpus mems; do cat "/sys/fs/cgroup/cpuset/cpuset.$list" >"$place/cpuset.$list"; done
-    echo $$ >"$place/cgroup.procs"
+    path=/sys/fs/cgroup/$name/$cgroup
+    mkdir -p "$path"
+    [ "$name" != cpuset ] || for list in cpus mems; do cat "/sys/fs/cgroup/cpuset/cpuset.$list" >"$path/cpuset.$list"; done
+    echo $$ >"$path/cgroup.procs"
   done
 }
 
@@ -38,34 +39,34 @@ enter_v2() {
   echo $$ >"/sys/fs/cgroup/$cgroup/cgroup.procs"
 }
 
-# Lets the cgroups below the root have all controllers that it has.
+# Enables all controllers for the children of the root cgroup.
 share_controllers() {
   for name in $(cat /sys/fs/cgroup/cgroup.controllers); do echo "+$name" >/sys/fs/cgroup/cgroup.subtree_control; done
 }
 
-# First as the machine has them, to make a place in each for this node; then again, from where that place is the root of all.
+# Mount the machine's hierarchies and enter the node's cgroup. Then restart in a cgroup namespace rooted there.
 if [ -z "$CGROUPS" ]; then
-  # The kernel's number of the hierarchy that has this controller: none or 0 with version 2.
+  # With cgroup v2, the memory controller's hierarchy ID is 0 or missing.
   hierarchy=$(awk '$1 == "memory" { print $2 }' /proc/cgroups)
   if [ "${hierarchy:-0}" = 0 ]; then CGROUPS=v2; else CGROUPS=v1; fi
   mount_$CGROUPS
   enter_$CGROUPS
-  # Lazily: whoever looks through all mounts just now keeps them busy.
+  # Unmount lazily, because a process that is scanning all mounts keeps them busy.
   umount --recursive --lazy /sys/fs/cgroup
   CGROUPS=$CGROUPS exec unshare --cgroup bash "$0" "$@"
 fi
 mount_$CGROUPS
 if [ "$CGROUPS" = v2 ]; then
-  # Whoever has children with controllers may have no processes itself; the machine's own root may.
+  # Except for the machine's root, a cgroup that enables controllers for its children cannot hold processes.
   mkdir /sys/fs/cgroup/node
   echo $$ >/sys/fs/cgroup/node/cgroup.procs
   share_controllers
 fi
 
-# The kubelet shares mounts with pods in both directions.
+# The kubelet needs bidirectional mount propagation.
 mount --make-rshared /
 
-# The kubelet insists on these settings of the whole machine: it is shown files that have the values already.
+# The kubelet sets these machine-wide sysctls unless they already match, so cover them with files that do.
 for setting in vm/overcommit_memory=1 kernel/panic=10 kernel/panic_on_oops=1; do
   file=$folder/${setting##*/}
   echo "${setting#*=}" >"$file"
@@ -73,13 +74,13 @@ for setting in vm/overcommit_memory=1 kernel/panic=10 kernel/panic_on_oops=1; do
 done
 
 mkdir -p /var/lib/kubelet /var/lib/containerd
-# A layer over it: the machine's own gets no folder, and a checkout below it stays visible.
+# An overlay allows creating /opt/cni without changing the machine's /opt or hiding a checkout below it.
 mkdir -p "$folder/disk/opt" "$folder/work"
 mount -t overlay -o "lowerdir=/opt,upperdir=$folder/disk/opt,workdir=$folder/work" overlay /opt
 mkdir -p /opt/cni
-for place in /var/lib/kubelet /var/lib/containerd /var/lib/cni /var/log /opt/cni; do
-  mkdir -p "$folder/disk$place"
-  mount --bind "$folder/disk$place" "$place"
+for path in /var/lib/kubelet /var/lib/containerd /var/lib/cni /var/log /opt/cni; do
+  mkdir -p "$folder/disk$path"
+  mount --bind "$folder/disk$path" "$path"
 done
 
 export PATH=$containerd:$PATH

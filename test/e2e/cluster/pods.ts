@@ -1,4 +1,4 @@
-/** One pod on every node, which serves the node's name over HTTP; and its network, to ping from. */
+/** Probe pods, one per node. Each serves its node's name over HTTP and is a source of pings. */
 import { execute, run, type Site } from "../../../src/lab/hosts/command.ts";
 import type { LabHost } from "../../../src/lab/index.ts";
 import { type RealCluster, until } from "./cluster.ts";
@@ -8,7 +8,7 @@ export interface ProbePod {
   readonly name: string;
   readonly node: string;
   readonly address: string;
-  /** The pod's network with the files of its host. */
+  /** Runs commands in the pod's network namespace, with the host's file system. */
   readonly site: Site;
 }
 
@@ -49,7 +49,6 @@ interface PodObject {
   };
 }
 
-/** They are one service, too, at port 80. */
 const SERVICE = {
   apiVersion: "v1",
   kind: "Service",
@@ -57,7 +56,7 @@ const SERVICE = {
   spec: { selector: LABELS, ports: [{ port: 80, targetPort: PROBE_PORT }] },
 };
 
-/** Makes them where they are not there yet, and waits until one runs on each node. */
+/** Creates the probe pods and their Service if needed, and waits until one pod runs on each node. */
 export async function startProbes(cluster: RealCluster): Promise<readonly ProbePod[]> {
   await cluster.apply(PROBES, SERVICE);
   let probes: readonly ProbePod[] = [];
@@ -69,7 +68,6 @@ export async function startProbes(cluster: RealCluster): Promise<readonly ProbeP
   return probes;
 }
 
-/** Removes them, and waits until they are gone. */
 export async function removeProbes(cluster: RealCluster): Promise<void> {
   await cluster.kubectl(["delete", "daemonset,service", "probe", "--cascade=foreground", "--wait"]);
 }
@@ -80,16 +78,16 @@ async function readyPods({ kubernetes }: RealCluster): Promise<readonly PodObjec
   return items.filter((pod) => pod.status.containerStatuses?.every(({ ready }) => ready));
 }
 
-/** Undefined where it does not run: after a reboot its Node object tells of the old container for a while. */
+/** Returns undefined if the container is not running. After a reboot, the Pod status is stale for a while. */
 async function probeOf(cluster: RealCluster, pod: PodObject): Promise<ProbePod | undefined> {
   const node = pod.spec.nodeName;
   const id = pod.status.containerStatuses?.[0]?.containerID?.replace("containerd://", "") ?? "";
-  const site = await networkOf(cluster, cluster.lab.host(node), id);
+  const site = await enterPodNetwork(cluster, cluster.lab.host(node), id);
   return site && { name: pod.metadata.name, node, address: pod.status.podIP ?? "", site };
 }
 
-/** A process on the host that has entered the container's network and nothing else of it, so that the machine's tools run there. */
-async function networkOf(
+/** Starts a process that enters only the container's network namespace, so the host's tools stay usable. */
+async function enterPodNetwork(
   { programs }: RealCluster,
   host: LabHost,
   container: string,
@@ -101,22 +99,25 @@ async function networkOf(
   return { name: `a pod on ${host.name}`, pid: holder.pid, guests: host.site.guests };
 }
 
-/** Whether one ping from a pod or host is answered within two seconds. */
+/** Whether a single ping from a pod or host is answered within two seconds. */
 export async function pings({ site }: Pick<ProbePod, "site">, address: string): Promise<boolean> {
   return (await execute(site, ["ping", "-c", "1", "-W", "2", address])).status === 0;
 }
 
-/** So many that each of a handful of endpoints, chosen by chance, answers one of them: a miss in a million runs. */
+/** Enough that random balancing over a handful of endpoints misses one in about a million runs. */
 const REQUESTS = 60;
 
-/** Each request by a connection of its own, as kube-proxy chooses once for each. */
-const ASK = `for (let i = 0; i < ${REQUESTS}; i += 1)
+/** Opens a connection per request, because kube-proxy picks an endpoint per connection. */
+const CLIENT_SCRIPT = `for (let i = 0; i < ${REQUESTS}; i += 1)
   require("node:http").get(process.argv[1], { agent: false, timeout: 5000 }, (reply) => reply.pipe(process.stdout))
     .on("timeout", function () { this.destroy(); })
     .on("error", (error) => console.log(error.message));`;
 
-/** The different answers that a pod or host gets from a URL, sorted; reasons where there is none. */
-export async function answersTo({ site }: Pick<ProbePod, "site">, url: string): Promise<readonly string[]> {
-  const lines = (await run(site, [process.execPath, "-e", ASK, url])).trim().split("\n");
+/** Returns the distinct response bodies and error messages that a pod or host gets from a URL, sorted. */
+export async function responsesFrom(
+  { site }: Pick<ProbePod, "site">,
+  url: string,
+): Promise<readonly string[]> {
+  const lines = (await run(site, [process.execPath, "-e", CLIENT_SCRIPT, url])).trim().split("\n");
   return [...new Set(lines)].sort();
 }

@@ -1,4 +1,4 @@
-/** The programs and images of a real cluster. */
+/** Locates the binaries and images of a real cluster. */
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";
 import { findPrograms } from "../../../src/lab/control-plane/real/index.ts";
@@ -10,7 +10,7 @@ export interface ClusterPrograms {
   readonly kube: string;
   /** Folder with containerd, its shim, ctr and runc. */
   readonly containerd: string;
-  /** Folder with docker archives. */
+  /** Folder with Docker archives. */
   readonly images: string;
 }
 

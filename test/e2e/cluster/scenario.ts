@@ -1,7 +1,9 @@
-/** The control plane by itself on the internet, two nodes in the north, one at home behind NAT, and a laptop that is no node. Pure. */
 import type { Scenario } from "../../../src/lab/index.ts";
 
-/** Its hosts have no role in the lab: what they are, real programs make of them. */
+/**
+ * A control plane host on the internet, two nodes in "north", one node behind NAT, and a laptop. The hosts
+ * have no lab roles, because real Kubernetes components run on them.
+ */
 export const CLUSTER: Scenario = {
   name: "real-cluster",
   places: [

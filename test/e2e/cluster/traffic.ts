@@ -1,17 +1,19 @@
-/** Pings between the pods of all nodes, while something happens to the mesh. */
+/** Measures packet loss between the probe pods during a change. */
 import assert from "node:assert/strict";
 import type { StreamResult } from "../../../src/lab/index.ts";
 import type { RealCluster } from "./cluster.ts";
 import { type ProbePod, startProbes } from "./pods.ts";
 
-/** What became of one stream. */
-export interface Way extends StreamResult {
+export interface FlowResult extends StreamResult {
   readonly from: string;
   readonly to: string;
 }
 
-/** Each node once as the sender and once as the target; two of the ways lead home, and one stays in the north. */
-const AROUND = [
+/**
+ * A ring in which each node sends once and receives once. Two streams cross the NAT, and one stays inside
+ * "north".
+ */
+const RING = [
   ["api", "north-1"],
   ["north-1", "north-2"],
   ["north-2", "home-1"],
@@ -36,8 +38,8 @@ export class Traffic {
     return this.#probes;
   }
 
-  /** Finds the pods anew: after a reboot their containers are others. */
-  async renew(): Promise<void> {
+  /** Looks the pods up again, because a reboot replaces their containers. */
+  async refresh(): Promise<void> {
     this.#probes = await startProbes(this.#cluster);
   }
 
@@ -47,17 +49,17 @@ export class Traffic {
     return found;
   }
 
-  /** Streams around all pods while something happens, 100 pings a second each; tells of those that lost any. */
-  async lostDuring(happening: () => Promise<void>): Promise<readonly Way[]> {
+  /** Runs the ring at 100 pings a second during the change, and returns the streams that lost pings. */
+  async lostDuring(change: () => Promise<void>): Promise<readonly FlowResult[]> {
     const { lab } = this.#cluster;
     const streams = await Promise.all(
-      AROUND.map(async ([from, to]) => ({
+      RING.map(async ([from, to]) => ({
         from,
         to,
         stream: await lab.stream(this.on(from), this.on(to).address),
       })),
     );
-    await happening();
+    await change();
     const results = await Promise.all(
       streams.map(async ({ from, to, stream }) => ({ from, to, ...(await stream.stop()) })),
     );
@@ -66,7 +68,6 @@ export class Traffic {
   }
 }
 
-/** Pings that all of them lost together. */
-export function sumOf(ways: readonly Way[]): number {
-  return ways.reduce((sum, { lost }) => sum + lost, 0);
+export function totalLost(flows: readonly FlowResult[]): number {
+  return flows.reduce((sum, { lost }) => sum + lost, 0);
 }

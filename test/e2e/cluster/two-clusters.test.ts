@@ -1,19 +1,19 @@
 /**
- * Two real clusters become one network, as people do it: the chart of the controller, and `kgctl clustermesh join`. The hub has an older
- * Kubernetes than the other, and the webhook; the other has agents that find the API server as kubeadm's clusters say it.
+ * Joins two real clusters with the controller's chart and `kgctl clustermesh join`. The hub runs an older
+ * Kubernetes and the webhook. The other cluster is installed with the kubeadm values.
  */
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 import type { Lab, Scenario } from "../../../src/lab/index.ts";
 import { install, installController, installLikeKubeadm } from "./chart.ts";
 import { RealCluster, until } from "./cluster.ts";
-import { keepFigure } from "./figures.ts";
+import { recordFigure } from "./figures.ts";
 import { withContexts } from "./kubeconfig.ts";
 import { startLab, stopLab } from "./lab.ts";
 import { peer } from "./laptop.ts";
 import { type ProbePod, pings, startProbes } from "./pods.ts";
 
-const TWO: Scenario = {
+const TWO_CLUSTERS: Scenario = {
   name: "two-real-clusters",
   hosts: [
     { name: "a-api", public: "203.0.113.2" },
@@ -30,7 +30,7 @@ describe("two real clusters", () => {
   let probes: readonly ProbePod[];
 
   before(async () => {
-    lab = await startLab(TWO);
+    lab = await startLab(TWO_CLUSTERS);
     const hostsOf = (name: string) => [lab.host(`${name}-api`), lab.host(`${name}-1`)];
     [a, b] = await Promise.all([
       RealCluster.start({ lab, hosts: hostsOf("a"), podRange: "10.244.0.0/16", older: true }),
@@ -46,48 +46,48 @@ describe("two real clusters", () => {
   });
   after(() => stopLab(lab));
 
-  it("the API server asks the webhook, which refuses a Peer that is written badly and tells kubectl why", async (test) => {
+  it("the webhook rejects an invalid Peer, and kubectl shows the reason", async (test) => {
     const publicKey = Buffer.alloc(32, 101).toString("base64");
-    let said = "";
-    // Until it has heard of the certificate it takes objects unseen.
-    await until("it is refused", async () => {
+    let output = "";
+    // The API server admits objects unchecked until it has seen the webhook's CA bundle.
+    await until("the webhook rejects the Peer", async () => {
       const apply = a.apply(peer("bad", { publicKey, allowedIPs: ["10.9.0.7"] }));
-      said = await apply.then(() => "", String);
-      if (said === "") await a.kubectl(["delete", "peers.kilo.squat.ai", "bad"]);
-      return said.includes("is invalid");
+      output = await apply.then(() => "", String);
+      if (output === "") await a.kubectl(["delete", "peers.kilo.squat.ai", "bad"]);
+      return output.includes("is invalid");
     });
-    test.diagnostic(said);
-    assert.match(said, /The Peer "bad" is invalid: spec\.allowedIPs\[0\]: .*10\.9\.0\.7\/32/);
+    test.diagnostic(output);
+    assert.match(output, /The Peer "bad" is invalid: spec\.allowedIPs\[0\]: .*10\.9\.0\.7\/32/);
   });
 
-  it("are joined by two commands, and their pods reach each other", async (test) => {
+  it("two commands join the clusters, and their pods reach each other", async (test) => {
     const started = Date.now();
     await installController(a, "replicaCount=2");
     await clustermesh("join", "--context=a", "--context=b", "--yes");
     for (const from of probes) {
       for (const to of probes) await until(`${from.node} reaches ${to.node}`, () => pings(from, to.address));
     }
-    keepFigure("secondsToJoin", (Date.now() - started) / 1000);
-    // Pods may reach each other before the controller has said so.
+    recordFigure("secondsToJoin", (Date.now() - started) / 1000);
+    // Pods may connect before the controller has updated the status.
     let status = "";
-    await until("the status tells it", async () => {
+    await until("the status reports the Peers", async () => {
       status = await clustermesh("status", "--context=a").catch(String);
-      return status.includes("b reaches a by 2 Peers");
+      return status.includes("b reaches a through 2 Peers");
     });
     test.diagnostic(`${((Date.now() - started) / 1000).toFixed(1)} s after the start: ${status}`);
   });
 
-  it("are parted by one command, and neither keeps a Peer of the other", async () => {
+  it("one command separates the clusters and removes their Peers", async () => {
     await clustermesh("leave", "--context=a", "--context=b", "--yes");
     for (const cluster of [a, b])
       assert.equal(await cluster.kubectl(["get", "peers.kilo.squat.ai", "-o", "name"]), "");
   });
 
-  /** Runs `kgctl clustermesh` as a person who has both clusters in one kubeconfig. */
-  function clustermesh(...words: readonly string[]): Promise<string> {
+  /** Runs `kgctl clustermesh` with a kubeconfig that has both clusters. */
+  function clustermesh(...args: readonly string[]): Promise<string> {
     const contexts = withContexts({ a: a.kubernetes, b: b.kubernetes }, "admin");
-    const kubeconfig = lab.state.write("people.conf", contexts);
+    const kubeconfig = lab.state.write("user.conf", contexts);
     const kgctl = `${process.cwd()}/bin/kgctl`;
-    return a.controlPlane.run([kgctl, "clustermesh", ...words, `--kubeconfig=${kubeconfig}`]);
+    return a.controlPlane.run([kgctl, "clustermesh", ...args, `--kubeconfig=${kubeconfig}`]);
   }
 });

@@ -1,4 +1,4 @@
-/** What somebody else does to a host's links, routes and rules, and what the kernel tells of it. */
+/** Other programs change a host's links, routes and rules, and the agent reacts to the netlink events. */
 import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -13,23 +13,23 @@ const THROUGH_S1 = [
   ["n2", "s1"],
   ["s1", "h1"],
 ] as const;
-const BESIDE_S1 = [["h1", "n2"]] as const;
+const AVOIDING_S1 = [["h1", "n2"]] as const;
 const THROUGH_N2 = [
   ["n2", "s1"],
   ["h1", "n2"],
 ] as const;
-const BESIDE_N2 = [["s1", "h1"]] as const;
+const AVOIDING_N2 = [["s1", "h1"]] as const;
 
-/** kg's own mark on routes and rules. */
+/** The protocol number that marks the agent's routes and rules. */
 const KG = "proto 171";
 
-/** Each of them is an event; some 10,000 fit into the socket's buffer. */
+/** Route changes, each of which is a netlink event. The socket buffer holds about 10,000. */
 const EVENTS = 40_000;
 
-/** Seconds of CPU that an agent may take for 1,000 foreign routes that come and go. It takes some hundredths. */
-const LITTLE_CPU = 1.5;
+/** CPU seconds allowed while 1,000 foreign routes are added and deleted. A few hundredths are typical. */
+const MAX_CPU_SECONDS = 1.5;
 
-describe("a host's kernel", () => {
+describe("changes to a host's network configuration", () => {
   let mesh: FaultMesh;
 
   before(async () => {
@@ -39,8 +39,8 @@ describe("a host's kernel", () => {
   after(() => mesh?.down());
 
   test(TABLE["uplink-cut"].fault, async (t) => {
-    const ways = { through: THROUGH_S1, elsewhere: BESIDE_S1, own: 600 };
-    await mesh.judge(t, "uplink-cut", ways, async () => {
+    const flows = { through: THROUGH_S1, elsewhere: AVOIDING_S1, unavoidable: 600 };
+    await mesh.assertLoss(t, "uplink-cut", flows, async () => {
       for (let times = 0; times < 3; times += 1) {
         const heal = await applyFault(mesh.lab, { fault: "cut", host: "s1", link: "internet" });
         await sleep(2_000);
@@ -52,18 +52,18 @@ describe("a host's kernel", () => {
 
   test(TABLE["uplink-flapped"].fault, async (t) => {
     const [s1, n2] = [mesh.host("s1"), mesh.host("n2")];
-    await mesh.judge(t, "uplink-flapped", { through: THROUGH_S1, elsewhere: BESIDE_S1 }, async () => {
+    await mesh.assertLoss(t, "uplink-flapped", { through: THROUGH_S1, elsewhere: AVOIDING_S1 }, async () => {
       await runIp(s1.site, ["link set eth0 down", "link set eth0 up"]);
       await runIp(s1.site, ["route replace default via 192.0.2.1 dev eth0 onlink"]);
     });
-    await mesh.judge(t, "uplink-flapped", { through: THROUGH_N2, elsewhere: BESIDE_N2 }, async () => {
+    await mesh.assertLoss(t, "uplink-flapped", { through: THROUGH_N2, elsewhere: AVOIDING_N2 }, async () => {
       await runIp(n2.site, ["link set eth1 down", "link set eth1 up"]);
     });
   });
 
   test(TABLE["link-deleted"].fault, async (t) => {
-    const ways = { through: THROUGH_S1, elsewhere: BESIDE_S1 };
-    await mesh.judge(t, "link-deleted", ways, () =>
+    const flows = { through: THROUGH_S1, elsewhere: AVOIDING_S1 };
+    await mesh.assertLoss(t, "link-deleted", flows, () =>
       applyFault(mesh.lab, { fault: "delete-link", host: "s1" }),
     );
   });
@@ -72,22 +72,22 @@ describe("a host's kernel", () => {
     for (const name of ["s1", "h1"] as const) {
       const host = mesh.host(name);
       const before = await fingerprint(host);
-      await mesh.judge(t, "firewall-flushed", { through: THROUGH_S1, elsewhere: [] }, () =>
+      await mesh.assertLoss(t, "firewall-flushed", { through: THROUGH_S1, elsewhere: [] }, () =>
         applyFault(mesh.lab, { fault: "flush-firewall", host: name }),
       );
-      await becomes(host, before);
+      await waitUntilRestored(host, before);
     }
   });
 
   test(TABLE["route-deleted"].fault, async (t) => {
-    for (const [name, ways] of [
-      ["s1", { through: THROUGH_S1, elsewhere: BESIDE_S1 }],
-      ["n2", { through: THROUGH_N2, elsewhere: BESIDE_N2 }],
+    for (const [name, flows] of [
+      ["s1", { through: THROUGH_S1, elsewhere: AVOIDING_S1 }],
+      ["n2", { through: THROUGH_N2, elsewhere: AVOIDING_N2 }],
     ] as const) {
       const host = mesh.host(name);
       const before = await fingerprint(host);
-      await mesh.judge(t, "route-deleted", ways, () => deleteRoutes(host));
-      await becomes(host, before);
+      await mesh.assertLoss(t, "route-deleted", flows, () => deleteRoutes(host));
+      await waitUntilRestored(host, before);
     }
   });
 
@@ -95,14 +95,14 @@ describe("a host's kernel", () => {
     const s1 = mesh.host("s1");
     const before = await fingerprint(s1);
     const drops = await droppedEvents(s1);
-    await mesh.judge(t, "events-overrun", { through: THROUGH_S1, elsewhere: BESIDE_S1 }, async () => {
+    await mesh.assertLoss(t, "events-overrun", { through: THROUGH_S1, elsewhere: AVOIDING_S1 }, async () => {
       s1.kg?.signal("SIGSTOP");
-      await routesComeAndGo(s1, EVENTS / 2, "table 999");
+      await churnRoutes(s1, EVENTS / 2, "table 999");
       await deleteRoutes(s1);
       s1.kg?.signal("SIGCONT");
     });
-    assert.ok((await droppedEvents(s1)) > drops, "the socket held all events: nothing is shown");
-    await becomes(s1, before);
+    assert.ok((await droppedEvents(s1)) > drops, "the socket did not overflow");
+    await waitUntilRestored(s1, before);
   });
 
   test(TABLE["foreign-routes"].fault, async (t) => {
@@ -111,7 +111,7 @@ describe("a host's kernel", () => {
     const pid = n2.kg?.pid ?? 0;
     const applies = await metricOf(n2, "kilomesh_applies_total");
     const cpu = cpuOf(pid);
-    await mesh.judge(t, "foreign-routes", { through: THROUGH_N2, elsewhere: BESIDE_N2 }, async () => {
+    await mesh.assertLoss(t, "foreign-routes", { through: THROUGH_N2, elsewhere: AVOIDING_N2 }, async () => {
       const changes = foreignRoutes(1_000);
       await runIp(
         n2.site,
@@ -130,17 +130,20 @@ describe("a host's kernel", () => {
     });
     const spent = cpuOf(pid) - cpu;
     t.diagnostic(`${spent.toFixed(2)} s of CPU`);
-    assert.ok(spent < LITTLE_CPU, `the agent took ${spent} s of CPU`);
+    assert.ok(spent < MAX_CPU_SECONDS, `the agent took ${spent} s of CPU`);
     assert.equal(await metricOf(n2, "kilomesh_applies_total"), applies);
     assert.equal(await fingerprint(n2), before);
   });
 });
 
-async function becomes(host: LabHost, wanted: string): Promise<void> {
-  await eventually(`${host.name} is as it was`, async () => (await fingerprint(host)) === wanted);
+async function waitUntilRestored(host: LabHost, expected: string): Promise<void> {
+  await eventually(`${host.name} is restored`, async () => (await fingerprint(host)) === expected);
 }
 
-/** All routes and rules of kg that packets follow, at one blow. What stands behind them stays: it keeps packets from leaving in clear. */
+/**
+ * Deletes the agent's unicast routes and policy rules. The unreachable routes stay, which prevents
+ * unencrypted leaks.
+ */
 async function deleteRoutes(host: LabHost): Promise<void> {
   await host.run([
     "sh",
@@ -149,7 +152,7 @@ async function deleteRoutes(host: LabHost): Promise<void> {
   ]);
 }
 
-/** Prefixes that nothing else here has. */
+/** Returns host addresses that are unused in the lab. */
 function foreignRoutes(count: number): string[] {
   return Array.from(
     { length: count },
@@ -157,7 +160,7 @@ function foreignRoutes(count: number): string[] {
   );
 }
 
-async function routesComeAndGo(host: LabHost, count: number, where: string): Promise<void> {
+async function churnRoutes(host: LabHost, count: number, where: string): Promise<void> {
   const routes = foreignRoutes(count);
   await runIp(
     host.site,
@@ -169,7 +172,7 @@ async function routesComeAndGo(host: LabHost, count: number, where: string): Pro
   );
 }
 
-/** Events that were dropped because the socket of who listens was full (proc(5), net/netlink). */
+/** Counts the events dropped by full netlink sockets: the Drops column of /proc/net/netlink. */
 async function droppedEvents(host: LabHost): Promise<number> {
   const [, ...sockets] = (await host.run(["cat", "/proc/net/netlink"])).trim().split("\n");
   return sockets.reduce((sum, line) => sum + Number(line.trim().split(/ +/)[8] ?? 0), 0);

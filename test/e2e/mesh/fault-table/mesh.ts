@@ -1,4 +1,4 @@
-/** A mesh for the fault table: real `kg` processes in two clouds and a home behind NAT, streams through it, and the judgement by the table. */
+/** The harness of the fault table: runs real agents, injects a fault under traffic, and checks the loss. */
 import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
@@ -31,8 +31,11 @@ const SECOND_AT_HOME = {
   },
 } as const;
 
-/** `n1` leads the place of `n2`; `s1` is alone; `h1` is behind NAT. So there are paths that do not lead through any one of them but n1. */
-export const THREE_PLACES: Scenario = {
+/**
+ * `n1` leads `n2`, `s1` is alone in its location, and `h1` is behind NAT. For each node except `n1`, there is
+ * a path that avoids it.
+ */
+export const THREE_LOCATIONS: Scenario = {
   name: "faults",
   places: [
     {
@@ -58,19 +61,19 @@ export const THREE_PLACES: Scenario = {
   hosts: [{ name: "api", public: "203.0.113.2", role: { kind: "control-plane" } }],
 };
 
-/** As THREE_PLACES, but a second node `h2`, of a location of its own, shares the public address of `h1`. */
+/** Adds `h2`, which is in its own location but shares the public address of `h1`. */
 export const TWO_AT_HOME: Scenario = {
-  ...THREE_PLACES,
-  places: THREE_PLACES.places?.map((place) =>
+  ...THREE_LOCATIONS,
+  places: THREE_LOCATIONS.places?.map((place) =>
     place.name === "home" ? { ...place, hosts: [...place.hosts, SECOND_AT_HOME] } : place,
   ),
 };
 
-/** As THREE_PLACES, with two machines outside, of which only `office` is called by the mesh. */
+/** Adds two external peers. */
 export const WITH_PEERS: Scenario = {
-  ...THREE_PLACES,
+  ...THREE_LOCATIONS,
   hosts: [
-    ...(THREE_PLACES.hosts ?? []),
+    ...(THREE_LOCATIONS.hosts ?? []),
     { name: "laptop", public: "203.0.113.200", role: { kind: "peer", allowedIPs: ["10.5.0.1/32"] } },
     { name: "office", public: "203.0.113.201", role: { kind: "peer", allowedIPs: ["10.5.0.2/32"] } },
   ],
@@ -79,35 +82,35 @@ export const WITH_PEERS: Scenario = {
 export const PEERS = "/apis/kilo.squat.ai/v1alpha1/peers";
 export const NODES = "/api/v1/nodes";
 
-/** Milliseconds for what takes some seconds on a quiet machine. */
-export const PATIENCE = 60_000;
+/** Milliseconds. The awaited conditions take a few seconds on an idle machine. */
+export const TIMEOUT_MS = 60_000;
 
-/** What kg and its pods use here: nothing of it may be seen between places. */
+/** Addresses in these prefixes must never be visible between locations. */
 const MESH_PREFIXES = ["10.244.0.0/16", "10.4.0.0/16", "10.5.0.0/16"];
 
-/** WireGuard's own UDP is allowed, also when it calls a node behind NAT at an address that leads nowhere. */
+/** WireGuard packets are not leaks, even those sent to the unroutable address of a node behind NAT. */
 const WIREGUARD = /\.51820: UDP, length/;
 
 const KG_FLAGS = ["--wireguard=userspace", "--encapsulate=never", "--mesh-granularity=location"];
 
-/** From and to: names of nodes, whose pods ping each other, or of external peers. */
-export type Way = readonly [from: string, to: string];
+/** Each end is the name of an external peer, or of a node whose pod is used. */
+export type Flow = readonly [from: string, to: string];
 
-export interface Ways {
-  /** Ways through what is hit. */
-  readonly through: readonly Way[];
-  /** Ways that have nothing to do with it. */
-  readonly elsewhere: readonly Way[];
-  /** Pings of each stream `through` that the fault takes by what it is, e.g. those of the time for which a cable is out. @default 0 */
-  readonly own?: number | undefined;
+export interface Flows {
+  /** Flows that cross the faulty component. */
+  readonly through: readonly Flow[];
+  /** Flows that must be unaffected. */
+  readonly elsewhere: readonly Flow[];
+  /** Pings per affected flow that the fault itself must drop, such as while a link is down. @default 0 */
+  readonly unavoidable?: number | undefined;
 }
 
 export interface MeshOptions {
   /** @default THREE_PLACES */
   readonly scenario?: Scenario | undefined;
-  /** Further flags of every `kg`. */
+  /** Additional agent flags. */
   readonly flags?: readonly string[] | undefined;
-  /** Nodes whose `kg` is started later, by the test. */
+  /** Nodes that the test starts itself. */
   readonly later?: readonly string[] | undefined;
 }
 
@@ -123,8 +126,12 @@ export class FaultMesh {
     this.#leaks = leaks;
   }
 
-  /** Builds a mesh, waits until all its paths are ok and it is still. Nothing is left when it cannot. */
-  static async up({ scenario = THREE_PLACES, flags = [], later = [] }: MeshOptions = {}): Promise<FaultMesh> {
+  /** Builds a mesh and waits until it has converged. Removes the lab on failure. */
+  static async up({
+    scenario = THREE_LOCATIONS,
+    flags = [],
+    later = [],
+  }: MeshOptions = {}): Promise<FaultMesh> {
     const program = join(process.cwd(), "dist/lab.cjs");
     assert.ok(existsSync(program), "there is no dist/lab.cjs: run `make build`");
     const lab = await Lab.start(scenario, { program, kg: [join(process.cwd(), "bin/kg")] });
@@ -141,7 +148,7 @@ export class FaultMesh {
     }
   }
 
-  /** Ends it. @throws AssertionError when anything was seen in clear between places since it was built */
+  /** Stops the lab. @throws AssertionError if any unencrypted packet was seen between locations */
   async down(): Promise<void> {
     const packets = await this.#leaks();
     await this.lab.stop();
@@ -151,7 +158,7 @@ export class FaultMesh {
   /** Starts `kg` and a pod on a node. */
   async start(node: LabHost): Promise<void> {
     await node.startKg({ flags: this.#flags });
-    await node.addPod(`pod-${node.name}`, PATIENCE);
+    await node.addPod(`pod-${node.name}`, TIMEOUT_MS);
   }
 
   host(name: string): LabHost {
@@ -164,7 +171,7 @@ export class FaultMesh {
     return pod;
   }
 
-  /** Connects the external peers of the scenario; from then on they are ends of ways too. */
+  /** Connects the scenario's external peers, which flows can then use as ends. */
   async connect(): Promise<void> {
     this.#peers = await connectPeers(this.lab, ["--mesh-granularity=location"]);
   }
@@ -175,18 +182,21 @@ export class FaultMesh {
     return peer === undefined ? this.pod(name) : { ...peer, site: this.host(name).site };
   }
 
-  /** Waits until all pods reach each other, with all that a path has to carry, and no host changes any more. Not while pings are counted: it is much traffic. */
+  /**
+   * Waits until all paths between pods pass their checks and the hosts stop changing. The checks send a lot
+   * of traffic, so do not call this while measuring loss.
+   */
   async settle(): Promise<void> {
     const pods = this.lab.nodes.flatMap((node) => node.pods);
-    const failures = describeFailures(await waitForPaths(allPairs(pods), { deadline: PATIENCE }));
+    const failures = describeFailures(await waitForPaths(allPairs(pods), { deadline: TIMEOUT_MS }));
     assert.equal(failures, "");
-    await waitUntilStill(this.lab.nodes, { timeout: PATIENCE });
+    await waitUntilStill(this.lab.nodes, { timeout: TIMEOUT_MS });
   }
 
-  /** Waits until the pods at both ends of ways reach each other, by a few pings. */
-  async repaired(ways: readonly Way[]): Promise<void> {
+  /** Waits until each flow answers a few pings. */
+  async waitForFlows(flows: readonly Flow[]): Promise<void> {
     await Promise.all(
-      ways.map(([from, to]) =>
+      flows.map(([from, to]) =>
         eventually(`${from} reaches ${to}`, async () => {
           const { prober, mtu } = this.#end(from);
           return (await prober.pings(this.#end(to).address, mtu, 1_000)).ok;
@@ -196,48 +206,54 @@ export class FaultMesh {
     await sleep(1_000);
   }
 
-  /** Pings 100 times a second from the pod of one node to that of another. */
-  stream([from, to]: Way) {
+  /** Starts sending 100 pings a second. */
+  stream([from, to]: Flow) {
     return this.lab.stream(this.#end(from), this.#end(to).address);
   }
 
   /**
-   * Lets a fault happen while pings run, waits until it is repaired, and judges what it cost.
-   * @param happen resolves when the fault is over
+   * Injects a fault under traffic, waits for the repair, and asserts that the loss is within the table's
+   * limit.
+   * @param inject resolves when the fault is over
    */
-  async judge(t: TestContext, fault: Fault, ways: Ways, happen: () => Promise<unknown>): Promise<void> {
-    const through = await this.#start(ways.through);
-    const elsewhere = await this.#start(ways.elsewhere);
+  async assertLoss(
+    t: TestContext,
+    fault: Fault,
+    flows: Flows,
+    inject: () => Promise<unknown>,
+  ): Promise<void> {
+    const through = await this.#start(flows.through);
+    const elsewhere = await this.#start(flows.elsewhere);
     try {
       await sleep(500);
-      await happen();
-      await this.repaired(ways.through);
+      await inject();
+      await this.waitForFlows(flows.through);
     } finally {
       // An invalid measurement fails below; here it would replace the error of the fault itself.
       await Promise.allSettled([...through, ...elsewhere].map(async (running) => running.end()));
     }
-    const allowed = TABLE[fault].through + (ways.own ?? 0);
+    const allowed = TABLE[fault].through + (flows.unavoidable ?? 0);
     const failures: string[] = [];
     for (const running of [...through, ...elsewhere]) {
       const { lost, sent, longestGap } = await running.end();
       const limit = through.includes(running) ? allowed : 0;
-      const result = `${running.name}: ${lost} of ${sent} lost, ${limit} allowed, longest silence ${longestGap} ms`;
+      const result = `${running.name}: ${lost} of ${sent} lost, ${limit} allowed, longest outage ${longestGap} ms`;
       t.diagnostic(result);
       if (lost > limit || sent <= 50) failures.push(result);
     }
     assert.deepEqual(failures, [], fault);
   }
 
-  async #start(ways: readonly Way[]) {
+  async #start(flows: readonly Flow[]) {
     return Promise.all(
-      ways.map(async (way) => {
-        const stream = await this.stream(way);
+      flows.map(async (flow) => {
+        const stream = await this.stream(flow);
         let result: ReturnType<typeof stream.stop> | undefined;
         const end = () => {
           result ??= stream.stop();
           return result;
         };
-        return { name: way.join(" to "), end };
+        return { name: flow.join(" to "), end };
       }),
     );
   }
@@ -248,7 +264,7 @@ export class FaultMesh {
     return new Map(await Promise.all(entries));
   }
 
-  /** Sum of all series of a metric over all nodes. */
+  /** Sums all series of a metric over all nodes. */
   async metric(name: string, labels = ""): Promise<number> {
     const values = await Promise.all(this.lab.nodes.map((node) => metricOf(node, name, labels)));
     return values.reduce((sum, value) => sum + value, 0);
@@ -259,7 +275,6 @@ export class FaultMesh {
     return this.lab.controlPlane.patchNode(node, { metadata: { annotations: Object.fromEntries(all) } });
   }
 
-  /** A Node or Peer as the API server has it. */
   async object(kind: "Node" | "Peer", name: string) {
     const { items } = await this.lab.controlPlane.objects();
     const found = items.find((item) => item.kind === kind && item.metadata.name === name);
@@ -273,20 +288,20 @@ export class FaultMesh {
   }
 }
 
-/** Waits for something to become true. @throws AssertionError when it does not within the time, milliseconds */
+/** Polls until the condition holds. @param timeout milliseconds @throws AssertionError on timeout */
 export async function eventually(
   what: string,
   check: () => Promise<boolean>,
-  timeout = PATIENCE,
+  timeout = TIMEOUT_MS,
 ): Promise<void> {
   const end = Date.now() + timeout;
   while (!(await check())) {
-    assert.ok(Date.now() < end, `${what}: not after ${timeout} ms`);
+    assert.ok(Date.now() < end, `timed out after ${timeout} ms waiting until ${what}`);
     await sleep(100);
   }
 }
 
-/** Until `kg` of a node says that it is ready. */
+/** Waits until the agent's /health endpoint returns 200. */
 export async function untilReady(node: LabHost): Promise<void> {
   const prober = await node.prober();
   await eventually(
@@ -295,8 +310,8 @@ export async function untilReady(node: LabHost): Promise<void> {
   );
 }
 
-/** Peers of a device that were touched: gone, or made anew, as counters do not run backwards. */
-export function touchedPeers(
+/** Lists the WireGuard peers that were removed or re-created. Re-creating a peer resets its counters. */
+export function resetPeers(
   before: ReadonlyMap<string, Device>,
   after: ReadonlyMap<string, Device>,
 ): string[] {

@@ -1,4 +1,4 @@
-/** The API server's side: watches that break, lists that come all at once, objects that are far too large. */
+/** API server faults: broken watches, simultaneous relists and very large objects. */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { after, before, describe, test } from "node:test";
@@ -8,10 +8,10 @@ import { apiOfEnvironment } from "../../../../src/lab/control-plane/api-server.t
 import { generateKeyPair } from "../../../../src/lab/hosts/peers/configuration.ts";
 import { applyFault } from "../../../../src/lab/index.ts";
 import { MOST_ALLOWED_IPS } from "../../../../src/mesh/facts/peer.ts";
-import { eventually, FaultMesh, NODES, PEERS, touchedPeers } from "./mesh.ts";
+import { eventually, FaultMesh, NODES, PEERS, resetPeers } from "./mesh.ts";
 import { TABLE } from "./table.ts";
 
-/** n1 leads and forwards, so these are all kinds of ways: across, behind NAT, within a place. */
+/** Covers traffic between locations, through NAT, and inside a location. */
 const EVERYWHERE = [
   ["n2", "s1"],
   ["h1", "n2"],
@@ -19,21 +19,21 @@ const EVERYWHERE = [
   ["n1", "n2"],
 ] as const;
 
-/** Other nodes of the cluster, which take no part: so that a list is a list. */
+/** Nodes outside the mesh, which give the lists a realistic size. */
 const BYSTANDERS = 200;
 
-/** Times that all watches are cut at once. */
+/** How often all watches are broken. */
 const CUTS = 6;
 
-/** Events that the API server remembers of a resource; after more of them an old watch is answered with 410. */
+/** The size of the embedded server's watch history. A watch that is further behind gets status 410. */
 const HISTORY = 1_000;
 
-/** Requests of the test at a time. */
-const AT_ONCE = 25;
+/** Concurrent requests from the test. */
+const CONCURRENCY = 25;
 
 const MEGABYTE = 1_000_000;
 
-describe("objects of a cluster", () => {
+describe("API server faults", () => {
   let mesh: FaultMesh;
 
   before(async () => {
@@ -48,21 +48,21 @@ describe("objects of a cluster", () => {
       await api.expect("POST", NODES, bystander(`bystander-${index}`));
     await sleep(2_000);
     const before = await mesh.devices();
-    const [applies, lists] = [await mesh.metric("kilomesh_applies_total"), listsOf(mesh)];
-    await mesh.judge(t, "relist-storm", { through: EVERYWHERE, elsewhere: [] }, async () => {
+    const [applies, lists] = [await mesh.metric("kilomesh_applies_total"), countLists(mesh)];
+    await mesh.assertLoss(t, "relist-storm", { through: EVERYWHERE, elsewhere: [] }, async () => {
       for (let cut = 0; cut < CUTS; cut += 1) {
         const heal = await applyFault(mesh.lab, { fault: "api-away" });
-        if (cut % 3 === 0) await forgetEvents(mesh);
+        if (cut % 3 === 0) await expireWatches(mesh);
         await sleep(500);
         await heal();
         await sleep(1_500);
       }
       await sleep(4_000);
     });
-    const listed = listsOf(mesh) - lists;
+    const listed = countLists(mesh) - lists;
     t.diagnostic(`${listed} lists`);
-    assert.ok(listed >= mesh.lab.nodes.length, `only ${listed} lists: nothing is shown`);
-    assert.deepEqual(touchedPeers(before, await mesh.devices()), []);
+    assert.ok(listed >= mesh.lab.nodes.length, `only ${listed} lists: the agents did not relist`);
+    assert.deepEqual(resetPeers(before, await mesh.devices()), []);
     assert.equal(await mesh.metric("kilomesh_applies_total"), applies);
   });
 
@@ -71,13 +71,13 @@ describe("objects of a cluster", () => {
     const before = await mesh.devices();
     const peer = largePeer();
     t.diagnostic(`a Peer of ${JSON.stringify(peer).length} bytes, ${peer.spec.allowedIPs.length} prefixes`);
-    await mesh.judge(t, "object-1mb", { through: EVERYWHERE, elsewhere: [] }, async () => {
+    await mesh.assertLoss(t, "object-1mb", { through: EVERYWHERE, elsewhere: [] }, async () => {
       const started = Date.now();
       await api.expect("POST", NODES, largeNode());
       await api.expect("POST", PEERS, peer);
       const last = peer.spec.allowedIPs[MOST_ALLOWED_IPS - 1] ?? "";
       await eventually(
-        "all of it is routed",
+        "the last accepted prefix is routed",
         async () => (await mesh.host("s1").run(["ip", "route", "show", last])) !== "",
       );
       await mesh.annotate("h1", { "persistent-keepalive": "11" });
@@ -94,10 +94,10 @@ describe("objects of a cluster", () => {
     await api.expect("DELETE", `${PEERS}/large`);
     await api.expect("DELETE", `${NODES}/large`);
     await eventually(
-      "nothing of it is left",
+      "the large Peer's routes are removed",
       async () => !(await mesh.host("s1").run(["ip", "route"])).includes("172.16."),
     );
-    assert.deepEqual(touchedPeers(before, await mesh.devices()), []);
+    assert.deepEqual(resetPeers(before, await mesh.devices()), []);
   });
 });
 
@@ -105,7 +105,7 @@ function bystander(name: string) {
   return { apiVersion: "v1", kind: "Node", metadata: { name } };
 }
 
-/** Images are what makes Nodes large: the node's kubelet lists them in its status. */
+/** Real Nodes grow large through the image list in their status. */
 function largeNode() {
   const images = Array.from({ length: MEGABYTE / 100 }, (_, index) => ({
     names: [`registry.example/${"x".repeat(60)}:${index}`],
@@ -132,8 +132,11 @@ function largePeer() {
   };
 }
 
-/** Lets the server forget where the agents' watches were: by so many changes, or by a compaction where those would be too few. */
-async function forgetEvents(mesh: FaultMesh): Promise<void> {
+/**
+ * Expires the agents' resource versions: by overflowing the embedded server's watch history, or by compacting
+ * etcd and restarting a real server.
+ */
+async function expireWatches(mesh: FaultMesh): Promise<void> {
   if (apiOfEnvironment(process.env) === "real") {
     const { api } = mesh.lab.controlPlane;
     await changeBystanders(mesh);
@@ -148,14 +151,14 @@ async function forgetEvents(mesh: FaultMesh): Promise<void> {
 async function changeBystanders(mesh: FaultMesh): Promise<void> {
   const metadata = { annotations: { "example.org/change": String(Date.now()) } };
   const names = Array.from({ length: BYSTANDERS }, (_, index) => `bystander-${index}`);
-  for (let at = 0; at < BYSTANDERS; at += AT_ONCE) {
+  for (let at = 0; at < BYSTANDERS; at += CONCURRENCY) {
     await Promise.all(
-      names.slice(at, at + AT_ONCE).map((name) => mesh.lab.controlPlane.patchNode(name, { metadata })),
+      names.slice(at, at + CONCURRENCY).map((name) => mesh.lab.controlPlane.patchNode(name, { metadata })),
     );
   }
 }
 
-function listsOf(mesh: FaultMesh): number {
+function countLists(mesh: FaultMesh): number {
   const logs = mesh.lab.nodes.map(({ kg }) => readFileSync(kg?.log ?? "", "utf8"));
   return logs.reduce((sum, log) => sum + (log.match(/"kind":"listing"/g) ?? []).length, 0);
 }

@@ -1,11 +1,11 @@
-/** External peers: objects that replace each other, and endpoints with names that do not behave. */
+/** Peers that are replaced, and Peer endpoints with unreliable DNS names. */
 import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { ApiObject } from "../../../../src/lab/control-plane/objects.ts";
 import { generateKeyPair } from "../../../../src/lab/hosts/peers/configuration.ts";
 import { applyFault } from "../../../../src/lab/index.ts";
-import { FaultMesh, PEERS, touchedPeers, WITH_PEERS } from "./mesh.ts";
+import { FaultMesh, PEERS, resetPeers, WITH_PEERS } from "./mesh.ts";
 import { TABLE } from "./table.ts";
 
 const THROUGH_LAPTOP = [
@@ -24,8 +24,10 @@ const OTHERS = [
 
 const PORT = 51820;
 
-/** Milliseconds: longer than the 30 s after which a name is asked for again, and the 2 s until another answer is believed. */
-const NAMES_TIME = 40_000;
+/**
+ * Milliseconds. Covers the 30 s until a name is resolved again and the 2 s until a new answer is accepted.
+ */
+const DNS_WAIT_MS = 40_000;
 
 /** From TEST-NET-2 (RFC 5737): nothing in the lab answers there. */
 const elsewhere = (last: number): string => `198.51.100.${last}`;
@@ -36,8 +38,8 @@ describe("external peers of a mesh", () => {
   before(async () => {
     mesh = await FaultMesh.up({ scenario: WITH_PEERS });
     await mesh.connect();
-    for (const name of ["laptop", "office"]) await callByName(mesh, name, `${name}.example`);
-    await mesh.repaired([...THROUGH_LAPTOP, ...THROUGH_OFFICE]);
+    for (const name of ["laptop", "office"]) await setDnsEndpoint(mesh, name, `${name}.example`);
+    await mesh.waitForFlows([...THROUGH_LAPTOP, ...THROUGH_OFFICE]);
   });
 
   after(() => mesh?.down());
@@ -45,8 +47,8 @@ describe("external peers of a mesh", () => {
   test(TABLE["peer-replaced"].fault, async (t) => {
     const before = await mesh.devices();
     const laptop = await mesh.object("Peer", "laptop");
-    const ways = { through: THROUGH_LAPTOP, elsewhere: [["n2", "s1"]] } as const;
-    await mesh.judge(t, "peer-replaced", ways, async () => {
+    const flows = { through: THROUGH_LAPTOP, elsewhere: [["n2", "s1"]] } as const;
+    await mesh.assertLoss(t, "peer-replaced", flows, async () => {
       for (const [created, deleted] of [
         ["a-laptop", "laptop"],
         ["laptop", "a-laptop"],
@@ -57,18 +59,18 @@ describe("external peers of a mesh", () => {
         await sleep(2_000);
       }
     });
-    assert.deepEqual(touchedPeers(before, await mesh.devices()), []);
+    assert.deepEqual(resetPeers(before, await mesh.devices()), []);
   });
 
   test(TABLE["peer-rekeyed"].fault, async (t) => {
     const laptop = await mesh.object("Peer", "laptop");
     const { privateKey, publicKey } = generateKeyPair();
-    const ways = { through: THROUGH_LAPTOP, elsewhere: [["n2", "s1"]] } as const;
-    await mesh.judge(t, "peer-replaced", ways, async () => {
-      await create(mesh, "laptop-anew", laptop, { publicKey });
+    const flows = { through: THROUGH_LAPTOP, elsewhere: [["n2", "s1"]] } as const;
+    await mesh.assertLoss(t, "peer-replaced", flows, async () => {
+      await create(mesh, "laptop-rekeyed", laptop, { publicKey });
       await sleep(3_000);
     });
-    await mesh.judge(t, "peer-rekeyed", ways, async () => {
+    await mesh.assertLoss(t, "peer-rekeyed", flows, async () => {
       await remove(mesh, "laptop");
       const take = "cat >/run/key && wg set wg0 private-key /run/key";
       await mesh.host("laptop").run(["sh", "-c", take], { input: privateKey });
@@ -76,12 +78,12 @@ describe("external peers of a mesh", () => {
   });
 
   test(`${TABLE["name-nowhere"].fault}; ${TABLE["name-many"].fault}; ${TABLE["name-changing"].fault}`, async (t) => {
-    await resolves(mesh, "changing.example", [[elsewhere(100)]]);
+    await setDnsAnswers(mesh, "changing.example", [[elsewhere(100)]]);
     for (const name of ["nowhere", "changing"]) {
       await create(mesh, name, await mesh.object("Peer", "office"), {
         publicKey: generateKeyPair().publicKey,
         allowedIPs: [`10.5.1.${name.length}/32`],
-        endpoint: named(`${name}.example`),
+        endpoint: dnsEndpoint(`${name}.example`),
       });
     }
     await sleep(3_000);
@@ -89,52 +91,58 @@ describe("external peers of a mesh", () => {
     const applies = await mesh.metric("kilomesh_applies_total");
     const office = mesh.host("office").placed.publicAddress ?? "";
     const others = [elsewhere(71), elsewhere(72), elsewhere(250)];
-    await resolves(mesh, "laptop.example", [[]]);
-    await resolves(mesh, "office.example", [
+    await setDnsAnswers(mesh, "laptop.example", [[]]);
+    await setDnsAnswers(mesh, "office.example", [
       [office, ...others],
       [...others, office],
       [elsewhere(71), office],
     ]);
-    await resolves(
+    await setDnsAnswers(
       mesh,
       "changing.example",
       Array.from({ length: 50 }, (_, turn) => [elsewhere(100 + turn)]),
     );
     await Promise.all([
-      mesh.judge(t, "name-nowhere", { through: THROUGH_LAPTOP, elsewhere: [] }, () => sleep(NAMES_TIME)),
-      mesh.judge(t, "name-many", { through: THROUGH_OFFICE, elsewhere: [] }, () => sleep(NAMES_TIME)),
-      mesh.judge(t, "name-changing", { through: OTHERS, elsewhere: [] }, () => sleep(NAMES_TIME)),
+      mesh.assertLoss(t, "name-nowhere", { through: THROUGH_LAPTOP, elsewhere: [] }, () =>
+        sleep(DNS_WAIT_MS),
+      ),
+      mesh.assertLoss(t, "name-many", { through: THROUGH_OFFICE, elsewhere: [] }, () => sleep(DNS_WAIT_MS)),
+      mesh.assertLoss(t, "name-changing", { through: OTHERS, elsewhere: [] }, () => sleep(DNS_WAIT_MS)),
     ]);
-    assert.deepEqual(touchedPeers(before, await mesh.devices()), []);
-    const passes = (await mesh.metric("kilomesh_applies_total")) - applies;
+    assert.deepEqual(resetPeers(before, await mesh.devices()), []);
+    const updates = (await mesh.metric("kilomesh_applies_total")) - applies;
     assert.ok(
-      passes <= 3 * mesh.lab.nodes.length,
-      `${passes} changes of hosts for one name in ${NAMES_TIME / 1000} s`,
+      updates <= 3 * mesh.lab.nodes.length,
+      `one changing name caused ${updates} host updates in ${DNS_WAIT_MS / 1000} s`,
     );
   });
 });
 
-/** @param answers addresses for each question in turn */
-function resolves(mesh: FaultMesh, name: string, answers: readonly (readonly string[])[]): Promise<unknown> {
+/** @param answers the addresses to return for each successive query */
+function setDnsAnswers(
+  mesh: FaultMesh,
+  name: string,
+  answers: readonly (readonly string[])[],
+): Promise<unknown> {
   return applyFault(mesh.lab, { fault: "name", name, answers });
 }
 
-function named(name: string): object {
+function dnsEndpoint(name: string): object {
   return { dnsOrIP: { dns: name }, port: PORT };
 }
 
-/** A Peer as another one is, but for what is given. */
+/** Creates a copy of a Peer, with some spec fields overridden. */
 async function create(
   mesh: FaultMesh,
   name: string,
   { apiVersion, kind, spec }: ApiObject,
-  other: object = {},
+  overrides: object = {},
 ): Promise<void> {
   await mesh.lab.controlPlane.api.expect("POST", PEERS, {
     apiVersion,
     kind,
     metadata: { name },
-    spec: { ...(spec as object), ...other },
+    spec: { ...(spec as object), ...overrides },
   });
 }
 
@@ -142,11 +150,11 @@ async function remove(mesh: FaultMesh, name: string): Promise<void> {
   await mesh.lab.controlPlane.api.expect("DELETE", `${PEERS}/${name}`);
 }
 
-/** Lets the mesh call a peer, by a name. */
-async function callByName(mesh: FaultMesh, peer: string, name: string): Promise<void> {
+/** Gives a Peer a DNS endpoint that resolves to its host. */
+async function setDnsEndpoint(mesh: FaultMesh, peer: string, name: string): Promise<void> {
   const host = mesh.host(peer);
   await host.run(["wg", "set", "wg0", "listen-port", String(PORT)]);
-  await resolves(mesh, name, [[host.placed.publicAddress ?? ""]]);
-  const patch = { spec: { endpoint: named(name) } };
+  await setDnsAnswers(mesh, name, [[host.placed.publicAddress ?? ""]]);
+  const patch = { spec: { endpoint: dnsEndpoint(name) } };
   await mesh.lab.controlPlane.api.expect("PATCH", `${PEERS}/${peer}`, patch, "application/merge-patch+json");
 }

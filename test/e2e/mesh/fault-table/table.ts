@@ -1,165 +1,161 @@
 /**
- * The fault table: what may go wrong with a mesh, and what it may cost. Each row is a test in this folder or in `test/e2e/mesh/fault-table-long`.
+ * The fault table: each fault and the packet loss that it may cause. Every row has a test in this folder or
+ * in ../fault-table-long.
  *
- * Counts are pings of 100 a second that get no answer. `through`: on paths that lead through what is hit, beyond the time for which the
- * fault itself lasts; twice or more of what is promised where the promise is in seconds, as tests run beside others (`make prove
- * WHAT=holds` measures the seconds). On all other paths nothing may be lost, whatever the fault.
+ * Paths that do not cross the faulty component must lose nothing. The limits on other paths leave room above
+ * the recovery targets, because tests share the machine. The benchmarks check the targets themselves.
  */
 export interface Row {
   readonly fault: string;
+  /** Pings (at 100 a second) that an affected path may lose, beyond the duration of the fault itself. */
   readonly through: number;
-  /** Why it is this number and no less. */
+  /** The reason for the limit. */
   readonly why: string;
 }
 
-/** Nothing at all: the packets' way is not touched. */
-const NOTHING = 0;
+const NO_LOSS = 0;
 
-/** Promised are 2 s: an event of the kernel, 100 to 500 ms of debounce, a pass; for a device also a handshake. */
-const REPAIRED = 600;
+/** The target is 2 s: a netlink event, 100 to 500 ms of debounce, a reconcile, and possibly a handshake. */
+const LOCAL_REPAIR = 600;
 
-/** A change told by the API server: watch, debounce, pass, handshake. Some 1 s at rest. */
-const TOLD = 600;
+/** About 1 s on an idle machine: a watch event, debounce, a reconcile and a handshake. */
+const API_PROPAGATION = 600;
 
 export const TABLE = {
   "agent-killed": {
-    fault: "kill -9 of an agent, which starts again",
-    through: NOTHING,
-    why: "device, routes and rules are the kernel's; the next agent finds them and changes nothing",
+    fault: "an agent is killed with SIGKILL and restarted",
+    through: NO_LOSS,
+    why: "the link, routes and rules outlive the agent, and the next agent finds nothing to change",
   },
   "agent-upgraded": {
-    fault: "SIGTERM to an agent, the new one starts 3 s later",
-    through: NOTHING,
-    why: "a stop takes nothing down (decision 5); both are of today, as there is no release yet",
+    fault: "an agent is stopped with SIGTERM and replaced 3 s later",
+    through: NO_LOSS,
+    why: "stopping an agent leaves the data plane in place",
   },
   "agent-paused": {
-    fault: "an agent is stopped for 25 s and goes on",
-    through: NOTHING,
-    why: "its last check-in is less than 60 s old all the time",
+    fault: "an agent is paused for 25 s",
+    through: NO_LOSS,
+    why: "its last check-in is never more than 60 s old",
   },
   "agent-paused-long": {
-    fault: "an agent is stopped for so long that its node counts as gone, and goes on",
-    through: TOLD,
-    why: "60 s without a check-in is gone (kilo.md §2.4); counted from its return, which takes a check-in and what follows a change",
+    fault: "an agent is paused until its node is removed from the mesh",
+    through: API_PROPAGATION,
+    why: "a node is removed after 60 s without a check-in; loss counts from the resume until the next check-in propagates",
   },
   "tunnel-killed": {
-    fault: "kill -9 of wireguard-go",
+    fault: "wireguard-go is killed with SIGKILL",
     through: 1400,
-    why: "promised are 7 s: link and device made anew, and a handshake lost on the way is repeated by WireGuard after 5 s",
+    why: "the target is 7 s: the link is re-created, and WireGuard retries a lost handshake after 5 s",
   },
   "host-rebooted": {
-    fault:
-      "a host loses power and starts with an empty network and its key; traffic comes from the far side only",
+    fault: "a host reboots with only its key preserved, and all traffic is inbound",
     through: 1200,
-    why: "promised are 8 s from its agent's start; others keep sessions that the host has forgotten, and would call it after 15 s",
+    why: "the target is 8 s from the agent's start; its peers hold stale sessions and would wait 15 s to handshake",
   },
   "uplink-cut": {
-    fault: "the cable of a host is pulled for 2 s, three times",
+    fault: "a host's uplink is disconnected for 2 s, three times",
     through: 300,
-    why: "sessions outlive it; a second for each carrier that comes back and neighbours that are asked for anew",
+    why: "sessions survive; each reconnection may take a second for the carrier and neighbour discovery",
   },
   "uplink-flapped": {
-    fault: "a host's uplink is set down and up by its own network service, which takes all routes over it",
-    through: REPAIRED,
-    why: "the routes that kg has over it come back with the event",
+    fault: "a host's uplink is set down and up, which deletes all routes over it",
+    through: LOCAL_REPAIR,
+    why: "the netlink event makes the agent restore its routes",
   },
   "address-changed": {
-    fault: "a host gets another public address",
-    through: TOLD,
-    why: "its peers are told by WireGuard itself with the next look at the device; who is behind NAT hears it from the API server first",
+    fault: "a host's public address changes",
+    through: API_PROPAGATION,
+    why: "WireGuard roaming updates its peers, but nodes behind NAT must first learn the address from the API server",
   },
   "key-changed": {
-    fault: "a key file is replaced and kg started anew",
+    fault: "a node's key file is replaced and its agent restarted",
     through: 1000,
-    why: "a start of kg, the new key published, heard, and a handshake; nobody can be reached by a key that others do not know",
+    why: "the agent must start and publish the new key, and its peers must apply it before a handshake can succeed",
   },
   "node-renumbered": {
-    fault: "a Node is deleted and registered anew with another pod range, its agent running",
+    fault: "a Node is re-created with another pod CIDR while its agent runs",
     through: 1000,
-    why: "two changes told by the API server, and new annotations between them",
+    why: "two changes must propagate, and the agent must republish its annotations between them",
   },
   "node-stale-twin": {
-    fault: "a stale Node under an old name has the address, the key and the pod range of a live one",
-    through: NOTHING,
-    why: "who is not alive owns nothing that a live node claims",
+    fault: "a stale Node has the same address, key and pod CIDR as a live one",
+    through: NO_LOSS,
+    why: "a live node wins every conflict with a stale one",
   },
   "nat-shared": {
-    fault: "a second node comes up behind the same public address, and goes",
-    through: NOTHING,
-    why: "a peer is its key, not its address (report R-14)",
+    fault: "a second node starts behind the same public address",
+    through: NO_LOSS,
+    why: "peers are identified by key, not by address",
   },
   "endpoint-shared": {
-    fault: "two nodes behind one NAT announce the same endpoint, and both agents start anew",
-    through: NOTHING,
-    why: "what WireGuard learned of a peer counts, until its own announcement changes",
+    fault: "two nodes behind one NAT announce the same endpoint, and both agents restart",
+    through: NO_LOSS,
+    why: "the endpoint that WireGuard learned is kept until the peer's announced endpoint changes",
   },
   "peer-replaced": {
-    fault:
-      "a Peer is replaced by another with the same key and networks, the new one created first, under a name before or after",
-    through: NOTHING,
-    why: "the tunnel's peer is the key: only its owner in the plan changes",
+    fault: "a Peer is copied under a name that sorts earlier or later, and the original is deleted",
+    through: NO_LOSS,
+    why: "the WireGuard peer is identified by its key, so only its owner in the plan changes",
   },
   "peer-rekeyed": {
-    fault: "a Peer is replaced by another with the same networks and another key, the new one created first",
-    through: TOLD,
-    why: "nothing until the old one is deleted and the machine has its new key, as two cannot have one network; then what a change takes",
+    fault: "a Peer is copied with a new key, and the original is deleted",
+    through: API_PROPAGATION,
+    why: "the old Peer keeps the allowed IPs until it is deleted; then the change must propagate",
   },
   "link-deleted": {
-    fault: "the mesh link is deleted",
+    fault: "the WireGuard link is deleted",
     through: 1400,
-    why: "promised are 2 s; a handshake lost on the way is repeated by WireGuard after 5 s",
+    why: "the target is 2 s, and WireGuard retries a lost handshake after 5 s",
   },
   "firewall-flushed": {
     fault: "all firewall rules of a host are flushed",
-    through: NOTHING,
-    why: "between pods the rules let pass and keep sources as they are; without them packets go the same way",
+    through: NO_LOSS,
+    why: "the rules neither block nor rewrite pod-to-pod traffic, so it flows the same without them",
   },
   "route-deleted": {
-    fault: "routes and policy rules of kg are deleted",
-    through: REPAIRED,
-    why: "back with the event",
+    fault: "the agent's routes and policy rules are deleted",
+    through: LOCAL_REPAIR,
+    why: "the netlink event makes the agent restore them",
   },
   "events-overrun": {
-    fault:
-      "more events of routes and links than the socket holds (ENOBUFS) while the agent is stopped, and drift among them",
-    through: REPAIRED,
-    why: "what was lost is not known, so everything is read anew; counted from the agent's return",
+    fault: "the netlink socket overflows (ENOBUFS) while the agent is paused, and its routes are deleted",
+    through: LOCAL_REPAIR,
+    why: "the agent cannot know which events it missed, so it rereads the host when it resumes",
   },
   "foreign-routes": {
-    fault: "1,000 routes of somebody else come and go",
-    through: NOTHING,
-    why: "they are none of kg's business: no pass applies anything",
+    fault: "another program adds and deletes 1,000 routes",
+    through: NO_LOSS,
+    why: "the agent ignores routes that it does not own",
   },
   "api-away": {
-    fault: "the API server is away for 10 minutes",
-    through: NOTHING,
-    why: "promise 8: the mesh stays as it is, however long",
+    fault: "the API server is unreachable for 10 minutes",
+    through: NO_LOSS,
+    why: "agents keep the mesh unchanged during an outage of any length",
   },
   "relist-storm": {
-    fault:
-      "watches are cut again and again, and every agent lists anew at once, each third time from nothing (410)",
-    through: NOTHING,
-    why: "a list that says what is known changes nothing",
+    fault: "all watches break repeatedly, and every third time the agents must relist (410)",
+    through: NO_LOSS,
+    why: "a list that matches the cache changes nothing",
   },
   "object-1mb": {
-    fault: "a Node and a Peer of 1 MB each",
-    through: NOTHING,
-    why: "one object harms only itself (promise 4)",
+    fault: "a Node and a Peer of 1 MB each are created",
+    through: NO_LOSS,
+    why: "a bad object must not affect any other",
   },
   "name-nowhere": {
-    fault: "the name of a Peer's endpoint resolves to nothing",
-    through: NOTHING,
-    why: "the peer is left without endpoint; the last address counts where there was one",
+    fault: "a Peer's DNS endpoint does not resolve",
+    through: NO_LOSS,
+    why: "the peer keeps its last known address, if it has one",
   },
   "name-many": {
-    fault: "the name of a Peer's endpoint resolves to many addresses, in another order each time",
-    through: NOTHING,
-    why: "an address that is still among the answers stays in use",
+    fault: "a Peer's DNS endpoint resolves to several addresses in changing order",
+    through: NO_LOSS,
+    why: "the current address stays in use while it is among the answers",
   },
   "name-changing": {
-    fault: "the name of a Peer's endpoint resolves to something else each time",
-    through: NOTHING,
-    why: "it moves that peer's endpoint at most; others are not touched",
+    fault: "a Peer's DNS endpoint resolves to a new address each time",
+    through: NO_LOSS,
+    why: "only that peer's endpoint changes",
   },
 } as const satisfies Readonly<Record<string, Row>>;
 

@@ -1,4 +1,4 @@
-/** Ten bad objects at once, on a mesh of real hosts and agents: the good ones do not notice, and people read what is wrong. */
+/** Ten bad objects in a mesh of real agents: valid nodes are unaffected, and each problem is reported. */
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { readFileSync } from "node:fs";
@@ -21,14 +21,14 @@ import {
 
 const run = promisify(execFile);
 
-/** Four nodes in two places, so that three candidates for the Lease are not all. */
-const TWO_PLACES: Scenario = {
+/** Four nodes, so that one is not among the three candidates for the Events Lease. */
+const TWO_LOCATIONS: Scenario = {
   name: "bad-objects",
-  places: ["north", "south"].map((place, at) => ({
-    name: place,
+  places: ["north", "south"].map((location, at) => ({
+    name: location,
     lan: `10.${at + 1}.0.0/24`,
     hosts: [1, 2].map((number) => ({
-      name: `${place}-${number}`,
+      name: `${location}-${number}`,
       public: `203.0.113.${at + 1}${number}`,
       role: { kind: "node", podCIDR: `10.244.${at + 1}${number}.0/24` },
     })),
@@ -36,7 +36,7 @@ const TWO_PLACES: Scenario = {
   hosts: [{ name: "api", public: "203.0.113.200", role: { kind: "control-plane" } }],
 };
 
-/** What `kubectl get events` shows of the ten, as `kind/name reason`. A node of another name than a host's has no agent, but may have annotations. */
+/** The expected Events, as `kind/name reason`. The `x-` Nodes have annotations but no host or agent. */
 const EVENTS = [
   "node/x-no-cidr NodeWithoutPodCIDR",
   "node/x-no-endpoint AnnotationInvalid",
@@ -53,13 +53,13 @@ const EVENTS = [
   "peer/of-a-node DuplicatePrefix",
 ];
 
-/** Others take the Lease of a holder that was killed 15 s after its last renewal, at their next look: 18 s, and as much for a busy machine. */
+/** The Lease expires 15 s after its last renewal and is taken within 18 s. The rest is for a busy machine. */
 const HOLDER_LOST_MS = 40_000;
 
-/** One that was given back is taken at the next look, long before it would have run out. */
+/** A released Lease is taken at the next poll, well before it would have expired. */
 const HANDED_OVER_MS = 10_000;
 
-/** A key that is easy to tell from others, in base64. */
+/** Returns a base64 key that repeats one byte. */
 function keyOf(byte: number): string {
   return Buffer.alloc(32, byte).toString("base64");
 }
@@ -120,11 +120,12 @@ describe("ten bad objects at once", () => {
   let pods: Pod[];
 
   before(async () => {
-    lab = await Lab.start(TWO_PLACES, {
+    lab = await Lab.start(TWO_LOCATIONS, {
       program: join(process.cwd(), "dist/lab.cjs"),
       kg: [join(process.cwd(), "bin/kg")],
     });
-    // Not the pods beside them: where agents take seconds to start, those that are there first see Nodes without a key for so long that it is told.
+    // Start the pods afterwards. They would slow the agents down, and the first agents would then report the
+    // other Nodes as having no key.
     await lab.startKg(DEMO_KG_FLAGS);
     for (const node of lab.nodes) await waitUntilReady(node);
     pods = await lab.addPodOnEveryNode();
@@ -138,11 +139,11 @@ describe("ten bad objects at once", () => {
     return stdout;
   }
 
-  async function assertAllOk(patience: number): Promise<void> {
-    assert.equal(describeFailures(await waitForPaths(allPairs(pods), { deadline: patience })), "");
+  async function assertAllOk(timeout: number): Promise<void> {
+    assert.equal(describeFailures(await waitForPaths(allPairs(pods), { deadline: timeout })), "");
   }
 
-  /** `kind/name reason`, and how often each was told. */
+  /** Returns the count of each warning Event, by `kind/name reason`. */
   async function events(): Promise<Map<string, number>> {
     const path =
       "jsonpath={range .items[*]}{.involvedObject.kind}/{.involvedObject.name} {.reason} {.count}{'\\n'}{end}";
@@ -152,7 +153,7 @@ describe("ten bad objects at once", () => {
       const [object = "", reason = "", count = ""] = line.split(" ");
       return [`${object.toLowerCase()} ${reason}`, Number(count)] as const;
     });
-    assert.equal(new Set(pairs.map(([name]) => name)).size, pairs.length, `one Event each:\n${text}`);
+    assert.equal(new Set(pairs.map(([name]) => name)).size, pairs.length, `duplicate Events:\n${text}`);
     return new Map(pairs);
   }
 
@@ -162,25 +163,25 @@ describe("ten bad objects at once", () => {
     return lab.nodes.find(({ name }) => identity.startsWith(`${name}_`));
   }
 
-  /** Waits for a holder other than this one. */
-  async function nextHolder(before: LabHost, patience: number): Promise<LabHost> {
-    const deadline = Date.now() + patience;
+  /** Waits until another node holds the Lease. */
+  async function nextHolder(before: LabHost, timeout: number): Promise<LabHost> {
+    const deadline = Date.now() + timeout;
     for (;;) {
       const now = await holder();
       if (now !== undefined && now !== before) return now;
-      assert.ok(Date.now() < deadline, `the Lease is still that of ${now?.name}`);
+      assert.ok(Date.now() < deadline, `the Lease is still held by ${now?.name}`);
       await sleep(200);
     }
   }
 
-  /** Waits until these Events are there and no others. */
-  async function eventually(wanted: readonly string[], patience: number): Promise<Map<string, number>> {
-    const deadline = Date.now() + patience;
+  /** Waits until exactly these Events exist. */
+  async function waitForEvents(expected: readonly string[], timeout: number): Promise<Map<string, number>> {
+    const deadline = Date.now() + timeout;
     for (;;) {
       const found = await events();
       const names = [...found.keys()].sort();
-      if (names.join() === [...wanted].sort().join()) return found;
-      if (Date.now() > deadline) assert.deepEqual(names, [...wanted].sort());
+      if (names.join() === [...expected].sort().join()) return found;
+      if (Date.now() > deadline) assert.deepEqual(names, [...expected].sort());
       await sleep(500);
     }
   }
@@ -193,12 +194,12 @@ describe("ten bad objects at once", () => {
     ]);
   }
 
-  test("without a bad object nobody has asked for a Lease", async () => {
+  test("no Lease is created while all objects are valid", async () => {
     await assert.rejects(kubectl("get", "lease", "-n", "kube-system", "kilomesh-events"), /NotFound/);
     assert.equal((await events()).size, 0);
   });
 
-  test("no packet between good ones is lost while ten come, and each becomes one Event", async () => {
+  test("each problem becomes one Event, and valid nodes lose no packet", async () => {
     const [first, ...others] = pods;
     assert.ok(first !== undefined);
     const streams = await Promise.all(others.map((pod) => lab.stream(first, pod.address)));
@@ -207,9 +208,9 @@ describe("ten bad objects at once", () => {
       JSON.stringify({ apiVersion: "v1", kind: "List", items: badObjects() }),
     );
     await kubectl("apply", "-f", file);
-    const told = await eventually(EVENTS, 30_000);
+    const reported = await waitForEvents(EVENTS, 30_000);
     for (const stream of streams) assert.equal((await stream.stop()).lost, 0);
-    assert.deepEqual(new Set(told.values()), new Set([1]));
+    assert.deepEqual(new Set(reported.values()), new Set([1]));
     assert.equal(describeFailures(await checkPaths(allPairs(pods))), "");
   });
 
@@ -220,12 +221,12 @@ describe("ten bad objects at once", () => {
       /Warning\s+PeerWithoutKey\s+\S+\s+kilomesh.*\s+spec\.publicKey is missing or not 32 bytes/,
     );
     const node = await kubectl("describe", "node", "x-wrong-key");
-    assert.match(node, /Warning\s+AnnotationInvalid\s.*cannot read annotation kilo\.squat\.ai\/key: "AAAA"/);
+    assert.match(node, /Warning\s+AnnotationInvalid\s.*cannot parse annotation kilo\.squat\.ai\/key: "AAAA"/);
     assert.match(await kubectl("get", "events"), /NodeStale\s+node\/x-stale\s+last check-in/);
   });
 
   test("kubectl get shows which Peers are accepted, and why others are not", async () => {
-    const wanted = [
+    const expected = [
       "bits True HostBitsMasked",
       "no-ips False PeerInvalid",
       "no-key False PeerWithoutKey",
@@ -235,14 +236,14 @@ describe("ten bad objects at once", () => {
     const path =
       "jsonpath={range .items[*]}{.metadata.name} {.status.conditions[0].status} {.status.conditions[0].reason}{'\\n'}{end}";
     for (const deadline = Date.now() + 30_000; ; await sleep(500)) {
-      const told = (await kubectl("get", "peers", "-o", path)).trim().split("\n");
-      if (told.join() === wanted.join()) break;
-      if (Date.now() > deadline) assert.deepEqual(told, wanted);
+      const reported = (await kubectl("get", "peers", "-o", path)).trim().split("\n");
+      if (reported.join() === expected.join()) break;
+      if (Date.now() > deadline) assert.deepEqual(reported, expected);
     }
     assert.match(await kubectl("get", "peers", "-o", "wide"), /NAME\s+ACCEPTED\s.*REASON\s/);
   });
 
-  test("each agent's log names each once, and its counter has it", async () => {
+  test("each agent logs each problem once and counts it in its metrics", async () => {
     for (const node of lab.nodes) {
       const lines = readFileSync(node.kg?.log ?? "", "utf8").split("\n");
       const names = lines
@@ -257,48 +258,48 @@ describe("ten bad objects at once", () => {
     }
   });
 
-  test("three agents are restarted: the same Events, none told again", async () => {
-    const writing = await holder();
-    const others = lab.nodes.filter((node) => node !== writing).slice(0, 3);
+  test("restarting three agents repeats no Event", async () => {
+    const leaseHolder = await holder();
+    const others = lab.nodes.filter((node) => node !== leaseHolder).slice(0, 3);
     for (const node of others) {
       await node.restartKg();
       await sleep(1_000);
     }
     await sleep(8_000);
-    assert.deepEqual(new Set((await eventually(EVENTS, 5_000)).values()), new Set([1]));
+    assert.deepEqual(new Set((await waitForEvents(EVENTS, 5_000)).values()), new Set([1]));
     assert.equal(describeFailures(await checkPaths(allPairs(pods))), "");
   });
 
-  test("the holder of the Lease is stopped: another holds it long before it runs out", async () => {
-    const writing = await holder();
-    assert.ok(writing !== undefined);
-    await writing.stopKg();
-    const next = await nextHolder(writing, HANDED_OVER_MS);
-    await writing.startKg();
-    assert.notEqual(next, writing);
+  test("a stopped Lease holder hands over before the Lease expires", async () => {
+    const leaseHolder = await holder();
+    assert.ok(leaseHolder !== undefined);
+    await leaseHolder.stopKg();
+    const next = await nextHolder(leaseHolder, HANDED_OVER_MS);
+    await leaseHolder.startKg();
+    assert.notEqual(next, leaseHolder);
   });
 
-  test("the holder is killed and does not come back: another goes on, with the same Events", async () => {
-    const writing = await holder();
-    assert.ok(writing !== undefined);
-    await writing.kg?.kill();
-    await nextHolder(writing, HOLDER_LOST_MS);
+  test("another agent takes over the Events when the Lease holder is killed", async () => {
+    const leaseHolder = await holder();
+    assert.ok(leaseHolder !== undefined);
+    await leaseHolder.kg?.kill();
+    await nextHolder(leaseHolder, HOLDER_LOST_MS);
     const { api } = lab.controlPlane;
     await api.expect(
       "POST",
       "/apis/kilo.squat.ai/v1alpha1/peers",
       peer("late", { publicKey: keyOf(0), allowedIPs: ["10.9.9.0/24"] }),
     );
-    const told = await eventually([...EVENTS, "peer/late PeerWithoutKey"], 20_000);
-    assert.deepEqual(new Set(told.values()), new Set([1]));
-    await writing.startKg();
+    const reported = await waitForEvents([...EVENTS, "peer/late PeerWithoutKey"], 20_000);
+    assert.deepEqual(new Set(reported.values()), new Set([1]));
+    await leaseHolder.startKg();
     await assertAllOk(20_000);
   });
 
-  test("what is repaired is said to be over, in the same Event", async () => {
+  test("fixing a problem marks its Event as resolved", async () => {
     await kubectl("delete", "peer", "late");
     await kubectl("patch", "peer", "bits", "--type=merge", "-p", '{"spec":{"allowedIPs":["10.101.0.0/24"]}}');
-    await eventually(
+    await waitForEvents(
       EVENTS.filter((name) => name !== "peer/bits HostBitsMasked"),
       90_000,
     );

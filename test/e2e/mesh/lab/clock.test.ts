@@ -4,7 +4,7 @@ import { resolve } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { applyFault, DEMO_KG_FLAGS, Lab } from "../../../../src/lab/index.ts";
 import { eventually } from "../fault-table/mesh.ts";
-import { twoPlaces } from "./two-places.ts";
+import { twoPlaces } from "./two-locations.ts";
 
 describe("an agent with a wrong clock", () => {
   let lab: Lab;

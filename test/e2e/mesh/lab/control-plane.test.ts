@@ -19,7 +19,7 @@ describe("the control plane of a lab", () => {
 
   after(() => lab?.stop());
 
-  test("people reach it with kubectl from the machine", async () => {
+  test("is reachable with kubectl from outside the lab", async () => {
     const kubectl = ["--kubeconfig", lab.controlPlane.kubeconfig, "get", "nodes", "-o", "name"];
     const { stdout } = await run("kubectl", kubectl);
     assert.deepEqual(stdout.trim().split("\n"), [
@@ -31,14 +31,14 @@ describe("the control plane of a lab", () => {
     ]);
   });
 
-  test("every node reaches it with its own credentials, also from behind NAT", async () => {
+  test("is reachable from every node with the node's credentials, also through NAT", async () => {
     for (const node of lab.nodes) {
       const stdout = await node.run(["kubectl", "--kubeconfig", KUBECONFIG, "get", "nodes", "-o", "name"]);
       assert.match(stdout, new RegExp(`^node/${node.name}$`, "m"));
     }
   });
 
-  test("Nodes are as a kubelet would make them, Peers have no endpoint", async () => {
+  test("has Nodes as a kubelet would register them, and Peers without an endpoint", async () => {
     const { items } = await lab.controlPlane.objects();
     const home = items.find((object) => object.metadata.name === "home-1");
     assert.ok(home !== undefined);
@@ -57,7 +57,7 @@ describe("the control plane of a lab", () => {
     ]);
   });
 
-  test("the key of a Peer belongs to its public key", async () => {
+  test("holds the private key that matches a Peer's public key", async () => {
     const { items } = await lab.controlPlane.objects();
     const peer = items.find((object) => object.kind === "Peer");
     assert.ok(peer !== undefined);
@@ -67,7 +67,7 @@ describe("the control plane of a lab", () => {
     assert.equal(derived, (peer.spec as { publicKey: string }).publicKey);
   });
 
-  test("a frozen server does not answer, and does when it is thawed", async () => {
+  test("does not respond while frozen, and responds again when thawed", async () => {
     const node = lab.host("north-1");
     const ask = (timeout: string) =>
       node.execute(["kubectl", "--kubeconfig", KUBECONFIG, `--request-timeout=${timeout}`, "get", "nodes"]);

@@ -1,4 +1,4 @@
-/** What the demo tells people to try, tried: with the programs as they are built, and the flags of the demo but for the default of --wireguard. */
+/** Runs the experiments that the demo suggests, with the demo's flags but the default --wireguard. */
 import assert from "node:assert/strict";
 import { execFile, execFileSync } from "node:child_process";
 import { join } from "node:path";
@@ -32,14 +32,14 @@ const run = promisify(execFile);
 /** Milliseconds between the pings of a stream. */
 const PING_INTERVAL = 10;
 
-/** How many a node of this machine has. */
+/** The expected number of wireguard-go processes per node. */
 const DAEMONS = wireguardOfThisMachine() === "kernel" ? 0 : 1;
 
-describe("what the demo suggests", () => {
+describe("the experiments that the demo suggests", () => {
   let lab: Lab;
   let pods: Pod[];
   let laptop: PathEnd;
-  let keeping: Promise<void>;
+  let peerUpdates: Promise<void>;
   const ended = new AbortController();
 
   before(async () => {
@@ -51,14 +51,14 @@ describe("what the demo suggests", () => {
     const [peer] = await connectPeers(lab, DEMO_KG_FLAGS);
     assert.ok(peer !== undefined);
     laptop = peer;
-    keeping = keepPeersConnected(lab, { topologyFlags: DEMO_KG_FLAGS, signal: ended.signal });
+    peerUpdates = keepPeersConnected(lab, { topologyFlags: DEMO_KG_FLAGS, signal: ended.signal });
     await assertAllOk(everyPath(), 30_000);
     await waitUntilStill(lab.nodes);
   });
 
   after(async () => {
     ended.abort();
-    await keeping;
+    await peerUpdates;
     await lab?.stop();
   });
 
@@ -77,7 +77,7 @@ describe("what the demo suggests", () => {
     return stdout;
   }
 
-  /** Streams of pings between places while something is done and for a while after it. */
+  /** Measures loss during a change and for `settle` milliseconds after it. */
   async function during(
     change: () => Promise<unknown>,
     settle: number,
@@ -90,7 +90,7 @@ describe("what the demo suggests", () => {
     return Promise.all(streams.map((stream) => stream.stop()));
   }
 
-  test("--wireguard is left out: a wireguard-go serves where the kernel cannot, and only one on each node", async () => {
+  test("by default, each node runs one wireguard-go only if the kernel lacks WireGuard", async () => {
     for (const node of lab.nodes) {
       const kind = await node.run(["ip", "-d", "link", "show", "kilo0"]);
       assert.equal(/wireguard/.test(kind), DAEMONS === 0, kind);
@@ -98,27 +98,27 @@ describe("what the demo suggests", () => {
     }
   });
 
-  test("kill -9 of kg: no packet is lost, and it converges again without a change", async () => {
+  test("killing an agent loses no packet, and its successor changes nothing", async () => {
     const node = lab.host("north-1");
-    const look = await fingerprint(node);
+    const snapshot = await fingerprint(node);
     const [through] = await during(() => node.restartKg(), 4000, [[pod("north-2"), pod("south-1")]]);
     assert.equal(through?.lost, 0);
-    assert.equal(await fingerprint(node), look);
+    assert.equal(await fingerprint(node), snapshot);
   });
 
-  test("kill -TERM of kg: it ends in order, and what it made stands", async () => {
+  test("an agent exits cleanly on SIGTERM and leaves the data plane in place", async () => {
     const node = lab.host("south-2");
-    const look = await fingerprint(node);
+    const snapshot = await fingerprint(node);
     const kg = node.kg;
     assert.ok(kg !== undefined);
     const [through] = await during(() => node.stopKg(), 500, [[pod("north-1"), pod("south-2")]]);
     assert.equal(await kg.ended, 0);
     assert.equal(through?.lost, 0);
-    assert.equal(await fingerprint(node), look);
+    assert.equal(await fingerprint(node), snapshot);
     await node.startKg();
   });
 
-  test("kill -9 of wireguard-go: back within seconds, and no other node loses anything; where the kernel serves there is none to kill", async (context) => {
+  test("killing wireguard-go, where it runs, interrupts only its own node for a few seconds", async (context) => {
     const node = lab.host("north-1");
     let killed = 0;
     const [hit, other] = await during(
@@ -134,14 +134,14 @@ describe("what the demo suggests", () => {
     context.diagnostic(`${hit?.lost} of ${hit?.sent} lost on the node, gap ${hit?.longestGap} ms`);
     assert.equal(killed, DAEMONS);
     assert.ok(hit !== undefined);
-    assert.equal(hit.lost > 0, killed > 0, "the stream goes through it");
-    // Promised are 7 s; a handshake that is lost on the way takes 5 s more.
+    assert.equal(hit.lost > 0, killed > 0, "the stream must depend on the killed process");
+    // The target is 7 s, and a lost handshake adds 5 s.
     assert.ok(hit.lost * PING_INTERVAL <= 12_000, `${hit.lost} lost`);
     assert.equal(other?.lost, 0);
     await assertAllOk(everyPath(), 20_000);
   });
 
-  test("leader=true: seconds are lost from nodes and from the laptop, then every path is as it was", async (context) => {
+  test("changing the leader interrupts nodes and the laptop for a few seconds, then all paths recover", async (context) => {
     const results = await during(
       () => kubectl("annotate", "node", "north-2", "kilo.squat.ai/leader=true"),
       8000,
@@ -154,13 +154,13 @@ describe("what the demo suggests", () => {
     );
     context.diagnostic(`lost ${results.map(({ lost }) => lost).join(", ")}`);
     for (const { lost } of results) assert.ok(lost * PING_INTERVAL <= 6000, `${lost} lost`);
-    assert.equal(results[3]?.lost, 0, "a session that has nothing to do with it");
+    assert.equal(results[3]?.lost, 0, "an unrelated session lost packets");
     const leader = await lab.host("north-2").run(["ip", "-4", "addr", "show", "kilo0"]);
     assert.match(leader, /10\.4\.0\./);
     await assertAllOk(everyPath(), 20_000);
   });
 
-  test("a region label: the node is a place of its own, and every path goes on", async () => {
+  test("changing a region label moves the node to its own location, and all paths recover", async () => {
     await kubectl("label", "node", "south-2", "--overwrite", "topology.kubernetes.io/region=east");
     await waitUntilStill(lab.nodes);
     const address = await lab.host("south-2").run(["ip", "-4", "addr", "show", "kilo0"]);
@@ -168,7 +168,7 @@ describe("what the demo suggests", () => {
     await assertAllOk(everyPath(), 20_000);
   });
 
-  test("a flushed firewall is written again", async () => {
+  test("a flushed firewall is restored", async () => {
     const node = lab.host("south-1");
     const table = ["nft", "-s", "list", "table", "inet", "kilomesh"];
     await waitUntilStill(lab.nodes);
@@ -178,22 +178,22 @@ describe("what the demo suggests", () => {
     await assertAllOk(everyPath(), 20_000);
   });
 
-  test("a deleted link is made again, with one wireguard-go", async () => {
+  test("a deleted link is re-created without an extra wireguard-go", async () => {
     const node = lab.host("south-1");
-    const look = [
+    const snapshot = [
       "sh",
       "-c",
       "wg show kilo0 allowed-ips | sort; ip route show dev kilo0; ip -br -4 addr show kilo0",
     ];
-    const before = await node.run(look);
+    const before = await node.run(snapshot);
     const daemons = node.processes("wireguard-go").length;
     await applyFault(lab, { fault: "delete-link", host: node.name });
-    await untilSame(before, async () => (await node.execute(look)).stdout);
+    await untilSame(before, async () => (await node.execute(snapshot)).stdout);
     await assertAllOk(everyPath(), 20_000);
     assert.equal(node.processes("wireguard-go").length, daemons);
   });
 
-  test("kg plan of the cluster says what a second peer needs", async () => {
+  test("kg plan shows a Peer the current leaders", async () => {
     const objects = await kubectl("get", "nodes,peers", "-o", "json");
     const kg = join(process.cwd(), "bin/kg");
     const plan = execFileSync(kg, ["plan", "-f", "-", "--peer", "laptop", ...DEMO_KG_FLAGS], {
@@ -202,7 +202,7 @@ describe("what the demo suggests", () => {
     assert.match(plan.toString(), /Node north-2, leader of location:north/);
   });
 
-  test("kubectl delete peer: the laptop is out, and nobody else loses anything", async () => {
+  test("deleting a Peer disconnects the laptop and affects no other traffic", async () => {
     const [others] = await during(() => kubectl("delete", "peer", "laptop"), 2000, [
       [pod("south-1"), pod("north-1")],
     ]);
@@ -215,10 +215,10 @@ describe("what the demo suggests", () => {
   });
 });
 
-async function untilSame(wanted: string, look: () => Promise<string>): Promise<void> {
+async function untilSame(expected: string, snapshot: () => Promise<string>): Promise<void> {
   const deadline = Date.now() + 15_000;
-  for (let seen = await look(); seen !== wanted; seen = await look()) {
-    assert.ok(Date.now() < deadline, `not as it was:\n${seen}\nwanted:\n${wanted}`);
+  for (let seen = await snapshot(); seen !== expected; seen = await snapshot()) {
+    assert.ok(Date.now() < deadline, `not restored:\n${seen}\nexpected:\n${expected}`);
     await sleep(200);
   }
 }

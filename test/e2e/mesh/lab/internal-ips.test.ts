@@ -1,4 +1,6 @@
-/** `--route-internal-ip=false` (report K-45): the sites' own networks lead to nodes' internal IPs, and the mesh to pods alone. */
+/**
+ * With `--route-internal-ip=false`, the mesh routes only pod CIDRs and leaves internal IPs to the underlay.
+ */
 import assert from "node:assert/strict";
 import { resolve } from "node:path";
 import { after, before, describe, test } from "node:test";
@@ -14,13 +16,13 @@ import {
 
 const TWO_EACH: Scenario = {
   name: "internal-ips",
-  places: [1, 2].map((place) => ({
-    name: `place-${place}`,
-    lan: `10.${place}.0.0/24`,
+  places: [1, 2].map((site) => ({
+    name: `place-${site}`,
+    lan: `10.${site}.0.0/24`,
     hosts: [1, 2].map((node) => ({
-      name: `node-${place}${node}`,
-      public: `203.0.113.${place}${node}`,
-      role: { kind: "node", podCIDR: `10.244.${place}${node}.0/24` },
+      name: `node-${site}${node}`,
+      public: `203.0.113.${site}${node}`,
+      role: { kind: "node", podCIDR: `10.244.${site}${node}.0/24` },
     })),
   })),
   hosts: [{ name: "api", public: "203.0.113.200", role: { kind: "control-plane" } }],
@@ -38,7 +40,7 @@ describe("internal IPs outside the mesh", () => {
 
   after(() => lab?.stop());
 
-  test("nodes that lead their place, and those that do not, reach pods elsewhere", async () => {
+  test("leaders and followers reach pods in other locations", async () => {
     const hosts = await Promise.all(lab.nodes.map((node) => lab.hostEnd(node)));
     const checked = await waitForPaths(crossPairs(hosts, pods), { deadline: 60_000 });
     assert.equal(describeFailures(checked), "");

@@ -1,7 +1,10 @@
-/** A lab for the leftover tests, run as a program of its own: builds, starts everything that can be left, says so, and stays. */
+/**
+ * A child process for leftovers.test.ts. It starts a lab with every kind of resource that could leak, prints
+ * how to find them, and keeps running.
+ */
 import { readlinkSync } from "node:fs";
 import { applyFault, Lab } from "../../../../src/lab/index.ts";
-import { THREE_PLACES, threePlacesPlans } from "./stand-in.ts";
+import { THREE_PLACES, threePlacesPlans } from "./stub-agent.ts";
 import { standInOptions } from "./support.ts";
 
 async function main(): Promise<void> {

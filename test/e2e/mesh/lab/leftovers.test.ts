@@ -9,17 +9,17 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { build } from "esbuild";
 import { changedSince, traces } from "../../../../bench/mesh/traces.ts";
 import { Lab, ScenarioError } from "../../../../src/lab/index.ts";
-import { THREE_PLACES } from "./stand-in.ts";
+import { THREE_PLACES } from "./stub-agent.ts";
 import { standInOptions } from "./support.ts";
 
-interface Traces {
+interface LabResources {
   readonly folder: string;
   readonly networks: readonly string[];
-  /** Process id of a program that the lab started and waits for. */
+  /** The PID of a child that the lab waits for. */
   readonly stoppable: number;
 }
 
-describe("nothing is left", () => {
+describe("a lab leaves nothing behind", () => {
   test("when the lab is killed", async () => {
     const { lab, traces } = await startLab();
     lab.kill("SIGKILL");
@@ -27,7 +27,7 @@ describe("nothing is left", () => {
     await assertNothingLeft(traces);
   });
 
-  test("when the lab is killed and a program in it is stopped", async () => {
+  test("when it is killed while its processes are paused", async () => {
     const { lab, traces } = await startLab();
     for (const pid of processesIn(traces.networks)) {
       if (readOr(() => readFileSync(`/proc/${pid}/comm`, "utf8")) === "wireguard-go\n")
@@ -48,7 +48,7 @@ describe("nothing is left", () => {
     await assertNothingLeft(traces);
   });
 
-  test("when a program in it is stopped", async () => {
+  test("when it stops while one of its processes is paused", async () => {
     const lab = await Lab.start(THREE_PLACES, await standInOptions([]));
     const networks = lab.hosts.map((host) => readlinkSync(`/proc/${host.site.pid}/ns/net`));
     const daemon = await lab.host("n1").startDaemon("sleeper", ["sleep", "1000"]);
@@ -57,11 +57,11 @@ describe("nothing is left", () => {
     await lab.stop();
     assert.equal(existsSync(lab.state.path), false);
     assert.deepEqual(processesIn(networks), []);
-    // What watched over the folder is killed by then, which a busy machine does in its own time.
+    // The folder's watchdog process has been killed, but may take a while to exit on a busy machine.
     await assertNothingLeft({ folder: lab.state.path, networks, stoppable: 0 });
   });
 
-  test("when the lab is killed while it builds", async () => {
+  test("when it is killed during startup", async () => {
     const lab = spawnLab();
     await sleep(250);
     lab.kill("SIGKILL");
@@ -85,18 +85,18 @@ describe("nothing is left", () => {
     assert.deepEqual(foldersOf(process.pid), []);
   });
 
-  test("by a lab that ended in order, however often it is stopped", async () => {
+  test("when it is stopped twice concurrently", async () => {
     const lab = await Lab.start(THREE_PLACES, await standInOptions([]));
     const networks = lab.hosts.map((host) => readlinkSync(`/proc/${host.site.pid}/ns/net`));
     await Promise.all([lab.stop(), lab.stop()]);
     assert.equal(existsSync(lab.state.path), false);
     assert.deepEqual(processesIn(networks), []);
-    // What watched over the folder is killed by then, which a busy machine does in its own time.
+    // The folder's watchdog process has been killed, but may take a while to exit on a busy machine.
     await assertNothingLeft({ folder: lab.state.path, networks, stoppable: 0 });
   });
 });
 
-test("what the claim about things left behind looks at has a running lab in it, and not one that ended", async () => {
+test("the benchmarks' leftover check detects a running lab but not a stopped one", async () => {
   const before = traces();
   const lab = await Lab.start(THREE_PLACES, await standInOptions([]));
   const [host] = lab.hosts;
@@ -110,13 +110,13 @@ test("what the claim about things left behind looks at has a running lab in it, 
   assert.ok(!left.includes(network) && !left.includes(folder), left.join("\n"));
 });
 
-async function startLab(): Promise<{ lab: ChildProcess; traces: Traces }> {
+async function startLab(): Promise<{ lab: ChildProcess; traces: LabResources }> {
   await bundled();
   const lab = spawnLab();
   assert.ok(lab.stdout !== null);
   const [line] = (await once(createInterface({ input: lab.stdout }), "line")) as [string];
-  const traces = JSON.parse(line) as Traces;
-  // Else the test would see nothing because it looks for the wrong things.
+  const traces = JSON.parse(line) as LabResources;
+  // Make sure that the checks find a running lab, or they would pass vacuously later.
   assert.ok(processesIn(traces.networks).length > 10);
   assert.ok(processesThatMention(traces.folder).length > 0);
   return { lab, traces };
@@ -141,12 +141,12 @@ async function bundled(): Promise<void> {
   });
 }
 
-/** Some 0.6 s at rest. */
+/** Cleanup takes about 0.6 s on an idle machine. */
 const GONE_WITHIN_MS = 15_000;
 
-async function assertNothingLeft(traces: Traces): Promise<void> {
+async function assertNothingLeft(traces: LabResources): Promise<void> {
   const deadline = Date.now() + GONE_WITHIN_MS;
-  // Who removes the folder mentions it, and ends after that.
+  // The watchdog has the folder in its command line, and exits after removing it.
   const isLeft = (): boolean =>
     existsSync(traces.folder) ||
     processesIn(traces.networks).length > 0 ||

@@ -12,12 +12,12 @@ import {
   waitForPaths,
   waitUntilStill,
 } from "../../../../src/lab/index.ts";
-import { THREE_PLACES, threePlacesPlans } from "./stand-in.ts";
+import { THREE_PLACES, threePlacesPlans } from "./stub-agent.ts";
 import { standInOptions } from "./support.ts";
 
 const MESH_PREFIXES = ["10.244.0.0/16", "10.4.0.0/16"];
 
-describe("a lab of three places", () => {
+describe("a lab with three sites and stub agents", () => {
   let lab: Lab;
   let pods: PathEnd[];
 
@@ -37,7 +37,7 @@ describe("a lab of three places", () => {
     assert.equal(checked.length, 15);
   });
 
-  test("pods have the MTU and an address of the range that the CNI file says", () => {
+  test("pods get their MTU and address range from the CNI configuration", () => {
     assert.deepEqual(
       pods.map((pod) => [pod.address, pod.mtu]),
       [
@@ -56,7 +56,7 @@ describe("a lab of three places", () => {
     assert.match(result.reason ?? "", /too long/);
   });
 
-  test("a stream through the mesh loses nothing while nothing happens, and shows a cut", async () => {
+  test("a stream loses nothing on a healthy mesh, and measures an outage", async () => {
     const [pod] = lab.host("n1").pods;
     assert.ok(pod !== undefined);
     const quiet = await lab.stream(pod, "10.244.2.2");
@@ -83,7 +83,7 @@ describe("a lab of three places", () => {
     );
   });
 
-  test("a cut host is unreachable while cut and reachable again after", async () => {
+  test("a disconnected host is unreachable until it is reconnected", async () => {
     const [from, to] = pods;
     assert.ok(from !== undefined && to !== undefined);
     const heal = await applyFault(lab, { fault: "cut", host: "s1" });
@@ -93,7 +93,7 @@ describe("a lab of three places", () => {
     assert.equal(checked?.result.ok, true);
   });
 
-  test("between places no mesh address is seen, and the capture would have seen one", async () => {
+  test("no mesh address is visible between sites, and the capture detects a deliberate leak", async () => {
     const capture = await lab.captureLeaks(MESH_PREFIXES);
     await waitForPaths(allPairs(pods), { deadline: 60_000 });
     assert.deepEqual(capture.packets(), []);
@@ -105,7 +105,7 @@ describe("a lab of three places", () => {
     assert.match(leaks.join("\n"), /203\.0\.113\.11 > 10\.244\.99\.1/);
   });
 
-  test("the node behind NAT is seen as its router, at the port that it uses", async () => {
+  test("a node behind NAT appears at its router's address, with its port preserved", async () => {
     const endpoints = await lab.host("n1").run(["wg", "show", "kilo0", "endpoints"]);
     assert.match(endpoints, /198\.51\.100\.7:51820/);
   });
@@ -118,32 +118,32 @@ describe("a lab of three places", () => {
     assert.equal(lab.host("n1").processes("wireguard-go").length, 1);
   });
 
-  test("a host at rest looks the same, and differs after a change", async () => {
+  test("a host's fingerprint is stable until its configuration changes", async () => {
     await waitUntilStill(lab.nodes, { quiet: 400 });
     const n1 = lab.host("n1");
     const before = await fingerprint(n1);
-    for (let look = 0; look < 10; look += 1) assert.equal(await fingerprint(n1), before);
+    for (let attempt = 0; attempt < 10; attempt += 1) assert.equal(await fingerprint(n1), before);
     await n1.run(["ip", "route", "add", "10.99.0.0/24", "dev", "kilo0"]);
     assert.notEqual(await fingerprint(n1), before);
   });
 
   test("wireguard-go is killed on one host only", async () => {
     assert.equal(lab.host("s1").signalProcesses("wireguard-go", "SIGKILL"), 1);
-    // Its end takes its device down, for which it may have to wait.
+    // The process may block for a while on removing its link.
     for (
       const deadline = Date.now() + 15_000;
       lab.host("s1").processes("wireguard-go").length > 0;
       await sleep(50)
     )
-      assert.ok(Date.now() < deadline, "it lives");
+      assert.ok(Date.now() < deadline, "wireguard-go is still running");
     assert.equal(lab.host("n1").processes("wireguard-go").length, 1);
     await lab.host("s1").restartKg();
-    // Not h1: it is behind NAT and keeps its old session for 15 s before it calls again; `kg` does better, the stand-in does not.
+    // Skip h1. It is behind NAT and keeps its old session for 15 s, which the stub agent does not shorten.
     const checked = await waitForPaths(allPairs(pods.slice(0, 2)), { deadline: 60_000 });
     assert.equal(describeFailures(checked), "");
   });
 
-  test("a host that lost power comes back with its disk, its kg and its pods", async () => {
+  test("a rebooted host keeps its disk and restarts its agent and pods", async () => {
     const h1 = lab.host("h1");
     await h1.run(["sh", "-c", "echo kept >/var/lib/kilo/mark; echo gone >/run/mark"]);
     await h1.reboot();
@@ -158,7 +158,7 @@ describe("a lab of three places", () => {
     assert.equal(describeFailures(checked), "");
   });
 
-  test("a pod that is removed gives its address back", async () => {
+  test("removing a pod releases its address", async () => {
     const n1 = lab.host("n1");
     const extra = await n1.addPod("extra");
     assert.match(extra.address, /^10\.244\.1\.\d+$/);

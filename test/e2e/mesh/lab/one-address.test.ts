@@ -1,4 +1,4 @@
-/** Nodes that have one address each, at which everybody reaches them: it is endpoint and internal IP. */
+/** Nodes whose single address is both their WireGuard endpoint and their internal IP. */
 import assert from "node:assert/strict";
 import { resolve } from "node:path";
 import { after, before, describe, test } from "node:test";
@@ -12,7 +12,7 @@ import {
   waitForPaths,
 } from "../../../../src/lab/index.ts";
 
-/** One network with the nodes of two places. */
+/** Two locations on one LAN. */
 const FLAT: Scenario = {
   name: "one-address",
   places: [
@@ -33,7 +33,7 @@ const FLAT: Scenario = {
   hosts: [{ name: "api", public: "203.0.113.200", role: { kind: "control-plane" } }],
 };
 
-/** What it does with forwarded packets, as far as it matters here. */
+/** The only kube-proxy rule that matters here. */
 const KUBE_PROXY = `table ip kube-proxy {
   chain filter-forward {
     type filter hook forward priority -110;
@@ -55,7 +55,7 @@ describe("nodes with one address each", () => {
 
   after(() => lab?.stop());
 
-  test("nodes that lead their place, and those that do not, reach pods elsewhere, and no answer to them is in clear", async () => {
+  test("leaders and followers reach pods in other locations, and replies to the leader are encrypted", async () => {
     const hosts = await Promise.all(lab.nodes.map((node) => lab.hostEnd(node)));
     const leader = lab.host("node-11").address;
     const answers = await lab.capture("site", `icmp and src net ${PODS_OF_SOUTH} and dst host ${leader}`);
@@ -64,20 +64,20 @@ describe("nodes with one address each", () => {
     assert.deepEqual(await answers.stop(), []);
   });
 
-  test("all reach all hosts, although kube-proxy drops what belongs to no connection that it knows", async () => {
+  test("hosts and pods reach all hosts although kube-proxy drops packets with an invalid conntrack state", async () => {
     const hosts = await Promise.all(lab.nodes.map((node) => lab.hostEnd(node)));
     await Promise.all(lab.nodes.map((node) => node.run(["nft", "-f", "-"], { input: KUBE_PROXY })));
     const checked = await waitForPaths(crossPairs([...hosts, ...pods], hosts), { deadline: 60_000 });
     assert.equal(describeFailures(checked), "");
   });
 
-  test("the same where a follower's way to the far leader is its own leader, as Kilo's agents make it", async () => {
+  test("a follower reaches the remote leader when routed through its own leader, as with Kilo", async () => {
     const [follower, farLeader, leader] = ["node-12", "node-21", "node-11"].map((name) => lab.host(name));
     assert.ok(follower && farLeader && leader);
     await follower.run(["ip", "route", "replace", `${farLeader.address}/32`, "via", leader.address]);
     const paths = crossPairs([await lab.hostEnd(follower)], [await lab.hostEnd(farLeader)]);
     assert.equal(describeFailures(await waitForPaths(paths, { deadline: 30_000 })), "");
-    const way = await follower.run(["ip", "route", "get", farLeader.address]);
-    assert.match(String(way), new RegExp(`via ${leader.address}`), "the route stands still");
+    const route = await follower.run(["ip", "route", "get", farLeader.address]);
+    assert.match(String(route), new RegExp(`via ${leader.address}`), "the test's route was replaced");
   });
 });

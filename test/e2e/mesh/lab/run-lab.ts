@@ -1,4 +1,4 @@
-/** Runs the built `lab` program to its end. */
+/** Runs the built `lab` program and collects its output. */
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
@@ -26,17 +26,20 @@ export async function lab(args: readonly string[], input = "", environment = {})
   return { status, ...run };
 }
 
-/** Runs an example, and gives its report, whose shape is the published one. */
+/**
+ * Runs an example scenario, asserts that it passes and that its report fits the schema, and returns the
+ * report.
+ */
 export async function report(name: string): Promise<Report> {
   const { status, stdout, stderr } = await lab(["run", `docs/examples/lab/${name}.yaml`, "-o", "json"]);
   assert.notEqual(stdout, "", stderr);
-  const seen = JSON.parse(stdout) as Report;
-  const misshapen = mistakesOf(REPORT_SCHEMA, seen).map(
+  const parsed = JSON.parse(stdout) as Report;
+  const schemaErrors = mistakesOf(REPORT_SCHEMA, parsed).map(
     ({ path, message }) => `${pathText(path)} ${message}`,
   );
-  assert.deepEqual(misshapen, []);
-  assert.deepEqual([seen.failures, seen.error], [[], undefined]);
-  assert.deepEqual([status, seen.ok], [0, true]);
+  assert.deepEqual(schemaErrors, []);
+  assert.deepEqual([parsed.failures, parsed.error], [[], undefined]);
+  assert.deepEqual([status, parsed.ok], [0, true]);
   assert.doesNotMatch(stdout, /privateKey|presharedKey/);
-  return seen;
+  return parsed;
 }

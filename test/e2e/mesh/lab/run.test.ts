@@ -8,7 +8,7 @@ import { wireguardOfThisMachine } from "../../../../src/lab/index.ts";
 import type { Report } from "../../../../src/lab/run/report-schema.ts";
 import { lab, report } from "./run-lab.ts";
 
-const TWO = `
+const TWO_HOSTS = `
 name: two
 hosts:
   - { name: a, public: 203.0.113.1 }
@@ -39,19 +39,19 @@ describe("lab run", () => {
     assert.ok(home?.sets.some(({ table }) => table === "inet kilomesh"));
   });
 
-  test("ends with 1 when what is expected does not hold, and says what", async () => {
+  test("exits with 1 and lists the expectations that were not met", async () => {
     const { status, stdout } = await lab(
       ["run", "-"],
-      `${TWO}ends: [pods]\nexpect:\n  unreachable: ["pod-a -> pod-b"]\n  hosts: { a: { wireguardPeers: 7 } }\n`,
+      `${TWO_HOSTS}ends: [pods]\nexpect:\n  unreachable: ["pod-a -> pod-b"]\n  hosts: { a: { wireguardPeers: 7 } }\n`,
     );
     assert.equal(status, 1, stdout);
-    assert.match(stdout, /path pod-a -> pod-b before: expected not ok, seen ok/);
-    assert.match(stdout, /WireGuard peers of a: expected 7, seen 1/);
-    assert.match(stdout, /two: 2 of what is expected does not hold/);
+    assert.match(stdout, /path pod-a -> pod-b before: expected not ok, got ok/);
+    assert.match(stdout, /WireGuard peers of a: expected 7, got 1/);
+    assert.match(stdout, /two: failed, 2 expectations not met/);
   });
 
   test("reports a path that stays dead as lost and not recovered, also at a lower ping rate", async () => {
-    const scenario = `${TWO}ends: [pods]
+    const scenario = `${TWO_HOSTS}ends: [pods]
 faults:
   - { fault: delete-node, host: b, for: forever, settle: 12s, streams: ["pod-a -> pod-b"], expect: { recovered: false } }
 expect: { after: { unreachable: ["* -> *"] } }
@@ -65,25 +65,25 @@ expect: { after: { unreachable: ["* -> *"] } }
     assert.ok(lost > 300 && longestOutage > 9000, `${lost} lost in ${longestOutage} ms`);
   });
 
-  test("ends with 1 when a stream dies with its host, whatever is expected of it", async () => {
+  test("exits with 1 when a stream dies with its host, regardless of expectations", async () => {
     const fault =
       '{ fault: reboot, host: a, settle: 1s, streams: ["pod-a -> pod-b"], expect: { recovered: false } }';
-    const { status, stdout } = await lab(["run", "-"], `${TWO}ends: [pods]\nfaults: [${fault}]\n`);
+    const { status, stdout } = await lab(["run", "-"], `${TWO_HOSTS}ends: [pods]\nfaults: [${fault}]\n`);
     assert.equal(status, 1, stdout);
     assert.match(stdout, /pod-a -> pod-b +not measured/);
-    assert.match(stdout, /it ended early: fping exited/);
+    assert.match(stdout, /a stream that ended early: fping exited/);
   });
 
-  test("ends with 3 for a clock at which the agent would reject the API server's certificate", async () => {
+  test("exits with 3 for a clock at which the agent would reject the API server's certificate", async () => {
     const { status, stdout } = await lab(
       ["run", "-"],
-      `${TWO}faults: [{ fault: clock, host: a, seconds: 4000000000 }]\n`,
+      `${TWO_HOSTS}faults: [{ fault: clock, host: a, seconds: 4000000000 }]\n`,
     );
     assert.equal(status, 3, stdout);
     assert.match(stdout, /would reject the API server's certificate/);
   });
 
-  test("reads further objects, and tells what kg names as wrong", async () => {
+  test("applies additional objects and reports the problems that the agents find", async () => {
     const objects = `objects:
   - apiVersion: kilo.squat.ai/v1alpha1
     kind: Peer
@@ -95,58 +95,58 @@ expect: { after: { unreachable: ["* -> *"] } }
 expect: { problems: ["Peer broken"] }
 ends: [pods]
 `;
-    const { status, stdout } = await lab(["run", "-", "-o", "json"], `${TWO}${objects}`);
+    const { status, stdout } = await lab(["run", "-", "-o", "json"], `${TWO_HOSTS}${objects}`);
     const { problems, failures } = JSON.parse(stdout) as Report;
     assert.deepEqual([status, failures], [0, []], stdout);
     assert.deepEqual([...new Set(problems.map(({ object }) => object))], ["Peer broken"]);
   });
 
-  test("ends with 2 for a file with mistakes, with each in its line, and builds nothing", async () => {
-    const { status, stdout, stderr } = await lab(["run", "-"], `${TWO}fault: []\n`);
+  test("exits with 2 for an invalid file, shows the line of the error, and builds nothing", async () => {
+    const { status, stdout, stderr } = await lab(["run", "-"], `${TWO_HOSTS}fault: []\n`);
     assert.deepEqual([status, stdout], [2, ""]);
-    assert.match(stderr, /\n {2}-:6: fault is not known here \(did you mean faults\?\)/);
+    assert.match(stderr, /\n {2}-:6: fault is not a known key \(did you mean faults\?\)/);
     assert.doesNotMatch(stderr, /network namespaces/);
   });
 
-  test("ends with 3 when the scenario cannot be built, with a report that says why", async () => {
+  test("exits with 3 and reports the reason when the scenario cannot be built", async () => {
     const args = ["run", "-", "-o", "json"];
     const { status, stdout } = await lab(
       args,
-      `${TWO}objects: [{ apiVersion: v1, kind: Nod, metadata: { name: x } }]\n`,
+      `${TWO_HOSTS}objects: [{ apiVersion: v1, kind: Nod, metadata: { name: x } }]\n`,
     );
     assert.equal(status, 3);
     assert.match((JSON.parse(stdout) as Report).error ?? "", /cannot create Nod x: the server has no v1 Nod/);
   });
 
-  test("ends with 3 when a kg ends before it has brought up its pods, with its last words", async () => {
+  test("exits with 3 and reports the agent's output when an agent exits during startup", async () => {
     const { status, stdout } = await lab(
       ["run", "-", "-o", "json"],
-      `${TWO}patience: 10m\nkg: [--encapsulate=never, --bogus]\n`,
+      `${TWO_HOSTS}patience: 10m\nkg: [--encapsulate=never, --bogus]\n`,
     );
     assert.equal(status, 3);
     assert.match(
       (JSON.parse(stdout) as Report).error ?? "",
-      /^cannot go on: kg on [ab] has ended with status 2\nkg: cannot use --bogus: there is no such flag/,
+      /^kg on [ab] exited with status 2\nkg: unknown flag --bogus/,
     );
   });
 
-  test("ends with 2 when LAB_API asks for a server that there is not", async () => {
-    const { status, stdout, stderr } = await lab(["run", "-"], TWO, { LAB_API: "fake" });
+  test("exits with 2 for an unknown LAB_API", async () => {
+    const { status, stdout, stderr } = await lab(["run", "-"], TWO_HOSTS, { LAB_API: "fake" });
     assert.deepEqual([status, stdout], [2, ""]);
-    assert.match(stderr, /cannot use LAB_API=fake: it is embedded or real\n$/);
+    assert.match(stderr, /cannot use LAB_API=fake: expected embedded or real\n$/);
   });
 
-  test("comes to its verdict when nobody reads the report, and has the pods of a node in their order", async () => {
-    const file = `${TWO.replace("name: a,", "name: a, pods: 3,")}ends: [pods]\n`;
+  test("finishes when stdout is closed, and reports a node's pods in order", async () => {
+    const file = `${TWO_HOSTS.replace("name: a,", "name: a, pods: 3,")}ends: [pods]\n`;
     const child = spawn(process.execPath, ["dist/lab.cjs", "run", "-"]);
     child.stdin.end(file);
     child.stdout.destroy();
-    let said = "";
+    let stderr = "";
     child.stderr.on("data", (data: Buffer) => {
-      said += data.toString();
+      stderr += data.toString();
     });
     const [status] = (await once(child, "close")) as [number | null];
-    assert.equal(status, 0, said);
+    assert.equal(status, 0, stderr);
     const { stdout } = await lab(["run", "-", "-o", "json"], file);
     const { hosts } = JSON.parse(stdout) as Report;
     assert.deepEqual(
@@ -155,22 +155,22 @@ ends: [pods]
     );
   });
 
-  test("refuses to reboot the API server's host, whose objects would be gone", async () => {
+  test("refuses to reboot the API server's host, which would lose its objects", async () => {
     const { status, stdout } = await lab(
       ["run", "-", "-o", "json"],
-      `${TWO}ends: [pods]\nfaults: [{ fault: reboot, host: api }]\n`,
+      `${TWO_HOSTS}ends: [pods]\nfaults: [{ fault: reboot, host: api }]\n`,
     );
     assert.equal(status, 3);
     assert.match(
       (JSON.parse(stdout) as Report).error ?? "",
-      /cannot make fault 1 \(reboot\): cannot reboot api/,
+      /cannot inject fault 1 \(reboot\): cannot reboot api/,
     );
   });
 
-  test("serves WireGuard by what the flag says, before what the file says", async () => {
+  test("prefers --wireguard to the scenario's setting", async () => {
     const { status, stdout } = await lab(
       ["run", "-", "--wireguard=kernel", "-o", "json"],
-      `${TWO}wireguard: userspace\n`,
+      `${TWO_HOSTS}wireguard: userspace\n`,
     );
     const { wireguard, error } = JSON.parse(stdout) as Report;
     assert.equal(wireguard, "kernel");
@@ -180,41 +180,41 @@ ends: [pods]
     );
   });
 
-  test("stays up with --keep until Ctrl-C, and leaves nothing then", async () => {
+  test("keeps running with --keep until Ctrl-C, then cleans up", async () => {
     const child = spawn(process.execPath, ["dist/lab.cjs", "run", "-", "--keep"]);
-    child.stdin.end(`${TWO}ends: [pods]\n`);
-    let said = "";
-    let asked = false;
+    child.stdin.end(`${TWO_HOSTS}ends: [pods]\n`);
+    let stderr = "";
+    let interrupted = false;
     child.stderr.on("data", (data: Buffer) => {
-      said += data.toString();
-      if (asked || !/logs: /.test(said)) return;
-      asked = true;
+      stderr += data.toString();
+      if (interrupted || !/logs: /.test(stderr)) return;
+      interrupted = true;
       child.kill("SIGINT");
     });
     const [status] = (await once(child, "close")) as [number | null];
-    assert.equal(status, 0, said);
-    assert.match(said, /a {5}nsenter -t \d+ -a {2}pod-a 10\.244\.1\.2/);
+    assert.equal(status, 0, stderr);
+    assert.match(stderr, /a {5}nsenter -t \d+ -a {2}pod-a 10\.244\.1\.2/);
     assert.deepEqual(
       readdirSync("/tmp").filter((name) => name.startsWith(`kilomesh-lab.${child.pid}.`)),
       [],
     );
   });
 
-  test("is heeded at once by Ctrl-C while a fault lasts", async () => {
+  test("stops promptly on Ctrl-C during a fault", async () => {
     const child = spawn(process.execPath, ["dist/lab.cjs", "run", "-"]);
-    child.stdin.end(`${TWO}ends: [pods]\nfaults: [{ fault: cut, host: a, for: 10m }]\n`);
-    let said = "";
-    let asked = 0;
+    child.stdin.end(`${TWO_HOSTS}ends: [pods]\nfaults: [{ fault: cut, host: a, for: 10m }]\n`);
+    let stderr = "";
+    let interrupted = 0;
     child.stderr.on("data", (data: Buffer) => {
-      said += data.toString();
-      // A step is printed when it has ended: the fault goes on then.
-      if (asked > 0 || !/every path at rest/.test(said)) return;
-      asked = Date.now();
+      stderr += data.toString();
+      // A step is printed when it ends, so the fault is the current step.
+      if (interrupted > 0 || !/checking every path/.test(stderr)) return;
+      interrupted = Date.now();
       child.kill("SIGINT");
     });
     const [status] = (await once(child, "close")) as [number | null];
-    assert.equal(status, 130, said);
-    assert.ok(Date.now() - asked < 15_000, `${Date.now() - asked} ms`);
-    assert.match(said, /removing everything.*\nlab: stopped; nothing is left\n$/);
+    assert.equal(status, 130, stderr);
+    assert.ok(Date.now() - interrupted < 15_000, `${Date.now() - interrupted} ms`);
+    assert.match(stderr, /removing the lab.*\nlab: interrupted; the lab was removed\n$/);
   });
 });

@@ -1,4 +1,4 @@
-/** A demo as people run it: a program of its own. */
+/** Runs `lab demo` as a child process and collects its output. */
 import assert from "node:assert/strict";
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
@@ -6,10 +6,9 @@ import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 
-/** Milliseconds: what takes longer hangs. On a busy machine the API server alone was seen to take 35 s. */
-const HANGS = 240_000;
+/** Milliseconds. On a busy machine, starting the API server alone can take 35 s. */
+const TIMEOUT_MS = 240_000;
 
-/** One that runs, and what it has printed. */
 export class RunningDemo {
   readonly process: ChildProcess;
   output = "";
@@ -24,7 +23,7 @@ export class RunningDemo {
   }
 
   async prints(pattern: RegExp): Promise<RegExpExecArray> {
-    const deadline = Date.now() + HANGS;
+    const deadline = Date.now() + TIMEOUT_MS;
     for (;;) {
       const found = pattern.exec(this.output);
       if (found !== null) return found;
@@ -38,7 +37,7 @@ export class RunningDemo {
     return this.process.exitCode;
   }
 
-  /** Process ids that stand behind `nsenter -t` or `kill` in a line with these words. */
+  /** Extracts the PID from the suggested command line that has this command and comment. */
   pid(command: string, comment: RegExp): number {
     const line = this.output.split("\n").find((text) => text.includes(command) && comment.test(text));
     const pid = /\d{2,}/.exec(line ?? "")?.[0];

@@ -1,13 +1,13 @@
-/** What lab tests share: the built `lab` program, and a stand-in for `kg` whose whole decision is a file. */
+/** Lab options for tests that run without the built programs. */
 import { chmodSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { build } from "esbuild";
 import type { LabOptions } from "../../../../src/lab/index.ts";
-import type { NodePlan } from "./stand-in.ts";
+import type { NodePlan } from "./stub-agent.ts";
 
 let program: Promise<string> | undefined;
 
-/** Bundles `bin/lab.ts` once, for the hidden verbs. */
+/** Bundles `bin/lab.ts` once. A lab runs its helper processes as hidden subcommands of this program. */
 export function labProgram(): Promise<string> {
   program ??= bundle();
   return program;
@@ -28,9 +28,11 @@ async function bundle(): Promise<string> {
   return outfile;
 }
 
-/** Options of a lab whose `kg` is the stand-in: a script that does what its node's plan says, and then waits. */
-export async function standInOptions(plans: readonly NodePlan[]): Promise<LabOptions> {
-  const script = join(process.cwd(), ".build", `stand-in-kg.${process.pid}.sh`);
+/** Returns lab options whose agent is a stub: a script that configures its node and then sleeps. */
+export async function /*@rename standInOptions=stubAgentOptions*/ standInOptions(
+  plans: readonly NodePlan[],
+): Promise<LabOptions> {
+  const script = join(process.cwd(), ".build", `stub-agent.${process.pid}.sh`);
   mkdirSync(join(process.cwd(), ".build"), { recursive: true });
   writeFileSync(script, plans.map((plan) => plan.script).join("\n") + WAIT);
   chmodSync(script, 0o700);

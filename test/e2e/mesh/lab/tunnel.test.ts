@@ -1,4 +1,4 @@
-/** Agents beside `kg tunnel`, as the chart has them: what replacing either of them costs. */
+/** Agents with a separate `kg tunnel` process, as in the chart. Measures the cost of replacing either. */
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
@@ -12,15 +12,18 @@ import {
   type Pod,
   waitForPaths,
 } from "../../../../src/lab/index.ts";
-import { twoPlaces } from "./two-places.ts";
+import { twoPlaces } from "./two-locations.ts";
 
-/** A pod is there again after about this time. */
+/** The typical time to replace a pod. */
 const REPLACED_MS = 1_500;
 
-/** WireGuard repeats a first handshake that was lost after 5 s, and would call by itself after 15 s; the rest is for the process and the agent. */
-const LONGEST_SILENCE_MS = 12_000;
+/**
+ * Allows for startup and one lost handshake, which WireGuard retries after 5 s. It is below the 15 s after
+ * which WireGuard would start a new handshake without the agent's help.
+ */
+const MAX_OUTAGE_MS = 12_000;
 
-describe("a mesh whose tunnels run beside the agents", () => {
+describe("a mesh with separate tunnel processes", () => {
   const kg = join(process.cwd(), "bin/kg");
   let lab: Lab;
   let north: Pod;
@@ -29,7 +32,7 @@ describe("a mesh whose tunnels run beside the agents", () => {
 
   before(async () => {
     lab = await Lab.start(twoPlaces("tunnel"), { program: join(process.cwd(), "dist/lab.cjs"), kg: [kg] });
-    // The agents are first: they wait for the link.
+    // Start the agents first, so that they have to wait for the link.
     const [pods] = await Promise.all([
       lab.addPodOnEveryNode(),
       lab.startKg([...DEMO_KG_FLAGS, "--wireguard=tunnel"]),
@@ -40,7 +43,7 @@ describe("a mesh whose tunnels run beside the agents", () => {
   });
   after(() => lab?.stop());
 
-  test("stands when the tunnels come, loses nothing when an agent is replaced, and is silent for seconds when a tunnel is", async () => {
+  test("connects once the tunnels start, loses nothing when an agent is replaced, and recovers from a replaced tunnel", async () => {
     const [host, other] = lab.nodes;
     assert.ok(host !== undefined && other !== undefined);
     const [tunnel] = await Promise.all([startTunnel(host), startTunnel(other)]);
@@ -61,8 +64,8 @@ describe("a mesh whose tunnels run beside the agents", () => {
     await startTunnel(host);
     const again = await waitForPaths(allPairs([north, south]), { deadline: 60_000 });
     assert.equal(describeFailures(again), "");
-    const silence = Date.now() - since;
+    const outage = Date.now() - since;
     await next.discard();
-    assert.ok(silence < LONGEST_SILENCE_MS, `${silence} ms`);
+    assert.ok(outage < MAX_OUTAGE_MS, `${outage} ms`);
   });
 });

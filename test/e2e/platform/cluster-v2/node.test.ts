@@ -1,6 +1,7 @@
 /**
- * Nodes of real clusters on a machine with cgroup v2: an emulated one, as few machines of ours have it. Whole clusters would take hours there; what
- * hangs on cgroups is one node that runs a pod.
+ * Checks that the node setup of test/e2e/cluster works with cgroup v2. The test uses an emulated machine,
+ * because the host may have cgroup v1. A whole cluster would take hours there, and one node with one pod
+ * covers everything that depends on cgroups.
  */
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
@@ -10,15 +11,15 @@ import { promisify } from "node:util";
 import { BUSYBOX, nodeFiles } from "../../cluster/node-files.ts";
 import { clusterPrograms } from "../../cluster/programs.ts";
 
-/** Below .build, which the emulated machine shares. */
+/** The emulated machine shares .build with the host. */
 const SHARED = `${process.cwd()}/.build/cluster-v2`;
 
-/** Where the node has its files there. */
+/** The node's folder inside the emulated machine. */
 const FOLDER = "/tmp/node";
 
 const MEMORY = 64 * 1024 * 1024;
 
-/** It needs no API server, and with the host's network no CNI file. */
+/** A static pod needs no API server, and host networking needs no CNI configuration. */
 const POD = {
   apiVersion: "v1",
   kind: "Pod",
@@ -30,7 +31,7 @@ const POD = {
         name: "alone",
         image: BUSYBOX,
         imagePullPolicy: "Never",
-        // Both: else the kubelet puts it among those that may use more.
+        // With both limits the pod is Guaranteed, so its cgroup is directly below kubepods.
         resources: { limits: { memory: String(MEMORY), cpu: "200m" } },
       },
     ],
@@ -62,7 +63,7 @@ function writeNode(images: string): void {
   rmSync(SHARED, { recursive: true, force: true });
   for (const folder of ["pods", "images"]) mkdirSync(`${SHARED}/${folder}`, { recursive: true });
   for (const [file, text] of Object.entries(files)) writeFileSync(`${SHARED}/${file}`, text);
-  // Without a kubeconfig a kubelet runs what lies in its folder, and asks nobody.
+  // Without a kubeconfig, the kubelet runs standalone and starts only static pods.
   writeFileSync(`${SHARED}/kubelet.flags`, "--hostname-override=alone");
   const alone = {
     staticPodPath: `${FOLDER}/pods`,

@@ -1,6 +1,7 @@
 #!/bin/bash
-# In an emulated machine: starts one node of test/e2e/cluster and prints the memory limits of its pods' cgroups, once there is one.
-# usage: one-node.sh SHARED FOLDER CONTAINERD KUBE     SHARED: configurations, copied to FOLDER, whose files the node may change
+# Runs in an emulated machine. Starts one node and prints the memory limits of its containers' cgroups.
+# usage: one-node.sh SHARED FOLDER CONTAINERD KUBE
+#   SHARED   the configuration files, which are copied to the writable FOLDER
 set -eo pipefail
 shared=$1 folder=$2 containerd=$3 kube=$4
 cgroup=kilomesh-node
@@ -11,7 +12,7 @@ unshare --mount --pid --mount-proc --fork --kill-child --uts --ipc \
   bash test/e2e/cluster/node.sh "$folder" "$cgroup" "$containerd" "$kube" "$folder/images" >"$folder/node.log" 2>&1 &
 node=$!
 
-# Of containers: those of pods themselves have the same limit before anything runs.
+# Read the containers' cgroups, because a pod's cgroup has its limit before anything runs.
 limits() {
   (cd "/sys/fs/cgroup/$cgroup" && grep -H '[0-9]' kubepods/pod*/*/memory.max | sed 's/^/\//; s/:/ /') 2>/dev/null
 }

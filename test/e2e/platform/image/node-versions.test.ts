@@ -1,4 +1,4 @@
-/** The programs on every supported Node.js. Versions differ in the V8 options that they accept, and in TLS. */
+/** Runs the programs on every supported Node.js version, because their V8 options and TLS differ. */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -24,7 +24,7 @@ for (const version of ["20.19.0", "22.24.0", "24.24.0", "26.15.1"]) {
       const own = JSON.parse(readFileSync("package.json", "utf8")).version;
       for (const program of ["bin/kg", "bin/kgctl", "dist/kg-launcher.cjs"])
         assert.equal(run(program, "--version"), `${own}\n`);
-      // It has V8 options of its own.
+      // This subcommand has its own V8 options.
       assert.match(run("bin/kg", "clustermesh", "--help"), /^Usage:/);
     });
 
@@ -42,12 +42,12 @@ for (const version of ["20.19.0", "22.24.0", "24.24.0", "26.15.1"]) {
         "--help",
       );
       assert.match(output, /^Usage:/);
-      assert.ok(output.includes(`v${version}`), "it stays on this Node.js, whatever is on the PATH");
+      assert.ok(output.includes(`v${version}`), "the launcher switched to the Node.js on the PATH");
       assert.equal(output.includes("--optimize-for-size"), !version.startsWith("20."));
     });
 
     test("passes the tests of the Kubernetes client", () => {
-      const files = ["src/kube/client.test.ts", "src/kube/client-errors.test.ts"];
+      const files = ["src/kube/client/client.test.ts", "src/kube/client/failures.test.ts"];
       assert.match(run("node", "scripts/test.mjs", `client-on-${version}`, ...files), / passed, 0 failed$/m);
     });
 

@@ -1,4 +1,4 @@
-/** The smallest mesh on kernel WireGuard, which most users run. test/e2e/platform/kernel has the thorough tests. */
+/** A smoke test of kernel WireGuard, which most users run. The thorough tests are in ../kernel. */
 import assert from "node:assert/strict";
 import { resolve } from "node:path";
 import { test } from "node:test";
@@ -10,7 +10,7 @@ import {
   patient,
   waitForPaths,
 } from "../../../../src/lab/index.ts";
-import { twoPlaces } from "../../mesh/lab/two-places.ts";
+import { twoPlaces } from "../../mesh/lab/two-locations.ts";
 
 test("pods in two locations reach each other over kernel WireGuard", async (t) => {
   const lab = await Lab.start(twoPlaces("kernel-smoke"), {

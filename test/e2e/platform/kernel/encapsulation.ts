@@ -1,4 +1,4 @@
-/** `--encapsulate=always`, Kilo's default: inside a location pods' packets travel in IPIP, which only a real kernel has. */
+/** Tests `--encapsulate=always`, Kilo's default, which needs a kernel with IPIP. */
 import assert from "node:assert/strict";
 import { resolve } from "node:path";
 import { before, describe, test } from "node:test";
@@ -19,13 +19,13 @@ import {
   waitForPaths,
 } from "../../../../src/lab/index.ts";
 
-/** On the wire of a location: packets of pods as they are, and in IPIP. */
+/** Capture filters for plain pod packets and for IPIP. */
 const PLAIN = "net 10.244.0.0/16";
 const WRAPPED = "proto 4";
 
-/** @param meshOf gives the demo's mesh, which stands. Its two northern nodes are neighbours, and get the flag. */
+/** @param meshOf returns the running demo mesh. The tests change the flag on the two nodes in "north". */
 export function describeEncapsulation(meshOf: () => DemoMesh): void {
-  describe("pods' packets inside a location, encapsulated", () => {
+  describe("IPIP encapsulation inside a location", () => {
     let lab: Lab;
     let neighbours: readonly LabHost[];
     let pods: readonly Pod[];
@@ -54,7 +54,7 @@ export function describeEncapsulation(meshOf: () => DemoMesh): void {
     const allPathsAreOk = async () =>
       assert.equal(describeFailures(await waitForPaths(paths, { deadline: 30_000 })), "");
 
-    /** How many packets of either kind are on north's wire while one pod there calls the other. */
+    /** Which kinds of packet appear on the LAN while one pod pings its neighbour. */
     const onTheWire = async () => {
       const [from, to] = pods;
       assert.ok(from !== undefined && to !== undefined);
@@ -65,22 +65,22 @@ export function describeEncapsulation(meshOf: () => DemoMesh): void {
       return { plain: plain.length > 0, wrapped: wrapped.length > 0 };
     };
 
-    /** Until agents have taken up what they were started with, paths are ok the old way. */
-    const untilOnTheWire = (wanted: Awaited<ReturnType<typeof onTheWire>>) =>
-      waitUntil(`on the wire is ${JSON.stringify(wanted)}`, async () =>
-        isDeepStrictEqual(await onTheWire().catch(() => undefined), wanted),
+    /** Path checks alone would pass on the old configuration, before the restarted agents have reconciled. */
+    const untilOnTheWire = (expected: Awaited<ReturnType<typeof onTheWire>>) =>
+      waitUntil(`the capture shows ${JSON.stringify(expected)}`, async () =>
+        isDeepStrictEqual(await onTheWire().catch(() => undefined), expected),
       );
 
-    test("all paths come up, and on the wire is no pod's packet but in IPIP", async () => {
+    test("all paths work, and pod packets appear on the LAN only inside IPIP", async () => {
       await untilOnTheWire({ plain: false, wrapped: true });
       await allPathsAreOk();
     });
 
-    test("what somebody else sends in IPIP is dropped, though it names a pod of the location", async () => {
+    test("IPIP packets from an address that belongs to no node are dropped", async () => {
       const [north1, north2] = [lab.host("north-1"), lab.host("north-2")];
-      const stranger = "10.1.0.99";
-      // A device beside kg's, with an address that is no node's.
-      await north2.run(["ip", "addr", "add", `${stranger}/32`, "dev", "lo"]);
+      const foreignAddress = "10.1.0.99";
+      // Add a second IPIP link whose source address belongs to no node.
+      await north2.run(["ip", "addr", "add", `${foreignAddress}/32`, "dev", "lo"]);
       await north2.run([
         "ip",
         "link",
@@ -89,7 +89,7 @@ export function describeEncapsulation(meshOf: () => DemoMesh): void {
         "type",
         "ipip",
         "local",
-        stranger,
+        foreignAddress,
         "remote",
         north1.address,
       ]);
@@ -101,24 +101,24 @@ export function describeEncapsulation(meshOf: () => DemoMesh): void {
       await north2.run(["ip", "link", "del", "forged"]);
     });
 
-    test("somebody deletes the device: it is made again", async () => {
+    test("a deleted IPIP link is re-created", async () => {
       await applyFault(lab, { fault: "delete-link", host: "north-1", link: "kilo-ipip" });
-      await waitUntil("the device is there", async () => (await tunnelOf(lab.host("north-1"))) !== "");
+      await waitUntil("the IPIP link exists", async () => (await tunnelOf(lab.host("north-1"))) !== "");
       await allPathsAreOk();
     });
 
-    test("with crosssubnet neighbours in one subnet reach each other's pods plainly, and with never the device is down", async () => {
+    test("crosssubnet does not encapsulate inside a subnet, and never also sets the link down", async () => {
       for (const encapsulate of ["crosssubnet", "never"]) {
         await restartAll(encapsulate);
         await untilOnTheWire({ plain: true, wrapped: false });
         await allPathsAreOk();
       }
-      await waitUntil("the device is down", async () =>
+      await waitUntil("the IPIP link is down", async () =>
         (await tunnelOf(lab.host("north-1"))).includes("state DOWN"),
       );
     });
 
-    test("clean-up takes the device away", async () => {
+    test("clean-up removes the IPIP link", async () => {
       const node = lab.host("north-2");
       await node.stopKg();
       const { stdout } = await node.execute([resolve("bin/kg"), "clean-up", `--hostname=${node.name}`]);
@@ -128,21 +128,21 @@ export function describeEncapsulation(meshOf: () => DemoMesh): void {
   });
 }
 
-/** What `ip link` says of the encapsulation device; empty: there is none. */
+/** Returns the `ip link` line of the IPIP link, or an empty string if there is none. */
 async function tunnelOf(node: LabHost): Promise<string> {
   return (await node.execute(["ip", "-o", "link", "show", "kilo-ipip"])).stdout;
 }
 
-/** Packets that the rule against strangers has dropped. */
+/** Reads the counter of the rule that drops IPIP from unknown sources. */
 async function droppedBy(node: LabHost): Promise<number> {
   const { stdout } = await node.execute(["nft", "list", "chain", "inet", "kilomesh", "input"]);
   return Number(/packets (\d+)/.exec(stdout)?.[1]);
 }
 
-async function waitUntil(what: string, holds: () => Promise<boolean>): Promise<void> {
+async function waitUntil(what: string, condition: () => Promise<boolean>): Promise<void> {
   const end = Date.now() + patient(20_000);
-  while (!(await holds())) {
-    assert.ok(Date.now() < end, `still not so: ${what}`);
+  while (!(await condition())) {
+    assert.ok(Date.now() < end, `timed out waiting until ${what}`);
     await sleep(200);
   }
 }

@@ -1,13 +1,13 @@
-/** The suites of drivers ask the kernel what it serves, and run for that: here it must serve everything, or the guest is in vain. */
+/** The driver suites adapt to the kernel's features, so check that this kernel has all of them. */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { test } from "node:test";
 import { wireguardOfThisMachine } from "../../../../src/lab/index.ts";
 
-test("this kernel serves WireGuard", () => {
+test("the kernel supports WireGuard", () => {
   assert.equal(wireguardOfThisMachine(), "kernel");
 });
 
-test("this kernel has IPIP, so a fresh network namespace has links that nobody made", () => {
+test("the kernel supports IPIP, so a new network namespace contains tunl0", () => {
   assert.match(execFileSync("unshare", ["--net", "ip", "-o", "link"], { encoding: "utf8" }), / tunl0@NONE: /);
 });

@@ -1,6 +1,6 @@
 /**
- * The demo's mesh on the kernel's WireGuard, disturbed in one way after the other: what may be lost, touched or seen in clear is nothing, as
- * `make prove` has it with wireguard-go. Seconds and CPU are not looked at: the machine is emulated.
+ * Runs the benchmarks' disruptions against the demo mesh on kernel WireGuard. It checks loss, needless
+ * changes and leaks, but not time or CPU, because the machine is emulated.
  */
 import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
@@ -12,19 +12,19 @@ import { changeObjects } from "../../../../bench/mesh/object-changes.ts";
 import { describeFailures, fingerprint, patient, waitUntilStill } from "../../../../src/lab/index.ts";
 import { describeEncapsulation } from "./encapsulation.ts";
 
-/** Milliseconds of rest: four resyncs. */
-const REST = 12_000;
+/** Milliseconds; four resync periods. */
+const IDLE_MS = 12_000;
 
-/** Seconds that the API server is away: more of it would show more of kg, but no more of the kernel. */
-const AWAY = 15;
+/** Seconds. A longer outage would test the agent further, but not the kernel driver. */
+const OUTAGE_SECONDS = 15;
 
-describe("a mesh on the kernel's WireGuard", () => {
+describe("a mesh on kernel WireGuard", () => {
   let mesh: DemoMesh;
-  let wires: Awaited<ReturnType<DemoMesh["captureLeaks"]>>;
+  let capture: Awaited<ReturnType<DemoMesh["captureLeaks"]>>;
 
   before(async () => {
     mesh = await DemoMesh.build({ wireguard: "kernel" });
-    wires = await mesh.captureLeaks();
+    capture = await mesh.captureLeaks();
   });
 
   after(() => mesh?.stop());
@@ -37,49 +37,49 @@ describe("a mesh on the kernel's WireGuard", () => {
     await waitUntilStill(mesh.lab.nodes);
   });
 
-  test("at rest: no pass changes a host, and nothing is published", async () => {
-    const { applies, publishes, extraCheckIns } = await lookAtRest(mesh, REST);
+  test("an idle agent changes nothing on its host or Node", async () => {
+    const { applies, publishes, extraCheckIns } = await lookAtRest(mesh, IDLE_MS);
     assert.deepEqual({ applies, publishes, extraCheckIns }, { applies: 0, publishes: 0, extraCheckIns: 0 });
   });
 
-  test("kill -9 kg: no ping is lost, and nothing is rewritten on host and Node", async () => {
-    // One that leads, and one that does not.
+  test("killing an agent loses no ping and rewrites nothing on its host or Node", async () => {
+    // A leader and a follower.
     for (const node of ["north-1", "north-2"])
       assert.deepEqual(await killAgent(mesh, node), { lost: 0, rewritten: 0 }, node);
   });
 
-  test("the API server is away: no ping is lost, no peer removed, and all agents stay ready", async () => {
-    assert.deepEqual(await withoutApi(mesh, AWAY), { lost: 0, peersRemoved: 0, notReady: 0 });
+  test("an API server outage loses no ping, removes no peer, and leaves the agents ready", async () => {
+    assert.deepEqual(await withoutApi(mesh, OUTAGE_SECONDS), { lost: 0, peersRemoved: 0, notReady: 0 });
   });
 
-  test("a flushed firewall and a deleted route are back as they were", async () => {
+  test("a flushed firewall and a deleted route are restored", async () => {
     const node = mesh.lab.host("south-1");
-    const whole = await fingerprint(node);
+    const intact = await fingerprint(node);
     const applies = () => metricOf(node, "kilomesh_applies_total");
     for (const damage of ["nft flush ruleset", "ip route del 10.244.1.0/24 dev kilo0"]) {
       const before = await applies();
       await node.run(damage.split(" "));
       const end = Date.now() + patient(5_000);
-      // It may be repaired before one can look.
-      while ((await applies()) === before || (await fingerprint(node)) !== whole) {
-        assert.ok(Date.now() < end, `still different: ${damage}`);
+      // The repair may finish before the damage can be observed, so wait for the counter too.
+      while ((await applies()) === before || (await fingerprint(node)) !== intact) {
+        assert.ok(Date.now() < end, `not repaired after: ${damage}`);
         await sleep(100);
       }
     }
   });
 
-  test("a deleted link is made again, and all paths are ok", async () => {
+  test("a deleted link is re-created, and all paths recover", async () => {
     await deleteLink(mesh, "south-1");
     await waitUntilStill(mesh.lab.nodes);
   });
 
-  test("one object changes: no other WireGuard peer is touched", async () => {
+  test("changing one object leaves the other WireGuard peers untouched", async () => {
     assert.deepEqual(await changeObjects(mesh), []);
   });
 
   describeEncapsulation(() => mesh);
 
-  test("from the start until here, nothing was seen in clear between places", async () => {
-    assert.deepEqual(await wires.stop(), []);
+  test("no unencrypted packet was seen between locations during these tests", async () => {
+    assert.deepEqual(await capture.stop(), []);
   });
 });

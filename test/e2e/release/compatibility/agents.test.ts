@@ -1,4 +1,4 @@
-/** A rollout from the last release's agents to today's and back, under traffic. The tests build on each other. */
+/** Upgrades the agents from the last release and rolls them back, under traffic. The tests run in order. */
 import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
 import {
@@ -11,7 +11,7 @@ import {
   type Path,
   waitUntilStill,
 } from "../../../../src/lab/index.ts";
-import { eventually, PATIENCE } from "../../mesh/fault-table/mesh.ts";
+import { eventually, TIMEOUT_MS } from "../../mesh/fault-table/mesh.ts";
 import {
   assertExtends,
   assertIncludes,
@@ -25,7 +25,7 @@ import {
 
 const PORT = 1107;
 
-describe("agents of the last release and today's", () => {
+describe("released and current agents", () => {
   let lab: Lab;
   let paths: Path[];
   let stored: unknown;
@@ -34,7 +34,7 @@ describe("agents of the last release and today's", () => {
   before(async () => {
     lab = await Lab.start(DEMO, { program: `${CURRENT}/dist/lab.cjs`, kg: [`${RELEASED}/bin/kg`] });
     const [pods] = await Promise.all([
-      lab.addPodOnEveryNode(PATIENCE),
+      lab.addPodOnEveryNode(TIMEOUT_MS),
       lab.startKg([...DEMO_KG_FLAGS, "--wireguard=userspace"]),
     ]);
     await assertPaths(allPairs(pods));
@@ -78,7 +78,7 @@ describe("agents of the last release and today's", () => {
     await assertPaths(paths.filter(({ from, to }) => from.name !== "laptop" && to.name !== "laptop"));
   });
 
-  test("today's clean-up removes what the released agent left", async () => {
+  test("the current clean-up removes what the released agent left", async () => {
     const node = lab.host("south-2");
     const traces = () =>
       node.run(["sh", "-c", "ip link; ip route show table all; nft list tables; ls /etc/cni/net.d"]);

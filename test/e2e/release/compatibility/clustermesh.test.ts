@@ -1,4 +1,6 @@
-/** Today's agents in two clusters that the last release joined, on real API servers. The tests build on each other. */
+/**
+ * Two clusters joined by the last release, with current agents and real API servers. The tests run in order.
+ */
 import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
 import { load } from "js-yaml";
@@ -12,7 +14,7 @@ import {
   startSide,
   waitUntilStill,
 } from "../../../../src/lab/index.ts";
-import { eventually, PATIENCE, PEERS } from "../../mesh/fault-table/mesh.ts";
+import { eventually, PEERS, TIMEOUT_MS } from "../../mesh/fault-table/mesh.ts";
 import {
   assertExtends,
   assertIncludes,
@@ -28,7 +30,7 @@ const NAMESPACE = "kilo-system";
 const MESHES = `/apis/kilo.squat.ai/v1alpha1/namespaces/${NAMESPACE}/clustermeshes`;
 const SECRETS = `/api/v1/namespaces/${NAMESPACE}/secrets`;
 
-describe("a ClusterMesh made by the last release", () => {
+describe("a ClusterMesh created by the last release", () => {
   let lab: Lab;
   let kubeconfig: string;
   let controller: Daemon | undefined;
@@ -50,7 +52,7 @@ describe("a ClusterMesh made by the last release", () => {
       kg: [`${CURRENT}/bin/kg`],
       api: "real",
     });
-    const options = { kgFlags: ["--wireguard=userspace"], patience: PATIENCE };
+    const options = { kgFlags: ["--wireguard=userspace"], patience: TIMEOUT_MS };
     const sides = await Promise.all(
       MEMBERS.map((ranges) => startSide(lab.cluster(ranges.name), { ranges, ...options })),
     );
@@ -60,7 +62,7 @@ describe("a ClusterMesh made by the last release", () => {
   });
   after(() => lab?.stop());
 
-  test("its kgctl and controller connect today's agents", async () => {
+  test("the released kgctl and controller connect current agents", async () => {
     await replaceController(RELEASED);
     await eventually("the CRD is served", () =>
       api("one")
@@ -86,7 +88,8 @@ describe("a ClusterMesh made by the last release", () => {
       const metrics = await metricTypes(hub(), 8080);
       await assertNoLoss(lab, async () => {
         await replaceController(version);
-        // Repairing a Peer in the other cluster shows that it leads, and that the stored credentials work.
+        // Repairing a Peer in the other cluster shows that the controller is the leader and that the stored
+        // credentials work.
         const peer = `${PEERS}/${(await list("two", PEERS))[0]?.name}`;
         await api("two").expect(
           "PATCH",
@@ -107,7 +110,7 @@ describe("a ClusterMesh made by the last release", () => {
     });
   }
 
-  test("today's controller serves released agents in one cluster, and today's in the other", async () => {
+  test("the current controller connects released agents in one cluster to current agents in the other", async () => {
     await replaceController(CURRENT);
     for (const node of lab.cluster("two").nodes) {
       await node.stopKg();
@@ -121,14 +124,21 @@ describe("a ClusterMesh made by the last release", () => {
     await assertPaths(paths);
   });
 
-  test("today's kgctl removes what the released one made", async () => {
+  test("the current kgctl removes what the released one created", async () => {
     assert.ok((await storedObjects()).every((objects) => objects.length > 0));
     await kgctl(CURRENT, "leave", "--context=two", "--yes");
     assert.deepEqual(await storedObjects(), [[], [], [], []]);
   });
 
-  function kgctl(version: string, verb: string, ...flags: readonly string[]) {
-    return hub().run([`${version}/bin/kgctl`, "clustermesh", verb, kubeconfig, "--context=one", ...flags]);
+  function kgctl(version: string, subcommand: string, ...flags: readonly string[]) {
+    return hub().run([
+      `${version}/bin/kgctl`,
+      "clustermesh",
+      subcommand,
+      kubeconfig,
+      "--context=one",
+      ...flags,
+    ]);
   }
 
   async function replaceController(version: string) {

@@ -21,24 +21,25 @@ describe("names of the last release", () => {
     kgctl: ["clustermesh join", "clustermesh leave", "clustermesh status", "check", "clean-up"],
     lab: ["demo", "run"],
   };
-  for (const [program, verbs] of Object.entries(COMMANDS)) {
-    for (const verb of verbs) {
-      test(`${program} ${verb}: flags, their choices, and the exit code for an unknown one`, () => {
-        const words = verb.split(" ").filter(Boolean);
+  for (const [program, subcommands] of Object.entries(COMMANDS)) {
+    for (const subcommand of subcommands) {
+      test(`${program} ${subcommand}: flags, their choices, and the exit code for an unknown one`, () => {
+        const args = subcommand.split(" ").filter(Boolean);
         assertKept((version) => {
-          const flags = run(version, program, [...words, "--help"]).stdout.matchAll(
+          const flags = run(version, program, [...args, "--help"]).stdout.matchAll(
             /^ {2}(?:(-\w), )?(--[\w-]+)(?: <?([a-z|]+))?/gm,
           );
           return [...flags].flatMap(([, short = "", name, choices = ""]) =>
             ["", short, ...choices.split("|")].map((form) => `${name} ${form}`),
           );
         });
-        assert.equal(run(CURRENT, program, [...words, "--no-such-flag"]).status, 2);
+        assert.equal(run(CURRENT, program, [...args, "--no-such-flag"]).status, 2);
       });
     }
   }
 
-  // The unit suite checks these tables against the code. The number is how many leading columns are part of the interface.
+  // The unit suite checks these tables against the code. The number is how many leading columns are part of
+  // the interface.
   const TABLES = {
     "reference/kg.md": 0,
     "reference/kgctl.md": 0,
@@ -126,7 +127,7 @@ describe("lab files of the last release", () => {
     });
   }
 
-  test("its scenario passes in both labs, and both reports fit today's schema", () => {
+  test("the released demo scenario passes in both labs, and both reports fit the current schema", () => {
     for (const version of [RELEASED, CURRENT]) {
       const { status, stdout, stderr } = run(version, "lab", [
         "run",
@@ -156,7 +157,8 @@ describe("chart values of the last release", () => {
     ["clustermesh", "values.yaml", { ...monitoring, replicaCount: 2 }],
   ] as const) {
     test(`${chart} with ${file} keeps its objects, selectors and flags, also with --reuse-values`, (t) => {
-      // --reuse-values replaces the new chart's defaults with the old ones, so values added since then are unset.
+      // --reuse-values replaces the new chart's defaults with the old ones, so values added since then are
+      // unset.
       const reused = mkdtempSync(join(tmpdir(), "kilomesh-chart-"));
       t.after(() => rmSync(reused, { recursive: true }));
       cpSync(`charts/${chart}`, reused, { recursive: true });

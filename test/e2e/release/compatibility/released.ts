@@ -1,4 +1,7 @@
-/** The last release, built from git history, and this checkout. Both folders have bin/, dist/, charts/ and docs/. */
+/**
+ * Compares the last release, built from git history, with this checkout. Both folders have bin/, dist/,
+ * charts/ and docs/.
+ */
 import assert from "node:assert/strict";
 import { execFileSync, spawnSync } from "node:child_process";
 import { resolve } from "node:path";
@@ -18,10 +21,11 @@ export function run(version: string, program: string, args: readonly string[]) {
   return spawnSync(`${version}/bin/${program}`, args, { cwd: RELEASED, encoding: "utf8" });
 }
 
-/** Objects may have gained fields, and messages for people may be reworded. Everything else must be equal. */
+/** Objects may gain fields, and human-readable messages may be reworded. Everything else must be equal. */
 export function assertExtends(current: unknown, released: unknown, path = "$"): void {
   if (typeof released !== "object" || released === null) {
-    if (path.endsWith(".message")) assert.equal(typeof current, typeof released, path);
+    if (typeof released === "string" && /\.(message|notServed)$/.test(path))
+      assert.equal(typeof current, "string", path);
     else assert.deepEqual({ [path]: current }, { [path]: released });
     return;
   }

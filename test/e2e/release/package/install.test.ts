@@ -79,7 +79,7 @@ describe("the npm package", () => {
     });
   }
 
-  test("the installed kg loads its addon, or says that a compiler was missing", () => {
+  test("the installed kg loads its addon, or reports that a compiler was missing", () => {
     const flags = [
       `--state-folder=${work}/state`,
       `--cni-path=${work}/cni.conflist`,

@@ -1,4 +1,7 @@
-/** `make release` and `make publish`, to a real container registry and a stand-in for npm's, both on loopback. */
+/**
+ * Runs `make release` and `make publish` against a real container registry and a fake npm registry, both on
+ * loopback.
+ */
 import assert from "node:assert/strict";
 import { type ChildProcess, execFile, spawn } from "node:child_process";
 import { once } from "node:events";
@@ -64,8 +67,8 @@ describe("a release", () => {
       const { manifests } = JSON.parse(await tool("oras", "discover", "--format=json", image));
       await tool("oras", "pull", manifests[0].reference);
       const { packages } = JSON.parse(readFileSync(join(work, `image-${architecture}.spdx.json`), "utf8"));
-      const versionOf = (wanted: string) =>
-        packages.find(({ name }: { name: string }) => name === wanted)?.versionInfo;
+      const versionOf = (packageName: string) =>
+        packages.find(({ name }: { name: string }) => name === packageName)?.versionInfo;
       assert.match(versionOf("node"), /^24\./);
       assert.match(versionOf("nftables"), /^1\.1\./);
       for (const name of [
@@ -96,7 +99,7 @@ describe("a release", () => {
     );
   });
 
-  test("refuses a tag of another version, a missing registry, and files built for another registry", async () => {
+  test("rejects a mismatched tag, a missing registry, and files built for another registry", async () => {
     await assert.rejects(
       run("make", "release", `REGISTRY=${registry}`, "TAG=v0.0.0"),
       /the tag is v0.0.0, but/,

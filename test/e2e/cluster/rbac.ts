@@ -1,4 +1,4 @@
-/** What the charts let their accounts do, held against what these asked the API servers of all clusters for. */
+/** Compares the permissions of the charts' service accounts with the API servers' audit logs. */
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import {
@@ -16,7 +16,10 @@ import { type AuditEvent, readAudit, refusedCalls, unusedGrants } from "../../in
 const NAMESPACE = "kube-system";
 const PREFIX = "system:serviceaccount:";
 
-/** By account. That the charts grant just this is seen to by test/repo/checks/charts.test.ts. The last one is made by `kgctl clustermesh join`. */
+/**
+ * Permissions by service account. test/repo/checks/charts.test.ts checks that the charts grant exactly these.
+ * `kgctl clustermesh join` creates the last account.
+ */
 const GRANTED: Readonly<Record<string, readonly Access[]>> = {
   "kube-system:kilomesh": AGENT_ACCESS,
   "kube-system:kilomesh-test": [{ name: "kilomesh-test", namespace: NAMESPACE, rules: CHECK_ACCESS }],
@@ -30,7 +33,7 @@ const GRANTED: Readonly<Record<string, readonly Access[]>> = {
 
 const LOG = "audit.log";
 
-/** Flags with which an API server writes down what these accounts ask for. */
+/** API server flags that audit the requests of these accounts. */
 export function auditFlags(state: Folder): readonly string[] {
   const users = Object.keys(GRANTED).map((account) => `${PREFIX}${account}`);
   const policy = {
@@ -43,7 +46,7 @@ export function auditFlags(state: Folder): readonly string[] {
   return [`--audit-policy-file=${file}`, `--audit-log-path=${join(state.path, LOG)}`];
 }
 
-/** Everything in the audit logs below these folders. */
+/** Reads all audit logs below the folders. */
 export function readAudits(folders: readonly string[]): readonly AuditEvent[] {
   const files = folders.flatMap((folder) =>
     readdirSync(folder, { recursive: true, encoding: "utf8" }).map((name) => join(folder, name)),
@@ -51,15 +54,15 @@ export function readAudits(folders: readonly string[]): readonly AuditEvent[] {
   return files.filter((file) => file.endsWith(`/${LOG}`)).flatMap(readAudit);
 }
 
-/** `ACCOUNT: CALL`, for each that an API server refused. */
-export function refused(events: readonly AuditEvent[]): readonly string[] {
+/** Lists the denied requests as `ACCOUNT: REQUEST`. */
+export function deniedRequests(events: readonly AuditEvent[]): readonly string[] {
   return Object.keys(GRANTED).flatMap((account) =>
     refusedCalls(eventsOf(account, events)).map((call) => `${account}: ${call}`),
   );
 }
 
-/** `ACCOUNT: VERB RESOURCE`, for each that is granted and was never asked for. */
-export function unused(events: readonly AuditEvent[]): readonly string[] {
+/** Lists the permissions that no request used, as `ACCOUNT: VERB RESOURCE`. */
+export function unusedPermissions(events: readonly AuditEvent[]): readonly string[] {
   return Object.entries(GRANTED).flatMap(([account, access]) =>
     unusedGrants(access, eventsOf(account, events)).map((grant) => `${account}: ${grant}`),
   );

@@ -1,8 +1,12 @@
 /**
- * Nothing in clear, whatever is taken away: pods send all the time to what belongs to the mesh, and a capture looks at every wire between
- * places. What closes has a second lock behind it, so that there is no moment without, but in two cases, which last until they are repaired:
- * the routes of Peers' prefixes (in these an administrator may have longer routes of his own, so that the firewall cannot judge), and policy
- * rules on a follower whose only link leads to its leader and to the internet (so that the firewall cannot tell one from the other).
+ * Checks that pod traffic never leaves a location unencrypted. Pods continuously ping mesh addresses while a
+ * capture watches the links between locations.
+ *
+ * Routes and the firewall back each other up, so removing either leaks nothing. There are two exceptions,
+ * which leak until the agent repairs them. One is the routes for Peer prefixes: the firewall cannot cover
+ * those, because an administrator may have more specific routes inside them. The other is the policy rules on
+ * a follower that reaches its leader and the internet over the same link, where the firewall cannot tell the
+ * two apart.
  */
 import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
@@ -10,12 +14,12 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { runIp } from "../../../../src/lab/hosts/command.ts";
 import { generateKeyPair } from "../../../../src/lab/hosts/peers/configuration.ts";
 import { applyFault, type LabHost, type Scenario } from "../../../../src/lab/index.ts";
-import { FaultMesh, PEERS, THREE_PLACES, untilReady } from "./mesh.ts";
+import { FaultMesh, PEERS, THREE_LOCATIONS, untilReady } from "./mesh.ts";
 
-/** With a follower that has one link only: it reaches its leader and the internet by the same. */
+/** Adds a follower that reaches its leader and the internet over the same link. */
 const FOLLOWER_AT_HOME: Scenario = {
-  ...THREE_PLACES,
-  places: THREE_PLACES.places?.map((place) =>
+  ...THREE_LOCATIONS,
+  places: THREE_LOCATIONS.places?.map((place) =>
     place.name === "home"
       ? {
           ...place,
@@ -25,10 +29,10 @@ const FOLLOWER_AT_HOME: Scenario = {
   ),
 };
 
-/** A Peer around what hosts need without the mesh: endpoints of tunnels and the API server, a LAN, internal IPs of nodes. */
-const AROUND_THE_UNDERLAY = ["203.0.113.0/24", "198.51.100.0/24", "10.1.0.0/16", "192.168.0.0/16"];
+/** Peer prefixes that contain underlay addresses: tunnel endpoints, the API server, a LAN and node IPs. */
+const OVERLAPPING_PREFIXES = ["203.0.113.0/24", "198.51.100.0/24", "10.1.0.0/16", "192.168.0.0/16"];
 
-/** In each of its prefixes, in the subnet, in another Peer's prefix, in pod CIDRs: addresses at which nobody is. */
+/** Unused addresses in those prefixes, the WireGuard subnet, another Peer prefix and the pod CIDRs. */
 const TARGETS = [
   "203.0.113.99",
   "198.51.100.99",
@@ -41,20 +45,22 @@ const TARGETS = [
   "10.244.5.250",
 ];
 
-/** Milliseconds. Promised are 2 s, which `make prove WHAT=holds` judges. */
+/** Milliseconds. The benchmarks check the target of 2 s. */
 const REPAIR_TIME = 20_000;
 
-/** Milliseconds without a packet after which all is repaired: pods send hundreds meanwhile. */
+/**
+ * The repair is complete after this many milliseconds without a leak, in which pods send hundreds of pings.
+ */
 const QUIET = 1_500;
 
-/** Milliseconds between two pings of a pod: fewer than an agent needs to see and repair anything. */
+/** Milliseconds between a pod's pings. This is shorter than any repair, so no leak goes unnoticed. */
 const PING_INTERVAL = 3;
 
-/** All that kg has in the kernel but the device: what a network service deletes that knows only its own. */
+/** Imitates a network manager that deletes routes and rules that it did not create. */
 const DELETE_ROUTES = "ip route flush table main proto 171; ip route flush table 1107";
 const DELETE_RULES = "while ip rule del table 1107 2>/dev/null; do :; done";
 
-describe("nothing that pods send leaves in clear", () => {
+describe("no pod traffic leaves unencrypted", () => {
   let mesh: FaultMesh;
   let packets: () => readonly string[];
 
@@ -62,7 +68,7 @@ describe("nothing that pods send leaves in clear", () => {
     mesh = await FaultMesh.up({ scenario: FOLLOWER_AT_HOME });
     const spec = {
       publicKey: generateKeyPair().publicKey,
-      allowedIPs: [...AROUND_THE_UNDERLAY, "10.5.0.0/24"],
+      allowedIPs: [...OVERLAPPING_PREFIXES, "10.5.0.0/24"],
     };
     const peer = { apiVersion: "kilo.squat.ai/v1alpha1", kind: "Peer", metadata: { name: "wide" }, spec };
     await mesh.lab.controlPlane.api.expect("POST", PEERS, peer);
@@ -80,10 +86,10 @@ describe("nothing that pods send leaves in clear", () => {
 
   after(() => mesh?.lab.stop());
 
-  /** Does something and gives it time to be repaired; after that nothing may be seen any more. Tells what was seen meanwhile. */
-  async function seenAfter(happen: () => Promise<unknown>): Promise<readonly string[]> {
+  /** Injects a fault, waits until no more packets leak, and returns those that did. */
+  async function leaksAfter(inject: () => Promise<unknown>): Promise<readonly string[]> {
     const before = packets().length;
-    await happen();
+    await inject();
     const deadline = Date.now() + REPAIR_TIME;
     for (let seen = -1; seen !== packets().length; await sleep(QUIET)) {
       seen = packets().length;
@@ -96,69 +102,72 @@ describe("nothing that pods send leaves in clear", () => {
     return () => Promise.all(mesh.lab.nodes.map(work));
   }
 
-  test("at rest, and the capture would have seen one", async () => {
-    assert.deepEqual(await seenAfter(async () => {}), []);
+  test("in the steady state, while the capture does detect an unencrypted packet", async () => {
+    assert.deepEqual(await leaksAfter(async () => {}), []);
     const node = mesh.host("s1");
-    const seen = await seenAfter(async () => {
+    const seen = await leaksAfter(async () => {
       await runIp(node.site, ["route add 10.244.99.0/24 via 192.0.2.1 dev eth0 onlink"]);
       await node.execute(["ping", "-c", "1", "-W", "0.2", "203.0.113.99"]);
     });
-    assert.equal(seen.length, 1, "the host itself may");
+    assert.equal(seen.length, 1, "the host's own ping is not tunneled");
   });
 
-  test("agents are killed, then tunnel processes: nobody is there to repair anything", async () => {
-    assert.deepEqual(await seenAfter(everywhere(async (node) => node.kg?.kill())), []);
-    assert.deepEqual(await seenAfter(everywhere((node) => node.execute(["ip", "link", "del", "kilo0"]))), []);
+  test("when the agents are killed and their WireGuard links are then deleted", async () => {
+    assert.deepEqual(await leaksAfter(everywhere(async (node) => node.kg?.kill())), []);
+    assert.deepEqual(
+      await leaksAfter(everywhere((node) => node.execute(["ip", "link", "del", "kilo0"]))),
+      [],
+    );
     const back = everywhere(async (node) => {
       await node.startKg();
       await untilReady(node);
     });
-    assert.deepEqual(await seenAfter(back), []);
+    assert.deepEqual(await leaksAfter(back), []);
   });
 
-  test("mesh links are deleted, and links to leaders set down and up", async () => {
+  test("when WireGuard links are deleted and a follower's LAN link flaps", async () => {
     const deleted = everywhere((node) => node.execute(["ip", "link", "del", "kilo0"]));
-    assert.deepEqual(await seenAfter(deleted), []);
+    assert.deepEqual(await leaksAfter(deleted), []);
     const flapped = () => runIp(mesh.host("n2").site, ["link set eth1 down", "link set eth1 up"]);
-    assert.deepEqual(await seenAfter(flapped), []);
+    assert.deepEqual(await leaksAfter(flapped), []);
     const cut = async () => {
       const heal = await applyFault(mesh.lab, { fault: "cut", host: "n2", link: "lan" });
       await sleep(2_000);
       await heal();
     };
-    assert.deepEqual(await seenAfter(cut), []);
+    assert.deepEqual(await leaksAfter(cut), []);
   });
 
-  test("all firewall rules are flushed", async () => {
+  test("when all firewall rules are flushed", async () => {
     const flushed = everywhere((node) => node.run(["nft", "flush", "ruleset"]));
-    assert.deepEqual(await seenAfter(flushed), []);
+    assert.deepEqual(await leaksAfter(flushed), []);
   });
 
-  test("all routes of kg are deleted, unreachable ones too", async () => {
+  test("when all of the agent's routes are deleted, including unreachable routes", async () => {
     const deleted = everywhere((node) => node.run(["sh", "-c", DELETE_ROUTES]));
-    const seen = (await seenAfter(deleted)).filter((packet) => !isOfHome(packet));
+    const seen = (await leaksAfter(deleted)).filter((packet) => !isFromHome(packet));
     assert.deepEqual(
       seen.filter((packet) => TO_MESH.test(packet)),
       [],
     );
   });
 
-  test("all policy rules of kg are deleted", async () => {
+  test("when all of the agent's policy rules are deleted", async () => {
     const deleted = everywhere((node) => node.run(["sh", "-c", DELETE_RULES]));
-    const seen = await seenAfter(deleted);
+    const seen = await leaksAfter(deleted);
     assert.deepEqual(
-      seen.filter((packet) => !isOfHome(packet)),
+      seen.filter((packet) => !isFromHome(packet)),
       [],
     );
   });
 
-  test("the mesh is whole again after all that", () => mesh.settle());
+  test("and the mesh recovers from all of these faults", () => mesh.settle());
 });
 
-/** To the subnet or a pod. */
+/** Matches packets to the WireGuard subnet or a pod. */
 const TO_MESH = /> 10\.(?:4|244)\./;
 
-/** Where the follower with the single link is. */
-function isOfHome(packet: string): boolean {
+/** "home" is the site of the follower with a single link. */
+function isFromHome(packet: string): boolean {
   return / home +In /.test(packet);
 }

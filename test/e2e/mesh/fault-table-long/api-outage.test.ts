@@ -1,18 +1,18 @@
-/** The API server is away for ten minutes. Mostly waiting: a suite of its own, to be run beside others. */
+/** A ten-minute API server outage. It is a separate suite so that others can run while it waits. */
 import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { generateKeyPair } from "../../../../src/lab/hosts/peers/configuration.ts";
 import { applyFault } from "../../../../src/lab/index.ts";
-import { eventually, FaultMesh, PEERS, touchedPeers } from "../fault-table/mesh.ts";
+import { eventually, FaultMesh, PEERS, resetPeers } from "../fault-table/mesh.ts";
 import { TABLE } from "../fault-table/table.ts";
 
-const AWAY = 10 * 60_000;
+const OUTAGE_MS = 10 * 60_000;
 
-/** Milliseconds. Promised are 5 s for changes made while it was away. */
-const APPLIED = 20_000;
+/** Milliseconds. The target for applying changes made during the outage is 5 s. */
+const APPLY_TIMEOUT_MS = 20_000;
 
-/** Ways of all kinds: across, behind NAT, within a place. */
+/** Covers traffic between locations, through NAT, and inside a location. */
 const EVERYWHERE = [
   ["n2", "s1"],
   ["h1", "n2"],
@@ -20,7 +20,7 @@ const EVERYWHERE = [
   ["n1", "n2"],
 ] as const;
 
-describe("a mesh without API server", () => {
+describe("a mesh during an API server outage", () => {
   let mesh: FaultMesh;
 
   before(async () => {
@@ -33,12 +33,12 @@ describe("a mesh without API server", () => {
     const before = await mesh.devices();
     const { publicKey } = generateKeyPair();
     const devices = async () => [...(await mesh.devices())].filter(([node]) => node !== "n2");
-    await mesh.judge(t, "api-away", { through: EVERYWHERE, elsewhere: [] }, async () => {
+    await mesh.assertLoss(t, "api-away", { through: EVERYWHERE, elsewhere: [] }, async () => {
       const heal = await applyFault(mesh.lab, { fault: "cut", host: "api" });
-      await sleep(AWAY / 2);
-      // An agent that starts while nobody can tell it anything takes up what stands.
+      await sleep(OUTAGE_MS / 2);
+      // An agent that starts during the outage must keep the existing configuration.
       await mesh.host("s1").restartKg();
-      await sleep(AWAY / 2);
+      await sleep(OUTAGE_MS / 2);
       await create(mesh, publicKey);
       await mesh.annotate("s1", { "persistent-keepalive": "17" });
       await heal();
@@ -46,21 +46,21 @@ describe("a mesh without API server", () => {
       await eventually(
         "the new Peer is on every leader",
         async () => (await devices()).every(([, device]) => device.has(publicKey)),
-        APPLIED,
+        APPLY_TIMEOUT_MS,
       );
       await eventually(
         "the new keepalive is set",
         async () =>
           (await mesh.host("s1").run(["wg", "show", "kilo0", "persistent-keepalive"])).includes("\t17"),
-        APPLIED,
+        APPLY_TIMEOUT_MS,
       );
-      t.diagnostic(`changes applied ${((Date.now() - healed) / 1000).toFixed(1)} s after its return`);
+      t.diagnostic(`changes applied ${((Date.now() - healed) / 1000).toFixed(1)} s after the outage`);
     });
-    assert.deepEqual(touchedPeers(before, await mesh.devices()), []);
+    assert.deepEqual(resetPeers(before, await mesh.devices()), []);
   });
 });
 
-/** By the server's own socket: nobody else reaches it. */
+/** Uses the lab's local socket, which still works while the API server's host is disconnected. */
 async function create(mesh: FaultMesh, publicKey: string): Promise<void> {
   const metadata = { name: "newcomer" };
   const spec = { publicKey, allowedIPs: ["10.5.0.9/32"] };

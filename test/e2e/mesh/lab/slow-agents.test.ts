@@ -1,4 +1,4 @@
-/** Agents that hear of each other late, as on a busy machine: `lab run` judges the mesh, not the way to it. */
+/** `lab run` must check the converged mesh, even if agents publish their annotations late. */
 import assert from "node:assert/strict";
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -7,22 +7,22 @@ import { apiOfEnvironment } from "../../../../src/lab/control-plane/api-server.t
 import { runScenario } from "../../../../src/lab/run/run.ts";
 import { planOf } from "../../../../src/lab/scenario/file/index.ts";
 
-/** Milliseconds by which what a kg writes into its Node is late: probes of paths begin within some hundred. */
-const LATE = 2000;
+/** Milliseconds by which Node patches are delayed. Path probes begin within a few hundred. */
+const DELAY_MS = 2000;
 
-/** Loaded into every kg before its program. */
+/** Preloaded into every agent. */
 const PRELOAD = `
 const https = require("node:https");
 const { request } = https;
 https.request = (...call) => {
   const made = request(...call);
   const end = made.end.bind(made);
-  if (made.method === "PATCH") made.end = (...last) => (setTimeout(end, ${LATE}, ...last), made);
+  if (made.method === "PATCH") made.end = (...last) => (setTimeout(end, ${DELAY_MS}, ...last), made);
   return made;
 };
 `;
 
-const preload = join(process.cwd(), ".build", `late-news.${process.pid}.cjs`);
+const preload = join(process.cwd(), ".build", `slow-agents.${process.pid}.cjs`);
 
 before(() => {
   mkdirSync(join(process.cwd(), ".build"), { recursive: true });
@@ -31,9 +31,9 @@ before(() => {
 
 after(() => rmSync(preload, { force: true }));
 
-test("what a host sends to another one's LAN before their agents know each other is not called a leak", async () => {
+test("packets sent to another LAN before the agents have converged are not reported as leaks", async () => {
   const plan = planOf({
-    name: "late news",
+    name: "slow agents",
     places: [
       { name: "north", lan: "10.1.0.0/24", hosts: [{ name: "north-1", public: "203.0.113.11" }] },
       { name: "south", lan: "10.2.0.0/24", hosts: [{ name: "south-1", public: "203.0.113.21" }] },
@@ -49,5 +49,5 @@ test("what a host sends to another one's LAN before their agents know each other
     show: async () => undefined,
   });
   assert.deepEqual([error, failures], [undefined, []]);
-  assert.ok((looks[0]?.took ?? 0) > LATE / 2, "they called each other before");
+  assert.ok((looks[0]?.took ?? 0) > DELAY_MS / 2, "the mesh converged before the delay had any effect");
 });

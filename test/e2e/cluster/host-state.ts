@@ -1,9 +1,9 @@
-/** What a mesh leaves on hosts and Nodes, and what it needs of them. */
+/** Reads the state that the mesh changes on hosts and Nodes, to compare it before and after installation. */
 import type { LabHost } from "../../../src/lab/index.ts";
 import { OWN_ANNOTATIONS, POLICY_TABLE, ROUTE_PROTOCOL } from "../../../src/mesh/index.ts";
 import type { RealCluster } from "./cluster.ts";
 
-const LOOK = [
+const DUMP_SCRIPT = [
   "ip -o link | cut -d: -f2 | cut -d@ -f1",
   "ip -4 route show table all",
   "ip rule",
@@ -16,13 +16,16 @@ const LOOK = [
   "cat /opt/cni/bin/*.txt",
 ].join("; ");
 
-/** What a mesh adds to a host: links, routes, rules, tables, CNI files. Kube-proxy's tables are left out: they come when it likes. */
-export async function traces(host: LabHost): Promise<readonly string[]> {
-  const lines = (await host.run(["sh", "-c", LOOK])).split("\n");
+/**
+ * Lists a host's links, routes, rules, nftables tables and CNI files. kube-proxy's tables are omitted,
+ * because they appear at an unpredictable time.
+ */
+export async function snapshotHost(host: LabHost): Promise<readonly string[]> {
+  const lines = (await host.run(["sh", "-c", DUMP_SCRIPT])).split("\n");
   return lines.filter((line) => !line.includes("kube-proxy")).sort();
 }
 
-/** Puts a file of somebody else into each folder that the mesh writes to. */
+/** Adds an unrelated file to each folder that the mesh writes to. */
 export async function putForeignFiles(host: LabHost): Promise<void> {
   const put =
     "echo foreign >/etc/cni/net.d/foreign.txt; mkdir -p /opt/cni/bin; echo foreign >/opt/cni/bin/loopback.txt";
@@ -34,13 +37,12 @@ interface NodeObject {
   readonly status: { readonly conditions: readonly { readonly type: string; readonly status: string }[] };
 }
 
-/** Annotations that agents write, of all nodes. */
+/** Lists the agent-written annotations on all Nodes. */
 export async function ownAnnotations(cluster: RealCluster): Promise<readonly string[]> {
   const names = (await nodesOf(cluster)).flatMap(({ metadata }) => Object.keys(metadata.annotations ?? {}));
   return names.filter((name) => OWN_ANNOTATIONS.includes(name));
 }
 
-/** Names of the nodes that take pods. */
 export async function readyNodes(cluster: RealCluster): Promise<readonly string[]> {
   const isReady = ({ status }: NodeObject): boolean =>
     status.conditions.some(({ type, status: state }) => type === "Ready" && state === "True");
