@@ -1,4 +1,4 @@
-/** The contract suite against the embedded API server. */
+/** Runs the client's contract suite against the embedded API server. */
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -8,7 +8,7 @@ import {
   startApiServer,
   type User,
 } from "../../../../src/lab/control-plane/fake/index.ts";
-import { kubeContract, type ServerUnderTest } from "./kube.ts";
+import { kubeContract, type ServerUnderTest } from "./suite.ts";
 
 const ADMIN: User = { name: "admin", groups: ["system:masters"] };
 const READER: User = { name: "reader", groups: [] };

@@ -1,8 +1,8 @@
-/** What an API server was asked for, by its audit log (audit.k8s.io/v1), held against what was granted. */
+/** Compares an API server's audit log (audit.k8s.io/v1) with the permissions that were granted. */
 import { readFileSync } from "node:fs";
 import type { Access } from "../../../../src/api/index.ts";
 
-/** An event of the audit log, as far as it is looked at. */
+/** The fields of an audit event that the tests read. */
 export interface AuditEvent {
   readonly user: { readonly username: string };
   readonly verb: string;
@@ -22,36 +22,36 @@ export function readAudit(file: string): AuditEvent[] {
   return lines.slice(0, -1).map((line) => JSON.parse(line) as AuditEvent);
 }
 
-/** What is granted and was never asked for. */
+/** Returns the permissions that no request used. */
 export function unusedGrants(access: readonly Access[], events: readonly AuditEvent[]): string[] {
-  const used = new Set(events.flatMap(namesOf));
+  const used = new Set(events.flatMap(grantsUsedBy));
   return access.flatMap(grantsOf).filter((name) => !used.has(name));
 }
 
-/** Calls that nobody had granted. */
+/** Returns the requests that the authorizer denied. */
 export function refusedCalls(events: readonly AuditEvent[]): string[] {
   return events
     .filter((event) => event.annotations?.["authorization.k8s.io/decision"] === "forbid")
     .map(({ verb, requestURI }) => `${verb} ${requestURI}`);
 }
 
-/** `patch leases.coordination.k8s.io in kube-system`, one for each verb and resource. */
+/** Returns one entry per verb and resource, such as `patch leases.coordination.k8s.io in kube-system`. */
 function grantsOf({ namespace, rules }: Access): string[] {
-  const place = namespace === undefined ? "" : ` in ${namespace}`;
+  const scope = namespace === undefined ? "" : ` in ${namespace}`;
   return rules.flatMap(({ apiGroups, resources, verbs }) =>
     apiGroups.flatMap((group) =>
-      resources.flatMap((resource) => verbs.map((verb) => `${verb} ${nameOf(resource, group)}${place}`)),
+      resources.flatMap((resource) => verbs.map((verb) => `${verb} ${nameOf(resource, group)}${scope}`)),
     ),
   );
 }
 
-/** Who may do something everywhere may do it in each namespace. */
-function namesOf({ verb, objectRef }: AuditEvent): string[] {
+/** Returns the grants that a request uses. A namespaced request also uses a cluster-wide grant. */
+function grantsUsedBy({ verb, objectRef }: AuditEvent): string[] {
   if (objectRef === undefined) return [];
   const { resource, subresource, apiGroup = "", namespace } = objectRef;
   const whole = subresource === undefined ? resource : `${resource}/${subresource}`;
-  const everywhere = `${verb} ${nameOf(whole, apiGroup)}`;
-  return namespace === undefined ? [everywhere] : [everywhere, `${everywhere} in ${namespace}`];
+  const clusterWide = `${verb} ${nameOf(whole, apiGroup)}`;
+  return namespace === undefined ? [clusterWide] : [clusterWide, `${clusterWide} in ${namespace}`];
 }
 
 function nameOf(resource: string, group: string): string {

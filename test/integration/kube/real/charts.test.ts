@@ -1,4 +1,4 @@
-/** Real API servers take every object of the charts, with strict field validation, and the node guard keeps its promise. */
+/** Applies the chart to a real API server with strict field validation, and tests its admission policies. */
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -6,8 +6,8 @@ import { cleanUpNodes, probeAgents } from "../../../../src/cli/kgctl/agents.ts";
 import { createKubeClient, DAEMON_SETS, type KubeClient, LEASES, NODES } from "../../../../src/kube/index.ts";
 import { EVENTS_LEASE, EVENTS_LEASE_NAMESPACE } from "../../../../src/mesh/index.ts";
 import { objectsOf, renderChart } from "../../../repo/charts/render.ts";
-import { createStrictly, pathOf } from "./created.ts";
 import { configOf, type RealServer, startServer } from "./servers.ts";
+import { createStrictly, pathOf } from "./strict-create.ts";
 import { HAS_POLICIES, MINOR } from "./versions.ts";
 
 const NAMESPACE = "kube-system";
@@ -26,10 +26,10 @@ interface AgentSpec {
   readonly updateStrategy: { readonly rollingUpdate: { readonly maxUnavailable: string } };
 }
 
-/** A busy machine takes up a policy within this time. */
-const PATIENCE_MS = 30_000;
+/** Time for a policy to take effect on a busy machine. */
+const TIMEOUT_MS = 30_000;
 
-/** Shortest life of a token that TokenRequest gives, in seconds. */
+/** The shortest lifetime that TokenRequest allows. */
 const TOKEN_SECONDS = 600;
 
 describe("charts on kube-apiserver", () => {
@@ -49,7 +49,7 @@ describe("charts on kube-apiserver", () => {
     await server?.close();
   });
 
-  it("every object of the mesh is accepted strictly", async () => {
+  it("every object passes strict field validation", async () => {
     const values = {
       accept: { "cluster-b": ["10.2.0.0/16"] },
       "dashboard.enabled": true,
@@ -68,23 +68,26 @@ describe("charts on kube-apiserver", () => {
   });
 
   if (HAS_POLICIES) {
-    it("an agent changes the annotations of its own Node, and nothing else of any", async () => {
+    it("an agent may change only the agent annotations of its own Node", async () => {
       const agent = connect(await tokenOnNode("a"));
       const key = { "kilo.squat.ai/key": "k" };
-      await untilInForce(() => change(agent, "b", { annotations: key }));
+      await waitUntilDenied(() => change(agent, "b", { annotations: key }));
       await agent.patch(NODES, "a", { metadata: { annotations: key } }, { kind: "merge" });
       await assert.rejects(change(agent, "b", { annotations: key }), /the agent of a may not change Node b/);
       await assert.rejects(change(agent, "a", { labels: { place: "away" } }), /annotations only/);
       await assert.rejects(
         change(agent, "a", { annotations: { "example.com/note": "x" } }),
-        /that it writes itself/,
+        /only the annotations that agents write/,
       );
       await assert.rejects(
         change(agent, "a", { annotations: { "example.com/note": null } }),
-        /that it writes itself/,
+        /only the annotations that agents write/,
       );
       const leader = { "kilo.squat.ai/leader": "true" };
-      await assert.rejects(change(agent, "a", { annotations: leader }), /that it writes itself/);
+      await assert.rejects(
+        change(agent, "a", { annotations: leader }),
+        /only the annotations that agents write/,
+      );
       const taints = [{ key: "x", effect: "NoSchedule" }];
       await assert.rejects(
         agent.patch(NODES, "a", { spec: { taints } }, { kind: "merge" }),
@@ -94,12 +97,12 @@ describe("charts on kube-apiserver", () => {
       await change(admin, "b", { annotations: key });
     });
 
-    it("a kubelet changes its Node, but not what an administrator decides about the mesh", async () => {
+    it("a kubelet may change its Node, except the mesh annotations reserved for administrators", async () => {
       const kubelet = createKubeClient({ config: configOf(server, KUBELET) });
       clients.push(kubelet);
       await change(admin, "a", { annotations: { "kilo.squat.ai/location": "home" } });
       const leader = { "kilo.squat.ai/leader": "true" };
-      await untilInForce(() => change(kubelet, "a", { annotations: leader }));
+      await waitUntilDenied(() => change(kubelet, "a", { annotations: leader }));
       const refusal = /a kubelet may not change the annotations.*nodeGuard\.kubelets=false/;
       await assert.rejects(change(kubelet, "a", { annotations: { "kilo.squat.ai/location": "x" } }), refusal);
       await assert.rejects(
@@ -115,25 +118,25 @@ describe("charts on kube-apiserver", () => {
       await change(kubelet, "a", { annotations: { "example.com/by": "kubelet", "kilo.squat.ai/key": "k" } });
     });
 
-    it("agents go on checking in with a token of an older API server, which names no node", async () => {
+    it("an agent whose token has no node name may only check in", async () => {
       const agent = connect(await tokenFor(ACCOUNT));
       const checkIn = { "kilo.squat.ai/last-seen": "1796083200", "kilomesh.io/agent": "1 1796083200" };
       await change(agent, "b", { annotations: checkIn });
       const more = { ...checkIn, "kilo.squat.ai/endpoint": "203.0.113.9:51820" };
-      await assert.rejects(change(agent, "b", { annotations: more }), /may check in and nothing else/);
+      await assert.rejects(change(agent, "b", { annotations: more }), /may only check in/);
       const less = { "example.com/note": null };
-      await assert.rejects(change(agent, "b", { annotations: less }), /may check in and nothing else/);
+      await assert.rejects(change(agent, "b", { annotations: less }), /may only check in/);
     });
 
-    it("an agent makes the Lease for Events, and no other that somebody may want to lead by", async () => {
+    it("an agent may create only the Lease for Events", async () => {
       const agent = connect(await tokenFor(ACCOUNT));
       let count = 0;
-      const make = (name: string) => {
+      const createLease = (name: string) => {
         return agent.create(LEASES, { metadata: { name } }, { namespace: EVENTS_LEASE_NAMESPACE });
       };
-      await untilInForce(() => make(`program-${count++}`));
-      await assert.rejects(make("kube-scheduler"), /kilomesh-events, and no other/);
-      await make(EVENTS_LEASE);
+      await waitUntilDenied(() => createLease(`program-${count++}`));
+      await assert.rejects(createLease("kube-scheduler"), /may create only the Lease kilomesh-events/);
+      await createLease(EVENTS_LEASE);
     });
   } else {
     it("without admission policies, RBAC alone lets an agent annotate its Node", async () => {
@@ -142,36 +145,40 @@ describe("charts on kube-apiserver", () => {
     });
   }
 
-  it("helm test finds the agents, under exactly its account", async () => {
+  it("the helm test account can find the agents", async () => {
     const client = connect(await tokenFor(`${ACCOUNT}-test`));
-    const answers = await probeAgents({ client, namespace: NAMESPACE, name: ACCOUNT }, 1107);
-    assert.deepEqual(answers, [{ node: "a", problem: "its pod has not started" }]);
+    const results = await probeAgents({ client, namespace: NAMESPACE, name: ACCOUNT }, 1107);
+    assert.deepEqual(results, [{ node: "a", problem: "its pod has not started" }]);
   });
 
-  it("before its removal every agent is replaced, and who does not report is named; under exactly the account for that", async () => {
+  it("the clean-up account can replace every agent and list the nodes that are not clean", async () => {
     const client = connect(await tokenFor(`${ACCOUNT}-clean-up`));
     const place = { namespace: NAMESPACE, name: ACCOUNT };
-    const told: string[] = [];
-    const cleanUp = () => cleanUpNodes({ client, ...place }, 0, (line) => told.push(line));
+    const progress: string[] = [];
+    const cleanUp = () => cleanUpNodes({ client, ...place }, 0, (line) => progress.push(line));
     assert.deepEqual(await cleanUp(), ["a"], "the pod on a is not ready");
     const { spec, metadata } = await admin.get(DAEMON_SETS, ACCOUNT, place);
     const { template, updateStrategy } = spec as unknown as AgentSpec;
     assert.deepEqual(template.spec.containers[0]?.command, ["kg", "clean-up", "--wait"]);
     assert.equal(updateStrategy.rollingUpdate.maxUnavailable, "100%");
     const status = { observedGeneration: metadata.generation, desiredNumberScheduled: 2, numberReady: 2 };
-    await report({ ...status, updatedNumberScheduled: 1 });
-    assert.deepEqual(await cleanUp(), ["a", "1 without a pod"], "a ready pod of old is an agent");
-    await report({ ...status, updatedNumberScheduled: 2 });
+    await setStatus({ ...status, updatedNumberScheduled: 1 });
+    assert.deepEqual(
+      await cleanUp(),
+      ["a", "1 without a pod"],
+      "a ready pod of the old revision still runs the agent",
+    );
+    await setStatus({ ...status, updatedNumberScheduled: 2 });
     assert.deepEqual(await cleanUp(), []);
-    assert.deepEqual(told, [
-      "waiting for the nodes to be told",
+    assert.deepEqual(progress, [
+      "waiting for the rollout to start",
       "1 of 2 nodes are clean",
       "2 of 2 nodes are clean",
     ]);
   });
 
-  /** Says what the DaemonSet controller would. */
-  async function report(status: object): Promise<void> {
+  /** Writes the status as the DaemonSet controller would. */
+  async function setStatus(status: object): Promise<void> {
     const counts = { currentNumberScheduled: 2, numberMisscheduled: 0, ...status };
     await admin.patchStatus(
       DAEMON_SETS,
@@ -191,7 +198,7 @@ describe("charts on kube-apiserver", () => {
     return client;
   }
 
-  /** A token as the kubelet gets it for a pod of the agents on this node. */
+  /** Returns a token bound to an agent pod on the node, as the kubelet would request it. */
   async function tokenOnNode(nodeName: string): Promise<string> {
     const pod = await createStrictly(server, {
       apiVersion: "v1",
@@ -206,28 +213,28 @@ describe("charts on kube-apiserver", () => {
   async function tokenFor(account: string, boundObjectRef?: object): Promise<string> {
     const metadata = { name: account, namespace: NAMESPACE };
     const accounts = pathOf({ apiVersion: "v1", kind: "ServiceAccount", metadata });
-    const answer = await server.cluster.expect("POST", `${accounts}/${account}/token`, {
+    const response = await server.cluster.expect("POST", `${accounts}/${account}/token`, {
       apiVersion: "authentication.k8s.io/v1",
       kind: "TokenRequest",
       spec: { expirationSeconds: TOKEN_SECONDS, boundObjectRef },
     });
-    return (answer as { status: { token: string } }).status.token;
+    return (response as { status: { token: string } }).status.token;
   }
 });
 
 const change = (client: KubeClient, node: string, metadata: object) =>
   client.patch(NODES, node, { metadata }, { kind: "merge" });
 
-/** A policy is in force some time after it was made; until then the call succeeds, and does no harm. */
-async function untilInForce(call: () => Promise<unknown>): Promise<void> {
-  const deadline = Date.now() + PATIENCE_MS;
+/** Repeats a harmless call until it is denied, because a new policy takes effect with a delay. */
+async function waitUntilDenied(call: () => Promise<unknown>): Promise<void> {
+  const deadline = Date.now() + TIMEOUT_MS;
   const succeeds = () =>
     call().then(
       () => true,
       () => false,
     );
   while (await succeeds()) {
-    if (Date.now() > deadline) throw new Error("the policy did not come into force");
+    if (Date.now() > deadline) throw new Error("the policy did not take effect");
     await sleep(50);
   }
 }

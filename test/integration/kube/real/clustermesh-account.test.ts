@@ -1,4 +1,4 @@
-/** `kg clustermesh` with the account of its chart, on a server that refuses what is not allowed. */
+/** Runs `kg clustermesh` under its chart's service account, on a server that enforces RBAC. */
 import assert from "node:assert/strict";
 import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -18,7 +18,7 @@ import {
 import { kubeconfigOf, startCluster, type TestCluster } from "../../clustermesh/clusters.ts";
 import { readAudit, refusedCalls, unusedGrants } from "./audit.ts";
 import {
-  makeControllerAccount,
+  installControllerChart,
   CONTROLLER_NAMESPACE as NAMESPACE,
   KUBECONFIG_SECRET as SECRET,
   startController,
@@ -32,18 +32,21 @@ const AUDIT_POLICY = {
   rules: [{ level: "Metadata", userGroups: [`system:serviceaccounts:${NAMESPACE}`] }, { level: "None" }],
 };
 
-/** Needed, and not in the log: servers without WatchList are asked for lists, and who applies an object that is not there yet must be allowed to create it. */
-const UNSEEN = [
+/**
+ * Needed, but absent from the audit log: `list` is used only without WatchList, and a server-side apply of a
+ * new object needs `create` although it is logged as `patch`.
+ */
+const NOT_AUDITED = [
   "list nodes",
   "list peers.kilo.squat.ai",
   "create peers.kilo.squat.ai",
   "create customresourcedefinitions.apiextensions.k8s.io",
 ];
 
-/** A busy machine starts a program and takes up roles within this time. */
-const PATIENCE_MS = 60_000;
+/** Time for a program to start and for RBAC rules to take effect on a busy machine. */
+const TIMEOUT_MS = 60_000;
 
-describe("kube-apiserver: the account of kg clustermesh", () => {
+describe("kube-apiserver: the permissions of kg clustermesh", () => {
   let server: RealServer;
   let admin: KubeClient;
   let remote: TestCluster;
@@ -57,7 +60,7 @@ describe("kube-apiserver: the account of kg clustermesh", () => {
     admin = createKubeClient({ config: configOf(server) });
     remote = await startCluster("b", 2);
     await admin.create(CUSTOM_RESOURCE_DEFINITIONS, PEER_CRD);
-    await makeControllerAccount(server);
+    await installControllerChart(server);
   });
   after(async () => {
     admin?.close();
@@ -66,10 +69,10 @@ describe("kube-apiserver: the account of kg clustermesh", () => {
     await rm(folder, { recursive: true });
   });
 
-  it("W27: is enough for all that it does, from the definition to the last Peer", async () => {
+  it("cover everything from installing the CRD to deleting the last Peer, and all are used", async () => {
     const controller = await startController(server, admin, folder);
     try {
-      await eventually("the definition", () => admin.list(CLUSTER_MESHES));
+      await eventually("the CRD", () => admin.list(CLUSTER_MESHES));
       const kubeconfig = Buffer.from(kubeconfigOf(remote, "first")).toString("base64");
       const inNamespace = (name: string) => ({ name, namespace: NAMESPACE });
       await admin.create(SECRETS, { metadata: inNamespace(SECRET), data: { kubeconfig } });
@@ -84,26 +87,28 @@ describe("kube-apiserver: the account of kg clustermesh", () => {
         const { items } = await admin.list(PEERS);
         assert.deepEqual(items.map(({ metadata }) => metadata.name).sort(), ["m--b--b-1", "m--b--b-2"]);
       });
-      await eventually("a status that says so", async () => {
+      await eventually("the ready status", async () => {
         const { status } = await admin.get(CLUSTER_MESHES, "m", { namespace: NAMESPACE });
         assert.equal(status?.peersReady, "2/2");
       });
-      await eventually("an event", async () => {
+      await eventually("an Event", async () => {
         const { items } = await admin.list(EVENTS, { namespace: NAMESPACE });
         assert.ok(items.some(({ involvedObject }) => involvedObject.kind === "ClusterMesh"));
       });
       assert.equal((await admin.get(LEASES, LEASE, { namespace: NAMESPACE })).metadata.name, LEASE);
 
       await admin.delete(CLUSTER_MESHES, "m", { namespace: NAMESPACE });
-      await eventually("nothing left", async () => {
+      await eventually("the cleanup", async () => {
         assert.deepEqual((await admin.list(PEERS)).items, []);
         assert.deepEqual((await admin.list(CLUSTER_MESHES)).items, []);
       });
       assert.doesNotMatch(controller.output(), /403|forbidden/i);
-      const asked = readAudit(join(folder, "audit.log"));
-      assert.deepEqual(refusedCalls(asked), []);
-      const inVain = unusedGrants(CONTROLLER_ACCESS, asked).filter((grant) => !UNSEEN.includes(grant));
-      assert.deepEqual(inVain, []);
+      const requests = readAudit(join(folder, "audit.log"));
+      assert.deepEqual(refusedCalls(requests), []);
+      const unused = unusedGrants(CONTROLLER_ACCESS, requests).filter(
+        (grant) => !NOT_AUDITED.includes(grant),
+      );
+      assert.deepEqual(unused, []);
     } catch (error) {
       throw new Error(`${String(error)}\n${controller.output()}`, { cause: error });
     } finally {
@@ -113,13 +118,13 @@ describe("kube-apiserver: the account of kg clustermesh", () => {
 });
 
 async function eventually(what: string, check: () => Promise<unknown>): Promise<void> {
-  for (const deadline = Date.now() + PATIENCE_MS; ; ) {
+  for (const deadline = Date.now() + TIMEOUT_MS; ; ) {
     const error = await check().then(
       () => undefined,
       (reason: unknown) => reason,
     );
     if (error === undefined) return;
-    if (Date.now() > deadline) throw new Error(`waited in vain for ${what}`, { cause: error });
+    if (Date.now() > deadline) throw new Error(`timed out waiting for ${what}`, { cause: error });
     await new Promise((resolve) => setTimeout(resolve, 100));
   }
 }

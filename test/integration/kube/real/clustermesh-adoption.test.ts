@@ -1,4 +1,4 @@
-/** Peers of the old operator on a real API server, which knows whose each field is. */
+/** Adopts Peers from kilo-clustermesh-operator on a real API server, which tracks field ownership. */
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 import { PEER_CRD } from "../../../../src/api/index.ts";
@@ -23,7 +23,7 @@ const KEY = `${"A".repeat(42)}E=`;
 const LABELS = { [PEER_LABELS.mesh]: "m", [PEER_LABELS.source]: "a" };
 const ENDPOINT = { dnsOrIP: { ip: "203.0.113.1" }, port: 51820 };
 
-describe("kube-apiserver: Peers of the old operator", () => {
+describe("kube-apiserver: adopting Peers from kilo-clustermesh-operator", () => {
   let server: RealServer;
   let client: KubeClient;
   let target: Target;
@@ -44,7 +44,7 @@ describe("kube-apiserver: Peers of the old operator", () => {
     await server?.close();
   });
 
-  it("are taken over with their fields: what is left out later goes, what somebody else added stays", async () => {
+  it("takes over the operator's fields, removes omitted ones and keeps other managers' fields", async () => {
     const spec = {
       allowedIPs: ["10.1.0.0/24"],
       publicKey: KEY,
@@ -56,44 +56,44 @@ describe("kube-apiserver: Peers of the old operator", () => {
       { metadata: { name: "p", labels: LABELS }, spec },
       { fieldManager: "manager" },
     );
-    const byHand = { spec: { presharedKey: KEY } };
-    await client.patch(PEERS, "p", byHand, { kind: "merge", fieldManager: "kubectl-edit" });
+    const manualEdit = { spec: { presharedKey: KEY } };
+    await client.patch(PEERS, "p", manualEdit, { kind: "merge", fieldManager: "kubectl-edit" });
 
     const { endpoint: _, ...roaming } = spec;
-    const wanted = wantedPeer("p", { ...roaming, persistentKeepalive: 25 });
-    const held = await applyPeer(target, wanted, true);
-    assert.equal(held.text, wanted.text);
+    const desired = desiredPeer("p", { ...roaming, persistentKeepalive: 25 });
+    const applied = await applyPeer(target, desired, true);
+    assert.equal(applied.text, desired.text);
     const found = await client.get(PEERS, "p");
     assert.equal(found.metadata.uid, old.metadata.uid);
     assert.deepEqual(found.spec, { ...roaming, persistentKeepalive: 25, presharedKey: KEY });
     assert.deepEqual(managersOf(found), ["kilomesh-clustermesh Apply", "kubectl-edit Update"]);
   });
 
-  it("an apply that changes nothing is no write", async () => {
-    const wanted = wantedPeer("q", { allowedIPs: ["10.2.0.0/24"], publicKey: KEY, persistentKeepalive: 0 });
-    await applyPeer(target, wanted, false);
+  it("an apply without changes keeps the resource version", async () => {
+    const desired = desiredPeer("q", { allowedIPs: ["10.2.0.0/24"], publicKey: KEY, persistentKeepalive: 0 });
+    await applyPeer(target, desired, false);
     const { resourceVersion } = (await client.get(PEERS, "q")).metadata;
-    await applyPeer(target, wanted, false);
+    await applyPeer(target, desired, false);
     assert.equal((await client.get(PEERS, "q")).metadata.resourceVersion, resourceVersion);
   });
 
-  it("are deleted only as long as they are whose they were", async () => {
-    const wanted = wantedPeer("r", { allowedIPs: ["10.3.0.0/24"], publicKey: KEY, persistentKeepalive: 0 });
-    const held = await applyPeer(target, wanted, false);
-    const taken = { metadata: { labels: { [PEER_LABELS.owner]: "other" } } };
-    await client.patch(PEERS, "r", taken, { kind: "merge" });
-    assert.equal((await removePeer(target, held))?.owner, "other");
+  it("does not delete a Peer whose owner has changed", async () => {
+    const desired = desiredPeer("r", { allowedIPs: ["10.3.0.0/24"], publicKey: KEY, persistentKeepalive: 0 });
+    const applied = await applyPeer(target, desired, false);
+    const newOwner = { metadata: { labels: { [PEER_LABELS.owner]: "other" } } };
+    await client.patch(PEERS, "r", newOwner, { kind: "merge" });
+    assert.equal((await removePeer(target, applied))?.owner, "other");
     const now = readHeldPeer((await client.get(PEERS, "r")) as Parameters<typeof readHeldPeer>[0]);
     assert.equal(await removePeer(target, now), undefined);
     await assert.rejects(client.get(PEERS, "r"), isNotFound);
-    assert.equal(await removePeer(target, now), undefined, "it is gone, whoever did it");
+    assert.equal(await removePeer(target, now), undefined, "removing an already deleted Peer succeeds");
   });
 });
 
-function wantedPeer(name: string, spec: Readonly<Record<string, unknown>>) {
+function desiredPeer(name: string, spec: Readonly<Record<string, unknown>>) {
   const labels = { ...LABELS, [PEER_LABELS.owner]: "u" };
   const peer = readHeldPeer({ metadata: { name, labels }, spec });
-  if (peer.publicKey === undefined) throw new TypeError("the key is none");
+  if (peer.publicKey === undefined) throw new TypeError("invalid public key");
   return { name, publicKey: peer.publicKey, text: peer.text };
 }
 

@@ -1,25 +1,24 @@
-/** `kg clustermesh` with the account of its chart, in a real cluster. */
+/** Installs the ClusterMesh chart on a real API server and runs `kg clustermesh` under its account. */
 import type { KubeClient } from "../../../../src/kube/index.ts";
 import { objectsOf, renderChart } from "../../../repo/charts/render.ts";
-import { type RunningProgram, startKg, writeKubeconfig } from "./account-program.ts";
-import { createStrictly } from "./created.ts";
+import { type RunningProgram, startKg, writeKubeconfig } from "./kg-process.ts";
 import type { RealServer } from "./servers.ts";
+import { createStrictly } from "./strict-create.ts";
 
-/** A Secret with a kubeconfig that the chart lets it read. */
+/** The kubeconfig Secret that the chart lets the controller read. */
 export const KUBECONFIG_SECRET = "cluster-b-kubeconfig";
 
-/** Of that account. */
 export const CONTROLLER_NAMESPACE = "kilo-system";
 
-/** Makes its namespace too, and all else of the chart: every object is held against the server's schemas. */
-export async function makeControllerAccount(server: RealServer): Promise<void> {
+/** Creates the namespace and all of the chart's objects, with strict field validation. */
+export async function installControllerChart(server: RealServer): Promise<void> {
   await server.cluster.expect("POST", "/api/v1/namespaces", { metadata: { name: CONTROLLER_NAMESPACE } });
   const rendering = { chart: "clustermesh", release: "clustermesh", namespace: CONTROLLER_NAMESPACE };
   const values = { kubeconfigSecrets: [KUBECONFIG_SECRET], replicaCount: 2 };
   for (const object of objectsOf(renderChart({ ...rendering, values }))) await createStrictly(server, object);
 }
 
-/** The built program, as it runs in a pod of this account. @param folder for its kubeconfig */
+/** Starts the built controller under its service account. Its kubeconfig is written to `folder`. */
 export async function startController(
   server: RealServer,
   admin: KubeClient,

@@ -1,4 +1,4 @@
-/** How long the hub of a ClusterMesh can prove who it is, on a real API server that gives tokens of an hour at the most. */
+/** Lifetime and renewal of a ClusterMesh hub's token, on a server that caps tokens at one hour. */
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 import { PEER_CRD } from "../../../../src/api/index.ts";
@@ -18,12 +18,19 @@ import {
   SERVICE_ACCOUNTS,
   StatusError,
 } from "../../../../src/kube/index.ts";
-import { ACCOUNT, connectHub, connectWith, makeHubAccount, refusalOf, tokenOf } from "./clustermesh-hub.ts";
+import {
+  ACCOUNT,
+  connectHub,
+  connectWith,
+  createHubAccount,
+  denialOf,
+  requestHubToken,
+} from "./clustermesh-hub.ts";
 import { configOf, type RealServer, startServer } from "./servers.ts";
 
 const HOUR = 3_600;
 
-describe("the credential of a hub", () => {
+describe("a hub's token", () => {
   let server: RealServer;
   let admin: KubeClient;
   let hub: KubeClient;
@@ -31,7 +38,7 @@ describe("the credential of a hub", () => {
     server = await startServer({ flags: ["--service-account-max-token-expiration=1h"] });
     admin = createKubeClient({ config: configOf(server) });
     await admin.create(CUSTOM_RESOURCE_DEFINITIONS, PEER_CRD);
-    await makeHubAccount(admin);
+    await createHubAccount(admin);
     hub = await connectHub(server, admin);
   });
   after(async () => {
@@ -40,9 +47,9 @@ describe("the credential of a hub", () => {
     await server?.close();
   });
 
-  it("lasts as long as the server allows, whatever is asked for, and says so itself", async () => {
+  it("is capped by the server, and its claims give the actual expiry", async () => {
     const now = Date.now() / 1_000;
-    const { token, endsAt } = await tokenOf(admin, TOKEN_SECONDS);
+    const { token, endsAt } = await requestHubToken(admin, TOKEN_SECONDS);
     assert.ok(endsAt - now <= HOUR + 60, `${endsAt - now} s`);
     const life = credentialLife({ credentials: () => ({ token }) });
     assert.ok(Math.abs((life.endsAt ?? 0) - endsAt) <= 1);
@@ -52,8 +59,8 @@ describe("the credential of a hub", () => {
     );
   });
 
-  it("is renewed at half of its life by the account itself, and the new one is good", async () => {
-    const kubeconfig = kubeconfigWith((await tokenOf(admin)).token);
+  it("is renewed by its own account at half of its lifetime, and the new token works", async () => {
+    const kubeconfig = kubeconfigWith((await requestHubToken(admin)).token);
     const now = Math.floor(Date.now() / 1_000);
     const early = await renewCredential({ client: hub, kubeconfig, now: now + HOUR / 2 - 60 });
     assert.equal(early.kubeconfig, undefined);
@@ -64,13 +71,13 @@ describe("the credential of a hub", () => {
       config: parseClusterConfig(due.kubeconfig, "the renewed kubeconfig"),
     });
     try {
-      assert.equal(await refusalOf(renewed.list(NODES)), undefined);
+      assert.equal(await denialOf(renewed.list(NODES)), undefined);
     } finally {
       renewed.close();
     }
   });
 
-  it("that has ended is refused, also for its renewal", async () => {
+  it("cannot be renewed after it expires, and the error does not contain it", async () => {
     const name = accountName(ACCOUNT.mesh);
     const account = await admin.get(SERVICE_ACCOUNTS, name, { namespace: ACCOUNT.namespace });
     const now = Math.floor(Date.now() / 1_000);

@@ -1,4 +1,4 @@
-/** W28: what a cluster refuses to the hub of a ClusterMesh, on a real API server, with a hub that tries everything. */
+/** Tests the RBAC rules and admission policies that restrict a ClusterMesh hub in a member cluster. */
 import assert from "node:assert/strict";
 import { after, before, beforeEach, describe, it } from "node:test";
 import { PEER_CRD } from "../../../../src/api/index.ts";
@@ -16,24 +16,24 @@ import {
   SECRETS,
 } from "../../../../src/kube/index.ts";
 import { readAcceptance } from "../../../../src/mesh/index.ts";
-import { ACCOUNT, connectHub, makeHubAccount, refusalOf, until } from "./clustermesh-hub.ts";
+import { ACCOUNT, connectHub, createHubAccount, denialOf, until } from "./clustermesh-hub.ts";
 import { configOf, type RealServer, startServer } from "./servers.ts";
 
 const ACCEPT = { name: "clustermesh-accept", namespace: "kube-system" };
 
-/** What the cluster accepts, written as people write it. */
+/** The accepted networks, with mixed separators and an invalid entry. */
 const DATA = { b: "10.2.0.0/16, 10.112.0.0/12\n  fd00:2::/48 oops", c: "10.3.0.0/16" };
 
-const OF_B = { [PEER_LABELS.mesh]: "prod", [PEER_LABELS.source]: "b", [PEER_LABELS.owner]: "u" };
-const OF_C = { ...OF_B, [PEER_LABELS.source]: "c" };
+const FROM_B = { [PEER_LABELS.mesh]: "prod", [PEER_LABELS.source]: "b", [PEER_LABELS.owner]: "u" };
+const FROM_C = { ...FROM_B, [PEER_LABELS.source]: "c" };
 
-const NOT_ITS_OWN = /this Peer is not of ClusterMesh prod/;
+const FOREIGN_PEER = /this Peer is not of ClusterMesh prod/;
 const WITHOUT_LABELS = /may only write Peers that carry the labels of ClusterMesh prod/;
 const NOT_ACCEPTED = /this cluster does not accept/;
 
-describe("the guard of a cluster", guard);
+describe("restrictions on a ClusterMesh hub", hubRestrictions);
 
-function guard(): void {
+function hubRestrictions(): void {
   let server: RealServer;
   let admin: KubeClient;
   let hub: KubeClient;
@@ -41,10 +41,10 @@ function guard(): void {
     server = await startServer();
     admin = createKubeClient({ config: configOf(server) });
     await admin.create(CUSTOM_RESOURCE_DEFINITIONS, PEER_CRD);
-    await makeHubAccount(admin);
+    await createHubAccount(admin);
     hub = await connectHub(server, admin);
-    await until("the Peer definition", () => isServed(admin));
-    await until("the first policy", () => isRefused(peer("foreign", {}), WITHOUT_LABELS));
+    await until("the Peer CRD", () => isServed(admin));
+    await until("the ownership policy", () => isDenied(peer("foreign", {}), WITHOUT_LABELS));
   });
   after(async () => {
     hub?.close();
@@ -55,41 +55,44 @@ function guard(): void {
     for (const { metadata } of (await admin.list(PEERS)).items) await admin.delete(PEERS, metadata.name);
   });
 
-  it("without a ConfigMap every network is accepted, but only in Peers of the mesh", async () => {
-    assert.equal(await refusalOf(hub.create(PEERS, peer("own", OF_B, ["10.99.0.0/16"]))), undefined);
-    assert.match((await refusalOf(hub.create(PEERS, peer("laptop", {})))) ?? "", WITHOUT_LABELS);
-    const ofAnother = { ...OF_B, [PEER_LABELS.mesh]: "other" };
-    assert.match((await refusalOf(hub.create(PEERS, peer("other", ofAnother)))) ?? "", WITHOUT_LABELS);
-    const ofNobody = { [PEER_LABELS.mesh]: "prod" };
-    assert.match((await refusalOf(hub.create(PEERS, peer("nobody", ofNobody)))) ?? "", WITHOUT_LABELS);
+  it("without a ConfigMap, the hub may write any network, but only in Peers of its mesh", async () => {
+    assert.equal(await denialOf(hub.create(PEERS, peer("own", FROM_B, ["10.99.0.0/16"]))), undefined);
+    assert.match((await denialOf(hub.create(PEERS, peer("laptop", {})))) ?? "", WITHOUT_LABELS);
+    const otherMesh = { ...FROM_B, [PEER_LABELS.mesh]: "other" };
+    assert.match((await denialOf(hub.create(PEERS, peer("other", otherMesh)))) ?? "", WITHOUT_LABELS);
+    const noSource = { [PEER_LABELS.mesh]: "prod" };
+    assert.match((await denialOf(hub.create(PEERS, peer("nobody", noSource)))) ?? "", WITHOUT_LABELS);
   });
 
-  it("a foreign Peer can be neither changed, nor taken over by labels, nor deleted", async () => {
+  it("the hub cannot change, relabel or delete a foreign Peer", async () => {
     await admin.create(PEERS, peer("laptop", {}));
     const spec = { allowedIPs: ["10.2.1.0/24"] };
-    const merged = hub.patch(PEERS, "laptop", { metadata: { labels: OF_B }, spec }, { kind: "merge" });
-    assert.match((await refusalOf(merged)) ?? "", NOT_ITS_OWN);
-    const applied = hub.patch(PEERS, "laptop", typed(peer("laptop", OF_B)), { kind: "apply", force: true });
-    assert.match((await refusalOf(applied)) ?? "", NOT_ITS_OWN);
-    assert.match((await refusalOf(hub.delete(PEERS, "laptop"))) ?? "", NOT_ITS_OWN);
+    const merged = hub.patch(PEERS, "laptop", { metadata: { labels: FROM_B }, spec }, { kind: "merge" });
+    assert.match((await denialOf(merged)) ?? "", FOREIGN_PEER);
+    const applied = hub.patch(PEERS, "laptop", withTypeMeta(peer("laptop", FROM_B)), {
+      kind: "apply",
+      force: true,
+    });
+    assert.match((await denialOf(applied)) ?? "", FOREIGN_PEER);
+    assert.match((await denialOf(hub.delete(PEERS, "laptop"))) ?? "", FOREIGN_PEER);
     assert.equal((await admin.get(PEERS, "laptop")).metadata.labels, undefined);
   });
 
-  it("a Peer of its own can be changed and deleted, but not freed of its labels", async () => {
-    await hub.create(PEERS, peer("own", OF_B));
+  it("the hub may change and delete its own Peer, but not remove the mesh label", async () => {
+    await hub.create(PEERS, peer("own", FROM_B));
     const labels = { [PEER_LABELS.mesh]: null };
-    const freed = hub.patch(PEERS, "own", { metadata: { labels } }, { kind: "merge" });
-    assert.match((await refusalOf(freed)) ?? "", WITHOUT_LABELS);
+    const unlabelled = hub.patch(PEERS, "own", { metadata: { labels } }, { kind: "merge" });
+    assert.match((await denialOf(unlabelled)) ?? "", WITHOUT_LABELS);
     await hub.patch(PEERS, "own", { spec: { persistentKeepalive: 25 } }, { kind: "merge" });
     await hub.delete(PEERS, "own");
   });
 
-  it("all others are free to write Peers", async () => {
+  it("other users may write any Peer", async () => {
     await admin.create(PEERS, peer("laptop", {}, ["0.0.0.0/0"]));
     await admin.patch(PEERS, "laptop", { spec: { allowedIPs: [] } }, { kind: "merge" });
   });
 
-  it("what the hub may do by its role is no more than it needs", async () => {
+  it("the hub's role grants only what it needs", async () => {
     const refused = await Promise.all(
       [
         hub.list(SECRETS),
@@ -98,7 +101,7 @@ function guard(): void {
         hub.patch(NODES, "n", {}, { kind: "merge" }),
         hub.requestToken("default", { namespace: "kube-system", seconds: 600 }),
         hub.requestToken("clustermesh-prod", { namespace: "default", seconds: 600 }),
-      ].map(refusalOf),
+      ].map(denialOf),
     );
     for (const message of refused)
       assert.match(message ?? "", /User "system:serviceaccount:kube-system:clustermesh-prod" cannot/);
@@ -113,12 +116,12 @@ function guard(): void {
   describe("with a ConfigMap", () => {
     before(async () => {
       await admin.create(CONFIG_MAPS, { metadata: ACCEPT, data: DATA });
-      await until("the second policy", () => isRefused(peer("far", OF_B, ["10.99.0.0/16"]), NOT_ACCEPTED));
+      await until("the policy for accepted networks", () => isDenied(peer("far", FROM_B, ["10.99.0.0/16"]), NOT_ACCEPTED));
     });
     after(() => admin.delete(CONFIG_MAPS, ACCEPT.name, ACCEPT));
 
-    /** Each is judged by the API server and by `mesh`, which must agree unless the reason says otherwise. */
-    const table: readonly (readonly [text: string, isAccepted: boolean, why?: string])[] = [
+    /** The admission policy and `readAcceptance` must agree on each of these. */
+    const table: readonly (readonly [text: string, isAccepted: boolean])[] = [
       ["10.2.7.0/24", true],
       ["10.2.0.0/16", true],
       ["10.2.7.9/24", true],
@@ -146,51 +149,51 @@ function guard(): void {
       ["", false],
     ];
     for (const [text, isAccepted] of table) {
-      it(`${isAccepted ? "accepts" : "refuses"} ${JSON.stringify(text)}, as kg does`, async () => {
-        const refusal = await refusalOf(hub.create(PEERS, peer("p", OF_B, ["10.2.1.0/24", text])));
-        if (isAccepted) assert.equal(refusal, undefined);
-        else assert.match(refusal ?? "", NOT_ACCEPTED);
+      it(`${isAccepted ? "accepts" : "rejects"} ${JSON.stringify(text)}, as kg does`, async () => {
+        const denial = await denialOf(hub.create(PEERS, peer("p", FROM_B, ["10.2.1.0/24", text])));
+        if (isAccepted) assert.equal(denial, undefined);
+        else assert.match(denial ?? "", NOT_ACCEPTED);
         const prefix = parsePrefix(text);
         const { acceptance } = readAcceptance(DATA);
         assert.equal(prefix !== undefined && acceptance.accepts("b", prefix), isAccepted);
       });
     }
 
-    it("names what it refuses, and from whom", async () => {
-      const refusal = await refusalOf(hub.create(PEERS, peer("p", OF_B, ["10.2.1.0/24", "0.0.0.0/0"])));
+    it("names the rejected network and its source cluster", async () => {
+      const denial = await denialOf(hub.create(PEERS, peer("p", FROM_B, ["10.2.1.0/24", "0.0.0.0/0"])));
       assert.match(
-        refusal ?? "",
+        denial ?? "",
         /does not accept 0\.0\.0\.0\/0 from cluster b \(ConfigMap clustermesh-accept\)/,
       );
-      assert.match(refusal ?? "", /an admission rule of the server/);
+      assert.match(denial ?? "", /an admission rule or a proxy denied/);
     });
 
-    it("a Peer that is given to another cluster is judged by that one's list", async () => {
-      await hub.create(PEERS, peer("p", OF_B, ["10.2.1.0/24"]));
-      const relabelled = hub.patch(PEERS, "p", { metadata: { labels: OF_C } }, { kind: "merge" });
-      assert.match((await refusalOf(relabelled)) ?? "", /10\.2\.1\.0\/24 from cluster c/);
-      const unknown = { ...OF_B, [PEER_LABELS.source]: "d" };
-      assert.match((await refusalOf(hub.create(PEERS, peer("q", unknown)))) ?? "", /from cluster d/);
+    it("checks a relabelled Peer against the networks of its new source cluster", async () => {
+      await hub.create(PEERS, peer("p", FROM_B, ["10.2.1.0/24"]));
+      const relabelled = hub.patch(PEERS, "p", { metadata: { labels: FROM_C } }, { kind: "merge" });
+      assert.match((await denialOf(relabelled)) ?? "", /10\.2\.1\.0\/24 from cluster c/);
+      const unknown = { ...FROM_B, [PEER_LABELS.source]: "d" };
+      assert.match((await denialOf(hub.create(PEERS, peer("q", unknown)))) ?? "", /from cluster d/);
     });
 
-    it("a Peer that stood before the list stays until it is changed, and can always be deleted", async () => {
-      await admin.create(PEERS, peer("old", OF_B, ["10.99.0.0/16"]));
+    it("rejects updates to an existing Peer with an unaccepted network, but allows deleting it", async () => {
+      await admin.create(PEERS, peer("old", FROM_B, ["10.99.0.0/16"]));
       const changed = hub.patch(PEERS, "old", { spec: { persistentKeepalive: 5 } }, { kind: "merge" });
-      assert.match((await refusalOf(changed)) ?? "", NOT_ACCEPTED);
+      assert.match((await denialOf(changed)) ?? "", NOT_ACCEPTED);
       await hub.delete(PEERS, "old");
     });
 
-    it("the largest Peer that a place of 1,000 nodes needs is judged within the server's cost limit", async () => {
+    it("checks the Peer of a 1,000-node location within the server's CEL cost limit", async () => {
       const networks = Array.from({ length: 3_000 }, (_, index) => `10.2.${index >> 8}.${index & 255}/32`);
-      assert.equal(await refusalOf(hub.create(PEERS, peer("large", OF_B, networks))), undefined);
+      assert.equal(await denialOf(hub.create(PEERS, peer("large", FROM_B, networks))), undefined);
     });
   });
 
-  /** Whether the hub is refused for this reason; what was let in is taken out again. */
-  async function isRefused(object: KubeObject, reason: RegExp): Promise<boolean> {
-    const refusal = await refusalOf(hub.create(PEERS, object));
-    if (refusal === undefined) await admin.delete(PEERS, object.metadata.name);
-    return refusal !== undefined && reason.test(refusal);
+  /** Whether the hub's create is denied for this reason. Deletes the Peer if it was admitted. */
+  async function isDenied(object: KubeObject, reason: RegExp): Promise<boolean> {
+    const denial = await denialOf(hub.create(PEERS, object));
+    if (denial === undefined) await admin.delete(PEERS, object.metadata.name);
+    return denial !== undefined && reason.test(denial);
   }
 }
 
@@ -208,6 +211,6 @@ function peer(name: string, labels: Readonly<Record<string, string>>, allowedIPs
   return { metadata: { name, labels }, spec: { publicKey: `${"A".repeat(42)}E=`, allowedIPs } };
 }
 
-function typed(object: KubeObject): object {
+function withTypeMeta(object: KubeObject): object {
   return { apiVersion: "kilo.squat.ai/v1alpha1", kind: "Peer", ...object };
 }

@@ -1,4 +1,4 @@
-/** The account of a hub in a real cluster, exactly as a join makes it. */
+/** Creates a hub's service account on a real API server, exactly as `kgctl clustermesh join` does. */
 import {
   accountName,
   accountObjects,
@@ -19,28 +19,28 @@ import { HAS_POLICIES } from "./versions.ts";
 
 export const ACCOUNT: HubAccount = { mesh: "prod", namespace: "kube-system", joinedBy: "uid/hub/prod" };
 
-/** Milliseconds within which an API server has taken up new roles, definitions and policies, also a busy one. */
-const TAKEN_UP_WITHIN = 60_000;
+/** Time for new roles, CRDs and policies to take effect on a busy machine. */
+const PROPAGATION_TIMEOUT_MS = 60_000;
 
-/** Makes the account and its guard. */
-export async function makeHubAccount(admin: KubeClient): Promise<void> {
+/** Creates the account and, where supported, its admission policies. */
+export async function createHubAccount(admin: KubeClient): Promise<void> {
   const user = userName({ namespace: ACCOUNT.namespace, name: accountName(ACCOUNT.mesh) });
   const guard = HAS_POLICIES ? guardObjects({ ...ACCOUNT, user }) : [];
   for (const placed of [...guard, ...accountObjects(ACCOUNT)]) await create(admin, placed);
 }
 
-/** A client with a new token of the account, as soon as its role is in force. */
+/** Returns a client with a new token for the account, once its role has taken effect. */
 export async function connectHub(server: RealServer, admin: KubeClient): Promise<KubeClient> {
-  const { token } = await tokenOf(admin);
+  const { token } = await requestHubToken(admin);
   const hub = connectWith(server, token);
   await until(
     "the account's role",
-    async () => (await refusalOf(hub.list(NODES, { limit: 1 }))) === undefined,
+    async () => (await denialOf(hub.list(NODES, { limit: 1 }))) === undefined,
   );
   return hub;
 }
 
-export function tokenOf(admin: KubeClient, seconds = 3_600): Promise<IssuedToken> {
+export function requestHubToken(admin: KubeClient, seconds = 3_600): Promise<IssuedToken> {
   return admin.requestToken(accountName(ACCOUNT.mesh), { namespace: ACCOUNT.namespace, seconds });
 }
 
@@ -49,17 +49,17 @@ export function connectWith(server: RealServer, token: string): KubeClient {
   return createKubeClient({ config: { ...configOf(server), credentials: () => ({ ca, token }) } });
 }
 
-/** Asks until the answer is yes. */
 export async function until(what: string, condition: () => Promise<boolean>): Promise<void> {
-  const end = Date.now() + TAKEN_UP_WITHIN;
+  const end = Date.now() + PROPAGATION_TIMEOUT_MS;
   while (!(await condition())) {
-    if (Date.now() > end) throw new Error(`waited ${TAKEN_UP_WITHIN} ms in vain: ${what}`);
+    if (Date.now() > end)
+      throw new Error(`timed out after ${PROPAGATION_TIMEOUT_MS} ms waiting for: ${what}`);
     await new Promise((resolve) => setTimeout(resolve, 50));
   }
 }
 
-/** Why a request was refused, by whoever refused it; undefined: it was not. */
-export async function refusalOf(call: Promise<unknown>): Promise<string | undefined> {
+/** Returns the message if authorization, admission or validation denied the request. */
+export async function denialOf(call: Promise<unknown>): Promise<string | undefined> {
   try {
     await call;
     return undefined;

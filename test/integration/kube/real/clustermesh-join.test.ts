@@ -1,4 +1,4 @@
-/** Joining and leaving, between two real API servers. */
+/** Joins two real API servers into a ClusterMesh and separates them again. */
 import assert from "node:assert/strict";
 import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -32,8 +32,8 @@ import {
   SERVICE_ACCOUNTS,
 } from "../../../../src/kube/index.ts";
 import { systemClock } from "../../../../src/runtime/index.ts";
-import { makeControllerAccount, startController } from "./clustermesh-controller.ts";
-import { refusalOf, until } from "./clustermesh-hub.ts";
+import { installControllerChart, startController } from "./clustermesh-controller.ts";
+import { denialOf, until } from "./clustermesh-hub.ts";
 import { configOf, type RealServer, startServer } from "./servers.ts";
 import { HAS_POLICIES, MINOR } from "./versions.ts";
 
@@ -44,7 +44,7 @@ const ADMISSION = { group: "admissionregistration.k8s.io", version: "v1", namesp
 const HAS_SERVICE_CIDRS = MINOR >= 33;
 const ASKS_FOR_RANGE = /cannot join a: .*give --services a=CIDR/;
 
-/** Everything of which a join makes some. */
+/** The kinds of object that a join can create. */
 const KINDS: readonly Resource<KubeObject>[] = [
   SERVICE_ACCOUNTS,
   SECRETS,
@@ -57,34 +57,34 @@ const KINDS: readonly Resource<KubeObject>[] = [
   { ...ADMISSION, plural: "validatingadmissionpolicybindings", kind: "ValidatingAdmissionPolicyBinding" },
 ].filter(({ group }) => HAS_POLICIES || group !== ADMISSION.group);
 
-describe("clusters that join", () => {
+describe("joining and leaving a ClusterMesh", () => {
   const servers: RealServer[] = [];
   const clients: KubeClient[] = [];
   let a: Joining;
   let b: Joining;
-  let untouched: readonly string[];
+  let initialObjects: readonly string[];
   before(async () => {
     a = await cluster("a", "10.1.0.0/24", "10.200.0.1/24");
     b = await cluster("b", "10.2.0.0/24", "10.200.1.1/24");
-    await makeControllerAccount(serverOf(a));
+    await installControllerChart(serverOf(a));
     await a.client.create(CUSTOM_RESOURCE_DEFINITIONS, CLUSTER_MESH_CRD);
-    await until("the definitions", async () => {
-      const asked = [a.client.list(CLUSTER_MESHES), a.client.list(PEERS), b.client.list(PEERS)];
-      return (await Promise.allSettled(asked)).every(({ status }) => status === "fulfilled");
+    await until("the CRDs", async () => {
+      const lists = [a.client.list(CLUSTER_MESHES), a.client.list(PEERS), b.client.list(PEERS)];
+      return (await Promise.allSettled(lists)).every(({ status }) => status === "fulfilled");
     });
-    untouched = await everything();
+    initialObjects = await listObjects();
   });
   after(async () => {
     for (const client of clients) client.close();
     for (const server of servers) await server.close();
   });
 
-  it("are looked at first, and nothing is made by that", async () => {
+  it("planning a join discovers the networks and creates nothing", async () => {
     const { clusters, steps } = await planJoin(input());
-    const [of = { networks: [] }] = clusters;
-    assert.ok(of.networks !== "kept");
+    const [first = { networks: [] }] = clusters;
+    assert.ok(first.networks !== "kept");
     assert.deepEqual(
-      of.networks.map(({ kind, prefixes, from }) => [kind, prefixes.map(({ text }) => text).join(), from]),
+      first.networks.map(({ kind, prefixes, from }) => [kind, prefixes.map(({ text }) => text).join(), from]),
       [
         ["pods", "10.1.0.0/24", "pod CIDRs of its nodes"],
         ["tunnels", "10.200.0.0/24", "tunnel addresses of its nodes"],
@@ -92,17 +92,17 @@ describe("clusters that join", () => {
       ],
     );
     assert.match(steps.map(({ text }) => text).join("\n"), /b: ClusterRole clustermesh-prod\n/);
-    assert.deepEqual(await everything(), untouched);
+    assert.deepEqual(await listObjects(), initialObjects);
   });
 
-  it("whose services overlap are told so before anything is made", async () => {
+  it("rejects overlapping Service ranges while planning", async () => {
     const plan = (ofA: Joining["networks"], ofB: Joining["networks"]) =>
       planJoin({ ...input(), hub: { ...a, networks: ofA }, others: [{ ...b, networks: ofB }] });
     const none = { services: [] };
     await assert.rejects(
       plan({}, {}),
       HAS_SERVICE_CIDRS
-        ? /10\.96\.0\.0\/12.*of their own.*--services a=none --services b=none/
+        ? /10\.96\.0\.0\/12.*must not overlap.*--services a=none --services b=none/
         : ASKS_FOR_RANGE,
     );
     await assert.rejects(
@@ -113,12 +113,12 @@ describe("clusters that join", () => {
     assert.deepEqual(clusters[1]?.entry.allowedNetworks, ["10.2.0.0/24", "10.200.1.0/24"]);
   });
 
-  it("leave alone what somebody else made under the name", async () => {
+  it("does not touch a service account of the same name that has another owner", async () => {
     const metadata = { name: "clustermesh-prod", namespace: "kube-system" };
     await b.client.create(SERVICE_ACCOUNTS, { metadata });
     await assert.rejects(
       planJoin(input()),
-      /ServiceAccount kube-system\/clustermesh-prod there was not made by kgctl/,
+      /ServiceAccount kube-system\/clustermesh-prod there was not created by kgctl/,
     );
     const annotations = { "kilomesh.io/joined-by": "x/y/prod" };
     await b.client.patch(
@@ -132,9 +132,9 @@ describe("clusters that join", () => {
     await b.client.delete(SERVICE_ACCOUNTS, metadata.name, metadata);
   });
 
-  it("get an account, a guard, a kubeconfig that works from the hub, and a ClusterMesh; twice changes nothing", async () => {
-    const said = await runAll((await planJoin(input())).steps);
-    assert.match(said, /its token is good until 20/);
+  it("join creates an account, policies, a working kubeconfig and a ClusterMesh, and is idempotent", async () => {
+    const output = await runAll((await planJoin(input())).steps);
+    assert.match(output, /the token expires at 20/);
     const mesh = await a.client.get(CLUSTER_MESHES, "prod", { namespace: "kilo-system" });
     assert.deepEqual(
       mesh.spec?.clusters.map(({ name, local, allowedNetworks }) => [name, local, allowedNetworks.join()]),
@@ -145,17 +145,17 @@ describe("clusters that join", () => {
     );
     const hub = createKubeClient({ config: await storedConfig() });
     clients.push(hub);
-    await until("the role", async () => (await refusalOf(hub.list(NODES))) === undefined);
+    await until("the role", async () => (await denialOf(hub.list(NODES))) === undefined);
 
-    const made = await everything();
+    const created = await listObjects();
     const known = { hub: { ...a, networks: {} }, others: [{ ...b, networks: {} }] };
     const again = await planJoin({ ...input(), ...known });
     assert.equal(again.clusters[1]?.networks, "kept");
     await runAll(again.steps);
-    assert.deepEqual(await everything(), made);
+    assert.deepEqual(await listObjects(), created);
   });
 
-  it("of which one leaves a larger mesh leave the others in it", async () => {
+  it("removing one cluster from a larger mesh keeps the others", async () => {
     const namespace = "kilo-system";
     const mesh = await a.client.get(CLUSTER_MESHES, "prod", { namespace });
     const ref = { name: "c", key: "kubeconfig" };
@@ -168,14 +168,14 @@ describe("clusters that join", () => {
       left.spec?.clusters.map(({ name }) => name),
       ["a", "c"],
     );
-    const isGuardOfHub = (text: string) => text.startsWith("a ValidatingAdmissionPolicy");
-    const stays = (await everything()).filter((text) => !isGuardOfHub(text));
-    assert.deepEqual(stays, untouched);
+    const isHubPolicy = (text: string) => text.startsWith("a ValidatingAdmissionPolicy");
+    const remaining = (await listObjects()).filter((text) => !isHubPolicy(text));
+    assert.deepEqual(remaining, initialObjects);
     await a.client.delete(CLUSTER_MESHES, "prod", { namespace });
     await runAll((await planJoin(input())).steps);
   });
 
-  it("and leave are as if they had never joined, also when no controller removes the Peers", async () => {
+  it("leave removes everything that join created, even without a running controller", async () => {
     const { uid } = (await a.client.get(CLUSTER_MESHES, "prod", { namespace: "kilo-system" })).metadata;
     const labels = { "kilo-clustermesh.io/mesh": "prod", "kilo-clustermesh.io/source-cluster": "a" };
     const spec = { publicKey: `${"A".repeat(42)}E=`, allowedIPs: ["10.1.0.0/24"] };
@@ -194,14 +194,14 @@ describe("clusters that join", () => {
     );
 
     const leave = () => planLeave({ ...input(), leaving: [b], patienceMs: 100, clock: systemClock });
-    assert.match(await runAll(await leave()), /no controller removed 1,/);
+    assert.match(await runAll(await leave()), /no controller removed them in time, so kgctl deleted 1\b/);
     await b.client.delete(PEERS, "theirs");
-    assert.deepEqual(await everything(), untouched);
+    assert.deepEqual(await listObjects(), initialObjects);
     assert.deepEqual((await a.client.list(CLUSTER_MESHES)).items, []);
     assert.deepEqual(await leave(), [], "nothing is left to do");
   });
 
-  it("are served by the controller with what the join gave it, guard included, and it cleans up when they leave", async () => {
+  it("the controller syncs Peers with the permissions from join, and removes them on leave", async () => {
     const folder = await mkdtemp(join(tmpdir(), "kilomesh-join-"));
     await runAll((await planJoin(input())).steps);
     const controller = await startController(serverOf(a), a.client, folder);
@@ -213,11 +213,11 @@ describe("clusters that join", () => {
         "Peers",
         async () => `${await namesIn(a)} ${await namesIn(b)}` === "prod--b--b1 prod--a--a1",
       );
-      const said = await runAll(
+      const output = await runAll(
         await planLeave({ ...input(), leaving: [b], patienceMs: 60_000, clock: systemClock }),
       );
-      assert.doesNotMatch(said, /no controller/);
-      assert.deepEqual(await everything(), untouched);
+      assert.doesNotMatch(output, /no controller/);
+      assert.deepEqual(await listObjects(), initialObjects);
       assert.doesNotMatch(controller.output(), /403|orbidden/);
     } catch (error) {
       throw new Error(`${String(error)}\n${controller.output()}`, { cause: error });
@@ -227,44 +227,55 @@ describe("clusters that join", () => {
     }
   });
 
-  it("by kgctl: shown first, asked about, done, told of, and undone", async () => {
+  it("kgctl previews, confirms, joins, reports status and leaves", async () => {
     const folder = await mkdtemp(join(tmpdir(), "kilomesh-kgctl-"));
     try {
       const file = join(folder, "config");
       await writeFile(file, kubeconfigOf([a, b]));
-      const run = (verb: string, ...flags: string[]) =>
-        program(["clustermesh", verb, `--kubeconfig=${file}`, "--context=a", "--context=b", ...flags]);
-      const reached = `--server=b=${b.config.server}`;
-      const services = ["--services=a=10.113.0.0/16", "--services=b=10.112.0.0/16", reached];
+      const run = (subcommand: string, ...flags: string[]) =>
+        runCommand([
+          "clustermesh",
+          subcommand,
+          `--kubeconfig=${file}`,
+          "--context=a",
+          "--context=b",
+          ...flags,
+        ]);
+      const serverFlag = `--server=b=${b.config.server}`;
+      const services = ["--services=a=10.113.0.0/16", "--services=b=10.112.0.0/16", serverFlag];
 
-      const shown = await run("join", "--dry-run", ...services);
+      const preview = await run("join", "--dry-run", ...services);
       assert.match(
-        shown,
-        /^0 Networks:\n {2}a:\n {4}pods 10\.1\.0\.0\/24 \(pod CIDRs of its nodes; CAUTION: /,
+        preview,
+        /^0 Networks:\n {2}a:\n {4}pods 10\.1\.0\.0\/24 \(pod CIDRs of its nodes; WARNING: /,
       );
       if (HAS_POLICIES)
-        assert.match(shown, /Would be done:\n {2}b: ValidatingAdmissionPolicy clustermesh-clusters\n/);
-      else assert.match(shown, /b has no guard: its API server has no ValidatingAdmissionPolicy/);
-      assert.match(await run("join", ...services), /^1 .*Go on\? \[y\/N\] Nothing was changed\.\n$/s);
-      assert.deepEqual(await everything(), untouched);
+        assert.match(preview, /Steps \(dry run\):\n {2}b: ValidatingAdmissionPolicy clustermesh-clusters\n/);
+      else
+        assert.match(
+          preview,
+          /b gets no admission policies: its API server has no ValidatingAdmissionPolicy/,
+        );
+      assert.match(await run("join", ...services), /^1 .*Continue\? \[y\/N\] Nothing was changed\.\n$/s);
+      assert.deepEqual(await listObjects(), initialObjects);
       assert.match(
-        await run("join", reached),
+        await run("join", serverFlag),
         HAS_SERVICE_CIDRS ? /^1 kgctl: cannot join: .*10\.96\.0\.0\/12/ : ASKS_FOR_RANGE,
       );
       assert.match(
         await run("join"),
-        /^1 kgctl: cannot join b: .* somebody else for the hub; give --server b=URL/,
+        /^1 kgctl: cannot join b: .* which the hub cannot use; give --server b=URL/,
       );
 
       assert.match(
         await run("join", "--yes", ...services),
         /^0 .*done {2}a: ClusterMesh kilo-system\/clusters of a, b\n$/s,
       );
-      const told = await run("status");
-      assert.match(told, /^1 ClusterMesh kilo-system\/clusters of a, b: nothing is known yet/);
-      assert.match(told, /b: good until 20.*, renewed at half of its life/);
+      const status = await run("status");
+      assert.match(status, /^1 ClusterMesh kilo-system\/clusters of a, b: no status yet/);
+      assert.match(status, /b: valid until 20.*, renewed at half of its lifetime/);
       assert.match(await run("leave", "--yes", "--patience=1ms"), /^0 /);
-      assert.deepEqual(await everything(), untouched);
+      assert.deepEqual(await listObjects(), initialObjects);
     } finally {
       await rm(folder, { recursive: true });
     }
@@ -297,8 +308,8 @@ describe("clusters that join", () => {
     return config;
   }
 
-  /** Names of all objects of those kinds in both clusters. */
-  async function everything(): Promise<readonly string[]> {
+  /** Lists the objects of all `KINDS` in both clusters. */
+  async function listObjects(): Promise<readonly string[]> {
     const found: string[] = [];
     for (const { name, client } of [a, b]) {
       for (const resource of KINDS) {
@@ -333,14 +344,14 @@ describe("clusters that join", () => {
   }
 });
 
-/** Exit code and all that was said. */
-async function program(args: readonly string[]): Promise<string> {
-  let said = "";
-  const say = (text: string) => {
-    said += text;
+/** Runs kgctl and returns its exit code followed by its output. */
+async function runCommand(args: readonly string[]): Promise<string> {
+  let output = "";
+  const append = (text: string) => {
+    output += text;
   };
-  const io = { ...processIo(), stdout: say, stderr: say, line: async () => "" };
-  return `${await kgctl(args, io)} ${said}`;
+  const io = { ...processIo(), stdout: append, stderr: append, line: async () => "" };
+  return `${await kgctl(args, io)} ${output}`;
 }
 
 function kubeconfigOf(members: readonly Member[]): string {
@@ -359,7 +370,7 @@ function kubeconfigOf(members: readonly Member[]): string {
 }
 
 async function runAll(steps: readonly Step[]): Promise<string> {
-  const said: string[] = [];
-  for (const step of steps) said.push((await step.run()) ?? "");
-  return said.join("\n");
+  const output: string[] = [];
+  for (const step of steps) output.push((await step.run()) ?? "");
+  return output.join("\n");
 }

@@ -1,4 +1,4 @@
-/** What etcd's compaction does to those who want to go on from an old version, and in which form they are told. */
+/** How etcd compaction affects lists and watches that resume from an old resource version. */
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 import {
@@ -9,11 +9,11 @@ import {
   StatusError,
   type WatchEvent,
 } from "../../../../src/kube/index.ts";
-import { eventually } from "../contract/kube/workplace.ts";
-import { count, createNodes } from "./followed.ts";
+import { eventually } from "../contract/fixture.ts";
 import { configOf, type RealServer, startServer } from "./servers.ts";
+import { createNodes, setCounter } from "./tracked-reflector.ts";
 
-describe("kube-apiserver: compaction of etcd", () => {
+describe("kube-apiserver: etcd compaction", () => {
   let server: RealServer;
   let client: KubeClient;
   before(async () => {
@@ -26,21 +26,24 @@ describe("kube-apiserver: compaction of etcd", () => {
     await server?.close();
   });
 
-  it("alone it ends no watch and refuses none that the API server remembers", async () => {
+  it("does not affect watches that the watch cache can still serve", async () => {
     const { resourceVersion } = await client.list(NODES);
     const open = watch(resourceVersion);
-    await count(client, "a", 1);
+    await setCounter(client, "a", 1);
     await server.cluster.compact();
-    await count(client, "a", 2);
+    await setCounter(client, "a", 2);
     const late = watch(resourceVersion);
-    await eventually("both changes in both", () => open.events.length === 2 && late.events.length === 2);
+    await eventually(
+      "both changes on both watches",
+      () => open.events.length === 2 && late.events.length === 2,
+    );
     assert.equal(open.error, undefined);
     await Promise.all([open.stop(), late.stop()]);
   });
 
-  it("a list that was begun before it goes on, or is told with status 410", async () => {
+  it("a paginated list across a compaction either continues or fails with HTTP 410", async () => {
     const page = await client.listPage(NODES, { limit: 1 });
-    await count(client, "b", 1);
+    await setCounter(client, "b", 1);
     await server.cluster.compact();
     const next = await client
       .listPage(NODES, { limit: 1, continue: page.continue })
@@ -50,32 +53,32 @@ describe("kube-apiserver: compaction of etcd", () => {
     assert.ok(page.continue);
   });
 
-  it("after a restart a watch from before it is accepted with 200, and told 410 by an ERROR event", async () => {
+  it("after a restart, a watch from a compacted version gets HTTP 200 and then a 410 ERROR event", async () => {
     const { resourceVersion } = await client.list(NODES);
-    await count(client, "c", 1);
+    await setCounter(client, "c", 1);
     await server.cluster.compact();
     await server.cluster.kill();
     await server.cluster.start();
     const old = watch(resourceVersion);
-    await eventually("the refusal", () => old.error !== undefined);
+    await eventually("the error", () => old.error !== undefined);
     assert.ok(isExpired(old.error), String(old.error));
     assert.ok((old.error as StatusError).isWatchEvent);
     assert.match(String(old.error), /too old resource version/);
     assert.equal(old.isOpen, true);
   });
 
-  it("a watch from a version that is not reached is accepted and silent: only a list tells", async () => {
+  it("a watch from a future version is accepted and delivers nothing", async () => {
     const { resourceVersion } = await client.list(NODES);
     const future = watch(String(Number(resourceVersion) + 1_000));
     await eventually("the watch", () => future.isOpen);
     const seen = watch(resourceVersion);
-    await count(client, "a", 3);
-    await eventually("the change where it is due", () => seen.events.length === 1);
+    await setCounter(client, "a", 3);
+    await eventually("the change on the current watch", () => seen.events.length === 1);
     assert.deepEqual(future.events, []);
     await Promise.all([future.stop(), seen.stop()]);
   });
 
-  /** A watch that remembers what it was told. */
+  /** Starts a watch that records its events and its error. */
   function watch(resourceVersion: string) {
     const abort = new AbortController();
     const events: WatchEvent<object>[] = [];

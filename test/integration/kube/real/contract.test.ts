@@ -1,7 +1,7 @@
-/** The client's contract suite against the real kube-apiserver. */
+/** Runs the client's contract suite against a real kube-apiserver. */
 import { after, before, describe } from "node:test";
-import { kubeContract, type ServerUnderTest } from "../contract/kube.ts";
-import { NodeReaders } from "./accounts.ts";
+import { kubeContract, type ServerUnderTest } from "../contract/suite.ts";
+import { NodeReaders } from "./node-readers.ts";
 import { configOf, type RealServer, startServer } from "./servers.ts";
 
 describe("kube-apiserver", () => {
@@ -20,7 +20,7 @@ describe("kube-apiserver", () => {
   });
 });
 
-/** One server for all groups: each brings only its own objects. */
+/** All groups share one server, because each uses only its own objects. */
 function underTest(server: RealServer, readers: NodeReaders): ServerUnderTest {
   const { cluster } = server;
   return {

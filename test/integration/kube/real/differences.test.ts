@@ -1,4 +1,4 @@
-/** The embedded server answers as the real one does: the same requests to both, good and bad ones. */
+/** Sends the same valid and invalid requests to the embedded and the real server, and compares responses. */
 import assert from "node:assert/strict";
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -17,11 +17,11 @@ import {
   makeCertificates,
   startApiServer,
 } from "../../../../src/lab/control-plane/fake/index.ts";
-import { type Asked, ask } from "./asked.ts";
-import { REQUESTS } from "./requests.ts";
+import { REQUESTS } from "./compared-requests.ts";
+import { type RawRequest, sendRaw } from "./raw-request.ts";
 import { configOf, type RealServer, startServer } from "./servers.ts";
 
-describe("the embedded API server answers as kube-apiserver", () => {
+describe("the embedded API server responds like kube-apiserver", () => {
   let real: RealServer;
   let embedded: ApiServer;
   let folder: string;
@@ -33,7 +33,7 @@ describe("the embedded API server answers as kube-apiserver", () => {
     real = await startServer();
     const credentials = () => ({ ca, token: "admin" });
     configs = [{ server: embedded.url, source: "embedded", credentials }, configOf(real)];
-    for (const config of configs) await installPeers(config);
+    for (const config of configs) await installPeerCrd(config);
   });
   after(async () => {
     await embedded?.close();
@@ -44,19 +44,22 @@ describe("the embedded API server answers as kube-apiserver", () => {
   for (const [group, requests] of Object.entries(REQUESTS)) {
     it(group, async () => {
       const differences: string[] = [];
-      for (const asked of requests) {
-        const [ours, theirs] = [await ask(configs[0], asked), await ask(configs[1], asked)];
+      for (const request of requests) {
+        const [ours, theirs] = [await sendRaw(configs[0], request), await sendRaw(configs[1], request)];
         if (isDeepStrictEqual(ours, theirs)) continue;
         differences.push(
-          `${textOf(asked)}\n  embedded ${JSON.stringify(ours)}\n  real     ${JSON.stringify(theirs)}`,
+          `${describeRequest(request)}\n  embedded ${JSON.stringify(ours)}\n  real     ${JSON.stringify(theirs)}`,
         );
       }
-      assert.ok(differences.length === 0, `${differences.length} answers differ\n${differences.join("\n")}`);
+      assert.ok(
+        differences.length === 0,
+        `${differences.length} responses differ\n${differences.join("\n")}`,
+      );
     });
   }
 });
 
-async function installPeers(config: ClusterConfig): Promise<void> {
+async function installPeerCrd(config: ClusterConfig): Promise<void> {
   const client = createKubeClient({ config });
   try {
     await client.create(CUSTOM_RESOURCE_DEFINITIONS, PEER_CRD);
@@ -74,6 +77,6 @@ async function installPeers(config: ClusterConfig): Promise<void> {
   }
 }
 
-function textOf({ method, path, patch, body }: Asked): string {
+function describeRequest({ method, path, patch, body }: RawRequest): string {
   return `${method} ${path} ${patch ?? ""} ${JSON.stringify(body)}`.slice(0, 300);
 }

@@ -1,4 +1,7 @@
-/** docs/from-kilo.md: its commands, on a real API server where Kilo's manifests stand. There are no kubelets: who runs where is for the scheduler. */
+/**
+ * Runs the commands in docs/from-kilo.md against a real API server with Kilo's DaemonSet installed. There are
+ * no kubelets, so the tests check scheduling constraints instead of pods.
+ */
 import assert from "node:assert/strict";
 import { execFile, execFileSync } from "node:child_process";
 import { mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
@@ -17,11 +20,11 @@ import {
 } from "../../../../src/kube/index.ts";
 import { configOf, kubeconfigOf, type RealServer, startServer } from "./servers.ts";
 
-const PLACE = { namespace: "kube-system" };
+const IN_NAMESPACE = { namespace: "kube-system" };
 
-/** What matters of kilo-kubeadm.yaml (kilo.md §11.1). */
+/** The relevant parts of Kilo's manifests/kilo-kubeadm.yaml. */
 const KILO = {
-  metadata: { name: "kilo", ...PLACE },
+  metadata: { name: "kilo", ...IN_NAMESPACE },
   spec: {
     selector: { matchLabels: { "app.kubernetes.io/name": "kilo" } },
     template: {
@@ -47,7 +50,7 @@ describe("docs/from-kilo.md", () => {
     admin = createKubeClient({ config: configOf(server) });
     await writeFile(join(folder, "kubeconfig"), JSON.stringify(kubeconfigOf(server)));
     await admin.create(CUSTOM_RESOURCE_DEFINITIONS, PEER_CRD);
-    await admin.create(DAEMON_SETS, KILO, PLACE);
+    await admin.create(DAEMON_SETS, KILO, IN_NAMESPACE);
     await admin.create(NODES, { metadata: { name: "a" } });
     const [, steps = ""] =
       /## Node by node\n([\s\S]*?)\nThe private key/.exec(await readFile("docs/from-kilo.md", "utf8")) ?? [];
@@ -61,8 +64,8 @@ describe("docs/from-kilo.md", () => {
     await rm(folder, { recursive: true });
   });
 
-  it("Kilo leaves the nodes with the label, and the chart takes them and no others", async () => {
-    for (const command of commands.slice(0, 3)) await type(command);
+  it("labelled nodes move from Kilo's DaemonSet to the chart's", async () => {
+    for (const command of commands.slice(0, 3)) await runShell(command);
     const { affinity } = await schedulingOf("kilo");
     assert.match(JSON.stringify(affinity), /"key":"kilomesh","operator":"DoesNotExist"/);
     for (const name of ["kilomesh", "kilomesh-tunnel"])
@@ -73,20 +76,20 @@ describe("docs/from-kilo.md", () => {
     assert.equal((await admin.get(NODES, "a")).metadata.labels?.kilomesh, "yes");
   });
 
-  it("at the end Kilo is gone, the chart is on all nodes, and has the definition of Peers", async () => {
-    await type(commands[3] ?? "");
-    await assert.rejects(admin.get(DAEMON_SETS, "kilo", PLACE), isNotFound);
+  it("the last step removes Kilo, selects all nodes and takes over the Peer CRD", async () => {
+    await runShell(commands[3] ?? "");
+    await assert.rejects(admin.get(DAEMON_SETS, "kilo", IN_NAMESPACE), isNotFound);
     assert.deepEqual((await schedulingOf("kilomesh")).nodeSelector, { "kubernetes.io/os": "linux" });
     const { metadata } = await admin.get(CUSTOM_RESOURCE_DEFINITIONS, PEER_CRD.metadata.name);
     assert.equal(metadata.annotations?.["meta.helm.sh/release-name"], "kilomesh");
   });
 
-  it("what takes the place of its kube-router.yaml is accepted strictly", async () => {
-    await type("kubectl apply --validate=strict -f docs/examples/kube-router.yaml");
-    assert.ok(await admin.get(DAEMON_SETS, "kube-router", PLACE));
+  it("the replacement for Kilo's kube-router.yaml passes strict validation", async () => {
+    await runShell("kubectl apply --validate=strict -f docs/examples/kube-router.yaml");
+    assert.ok(await admin.get(DAEMON_SETS, "kube-router", IN_NAMESPACE));
   });
 
-  async function type(command: string): Promise<void> {
+  async function runShell(command: string): Promise<void> {
     const helm = execFileSync("sh", ["scripts/helm.sh"], { encoding: "utf8" }).trim();
     const env = {
       ...process.env,
@@ -97,7 +100,7 @@ describe("docs/from-kilo.md", () => {
   }
 
   async function schedulingOf(name: string): Promise<Scheduling["template"]["spec"]> {
-    const { spec } = await admin.get(DAEMON_SETS, name, PLACE);
+    const { spec } = await admin.get(DAEMON_SETS, name, IN_NAMESPACE);
     return (spec as unknown as Scheduling).template.spec;
   }
 });

@@ -1,4 +1,7 @@
-/** helm installs, upgrades and removes the mesh's chart on a real API server. There are no kubelets, so hooks are left out: see test/e2e/cluster. */
+/**
+ * Installs, upgrades and removes the chart with Helm on a real API server. Hooks need kubelets, so they are
+ * skipped here and tested in test/e2e/cluster.
+ */
 import assert from "node:assert/strict";
 import { execFile, execFileSync } from "node:child_process";
 import { cp, mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
@@ -18,12 +21,12 @@ import {
   NODES,
   PEERS,
 } from "../../../../src/kube/index.ts";
-import { peerSpec } from "../contract/kube/workplace.ts";
+import { peerSpec } from "../contract/fixture.ts";
 import { configOf, kubeconfigOf, type RealServer, startServer } from "./servers.ts";
 import { HAS_POLICIES } from "./versions.ts";
 
 const run = promisify(execFile);
-const PLACE = { namespace: "kube-system" };
+const IN_NAMESPACE = { namespace: "kube-system" };
 const TUNNEL = "kilomesh-tunnel";
 const { name: CRD } = PEER_CRD.metadata;
 
@@ -43,45 +46,50 @@ describe("helm on kube-apiserver", () => {
     await rm(folder, { recursive: true });
   });
 
-  it("takes over the definition that Kilo's manifests made, when told to, with all Peers", async () => {
+  it("takes over Kilo's Peer CRD only with --take-ownership, and keeps the Peers", async () => {
     await admin.create(CUSTOM_RESOURCE_DEFINITIONS, withColumns(PEER_CRD, 0));
     await eventually(() => admin.create(PEERS, { metadata: { name: "lap" }, spec: peerSpec() }));
     const old = await olderChart();
     await assert.rejects(helm("install", old), /peers\.kilo\.squat\.ai.*cannot be imported/s);
     await helm("install", old, "--take-ownership", "--force-conflicts");
-    assert.ok(await admin.get(DAEMON_SETS, "kilomesh", PLACE));
+    assert.ok(await admin.get(DAEMON_SETS, "kilomesh", IN_NAMESPACE));
     assert.ok(await admin.get(PEERS, "lap"));
   });
 
-  it("renews the definition with an upgrade", async () => {
+  it("updates the CRD on upgrade", async () => {
     assert.deepEqual(await columns(), columnsOf(withColumns(PEER_CRD, 1)));
     await helm("upgrade", "charts/kilomesh", "--reset-then-reuse-values");
     assert.deepEqual(await columns(), columnsOf(PEER_CRD));
     assert.ok(await admin.get(PEERS, "lap"));
   });
 
-  it("brings the agents back when a removal has stopped half-way", async () => {
-    const [kubeconfig = "", namespace = ""] = common();
+  it("a rollback restores the agents after an interrupted uninstall", async () => {
+    const [kubeconfig = "", namespace = ""] = commonFlags();
     const removal = ["uninstall", "kilomesh", kubeconfig, namespace, "--timeout=2s"];
-    await assert.rejects(run(program(), removal));
-    // What the Job would have done.
-    await cleanUpNodes({ client: admin, name: "kilomesh", ...PLACE }, 0, () => {});
+    await assert.rejects(run(helmPath(), removal));
+    // Do the work of the pre-delete Job.
+    await cleanUpNodes({ client: admin, name: "kilomesh", ...IN_NAMESPACE }, 0, () => {});
     assert.deepEqual(await command(), ["kg", "clean-up", "--wait"]);
     await assert.rejects(helm("upgrade", "charts/kilomesh"), /no deployed releases/);
-    await run(program(), ["rollback", "kilomesh", "2", ...common(), "--force-conflicts"]);
+    await run(helmPath(), ["rollback", "kilomesh", "2", ...commonFlags(), "--force-conflicts"]);
     assert.deepEqual(await command(), ["kg"]);
   });
 
-  it("replaces a tunnel image that runs nowhere", async () => {
+  it("replaces the tunnel image when no tunnel pod is running", async () => {
     const { container, strategy } = await upgradeTunnel("image.tag=1");
     assert.deepEqual([container.image, strategy], ["kilomesh/kg:1", "RollingUpdate"]);
   });
 
   it("leaves running tunnel pods alone when the image tag or the log level changes", async () => {
-    await admin.patchStatus(DAEMON_SETS, TUNNEL, { status: { numberReady: 1 } }, { kind: "merge", ...PLACE });
+    await admin.patchStatus(
+      DAEMON_SETS,
+      TUNNEL,
+      { status: { numberReady: 1 } },
+      { kind: "merge", ...IN_NAMESPACE },
+    );
     const before = await upgradeTunnel("image.tag=1");
     assert.deepEqual(await upgradeTunnel("image.tag=2,agent.logLevel=debug"), before);
-    const { stdout } = await run(program(), ["get", "notes", "kilomesh", ...common().slice(0, 2)]);
+    const { stdout } = await run(helmPath(), ["get", "notes", "kilomesh", ...commonFlags().slice(0, 2)]);
     assert.match(stdout, /keep the image kilomesh\/kg:1/);
   });
 
@@ -100,7 +108,7 @@ describe("helm on kube-apiserver", () => {
 
   it("replaces a tunnel image whose rollout is stuck", async () => {
     const status = { currentNumberScheduled: 10, updatedNumberScheduled: 1, numberReady: 9 };
-    await admin.patchStatus(DAEMON_SETS, TUNNEL, { status }, { kind: "merge", ...PLACE });
+    await admin.patchStatus(DAEMON_SETS, TUNNEL, { status }, { kind: "merge", ...IN_NAMESPACE });
     assert.equal(
       (await upgradeTunnel("image.tag=5,image.repository=moved/kg")).container.image,
       "moved/kg:5",
@@ -108,7 +116,7 @@ describe("helm on kube-apiserver", () => {
   });
 
   it("adds the OS selector to running tunnels only if there is a node that needs it", async () => {
-    const merge = { kind: "merge", ...PLACE } as const;
+    const merge = { kind: "merge", ...IN_NAMESPACE } as const;
     await admin.patchStatus(DAEMON_SETS, TUNNEL, { status: { updatedNumberScheduled: 10 } }, merge);
     await admin.patch(DAEMON_SETS, TUNNEL, { spec: { template: { spec: { nodeSelector: null } } } }, merge);
     assert.equal((await upgradeTunnel("image.repository=moved/kg")).nodeSelector, undefined);
@@ -118,32 +126,32 @@ describe("helm on kube-apiserver", () => {
     });
   });
 
-  it("leaves the definition and all Peers when it removes the rest", async () => {
-    await run(program(), ["uninstall", "kilomesh", ...common()]);
-    await assert.rejects(admin.get(DAEMON_SETS, "kilomesh", PLACE), isNotFound);
+  it("keeps the CRD and the Peers on uninstall", async () => {
+    await run(helmPath(), ["uninstall", "kilomesh", ...commonFlags()]);
+    await assert.rejects(admin.get(DAEMON_SETS, "kilomesh", IN_NAMESPACE), isNotFound);
     assert.ok(await admin.get(PEERS, "lap"));
   });
 
   // The plain manifests contain admission policies; older clusters install with helm.
   if (HAS_POLICIES) {
-    it("and so does kubectl, by the label that all the rest has", async () => {
-      const kubectl = join(dirname(program()), "kubectl");
+    it("kubectl delete with the app label also keeps the CRD and the Peers", async () => {
+      const kubectl = join(dirname(helmPath()), "kubectl");
       const manifest = [`--kubeconfig=${join(folder, "kubeconfig")}`, "-f", "deploy/kubeadm.yaml"];
       await run(kubectl, ["apply", "--server-side", "--force-conflicts", ...manifest]);
       assert.deepEqual(await command(), ["kg"]);
       await run(kubectl, ["delete", "--selector", "app.kubernetes.io/name=kilomesh", ...manifest]);
-      await assert.rejects(admin.get(DAEMON_SETS, "kilomesh", PLACE), isNotFound);
+      await assert.rejects(admin.get(DAEMON_SETS, "kilomesh", IN_NAMESPACE), isNotFound);
       assert.ok(await admin.get(PEERS, "lap"));
     });
   }
 
   async function helm(verb: "install" | "upgrade", chart: string, ...more: readonly string[]): Promise<void> {
-    await run(program(), [verb, "kilomesh", chart, ...common(), ...more]);
+    await run(helmPath(), [verb, "kilomesh", chart, ...commonFlags(), ...more]);
   }
 
   async function upgradeTunnel(values: string) {
     await helm("upgrade", "charts/kilomesh", `--set-string=${values}`);
-    const { metadata, spec } = JSON.parse(JSON.stringify(await admin.get(DAEMON_SETS, TUNNEL, PLACE)));
+    const { metadata, spec } = JSON.parse(JSON.stringify(await admin.get(DAEMON_SETS, TUNNEL, IN_NAMESPACE)));
     return {
       generation: metadata.generation,
       nodeSelector: spec.template.spec.nodeSelector,
@@ -152,23 +160,27 @@ describe("helm on kube-apiserver", () => {
     };
   }
 
-  /** The chart with a definition that knew less. */
+  /** Copies the chart with an older CRD, which has only one printer column. */
   async function olderChart(): Promise<string> {
     const chart = join(folder, "kilomesh");
     await cp("charts/kilomesh", chart, { recursive: true });
     const file = join(chart, "files/peers.yaml");
-    const definition = load(await readFile(file, "utf8")) as typeof PEER_CRD;
-    await writeFile(file, JSON.stringify(withColumns(definition, 1)));
+    const crd = load(await readFile(file, "utf8")) as typeof PEER_CRD;
+    await writeFile(file, JSON.stringify(withColumns(crd, 1)));
     return chart;
   }
 
-  function common(): string[] {
-    return [`--kubeconfig=${join(folder, "kubeconfig")}`, `--namespace=${PLACE.namespace}`, "--no-hooks"];
+  function commonFlags(): string[] {
+    return [
+      `--kubeconfig=${join(folder, "kubeconfig")}`,
+      `--namespace=${IN_NAMESPACE.namespace}`,
+      "--no-hooks",
+    ];
   }
 
-  /** Of the agents. */
+  /** Returns the agent container's command. */
   async function command(): Promise<unknown> {
-    const { spec } = (await admin.get(DAEMON_SETS, "kilomesh", PLACE)) as {
+    const { spec } = (await admin.get(DAEMON_SETS, "kilomesh", IN_NAMESPACE)) as {
       spec?: { template?: { spec?: { containers?: readonly { command?: unknown }[] } } };
     };
     return spec?.template?.spec?.containers?.[0]?.command;
@@ -179,13 +191,16 @@ describe("helm on kube-apiserver", () => {
   }
 });
 
-/** The definition as it was before it had more. Kilo's has neither columns nor status (kilo.md §3.1). */
-function withColumns({ spec, ...definition }: typeof PEER_CRD, count: number): typeof PEER_CRD {
+/** Returns the CRD without status and with only `count` printer columns. Kilo's CRD has neither. */
+function withColumns({ spec, ...crd }: typeof PEER_CRD, count: number): typeof PEER_CRD {
   const versions = spec.versions.map(({ name, served, storage, schema, additionalPrinterColumns = [] }) => ({
-    ...{ name, served, storage, schema },
+    name,
+    served,
+    storage,
+    schema,
     ...(count > 0 && { additionalPrinterColumns: additionalPrinterColumns.slice(0, count) }),
   }));
-  return { ...definition, spec: { ...spec, versions } };
+  return { ...crd, spec: { ...spec, versions } };
 }
 
 function columnsOf({ spec }: { readonly spec?: unknown }): unknown {
@@ -193,7 +208,7 @@ function columnsOf({ spec }: { readonly spec?: unknown }): unknown {
   return versions[0]?.additionalPrinterColumns?.map(({ name }) => name);
 }
 
-/** A definition is served some time after it was made. */
+/** Retries on 404, because a custom resource is served only shortly after its CRD is created. */
 async function eventually(call: () => Promise<unknown>): Promise<void> {
   for (const deadline = Date.now() + 30_000; ; ) {
     const error: unknown = await call().then(
@@ -206,6 +221,6 @@ async function eventually(call: () => Promise<unknown>): Promise<void> {
   }
 }
 
-function program(): string {
+function helmPath(): string {
   return execFileSync("sh", ["scripts/helm.sh"], { encoding: "utf8" }).trim();
 }

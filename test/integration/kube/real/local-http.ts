@@ -1,8 +1,8 @@
-/** Programs that serve HTTP on this machine, as tests ask them. */
+/** Helpers for programs that serve HTTP on loopback. */
 import { get } from "node:http";
 import { type AddressInfo, createServer } from "node:net";
 
-/** A port of loopback that nobody had a moment ago, for a program that has to be told one. */
+/** Returns a loopback port that was free a moment ago. */
 export async function freePort(): Promise<number> {
   const server = createServer().listen(0, "127.0.0.1");
   await new Promise((resolve) => server.once("listening", resolve));
@@ -11,8 +11,8 @@ export async function freePort(): Promise<number> {
   return port;
 }
 
-/** Status and body, as `200 ok`. Not `fetch`: its connections outlive a test. */
-export function ask(port: number, path: string): Promise<string> {
+/** Returns the status and body, such as `200 ok`. Avoids `fetch`, whose connections outlive a test. */
+export function /*@rename ask=httpGet*/ ask(port: number, path: string): Promise<string> {
   return new Promise((resolve, reject) => {
     get(`http://127.0.0.1:${port}${path}`, { agent: false }, (response) => {
       let body = "";

@@ -1,4 +1,4 @@
-/** Who may do what: RBAC, the Node authorizer and NodeRestriction, and how our client tells a refusal. */
+/** How the client reports denials by RBAC, the Node authorizer and NodeRestriction. */
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -14,9 +14,9 @@ import {
   SECRETS,
   StatusError,
 } from "../../../../src/kube/index.ts";
-import { eventually } from "../contract/kube/workplace.ts";
-import { createNodes } from "./followed.ts";
+import { eventually } from "../contract/fixture.ts";
 import { configOf, type RealServer, startServer } from "./servers.ts";
+import { createNodes } from "./tracked-reflector.ts";
 import { MINOR } from "./versions.ts";
 
 const KUBELET = "system:node:a";
@@ -38,7 +38,7 @@ describe("kube-apiserver: permissions", () => {
     await server?.close();
   });
 
-  it("RBAC: each verb that is not allowed is refused with the rule that is missing", async () => {
+  it("an RBAC denial names the missing rule", async () => {
     await allow("reader", { kind: "User", name: "reader" }, [
       { apiGroups: [""], resources: ["nodes"], verbs: ["get", "list"] },
     ]);
@@ -46,24 +46,33 @@ describe("kube-apiserver: permissions", () => {
     await eventuallyAllowed(() => reader.list(NODES));
     const metadata = { name: "x", namespace: "default" };
     const watching = reader.watch(NODES, { resourceVersion: "1", timeoutSeconds: 5, onEvent: () => {} });
-    await denied(watching, /cannot watch nodes: 403 .*resources \["nodes"\], verbs \["watch"\]/);
-    await denied(
+    await assertForbidden(watching, /cannot watch nodes: 403 .*resources \["nodes"\], verbs \["watch"\]/);
+    await assertForbidden(
       reader.patch(NODES, "a", {}, { kind: "merge" }),
       /cannot patch Node a: 403 .*verbs \["patch"\]/,
     );
-    await denied(reader.patchStatus(NODES, "a", {}, { kind: "merge" }), /resources \["nodes\/status"\]/);
-    await denied(reader.delete(NODES, "a"), /verbs \["delete"\]/);
-    await denied(reader.get(PEERS, "p"), /apiGroups \["kilo.squat.ai"\], resources \["peers"\]/);
-    await denied(reader.create(LEASES, { metadata }), /a Role in default with .*resources \["leases"\]/);
-    await denied(reader.list(SECRETS), /a ClusterRole with .*resources \["secrets"\], verbs \["list"\]/);
-    await denied(reader.create(CUSTOM_RESOURCE_DEFINITIONS, PEER_CRD), /customresourcedefinitions/);
+    await assertForbidden(
+      reader.patchStatus(NODES, "a", {}, { kind: "merge" }),
+      /resources \["nodes\/status"\]/,
+    );
+    await assertForbidden(reader.delete(NODES, "a"), /verbs \["delete"\]/);
+    await assertForbidden(reader.get(PEERS, "p"), /apiGroups \["kilo.squat.ai"\], resources \["peers"\]/);
+    await assertForbidden(
+      reader.create(LEASES, { metadata }),
+      /a Role in default with .*resources \["leases"\]/,
+    );
+    await assertForbidden(
+      reader.list(SECRETS),
+      /a ClusterRole with .*resources \["secrets"\], verbs \["list"\]/,
+    );
+    await assertForbidden(reader.create(CUSTOM_RESOURCE_DEFINITIONS, PEER_CRD), /customresourcedefinitions/);
   });
 
-  it("a permission that comes late is taken up by a running reflector", async () => {
+  it("a running reflector recovers when its permission is granted later", async () => {
     const reflector = createReflector({ client: connect("late"), resource: NODES, project: () => true });
     reflector.start();
     try {
-      await eventually("the refusal", () => reflector.lastError instanceof StatusError);
+      await eventually("the denial", () => reflector.lastError instanceof StatusError);
       assert.match(String(reflector.lastError), /User "late" cannot list resource "nodes"/);
       await allow("late", { kind: "User", name: "late" }, [
         { apiGroups: [""], resources: ["nodes"], verbs: ["list", "watch"] },
@@ -75,28 +84,28 @@ describe("kube-apiserver: permissions", () => {
     }
   });
 
-  it("without credentials: told as such, not as a missing permission", async () => {
+  it("an anonymous request is reported as missing credentials", async () => {
     const { ca } = server.cluster;
-    const nobody = createKubeClient({ config: { ...configOf(server), credentials: () => ({ ca }) } });
-    clients.push(nobody);
-    await denied(nobody.list(NODES), /system:anonymous.*saw no credentials/);
+    const anonymous = createKubeClient({ config: { ...configOf(server), credentials: () => ({ ca }) } });
+    clients.push(anonymous);
+    await assertForbidden(anonymous.list(NODES), /system:anonymous.*received no credentials/);
   });
 
-  it("a kubelet's certificate alone is not enough for an agent: it reads its own Node only, and says what to allow", async () => {
+  it("a kubelet certificate alone is not enough for an agent, and the error names the missing rule", async () => {
     const kubelet = connect(KUBELET);
     assert.equal((await kubelet.get(NODES, "a")).metadata.name, "a");
     // Before AuthorizeNodeWithSelectors was on by default, a kubelet could read all Nodes.
     if (MINOR >= 32) {
-      await denied(
+      await assertForbidden(
         kubelet.list(NODES),
         /cannot list nodes: 403 .*only its own Node.*resources \["nodes"\], verbs \["list"\]/,
       );
-      await denied(kubelet.get(NODES, "b"), /only its own Node/);
+      await assertForbidden(kubelet.get(NODES, "b"), /only its own Node/);
     }
-    await denied(kubelet.list(PEERS), /apiGroups \["kilo.squat.ai"\]/);
+    await assertForbidden(kubelet.list(PEERS), /apiGroups \["kilo.squat.ai"\]/);
   });
 
-  it("with a role for system:nodes beside it, the same certificate follows all nodes and Peers, and writes its own Node", async () => {
+  it("with a role for system:nodes, a kubelet certificate can watch the mesh and write its own Node", async () => {
     const verbs = ["get", "list", "watch"];
     await allow("agents", { kind: "Group", name: "system:nodes" }, [
       { apiGroups: [""], resources: ["nodes"], verbs },
@@ -117,11 +126,11 @@ describe("kube-apiserver: permissions", () => {
     assert.equal((await admin.get(NODES, "a")).metadata.annotations?.["kilo.squat.ai/key"], "k");
   });
 
-  it("NodeRestriction: another node's object and protected labels are refused, and no permission is said to be missing", async () => {
+  it("a NodeRestriction denial is not reported as a missing RBAC rule", async () => {
     const kubelet = connect(KUBELET);
-    await forbidden(annotate(kubelet, "b"), /node "a" is not allowed to modify node "b"/);
+    await assertDeniedByAdmission(annotate(kubelet, "b"), /node "a" is not allowed to modify node "b"/);
     const labels = { "node-restriction.kubernetes.io/zone": "x" };
-    await forbidden(
+    await assertDeniedByAdmission(
       kubelet.patch(NODES, "a", { metadata: { labels } }, { kind: "merge" }),
       /not allowed to modify labels: node-restriction.kubernetes.io\/zone/,
     );
@@ -149,7 +158,7 @@ describe("kube-apiserver: permissions", () => {
 const annotate = (client: KubeClient, node: string) =>
   client.patch(NODES, node, { metadata: { annotations: { "kilo.squat.ai/key": "k" } } }, { kind: "merge" });
 
-/** A rule is in force some time after it was made. */
+/** A new RBAC rule takes effect with a delay. */
 async function eventuallyAllowed(call: () => Promise<unknown>): Promise<void> {
   const isAllowed = () =>
     call().then(
@@ -157,10 +166,10 @@ async function eventuallyAllowed(call: () => Promise<unknown>): Promise<void> {
       () => false,
     );
   for (const deadline = Date.now() + 60_000; !(await isAllowed()); await sleep(50))
-    assert.ok(Date.now() < deadline, "the rule did not come into force");
+    assert.ok(Date.now() < deadline, "the rule did not take effect");
 }
 
-async function denied(call: Promise<unknown>, message: RegExp): Promise<void> {
+async function assertForbidden(call: Promise<unknown>, message: RegExp): Promise<void> {
   await assert.rejects(call, (error) => {
     assert.ok(error instanceof StatusError, String(error));
     assert.equal(error.status, 403, error.message);
@@ -169,7 +178,7 @@ async function denied(call: Promise<unknown>, message: RegExp): Promise<void> {
   });
 }
 
-async function forbidden(call: Promise<unknown>, message: RegExp): Promise<void> {
-  await denied(call, message);
+async function assertDeniedByAdmission(call: Promise<unknown>, message: RegExp): Promise<void> {
+  await assertForbidden(call, message);
   await assert.rejects(call, (error: Error) => !error.message.includes("RBAC"));
 }

@@ -1,4 +1,4 @@
-/** The real servers of these tests: each is started on loopback, with the Peer CRD on it, for as long as its group of tests runs. */
+/** Starts a real kube-apiserver and etcd on loopback for a group of tests. */
 import { randomInt } from "node:crypto";
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -19,18 +19,17 @@ export interface StartOptions {
 
 export interface RealServer {
   readonly cluster: Kubernetes;
-  /** Versions of both, as they say themselves: `v1.37.2 on etcd 3.4.23`. */
+  /** For example `v1.37.2 on etcd 3.4.23`. */
   readonly version: string;
-  /** Ends both, takes etcd's data away and starts them again: what a restore without a backup looks like. */
-  startFromNothing(): Promise<void>;
-  /** Ends it and removes what it left. */
+  /** Restarts both with empty etcd data, as after losing etcd without a backup. */
+  restartWithEmptyEtcd(): Promise<void>;
+  /** Stops both and removes their files. */
   close(): Promise<void>;
 }
 
-/** Not the usual ports, so that nothing of the machine's own is met; below those that the kernel gives to clients. */
+/** Non-default ports, to avoid the machine's own services, and below the ephemeral range. */
 const PORTS = { api: 16443, etcd: 12379, etcdPeer: 12380 };
 
-/** Starts kube-apiserver and etcd. */
 export async function startServer(options: StartOptions = {}): Promise<RealServer> {
   const find = await findPrograms("scripts/kubernetes.sh");
   const [apiServer, etcd] = [find("kube-apiserver"), find("etcd")];
@@ -49,7 +48,7 @@ export async function startServer(options: StartOptions = {}): Promise<RealServe
   return {
     cluster,
     version: `v${apiServer.version} on etcd ${etcd.version}`,
-    async startFromNothing() {
+    async restartWithEmptyEtcd() {
       await cluster.close();
       await rm(join(folder, "etcd-data"), { recursive: true });
       await cluster.start();
@@ -61,7 +60,7 @@ export async function startServer(options: StartOptions = {}): Promise<RealServe
   };
 }
 
-/** A client configuration with the certificate of a user. @default the administrator */
+/** Returns a client configuration with the user's certificate. */
 export function configOf({ cluster, version }: RealServer, user = "admin"): ClusterConfig {
   const pair = cluster.clients[user];
   return {
@@ -71,7 +70,7 @@ export function configOf({ cluster, version }: RealServer, user = "admin"): Clus
   };
 }
 
-/** For kubectl and helm, with the rights of an administrator. */
+/** Returns an administrator's kubeconfig, for kubectl and Helm. */
 export function kubeconfigOf({ cluster: { url, ca, clients } }: RealServer): object {
   const base64 = (text = "") => Buffer.from(text).toString("base64");
   const user = {
@@ -88,7 +87,10 @@ export function kubeconfigOf({ cluster: { url, ca, clients } }: RealServer): obj
   };
 }
 
-/** Another one for each server: checkouts that test at once do not meet, and no client's own port is in the way of a restart. */
+/**
+ * A random address per server keeps concurrent test runs apart, and keeps clients' source ports from blocking
+ * a restart.
+ */
 function loopbackAddress(): string {
   return `127.${randomInt(1, 255)}.${randomInt(0, 255)}.${randomInt(1, 255)}`;
 }

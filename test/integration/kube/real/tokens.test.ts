@@ -1,4 +1,4 @@
-/** Tokens that run out and are renewed under a running reflector, from files as every pod has them. */
+/** Expiry and rotation of a pod's mounted service account token. */
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 import {
@@ -9,16 +9,16 @@ import {
   NODES,
   StatusError,
 } from "../../../../src/kube/index.ts";
-import { eventually } from "../contract/kube/workplace.ts";
-import { NodeReaders } from "./accounts.ts";
-import { createNodes } from "./followed.ts";
+import { eventually } from "../contract/fixture.ts";
+import { NodeReaders } from "./node-readers.ts";
 import { configOf, type RealServer, startServer } from "./servers.ts";
+import { createNodes } from "./tracked-reflector.ts";
 
-/** The API server goes on taking a token for a minute after its end, as clocks differ. */
+/** The API server accepts a token for this many seconds after expiry, to allow for clock skew. */
 const LEEWAY = 60;
 
-/** A token of 10 s, and it remembers for 10 s that one was good; twice that for a busy machine. */
-const FORGET_MS = 40_000;
+/** The token lasts 10 s and its authentication is cached for 10 s. Doubled for a busy machine. */
+const AUTH_CACHE_TIMEOUT_MS = 40_000;
 
 describe("kube-apiserver: tokens", () => {
   let server: RealServer;
@@ -37,15 +37,15 @@ describe("kube-apiserver: tokens", () => {
     await server?.close();
   });
 
-  it("a token of seconds is taken, and refused with 401 when it has run out; the next one in the file is taken at once", async () => {
+  it("an expired token gets 401, and the next request uses the new token in the file", async () => {
     const pod = await podClient(await readers.sign(10 - LEEWAY));
     try {
       await pod.get(NODES, "a");
-      const refusal = await eventuallyRefused(pod);
-      assert.equal(refusal.status, 401);
+      const rejection = await waitUntilRejected(pod);
+      assert.equal(rejection.status, 401);
       assert.match(
-        refusal.message,
-        /cannot get Node a: 401 .*this pod's service account is valid and not expired/,
+        rejection.message,
+        /cannot get Node a: 401 .*this pod's service account is valid and has not expired/,
       );
       files.set("token", await readers.sign(600));
       await pod.get(NODES, "a");
@@ -54,24 +54,24 @@ describe("kube-apiserver: tokens", () => {
     }
   });
 
-  it("a reflector outlives its token: the watch goes on; after a restart it waits for the new token, keeps what it has, and goes on", async () => {
+  it("a watch outlives its token; after a restart the reflector keeps its cache until a new token", async () => {
     const pod = await podClient(await readers.sign(10 - LEEWAY));
     const reflector = createReflector({ client: pod, resource: NODES, project: () => true });
     reflector.start();
     try {
       await eventually("live", () => reflector.live);
-      await eventuallyRefused(pod);
-      assert.ok(reflector.live, "an open watch ends with its token");
+      await waitUntilRejected(pod);
+      assert.ok(reflector.live, "the open watch ended when its token expired");
       await createNodes(admin, ["b"]);
-      await eventually("a change after the token's end", () => reflector.items().has("b"));
+      await eventually("a change after the token expired", () => reflector.items().has("b"));
 
       await server.cluster.kill();
       await server.cluster.start();
-      await eventually("the refusal", () => isUnauthorized(reflector.lastError));
-      assert.equal(reflector.items().size, 2, "what is known stays");
+      await eventually("a 401", () => isUnauthorized(reflector.lastError));
+      assert.equal(reflector.items().size, 2, "the cache is kept");
       await createNodes(admin, ["c"]);
       files.set("token", await readers.sign(600));
-      await eventually("what came meanwhile", () => reflector.items().has("c"), 40_000);
+      await eventually("the Node created in the meantime", () => reflector.items().has("c"), 40_000);
       assert.ok(reflector.live);
     } finally {
       await reflector.stop();
@@ -79,7 +79,7 @@ describe("kube-apiserver: tokens", () => {
     }
   });
 
-  /** A client as in a pod, whose mounted files are those of this test. */
+  /** Returns an in-cluster client that reads its mounted files from `files`. */
   async function podClient(token: string): Promise<KubeClient> {
     const { hostname, port } = new URL(server.cluster.url);
     files.set("token", token).set("ca.crt", server.cluster.ca).set("namespace", "default");
@@ -94,29 +94,29 @@ describe("kube-apiserver: tokens", () => {
   }
 });
 
-async function eventuallyRefused(client: KubeClient): Promise<StatusError> {
-  let refusal: unknown;
-  let isAsking = false;
+async function waitUntilRejected(client: KubeClient): Promise<StatusError> {
+  let rejection: unknown;
+  let isInFlight = false;
   await eventually(
-    "a refusal",
+    "a rejected request",
     () => {
-      if (!isAsking && refusal === undefined) {
-        isAsking = true;
+      if (!isInFlight && rejection === undefined) {
+        isInFlight = true;
         client
           .get(NODES, "a")
           .catch((error: unknown) => {
-            refusal = error;
+            rejection = error;
           })
           .finally(() => {
-            isAsking = false;
+            isInFlight = false;
           });
       }
-      return refusal !== undefined;
+      return rejection !== undefined;
     },
-    FORGET_MS,
+    AUTH_CACHE_TIMEOUT_MS,
   );
-  assert.ok(refusal instanceof StatusError, String(refusal));
-  return refusal;
+  assert.ok(rejection instanceof StatusError, String(rejection));
+  return rejection;
 }
 
 function isUnauthorized(error: unknown): boolean {

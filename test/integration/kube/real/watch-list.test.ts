@@ -1,4 +1,4 @@
-/** WatchList where it is served, where it is switched off, and where it fails because etcd is too old. */
+/** WatchList when it is enabled, disabled, or broken by an old etcd. */
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 import {
@@ -7,8 +7,8 @@ import {
   type ListWatch,
   StatusError,
 } from "../../../../src/kube/index.ts";
-import { count, createNodes, follow } from "./followed.ts";
 import { configOf, type RealServer, startServer } from "./servers.ts";
+import { createNodes, setCounter, trackNodes } from "./tracked-reflector.ts";
 import { MINOR, OLD_ETCD } from "./versions.ts";
 
 /** The default of the WatchList feature gate. */
@@ -16,48 +16,51 @@ const ENABLED = MINOR === 32 || MINOR >= 34;
 
 describe("kube-apiserver: WatchList", () => {
   if (ENABLED && !OLD_ETCD) {
-    on(
-      "one stream brings what is there and what comes, and again after an expired version",
-      async (place) => {
-        const { calls, one } = place;
-        await one.agrees();
+    testWithServer(
+      "syncs through a single stream, and syncs again after its version expires",
+      async (fixture) => {
+        const { calls, tracked } = fixture;
+        await tracked.assertInSync();
         assert.deepEqual(calls, ["watch-list"]);
-        await missSomething(place);
-        await one.agrees();
-        assert.equal(one.statuses.filter((kind) => kind === "synced").length, 2);
-        assert.ok(!one.statuses.includes("no-watch-list"));
-        assert.equal(one.statuses.filter((kind) => kind === "synced").length, 2);
+        await expireVersion(fixture);
+        await tracked.assertInSync();
+        assert.equal(tracked.statuses.filter((kind) => kind === "synced").length, 2);
+        assert.ok(!tracked.statuses.includes("no-watch-list"));
+        assert.equal(tracked.statuses.filter((kind) => kind === "synced").length, 2);
       },
     );
   } else {
-    on("not served: tried once; pages from then on, also after an expired version", async (place) => {
-      const { calls, errors, one } = place;
-      await one.agrees();
-      assert.deepEqual(calls, ["watch-list", "page", "watch"]);
-      const [refusal] = errors;
-      assert.ok(refusal instanceof StatusError, String(refusal));
-      assert.deepEqual([refusal.status, refusal.isWatchEvent], ENABLED ? [500, true] : [422, false]);
-      assert.match(refusal.message, ENABLED ? /RequestWatchProgress is disabled/ : /sendInitialEvents/);
-      await missSomething(place);
-      await one.agrees();
-      assert.equal(one.statuses.filter((kind) => kind === "synced").length, 2);
-      assert.equal(calls.filter((call) => call === "watch-list").length, 1, calls.join());
-      assert.equal(one.statuses.filter((kind) => kind === "no-watch-list").length, 1);
-    });
+    testWithServer(
+      "tries WatchList once, then uses paginated lists, also after its version expires",
+      async (fixture) => {
+        const { calls, errors, tracked } = fixture;
+        await tracked.assertInSync();
+        assert.deepEqual(calls, ["watch-list", "page", "watch"]);
+        const [rejection] = errors;
+        assert.ok(rejection instanceof StatusError, String(rejection));
+        assert.deepEqual([rejection.status, rejection.isWatchEvent], ENABLED ? [500, true] : [422, false]);
+        assert.match(rejection.message, ENABLED ? /RequestWatchProgress is disabled/ : /sendInitialEvents/);
+        await expireVersion(fixture);
+        await tracked.assertInSync();
+        assert.equal(tracked.statuses.filter((kind) => kind === "synced").length, 2);
+        assert.equal(calls.filter((call) => call === "watch-list").length, 1, calls.join());
+        assert.equal(tracked.statuses.filter((kind) => kind === "no-watch-list").length, 1);
+      },
+    );
   }
 });
 
-interface Place {
+interface Fixture {
   readonly server: RealServer;
   readonly admin: KubeClient;
   readonly calls: string[];
-  /** What watches with initial events failed with. */
+  /** The errors of WatchList requests. */
   readonly errors: unknown[];
-  readonly one: ReturnType<typeof follow>;
+  readonly tracked: ReturnType<typeof trackNodes>;
 }
 
-/** Declares a test on a server of its own, with a reflector that asks for WatchList and is counted. */
-function on(title: string, test: (place: Place) => Promise<void>): void {
+/** Registers a test with its own server and a WatchList reflector whose calls are recorded. */
+function testWithServer(title: string, test: (fixture: Fixture) => Promise<void>): void {
   describe("a reflector", () => {
     let server: RealServer;
     before(async () => {
@@ -70,18 +73,18 @@ function on(title: string, test: (place: Place) => Promise<void>): void {
       await createNodes(admin, ["n-0", "n-1", "n-2"]);
       const calls: string[] = [];
       const errors: unknown[] = [];
-      const one = follow(counted(admin, calls, errors), admin, { watchList: true });
+      const tracked = trackNodes(recordCalls(admin, calls, errors), admin, { watchList: true });
       try {
-        await test({ server, admin, calls, errors, one });
+        await test({ server, admin, calls, errors, tracked });
       } finally {
-        await one.reflector.stop();
+        await tracked.reflector.stop();
         admin.close();
       }
     });
   });
 }
 
-function counted(client: KubeClient, calls: string[], errors: unknown[]): ListWatch {
+function recordCalls(client: KubeClient, calls: string[], errors: unknown[]): ListWatch {
   return {
     listPage(resource, options) {
       calls.push("page");
@@ -96,12 +99,12 @@ function counted(client: KubeClient, calls: string[], errors: unknown[]): ListWa
   };
 }
 
-/** The reflector does not run while a node changes and the server forgets it. */
-async function missSomething({ server, admin, one }: Place): Promise<void> {
-  await one.reflector.stop();
-  await count(admin, "n-1", 1);
+/** Stops the reflector, changes a Node, expires the reflector's version and starts it again. */
+async function expireVersion({ server, admin, tracked }: Fixture): Promise<void> {
+  await tracked.reflector.stop();
+  await setCounter(admin, "n-1", 1);
   await server.cluster.compact();
   await server.cluster.kill();
   await server.cluster.start();
-  one.reflector.start();
+  tracked.reflector.start();
 }

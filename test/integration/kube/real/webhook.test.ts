@@ -1,4 +1,4 @@
-/** `kg webhook` with the objects of deploy/webhook.yaml, really called by kube-apiserver. */
+/** Runs `kg webhook` with the objects in deploy/webhook.yaml, called by a real kube-apiserver. */
 import assert from "node:assert/strict";
 import { X509Certificate } from "node:crypto";
 import { mkdtemp, rm, writeFile } from "node:fs/promises";
@@ -18,9 +18,9 @@ import {
   SECRETS,
   StatusError,
 } from "../../../../src/kube/index.ts";
-import { peerSpec } from "../contract/kube/workplace.ts";
-import { makeObjects, type RunningProgram, startKg, writeKubeconfig } from "./account-program.ts";
+import { peerSpec } from "../contract/fixture.ts";
 import { readAudit, refusedCalls, unusedGrants } from "./audit.ts";
+import { applyManifest, type RunningProgram, startKg, writeKubeconfig } from "./kg-process.ts";
 import { ask, freePort } from "./local-http.ts";
 import { configOf, type RealServer, startServer } from "./servers.ts";
 
@@ -28,7 +28,7 @@ const ACCOUNT = { name: "kilomesh-webhook", namespace: "kube-system" };
 const CONFIGURATION =
   "/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations/kilomesh-webhook";
 
-/** Of the webhook only. */
+/** Logs only the webhook's requests. */
 const AUDIT_POLICY = {
   apiVersion: "audit.k8s.io/v1",
   kind: "Policy",
@@ -38,8 +38,10 @@ const AUDIT_POLICY = {
   ],
 };
 
-/** A busy machine starts a program and takes up roles within this time; a new authority has to be trusted for 15 s first. */
-const PATIENCE_MS = 90_000;
+/** Covers startup and RBAC propagation on a busy machine, plus the 15 s before a new CA is used. */
+const TIMEOUT_MS = 90_000;
+
+const ISSUING = /issuing a new certificate/;
 
 describe("kube-apiserver: kg webhook", () => {
   let server: RealServer;
@@ -62,7 +64,7 @@ describe("kube-apiserver: kg webhook", () => {
     await admin.create(CUSTOM_RESOURCE_DEFINITIONS, PEER_CRD);
     await admin.create(CUSTOM_RESOURCE_DEFINITIONS, CLUSTER_MESH_CRD);
     const [port, metrics] = [await freePort(), await freePort()];
-    await makeObjects(server, "deploy/webhook.yaml", (object) => reachedHere(object, port));
+    await applyManifest(server, "deploy/webhook.yaml", (object) => routeToLocalWebhook(object, port));
     const kubeconfig = await writeKubeconfig(server, admin, ACCOUNT, folder);
     health = metrics;
     flags = [
@@ -82,11 +84,11 @@ describe("kube-apiserver: kg webhook", () => {
   const create = (name: string, spec: object) => admin.create(PEERS, { metadata: { name }, spec });
   const bad = { ...peerSpec(), allowedIPs: ["10.5.0.1/32", "10.5.0.2"] };
 
-  it("K-88: refuses a Peer by the field that is wrong, as soon as it has made its certificate", async () => {
-    const error = await refusal(() => create("bad", bad));
+  it("issues its certificate, then rejects an invalid Peer and names the field", async () => {
+    const error = await waitForDenial(() => create("bad", bad));
     assert.match(
       error.message,
-      /admission webhook "peers\.kilo\.squat\.ai" denied the request: spec\.allowedIPs\[1\]: .*not a prefix \("10\.5\.0\.2"\); one address alone is 10\.5\.0\.2\/32/,
+      /admission webhook "peers\.kilo\.squat\.ai" denied the request: spec\.allowedIPs\[1\]: .*"10\.5\.0\.2" is not a valid CIDR; write a single address as 10\.5\.0\.2\/32/,
     );
     assert.equal(error.status, 422);
     await create("good", peerSpec());
@@ -94,58 +96,60 @@ describe("kube-apiserver: kg webhook", () => {
     assert.match(await ask(health, "/metrics"), /response="denied"\} \d/);
   });
 
-  it("a warning comes through to whoever writes", async () => {
+  it("returns warnings to the client", async () => {
     warnings.length = 0;
     await create("bits", { ...peerSpec(), allowedIPs: ["10.6.0.1/24"] });
     assert.deepEqual(warnings, ["spec.allowedIPs[0]: allowed IP 10.6.0.1/24 is read as 10.6.0.0/24"]);
   });
 
-  it("refuses a ClusterMesh whose networks meet, which its definition cannot see", async () => {
+  it("rejects a ClusterMesh with overlapping networks, which the CRD cannot detect", async () => {
     const entry = (name: string, network: string): ClusterEntry => {
       return { name, kubeconfigSecretRef: { name, key: "k" }, allowedNetworks: [network] };
     };
     const clusters = [entry("a", "10.0.0.0/8"), entry("b", "10.2.0.0/16")];
     const metadata = { name: "m", namespace: "default" };
-    const error = await refusal(() => admin.create(CLUSTER_MESHES, { metadata, spec: { clusters } }));
+    const error = await waitForDenial(() => admin.create(CLUSTER_MESHES, { metadata, spec: { clusters } }));
     assert.match(error.message, /clustermeshes\.kilo\.squat\.ai" denied the request: spec\.clusters: /);
   });
 
-  it("down: objects are taken unseen, and one that is wrong can be changed when it is back", async () => {
+  it("fails open while down, and later rejects only new errors in an invalid object", async () => {
     await webhook.stop();
     await create("unseen", bad);
     webhook = startKg(["webhook", ...flags], ACCOUNT.namespace);
-    await refusal(() => create("bad", bad));
+    await waitForDenial(() => create("bad", bad));
     const labels = { metadata: { labels: { a: "b" } } };
     await admin.patch(PEERS, "unseen", labels, { kind: "merge" });
     const more = { spec: { allowedIPs: [...bad.allowedIPs, "foo"] } };
     await assert.rejects(admin.patch(PEERS, "unseen", more, { kind: "merge" }), /allowedIPs\[2\]/);
   });
 
-  it("a new certificate is served without a restart, and no call fails meanwhile", async () => {
+  it("rotates its certificate without a restart or a failed call", async () => {
     const { data: old } = await admin.get(SECRETS, ACCOUNT.name, ACCOUNT);
-    // Calls that fail would be let through, and show.
+    // The webhook fails open, so a failed call would show up below as an admitted Peer.
     await admin.patch(SECRETS, ACCOUNT.name, { data: null }, { kind: "merge", ...ACCOUNT });
-    const isServed = () => webhook.output().split("serving with another certificate").length > 2;
-    for (const deadline = Date.now() + PATIENCE_MS; !isServed(); await sleep(200)) {
+    const isServed = () => webhook.output().split("serving with a new certificate").length > 2;
+    for (const deadline = Date.now() + TIMEOUT_MS; !isServed(); await sleep(200)) {
       assert.ok(Date.now() < deadline, webhook.output());
       await assert.rejects(create("meanwhile", bad), /denied the request/);
     }
     await assert.rejects(create("after", bad), /denied the request/);
     const { data } = await admin.get(SECRETS, ACCOUNT.name, ACCOUNT);
+    // Keeps the negative match in the next test meaningful.
+    assert.match(webhook.output(), ISSUING);
     assert.notEqual(data?.["tls.crt"], old?.["tls.crt"]);
   });
 
-  it("a second replica serves the same certificate, and makes none", async () => {
+  it("a second replica serves the stored certificate instead of issuing one", async () => {
     const [port, metrics] = [await freePort(), await freePort()];
     const [kubeconfig = ""] = flags;
     const addresses = [`--listen=127.0.0.1:${port}`, `--listen-metrics=127.0.0.1:${metrics}`];
     const second = startKg(["webhook", kubeconfig, ...addresses], ACCOUNT.namespace);
     try {
-      for (const deadline = Date.now() + PATIENCE_MS; !/serving with/.test(second.output()); ) {
+      for (const deadline = Date.now() + TIMEOUT_MS; !/serving with/.test(second.output()); ) {
         assert.ok(Date.now() < deadline, second.output());
         await sleep(100);
       }
-      assert.doesNotMatch(second.output(), /making a new certificate/);
+      assert.doesNotMatch(second.output(), ISSUING);
       const { data } = await admin.get(SECRETS, ACCOUNT.name, ACCOUNT);
       const stored = new X509Certificate(Buffer.from(data?.["tls.crt"] ?? "", "base64"));
       assert.equal(await fingerprintAt(port), stored.fingerprint256);
@@ -154,32 +158,35 @@ describe("kube-apiserver: kg webhook", () => {
     }
   });
 
-  it("a caBundle that a deployment tool emptied is written again", async () => {
+  it("restores a caBundle that a deployment tool cleared", async () => {
     const webhooks = [{ name: "peers.kilo.squat.ai", clientConfig: { caBundle: null } }];
     const type = "application/strategic-merge-patch+json";
     await server.cluster.expect("PATCH", CONFIGURATION, { webhooks }, type);
-    await refusal(() => create("bad", bad));
+    await waitForDenial(() => create("bad", bad));
   });
 
-  it("the rights of its account are enough for all this, and each of them was used", () => {
+  it("its permissions were sufficient for the tests above, and all were used", () => {
     const events = readAudit(join(folder, "audit.log"));
     assert.deepEqual([unusedGrants(WEBHOOK_ACCESS, events), refusedCalls(events)], [[], []]);
   });
 
-  /** Until it is refused by the webhook: an API server hears of a certificate or a webhook that is back a little later. */
-  async function refusal(call: () => Promise<KubeObject>): Promise<StatusError> {
-    for (const deadline = Date.now() + PATIENCE_MS; Date.now() < deadline; await sleep(100)) {
+  /** Retries until the webhook denies the call. The API server notices a new CA or a restart late. */
+  async function waitForDenial(call: () => Promise<KubeObject>): Promise<StatusError> {
+    for (const deadline = Date.now() + TIMEOUT_MS; Date.now() < deadline; await sleep(100)) {
       const result = await call().catch((error: unknown) => error);
       if (result instanceof StatusError && /denied the request/.test(result.message)) return result;
       if (result instanceof Error) continue;
       await admin.delete(PEERS, (result as KubeObject).metadata.name).catch(() => {});
     }
-    throw new Error(`not refused\n${webhook.output()}`);
+    throw new Error(`the webhook did not deny the request\n${webhook.output()}`);
   }
 });
 
-/** Without kube-proxy an API server follows only a Service that is a name. An answer that comes too late would let an object in, and look like a fault. */
-function reachedHere(object: KubeObject, port: number): object {
+/**
+ * Points the API server at the local webhook. Without kube-proxy it can reach only an ExternalName Service.
+ * The timeout is raised because a slow response would admit the object and fail the test.
+ */
+function routeToLocalWebhook(object: KubeObject, port: number): object {
   if (object.kind === "Service")
     return { ...object, spec: { type: "ExternalName", externalName: "localhost" } };
   if (object.kind !== "ValidatingWebhookConfiguration") return object;
@@ -194,7 +201,6 @@ function reachedHere(object: KubeObject, port: number): object {
   };
 }
 
-/** Of the certificate that is served there. */
 function fingerprintAt(port: number): Promise<string> {
   return new Promise((resolve, reject) => {
     const socket = connect({ host: "127.0.0.1", port, rejectUnauthorized: false }, () => {

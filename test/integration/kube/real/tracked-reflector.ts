@@ -1,4 +1,4 @@
-/** A reflector of nodes that is compared with the truth: what it keeps of a node is the annotation that these tests count in. */
+/** A Node reflector that caches one counter annotation per Node, and can be compared with a fresh list. */
 import assert from "node:assert/strict";
 import {
   createReflector,
@@ -10,31 +10,31 @@ import {
   type ReflectorOptions,
   type ReflectorStatus,
 } from "../../../../src/kube/index.ts";
-import { eventually } from "../contract/kube/workplace.ts";
+import { eventually } from "../contract/fixture.ts";
 
-/** Milliseconds within which a reflector has to be complete and live after its server came back. */
-const BACK_WITHIN = 15_000;
+/** Time allowed for a reflector to catch up after the server returns. */
+const RECOVERY_TIMEOUT_MS = 15_000;
 
 const COUNT = "kilo.squat.ai/count";
 
-export interface Followed {
+export interface TrackedReflector {
   readonly reflector: Reflector<string>;
-  /** Kinds of all statuses so far. */
+  /** The kinds of the statuses reported so far. */
   readonly statuses: ReflectorStatus["kind"][];
-  /** Waits until it is live and holds exactly what a list does. */
-  agrees(): Promise<void>;
+  /** Waits until the reflector is live, and asserts that its cache matches a fresh list. */
+  assertInSync(): Promise<void>;
 }
 
-export function follow(
+export function trackNodes(
   client: ListWatch,
   admin: KubeClient,
   options: Partial<ReflectorOptions<string>> = {},
-): Followed {
+): TrackedReflector {
   const statuses: ReflectorStatus["kind"][] = [];
   const reflector = createReflector<string>({
     client,
     resource: NODES,
-    project: countOf,
+    project: counterOf,
     onStatus: ({ kind }) => statuses.push(kind),
     ...options,
   });
@@ -42,13 +42,15 @@ export function follow(
   return {
     reflector,
     statuses,
-    async agrees() {
-      await eventually("live", () => reflector.live, BACK_WITHIN);
-      const truth = new Map(
-        (await admin.list(NODES)).items.map((node) => [node.metadata.name, countOf(node)]),
+    async assertInSync() {
+      await eventually("live", () => reflector.live, RECOVERY_TIMEOUT_MS);
+      const listed = new Map(
+        (await admin.list(NODES)).items.map((node) => [node.metadata.name, counterOf(node)]),
       );
-      await eventually("what a list says", () => same(reflector.items(), truth), BACK_WITHIN).catch(() => {});
-      assert.deepEqual(sorted(reflector.items()), sorted(truth));
+      await eventually("a matching cache", () => same(reflector.items(), listed), RECOVERY_TIMEOUT_MS).catch(
+        () => {},
+      );
+      assert.deepEqual(sorted(reflector.items()), sorted(listed));
     },
   };
 }
@@ -61,14 +63,13 @@ export async function createNodes(
   for (const name of names) await admin.create(NODES, { metadata: { name, annotations } });
 }
 
-/** Deletes all nodes. */
 export async function deleteNodes(admin: KubeClient): Promise<void> {
   const { items } = await admin.list(NODES);
   for (const { metadata } of items) await admin.delete(NODES, metadata.name);
 }
 
-/** Writes a number into a node. */
-export function count(client: KubeClient, name: string, value: number): Promise<RawObject> {
+/** Sets the Node's counter annotation. */
+export function setCounter(client: KubeClient, name: string, value: number): Promise<RawObject> {
   return client.patch(
     NODES,
     name,
@@ -77,12 +78,12 @@ export function count(client: KubeClient, name: string, value: number): Promise<
   );
 }
 
-function countOf(node: RawObject): string {
+function counterOf(node: RawObject): string {
   return node.metadata.annotations?.[COUNT] ?? "";
 }
 
-function same(items: ReadonlyMap<string, string>, truth: ReadonlyMap<string, string>): boolean {
-  return items.size === truth.size && [...truth].every(([name, value]) => items.get(name) === value);
+function same(items: ReadonlyMap<string, string>, listed: ReadonlyMap<string, string>): boolean {
+  return items.size === listed.size && [...listed].every(([name, value]) => items.get(name) === value);
 }
 
 function sorted(items: ReadonlyMap<string, string>): [string, string][] {

@@ -1,27 +1,26 @@
-/** Requests as they are, and what of their answers has to be the same on every API server. */
+/** Sends raw requests and reduces the responses to the parts that must match across API servers. */
 import { request } from "node:https";
 import { readWarnings } from "../../../../src/kube/client/transport.ts";
 import type { ClusterConfig } from "../../../../src/kube/index.ts";
 
-export interface Asked {
+export interface RawRequest {
   readonly method: "GET" | "POST" | "PUT" | "PATCH" | "DELETE";
   readonly path: string;
-  /** Text goes as it is, anything else as JSON. */
+  /** A string is sent verbatim, anything else as JSON. */
   readonly body?: unknown;
-  /** The kind of a patch. */
   readonly patch?: keyof typeof PATCH_TYPES | undefined;
 }
 
-/** Texts and the order of causes and warnings are each server's own. */
-export interface Told {
+/** Omits message texts and the order of causes and warnings, which differ between servers. */
+export interface ResponseSummary {
   readonly status: number;
-  /** Why it was refused. */
+  /** The reason in a Status response. */
   readonly reason: string;
-  /** Field and reason of each thing that is wrong, sorted. */
+  /** The field and reason of each validation failure, sorted. */
   readonly causes: readonly string[];
   /** Sorted. */
   readonly warnings: readonly string[];
-  /** What the object says now, for Peers: built-in kinds get more from a real server than anybody here reads. */
+  /** The resulting spec, for Peers only. A real server adds unrelated defaults to built-in kinds. */
   readonly spec: unknown;
 }
 
@@ -32,8 +31,11 @@ const PATCH_TYPES = {
   apply: "application/apply-patch+yaml",
 };
 
-/** Sends one request and waits for its whole answer; a watch that is accepted never ends, and is none of these. */
-export function ask(config: ClusterConfig, { method, path, body, patch }: Asked): Promise<Told> {
+/** Sends one request and reads the whole response. Not for a watch that the server would accept. */
+export function sendRaw(
+  config: ClusterConfig,
+  { method, path, body, patch }: RawRequest,
+): Promise<ResponseSummary> {
   const { ca, certificate, key, token } = config.credentials();
   const { hostname, port } = new URL(config.server);
   const text = typeof body === "string" || body === undefined ? body : JSON.stringify(body);
@@ -51,8 +53,8 @@ export function ask(config: ClusterConfig, { method, path, body, patch }: Asked)
       response.on("data", (part: Buffer) => parts.push(part));
       response.on("error", reject);
       response.on("end", () => {
-        const answered = decoded(Buffer.concat(parts).toString());
-        resolve(told(response.statusCode ?? 0, readWarnings(response.headers.warning), answered));
+        const parsed = parseBody(Buffer.concat(parts).toString());
+        resolve(summarize(response.statusCode ?? 0, readWarnings(response.headers.warning), parsed));
       });
     });
     outgoing.on("error", reject);
@@ -67,12 +69,12 @@ interface Body {
   readonly details?: { readonly causes?: readonly { readonly field?: string; readonly reason?: string }[] };
 }
 
-function told(status: number, warnings: readonly string[], body: Body): Told {
-  // Why nothing is served at a path is each server's own story, and some tell one cause in several ways.
+function summarize(status: number, warnings: readonly string[], body: Body): ResponseSummary {
+  // Causes of a 404 are server-specific, and a server may report the same cause more than once.
   const causes = body.kind === "Status" && status !== 404 ? (body.details?.causes ?? []) : [];
-  // The embedded server has no CEL rules, and so nothing to say of those that were not tried.
-  const tried = causes.filter(({ field }) => field !== "<nil>");
-  const named = tried.map(({ field, reason }) => `${field ?? ""} ${reason ?? ""}`);
+  // A real server adds a `<nil>` cause for skipped CEL rules. The embedded server has no CEL.
+  const evaluated = causes.filter(({ field }) => field !== "<nil>");
+  const named = evaluated.map(({ field, reason }) => `${field ?? ""} ${reason ?? ""}`);
   return {
     status,
     reason: body.kind === "Status" ? (body.reason ?? "") : "",
@@ -82,7 +84,7 @@ function told(status: number, warnings: readonly string[], body: Body): Told {
   };
 }
 
-function decoded(text: string): Body {
+function parseBody(text: string): Body {
   try {
     return JSON.parse(text);
   } catch {

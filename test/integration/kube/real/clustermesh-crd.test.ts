@@ -1,4 +1,4 @@
-/** The ClusterMesh definition on servers that check CEL: taken as it is, and each rule in its own words. */
+/** Tests the ClusterMesh CRD and its CEL rules on a real API server. */
 import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
 import { after, before, describe, it } from "node:test";
@@ -21,7 +21,7 @@ import { configOf, type RealServer, startServer } from "./servers.ts";
 
 const NAMESPACE = { namespace: "default" };
 
-describe("kube-apiserver: the definition of ClusterMeshes", () => {
+describe("kube-apiserver: the ClusterMesh CRD", () => {
   let server: RealServer;
   let client: KubeClient;
   const warnings: string[] = [];
@@ -30,7 +30,7 @@ describe("kube-apiserver: the definition of ClusterMeshes", () => {
     const onWarning = (what: string, text: string) => warnings.push(`${what}: ${text}`);
     client = createKubeClient({ config: configOf(server), onWarning });
     await client.create(CUSTOM_RESOURCE_DEFINITIONS, CLUSTER_MESH_CRD);
-    await served(client);
+    await waitUntilServed(client);
   });
   after(async () => {
     client?.close();
@@ -40,9 +40,9 @@ describe("kube-apiserver: the definition of ClusterMeshes", () => {
   const create = (name: string, clusters: readonly ClusterEntry[]) =>
     client.create(CLUSTER_MESHES, { metadata: { name, ...NAMESPACE }, spec: { clusters } });
 
-  it("is accepted as it is: rules within their budget, no warning", () => assert.deepEqual(warnings, []));
+  it("installs without warnings, within the CEL cost budget", () => assert.deepEqual(warnings, []));
 
-  it("takes the example of docs/clustermesh.md", async () => {
+  it("accepts the example in docs/clustermesh.md", async () => {
     const [, example = ""] =
       /```yaml\n([\s\S]*?)```/.exec(await readFile("docs/clustermesh.md", "utf8")) ?? [];
     const { metadata, spec } = load(example) as ClusterMeshObject;
@@ -50,7 +50,7 @@ describe("kube-apiserver: the definition of ClusterMeshes", () => {
     await client.create(CLUSTER_MESHES, { metadata: { name: metadata.name, ...NAMESPACE }, spec });
   });
 
-  it("takes what the old one took: its own example, a mesh without a local cluster, host bits, IPv6", async () => {
+  it("accepts what kilo-clustermesh-operator did: its example, no local cluster, host bits, IPv6", async () => {
     await create("example", [
       { name: "cluster-a", local: true, allowedNetworks: ["10.1.0.0/16", "10.200.0.0/24", "10.96.0.0/12"] },
       remote("cluster-b", ["10.2.0.0/16", "10.200.1.0/24", "10.112.0.0/12"]),
@@ -61,7 +61,7 @@ describe("kube-apiserver: the definition of ClusterMeshes", () => {
     ]);
   });
 
-  it(`takes the largest: ${MOST_CLUSTERS} clusters of ${MOST_NETWORKS} networks, the longest of their kind`, async () => {
+  it(`accepts the largest mesh: ${MOST_CLUSTERS} clusters with ${MOST_NETWORKS} networks each`, async () => {
     const network = "ffff:ffff:ffff:ffff:ffff:ffff:ffff:ffff/128";
     const networks = new Array<string>(MOST_NETWORKS).fill(network);
     const named = (index: number) => `${"x".repeat(60)}${String(index).padStart(3, "0")}`;
@@ -71,10 +71,10 @@ describe("kube-apiserver: the definition of ClusterMeshes", () => {
     );
   });
 
-  const refusals: Record<string, [ClusterEntry[], string[]]> = {
-    "two clusters of one name": [
+  const invalidSpecs: Record<string, [ClusterEntry[], string[]]> = {
+    "duplicate cluster names": [
       [remote("a"), remote("b"), remote("a")],
-      ["spec.clusters: ", "each cluster needs a name of its own"],
+      ["spec.clusters: ", "cluster names must be unique"],
     ],
     "two local clusters": [
       [local("a"), local("b")],
@@ -84,17 +84,17 @@ describe("kube-apiserver: the definition of ClusterMeshes", () => {
       [local("a"), { name: "b", allowedNetworks: ["10.0.0.0/8"] }],
       ["spec.clusters[1]: ", "a cluster that is not local needs a kubeconfigSecretRef"],
     ],
-    "an address without a length": [
+    "an address without a prefix length": [
       [local("a"), remote("b", ["10.0.0.0/8", "10.0.0.1"])],
-      ["spec.clusters[1].allowedNetworks[1]: ", "must be a network as address/length"],
+      ["spec.clusters[1].allowedNetworks[1]: ", "must be a CIDR, such as"],
     ],
-    "a tunnel range that is none": [
+    "an invalid wireguardCIDR": [
       [{ ...local("a"), wireguardCIDR: "10.4/16" }, remote("b")],
-      ["spec.clusters[0].wireguardCIDR: ", "must be a network as address/length"],
+      ["spec.clusters[0].wireguardCIDR: ", "must be a CIDR, such as"],
     ],
   };
-  for (const [what, [clusters, texts]] of Object.entries(refusals)) {
-    it(`W24: refuses ${what}`, async () => {
+  for (const [what, [clusters, texts]] of Object.entries(invalidSpecs)) {
+    it(`rejects ${what}`, async () => {
       await assert.rejects(create("bad", clusters), (error) => {
         assert.ok(error instanceof StatusError && error.status === 422, String(error));
         for (const text of texts) assert.ok(error.message.includes(text), `${text}: ${error.message}`);
@@ -103,8 +103,8 @@ describe("kube-apiserver: the definition of ClusterMeshes", () => {
     });
   }
 
-  it("keeps all of a status", async () => {
-    const made = await create("told", [local("a"), remote("b")]);
+  it("preserves every status field", async () => {
+    const created = await create("with-status", [local("a"), remote("b")]);
     const time = "2026-12-01T00:00:00Z";
     const conditions = [
       {
@@ -117,30 +117,30 @@ describe("kube-apiserver: the definition of ClusterMeshes", () => {
       },
     ] as const;
     const status: ClusterMeshObject["status"] = {
-      ...{ clustersReady: "1/2", peersReady: "3/4", conditions },
+      clustersReady: "1/2",
+      peersReady: "3/4",
+      conditions,
       clusters: [
         {
-          ...{
-            name: "a",
-            registeredPeers: 2,
-            skippedNodes: 1,
-            networks: ["10.0.0.0/8"],
-            anchor: "n",
-            conditions,
-          },
+          name: "a",
+          registeredPeers: 2,
+          skippedNodes: 1,
+          networks: ["10.0.0.0/8"],
+          anchor: "n",
+          conditions,
           leaders: [{ location: "l", node: "n" }],
           problems: [{ reason: "NodeNoPodCIDR", count: 1, message: "m" }],
           targets: [{ name: "b", peers: 2, synced: time, held: 1, error: "e" }],
         },
       ],
     };
-    const told = await client.patchStatus(
+    const patched = await client.patchStatus(
       CLUSTER_MESHES,
-      made.metadata.name,
+      created.metadata.name,
       { status },
       { kind: "merge", ...NAMESPACE },
     );
-    assert.deepEqual(told.status, status);
+    assert.deepEqual(patched.status, status);
   });
 });
 
@@ -152,8 +152,8 @@ function remote(name: string, allowedNetworks: readonly string[] = ["10.0.0.0/8"
   return { name, kubeconfigSecretRef: { name: "s", key: "kubeconfig" }, allowedNetworks };
 }
 
-/** A definition is served some time after it was made. */
-async function served(client: KubeClient): Promise<void> {
+/** A server starts serving a custom resource shortly after its CRD is created. */
+async function waitUntilServed(client: KubeClient): Promise<void> {
   for (const deadline = Date.now() + 20_000; ; ) {
     const error = await client.list(CLUSTER_MESHES, {}).then(
       () => undefined,

@@ -1,8 +1,8 @@
-/** Creates objects of any kind as `kubectl create --validate=strict` does: a field that the server does not know is an error. */
+/** Creates objects like `kubectl create --validate=strict`, so that an unknown field is an error. */
 import type { ApiObject } from "../../../repo/charts/render.ts";
 import type { RealServer } from "./servers.ts";
 
-/** Plural and scope of the kinds that our charts make. */
+/** The plural name and scope of each kind in the charts. */
 const KINDS: Readonly<Record<string, readonly [plural: string, isNamespaced: boolean]>> = {
   ClusterRole: ["clusterroles", false],
   ClusterRoleBinding: ["clusterrolebindings", false],
@@ -25,13 +25,13 @@ const KINDS: Readonly<Record<string, readonly [plural: string, isNamespaced: boo
   ValidatingWebhookConfiguration: ["validatingwebhookconfigurations", false],
 };
 
-/** Resolves to the object as the server keeps it. Throws what the server says against it. */
+/** Returns the stored object, or throws the server's error. */
 export async function createStrictly(server: RealServer, object: ApiObject): Promise<ApiObject> {
-  const made = await server.cluster.expect("POST", `${pathOf(object)}?fieldValidation=Strict`, object);
-  return made as ApiObject;
+  const created = await server.cluster.expect("POST", `${pathOf(object)}?fieldValidation=Strict`, object);
+  return created as ApiObject;
 }
 
-/** Where objects of this kind are created. */
+/** Returns the API path of the object's collection. */
 export function pathOf({ apiVersion, kind, metadata }: ApiObject): string {
   const [plural, isNamespaced] = KINDS[kind] ?? [];
   if (plural === undefined) throw new Error(`no path is known for a ${kind}`);

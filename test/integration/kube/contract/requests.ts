@@ -1,4 +1,4 @@
-/** Get, list, create, patch and delete, and how each is refused. */
+/** Get, list, create, patch and delete, including their error responses. */
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 import {
@@ -12,25 +12,25 @@ import {
   type RawObject,
   SECRETS,
   StatusError,
-} from "../../../../../src/kube/index.ts";
-import type { ServerUnderTest } from "../kube.ts";
-import { openWorkplace, peerSpec, type Workplace } from "./workplace.ts";
+} from "../../../../src/kube/index.ts";
+import { type Fixture, openFixture, peerSpec } from "./fixture.ts";
+import type { ServerUnderTest } from "./suite.ts";
 
-export function verbContract(name: string, open: () => Promise<ServerUnderTest>): void {
-  describe(`${name}: verbs`, () => {
-    let place: Workplace;
+export function requestContract(name: string, open: () => Promise<ServerUnderTest>): void {
+  describe(`${name}: requests`, () => {
+    let fixture: Fixture;
     before(async () => {
-      place = await openWorkplace(open);
+      fixture = await openFixture(open);
     });
-    after(() => place.close());
+    after(() => fixture.close());
 
-    it("what was created is read back, with uid and version, by get and by list", async () => {
-      const { client, labelSelector } = place;
-      const created = await place.create(PEERS, { metadata: place.metadata("p"), spec: peerSpec() });
+    it("get and list return a created object with its uid and resource version", async () => {
+      const { client, labelSelector } = fixture;
+      const created = await fixture.create(PEERS, { metadata: fixture.metadata("p"), spec: peerSpec() });
       assert.ok(
         created.metadata.uid && created.metadata.resourceVersion && created.metadata.creationTimestamp,
       );
-      const read = await client.get(PEERS, place.name("p"));
+      const read = await client.get(PEERS, fixture.name("p"));
       assert.deepEqual(read.spec, peerSpec());
       assert.equal(read.metadata.resourceVersion, created.metadata.resourceVersion);
       const list = await client.list(PEERS, { labelSelector });
@@ -40,12 +40,12 @@ export function verbContract(name: string, open: () => Promise<ServerUnderTest>)
       );
     });
 
-    it("leases, events and secrets live in namespaces", async () => {
+    it("Leases, Events and Secrets are namespaced", async () => {
       const namespace = "default";
-      const metadata = { ...place.metadata("n"), namespace };
-      await place.create(LEASES, { metadata, spec: { holderIdentity: "me", leaseDurationSeconds: 15 } });
-      await place.create(SECRETS, { metadata, data: { key: "dmFsdWU=" } });
-      await place.create(EVENTS, {
+      const metadata = { ...fixture.metadata("n"), namespace };
+      await fixture.create(LEASES, { metadata, spec: { holderIdentity: "me", leaseDurationSeconds: 15 } });
+      await fixture.create(SECRETS, { metadata, data: { key: "dmFsdWU=" } });
+      await fixture.create(EVENTS, {
         metadata,
         involvedObject: { kind: "Node", name: "x" },
         type: "Warning",
@@ -56,7 +56,7 @@ export function verbContract(name: string, open: () => Promise<ServerUnderTest>)
       assert.equal(lease.spec?.holderIdentity, "me");
       const secret = await client().get(SECRETS, metadata.name, { namespace });
       assert.deepEqual(secret.data, { key: "dmFsdWU=" });
-      const events = await client().list(EVENTS, { labelSelector: place.labelSelector });
+      const events = await client().list(EVENTS, { labelSelector: fixture.labelSelector });
       assert.deepEqual(
         events.items.map((event) => event.reason),
         ["BadKey"],
@@ -64,9 +64,9 @@ export function verbContract(name: string, open: () => Promise<ServerUnderTest>)
       await assert.rejects(client().get(LEASES, metadata.name, { namespace: "kube-system" }), isNotFound);
     });
 
-    it("a list comes in pages of one version, each object once", async () => {
-      const { labelSelector } = place;
-      await place.createNodes("p1", "p2", "p3", "p4", "p5");
+    it("a paginated list has one resource version and returns each object once", async () => {
+      const { labelSelector } = fixture;
+      await fixture.createNodes("p1", "p2", "p3", "p4", "p5");
       const names: string[] = [];
       const versions = new Set<string>();
       let token: string | undefined;
@@ -78,38 +78,38 @@ export function verbContract(name: string, open: () => Promise<ServerUnderTest>)
         token = page.continue;
         pages += 1;
       } while (token !== undefined && pages < 100);
-      assert.deepEqual(names, ["p1", "p2", "p3", "p4", "p5"].map(place.name));
+      assert.deepEqual(names, ["p1", "p2", "p3", "p4", "p5"].map(fixture.name));
       assert.equal(versions.size, 1);
       assert.ok(pages >= 3, `${pages} pages`);
     });
 
-    it("a continue token that is too old is refused with 410", async () => {
-      const { labelSelector } = place;
-      await place.createNodes("e1", "e2");
+    it("rejects an expired continue token with 410", async () => {
+      const { labelSelector } = fixture;
+      await fixture.createNodes("e1", "e2");
       const page = await client().listPage(NODES, { labelSelector, limit: 1 });
       assert.ok(page.continue);
-      await client().patch(NODES, place.name("e1"), annotate({ a: "1" }), { kind: "merge" });
-      await place.server.expire();
+      await client().patch(NODES, fixture.name("e1"), annotate({ a: "1" }), { kind: "merge" });
+      await fixture.server.expire();
       await assert.rejects(
         client().listPage(NODES, { labelSelector, limit: 1, continue: page.continue }),
         isExpired,
       );
     });
 
-    it("each kind of patch does what it is for", async () => {
-      await place.createNodes("x");
-      const node = place.name("x");
+    it("applies merge, strategic merge and JSON patches", async () => {
+      await fixture.createNodes("x");
+      const node = fixture.name("x");
       const patch = (body: unknown, kind: "merge" | "strategic" | "json") =>
         client().patch(NODES, node, body, { kind });
       await patch(annotate({ a: "1", b: "2" }), "merge");
       await patch(annotate({ b: null, c: "3" }), "strategic");
-      assert.deepEqual(ours(await client().get(NODES, node)), { a: "1", c: "3" });
+      assert.deepEqual(kiloAnnotations(await client().get(NODES, node)), { a: "1", c: "3" });
       await patch([{ op: "remove", path: "/metadata/annotations/kilo.squat.ai~1a" }], "json");
-      assert.deepEqual(ours(await client().get(NODES, node)), { c: "3" });
+      assert.deepEqual(kiloAnnotations(await client().get(NODES, node)), { c: "3" });
     });
 
-    it("server-side apply creates, and takes away what it does not say any more", async () => {
-      const metadata = place.metadata("apply");
+    it("server-side apply creates an object and removes fields that are later omitted", async () => {
+      const metadata = fixture.metadata("apply");
       const apply = (extra: object) =>
         client().patch(
           PEERS,
@@ -123,30 +123,30 @@ export function verbContract(name: string, open: () => Promise<ServerUnderTest>)
       await client().delete(PEERS, metadata.name);
     });
 
-    it("status is written apart from the rest", async () => {
-      await place.createNodes("s");
+    it("writes status only through the status subresource", async () => {
+      await fixture.createNodes("s");
       const addresses = [{ type: "InternalIP", address: "10.0.0.1" }];
       const options = { kind: "merge" } as const;
-      await client().patchStatus(NODES, place.name("s"), { status: { addresses } }, options);
+      await client().patchStatus(NODES, fixture.name("s"), { status: { addresses } }, options);
       await client().patch(
         NODES,
-        place.name("s"),
+        fixture.name("s"),
         { status: { addresses: [] }, ...annotate({ a: "1" }) },
         options,
       );
-      const node = await client().get(NODES, place.name("s"));
+      const node = await client().get(NODES, fixture.name("s"));
       assert.deepEqual((node.status as { addresses?: unknown }).addresses, addresses);
-      assert.deepEqual(ours(node), { a: "1" });
+      assert.deepEqual(kiloAnnotations(node), { a: "1" });
     });
 
-    it("404 for what is not there, 409 for a name that is taken and a version that is old", async () => {
-      await place.createNodes("o");
-      const name = place.name("o");
-      await assert.rejects(client().get(NODES, place.name("none")), isNotFound);
-      await assert.rejects(client().delete(NODES, place.name("none")), isNotFound);
-      await assert.rejects(client().patch(NODES, place.name("none"), {}, { kind: "merge" }), isNotFound);
+    it("returns 404 for a missing object, and 409 for a duplicate name or a stale version", async () => {
+      await fixture.createNodes("o");
+      const name = fixture.name("o");
+      await assert.rejects(client().get(NODES, fixture.name("none")), isNotFound);
+      await assert.rejects(client().delete(NODES, fixture.name("none")), isNotFound);
+      await assert.rejects(client().patch(NODES, fixture.name("none"), {}, { kind: "merge" }), isNotFound);
       await assert.rejects(
-        client().create(NODES, { metadata: place.metadata("o") }),
+        client().create(NODES, { metadata: fixture.metadata("o") }),
         (error) => isConflict(error) && (error as StatusError).code === "AlreadyExists",
       );
       const old = (await client().get(NODES, name)).metadata.resourceVersion;
@@ -156,34 +156,34 @@ export function verbContract(name: string, open: () => Promise<ServerUnderTest>)
         client().patch(NODES, name, stale, { kind: "merge" }),
         (error) => isConflict(error) && (error as StatusError).code === "Conflict",
       );
-      assert.deepEqual(ours(await client().get(NODES, name)), { a: "1" });
+      assert.deepEqual(kiloAnnotations(await client().get(NODES, name)), { a: "1" });
     });
 
-    it("a delete for another uid is refused, one for this uid is done", async () => {
-      const [node] = await place.createNodes("d");
+    it("deletes only if the uid precondition matches", async () => {
+      const [node] = await fixture.createNodes("d");
       const uid = node?.metadata.uid;
-      await assert.rejects(client().delete(NODES, place.name("d"), { uid: "other" }), isConflict);
-      await client().delete(NODES, place.name("d"), { uid });
-      await assert.rejects(client().get(NODES, place.name("d")), isNotFound);
+      await assert.rejects(client().delete(NODES, fixture.name("d"), { uid: "other" }), isConflict);
+      await client().delete(NODES, fixture.name("d"), { uid });
+      await assert.rejects(client().get(NODES, fixture.name("d")), isNotFound);
     });
 
-    it("what the schema forbids, what no patch can do and what a CRD cannot take is refused by name", async () => {
-      const peer = { metadata: place.metadata("bad"), spec: { publicKey: "x" } };
-      await refusedWith(client().create(PEERS, peer), 422, /allowedIPs/);
-      await place.create(PEERS, { metadata: place.metadata("good"), spec: peerSpec() });
-      const good = place.name("good");
-      await refusedWith(
+    it("rejects schema violations, failing JSON patches and strategic patches of custom resources", async () => {
+      const peer = { metadata: fixture.metadata("bad"), spec: { publicKey: "x" } };
+      await assertRejected(client().create(PEERS, peer), 422, /allowedIPs/);
+      await fixture.create(PEERS, { metadata: fixture.metadata("good"), spec: peerSpec() });
+      const good = fixture.name("good");
+      await assertRejected(
         client().patch(PEERS, good, { spec: { allowedIPs: "x" } }, { kind: "merge" }),
         422,
         /allowedIPs/,
       );
-      await refusedWith(client().patch(PEERS, good, { spec: {} }, { kind: "strategic" }), 415, /./);
+      await assertRejected(client().patch(PEERS, good, { spec: {} }, { kind: "strategic" }), 415, /./);
       const test = [{ op: "test", path: "/spec/publicKey", value: "other" }];
-      await refusedWith(client().patch(PEERS, good, test, { kind: "json" }), 422, /./);
+      await assertRejected(client().patch(PEERS, good, test, { kind: "json" }), 422, /./);
       assert.deepEqual((await client().get(PEERS, good)).spec, peerSpec());
     });
 
-    const client = () => place.client;
+    const client = () => fixture.client;
   });
 }
 
@@ -192,8 +192,8 @@ function annotate(values: Readonly<Record<string, string | null>>): object {
   return { metadata: { annotations: Object.fromEntries(entries) } };
 }
 
-/** The annotations that these tests write. */
-function ours(node: RawObject): Record<string, string> {
+/** Returns the `kilo.squat.ai/` annotations, without their prefix. */
+function kiloAnnotations(node: RawObject): Record<string, string> {
   const entries = Object.entries(node.metadata.annotations ?? {});
   return Object.fromEntries(
     entries
@@ -202,7 +202,7 @@ function ours(node: RawObject): Record<string, string> {
   );
 }
 
-async function refusedWith(call: Promise<unknown>, status: number, message: RegExp): Promise<void> {
+async function assertRejected(call: Promise<unknown>, status: number, message: RegExp): Promise<void> {
   await assert.rejects(call, (error) => {
     assert.ok(error instanceof StatusError, String(error));
     assert.equal(error.status, status, error.message);

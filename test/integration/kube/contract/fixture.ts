@@ -1,6 +1,6 @@
-/** The server and client of one group of contract tests, with names and a label that nobody else uses. */
+/** The fixture for one group of contract tests: a server, a client, and unique names and labels. */
 import { randomBytes } from "node:crypto";
-import { PEER_CRD } from "../../../../../src/api/index.ts";
+import { PEER_CRD } from "../../../../src/api/index.ts";
 import {
   type ClusterConfig,
   CUSTOM_RESOURCE_DEFINITIONS,
@@ -13,35 +13,34 @@ import {
   PEERS,
   type RawObject,
   type Resource,
-} from "../../../../../src/kube/index.ts";
-import type { ServerUnderTest } from "../kube.ts";
+} from "../../../../src/kube/index.ts";
+import type { ServerUnderTest } from "./suite.ts";
 
 const LABEL = "kilomesh.io/contract";
 
-export interface Workplace {
+export interface Fixture {
   readonly server: ServerUnderTest;
   readonly client: KubeClient;
   /** Selects the objects of this group. */
   readonly labelSelector: string;
-  /** A name that only this group has: `contract-1f2e3d-a`. */
+  /** Returns a name unique to this group, such as `contract-1f2e3d-a`. */
   name(suffix: string): string;
-  /** Metadata with such a name and the group's label. */
+  /** Returns metadata with a unique name and the group's label. */
   metadata(suffix: string): { name: string; labels: Record<string, string> };
-  /** Creates Nodes with such names. */
   createNodes(...suffixes: string[]): Promise<RawObject[]>;
-  /** Creates an object, and remembers to take it away. */
+  /** Creates an object that `close` deletes. */
   create<T extends KubeObject>(resource: Resource<T>, object: T): Promise<T>;
-  /** A client with other credentials; closed with the others. */
+  /** Creates a client with other credentials, which `close` closes. */
   connect(config: Partial<ClusterConfig>): KubeClient;
   close(): Promise<void>;
 }
 
-/** Brings up a server with the Peer CRD on it. */
-export async function openWorkplace(open: () => Promise<ServerUnderTest>): Promise<Workplace> {
+/** Opens a server and installs the Peer CRD. */
+export async function openFixture(open: () => Promise<ServerUnderTest>): Promise<Fixture> {
   const server = await open();
   const run = randomBytes(3).toString("hex");
   const clients: KubeClient[] = [];
-  const made: (() => Promise<void>)[] = [];
+  const cleanups: (() => Promise<void>)[] = [];
 
   const connect = (config: Partial<ClusterConfig>) => {
     const client = createKubeClient({ config: { ...server.config, ...config } });
@@ -49,13 +48,13 @@ export async function openWorkplace(open: () => Promise<ServerUnderTest>): Promi
     return client;
   };
   const client = connect({});
-  await installPeers(client);
+  await installPeerCrd(client);
 
   const name = (suffix: string) => `contract-${run}-${suffix}`;
   const metadata = (suffix: string) => ({ name: name(suffix), labels: { [LABEL]: run } });
   const create = async <T extends KubeObject>(resource: Resource<T>, object: T): Promise<T> => {
-    const { namespace, name: made_name } = object.metadata;
-    made.push(() => client.delete(resource, made_name, { namespace }).catch(unlessNotFound));
+    const { namespace, name: objectName } = object.metadata;
+    cleanups.push(() => client.delete(resource, objectName, { namespace }).catch(ignoreNotFound));
     return await client.create(resource, object);
   };
   return {
@@ -69,14 +68,14 @@ export async function openWorkplace(open: () => Promise<ServerUnderTest>): Promi
       Promise.all(suffixes.map((suffix) => create(NODES, { metadata: metadata(suffix) }))),
     connect,
     async close() {
-      for (const remove of made.splice(0)) await remove();
+      for (const remove of cleanups.splice(0)) await remove();
       for (const each of clients) each.close();
       await server.close();
     },
   };
 }
 
-/** A Peer that the schema takes. */
+/** Returns a valid Peer spec. */
 export function peerSpec(publicKey = "dGhpcyBpcyAzMiBieXRlcyBmb3IgYSBwdWJsaWMga2U="): {
   allowedIPs: string[];
   publicKey: string;
@@ -84,7 +83,7 @@ export function peerSpec(publicKey = "dGhpcyBpcyAzMiBieXRlcyBmb3IgYSBwdWJsaWMga2
   return { allowedIPs: ["10.5.0.1/32"], publicKey };
 }
 
-/** Waits until the condition holds; rejects with what is awaited after so many milliseconds. */
+/** Polls until the condition holds. On timeout, rejects with an error that names `what`. */
 export async function eventually(
   what: string,
   condition: () => boolean,
@@ -92,22 +91,22 @@ export async function eventually(
 ): Promise<void> {
   const end = Date.now() + milliseconds;
   while (!condition()) {
-    if (Date.now() > end) throw new Error(`waited ${milliseconds} ms in vain: ${what}`);
+    if (Date.now() > end) throw new Error(`timed out after ${milliseconds} ms waiting for: ${what}`);
     await new Promise((resolve) => setTimeout(resolve, 10));
   }
 }
 
-async function installPeers(client: KubeClient): Promise<void> {
+async function installPeerCrd(client: KubeClient): Promise<void> {
   try {
     await client.create(CUSTOM_RESOURCE_DEFINITIONS, PEER_CRD);
   } catch (error) {
     if (!isConflict(error)) throw error;
   }
-  await listable(client, 20_000);
+  await waitForPeerCrd(client, 20_000);
 }
 
-/** A server serves a new resource some time after its CRD was made. */
-async function listable(client: KubeClient, milliseconds: number): Promise<void> {
+/** A server starts serving a custom resource shortly after its CRD is created. */
+async function waitForPeerCrd(client: KubeClient, milliseconds: number): Promise<void> {
   const end = Date.now() + milliseconds;
   for (;;) {
     try {
@@ -120,6 +119,6 @@ async function listable(client: KubeClient, milliseconds: number): Promise<void>
   }
 }
 
-function unlessNotFound(error: unknown): void {
+function ignoreNotFound(error: unknown): void {
   if (!isNotFound(error)) throw error;
 }

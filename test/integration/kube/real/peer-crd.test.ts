@@ -1,4 +1,4 @@
-/** Our CustomResourceDefinition on a server that checks it: accepted, enforced field by field, and gone and come again under a reflector. */
+/** Tests the Peer CRD on a real API server: installation, validation, and deletion under a reflector. */
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 import { PEER_CRD } from "../../../../src/api/index.ts";
@@ -12,11 +12,11 @@ import {
   type Resource,
   StatusError,
 } from "../../../../src/kube/index.ts";
-import { eventually, peerSpec } from "../contract/kube/workplace.ts";
+import { eventually, peerSpec } from "../contract/fixture.ts";
 import { configOf, type RealServer, startServer } from "./servers.ts";
 import { MINOR } from "./versions.ts";
 
-describe("kube-apiserver: the definition of Peers", () => {
+describe("kube-apiserver: the Peer CRD", () => {
   let server: RealServer;
   let client: KubeClient;
   const warnings: string[] = [];
@@ -30,11 +30,11 @@ describe("kube-apiserver: the definition of Peers", () => {
     await server?.close();
   });
 
-  it("K-09: a reflector waits for the definition, and follows Peers as soon as it is there", async () => {
+  it("a reflector waits for the CRD, and recovers when the CRD is recreated", async () => {
     const reflector = createReflector({ client, resource: PEERS, watchList: true, project: () => true });
     reflector.start();
     try {
-      await eventually("the refusal", () => reflector.lastError !== undefined);
+      await eventually("the error", () => reflector.lastError !== undefined);
       assert.match(
         String(reflector.lastError),
         /install the CustomResourceDefinition peers\.kilo\.squat\.ai/,
@@ -45,20 +45,20 @@ describe("kube-apiserver: the definition of Peers", () => {
       await eventually("the Peer", () => reflector.items().has("first"));
 
       await client.delete(CUSTOM_RESOURCE_DEFINITIONS, PEER_CRD.metadata.name);
-      await eventually("the definition's end takes its Peers", () => reflector.items().size === 0, 20_000);
-      await eventuallyTaken(() => client.create(CUSTOM_RESOURCE_DEFINITIONS, PEER_CRD));
-      await eventuallyTaken(() => client.create(PEERS, peer("second")));
+      await eventually("the Peers are deleted with the CRD", () => reflector.items().size === 0, 20_000);
+      await retryUntilAccepted(() => client.create(CUSTOM_RESOURCE_DEFINITIONS, PEER_CRD));
+      await retryUntilAccepted(() => client.create(PEERS, peer("second")));
       await eventually("live again", () => reflector.live && reflector.items().has("second"), 20_000);
     } finally {
       await reflector.stop();
     }
   });
 
-  it("K-87: is accepted as it is: established, structural, without a warning", async () => {
-    const definition = await client.get(CUSTOM_RESOURCE_DEFINITIONS, PEER_CRD.metadata.name);
-    const { conditions } = definition.status as { conditions: { type: string; status: string }[] };
-    const standing = conditions.map(({ type, status }) => `${type} ${status}`).sort();
-    assert.deepEqual(standing, ["Established True", "NamesAccepted True"]);
+  it("is established and structural, without warnings", async () => {
+    const crd = await client.get(CUSTOM_RESOURCE_DEFINITIONS, PEER_CRD.metadata.name);
+    const { conditions } = crd.status as { conditions: { type: string; status: string }[] };
+    const states = conditions.map(({ type, status }) => `${type} ${status}`).sort();
+    assert.deepEqual(states, ["Established True", "NamesAccepted True"]);
     assert.deepEqual(warnings, []);
   });
 
@@ -76,9 +76,9 @@ describe("kube-apiserver: the definition of Peers", () => {
       endpoint: { dnsOrIP: { ip: "1.2.3.4" }, port: 70_000 },
     },
   })) {
-    it(`a Peer with a bad ${field} is refused by that name`, async () => {
+    it(`rejects a Peer with a bad ${field} and names the field`, async () => {
       const bad = { metadata: { name: "bad" }, spec };
-      await refused(client.create(PEERS, bad), 422, [
+      await assertRejected(client.create(PEERS, bad), 422, [
         "cannot create Peer bad: 422",
         'Peer.kilo.squat.ai "bad" is invalid',
         `${field}: `,
@@ -86,7 +86,7 @@ describe("kube-apiserver: the definition of Peers", () => {
     });
   }
 
-  it("a Peer that is older than the rule for its key can still be labelled and mended, and has a status", async () => {
+  it("a Peer that predates key validation can still be labelled, given a status and corrected", async () => {
     const path = `/apis/apiextensions.k8s.io/v1/customresourcedefinitions/${PEER_CRD.metadata.name}`;
     const [version] = PEER_CRD.spec.versions;
     const schema = JSON.parse(JSON.stringify(version?.schema), (name, value) =>
@@ -101,13 +101,15 @@ describe("kube-apiserver: the definition of Peers", () => {
       );
     await withSchema(schema);
     const old = { metadata: { name: "old" }, spec: { ...peerSpec(), publicKey: "k" } };
-    await eventuallyTaken(() => client.create(PEERS, old), [422]);
+    await retryUntilAccepted(() => client.create(PEERS, old), [422]);
     await withSchema(version?.schema);
-    // A definition that was changed is in force some time after.
-    await eventuallyTaken(async () => {
-      const made = await client.create(PEERS, { ...old, metadata: { name: "new" } }).catch(() => undefined);
-      if (made !== undefined) await client.delete(PEERS, "new");
-      assert.equal(made, undefined);
+    // A changed CRD takes effect with a delay.
+    await retryUntilAccepted(async () => {
+      const created = await client
+        .create(PEERS, { ...old, metadata: { name: "new" } })
+        .catch(() => undefined);
+      if (created !== undefined) await client.delete(PEERS, "new");
+      assert.equal(created, undefined);
     });
     const label = () => client.patch(PEERS, "old", { metadata: { labels: { a: "b" } } }, { kind: "merge" });
     if (MINOR < 30) {
@@ -117,23 +119,23 @@ describe("kube-apiserver: the definition of Peers", () => {
     }
     await label();
     const status = { conditions: [CONDITION] };
-    const told = await client.patchStatus(PEERS, "old", { status }, { kind: "merge" });
-    assert.deepEqual(told.status, status);
-    await refused(client.patch(PEERS, "old", { spec: { publicKey: "l" } }, { kind: "merge" }), 422, [
+    const patched = await client.patchStatus(PEERS, "old", { status }, { kind: "merge" });
+    assert.deepEqual(patched.status, status);
+    await assertRejected(client.patch(PEERS, "old", { spec: { publicKey: "l" } }, { kind: "merge" }), 422, [
       "must be a WireGuard public key",
     ]);
     await client.patch(PEERS, "old", { spec: peerSpec() }, { kind: "merge" });
   });
 
-  it("a field that the definition does not know is dropped, and the caller is told", async () => {
+  it("prunes an unknown field and warns the client", async () => {
     warnings.length = 0;
     const odd = { metadata: { name: "odd" }, spec: { ...peerSpec(), allowedIps: ["10.0.0.0/8"] } };
-    const made = await client.create(PEERS, odd);
-    assert.deepEqual(made.spec, peerSpec());
+    const created = await client.create(PEERS, odd);
+    assert.deepEqual(created.spec, peerSpec());
     assert.deepEqual(warnings, ['create Peer odd: unknown field "spec.allowedIps"']);
   });
 
-  it("two who write at once: the one with the older version is refused, without a version the last one wins", async () => {
+  it("rejects a patch with a stale version, and lets the last write win without a version", async () => {
     await client.create(PEERS, peer("both"));
     const { metadata } = await client.get(PEERS, "both");
     const keepalive = (seconds: number, resourceVersion?: string) =>
@@ -144,20 +146,23 @@ describe("kube-apiserver: the definition of Peers", () => {
         { kind: "merge" },
       );
     await keepalive(1, metadata.resourceVersion);
-    await refused(keepalive(2, metadata.resourceVersion), 409, ["cannot patch Peer both: 409", "modified"]);
+    await assertRejected(keepalive(2, metadata.resourceVersion), 409, [
+      "cannot patch Peer both: 409",
+      "modified",
+    ]);
     await keepalive(3);
     const { spec } = await client.get(PEERS, "both");
     assert.equal((spec as { persistentKeepalive: number }).persistentKeepalive, 3);
   });
 
-  it("CEL: a rule whose cost has no bound is refused with the field; a bounded one is enforced in its own words", async () => {
-    await refused(client.create(CUSTOM_RESOURCE_DEFINITIONS, ruled("unbounded", {})), 422, [
+  it("rejects a CEL rule of unbounded cost, and enforces a bounded one with its message", async () => {
+    await assertRejected(client.create(CUSTOM_RESOURCE_DEFINITIONS, crdWithRule("unbounded", {})), 422, [
       "cannot create CustomResourceDefinition unbounded.kilomesh.io: 422",
       "spec.validation.openAPIV3Schema.properties[spec].properties[networks].x-kubernetes-validations[0].rule",
       "exceeds budget",
     ]);
     const bounds = { maxItems: 8, items: { type: "string", maxLength: 43 } };
-    await client.create(CUSTOM_RESOURCE_DEFINITIONS, ruled("bounded", bounds));
+    await client.create(CUSTOM_RESOURCE_DEFINITIONS, crdWithRule("bounded", bounds));
     const bounded: Resource = {
       group: "kilomesh.io",
       version: "v1",
@@ -165,10 +170,10 @@ describe("kube-apiserver: the definition of Peers", () => {
       kind: "Bounded",
       namespaced: false,
     };
-    const made = (name: string, networks: string[]) =>
+    const created = (name: string, networks: string[]) =>
       client.create(bounded, { metadata: { name }, spec: { networks } });
-    await eventuallyTaken(() => made("good", ["10.0.0.0/8"]));
-    await refused(made("twice", ["10.0.0.0/8", "10.0.0.0/8"]), 422, [
+    await retryUntilAccepted(() => created("good", ["10.0.0.0/8"]));
+    await assertRejected(created("twice", ["10.0.0.0/8", "10.0.0.0/8"]), 422, [
       'Bounded.kilomesh.io "twice" is invalid: spec.networks: Invalid value',
       "each network once",
     ]);
@@ -187,8 +192,8 @@ function peer(name: string) {
   return { metadata: { name }, spec: peerSpec() };
 }
 
-/** A definition with one rule over every pair of its networks. */
-function ruled(plural: string, bounds: { items?: object }) {
+/** Returns a CRD with a CEL rule whose cost is quadratic in the number of networks. */
+function crdWithRule(plural: string, bounds: { items?: object }) {
   const networks = {
     type: "array",
     items: { type: "string" },
@@ -211,10 +216,10 @@ function ruled(plural: string, bounds: { items?: object }) {
   };
 }
 
-/** A definition is served some time after it was made, and its name is free some time after it was deleted. */
-async function eventuallyTaken(
+/** Retries while a new CRD is not served yet, or a deleted CRD's name is still in use. */
+async function retryUntilAccepted(
   call: () => Promise<unknown>,
-  early: readonly number[] = [405, 409],
+  transientStatuses: readonly number[] = [405, 409],
 ): Promise<void> {
   const deadline = Date.now() + 20_000;
   for (;;) {
@@ -223,16 +228,20 @@ async function eventuallyTaken(
       (reason: unknown) => reason,
     );
     if (error === undefined) return;
-    const isEarly =
+    const isTransient =
       isNotFound(error) ||
       error instanceof assert.AssertionError ||
-      (error instanceof StatusError && early.includes(error.status));
-    if (!isEarly || Date.now() > deadline) throw error;
+      (error instanceof StatusError && transientStatuses.includes(error.status));
+    if (!isTransient || Date.now() > deadline) throw error;
     await new Promise((resolve) => setTimeout(resolve, 50));
   }
 }
 
-async function refused(call: Promise<unknown>, status: number, texts: readonly string[]): Promise<void> {
+async function assertRejected(
+  call: Promise<unknown>,
+  status: number,
+  texts: readonly string[],
+): Promise<void> {
   await assert.rejects(call, (error) => {
     assert.ok(error instanceof StatusError, String(error));
     assert.equal(error.status, status, error.message);

@@ -1,5 +1,8 @@
-/** Requests, good and bad, whose answers have to be the same on every API server. Order matters: each group begins with what it needs. */
-import type { Asked } from "./asked.ts";
+/**
+ * Valid and invalid requests that must get the same response from every API server. Order matters: later
+ * requests use objects that earlier ones create.
+ */
+import type { RawRequest } from "./raw-request.ts";
 
 const PEERS = "/apis/kilo.squat.ai/v1alpha1/peers";
 const NODES = "/api/v1/nodes";
@@ -10,8 +13,8 @@ const CONFIG_MAPS = "/api/v1/namespaces/default/configmaps";
 
 const GOOD = { allowedIPs: ["10.0.0.0/8"], publicKey: `${"A".repeat(42)}E=` };
 
-export const REQUESTS: Readonly<Record<string, readonly Asked[]>> = {
-  "Peers that are made": [
+export const REQUESTS: Readonly<Record<string, readonly RawRequest[]>> = {
+  "creating Peers": [
     post(PEERS, peer("a")),
     post(PEERS, peer("a")),
     ...["A_b", "", "x".repeat(254)].map((name) => post(PEERS, peer(name))),
@@ -42,7 +45,7 @@ export const REQUESTS: Readonly<Record<string, readonly Asked[]>> = {
     post(PEERS, { ...peer("other-version"), apiVersion: "v1" }),
     ...["{", "[]", '"x"'].map((body) => post(PEERS, body)),
   ],
-  "Peers that are read": [
+  "reading Peers": [
     get(`${PEERS}/a`),
     get(`${PEERS}/none`),
     ...[
@@ -61,7 +64,7 @@ export const REQUESTS: Readonly<Record<string, readonly Asked[]>> = {
       "watch=true&resourceVersionMatch=NotOlderThan",
     ].map((query) => get(`${PEERS}?${query}`)),
   ],
-  "Peers that are changed": [
+  "updating Peers": [
     ...[
       { spec: { persistentKeepalive: 5 } },
       { spec: { allowedIPs: null } },
@@ -101,7 +104,7 @@ export const REQUESTS: Readonly<Record<string, readonly Asked[]>> = {
     put(`${PEERS}/a`, peer("a", GOOD, { resourceVersion: "1" })),
     put(`${PEERS}/none`, peer("none", GOOD, { resourceVersion: "1" })),
   ],
-  "Peers that are applied and deleted": [
+  "applying and deleting Peers": [
     patch("apply", `${PEERS}/ap`, peer("ap")),
     patch("apply", `${PEERS}/ap?fieldManager=m`, peer("ap")),
     patch("apply", `${PEERS}/ap?fieldManager=m`, peer("other")),
@@ -183,23 +186,23 @@ export const REQUESTS: Readonly<Record<string, readonly Asked[]>> = {
   ],
 };
 
-function get(path: string): Asked {
+function get(path: string): RawRequest {
   return { method: "GET", path };
 }
 
-function post(path: string, body: unknown): Asked {
+function post(path: string, body: unknown): RawRequest {
   return { method: "POST", path, body };
 }
 
-function put(path: string, body: unknown): Asked {
+function put(path: string, body: unknown): RawRequest {
   return { method: "PUT", path, body };
 }
 
-function patch(kind: Asked["patch"], path: string, body: unknown): Asked {
+function patch(kind: RawRequest["patch"], path: string, body: unknown): RawRequest {
   return { method: "PATCH", path, body, patch: kind };
 }
 
-function remove(path: string, options?: object): Asked {
+function remove(path: string, options?: object): RawRequest {
   const body = options === undefined ? undefined : { kind: "DeleteOptions", apiVersion: "v1", ...options };
   return { method: "DELETE", path, body };
 }

@@ -1,4 +1,4 @@
-/** One candidate leads by a Lease, and what it writes as Events can be read by everybody. */
+/** Leader election through a Lease, and recording of Events. */
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 import {
@@ -12,36 +12,36 @@ import {
   type LeaseObject,
   NODES,
   PEERS,
-} from "../../../../../src/kube/index.ts";
-import type { ServerUnderTest } from "../kube.ts";
-import { eventually, openWorkplace, peerSpec, type Workplace } from "./workplace.ts";
+} from "../../../../src/kube/index.ts";
+import { eventually, type Fixture, openFixture, peerSpec } from "./fixture.ts";
+import type { ServerUnderTest } from "./suite.ts";
 
 const NAMESPACE = "default";
 
-/** A Lease that was given back is taken within this: candidates look every 2 s, and one that nobody gave back runs out after 15 s. */
-const HANDED_OVER_MS = 10_000;
+/** Time to take over a released Lease. Candidates poll every 2 s; an unreleased Lease lasts 15 s. */
+const HANDOVER_TIMEOUT_MS = 10_000;
 
-/** A problem is written after 5 s. */
-const WRITTEN_MS = 30_000;
+/** The recorder delays each Event by 5 s; the rest is slack for a busy machine. */
+const EVENT_TIMEOUT_MS = 30_000;
 
-export function leadingContract(name: string, open: () => Promise<ServerUnderTest>): void {
-  describe(`${name}: electing one by a Lease`, () => {
-    let place: Workplace;
+export function electionContract(name: string, open: () => Promise<ServerUnderTest>): void {
+  describe(`${name}: leader election`, () => {
+    let fixture: Fixture;
     const candidates: Elector[] = [];
     before(async () => {
-      place = await openWorkplace(open);
+      fixture = await openFixture(open);
     });
     after(async () => {
       await Promise.all(candidates.map((candidate) => candidate.stop()));
-      await place.client.delete(LEASES, place.name("lease"), { namespace: NAMESPACE }).catch(() => {});
-      await place.close();
+      await fixture.client.delete(LEASES, fixture.name("lease"), { namespace: NAMESPACE }).catch(() => {});
+      await fixture.close();
     });
 
     const candidate = (identity: string, failures: unknown[] = []) => {
       const elector = createElector({
-        client: place.client,
+        client: fixture.client,
         namespace: NAMESPACE,
-        name: place.name("lease"),
+        name: fixture.name("lease"),
         identity,
         onFailure: (error) => failures.push(error),
       });
@@ -50,9 +50,9 @@ export function leadingContract(name: string, open: () => Promise<ServerUnderTes
       return elector;
     };
     const lease = (): Promise<LeaseObject> =>
-      place.client.get(LEASES, place.name("lease"), { namespace: NAMESPACE });
+      fixture.client.get(LEASES, fixture.name("lease"), { namespace: NAMESPACE });
 
-    it("of three that start together one leads; when it stops, another does long before the Lease runs out", async () => {
+    it("elects one of three candidates, and hands over before the Lease expires when it stops", async () => {
       const failures: unknown[] = [];
       const all = ["a", "b", "c"].map((identity) => candidate(identity, failures));
       await eventually("a leader", () => all.some(({ leading }) => leading));
@@ -62,56 +62,56 @@ export function leadingContract(name: string, open: () => Promise<ServerUnderTes
       const first = await lease();
       assert.ok(["a", "b", "c"].includes(first.spec?.holderIdentity ?? ""));
       await leaders[0]?.stop();
-      await eventually("another leader", () => all.some(({ leading }) => leading), HANDED_OVER_MS);
+      await eventually("another leader", () => all.some(({ leading }) => leading), HANDOVER_TIMEOUT_MS);
       const second = await lease();
       assert.notEqual(second.spec?.holderIdentity, first.spec?.holderIdentity);
       assert.equal(second.spec?.leaseTransitions, (first.spec?.leaseTransitions ?? 0) + 1);
       assert.deepEqual(failures, []);
     });
 
-    it("who stops gives the Lease back: nobody holds it", async () => {
+    it("releases the Lease on stop", async () => {
       await Promise.all(candidates.map((each) => each.stop()));
       assert.equal((await lease()).spec?.holderIdentity ?? "", "");
     });
   });
 
-  describe(`${name}: keeping Events`, () => {
-    let place: Workplace;
-    const keepers: EventKeeper[] = [];
+  describe(`${name}: Event recording`, () => {
+    let fixture: Fixture;
+    const recorders: EventKeeper[] = [];
     before(async () => {
-      place = await openWorkplace(open);
+      fixture = await openFixture(open);
     });
     after(async () => {
-      await Promise.all(keepers.map((keeper) => keeper.stop()));
+      await Promise.all(recorders.map((recorder) => recorder.stop()));
       for (const { metadata } of await events())
-        await place.client.delete(EVENTS, metadata.name, { namespace: NAMESPACE });
-      await place.close();
+        await fixture.client.delete(EVENTS, metadata.name, { namespace: NAMESPACE });
+      await fixture.close();
     });
 
-    const keep = (host: string, failures: unknown[]) => {
-      const keeper = createEventKeeper({
-        client: place.client,
-        component: place.name("component"),
+    const startRecorder = (host: string, failures: unknown[]) => {
+      const recorder = createEventKeeper({
+        client: fixture.client,
+        component: fixture.name("component"),
         host,
         onFailure: (error) => failures.push(error),
       });
-      keepers.push(keeper);
-      keeper.start();
-      return keeper;
+      recorders.push(recorder);
+      recorder.start();
+      return recorder;
     };
     const events = async (): Promise<readonly EventObject[]> =>
       (
-        await place.client.list(EVENTS, {
+        await fixture.client.list(EVENTS, {
           namespace: NAMESPACE,
-          fieldSelector: `reportingComponent=${place.name("component")}`,
+          fieldSelector: `reportingComponent=${fixture.name("component")}`,
         })
       ).items;
 
-    it("Events on a Node and a Peer are found by what they are about; another keeper goes on with the same ones", async () => {
+    it("Events are selectable by involved object, and a second recorder reuses them", async () => {
       const failures: unknown[] = [];
-      const [node] = await place.createNodes("n");
-      const peer = await place.create(PEERS, { metadata: place.metadata("p"), spec: peerSpec() });
-      const wanted = [
+      const [node] = await fixture.createNodes("n");
+      const peer = await fixture.create(PEERS, { metadata: fixture.metadata("p"), spec: peerSpec() });
+      const warnings = [
         { kind: "Node", apiVersion: "v1", object: node },
         { kind: "Peer", apiVersion: "kilo.squat.ai/v1alpha1", object: peer },
       ].map(({ kind, apiVersion, object }) => ({
@@ -119,16 +119,16 @@ export function leadingContract(name: string, open: () => Promise<ServerUnderTes
         reason: "DuplicatePrefix",
         message: "is wrong: 🦊",
       }));
-      const first = keep("a", failures);
-      first.want(wanted);
+      const first = startRecorder("a", failures);
+      first.want(warnings);
       let found: readonly EventObject[] = [];
-      const look = setInterval(() => void events().then((now) => (found = now)), 200);
-      await eventually("both Events", () => found.length === 2, WRITTEN_MS).finally(() =>
-        clearInterval(look),
+      const poller = setInterval(() => void events().then((now) => (found = now)), 200);
+      await eventually("both Events", () => found.length === 2, EVENT_TIMEOUT_MS).finally(() =>
+        clearInterval(poller),
       );
       await first.stop();
-      const second = keep("b", failures);
-      second.want(wanted.map((event) => ({ ...event })));
+      const second = startRecorder("b", failures);
+      second.want(warnings.map((event) => ({ ...event })));
       await new Promise((resolve) => setTimeout(resolve, 7_000));
       const after = await events();
       assert.deepEqual(
@@ -138,16 +138,16 @@ export function leadingContract(name: string, open: () => Promise<ServerUnderTes
           [1, "a"],
         ],
       );
-      const byObject = await place.client.list(EVENTS, {
+      const byObject = await fixture.client.list(EVENTS, {
         namespace: NAMESPACE,
-        fieldSelector: `involvedObject.kind=Node,involvedObject.name=${place.name("n")},involvedObject.uid=${node?.metadata.uid}`,
+        fieldSelector: `involvedObject.kind=Node,involvedObject.name=${fixture.name("n")},involvedObject.uid=${node?.metadata.uid}`,
       });
       assert.deepEqual(
         byObject.items.map(({ reason, type, message }) => [reason, type, message]),
         [["DuplicatePrefix", "Warning", "is wrong: 🦊"]],
       );
       assert.deepEqual(failures, []);
-      assert.equal((await place.client.get(NODES, place.name("n"))).metadata.uid, node?.metadata.uid);
+      assert.equal((await fixture.client.get(NODES, fixture.name("n"))).metadata.uid, node?.metadata.uid);
     });
   });
 }

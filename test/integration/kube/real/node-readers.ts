@@ -1,4 +1,4 @@
-/** Service accounts that may read nodes, and tokens of theirs that can be revoked one by one. */
+/** A service account that may read Nodes, with individually revocable tokens. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { createKubeClient, NODES, StatusError } from "../../../../src/kube/index.ts";
 import { configOf, type RealServer } from "./servers.ts";
@@ -9,11 +9,11 @@ const ACCOUNT_PATH = `/api/v1/namespaces/${NAMESPACE}/serviceaccounts`;
 const SECRETS_PATH = `/api/v1/namespaces/${NAMESPACE}/secrets`;
 const RBAC_PATH = "/apis/rbac.authorization.k8s.io/v1";
 
-/** Seconds of life of a token that is to outlive its test; the shortest that TokenRequest gives. */
+/** The shortest lifetime that TokenRequest allows, which still outlasts a test. */
 const TOKEN_SECONDS = 600;
 
-/** An API server remembers for 10 s that a token was good; twice that for a busy machine. */
-const FORGET_MS = 20_000;
+/** The API server caches a successful authentication for 10 s. Doubled for a busy machine. */
+const AUTH_CACHE_TIMEOUT_MS = 20_000;
 
 export class NodeReaders {
   readonly #server: RealServer;
@@ -24,13 +24,13 @@ export class NodeReaders {
     this.#server = server;
   }
 
-  /** The uid of the account, which is made with its role on first use. */
+  /** The account's uid. The account and its role are created on first use. */
   get uid(): Promise<string> {
-    this.#uid ??= this.#makeAccount();
+    this.#uid ??= this.#createAccount();
     return this.#uid;
   }
 
-  /** A token by TokenRequest, bound to a Secret of its own. Resolves when it is good for reading nodes. */
+  /** Requests a token bound to a new Secret. Resolves once the token can read Nodes. */
   async issue(): Promise<string> {
     await this.uid;
     const { cluster } = this.#server;
@@ -42,27 +42,27 @@ export class NodeReaders {
       boundObjectRef: { apiVersion: "v1", kind: "Secret", name, uid },
     };
     const request = { apiVersion: "authentication.k8s.io/v1", kind: "TokenRequest", spec };
-    const answer = await cluster.expect("POST", `${ACCOUNT_PATH}/${ACCOUNT}/token`, request);
-    const { token } = (answer as { status: { token: string } }).status;
+    const response = await cluster.expect("POST", `${ACCOUNT_PATH}/${ACCOUNT}/token`, request);
+    const { token } = (response as { status: { token: string } }).status;
     this.#secrets.set(token, name);
-    await this.#until(token, undefined);
+    await this.#waitForStatus(token, undefined);
     return token;
   }
 
-  /** Deletes the Secret of a token. Resolves when the API server has forgotten that it was good. */
+  /** Deletes the token's Secret. Resolves once the API server rejects the token. */
   async revoke(token: string): Promise<void> {
     await this.#server.cluster.expect("DELETE", `${SECRETS_PATH}/${this.#secrets.get(token)}`);
-    await this.#until(token, 401);
+    await this.#waitForStatus(token, 401);
   }
 
-  /** A token of so many seconds from now, not bound to anything; may be over already. */
+  /** Signs an unbound token that expires in `seconds`, which may be negative. */
   async sign(seconds: number): Promise<string> {
     const now = Math.floor(Date.now() / 1000);
     const claims = { namespace: NAMESPACE, account: ACCOUNT, uid: await this.uid };
     return this.#server.cluster.signToken({ ...claims, issuedAt: now - 60, expiresAt: now + seconds });
   }
 
-  async #makeAccount(): Promise<string> {
+  async #createAccount(): Promise<string> {
     const { cluster } = this.#server;
     const metadata = { name: ACCOUNT };
     const account = await cluster.expect("POST", ACCOUNT_PATH, { metadata });
@@ -76,13 +76,13 @@ export class NodeReaders {
     return (account as { metadata: { uid: string } }).metadata.uid;
   }
 
-  /** Waits until a list of nodes with the token ends so; undefined: well. */
-  async #until(token: string, status: number | undefined): Promise<void> {
+  /** Waits until listing Nodes with the token fails with `status`, or succeeds if that is undefined. */
+  async #waitForStatus(token: string, status: number | undefined): Promise<void> {
     const { ca } = this.#server.cluster;
     const client = createKubeClient({
       config: { ...configOf(this.#server), credentials: () => ({ ca, token }) },
     });
-    const deadline = Date.now() + FORGET_MS;
+    const deadline = Date.now() + AUTH_CACHE_TIMEOUT_MS;
     try {
       for (;;) {
         const error: unknown = await client.list(NODES, { limit: 1 }).then(
@@ -91,7 +91,8 @@ export class NodeReaders {
         );
         const found = error instanceof StatusError ? error.status : error;
         if (found === status) return;
-        if (Date.now() > deadline) throw new Error(`waited in vain for ${status}: ${String(error)}`);
+        if (Date.now() > deadline)
+          throw new Error(`timed out waiting for status ${status}: ${String(error)}`);
         await sleep(100);
       }
     } finally {

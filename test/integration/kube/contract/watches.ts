@@ -1,4 +1,4 @@
-/** Watches: order of events, bookmarks, ends, and versions that are too old. */
+/** Watches: event order, bookmarks, timeouts and expired resource versions. */
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 import {
@@ -11,27 +11,27 @@ import {
   type SecretObject,
   type WatchEvent,
   type WatchOptions,
-} from "../../../../../src/kube/index.ts";
-import type { ServerUnderTest } from "../kube.ts";
-import { eventually, openWorkplace, type Workplace } from "./workplace.ts";
+} from "../../../../src/kube/index.ts";
+import { eventually, type Fixture, openFixture } from "./fixture.ts";
+import type { ServerUnderTest } from "./suite.ts";
 
 /** A real server sends its last bookmark two seconds before the end of a watch. */
 const SHORT_WATCH_SECONDS = 5;
 
 export function watchContract(name: string, open: () => Promise<ServerUnderTest>): void {
   describe(`${name}: watches`, () => {
-    let place: Workplace;
+    let fixture: Fixture;
     before(async () => {
-      place = await openWorkplace(open);
+      fixture = await openFixture(open);
     });
-    after(() => place.close());
+    after(() => fixture.close());
 
-    it("every change after the list's version comes, in order, and a deletion with the last state", async () => {
+    it("delivers changes after the list in order, and a deletion with the object's last state", async () => {
       const { resourceVersion } = await list();
-      await place.createNodes("a");
+      await fixture.createNodes("a");
       const patched = await annotate("a", "1");
-      await place.client.delete(NODES, place.name("a"));
-      const watch = begin({ resourceVersion });
+      await fixture.client.delete(NODES, fixture.name("a"));
+      const watch = startWatch({ resourceVersion });
       await eventually("three events", () => watch.changes().length === 3);
       assert.deepEqual(
         watch.changes().map((event) => event.type),
@@ -45,15 +45,15 @@ export function watchContract(name: string, open: () => Promise<ServerUnderTest>
       await watch.stop();
     });
 
-    it("goes on from any event without losing or repeating one", async () => {
-      await place.createNodes("b");
+    it("resumes from an event without losing or repeating any", async () => {
+      await fixture.createNodes("b");
       const { resourceVersion } = await list();
       await annotate("b", "1");
-      const first = begin({ resourceVersion });
+      const first = startWatch({ resourceVersion });
       await eventually("the first event", () => first.changes().length === 1);
       await first.stop();
       await annotate("b", "2");
-      const second = begin({ resourceVersion: first.changes()[0]?.object.metadata.resourceVersion });
+      const second = startWatch({ resourceVersion: first.changes()[0]?.object.metadata.resourceVersion });
       await annotate("b", "3");
       await eventually("two events", () => second.changes().length === 2);
       assert.deepEqual(
@@ -63,28 +63,28 @@ export function watchContract(name: string, open: () => Promise<ServerUnderTest>
       await second.stop();
     });
 
-    it("bookmarks come before the server ends the watch in order, and a watch goes on from them", async () => {
+    it("sends a bookmark before the watch times out, and resumes from it", async () => {
       const { resourceVersion } = await list();
       const bookmark = await lastBookmark(resourceVersion);
-      assert.ok(bookmark?.object.metadata.resourceVersion, "no bookmark came");
-      const next = begin({ resourceVersion: bookmark.object.metadata.resourceVersion });
-      await place.createNodes("c");
+      assert.ok(bookmark?.object.metadata.resourceVersion, "no bookmark arrived");
+      const next = startWatch({ resourceVersion: bookmark.object.metadata.resourceVersion });
+      await fixture.createNodes("c");
       await eventually("the event after the bookmark", () => next.changes().length === 1);
       await next.stop();
     });
 
-    it("no bookmark tells what the watch began with: without changes of the resource there may be none", async () => {
+    it("sends no bookmark that repeats the version the watch started from", async () => {
       const { resourceVersion } = await list();
-      const watch = begin({ resourceVersion, timeoutSeconds: SHORT_WATCH_SECONDS });
+      const watch = startWatch({ resourceVersion, timeoutSeconds: SHORT_WATCH_SECONDS });
       await watch.done;
       const versions = watch.events.map((event) => event.object.metadata.resourceVersion);
       assert.ok(!versions.includes(resourceVersion), versions.join());
     });
 
-    it("watches of one namespace and of all of them see namespaced objects", async () => {
-      const { labelSelector, client } = place;
+    it("delivers a namespaced object to watches of its namespace and of all namespaces", async () => {
+      const { labelSelector, client } = fixture;
       const { resourceVersion } = await client.list(LEASES, { labelSelector });
-      await place.create(LEASES, { metadata: { ...place.metadata("l"), namespace: "default" } });
+      await fixture.create(LEASES, { metadata: { ...fixture.metadata("l"), namespace: "default" } });
       const seen: string[] = [];
       const abort = new AbortController();
       for (const namespace of ["default", undefined, "kube-system"]) {
@@ -100,7 +100,7 @@ export function watchContract(name: string, open: () => Promise<ServerUnderTest>
           .catch(() => {});
       }
       await eventually(
-        "two of three watches see it",
+        "an event on two of the three watches",
         () => seen.filter((each) => each.endsWith("ADDED")).length === 2,
       );
       abort.abort();
@@ -110,16 +110,16 @@ export function watchContract(name: string, open: () => Promise<ServerUnderTest>
       ]);
     });
 
-    it("a version that is too old is told as 410, by status or by event", async () => {
+    it("reports an expired version as 410, by HTTP status or by event", async () => {
       const { resourceVersion } = await list();
-      await place.createNodes("d");
+      await fixture.createNodes("d");
       await annotate("d", "1");
-      await place.server.expire();
-      await assert.rejects(begin({ resourceVersion }).done, isExpired);
+      await fixture.server.expire();
+      await assert.rejects(startWatch({ resourceVersion }).done, isExpired);
     });
 
-    it("a resource that does not exist is told as 404", async () => {
-      const ghosts = {
+    it("reports an unknown resource as 404", async () => {
+      const unknownResource = {
         group: "kilomesh.io",
         version: "v1",
         plural: "ghosts",
@@ -127,19 +127,19 @@ export function watchContract(name: string, open: () => Promise<ServerUnderTest>
         namespaced: false,
       };
       const options = { resourceVersion: "1", timeoutSeconds: 60, onEvent: () => {} };
-      await assert.rejects(place.client.watch(ghosts, options), isNotFound);
+      await assert.rejects(fixture.client.watch(unknownResource, options), isNotFound);
     });
 
-    it("an object of a megabyte comes through whole, and so do characters of several bytes", async () => {
-      const { client, labelSelector } = place;
+    it("delivers a 1 MB object with multi-byte characters intact", async () => {
+      const { client, labelSelector } = fixture;
       const metadata = {
-        ...place.metadata("e"),
+        ...fixture.metadata("e"),
         namespace: "default",
         annotations: { "kilomesh.io/a": "ä€😀".repeat(10_000) },
       };
       const data = { key: Buffer.alloc(700_000, 7).toString("base64") };
       const { resourceVersion } = await client.list(SECRETS, { labelSelector, namespace: "default" });
-      await place.create(SECRETS, { metadata, data });
+      await fixture.create(SECRETS, { metadata, data });
       const abort = new AbortController();
       const seen: SecretObject[] = [];
       const onEvent = (event: WatchEvent<SecretObject>) => seen.push(event.object);
@@ -158,23 +158,23 @@ export function watchContract(name: string, open: () => Promise<ServerUnderTest>
       assert.deepEqual(secret?.metadata.annotations, metadata.annotations);
     });
 
-    const list = () => place.client.list(NODES, { labelSelector: place.labelSelector });
+    const list = () => fixture.client.list(NODES, { labelSelector: fixture.labelSelector });
     const annotate = (suffix: string, value: string) =>
-      place.client.patch(
+      fixture.client.patch(
         NODES,
-        place.name(suffix),
+        fixture.name(suffix),
         { metadata: { annotations: { "kilo.squat.ai/a": value } } },
         { kind: "strategic" },
       );
 
     /**
-     * The last bookmark of a watch that the server ends, no older than what changed unseen meanwhile. A server that is busy in just that second
-     * leaves it out, so another watch may be asked.
+     * Runs a watch until the server ends it and returns the last bookmark, which must cover a change outside
+     * the selector. Retries because a busy server may skip the bookmark.
      */
     async function lastBookmark(resourceVersion: string) {
       for (let tries = 0; tries < 3; tries += 1) {
-        const watch = begin({ resourceVersion, timeoutSeconds: SHORT_WATCH_SECONDS });
-        const other = await place.create(NODES, { metadata: { name: place.name(`other-${tries}`) } });
+        const watch = startWatch({ resourceVersion, timeoutSeconds: SHORT_WATCH_SECONDS });
+        const other = await fixture.create(NODES, { metadata: { name: fixture.name(`other-${tries}`) } });
         await watch.done;
         assert.equal(watch.changes().length, 0);
         const bookmark = watch.events.at(-1);
@@ -185,12 +185,12 @@ export function watchContract(name: string, open: () => Promise<ServerUnderTest>
       return undefined;
     }
 
-    /** A watch of this group's nodes that remembers its events. */
-    function begin(options: Partial<WatchOptions<RawObject>>) {
+    /** Watches this group's Nodes and records the events. */
+    function startWatch(options: Partial<WatchOptions<RawObject>>) {
       const events: WatchEvent<RawObject>[] = [];
       const abort = new AbortController();
-      const done = place.client.watch(NODES, {
-        labelSelector: place.labelSelector,
+      const done = fixture.client.watch(NODES, {
+        labelSelector: fixture.labelSelector,
         timeoutSeconds: 60,
         signal: abort.signal,
         onEvent: (event) => events.push(event),

@@ -1,4 +1,4 @@
-/** The built `kg` with a service account of a file in docs/, as in a pod, in a real cluster. */
+/** Runs the built `kg` against a real API server under a service account, as a pod would. */
 import { spawn } from "node:child_process";
 import { readFile, writeFile } from "node:fs/promises";
 import { join, resolve } from "node:path";
@@ -12,13 +12,13 @@ export interface Account {
 }
 
 export interface RunningProgram {
-  /** All that it has said. */
+  /** Returns stdout and stderr so far. */
   output(): string;
   stop(): Promise<unknown>;
 }
 
-/** Makes the objects of a file. @param edit what has to be another here than in a whole cluster */
-export async function makeObjects(
+/** Creates the objects in a manifest file. `edit` adapts them to a cluster without kubelets. */
+export async function applyManifest(
   { cluster }: RealServer,
   file: string,
   edit: (object: KubeObject) => object = (object) => object,
@@ -28,7 +28,7 @@ export async function makeObjects(
   }
 }
 
-/** Writes a kubeconfig with a new token of the account. @returns its path */
+/** Writes a kubeconfig with a new token for the account, and returns its path. */
 export async function writeKubeconfig(
   { cluster: { url, ca } }: RealServer,
   admin: KubeClient,
