@@ -1,4 +1,4 @@
-/** One agent through whatever happens: after quiet its host is what the plan for the last objects says, and then nothing is done any more. */
+/** Runs one agent through random events, and checks that its host converges and then stays unchanged. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import fc from "fast-check";
@@ -11,26 +11,26 @@ import {
   type PlanInput,
   planHost,
 } from "../../../src/mesh/index.ts";
-import { type Happening, happenings, heal } from "./happenings.ts";
+import { type AgentEvent, agentEvents, heal } from "./generators/agent-events.ts";
 import { runs } from "./runs.ts";
 
-/** Longer than deleted nodes are remembered, a pass is put off after failures, and the pause to the next resync lasts, together. */
-const QUIET_MS = 210_000;
+/** Exceeds the sum of the deleted-node grace period, the retry backoff and the resync period. */
+const SETTLE_MS = 210_000;
 
-describe("an agent, whatever happens in whatever order", () => {
-  it("has the plan for the last objects on its host after quiet, and does nothing at rest", async () => {
+describe("an agent after any sequence of events", () => {
+  it("converges to the plan for the final objects, then makes no more changes", async () => {
     await fc.assert(
-      fc.asyncProperty(fc.array(happenings(), { minLength: 1, maxLength: 12 }), async (list) => {
-        await withStage(async (stage) => {
-          for (const { happen } of list) {
-            await happen(stage);
-            await stage.advance(60);
+      fc.asyncProperty(fc.array(agentEvents(), { minLength: 1, maxLength: 12 }), async (events) => {
+        await withHarness(async (harness) => {
+          for (const { apply } of events) {
+            await apply(harness);
+            await harness.advance(60);
           }
-          await heal(stage);
-          await stage.advance(QUIET_MS, 500);
-          const rest = await differenceOf(stage);
-          assert.ok(isEmptyChange(rest), `${told(list)}: ${shown(rest)}`);
-          await assertRest(stage, list);
+          await heal(harness);
+          await harness.advance(SETTLE_MS, 500);
+          const diff = await diffFromPlan(harness);
+          assert.ok(isEmptyChange(diff), `${describeEvents(events)}: ${toJson(diff)}`);
+          await assertIdle(harness, events);
         });
       }),
       runs(3),
@@ -38,26 +38,26 @@ describe("an agent, whatever happens in whatever order", () => {
   });
 });
 
-async function withStage(run: (stage: Stage) => Promise<void>): Promise<void> {
+async function withHarness(run: (harness: Stage) => Promise<void>): Promise<void> {
   holdClock();
-  const stage = new Stage({ peers: [peerOf("lap", { publicKey: keyOf(9), allowedIPs: ["10.5.0.1/32"] })] });
+  const harness = new Stage({ peers: [peerOf("lap", { publicKey: keyOf(9), allowedIPs: ["10.5.0.1/32"] })] });
   try {
-    await stage.converge();
-    await run(stage);
+    await harness.converge();
+    await run(harness);
   } finally {
-    await stage.agent.stop();
+    await harness.agent.stop();
     releaseClock();
   }
 }
 
-/** What lies between the host and a plan that is made with no memory of all that happened. Foreign routes keep their places. */
-async function differenceOf(stage: Stage): Promise<HostChanges> {
+/** Diffs the host against a plan computed from scratch. Ignores routes that a foreign route blocks. */
+async function diffFromPlan(harness: Stage): Promise<HostChanges> {
   const now = Math.floor(Date.now() / 1000);
-  const actual = await stage.host.read();
-  const plan = planHost(await inputOf(stage, now));
-  assert.ok(plan.ready, "the agent takes part");
+  const actual = await harness.host.read();
+  const plan = planHost(await inputOf(harness, now));
+  assert.ok(plan.ready, "the node is in the mesh");
   const changes = diffHost(plan.state, actual, { now });
-  const foreign = [...stage.host.kernel.routes.values()].filter(({ protocol }) => protocol === 4);
+  const foreign = [...harness.host.kernel.routes.values()].filter(({ protocol }) => protocol === 4);
   const taken = new Set(foreign.map(({ route }) => route.destination.text));
   return {
     ...changes,
@@ -68,7 +68,7 @@ async function differenceOf(stage: Stage): Promise<HostChanges> {
 async function inputOf({ cluster, host, publicKey, privateKey }: Stage, now: number): Promise<PlanInput> {
   const { links } = await host.facts();
   const outer = links.filter(({ name }) => name !== "kilo0").flatMap(({ addresses }) => addresses);
-  const heard = (host.device?.peers ?? []).flatMap(({ publicKey: peer, endpoint, latestHandshake }) => {
+  const learned = (host.device?.peers ?? []).flatMap(({ publicKey: peer, endpoint, latestHandshake }) => {
     return endpoint === undefined || latestHandshake === 0
       ? []
       : [{ publicKey: peer, endpoint, latestHandshake }];
@@ -83,7 +83,7 @@ async function inputOf({ cluster, host, publicKey, privateKey }: Stage, now: num
       publicKey,
       privateKey,
       mtu: 1420,
-      learned: heard,
+      learned,
       addresses: links.flatMap(({ addresses }) => addresses.map(({ address }) => address)),
       connected: outer.map(({ address, length }) => prefixOf(`${address.text}/${length}`)),
     },
@@ -91,7 +91,7 @@ async function inputOf({ cluster, host, publicKey, privateKey }: Stage, now: num
   };
 }
 
-/** As the stage starts its agents. */
+/** The options that the harness gives its agent. */
 const OPTIONS: PlanInput["options"] = {
   subnet: prefixOf("10.4.0.0/16"),
   granularity: "location",
@@ -105,23 +105,27 @@ const OPTIONS: PlanInput["options"] = {
   routeInternalIP: true,
 };
 
-/** Two resyncs long: no call that changes something, and no write but the check-ins. */
-async function assertRest(stage: Stage, list: readonly Happening[]): Promise<void> {
-  const { mutations } = stage.host;
-  const written = stage.cluster.writes.length;
-  await stage.advance(60_000, 500);
-  assert.equal(stage.host.mutations, mutations, `${told(list)}: the host is changed at rest`);
-  const more = stage.cluster.writes.slice(written);
-  assert.ok(more.length <= 3, `${told(list)}: ${more.length} writes in 60 s`);
+/** Asserts that two resync periods pass without host changes, and with no writes except check-ins. */
+async function assertIdle(harness: Stage, events: readonly AgentEvent[]): Promise<void> {
+  const { mutations } = harness.host;
+  const written = harness.cluster.writes.length;
+  await harness.advance(60_000, 500);
+  assert.equal(harness.host.mutations, mutations, `${describeEvents(events)}: the host changed while idle`);
+  const more = harness.cluster.writes.slice(written);
+  assert.ok(more.length <= 3, `${describeEvents(events)}: ${more.length} writes in 60 s`);
   for (const write of more) {
-    assert.deepEqual(Object.keys(write).sort(), ["kilo.squat.ai/last-seen", "kilomesh.io/agent"], told(list));
+    assert.deepEqual(
+      Object.keys(write).sort(),
+      ["kilo.squat.ai/last-seen", "kilomesh.io/agent"],
+      describeEvents(events),
+    );
   }
 }
 
-function told(list: readonly Happening[]): string {
-  return list.map(({ what }) => what).join("; ");
+function describeEvents(events: readonly AgentEvent[]): string {
+  return events.map(({ description }) => description).join("; ");
 }
 
-function shown(value: unknown): string {
+function toJson(value: unknown): string {
   return JSON.stringify(value, (_, part) => (typeof part === "bigint" ? undefined : part));
 }

@@ -1,30 +1,40 @@
-/** The plans of all hosts as forwarding tables, and packets that follow them hop by hop, as kernels and WireGuard would. */
+/** Simulates kernel routing and WireGuard, forwarding packets hop by hop according to each host's plan. */
 import { type Address, containsAddress, networkOf, type Prefix } from "../../../src/ip/index.ts";
 import type { HostState, LinkRole, Plan, Route } from "../../../src/mesh/index.ts";
 import type { PublicKey } from "../../../src/wireguard/index.ts";
-import { type Cluster, ciliumIP, type Objects, onOneWire, type Place, planAt } from "./places.ts";
+import {
+  type Cluster,
+  ciliumIP,
+  type Objects,
+  planAt,
+  type SimulatedHost,
+  shareLan,
+} from "./generators/clusters.ts";
 
-/** How a packet ended, and the hosts that it passed. */
-export interface Journey {
+/** A packet's outcome and the hosts it passed through. */
+export interface Trace {
   /**
-   * `delivered`: to a pod or host, the last of `hops`. `closed`: an unreachable route, the firewall or WireGuard stopped it. `lost`: nobody
-   * answers there. `peer`: it went through a tunnel of an external Peer. `out`: it left the last host by its uplink, in clear.
+   * - `delivered`: reached a pod or host, the last of `hops`.
+   * - `blocked`: dropped by an unreachable route, the firewall or WireGuard.
+   * - `lost`: sent to a next hop that does not exist or cannot be reached.
+   * - `peer`: entered the tunnel to an external Peer.
+   * - `out`: left the last host unencrypted through its uplink.
    */
-  readonly end: "delivered" | "closed" | "lost" | "peer" | "out" | "loop";
+  readonly end: "delivered" | "blocked" | "lost" | "peer" | "out" | "loop";
   readonly hops: readonly string[];
-  readonly why: string;
+  readonly reason: string;
 }
 
-/** Where a packet came from on a host. `none`: the host itself made it. */
+/** The link on which a packet arrived, or `none` if the host sent it. */
 type Input = LinkRole | "pod" | "none";
 
-/** Out of a look-up: a planned route, or what every kernel and CNI has by itself. */
-interface Way {
+/** A planned route, or one that the kernel or the CNI provides. */
+interface FibEntry {
   readonly prefix: Prefix;
   readonly metric: number;
-  readonly to: "route" | "pods" | "wire" | "mesh" | "overlay" | "uplink";
+  readonly to: "route" | "pods" | "lan" | "mesh" | "overlay" | "uplink";
   readonly route?: Route | undefined;
-  readonly host?: Place | undefined;
+  readonly host?: SimulatedHost | undefined;
 }
 
 export class DataPlane {
@@ -33,31 +43,31 @@ export class DataPlane {
 
   constructor(cluster: Cluster, objects: Objects) {
     this.#cluster = cluster;
-    this.plans = new Map(cluster.places.map((place) => [place.name, planAt(place, cluster, objects)]));
+    this.plans = new Map(cluster.hosts.map((host) => [host.name, planAt(host, cluster, objects)]));
   }
 
   /** Sends a packet from a pod, or from the host itself. */
-  send(from: Place, source: Address, destination: Address, input: "pod" | "none" = "pod"): Journey {
+  send(from: SimulatedHost, source: Address, destination: Address, input: "pod" | "none" = "pod"): Trace {
     return new Packet(this, this.#cluster, source, destination).travel(from, input);
   }
 
-  placeOf(name: string | undefined): Place | undefined {
-    return this.#cluster.places.find((place) => place.name === name);
+  hostNamed(name: string | undefined): SimulatedHost | undefined {
+    return this.#cluster.hosts.find((host) => host.name === name);
   }
 
-  /** Whether a host has pods at all: its Node object still says what its CNI was told. */
+  /** Whether the host's Node object exists and still has the pod CIDR that its pods use. */
   hasPods(name: string, { nodes }: Objects): boolean {
     const spec = nodes.find(({ metadata }) => metadata.name === name)?.spec;
-    return spec?.podCIDR === this.placeOf(name)?.podCIDR.text;
+    return spec?.podCIDR === this.hostNamed(name)?.podCIDR.text;
   }
 
-  state(place: Place): HostState {
-    return this.plans.get(place.name)?.state ?? { routes: [], rules: [] };
+  state(host: SimulatedHost): HostState {
+    return this.plans.get(host.name)?.state ?? { routes: [], rules: [] };
   }
 }
 
-/** More hops than any way through the mesh has: to the own leader, its tunnel, and from there. */
-const MOST_HOPS = 8;
+/** More hops than any valid path has: source, local leader, remote leader, destination. */
+const MAX_HOPS = 8;
 
 class Packet {
   readonly #plane: DataPlane;
@@ -73,52 +83,58 @@ class Packet {
     this.#destination = destination;
   }
 
-  travel(from: Place, firstInput: Input): Journey {
+  travel(from: SimulatedHost, firstInput: Input): Trace {
     let host = from;
     let input = firstInput;
-    while (this.#hops.length < MOST_HOPS) {
+    while (this.#hops.length < MAX_HOPS) {
       this.#hops.push(host.name);
       const step = this.#step(host, input);
       if ("end" in step) return step;
       host = step.host;
       input = step.input;
     }
-    return this.#ends("loop", "too many hops");
+    return this.#finish("loop", "too many hops");
   }
 
-  #step(host: Place, input: Input): Journey | { host: Place; input: Input } {
+  #step(host: SimulatedHost, input: Input): Trace | { host: SimulatedHost; input: Input } {
     const destination = this.#destination;
-    if (this.#isOwn(host, destination)) return this.#ends("delivered", "to the host");
-    const way = this.#lookUp(host, this.#source, destination, input);
-    if (way.to === "pods") return this.#ends("delivered", "to a pod");
-    if (way.route?.kind === "unreachable") return this.#ends("closed", `unreachable ${way.prefix.text}`);
-    if (input !== "none" && this.#isGuarded(host, linkOf(way, host)))
-      return this.#ends("closed", "the firewall");
-    if (way.to === "uplink") return this.#byDefault(host, destination);
-    if (way.to === "overlay" && way.host !== undefined) return { host: way.host, input: "tunnel" };
-    if (way.to === "mesh" || way.route?.link === "mesh") return this.#throughTunnel(host);
-    if (way.to === "wire") return this.#onTheWire(host, destination);
-    const gateway = way.route?.gateway;
-    if (gateway === undefined) return this.#onTheWire(host, destination);
-    return way.route?.link === "tunnel" ? this.#encapsulated(host, gateway) : this.#onTheWire(host, gateway);
+    if (this.#isOwn(host, destination)) return this.#finish("delivered", "to the host");
+    const entry = this.#lookUp(host, this.#source, destination, input);
+    if (entry.to === "pods") return this.#finish("delivered", "to a pod");
+    if (entry.route?.kind === "unreachable")
+      return this.#finish("blocked", `unreachable ${entry.prefix.text}`);
+    if (input !== "none" && this.#isGuarded(host, linkOf(entry, host)))
+      return this.#finish("blocked", "the firewall");
+    if (entry.to === "uplink") return this.#viaDefaultRoute(host, destination);
+    if (entry.to === "overlay" && entry.host !== undefined) return { host: entry.host, input: "tunnel" };
+    if (entry.to === "mesh" || entry.route?.link === "mesh") return this.#throughTunnel(host);
+    if (entry.to === "lan") return this.#toNeighbour(host, destination);
+    const gateway = entry.route?.gateway;
+    if (gateway === undefined) return this.#toNeighbour(host, destination);
+    return entry.route?.link === "tunnel"
+      ? this.#encapsulated(host, gateway)
+      : this.#toNeighbour(host, gateway);
   }
 
-  /** WireGuard: the peer by the longest match, a way for the outer packet, and the far side's own opinion of the source. */
-  #throughTunnel(host: Place): Journey | { host: Place; input: Input } {
-    const peer = holderOf(this.#plane.state(host), this.#destination);
-    if (peer === undefined) return this.#ends("closed", "no peer holds it");
-    const far = this.#cluster.places.find(({ publicKey }) => publicKey === peer);
-    if (far === undefined) return this.#ends("peer", "an external Peer's tunnel");
-    if (!this.#canCall(host, far) && !this.#canCall(far, host))
-      return this.#ends("lost", "no endpoint reaches it");
-    if (holderOf(this.#plane.state(far), this.#source) !== host.publicKey) {
-      return this.#ends("closed", `${far.name} does not take this source from there`);
+  /**
+   * WireGuard picks the peer by longest match and needs a path for the outer packet. The receiver then checks
+   * the source against its allowed IPs.
+   */
+  #throughTunnel(host: SimulatedHost): Trace | { host: SimulatedHost; input: Input } {
+    const peer = peerFor(this.#plane.state(host), this.#destination);
+    if (peer === undefined) return this.#finish("blocked", "no peer has a matching allowed IP");
+    const far = this.#cluster.hosts.find(({ publicKey }) => publicKey === peer);
+    if (far === undefined) return this.#finish("peer", "an external Peer's tunnel");
+    if (!this.#canInitiate(host, far) && !this.#canInitiate(far, host))
+      return this.#finish("lost", "no endpoint reaches it");
+    if (peerFor(this.#plane.state(far), this.#source) !== host.publicKey) {
+      return this.#finish("blocked", `${far.name} does not allow this source from that peer`);
     }
     return { host: far, input: "mesh" };
   }
 
-  /** Whether the outer packets of one host reach another, outside every tunnel. */
-  #canCall(from: Place, to: Place): boolean {
+  /** Whether `from` has an endpoint for `to` that it can reach outside every tunnel. */
+  #canInitiate(from: SimulatedHost, to: SimulatedHost): boolean {
     const peer = this.#plane
       .state(from)
       .mesh?.device.peers.find(({ publicKey }) => publicKey === to.publicKey);
@@ -132,123 +148,126 @@ class Packet {
     return isThere && this.#leavesOutside(from, source, endpoint.address);
   }
 
-  /** IPIP, or the CNI's own overlay: the outer packet goes from host to host of one site. */
-  #encapsulated(host: Place, gateway: Address): Journey | { host: Place; input: Input } {
+  /** IPIP or the CNI's overlay, whose outer packets travel between hosts of one site. */
+  #encapsulated(host: SimulatedHost, gateway: Address): Trace | { host: SimulatedHost; input: Input } {
     const { compatibility } = this.#cluster.options;
-    const neighbours = this.#cluster.places.filter((other) => other.site === host.site && other !== host);
+    const neighbours = this.#cluster.hosts.filter((other) => other.site === host.site && other !== host);
     const far = neighbours.find((other) => {
       if (compatibility === "flannel") return other.podCIDR.base.text === gateway.text;
       if (compatibility === "cilium") return ciliumIP(other).text === gateway.text;
       return other.internalIP?.address.text === gateway.text;
     });
-    if (far === undefined) return this.#ends("lost", `no host of ${host.site} is ${gateway.text}`);
+    if (far === undefined) return this.#finish("lost", `no host of ${host.site} is ${gateway.text}`);
     const source = host.internalIP?.address ?? this.#source;
     if (compatibility === "none" && !this.#leavesOutside(host, source, gateway)) {
-      return this.#ends("lost", `the outer packet to ${gateway.text} does not leave by the wire`);
+      return this.#finish("lost", `the outer packet to ${gateway.text} is routed into a tunnel or dropped`);
     }
     return { host: far, input: "tunnel" };
   }
 
-  #onTheWire(host: Place, neighbour: Address): Journey | { host: Place; input: Input } {
-    const far = this.#cluster.places.find(
-      (other) =>
-        other !== host && onOneWire(host, other) && other.internalIP?.address.text === neighbour.text,
+  #toNeighbour(host: SimulatedHost, neighbour: Address): Trace | { host: SimulatedHost; input: Input } {
+    const far = this.#cluster.hosts.find(
+      (other) => other !== host && shareLan(host, other) && other.internalIP?.address.text === neighbour.text,
     );
-    if (far === undefined) return this.#ends("lost", `nobody on the wire is ${neighbour.text}`);
+    if (far === undefined) return this.#finish("lost", `no host on the LAN has ${neighbour.text}`);
     return { host: far, input: "private" };
   }
 
-  /** A site's own router knows the site's hosts, whatever wire they are on. */
-  #byDefault(host: Place, destination: Address): Journey | { host: Place; input: Input } {
-    const near = this.#cluster.places.find(
+  /** A site's router reaches all of the site's hosts, on any of its LANs. */
+  #viaDefaultRoute(host: SimulatedHost, destination: Address): Trace | { host: SimulatedHost; input: Input } {
+    const near = this.#cluster.hosts.find(
       ({ site, internalIP }) => site === host.site && internalIP?.address.text === destination.text,
     );
-    return near === undefined ? this.#ends("out", "by the default route") : { host: near, input: "private" };
+    return near === undefined
+      ? this.#finish("out", "by the default route")
+      : { host: near, input: "private" };
   }
 
-  #leavesOutside(host: Place, source: Address, destination: Address): boolean {
+  #leavesOutside(host: SimulatedHost, source: Address, destination: Address): boolean {
     const { to } = this.#lookUp(host, source, destination, "none");
-    return to === "uplink" || to === "wire";
+    return to === "uplink" || to === "lan";
   }
 
-  #lookUp(host: Place, source: Address, destination: Address, input: Input): Way {
+  #lookUp(host: SimulatedHost, source: Address, destination: Address, input: Input): FibEntry {
     const { rules, routes } = this.#plane.state(host);
     const inOrder = [...rules].sort((a, b) => a.priority - b.priority);
     for (const { from, to, inputLink, table } of inOrder) {
-      const meant =
+      const matches =
         (from === undefined || containsAddress(from, source)) &&
         (to === undefined || containsAddress(to, destination)) &&
         (inputLink === undefined || inputLink === input);
-      const way = meant ? longest(waysOf(routes, table), destination) : undefined;
-      if (way !== undefined) return way;
+      const entry = matches ? longest(entriesOf(routes, table), destination) : undefined;
+      if (entry !== undefined) return entry;
     }
-    return longest([...this.#kernelWays(host), ...waysOf(routes, 254)], destination) ?? uplinkOf(destination);
+    return (
+      longest([...this.#baseRoutes(host), ...entriesOf(routes, 254)], destination) ?? uplinkOf(destination)
+    );
   }
 
-  /** What stands on a host without kg: own pods, the wire, the mesh link's own network, and what a CNI overlay carries. */
-  #kernelWays(host: Place): Way[] {
-    const { options, places } = this.#cluster;
+  /** The routes that kg does not add: local pods, the LAN, the WireGuard subnet and the CNI's overlay. */
+  #baseRoutes(host: SimulatedHost): FibEntry[] {
+    const { options, hosts } = this.#cluster;
     const plan = this.#plane.plans.get(host.name);
-    const ways: Way[] = [{ prefix: host.podCIDR, metric: 0, to: "pods" }];
+    const entries: FibEntry[] = [{ prefix: host.podCIDR, metric: 0, to: "pods" }];
     if (host.internalIP !== undefined)
-      ways.push({ prefix: networkOf(host.internalIP), metric: 0, to: "wire" });
+      entries.push({ prefix: networkOf(host.internalIP), metric: 0, to: "lan" });
     const [meshAddress] = plan?.state.mesh?.addresses ?? [];
-    if (meshAddress !== undefined) ways.push({ prefix: networkOf(meshAddress), metric: 0, to: "mesh" });
-    if (options.local) return ways;
-    const others = places.filter((other) => other.site === host.site && other !== host);
-    return [...ways, ...others.map((other) => carriedByCni(host, other))];
+    if (meshAddress !== undefined) entries.push({ prefix: networkOf(meshAddress), metric: 0, to: "mesh" });
+    if (options.local) return entries;
+    const others = hosts.filter((other) => other.site === host.site && other !== host);
+    return [...entries, ...others.map((other) => carriedByCni(host, other))];
   }
 
-  #isGuarded(host: Place, link: LinkRole | undefined): boolean {
+  #isGuarded(host: SimulatedHost, link: LinkRole | undefined): boolean {
     const { firewall } = this.#plane.state(host);
     if (firewall?.remoteInternalLink === undefined) return false;
     const { remote_internal, absent_internal } = firewall.sets;
-    const closed =
+    const blocked =
       link === firewall.remoteInternalLink ? absent_internal : [...remote_internal, ...absent_internal];
-    return closed.some((prefix) => containsAddress(prefix, this.#destination));
+    return blocked.some((prefix) => containsAddress(prefix, this.#destination));
   }
 
-  #isOwn(host: Place, { text }: Address): boolean {
+  #isOwn(host: SimulatedHost, { text }: Address): boolean {
     const tunnel = this.#plane.state(host).mesh?.addresses ?? [];
     const own = [host.publicIP, host.internalIP?.address, ...tunnel.map(({ address }) => address)];
     return own.some((address) => address?.text === text);
   }
 
-  #ends(end: Journey["end"], why: string): Journey {
-    return { end, why, hops: [...this.#hops] };
+  #finish(end: Trace["end"], reason: string): Trace {
+    return { end, reason, hops: [...this.#hops] };
   }
 }
 
-/** An overlay carries the pods of its site. Where hosts have no common network, the mesh is in its place first. */
-function carriedByCni(host: Place, other: Place): Way {
+/** An overlay carries pod traffic within a site. The mesh takes precedence if a host has no internal IP. */
+function carriedByCni(host: SimulatedHost, other: SimulatedHost): FibEntry {
   const isSecond = host.internalIP === undefined || other.internalIP === undefined;
   return { prefix: other.podCIDR, metric: isSecond ? 1 : 0, to: "overlay", host: other };
 }
 
-function waysOf(routes: readonly Route[], table: number): Way[] {
+function entriesOf(routes: readonly Route[], table: number): FibEntry[] {
   const inTable = routes.filter((route) => route.table === table);
   return inTable.map((route) => ({ prefix: route.destination, metric: route.metric, to: "route", route }));
 }
 
-/** The narrowest, then of the lowest metric, then the one that stood first. */
-function longest(ways: readonly Way[], destination: Address): Way | undefined {
-  const matching = ways.filter(({ prefix }) => containsAddress(prefix, destination));
+/** Picks the longest prefix, then the lowest metric, then the earliest route. */
+function longest(entries: readonly FibEntry[], destination: Address): FibEntry | undefined {
+  const matching = entries.filter(({ prefix }) => containsAddress(prefix, destination));
   const [best] = matching.sort((a, b) => b.prefix.length - a.prefix.length || a.metric - b.metric);
   return best;
 }
 
-function uplinkOf(destination: Address): Way {
+function uplinkOf(destination: Address): FibEntry {
   return { prefix: networkOf({ address: destination, length: 0, text: "" }), metric: 0, to: "uplink" };
 }
 
-/** A machine has one link, as most have in clouds: the wire of its site is its uplink too. */
-function linkOf({ to, route }: Way, { internalIP }: Place): LinkRole | undefined {
+/** As in most clouds, a host has one physical link, so its LAN is also its uplink. */
+function linkOf({ to, route }: FibEntry, { internalIP }: SimulatedHost): LinkRole | undefined {
   if (route !== undefined) return route.link;
-  if (to === "wire" || (to === "uplink" && internalIP !== undefined)) return "private";
+  if (to === "lan" || (to === "uplink" && internalIP !== undefined)) return "private";
   return to === "mesh" ? "mesh" : undefined;
 }
 
-function holderOf({ mesh }: HostState, address: Address): PublicKey | undefined {
+function peerFor({ mesh }: HostState, address: Address): PublicKey | undefined {
   let best: { length: number; key: PublicKey } | undefined;
   for (const { publicKey, allowedIPs } of mesh?.device.peers ?? []) {
     for (const prefix of allowedIPs) {

@@ -1,4 +1,4 @@
-/** What changes when something changes: no more than what has to. */
+/** Checks that diffs converge, and that changing one object has only a local effect on the plan. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import fc from "fast-check";
@@ -13,40 +13,40 @@ import {
   withoutRemovals,
 } from "../../../src/mesh/index.ts";
 import type { DeviceChange } from "../../../src/wireguard/index.ts";
-import { type FuzzMesh, fuzzMeshes, hostnames, NOTHING, planOf } from "./meshes.ts";
-import { keylessNode, rawPeer } from "./objects.ts";
+import { EMPTY_HOST, type FuzzMesh, fuzzMeshes, hostnames, planOf } from "./generators/meshes.ts";
+import { keylessNode, rawPeer } from "./generators/objects.ts";
 import { runs } from "./runs.ts";
 
-describe("the difference of a host and its plan", () => {
-  it("is empty between a plan and itself, and once it is applied, from nothing and from any other plan", () => {
+describe("the diff between a host and its plan", () => {
+  it("is empty once applied, starting from an empty host or from any other plan", () => {
     fc.assert(
       fc.property(fuzzMeshes(), fuzzMeshes(), (before, after) => {
         const first = planOf(before, "n0").state;
-        const actual = applyChanges(NOTHING, diffHost(first, NOTHING, { now: NOW }));
-        assert.deepEqual(shown(diffHost(first, actual, { now: NOW })), shown(NO_CHANGE));
-        const wanted = planOf(after, "n0").state;
+        const actual = applyChanges(EMPTY_HOST, diffHost(first, EMPTY_HOST, { now: NOW }));
+        assert.deepEqual(toJson(diffHost(first, actual, { now: NOW })), toJson(NO_CHANGE));
+        const desired = planOf(after, "n0").state;
         for (const previous of [first.mesh?.device, undefined]) {
-          const changed = applyChanges(actual, diffHost(wanted, actual, { now: NOW, previous }));
-          const rest = diffHost(wanted, changed, { now: NOW, previous: wanted.mesh?.device });
-          assert.ok(isEmptyChange(rest), shown(rest));
+          const changed = applyChanges(actual, diffHost(desired, actual, { now: NOW, previous }));
+          const rest = diffHost(desired, changed, { now: NOW, previous: desired.mesh?.device });
+          assert.ok(isEmptyChange(rest), toJson(rest));
         }
       }),
       runs(25),
     );
   });
 
-  it("without removals takes nothing from the host", () => {
+  it("removes nothing from the host after withoutRemovals", () => {
     fc.assert(
       fc.property(fuzzMeshes(), fuzzMeshes(), (before, after) => {
         const actual = planOf(before, "n0").state;
-        const wanted = planOf(after, "n0").state;
+        const desired = planOf(after, "n0").state;
         const changes = withoutRemovals(
-          diffHost(wanted, actual, { now: NOW, previous: actual.mesh?.device }),
+          diffHost(desired, actual, { now: NOW, previous: actual.mesh?.device }),
           actual,
         );
         const left = applyChanges(actual, changes);
-        const places = new Set(left.routes.map(placeOf));
-        for (const route of actual.routes) assert.ok(places.has(placeOf(route)), placeOf(route));
+        const keys = new Set(left.routes.map(keyOf));
+        for (const route of actual.routes) assert.ok(keys.has(keyOf(route)), keyOf(route));
         assert.ok(actual.rules.every((rule) => left.rules.includes(rule)));
         assert.equal(actual.firewall === undefined || left.firewall === actual.firewall, true);
       }),
@@ -55,8 +55,8 @@ describe("the difference of a host and its plan", () => {
   });
 });
 
-describe("a change about one object", () => {
-  it("that has no key and so no part: no session, no route of the others and no tunnel address changes", () => {
+describe("changing one object", () => {
+  it("adding a node without a key changes no peer, unicast route or tunnel address", () => {
     fc.assert(
       fc.property(fuzzMeshes({ nodes: 5 }), keylessNode("zz"), (mesh, bad) => {
         comparePlans(mesh, { ...mesh, nodes: [...mesh.nodes, bad] }, (before, after) => {
@@ -69,7 +69,7 @@ describe("a change about one object", () => {
     );
   });
 
-  it("a Peer whose key cannot be read: the same", () => {
+  it("adding a Peer with an invalid key changes no peer, unicast route or tunnel address", () => {
     fc.assert(
       fc.property(fuzzMeshes({ peers: 2 }), rawPeer("zz"), (mesh, peer) => {
         const bad = { ...peer, spec: { ...Object(peer.spec), publicKey: "not a key" } } as RawObject;
@@ -83,7 +83,7 @@ describe("a change about one object", () => {
     );
   });
 
-  it("a Peer more, whatever it claims: sessions of nodes and of other Peers stay, and in a mesh of ours what they have too", () => {
+  it("adding any Peer keeps other sessions and, in Kilomesh mode, the allowed IPs of nodes", () => {
     fc.assert(
       fc.property(fuzzMeshes({ peers: 2 }), rawPeer("zz"), (mesh, peer) => {
         comparePlans(mesh, { ...mesh, peers: [...mesh.peers, peer] }, (before, after, hostname) => {
@@ -100,7 +100,7 @@ describe("a change about one object", () => {
     );
   });
 
-  it("a node more, or one less, in a mesh of ours: no segment that stays gets another tunnel address", () => {
+  it("adding or removing a node in Kilomesh mode keeps the other segments' tunnel addresses", () => {
     fc.assert(
       fc.property(fuzzMeshes({ nodes: 8 }), fc.nat(), (mesh, which) => {
         const other = mesh.nodes[which % mesh.nodes.length];
@@ -117,7 +117,7 @@ describe("a change about one object", () => {
     );
   });
 
-  it("a node's endpoint: at most one peer of any other device", () => {
+  it("changing a node's endpoint updates at most one peer on each other device", () => {
     const endpoints = fc.constantFrom("192.0.2.77:7", "203.0.113.78:8");
     fc.assert(
       fc.property(fuzzMeshes(), fc.nat(), endpoints, (mesh, which, endpoint) => {
@@ -135,7 +135,7 @@ describe("a change about one object", () => {
   });
 });
 
-const NO_CHANGE = diffHost(NOTHING, NOTHING, { now: NOW });
+const NO_CHANGE = diffHost(EMPTY_HOST, EMPTY_HOST, { now: NOW });
 
 function comparePlans(
   before: FuzzMesh,
@@ -151,12 +151,12 @@ function deviceChange(before: Plan, after: Plan): DeviceChange {
   return changes.device ?? { peers: [] };
 }
 
-/** What peers of nodes had and have no more, but for allowed-location-ips: those yield to Peers by the contract (kilo.md §5.5). */
+/** Returns the allowed IPs that nodes lost, except allowed-location-ips, which yield to Peers as in Kilo. */
 function lostByNodes(before: Plan, after: Plan): string[] {
   const locationIPs = before.topology.segments.flatMap(({ allowedLocationIPs }) => allowedLocationIPs);
   const mayGo = new Set(locationIPs.map(({ text }) => text));
-  const held = new Set(ofNodes(after));
-  return ofNodes(before).filter((entry) => !held.has(entry) && !mayGo.has(entry.split(" ")[1] ?? ""));
+  const remaining = new Set(ofNodes(after));
+  return ofNodes(before).filter((entry) => !remaining.has(entry) && !mayGo.has(entry.split(" ")[1] ?? ""));
 }
 
 function ofNodes({ state, topology }: Plan): string[] {
@@ -169,31 +169,31 @@ function unicast({ routes }: HostState): HostState["routes"] {
   return routes.filter(({ kind }) => kind === "unicast");
 }
 
-/** What is said of other objects than this one, except where the words name it; and of clocks, where the most decide. */
+/** Returns the problems that do not involve this object. Skips clock problems, which depend on a majority. */
 function othersProblems({ problems }: Plan, name: string): Plan["problems"] {
   const others = problems.filter(({ object, message }) => object.name !== name && !message.includes(name));
   return others.filter(({ reason }) => !reason.startsWith("clock-"));
 }
 
-function placeOf({ table, destination, metric }: HostState["routes"][number]): string {
+function keyOf({ table, destination, metric }: HostState["routes"][number]): string {
   return `${table} ${destination.text} ${metric}`;
 }
 
-/** The mesh after each leader has said which tunnel address it has, and nobody else says one. */
+/** Returns the mesh after each leader, and no other node, has published its tunnel address. */
 function settled(mesh: FuzzMesh): FuzzMesh {
-  const silent = { ...mesh, nodes: mesh.nodes.map((node) => withTunnelAddress(node, "")) };
-  const { topology } = planOf(silent, "nobody");
-  const said = new Map(
+  const unassigned = { ...mesh, nodes: mesh.nodes.map((node) => withTunnelAddress(node, "")) };
+  const { topology } = planOf(unassigned, "unknown-host");
+  const published = new Map(
     topology.segments.map(({ leader, tunnelAddress }) => [leader.name, `${tunnelAddress.text}/16`]),
   );
   return {
     ...mesh,
-    nodes: mesh.nodes.map((node) => withTunnelAddress(node, said.get(node.metadata.name) ?? "")),
+    nodes: mesh.nodes.map((node) => withTunnelAddress(node, published.get(node.metadata.name) ?? "")),
   };
 }
 
 function assertSameAddresses(before: FuzzMesh, after: FuzzMesh): void {
-  const [one, two] = [planOf(before, "nobody"), planOf(after, "nobody")];
+  const [one, two] = [planOf(before, "unknown-host"), planOf(after, "unknown-host")];
   if (one.mode !== "kilomesh" || two.mode !== "kilomesh") return;
   const then = addressesOf(two);
   for (const [name, address] of addressesOf(one)) assert.equal(then.get(name) ?? address, address, name);
@@ -213,6 +213,6 @@ function withEndpoint(node: RawObject, endpoint: string): RawObject {
   return { ...node, metadata: { ...node.metadata, annotations } };
 }
 
-function shown(value: unknown): string {
+function toJson(value: unknown): string {
   return JSON.stringify(value, (_, part) => (typeof part === "bigint" ? `${part}` : part));
 }

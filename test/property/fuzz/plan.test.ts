@@ -1,14 +1,14 @@
-/** What holds for the plan of any host in any mesh, whatever people write into objects. */
+/** Invariants of every host's plan, whatever the objects contain. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import fc from "fast-check";
 import { containsAddress, familyBits, hostPrefix } from "../../../src/ip/index.ts";
 import { type HostState, type Plan, planPeer, routeKey } from "../../../src/mesh/index.ts";
-import { type FuzzMesh, fuzzMeshes, hostnames, inputOf, planOf } from "./meshes.ts";
+import { type FuzzMesh, fuzzMeshes, hostnames, inputOf, planOf } from "./generators/meshes.ts";
 import { runs } from "./runs.ts";
 
 describe("the plan of any host", () => {
-  it("is the same whatever the order of objects and of what was heard", () => {
+  it("does not depend on the order of objects or learned endpoints", () => {
     fc.assert(
       fc.property(fuzzMeshes(), fc.infiniteStream(fc.nat()), (mesh, salts) => {
         const shuffled = <Item>(items: readonly Item[]): Item[] => {
@@ -30,7 +30,7 @@ describe("the plan of any host", () => {
     );
   });
 
-  it("has no prefix and no key on two peers, and not the device's own key", () => {
+  it("gives no two peers the same prefix or key, and no peer the device's own key", () => {
     everyPlan(({ state, topology }) => {
       const peers = state.mesh?.device.peers ?? [];
       assertUnique(peers.flatMap(({ allowedIPs }) => allowedIPs.map(({ text }) => text)));
@@ -39,7 +39,7 @@ describe("the plan of any host", () => {
     });
   });
 
-  it("gives a peer no prefix of its own host, unless a conflict about it is told", () => {
+  it("gives a peer one of the host's own prefixes only if it reports a conflict", () => {
     everyPlan(({ state, topology, problems }) => {
       const { ownNode, wireguardIP } = topology;
       if (ownNode === undefined) return;
@@ -48,17 +48,17 @@ describe("the plan of any host", () => {
       const own = new Set([...ownNode.podCIDRs, ...internal, ...tunnel].map(({ text }) => text));
       for (const { allowedIPs } of state.mesh?.device.peers ?? []) {
         for (const { text } of allowedIPs.filter((prefix) => own.has(prefix.text))) {
-          const told = problems.some(
+          const isReported = problems.some(
             ({ reason, message }) =>
               (reason === "duplicate-prefix" || reason === "subnet-overlaps") && message.includes(text),
           );
-          assert.ok(told, `${text} is this host's own, and nobody is told`);
+          assert.ok(isReported, `${text} belongs to this host, but no conflict is reported`);
         }
       }
     });
   });
 
-  it("has routes that a kernel takes: one of a kind, of one family, by links that are there, never a default route", () => {
+  it("has only unique, single-family routes over usable links, and no default route", () => {
     everyPlan(({ state, topology }) => {
       assertUnique(state.routes.map(routeKey));
       for (const { kind, destination, gateway, source, link } of state.routes) {
@@ -67,7 +67,7 @@ describe("the plan of any host", () => {
           assert.ok(other === undefined || other.family === destination.family, destination.text);
         }
         assert.equal(link === undefined, kind === "unreachable", destination.text);
-        assert.ok(link !== "mesh" || topology.leader, `${destination.text} by a link that is down`);
+        assert.ok(link !== "mesh" || topology.leader, `${destination.text} uses a link that is down`);
       }
       for (const { from, to } of state.rules) {
         assert.ok(from === undefined || to === undefined || from.family === to.family);
@@ -75,7 +75,7 @@ describe("the plan of any host", () => {
     });
   });
 
-  it("leads no address of the host itself away, and no host to itself", () => {
+  it("never routes the host's own addresses, or uses them or the destination as next hop", () => {
     everyPlan(({ state, topology }) => {
       const own = new Set(topology.ownNode?.internalIPs.map(({ address }) => address.text));
       for (const { destination, gateway, table, kind } of state.routes) {
@@ -94,21 +94,22 @@ describe("the plan of any host", () => {
     });
   });
 
-  it("routes only what a peer holds, and to no peer what holds its endpoint", () => {
+  it("routes only allowed IPs into the mesh, and never a peer's endpoint through that peer", () => {
     everyPlan(({ state }) => {
       const peers = state.mesh?.device.peers ?? [];
-      const held = new Set(peers.flatMap(({ allowedIPs }) => allowedIPs.map(({ text }) => text)));
+      const allowed = new Set(peers.flatMap(({ allowedIPs }) => allowedIPs.map(({ text }) => text)));
       const routed = routedIntoMesh(state);
-      for (const text of routed) assert.ok(held.has(text), `${text} is routed, and no peer holds it`);
+      for (const text of routed)
+        assert.ok(allowed.has(text), `${text} is routed, but is not an allowed IP of any peer`);
       for (const { endpoint, allowedIPs } of peers) {
         if (endpoint === undefined) continue;
         const around = allowedIPs.filter((prefix) => containsAddress(prefix, endpoint.address));
-        for (const { text } of around) assert.ok(!routed.has(text), `${text} holds its tunnel's endpoint`);
+        for (const { text } of around) assert.ok(!routed.has(text), `${text} contains its tunnel's endpoint`);
       }
     });
   });
 
-  it("gives each segment a tunnel address of its own in the subnet, the same on every host", () => {
+  it("gives each segment a unique tunnel address in the subnet, the same on every host", () => {
     fc.assert(
       fc.property(fuzzMeshes(), (mesh) => {
         const subnet = inputOf(mesh, "").options.subnet;
@@ -127,18 +128,18 @@ describe("the plan of any host", () => {
     );
   });
 
-  it("is bounded: by the number of prefixes, not by products of objects, and no message quotes more than a line", () => {
+  it("grows linearly with the input, and has short problem messages", () => {
     everyPlan(({ state, problems }, mesh) => {
       const prefixes = JSON.stringify([mesh.nodes, mesh.peers]).split("/").length;
       const size = mesh.nodes.length + mesh.peers.length + prefixes;
-      // A hole in a prefix that the guard closes leaves one prefix for each bit between the two.
+      // Excluding a subnet from a blocked prefix leaves one route per bit of difference in length.
       assert.ok(state.routes.length <= 128 * size, `${state.routes.length} routes`);
       assert.ok(state.rules.length <= 4 * size, `${state.rules.length} rules`);
       for (const { message } of problems) assert.ok(message.length <= 600, `${message.length} characters`);
     });
   });
 
-  it("of a laptop never routes a tunnel's endpoint into that tunnel", () => {
+  it("for an external Peer never routes a tunnel's endpoint into that tunnel", () => {
     fc.assert(
       fc.property(fuzzMeshes(), (mesh) => {
         for (const { metadata } of mesh.peers) {
@@ -156,7 +157,7 @@ describe("the plan of any host", () => {
   });
 });
 
-/** Holds for the plan of every host of every mesh. */
+/** Asserts a property for every host of every generated mesh. */
 function everyPlan(holds: (plan: Plan, mesh: FuzzMesh, hostname: string) => void): void {
   fc.assert(
     fc.property(fuzzMeshes(), (mesh) => {

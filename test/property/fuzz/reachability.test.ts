@@ -1,53 +1,64 @@
-/** All plans of a cluster together: packets follow them from pod to pod. */
+/** Simulates packets across the plans of all hosts in a cluster. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import fc from "fast-check";
 import { type Address, addressAt, parsePrefix } from "../../../src/ip/index.ts";
 import { NOW } from "../../../src/mesh/fixtures.test-kit.ts";
 import { ANNOTATIONS } from "../../../src/mesh/index.ts";
-import { DataPlane, type Journey } from "./data-plane.ts";
-import { type Cluster, clusters, type Objects, objectsOf, type Place, podOf } from "./places.ts";
+import { DataPlane, type Trace } from "./data-plane.ts";
+import {
+  type Cluster,
+  clusters,
+  type Objects,
+  objectsOf,
+  podOf,
+  type SimulatedHost,
+} from "./generators/clusters.ts";
+import { applyFaults, objectFaults } from "./generators/object-faults.ts";
 import { runs } from "./runs.ts";
-import { spoiled, spoilers } from "./spoilers.ts";
 
-describe("the plans of all hosts of a healthy cluster together", () => {
-  it("lead every pod to every pod, without a loop", () => {
+describe("the plans of a healthy cluster", () => {
+  it("connect every pod to every other pod, without a loop", () => {
     everyPair((plane, from, to) => {
-      const journey = plane.send(from, podOf(from), podOf(to));
-      assert.equal(journey.end, "delivered", told(from, to, journey));
-      assert.equal(journey.hops.at(-1), to.name);
+      const trace = plane.send(from, podOf(from), podOf(to));
+      assert.equal(trace.end, "delivered", describeTrace(from, to, trace));
+      assert.equal(trace.hops.at(-1), to.name);
     });
   });
 
-  it("lead every pod and every host to internal IPs of other sites by the mesh, or no pod there at all", () => {
+  it("connect pods and hosts to other sites' internal IPs when those are routed", () => {
     everyPair((plane, from, to, cluster) => {
       const target = to.internalIP?.address;
       if (target === undefined || to.site === from.site || isShared(target, cluster)) return;
       const fromPod = plane.send(from, podOf(from), target);
-      const isRouted = cluster.options.routeInternalIP || cluster.places.some(({ kilo }) => kilo);
+      const isRouted = cluster.options.routeInternalIP || cluster.hosts.some(({ kilo }) => kilo);
       if (isRouted)
-        assert.deepEqual([fromPod.end, fromPod.hops.at(-1)], ["delivered", to.name], told(from, to, fromPod));
+        assert.deepEqual(
+          [fromPod.end, fromPod.hops.at(-1)],
+          ["delivered", to.name],
+          describeTrace(from, to, fromPod),
+        );
       const own = from.internalIP?.address;
       if (!isRouted || own === undefined || isShared(own, cluster)) return;
       const fromHost = plane.send(from, own, target, "none");
       assert.deepEqual(
         [fromHost.end, fromHost.hops.at(-1)],
         ["delivered", to.name],
-        told(from, to, fromHost),
+        describeTrace(from, to, fromHost),
       );
     });
   });
 
-  it("lead every pod to the networks behind other sites, and out only there", () => {
+  it("route a site's allowed-location-ips out of the mesh only at that site", () => {
     everyPair((plane, from, to) => {
       if (to.locationIP === undefined || to.site === from.site) return;
-      const journey = plane.send(from, podOf(from), addressAt(to.locationIP, 5) ?? podOf(to));
-      const last = plane.placeOf(journey.hops.at(-1));
-      assert.deepEqual([journey.end, last?.site], ["out", to.site], told(from, to, journey));
+      const trace = plane.send(from, podOf(from), addressAt(to.locationIP, 5) ?? podOf(to));
+      const last = plane.hostNamed(trace.hops.at(-1));
+      assert.deepEqual([trace.end, last?.site], ["out", to.site], describeTrace(from, to, trace));
     });
   });
 
-  it("agree about each pair of leaders: who has whom as a peer, what lies behind it, and at which address", () => {
+  it("agree on peerings, allowed IPs and tunnel addresses", () => {
     everyPair((plane, from, to) => {
       const [here, there] = [plane.plans.get(from.name), plane.plans.get(to.name)];
       if (here === undefined || there === undefined) return;
@@ -66,11 +77,11 @@ describe("the plans of all hosts of a healthy cluster together", () => {
   });
 });
 
-describe("the plans of all hosts together, whatever goes wrong", () => {
-  it("let no packet to the internal IP of a dead node elsewhere out in clear", () => {
-    const everybody = fc.array(fc.boolean(), { minLength: 8, maxLength: 8 });
+describe("the plans of a cluster with faults", () => {
+  it("never send traffic unencrypted to the internal IP of a dead node in another site", () => {
+    const deadFlags = fc.array(fc.boolean(), { minLength: 8, maxLength: 8 });
     fc.assert(
-      fc.property(clusters(), everybody, (cluster, dead) => {
+      fc.property(clusters(), deadFlags, (cluster, dead) => {
         const { nodes, peers } = objectsOf(cluster);
         const annotations = { [ANNOTATIONS.lastSeen]: String(NOW - 3600) };
         const after = nodes.map((node, i) => {
@@ -79,15 +90,17 @@ describe("the plans of all hosts together, whatever goes wrong", () => {
           return dead[i] === true ? { ...node, metadata: died } : node;
         });
         const plane = new DataPlane(cluster, { nodes: after, peers });
-        const isDead = (place: Place) => dead[cluster.places.indexOf(place)] === true;
-        for (const from of cluster.places.filter((place) => !isDead(place))) {
-          for (const to of cluster.places.filter((place) => isDead(place) && place.site !== from.site)) {
+        const isDead = (host: SimulatedHost) => dead[cluster.hosts.indexOf(host)] === true;
+        for (const from of cluster.hosts.filter((host) => !isDead(host))) {
+          for (const to of cluster.hosts.filter((host) => isDead(host) && host.site !== from.site)) {
             const target = to.internalIP?.address;
-            // Where it has no other address, others call it there.
+            // Without a public IP or keepalive, the internal IP is the node's endpoint and must stay
+            // reachable.
             const isEndpoint = to.publicIP === undefined && to.keepalive === 0;
             if (target === undefined || isEndpoint || isShared(target, cluster)) continue;
-            const journey = plane.send(from, podOf(from), target);
-            if (cluster.options.routeInternalIP) assert.notEqual(journey.end, "out", told(from, to, journey));
+            const trace = plane.send(from, podOf(from), target);
+            if (cluster.options.routeInternalIP)
+              assert.notEqual(trace.end, "out", describeTrace(from, to, trace));
           }
         }
       }),
@@ -95,19 +108,19 @@ describe("the plans of all hosts together, whatever goes wrong", () => {
     );
   });
 
-  it("let no packet to a pod, a tunnel address or a Peer's network out of a site in clear, and none turns in a circle", () => {
+  it("never send traffic for pods, tunnel addresses or Peers out unencrypted or in a loop", () => {
     fc.assert(
-      fc.property(clusters(), spoilers(), (cluster, wrong) => {
-        const objects = spoiled(objectsOf(cluster), wrong);
+      fc.property(clusters(), objectFaults(), (cluster, faults) => {
+        const objects = applyFaults(objectsOf(cluster), faults);
         const plane = new DataPlane(cluster, objects);
-        for (const from of cluster.places.filter(({ name }) => plane.hasPods(name, objects))) {
+        for (const from of cluster.hosts.filter(({ name }) => plane.hasPods(name, objects))) {
           const source = podOf(from);
-          const closed = closedAddresses(plane, cluster, objects);
-          for (const destination of closed.filter(({ family }) => family === source.family)) {
-            const journey = plane.send(from, source, destination);
-            const message = `${from.name} to ${destination.text}: ${JSON.stringify(journey)}`;
-            assert.notEqual(journey.end, "out", message);
-            assert.notEqual(journey.end, "loop", message);
+          const internal = meshAddresses(plane, cluster, objects);
+          for (const destination of internal.filter(({ family }) => family === source.family)) {
+            const trace = plane.send(from, source, destination);
+            const message = `${from.name} to ${destination.text}: ${JSON.stringify(trace)}`;
+            assert.notEqual(trace.end, "out", message);
+            assert.notEqual(trace.end, "loop", message);
           }
         }
       }),
@@ -116,27 +129,29 @@ describe("the plans of all hosts together, whatever goes wrong", () => {
   });
 });
 
-/** Holds for each ordered pair of different hosts of every healthy cluster. */
-function everyPair(holds: (plane: DataPlane, from: Place, to: Place, cluster: Cluster) => void): void {
+/** Asserts a property for each ordered pair of distinct hosts in every generated cluster. */
+function everyPair(
+  holds: (plane: DataPlane, from: SimulatedHost, to: SimulatedHost, cluster: Cluster) => void,
+): void {
   fc.assert(
     fc.property(clusters(), (cluster) => {
       const plane = new DataPlane(cluster, objectsOf(cluster));
-      for (const from of cluster.places) {
-        for (const to of cluster.places.filter((place) => place !== from)) holds(plane, from, to, cluster);
+      for (const from of cluster.hosts) {
+        for (const to of cluster.hosts.filter((host) => host !== from)) holds(plane, from, to, cluster);
       }
     }),
     runs(12),
   );
 }
 
-function isShared(address: Address, { places }: Cluster): boolean {
-  return places.filter(({ internalIP }) => internalIP?.address.text === address.text).length > 1;
+function isShared(address: Address, { hosts }: Cluster): boolean {
+  return hosts.filter(({ internalIP }) => internalIP?.address.text === address.text).length > 1;
 }
 
-/** Addresses that belong to the mesh: of pods of every Node object, of tunnels, of Peers. */
-function closedAddresses(plane: DataPlane, { places, options }: Cluster, objects: Objects): Address[] {
+/** Returns addresses that must stay inside the mesh: those of pods, tunnels and Peers. */
+function meshAddresses(plane: DataPlane, { hosts, options }: Cluster, objects: Objects): Address[] {
   const { peers } = objects;
-  const pods = places.filter(({ name }) => plane.hasPods(name, objects)).map(podOf);
+  const pods = hosts.filter(({ name }) => plane.hasPods(name, objects)).map(podOf);
   const tunnels = [addressAt(options.subnet, 1), addressAt(options.subnet, 3), addressAt(options.subnet, 77)];
   const ofPeers = peers.flatMap(({ spec }) => spec?.allowedIPs ?? []).map((text) => parsePrefix(text));
   const inside = ofPeers.filter((prefix) => prefix !== undefined && prefix.length > 0);
@@ -149,6 +164,6 @@ function textsOf(prefixes: readonly { readonly text: string }[]): string {
   return prefixes.map(({ text }) => text).join();
 }
 
-function told(from: Place, to: Place, journey: Journey): string {
-  return `${from.name} to ${to.name}: ${JSON.stringify(journey)}`;
+function describeTrace(from: SimulatedHost, to: SimulatedHost, trace: Trace): string {
+  return `${from.name} to ${to.name}: ${JSON.stringify(trace)}`;
 }

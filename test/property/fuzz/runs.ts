@@ -1,20 +1,20 @@
-/** How often a property is tried, and from which seed. */
+/** The number of runs and the seed of the fuzz tests. */
 import type fc from "fast-check";
 
-/** Few runs in `make check`; the suite `fuzz` sets a factor (scripts/suites/table.mjs). Any whole number from 1 by hand: FUZZ=100. */
+/** Multiplies the number of runs. The `fuzz` suite raises it; set FUZZ=100 for a long run by hand. */
 const FACTOR = wholeNumber("FUZZ") ?? 1;
 
-/** One seed for all properties of a run, so that a failure in CI is repeated by FUZZ_SEED=<seed>; the report of a failure also names its path. */
+/** All properties share one seed, so that FUZZ_SEED=<seed> reproduces a failure from CI. */
 const SEED = wholeNumber("FUZZ_SEED") ?? Math.floor(Math.random() * 2 ** 31);
 
 console.log(`fuzz: FUZZ=${FACTOR} FUZZ_SEED=${SEED}`);
 
 /**
- * Parameters of `fc.assert`: `few` runs, times the factor.
- * @param examples tried first, every time: samples that are whole, and counterexamples that were found once
+ * Returns the parameters for `fc.assert`, with `baseRuns` multiplied by FUZZ.
+ * @param examples always tried first: valid samples and known counterexamples
  */
-export function runs<Values>(few: number, examples: Values[] = []): fc.Parameters<Values> {
-  return { numRuns: few * FACTOR, seed: SEED, examples };
+export function runs<Values>(baseRuns: number, examples: Values[] = []): fc.Parameters<Values> {
+  return { numRuns: baseRuns * FACTOR, seed: SEED, examples };
 }
 
 function wholeNumber(variable: string): number | undefined {

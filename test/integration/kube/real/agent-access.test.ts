@@ -5,7 +5,7 @@ import { after, before, describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { AGENT_ACCESS } from "../../../../src/api/index.ts";
 import { allPairs, DEMO_KG_FLAGS, describeFailures, Lab, waitForPaths } from "../../../../src/lab/index.ts";
-import { twoPlaces } from "../../../e2e/mesh/lab/two-places.ts";
+import { twoPlaces } from "../../../e2e/mesh/lab/two-locations.ts";
 import { readAudit, refusedCalls, unusedGrants } from "./audit.ts";
 
 /** Root with only CAP_NET_ADMIN and no privilege escalation, like the container in charts/kilomesh. */

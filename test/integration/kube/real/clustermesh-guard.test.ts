@@ -61,7 +61,7 @@ function hubRestrictions(): void {
     const otherMesh = { ...FROM_B, [PEER_LABELS.mesh]: "other" };
     assert.match((await denialOf(hub.create(PEERS, peer("other", otherMesh)))) ?? "", WITHOUT_LABELS);
     const noSource = { [PEER_LABELS.mesh]: "prod" };
-    assert.match((await denialOf(hub.create(PEERS, peer("nobody", noSource)))) ?? "", WITHOUT_LABELS);
+    assert.match((await denialOf(hub.create(PEERS, peer("no-source", noSource)))) ?? "", WITHOUT_LABELS);
   });
 
   it("the hub cannot change, relabel or delete a foreign Peer", async () => {
@@ -116,7 +116,9 @@ function hubRestrictions(): void {
   describe("with a ConfigMap", () => {
     before(async () => {
       await admin.create(CONFIG_MAPS, { metadata: ACCEPT, data: DATA });
-      await until("the policy for accepted networks", () => isDenied(peer("far", FROM_B, ["10.99.0.0/16"]), NOT_ACCEPTED));
+      await until("the policy for accepted networks", () =>
+        isDenied(peer("far", FROM_B, ["10.99.0.0/16"]), NOT_ACCEPTED),
+      );
     });
     after(() => admin.delete(CONFIG_MAPS, ACCEPT.name, ACCEPT));
 

@@ -45,10 +45,13 @@ describe("the embedded API server responds like kube-apiserver", () => {
     it(group, async () => {
       const differences: string[] = [];
       for (const request of requests) {
-        const [ours, theirs] = [await sendRaw(configs[0], request), await sendRaw(configs[1], request)];
-        if (isDeepStrictEqual(ours, theirs)) continue;
+        const [fromEmbedded, fromReal] = [
+          await sendRaw(configs[0], request),
+          await sendRaw(configs[1], request),
+        ];
+        if (isDeepStrictEqual(fromEmbedded, fromReal)) continue;
         differences.push(
-          `${describeRequest(request)}\n  embedded ${JSON.stringify(ours)}\n  real     ${JSON.stringify(theirs)}`,
+          `${describeRequest(request)}\n  embedded ${JSON.stringify(fromEmbedded)}\n  real     ${JSON.stringify(fromReal)}`,
         );
       }
       assert.ok(

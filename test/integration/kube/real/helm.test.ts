@@ -145,8 +145,12 @@ describe("helm on kube-apiserver", () => {
     });
   }
 
-  async function helm(verb: "install" | "upgrade", chart: string, ...more: readonly string[]): Promise<void> {
-    await run(helmPath(), [verb, "kilomesh", chart, ...commonFlags(), ...more]);
+  async function helm(
+    subcommand: "install" | "upgrade",
+    chart: string,
+    ...more: readonly string[]
+  ): Promise<void> {
+    await run(helmPath(), [subcommand, "kilomesh", chart, ...commonFlags(), ...more]);
   }
 
   async function upgradeTunnel(values: string) {

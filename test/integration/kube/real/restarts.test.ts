@@ -70,7 +70,7 @@ describe("kube-apiserver: crashes, restarts and data loss", () => {
       await server.cluster.start();
     }
     await sleep(400);
-    const { acknowledged, refused: failures } = await stream.stop();
+    const { acknowledged, failures } = await stream.stop();
     assert.ok(acknowledged.size === nodes.length, `${acknowledged.size} nodes were written`);
     assert.ok(failures.length > 0, "no write was sent while the server was down");
     for (const error of failures) assert.ok(error instanceof KubeError, String(error));
@@ -227,7 +227,7 @@ function startStream(client: KubeClient, nodes: readonly string[]) {
     async stop() {
       isStopped = true;
       await Promise.all(writers);
-      return { acknowledged, refused: failures };
+      return { acknowledged, failures };
     },
   };
 }

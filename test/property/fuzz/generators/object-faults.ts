@@ -1,27 +1,32 @@
-/** What goes wrong in a cluster whose truth is known: objects that say something else, hosts that are down, Peers that claim too much. */
+/** Faults for a generated cluster: wrong annotations, stale or deleted nodes, and overreaching Peers. */
 import fc from "fast-check";
-import { key, NOW, peer } from "../../../src/mesh/fixtures.test-kit.ts";
-import { AGENT_ANNOTATION, ANNOTATIONS, agentAnnotation, type NodeObject } from "../../../src/mesh/index.ts";
-import type { Objects } from "./places.ts";
+import { key, NOW, peer } from "../../../../src/mesh/fixtures.test-kit.ts";
+import {
+  AGENT_ANNOTATION,
+  ANNOTATIONS,
+  agentAnnotation,
+  type NodeObject,
+} from "../../../../src/mesh/index.ts";
+import type { Objects } from "./clusters.ts";
 
-/** Changes objects. */
-export interface Spoiler {
-  /** What goes wrong, for the report of a counterexample. */
-  readonly what: string;
-  readonly spoil: (objects: Objects) => Objects;
+export interface ObjectFault {
+  /** Shown in the report of a counterexample. */
+  readonly description: string;
+  readonly apply: (objects: Objects) => Objects;
 }
 
-/** One to five things that went wrong. None moves a host to another site: that a site is one network is the word of whoever labels it. */
-export function spoilers(): fc.Arbitrary<readonly Spoiler[]> {
-  return fc.array(spoiler(), { minLength: 1, maxLength: 5 });
+/**
+ * Generates one to five faults. None changes a node's location, because the planner must trust that label.
+ */
+export function objectFaults(): fc.Arbitrary<readonly ObjectFault[]> {
+  return fc.array(objectFault(), { minLength: 1, maxLength: 5 });
 }
 
-/** The objects after all of it. */
-export function spoiled(objects: Objects, spoilers: readonly Spoiler[]): Objects {
-  return spoilers.reduce((before, { spoil }) => spoil(before), objects);
+export function applyFaults(objects: Objects, faults: readonly ObjectFault[]): Objects {
+  return faults.reduce((before, { apply }) => apply(before), objects);
 }
 
-function spoiler(): fc.Arbitrary<Spoiler> {
+function objectFault(): fc.Arbitrary<ObjectFault> {
   const which = fc.nat(7);
   const annotation = fc.constantFrom<readonly [string, string | undefined]>(
     [ANNOTATIONS.key, undefined],
@@ -59,15 +64,15 @@ function spoiler(): fc.Arbitrary<Spoiler> {
       return onNode(i, `pod CIDR ${text}`, (node) => ({ ...node, spec: { podCIDR: text } }));
     }),
     which.map((i) => ({
-      what: `node ${i} is deleted`,
-      spoil: ({ nodes, peers }: Objects) => ({ nodes: nodes.filter((_, j) => i !== j), peers }),
+      description: `node ${i} is deleted`,
+      apply: ({ nodes, peers }: Objects) => ({ nodes: nodes.filter((_, j) => i !== j), peers }),
     })),
     greedyPeer(),
   );
 }
 
-/** A Peer that claims addresses of the mesh, the Internet or other Peers. */
-function greedyPeer(): fc.Arbitrary<Spoiler> {
+/** Generates a Peer that claims addresses of the mesh, the Internet or other Peers. */
+function greedyPeer(): fc.Arbitrary<ObjectFault> {
   const claims = fc.constantFrom(
     "0.0.0.0/0",
     "10.0.0.0/8",
@@ -89,7 +94,7 @@ function greedyPeer(): fc.Arbitrary<Spoiler> {
       ip: fc.constantFrom(undefined, "203.0.113.1", "198.51.100.7", "10.5.0.7"),
       persistentKeepalive: fc.constantFrom(0, 25),
     })
-    .map(({ number, allowedIPs, ip, persistentKeepalive }): Spoiler => {
+    .map(({ number, allowedIPs, ip, persistentKeepalive }): ObjectFault => {
       const endpoint = ip === undefined ? {} : { endpoint: { dnsOrIP: { ip }, port: 51820 } };
       const added = peer(`p${number}`, {
         publicKey: key(number),
@@ -98,18 +103,18 @@ function greedyPeer(): fc.Arbitrary<Spoiler> {
         ...endpoint,
       });
       return {
-        what: `Peer ${JSON.stringify(added)}`,
-        spoil: ({ nodes, peers }) => {
+        description: `Peer ${JSON.stringify(added)}`,
+        apply: ({ nodes, peers }) => {
           return { nodes, peers: [...peers.filter(({ metadata }) => metadata.name !== `p${number}`), added] };
         },
       };
     });
 }
 
-function onNode(which: number, what: string, change: (node: NodeObject) => NodeObject): Spoiler {
+function onNode(which: number, description: string, change: (node: NodeObject) => NodeObject): ObjectFault {
   return {
-    what: `node ${which}: ${what}`,
-    spoil: ({ nodes, peers }) => {
+    description: `node ${which}: ${description}`,
+    apply: ({ nodes, peers }) => {
       return { nodes: nodes.map((node, i) => (i === which % nodes.length ? change(node) : node)), peers };
     },
   };
@@ -122,7 +127,7 @@ function annotated(node: NodeObject, texts: Readonly<Record<string, string | und
 }
 
 function lastSeenOf({ metadata }: NodeObject, seconds: number): Record<string, string> {
-  const isOurs = metadata.annotations?.[AGENT_ANNOTATION] !== undefined;
+  const runsKilomesh = metadata.annotations?.[AGENT_ANNOTATION] !== undefined;
   const checkIn = { [ANNOTATIONS.lastSeen]: String(seconds) };
-  return isOurs ? { ...checkIn, [AGENT_ANNOTATION]: agentAnnotation("test", seconds) } : checkIn;
+  return runsKilomesh ? { ...checkIn, [AGENT_ANNOTATION]: agentAnnotation("test", seconds) } : checkIn;
 }

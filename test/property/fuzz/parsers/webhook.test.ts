@@ -1,18 +1,18 @@
-/** What the webhook is sent, and what stands in its Secret and caBundle: whoever reaches the port may send anything. */
+/** Fuzzes the webhook's admission requests, Secret and caBundle. Any client may reach its port. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import fc from "fast-check";
-import { PEER_REVIEWERS } from "../../../src/webhook/admission/peer-reviewer.ts";
-import { ReviewError, readReview, reviewRequest } from "../../../src/webhook/admission/review.ts";
+import { PEER_REVIEWERS } from "../../../../src/webhook/admission/peer-reviewer.ts";
+import { ReviewError, readReview, reviewRequest } from "../../../../src/webhook/admission/review.ts";
 import {
   issueCertificate,
   readBundle,
   whyRenew,
   withAuthority,
-} from "../../../src/webhook/certificate/issue.ts";
-import { onlyThrows } from "./limits.ts";
-import { damagedText, NASTY_JSON } from "./mutations.ts";
-import { runs } from "./runs.ts";
+} from "../../../../src/webhook/certificate/issue.ts";
+import { mutatedText, NASTY_JSON } from "../generators/mutations.ts";
+import { runs } from "../runs.ts";
+import { onlyThrows } from "./assertions.ts";
 
 const SPEC = {
   publicKey: `${"A".repeat(42)}E=`,
@@ -32,11 +32,11 @@ const REVIEW = JSON.stringify({
   },
 });
 
-describe("what the webhook reads", () => {
-  it("a damaged review is answered, or refused with a ReviewError", () => {
+describe("the webhook", () => {
+  it("answers a malformed review, or rejects it with a ReviewError", () => {
     let answered = 0;
     fc.assert(
-      fc.property(fc.oneof(damagedText([REVIEW]), fc.constantFrom(...NASTY_JSON)), (text) => {
+      fc.property(fc.oneof(mutatedText([REVIEW]), fc.constantFrom(...NASTY_JSON)), (text) => {
         const request = onlyThrows(() => readReview(text), ReviewError);
         if (request === undefined) return;
         assert.equal(reviewRequest(request, PEER_REVIEWERS).uid, request.uid);
@@ -44,14 +44,14 @@ describe("what the webhook reads", () => {
       }),
       runs(200, [[REVIEW]]),
     );
-    assert.ok(answered > 0, "nothing was answered: the property looks at nothing");
+    assert.ok(answered > 0, "nothing was answered, so the property is vacuous");
   });
 
-  it("of a damaged bundle what can be read stays, and the authority is in it in any case", async () => {
+  it("adds its CA to a corrupted bundle, and renews a corrupted certificate", async () => {
     const [pair, other] = [await issueCertificate(["a.b.svc"]), await issueCertificate(["a.b.svc"])];
     const [authority] = readBundle(pair.authority);
     fc.assert(
-      fc.property(damagedText([`${other.authority}${pair.authority}`]), (text) => {
+      fc.property(mutatedText([`${other.authority}${pair.authority}`]), (text) => {
         const bundle = readBundle(withAuthority(text, pair.authority, Date.now()));
         assert.ok(bundle.some((one) => one.fingerprint256 === authority?.fingerprint256));
         assert.notEqual(whyRenew({ ...pair, certificate: text }, ["a.b.svc"], Date.now()), undefined);

@@ -1,35 +1,35 @@
-/** What an API server, a proxy before it, a kubeconfig and mounted credentials say. */
+/** Fuzzes the input from API servers, proxies, kubeconfigs and mounted credentials. */
 import assert from "node:assert/strict";
 import type { IncomingMessage } from "node:http";
 import { PassThrough } from "node:stream";
 import { describe, it } from "node:test";
 import fc from "fast-check";
-import { projectNode, projectPeer } from "../../../src/api/index.ts";
-import { LineSplitter, readBody } from "../../../src/kube/client/body.ts";
-import { createKubeClient, readPage } from "../../../src/kube/client/client.ts";
+import { projectNode, projectPeer } from "../../../../src/api/index.ts";
+import { LineSplitter, readBody } from "../../../../src/kube/client/body.ts";
+import { createKubeClient, readPage } from "../../../../src/kube/client/client.ts";
 import {
   parseRetryAfter,
   statusErrorOfAnswer,
   statusErrorOfEvent,
-} from "../../../src/kube/client/failures.ts";
-import { readWarnings } from "../../../src/kube/client/transport.ts";
-import { readWatch } from "../../../src/kube/client/watch.ts";
-import { loadClusterConfig } from "../../../src/kube/config/load.ts";
-import { ConfigError, KubeError, ProtocolError, StatusError } from "../../../src/kube/errors.ts";
-import { NODES } from "../../../src/kube/resources.ts";
-import { createFakeClock } from "../../../src/runtime/fake-clock.test-kit.ts";
-import { assertGrowsWithInput, onlyRejects, onlyThrows, retainedBytes } from "./limits.ts";
-import { damagedText, NASTY_JSON, NASTY_YAML } from "./mutations.ts";
-import { rawNode, rawPeer } from "./objects.ts";
-import { runs } from "./runs.ts";
+} from "../../../../src/kube/client/failures.ts";
+import { readWarnings } from "../../../../src/kube/client/transport.ts";
+import { readWatch } from "../../../../src/kube/client/watch.ts";
+import { loadClusterConfig } from "../../../../src/kube/config/load.ts";
+import { ConfigError, KubeError, ProtocolError, StatusError } from "../../../../src/kube/errors.ts";
+import { NODES } from "../../../../src/kube/resources.ts";
+import { createFakeClock } from "../../../../src/runtime/fake-clock.test-kit.ts";
+import { mutatedText, NASTY_JSON, NASTY_YAML } from "../generators/mutations.ts";
+import { rawNode, rawPeer } from "../generators/objects.ts";
+import { runs } from "../runs.ts";
+import { assertLinearTime, onlyRejects, onlyThrows, retainedBytes } from "./assertions.ts";
 
 const OPERATION = { verb: "watch", resource: NODES } as const;
 const WATCH = { operation: OPERATION, source: "k", timeoutSeconds: 300 };
 const MIB = 1024 * 1024;
-const WHOLE_PAGE: unknown = { items: [{ metadata: { name: "a" } }], metadata: { resourceVersion: "1" } };
+const VALID_PAGE: unknown = { items: [{ metadata: { name: "a" } }], metadata: { resourceVersion: "1" } };
 
-describe("a stream of events", () => {
-  it("that is damaged ends with a KubeError, and whatever it hands over has a name", async () => {
+describe("a watch stream", () => {
+  it("fails only with a KubeError, and delivers only named objects", async () => {
     const events = fc.array(fc.oneof(rawNode("n1"), rawPeer("p1"), fc.jsonValue()), {
       minLength: 1,
       maxLength: 3,
@@ -40,7 +40,7 @@ describe("a stream of events", () => {
         events,
         types,
         fc.nat(),
-        damagedText(['{"type":"ADDED","object":{"metadata":{"name":"a"}}}']),
+        mutatedText(['{"type":"ADDED","object":{"metadata":{"name":"a"}}}']),
         async (objects, type, cut, noise) => {
           const lines = objects.map((object) => JSON.stringify({ type, object }));
           const bytes = Buffer.from(`${lines.join("\n")}\n${noise}\n`);
@@ -55,7 +55,7 @@ describe("a stream of events", () => {
     await onlyRejects(watchOf([Buffer.from(`${deep}\n`)]), KubeError);
   });
 
-  it("without line ends is given up at a size, also when it comes byte by byte, and no more is held than came", () => {
+  it("rejects an overlong line, and buffers it compactly even when it arrives byte by byte", () => {
     const longest = MIB;
     const splitter = new LineSplitter(() => {}, longest);
     const held = retainedBytes(() => {
@@ -67,16 +67,16 @@ describe("a stream of events", () => {
     assert.throws(() => splitter.push(Buffer.from([97])), ProtocolError);
   });
 
-  it("takes time by its length, however it is cut", () => {
+  it("is split in linear time, however it is chunked", () => {
     const chunksOf = (size: number): Buffer[] => Array.from({ length: size }, () => Buffer.from("x"));
-    assertGrowsWithInput(chunksOf, (chunks) => feed(chunks), 20_000);
+    assertLinearTime(chunksOf, (chunks) => feed(chunks), 20_000);
     const linesOf = (size: number): Buffer[] => [Buffer.from("{}\n".repeat(size))];
-    assertGrowsWithInput(linesOf, (chunks) => feed(chunks), 20_000);
+    assertLinearTime(linesOf, (chunks) => feed(chunks), 20_000);
   });
 });
 
-describe("an answer", () => {
-  it("of any failure is an error of ours of a few lines, however long the server's words are", () => {
+describe("a response", () => {
+  it("with an error status becomes a short StatusError, however long its body is", () => {
     const status = {
       kind: "Status",
       code: 500,
@@ -85,7 +85,7 @@ describe("an answer", () => {
       details: { retryAfterSeconds: 5 },
     };
     const body = fc.oneof(
-      damagedText([JSON.stringify(status), "<html>proxy</html>"]),
+      mutatedText([JSON.stringify(status), "<html>proxy</html>"]),
       fc.constantFrom(...NASTY_JSON),
       fc.constant(
         JSON.stringify({ ...status, message: "long ".repeat(MIB / 8), reason: "R".repeat(MIB / 8) }),
@@ -104,7 +104,7 @@ describe("an answer", () => {
     assert.ok(long.message.length < 4_000, `a message of ${long.message.length} characters`);
   });
 
-  it("that is a list of anything is a page of objects with names, or refused with a ProtocolError", () => {
+  it("to a list is a page of named objects, or is rejected with a ProtocolError", () => {
     const page: fc.Arbitrary<unknown> = fc.oneof(
       fc.jsonValue(),
       fc.record({
@@ -119,12 +119,12 @@ describe("an answer", () => {
         for (const item of found?.items ?? []) assert.equal(typeof item.metadata.name, "string");
         read += found === undefined ? 0 : 1;
       }),
-      runs(100, [[WHOLE_PAGE]]),
+      runs(100, [[VALID_PAGE]]),
     );
-    assert.ok(read > 0, "no page could be read: the property looks at nothing");
+    assert.ok(read > 0, "no page could be read, so the property is vacuous");
   });
 
-  it("of a body that never ends is given up at its limit, and no more is held than came", async () => {
+  it("with an endless body is rejected at the size limit", async () => {
     const limit = MIB;
     const body = new PassThrough({ highWaterMark: 2 * MIB });
     const reading = readBody(body as unknown as IncomingMessage, {
@@ -139,10 +139,10 @@ describe("an answer", () => {
     await assert.rejects(reading, ProtocolError);
   });
 
-  it("may have headers of any text", () => {
+  it("may have any text in its Retry-After and Warning headers", () => {
     fc.assert(
       fc.property(
-        damagedText(["120", "Tue, 01 Dec 2026 15:00:00 GMT", '299 - "a \\"b\\" c", 299 - "d"']),
+        mutatedText(["120", "Tue, 01 Dec 2026 15:00:00 GMT", '299 - "a \\"b\\" c", 299 - "d"']),
         (header) => {
           const milliseconds = parseRetryAfter(header, 0);
           assert.ok(milliseconds === undefined || (milliseconds >= 0 && Number.isFinite(milliseconds)));
@@ -151,12 +151,12 @@ describe("an answer", () => {
       ),
       runs(100),
     );
-    assertGrowsWithInput((size) => '299 a "\\'.repeat(size), readWarnings, 500);
+    assertLinearTime((size) => '299 a "\\'.repeat(size), readWarnings, 500);
   });
 });
 
-describe("objects of an API server", () => {
-  it("of any shape are projected to the types that are promised, and nothing of theirs is kept beyond", () => {
+describe("Nodes and Peers", () => {
+  it("of any shape are projected to the declared types, without prototype pollution", () => {
     const project = projectNode("topology.kubernetes.io/region");
     fc.assert(
       fc.property(fc.oneof(rawNode("a"), rawPeer("a")), fc.jsonValue(), (raw, status) => {
@@ -179,10 +179,10 @@ describe("credentials", () => {
     "clusters:\n- name: k\n  cluster: {server: 'https://10.0.0.1:6443'}\nusers:\n- name: u\n  user: {token: secret-token}\n",
   ].join("");
 
-  it("of a kubeconfig that is damaged or absurd are used or refused with a ConfigError that holds no token", () => {
+  it("in a malformed kubeconfig are loaded, or rejected with a ConfigError", () => {
     let used = 0;
     fc.assert(
-      fc.property(fc.oneof(damagedText([good]), fc.constantFrom(...NASTY_JSON, ...NASTY_YAML)), (text) => {
+      fc.property(fc.oneof(mutatedText([good]), fc.constantFrom(...NASTY_JSON, ...NASTY_YAML)), (text) => {
         const config = onlyThrows(
           () => loadClusterConfig({ kubeconfig: "/k" }, { env: {}, readFile: () => text }),
           ConfigError,
@@ -191,7 +191,7 @@ describe("credentials", () => {
       }),
       runs(80, [[good]]),
     );
-    assert.ok(used > 0, "no kubeconfig could be used: the property looks at nothing");
+    assert.ok(used > 0, "no kubeconfig could be used, so the property is vacuous");
     for (const text of [...NASTY_JSON, ...NASTY_YAML]) {
       onlyThrows(
         () => loadClusterConfig({ kubeconfig: "/k" }, { env: {}, readFile: () => text }),
@@ -200,13 +200,13 @@ describe("credentials", () => {
     }
   });
 
-  it("that a program gives out are used or refused with a ConfigError that does not repeat them", () => {
+  it("from an exec plugin are loaded, or rejected with a ConfigError", () => {
     const kubeconfig = good.replace("{token: secret-token}", "{exec: {command: aws}}");
     const answer = JSON.stringify({
       status: { token: "secret-token", expirationTimestamp: "2030-01-01T00:00:00Z" },
     });
     fc.assert(
-      fc.property(fc.oneof(damagedText([answer]), fc.constantFrom(...NASTY_JSON)), (text) => {
+      fc.property(fc.oneof(mutatedText([answer]), fc.constantFrom(...NASTY_JSON)), (text) => {
         const host = { env: {}, readFile: () => kubeconfig, run: () => text };
         onlyThrows(() => loadClusterConfig({ kubeconfig: "/k" }, host), ConfigError);
       }),
@@ -214,10 +214,10 @@ describe("credentials", () => {
     );
   });
 
-  it("of a pod are used or refused with a ConfigError, and a token that no header can carry fails as one", async () => {
+  it("of a pod fail only with a ConfigError or KubeError, even if the token is not a valid header", async () => {
     await fc.assert(
       fc.asyncProperty(
-        damagedText(["token\n", "a\nb", "päss", "\u0000"]),
+        mutatedText(["token\n", "a\nb", "päss", "\u0000"]),
         fc.constantFrom("10.0.0.1", "fd00::1", "not a host", ""),
         async (token, host) => {
           const env = { KUBERNETES_SERVICE_HOST: host, KUBERNETES_SERVICE_PORT: "1" };

@@ -1,4 +1,4 @@
-/** Clusters whose truth is known: which host stands where, and what reaches it there. Their objects say the truth, until a test spoils them. */
+/** Generates clusters with a known physical network, and the Node objects that describe them correctly. */
 import fc from "fast-check";
 import {
   type Address,
@@ -6,21 +6,21 @@ import {
   type InterfaceAddress,
   networkOf,
   type Prefix,
-} from "../../../src/ip/index.ts";
-import { address, key, meshOptions, NOW, node, prefix } from "../../../src/mesh/fixtures.test-kit.ts";
+} from "../../../../src/ip/index.ts";
+import { address, key, meshOptions, NOW, node, prefix } from "../../../../src/mesh/fixtures.test-kit.ts";
 import {
   type MeshOptions,
   type NodeObject,
   type PeerObject,
   type Plan,
   planHost,
-} from "../../../src/mesh/index.ts";
-import type { PublicKey } from "../../../src/wireguard/index.ts";
+} from "../../../../src/mesh/index.ts";
+import type { PublicKey } from "../../../../src/wireguard/index.ts";
 
-/** One host as it is, whatever objects say of it. */
-export interface Place {
+/** A host's real configuration, regardless of what its Node object says. */
+export interface SimulatedHost {
   readonly name: string;
-  /** Hosts of one site reach each other's internal IPs; no internal IP is reached from another site. */
+  /** Internal IPs are reachable only within a site. */
   readonly site: string;
   readonly publicIP?: Address | undefined;
   readonly internalIP?: InterfaceAddress | undefined;
@@ -29,12 +29,12 @@ export interface Place {
   readonly kilo: boolean;
   readonly leader: boolean;
   readonly keepalive: number;
-  /** A network behind this host's site, in nobody else's. */
+  /** A network that only this host's site can reach directly. */
   readonly locationIP?: Prefix | undefined;
 }
 
 export interface Cluster {
-  readonly places: readonly Place[];
+  readonly hosts: readonly SimulatedHost[];
   readonly options: MeshOptions;
 }
 
@@ -43,7 +43,7 @@ export interface Objects {
   readonly peers: readonly PeerObject[];
 }
 
-/** Healthy clusters of one to eight hosts in one to three sites. */
+/** Generates healthy clusters of one to eight hosts in one to three sites. */
 export function clusters(): fc.Arbitrary<Cluster> {
   return fc
     .record({
@@ -54,7 +54,7 @@ export function clusters(): fc.Arbitrary<Cluster> {
         "full" as const,
         "cross" as const,
       ),
-      network: fc.constantFrom("plain", "plain", "ipip", "ipip where needed", "flannel", "cilium"),
+      network: fc.constantFrom("plain", "plain", "ipip", "ipip across subnets", "flannel", "cilium"),
       local: fc.boolean(),
       routeInternalIP: fc.boolean(),
       mixed: fc.boolean(),
@@ -64,24 +64,24 @@ export function clusters(): fc.Arbitrary<Cluster> {
     .map(makeCluster);
 }
 
-/** The objects of a cluster in which every agent has just checked in and says the truth. */
-export function objectsOf({ places, options }: Cluster): Objects {
-  const nodes = places.map((place) => {
-    const reached = place.publicIP ?? place.internalIP?.address;
+/** Returns the cluster's objects just after every agent has checked in. */
+export function objectsOf({ hosts, options }: Cluster): Objects {
+  const nodes = hosts.map((host) => {
+    const endpointIP = host.publicIP ?? host.internalIP?.address;
     return node({
-      name: place.name,
-      endpoint: reached?.family === 6 ? `[${reached.text}]:51820` : `${reached?.text}:51820`,
-      internalIP: place.internalIP?.text ?? "",
-      location: place.site,
-      podCIDR: place.podCIDR.text,
-      key: place.publicKey,
-      kilo: place.kilo,
-      keepalive: place.keepalive,
+      name: host.name,
+      endpoint: endpointIP?.family === 6 ? `[${endpointIP.text}]:51820` : `${endpointIP?.text}:51820`,
+      internalIP: host.internalIP?.text ?? "",
+      location: host.site,
+      podCIDR: host.podCIDR.text,
+      key: host.publicKey,
+      kilo: host.kilo,
+      keepalive: host.keepalive,
       annotations: {
-        ...(place.leader ? { leader: "" } : {}),
-        ...(place.locationIP === undefined ? {} : { "allowed-location-ips": place.locationIP.text }),
+        ...(host.leader ? { leader: "" } : {}),
+        ...(host.locationIP === undefined ? {} : { "allowed-location-ips": host.locationIP.text }),
         ...(options.compatibility === "cilium"
-          ? { "cni-compatibility-ip": `${ciliumIP(place).text}/32` }
+          ? { "cni-compatibility-ip": `${ciliumIP(host).text}/32` }
           : {}),
       },
     });
@@ -89,12 +89,12 @@ export function objectsOf({ places, options }: Cluster): Objects {
   return { nodes, peers: [] };
 }
 
-/** The plan of one host of a cluster, in which nobody has heard anybody yet. */
-export function planAt(place: Place, { options }: Cluster, { nodes, peers }: Objects): Plan {
-  const addresses = [place.publicIP, place.internalIP?.address].filter((own) => own !== undefined);
-  const connected = place.internalIP === undefined ? [] : [networkOf(place.internalIP)];
+/** Returns one host's plan, before any endpoint has been learned from a handshake. */
+export function planAt(host: SimulatedHost, { options }: Cluster, { nodes, peers }: Objects): Plan {
+  const addresses = [host.publicIP, host.internalIP?.address].filter((own) => own !== undefined);
+  const connected = host.internalIP === undefined ? [] : [networkOf(host.internalIP)];
   return planHost({
-    hostname: place.name,
+    hostname: host.name,
     now: NOW,
     nodes,
     peers,
@@ -104,27 +104,27 @@ export function planAt(place: Place, { options }: Cluster, { nodes, peers }: Obj
   });
 }
 
-/** An address of a host's pods. */
-export function podOf({ podCIDR }: Pick<Place, "podCIDR">): Address {
+/** Returns the address of a pod on the host. */
+export function podOf({ podCIDR }: Pick<SimulatedHost, "podCIDR">): Address {
   const { base } = podCIDR;
   return address(base.family === 4 ? base.text.replace(/0$/, "5") : `${base.text}5`);
 }
 
-/** Cilium's own address on a host; any that its pods do not have. */
-export function ciliumIP({ podCIDR }: Place): Address {
+/** Returns Cilium's address on the host, which differs from the pod's. */
+export function ciliumIP({ podCIDR }: SimulatedHost): Address {
   const { base } = podCIDR;
   return address(base.family === 4 ? base.text.replace(/0$/, "200") : `${base.text}200`);
 }
 
-/** Whether two hosts stand on one wire: a gateway has to. */
-export function onOneWire(a: Place, b: Place): boolean {
+/** Whether two hosts share a LAN, as a host and its next hop must. */
+export function shareLan(a: SimulatedHost, b: SimulatedHost): boolean {
   if (a.site !== b.site || a.internalIP === undefined || b.internalIP === undefined) return false;
   return containsAddress(networkOf(a.internalIP), b.internalIP.address);
 }
 
 interface HostDraft {
   readonly site: number;
-  readonly wire: number;
+  readonly lan: number;
   readonly isPublic: boolean;
   readonly hasInternalIP: boolean;
   readonly leader: boolean;
@@ -136,7 +136,7 @@ interface HostDraft {
 function hostDraft(): fc.Arbitrary<HostDraft> {
   return fc.record({
     site: fc.nat(2),
-    wire: fc.nat(1),
+    lan: fc.nat(1),
     isPublic: fc.boolean(),
     hasInternalIP: fc.constantFrom(true, true, true, false),
     leader: fc.constantFrom(false, false, true),
@@ -153,26 +153,27 @@ interface ClusterDraft {
   readonly local: boolean;
   readonly routeInternalIP: boolean;
   readonly mixed: boolean;
-  /** Sites number their hosts alike. */
+  /** Whether all sites use the same internal subnets. */
   readonly overlapping: boolean;
   readonly hosts: readonly HostDraft[];
 }
 
 function makeCluster(draft: ClusterDraft): Cluster {
   const { family, granularity, network, routeInternalIP } = draft;
-  // IPIP is a tunnel of IPv4 only (kilo.md §12.5).
+  // IPIP carries only IPv4.
   const kind = family === 6 ? "plain" : network;
   const overlay = kind === "flannel" || kind === "cilium";
   const isNodeCrossBroken = draft.mixed && granularity === "cross";
   const hosts = draft.hosts.map((host) => {
-    // Kilo's fork counts a node without internal IP to its location, where nothing reaches it (kilo.md §5.11).
+    // With cross granularity, Kilo's fork keeps a node without an internal IP in its location, where it is
+    // unreachable.
     const hasInternalIP = host.hasInternalIP || isNodeCrossBroken;
     const isAlone = granularity !== "location" || !hasInternalIP;
     return { ...host, hasInternalIP, isPublic: host.isPublic || isAlone, kilo: host.kilo && draft.mixed };
   });
   return {
-    places: hosts.map((host, i) =>
-      makePlace(reachable(host, i, hosts), { i, nth: nthOfSite(host, i, hosts) }, draft, kind),
+    hosts: hosts.map((host, i) =>
+      makeHost(reachable(host, i, hosts), { i, nth: nthOfSite(host, i, hosts) }, draft, kind),
     ),
     options: meshOptions({
       granularity,
@@ -186,14 +187,14 @@ function makeCluster(draft: ClusterDraft): Cluster {
   };
 }
 
-/** Every site has a host that others reach, or it could not take part; and only such hosts are told to lead. */
+/** Gives every site at least one public host, and allows the leader annotation only on public hosts. */
 function reachable(host: HostDraft, i: number, hosts: readonly HostDraft[]): HostDraft {
   const isFirst = hosts.findIndex(({ site, hasInternalIP }) => site === host.site && hasInternalIP) === i;
   const isPublic = host.isPublic || isFirst;
   return { ...host, isPublic, leader: host.leader && isPublic };
 }
 
-/** How many hosts of the same site come before: sites that number their hosts alike share internal IPs. */
+/** Returns the host's index within its site, so that overlapping sites reuse internal IPs. */
 function nthOfSite({ site }: HostDraft, i: number, hosts: readonly HostDraft[]): number {
   return hosts.slice(0, i).filter((other) => other.site === site).length;
 }
@@ -203,17 +204,16 @@ interface Position {
   readonly nth: number;
 }
 
-function makePlace(
+function makeHost(
   host: HostDraft,
   { i, nth }: Position,
   { family, overlapping }: ClusterDraft,
   kind: string,
-): Place {
+): SimulatedHost {
   const site = overlapping ? 0 : host.site;
-  // Plain routes need their gateway on the own wire.
-  const wire = kind === "plain" ? 0 : host.wire;
-  const internal =
-    family === 4 ? `10.${site}.${wire}.${nth + 1}/24` : `fd00:1:${site}:${wire}::${nth + 1}/64`;
+  // Without encapsulation, the next hop must be on the same LAN.
+  const lan = kind === "plain" ? 0 : host.lan;
+  const internal = family === 4 ? `10.${site}.${lan}.${nth + 1}/24` : `fd00:1:${site}:${lan}::${nth + 1}/64`;
   const publicIP = family === 4 ? `203.0.113.${i + 1}` : `2001:db8::${i + 1}`;
   const [base, length] = internal.split("/");
   return {

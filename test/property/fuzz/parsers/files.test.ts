@@ -1,4 +1,4 @@
-/** What files, name servers and programs of the host say. */
+/** Fuzzes the input that comes from host files, DNS and the output of other programs. */
 import assert from "node:assert/strict";
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { createServer, type Server } from "node:net";
@@ -6,26 +6,26 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, describe, it } from "node:test";
 import fc from "fast-check";
-import { createResolver } from "../../../src/agent/host/resolver.ts";
-import { readCounter } from "../../../src/lab/run/inspect/convergence.ts";
+import { createResolver } from "../../../../src/agent/host/resolver.ts";
+import { readCounter } from "../../../../src/lab/run/inspect/convergence.ts";
 import {
   readAddresses,
   readDevices,
   readRoutes,
   readRules,
   readSets,
-} from "../../../src/lab/run/inspect/parse.ts";
-import { readWarnings } from "../../../src/lab/run/inspect/problems.ts";
-import { CniFileError, createCniFile } from "../../../src/linux/cni/config-file.ts";
-import { CNI_PLUGINS, CniPluginError, installCniPlugins } from "../../../src/linux/cni/plugins.ts";
-import { DeviceError } from "../../../src/linux/wireguard/errors.ts";
-import { KeyFileError, readKey } from "../../../src/linux/wireguard/key-file.ts";
-import { readUserspace } from "../../../src/linux/wireguard/uapi-client.ts";
-import { key, prefix } from "../../../src/mesh/fixtures.test-kit.ts";
-import { assertGrowsWithInput, onlyRejects } from "./limits.ts";
-import { damagedBytes, damagedText, NASTY_JSON } from "./mutations.ts";
-import { runs } from "./runs.ts";
-import { UAPI_REPLY } from "./samples-kernel.ts";
+} from "../../../../src/lab/run/inspect/parse.ts";
+import { readWarnings } from "../../../../src/lab/run/inspect/problems.ts";
+import { CniFileError, createCniFile } from "../../../../src/linux/cni/config-file.ts";
+import { CNI_PLUGINS, CniPluginError, installCniPlugins } from "../../../../src/linux/cni/plugins.ts";
+import { DeviceError } from "../../../../src/linux/wireguard/errors.ts";
+import { KeyFileError, readKey } from "../../../../src/linux/wireguard/key-file.ts";
+import { readUserspace } from "../../../../src/linux/wireguard/uapi-client.ts";
+import { key, prefix } from "../../../../src/mesh/fixtures.test-kit.ts";
+import { UAPI_REPLY } from "../generators/kernel-samples.ts";
+import { mutatedBytes, mutatedText, NASTY_JSON } from "../generators/mutations.ts";
+import { runs } from "../runs.ts";
+import { assertLinearTime, onlyRejects } from "./assertions.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "kilomesh-fuzz-"));
 after(() => rmSync(folder, { recursive: true }));
@@ -42,10 +42,10 @@ const CONFLIST = JSON.stringify({
 describe("the key file", () => {
   const path = join(folder, "key");
 
-  it("of any content is a key, or a KeyFileError that does not repeat it", async () => {
+  it("yields a key, or a KeyFileError that does not quote the content", async () => {
     const sample = `${key(7)}\n`;
     await fc.assert(
-      fc.asyncProperty(damagedText([sample]), async (text) => {
+      fc.asyncProperty(mutatedText([sample]), async (text) => {
         writeFileSync(path, text, { mode: 0o600 });
         const read = await onlyRejects(readKey(path), KeyFileError);
         assert.ok(read === undefined || read.revealText().length === 44);
@@ -55,7 +55,7 @@ describe("the key file", () => {
     );
   });
 
-  it("that is large, a folder or a device is refused without being read", async () => {
+  it("is rejected if it is too large, a folder or a device", async () => {
     writeFileSync(path, "A".repeat(50_000_000), { mode: 0o600 });
     await assert.rejects(readKey(path), { code: "KEY_CORRUPT" });
     await assert.rejects(readKey(folder), KeyFileError);
@@ -63,16 +63,16 @@ describe("the key file", () => {
   });
 });
 
-describe("the record of CNI plugins", () => {
-  it("of any content lets no foreign plugin be replaced", async () => {
+describe("the record of installed CNI plugins", () => {
+  it("never causes a foreign plugin to be replaced", async () => {
     const [from, to] = [join(folder, "image"), join(folder, "host")];
     const record = JSON.stringify({ bridge: "0".repeat(64), portmap: "1" });
-    for (const place of [from, to]) {
-      mkdirSync(place);
-      for (const name of CNI_PLUGINS) writeFileSync(join(place, name), place);
+    for (const directory of [from, to]) {
+      mkdirSync(directory);
+      for (const name of CNI_PLUGINS) writeFileSync(join(directory, name), directory);
     }
     await fc.assert(
-      fc.asyncProperty(fc.oneof(damagedText([record]), fc.constantFrom(...NASTY_JSON)), async (text) => {
+      fc.asyncProperty(fc.oneof(mutatedText([record]), fc.constantFrom(...NASTY_JSON)), async (text) => {
         writeFileSync(join(folder, "cni-plugins.json"), text);
         await onlyRejects(installCniPlugins({ from, to, stateFolder: folder }), CniPluginError);
         for (const name of CNI_PLUGINS) assert.equal(readFileSync(join(to, name), "utf8"), to);
@@ -86,11 +86,11 @@ describe("the CNI file", () => {
   const path = join(folder, "10-kilo.conflist");
   const state = { ranges: [prefix("10.244.7.0/24")], mtu: 1370 };
 
-  it("of any content is read or not, written or refused with a CniFileError, and once written says what was asked", async () => {
+  it("is written correctly or left unchanged with a CniFileError, whatever it contained", async () => {
     const file = createCniFile({ path });
     await fc.assert(
       fc.asyncProperty(
-        fc.oneof(damagedText([CONFLIST]), fc.constantFrom(...NASTY_JSON, deepPlugin())),
+        fc.oneof(mutatedText([CONFLIST]), fc.constantFrom(...NASTY_JSON, deepPlugin())),
         async (text) => {
           writeFileSync(path, text);
           await file.read();
@@ -99,7 +99,7 @@ describe("the CNI file", () => {
             assert.equal(
               readFileSync(path, "utf8"),
               Buffer.from(text).toString(),
-              "a refused file is as it was",
+              "a rejected file is unchanged",
             );
           else assert.deepEqual(await file.read(), state);
         },
@@ -108,7 +108,7 @@ describe("the CNI file", () => {
     );
   });
 
-  it("that is large or nested thousands of levels deep is another network's, and is left as it is", async () => {
+  it("is treated as foreign and left unchanged if it is huge or deeply nested", async () => {
     for (const text of [deepPlugin(), `${CONFLIST}${" ".repeat(2_000_000)}`]) {
       writeFileSync(path, text);
       await assert.rejects(createCniFile({ path }).write(state), { code: "CNI_FOREIGN" });
@@ -118,7 +118,7 @@ describe("the CNI file", () => {
 });
 
 describe("a userspace device", () => {
-  it("that answers anything, in any pieces, is read or refused with a DeviceError", async () => {
+  it("may send any reply in any chunks; it is parsed, or rejected with a DeviceError", async () => {
     const path = join(folder, "x.sock");
     let reply: readonly Uint8Array[] = [];
     const server = createServer((socket) => {
@@ -131,7 +131,7 @@ describe("a userspace device", () => {
     await listening(server, path);
     try {
       await fc.assert(
-        fc.asyncProperty(damagedBytes([Buffer.from(UAPI_REPLY)]), fc.nat(), async (bytes, cut) => {
+        fc.asyncProperty(mutatedBytes([Buffer.from(UAPI_REPLY)]), fc.nat(), async (bytes, cut) => {
           const at = cut % (bytes.length + 1);
           reply = [bytes.subarray(0, at), bytes.subarray(at)];
           await onlyRejects(readUserspace(path), DeviceError);
@@ -144,15 +144,15 @@ describe("a userspace device", () => {
   });
 });
 
-describe("a name server", () => {
-  it("may answer anything: addresses are used, the rest is passed over, and asking never throws", async () => {
-    const answers = fc.array(damagedText(["203.0.113.1", "2001:db8::1", "127.0.0.1"]), { maxLength: 5 });
+describe("the resolver", () => {
+  it("ignores invalid DNS answers and never throws", async () => {
+    const answers = fc.array(mutatedText(["203.0.113.1", "2001:db8::1", "127.0.0.1"]), { maxLength: 5 });
     await fc.assert(
-      fc.asyncProperty(fc.array(fc.option(answers), { minLength: 1, maxLength: 4 }), async (spells) => {
+      fc.asyncProperty(fc.array(fc.option(answers), { minLength: 1, maxLength: 4 }), async (responses) => {
         let now = 0;
-        let spell = 0;
+        let index = 0;
         const lookup = async (): Promise<readonly string[]> => {
-          const answer = spells[spell++ % spells.length];
+          const answer = responses[index++ % responses.length];
           if (answer === null || answer === undefined) throw new Error("SERVFAIL");
           return answer;
         };
@@ -175,8 +175,8 @@ describe("a name server", () => {
   });
 });
 
-describe("what programs of a lab's hosts print", () => {
-  it("is read; only what is no JSON at all is an error", () => {
+describe("the lab's parsers of program output", () => {
+  it("accept malformed text and run in linear time", () => {
     const links = JSON.stringify([
       { ifname: "eth0", mtu: 1500, addr_info: [{ local: "10.0.0.1", prefixlen: 24, scope: "global" }] },
     ]);
@@ -186,9 +186,9 @@ describe("what programs of a lab's hosts print", () => {
       '{"level":"warn","msg":"node is stale","object":"Node a"}\n{"level":"info","msg":"no longer: node is stale"}';
     fc.assert(
       fc.property(
-        damagedText([dump]),
-        damagedText([log]),
-        damagedText(["0: from all lookup local\n100: from 10.0.0.0/8 lookup 1107"]),
+        mutatedText([dump]),
+        mutatedText([log]),
+        mutatedText(["0: from all lookup local\n100: from 10.0.0.0/8 lookup 1107"]),
         (dumped, logged, rules) => {
           readDevices(dumped, new Map(), 1_700_000_000);
           readWarnings("a", logged);
@@ -201,7 +201,7 @@ describe("what programs of a lab's hosts print", () => {
     assert.equal(readAddresses(links).length, 1);
     assert.equal(readRoutes(routes).length, 1);
     assert.deepEqual(readSets(""), []);
-    assertGrowsWithInput(
+    assertLinearTime(
       (size) => `${log}\n`.repeat(size),
       (text) => readWarnings("a", text),
       500,
@@ -209,7 +209,7 @@ describe("what programs of a lab's hosts print", () => {
   });
 });
 
-/** A file that is ours but for a field that no one can write out again. */
+/** Returns our configuration with one field that is nested too deeply to serialize. */
 function deepPlugin(): string {
   return CONFLIST.replace('"snat":true', `"snat":${"[".repeat(50_000)}${"]".repeat(50_000)}`);
 }

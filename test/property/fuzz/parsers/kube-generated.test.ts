@@ -3,18 +3,18 @@ import type { IncomingMessage } from "node:http";
 import { PassThrough } from "node:stream";
 import { describe, it } from "node:test";
 import fc from "fast-check";
-import { projectNode, projectPeer } from "../../../src/api/index.ts";
-import { parseRetryAfter, statusErrorOfAnswer } from "../../../src/kube/client/failures.ts";
-import { readWatch } from "../../../src/kube/client/watch.ts";
-import { loadClusterConfig } from "../../../src/kube/config/load.ts";
-import { ConfigError, KubeError } from "../../../src/kube/errors.ts";
-import { NODES } from "../../../src/kube/resources.ts";
-import { createFakeClock } from "../../../src/runtime/fake-clock.test-kit.ts";
+import { projectNode, projectPeer } from "../../../../src/api/index.ts";
+import { parseRetryAfter, statusErrorOfAnswer } from "../../../../src/kube/client/failures.ts";
+import { readWatch } from "../../../../src/kube/client/watch.ts";
+import { loadClusterConfig } from "../../../../src/kube/config/load.ts";
+import { ConfigError, KubeError } from "../../../../src/kube/errors.ts";
+import { NODES } from "../../../../src/kube/resources.ts";
+import { createFakeClock } from "../../../../src/runtime/fake-clock.test-kit.ts";
 
 const OPERATION = { verb: "watch", resource: NODES } as const;
 
-describe("whatever bytes come", () => {
-  it("a watch ends in order or with an error of ours", async () => {
+describe("the Kubernetes client on arbitrary input", () => {
+  it("ends a watch normally or with a KubeError", async () => {
     const line = fc.oneof(
       fc.json(),
       fc.string(),
@@ -36,7 +36,7 @@ describe("whatever bytes come", () => {
     );
   });
 
-  it("a failure becomes an error of ours with a short message", () => {
+  it("turns any failed response into an error that names the operation", () => {
     const status = fc.record({
       kind: fc.constant("Status"),
       reason: fc.jsonValue(),
@@ -63,7 +63,7 @@ describe("whatever bytes come", () => {
     );
   });
 
-  it("a kubeconfig is used or refused with a ConfigError", () => {
+  it("loads a kubeconfig, or rejects it with a ConfigError", () => {
     const name = fc.constant("a");
     const loose = <T>(value: fc.Arbitrary<T>) =>
       fc.oneof({ weight: 29, arbitrary: value }, { weight: 1, arbitrary: fc.jsonValue() });
@@ -111,10 +111,10 @@ describe("whatever bytes come", () => {
       ),
       { numRuns: 1_000 },
     );
-    assert.ok(used > 0, "no generated kubeconfig was usable: the property looks at nothing");
+    assert.ok(used > 0, "no generated kubeconfig was usable, so the property is vacuous");
   });
 
-  it("an object of any shape is projected to the types promised", () => {
+  it("projects an object of any shape to the declared types", () => {
     const project = projectNode("region");
     fc.assert(
       fc.property(fc.jsonValue(), fc.jsonValue(), fc.jsonValue(), (spec, status, values) => {

@@ -1,23 +1,23 @@
-/** What people and other agents write into objects: annotations, fields, prefixes, endpoints, keys. */
+/** Fuzzes the parsers of annotations, prefixes, endpoints and keys. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import fc from "fast-check";
-import { parseAddress, parseInterfaceAddress, parsePrefix } from "../../../src/ip/index.ts";
-import { readAcceptance } from "../../../src/mesh/facts/acceptance.ts";
+import { parseAddress, parseInterfaceAddress, parsePrefix } from "../../../../src/ip/index.ts";
+import { readAcceptance } from "../../../../src/mesh/facts/acceptance.ts";
 import {
   readBareAddress,
   readGranularity,
   readKeepalive,
   readPrefixList,
-} from "../../../src/mesh/facts/annotations.ts";
-import { readDiscoveredEndpoints } from "../../../src/mesh/facts/discovered-endpoints.ts";
-import { meshMode } from "../../../src/mesh/facts/mode.ts";
-import { f3, key, p1, planInput } from "../../../src/mesh/fixtures.test-kit.ts";
-import { type NodeObject, type PeerObject, planHost } from "../../../src/mesh/index.ts";
-import { parseEndpoint, parsePort, parsePublicKey, SecretKey } from "../../../src/wireguard/index.ts";
-import { assertGrowsWithInput } from "./limits.ts";
-import { damagedText, NASTY_JSON } from "./mutations.ts";
-import { runs } from "./runs.ts";
+} from "../../../../src/mesh/facts/annotations.ts";
+import { readDiscoveredEndpoints } from "../../../../src/mesh/facts/discovered-endpoints.ts";
+import { meshMode } from "../../../../src/mesh/facts/mode.ts";
+import { f3, key, p1, planInput } from "../../../../src/mesh/fixtures.test-kit.ts";
+import { type NodeObject, type PeerObject, planHost } from "../../../../src/mesh/index.ts";
+import { parseEndpoint, parsePort, parsePublicKey, SecretKey } from "../../../../src/wireguard/index.ts";
+import { mutatedText, NASTY_JSON } from "../generators/mutations.ts";
+import { runs } from "../runs.ts";
+import { assertLinearTime } from "./assertions.ts";
 
 const ADDRESSES = [
   "10.0.0.1",
@@ -34,13 +34,13 @@ const DISCOVERED = JSON.stringify({
   [key(3)]: { IP: "fd00::1", Port: 1 },
 });
 
-describe("texts of objects", () => {
-  it("that are damaged are read as what they canonically say, or not at all", () => {
+describe("text in objects", () => {
+  it("yields a valid address, endpoint or key, or nothing", () => {
     fc.assert(
       fc.property(
-        damagedText(ADDRESSES),
-        damagedText(ENDPOINTS),
-        damagedText([key(1)]),
+        mutatedText(ADDRESSES),
+        mutatedText(ENDPOINTS),
+        mutatedText([key(1)]),
         (address, endpoint, keyText) => {
           for (const read of [
             parseAddress(address),
@@ -63,9 +63,9 @@ describe("texts of objects", () => {
     );
   });
 
-  it("of what a cluster accepts allow nothing where no prefix stands, and nothing to who is not named", () => {
+  it("grants accepted networks only for listed prefixes and named clusters", () => {
     fc.assert(
-      fc.property(damagedText(["10.2.0.0/16, fd00::/48", ...ADDRESSES, ...NASTY_JSON]), (text) => {
+      fc.property(mutatedText(["10.2.0.0/16, fd00::/48", ...ADDRESSES, ...NASTY_JSON]), (text) => {
         const { acceptance, invalid } = readAcceptance({ b: text });
         assert.ok(invalid.length <= text.length);
         for (const prefix of ADDRESSES.flatMap((address) => parsePrefix(address) ?? [])) {
@@ -78,9 +78,9 @@ describe("texts of objects", () => {
     );
   });
 
-  it("of annotations are read or passed over", () => {
+  it("in annotations is parsed or ignored", () => {
     fc.assert(
-      fc.property(damagedText([DISCOVERED, "192.168.1.0/24, 10.0.0.0/8", "25", "full"]), (text) => {
+      fc.property(mutatedText([DISCOVERED, "192.168.1.0/24, 10.0.0.0/8", "25", "full"]), (text) => {
         for (const { endpoint } of readDiscoveredEndpoints(text) ?? []) assert.ok(endpoint.port > 0);
         const { prefixes, invalid } = readPrefixList(text);
         assert.ok(prefixes.length + invalid.length <= text.length + 1);
@@ -100,25 +100,25 @@ describe("texts of objects", () => {
       assert.ok(readDiscoveredEndpoints(json) === undefined || json === "" || json.includes("{"));
   });
 
-  it("of 100,000 characters take time by their length", () => {
-    assertGrowsWithInput((size) => "10.0.0.0/8,".repeat(size), readPrefixList, 1_000);
-    assertGrowsWithInput(
+  it("is parsed in linear time", () => {
+    assertLinearTime((size) => "10.0.0.0/8,".repeat(size), readPrefixList, 1_000);
+    assertLinearTime(
       (size) => "1.".repeat(size),
       (text) => [parsePrefix(text), parseEndpoint(text)],
       20_000,
     );
-    assertGrowsWithInput((size) => `${"a-".repeat(size)}:`, parseEndpoint, 20_000);
-    assertGrowsWithInput((size) => `${":".repeat(size)}/`, parseInterfaceAddress, 20_000);
-    assertGrowsWithInput(discoveredOf, readDiscoveredEndpoints, 300);
+    assertLinearTime((size) => `${"a-".repeat(size)}:`, parseEndpoint, 20_000);
+    assertLinearTime((size) => `${":".repeat(size)}/`, parseInterfaceAddress, 20_000);
+    assertLinearTime(discoveredOf, readDiscoveredEndpoints, 300);
   });
 });
 
-describe("one object as large as an API server takes it", () => {
-  it("costs a plan time by the number of its prefixes, whatever they meet", () => {
+describe("an object with very many prefixes", () => {
+  it("is planned in near-linear time, whatever the prefixes overlap", () => {
     for (const base of ["10.244", "203.0"]) {
-      assertGrowsWithInput((size) => peersOf(size, base), planWith, 100);
+      assertLinearTime((size) => peersOf(size, base), planWith, 100);
     }
-    assertGrowsWithInput((size) => nodesOf(size, "192.168"), planOfNodes, 100);
+    assertLinearTime((size) => nodesOf(size, "192.168"), planOfNodes, 100);
   });
 });
 
@@ -135,7 +135,7 @@ function prefixesOf(size: number, base: string): string[] {
   return Array.from({ length: size }, (_, i) => `${base}.${(i >> 6) & 255}.${(i & 63) * 4}/30`);
 }
 
-/** A Peer with many prefixes, and one that claims all around them. */
+/** Returns a Peer with many prefixes, and another whose prefixes contain them all. */
 function peersOf(size: number, base: string): PeerObject[] {
   const wide = { ...p1({ allowedIPs: [`${base}.0.0/15`, `${base}.0.0/16`] }) };
   return [

@@ -1,16 +1,16 @@
-/** What nodes, Peers and ClusterMesh objects of other clusters say: whoever owns one of them may be hostile. */
+/** Fuzzes the Nodes and Peers of member clusters, whose owners may be hostile. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import fc from "fast-check";
-import { planClusters, readHeldPeer } from "../../../src/clustermesh/plan/index.ts";
-import { hub, key, node, pair, peersOf } from "../../../src/clustermesh/plan/plan.test-kit.ts";
-import { assertGrowsWithInput } from "./limits.ts";
-import { damagedText, NASTY_JSON } from "./mutations.ts";
-import { runs } from "./runs.ts";
+import { planClusters, readHeldPeer } from "../../../../src/clustermesh/plan/index.ts";
+import { hub, key, node, pair, peersOf } from "../../../../src/clustermesh/plan/plan.test-kit.ts";
+import { mutatedText, NASTY_JSON } from "../generators/mutations.ts";
+import { runs } from "../runs.ts";
+import { assertLinearTime } from "./assertions.ts";
 
-const HEARD = JSON.stringify({ [key(1)]: { IP: "203.0.113.7", Port: 51820, Zone: "" } });
+const DISCOVERED = JSON.stringify({ [key(1)]: { IP: "203.0.113.7", Port: 51820, Zone: "" } });
 const TEXTS = [
-  HEARD,
+  DISCOVERED,
   "203.0.113.1:51820",
   "[2001:db8::1]:1",
   "node.example:51820",
@@ -29,19 +29,19 @@ const NAMES = [
   "internal-ip",
 ];
 
-/** A hub in which cluster `a` is damaged: `b` and `c` are as they should be. */
-function damaged(annotations: Readonly<Record<string, string>>, pods: string, address: string) {
-  const sound = { name: "a1", key: key(1), pods: ["10.1.1.0/24"], wireguardIP: "10.1.255.1/24" };
+/** Returns a mesh in which the node of cluster `a` is malformed, while `b` and `c` are valid. */
+function meshWithBadNode(annotations: Readonly<Record<string, string>>, pods: string, address: string) {
+  const valid = { name: "a1", key: key(1), pods: ["10.1.1.0/24"], wireguardIP: "10.1.255.1/24" };
   return hub({
     a: {
       networks: ["10.1.0.0/16"],
-      nodes: [node({ ...sound, pods: [pods], internal: [address], external: [address], annotations })],
+      nodes: [node({ ...valid, pods: [pods], internal: [address], external: [address], annotations })],
     },
     b: {
       networks: ["10.2.0.0/16"],
       nodes: [
         node({
-          ...sound,
+          ...valid,
           name: "b1",
           key: key(2),
           pods: ["10.2.1.0/24"],
@@ -54,7 +54,7 @@ function damaged(annotations: Readonly<Record<string, string>>, pods: string, ad
       networks: ["10.3.0.0/16"],
       nodes: [
         node({
-          ...sound,
+          ...valid,
           name: "c1",
           key: key(3),
           pods: ["10.3.1.0/24"],
@@ -66,21 +66,21 @@ function damaged(annotations: Readonly<Record<string, string>>, pods: string, ad
   });
 }
 
-describe("a damaged node of one cluster", () => {
-  it("is carried or left out, and changes nothing between the others", () => {
-    const whole = peersOf(pair(damaged({}, "10.1.1.0/24", "192.168.1.1"), "b", "c"));
-    const text = damagedText(TEXTS);
+describe("a malformed node in one cluster", () => {
+  it("does not affect the Peers between the other clusters", () => {
+    const expected = peersOf(pair(meshWithBadNode({}, "10.1.1.0/24", "192.168.1.1"), "b", "c"));
+    const text = mutatedText(TEXTS);
     fc.assert(
       fc.property(
         fc.dictionary(fc.constantFrom(...NAMES), text),
         text,
         text,
         (annotations, pods, address) => {
-          const input = damaged(annotations, pods, address);
-          assert.deepEqual(peersOf(pair(input, "b", "c")), whole);
+          const input = meshWithBadNode(annotations, pods, address);
+          assert.deepEqual(peersOf(pair(input, "b", "c")), expected);
           for (const { message } of planClusters(input).meshes.get("kilo/mesh")?.members[0]?.exported
             ?.skipped ?? []) {
-            assert.ok(message.length < 1000, "a message of any length");
+            assert.ok(message.length < 1000, "the message is too long");
           }
         },
       ),
@@ -88,9 +88,9 @@ describe("a damaged node of one cluster", () => {
     );
   });
 
-  it("costs what it is long, however many addresses and entries it has", () => {
+  it("takes linear time to plan, however many addresses it has", () => {
     const make = (size: number) => {
-      const heard = Object.fromEntries(
+      const discovered = Object.fromEntries(
         Array.from({ length: size }, (_, i) => [key(i), { IP: "203.0.113.7", Port: 1 }]),
       );
       const addresses = Array.from({ length: size }, (_, i) => `192.168.${(i >> 8) & 255}.${i & 255}`);
@@ -100,7 +100,7 @@ describe("a damaged node of one cluster", () => {
         wireguardIP: "10.1.255.1/24",
         internal: addresses,
         annotations: {
-          "discovered-endpoints": JSON.stringify(heard),
+          "discovered-endpoints": JSON.stringify(discovered),
           "allowed-location-ips": addresses.join(),
         },
       });
@@ -109,14 +109,14 @@ describe("a damaged node of one cluster", () => {
         b: { networks: ["10.2.0.0/16"] },
       });
     };
-    assertGrowsWithInput(make, (input) => planClusters(input), 5_000);
+    assertLinearTime(make, (input) => planClusters(input), 5_000);
     const [peer] = peersOf(pair(make(100_000), "a", "b"));
-    assert.ok((peer?.allowedIPs.length ?? 0) < 30, "a Peer with as many addresses as its node says");
+    assert.ok((peer?.allowedIPs.length ?? 0) < 30, "the Peer's allowed IPs are not capped");
   });
 });
 
-describe("a Peer that stands in a cluster", () => {
-  it("may hold anything", () => {
+describe("an existing Peer", () => {
+  it("is parsed to a stable canonical form, whatever its spec", () => {
     for (const spec of NASTY_JSON) readHeldPeer({ metadata: { name: "x" }, spec });
     fc.assert(
       fc.property(

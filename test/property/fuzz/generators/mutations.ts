@@ -1,46 +1,49 @@
-/** Input as it comes from outside: valid samples that something has damaged, and things that were never valid. */
+/** Generates malformed input, by mutating valid samples and from fixed pathological cases. */
 import fc from "fast-check";
 
-/** One damage to bytes. Positions are drawn once for all lengths: `at` and `length` are taken modulo what there is. */
-interface Damage {
+/** One mutation. `at` wraps around and `length` is clipped, so that it applies to input of any size. */
+interface Mutation {
   readonly kind: "flip" | "set" | "set16" | "set32" | "cut" | "drop" | "insert" | "double" | "zero";
   readonly at: number;
   readonly length: number;
   readonly value: number;
 }
 
-/** Lengths, counts and offsets that decoders stumble over. */
+/** Boundary values for lengths, counts and offsets. */
 const EDGES = [
   0, 1, 2, 3, 4, 5, 7, 8, 15, 16, 0x7f, 0x80, 0xff, 0x100, 0x7fff, 0x8000, 0xffff, 0x7fffffff, 0xffffffff,
 ];
 
-/** Samples with one to six damages, and now and then plain noise. */
-export function damagedBytes(samples: readonly Uint8Array[]): fc.Arbitrary<Uint8Array> {
+/** Generates samples with up to six mutations, and occasionally random bytes. */
+export function mutatedBytes(samples: readonly Uint8Array[]): fc.Arbitrary<Uint8Array> {
   const damaged = fc
-    .tuple(fc.constantFrom(...samples), fc.array(damage(), { minLength: 0, maxLength: 6 }))
-    .map(([sample, damages]) => damages.reduce(applyDamage, Uint8Array.from(sample)));
+    .tuple(fc.constantFrom(...samples), fc.array(mutation(), { minLength: 0, maxLength: 6 }))
+    .map(([sample, mutations]) => mutations.reduce(applyMutation, Uint8Array.from(sample)));
   return fc.oneof(
     { weight: 9, arbitrary: damaged },
     { weight: 1, arbitrary: fc.uint8Array({ maxLength: 300 }) },
   );
 }
 
-/** The same for texts: damaged as UTF-8, so that characters are cut too, and with what means something to parsers put in. */
-export function damagedText(samples: readonly string[]): fc.Arbitrary<string> {
-  const bytes = damagedBytes(samples.map((text) => new TextEncoder().encode(text)));
+/**
+ * Mutates the samples' UTF-8 bytes, which can split characters, and inserts tokens that parsers treat
+ * specially.
+ */
+export function mutatedText(samples: readonly string[]): fc.Arbitrary<string> {
+  const bytes = mutatedBytes(samples.map((text) => new TextEncoder().encode(text)));
   const plain = bytes.map((value) => Buffer.from(value).toString("utf8"));
-  const spiced = fc.tuple(plain, fc.nat(), fc.constantFrom(...SPICE)).map(([text, at, spice]) => {
+  const withToken = fc.tuple(plain, fc.nat(), fc.constantFrom(...SPECIAL_TOKENS)).map(([text, at, token]) => {
     const position = at % (text.length + 1);
-    return text.slice(0, position) + spice + text.slice(position);
+    return text.slice(0, position) + token + text.slice(position);
   });
   return fc.oneof(
     { weight: 4, arbitrary: plain },
-    { weight: 4, arbitrary: spiced },
+    { weight: 4, arbitrary: withToken },
     { weight: 1, arbitrary: fc.string() },
   );
 }
 
-const SPICE = [
+const SPECIAL_TOKENS = [
   "\0",
   "\n",
   "\r\n\r\n",
@@ -69,7 +72,7 @@ const SPICE = [
   "\u202e",
 ];
 
-/** JSON texts that are hard on whoever walks through them. */
+/** JSON that is deeply nested, oversized, empty or aimed at prototypes. */
 export const NASTY_JSON: readonly string[] = [
   "[".repeat(100_000),
   `${"[".repeat(50_000)}${"]".repeat(50_000)}`,
@@ -82,7 +85,7 @@ export const NASTY_JSON: readonly string[] = [
   "\ufeff{}",
 ];
 
-/** The same in YAML: each alias doubles what a walk through it meets; one holds itself. */
+/** The same for YAML, including exponentially expanding and self-referencing aliases. */
 export const NASTY_YAML: readonly string[] = [
   [
     "a0: &a0 [x]",
@@ -102,9 +105,9 @@ export const NASTY_YAML: readonly string[] = [
   "--- &a\n".repeat(1_000),
 ];
 
-function damage(): fc.Arbitrary<Damage> {
+function mutation(): fc.Arbitrary<Mutation> {
   return fc.record({
-    kind: fc.constantFrom<Damage["kind"][]>(
+    kind: fc.constantFrom<Mutation["kind"][]>(
       "flip",
       "set",
       "set16",
@@ -121,13 +124,13 @@ function damage(): fc.Arbitrary<Damage> {
   });
 }
 
-function applyDamage(bytes: Uint8Array, { kind, at, length, value }: Damage): Uint8Array {
+function applyMutation(bytes: Uint8Array, { kind, at, length, value }: Mutation): Uint8Array {
   if (bytes.length === 0) return bytes;
   const from = at % bytes.length;
   const to = Math.min(from + length, bytes.length);
   const copy = Uint8Array.from(bytes);
   const view = new DataView(copy.buffer);
-  // Lengths in netlink stand at even places.
+  // Netlink length fields are at even offsets.
   const even = from & ~1;
   switch (kind) {
     case "flip":

@@ -1,29 +1,29 @@
-/** What a user gives to kg: arguments, and objects in files. */
+/** Fuzzes kg's command-line arguments and manifest files. */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { describe, it } from "node:test";
 import fc from "fast-check";
-import { InputError, UsageError } from "../../../src/cli/framework/errors.ts";
-import { parseDuration } from "../../../src/cli/framework/flag-types.ts";
-import { parseFlags } from "../../../src/cli/framework/flags.ts";
-import { AGENT_FLAGS } from "../../../src/cli/kg/flags.ts";
-import { checkPlanFlags, PLAN_FLAGS, parseNow } from "../../../src/cli/kg/plan-flags.ts";
-import { BEHIND_NAT, kg, MISTAKES, TWO_LOCATIONS } from "../../../src/cli/kg/program.test-kit.ts";
-import { readDocuments } from "../../../src/cli/manifests/documents.ts";
-import { ListenError, parseListen } from "../../../src/telemetry/http.ts";
-import { parseLogLevel } from "../../../src/telemetry/log/logger.ts";
-import { assertGrowsWithInput, onlyThrows } from "./limits.ts";
-import { damagedText, NASTY_JSON, NASTY_YAML } from "./mutations.ts";
-import { rawNode, rawPeer } from "./objects.ts";
-import { runs } from "./runs.ts";
+import { InputError, UsageError } from "../../../../src/cli/framework/errors.ts";
+import { parseDuration } from "../../../../src/cli/framework/flag-types.ts";
+import { parseFlags } from "../../../../src/cli/framework/flags.ts";
+import { AGENT_FLAGS } from "../../../../src/cli/kg/flags.ts";
+import { checkPlanFlags, PLAN_FLAGS, parseNow } from "../../../../src/cli/kg/plan-flags.ts";
+import { BEHIND_NAT, kg, MISTAKES, TWO_LOCATIONS } from "../../../../src/cli/kg/program.test-kit.ts";
+import { readDocuments } from "../../../../src/cli/manifests/documents.ts";
+import { ListenError, parseListen } from "../../../../src/telemetry/http.ts";
+import { parseLogLevel } from "../../../../src/telemetry/log/logger.ts";
+import { mutatedText, NASTY_JSON, NASTY_YAML } from "../generators/mutations.ts";
+import { rawNode, rawPeer } from "../generators/objects.ts";
+import { runs } from "../runs.ts";
+import { assertLinearTime, onlyThrows } from "./assertions.ts";
 
 const EXAMPLES = [TWO_LOCATIONS, BEHIND_NAT, MISTAKES].map((path) => readFileSync(path, "utf8"));
 
-/** Longer than this a timer of Node's fires at once, again and again. */
-const LONGEST_TIMER_MS = 2 ** 31 - 1;
+/** Node.js fires a timer with a longer delay immediately. */
+const MAX_TIMER_MS = 2 ** 31 - 1;
 
 describe("arguments", () => {
-  it("that are damaged are read, or refused with a UsageError", () => {
+  it("are parsed, or rejected with a UsageError", () => {
     const samples = [
       "--subnet=10.4.0.0/16",
       "--resync-period=30s",
@@ -35,7 +35,7 @@ describe("arguments", () => {
       "--",
     ];
     fc.assert(
-      fc.property(fc.array(damagedText(samples), { maxLength: 4 }), (args) => {
+      fc.property(fc.array(mutatedText(samples), { maxLength: 4 }), (args) => {
         onlyThrows(() => parseFlags(AGENT_FLAGS, args), UsageError);
         onlyThrows(
           () => checkPlanFlags(parseFlags(PLAN_FLAGS, ["-f", "-", "--hostname", "a", ...args]).values),
@@ -46,25 +46,25 @@ describe("arguments", () => {
     );
   });
 
-  it("that are periods fit a timer", () => {
+  it("never yield a period that overflows a timer", () => {
     for (const text of ["600h", "10000000h", `${"9".repeat(400)}h`]) {
       assert.throws(() => parseFlags(AGENT_FLAGS, [`--resync-period=${text}`]), UsageError, text);
     }
     fc.assert(
-      fc.property(damagedText(["30s", "1m30s", "1.5h", "300ms"]), (text) => {
+      fc.property(mutatedText(["30s", "1m30s", "1.5h", "300ms"]), (text) => {
         const milliseconds = parseDuration(text);
         assert.ok(milliseconds === undefined || !Number.isNaN(milliseconds));
         const flags = onlyThrows(() => parseFlags(AGENT_FLAGS, [`--resync-period=${text}`]), UsageError);
-        assert.ok(flags === undefined || flags.values.resyncPeriod <= LONGEST_TIMER_MS);
+        assert.ok(flags === undefined || flags.values.resyncPeriod <= MAX_TIMER_MS);
       }),
       runs(150),
     );
   });
 
-  it("that are times, addresses and levels are read or refused", () => {
+  it("with times, addresses and log levels are parsed or rejected", () => {
     fc.assert(
       fc.property(
-        damagedText(["2026-01-31T12:00:00Z", "1700000000", ":1107", "[::1]:1107", "info"]),
+        mutatedText(["2026-01-31T12:00:00Z", "1700000000", ":1107", "[::1]:1107", "info"]),
         (text) => {
           const now = onlyThrows(() => parseNow(text), UsageError);
           assert.ok(now === undefined || Number.isSafeInteger(now));
@@ -78,11 +78,11 @@ describe("arguments", () => {
   });
 });
 
-describe("objects in files", () => {
-  it("that are damaged YAML are documents, or refused with an InputError", () => {
+describe("manifests", () => {
+  it("are parsed, or rejected with an InputError", () => {
     let read = 0;
     fc.assert(
-      fc.property(damagedText(EXAMPLES), (text) => {
+      fc.property(mutatedText(EXAMPLES), (text) => {
         read += onlyThrows(() => readDocuments("x", text), InputError)?.length ?? 0;
       }),
       runs(
@@ -90,16 +90,16 @@ describe("objects in files", () => {
         EXAMPLES.map((example): [string] => [example]),
       ),
     );
-    assert.ok(read > 0, "nothing could be read: the property looks at nothing");
+    assert.ok(read > 0, "nothing could be read, so the property is vacuous");
     for (const text of [...NASTY_JSON, ...NASTY_YAML]) onlyThrows(() => readDocuments("x", text), InputError);
-    assertGrowsWithInput(
+    assertLinearTime(
       (size) => "kind: A\n---\n".repeat(size),
       (text) => readDocuments("x", text),
       400,
     );
   });
 
-  it("of any content end kg plan with one of its codes, in few words, and without a preshared key", async () => {
+  it("never crash kg plan, flood its stderr or reveal a preshared key", async () => {
     const secret = "c2VjcmV0c2VjcmV0c2VjcmV0c2VjcmV0c2VjcmV0MTI=";
     const objects = fc
       .array(fc.oneof(rawNode("a1"), rawNode("b1"), rawPeer("lap")), { maxLength: 3 })
@@ -118,7 +118,7 @@ describe("objects in files", () => {
       });
     const text = fc.oneof(
       fc.constantFrom(...NASTY_YAML),
-      damagedText([...EXAMPLES, `presharedKey: ${secret}`]),
+      mutatedText([...EXAMPLES, `presharedKey: ${secret}`]),
       objects,
     );
     await fc.assert(
@@ -128,29 +128,29 @@ describe("objects in files", () => {
           input,
         );
         assert.ok([0, 1, 2, 3].includes(status), `exit code ${status}`);
-        assert.ok(stderr.length < 10_000, `${stderr.length} characters of complaint`);
+        assert.ok(stderr.length < 10_000, `${stderr.length} characters on stderr`);
         assert.doesNotMatch(stdout + stderr, /c2VjcmV0c2VjcmV0/);
-        assert.doesNotMatch(stderr, /at .*\.ts:\d+/, "a stack is shown");
+        assert.doesNotMatch(stderr, /at .*\.ts:\d+/, "a stack trace was printed");
       }),
       runs(30),
     );
   });
 
-  it("that are a damaged ClusterMesh end kg clustermesh plan with one of its codes, in few words", async () => {
+  it("never crash kg clustermesh plan or flood its stderr", async () => {
     const folder = "docs/examples/clustermesh";
     const mesh = readFileSync(`${folder}/mesh.yaml`, "utf8");
     const others = ["--cluster", `cluster-a=${folder}/a.yaml`, "--cluster", `cluster-b=${folder}/b.yaml`];
     const codes = new Set<number>();
     await fc.assert(
-      fc.asyncProperty(fc.oneof(fc.constantFrom(...NASTY_YAML), damagedText([mesh])), async (input) => {
+      fc.asyncProperty(fc.oneof(fc.constantFrom(...NASTY_YAML), mutatedText([mesh])), async (input) => {
         const { status, stderr } = await kg(["clustermesh", "plan", "-f", "-", ...others], input);
         codes.add(status);
         assert.ok([0, 1, 2, 3].includes(status), `exit code ${status}`);
-        assert.ok(stderr.length < 10_000, `${stderr.length} characters of complaint`);
-        assert.doesNotMatch(stderr, /at .*\.ts:\d+/, "a stack is shown");
+        assert.ok(stderr.length < 10_000, `${stderr.length} characters on stderr`);
+        assert.doesNotMatch(stderr, /at .*\.ts:\d+/, "a stack trace was printed");
       }),
       runs(30, [[mesh]]),
     );
-    assert.ok(codes.has(0), "nothing could be planned: the property looks at nothing");
+    assert.ok(codes.has(0), "nothing could be planned, so the property is vacuous");
   });
 });

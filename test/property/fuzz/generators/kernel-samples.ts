@@ -1,18 +1,23 @@
-/** Valid answers of a kernel, of wireguard-go and of nft: what damage is done to. */
+/** Valid replies from the kernel, wireguard-go and nft, for the fuzzer to mutate. */
 
-import { fixedChains, kernelSetName, TABLE_FAMILY } from "../../../src/linux/firewall/rules.ts";
-import { addAddressRequest } from "../../../src/linux/links/addresses.ts";
-import { ByteWriter } from "../../../src/linux/netlink/bytes.ts";
-import { writeMessage } from "../../../src/linux/netlink/message.ts";
-import { addRouteRequest } from "../../../src/linux/routes/codec.ts";
-import { endpoint, prefixes, publicKey, secretKey } from "../../../src/linux/wireguard/fixtures.test-kit.ts";
-import { encodeSet } from "../../../src/linux/wireguard/genetlink.ts";
-import { address, prefix } from "../../../src/mesh/fixtures.test-kit.ts";
-import { NFT_TABLE, SET_NAMES } from "../../../src/mesh/index.ts";
+import { fixedChains, kernelSetName, TABLE_FAMILY } from "../../../../src/linux/firewall/rules.ts";
+import { addAddressRequest } from "../../../../src/linux/links/addresses.ts";
+import { ByteWriter } from "../../../../src/linux/netlink/bytes.ts";
+import { writeMessage } from "../../../../src/linux/netlink/message.ts";
+import { addRouteRequest } from "../../../../src/linux/routes/codec.ts";
+import {
+  endpoint,
+  prefixes,
+  publicKey,
+  secretKey,
+} from "../../../../src/linux/wireguard/fixtures.test-kit.ts";
+import { encodeSet } from "../../../../src/linux/wireguard/genetlink.ts";
+import { address, prefix } from "../../../../src/mesh/fixtures.test-kit.ts";
+import { NFT_TABLE, SET_NAMES } from "../../../../src/mesh/index.ts";
 
 const ROUTE = { table: 254, protocol: 171, metric: 0, source: undefined, link: 3 } as const;
 
-/** Routes of both families, an address, a link with its kind, a rule, an error with the kernel's words, the end of a dump. */
+/** Routes of both families and the end of a dump, an address, a link, a rule, and an error with a message. */
 export const NETLINK_DATAGRAMS: readonly Uint8Array[] = [
   datagram(
     [
@@ -84,7 +89,7 @@ export const NETLINK_DATAGRAMS: readonly Uint8Array[] = [
   ]),
 ];
 
-/** One device with peers of both families, as the kernel lays it out. */
+/** A device with peers of both families, in generic netlink format. */
 export const DEVICE_PAYLOAD: Uint8Array = firstOf(
   encodeSet("kilo0", {
     privateKey: secretKey(1),
@@ -131,11 +136,11 @@ export const LISTING: string = JSON.stringify({
 });
 
 function listed(): object[] {
-  const ours = { family: TABLE_FAMILY, table: NFT_TABLE };
+  const inTable = { family: TABLE_FAMILY, table: NFT_TABLE };
   const sets = SET_NAMES.flatMap((name) => {
     return ([4, 6] as const).map((family) => ({
       set: {
-        ...ours,
+        ...inTable,
         name: kernelSetName(name, family),
         type: `ipv${family}_addr`,
         flags: ["interval"],
@@ -153,10 +158,10 @@ function listed(): object[] {
   const heads = chains.map(({ name, hook }) => {
     const attributes =
       hook === undefined ? {} : { type: hook.type, hook: hook.name, prio: hook.priority, policy: "accept" };
-    return { chain: { ...ours, name, ...attributes } };
+    return { chain: { ...inTable, name, ...attributes } };
   });
   const rules = chains.flatMap(({ name, rules: own }) =>
-    own.map(({ comment }) => ({ rule: { ...ours, chain: name, comment } })),
+    own.map(({ comment }) => ({ rule: { ...inTable, chain: name, comment } })),
   );
   return [{ table: { family: TABLE_FAMILY, name: NFT_TABLE } }, ...sets, ...heads, ...rules];
 }

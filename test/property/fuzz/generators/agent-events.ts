@@ -1,46 +1,51 @@
-/** What can happen to an agent, in any order: objects change, somebody else changes the host, the API server goes, the agent is restarted. */
+/** Random events for an agent: object changes, host drift, API server outages and restarts. */
 import fc from "fast-check";
-import { keyOf, type NodeSketch, nodeOf, peerOf } from "../../../src/agent/testing/fake-cluster.test-kit.ts";
-import type { Stage } from "../../../src/agent/testing/harness.test-kit.ts";
-import type { MemoryHost } from "../../../src/linux/testing/index.ts";
-import { prefix } from "../../../src/mesh/fixtures.test-kit.ts";
-import { ANNOTATIONS, ROUTE_PROTOCOL, routeKey } from "../../../src/mesh/index.ts";
+import {
+  keyOf,
+  type NodeSketch,
+  nodeOf,
+  peerOf,
+} from "../../../../src/agent/testing/fake-cluster.test-kit.ts";
+import type { Stage } from "../../../../src/agent/testing/harness.test-kit.ts";
+import type { MemoryHost } from "../../../../src/linux/testing/index.ts";
+import { prefix } from "../../../../src/mesh/fixtures.test-kit.ts";
+import { ANNOTATIONS, ROUTE_PROTOCOL, routeKey } from "../../../../src/mesh/index.ts";
 
-export interface Happening {
-  /** For the report of a counterexample. */
-  readonly what: string;
-  readonly happen: (stage: Stage) => Promise<void> | void;
+export interface AgentEvent {
+  /** Shown in the report of a counterexample. */
+  readonly description: string;
+  readonly apply: (harness: Stage) => Promise<void> | void;
 }
 
-/** One happening. Times pass between two of them, from nothing to longer than any session or freshness lasts. */
-export function happenings(): fc.Arbitrary<Happening> {
+/** Generates one event. The waits range from milliseconds to longer than a session or liveness timeout. */
+export function agentEvents(): fc.Arbitrary<AgentEvent> {
   return fc.oneof(
     { weight: 6, arbitrary: nodeChanges() },
     { weight: 3, arbitrary: peerChanges() },
     { weight: 4, arbitrary: fc.constantFrom(...DRIFT) },
     { weight: 3, arbitrary: connections() },
-    { weight: 2, arbitrary: fc.constantFrom(...LIFE) },
+    { weight: 2, arbitrary: fc.constantFrom(...AGENT_FAULTS) },
     { weight: 4, arbitrary: waiting() },
   );
 }
 
-/** Puts an end to all that keeps an agent from its plan: whoever was away is back, and nothing fails any more. */
-export async function heal(stage: Stage): Promise<void> {
-  stage.host.failWhen(undefined);
-  stage.host.losePeersOnRead = false;
-  stage.mute.clear();
-  stage.peersAnswer = true;
-  stage.cluster.othersLive = true;
-  stage.cluster.othersAhead = 0;
-  stage.cluster.synced = true;
-  stage.cluster.setNode(nodeOf({ ...OWN, podCIDR: "10.244.0.0/24" }));
-  await stage.reconnect();
-  stage.cluster.checkInOthers();
+/** Ends every injected fault, so that the agent can converge. */
+export async function heal(harness: Stage): Promise<void> {
+  harness.host.failWhen(undefined);
+  harness.host.losePeersOnRead = false;
+  harness.mute.clear();
+  harness.peersAnswer = true;
+  harness.cluster.othersLive = true;
+  harness.cluster.othersAhead = 0;
+  harness.cluster.synced = true;
+  harness.cluster.setNode(nodeOf({ ...OWN, podCIDR: "10.244.0.0/24" }));
+  await harness.reconnect();
+  harness.cluster.checkInOthers();
 }
 
 const OWN = { name: "a1", location: "A" };
 
-function nodeChanges(): fc.Arbitrary<Happening> {
+function nodeChanges(): fc.Arbitrary<AgentEvent> {
   const sketch: fc.Arbitrary<NodeSketch> = fc
     .record({
       name: fc.constantFrom("a0", "a2", "b1", "b2", "c1"),
@@ -71,11 +76,11 @@ function nodeChanges(): fc.Arbitrary<Happening> {
       annotations: { "allowed-location-ips": locationIPs },
     }));
   const set = sketch.map((drawn) =>
-    happening(`node ${JSON.stringify(drawn)}`, ({ cluster }) => cluster.setNode(nodeOf(drawn))),
+    agentEvent(`node ${JSON.stringify(drawn)}`, ({ cluster }) => cluster.setNode(nodeOf(drawn))),
   );
   const gone = fc
     .constantFrom("a2", "b1", "b2")
-    .map((name) => happening(`node ${name} is deleted`, ({ cluster }) => cluster.removeNode(name)));
+    .map((name) => agentEvent(`node ${name} is deleted`, ({ cluster }) => cluster.removeNode(name)));
   const annotation = fc
     .tuple(
       fc.constantFrom("a1", "a2", "b1"),
@@ -92,19 +97,19 @@ function nodeChanges(): fc.Arbitrary<Happening> {
       ),
     )
     .map(([name, [annotation, text]]) => {
-      return happening(`${name}: ${annotation} is ${text}`, ({ cluster }) =>
+      return agentEvent(`${name}: ${annotation} is ${text}`, ({ cluster }) =>
         cluster.annotate(name, { [annotation]: text }),
       );
     });
   const own = fc
     .constantFrom("10.244.0.0/24", "10.244.9.0/24", undefined)
     .map((podCIDR) =>
-      happening(`own pod CIDR ${podCIDR}`, ({ cluster }) => cluster.setNode(nodeOf({ ...OWN, podCIDR }))),
+      agentEvent(`own pod CIDR ${podCIDR}`, ({ cluster }) => cluster.setNode(nodeOf({ ...OWN, podCIDR }))),
     );
   return fc.oneof(set, set, gone, annotation, own);
 }
 
-function peerChanges(): fc.Arbitrary<Happening> {
+function peerChanges(): fc.Arbitrary<AgentEvent> {
   const set = fc
     .record({
       name: fc.constantFrom("lap", "office"),
@@ -123,16 +128,16 @@ function peerChanges(): fc.Arbitrary<Happening> {
     .map(({ name, number, ip, ...spec }) => {
       const endpoint = ip === undefined ? {} : { endpoint: { dnsOrIP: { ip }, port: 51820 } };
       const object = peerOf(name, { ...spec, publicKey: keyOf(number), ...endpoint });
-      return happening(`Peer ${JSON.stringify(object)}`, ({ cluster }) => cluster.setPeer(object));
+      return agentEvent(`Peer ${JSON.stringify(object)}`, ({ cluster }) => cluster.setPeer(object));
     });
   const gone = fc
     .constantFrom("lap", "office")
-    .map((name) => happening(`Peer ${name} is deleted`, ({ cluster }) => cluster.removePeer(name)));
+    .map((name) => agentEvent(`Peer ${name} is deleted`, ({ cluster }) => cluster.removePeer(name)));
   return fc.oneof(set, set, gone);
 }
 
-/** What others do to the host. Half of it is not even told: the kernel says nothing, or its queue ran over. */
-const DRIFT: readonly Happening[] = [
+/** Changes that other programs make to the host. Each also has a variant without a kernel notification. */
+const DRIFT: readonly AgentEvent[] = [
   drift("the mesh link is deleted", "links", (host) => {
     if (!host.kernel.links.has("mesh")) return;
     host.kernel.removeLink("mesh");
@@ -149,11 +154,11 @@ const DRIFT: readonly Happening[] = [
     for (const on of [...link.addresses]) kernel.removeAddress("mesh", link, on);
   }),
   drift("every other route is deleted", "routes", ({ kernel }) => {
-    [...kernel.routes.keys()].forEach((place, i) => {
-      if (i % 2 === 0) kernel.routes.delete(place);
+    [...kernel.routes.keys()].forEach((key, i) => {
+      if (i % 2 === 0) kernel.routes.delete(key);
     });
   }),
-  drift("a route of an agent that crashed is there", "overrun", ({ kernel }) => {
+  drift("a crashed agent left a route behind", "overrun", ({ kernel }) => {
     const route = {
       kind: "unreachable",
       destination: prefix("10.99.0.0/16"),
@@ -162,7 +167,7 @@ const DRIFT: readonly Happening[] = [
     } as const;
     kernel.routes.set(routeKey(route), { route, protocol: ROUTE_PROTOCOL });
   }),
-  drift("a foreign route has the place of one of ours", "routes", ({ kernel }) => {
+  drift("a foreign route replaces one of ours", "routes", ({ kernel }) => {
     const route = {
       kind: "unicast",
       link: "private",
@@ -173,9 +178,9 @@ const DRIFT: readonly Happening[] = [
     kernel.routes.set(routeKey(route), { route, protocol: 4 });
   }),
   drift("the foreign route is gone", "routes", ({ kernel }) => {
-    for (const [place, { protocol }] of [...kernel.routes]) if (protocol === 4) kernel.routes.delete(place);
+    for (const [key, { protocol }] of [...kernel.routes]) if (protocol === 4) kernel.routes.delete(key);
   }),
-  drift("the rules are flushed, and a strange one is there", "rules", ({ kernel }) => {
+  drift("the rules are flushed, and an unknown one is added", "rules", ({ kernel }) => {
     kernel.rules = [{ priority: 1, to: prefix("10.98.0.0/16"), table: 1107 }];
   }),
   drift("the firewall is flushed", "firewall", (host) => {
@@ -203,13 +208,13 @@ const DRIFT: readonly Happening[] = [
 ].flat();
 
 function drift(
-  what: string,
+  description: string,
   kind: Parameters<MemoryHost["changedByOthers"]>[0],
   work: (host: MemoryHost) => void,
-): Happening[] {
+): AgentEvent[] {
   return [
-    happening(what, ({ host }) => host.changedByOthers(kind, () => work(host))),
-    happening(`${what}, unseen`, ({ host }) => {
+    agentEvent(description, ({ host }) => host.changedByOthers(kind, () => work(host))),
+    agentEvent(`${description}, without a notification`, ({ host }) => {
       const { mutations, fault } = host.kernel;
       host.kernel.fault = undefined;
       work(host);
@@ -219,73 +224,73 @@ function drift(
   ];
 }
 
-function connections(): fc.Arbitrary<Happening> {
+function connections(): fc.Arbitrary<AgentEvent> {
   return fc
     .constantFrom("up" as const, "away" as const, "deaf" as const, "mute" as const)
     .map((connection) => {
-      return happening(`the API server is ${connection}`, async (stage) => {
-        if (connection === "up") await stage.reconnect();
-        else stage.cluster.connection = connection;
+      return agentEvent(`the API server is ${connection}`, async (harness) => {
+        if (connection === "up") await harness.reconnect();
+        else harness.cluster.connection = connection;
       });
     });
 }
 
-const LIFE: readonly Happening[] = [
-  happening("a restart", (stage) => stage.restart()),
-  happening("a restart while no list is complete", restartWithoutLists),
-  happening("others' agents stop", ({ cluster }) => {
+const AGENT_FAULTS: readonly AgentEvent[] = [
+  agentEvent("a restart", (harness) => harness.restart()),
+  agentEvent("a restart before the first list completes", restartWithoutLists),
+  agentEvent("the other agents stop", ({ cluster }) => {
     cluster.othersLive = false;
   }),
-  happening("others' agents start again", ({ cluster }) => {
+  agentEvent("the other agents start again", ({ cluster }) => {
     cluster.othersLive = true;
   }),
-  happening("others' clocks are ahead", ({ cluster }) => {
+  agentEvent("the other nodes' clocks are ahead", ({ cluster }) => {
     cluster.othersAhead = 500;
   }),
-  happening("peers do not answer", (stage) => {
-    stage.peersAnswer = false;
+  agentEvent("peers do not answer", (harness) => {
+    harness.peersAnswer = false;
   }),
-  happening("peers answer again", (stage) => {
-    stage.peersAnswer = true;
+  agentEvent("peers answer again", (harness) => {
+    harness.peersAnswer = true;
   }),
-  happening("b1 is heard from elsewhere", (stage) => {
-    if (stage.host.device?.peers.some(({ publicKey }) => publicKey === keyOf(3)))
-      stage.hear(keyOf(3), "198.51.100.9:7");
+  agentEvent("b1 sends a handshake from a new address", (harness) => {
+    if (harness.host.device?.peers.some(({ publicKey }) => publicKey === keyOf(3)))
+      harness.hear(keyOf(3), "198.51.100.9:7");
   }),
-  happening("the device reads back without peers", ({ host }) => {
+  agentEvent("the device reads back without peers", ({ host }) => {
     host.losePeersOnRead = true;
   }),
-  happening("every third call fails", ({ host }) => {
+  agentEvent("every third call fails", ({ host }) => {
     host.failWhen((operation, number) =>
       number % 3 === 0 ? new Error(`cannot ${operation}: refused by the test`) : undefined,
     );
   }),
-  happening("calls succeed again", ({ host }) => host.failWhen(undefined)),
+  agentEvent("calls succeed again", ({ host }) => host.failWhen(undefined)),
 ];
 
-/** Promise 3: an agent that has not seen all objects takes nothing away. */
-async function restartWithoutLists(stage: Stage): Promise<void> {
-  stage.cluster.synced = false;
-  const before = [...stage.cluster.nodes];
-  stage.cluster.nodes.clear();
-  await stage.restart();
-  const { mutations } = stage.host;
-  await stage.advance(3_000, 250);
-  if (stage.host.mutations !== mutations)
+/** An agent must not change the host before it has listed all objects. */
+async function restartWithoutLists(harness: Stage): Promise<void> {
+  harness.cluster.synced = false;
+  const before = [...harness.cluster.nodes];
+  harness.cluster.nodes.clear();
+  await harness.restart();
+  const { mutations } = harness.host;
+  await harness.advance(3_000, 250);
+  if (harness.host.mutations !== mutations)
     throw new Error("the host was changed before the first complete list");
-  stage.cluster.synced = true;
-  for (const [name, node] of before) stage.cluster.nodes.set(name, node);
-  stage.agent.changed("nodes");
+  harness.cluster.synced = true;
+  for (const [name, node] of before) harness.cluster.nodes.set(name, node);
+  harness.agent.changed("nodes");
 }
 
-function waiting(): fc.Arbitrary<Happening> {
+function waiting(): fc.Arbitrary<AgentEvent> {
   return fc.constantFrom(60, 400, 3_000, 20_000, 70_000, 200_000).map((milliseconds) => {
-    return happening(`${milliseconds} ms pass`, (stage) =>
-      stage.advance(milliseconds, milliseconds > 5_000 ? 500 : 50),
+    return agentEvent(`${milliseconds} ms pass`, (harness) =>
+      harness.advance(milliseconds, milliseconds > 5_000 ? 500 : 50),
     );
   });
 }
 
-function happening(what: string, happen: Happening["happen"]): Happening {
-  return { what, happen };
+function agentEvent(description: string, apply: AgentEvent["apply"]): AgentEvent {
+  return { description, apply };
 }

@@ -1,28 +1,28 @@
-/** What clients send to the embedded API server, and what files and programs tell the lab. */
+/** Fuzzes requests to the embedded API server, and the files and program output that the lab parses. */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { request as httpRequest } from "node:http";
 import { describe, it } from "node:test";
 import fc from "fast-check";
-import { projectNode } from "../../../src/api/index.ts";
-import { startApiServer } from "../../../src/lab/control-plane/fake/index.ts";
-import { jsonPath } from "../../../src/lab/control-plane/fake/output/json-path.ts";
-import { pictureOf } from "../../../src/lab/demo/terminal/diagram.ts";
-import { LabError } from "../../../src/lab/errors.ts";
-import { readPeerConfiguration } from "../../../src/lab/hosts/peers/configuration.ts";
-import { readQuestion, writeAnswer } from "../../../src/lab/network/dns/message.ts";
-import { readPing } from "../../../src/lab/probes/prober/path-probe.ts";
-import { readAnswer, readRequest } from "../../../src/lab/probes/prober/protocol.ts";
-import { readStream } from "../../../src/lab/probes/stream-result.ts";
-import { readScenarioFile } from "../../../src/lab/scenario/file/read.ts";
-import { assertGrowsWithInput, onlyTells } from "./limits.ts";
-import { damagedBytes, damagedText, NASTY_JSON, NASTY_YAML } from "./mutations.ts";
-import { rawNode, rawPeer } from "./objects.ts";
-import { runs } from "./runs.ts";
+import { projectNode } from "../../../../src/api/index.ts";
+import { startApiServer } from "../../../../src/lab/control-plane/fake/index.ts";
+import { jsonPath } from "../../../../src/lab/control-plane/fake/output/json-path.ts";
+import { pictureOf } from "../../../../src/lab/demo/terminal/diagram.ts";
+import { LabError } from "../../../../src/lab/errors.ts";
+import { readPeerConfiguration } from "../../../../src/lab/hosts/peers/configuration.ts";
+import { readQuestion, writeAnswer } from "../../../../src/lab/network/dns/message.ts";
+import { readPing } from "../../../../src/lab/probes/prober/path-probe.ts";
+import { readAnswer, readRequest } from "../../../../src/lab/probes/prober/protocol.ts";
+import { readStream } from "../../../../src/lab/probes/stream-result.ts";
+import { readScenarioFile } from "../../../../src/lab/scenario/file/read.ts";
+import { mutatedBytes, mutatedText, NASTY_JSON, NASTY_YAML } from "../generators/mutations.ts";
+import { rawNode, rawPeer } from "../generators/objects.ts";
+import { runs } from "../runs.ts";
+import { assertLinearTime, onlyThrowsAnyLength } from "./assertions.ts";
 
 const DISCOVERED = JSON.stringify({ AAAA: { IP: "203.0.113.1", Port: 1 } });
 
-const MOST_BYTES = 500_000;
+const MAX_BODY_BYTES = 500_000;
 
 const PATHS = [
   "/api/v1/nodes",
@@ -61,41 +61,41 @@ const BODIES = [
   '{"spec":{"$patch":"replace","taints":[{"key":"k","$patch":"delete"}],"$deleteFromPrimitiveList/podCIDRs":["a"]}}',
 ];
 
-/** Each body as each kind of patch of a node that is there. */
-const EVERY_PATCH: [Asked][] = [...BODIES, ...NASTY_JSON, ...NASTY_YAML].flatMap((body) => {
-  return TYPES.map((type): [Asked] => [
+/** Every body with every content type, as a patch of an existing Node. */
+const EVERY_PATCH: [RawRequest][] = [...BODIES, ...NASTY_JSON, ...NASTY_YAML].flatMap((body) => {
+  return TYPES.map((type): [RawRequest] => [
     { method: "PATCH", path: "/api/v1/nodes/a", query: "fieldManager=x", type, body },
   ]);
 });
 
 describe("the embedded API server", () => {
-  it("answers whatever is asked with what it serves or a Status, never with an error of its own, and stays clean", async () => {
+  it("never responds with a 5xx status or pollutes Object.prototype", async () => {
     const node = {
       apiVersion: "v1",
       kind: "Node",
       metadata: { name: "a" },
       spec: { taints: [{ key: "k", effect: "NoSchedule" }] },
     };
-    const server = await startApiServer({ objects: [node], maxBody: MOST_BYTES });
+    const server = await startApiServer({ objects: [node], maxBody: MAX_BODY_BYTES });
     const body = fc.oneof(
-      damagedText(BODIES),
-      fc.constantFrom(...NASTY_JSON, "a: &a [*a]", "x".repeat(2 * MOST_BYTES)),
+      mutatedText(BODIES),
+      fc.constantFrom(...NASTY_JSON, "a: &a [*a]", "x".repeat(2 * MAX_BODY_BYTES)),
       fc
         .oneof(rawNode("a"), rawPeer("p"))
         .map((object) => JSON.stringify({ apiVersion: "v1", kind: "Node", ...object })),
       fc.json(),
     );
-    const asked = fc.record({
+    const requests = fc.record({
       method: fc.constantFrom("GET", "POST", "PUT", "PATCH", "DELETE", "HEAD", "OPTIONS"),
-      path: fc.oneof(fc.constantFrom(...PATHS), damagedText(PATHS)),
-      query: fc.oneof(fc.constantFrom("", ...QUERIES), damagedText(QUERIES)),
+      path: fc.oneof(fc.constantFrom(...PATHS), mutatedText(PATHS)),
+      query: fc.oneof(fc.constantFrom("", ...QUERIES), mutatedText(QUERIES)),
       type: fc.constantFrom(...TYPES),
       body,
     });
     try {
       await fc.assert(
-        fc.asyncProperty(asked, async (what) => {
-          const { status, text } = await send(server.url, what);
+        fc.asyncProperty(requests, async (request) => {
+          const { status, text } = await send(server.url, request);
           assert.ok(status >= 200 && status < 500, `${status} ${text.slice(0, 300)}`);
           assert.equal(({} as Record<string, unknown>).polluted, undefined, "Object.prototype was changed");
         }),
@@ -114,7 +114,7 @@ describe("the embedded API server", () => {
     }
   });
 
-  it("does not pass for a label what every object of JavaScript has", async () => {
+  it("does not treat inherited JavaScript properties as labels", async () => {
     const server = await startApiServer({
       objects: [{ apiVersion: "v1", kind: "Node", metadata: { name: "a" } }],
     });
@@ -133,10 +133,10 @@ describe("the embedded API server", () => {
     }
   });
 
-  it("follows printer columns' paths of any text", () => {
+  it("evaluates any printer column path without throwing", () => {
     fc.assert(
       fc.property(
-        damagedText(['.status.conditions[?(@.type=="Ready")].status', ".spec.a\\.b[0]", "[*]['x']"]),
+        mutatedText(['.status.conditions[?(@.type=="Ready")].status', ".spec.a\\.b[0]", "[*]['x']"]),
         fc.jsonValue(),
         (path, value) => {
           for (const found of jsonPath(value as never, path)) assert.notEqual(typeof found, "function");
@@ -147,18 +147,18 @@ describe("the embedded API server", () => {
   });
 });
 
-describe("the lab's name server", () => {
-  it("finds the question in anything, or none, and answers within the size that was asked for", () => {
+describe("the lab's DNS server", () => {
+  it("parses or ignores any query, and responds within the size limit", () => {
     const question = Buffer.from("123401000001000000000000016103636f6d0000010001", "hex");
     fc.assert(
       fc.property(
-        damagedBytes([Uint8Array.from(question)]),
+        mutatedBytes([Uint8Array.from(question)]),
         fc.array(fc.ipV4(), { maxLength: 40 }),
         (message, addresses) => {
-          const asked = readQuestion(message);
-          if (asked === undefined) return;
-          const answer = writeAnswer(asked, 0, addresses, 512);
-          assert.ok(answer.length <= Math.max(512, 12 + asked.bytes.length));
+          const query = readQuestion(message);
+          if (query === undefined) return;
+          const answer = writeAnswer(query, 0, addresses, 512);
+          assert.ok(answer.length <= Math.max(512, 12 + query.bytes.length));
         },
       ),
       runs(100),
@@ -167,12 +167,12 @@ describe("the lab's name server", () => {
   });
 });
 
-describe("the lab's picture of a mesh", () => {
-  it("is drawn whatever stands in annotations", () => {
+describe("the lab's mesh diagram", () => {
+  it("is drawn whatever the annotations contain", () => {
     fc.assert(
       fc.property(
         fc.array(fc.oneof(rawNode("a"), rawNode("b")), { maxLength: 2 }),
-        damagedText([DISCOVERED, "null"]),
+        mutatedText([DISCOVERED, "null"]),
         (nodes, text) => {
           const objects = nodes.map(projectNode("topology.kubernetes.io/region")).map((node) => {
             const annotations = { ...node.metadata.annotations, "kilo.squat.ai/discovered-endpoints": text };
@@ -186,21 +186,21 @@ describe("the lab's picture of a mesh", () => {
   });
 });
 
-describe("what the lab reads", () => {
+describe("the lab's parsers", () => {
   const scenario = readFileSync("docs/examples/lab/leader-dies.yaml", "utf8");
 
-  it("of scenario files is a scenario, or a LabError that names the place", () => {
+  it("reject a malformed scenario file only with a LabError", () => {
     fc.assert(
-      fc.property(damagedText([scenario]), (text) => {
-        onlyTells(() => readScenarioFile("x", text, () => []), LabError);
+      fc.property(mutatedText([scenario]), (text) => {
+        onlyThrowsAnyLength(() => readScenarioFile("x", text, () => []), LabError);
       }),
       runs(40, [[scenario]]),
     );
     for (const text of [...NASTY_JSON, ...NASTY_YAML])
-      onlyTells(() => readScenarioFile("x", text, () => []), LabError);
+      onlyThrowsAnyLength(() => readScenarioFile("x", text, () => []), LabError);
   });
 
-  it("of programs is read as far as it makes sense", () => {
+  it("accept malformed program output and run in linear time", () => {
     const ping = "64 bytes from 10.0.0.1: icmp_seq=1 ttl=64 time=0.05 ms";
     const fping =
       "[1700000000.1] 10.0.0.1 : [0], 64 bytes, 0.05 ms (0.05 avg, 0% loss)\n10.0.0.1 : xmt/rcv/%loss = 1/1/0%";
@@ -210,9 +210,9 @@ describe("what the lab reads", () => {
       "[Interface]\nAddress = 10.5.0.1/32\nMTU = 1420\n[Peer]\nPublicKey = x\nAllowedIPs = 10.0.0.0/8, fd00::/8";
     fc.assert(
       fc.property(
-        damagedText([ping, "From 10.0.0.9 icmp_seq=1 Frag needed"]),
-        damagedText([fping]),
-        damagedText([conf]),
+        mutatedText([ping, "From 10.0.0.9 icmp_seq=1 Frag needed"]),
+        mutatedText([fping]),
+        mutatedText([conf]),
         (pinged, streamed, configured) => {
           readPing(pinged);
           readStream(streamed, window, timing);
@@ -221,23 +221,23 @@ describe("what the lab reads", () => {
       ),
       runs(100),
     );
-    assertGrowsWithInput(
+    assertLinearTime(
       (size) => "AllowedIPs = 10.0.0.0/8\n".repeat(size),
       (text) => readPeerConfiguration(text, "KEY"),
       500,
     );
-    assertGrowsWithInput(
+    assertLinearTime(
       (size) => `${fping}\n`.repeat(size),
       (text) => readStream(text, window, timing),
       500,
     );
   });
 
-  it("of its probers is a message of theirs, or none", () => {
+  it("return a valid prober message or nothing", () => {
     const request = JSON.stringify({ id: 1, kind: "pings", to: "10.0.0.1", mtu: 1420, timeout: 100 });
     const answer = JSON.stringify({ id: 1, kind: "http", status: 200, body: "x" });
     fc.assert(
-      fc.property(damagedText([request, answer]), (line) => {
+      fc.property(mutatedText([request, answer]), (line) => {
         for (const message of [readRequest(line), readAnswer(line)]) {
           assert.ok(message === undefined || Number.isSafeInteger(message.id));
         }
@@ -250,7 +250,7 @@ describe("what the lab reads", () => {
   });
 });
 
-interface Asked {
+interface RawRequest {
   readonly method: string;
   readonly path: string;
   readonly query: string;
@@ -258,10 +258,10 @@ interface Asked {
   readonly body: string;
 }
 
-/** Characters that no client can put into a request line are left out. */
+/** Sends a request, replacing the characters that are not allowed in a request line. */
 function send(
   url: string,
-  { method, path, query, type, body }: Asked,
+  { method, path, query, type, body }: RawRequest,
 ): Promise<{ status: number; text: string }> {
   const target = `/${path}?${query}`
     .replace(/^\/\//, "/")
@@ -275,14 +275,14 @@ function send(
       response.setEncoding("utf8");
       response.on("data", (part: string) => {
         text += part;
-        // A watch has no end of its own.
+        // A watch would never end.
         if (/[?&]watch=/.test(target)) response.destroy();
       });
       response.on("close", () => resolve({ status: response.statusCode ?? 0, text }));
     });
     sent.on("error", (error: NodeJS.ErrnoException) => {
-      // Too large a body is refused before it was sent.
-      if (body.length > MOST_BYTES) resolve({ status: 413, text: "" });
+      // The server may close the connection before an oversized body is fully sent.
+      if (body.length > MAX_BODY_BYTES) resolve({ status: 413, text: "" });
       else reject(error);
     });
     sent.end(isBodiless ? undefined : body);

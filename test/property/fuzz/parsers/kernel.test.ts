@@ -1,38 +1,38 @@
-/** What the kernel says: netlink, WireGuard by generic netlink and by text, nftables' JSON. */
+/** Fuzzes netlink messages, WireGuard's generic netlink and UAPI replies, and nft's JSON listing. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import fc from "fast-check";
-import { parsePrefix } from "../../../src/ip/index.ts";
-import { FirewallError } from "../../../src/linux/firewall/errors.ts";
-import { parseListing, readFirewall } from "../../../src/linux/firewall/listing.ts";
-import { parseAddressMessage } from "../../../src/linux/links/addresses.ts";
-import { parseLink } from "../../../src/linux/links/links.ts";
-import { ByteWriter, listAttributes, readAttributes, readText } from "../../../src/linux/netlink/bytes.ts";
-import { NetlinkError } from "../../../src/linux/netlink/error.ts";
-import { FakePort, kernelMessage, kernelVerdict } from "../../../src/linux/netlink/fake-addon.test-kit.ts";
+import { parsePrefix } from "../../../../src/ip/index.ts";
+import { FirewallError } from "../../../../src/linux/firewall/errors.ts";
+import { parseListing, readFirewall } from "../../../../src/linux/firewall/listing.ts";
+import { parseAddressMessage } from "../../../../src/linux/links/addresses.ts";
+import { parseLink } from "../../../../src/linux/links/links.ts";
+import { ByteWriter, listAttributes, readAttributes, readText } from "../../../../src/linux/netlink/bytes.ts";
+import { NetlinkError } from "../../../../src/linux/netlink/error.ts";
+import { FakePort, kernelMessage, kernelVerdict } from "../../../../src/linux/netlink/fake-addon.test-kit.ts";
 import {
   type NetlinkMessage,
   readMessages,
   readVerdict,
   writeMessage,
-} from "../../../src/linux/netlink/message.ts";
-import { openPacketQueue } from "../../../src/linux/netlink/packet-queue.ts";
-import { NETLINK_ROUTE, NetlinkSocket } from "../../../src/linux/netlink/socket.ts";
-import { parseRoute } from "../../../src/linux/routes/codec.ts";
-import { parseRule } from "../../../src/linux/routes/rules.ts";
-import { DeviceError } from "../../../src/linux/wireguard/errors.ts";
-import { decodeDevice } from "../../../src/linux/wireguard/genetlink.ts";
-import { decodeGet, decodeSetReply } from "../../../src/linux/wireguard/uapi.ts";
-import { assertGrowsWithInput, onlyThrows } from "./limits.ts";
-import { damagedBytes, damagedText, NASTY_JSON } from "./mutations.ts";
-import { runs } from "./runs.ts";
-import { DEVICE_PAYLOAD, LISTING, NETLINK_DATAGRAMS, UAPI_REPLY } from "./samples-kernel.ts";
+} from "../../../../src/linux/netlink/message.ts";
+import { openPacketQueue } from "../../../../src/linux/netlink/packet-queue.ts";
+import { NETLINK_ROUTE, NetlinkSocket } from "../../../../src/linux/netlink/socket.ts";
+import { parseRoute } from "../../../../src/linux/routes/codec.ts";
+import { parseRule } from "../../../../src/linux/routes/rules.ts";
+import { DeviceError } from "../../../../src/linux/wireguard/errors.ts";
+import { decodeDevice } from "../../../../src/linux/wireguard/genetlink.ts";
+import { decodeGet, decodeSetReply } from "../../../../src/linux/wireguard/uapi.ts";
+import { DEVICE_PAYLOAD, LISTING, NETLINK_DATAGRAMS, UAPI_REPLY } from "../generators/kernel-samples.ts";
+import { mutatedBytes, mutatedText, NASTY_JSON } from "../generators/mutations.ts";
+import { runs } from "../runs.ts";
+import { assertLinearTime, onlyThrows } from "./assertions.ts";
 
 describe("netlink messages", () => {
-  it("that are damaged anywhere are read as far as they make sense, without a word", () => {
+  it("are parsed as far as possible without throwing, however corrupted", () => {
     let routes = 0;
     fc.assert(
-      fc.property(damagedBytes(NETLINK_DATAGRAMS), (datagram) => {
+      fc.property(mutatedBytes(NETLINK_DATAGRAMS), (datagram) => {
         const before = Uint8Array.from(datagram);
         let read = 0;
         for (const message of readMessages(datagram)) {
@@ -52,36 +52,36 @@ describe("netlink messages", () => {
         NETLINK_DATAGRAMS.map((sample) => [sample]),
       ),
     );
-    assert.ok(routes > 0, "no damaged message could be read: the property looks at nothing");
+    assert.ok(routes > 0, "no damaged message could be read, so the property is vacuous");
   });
 
-  it("by the ten thousand take time by their number", () => {
+  it("are parsed in linear time", () => {
     const datagramOf = (size: number): Uint8Array => {
       const writer = new ByteWriter();
       const payload = new ByteWriter().attributeU32(1, 1).finish();
       for (let i = 0; i < size; i++) writeMessage(writer, { type: 24, flags: 0, sequence: i }, payload);
       return Uint8Array.from(writer.finish());
     };
-    assertGrowsWithInput(datagramOf, (datagram) => readMessages(datagram).map(readVerdict), 2_000);
+    assertLinearTime(datagramOf, (datagram) => readMessages(datagram).map(readVerdict), 2_000);
     const attributesOf = (size: number): Uint8Array => {
       const writer = new ByteWriter();
       for (let i = 0; i < size; i++) writer.attributeU32(i & 0x3fff, i);
       return Uint8Array.from(writer.finish());
     };
-    assertGrowsWithInput(attributesOf, readAttributes, 5_000);
+    assertLinearTime(attributesOf, readAttributes, 5_000);
   });
 });
 
-describe("sockets of netlink", () => {
-  it("whose kernel answers anything end a request with a result or a NetlinkError, and read no datagram for ever", () => {
-    const answers = fc.array(fc.oneof(damagedBytes(NETLINK_DATAGRAMS), fc.constantFrom(-11, -105, -90)), {
+describe("netlink sockets", () => {
+  it("finish every request with a result or a NetlinkError, whatever the kernel replies", () => {
+    const answers = fc.array(fc.oneof(mutatedBytes(NETLINK_DATAGRAMS), fc.constantFrom(-11, -105, -90)), {
       maxLength: 6,
     });
     fc.assert(
       fc.property(answers, (datagrams) => {
-        // Half of the answers carry the number of the request, or none of them would be looked at.
-        const port = new FakePort(([asked]) =>
-          datagrams.map((answer, i) => (i % 2 === 0 ? numbered(answer, asked?.sequence ?? 0) : answer)),
+        // The socket ignores replies with another sequence number, so give half of them the right one.
+        const port = new FakePort(([sent]) =>
+          datagrams.map((answer, i) => (i % 2 === 0 ? withSequence(answer, sent?.sequence ?? 0) : answer)),
         );
         const socket = new NetlinkSocket({ protocol: NETLINK_ROUTE, port });
         const request = { type: 26, payload: new Uint8Array(), what: "list" };
@@ -94,7 +94,7 @@ describe("sockets of netlink", () => {
     );
   });
 
-  it("for packets take numbers of packets out of anything", () => {
+  it("of a packet queue report only valid packet IDs", () => {
     const notice = new ByteWriter()
       .u8(2)
       .u8(0)
@@ -103,14 +103,14 @@ describe("sockets of netlink", () => {
       .finish();
     const datagram = kernelMessage({ type: 0x300, payload: notice });
     fc.assert(
-      fc.property(damagedBytes([Uint8Array.from(datagram)]), (damaged) => {
+      fc.property(mutatedBytes([Uint8Array.from(datagram)]), (mutated) => {
         const port = new FakePort((messages) => messages.map((message) => kernelVerdict(message)));
         const queue = openPacketQueue({
           queue: 7,
           onPacket: (id) => assert.ok(id >= 0 && id <= 0xffffffff),
           port,
         });
-        port.emit(damaged);
+        port.emit(mutated);
         queue.close();
       }),
       runs(60),
@@ -119,9 +119,9 @@ describe("sockets of netlink", () => {
 });
 
 describe("a WireGuard device", () => {
-  it("as the kernel tells it is read, or refused with a DeviceError", () => {
+  it("is decoded from generic netlink, or rejected with a DeviceError", () => {
     fc.assert(
-      fc.property(fc.array(damagedBytes([DEVICE_PAYLOAD]), { minLength: 1, maxLength: 3 }), (parts) => {
+      fc.property(fc.array(mutatedBytes([DEVICE_PAYLOAD]), { minLength: 1, maxLength: 3 }), (parts) => {
         const device = onlyThrows(() => decodeDevice(parts), DeviceError);
         for (const { allowedIPs } of device?.peers ?? []) {
           for (const { text } of allowedIPs) assert.equal(parsePrefix(text)?.text, text);
@@ -131,10 +131,10 @@ describe("a WireGuard device", () => {
     );
   });
 
-  it("as a userspace device tells it is read, or refused with a DeviceError that holds no key", () => {
+  it("is decoded from a UAPI reply, or rejected with a DeviceError that contains no key", () => {
     let readable = 0;
     fc.assert(
-      fc.property(damagedText([UAPI_REPLY, "errno=0\n\n", "errno=-98\n\n"]), (reply) => {
+      fc.property(mutatedText([UAPI_REPLY, "errno=0\n\n", "errno=-98\n\n"]), (reply) => {
         onlyThrows(() => decodeSetReply(reply), DeviceError);
         if (onlyThrows(() => decodeGet(reply), DeviceError) !== undefined) readable += 1;
         try {
@@ -148,7 +148,7 @@ describe("a WireGuard device", () => {
     assert.ok(readable > 0);
   });
 
-  it("of many peers with many allowed IPs takes time by their number", () => {
+  it("is decoded in time linear in its peers and allowed IPs", () => {
     const replyOf = (size: number): string => {
       const peers = Array.from({ length: size }, (_, i) => {
         const key = i.toString(16).padStart(64, "a");
@@ -156,32 +156,32 @@ describe("a WireGuard device", () => {
       });
       return `${peers.join("\n")}\nerrno=0\n\n`;
     };
-    assertGrowsWithInput(replyOf, decodeGet, 500);
+    assertLinearTime(replyOf, decodeGet, 500);
     const allowedOf = (size: number): string => {
       const lines = Array.from({ length: size }, (_, i) => `allowed_ip=10.${(i >> 8) & 255}.${i & 255}.0/24`);
       return `public_key=${"a".repeat(64)}\n${lines.join("\n")}\nerrno=0\n\n`;
     };
-    assertGrowsWithInput(allowedOf, decodeGet, 1_000);
+    assertLinearTime(allowedOf, decodeGet, 1_000);
   });
 });
 
 describe("nft's listing", () => {
   const nameOf = (role: string): string => role;
 
-  it("that is damaged is no firewall of ours, or refused with a FirewallError", () => {
+  it("is parsed, treated as foreign, or rejected with a FirewallError", () => {
     let readable = 0;
     fc.assert(
-      fc.property(damagedText([LISTING]), (json) => {
+      fc.property(mutatedText([LISTING]), (json) => {
         const entries = onlyThrows(() => parseListing(json), FirewallError);
         if (entries !== undefined && readFirewall(entries, nameOf) !== undefined) readable += 1;
       }),
       runs(150, [[LISTING]]),
     );
-    assert.ok(readable > 0, "no listing could be read: the property looks at nothing");
+    assert.ok(readable > 0, "no listing could be read, so the property is vacuous");
     for (const json of NASTY_JSON) onlyThrows(() => readFirewall(parseListing(json), nameOf), FirewallError);
   });
 
-  it("with elements of any shape and depth, ranges over all addresses among them, is read or refused", () => {
+  it("may have set elements of any shape, depth or range", () => {
     const deep = (depth: number): unknown => {
       let value: unknown = "10.0.0.1";
       for (let i = 0; i < depth; i++) value = { elem: { val: value } };
@@ -207,7 +207,7 @@ describe("nft's listing", () => {
     );
   });
 
-  it("of a table that somebody filled with chains and rules takes time by their number", () => {
+  it("is parsed in time linear in its chains and rules", () => {
     const [first] = parseListing(LISTING);
     assert.ok(first);
     const listingOf = (size: number) => {
@@ -215,11 +215,11 @@ describe("nft's listing", () => {
       const rules = Array.from({ length: size }, (_, i) => ({ rule: { chain: `c${i}`, comment: `${i}` } }));
       return [...parseListing(LISTING), ...chains, ...rules];
     };
-    assertGrowsWithInput(listingOf, (entries) => readFirewall(entries, nameOf), 400);
+    assertLinearTime(listingOf, (entries) => readFirewall(entries, nameOf), 400);
   });
 });
 
-function numbered(answer: Uint8Array | number, sequence: number): Uint8Array | number {
+function withSequence(answer: Uint8Array | number, sequence: number): Uint8Array | number {
   if (typeof answer === "number" || answer.length < 16) return answer;
   const copy = Uint8Array.from(answer);
   new DataView(copy.buffer).setUint32(8, sequence, true);

@@ -1,4 +1,4 @@
-/** What a Secret on the hub says: its kubeconfig, and the token in it, may be anybody's text. */
+/** Fuzzes the kubeconfigs and tokens in a hub's Secrets, which are untrusted input. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import fc from "fast-check";
@@ -6,18 +6,18 @@ import {
   accountKubeconfig,
   credentialLife,
   renewCredential,
-} from "../../../src/clustermesh/sources/kubernetes/credentials.ts";
-import { ConfigError, parseClusterConfig } from "../../../src/kube/index.ts";
-import { damagedText, NASTY_JSON, NASTY_YAML } from "./mutations.ts";
-import { runs } from "./runs.ts";
+} from "../../../../src/clustermesh/sources/kubernetes/credentials.ts";
+import { ConfigError, parseClusterConfig } from "../../../../src/kube/index.ts";
+import { mutatedText, NASTY_JSON, NASTY_YAML } from "../generators/mutations.ts";
+import { runs } from "../runs.ts";
 
 const CLAIMS = { sub: "system:serviceaccount:kilo:hub", iat: 1, exp: 9 };
 
 describe("credentials of other clusters", () => {
-  it("a damaged token tells an end that is a number, or none, and is never in an error", () => {
+  it("a malformed token has a numeric expiry or none", () => {
     const claims = [JSON.stringify(CLAIMS), ...NASTY_JSON];
     fc.assert(
-      fc.property(damagedText(claims), (text) => {
+      fc.property(mutatedText(claims), (text) => {
         const { endsAt } = credentialLife({ credentials: () => ({ token: tokenOf(text) }) });
         assert.ok(endsAt === undefined || typeof endsAt === "number");
       }),
@@ -25,13 +25,13 @@ describe("credentials of other clusters", () => {
     );
   });
 
-  it("a damaged kubeconfig is renewed to one that can be used, left alone, or refused with a ConfigError", async () => {
+  it("a malformed kubeconfig is renewed, left unchanged, or rejected with a ConfigError", async () => {
     const good = kubeconfigWith(tokenOf(JSON.stringify(CLAIMS)));
     let renewed = 0;
     const client = { requestToken: async () => ({ token: "new-token", endsAt: 99 }) };
     await fc.assert(
       fc.asyncProperty(
-        fc.oneof(damagedText([good]), fc.constantFrom(...NASTY_JSON, ...NASTY_YAML)),
+        fc.oneof(mutatedText([good]), fc.constantFrom(...NASTY_JSON, ...NASTY_YAML)),
         async (text) => {
           try {
             const { kubeconfig } = await renewCredential({ client, kubeconfig: text, now: 50 });
@@ -45,7 +45,7 @@ describe("credentials of other clusters", () => {
       ),
       runs(80, [[good]]),
     );
-    assert.ok(renewed > 0, "nothing was renewed: the property looks at nothing");
+    assert.ok(renewed > 0, "nothing was renewed, so the property is vacuous");
   });
 });
 

@@ -1,10 +1,10 @@
-/** A mesh as agents see it: nasty objects, any options, and what each host knows of itself. */
+/** Generates planner input: malformed objects, random options and random local facts. */
 import fc from "fast-check";
-import { projectNode, projectPeer } from "../../../src/api/index.ts";
-import { evaluateLiveness, type Observations } from "../../../src/health/index.ts";
-import { type Address, parseAddress } from "../../../src/ip/index.ts";
-import type { RawObject } from "../../../src/kube/objects.ts";
-import { address, key, learned, meshOptions, NOW, prefix } from "../../../src/mesh/fixtures.test-kit.ts";
+import { projectNode, projectPeer } from "../../../../src/api/index.ts";
+import { evaluateLiveness, type Observations } from "../../../../src/health/index.ts";
+import { type Address, parseAddress } from "../../../../src/ip/index.ts";
+import type { RawObject } from "../../../../src/kube/objects.ts";
+import { address, key, learned, meshOptions, NOW, prefix } from "../../../../src/mesh/fixtures.test-kit.ts";
 import {
   AGENT_ANNOTATION,
   ANNOTATIONS,
@@ -14,14 +14,14 @@ import {
   type Plan,
   type PlanInput,
   planHost,
-} from "../../../src/mesh/index.ts";
+} from "../../../../src/mesh/index.ts";
 import { rawNodes, rawPeers } from "./objects.ts";
 
 export interface FuzzMesh {
   readonly nodes: readonly RawObject[];
   readonly peers: readonly RawObject[];
   readonly options: Partial<MeshOptions>;
-  /** What every host knows: one list, since it is the same agent's view that is varied. */
+  /** The local facts, shared by all hosts of the mesh. */
   readonly facts: Pick<PlanInput, "own"> & Pick<Observations, "outage" | "lastContact" | "receivedAt">;
 }
 
@@ -34,20 +34,23 @@ export interface FuzzMeshLimits {
 
 const REGION = "topology.kubernetes.io/region";
 
-/** Random meshes of nasty objects. Half of them have only agents of ours. */
+/** Generates meshes. In half of them, every node runs a Kilomesh agent. */
 export function fuzzMeshes(limits: FuzzMeshLimits = {}): fc.Arbitrary<FuzzMesh> {
   return fc
     .record({
       nodes: rawNodes(limits.nodes ?? 7),
       peers: rawPeers(limits.peers ?? 4),
-      allOurs: fc.boolean(),
+      allKilomesh: fc.boolean(),
       options: fuzzOptions(),
       facts: ownFacts(),
     })
-    .map(({ allOurs, nodes, ...mesh }) => ({ ...mesh, nodes: allOurs ? nodes.map(madeOurs) : nodes }));
+    .map(({ allKilomesh, nodes, ...mesh }) => ({
+      ...mesh,
+      nodes: allKilomesh ? nodes.map(withKilomeshAgent) : nodes,
+    }));
 }
 
-/** The mesh as the API server's answers are kept: projected. */
+/** Projects the objects as the agent's cache does, and returns the planner's input for one host. */
 export function inputOf(mesh: FuzzMesh, hostname: string): PlanInput {
   return {
     hostname,
@@ -62,18 +65,16 @@ export function inputOf(mesh: FuzzMesh, hostname: string): PlanInput {
   };
 }
 
-/** The plan of one host. */
 export function planOf(mesh: FuzzMesh, hostname: string): Plan {
   return planHost(inputOf(mesh, hostname));
 }
 
-/** All hosts, and one that has no Node object. */
+/** Returns every node's name, plus one host without a Node object. */
 export function hostnames({ nodes }: FuzzMesh): string[] {
-  return [...nodes.map(({ metadata }) => metadata.name), "nobody"];
+  return [...nodes.map(({ metadata }) => metadata.name), "unknown-host"];
 }
 
-/** A host on which nothing was ever done. */
-export const NOTHING: HostState = { routes: [], rules: [] };
+export const EMPTY_HOST: HostState = { routes: [], rules: [] };
 
 const NAMES: Readonly<Record<string, readonly string[]>> = {
   "node.example": ["203.0.113.9"],
@@ -109,7 +110,7 @@ function fuzzOptions(): fc.Arbitrary<Partial<MeshOptions>> {
 }
 
 function ownFacts(): fc.Arbitrary<FuzzMesh["facts"]> {
-  const heard = fc.constantFrom(
+  const sources = fc.constantFrom(
     "10.244.1.9:7",
     "192.168.1.7:7",
     "10.5.0.9:7",
@@ -119,7 +120,7 @@ function ownFacts(): fc.Arbitrary<FuzzMesh["facts"]> {
   const session = fc
     .record({
       number: fc.integer({ min: 1, max: 13 }),
-      from: heard,
+      from: sources,
       age: fc.constantFrom(5, 100, 500, -5, -500),
     })
     .map(({ number, from, age }) => learned(key(number), from, age));
@@ -158,10 +159,10 @@ function ownFacts(): fc.Arbitrary<FuzzMesh["facts"]> {
   );
 }
 
-/** The same node with an agent of ours that has checked in last. */
-function madeOurs(node: RawObject): RawObject {
+/** Marks the node's last check-in as made by a Kilomesh agent. */
+function withKilomeshAgent(node: RawObject): RawObject {
   const annotations = node.metadata.annotations ?? {};
   const lastSeen = Number(annotations[ANNOTATIONS.lastSeen] ?? NOW);
-  const ours = { ...annotations, [AGENT_ANNOTATION]: agentAnnotation("1.0.0", lastSeen) };
-  return { ...node, metadata: { ...node.metadata, annotations: ours } };
+  const marked = { ...annotations, [AGENT_ANNOTATION]: agentAnnotation("1.0.0", lastSeen) };
+  return { ...node, metadata: { ...node.metadata, annotations: marked } };
 }

@@ -1,13 +1,13 @@
-/** Node and Peer objects as an API server without schema lets them in: with all that people, old agents and bad luck get wrong in them. */
+/** Generates Nodes and Peers with the mistakes that an API server without schema validation would accept. */
 import fc from "fast-check";
-import type { RawObject } from "../../../src/kube/objects.ts";
-import { key, NOW } from "../../../src/mesh/fixtures.test-kit.ts";
-import { agentAnnotation } from "../../../src/mesh/index.ts";
+import type { RawObject } from "../../../../src/kube/objects.ts";
+import { key, NOW } from "../../../../src/mesh/fixtures.test-kit.ts";
+import { agentAnnotation } from "../../../../src/mesh/index.ts";
 
 /** Byte order, code unit order and numeric order differ among these. */
 const NODE_NAMES = ["n0", "n1", "n10", "n2", "N3", "n-4", "n.5", "ü6", "\u{10000}7", "\uff5e8"];
 
-/** More than one node has each of them, on purpose. */
+/** The list is short so that nodes often share an address. */
 const INTERNAL_IPS = [
   "10.0.0.1/24",
   "10.0.0.2/24",
@@ -92,7 +92,6 @@ const ALLOWED_IPS = [
 ];
 const ODD_ALLOWED_IPS = ["10.5.0.1", "foo", "", "10.5.0.0/33", "127.0.0.0/8", "224.0.0.0/4"];
 
-/** Texts that no reader expects. */
 const JUNK = fc.oneof(
   fc.string({ maxLength: 30 }),
   fc.string({ unit: "binary", maxLength: 10 }),
@@ -108,20 +107,20 @@ const JUNK = fc.oneof(
   ),
 );
 
-/** Nodes with names of their own, in any order. */
+/** Generates Nodes with distinct names, in any order. */
 export function rawNodes(maxLength: number): fc.Arbitrary<RawObject[]> {
   return fc.shuffledSubarray(NODE_NAMES, { minLength: 1, maxLength }).chain((names) => {
     return fc.tuple(...names.map(rawNode));
   });
 }
 
-/** Peers with names of their own; some are named like nodes. */
+/** Generates Peers with distinct names, some of which are also node names. */
 export function rawPeers(maxLength: number): fc.Arbitrary<RawObject[]> {
   const names = ["p0", "p1", "n1", "n10", "P2", "ü3"];
   return fc.shuffledSubarray(names, { maxLength }).chain((chosen) => fc.tuple(...chosen.map(rawPeer)));
 }
 
-/** One node whose part in the mesh cannot be: it has no key, so that not even the mode hangs on it. */
+/** Generates a Node without a key, which is excluded from the mesh and does not affect its mode. */
 export function keylessNode(name: string): fc.Arbitrary<RawObject> {
   return rawNode(name).map((node) => {
     const annotations = { ...(node.metadata.annotations as Record<string, unknown>) };
@@ -130,45 +129,46 @@ export function keylessNode(name: string): fc.Arbitrary<RawObject> {
   });
 }
 
-/** A Node object as it comes from the API server. */
 export function rawNode(name: string): fc.Arbitrary<RawObject> {
   const annotations = fc.record(
     {
-      "internal-ip": oftenGood(INTERNAL_IPS, ODD_INTERNAL_IPS),
-      "force-internal-ip": oftenMissing(oftenGood(INTERNAL_IPS, ODD_INTERNAL_IPS)),
-      endpoint: oftenGood(ENDPOINTS, ODD_ENDPOINTS),
-      "force-endpoint": oftenMissing(oftenGood(ENDPOINTS, ODD_ENDPOINTS)),
-      key: oftenGood([1, 2, 3, 4, 5, 6, 7, 8, 9].map(key), ["", "AAAA", " x "]),
-      location: oftenMissing(oftenGood(["", "A", "B", "node:n1"], [])),
-      "allowed-location-ips": oftenMissing(oftenGood(LOCATION_IPS, ODD_LOCATION_IPS)),
+      "internal-ip": usuallyValid(INTERNAL_IPS, ODD_INTERNAL_IPS),
+      "force-internal-ip": oftenMissing(usuallyValid(INTERNAL_IPS, ODD_INTERNAL_IPS)),
+      endpoint: usuallyValid(ENDPOINTS, ODD_ENDPOINTS),
+      "force-endpoint": oftenMissing(usuallyValid(ENDPOINTS, ODD_ENDPOINTS)),
+      key: usuallyValid([1, 2, 3, 4, 5, 6, 7, 8, 9].map(key), ["", "AAAA", " x "]),
+      location: oftenMissing(usuallyValid(["", "A", "B", "node:n1"], [])),
+      "allowed-location-ips": oftenMissing(usuallyValid(LOCATION_IPS, ODD_LOCATION_IPS)),
       "persistent-keepalive": oftenMissing(
-        oftenGood(["0", "10", "25"], ["-1", "65536", "1.5", "9".repeat(400)]),
+        usuallyValid(["0", "10", "25"], ["-1", "65536", "1.5", "9".repeat(400)]),
       ),
-      leader: oftenMissing(oftenGood(["true", "", "false"], [])),
-      granularity: oftenMissing(oftenGood(["location", "full", "cross"], ["auto"])),
-      "wireguard-ip": oftenMissing(oftenGood(["10.4.0.1/16", "10.4.0.9/16"], ["", "10.9.9.9/8"])),
+      leader: oftenMissing(usuallyValid(["true", "", "false"], [])),
+      granularity: oftenMissing(usuallyValid(["location", "full", "cross"], ["auto"])),
+      "wireguard-ip": oftenMissing(usuallyValid(["10.4.0.1/16", "10.4.0.9/16"], ["", "10.9.9.9/8"])),
       "discovered-endpoints": oftenMissing(discoveredEndpoints()),
-      "cni-compatibility-ip": oftenMissing(oftenGood(["10.244.1.1/32", "fd00:244::9/128"], ["10.244.1.1"])),
+      "cni-compatibility-ip": oftenMissing(
+        usuallyValid(["10.244.1.1/32", "fd00:244::9/128"], ["10.244.1.1"]),
+      ),
       "never-heard-of": oftenMissing(JUNK),
     },
     { noNullPrototype: true },
   );
   const age = fc.constantFrom(0, 0, 0, 30, 59, 60, 90, -30, -90, -1e9);
-  const agent = fc.constantFrom("ours", "ours", "ours", "kilo", "rolled back", "garbled");
+  const agent = fc.constantFrom("kilomesh", "kilomesh", "kilomesh", "kilo", "rolled back", "garbled");
   const label = fc.oneof(
     { weight: 5, arbitrary: fc.constantFrom("A", "B", "") },
     { weight: 1, arbitrary: fc.jsonValue() },
   );
   return fc
     .record({ annotations, age, agent, label, spec: nodeSpec() })
-    .map(({ annotations: shortly, age: seconds, agent: kind, label: region, spec }) => {
+    .map(({ annotations: shortNames, age: seconds, agent: kind, label: region, spec }) => {
       const lastSeen = NOW - seconds;
       return {
         metadata: {
           name,
           labels: { "topology.kubernetes.io/region": region },
           annotations: {
-            ...byFullName(shortly),
+            ...byFullName(shortNames),
             "kilo.squat.ai/last-seen": String(lastSeen),
             ...agentOf(kind, lastSeen),
           },
@@ -178,31 +178,33 @@ export function rawNode(name: string): fc.Arbitrary<RawObject> {
     });
 }
 
-/** A Peer object as it comes from the API server. */
 export function rawPeer(name: string): fc.Arbitrary<RawObject> {
   const ip = oftenMissing(
-    oftenGood(["203.0.113.7", "10.5.0.9", "10.0.0.1", "2001:db8::7"], ["", "127.0.0.1", "203.0.113.1:1"]),
+    usuallyValid(["203.0.113.7", "10.5.0.9", "10.0.0.1", "2001:db8::7"], ["", "127.0.0.1", "203.0.113.1:1"]),
   );
   const dns = oftenMissing(
-    oftenGood(["peer.example", "node.example"], ["", "gone.example", "UPPER", "a..b"]),
+    usuallyValid(["peer.example", "node.example"], ["", "gone.example", "UPPER", "a..b"]),
   );
-  const port = oftenOfType(
+  const port = usuallyWellTyped(
     fc.constantFrom<unknown>(51820, 1),
     fc.constantFrom<unknown>(0, -1, 65536, 1.5, "51820", null),
   );
   const spec = fc.record(
     {
-      allowedIPs: oftenOfType(
-        fc.array(oftenGood(ALLOWED_IPS, ODD_ALLOWED_IPS), { maxLength: 4 }),
+      allowedIPs: usuallyWellTyped(
+        fc.array(usuallyValid(ALLOWED_IPS, ODD_ALLOWED_IPS), { maxLength: 4 }),
         fc.jsonValue(),
       ),
-      publicKey: oftenGood([1, 2, 5, 10, 11, 12, 13].map(key), ["", "AAAA"]),
-      presharedKey: oftenMissing(oftenGood([key(60), key(61)], ["", "AAAA", `${"A".repeat(43)}=`])),
+      publicKey: usuallyValid([1, 2, 5, 10, 11, 12, 13].map(key), ["", "AAAA"]),
+      presharedKey: oftenMissing(usuallyValid([key(60), key(61)], ["", "AAAA", `${"A".repeat(43)}=`])),
       persistentKeepalive: oftenMissing(
-        oftenOfType(fc.constantFrom<unknown>(0, 25), fc.constantFrom<unknown>(-1, 65536, 0.5, "25", null)),
+        usuallyWellTyped(
+          fc.constantFrom<unknown>(0, 25),
+          fc.constantFrom<unknown>(-1, 65536, 0.5, "25", null),
+        ),
       ),
       endpoint: oftenMissing(
-        oftenOfType(
+        usuallyWellTyped(
           fc.oneof(
             fc.record(
               { dnsOrIP: fc.record({ ip, dns }, { noNullPrototype: true }), port },
@@ -216,15 +218,18 @@ export function rawPeer(name: string): fc.Arbitrary<RawObject> {
     },
     { noNullPrototype: true },
   );
-  return oftenOfType(spec, fc.jsonValue()).map(
+  return usuallyWellTyped(spec, fc.jsonValue()).map(
     (value) => ({ metadata: { name }, spec: value }) as unknown as RawObject,
   );
 }
 
 function nodeSpec(): fc.Arbitrary<unknown> {
-  const podCIDR = oftenGood(POD_CIDRS, ODD_POD_CIDRS);
+  const podCIDR = usuallyValid(POD_CIDRS, ODD_POD_CIDRS);
   const spec = fc.record(
-    { podCIDR, podCIDRs: oftenMissing(oftenOfType(fc.array(podCIDR, { maxLength: 3 }), fc.jsonValue())) },
+    {
+      podCIDR,
+      podCIDRs: oftenMissing(usuallyWellTyped(fc.array(podCIDR, { maxLength: 3 }), fc.jsonValue())),
+    },
     { requiredKeys: ["podCIDRs"], noNullPrototype: true },
   );
   return fc.oneof({ weight: 19, arbitrary: spec }, { weight: 1, arbitrary: fc.jsonValue() });
@@ -246,20 +251,20 @@ function discoveredEndpoints(): fc.Arbitrary<unknown> {
   );
 }
 
-/** `rolled back`: Kilo's agent checks in and ours has left its annotation behind. */
+/** `rolled back` means that Kilo's agent checks in, and the Kilomesh annotation is left over. */
 function agentOf(kind: string, lastSeen: number): Record<string, string> {
   if (kind === "kilo") return {};
   const text = { "rolled back": agentAnnotation("1.0.0", lastSeen - 30), garbled: " " }[kind];
   return { "kilomesh.io/agent": text ?? agentAnnotation("1.0.0", lastSeen) };
 }
 
-function byFullName(shortly: Readonly<Record<string, unknown>>): Record<string, unknown> {
-  const present = Object.entries(shortly).filter(([, value]) => value !== undefined);
+function byFullName(shortNames: Readonly<Record<string, unknown>>): Record<string, unknown> {
+  const present = Object.entries(shortNames).filter(([, value]) => value !== undefined);
   return Object.fromEntries(present.map(([name, value]) => [`kilo.squat.ai/${name}`, value]));
 }
 
-/** Mostly one of the good texts, sometimes one that is wrong in a known way, rarely anything at all. */
-function oftenGood(good: readonly string[], odd: readonly string[]): fc.Arbitrary<string> {
+/** Usually picks a valid value, sometimes a known invalid one, and rarely junk. */
+function usuallyValid(good: readonly string[], odd: readonly string[]): fc.Arbitrary<string> {
   const known = { weight: 14, arbitrary: fc.constantFrom(...good) };
   const junk = { weight: 1, arbitrary: JUNK };
   return odd.length === 0
@@ -267,7 +272,7 @@ function oftenGood(good: readonly string[], odd: readonly string[]): fc.Arbitrar
     : fc.oneof(known, { weight: 2, arbitrary: fc.constantFrom(...odd) }, junk);
 }
 
-function oftenOfType<Good, Wrong>(
+function usuallyWellTyped<Good, Wrong>(
   good: fc.Arbitrary<Good>,
   wrong: fc.Arbitrary<Wrong>,
 ): fc.Arbitrary<Good | Wrong> {
