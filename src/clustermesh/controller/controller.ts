@@ -188,24 +188,10 @@ export class Controller {
   }
 }
 
-/** Drops `managedFields` and other metadata that the controller does not read. */
+/** Drops `managedFields`, which is large and never read. */
 function projectMesh({ metadata, spec, status }: ClusterMeshObject): ClusterMeshObject {
-  return {
-    metadata: {
-      name: metadata.name,
-      namespace: metadata.namespace,
-      uid: metadata.uid,
-      generation: metadata.generation,
-      resourceVersion: metadata.resourceVersion,
-      creationTimestamp: metadata.creationTimestamp,
-      deletionTimestamp: metadata.deletionTimestamp,
-      finalizers: metadata.finalizers,
-      labels: metadata.labels,
-      annotations: metadata.annotations,
-    },
-    spec,
-    status,
-  };
+  const { managedFields: _, ...rest } = metadata as typeof metadata & { readonly managedFields?: unknown };
+  return { metadata: rest, spec, status };
 }
 
 /** Such a change is usually our own status write, and needs no new plan. */

@@ -6,15 +6,10 @@
 
 import { projectNode } from "../../api/index.ts";
 import { NODES } from "../../kube/index.ts";
-import type { ClusterEntry, ClusterMeshObject } from "../api/types.ts";
+import type { ClusterEntry } from "../api/types.ts";
 import { canBe } from "../plan/index.ts";
-import { clusterUid, JoinError, type Member, type MeshRef } from "./members.ts";
-import { type JoinedSecret, secretName } from "./secrets.ts";
-
-export interface MeshState extends MeshRef {
-  readonly current: ClusterMeshObject | undefined;
-  readonly secrets: readonly JoinedSecret[];
-}
+import { clusterUid, JoinError, type Member } from "./members.ts";
+import { type MeshState, secretName } from "./secrets.ts";
 
 /** @throws JoinError if the context leads to another member of the mesh, or KubeError */
 export async function assertNotJoinedUnderOtherName(

@@ -1,6 +1,6 @@
 /** Builds each cluster's entry in the ClusterMesh, and checks that the controller would accept the result. */
 import { overlaps, type Prefix, parsePrefix } from "../../ip/index.ts";
-import { isNotFound, PEERS } from "../../kube/index.ts";
+import { PEERS } from "../../kube/index.ts";
 import type { ClusterEntry, ClusterMeshObject } from "../api/types.ts";
 import { meshIdOf, planClusters } from "../plan/index.ts";
 import { assertHasNetworksOf, hasNetworksOf } from "./context-checks.ts";
@@ -12,6 +12,7 @@ import {
   type NetworkKind,
   ownServices,
 } from "./networks.ts";
+import { ignoreNotFound } from "./resources.ts";
 import { secretName } from "./secrets.ts";
 
 /** The data key of the kubeconfig in a Secret. */
@@ -84,15 +85,9 @@ async function resolveNetworks(
 }
 
 async function assertPeerCrd({ name, client }: Member, signal?: AbortSignal): Promise<void> {
-  try {
-    await client.listPage(PEERS, { limit: 1, signal });
-  } catch (error) {
-    if (!isNotFound(error)) throw error;
-    throw new JoinError(
-      "NotInstalled",
-      `cannot join ${name}: the Peer CRD is not installed; install kg or Kilo there first`,
-    );
-  }
+  if (await client.listPage(PEERS, { limit: 1, signal }).catch(ignoreNotFound)) return;
+  const advice = "install kg or Kilo there first";
+  throw new JoinError("NotInstalled", `cannot join ${name}: the Peer CRD is not installed; ${advice}`);
 }
 
 /** Many clusters use the default service range and cannot change it, but their pods can still be joined. */

@@ -1,5 +1,5 @@
 /** Plans the steps that add clusters to a mesh. */
-import { isNotFound, StatusError } from "../../kube/index.ts";
+import { StatusError } from "../../kube/index.ts";
 import { CLUSTER_MESHES } from "../api/crd.ts";
 import { CLUSTER_UID, REJOIN } from "../api/names.ts";
 import type { ClusterMeshObject } from "../api/types.ts";
@@ -24,18 +24,9 @@ import {
   withEntries,
 } from "./entries.ts";
 import { applyObject, assertNotForeign, describeObject } from "./managed-objects.ts";
-import {
-  clusterUid,
-  isMesh,
-  JoinError,
-  joinedBy,
-  listMeshes,
-  type Member,
-  type MeshRef,
-  type Step,
-} from "./members.ts";
-import { ADMISSION_POLICIES, NAMESPACES } from "./resources.ts";
-import { kubeconfigSecret, listJoinedSecrets, secretName } from "./secrets.ts";
+import { clusterUid, JoinError, type Member, type MeshRef, type Step } from "./members.ts";
+import { ADMISSION_POLICIES, ignoreNotFound, NAMESPACES } from "./resources.ts";
+import { kubeconfigSecret, readMeshState, secretName } from "./secrets.ts";
 
 export interface /*@rename Joining=JoiningMember*/ Joining extends MemberWithNetworks {
   /** The API server's URL as reachable from the hub. Defaults to the one in the context. */
@@ -69,11 +60,8 @@ export async function planJoin(input: JoinInput, signal?: AbortSignal): Promise<
   const uids = await distinctClusterUids(all, signal);
   await assertNamespaceExists(input, signal);
   for (const member of input.others) assertNotLoopback(member);
-  const meshes = await listMeshes(input.hub, signal);
-  const current = meshes.find((mesh) => isMesh(mesh, input));
-  const owner = await joinedBy(input, signal);
-  const account: HubAccount = { mesh: input.name, namespace: input.kiloNamespace, joinedBy: owner };
-  const state = { ...input, current, secrets: await listJoinedSecrets(input, owner, signal) };
+  const state = await readMeshState(input, signal);
+  const { meshes, current, account } = state;
   for (const member of input.others) await assertNotJoinedUnderOtherName(member, state, signal);
 
   const clusters = await buildEntries(all, input, current, signal);
@@ -139,13 +127,9 @@ async function distinctClusterUids(
 }
 
 async function assertNamespaceExists({ hub, namespace }: MeshRef, signal?: AbortSignal): Promise<void> {
-  try {
-    await hub.client.get(NAMESPACES, namespace, { signal });
-  } catch (error) {
-    if (!isNotFound(error)) throw error;
-    const advice = "install the controller there first, or give --namespace";
-    throw new JoinError("NotInstalled", `cannot join: ${hub.name} has no namespace ${namespace}; ${advice}`);
-  }
+  if (await hub.client.get(NAMESPACES, namespace, { signal }).catch(ignoreNotFound)) return;
+  const advice = "install the controller there first, or give --namespace";
+  throw new JoinError("NotInstalled", `cannot join: ${hub.name} has no namespace ${namespace}; ${advice}`);
 }
 
 /** A loopback address, as in kubeconfigs of kind, k3s or a port forward, works only on this machine. */
@@ -203,13 +187,8 @@ function policyStep(member: Member, object: Placed): Step {
 }
 
 async function hasPolicies({ client }: Member, signal?: AbortSignal): Promise<boolean> {
-  try {
-    await client.listPage(ADMISSION_POLICIES, { limit: 1, signal });
-    return true;
-  } catch (error) {
-    if (isNotFound(error)) return false;
-    throw error;
-  }
+  const page = await client.listPage(ADMISSION_POLICIES, { limit: 1, signal }).catch(ignoreNotFound);
+  return page !== undefined;
 }
 
 function noPoliciesWarning({ name }: Member): string {
@@ -264,17 +243,13 @@ function meshStep(
   return {
     text: `${hub}: ClusterMesh ${namespace}/${name} of ${names}`,
     run: async (signal) => {
+      const spec = { clusters };
       if (current === undefined) {
-        await client.create(
-          CLUSTER_MESHES,
-          { metadata: { name, namespace }, spec: { clusters } },
-          { signal },
-        );
-        return undefined;
+        await client.create(CLUSTER_MESHES, { metadata: { name, namespace }, spec }, { signal });
+      } else {
+        const body = { metadata: { resourceVersion: current.metadata.resourceVersion }, spec };
+        await client.patch(CLUSTER_MESHES, name, body, { kind: "merge", namespace, signal });
       }
-      const { resourceVersion } = current.metadata;
-      const body = { metadata: { resourceVersion }, spec: { clusters } };
-      await client.patch(CLUSTER_MESHES, name, body, { kind: "merge", namespace, signal });
       return undefined;
     },
   };

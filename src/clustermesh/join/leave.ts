@@ -1,13 +1,6 @@
 /** Plans the steps that take clusters out of a mesh and remove everything that joining created. */
 
-import {
-  isNotFound,
-  type KubeClient,
-  KubeError,
-  PEERS,
-  type RawObject,
-  StatusError,
-} from "../../kube/index.ts";
+import { type KubeClient, KubeError, PEERS, type RawObject, StatusError } from "../../kube/index.ts";
 import { type Clock, sleep } from "../../runtime/index.ts";
 import { CLUSTER_MESHES } from "../api/crd.ts";
 import { PEER_LABELS } from "../api/names.ts";
@@ -16,25 +9,11 @@ import type { ClusterId } from "../plan/index.ts";
 import { idOfEntry, inventoryOf, inventoryPatch } from "../sync/inventory.ts";
 import { accountObjects, type HubAccount, type Placed, secretAccess } from "./account.ts";
 import { guardObjects } from "./admission-policies.ts";
-import { assertRightContext, type MeshState } from "./context-checks.ts";
+import { assertRightContext } from "./context-checks.ts";
 import { describeObject, objectExists, removeObject } from "./managed-objects.ts";
-import {
-  clusterUid,
-  isMesh,
-  JoinError,
-  joinedBy,
-  listMeshes,
-  type Member,
-  type MeshRef,
-  type Step,
-} from "./members.ts";
-import {
-  type JoinedSecret,
-  kubeconfigSecret,
-  listJoinedSecrets,
-  secretName,
-  usedSecrets,
-} from "./secrets.ts";
+import { clusterUid, JoinError, type Member, type MeshRef, type Step } from "./members.ts";
+import { ignoreNotFound } from "./resources.ts";
+import { kubeconfigSecret, type MeshState, readMeshState, secretName, usedSecrets } from "./secrets.ts";
 
 export interface LeaveInput extends MeshRef {
   /** Never includes the hub, which leaves when the mesh is deleted. */
@@ -58,15 +37,12 @@ interface Removal extends Step {
  * @throws JoinError, KubeError
  */
 export async function planLeave(input: LeaveInput, signal?: AbortSignal): Promise<readonly Step[]> {
-  const meshes = await listMeshes(input.hub, signal);
-  const current = meshes.find((mesh) => isMesh(mesh, input));
-  const owner = await joinedBy(input, signal);
-  const account: HubAccount = { mesh: input.name, namespace: input.kiloNamespace, joinedBy: owner };
-  const state = { ...input, current, secrets: await listJoinedSecrets(input, owner, signal) };
+  const state = { ...input, ...(await readMeshState(input, signal)) };
+  const { current, account } = state;
   const secrets = new Map<Member, Placed>();
   for (const member of input.leaving) {
     const name = await secretToRemove(member, state, signal);
-    if (current !== undefined) assertKnownMember(member, name, current, state.secrets);
+    assertKnownMember(member, name, state);
     secrets.set(member, kubeconfigSecret(account, { name, namespace: input.namespace }));
   }
   const existing = input.leaving.filter((member) => !isGone(member, input));
@@ -123,12 +99,9 @@ async function secretToRemove(
  * The objects in a member cluster are named after the mesh only, so a wrong name could strip a cluster that
  * stays. An interrupted leave is recognised by its Secret, which is removed last.
  */
-function assertKnownMember(
-  member: Member,
-  secret: string,
-  { metadata, spec }: ClusterMeshObject,
-  secrets: readonly JoinedSecret[],
-): void {
+function assertKnownMember(member: Member, secret: string, { current, secrets }: MeshState): void {
+  if (current === undefined) return;
+  const { metadata, spec } = current;
   const members = (spec?.clusters ?? []).filter(({ local }) => local !== true);
   const names = members.map(({ name }) => name);
   if (names.includes(member.name) || secrets.some(({ name }) => name === secret)) return;
@@ -186,12 +159,6 @@ function removals({ name, client }: Member, objects: readonly Placed[]): Removal
       return isRemoved ? undefined : "not found, or not created by this hub's join";
     },
   }));
-}
-
-/** An API server also responds with 404 if it does not serve the resource, such as admission policies. */
-function ignoreNotFound(error: unknown): boolean {
-  if (isNotFound(error)) return false;
-  throw error;
 }
 
 function deleteMeshStep({ hub, name, namespace }: LeaveInput): Step {
@@ -310,7 +277,7 @@ function releaseStep(input: LeaveInput, deadline: Deadline, ids: ReadonlySet<Clu
     text: `${hub.name}: wait for the controller to release ${input.leaving.map(({ name }) => name).join(", ")}`,
     run: async (signal) => {
       const poll = async () => {
-        const mesh = await getMesh(input, signal);
+        const mesh = await hub.client.get(CLUSTER_MESHES, name, { namespace, signal }).catch(ignoreNotFound);
         return mesh !== undefined && isInInventory(mesh, ids) ? [mesh] : [];
       };
       const [mesh] = await deadline.waitUntilEmpty(poll, signal);
@@ -327,16 +294,4 @@ function isInInventory(mesh: ClusterMeshObject, ids: ReadonlySet<ClusterId>): bo
   const recorded = [...inventoryOf(mesh).recorded];
   const isDeleting = mesh.metadata.deletionTimestamp !== undefined;
   return recorded.some((id) => ids.has(id)) || (isDeleting && recorded.every((id) => ids.has(id)));
-}
-
-async function getMesh(
-  { hub, name, namespace }: LeaveInput,
-  signal?: AbortSignal,
-): Promise<ClusterMeshObject | undefined> {
-  try {
-    return await hub.client.get(CLUSTER_MESHES, name, { namespace, signal });
-  } catch (error) {
-    if (isNotFound(error)) return undefined;
-    throw error;
-  }
 }

@@ -1,8 +1,9 @@
 /** Applies and removes the objects of a join. An annotation names their owner, and others' are left alone. */
-import { isNotFound, type KubeClient, type KubeObject } from "../../kube/index.ts";
+import type { KubeClient, KubeObject } from "../../kube/index.ts";
 import { JOINED_BY } from "../api/names.ts";
 import type { Placed } from "./account.ts";
 import { JoinError } from "./members.ts";
+import { ignoreNotFound } from "./resources.ts";
 
 const FIELD_MANAGER = "kgctl";
 
@@ -65,17 +66,9 @@ export async function assertNotForeign(
   );
 }
 
-async function getExisting(
-  client: KubeClient,
-  { resource, object: { metadata } }: Placed,
-  signal?: AbortSignal,
-): Promise<KubeObject | undefined> {
-  try {
-    return await client.get(resource, metadata.name, { namespace: metadata.namespace, signal });
-  } catch (error) {
-    if (isNotFound(error)) return undefined;
-    throw error;
-  }
+function getExisting(client: KubeClient, { resource, object }: Placed, signal?: AbortSignal) {
+  const { name, namespace } = object.metadata;
+  return client.get(resource, name, { namespace, signal }).catch(ignoreNotFound);
 }
 
 function isOurs({ metadata }: KubeObject, { object }: Placed): boolean {

@@ -1,8 +1,8 @@
 /** The types and lookups that `join`, `leave` and `status` share. */
-import { type ClusterConfig, isNotFound, type KubeClient } from "../../kube/index.ts";
+import type { ClusterConfig, KubeClient } from "../../kube/index.ts";
 import { CLUSTER_MESHES } from "../api/crd.ts";
 import type { ClusterMeshObject } from "../api/types.ts";
-import { NAMESPACES } from "./resources.ts";
+import { ignoreNotFound, NAMESPACES } from "./resources.ts";
 
 /** A cluster as the user reaches it, through a kubeconfig context with administrative permissions. */
 export interface /*@rename Member=ClusterContext*/ Member {
@@ -30,23 +30,13 @@ export async function clusterUid({ client }: Member, signal?: AbortSignal): Prom
   return (await client.get(NAMESPACES, "kube-system", { signal })).metadata.uid ?? "";
 }
 
-/** The value of the `JOINED_BY` annotation for this mesh. */
-export async function joinedBy({ hub, namespace, name }: MeshRef, signal?: AbortSignal): Promise<string> {
-  return `${await clusterUid(hub, signal)}/${namespace}/${name}`;
-}
-
 /** @throws JoinError if the ClusterMesh CRD is not installed */
 export async function listMeshes(hub: Member, signal?: AbortSignal): Promise<readonly ClusterMeshObject[]> {
-  try {
-    return (await hub.client.list(CLUSTER_MESHES, { signal })).items;
-  } catch (error) {
-    if (!isNotFound(error)) throw error;
-    const advice = "give the context of the hub, or install the controller there first";
-    throw new JoinError(
-      "NotInstalled",
-      `cannot use ${hub.name} as hub: the ClusterMesh CRD is not installed; ${advice}`,
-    );
-  }
+  const list = await hub.client.list(CLUSTER_MESHES, { signal }).catch(ignoreNotFound);
+  if (list !== undefined) return list.items;
+  const reason = `cannot use ${hub.name} as hub: the ClusterMesh CRD is not installed`;
+  const advice = "give the context of the hub, or install the controller there first";
+  throw new JoinError("NotInstalled", `${reason}; ${advice}`);
 }
 
 export function isMesh({ metadata }: ClusterMeshObject, { namespace, name }: MeshRef): boolean {

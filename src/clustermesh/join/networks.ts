@@ -126,12 +126,7 @@ async function controllerManagerFlags(
 }
 
 interface PodSpec {
-  readonly containers?:
-    | readonly {
-        readonly command?: readonly string[] | undefined;
-        readonly args?: readonly string[] | undefined;
-      }[]
-    | undefined;
+  readonly containers?: readonly { readonly command?: string[]; readonly args?: string[] }[];
 }
 
 function commandLine(spec: unknown): string[] {

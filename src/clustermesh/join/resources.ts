@@ -1,52 +1,36 @@
 /** API resources that only `join` and `leave` use. */
-import type { RawObject, Resource } from "../../kube/index.ts";
+import { isNotFound, type RawObject, type Resource } from "../../kube/index.ts";
 
-export const NAMESPACES: Resource = clusterWide("", "v1", "namespaces", "Namespace");
-export const PODS: Resource = { ...clusterWide("", "v1", "pods", "Pod"), namespaced: true };
+const RBAC = "rbac.authorization.k8s.io";
+const ADMISSION = "admissionregistration.k8s.io";
 
-/** Served from Kubernetes 1.33. */
-export const SERVICE_CIDRS: Resource<ServiceRange> = clusterWide(
-  "networking.k8s.io",
-  "v1",
-  "servicecidrs",
-  "ServiceCIDR",
+export const NAMESPACES = v1("", "Namespace", "namespaces");
+export const PODS = { ...v1("", "Pod", "pods"), namespaced: true };
+export const CLUSTER_ROLES = v1(RBAC, "ClusterRole", "clusterroles");
+export const CLUSTER_ROLE_BINDINGS = v1(RBAC, "ClusterRoleBinding", "clusterrolebindings");
+export const ROLES = { ...v1(RBAC, "Role", "roles"), namespaced: true };
+export const ROLE_BINDINGS = { ...v1(RBAC, "RoleBinding", "rolebindings"), namespaced: true };
+
+/** Served from Kubernetes 1.30. */
+export const ADMISSION_POLICIES = v1(ADMISSION, "ValidatingAdmissionPolicy", "validatingadmissionpolicies");
+export const ADMISSION_POLICY_BINDINGS = v1(
+  ADMISSION,
+  "ValidatingAdmissionPolicyBinding",
+  "validatingadmissionpolicybindings",
 );
 
-export interface ServiceRange extends RawObject {
+/** Served from Kubernetes 1.33. */
+export const SERVICE_CIDRS = v1<ServiceCidr>("networking.k8s.io", "ServiceCIDR", "servicecidrs");
+
+interface ServiceCidr extends RawObject {
   readonly spec?: { readonly cidrs?: readonly string[] | undefined } | undefined;
 }
 
-const RBAC = "rbac.authorization.k8s.io";
+function v1<T extends RawObject = RawObject>(group: string, kind: string, plural: string): Resource<T> {
+  return { group, version: "v1", plural, kind, namespaced: false };
+}
 
-export const CLUSTER_ROLES: Resource = clusterWide(RBAC, "v1", "clusterroles", "ClusterRole");
-export const CLUSTER_ROLE_BINDINGS: Resource = clusterWide(
-  RBAC,
-  "v1",
-  "clusterrolebindings",
-  "ClusterRoleBinding",
-);
-export const ROLES: Resource = { ...clusterWide(RBAC, "v1", "roles", "Role"), namespaced: true };
-export const ROLE_BINDINGS: Resource = {
-  ...clusterWide(RBAC, "v1", "rolebindings", "RoleBinding"),
-  namespaced: true,
-};
-
-const ADMISSION = "admissionregistration.k8s.io";
-
-/** Served from Kubernetes 1.30. */
-export const ADMISSION_POLICIES: Resource = clusterWide(
-  ADMISSION,
-  "v1",
-  "validatingadmissionpolicies",
-  "ValidatingAdmissionPolicy",
-);
-export const ADMISSION_POLICY_BINDINGS: Resource = clusterWide(
-  ADMISSION,
-  "v1",
-  "validatingadmissionpolicybindings",
-  "ValidatingAdmissionPolicyBinding",
-);
-
-function clusterWide(group: string, version: string, plural: string, kind: string): Resource<never> {
-  return { group, version, plural, kind, namespaced: false };
+/** For `catch`. An API server responds with 404 for a missing object, and for a resource it does not serve. */
+export function ignoreNotFound(error: unknown): undefined {
+  if (!isNotFound(error)) throw error;
 }

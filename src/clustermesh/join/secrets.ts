@@ -3,26 +3,33 @@ import { type KubeObject, SECRETS } from "../../kube/index.ts";
 import { CLUSTER_UID, JOINED_BY, PEER_LABELS } from "../api/names.ts";
 import type { ClusterMeshObject } from "../api/types.ts";
 import { accountName, type HubAccount, type Placed, withOwnerMetadata } from "./account.ts";
-import type { Member, MeshRef } from "./members.ts";
+import { clusterUid, isMesh, listMeshes, type Member, type MeshRef } from "./members.ts";
 
-export interface JoinedSecret {
-  readonly name: string;
-  /** The cluster's UID. Undefined if it was joined by a release that did not record it. */
-  readonly uid: string | undefined;
+/** What the hub currently holds for one mesh. */
+export interface MeshState extends MeshRef {
+  /** All ClusterMeshes of the hub. */
+  readonly meshes: readonly ClusterMeshObject[];
+  readonly current: ClusterMeshObject | undefined;
+  readonly account: HubAccount;
+  /** The Secrets that joins of this mesh created. Those of earlier releases have no cluster UID. */
+  readonly secrets: readonly { readonly name: string; readonly uid: string | undefined }[];
 }
 
-/** Lists the Secrets that joins of this mesh created. */
-export async function listJoinedSecrets(
-  { hub, namespace, name }: MeshRef,
-  joinedBy: string,
+export async function readMeshState(
+  ref: MeshRef & { readonly kiloNamespace: string },
   signal?: AbortSignal,
-): Promise<readonly JoinedSecret[]> {
+): Promise<MeshState> {
+  const { hub, namespace, name, kiloNamespace } = ref;
+  const meshes = await listMeshes(hub, signal);
+  const joinedBy = `${await clusterUid(hub, signal)}/${namespace}/${name}`;
   const labelSelector = `${PEER_LABELS.mesh}=${name}`;
   const { items } = await hub.client.list(SECRETS, { namespace, labelSelector, signal });
-  return items.flatMap(({ metadata }) => {
+  const secrets = items.flatMap(({ metadata }) => {
     const { [JOINED_BY]: owner, [CLUSTER_UID]: uid } = metadata.annotations ?? {};
     return owner === joinedBy ? { name: metadata.name, uid } : [];
   });
+  const current = meshes.find((mesh) => isMesh(mesh, ref));
+  return { ...ref, meshes, current, secrets, account: { mesh: name, namespace: kiloNamespace, joinedBy } };
 }
 
 /** A member keeps its Secret when its entry is renamed. A new member with the old name gets a suffix. */
