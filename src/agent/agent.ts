@@ -190,7 +190,14 @@ export class Agent {
 
   #publishStatus(reconcile: ReconcileStatus, mesh = this.#status.mesh): void {
     this.#status = this.#buildStatus(reconcile, mesh);
-    for (const subscriber of this.#deps.subscribers) subscriber(this.#status);
+    for (const subscriber of this.#deps.subscribers) {
+      try {
+        subscriber(this.#status);
+      } catch (error) {
+        // A reporting error must not fail a reconcile that configured the host.
+        this.#deps.log.error("internal error while reporting the status", { error });
+      }
+    }
   }
 
   #pendingStatus(message: string): AgentStatus {

@@ -34,6 +34,15 @@ describe("drift", () => {
     releaseClock();
   });
 
+  it("stays ready if reporting the status throws", async () => {
+    harness.metrics.reconciles.add = () => {
+      throw new Error("broken metric");
+    };
+    await harness.advance(35_000);
+    assert.deepEqual(harness.agent.status.notReady, []);
+    assert.ok(harness.lines.some(({ msg }) => msg === "internal error while reporting the status"));
+  });
+
   it("restores a deleted route at once, with one call", async () => {
     const { kernel } = harness.host;
     const [key] =

@@ -38,6 +38,14 @@ describe("the Accepted condition of a Peer", () => {
     assert.equal(agents.server.requests.length, before);
   });
 
+  it("is not rewritten for a valid Peer because another version worded it differently", () => {
+    const updates = (reason: string) => {
+      const condition = { status: "True", reason, message: "other wording", lastTransitionTime: "" };
+      return statusUpdates([], new Map([["lap", { metadata: { name: "lap" }, condition }]])).length;
+    };
+    assert.deepEqual([updates("Accepted"), updates("NameUnresolved")], [0, 1]);
+  });
+
   it("gives the reason and transition time, and is not rewritten by the next Lease holder", async () => {
     agents.addPeer("lap");
     await agents.advance(60_000);

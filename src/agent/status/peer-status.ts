@@ -98,8 +98,14 @@ export function statusUpdates(
   });
 }
 
+/**
+ * The message of a valid Peer is not compared. Versions word it differently, and during a rollout their agents
+ * would take turns with the Lease and keep rewriting every Peer.
+ */
 function isSameCondition(a: Condition | undefined, b: Condition): boolean {
-  return a?.status === b.status && a.reason === b.reason && a.message === b.message;
+  return (
+    a?.status === b.status && a.reason === b.reason && (b.reason === ACCEPTED || a.message === b.message)
+  );
 }
 
 /** By Peer name. Rejections take precedence over warnings. */

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { afterEach, beforeEach, describe, it } from "node:test";
 import { createMemoryHost, type MemoryHost } from "../../linux/testing/index.ts";
 import { createFakeClock, type FakeClock } from "../../runtime/fake-clock.test-kit.ts";
+import { sleep } from "../../runtime/index.ts";
 import { createLogger } from "../../telemetry/index.ts";
 import type { PublicKey } from "../../wireguard/index.ts";
 import { type AgentMetrics, createAgentMetrics } from "../status/metrics.ts";
@@ -47,6 +48,20 @@ describe("DeviceWatch", () => {
     watch.update(CONNECTED);
     await clock.advance(5_000);
     assert.deepEqual(announced, [[key(1), key(2)]]);
+  });
+
+  it("pauses after a slow poll, even if another one was requested meanwhile", async () => {
+    const startedAt: number[] = [];
+    host.readDevice = async () => {
+      startedAt.push(clock.elapsed());
+      await sleep(clock, 3_000);
+      return CONNECTED;
+    };
+    watch.update(CONNECTED);
+    await clock.advance(100);
+    watch.update(CONNECTED);
+    await clock.advance(20_000);
+    assert.deepEqual(startedAt, [0, 4_000]);
   });
 
   it("announces to a peer that moved once", async () => {

@@ -37,6 +37,7 @@ export class DeviceWatch {
   #roaming: ReadonlySet<PublicKey> = new Set();
   #endpoints: EndpointSnapshot = new Map();
   #isPolling = false;
+  #requestedDuringPoll = false;
   #announceToAll = false;
   #announceTo = new Set<PublicKey>();
 
@@ -67,13 +68,13 @@ export class DeviceWatch {
     this.#planned = device && contactsOf(device);
     this.#inboundOnly = inboundOnly;
     this.#roaming = roaming;
-    this.#queue.addAfter(this.#isPolling ? POLL_MS : 0);
+    this.#requestPoll(0);
   }
 
   /** Gives every peer a new set of handshake retries. */
   restartHandshakes(): void {
     this.#retries.reset();
-    this.#queue.addAfter(POLL_MS);
+    this.#requestPoll(POLL_MS);
   }
 
   /**
@@ -100,15 +101,23 @@ export class DeviceWatch {
     return this.#announceToAll || this.#announceTo.size > 0;
   }
 
+  /** A request during a poll waits for the pause after it, so that slow polls do not run back to back. */
+  #requestPoll(delayMs: number): void {
+    if (this.#isPolling) this.#requestedDuringPoll = true;
+    else this.#queue.addAfter(delayMs);
+  }
+
   async #run(signal: AbortSignal): Promise<void> {
     const cpuBefore = process.cpuUsage();
     this.#isPolling = true;
+    this.#requestedDuringPoll = false;
     const pollAgain = await this.#poll(signal).catch((error: unknown) => {
       this.#deps.log.debug("cannot poll the WireGuard device", { error });
       return this.#hasAnnouncements;
     });
     this.#isPolling = false;
     const { user, system } = process.cpuUsage(cpuBefore);
+    if (this.#requestedDuringPoll) this.#queue.addAfter(POLL_MS);
     if (pollAgain) this.#queue.addAfter(Math.max(POLL_MS, ((user + system) / 1_000) * PAUSE_PER_CPU_TIME));
   }
 
