@@ -29,7 +29,8 @@ export function runKgctl(args: readonly string[], io: Io): Promise<number> {
     "Manage Kilomesh installations and the meshes between clusters.",
     io,
   );
-  program.version(VERSION, "--version", "Print the version");
+  // Without positional options, a stray --version would turn any command into a successful no-op.
+  program.enablePositionalOptions().version(VERSION, "--version", "Print the version");
   for (const [name, summary] of Object.entries(GROUPS))
     program.command(name).description(summary).helpCommand("help [command]", "Show help for a command");
   for (const command of KGCTL_COMMANDS) addCommand(program, command, io);
@@ -38,7 +39,7 @@ export function runKgctl(args: readonly string[], io: Io): Promise<number> {
       throw new UsageError(`${name} is not implemented yet; ${alternative}`);
     });
   }
-  return runCommander(program, normalizeHelp(args), io);
+  return runCommander(program, normalizeArgs(args), io);
 }
 
 function addCommand(program: Commander, definition: Command, io: Io): void {
@@ -72,9 +73,12 @@ function addCommand(program: Commander, definition: Command, io: Io): void {
   });
 }
 
-/** Makes a bare group print its help, and `help GROUP COMMAND` work, which commander does not. */
-function normalizeHelp(args: readonly string[]): readonly string[] {
-  const [first = "", second = "", ...rest] = args;
-  if (args.length === 0 || (args.length === 1 && Object.hasOwn(GROUPS, first))) return [...args, "--help"];
-  return first === "help" && rest.length > 0 ? [second, "help", ...rest] : args;
+/** Supports forms that commander does not: a bare group, `help GROUP COMMAND` and `COMMAND --version`. */
+function normalizeArgs(args: readonly string[]): readonly string[] {
+  const line = args.join(" ");
+  if (line === "" || line === "help help") return ["--help"];
+  if (Object.hasOwn(GROUPS, line)) return [line, "--help"];
+  if (KGCTL_COMMANDS.some(({ name }) => line === `${name} --version`)) return ["--version"];
+  const [first, group = "", ...rest] = args;
+  return first === "help" && rest.length > 0 ? [group, "help", ...rest] : args;
 }

@@ -19,7 +19,7 @@ async function kgctl(args: readonly string[], exitCode: number): Promise<string>
 describe("kgctl", () => {
   it("prints help for itself, a group and a command", async () => {
     for (const [usage, lines] of Object.entries({
-      "kgctl [options] [command]": ["", "help", "-h"],
+      "kgctl [options] [command]": ["", "help", "help help", "-h"],
       "kgctl clustermesh [options] [command]": [
         "clustermesh",
         "help clustermesh",
@@ -60,6 +60,7 @@ describe("kgctl clustermesh", () => {
     [["join", "--pods=a=10.0.0.0/8", "--pods=a=11.0.0.0/8"], /--pods: it is given twice for a/],
     [["join", "--controller=x"], /--controller: expected NAMESPACE\/ACCOUNT \(x\)/],
     [["join", "--name"], /^kgctl: option '--name <MESH>' argument missing/],
+    [["leave", "--yes", "--version"], /^kgctl: unknown option '--version'/],
     [["join", "a"], /^kgctl: too many arguments/],
     [["status", "--yes"], /^kgctl: unknown option '--yes'/],
     [["joni"], /^kgctl: unknown command 'joni'\n\(Did you mean join\?\)/],

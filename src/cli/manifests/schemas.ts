@@ -12,7 +12,7 @@ const { Optional } = Type;
 const Name = Type.String({ minLength: 1 });
 const Text = Optional(Type.String());
 const Texts = Optional(Type.Array(Type.String()));
-const TextMap = Optional(Type.Record(Type.String(), Type.String()));
+const TextMap = Optional(Type.Record(Type.String(), Type.String(), { additionalProperties: false }));
 const Integer = Optional(
   Type.Integer({ minimum: Number.MIN_SAFE_INTEGER, maximum: Number.MAX_SAFE_INTEGER }),
 );

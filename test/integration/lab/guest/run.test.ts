@@ -49,7 +49,7 @@ test("a guest that prints nothing is restarted once, with a message", async () =
   const { status, output } = await run(["--silence=0.1", "sh", "-c", script]);
   assert.equal(status, 5, output);
   assert.match(output, /^the guest printed nothing for 0\.1 minutes; its console's last lines:$/m);
-  assert.match(output, /^the guest is started anew, once\n(.*\n)*again$/m);
+  assert.match(output, /^restarting the guest once\n(.*\n)*again$/m);
 });
 
 test("the guest exits with its runner, even after SIGKILL", async () => {

@@ -107,14 +107,14 @@ function describeCleanUp(kind: DeviceKind): void {
       onHost("ip link add kube-bridge type bridge\nip link add t-clean-c type veth peer name t-clean-d");
       onHost("ip link set t-clean-c master kube-bridge");
       const { stdout } = await cleanUp();
-      assert.match(stdout, /^kept bridge kube-bridge: 1 pod is on it; it goes with the next boot$/m);
+      assert.match(stdout, /^kept bridge kube-bridge until the next reboot: 1 pod is attached$/m);
       onHost("ip link delete t-clean-c\nip link delete kube-bridge");
     });
 
     test("removes nothing on a second run, and keeps a foreign CNI file at --cni-path", async () => {
       const { exitCode, stdout } = await cleanUp(foreign);
       assert.doesNotMatch(stdout, /^removed/m);
-      assert.match(stdout, /^kept CNI file .*: somebody else wrote or changed it$/m);
+      assert.match(stdout, /^kept CNI file .*: another program wrote or changed it$/m);
       assert.match(stdout, /^kept annotations of Node a1: /);
       assert.equal(exitCode, 1);
       assert.equal(dumpHost(), foreignState);
