@@ -1,7 +1,7 @@
 /** Adds, changes and removes nodes and clusters, and measures the effect on the other clusters. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { applyFault, CLUSTER_RANGES, waitUntilClosed } from "../../src/lab/index.ts";
-import { forgetNode, registerNode, tracesOn } from "../../test/integration/clustermesh/lab-operations.ts";
+import { deleteNode, registerNode, tracesOn } from "../../test/integration/clustermesh/lab-operations.ts";
 import { MEMBERS } from "../../test/integration/clustermesh/start-joined.ts";
 import { type Device, deviceOf } from "../mesh/demo-mesh.ts";
 import type { ClusterName, JoinedMesh } from "./joined-mesh.ts";
@@ -17,7 +17,7 @@ const SETTLE_MS = 3_000;
 export async function addNode(mesh: JoinedMesh, cluster: ClusterName, name: string): Promise<number> {
   const node = mesh.lab.host(name);
   const paths = mesh.pathsAcross(cluster, ({ from, to }) => [from.name, to.name].includes(name));
-  const object = await forgetNode(mesh.lab.cluster(cluster), node);
+  const object = await deleteNode(mesh.lab.cluster(cluster), node);
   // A new machine has a new key and no sessions.
   await node.run(["ip", "link", "del", "kilo0"]);
   await node.run(["rm", "-r", "/var/lib/kilo/key"]);
@@ -89,13 +89,13 @@ export async function loseAnchor(mesh: JoinedMesh): Promise<AnchorGone> {
   const { service } = mesh.side("two");
   const paths = mesh.pathsAcross("two", ({ to }) => to === service);
   if (!(await carriersOfServices(mesh)).includes(node.name)) {
-    const object = await forgetNode(cluster, last);
+    const object = await deleteNode(cluster, last);
     await untilCarriedBy(mesh, node.name);
     await registerNode(cluster, last, object);
     await mesh.untilOk(paths);
   }
   const heal = await applyFault(mesh.lab, { fault: "cut", host: node.name });
-  const object = await forgetNode(cluster, node);
+  const object = await deleteNode(cluster, node);
   const gone = Date.now();
   await untilCarriedBy(mesh, last.name);
   await mesh.untilOk(paths);
@@ -130,7 +130,7 @@ export async function rebuildCluster(mesh: JoinedMesh): Promise<number> {
     if (metadata.name.includes("--three--")) oldKeys.add(spec.publicKey);
   }
   if (oldKeys.size === 0) throw new Error("there are no Peers of the cluster");
-  const objects = await Promise.all(cluster.nodes.map((node) => forgetNode(cluster, node)));
+  const objects = await Promise.all(cluster.nodes.map((node) => deleteNode(cluster, node)));
   await Promise.all(cluster.nodes.map((node) => node.run(["rm", "-r", "/var/lib/kilo/key"])));
   await Promise.all(
     cluster.nodes.map((node, i) =>

@@ -13,7 +13,7 @@ import {
 import { memoryOf } from "../process.ts";
 import { Hub } from "./hub.ts";
 
-const SIZE = { clusters: 50, nodes: 200, places: 10 };
+const SIZE = { clusters: 50, nodes: 200, locations: 10 };
 
 /** The controller's limit for concurrent writes to one cluster. */
 const CONCURRENT_WRITES = 8;

@@ -1,13 +1,13 @@
 /** The lab's three clusters, joined by one ClusterMesh. */
 import {
   type CLUSTER_RANGES,
-  crossesBorder,
+  type ClusterEnds,
+  crossesClusterBoundary,
   describeFailures,
   type JoinedClusters,
   type Lab,
   type Path,
   pathsAmong,
-  type Side,
   waitForPaths,
 } from "../../src/lab/index.ts";
 import { type JoinedLab, startJoined } from "../../test/integration/clustermesh/start-joined.ts";
@@ -26,7 +26,7 @@ export interface StoredPeer {
 export class JoinedMesh {
   readonly lab: Lab;
   readonly joined: JoinedClusters;
-  readonly #sides: readonly Side[];
+  readonly #sides: readonly ClusterEnds[];
 
   private constructor({ lab, sides, joined }: JoinedLab) {
     this.lab = lab;
@@ -50,10 +50,10 @@ export class JoinedMesh {
   /** The matching paths between one cluster and the others. */
   pathsAcross(cluster: ClusterName, matches: (path: Path) => boolean): Path[] {
     const side = this.side(cluster);
-    return pathsAmong(this.#sides).filter((path) => crossesBorder(side, path) && matches(path));
+    return pathsAmong(this.#sides).filter((path) => crossesClusterBoundary(side, path) && matches(path));
   }
 
-  side(cluster: ClusterName): Side {
+  side(cluster: ClusterName): ClusterEnds {
     const side = this.#sides.find(({ name }) => name === cluster);
     if (side === undefined) throw new Error(`there is no cluster ${cluster}`);
     return side;

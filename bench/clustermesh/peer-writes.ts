@@ -24,7 +24,7 @@ export const peerWrites: Benchmark = {
       await client.create(CUSTOM_RESOURCE_DEFINITIONS, PEER_CRD);
       await untilServed(client);
       const [plan] = planClusters(
-        fleet({ clusters: 4, nodes: 250, places: 1, granularity: "full" }),
+        fleet({ clusters: 4, nodes: 250, locations: 1, granularity: "full" }),
       ).meshes.values();
       const rates = await each(plan?.members.slice(1) ?? [], async ({ targets }) => {
         const peers = [...(targets.get("c0")?.peers.values() ?? [])];

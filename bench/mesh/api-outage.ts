@@ -1,6 +1,6 @@
 /** Cuts the API server off, and then lets a node become stale. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { applyFault, waitUntilStill } from "../../src/lab/index.ts";
+import { applyFault, waitUntilConverged } from "../../src/lab/index.ts";
 import { BEHIND_NAT, type DemoMesh, peersRemoved, waitUntilReady } from "./demo-mesh.ts";
 
 /** Longer than the 60 s after which a node is stale. */
@@ -12,7 +12,7 @@ const STALE_TIMEOUT_MS = 100_000;
 export async function apiOutage(mesh: DemoMesh) {
   const capture = await mesh.captureLeaks();
   await mesh.start();
-  await waitUntilStill(mesh.lab.nodes);
+  await waitUntilConverged(mesh.lab.nodes);
   const outage = await withoutApi(mesh);
   await withStaleNode(mesh);
   return { ...outage, leaks: await capture.stop() };

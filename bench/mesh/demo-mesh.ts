@@ -10,6 +10,7 @@ import {
   DEMO,
   DEMO_KG_FLAGS,
   describeFailures,
+  findLeaks,
   Lab,
   type LabHost,
   type LabOptions,
@@ -18,8 +19,7 @@ import {
   type Path,
   type PathEnd,
   type Pod,
-  packetsInClear,
-  patient,
+  scaledTimeout,
   waitForAnswers,
   waitForPaths,
 } from "../../src/lab/index.ts";
@@ -31,7 +31,7 @@ export const BEHIND_NAT = "home-1";
 const TIMEOUT_MS = 30_000;
 
 /** Identifies the mesh's traffic in a capture. */
-const PLAN: MeshPlan = { scenario: DEMO, kgFlags: DEMO_KG_FLAGS, ownFlags: new Map(), faults: [] };
+const PLAN: MeshPlan = { scenario: DEMO, kgFlags: DEMO_KG_FLAGS, nodeFlags: new Map(), faults: [] };
 
 /** Seconds from the start of the last agent until all paths worked. */
 export interface StartTimes {
@@ -113,7 +113,7 @@ export class DemoMesh {
   async captureLeaks(): Promise<{ stop(): Promise<readonly string[]> }> {
     const capture = await this.lab.captureLeaks(meshPrefixes(PLAN));
     this.#capture = capture;
-    return { stop: async () => packetsInClear(await capture.stop(), PLAN, this.#starting) };
+    return { stop: async () => findLeaks(await capture.stop(), PLAN, this.#starting) };
   }
 
   /** Sums a metric over all nodes, and over all series whose labels contain this text. */
@@ -140,7 +140,7 @@ export class DemoMesh {
   }
 
   async #paths(pods: readonly PathEnd[]): Promise<Path[]> {
-    const nodes = await Promise.all(this.lab.nodes.map((node) => this.lab.hostEnd(node)));
+    const nodes = await Promise.all(this.lab.nodes.map((node) => this.lab.hostPathEnd(node)));
     return [...allPairs(pods), ...crossPairs(pods, nodes)];
   }
 }
@@ -213,7 +213,7 @@ export function peersRemoved(
 
 export async function waitUntilReady(node: LabHost): Promise<void> {
   const prober = await node.prober();
-  for (let tries = 0; tries < patient(1200); tries++) {
+  for (let tries = 0; tries < scaledTimeout(1200); tries++) {
     if ((await prober.http("http://127.0.0.1:1107/health")).status === 200) return;
     await sleep(50);
   }

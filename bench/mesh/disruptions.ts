@@ -1,6 +1,6 @@
 /** Disrupts the demo's mesh in one way after another. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { applyFault, fingerprint, type LabHost, waitUntilStill } from "../../src/lab/index.ts";
+import { applyFault, fingerprint, type LabHost, waitUntilConverged } from "../../src/lab/index.ts";
 import {
   type Benchmark,
   count,
@@ -58,7 +58,7 @@ export const disruptions: Benchmark = {
 async function disrupt(mesh: DemoMesh) {
   const capture = await mesh.captureLeaks();
   await mesh.start(({ name }) => (name === DEFAULT_NODE ? [] : ["--resync-period=3s"]));
-  await waitUntilStill(mesh.lab.nodes);
+  await waitUntilConverged(mesh.lab.nodes);
   const idle = await lookAtRest(mesh);
   const disturbed = await changeObjects(mesh);
   const killed = await each(["north-1", "north-2"], (node) => killAgent(mesh, node));

@@ -3,7 +3,7 @@
  * them.
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import { waitUntilStill } from "../../src/lab/index.ts";
+import { waitUntilConverged } from "../../src/lab/index.ts";
 import type { DemoMesh, Device } from "./demo-mesh.ts";
 
 interface Change {
@@ -114,7 +114,7 @@ function touchedPeers(before: Device, after: Device): string[] {
 
 async function settle(mesh: DemoMesh): Promise<void> {
   await sleep(1_000);
-  await waitUntilStill(mesh.lab.nodes);
+  await waitUntilConverged(mesh.lab.nodes);
 }
 
 function annotate(mesh: DemoMesh, node: string, name: string, text: string | null): Promise<unknown> {

@@ -166,7 +166,7 @@ async function configure(host: LabHost, { own, other, key, endpoint, mtu }: RawE
 }
 
 function publicAddress(host: LabHost): string {
-  const { publicAddress: address } = host.placed;
+  const { publicAddress: address } = host.resolved;
   if (address === undefined) throw new Error(`${host.name} has no public address`);
   return address;
 }

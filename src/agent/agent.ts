@@ -1,6 +1,6 @@
 /** The agent's control loop. Each reconcile observes, plans, applies, and ends by publishing a status. */
 import type { Change } from "../kube/index.ts";
-import { lastSeenOf, type NodeObject, type Plan, versionWithoutTunnel } from "../mesh/index.ts";
+import { lastSeenOf, type NodeObject, type Plan, versionWithWireGuardFailure } from "../mesh/index.ts";
 import { errorMessage, exponentialBackoff, WorkQueue } from "../runtime/index.ts";
 import {
   type AgentStatus,
@@ -85,7 +85,7 @@ export class Agent {
   }
 
   /** Requests a reconcile. The first one after the caches are synced is not debounced. */
-  /*@rename changed=requestReconcile*/ changed(reason: string): void {
+  requestReconcile(reason: string): void {
     this.#deps.log.debug("reconcile requested", { reason });
     if (!this.#hasReconciled && this.#isSynced) this.#queue.addAfter(0);
     else this.#queue.add();
@@ -139,14 +139,14 @@ export class Agent {
       return this.#publishStatus({ result: "node-missing", message });
     }
     this.#publisher.resume(lastSeenOf(storedNode));
-    const lastContact = nodes.heardAt ?? clock.now();
+    const lastContact = nodes.lastContactAt ?? clock.now();
     const localNode = this.#publisher.withPendingWrites(storedNode, lastContact);
     const observed = await this.#reconciler.observe(localNode);
     const liveness = this.#nodeWatch.liveness(observed.state);
 
     // Plan.
     const wasEligible = this.#eligibility.isEligible(clock.elapsed());
-    const version = wasEligible ? this.#deps.version : versionWithoutTunnel(this.#deps.version);
+    const version = wasEligible ? this.#deps.version : versionWithWireGuardFailure(this.#deps.version);
     const { plan, patch } = this.#reconciler.plan(observed, { localNode, version, lastContact, liveness });
 
     // Apply.
@@ -179,7 +179,7 @@ export class Agent {
     if (result.changes?.mesh?.create) this.#deviceWatch.restartHandshakes();
     if (result.addressChanged) this.#deviceWatch.announceToAll();
     this.#deviceWatch.announceTo(movedKeepalivePeers(plan, result));
-    this.#deviceWatch.update(plan.state.mesh?.device, plan.callers, roamingPeers(plan));
+    this.#deviceWatch.update(plan.state.mesh?.device, plan.inboundOnlyPeers, roamingPeers(plan));
   }
 
   #handleFailure(error: unknown, retryInMs: number): void {

@@ -12,7 +12,7 @@ import type { AgentMetrics } from "./status/metrics.ts";
 /** The read side of a reflector. */
 export type ObjectCache<T extends NodeObject | PeerObject> = Pick<
   Reflector<T>,
-  "items" | "synced" | "heardAt" | "lastError"
+  "items" | "synced" | "lastContactAt" | "lastError"
 >;
 
 /** Called at the end of every reconcile. It must not throw or block. */

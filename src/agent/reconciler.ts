@@ -7,21 +7,21 @@ import { type Address, networkOf } from "../ip/index.ts";
 import { type ApplyFailure, type HostFacts, isPortTaken } from "../linux/index.ts";
 import {
   type AgentPlan,
+  apiServerAttempt,
+  apiServerRoutes,
   type DiscoveredAddresses,
   diffHost,
   type HostChanges,
   type HostState,
+  IPIP_LINK,
   isEmptyChange,
   type NodeObject,
   type OwnHost,
   type Plan,
   planAgent,
-  serverRoutes,
-  serverTurn,
-  TUNNEL_LINK,
   withoutRemovals,
 } from "../mesh/index.ts";
-import { contactsOf, type DeviceContacts, type DeviceStatus } from "../wireguard/index.ts";
+import { type AppliedDevice, type DeviceStatus, toAppliedDevice } from "../wireguard/index.ts";
 import { DeletedNodes, PeerGracePeriod } from "./cluster/grace-periods.ts";
 import type { AgentDependencies } from "./dependencies.ts";
 import { AddressSelector, meshMtu } from "./host/addresses.ts";
@@ -71,7 +71,7 @@ export class Reconciler {
   readonly #peerGracePeriod = new PeerGracePeriod();
   readonly #deletedNodes = new DeletedNodes();
   /** Lets the diff distinguish an endpoint that the plan changed from one that WireGuard learned. */
-  #lastApplied: DeviceContacts | undefined;
+  #lastApplied: AppliedDevice | undefined;
   #lastExternalAddress: Address | undefined;
   #lastAddresses: readonly Address[] = [];
   /** Whether the route on which the API server last responded bypasses the mesh. */
@@ -102,8 +102,8 @@ export class Reconciler {
     const { hostname, mesh } = this.#options;
     const { now, discovered, state } = observed;
     const lastContactSeconds = Math.floor(lastContact / 1000);
-    if (serverTurn(now - lastContactSeconds) === 0) {
-      this.#contactBypassedMesh = serverRoutes(state, apiServer()).length === 0;
+    if (apiServerAttempt(now - lastContactSeconds) === 0) {
+      this.#contactBypassedMesh = apiServerRoutes(state, apiServer()).length === 0;
     }
     const { plan, patch } = planAgent(
       {
@@ -118,12 +118,12 @@ export class Reconciler {
         options: mesh,
         own: this.#describeHost(observed),
         liveness,
-        heardAt: lastContactSeconds,
+        apiServerLastContact: lastContactSeconds,
         resolve,
       },
-      { publicKey, version, discovered, heardPastMesh: this.#contactBypassedMesh },
+      { publicKey, version, discovered, lastContactBypassedMesh: this.#contactBypassedMesh },
     );
-    this.#learned.recordReports(plan.topology.heardByOthers, now);
+    this.#learned.recordReports(plan.topology.publishedEndpoints, now);
     if (plan.state.mesh !== undefined) this.#learned.retain(plan.state.mesh.device, now);
     return { plan, patch };
   }
@@ -139,7 +139,7 @@ export class Reconciler {
     const changed = !isEmptyChange(changes) && (failures.length === 0 || host.mutations > mutationsBefore);
     const deviceFailures = failures.filter(({ part }) => part === "mesh" || part === "device");
     if (deviceFailures.every(isPortTaken)) {
-      this.#lastApplied = plan.state.mesh && contactsOf(plan.state.mesh.device);
+      this.#lastApplied = plan.state.mesh && toAppliedDevice(plan.state.mesh.device);
     }
     return {
       changes: changed ? withoutFailedWrites(changes, failures) : undefined,
@@ -190,7 +190,7 @@ export class Reconciler {
   #describeHost({ facts, discovered, device }: ObservedHost): OwnHost {
     const { publicKey, privateKey, apiServer } = this.#deps;
     const { mtu, interface: meshLink } = this.#options;
-    const otherLinks = facts.links.filter(({ name }) => name !== meshLink && name !== TUNNEL_LINK);
+    const otherLinks = facts.links.filter(({ name }) => name !== meshLink && name !== IPIP_LINK);
     const privateLink = facts.links.find(({ name }) => name === discovered.privateLink);
     const { internalIP } = discovered;
     return {
@@ -198,7 +198,7 @@ export class Reconciler {
       privateKey,
       mtu: meshMtu(facts, mtu, meshLink),
       learned: this.#learned.list(),
-      sendsTo: (device?.peers ?? []).flatMap(({ endpoint }) => (endpoint ? [endpoint.address] : [])),
+      deviceEndpoints: (device?.peers ?? []).flatMap(({ endpoint }) => (endpoint ? [endpoint.address] : [])),
       addresses: addressesOf(otherLinks),
       location: privateLink && internalIP && { address: internalIP.address, mtu: privateLink.mtu },
       connected: otherLinks.flatMap(({ addresses }) => addresses.map(networkOf)),

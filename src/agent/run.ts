@@ -62,7 +62,7 @@ async function start(options: AgentOptions, version: string, log: Logger, resour
   let agent: Agent | undefined;
   const kubernetes = connectKubernetes(options, log.component("kube"), {
     onNode: (change) => agent?.handleNodeEvent(change),
-    onChange: (reason) => agent?.changed(reason),
+    onChange: (reason) => agent?.requestReconcile(reason),
     onConnected: () => agent?.handleWatchConnected(),
     onFailed: () => agent?.handleWatchFailed(),
   });
@@ -79,7 +79,7 @@ async function start(options: AgentOptions, version: string, log: Logger, resour
   const resolver = createResolver({
     lookup: lookUpAll,
     now: clock.elapsed,
-    onChange: (name) => agent?.changed(`name ${name}`),
+    onChange: (name) => agent?.requestReconcile(`name ${name}`),
     onFailure: (name, error) => {
       const subject = name === serverHost ? "the API server's name" : "an endpoint's name";
       log.warn(`cannot resolve ${subject}; using its last known address`, { name, error });

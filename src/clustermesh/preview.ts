@@ -6,22 +6,22 @@ import {
   type ClusterId,
   type ClusterView,
   clusterIdOf,
-  type HeldPeer,
+  createOrphanCheck,
+  type DesiredPairState,
+  desiredPairState,
+  diffPeers,
   type MeshPlan,
   meshIdOf,
-  NOTHING_AT_ALL,
   namespaceOf,
-  type PairChanges,
+  type ObservedPeer,
   type PairPlan,
-  type PairWish,
-  pairChanges,
+  type PeerDiff,
+  parseObservedPeer,
   planClusters,
   type RawPeer,
-  readHeldPeer,
-  strayFinder,
-  wishOf,
+  REMOVE_ALL_PEERS,
 } from "./plan/index.ts";
-import { type ForeignKeys, foreignKeys, Holders, Owners } from "./sync/ownership.ts";
+import { ClaimIndex, type ForeignKeys, foreignKeys, Owners } from "./sync/ownership.ts";
 
 export interface ClusterObjects {
   readonly nodes: readonly NodeObject[];
@@ -41,9 +41,9 @@ export interface PairPreview {
   readonly source: string;
   readonly target: string;
   readonly plan: PairPlan;
-  readonly changes: PairChanges;
+  readonly changes: PeerDiff;
   /** The target's existing Peers, by name. */
-  readonly /*@rename standing=observed*/ standing: ReadonlyMap<string, HeldPeer>;
+  readonly observed: ReadonlyMap<string, ObservedPeer>;
 }
 
 /**
@@ -57,13 +57,13 @@ export function previewMeshes(
   const meshes = objects.map((mesh) => withUid(mesh, clusterObjects));
   const owners = new Owners(meshes);
   const views = new Map<ClusterId, ClusterView>();
-  const peersByCluster = new Map<ClusterId, ReadonlyMap<string, HeldPeer>>();
+  const peersByCluster = new Map<ClusterId, ReadonlyMap<string, ObservedPeer>>();
   for (const mesh of meshes) {
     for (const entry of mesh.spec?.clusters ?? []) {
       const found = clusterObjects.get(entry.name);
       const id = clusterIdOf(namespaceOf(mesh.metadata), entry);
       if (found === undefined || views.has(id)) continue;
-      const peers = found.peers.map(readHeldPeer);
+      const peers = found.peers.map(parseObservedPeer);
       peersByCluster.set(id, new Map(peers.map((peer) => [peer.name, peer])));
       views.set(id, viewOf(found, foreignKeys(peers, owners, id)));
     }
@@ -74,7 +74,7 @@ export function previewMeshes(
       { peers: { all: () => peers.values(), get: (name: string) => peers.get(name) } },
     ]),
   );
-  const holders = new Holders({ clusters, meshes, owners });
+  const holders = new ClaimIndex({ clusters, meshes, owners });
   const holderOf = (target: ClusterId, prefix: string) => holders.find(target, prefix);
   const planned = planClusters({ meshes, clusters: views, holderOf });
   return meshes.map((mesh) => {
@@ -84,7 +84,7 @@ export function previewMeshes(
   });
 }
 
-type PeersByCluster = ReadonlyMap<ClusterId, ReadonlyMap<string, HeldPeer>>;
+type PeersByCluster = ReadonlyMap<ClusterId, ReadonlyMap<string, ObservedPeer>>;
 
 function pairsOf(
   mesh: ClusterMeshObject,
@@ -96,9 +96,9 @@ function pairsOf(
   return members.flatMap((member) =>
     [...member.targets].map(([target, plan]): PairPreview => {
       const id = idOf.get(target) ?? "";
-      const observed = peersByCluster.get(id) ?? new Map<string, HeldPeer>();
-      const changes = changesOf(mesh, member.name, wishOf(member, plan), { id, observed, owners });
-      return { source: member.name, target, plan, changes, standing: observed };
+      const observed = peersByCluster.get(id) ?? new Map<string, ObservedPeer>();
+      const changes = changesOf(mesh, member.name, desiredPairState(member, plan), { id, observed, owners });
+      return { source: member.name, target, plan, changes, observed };
     }),
   );
 }
@@ -110,13 +110,15 @@ function orphansOf(
   peersByCluster: PeersByCluster,
   owners: Owners,
 ): PairPreview[] {
-  const isOrphaned = strayFinder(mesh, plan);
+  const isOrphaned = createOrphanCheck(mesh, plan);
   const isBeingDeleted = mesh.metadata.deletionTimestamp !== undefined;
   return (mesh.spec?.clusters ?? []).flatMap((entry) => {
     const { name: target } = entry;
     const id = clusterIdOf(namespaceOf(mesh.metadata), entry);
     const observed = peersByCluster.get(id);
-    const isMismatched = plan.members.some(({ name, deserted }) => name === target && deserted !== undefined);
+    const isMismatched = plan.members.some(
+      ({ name, mismatchedNetworks }) => name === target && mismatchedNetworks !== undefined,
+    );
     if (observed === undefined || isMismatched) return [];
     const owned = [...observed.values()].filter((peer) => owners.ownerOf(peer, id) === mesh.metadata.uid);
     const sources = [...new Set(owned.map(({ source }) => source))];
@@ -125,13 +127,13 @@ function orphansOf(
       return isOrphaned({ source, peers }, isBeingDeleted ? undefined : target);
     });
     return orphans.map((source = ""): PairPreview => {
-      const changes = changesOf(mesh, source, NOTHING_AT_ALL, { id, observed, owners });
+      const changes = changesOf(mesh, source, REMOVE_ALL_PEERS, { id, observed, owners });
       return {
         source,
         target,
-        plan: { peers: NOTHING_AT_ALL.peers, problems: [] },
+        plan: { peers: REMOVE_ALL_PEERS.peers, problems: [] },
         changes,
-        standing: observed,
+        observed,
       };
     });
   });
@@ -140,21 +142,21 @@ function orphansOf(
 function changesOf(
   { metadata: { name, uid = "" } }: ClusterMeshObject,
   source: string,
-  { peers: wanted, ...state }: PairWish,
+  { peers: desired, ...state }: DesiredPairState,
   target: {
     readonly id: ClusterId;
-    readonly observed: ReadonlyMap<string, HeldPeer>;
+    readonly observed: ReadonlyMap<string, ObservedPeer>;
     readonly owners: Owners;
   },
-): PairChanges {
+): PeerDiff {
   const adopts = target.owners.ownerOf({ mesh: name, source }, target.id) === uid;
-  return pairChanges({
+  return diffPeers({
     mesh: { name, uid },
     source,
     adopts,
-    wanted,
+    desired,
     ...state,
-    held: target.observed.values(),
+    observed: target.observed.values(),
     now: 0,
     listedAt: 0,
   });
@@ -171,7 +173,7 @@ function withUid(
   const { name, uid } = mesh.metadata;
   if (uid !== undefined) return mesh;
   const placeholderUid = `new ${meshIdOf(mesh)}`;
-  const observed = [...clusterObjects.values()].flatMap(({ peers }) => peers.map(readHeldPeer));
+  const observed = [...clusterObjects.values()].flatMap(({ peers }) => peers.map(parseObservedPeer));
   const owners = new Set(observed.flatMap((peer) => (peer.mesh === name ? (peer.owner ?? []) : [])));
   const [owner = placeholderUid] = owners.size === 1 ? owners : [];
   return { ...mesh, metadata: { ...mesh.metadata, uid: owner } };

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { StatusError, UnreachableError } from "./errors.ts";
-import { Retries, retryDelay } from "./retry.ts";
+import { ApiRetryPolicy, retryDelay } from "./retry.ts";
 
 describe("retry delay", () => {
   it("is jittered between zero and a ceiling that doubles from 0.8 s to 30 s", () => {
@@ -50,7 +50,7 @@ const OVERLOADED = new StatusError(429, "TooManyRequests", "x");
 
 describe("API retry policy", () => {
   it("retries a 403 within 3 s for a minute after an outage, while the server loads its roles", () => {
-    const retries = new Retries(() => 1);
+    const retries = new ApiRetryPolicy(() => 1);
     for (let second = 0; second < 60; second += 1) retries.failed(UNREACHABLE, second * 1_000);
     const waits = [60, 61, 63, 66, 69].map((second) => retries.failed(FORBIDDEN, second * 1_000));
     assert.deepEqual(waits, [800, 1_600, 3_000, 3_000, 3_000]);
@@ -58,14 +58,14 @@ describe("API retry policy", () => {
   });
 
   it("backs off from an overloaded server even just after an outage", () => {
-    const retries = new Retries(() => 1);
+    const retries = new ApiRetryPolicy(() => 1);
     for (let second = 0; second < 60; second += 1) retries.failed(UNREACHABLE, second * 1_000);
     const waits = [60, 61, 62, 64, 68].map((second) => retries.failed(OVERLOADED, second * 1_000));
     assert.deepEqual(waits, [800, 1_600, 3_200, 6_400, 12_800]);
   });
 
   it("backs off from a 403 that follows no outage, until a request succeeds", () => {
-    const retries = new Retries(() => 1);
+    const retries = new ApiRetryPolicy(() => 1);
     const waits = [1, 2, 3, 4].map((second) => retries.failed(FORBIDDEN, second * 1_000));
     assert.deepEqual(waits, [800, 1_600, 3_200, 6_400]);
     retries.succeeded();
@@ -73,7 +73,7 @@ describe("API retry policy", () => {
   });
 
   it("retries an optional permission rarely once it has been denied for a minute", () => {
-    const retries = new Retries(() => 1, true);
+    const retries = new ApiRetryPolicy(() => 1, true);
     const waits = [1, 2, 3, 4, 5, 60, 61, 62].map((second) => retries.failed(FORBIDDEN, second * 1_000));
     assert.deepEqual(waits, [800, 1_600, 3_200, 6_400, 12_800, 25_600, 600_000, 600_000]);
     assert.equal(retries.failed(UNREACHABLE, 63_000), 3_000);

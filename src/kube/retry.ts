@@ -58,7 +58,7 @@ function maxDelay(error: unknown, starting: boolean): number {
 }
 
 /** Backoff that recovers quickly after the API server restarts. */
-export class /*@rename Retries=ApiRetryPolicy*/ Retries implements RetryPolicy {
+export class ApiRetryPolicy implements RetryPolicy {
   readonly #random: () => number;
   readonly #optional: boolean;
   #failures = 0;

@@ -9,10 +9,15 @@
  * missing. The clock fault also needs faketime.
  */
 
-export { type ApiKind, apiOfEnvironment } from "./control-plane/api-server.ts";
+export { type ApiKind, apiKindFromEnvironment } from "./control-plane/api-server.ts";
 export type { Cluster } from "./control-plane/cluster.ts";
 export { type JoinedClusters, joinClusters } from "./control-plane/join-clusters.ts";
-export { crossesBorder, pathsAmong, type Side, startSide } from "./demo/cluster-ends.ts";
+export {
+  type ClusterEnds,
+  crossesClusterBoundary,
+  pathsAmong,
+  startClusterEnds,
+} from "./demo/cluster-ends.ts";
 export { CLUSTER_RANGES, CLUSTERS } from "./demo/clusters-scenario.ts";
 export { DEMO, DEMO_KG_FLAGS } from "./demo/scenario.ts";
 export { LabError, ScenarioError } from "./errors.ts";
@@ -21,9 +26,9 @@ export type { LabHost } from "./hosts/host.ts";
 export { connectPeers, keepPeersConnected } from "./hosts/peers/connect.ts";
 export type { Pod } from "./hosts/pod.ts";
 export { Lab, type LabOptions } from "./lab.ts";
-export { wireguardOfThisMachine } from "./preflight.ts";
+export { detectWireguard } from "./preflight.ts";
 export type { Capture } from "./probes/capture.ts";
-export { fingerprint, waitUntilStill } from "./probes/convergence.ts";
+export { fingerprint, waitUntilConverged } from "./probes/convergence.ts";
 export {
   allPairs,
   type CheckedPath,
@@ -38,6 +43,6 @@ export {
   waitUntilClosed,
 } from "./probes/paths.ts";
 export type { StreamResult } from "./probes/stream-result.ts";
-export { type MeshPlan, meshPrefixes, packetsInClear } from "./run/inspect/leaks.ts";
+export { findLeaks, type MeshPlan, meshPrefixes } from "./run/inspect/leaks.ts";
 export type { Scenario } from "./scenario/scenario.ts";
-export { patient } from "./wait.ts";
+export { scaledTimeout } from "./wait.ts";

@@ -1,11 +1,11 @@
 /** A running scenario: its network, hosts and clusters. */
 
-import { type ApiKind, apiOfEnvironment } from "./control-plane/api-server.ts";
+import { type ApiKind, apiKindFromEnvironment } from "./control-plane/api-server.ts";
 import { Cluster } from "./control-plane/cluster.ts";
 import { ControlPlane } from "./control-plane/control-plane.ts";
 import { HUB_USER } from "./control-plane/rbac.ts";
 import { LabError } from "./errors.ts";
-import type { Site } from "./hosts/command.ts";
+import type { ExecTarget } from "./hosts/command.ts";
 import { LabHost } from "./hosts/host.ts";
 import type { Pod } from "./hosts/pod.ts";
 import { NameServer } from "./network/dns/name-server.ts";
@@ -14,7 +14,7 @@ import { checkMachine, requireProgram } from "./preflight.ts";
 import { Capture, leakFilter } from "./probes/capture.ts";
 import type { PathEnd } from "./probes/paths.ts";
 import { PingStream } from "./probes/stream.ts";
-import type { PlacedHost } from "./scenario/addressing.ts";
+import type { ResolvedHost } from "./scenario/addressing.ts";
 import { INTERNET } from "./scenario/blueprint.ts";
 import type { Scenario } from "./scenario/scenario.ts";
 import { StateFolder } from "./state-folder.ts";
@@ -67,7 +67,7 @@ export class Lab {
    */
   static async start(scenario: Scenario, options: LabOptions): Promise<Lab> {
     const { signal } = options;
-    const kind = options.api ?? apiOfEnvironment(process.env);
+    const kind = options.api ?? apiKindFromEnvironment(process.env);
     checkMachine(options.wireguard ?? "userspace");
     signal?.throwIfAborted();
     const state = StateFolder.create();
@@ -150,24 +150,20 @@ export class Lab {
   }
 
   /** The host itself as a probe endpoint. */
-  async /*@rename hostEnd=hostPathEnd*/ hostEnd(
-    host: LabHost,
-    address = host.address,
-    mtu = MESH_MTU,
-  ): Promise<PathEnd> {
+  async hostPathEnd(host: LabHost, address = host.address, mtu = MESH_MTU): Promise<PathEnd> {
     return { name: host.name, address, mtu, prober: await host.prober() };
   }
 
   /** Starts a stream of 100 pings a second. */
-  stream(from: { readonly /*@rename site=target*/ site: Site }, to: string): Promise<PingStream> {
-    return PingStream.start(from.site, to, this.file("ping"));
+  stream(from: { readonly target: ExecTarget }, to: string): Promise<PingStream> {
+    return PingStream.start(from.target, to, this.file("ping"));
   }
 
   /** Captures packets in the namespace of a host, a site's router, or `internet`. */
   async capture(namespace: string, filter?: string, link?: string): Promise<Capture> {
     requireProgram("tcpdump", "capture packets");
     return Capture.start({
-      /*@rename site=target*/ site: this.underlay.namespace(namespace),
+      target: this.underlay.namespace(namespace),
       filter,
       link,
       log: this.file("capture"),
@@ -203,7 +199,7 @@ export class Lab {
     const starts = this.clusters.map(async (cluster) => {
       const host = cluster.controlPlaneHost;
       if (host === undefined) return;
-      const state = cluster.name === undefined ? this.state : this.state.part(`cluster-${cluster.name}`);
+      const state = cluster.name === undefined ? this.state : this.state.subfolder(`cluster-${cluster.name}`);
       const { hosts } = cluster;
       const extraUsers = cluster.name === undefined ? [] : [HUB_USER];
       const options = {
@@ -224,10 +220,10 @@ export class Lab {
   }
 
   #hostsOf(cluster: string | undefined): LabHost[] {
-    return this.hosts.filter(({ placed: { spec } }) => spec.role !== undefined && spec.cluster === cluster);
+    return this.hosts.filter(({ resolved: { spec } }) => spec.role !== undefined && spec.cluster === cluster);
   }
 
-  #makeHost(resolved: PlacedHost): LabHost {
+  #makeHost(resolved: ResolvedHost): LabHost {
     return new LabHost(resolved, {
       underlay: this.underlay,
       program: this.options.program,

@@ -72,7 +72,7 @@ export function requireProgram(program: keyof typeof OPTIONAL_PROGRAMS, purpose:
 }
 
 /** Prefers the kernel's WireGuard if this machine has it. */
-export function /*@rename wireguardOfThisMachine=detectWireguard*/ wireguardOfThisMachine(): WireguardKind {
+export function detectWireguard(): WireguardKind {
   return kernelWireguardError() === undefined ? "kernel" : "userspace";
 }
 

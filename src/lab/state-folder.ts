@@ -59,7 +59,7 @@ export class StateFolder {
   }
 
   /** A subfolder, for components that would otherwise write files of the same name. */
-  /*@rename part=subfolder*/ part(name: string): Folder {
+  subfolder(name: string): Folder {
     return {
       path: this.folder(name),
       folder: (...parts) => this.folder(name, ...parts),

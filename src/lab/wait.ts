@@ -5,7 +5,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 const TIMEOUT_FACTOR = Math.max(1, Number(process.env.KILOMESH_LAB_PATIENCE) || 1);
 
 /** Scales a timeout by KILOMESH_LAB_PATIENCE. */
-export function /*@rename patient=scaledTimeout*/ patient(milliseconds: number): number {
+export function scaledTimeout(milliseconds: number): number {
   return milliseconds * TIMEOUT_FACTOR;
 }
 
@@ -23,7 +23,7 @@ export async function pollUntil(
   condition: () => boolean | Promise<boolean>,
   options: PollOptions,
 ): Promise<boolean> {
-  const deadline = Date.now() + patient(options.timeoutMs);
+  const deadline = Date.now() + scaledTimeout(options.timeoutMs);
   while (!(await condition())) {
     if (options.process?.running === false || Date.now() > deadline) return false;
     await sleep(options.intervalMs, undefined, { signal: options.signal });

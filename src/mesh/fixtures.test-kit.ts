@@ -142,7 +142,7 @@ export const KP = key(80);
 type Overrides = Readonly<Record<string, Partial<NodeSketch>>>;
 
 /** Location A with nodes a1 and a2, and location B with b1. Overrides are keyed by node name. */
-export function /*@rename f3=twoLocations*/ f3(overrides: Overrides = {}): NodeObject[] {
+export function twoLocations(overrides: Overrides = {}): NodeObject[] {
   const sketches: NodeSketch[] = [
     {
       name: "a1",
@@ -175,10 +175,10 @@ export function /*@rename f3=twoLocations*/ f3(overrides: Overrides = {}): NodeO
 /** The same two locations, with b1 behind NAT. */
 export function twoLocationsWithNat(overrides: Overrides = {}): NodeObject[] {
   const b1 = { endpoint: "192.168.1.5:51820", keepalive: 10, ...overrides.b1 };
-  return f3({ ...overrides, b1 });
+  return twoLocations({ ...overrides, b1 });
 }
 
-export function /*@rename p1=laptopPeer*/ p1(spec: PeerObject["spec"] = {}): PeerObject {
+export function laptopPeer(spec: PeerObject["spec"] = {}): PeerObject {
   return peer("lap", { publicKey: KP, allowedIPs: ["10.5.0.1/32"], persistentKeepalive: 0, ...spec });
 }
 
@@ -208,7 +208,7 @@ export interface InputSketch extends Partial<Omit<PlanInput, "options" | "own" |
 export function planInput(hostname: string, sketch: InputSketch = {}): PlanInput {
   return {
     now: NOW,
-    nodes: f3(),
+    nodes: twoLocations(),
     peers: [],
     resolve: () => undefined,
     ...sketch,

@@ -17,7 +17,7 @@ export interface HostState {
    */
   readonly mesh?: MeshLink | undefined;
   /** The IPIP link. Undefined with `--encapsulate=never`. */
-  readonly tunnel?: TunnelLink | undefined;
+  readonly tunnel?: IpipLink | undefined;
   readonly routes: readonly Route[];
   readonly rules: readonly Rule[];
   /** In an observed state, undefined if the nftables table is missing or its rules were modified. */
@@ -38,7 +38,7 @@ export interface MeshLink extends LinkState {
   readonly device: DeviceConfig | DeviceStatus;
 }
 
-export interface /*@rename TunnelLink=IpipLink*/ TunnelLink extends LinkState {
+export interface IpipLink extends LinkState {
   /** The outer address of IPIP packets, normally the internal IP. Undefined if an observed link has none. */
   readonly local: Address | undefined;
 }

@@ -2,7 +2,7 @@
  * Caches a pure function by the identity of its argument, which must be immutable. An entry is collected with
  * its key. This lets successive plans share the work for objects that did not change.
  */
-export function /*@rename onceFor=memoizeByIdentity*/ onceFor<Key extends object, Value extends object>(
+export function memoizeByIdentity<Key extends object, Value extends object>(
   compute: (key: Key) => Value,
 ): (key: Key) => Value {
   const cache = new WeakMap<Key, Value>();

@@ -20,7 +20,7 @@ export const RULE_PRIORITY = 11070;
 export const UNREACHABLE_METRIC = 4_000_000_000;
 
 /** The IPIP link. Kilo uses `tunl0`, but that link is shared with other software and cannot be deleted. */
-export const /*@rename TUNNEL_LINK=IPIP_LINK*/ TUNNEL_LINK = "kilo-ipip";
+export const IPIP_LINK = "kilo-ipip";
 
 /** nftables table (family inet). */
 export const NFT_TABLE = "kilomesh";

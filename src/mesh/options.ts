@@ -41,7 +41,7 @@ export interface OwnHost {
   /**
    * The addresses that the device currently sends to, including those that have not completed a handshake.
    */
-  readonly /*@rename sendsTo=deviceEndpoints*/ sendsTo?: readonly Address[] | undefined;
+  readonly deviceEndpoints?: readonly Address[] | undefined;
   readonly learned: readonly LearnedEndpoint[];
   /**
    * The addresses on this host's links, except those that Kilomesh manages. Routes may use only these as
@@ -69,12 +69,12 @@ export interface LearnedEndpoint {
   /**
    * When the peer's receive counter last increased, in Unix seconds. If undefined, only the session counts.
    */
-  readonly /*@rename heardAt=lastReceivedAt*/ heardAt?: number | undefined;
+  readonly lastReceivedAt?: number | undefined;
   /**
    * When the endpoint that other nodes publish for this peer last changed, in Unix seconds, or 0 if it never
    * did. If undefined, silence alone makes the endpoint outdated.
    */
-  readonly /*@rename toldSince=publishedSince*/ toldSince?: number | undefined;
+  readonly publishedSince?: number | undefined;
 }
 
 export interface PlanInput {
@@ -92,7 +92,7 @@ export interface PlanInput {
   /** Which nodes are alive. @default each node's `last-seen` is compared with `now` */
   readonly liveness?: Liveness | undefined;
   /** When the API server last responded, in Unix seconds. Only selects the route to it. @default now */
-  readonly /*@rename heardAt=apiServerLastContact*/ heardAt?: number | undefined;
+  readonly apiServerLastContact?: number | undefined;
   readonly resolve: Resolve;
 }
 

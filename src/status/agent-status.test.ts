@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { f3, planInput } from "../mesh/fixtures.test-kit.ts";
+import { planInput, twoLocations } from "../mesh/fixtures.test-kit.ts";
 import { planHost } from "../mesh/index.ts";
 import { agentStatus, type MeshStatus, meshStatus, type ReconcileStatus } from "./agent-status.ts";
 
@@ -30,7 +30,7 @@ describe("agentStatus", () => {
   });
 
   it("is not ready while the local node is excluded, and gives the reason", () => {
-    const nodes = f3().map((node) => (node.metadata.name === "a1" ? { ...node, spec: {} } : node));
+    const nodes = twoLocations().map((node) => (node.metadata.name === "a1" ? { ...node, spec: {} } : node));
     const { notReady } = statusOf(APPLIED, meshStatus(planHost(planInput("a1", { nodes }))));
     assert.match(notReady.join(), /^device: this node is excluded from the mesh: .*podCIDR/);
   });

@@ -9,7 +9,7 @@ import { after, before, describe, it } from "node:test";
 import { createLogger } from "../telemetry/index.ts";
 import { PEER_REVIEWERS } from "./admission/peer-reviewer.ts";
 import { CertificateFilesWatch } from "./certificate/files.ts";
-import { type IssuedCertificate, issueCertificate, readBundle, withAuthority } from "./certificate/issue.ts";
+import { type IssuedCertificate, issueCertificate, parseBundle, withAuthority } from "./certificate/issue.ts";
 import { createWebhookMetrics } from "./metrics.ts";
 import { type ReviewServer, startReviewServer } from "./server.ts";
 
@@ -58,7 +58,7 @@ describe("webhook server", () => {
     server.serve(second);
     assert.equal((await post(reviewOf({}), { ca: second.authority })).status, 200);
     const both = withAuthority(first.authority, second.authority, Date.now());
-    assert.equal(readBundle(both).length, 2);
+    assert.equal(parseBundle(both).length, 2);
     assert.equal((await post(reviewOf({}), { ca: both })).status, 200);
     server.serve(first);
   });

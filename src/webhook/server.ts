@@ -5,10 +5,10 @@ import type { KeyPair } from "../pki/index.ts";
 import { type Logger, limitConnections, listenOn } from "../telemetry/index.ts";
 import {
   type AdmissionResponse,
+  parseReview,
   REVIEW_VERSION,
   ReviewError,
   type Reviewers,
-  readReview,
   reviewRequest,
 } from "./admission/review.ts";
 import type { WebhookMetrics } from "./metrics.ts";
@@ -83,7 +83,7 @@ async function respond(
     if (request.url?.split("?")[0] !== PATH)
       return send(response, 404, "text/plain", `only ${PATH} is served\n`);
     checkContentType(request.headers["content-type"]);
-    const admission = readReview(await readBody(request));
+    const admission = parseReview(await readBody(request));
     const result = reviewRequest(admission, reviewers);
     countAdmission(metrics, admission.operation, result);
     if (!result.allowed)

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { parseInterfaceAddress } from "../ip/index.ts";
-import { type ConfigText, renderConfig } from "./config-file.ts";
+import { type ConfigFile, renderConfig } from "./config-file.ts";
 import { parseEndpoint } from "./endpoint.ts";
 import { config, endpoint, key, peer, secret } from "./fixtures.test-kit.ts";
 
@@ -60,7 +60,7 @@ PublicKey = ${key(1)}
   });
 
   it("writes every field for `wg setconf`", () => {
-    const full: ConfigText = {
+    const full: ConfigFile = {
       privateKey: secret(9),
       listenPort: 51821,
       peers: [
@@ -104,7 +104,7 @@ it("the keepalive interval is written in seconds", () => {
 });
 
 it("each kind of secret is hidden unless it is requested", () => {
-  const secrets: ConfigText = {
+  const secrets: ConfigFile = {
     privateKey: secret(9),
     listenPort: 1,
     peers: [peer(1, [], { presharedKey: secret(3) })],
@@ -117,7 +117,7 @@ it("each kind of secret is hidden unless it is requested", () => {
 });
 
 it("all-zero keys are omitted", () => {
-  const zeros: ConfigText = {
+  const zeros: ConfigFile = {
     privateKey: secret(0),
     listenPort: 1,
     peers: [peer(1, [], { presharedKey: secret(0) })],

@@ -5,12 +5,12 @@ import { type Endpoint, formatEndpoint } from "./endpoint.ts";
 import { nonZeroKey, type SecretKey } from "./key.ts";
 
 /** Unlike a device's peer, a peer in a file may have a DNS name as its endpoint. */
-export interface /*@rename PeerText=ConfigFilePeer*/ PeerText extends Omit<PeerConfig, "endpoint"> {
+export interface ConfigFilePeer extends Omit<PeerConfig, "endpoint"> {
   readonly endpoint?: Endpoint | undefined;
 }
 
-export interface /*@rename ConfigText=ConfigFile*/ ConfigText extends Omit<DeviceConfig, "peers"> {
-  readonly peers: readonly PeerText[];
+export interface ConfigFile extends Omit<DeviceConfig, "peers"> {
+  readonly peers: readonly ConfigFilePeer[];
 }
 
 export interface RenderOptions {
@@ -34,13 +34,13 @@ export interface WgQuickSettings {
  * Matches the output of Kilo's `showconf`: a blank line between sections, peers and allowed IPs in the given
  * order, and a keepalive line for every peer.
  */
-export function renderConfig(config: ConfigText, options: RenderOptions = {}): string {
+export function renderConfig(config: ConfigFile, options: RenderOptions = {}): string {
   const sections = config.peers.map((peer) => peerLines(peer, options));
   if (options.interface !== false) sections.unshift(interfaceLines(config, options));
   return sections.map((lines) => `${lines.join("\n")}\n`).join("\n");
 }
 
-function interfaceLines(config: ConfigText, options: RenderOptions): string[] {
+function interfaceLines(config: ConfigFile, options: RenderOptions): string[] {
   const lines = ["[Interface]"];
   const privateKey = options.revealPrivateKey === true ? nonZeroKey(config.privateKey) : undefined;
   if (privateKey !== undefined) lines.push(`PrivateKey = ${privateKey.revealText()}`);
@@ -58,7 +58,7 @@ function quickLines(quick: WgQuickSettings): string[] {
   return lines;
 }
 
-function peerLines(peer: PeerText, options: RenderOptions): string[] {
+function peerLines(peer: ConfigFilePeer, options: RenderOptions): string[] {
   const lines = ["[Peer]"];
   if (peer.allowedIPs.length > 0) {
     lines.push(`AllowedIPs = ${peer.allowedIPs.map((prefix) => prefix.text).join(", ")}`);

@@ -24,7 +24,7 @@ export interface DeviceConfig {
 }
 
 /** The part of an applied configuration that the next reconcile needs. */
-export interface /*@rename DeviceContacts=AppliedDevice*/ DeviceContacts {
+export interface AppliedDevice {
   readonly peers: readonly AppliedPeer[];
 }
 
@@ -42,7 +42,7 @@ export interface DeviceStatus extends DeviceConfig {
 }
 
 /** Drops the allowed IPs, which take most of the memory of a large configuration. */
-export function /*@rename contactsOf=toAppliedDevice*/ contactsOf({ peers }: DeviceConfig): DeviceContacts {
+export function toAppliedDevice({ peers }: DeviceConfig): AppliedDevice {
   return {
     peers: peers.map(({ publicKey, endpoint, persistentKeepalive }) => {
       return { publicKey, endpoint, persistentKeepalive };
@@ -98,9 +98,6 @@ export const SESSION_SECONDS = 180;
  * handshake more than one session lifetime in the future means that the clock was set back, so it does not
  * count.
  */
-export function /*@rename sessionLives=isSessionAlive*/ sessionLives(
-  latestHandshake: number,
-  now: number,
-): boolean {
+export function isSessionAlive(latestHandshake: number, now: number): boolean {
   return latestHandshake > 0 && Math.abs(now - latestHandshake) < SESSION_SECONDS;
 }

@@ -1,18 +1,18 @@
 /** Computes the smallest change that configures a device without disturbing live sessions. */
 import { comparePrefixes, type Prefix } from "../ip/index.ts";
 import {
+  type AppliedDevice,
   type AppliedPeer,
   type DeviceChange,
   type DeviceConfig,
-  type DeviceContacts,
   type DeviceStatus,
   EMPTY_DEVICE,
+  isSessionAlive,
   type PeerChange,
   type PeerConfig,
   type PeerRemoval,
   type PeerSetting,
   type PeerStatus,
-  sessionLives,
 } from "./device.ts";
 import { sameEndpoint } from "./endpoint.ts";
 import { nonZeroKey, type PublicKey, type SecretKey } from "./key.ts";
@@ -21,7 +21,7 @@ export interface DiffContext {
   /** Unix seconds, on the clock that the device uses for handshake times. */
   readonly now: number;
   /** The last applied configuration. Undefined after a restart. */
-  readonly previous?: DeviceContacts | undefined;
+  readonly previous?: AppliedDevice | undefined;
 }
 
 /**
@@ -122,7 +122,7 @@ function endpointToWrite(
   if (desired.endpoint === undefined || sameEndpoint(desired.endpoint, status.endpoint)) return undefined;
   const configChanged = previous !== undefined && !sameEndpoint(desired.endpoint, previous.endpoint);
   const leaveAlone =
-    status.endpoint !== undefined && !configChanged && sessionLives(status.latestHandshake, now);
+    status.endpoint !== undefined && !configChanged && isSessionAlive(status.latestHandshake, now);
   return leaveAlone ? undefined : desired.endpoint;
 }
 

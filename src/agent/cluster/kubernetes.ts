@@ -102,7 +102,7 @@ export function connectKubernetes(
     client,
     serverHost: hostOf(config.server),
     patchLocalNode: (annotations, signal) => patchAnnotations(client, options.hostname, annotations, signal),
-    closeConnectionsFrom: (addresses) => client.abandon(addresses.map(({ text }) => text)),
+    closeConnectionsFrom: (addresses) => client.closeConnectionsFrom(addresses.map(({ text }) => text)),
     start() {
       nodes.start();
       peers.start();

@@ -44,7 +44,7 @@ describe("NodeWatch", () => {
 function triggers(...changes: Change<NodeObject>[]): boolean {
   let isTriggered = false;
   const watch = new NodeWatch({
-    nodes: { items: () => new Map(), synced: true, heardAt: NOW * 1000, lastError: undefined },
+    nodes: { items: () => new Map(), synced: true, lastContactAt: NOW * 1000, lastError: undefined },
     hostname: "local",
     clock: createFakeClock(NOW * 1000),
     onChange: () => {

@@ -11,14 +11,14 @@ import {
   AGENT_ANNOTATION,
   ANNOTATIONS,
   annotationsOf,
+  apiServerAttempt,
   checkInTiming,
   type HostState,
-  hasOurAgent,
   lastSeenOf,
   meshMode,
   type NodeObject,
-  saysNoTunnel,
-  serverTurn,
+  reportsWireGuardFailure,
+  runsKilomesh,
 } from "../../mesh/index.ts";
 import { type Clock, every } from "../../runtime/index.ts";
 import type { ObjectCache } from "../dependencies.ts";
@@ -87,7 +87,7 @@ export class NodeWatch {
   #poll(): void {
     const state = this.#watchState();
     const aliveCount = this.#countAlive(state);
-    const routeAttempt = serverTurn(state.now - state.lastContact);
+    const routeAttempt = apiServerAttempt(state.now - state.lastContact);
     if (aliveCount < this.#aliveCount || routeAttempt !== this.#routeAttempt) this.#options.onChange();
     this.#aliveCount = aliveCount;
     this.#routeAttempt = routeAttempt;
@@ -109,14 +109,15 @@ export class NodeWatch {
     const now = clock.now();
     return {
       now: Math.floor(now / 1000),
-      lastContact: Math.floor((nodes.heardAt ?? now) / 1000),
+      lastContact: Math.floor((nodes.lastContactAt ?? now) / 1000),
       localLastSeen: lastSeenOf(nodes.items().get(hostname)),
     };
   }
 }
 
 function differsOnlyInCheckIn(a: NodeObject, b: NodeObject): boolean {
-  const isSameAgent = hasOurAgent(a) === hasOurAgent(b) && saysNoTunnel(a) === saysNoTunnel(b);
+  const isSameAgent =
+    runsKilomesh(a) === runsKilomesh(b) && reportsWireGuardFailure(a) === reportsWireGuardFailure(b);
   return isSameAgent && jsonWithoutCheckIn(a) === jsonWithoutCheckIn(b);
 }
 

@@ -57,10 +57,7 @@ export async function cleanUp(options: AgentOptions, print: Print): Promise<numb
  * then reports ready on `/readyz` and waits for SIGTERM or SIGINT. Returns the exit code, as `cleanUp` does.
  * @throws HostError if not root; ListenError
  */
-export async function /*@rename stayClean=cleanUpAndWait*/ stayClean(
-  options: AgentOptions,
-  print: Print,
-): Promise<number> {
+export async function cleanUpAndWait(options: AgentOptions, print: Print): Promise<number> {
   requireRoot("clean up");
   const stop = new AbortController();
   const stopped = stopSignal().then(() => stop.abort());
@@ -122,7 +119,7 @@ async function cleanHost(options: AgentOptions, print: Print): Promise<boolean> 
     mode: options.wireguard,
     create: options.createInterface,
     isOwnKey: (other) => other.equals(key?.clamped()),
-    mustBeMakeable: false,
+    mustBeCreatable: false,
   });
   const firewall = createFirewallDriver({ links });
   const host = createHost({ links, device, firewall });

@@ -7,7 +7,7 @@ import { createFakeClock } from "../../runtime/fake-clock.test-kit.ts";
 import { createLogger } from "../../telemetry/index.ts";
 import { type DeviceStatus, EMPTY_DEVICE } from "../../wireguard/index.ts";
 import { prefixOf } from "../testing/fake-cluster.test-kit.ts";
-import { holdClock, releaseClock, Stage } from "../testing/harness.test-kit.ts";
+import { AgentHarness, mockTimers, restoreTimers } from "../testing/harness.test-kit.ts";
 import { applyBootGuard, awaitFirstContact, NoContactError } from "./startup.ts";
 
 const log = createLogger({ level: "none" });
@@ -50,8 +50,8 @@ describe("applyBootGuard", () => {
   });
 
   it("is undone completely by the first reconcile", async () => {
-    holdClock();
-    const [usual, guarded] = [new Stage(), new Stage()];
+    mockTimers();
+    const [usual, guarded] = [new AgentHarness(), new AgentHarness()];
     try {
       guarded.host.cni = booted().cni;
       await applyBootGuard({ host: guarded.host, log });
@@ -60,13 +60,13 @@ describe("applyBootGuard", () => {
       assert.deepEqual({ routes, rules }, { routes: other.routes, rules: other.rules });
     } finally {
       await Promise.all([usual.agent.stop(), guarded.agent.stop()]);
-      releaseClock();
+      restoreTimers();
     }
   });
 
   it("does nothing on a host whose mesh is already configured", async () => {
-    holdClock();
-    const harness = new Stage();
+    mockTimers();
+    const harness = new AgentHarness();
     try {
       await harness.converge();
       const { mutations } = harness.host;
@@ -74,7 +74,7 @@ describe("applyBootGuard", () => {
       assert.equal(harness.host.mutations, mutations);
     } finally {
       await harness.agent.stop();
-      releaseClock();
+      restoreTimers();
     }
   });
 });

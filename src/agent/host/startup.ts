@@ -1,7 +1,7 @@
 /** The host changes that the agent makes before its first reconcile, when it knows nothing about the mesh. */
 import type { Address } from "../../ip/index.ts";
 import type { HostDriver } from "../../linux/index.ts";
-import { closeFreshHost, freeServer, type HostChanges } from "../../mesh/index.ts";
+import { blockPodsAfterBoot, type HostChanges, removeApiServerRoutes } from "../../mesh/index.ts";
 import { type Clock, sleep } from "../../runtime/index.ts";
 import type { Logger } from "../../telemetry/index.ts";
 import type { AgentDependencies } from "../dependencies.ts";
@@ -33,7 +33,7 @@ export async function applyBootGuard({
   log,
 }: Pick<StartupDependencies, "host" | "log">): Promise<void> {
   try {
-    const changes = closeFreshHost(await host.read());
+    const changes = blockPodsAfterBoot(await host.read());
     if (changes === undefined) return;
     await applyOrThrow(host, changes);
     log.info("the host has just booted; blocking pod traffic until the first reconcile");
@@ -80,7 +80,7 @@ async function routeApiServerOutsideMesh({
   log,
 }: StartupDependencies): Promise<void> {
   try {
-    const changes = freeServer(await host.read(), apiServer());
+    const changes = removeApiServerRoutes(await host.read(), apiServer());
     if (changes === undefined || nodes.synced) return;
     await applyOrThrow(host, changes);
     log.info("routing API server traffic outside the mesh until the server responds");

@@ -13,7 +13,7 @@ import {
 import { CLUSTERMESH_LABELS, readAcceptance } from "../../mesh/index.ts";
 import { createLogger } from "../../telemetry/index.ts";
 import { keyOf, prefixOf } from "../testing/fake-cluster.test-kit.ts";
-import { holdClock, releaseClock, Stage } from "../testing/harness.test-kit.ts";
+import { AgentHarness, mockTimers, restoreTimers } from "../testing/harness.test-kit.ts";
 
 describe("watchAcceptance", () => {
   it("watches one ConfigMap by name and follows its changes", async () => {
@@ -46,13 +46,13 @@ describe("watchAcceptance", () => {
   });
 
   it("accepts everything if it may not read the ConfigMap, and logs that once", async () => {
-    holdClock();
+    mockTimers();
     const { api, watch, changes } = watched(new StatusError(403, "Forbidden", "no"));
     await api.refused(4);
     assert.equal(watch.known, false, "a starting API server has not loaded its roles yet");
     await api.refused(5);
     assert.deepEqual([watch.known, watch.current], [true, undefined]);
-    releaseClock();
+    restoreTimers();
     await watch.stop();
     assert.deepEqual(changes.log.length, 1);
     assert.match(changes.log[0] ?? "", /no permission to read/);
@@ -67,18 +67,18 @@ describe("watchAcceptance", () => {
 });
 
 describe("an agent in a cluster that restricts remote prefixes", () => {
-  beforeEach(holdClock);
-  afterEach(releaseClock);
+  beforeEach(mockTimers);
+  afterEach(restoreTimers);
 
   it("waits for the ConfigMap, then configures only the accepted prefixes", async () => {
-    const harness = new Stage({ peers: [remotePeer()] });
+    const harness = new AgentHarness({ peers: [remotePeer()] });
     harness.acceptance.known = false;
     harness.agent.start();
     await harness.advance(5_000);
     assert.equal(harness.applied.length, 0);
     harness.acceptance.known = true;
     harness.acceptance.current = readAcceptance({ b: "10.2.0.0/16" }).acceptance;
-    harness.agent.changed("acceptance");
+    harness.agent.requestReconcile("acceptance");
     await harness.advance(3_000);
     assert.deepEqual(
       harness.peer(keyOf(9))?.allowedIPs.map(({ text }) => text),
@@ -86,7 +86,7 @@ describe("an agent in a cluster that restricts remote prefixes", () => {
     );
     assert.equal(harness.metric('kilomesh_problems{reason="peer-not-accepted"}'), 1);
     harness.acceptance.current = readAcceptance({}).acceptance;
-    harness.agent.changed("acceptance");
+    harness.agent.requestReconcile("acceptance");
     await harness.advance(3_000);
     assert.equal(harness.peer(keyOf(9)), undefined);
     await harness.agent.stop();

@@ -8,21 +8,27 @@ import { parseAddress } from "../../ip/index.ts";
 import { createLogger } from "../../telemetry/index.ts";
 import { awaitFirstContact } from "../host/startup.ts";
 import { keyOf, nodeOf } from "../testing/fake-cluster.test-kit.ts";
-import { holdClock, mockedClock, releaseClock, Stage, threeNodes } from "../testing/harness.test-kit.ts";
+import {
+  AgentHarness,
+  mockedClock,
+  mockTimers,
+  restoreTimers,
+  threeNodes,
+} from "../testing/harness.test-kit.ts";
 
 const SERVER = "10.0.2.1";
 
 describe("the route to an API server in another location", () => {
-  let harness: Stage;
+  let harness: AgentHarness;
 
   beforeEach(() => {
-    holdClock();
-    harness = new Stage({ apiServer: [parseAddress(SERVER) ?? assert.fail()] });
+    mockTimers();
+    harness = new AgentHarness({ apiServer: [parseAddress(SERVER) ?? assert.fail()] });
   });
 
   afterEach(async () => {
     await harness.agent.stop();
-    releaseClock();
+    restoreTimers();
   });
 
   it("bypasses the mesh until a new node has published its key", async () => {
@@ -49,7 +55,7 @@ describe("the route to an API server in another location", () => {
 
   it("bypasses the mesh when the leader dies, so that the node can elect another", async () => {
     await harness.agent.stop();
-    harness = new Stage({ nodes: ledByA2(), apiServer: [parseAddress(SERVER) ?? assert.fail()] });
+    harness = new AgentHarness({ nodes: ledByA2(), apiServer: [parseAddress(SERVER) ?? assert.fail()] });
     await harness.converge();
     await harness.advance(30_000);
     assert.ok(throughMesh(), "through a2");

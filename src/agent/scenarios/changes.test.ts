@@ -4,17 +4,17 @@ import { afterEach, beforeEach, describe, it } from "node:test";
 import { type Address, parseAddress } from "../../ip/index.ts";
 import type { PublicKey } from "../../wireguard/index.ts";
 import { keyOf, nodeOf, peerOf } from "../testing/fake-cluster.test-kit.ts";
-import { holdClock, releaseClock, Stage, threeNodes } from "../testing/harness.test-kit.ts";
+import { AgentHarness, mockTimers, restoreTimers, threeNodes } from "../testing/harness.test-kit.ts";
 
 const LAPTOP = keyOf(9);
 
 describe("a single change in the cluster", () => {
-  let harness: Stage;
+  let harness: AgentHarness;
   let applies: number;
 
   beforeEach(async () => {
-    holdClock();
-    harness = new Stage({
+    mockTimers();
+    harness = new AgentHarness({
       nodes: [
         ...threeNodes(),
         nodeOf({
@@ -34,7 +34,7 @@ describe("a single change in the cluster", () => {
 
   afterEach(async () => {
     await harness.agent.stop();
-    releaseClock();
+    restoreTimers();
   });
 
   /** The WireGuard peers that were changed since the test began. */
@@ -154,7 +154,7 @@ describe("a single change in the cluster", () => {
   });
 
   it("keeps an endpoint that WireGuard learned across resyncs", async () => {
-    harness.hear(keyOf(3), "203.0.113.9:40001");
+    harness.receiveHandshake(keyOf(3), "203.0.113.9:40001");
     await harness.advance(95_000);
     assert.equal(harness.endpointOf(keyOf(3)), "203.0.113.9:40001");
     assert.deepEqual(touched(), []);
@@ -166,7 +166,7 @@ describe("a single change in the cluster", () => {
       "kilo.squat.ai/force-endpoint": "-",
       "kilo.squat.ai/persistent-keepalive": "10",
     });
-    const fresh = new Stage({ nodes: [...harness.cluster.nodes.values()].map(withoutOwn) });
+    const fresh = new AgentHarness({ nodes: [...harness.cluster.nodes.values()].map(withoutOwn) });
     await fresh.converge();
     assert.equal(fresh.endpointOf(keyOf(3)), undefined);
     assert.ok(fresh.peer(keyOf(3)), "it is a member");
@@ -192,16 +192,16 @@ describe("a single change in the cluster", () => {
 });
 
 describe("learned endpoints", () => {
-  beforeEach(holdClock);
-  afterEach(releaseClock);
+  beforeEach(mockTimers);
+  afterEach(restoreTimers);
 
   it("publishes the endpoint of a node behind NAT within a second, and only once", async () => {
-    const harness = new Stage({ nodes: behindNat() });
+    const harness = new AgentHarness({ nodes: behindNat() });
     harness.peersAnswer = false;
     harness.agent.start();
     await harness.advance(5_000);
     const written = harness.cluster.writes.length;
-    harness.hear(keyOf(3), "198.18.0.9:4009");
+    harness.receiveHandshake(keyOf(3), "198.18.0.9:4009");
     await harness.advance(1_200);
     assert.equal(harness.cluster.writes.length, written + 1);
     assert.deepEqual(JSON.parse(harness.cluster.annotationOf("a1", "discovered-endpoints") ?? ""), {
@@ -213,15 +213,15 @@ describe("learned endpoints", () => {
   });
 
   it("follows a silent laptop to the port that other nodes report, before the old session expires", async () => {
-    const harness = new Stage({
+    const harness = new AgentHarness({
       nodes: threeNodes(),
       peers: [peerOf("lap", { publicKey: LAPTOP, allowedIPs: ["10.5.0.1/32"], persistentKeepalive: 10 })],
     });
     await harness.converge();
-    harness.hear(LAPTOP, "198.18.0.7:4007");
+    harness.receiveHandshake(LAPTOP, "198.18.0.7:4007");
     await harness.advance(31_000);
     assert.match(harness.cluster.annotationOf("a1", "discovered-endpoints") ?? "", /4007/);
-    harness.mute.add(LAPTOP);
+    harness.silentPeers.add(LAPTOP);
     harness.cluster.annotate("b1", {
       "kilo.squat.ai/discovered-endpoints": JSON.stringify({ [LAPTOP]: { IP: "198.18.0.7", Port: 5007 } }),
     });
@@ -235,14 +235,14 @@ describe("learned endpoints", () => {
     const peers = [
       peerOf("lap", { publicKey: LAPTOP, allowedIPs: ["10.5.0.1/32"], persistentKeepalive: 10 }),
     ];
-    const harness = new Stage({ nodes: threeNodes(), peers });
+    const harness = new AgentHarness({ nodes: threeNodes(), peers });
     harness.cluster.annotate("b1", {
       "kilo.squat.ai/discovered-endpoints": JSON.stringify({ [LAPTOP]: { IP: "198.18.0.7", Port: 5007 } }),
     });
     await harness.converge();
-    harness.hear(LAPTOP, "198.18.0.7:4007");
+    harness.receiveHandshake(LAPTOP, "198.18.0.7:4007");
     await harness.advance(61_000);
-    harness.mute.add(LAPTOP);
+    harness.silentPeers.add(LAPTOP);
     await harness.advance(100_000);
     assert.equal(harness.endpointOf(LAPTOP), "198.18.0.7:4007");
     assert.match(harness.cluster.annotationOf("a1", "discovered-endpoints") ?? "", /4007/);
@@ -250,7 +250,7 @@ describe("learned endpoints", () => {
   });
 
   it("does not publish an endpoint without a handshake", async () => {
-    const harness = new Stage({ nodes: behindNat() });
+    const harness = new AgentHarness({ nodes: behindNat() });
     harness.peersAnswer = false;
     await harness.converge();
     await harness.advance(10_000);
@@ -259,7 +259,7 @@ describe("learned endpoints", () => {
   });
 
   it("limits the extra handshake attempts to a peer that never responds", async () => {
-    const harness = new Stage();
+    const harness = new AgentHarness();
     harness.peersAnswer = false;
     await harness.converge();
     await harness.advance(60_000);
@@ -271,23 +271,23 @@ describe("learned endpoints", () => {
 });
 
 describe("a Peer with a DNS name", () => {
-  beforeEach(holdClock);
-  afterEach(releaseClock);
+  beforeEach(mockTimers);
+  afterEach(restoreTimers);
 
   it("gets a changed address at once, and an unchanged answer writes nothing", async () => {
     let answer = "198.18.1.1";
-    const harness = new Stage({
+    const harness = new AgentHarness({
       peers: [named("home.example")],
       resolve: () => addresses(answer),
     });
     await harness.converge();
     assert.equal(harness.endpointOf(LAPTOP), "198.18.1.1:51820");
     const before = harness.host.mutations;
-    harness.agent.changed("name home.example");
+    harness.agent.requestReconcile("name home.example");
     await harness.advance(60_000);
     assert.equal(harness.host.mutations, before);
     answer = "198.18.1.2";
-    harness.agent.changed("name home.example");
+    harness.agent.requestReconcile("name home.example");
     await harness.advance(1_000);
     assert.equal(harness.endpointOf(LAPTOP), "198.18.1.2:51820");
     assert.equal(harness.host.mutations - before, 1);
@@ -295,7 +295,7 @@ describe("a Peer with a DNS name", () => {
   });
 
   it("is configured without an endpoint and reported if the name does not resolve", async () => {
-    const harness = new Stage({ peers: [named("nowhere.example")] });
+    const harness = new AgentHarness({ peers: [named("nowhere.example")] });
     await harness.converge();
     assert.ok(harness.peer(keyOf(3)));
     assert.ok(harness.peer(LAPTOP));

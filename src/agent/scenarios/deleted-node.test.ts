@@ -1,19 +1,19 @@
 import assert from "node:assert/strict";
 import { afterEach, beforeEach, describe, it } from "node:test";
 import { nodeOf } from "../testing/fake-cluster.test-kit.ts";
-import { holdClock, releaseClock, Stage, threeNodes } from "../testing/harness.test-kit.ts";
+import { AgentHarness, mockTimers, restoreTimers, threeNodes } from "../testing/harness.test-kit.ts";
 
 describe("the pod CIDR of a deleted Node", () => {
-  beforeEach(holdClock);
-  afterEach(releaseClock);
+  beforeEach(mockTimers);
+  afterEach(restoreTimers);
 
-  const isUnreachable = async ({ host }: Stage, text: string) => {
+  const isUnreachable = async ({ host }: AgentHarness, text: string) => {
     const { routes } = await host.read();
     return routes.some(({ kind, destination }) => kind === "unreachable" && destination.text === text);
   };
 
   it("stays unreachable for two minutes, while Services may still send to it", async () => {
-    const harness = new Stage();
+    const harness = new AgentHarness();
     await harness.converge();
     harness.cluster.removeNode("b1");
     await harness.advance(110_000, 1_000);
@@ -24,7 +24,7 @@ describe("the pod CIDR of a deleted Node", () => {
   });
 
   it("stays unreachable when the Node registers again with another pod CIDR", async () => {
-    const harness = new Stage();
+    const harness = new AgentHarness();
     await harness.converge();
     const b1 = threeNodes().find(({ metadata }) => metadata.name === "b1");
     const { annotations } = b1?.metadata ?? {};

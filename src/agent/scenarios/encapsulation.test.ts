@@ -1,18 +1,18 @@
 import assert from "node:assert/strict";
 import { afterEach, beforeEach, describe, it } from "node:test";
-import { DEFAULTS, holdClock, releaseClock, Stage } from "../testing/harness.test-kit.ts";
+import { AgentHarness, DEFAULTS, mockTimers, restoreTimers } from "../testing/harness.test-kit.ts";
 
 describe("an agent with --encapsulate=always on a host without pods", () => {
-  let harness: Stage;
+  let harness: AgentHarness;
 
   beforeEach(() => {
-    holdClock();
-    harness = new Stage({ agent: { mesh: { ...DEFAULTS.mesh, encapsulate: "always" } } });
+    mockTimers();
+    harness = new AgentHarness({ agent: { mesh: { ...DEFAULTS.mesh, encapsulate: "always" } } });
   });
 
   afterEach(async () => {
     await harness.agent.stop();
-    releaseClock();
+    restoreTimers();
   });
 
   it("makes its pod CIDR unreachable, although the IPIP link has an address in it", async () => {

@@ -6,7 +6,7 @@ import { generateKey } from "../../linux/index.ts";
 import type { HostChanges } from "../../mesh/index.ts";
 import { EMPTY_DEVICE } from "../../wireguard/index.ts";
 import { keyOf, nodeOf } from "../testing/fake-cluster.test-kit.ts";
-import { holdClock, releaseClock, Stage } from "../testing/harness.test-kit.ts";
+import { AgentHarness, mockTimers, restoreTimers } from "../testing/harness.test-kit.ts";
 
 const BASTION: HostChanges = {
   mesh: { create: true, up: true, addAddresses: [], removeAddresses: [] },
@@ -21,17 +21,17 @@ const BASTION: HostChanges = {
 };
 
 describe("drift", () => {
-  let harness: Stage;
+  let harness: AgentHarness;
 
   beforeEach(async () => {
-    holdClock();
-    harness = new Stage();
+    mockTimers();
+    harness = new AgentHarness();
     await harness.converge();
   });
 
   afterEach(async () => {
     await harness.agent.stop();
-    releaseClock();
+    restoreTimers();
   });
 
   it("stays ready if reporting the status throws", async () => {
@@ -49,7 +49,7 @@ describe("drift", () => {
       [...kernel.routes].find(([, { route }]) => route.destination.text === "10.244.2.0/24") ?? [];
     assert.ok(key);
     const before = harness.host.mutations;
-    harness.host.changedByOthers("routes", () => kernel.routes.delete(key));
+    harness.host.changeExternally("routes", () => kernel.routes.delete(key));
     await harness.advance(1_000);
     assert.ok(kernel.routes.has(key));
     assert.equal(harness.host.mutations - before, 1);
@@ -58,7 +58,7 @@ describe("drift", () => {
   it("rewrites a flushed firewall table at once, and touches nothing else", async () => {
     const { firewall } = harness.host;
     const before = harness.host.mutations;
-    harness.host.changedByOthers("firewall", () => {
+    harness.host.changeExternally("firewall", () => {
       harness.host.firewall = undefined;
     });
     await harness.advance(1_000);
@@ -70,7 +70,7 @@ describe("drift", () => {
     const move = (text: string) => {
       const address = parseInterfaceAddress(text);
       assert.ok(address);
-      harness.host.changedByOthers("links", ({ links }) => {
+      harness.host.changeExternally("links", ({ links }) => {
         const link = links.get("private");
         assert.ok(link);
         link.addresses = [...link.addresses.slice(0, 1), address];
@@ -100,7 +100,7 @@ describe("drift", () => {
     assert.ok(guarded > 0);
     const called = harness.handshakeRetries.length;
     harness.peersAnswer = false;
-    host.changedByOthers("links", (kernel) => kernel.removeLink("mesh"));
+    host.changeExternally("links", (kernel) => kernel.removeLink("mesh"));
     assert.equal(guards(), guarded);
     await harness.advance(1_500);
     assert.ok(harness.peer(keyOf(3)));
@@ -129,7 +129,7 @@ describe("drift", () => {
   it("changes nothing for kernel events that leave no difference", async () => {
     const before = harness.host.mutations;
     for (const kind of ["links", "routes", "rules", "firewall", "overrun"] as const) {
-      harness.host.changedByOthers(kind);
+      harness.host.changeExternally(kind);
       await harness.advance(1_000);
     }
     assert.equal(harness.host.mutations, before);
@@ -137,11 +137,11 @@ describe("drift", () => {
 });
 
 describe("failing host operations", () => {
-  beforeEach(holdClock);
-  afterEach(releaseClock);
+  beforeEach(mockTimers);
+  afterEach(restoreTimers);
 
   it("retries a failed route, logs it once, stays unready and applies everything else", async () => {
-    const harness = new Stage();
+    const harness = new AgentHarness();
     harness.host.failWhen((operation) =>
       /add route 10\.244\.2\.0\/24 via/.test(operation)
         ? new Error(`cannot ${operation}: out of memory`)
@@ -164,7 +164,7 @@ describe("failing host operations", () => {
   });
 
   it("backs off, and retries only what is missing", async () => {
-    const harness = new Stage();
+    const harness = new AgentHarness();
     harness.host.failWhen((operation) =>
       /firewall/.test(operation) ? new Error("nft is broken") : undefined,
     );
@@ -185,7 +185,7 @@ describe("failing host operations", () => {
   });
 
   it("writes the CNI file only after the firewall, and logs neither as written before it is", async () => {
-    const harness = new Stage();
+    const harness = new AgentHarness();
     harness.host.failWhen((operation) => (/firewall/.test(operation) ? new Error("nft crashed") : undefined));
     harness.agent.start();
     await harness.advance(3_000);
@@ -199,7 +199,7 @@ describe("failing host operations", () => {
   });
 
   it("keeps updating WireGuard and routes while the firewall cannot be written", async () => {
-    const harness = new Stage();
+    const harness = new AgentHarness();
     harness.host.failWhen((operation) =>
       /firewall/.test(operation) ? new Error(`cannot ${operation}: table filter is incompatible`) : undefined,
     );
@@ -216,7 +216,7 @@ describe("failing host operations", () => {
   });
 
   it("keeps updating peers when the port of a forced endpoint is in use, and reports it", async () => {
-    const harness = new Stage();
+    const harness = new AgentHarness();
     await harness.converge();
     harness.host.kernel.takenPort = 4000;
     harness.cluster.annotate("a1", { "kilo.squat.ai/force-endpoint": "198.51.100.1:4000" });
@@ -237,14 +237,14 @@ describe("failing host operations", () => {
     assert.ok(harness.peer(keyOf(4)));
     assert.equal(harness.device.listenPort, 51820);
     // Roaming still works: a learned endpoint is not overwritten.
-    harness.hear(keyOf(3), "203.0.113.99:51820");
+    harness.receiveHandshake(keyOf(3), "203.0.113.99:51820");
     await harness.advance(60_000);
     assert.equal(harness.endpointOf(keyOf(3)), "203.0.113.99:51820");
     await harness.agent.stop();
   });
 
   it("leaves a link with another private key untouched under --create-interface=false, and reports it", async () => {
-    const harness = new Stage({ agent: { createInterface: false } });
+    const harness = new AgentHarness({ agent: { createInterface: false } });
     await harness.host.apply(BASTION, new AbortController().signal);
     const [before, { device }] = [harness.host.mutations, harness.host];
     harness.agent.start();
@@ -264,14 +264,14 @@ describe("failing host operations", () => {
   });
 
   it("changes nothing while the host cannot be read, reports it and recovers", async () => {
-    const harness = new Stage();
+    const harness = new AgentHarness();
     await harness.converge();
     const before = harness.host.mutations;
     const read = harness.host.read.bind(harness.host);
     harness.host.read = async () => {
       throw new Error("cannot list routes: Too many open files");
     };
-    harness.host.changedByOthers("routes");
+    harness.host.changeExternally("routes");
     await harness.advance(5_000);
     assert.match(harness.agent.status.notReady.join(), /^apply: cannot list routes/);
     assert.equal(harness.host.mutations, before);
@@ -283,11 +283,11 @@ describe("failing host operations", () => {
 });
 
 describe("the local node", () => {
-  beforeEach(holdClock);
-  afterEach(releaseClock);
+  beforeEach(mockTimers);
+  afterEach(restoreTimers);
 
   it("is announced without a pod CIDR, and stays unready until it has one", async () => {
-    const harness = new Stage();
+    const harness = new AgentHarness();
     const own = harness.cluster.nodes.get("a1");
     assert.ok(own);
     harness.cluster.setNode({ ...own, spec: {} });
@@ -307,7 +307,7 @@ describe("the local node", () => {
   });
 
   it("never exposes its private key in the log, metrics, status or annotations", async () => {
-    const harness = new Stage();
+    const harness = new AgentHarness();
     await harness.converge();
     await harness.advance(60_000);
     const secret = harness.privateKey.revealText();

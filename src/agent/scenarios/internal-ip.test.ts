@@ -1,16 +1,16 @@
 import assert from "node:assert/strict";
 import { afterEach, beforeEach, describe, it } from "node:test";
 import { parseInterfaceAddress } from "../../ip/index.ts";
-import { holdClock, releaseClock, Stage } from "../testing/harness.test-kit.ts";
+import { AgentHarness, mockTimers, restoreTimers } from "../testing/harness.test-kit.ts";
 
 const SECOND = "10.9.0.5";
 
 describe("the internal IP of a host with two private networks", () => {
-  let harness: Stage;
+  let harness: AgentHarness;
 
   beforeEach(() => {
-    holdClock();
-    harness = new Stage();
+    mockTimers();
+    harness = new AgentHarness();
     const link = harness.host.kernel.links.get("private") ?? assert.fail();
     const second = parseInterfaceAddress(`${SECOND}/24`) ?? assert.fail();
     harness.host.kernel.links.set("private", { ...link, addresses: [...link.addresses, second] });
@@ -18,7 +18,7 @@ describe("the internal IP of a host with two private networks", () => {
 
   afterEach(async () => {
     await harness.agent.stop();
-    releaseClock();
+    restoreTimers();
   });
 
   it("switches from the agent's guess to the Node's InternalIP when the cloud controller sets it", async () => {
@@ -37,7 +37,7 @@ describe("the internal IP of a host with two private networks", () => {
     await harness.converge();
     assert.equal(harness.cluster.annotationOf("a1", "internal-ip"), "10.0.1.1/24");
     links.set("private", link);
-    harness.agent.changed("a test");
+    harness.agent.requestReconcile("a test");
     await harness.advance(3_000);
     assert.equal(harness.cluster.annotationOf("a1", "internal-ip"), `${SECOND}/24`);
     await harness.advance(60_000);

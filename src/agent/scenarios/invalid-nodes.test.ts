@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { afterEach, beforeEach, describe, it } from "node:test";
 import fc from "fast-check";
-import { holdClock, releaseClock } from "../testing/harness.test-kit.ts";
+import { mockTimers, restoreTimers } from "../testing/harness.test-kit.ts";
 import {
   assertOnlyBadReported,
   assertSamePlans,
@@ -59,8 +59,8 @@ const VALID: Readonly<Record<string, readonly string[]>> = {
 const EMPTY_MEANS_NONE = ["force-endpoint", "force-internal-ip"];
 
 describe("a Node with an invalid annotation", () => {
-  beforeEach(holdClock);
-  afterEach(releaseClock);
+  beforeEach(mockTimers);
+  afterEach(restoreTimers);
 
   for (const [annotation, reasons] of Object.entries(ANNOTATIONS)) {
     it(`${annotation}: is ignored and reported`, () => {
@@ -128,8 +128,8 @@ describe("a Node with an invalid annotation", () => {
 });
 
 describe("a Node with well-formed but unusable values", () => {
-  beforeEach(holdClock);
-  afterEach(releaseClock);
+  beforeEach(mockTimers);
+  afterEach(restoreTimers);
 
   const cases: Readonly<
     Record<string, { readonly node: Parameters<typeof badNode>[0]; readonly reasons: readonly string[] }>

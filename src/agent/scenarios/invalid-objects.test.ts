@@ -4,7 +4,13 @@ import { afterEach, beforeEach, describe, it } from "node:test";
 import type { NodeObject } from "../../mesh/index.ts";
 import { problemKey } from "../../status/index.ts";
 import { keyOf, nodeOf, peerOf } from "../testing/fake-cluster.test-kit.ts";
-import { holdClock, type LogLine, releaseClock, Stage, threeNodes } from "../testing/harness.test-kit.ts";
+import {
+  AgentHarness,
+  type LogLine,
+  mockTimers,
+  restoreTimers,
+  threeNodes,
+} from "../testing/harness.test-kit.ts";
 
 /** The problems expected for each object. */
 const REASONS: Readonly<Record<string, readonly string[]>> = {
@@ -63,10 +69,10 @@ function badPeers() {
 }
 
 describe("an agent with ten invalid objects", () => {
-  let harness: Stage;
+  let harness: AgentHarness;
   beforeEach(async () => {
-    holdClock();
-    harness = new Stage({
+    mockTimers();
+    harness = new AgentHarness({
       nodes: [...threeNodes(), ...badNodes()],
       peers: [...badPeers(), peerOf("lap", { publicKey: keyOf(40), allowedIPs: ["10.5.0.1/32"] })],
     });
@@ -75,7 +81,7 @@ describe("an agent with ten invalid objects", () => {
   });
   afterEach(async () => {
     await harness.agent.stop();
-    releaseClock();
+    restoreTimers();
   });
 
   it("configures the valid objects and the usable parts of the invalid ones", () => {
@@ -93,7 +99,7 @@ describe("an agent with ten invalid objects", () => {
   it("does not log them again in later reconciles or after a relist", async () => {
     await harness.advance(25_000);
     await harness.reconnect();
-    for (const name of ["bits", "no-ips"]) harness.agent.changed(`peer ${name}`);
+    for (const name of ["bits", "no-ips"]) harness.agent.requestReconcile(`peer ${name}`);
     await harness.advance(25_000);
     assert.deepEqual(loggedProblems(harness.lines), expectedProblems());
   });
@@ -128,12 +134,12 @@ describe("an agent with ten invalid objects", () => {
 });
 
 describe("an agent with thousands of invalid objects", () => {
-  beforeEach(holdClock);
-  afterEach(releaseClock);
+  beforeEach(mockTimers);
+  afterEach(restoreTimers);
 
   it("logs the first thousand and an overflow notice, and counts all of them", async () => {
     const peers = Array.from({ length: 3_000 }, (_, i) => peerOf(`p${i}`, { publicKey: "nonsense" }));
-    const harness = new Stage({ peers });
+    const harness = new AgentHarness({ peers });
     await harness.converge();
     await harness.advance(60_000);
     assert.equal(objectWarnings(harness.lines).length, 1_000);
@@ -147,7 +153,7 @@ describe("an agent with thousands of invalid objects", () => {
 
   it("logs one short line for a Peer with 9,000 invalid entries", async () => {
     const allowedIPs = Array.from({ length: 9_000 }, (_, i) => `nonsense ${i}`);
-    const harness = new Stage({
+    const harness = new AgentHarness({
       peers: [peerOf("lap", { publicKey: keyOf(40), allowedIPs: [...allowedIPs, "10.5.0.1/32"] })],
     });
     await harness.converge();

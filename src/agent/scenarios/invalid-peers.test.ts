@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { afterEach, beforeEach, describe, it } from "node:test";
 import fc from "fast-check";
 import { keyOf } from "../testing/fake-cluster.test-kit.ts";
-import { holdClock, releaseClock } from "../testing/harness.test-kit.ts";
+import { mockTimers, restoreTimers } from "../testing/harness.test-kit.ts";
 import {
   assertOnlyBadReported,
   assertSamePlans,
@@ -172,8 +172,8 @@ const PARTLY_USED: Readonly<Record<string, Row & { readonly like: unknown }>> = 
 };
 
 describe("an invalid Peer", () => {
-  beforeEach(holdClock);
-  afterEach(releaseClock);
+  beforeEach(mockTimers);
+  afterEach(restoreTimers);
 
   for (const [name, { spec, reasons }] of Object.entries(EXCLUDED)) {
     it(`${name}: the Peer is excluded and reported`, () => {

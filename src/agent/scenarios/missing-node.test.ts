@@ -1,16 +1,16 @@
 import assert from "node:assert/strict";
 import { afterEach, beforeEach, describe, it } from "node:test";
 import { nodeOf } from "../testing/fake-cluster.test-kit.ts";
-import { holdClock, releaseClock, Stage, threeNodes } from "../testing/harness.test-kit.ts";
+import { AgentHarness, mockTimers, restoreTimers, threeNodes } from "../testing/harness.test-kit.ts";
 
 describe("an agent whose Node is missing", () => {
-  beforeEach(holdClock);
-  afterEach(releaseClock);
+  beforeEach(mockTimers);
+  afterEach(restoreTimers);
 
   it("stays unready, logs it once and changes nothing until the Node appears", async () => {
     const [own, ...others] = threeNodes();
     assert.ok(own);
-    const harness = new Stage({ nodes: others });
+    const harness = new AgentHarness({ nodes: others });
     harness.agent.start();
     await harness.advance(65_000);
     assert.match(harness.agent.status.notReady.join(), /^node: there is no Node object "a1"; is --hostname/);
@@ -25,7 +25,7 @@ describe("an agent whose Node is missing", () => {
   });
 
   it("becomes unready but removes nothing when the Node is deleted from a running mesh", async () => {
-    const harness = new Stage();
+    const harness = new AgentHarness();
     await harness.converge();
     const before = harness.host.mutations;
     harness.cluster.removeNode("a1");

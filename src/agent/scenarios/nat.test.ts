@@ -6,23 +6,23 @@ import assert from "node:assert/strict";
 import { afterEach, beforeEach, describe, it } from "node:test";
 import type { NodeObject } from "../../mesh/index.ts";
 import { keyOf, nodeOf, peerOf } from "../testing/fake-cluster.test-kit.ts";
-import { holdClock, releaseClock, Stage } from "../testing/harness.test-kit.ts";
+import { AgentHarness, mockTimers, restoreTimers } from "../testing/harness.test-kit.ts";
 
 const HOME = keyOf(3);
 
 describe("a joining node behind NAT", () => {
-  beforeEach(holdClock);
-  afterEach(releaseClock);
+  beforeEach(mockTimers);
+  afterEach(restoreTimers);
 
   it("gets no handshake retries at its private address, and its endpoint is published once learned", async () => {
-    const harness = new Stage({ nodes: [own(), home()] });
+    const harness = new AgentHarness({ nodes: [own(), home()] });
     harness.peersAnswer = false;
     await harness.converge();
     await harness.advance(10_000);
     assert.equal(harness.endpointOf(HOME), "192.168.1.11:51820");
     assert.deepEqual(harness.handshakeRetries.flat(), []);
 
-    harness.hear(HOME, "198.18.0.7:4007");
+    harness.receiveHandshake(HOME, "198.18.0.7:4007");
     await harness.advance(1_500);
     assert.match(harness.cluster.annotationOf("a1", "discovered-endpoints") ?? "", /198\.18\.0\.7/);
     await harness.agent.stop();
@@ -39,7 +39,7 @@ describe("a joining node behind NAT", () => {
       internalIP: "10.0.3.1/24",
       annotations: { "discovered-endpoints": discovered },
     });
-    const harness = new Stage({ nodes: [own(), home(), other] });
+    const harness = new AgentHarness({ nodes: [own(), home(), other] });
     harness.peersAnswer = false;
     await harness.converge();
     assert.equal(harness.endpointOf(HOME), "198.18.0.7:4007");
@@ -48,8 +48,8 @@ describe("a joining node behind NAT", () => {
   });
 
   it("gets handshake retries from a node that is also behind NAT, which may share its LAN", async () => {
-    const harness = new Stage({ nodes: [own(10), home()] });
-    harness.host.changedByOthers("links", ({ links }) => {
+    const harness = new AgentHarness({ nodes: [own(10), home()] });
+    harness.host.changeExternally("links", ({ links }) => {
       const link = links.get("private");
       assert.ok(link);
       link.addresses = link.addresses.slice(0, 1);
@@ -68,17 +68,17 @@ describe("a node of another cluster, behind NAT", () => {
     allowedIPs: ["10.12.1.0/24"],
     persistentKeepalive: 25,
   });
-  let harness: Stage;
+  let harness: AgentHarness;
 
   beforeEach(async () => {
-    holdClock();
-    harness = new Stage({ nodes: [own()], peers: [peer] });
+    mockTimers();
+    harness = new AgentHarness({ nodes: [own()], peers: [peer] });
     harness.peersAnswer = false;
     await harness.converge();
   });
   afterEach(async () => {
     await harness.agent.stop();
-    releaseClock();
+    restoreTimers();
   });
 
   it("gets no handshake retries, which could end the session that it is initiating", async () => {
@@ -88,7 +88,7 @@ describe("a node of another cluster, behind NAT", () => {
   });
 
   it("is contacted at its last endpoint when its Peer is recreated, because it still uses the old session", async () => {
-    harness.hear(HOME, "198.18.0.7:4007");
+    harness.receiveHandshake(HOME, "198.18.0.7:4007");
     await harness.advance(2_000);
     harness.cluster.removePeer(peer.metadata.name);
     await harness.advance(20_000);
@@ -100,7 +100,7 @@ describe("a node of another cluster, behind NAT", () => {
   });
 
   it("is contacted at the new endpoint if the recreated Peer has one", async () => {
-    harness.hear(HOME, "198.18.0.7:4007");
+    harness.receiveHandshake(HOME, "198.18.0.7:4007");
     await harness.advance(2_000);
     harness.cluster.removePeer(peer.metadata.name);
     await harness.advance(20_000);

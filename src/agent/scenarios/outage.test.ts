@@ -3,26 +3,26 @@ import assert from "node:assert/strict";
 import { afterEach, beforeEach, describe, it, test } from "node:test";
 import type { NodeObject } from "../../mesh/index.ts";
 import { keyOf, nodeOf } from "../testing/fake-cluster.test-kit.ts";
-import { holdClock, releaseClock, Stage, threeNodes } from "../testing/harness.test-kit.ts";
+import { AgentHarness, mockTimers, restoreTimers, threeNodes } from "../testing/harness.test-kit.ts";
 
 describe("an agent during an API server outage", () => {
-  let harness: Stage;
+  let harness: AgentHarness;
 
   beforeEach(async () => {
-    holdClock();
-    harness = new Stage({ nodes: withKeepalive(threeNodes()) });
+    mockTimers();
+    harness = new AgentHarness({ nodes: withKeepalive(threeNodes()) });
     await harness.converge();
   });
 
   afterEach(async () => {
     await harness.agent.stop();
-    releaseClock();
+    restoreTimers();
   });
 
   for (const seconds of [35, 55, 90, 3_600]) {
     it(`removes nothing and stays ready through an outage of ${seconds} s`, async () => {
       await harness.advance(28_000);
-      harness.agent.changed("out of step with the others' check-ins");
+      harness.agent.requestReconcile("out of step with the others' check-ins");
       const before = harness.host.mutations;
       harness.cluster.connection = "away";
       await harness.advance(seconds * 1_000);
@@ -72,9 +72,9 @@ describe("an agent during an API server outage", () => {
     const before = harness.host.mutations;
     const written = harness.cluster.writes.length;
     harness.cluster.connection = "deaf";
-    harness.hear(keyOf(3), "203.0.113.1:4000");
+    harness.receiveHandshake(keyOf(3), "203.0.113.1:4000");
     for (let second = 0; second < 300; second++) {
-      harness.agent.changed("a peer");
+      harness.agent.requestReconcile("a peer");
       await harness.advance(1_000);
     }
     assert.equal(harness.host.mutations, before);
@@ -153,7 +153,7 @@ describe("an agent during an API server outage", () => {
     const before = harness.host.mutations;
     harness.cluster.connection = "away";
     for (let second = 0; second < 120; second++) {
-      harness.agent.changed("drift");
+      harness.agent.requestReconcile("drift");
       await harness.advance(1_000);
     }
     assert.equal(harness.host.mutations, before);
@@ -185,12 +185,12 @@ describe("an agent during an API server outage", () => {
 });
 
 describe("an agent whose clock is an hour off", () => {
-  afterEach(() => releaseClock());
+  afterEach(() => restoreTimers());
 
   for (const othersAhead of [-3_600, 3_600]) {
     it(`keeps its mesh, reports the skew and detects dead nodes with other clocks ${othersAhead} s ahead`, async () => {
-      holdClock();
-      const harness = new Stage({ nodes: withKeepalive(threeNodes()) });
+      mockTimers();
+      const harness = new AgentHarness({ nodes: withKeepalive(threeNodes()) });
       harness.cluster.othersAhead = othersAhead;
       harness.cluster.checkInOthers();
       await harness.converge();
@@ -209,13 +209,13 @@ describe("an agent whose clock is an hour off", () => {
 });
 
 describe("an agent that restarts while other clocks are wrong", () => {
-  beforeEach(holdClock);
-  afterEach(releaseClock);
+  beforeEach(mockTimers);
+  afterEach(restoreTimers);
 
   for (const othersAhead of [-120, -3_600, 3_600]) {
     for (const role of ["leader", "follower"]) {
       it(`changes nothing as a ${role} with other clocks ${othersAhead} s ahead`, async () => {
-        const harness = new Stage({ nodes: role === "leader" ? threeNodes() : ledByA2() });
+        const harness = new AgentHarness({ nodes: role === "leader" ? threeNodes() : ledByA2() });
         harness.cluster.othersAhead = othersAhead;
         harness.cluster.checkInOthers();
         await harness.converge();
@@ -232,7 +232,7 @@ describe("an agent that restarts while other clocks are wrong", () => {
     }
 
     it(`removes a node that died meanwhile a minute later, with other clocks ${othersAhead} s ahead`, async () => {
-      const harness = new Stage();
+      const harness = new AgentHarness();
       harness.cluster.othersAhead = othersAhead;
       harness.cluster.checkInOthers();
       await harness.converge();
@@ -249,12 +249,12 @@ describe("an agent that restarts while other clocks are wrong", () => {
 });
 
 describe("an agent that was stopped", () => {
-  beforeEach(holdClock);
-  afterEach(releaseClock);
+  beforeEach(mockTimers);
+  afterEach(restoreTimers);
 
   for (const seconds of [35, 59, 90, 7_200]) {
     it(`removes no node after all agents were stopped for ${seconds} s`, async () => {
-      const harness = new Stage();
+      const harness = new AgentHarness();
       await harness.converge();
       await harness.advance(29_000);
       const before = harness.host.mutations;
@@ -277,7 +277,7 @@ describe("an agent that was stopped", () => {
       if (node.metadata.name === "b1") annotations["kilo.squat.ai/last-seen"] = "1000";
       return { ...node, metadata: { ...node.metadata, annotations } };
     });
-    const harness = new Stage({ nodes: stale });
+    const harness = new AgentHarness({ nodes: stale });
     await harness.converge();
     assert.equal(harness.peer(keyOf(3)), undefined);
     await harness.agent.stop();
@@ -302,22 +302,22 @@ function ledByA2(): NodeObject[] {
   });
 }
 
-function keysOf(harness: Stage) {
+function keysOf(harness: AgentHarness) {
   return harness.device.peers.map(({ publicKey }) => publicKey);
 }
 
 /** Advances time until the local check-in is written. */
-async function nextCheckIn(harness: Stage): Promise<void> {
+async function nextCheckIn(harness: AgentHarness): Promise<void> {
   const before = lastWrite(harness);
   while (lastWrite(harness) === before) await harness.advance(250);
 }
 
-function lastWrite(harness: Stage): number {
+function lastWrite(harness: AgentHarness): number {
   return Number(harness.cluster.writes.at(-1)?.["kilo.squat.ai/last-seen"]);
 }
 
 test("does not revive the Node that a renamed machine left behind when the agent restarts", async () => {
-  holdClock();
+  mockTimers();
   for (const key of [keyOf(3), keyOf(4)]) {
     const left = nodeOf({
       name: "b0",
@@ -332,7 +332,7 @@ test("does not revive the Node that a renamed machine left behind when the agent
       "kilo.squat.ai/last-seen": "1000",
       "kilomesh.io/agent": "other 1000",
     };
-    const harness = new Stage({
+    const harness = new AgentHarness({
       nodes: [...threeNodes(), { ...left, metadata: { ...left.metadata, annotations } }],
     });
     harness.cluster.silent.add("b0");
@@ -343,5 +343,5 @@ test("does not revive the Node that a renamed machine left behind when the agent
     assert.equal(harness.host.mutations, before);
     await harness.agent.stop();
   }
-  releaseClock();
+  restoreTimers();
 });

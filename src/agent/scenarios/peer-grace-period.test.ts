@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { afterEach, beforeEach, describe, it } from "node:test";
 import { CLUSTERMESH_LABELS, type PeerObject } from "../../mesh/index.ts";
 import { keyOf } from "../testing/fake-cluster.test-kit.ts";
-import { holdClock, releaseClock, Stage } from "../testing/harness.test-kit.ts";
+import { AgentHarness, mockTimers, restoreTimers } from "../testing/harness.test-kit.ts";
 
 function remote(name: string, key: number, allowedIPs: readonly string[]): PeerObject {
   const labels = { [CLUSTERMESH_LABELS.mesh]: "m", [CLUSTERMESH_LABELS.source]: "b" };
@@ -11,17 +11,17 @@ function remote(name: string, key: number, allowedIPs: readonly string[]): PeerO
 }
 
 describe("the grace period of a ClusterMesh Peer", () => {
-  beforeEach(holdClock);
-  afterEach(releaseClock);
+  beforeEach(mockTimers);
+  afterEach(restoreTimers);
 
-  const networksOf = (harness: Stage, key: number) =>
+  const networksOf = (harness: AgentHarness, key: number) =>
     harness
       .peer(keyOf(key))
       ?.allowedIPs.map(({ text }) => text)
       .sort();
 
   it("leaves the host unchanged if the Peer returns under another name a second later", async () => {
-    const harness = new Stage({ peers: [remote("m--b--n", 9, ["10.2.1.0/24"])] });
+    const harness = new AgentHarness({ peers: [remote("m--b--n", 9, ["10.2.1.0/24"])] });
     await harness.converge();
     const before = harness.applied.length;
     harness.cluster.removePeer("m--b--n");
@@ -34,7 +34,7 @@ describe("the grace period of a ClusterMesh Peer", () => {
 
   it("ends after five seconds, and does not apply to other Peers", async () => {
     const laptop = { metadata: { name: "lap" }, spec: { publicKey: keyOf(8), allowedIPs: ["10.5.0.1/32"] } };
-    const harness = new Stage({ peers: [remote("m--b--n", 9, ["10.2.1.0/24"]), laptop] });
+    const harness = new AgentHarness({ peers: [remote("m--b--n", 9, ["10.2.1.0/24"]), laptop] });
     await harness.converge();
     harness.cluster.removePeer("m--b--n");
     harness.cluster.removePeer("lap");
@@ -47,7 +47,7 @@ describe("the grace period of a ClusterMesh Peer", () => {
 
   it("keeps a prefix with its old Peer until another Peer claims it", async () => {
     const [services, pods] = ["10.96.0.0/16", "10.2.1.0/24"];
-    const harness = new Stage({
+    const harness = new AgentHarness({
       peers: [remote("m--b--n", 9, [pods, services]), remote("m--b--o", 8, ["10.2.2.0/24"])],
     });
     await harness.converge();
@@ -61,7 +61,7 @@ describe("the grace period of a ClusterMesh Peer", () => {
   });
 
   it("ends at once if the Peer gets a new key", async () => {
-    const harness = new Stage({ peers: [remote("m--b--n", 9, ["10.2.1.0/24", "10.2.7.0/24"])] });
+    const harness = new AgentHarness({ peers: [remote("m--b--n", 9, ["10.2.1.0/24", "10.2.7.0/24"])] });
     await harness.converge();
     harness.cluster.setPeer(remote("m--b--n", 7, ["10.2.1.0/24"]));
     await harness.advance(1_000);

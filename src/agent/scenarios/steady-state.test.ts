@@ -2,19 +2,21 @@
 import assert from "node:assert/strict";
 import { afterEach, beforeEach, describe, it } from "node:test";
 import { keyOf, nodeOf, peerOf } from "../testing/fake-cluster.test-kit.ts";
-import { holdClock, releaseClock, Stage, threeNodes } from "../testing/harness.test-kit.ts";
+import { AgentHarness, mockTimers, restoreTimers, threeNodes } from "../testing/harness.test-kit.ts";
 
 describe("an agent in a steady state", () => {
-  let harness: Stage;
+  let harness: AgentHarness;
 
   beforeEach(() => {
-    holdClock();
-    harness = new Stage({ peers: [peerOf("lap", { publicKey: keyOf(9), allowedIPs: ["10.5.0.1/32"] })] });
+    mockTimers();
+    harness = new AgentHarness({
+      peers: [peerOf("lap", { publicKey: keyOf(9), allowedIPs: ["10.5.0.1/32"] })],
+    });
   });
 
   afterEach(async () => {
     await harness.agent.stop();
-    releaseClock();
+    restoreTimers();
   });
 
   it("converges in one apply and one write", async () => {
@@ -36,7 +38,7 @@ describe("an agent in a steady state", () => {
     await harness.converge();
     const before = harness.host.counters;
     const reconciles = harness.metric("kilo_reconciles_total");
-    harness.agent.changed("a second reconcile");
+    harness.agent.requestReconcile("a second reconcile");
     await harness.advance(300_000);
     assert.equal(harness.metric("kilo_reconciles_total") - reconciles, 11);
     assert.equal(harness.host.counters.mutations, before.mutations);
@@ -66,7 +68,7 @@ describe("an agent in a steady state", () => {
     assert.match(harness.agent.status.notReady.join(), /^sync: waiting for the first complete list/);
     harness.cluster.synced = true;
     harness.cluster.checkInOthers();
-    harness.agent.changed("nodes");
+    harness.agent.requestReconcile("nodes");
     await harness.advance(1_000);
     assert.deepEqual(harness.agent.status.notReady, []);
     assert.equal(harness.applied.length, 1);
@@ -74,10 +76,10 @@ describe("an agent in a steady state", () => {
 
   it("starts the first reconcile as soon as the caches are synced, and debounces later ones", async () => {
     harness.agent.start();
-    harness.agent.changed("nodes");
+    harness.agent.requestReconcile("nodes");
     await harness.advance(10, 10);
     assert.equal(harness.metric("kilo_reconciles_total"), 1);
-    harness.agent.changed("peer lap");
+    harness.agent.requestReconcile("peer lap");
     await harness.advance(90, 10);
     assert.equal(harness.metric("kilo_reconciles_total"), 1);
     await harness.advance(100, 10);
@@ -88,7 +90,7 @@ describe("an agent in a steady state", () => {
     await harness.converge();
     const before = harness.metric("kilo_reconciles_total");
     for (let request = 0; request < 100; request++) {
-      harness.agent.changed("peer lap");
+      harness.agent.requestReconcile("peer lap");
       await harness.advance(10);
     }
     await harness.advance(1_000);
@@ -186,7 +188,7 @@ describe("an agent in a steady state", () => {
 
   it("configures the same host for any order of the nodes", async () => {
     await harness.converge();
-    const reversed = new Stage({
+    const reversed = new AgentHarness({
       nodes: threeNodes().reverse(),
       peers: [...harness.cluster.peers.values()],
     });

@@ -4,18 +4,18 @@ import { StatusError } from "../../kube/index.ts";
 import { peerProblem } from "../../mesh/index.ts";
 import { groupProblems } from "../../status/index.ts";
 import { EventWriters } from "../testing/event-writers.test-kit.ts";
-import { holdClock, releaseClock } from "../testing/harness.test-kit.ts";
+import { mockTimers, restoreTimers } from "../testing/harness.test-kit.ts";
 import { statusUpdates } from "./peer-status.ts";
 
 describe("the Accepted condition of a Peer", () => {
   let agents: EventWriters;
   beforeEach(() => {
-    holdClock();
+    mockTimers();
     agents = new EventWriters(5);
   });
   afterEach(async () => {
     await agents.stopAll();
-    releaseClock();
+    restoreTimers();
   });
 
   const conditionOf = (name: string) => {

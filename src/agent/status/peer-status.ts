@@ -1,13 +1,13 @@
 /** The `Accepted` condition of Peers. It covers the spec only; metrics show whether packets get through. */
 import { projectPeer } from "../../api/index.ts";
 import {
+  ApiRetryPolicy,
   isConflict,
   isForbidden,
   isNotFound,
   type KubeClient,
   PEERS,
   type RawObject,
-  Retries,
   StatusError,
 } from "../../kube/index.ts";
 import type { PeerObject, ProblemReason } from "../../mesh/index.ts";
@@ -149,7 +149,7 @@ export class PeerStatusWriter {
 
   constructor(options: PeerStatusWriterOptions) {
     this.#options = options;
-    const retries = new Retries(Math.random);
+    const retries = new ApiRetryPolicy(Math.random);
     this.#queue = new WorkQueue({
       clock: options.clock,
       reconcile: (_key, signal) => this.#writeBatch(signal),

@@ -4,18 +4,18 @@ import { afterEach, beforeEach, describe, it } from "node:test";
 import type { NodeObject } from "../../mesh/index.ts";
 import { EventWriters } from "../testing/event-writers.test-kit.ts";
 import { keyOf, nodeOf } from "../testing/fake-cluster.test-kit.ts";
-import { holdClock, releaseClock } from "../testing/harness.test-kit.ts";
+import { mockTimers, restoreTimers } from "../testing/harness.test-kit.ts";
 import { leaseCandidates } from "./problem-events.ts";
 
 describe("problems as Events", () => {
   let agents: EventWriters;
   beforeEach(() => {
-    holdClock();
+    mockTimers();
     agents = new EventWriters(5);
   });
   afterEach(async () => {
     await agents.stopAll();
-    releaseClock();
+    restoreTimers();
   });
 
   it("makes no request while the mesh has no problems", async () => {
@@ -132,8 +132,8 @@ describe("problems as Events", () => {
 });
 
 describe("leaseCandidates", () => {
-  beforeEach(holdClock);
-  afterEach(releaseClock);
+  beforeEach(mockTimers);
+  afterEach(restoreTimers);
 
   const candidates = (nodes: readonly NodeObject[], members: readonly string[]) =>
     leaseCandidates(nodes, members, "a");

@@ -6,21 +6,21 @@
 import { randomBytes } from "node:crypto";
 import {
   createElector,
-  createEventKeeper,
+  createEventRecorder,
   type Elector,
-  type EventKeeper,
+  type EventRecorder,
   isForbidden,
   type KubeClient,
+  type ObjectWarning,
   PEERS,
-  type WantedEvent,
 } from "../../kube/index.ts";
 import {
   EVENTS_COMPONENT,
   EVENTS_LEASE,
   EVENTS_LEASE_NAMESPACE,
-  hasOurAgent,
   lastSeenOf,
   type NodeObject,
+  runsKilomesh,
 } from "../../mesh/index.ts";
 import type { Clock } from "../../runtime/index.ts";
 import { eventReason, type MeshStatus, type ProblemGroup } from "../../status/index.ts";
@@ -55,7 +55,7 @@ export interface ProblemEventsOptions {
 export class ProblemEvents {
   readonly #options: ProblemEventsOptions;
   readonly #elector: Elector;
-  readonly #recorder: EventKeeper;
+  readonly #recorder: EventRecorder;
   readonly #statusWriter: PeerStatusWriter;
   readonly #warnings: WarnOnce;
   #isCandidate = false;
@@ -83,7 +83,7 @@ export class ProblemEvents {
         this.#warnings.clear("lease");
       },
     });
-    this.#recorder = createEventKeeper({
+    this.#recorder = createEventRecorder({
       client,
       component: EVENTS_COMPONENT,
       host: hostname,
@@ -123,11 +123,11 @@ export class ProblemEvents {
     const { hostname, nodes, peers } = this.#options;
     const events = mesh.problems.flatMap((problem) => this.#eventFor(problem) ?? []);
     const updates = statusUpdates(mesh.problems, peers.items());
-    const hasWork = events.length > 0 || updates.length > 0 || this.#recorder.opensInMs !== undefined;
+    const hasWork = events.length > 0 || updates.length > 0 || this.#recorder.dueInMs !== undefined;
     // Choosing candidates scans all nodes, so it is skipped when there is nothing to write.
     this.#isCandidate =
       hasWork && leaseCandidates(nodes.items().values(), mesh.nodes, hostname).includes(hostname);
-    if (this.#isCandidate) this.#recorder.want(events);
+    if (this.#isCandidate) this.#recorder.setWarnings(events);
     this.#statusWriter.setUpdates(updates);
     this.#updateElection();
   }
@@ -142,7 +142,7 @@ export class ProblemEvents {
   }
 
   /** Host and Option problems get no Event, because the Lease holder does not see those of other hosts. */
-  #eventFor({ object: { kind, name }, reason, message }: ProblemGroup): WantedEvent | undefined {
+  #eventFor({ object: { kind, name }, reason, message }: ProblemGroup): ObjectWarning | undefined {
     if (kind !== "Node" && kind !== "Peer") return undefined;
     const target = (kind === "Node" ? this.#options.nodes : this.#options.peers).items().get(name);
     if (target === undefined) return undefined;
@@ -159,7 +159,7 @@ export class ProblemEvents {
     this.#cancelTimer();
     const dueInMs =
       this.#isCandidate && !this.#isStopped
-        ? Math.min(this.#recorder.opensInMs ?? Infinity, this.#statusWriter.nextWriteInMs ?? Infinity)
+        ? Math.min(this.#recorder.dueInMs ?? Infinity, this.#statusWriter.nextWriteInMs ?? Infinity)
         : Infinity;
     if (dueInMs === 0) this.#elector.start();
     else void this.#elector.stop();
@@ -200,7 +200,7 @@ export function leaseCandidates(
   hostname: string,
 ): string[] {
   const memberNames = new Set(members);
-  const agents = [...nodes].filter(hasOurAgent);
+  const agents = [...nodes].filter(runsKilomesh);
   const localLastSeen = lastSeenOf(agents.find(({ metadata }) => metadata.name === hostname));
   const firstByName = (isIncluded: (node: NodeObject) => boolean) =>
     agents

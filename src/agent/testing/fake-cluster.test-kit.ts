@@ -16,7 +16,7 @@ const WATCH_LATENCY_MS = 5;
 
 const CHECK_IN_SECONDS = 30;
 
-export interface /*@rename NodeSketch=FakeNodeOptions*/ NodeSketch {
+export interface FakeNodeOptions {
   readonly name: string;
   readonly location: string;
   readonly podCIDR?: string | undefined;
@@ -30,7 +30,7 @@ export interface /*@rename NodeSketch=FakeNodeOptions*/ NodeSketch {
 }
 
 /** With a key, the Node looks as if its Kilomesh agent had just checked in. */
-export function nodeOf(options: NodeSketch): NodeObject {
+export function nodeOf(options: FakeNodeOptions): NodeObject {
   const now = Math.floor(Date.now() / 1000);
   const announced: Record<string, string | undefined> =
     options.key === undefined
@@ -117,7 +117,7 @@ export class FakeCluster {
       get synced() {
         return cluster.synced;
       },
-      get heardAt() {
+      get lastContactAt() {
         return cluster.#lastContact;
       },
       get lastError() {

@@ -37,11 +37,11 @@ export interface LogLine {
 }
 
 /** Mocks timers and `Date`. Call it before creating a harness, and restore them after the test. */
-export function /*@rename holdClock=mockTimers*/ holdClock(): void {
+export function mockTimers(): void {
   mock.timers.enable({ apis: ["setTimeout", "setInterval", "Date"], now: START });
 }
 
-export function /*@rename releaseClock=restoreTimers*/ releaseClock(): void {
+export function restoreTimers(): void {
   mock.timers.reset();
 }
 
@@ -71,7 +71,7 @@ export function threeNodes(): NodeObject[] {
   ];
 }
 
-export class /*@rename Stage=AgentHarness*/ Stage {
+export class AgentHarness {
   readonly host: MemoryHost = createMemoryHost({ addresses: ["10.0.1.1/24", "198.51.100.1/24"] });
   readonly cluster: FakeCluster;
   readonly lines: LogLine[] = [];
@@ -93,7 +93,7 @@ export class /*@rename Stage=AgentHarness*/ Stage {
   /** Whether peers with an endpoint answer. */
   peersAnswer = true;
   /** Peers that send nothing, although their session has not expired. */
-  readonly /*@rename mute=silentPeers*/ mute = new Set<PublicKey>();
+  readonly silentPeers = new Set<PublicKey>();
   #lastKeepalivePeriod = 0;
   agent: Agent;
   metrics = createAgentMetrics();
@@ -136,7 +136,7 @@ export class /*@rename Stage=AgentHarness*/ Stage {
   async reconnect(connection: "up" | "mute" = "up"): Promise<void> {
     this.cluster.connection = connection;
     this.cluster.list();
-    this.agent.changed("nodes");
+    this.agent.requestReconcile("nodes");
     this.agent.handleWatchConnected();
     await this.advance(1_000);
   }
@@ -152,7 +152,7 @@ export class /*@rename Stage=AgentHarness*/ Stage {
   }
 
   /** Simulates a handshake from the endpoint, which WireGuard learns. */
-  /*@rename hear=receiveHandshake*/ hear(key: PublicKey, from: string): void {
+  receiveHandshake(key: PublicKey, from: string): void {
     const endpoint = parseEndpoint(from);
     assert.ok(endpoint?.kind === "address");
     this.#changePeer(key, { endpoint, latestHandshake: Math.floor(Date.now() / 1000) });
@@ -220,7 +220,7 @@ export class /*@rename Stage=AgentHarness*/ Stage {
       metrics: this.metrics,
     });
     cluster.onNode = (change) => agent.handleNodeEvent(change);
-    cluster.onPeer = (what) => agent.changed(what);
+    cluster.onPeer = (what) => agent.requestReconcile(what);
     return agent;
   }
 
@@ -245,7 +245,7 @@ export class /*@rename Stage=AgentHarness*/ Stage {
     if (period === this.#lastKeepalivePeriod) return;
     this.#lastKeepalivePeriod = period;
     for (const { publicKey, latestHandshake, receivedBytes } of this.host.device?.peers ?? []) {
-      if (latestHandshake > 0 && !this.mute.has(publicKey))
+      if (latestHandshake > 0 && !this.silentPeers.has(publicKey))
         this.#changePeer(publicKey, { receivedBytes: receivedBytes + 32 });
     }
   }

@@ -1,5 +1,10 @@
 import { WorkQueue } from "../../runtime/index.ts";
-import { contactsOf, type DeviceConfig, type DeviceContacts, type PublicKey } from "../../wireguard/index.ts";
+import {
+  type AppliedDevice,
+  type DeviceConfig,
+  type PublicKey,
+  toAppliedDevice,
+} from "../../wireguard/index.ts";
 import type { AgentDependencies } from "../dependencies.ts";
 import {
   type EndpointSnapshot,
@@ -32,7 +37,7 @@ export class DeviceWatch {
   readonly #queue: WorkQueue;
   readonly #retries = new HandshakeRetries();
   readonly #unresponsive = new UnresponsivePeers();
-  #planned: DeviceContacts | undefined;
+  #planned: AppliedDevice | undefined;
   #inboundOnly: ReadonlySet<PublicKey> = new Set();
   #roaming: ReadonlySet<PublicKey> = new Set();
   #endpoints: EndpointSnapshot = new Map();
@@ -65,7 +70,7 @@ export class DeviceWatch {
     inboundOnly: ReadonlySet<PublicKey> = new Set(),
     roaming: ReadonlySet<PublicKey> = new Set(),
   ): void {
-    this.#planned = device && contactsOf(device);
+    this.#planned = device && toAppliedDevice(device);
     this.#inboundOnly = inboundOnly;
     this.#roaming = roaming;
     this.#requestPoll(0);
@@ -145,7 +150,7 @@ export class DeviceWatch {
   }
 
   /** The requests are cleared first, so that those made meanwhile are kept, and restored on failure. */
-  async #announce(planned: DeviceContacts, signal: AbortSignal): Promise<void> {
+  async #announce(planned: AppliedDevice, signal: AbortSignal): Promise<void> {
     const toAll = this.#announceToAll;
     const keys = this.#announceTo;
     this.#announceToAll = false;

@@ -1,13 +1,13 @@
 /** Interprets the handshake times and counters of a WireGuard device. Times are Unix seconds. */
 import type { LearnedEndpoint } from "../../mesh/index.ts";
 import {
-  type DeviceContacts,
+  type AppliedDevice,
   type DeviceStatus,
   type Endpoint,
   formatEndpoint,
+  isSessionAlive,
   type PublicKey,
   SESSION_SECONDS,
-  sessionLives,
 } from "../../wireguard/index.ts";
 
 /** Per peer. A joining node is known everywhere within about a second. */
@@ -17,7 +17,7 @@ const MAX_RETRIES = 4;
  * Peers without a session that should have one: they have a keepalive, or an endpoint and never responded.
  */
 export function peersAwaitingHandshake(
-  planned: DeviceContacts,
+  planned: AppliedDevice,
   observed: DeviceStatus,
   now: number,
 ): PublicKey[] {
@@ -26,7 +26,7 @@ export function peersAwaitingHandshake(
     .filter(({ publicKey, persistentKeepalive, endpoint }) => {
       const handshake = handshakes.get(publicKey) ?? 0;
       const isExpected = persistentKeepalive > 0 || (endpoint !== undefined && handshake === 0);
-      return isExpected && !sessionLives(handshake, now);
+      return isExpected && !isSessionAlive(handshake, now);
     })
     .map(({ publicKey }) => publicKey);
 }
@@ -54,7 +54,7 @@ export class HandshakeRetries {
  */
 export function learnedEndpoints(observed: DeviceStatus | undefined, now: number): LearnedEndpoint[] {
   return (observed?.peers ?? []).flatMap(({ publicKey, endpoint, latestHandshake }) =>
-    endpoint !== undefined && sessionLives(latestHandshake, now)
+    endpoint !== undefined && isSessionAlive(latestHandshake, now)
       ? [{ publicKey, endpoint, latestHandshake }]
       : [],
   );
@@ -64,7 +64,7 @@ export function learnedEndpoints(observed: DeviceStatus | undefined, now: number
 export type EndpointSnapshot = ReadonlyMap<PublicKey, { readonly actual: string; readonly planned: string }>;
 
 export function snapshotEndpoints(
-  planned: DeviceContacts,
+  planned: AppliedDevice,
   observed: DeviceStatus,
   now: number,
 ): EndpointSnapshot {
@@ -103,7 +103,7 @@ export class UnresponsivePeers {
    * @param roaming peers without a configured endpoint, such as laptops, which may be offline
    */
   count(
-    planned: DeviceContacts,
+    planned: AppliedDevice,
     observed: DeviceStatus,
     roaming: ReadonlySet<PublicKey>,
     now: number,
@@ -113,7 +113,7 @@ export class UnresponsivePeers {
     let count = 0;
     for (const { publicKey, latestHandshake, sentBytes } of observed.peers) {
       const peer = plannedPeers.get(publicKey);
-      if (peer === undefined || roaming.has(publicKey) || sessionLives(latestHandshake, now)) continue;
+      if (peer === undefined || roaming.has(publicKey) || isSessionAlive(latestHandshake, now)) continue;
       const previous = this.#withoutSession.get(publicKey);
       const sentAt = previous !== undefined && sentBytes > previous.sentBytes ? now : previous?.sentAt;
       withoutSession.set(publicKey, { sentBytes, sentAt });

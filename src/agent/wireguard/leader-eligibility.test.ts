@@ -3,19 +3,19 @@ import assert from "node:assert/strict";
 import { afterEach, beforeEach, describe, it } from "node:test";
 import { AGENT_ANNOTATION } from "../../mesh/index.ts";
 import { keyOf, nodeOf } from "../testing/fake-cluster.test-kit.ts";
-import { holdClock, releaseClock, Stage, threeNodes } from "../testing/harness.test-kit.ts";
+import { AgentHarness, mockTimers, restoreTimers, threeNodes } from "../testing/harness.test-kit.ts";
 
 describe("a node on which WireGuard does not work", () => {
-  let harness: Stage;
+  let harness: AgentHarness;
 
   beforeEach(() => {
-    holdClock();
-    harness = new Stage();
+    mockTimers();
+    harness = new AgentHarness();
   });
 
   afterEach(async () => {
     await harness.agent.stop();
-    releaseClock();
+    restoreTimers();
   });
 
   it("never leads if it is new, and routes through the node that does", async () => {
@@ -69,7 +69,7 @@ describe("a node on which WireGuard does not work", () => {
   it("stops checking in while it would lead in a mesh with Kilo agents, and resumes on recovery", async () => {
     await harness.agent.stop();
     const kilo = nodeOf({ name: "k1", location: "C", podCIDR: "10.244.3.0/24", key: keyOf(4) });
-    harness = new Stage({ nodes: [...threeNodes(), kilo] });
+    harness = new AgentHarness({ nodes: [...threeNodes(), kilo] });
     harness.cluster.silent.add("k1");
     harness.cluster.annotate("k1", { [AGENT_ANNOTATION]: undefined });
     await harness.converge();
@@ -87,12 +87,12 @@ describe("a node on which WireGuard does not work", () => {
     harness.host.failWhen((operation) =>
       /create link/.test(operation) ? new Error(`cannot ${operation}: not supported`) : undefined,
     );
-    harness.host.changedByOthers("links", (kernel) => kernel.removeLink("mesh"));
+    harness.host.changeExternally("links", (kernel) => kernel.removeLink("mesh"));
   }
 
   function repairWireGuard(): void {
     harness.host.failWhen(undefined);
-    harness.host.changedByOthers("links");
+    harness.host.changeExternally("links");
   }
 
   /** The next hop to the pods of the other location. */

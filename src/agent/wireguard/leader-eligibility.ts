@@ -3,8 +3,8 @@ import {
   annotationsOf,
   type NodeObject,
   type Plan,
+  reportsWireGuardFailure,
   rulesFor,
-  saysNoTunnel,
 } from "../../mesh/index.ts";
 
 /** wireguard-go restarts within seconds, which is no reason to move all tunnels of a location and back. */
@@ -46,7 +46,8 @@ export class LeaderEligibility {
       return true;
     }
     this.#failingSince ??= now;
-    const isPersistent = saysNoTunnel(storedNode) || now - this.#failingSince >= FAILURE_TIMEOUT_MS;
+    const isPersistent =
+      reportsWireGuardFailure(storedNode) || now - this.#failingSince >= FAILURE_TIMEOUT_MS;
     if (isPersistent || !wasEligible) this.#cooldownUntil = now + COOLDOWN_MS;
     if (!wasEligible) return !isElectedDespiteFailure(plan);
     // An existing member keeps checking in. A new node waits until it is clear whether it can lead.

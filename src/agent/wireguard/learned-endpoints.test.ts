@@ -21,13 +21,13 @@ describe("LearnedEndpoints", () => {
     learned.observe({ listenPort: 1, peers: [peer(1, 100)] }, 100);
     learned.observe({ listenPort: 1, peers: [{ ...peer(1, 120), endpoint: endpointAt(9) }] }, 120);
     assert.deepEqual(learned.list(), [
-      { publicKey: key(1), endpoint: endpointAt(9), latestHandshake: 120, heardAt: 100 },
+      { publicKey: key(1), endpoint: endpointAt(9), latestHandshake: 120, lastReceivedAt: 100 },
     ] satisfies LearnedEndpoint[]);
   });
 
   it("records contact when the received bytes change, including after a counter reset", () => {
     const learned = new LearnedEndpoints();
-    const lastReceivedAt = () => learned.list()[0]?.heardAt;
+    const lastReceivedAt = () => learned.list()[0]?.lastReceivedAt;
     const seen = (receivedBytes: number, now: number) =>
       learned.observe({ listenPort: 1, peers: [{ ...peer(1, 100), receivedBytes }] }, now);
     seen(148, 100);

@@ -28,13 +28,13 @@ export class LearnedEndpoints {
       if (endpoint === undefined || latestHandshake === 0) continue;
       const previous = this.#entries.get(publicKey);
       // Any difference means traffic, because a recreated device counts from 0.
-      const lastReceivedAt = receivedBytes === previous?.receivedBytes ? previous.heardAt : now;
+      const lastReceivedAt = receivedBytes === previous?.receivedBytes ? previous.lastReceivedAt : now;
       this.#entries.set(publicKey, {
         publicKey,
         endpoint,
         latestHandshake,
         receivedBytes,
-        heardAt: lastReceivedAt,
+        lastReceivedAt,
       });
     }
   }
@@ -76,7 +76,7 @@ export class LearnedEndpoints {
     return [...this.#entries.values()].map(
       ({ receivedBytes: _, removedAt: __, ...learned }): LearnedEndpoint => {
         if (this.#reports === undefined) return learned;
-        return { ...learned, toldSince: this.#reports.get(learned.publicKey)?.since ?? 0 };
+        return { ...learned, publishedSince: this.#reports.get(learned.publicKey)?.since ?? 0 };
       },
     );
   }

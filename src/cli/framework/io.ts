@@ -1,7 +1,7 @@
 /** Input and output of a command, as an interface that tests can replace. */
 import { open } from "node:fs/promises";
 import { hostname } from "node:os";
-import { fileReason } from "../../kube/index.ts";
+import { fileErrorReason } from "../../kube/index.ts";
 import { EXIT, InputError } from "./errors.ts";
 
 export interface Io {
@@ -38,7 +38,7 @@ export function processIo(streams: Streams = process, program = "kg"): Io {
     // The reader closed the pipe, as in `kg plan | head`.
     if (error.code === "EPIPE") return;
     streams.exitCode = EXIT.failed;
-    if (!reported) stderr.write(`${program}: cannot write to standard output: ${fileReason(error)}\n`);
+    if (!reported) stderr.write(`${program}: cannot write to standard output: ${fileErrorReason(error)}\n`);
     reported = true;
   });
   stderr.on("error", () => {});
@@ -80,7 +80,7 @@ async function readStream(name: string, chunks: AsyncIterable<Buffer>, limit: nu
 
 function readError(name: string, cause: unknown): InputError {
   if (cause instanceof InputError) return cause;
-  return new InputError(`cannot read ${name}: ${fileReason(cause)}`, { cause });
+  return new InputError(`cannot read ${name}: ${fileErrorReason(cause)}`, { cause });
 }
 
 async function collect(name: string, chunks: AsyncIterable<Buffer>, limit: number): Promise<string> {

@@ -1,4 +1,4 @@
-import { cleanUp as cleanUpHost, stayClean } from "../../agent/index.ts";
+import { cleanUpAndWait, cleanUp as cleanUpHost } from "../../agent/index.ts";
 import { defineCommand } from "../framework/command.ts";
 import { booleanFlag } from "../framework/flag-types.ts";
 import { AGENT_FLAGS, agentOptions } from "./flags.ts";
@@ -35,6 +35,6 @@ export const cleanUp = defineCommand({
   },
   run(values, io) {
     const options = agentOptions({ ...values, encapsulate: "never" }, io.hostname());
-    return (values.wait ? stayClean : cleanUpHost)(options, (line) => io.stdout(`${line}\n`));
+    return (values.wait ? cleanUpAndWait : cleanUpHost)(options, (line) => io.stdout(`${line}\n`));
   },
 });

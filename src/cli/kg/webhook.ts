@@ -64,9 +64,9 @@ const REVIEWERS: Reviewers = {
   ...PEER_REVIEWERS,
   [`${CLUSTER_MESHES.kind}.${CLUSTER_MESHES.group}`]: (raw: RawObject): readonly Finding[] => {
     // The API server validates the object against the CRD's schema before it calls the webhook.
-    const { faults, warnings } = reviewMesh(raw as ClusterMeshObject);
+    const { errors, warnings } = reviewMesh(raw as ClusterMeshObject);
     return [
-      ...faults.map((fault) => ({ ...fault, refuses: true })),
+      ...errors.map((fault) => ({ ...fault, refuses: true })),
       ...warnings.map((message) => ({ field: "spec.clusters", message, refuses: false })),
     ];
   },

@@ -1,8 +1,8 @@
 /** Flags that select clusters, and the API clients for them. Kubeconfig contexts work as in kubectl. */
 import { homedir } from "node:os";
 import { delimiter, join } from "node:path";
-import type { Member } from "../../clustermesh/index.ts";
-import { createKubeClient, type KubeClient, loadClusterConfig, thisTerminal } from "../../kube/index.ts";
+import type { ClusterContext } from "../../clustermesh/index.ts";
+import { createKubeClient, interactiveHost, type KubeClient, loadClusterConfig } from "../../kube/index.ts";
 import { UsageError } from "../framework/errors.ts";
 import { optionalFlag, repeatedFlag, stringFlag } from "../framework/flag-types.ts";
 import { type FlagValues, flagError } from "../framework/flags.ts";
@@ -55,7 +55,7 @@ interface ContextValues extends FlagValues<typeof CONTEXT_FLAGS> {
   readonly gone?: readonly string[];
 }
 
-export interface ContextMember extends Member {
+export interface ContextMember extends ClusterContext {
   readonly context: string;
 }
 
@@ -94,7 +94,10 @@ export async function withContexts<T>(
 }
 
 /** Like `withContexts`, but falls back to the current context. */
-export async function withHub<T>(values: ContextValues, action: (hub: Member) => Promise<T>): Promise<T> {
+export async function withHub<T>(
+  values: ContextValues,
+  action: (hub: ClusterContext) => Promise<T>,
+): Promise<T> {
   if (values.contexts.length > 0 || values.hub !== undefined) return withContexts(values, 1, action);
   const hub = {
     name: "the current context",
@@ -122,7 +125,7 @@ export async function withInstallation<T>(
 }
 
 function connect(source: Parameters<typeof loadClusterConfig>[0]) {
-  const config = loadClusterConfig(source, thisTerminal);
+  const config = loadClusterConfig(source, interactiveHost);
   return { config, client: createKubeClient({ config, userAgent: "kgctl" }) };
 }
 

@@ -1,7 +1,7 @@
 import {
-  type FoundNetwork,
+  type DiscoveredNetwork,
   type JoinInput,
-  type Joining,
+  type JoiningMember,
   type JoinPlan,
   planJoin,
 } from "../../clustermesh/index.ts";
@@ -85,13 +85,13 @@ export const join = defineCommand({
         controller,
       });
       io.stdout(`${networksText(plan)}\n`);
-      for (const warning of plan.cautions) io.stdout(`WARNING: ${warning}\n\n`);
+      for (const warning of plan.warnings) io.stdout(`WARNING: ${warning}\n\n`);
       return runSteps(plan.steps, values, io);
     });
   },
 });
 
-function joiningCluster(member: ContextMember, hub: ContextMember, values: Values): Joining {
+function joiningCluster(member: ContextMember, hub: ContextMember, values: Values): JoiningMember {
   const { name } = member;
   return {
     ...member,
@@ -131,7 +131,7 @@ function parseAccount(text: string): JoinInput["controller"] {
   throw flagError(FLAGS.controller, `expected NAMESPACE/ACCOUNT (${text})`);
 }
 
-const KIND_TEXT: Readonly<Record<FoundNetwork["kind"], string>> = {
+const KIND_TEXT: Readonly<Record<DiscoveredNetwork["kind"], string>> = {
   pods: "pods",
   tunnels: "tunnel addresses",
   services: "services",
@@ -147,7 +147,7 @@ function networksText({ clusters }: JoinPlan): string {
   return section("Networks", lines);
 }
 
-function networkText({ kind, prefixes, from, caution }: FoundNetwork): string {
+function networkText({ kind, prefixes, from, warning: caution }: DiscoveredNetwork): string {
   const warning = caution === undefined ? "" : `; WARNING: ${caution}`;
   return `${KIND_TEXT[kind]} ${prefixes.map(({ text }) => text).join(", ") || "none"} (${from}${warning})`;
 }

@@ -39,7 +39,7 @@ export const leave = defineCommand({
         namespace,
         kiloNamespace,
         gone,
-        patienceMs: timeout,
+        timeoutMs: timeout,
         clock: systemClock,
       });
       if (steps.length > 0) return runSteps(steps, values, io);

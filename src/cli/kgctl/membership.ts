@@ -1,5 +1,5 @@
 /** What `join` and `leave` share: their flags, and showing, confirming and running a list of steps. */
-import type { Step } from "../../clustermesh/index.ts";
+import type { MembershipStep } from "../../clustermesh/index.ts";
 import { ACCEPT_CONFIG_MAP, ACCEPT_NAMESPACE } from "../../mesh/index.ts";
 import { errorMessage } from "../../runtime/index.ts";
 import { EXIT, InputError } from "../framework/errors.ts";
@@ -29,7 +29,7 @@ export const MEMBERSHIP_FLAGS = {
 
 /** Returns the exit code. @throws InputError if a step fails */
 export async function runSteps(
-  steps: readonly Step[],
+  steps: readonly MembershipStep[],
   { dryRun, yes }: FlagValues<typeof MEMBERSHIP_FLAGS>,
   io: Io,
 ): Promise<number> {

@@ -1,4 +1,4 @@
-import { standingOf } from "../../clustermesh/index.ts";
+import { readMeshReports } from "../../clustermesh/index.ts";
 import { defineCommand } from "../framework/command.ts";
 import { EXIT, InputError } from "../framework/errors.ts";
 import { optionalFlag } from "../framework/flag-types.ts";
@@ -17,7 +17,7 @@ export const status = defineCommand({
   },
   run: (values, io) =>
     withHub(values, async (hub) => {
-      const all = await standingOf(hub);
+      const all = await readMeshReports(hub);
       const selected = all.filter(({ mesh }) => [undefined, mesh.metadata.name].includes(values.name));
       if (selected.length === 0) {
         const names = all.map(({ mesh }) => mesh.metadata.name).join(", ");

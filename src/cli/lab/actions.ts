@@ -2,7 +2,7 @@
 import { realpathSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { runClustersDemo, runDemo, terminalSteps } from "../../lab/demo/index.ts";
-import { type ApiKind, apiOfEnvironment, LabError, wireguardOfThisMachine } from "../../lab/index.ts";
+import { type ApiKind, apiKindFromEnvironment, detectWireguard, LabError } from "../../lab/index.ts";
 import {
   keepAfterReport,
   REPORT_SCHEMA,
@@ -57,7 +57,7 @@ export function demo(flags: DemoFlags, io: Io): Promise<number> {
 export async function run(file: string, flags: RunFlags, io: Io): Promise<number> {
   if (flags.dryRun) return check(file, io);
   const plan = await asUsageError(() => readPlan(file));
-  const api = flags.api ?? plan.api ?? (await asUsageError(() => apiOfEnvironment(process.env)));
+  const api = flags.api ?? plan.api ?? (await asUsageError(() => apiKindFromEnvironment(process.env)));
   try {
     return await interruptible(io, async (signal) => {
       const { ok, error } = await runScenario(plan, {
@@ -100,7 +100,7 @@ function labOptions(wireguard: Wireguard, progress: NodeJS.WriteStream) {
   return {
     program,
     kg: [join(dirname(program), "../bin/kg")],
-    wireguard: wireguard === "auto" ? wireguardOfThisMachine() : wireguard,
+    wireguard: wireguard === "auto" ? detectWireguard() : wireguard,
     steps: terminalSteps(write, progress.isTTY ?? false, () => performance.now()),
   };
 }

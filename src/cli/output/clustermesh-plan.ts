@@ -1,11 +1,11 @@
 /** The output of `kg clustermesh plan`. */
 import type {
-  HeldPeer,
+  DesiredPeer,
   MemberPlan,
   MeshPreview,
+  ObservedPeer,
   PairPreview,
   Problem,
-  WantedPeer,
 } from "../../clustermesh/index.ts";
 import { hanging, section } from "./text.ts";
 
@@ -38,12 +38,12 @@ export function meshPreviewText(preview: MeshPreview, known: ReadonlyMap<string,
 }
 
 function peersIn(target: string, { plan: { members }, pairs }: MeshPreview): string[] {
-  const deserted = members.find(({ name }) => name === target)?.deserted;
+  const deserted = members.find(({ name }) => name === target)?.mismatchedNetworks;
   if (deserted !== undefined) return mismatchLines(target, deserted);
   return pairs.filter((pair) => pair.target === target).flatMap(pairLines);
 }
 
-function mismatchLines(name: string, networks: NonNullable<MemberPlan["deserted"]>): string[] {
+function mismatchLines(name: string, networks: NonNullable<MemberPlan["mismatchedNetworks"]>): string[] {
   const reason = `no node has a pod CIDR in ${networks.map(({ text }) => text).join(", ")}`;
   const advice = `pass the objects of ${name}, or correct its allowedNetworks`;
   return hanging(
@@ -51,12 +51,12 @@ function mismatchLines(name: string, networks: NonNullable<MemberPlan["deserted"
   );
 }
 
-function pairLines({ source, plan, changes, standing }: PairPreview): string[] {
+function pairLines({ source, plan, changes, observed }: PairPreview): string[] {
   const written = new Set(changes.apply.map(({ name }) => name));
-  const refused = new Set(changes.conflicts.length === 0 ? [] : conflicting(plan.peers, standing, written));
+  const refused = new Set(changes.conflicts.length === 0 ? [] : conflicting(plan.peers, observed, written));
   const wanted = [...plan.peers.values()].filter(({ name }) => !refused.has(name));
   return [
-    ...wanted.flatMap((peer) => (written.has(peer.name) ? writtenLines(peer, standing) : [`= ${peer.name}`])),
+    ...wanted.flatMap((peer) => (written.has(peer.name) ? writtenLines(peer, observed) : [`= ${peer.name}`])),
     ...changes.remove.map(({ name }) => `- ${name}`),
     ...changes.heldBack.map(({ name }) =>
       changes.guard?.names.has(name)
@@ -68,17 +68,17 @@ function pairLines({ source, plan, changes, standing }: PairPreview): string[] {
 
 /** Desired Peers that are neither written nor up to date, because another owner has that name. */
 function conflicting(
-  wanted: ReadonlyMap<string, WantedPeer>,
-  standing: ReadonlyMap<string, HeldPeer>,
+  wanted: ReadonlyMap<string, DesiredPeer>,
+  observed: ReadonlyMap<string, ObservedPeer>,
   written: ReadonlySet<string>,
 ): string[] {
-  const names = [...wanted.values()].filter(({ name, text }) => standing.get(name)?.text !== text);
+  const names = [...wanted.values()].filter(({ name, text }) => observed.get(name)?.text !== text);
   return names.flatMap(({ name }) => (written.has(name) ? [] : name));
 }
 
-function writtenLines(peer: WantedPeer, standing: ReadonlyMap<string, HeldPeer>): string[] {
+function writtenLines(peer: DesiredPeer, observed: ReadonlyMap<string, ObservedPeer>): string[] {
   const now = describePeer(peer.text);
-  const held = standing.get(peer.name);
+  const held = observed.get(peer.name);
   if (held === undefined) {
     return [
       `+ ${peer.name}`,

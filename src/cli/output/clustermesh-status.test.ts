@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import type { ClusterMeshStatus, MeshStanding } from "../../clustermesh/index.ts";
+import type { ClusterMeshStatus, MeshReport } from "../../clustermesh/index.ts";
 import { isReady, meshStatusText } from "./clustermesh-status.ts";
 
 const NOW = 1_767_225_600;
@@ -87,14 +87,14 @@ function condition(type: string, message: string) {
   return { type, status: "False", reason: "X", message, lastTransitionTime: TIME } as const;
 }
 
-function summary(status: ClusterMeshStatus | undefined): MeshStanding {
+function summary(status: ClusterMeshStatus | undefined): MeshReport {
   const clusters = ["a", "b"].map((name) => ({ name, allowedNetworks: ["10.0.0.0/8"] }));
   const rejoin = "kgctl clustermesh join --context hub --context b";
   return {
     mesh: { metadata: { namespace: "kilo-system", name: "prod" }, spec: { clusters }, status },
     credentials: new Map([
-      ["b", { endsAt: NOW, isRenewed: true, rejoin }],
-      ["c", { endsAt: NOW + 60, isRenewed: true, rejoin }],
+      ["b", { expiresAt: NOW, isRenewed: true, rejoin }],
+      ["c", { expiresAt: NOW + 60, isRenewed: true, rejoin }],
       ["d", { isRenewed: false, fault: "there is no Secret x" }],
     ]),
   };

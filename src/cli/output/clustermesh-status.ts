@@ -3,8 +3,8 @@ import type {
   ClusterMeshObject,
   ClusterStatus,
   Condition,
-  CredentialStanding,
-  MeshStanding,
+  CredentialReport,
+  MeshReport,
   TargetStatus,
 } from "../../clustermesh/index.ts";
 import { hanging, section } from "./text.ts";
@@ -23,7 +23,7 @@ function isCurrent(
 }
 
 /** @param now Unix seconds */
-export function meshStatusText({ mesh, credentials }: MeshStanding, now: number): string {
+export function meshStatusText({ mesh, credentials }: MeshReport, now: number): string {
   const { metadata, status, spec } = mesh;
   const clusters = status?.clusters ?? [];
   const title = `ClusterMesh ${metadata.namespace}/${metadata.name}`;
@@ -76,22 +76,22 @@ function skippedLines({ name, problems = [] }: ClusterStatus): string[] {
   );
 }
 
-function credentialSection(credentials: MeshStanding["credentials"], now: number): string {
+function credentialSection(credentials: MeshReport["credentials"], now: number): string {
   const lines = [...credentials].flatMap(([name, credential]) =>
     hanging(`${name}: ${credentialText(credential, now)}`),
   );
   // Commands are not wrapped, so that they can be copied.
-  const commands = [...credentials].flatMap(([name, { rejoin, endsAt, fault }]) => {
-    const isLost = fault !== undefined || (endsAt !== undefined && endsAt <= now);
+  const commands = [...credentials].flatMap(([name, { rejoin, expiresAt, error }]) => {
+    const isLost = error !== undefined || (expiresAt !== undefined && expiresAt <= now);
     return isLost && rejoin !== undefined ? [`to rejoin ${name}, run: ${rejoin}`] : [];
   });
   return section("Hub credentials", [...lines, ...commands]);
 }
 
-function credentialText({ endsAt, isRenewed, fault }: CredentialStanding, now: number): string {
-  if (fault !== undefined) return `NONE: ${fault}`;
-  if (endsAt === undefined) return "expiry unknown";
-  const time = new Date(endsAt * 1_000).toISOString().replace(/\.\d+Z$/, "Z");
-  if (endsAt <= now) return `EXPIRED ${time}; existing Peers are kept, but no longer updated`;
+function credentialText({ expiresAt, isRenewed, error }: CredentialReport, now: number): string {
+  if (error !== undefined) return `NONE: ${error}`;
+  if (expiresAt === undefined) return "expiry unknown";
+  const time = new Date(expiresAt * 1_000).toISOString().replace(/\.\d+Z$/, "Z");
+  if (expiresAt <= now) return `EXPIRED ${time}; existing Peers are kept, but no longer updated`;
   return `valid until ${time}, ${isRenewed ? "renewed at half of its lifetime" : "not renewed automatically"}`;
 }

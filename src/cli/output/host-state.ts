@@ -5,13 +5,13 @@ import {
   type FirewallChange,
   type HostChanges,
   type HostState,
+  type IpipLink,
   type LinkChange,
   MAIN_TABLE,
   type MeshLink,
   type Route,
   type Rule,
   SET_NAMES,
-  type TunnelLink,
 } from "../../mesh/index.ts";
 import { type DeviceChange, formatEndpoint, type PeerChange } from "../../wireguard/index.ts";
 import { hanging, section } from "./text.ts";
@@ -74,7 +74,7 @@ function ruleText(rule: Rule): string {
   ]);
 }
 
-function linkLines(role: string, link: MeshLink | TunnelLink | undefined): string[] {
+function linkLines(role: string, link: MeshLink | IpipLink | undefined): string[] {
   return link ? [joined([role, link.up ? "up" : "down", `mtu ${link.mtu}`, ...texts(link.addresses)])] : [];
 }
 

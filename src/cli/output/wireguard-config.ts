@@ -2,9 +2,9 @@
 import { familyBits, type InterfaceAddress, networkOf } from "../../ip/index.ts";
 import type { PeerPlan, Topology } from "../../mesh/index.ts";
 import {
-  type ConfigText,
+  type ConfigFile,
+  type ConfigFilePeer,
   type PeerConfig,
-  type PeerText,
   type PublicKey,
   renderConfig,
 } from "../../wireguard/index.ts";
@@ -25,7 +25,7 @@ export function keyOwners(...topologies: readonly Topology[]): KeyOwner {
   return (key) => owners.get(key);
 }
 
-export function deviceLines(device: ConfigText, ownerOf: KeyOwner): string[] {
+export function deviceLines(device: ConfigFile, ownerOf: KeyOwner): string[] {
   return [...lines(renderConfig({ ...device, peers: [] })), ...peerLines(device.peers, ownerOf)];
 }
 
@@ -55,7 +55,7 @@ function isHostAddress(address: InterfaceAddress): boolean {
 }
 
 /** WireGuard's tools resolve names themselves, so an unresolved name is written unchanged. */
-function withDnsEndpoint(peer: PeerConfig, { segments, peers }: Topology): PeerText {
+function withDnsEndpoint(peer: PeerConfig, { segments, peers }: Topology): ConfigFilePeer {
   if (peer.endpoint !== undefined) return peer;
   const leader = segments.find((segment) => segment.leader.publicKey === peer.publicKey)?.leader;
   const endpoint =
@@ -63,7 +63,7 @@ function withDnsEndpoint(peer: PeerConfig, { segments, peers }: Topology): PeerT
   return endpoint?.kind === "name" ? { ...peer, endpoint } : peer;
 }
 
-function peerLines(peers: readonly PeerText[], ownerOf: KeyOwner): string[] {
+function peerLines(peers: readonly ConfigFilePeer[], ownerOf: KeyOwner): string[] {
   return peers.flatMap((peer) => {
     const note = peer.endpoint === undefined && "no endpoint, so it must initiate the handshake";
     const comment = [ownerOf(peer.publicKey), note].filter(Boolean).join("; ");

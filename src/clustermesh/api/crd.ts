@@ -8,7 +8,7 @@ import {
 } from "../../kube/index.ts";
 import { CIDR_RULE, MAX_CIDR_LENGTH } from "./cidr-rule.ts";
 import { CLUSTER_MESH_GROUP, CLUSTER_MESH_VERSION } from "./names.ts";
-import { type ClusterMeshObject, MOST_CLUSTERS, MOST_NETWORKS } from "./types.ts";
+import { type ClusterMeshObject, MAX_CLUSTERS, MAX_NETWORKS } from "./types.ts";
 
 /** A prefix of 253 characters, a slash and a name of 63. */
 const MAX_LABEL_KEY_LENGTH = 317;
@@ -53,7 +53,7 @@ function specSchema(): JsonSchema {
         type: "array",
         description: "The clusters of the mesh.",
         minItems: 2,
-        maxItems: MOST_CLUSTERS,
+        maxItems: MAX_CLUSTERS,
         items: entrySchema(),
         "x-kubernetes-validations": [
           {
@@ -108,7 +108,7 @@ function entrySchema(): JsonSchema {
         description:
           "IPv4 and IPv6 CIDRs that the cluster may announce: pod, tunnel, service and host networks.",
         minItems: 1,
-        maxItems: MOST_NETWORKS,
+        maxItems: MAX_NETWORKS,
         items: networkSchema(),
       },
       wireguardPort: {

@@ -25,7 +25,7 @@ export { CONTROLLER_LEASE as LEASE } from "../../api/index.ts";
  * ClusterMesh annotation that lists the clusters that may contain its Peers, including clusters whose entries
  * were removed. The items are `local` or `SECRET/KEY`, separated by spaces.
  */
-export const /*@rename CLUSTERS=CLUSTER_INVENTORY*/ CLUSTERS = "kilomesh.io/clusters";
+export const CLUSTER_INVENTORY = "kilomesh.io/clusters";
 
 /** Marks objects created by `join`, so that another hub with a mesh of the same name does not adopt them. */
 export const JOINED_BY = "kilomesh.io/joined-by";
@@ -55,7 +55,7 @@ export const CLUSTERMESH_ANNOTATIONS = [
       "Comma-separated clusters whose Peers may all be removed at once. The controller deletes each name after using it. Set it manually: a GitOps tool would restore it, which confirms the removal again.",
   },
   {
-    annotation: CLUSTERS,
+    annotation: CLUSTER_INVENTORY,
     on: "ClusterMesh",
     writer: "controller",
     example: "local cluster-b-kubeconfig/kubeconfig",

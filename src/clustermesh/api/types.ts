@@ -1,8 +1,8 @@
 /** Types of the ClusterMesh resource, as the API server returns it. Values are not validated here. */
 
 /** Limits on clusters per mesh and networks per cluster, which keep the CRD within the CEL cost budget. */
-export const /*@rename MOST_CLUSTERS=MAX_CLUSTERS*/ MOST_CLUSTERS = 128;
-export const /*@rename MOST_NETWORKS=MAX_NETWORKS*/ MOST_NETWORKS = 64;
+export const MAX_CLUSTERS = 128;
+export const MAX_NETWORKS = 64;
 
 /** The default of Kilo's `--topology-label`. */
 export const DEFAULT_TOPOLOGY_LABEL = "topology.kubernetes.io/region";

@@ -16,7 +16,7 @@ import type { ClusterMeshObject } from "../api/types.ts";
 import { type ClusterId, type ClustersPlan, planClusters } from "../plan/index.ts";
 import type { ClusterDependencies } from "../sources/kubernetes/dependencies.ts";
 import { Assigner } from "../sync/assignments.ts";
-import { Holders, Owners } from "../sync/ownership.ts";
+import { ClaimIndex, Owners } from "../sync/ownership.ts";
 import { Pairs } from "../sync/pairs.ts";
 import { Clusters } from "./clusters.ts";
 import { Meshes } from "./meshes.ts";
@@ -38,7 +38,7 @@ export interface ControllerOptions {
   /** The configuration of the hub, which holds the ClusterMeshes and is their `local` cluster. */
   readonly config: ClusterConfig;
   readonly hub: KubeClient;
-  readonly /*@rename surroundings=dependencies*/ surroundings: ControllerDependencies;
+  readonly dependencies: ControllerDependencies;
   /** Checked before each write. A standby replica still watches and plans, for a fast takeover. */
   readonly mayWrite: () => boolean;
 }
@@ -59,7 +59,7 @@ export class Controller {
   #planError: unknown;
   #stopPolling: (() => void) | undefined;
 
-  constructor({ config, hub, surroundings: dependencies, mayWrite }: ControllerOptions) {
+  constructor({ config, hub, dependencies, mayWrite }: ControllerOptions) {
     const { clock, random, log, metrics } = dependencies;
     this.#dependencies = dependencies;
     this.#planQueue = new WorkQueue({
@@ -174,7 +174,7 @@ export class Controller {
     this.#clusters.update(meshes);
     const { members } = this.#clusters;
     const observed = new Map([...members].map(([id, { sink }]) => [id, { peers: sink?.peers }]));
-    const holders = new Holders({ clusters: observed, meshes, owners });
+    const holders = new ClaimIndex({ clusters: observed, meshes, owners });
     const holderOf = (target: ClusterId, claim: string) => holders.find(target, claim);
     this.#plan = planClusters(
       { meshes, clusters: this.#clusters.refreshViews(owners), holderOf },

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { createFakeClock } from "../../runtime/fake-clock.test-kit.ts";
-import { CLUSTERS, FINALIZER } from "../api/names.ts";
+import { CLUSTER_INVENTORY, FINALIZER } from "../api/names.ts";
 import type { ClusterMeshObject, ClusterMeshStatus } from "../api/types.ts";
 import { MeshReconciler, type MeshReconcilerOptions } from "./mesh-reconciler.ts";
 
@@ -17,7 +17,7 @@ describe("MeshReconciler", () => {
         ...DELETED,
         resourceVersion: "1",
         finalizers: [FINALIZER],
-        annotations: { [CLUSTERS]: "gone/kubeconfig local" },
+        annotations: { [CLUSTER_INVENTORY]: "gone/kubeconfig local" },
       },
       spec: {
         clusters: [

@@ -3,7 +3,7 @@ import type { Clock } from "../../runtime/index.ts";
 import { CLUSTER_MESHES } from "../api/crd.ts";
 import { CLUSTER_MESH_GROUP, CLUSTER_MESH_VERSION, CONFIRM_REMOVAL, FIELD_MANAGER } from "../api/names.ts";
 import type { ClusterMeshObject, ClusterMeshStatus } from "../api/types.ts";
-import { type ClusterId, confirmedNames } from "../plan/index.ts";
+import { type ClusterId, confirmedRemovals } from "../plan/index.ts";
 import { hasFinalizer, inventoryOf, inventoryPatch, isDeleting } from "../sync/inventory.ts";
 
 /**
@@ -132,7 +132,7 @@ export class MeshReconciler {
     const mesh = this.#mesh;
     const used = this.#options.usedConfirmations(mesh);
     if (used.length === 0) return false;
-    const pending = confirmedNames(mesh).filter((name) => !used.includes(name));
+    const pending = confirmedRemovals(mesh).filter((name) => !used.includes(name));
     const annotations = { [CONFIRM_REMOVAL]: pending.length === 0 ? null : pending.join(",") };
     await this.#patch({ metadata: { resourceVersion: mesh.metadata.resourceVersion, annotations } }, signal);
     return true;

@@ -1,7 +1,13 @@
-import { type KubeClient, Retries } from "../../kube/index.ts";
+import { ApiRetryPolicy, type KubeClient } from "../../kube/index.ts";
 import { WorkQueue } from "../../runtime/index.ts";
 import type { ClusterMeshObject, ClusterMeshStatus } from "../api/types.ts";
-import { type ClusterId, type ClustersPlan, confirmedNames, type MeshPlan, meshIdOf } from "../plan/index.ts";
+import {
+  type ClusterId,
+  type ClustersPlan,
+  confirmedRemovals,
+  type MeshPlan,
+  meshIdOf,
+} from "../plan/index.ts";
 import type { ClusterDependencies } from "../sources/kubernetes/dependencies.ts";
 import { meshEvents, meshStatus } from "../status/index.ts";
 import { isStillMember } from "../sync/assignments.ts";
@@ -52,7 +58,7 @@ export class Meshes {
       },
       debounce: { quietMs: BATCH_MS, maxMs: BATCH_MS },
       strictBackoff: true,
-      retryPolicy: () => new Retries(random),
+      retryPolicy: () => new ApiRetryPolicy(random),
       onFailure: (error, retryInMs, { mesh }) =>
         log.warn("cannot write a ClusterMesh", { mesh: mesh.metadata, error, retryInMs }),
     });
@@ -128,11 +134,11 @@ export class Meshes {
    */
   #usedConfirmations(mesh: ClusterMeshObject): string[] {
     const plan = this.#options.plan().meshes.get(meshIdOf(mesh));
-    return confirmedNames(mesh).filter((source) => {
+    return confirmedRemovals(mesh).filter((source) => {
       if (mesh.spec?.clusters.every(({ name }) => name !== source)) return true;
       const member = plan?.members.find(({ name }) => name === source);
       if (plan === undefined || member?.exported === undefined) return false;
-      if (member.deserted !== undefined) return true;
+      if (member.mismatchedNetworks !== undefined) return true;
       const pairOf = this.#pairLookup(mesh, plan);
       return [...member.targets.keys()].every(
         (target) => pairOf(source, target)?.hasUsedConfirmation ?? true,
@@ -153,8 +159,8 @@ export class Meshes {
     return meshStatus({
       mesh,
       plan,
-      sightOf: (member) => connections.get(member),
-      workOf: (source, target) => pairOf(source, target)?.status,
+      connectionOf: (member) => connections.get(member),
+      syncStatusOf: (source, target) => pairOf(source, target)?.status,
       now: Math.floor(dependencies.clock.now() / 1000),
     });
   }

@@ -129,8 +129,8 @@ function setPairGauges(gauges: Gauges, { meshes, plan, pairs }: ControllerState)
         gauges.behind.set(pair.secondsBehind, labels);
         const { status } = pair;
         if (status === undefined) continue;
-        gauges.desired.set(status.wanted, labels);
-        gauges.upToDate.set(status.standing, labels);
+        gauges.desired.set(status.desired, labels);
+        gauges.upToDate.set(status.upToDate, labels);
         gauges.heldBack.set(status.heldBack, labels);
         // The pair finds conflicts over names. The planner finds those over keys and between meshes.
         gauges.conflicts.set(status.conflicts.length + plannedConflicts(targets.get(target)), labels);
@@ -155,8 +155,8 @@ function setClusterGauges(gauges: Gauges, { plan, clusters, now }: ControllerSta
   }
   for (const [cluster, { status }] of clusters.members) {
     gauges.reachable.set(status.live ? 1 : 0, { cluster });
-    if (status.credentialEndsAt === undefined) continue;
-    gauges.credentialExpiry.set(status.credentialEndsAt, { cluster });
+    if (status.credentialExpiresAt === undefined) continue;
+    gauges.credentialExpiry.set(status.credentialExpiresAt, { cluster });
     gauges.credentialExpiresSoon.set(credentialProblems(status, now).length, { cluster });
   }
 }

@@ -14,7 +14,7 @@ import {
   serveHttp,
 } from "../../telemetry/index.ts";
 import { LEASE } from "../api/names.ts";
-import { createHeldPeerReader } from "../plan/index.ts";
+import { createPeerInterner } from "../plan/index.ts";
 import { Controller, type ControllerDependencies } from "./controller.ts";
 import { createControllerMetrics } from "./metrics.ts";
 import { assertNoOtherController, installCrd } from "./startup.ts";
@@ -69,7 +69,7 @@ async function start(
 
   let elector: Elector | undefined;
   const mayWrite = () => elector?.leading ?? !settings.leaderElect;
-  const controller = new Controller({ config, hub, surroundings: dependencies, mayWrite });
+  const controller = new Controller({ config, hub, dependencies, mayWrite });
   await serve(settings, resources, {
     "/healthz": () => healthPage(),
     "/readyz": () => healthPage(controller.notReady),
@@ -126,7 +126,7 @@ function systemDependencies(
     acceptNamespace: settings.acceptNamespace,
     log,
     metrics: createControllerMetrics(),
-    readPeer: createHeldPeerReader(),
+    readPeer: createPeerInterner(),
   };
 }
 

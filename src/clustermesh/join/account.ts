@@ -18,7 +18,7 @@ export interface HubAccount {
 }
 
 /** An object that `join` creates and `leave` removes. */
-export interface /*@rename Placed=ManagedObject*/ Placed {
+export interface ManagedObject {
   readonly resource: Resource<KubeObject>;
   readonly object: KubeObject & Readonly<Record<string, unknown>>;
 }
@@ -28,7 +28,7 @@ export function accountName(mesh: string): string {
   return `clustermesh-${mesh}`;
 }
 
-export function /*@rename userName=serviceAccountUser*/ userName({
+export function serviceAccountUser({
   namespace,
   name,
 }: {
@@ -39,7 +39,7 @@ export function /*@rename userName=serviceAccountUser*/ userName({
 }
 
 /** Returns the objects in creation order. */
-export function accountObjects(account: HubAccount): readonly Placed[] {
+export function accountObjects(account: HubAccount): readonly ManagedObject[] {
   const name = accountName(account.mesh);
   const { namespace } = account;
   const clusterScoped = withOwnerMetadata(account, { name });
@@ -86,9 +86,9 @@ export interface ControllerAccount {
 /** The Role and RoleBinding that let the controller watch and update this one Secret, in creation order. */
 export function secretAccess(
   account: HubAccount,
-  secret: Placed,
+  secret: ManagedObject,
   controller: ControllerAccount,
-): readonly Placed[] {
+): readonly ManagedObject[] {
   const { name, namespace } = secret.object.metadata;
   const metadata = withOwnerMetadata(account, { name, namespace });
   const rule = {

@@ -9,7 +9,7 @@
 import { PEERS } from "../../kube/index.ts";
 import { ACCEPT_CONFIG_MAP } from "../../mesh/index.ts";
 import { PEER_LABELS } from "../api/names.ts";
-import { accountName, type HubAccount, type Placed, withOwnerMetadata } from "./account.ts";
+import { accountName, type HubAccount, type ManagedObject, withOwnerMetadata } from "./account.ts";
 import { ADMISSION_POLICIES, ADMISSION_POLICY_BINDINGS } from "./resources.ts";
 
 export interface PolicySubject extends HubAccount {
@@ -20,9 +20,7 @@ export interface PolicySubject extends HubAccount {
 }
 
 /** Returns the objects in creation order. */
-export function /*@rename guardObjects=admissionPolicyObjects*/ guardObjects(
-  subject: PolicySubject,
-): readonly Placed[] {
+export function admissionPolicyObjects(subject: PolicySubject): readonly ManagedObject[] {
   const own = accountName(subject.mesh);
   const accepted = `${own}-accepted`;
   return [
@@ -44,7 +42,7 @@ interface Rules {
   readonly [field: string]: unknown;
 }
 
-function policy(subject: PolicySubject, name: string, { operations, ...rules }: Rules): Placed {
+function policy(subject: PolicySubject, name: string, { operations, ...rules }: Rules): ManagedObject {
   const { group, plural } = PEERS;
   const peers = { apiGroups: [group], apiVersions: ["*"], operations, resources: [plural] };
   const spec = {
@@ -56,7 +54,7 @@ function policy(subject: PolicySubject, name: string, { operations, ...rules }: 
   return { resource: ADMISSION_POLICIES, object: { metadata: withOwnerMetadata(subject, { name }), spec } };
 }
 
-function binding(subject: PolicySubject, name: string, more: object): Placed {
+function binding(subject: PolicySubject, name: string, more: object): ManagedObject {
   const spec = { policyName: name, validationActions: ["Deny"], ...more };
   return {
     resource: ADMISSION_POLICY_BINDINGS,

@@ -7,13 +7,13 @@
 import { projectNode } from "../../api/index.ts";
 import { NODES } from "../../kube/index.ts";
 import type { ClusterEntry } from "../api/types.ts";
-import { canBe } from "../plan/index.ts";
-import { clusterUid, JoinError, type Member } from "./members.ts";
+import { mayMatchEntry } from "../plan/index.ts";
+import { type ClusterContext, clusterUid, JoinError } from "./members.ts";
 import { type MeshState, secretName } from "./secrets.ts";
 
 /** @throws JoinError if the context leads to another member of the mesh, or KubeError */
 export async function assertNotJoinedUnderOtherName(
-  member: Member,
+  member: ClusterContext,
   state: MeshState,
   signal?: AbortSignal,
 ): Promise<void> {
@@ -28,16 +28,16 @@ export async function assertNotJoinedUnderOtherName(
 
 /** Whether the cluster's pod CIDRs fit the entry. @throws KubeError */
 export async function hasNetworksOf(
-  member: Member,
+  member: ClusterContext,
   entry: ClusterEntry,
   signal?: AbortSignal,
 ): Promise<boolean> {
-  return canBe(entry, await listNodes(member, signal));
+  return mayMatchEntry(entry, await listNodes(member, signal));
 }
 
 /** Checks a member whose networks are kept. @throws JoinError if its pod CIDRs do not fit, or KubeError */
 export async function assertHasNetworksOf(
-  member: Member,
+  member: ClusterContext,
   entry: ClusterEntry,
   signal?: AbortSignal,
 ): Promise<void> {
@@ -58,7 +58,7 @@ export async function assertHasNetworksOf(
  * @throws JoinError, KubeError
  */
 export async function assertRightContext(
-  member: Member,
+  member: ClusterContext,
   state: MeshState,
   signal?: AbortSignal,
 ): Promise<void> {
@@ -80,7 +80,11 @@ export async function assertRightContext(
 }
 
 /** The name of another member that joined with this cluster UID. */
-function memberWithUid(uid: string, { name }: Member, { current, secrets }: MeshState): string | undefined {
+function memberWithUid(
+  uid: string,
+  { name }: ClusterContext,
+  { current, secrets }: MeshState,
+): string | undefined {
   const names = new Set(secrets.flatMap((secret) => (secret.uid === uid ? secret.name : [])));
   const entries = (current?.spec?.clusters ?? []).filter((entry) => entry.name !== name);
   return entries.find(({ kubeconfigSecretRef: ref }) => ref !== undefined && names.has(ref.name))?.name;
@@ -91,16 +95,16 @@ function memberWithUid(uid: string, { name }: Member, { current, secrets }: Mesh
  * the cluster has no pod CIDRs, which fits every entry.
  */
 async function memberByNetworks(
-  member: Member,
+  member: ClusterContext,
   { current }: MeshState,
   signal?: AbortSignal,
 ): Promise<string | undefined> {
   const entries = current?.spec?.clusters ?? [];
   const nodes = await listNodes(member, signal);
-  const candidates = entries.filter((entry) => canBe(entry, nodes)).map(({ name }) => name);
+  const candidates = entries.filter((entry) => mayMatchEntry(entry, nodes)).map(({ name }) => name);
   return candidates.length === entries.length || candidates.includes(member.name) ? undefined : candidates[0];
 }
 
-async function listNodes({ client }: Member, signal?: AbortSignal) {
+async function listNodes({ client }: ClusterContext, signal?: AbortSignal) {
   return (await client.list(NODES, { signal })).items.map(projectNode(""));
 }

@@ -4,10 +4,10 @@ import { PEERS } from "../../kube/index.ts";
 import type { ClusterEntry, ClusterMeshObject } from "../api/types.ts";
 import { meshIdOf, planClusters } from "../plan/index.ts";
 import { assertHasNetworksOf, hasNetworksOf } from "./context-checks.ts";
-import { isMesh, JoinError, type Member, type MeshRef } from "./members.ts";
+import { type ClusterContext, isMesh, JoinError, type MeshRef } from "./members.ts";
 import {
+  type DiscoveredNetwork,
   discoverNetworks,
-  type FoundNetwork,
   type GivenNetworks,
   type NetworkKind,
   ownServices,
@@ -18,14 +18,14 @@ import { secretName } from "./secrets.ts";
 /** The data key of the kubeconfig in a Secret. */
 export const KUBECONFIG_KEY = "kubeconfig";
 
-export interface MemberWithNetworks extends Member {
+export interface MemberWithNetworks extends ClusterContext {
   readonly networks: GivenNetworks;
 }
 
 export interface MemberEntry {
   readonly name: string;
   /** `kept` if the networks of the existing entry are unchanged. */
-  readonly networks: readonly FoundNetwork[] | "kept";
+  readonly networks: readonly DiscoveredNetwork[] | "kept";
   readonly entry: ClusterEntry;
   /** The service networks that the cluster reports, even if they are not exported. */
   readonly services: readonly Prefix[];
@@ -84,7 +84,7 @@ async function resolveNetworks(
   return [{ kind: "more", prefixes: rest, from: "the ClusterMesh" }, ...given];
 }
 
-async function assertPeerCrd({ name, client }: Member, signal?: AbortSignal): Promise<void> {
+async function assertPeerCrd({ name, client }: ClusterContext, signal?: AbortSignal): Promise<void> {
   if (await client.listPage(PEERS, { limit: 1, signal }).catch(ignoreNotFound)) return;
   const advice = "install kg or Kilo there first";
   throw new JoinError("NotInstalled", `cannot join ${name}: the Peer CRD is not installed; ${advice}`);
@@ -104,7 +104,7 @@ const FLAG_OF: Readonly<Record<NetworkKind, string>> = {
 async function requireAllNetworks(
   member: MemberWithNetworks,
   signal?: AbortSignal,
-): Promise<readonly FoundNetwork[]> {
+): Promise<readonly DiscoveredNetwork[]> {
   const found = await discoverNetworks(member.client, member.networks, signal);
   const missing = Object.entries(FLAG_OF).filter(([kind]) => !found.some((network) => network.kind === kind));
   if (missing.length === 0) return found;

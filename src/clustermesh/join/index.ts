@@ -6,10 +6,16 @@
  * changed or removed. Networks that cannot be discovered must be given, and are never guessed. Leaving
  * removes everything that joining created.
  */
-export { accountName, accountObjects, type HubAccount, type Placed, userName } from "./account.ts";
-export { guardObjects } from "./admission-policies.ts";
-export { type JoinInput, type Joining, type JoinPlan, planJoin } from "./join.ts";
+export {
+  accountName,
+  accountObjects,
+  type HubAccount,
+  type ManagedObject,
+  serviceAccountUser,
+} from "./account.ts";
+export { admissionPolicyObjects } from "./admission-policies.ts";
+export { type JoinInput, type JoiningMember, type JoinPlan, planJoin } from "./join.ts";
 export { planLeave } from "./leave.ts";
-export type { Member, Step } from "./members.ts";
-export type { FoundNetwork } from "./networks.ts";
-export { type CredentialStanding, type MeshStanding, standingOf } from "./report.ts";
+export type { ClusterContext, MembershipStep } from "./members.ts";
+export type { DiscoveredNetwork } from "./networks.ts";
+export { type CredentialReport, type MeshReport, readMeshReports } from "./report.ts";

@@ -9,11 +9,11 @@ import {
   accountObjects,
   type ControllerAccount,
   type HubAccount,
-  type Placed,
+  type ManagedObject,
   secretAccess,
-  userName,
+  serviceAccountUser,
 } from "./account.ts";
-import { guardObjects } from "./admission-policies.ts";
+import { admissionPolicyObjects } from "./admission-policies.ts";
 import { assertNotJoinedUnderOtherName } from "./context-checks.ts";
 import {
   assertNotBlocked,
@@ -24,11 +24,11 @@ import {
   withEntries,
 } from "./entries.ts";
 import { applyObject, assertNotForeign, describeObject } from "./managed-objects.ts";
-import { clusterUid, JoinError, type Member, type MeshRef, type Step } from "./members.ts";
+import { type ClusterContext, clusterUid, JoinError, type MembershipStep, type MeshRef } from "./members.ts";
 import { ADMISSION_POLICIES, ignoreNotFound, NAMESPACES } from "./resources.ts";
 import { kubeconfigSecret, readMeshState, secretName } from "./secrets.ts";
 
-export interface /*@rename Joining=JoiningMember*/ Joining extends MemberWithNetworks {
+export interface JoiningMember extends MemberWithNetworks {
   /** The API server's URL as reachable from the hub. Defaults to the one in the context. */
   readonly server?: string | undefined;
   /** The command line that joins this cluster again. */
@@ -36,9 +36,9 @@ export interface /*@rename Joining=JoiningMember*/ Joining extends MemberWithNet
 }
 
 export interface JoinInput extends MeshRef {
-  readonly hub: Joining;
+  readonly hub: JoiningMember;
   /** The members other than the hub. */
-  readonly others: readonly Joining[];
+  readonly others: readonly JoiningMember[];
   /** The namespace of the agents in every cluster. */
   readonly kiloNamespace: string;
   /** In seconds, for all of these clusters. Undefined keeps the current values. */
@@ -50,8 +50,8 @@ export interface JoinInput extends MeshRef {
 export interface JoinPlan {
   readonly clusters: readonly MemberEntry[];
   /** Warnings about protections that will be missing. */
-  readonly /*@rename cautions=warnings*/ cautions: readonly string[];
-  readonly steps: readonly Step[];
+  readonly warnings: readonly string[];
+  readonly steps: readonly MembershipStep[];
 }
 
 /** Reads all clusters and changes nothing. @throws JoinError, KubeError */
@@ -75,22 +75,22 @@ export async function planJoin(input: JoinInput, signal?: AbortSignal): Promise<
   const warnings: string[] = [];
   for (const member of all)
     if (!(await hasPolicies(member, signal))) warnings.push(noPoliciesWarning(member));
-  const steps: Step[] = [];
+  const steps: MembershipStep[] = [];
   for (const member of input.others) {
     const ref = { name: secretName(input, member, current), namespace: input.namespace };
     const annotations = { [REJOIN]: member.rejoin, [CLUSTER_UID]: uids.get(member.name) ?? "" };
     const secret = kubeconfigSecret(account, ref, annotations);
     steps.push(...(await accountSteps(member, input, account, secret, signal)));
   }
-  const subject = { ...account, user: userName(input.controller), anyMesh: true };
-  steps.push(...(await policySteps(input.hub, guardObjects(subject), signal)));
+  const subject = { ...account, user: serviceAccountUser(input.controller), anyMesh: true };
+  steps.push(...(await policySteps(input.hub, admissionPolicyObjects(subject), signal)));
   steps.push(meshStep(input, current, desired));
-  return { clusters, cautions: warnings, steps };
+  return { clusters, warnings, steps };
 }
 
 /** Reports the undiscoverable networks of all clusters in one error. */
 async function buildEntries(
-  members: readonly Joining[],
+  members: readonly JoiningMember[],
   input: JoinInput,
   current: ClusterMeshObject | undefined,
   signal?: AbortSignal,
@@ -111,7 +111,7 @@ async function buildEntries(
 
 /** Resolves to the UID of each cluster by name. @throws JoinError if two contexts lead to one cluster */
 async function distinctClusterUids(
-  members: readonly Member[],
+  members: readonly ClusterContext[],
   signal?: AbortSignal,
 ): Promise<ReadonlyMap<string, string>> {
   const seen = new Map<string, string>();
@@ -133,7 +133,7 @@ async function assertNamespaceExists({ hub, namespace }: MeshRef, signal?: Abort
 }
 
 /** A loopback address, as in kubeconfigs of kind, k3s or a port forward, works only on this machine. */
-function assertNotLoopback({ name, config, server }: Joining): void {
+function assertNotLoopback({ name, config, server }: JoiningMember): void {
   const { hostname } = new URL(server ?? config.server);
   if (server !== undefined || !/^(localhost|127\..*|\[::1\])$/.test(hostname)) return;
   throw new JoinError(
@@ -144,21 +144,21 @@ function assertNotLoopback({ name, config, server }: Joining): void {
 
 /** The admission policies are created before the account has any permission. */
 async function accountSteps(
-  member: Joining,
+  member: JoiningMember,
   input: JoinInput,
   account: HubAccount,
-  secret: Placed,
+  secret: ManagedObject,
   signal?: AbortSignal,
-): Promise<readonly Step[]> {
+): Promise<readonly MembershipStep[]> {
   const objects = accountObjects(account);
   for (const object of objects) await assertNotForeign(member.client, member.name, object, signal);
   const onHub = secretAccess(account, secret, input.controller);
   for (const object of [secret, ...onHub]) {
     await assertNotForeign(input.hub.client, input.hub.name, object, signal);
   }
-  const user = userName({ namespace: account.namespace, name: accountName(account.mesh) });
+  const user = serviceAccountUser({ namespace: account.namespace, name: accountName(account.mesh) });
   return [
-    ...(await policySteps(member, guardObjects({ ...account, user }), signal)),
+    ...(await policySteps(member, admissionPolicyObjects({ ...account, user }), signal)),
     ...objects.map((object) => applyStep(member, object)),
     credentialStep(member, input, account, secret),
     ...onHub.map((object) => applyStep(input.hub, object)),
@@ -166,17 +166,17 @@ async function accountSteps(
 }
 
 async function policySteps(
-  member: Member,
-  objects: readonly Placed[],
+  member: ClusterContext,
+  objects: readonly ManagedObject[],
   signal?: AbortSignal,
-): Promise<readonly Step[]> {
+): Promise<readonly MembershipStep[]> {
   if (!(await hasPolicies(member, signal))) return [];
   for (const object of objects) await assertNotForeign(member.client, member.name, object, signal);
   return objects.map((object) => policyStep(member, object));
 }
 
 /** Kubernetes 1.30 has admission policies but no CIDR library in CEL, so the network policy is skipped. */
-function policyStep(member: Member, object: Placed): Step {
+function policyStep(member: ClusterContext, object: ManagedObject): MembershipStep {
   const { text, run } = applyStep(member, object);
   const unlessTooOld = (error: unknown) => {
     const isTooOld = error instanceof StatusError && error.status === 422 && error.message.includes("isCIDR");
@@ -186,17 +186,17 @@ function policyStep(member: Member, object: Placed): Step {
   return { text, run: (signal) => run(signal).catch(unlessTooOld) };
 }
 
-async function hasPolicies({ client }: Member, signal?: AbortSignal): Promise<boolean> {
+async function hasPolicies({ client }: ClusterContext, signal?: AbortSignal): Promise<boolean> {
   const page = await client.listPage(ADMISSION_POLICIES, { limit: 1, signal }).catch(ignoreNotFound);
   return page !== undefined;
 }
 
-function noPoliciesWarning({ name }: Member): string {
+function noPoliciesWarning({ name }: ClusterContext): string {
   const reason = "its API server has no ValidatingAdmissionPolicy, which needs Kubernetes 1.30";
   return `${name} gets no admission policies: ${reason}; only kg checks the Peers that the hub writes there`;
 }
 
-function applyStep({ name, client }: Member, object: Placed): Step {
+function applyStep({ name, client }: ClusterContext, object: ManagedObject): MembershipStep {
   return {
     text: `${name}: ${describeObject(object)}`,
     run: async (signal) => {
@@ -207,7 +207,12 @@ function applyStep({ name, client }: Member, object: Placed): Step {
 }
 
 /** Requests a token for the new account, and stores it in a kubeconfig on the hub. */
-function credentialStep(member: Joining, { hub }: MeshRef, account: HubAccount, secret: Placed): Step {
+function credentialStep(
+  member: JoiningMember,
+  { hub }: MeshRef,
+  account: HubAccount,
+  secret: ManagedObject,
+): MembershipStep {
   const { config, client } = member;
   const name = accountName(account.mesh);
   const { namespace } = account;
@@ -226,7 +231,7 @@ function credentialStep(member: Joining, { hub }: MeshRef, account: HubAccount, 
       });
       const data = { [KUBECONFIG_KEY]: Buffer.from(kubeconfig).toString("base64") };
       await applyObject(hub.client, { ...secret, object: { ...secret.object, data } }, signal);
-      return `the token expires at ${new Date(issued.endsAt * 1_000).toISOString()}`;
+      return `the token expires at ${new Date(issued.expiresAt * 1_000).toISOString()}`;
     },
   };
 }
@@ -235,7 +240,7 @@ function meshStep(
   input: JoinInput,
   current: ClusterMeshObject | undefined,
   desired: ClusterMeshObject,
-): Step {
+): MembershipStep {
   const { client, name: hub } = input.hub;
   const { name, namespace } = input;
   const clusters = desired.spec?.clusters ?? [];

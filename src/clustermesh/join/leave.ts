@@ -7,26 +7,26 @@ import { PEER_LABELS } from "../api/names.ts";
 import type { ClusterMeshObject } from "../api/types.ts";
 import type { ClusterId } from "../plan/index.ts";
 import { idOfEntry, inventoryOf, inventoryPatch } from "../sync/inventory.ts";
-import { accountObjects, type HubAccount, type Placed, secretAccess } from "./account.ts";
-import { guardObjects } from "./admission-policies.ts";
+import { accountObjects, type HubAccount, type ManagedObject, secretAccess } from "./account.ts";
+import { admissionPolicyObjects } from "./admission-policies.ts";
 import { assertRightContext } from "./context-checks.ts";
 import { describeObject, objectExists, removeObject } from "./managed-objects.ts";
-import { clusterUid, JoinError, type Member, type MeshRef, type Step } from "./members.ts";
+import { type ClusterContext, clusterUid, JoinError, type MembershipStep, type MeshRef } from "./members.ts";
 import { ignoreNotFound } from "./resources.ts";
 import { kubeconfigSecret, type MeshState, readMeshState, secretName, usedSecrets } from "./secrets.ts";
 
 export interface LeaveInput extends MeshRef {
   /** Never includes the hub, which leaves when the mesh is deleted. */
-  readonly leaving: readonly Member[];
+  readonly leaving: readonly ClusterContext[];
   /** The names of leaving clusters that no longer exist. They are not contacted. */
   readonly gone?: readonly string[] | undefined;
   readonly kiloNamespace: string;
   /** How long to wait for the controller to remove the Peers, before deleting them directly. */
-  readonly /*@rename patienceMs=timeoutMs*/ patienceMs: number;
+  readonly timeoutMs: number;
   readonly clock: Clock;
 }
 
-interface Removal extends Step {
+interface Removal extends MembershipStep {
   readonly isNeeded: (signal?: AbortSignal) => Promise<boolean>;
 }
 
@@ -36,10 +36,10 @@ interface Removal extends Step {
  *
  * @throws JoinError, KubeError
  */
-export async function planLeave(input: LeaveInput, signal?: AbortSignal): Promise<readonly Step[]> {
+export async function planLeave(input: LeaveInput, signal?: AbortSignal): Promise<readonly MembershipStep[]> {
   const state = { ...input, ...(await readMeshState(input, signal)) };
   const { current, account } = state;
-  const secrets = new Map<Member, Placed>();
+  const secrets = new Map<ClusterContext, ManagedObject>();
   for (const member of input.leaving) {
     const name = await secretToRemove(member, state, signal);
     assertKnownMember(member, name, state);
@@ -51,7 +51,7 @@ export async function planLeave(input: LeaveInput, signal?: AbortSignal): Promis
   const remaining = (current?.spec?.clusters ?? []).filter(({ name }) => !names.has(name));
   const deletesMesh = remaining.length < 2;
 
-  const steps: Step[] = [];
+  const steps: MembershipStep[] = [];
   if (current !== undefined) {
     const deadline = new Deadline(input);
     const out = (current.spec?.clusters ?? []).filter(
@@ -80,7 +80,7 @@ export async function planLeave(input: LeaveInput, signal?: AbortSignal): Promis
  * then found by its cluster UID.
  */
 async function secretToRemove(
-  member: Member,
+  member: ClusterContext,
   state: MeshState & LeaveInput,
   signal?: AbortSignal,
 ): Promise<string> {
@@ -99,7 +99,7 @@ async function secretToRemove(
  * The objects in a member cluster are named after the mesh only, so a wrong name could strip a cluster that
  * stays. An interrupted leave is recognised by its Secret, which is removed last.
  */
-function assertKnownMember(member: Member, secret: string, { current, secrets }: MeshState): void {
+function assertKnownMember(member: ClusterContext, secret: string, { current, secrets }: MeshState): void {
   if (current === undefined) return;
   const { metadata, spec } = current;
   const members = (spec?.clusters ?? []).filter(({ local }) => local !== true);
@@ -111,8 +111,11 @@ function assertKnownMember(member: Member, secret: string, { current, secrets }:
 }
 
 /** Verifies the contexts of reachable clusters now, and returns steps that verify the others later. */
-async function verifyContexts(state: MeshState & LeaveInput, signal?: AbortSignal): Promise<readonly Step[]> {
-  const steps: Step[] = [];
+async function verifyContexts(
+  state: MeshState & LeaveInput,
+  signal?: AbortSignal,
+): Promise<readonly MembershipStep[]> {
+  const steps: MembershipStep[] = [];
   for (const member of state.leaving) {
     try {
       await assertRightContext(member, state, signal);
@@ -132,7 +135,12 @@ async function verifyContexts(state: MeshState & LeaveInput, signal?: AbortSigna
 }
 
 /** Removes permissions before the policies that restrict them. The Secret is not included. */
-function memberSteps(member: Member, input: LeaveInput, account: HubAccount, secret: Placed): Removal[] {
+function memberSteps(
+  member: ClusterContext,
+  input: LeaveInput,
+  account: HubAccount,
+  secret: ManagedObject,
+): Removal[] {
   const onHub = secretAccess(account, secret, { namespace: "", name: "" });
   const ofMember = [...[...accountObjects(account)].reverse(), ...policiesOf(account)];
   return [
@@ -141,16 +149,16 @@ function memberSteps(member: Member, input: LeaveInput, account: HubAccount, sec
   ];
 }
 
-function isGone({ name }: Member, { gone = [] }: LeaveInput): boolean {
+function isGone({ name }: ClusterContext, { gone = [] }: LeaveInput): boolean {
   return gone.includes(name);
 }
 
 /** In removal order. Only the names matter, and they do not depend on the user. */
-function policiesOf(account: HubAccount): readonly Placed[] {
-  return [...guardObjects({ ...account, user: "" })].reverse();
+function policiesOf(account: HubAccount): readonly ManagedObject[] {
+  return [...admissionPolicyObjects({ ...account, user: "" })].reverse();
 }
 
-function removals({ name, client }: Member, objects: readonly Placed[]): Removal[] {
+function removals({ name, client }: ClusterContext, objects: readonly ManagedObject[]): Removal[] {
   return objects.map((object) => ({
     isNeeded: (signal) => objectExists(client, object, signal),
     text: `${name}: remove ${describeObject(object)}`,
@@ -161,7 +169,7 @@ function removals({ name, client }: Member, objects: readonly Placed[]): Removal
   }));
 }
 
-function deleteMeshStep({ hub, name, namespace }: LeaveInput): Step {
+function deleteMeshStep({ hub, name, namespace }: LeaveInput): MembershipStep {
   return {
     text: `${hub.name}: remove ClusterMesh ${namespace}/${name}, because fewer than two clusters would remain`,
     run: async (signal) => {
@@ -175,7 +183,7 @@ function removeEntriesStep(
   { hub, name, namespace }: LeaveInput,
   clusters: NonNullable<ClusterMeshObject["spec"]>["clusters"],
   { metadata: { resourceVersion } }: ClusterMeshObject,
-): Step {
+): MembershipStep {
   const names = clusters.map((entry) => entry.name).join(", ");
   return {
     text: `${hub.name}: ClusterMesh ${namespace}/${name} of ${names} only`,
@@ -200,7 +208,7 @@ function peersSteps(
   deadline: Deadline,
   mesh: ClusterMeshObject,
   sources: readonly string[],
-): Step[] {
+): MembershipStep[] {
   const ofMesh = `${PEER_LABELS.mesh}=${input.name}`;
   const ofSources =
     sources.length === 0 ? ofMesh : `${ofMesh},${PEER_LABELS.source} in (${sources.join(",")})`;
@@ -229,7 +237,7 @@ class Deadline {
   readonly #milliseconds: number;
   #expiresAt: number | undefined;
 
-  constructor({ clock, patienceMs: timeoutMs }: LeaveInput) {
+  constructor({ clock, timeoutMs }: LeaveInput) {
     this.#clock = clock;
     this.#milliseconds = timeoutMs;
   }
@@ -271,7 +279,7 @@ async function peersOf(
  * Waits until the controller has dropped the clusters from the mesh's inventory, because it needs the
  * credentials that are removed next. If it does not, the inventory is patched here.
  */
-function releaseStep(input: LeaveInput, deadline: Deadline, ids: ReadonlySet<ClusterId>): Step {
+function releaseStep(input: LeaveInput, deadline: Deadline, ids: ReadonlySet<ClusterId>): MembershipStep {
   const { hub, name, namespace } = input;
   return {
     text: `${hub.name}: wait for the controller to release ${input.leaving.map(({ name }) => name).join(", ")}`,

@@ -1,21 +1,21 @@
 /** Applies and removes the objects of a join. An annotation names their owner, and others' are left alone. */
 import type { KubeClient, KubeObject } from "../../kube/index.ts";
 import { JOINED_BY } from "../api/names.ts";
-import type { Placed } from "./account.ts";
+import type { ManagedObject } from "./account.ts";
 import { JoinError } from "./members.ts";
 import { ignoreNotFound } from "./resources.ts";
 
 const FIELD_MANAGER = "kgctl";
 
 /** `ClusterRole clustermesh-x`, `Secret kube-system/clustermesh-x-b`. */
-export function describeObject({ resource, object: { metadata } }: Placed): string {
+export function describeObject({ resource, object: { metadata } }: ManagedObject): string {
   const prefix = metadata.namespace === undefined ? "" : `${metadata.namespace}/`;
   return `${resource.kind} ${prefix}${metadata.name}`;
 }
 
 export async function applyObject(
   client: KubeClient,
-  { resource, object }: Placed,
+  { resource, object }: ManagedObject,
   signal?: AbortSignal,
 ): Promise<void> {
   const { group, version, kind } = resource;
@@ -28,7 +28,7 @@ export async function applyObject(
 /** Whether the object exists and is ours. */
 export async function objectExists(
   client: KubeClient,
-  managed: Placed,
+  managed: ManagedObject,
   signal?: AbortSignal,
 ): Promise<boolean> {
   const found = await getExisting(client, managed, signal);
@@ -38,7 +38,7 @@ export async function objectExists(
 /** Deletes the object if it is ours, and resolves to whether it did. */
 export async function removeObject(
   client: KubeClient,
-  managed: Placed,
+  managed: ManagedObject,
   signal?: AbortSignal,
 ): Promise<boolean> {
   const { resource, object } = managed;
@@ -53,7 +53,7 @@ export async function removeObject(
 export async function assertNotForeign(
   client: KubeClient,
   cluster: string,
-  managed: Placed,
+  managed: ManagedObject,
   signal?: AbortSignal,
 ): Promise<void> {
   const found = await getExisting(client, managed, signal);
@@ -66,11 +66,11 @@ export async function assertNotForeign(
   );
 }
 
-function getExisting(client: KubeClient, { resource, object }: Placed, signal?: AbortSignal) {
+function getExisting(client: KubeClient, { resource, object }: ManagedObject, signal?: AbortSignal) {
   const { name, namespace } = object.metadata;
   return client.get(resource, name, { namespace, signal }).catch(ignoreNotFound);
 }
 
-function isOurs({ metadata }: KubeObject, { object }: Placed): boolean {
+function isOurs({ metadata }: KubeObject, { object }: ManagedObject): boolean {
   return metadata.annotations?.[JOINED_BY] === object.metadata.annotations?.[JOINED_BY];
 }

@@ -5,7 +5,7 @@ import type { ClusterMeshObject } from "../api/types.ts";
 import { ignoreNotFound, NAMESPACES } from "./resources.ts";
 
 /** A cluster as the user reaches it, through a kubeconfig context with administrative permissions. */
-export interface /*@rename Member=ClusterContext*/ Member {
+export interface ClusterContext {
   /** The name of its entry in the ClusterMesh. */
   readonly name: string;
   readonly client: KubeClient;
@@ -13,12 +13,12 @@ export interface /*@rename Member=ClusterContext*/ Member {
 }
 
 export interface MeshRef {
-  readonly hub: Member;
+  readonly hub: ClusterContext;
   readonly namespace: string;
   readonly name: string;
 }
 
-export interface /*@rename Step=MembershipStep*/ Step {
+export interface MembershipStep {
   /** What the step does and where. It is shown before the step runs. */
   readonly text: string;
   /** Idempotent. Resolves to an optional note for the user. @throws KubeError */
@@ -26,12 +26,15 @@ export interface /*@rename Step=MembershipStep*/ Step {
 }
 
 /** Identifies a cluster by the UID of its kube-system namespace, which lasts as long as the cluster. */
-export async function clusterUid({ client }: Member, signal?: AbortSignal): Promise<string> {
+export async function clusterUid({ client }: ClusterContext, signal?: AbortSignal): Promise<string> {
   return (await client.get(NAMESPACES, "kube-system", { signal })).metadata.uid ?? "";
 }
 
 /** @throws JoinError if the ClusterMesh CRD is not installed */
-export async function listMeshes(hub: Member, signal?: AbortSignal): Promise<readonly ClusterMeshObject[]> {
+export async function listMeshes(
+  hub: ClusterContext,
+  signal?: AbortSignal,
+): Promise<readonly ClusterMeshObject[]> {
   const list = await hub.client.list(CLUSTER_MESHES, { signal }).catch(ignoreNotFound);
   if (list !== undefined) return list.items;
   const reason = `cannot use ${hub.name} as hub: the ClusterMesh CRD is not installed`;

@@ -17,13 +17,13 @@ export interface GivenNetworks {
   readonly more?: readonly Prefix[] | undefined;
 }
 
-export interface /*@rename FoundNetwork=DiscoveredNetwork*/ FoundNetwork {
+export interface DiscoveredNetwork {
   readonly kind: NetworkKind | "more";
   readonly prefixes: readonly Prefix[];
   /** Where the value came from, for display. */
   readonly from: string;
   /** Why the value may be incomplete. */
-  readonly /*@rename caution=warning*/ caution?: string | undefined;
+  readonly warning?: string | undefined;
 }
 
 /** Omits the kinds that are neither given nor discoverable. @throws KubeError */
@@ -31,7 +31,7 @@ export async function discoverNetworks(
   client: KubeClient,
   given: GivenNetworks,
   signal?: AbortSignal,
-): Promise<readonly FoundNetwork[]> {
+): Promise<readonly DiscoveredNetwork[]> {
   const { items } = await client.list(NODES, { signal });
   const nodes = items.map(projectNode(""));
   const flags = await controllerManagerFlags(client, signal);
@@ -77,13 +77,13 @@ const FUTURE_NODES_WARNING =
 
 type Source = readonly [from: string, prefixes: readonly Prefix[] | undefined, caution?: string];
 
-function firstAvailable(kind: FoundNetwork["kind"], sources: readonly Source[]): FoundNetwork[] {
+function firstAvailable(kind: DiscoveredNetwork["kind"], sources: readonly Source[]): DiscoveredNetwork[] {
   const source = sources.find(
     ([from, prefixes]) => prefixes !== undefined && (from === GIVEN || prefixes.length > 0),
   );
   if (source === undefined) return [];
   const [from, prefixes = [], warning] = source;
-  return [{ kind, prefixes, from, caution: warning }];
+  return [{ kind, prefixes, from, warning }];
 }
 
 function podNetworks(nodes: readonly NodeObject[]): Prefix[] {

@@ -2,34 +2,34 @@
 import { ConfigError, isForbidden, isNotFound, parseClusterConfig, SECRETS } from "../../kube/index.ts";
 import { REJOIN } from "../api/names.ts";
 import type { ClusterEntry, ClusterMeshObject } from "../api/types.ts";
-import { credentialLife } from "../sources/kubernetes/credentials.ts";
-import { listMeshes, type Member } from "./members.ts";
+import { credentialLifetime } from "../sources/kubernetes/credentials.ts";
+import { type ClusterContext, listMeshes } from "./members.ts";
 
-export interface /*@rename MeshStanding=MeshReport*/ MeshStanding {
+export interface MeshReport {
   readonly mesh: ClusterMeshObject;
   /** By entry name, without the local cluster. */
-  readonly credentials: ReadonlyMap<string, CredentialStanding>;
+  readonly credentials: ReadonlyMap<string, CredentialReport>;
 }
 
-export interface /*@rename CredentialStanding=CredentialReport*/ CredentialStanding {
+export interface CredentialReport {
   /** Unix seconds. Undefined if the credential states no expiry. */
-  readonly /*@rename endsAt=expiresAt*/ endsAt?: number | undefined;
+  readonly expiresAt?: number | undefined;
   /** Whether the controller renews it. */
   readonly isRenewed: boolean;
   /** The command that joins the cluster again. Undefined if `join` did not create the Secret. */
   readonly rejoin?: string | undefined;
   /** Why the credential cannot be read. */
-  readonly /*@rename fault=error*/ fault?: string | undefined;
+  readonly error?: string | undefined;
 }
 
 /** @throws JoinError, KubeError */
-export async function /*@rename standingOf=readMeshReports*/ standingOf(
-  hub: Member,
+export async function readMeshReports(
+  hub: ClusterContext,
   signal?: AbortSignal,
-): Promise<readonly MeshStanding[]> {
-  const reports: MeshStanding[] = [];
+): Promise<readonly MeshReport[]> {
+  const reports: MeshReport[] = [];
   for (const mesh of await listMeshes(hub, signal)) {
-    const credentials = new Map<string, CredentialStanding>();
+    const credentials = new Map<string, CredentialReport>();
     for (const entry of mesh.spec?.clusters ?? []) {
       if (entry.local !== true) credentials.set(entry.name, await credentialOf(hub, mesh, entry, signal));
     }
@@ -39,25 +39,27 @@ export async function /*@rename standingOf=readMeshReports*/ standingOf(
 }
 
 async function credentialOf(
-  { client }: Member,
+  { client }: ClusterContext,
   { metadata: { namespace } }: ClusterMeshObject,
   { kubeconfigSecretRef: ref }: ClusterEntry,
   signal?: AbortSignal,
-): Promise<CredentialStanding> {
-  if (ref === undefined) return { isRenewed: false, fault: "it has no kubeconfigSecretRef" };
+): Promise<CredentialReport> {
+  if (ref === undefined) return { isRenewed: false, error: "it has no kubeconfigSecretRef" };
   const where = `Secret ${namespace}/${ref.name}`;
   let rejoin: string | undefined;
   try {
     const { metadata, data } = await client.get(SECRETS, ref.name, { namespace, signal });
     rejoin = metadata.annotations?.[REJOIN];
     const text = Buffer.from(data?.[ref.key] ?? "", "base64").toString("utf8");
-    if (text === "") return { isRenewed: false, rejoin, fault: `${where} has no key ${ref.key}` };
-    const { endsAt, account } = credentialLife(parseClusterConfig(text, `kubeconfig of ${where}`));
-    return { endsAt, isRenewed: account !== undefined, rejoin };
+    if (text === "") return { isRenewed: false, rejoin, error: `${where} has no key ${ref.key}` };
+    const { expiresAt: expiresAt, account } = credentialLifetime(
+      parseClusterConfig(text, `kubeconfig of ${where}`),
+    );
+    return { expiresAt: expiresAt, isRenewed: account !== undefined, rejoin };
   } catch (error) {
-    if (isNotFound(error)) return { isRenewed: false, fault: `there is no ${where}` };
-    if (isForbidden(error)) return { isRenewed: false, fault: `you may not read ${where}` };
-    if (error instanceof ConfigError) return { isRenewed: false, rejoin, fault: error.message };
+    if (isNotFound(error)) return { isRenewed: false, error: `there is no ${where}` };
+    if (isForbidden(error)) return { isRenewed: false, error: `you may not read ${where}` };
+    if (error instanceof ConfigError) return { isRenewed: false, rejoin, error: error.message };
     throw error;
   }
 }

@@ -2,8 +2,8 @@
 import { type KubeObject, SECRETS } from "../../kube/index.ts";
 import { CLUSTER_UID, JOINED_BY, PEER_LABELS } from "../api/names.ts";
 import type { ClusterMeshObject } from "../api/types.ts";
-import { accountName, type HubAccount, type Placed, withOwnerMetadata } from "./account.ts";
-import { clusterUid, isMesh, listMeshes, type Member, type MeshRef } from "./members.ts";
+import { accountName, type HubAccount, type ManagedObject, withOwnerMetadata } from "./account.ts";
+import { type ClusterContext, clusterUid, isMesh, listMeshes, type MeshRef } from "./members.ts";
 
 /** What the hub currently holds for one mesh. */
 export interface MeshState extends MeshRef {
@@ -35,7 +35,7 @@ export async function readMeshState(
 /** A member keeps its Secret when its entry is renamed. A new member with the old name gets a suffix. */
 export function secretName(
   { name }: Pick<MeshRef, "name">,
-  member: Pick<Member, "name">,
+  member: Pick<ClusterContext, "name">,
   mesh: ClusterMeshObject | undefined,
 ): string {
   const prefix = `${accountName(name)}-`;
@@ -59,7 +59,7 @@ export function kubeconfigSecret(
   account: HubAccount,
   ref: { readonly name: string; readonly namespace: string },
   annotations: KubeObject["metadata"]["annotations"] = {},
-): Placed {
+): ManagedObject {
   const { name, namespace } = ref;
   const metadata = withOwnerMetadata(account, { name, namespace, annotations });
   return { resource: SECRETS, object: { metadata, type: "Opaque" } };

@@ -218,7 +218,7 @@ export class SourceCache {
       exported: exported?.summary,
       targets: new Map([...pairs].map(([{ name }, { plan }]) => [name, plan])),
       warnings: exported?.warnings ?? source.warnings,
-      ...(isMismatched ? { deserted: source.networks } : {}),
+      ...(isMismatched ? { mismatchedNetworks: source.networks } : {}),
       ...(isConfirmed ? { isConfirmed } : {}),
     };
   }

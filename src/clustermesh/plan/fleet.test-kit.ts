@@ -9,7 +9,7 @@ export interface FleetSize {
   /** Per cluster; at most 250. */
   readonly nodes: number;
   /** Locations per cluster. */
-  readonly /*@rename places=locations*/ places: number;
+  readonly locations: number;
   readonly granularity: Granularity;
 }
 
@@ -37,7 +37,7 @@ export function withNode(input: PlanInput, cluster: ClusterId, changed: NodeObje
 
 /** @param port The port in the node's `force-endpoint` annotation. */
 export function fleetNode(cluster: number, number: number, size: FleetSize, port = 51820): NodeObject {
-  const isLeader = size.granularity !== "location" || number < size.places;
+  const isLeader = size.granularity !== "location" || number < size.locations;
   const external = `203.${cluster}.0.${number + 1}`;
   return node({
     name: `c${cluster}-node-${String(number).padStart(3, "0")}`,
@@ -46,7 +46,7 @@ export function fleetNode(cluster: number, number: number, size: FleetSize, port
     wireguardIP: isLeader ? `100.${64 + (cluster >> 1)}.${(cluster & 1) * 128}.${number + 1}/24` : "",
     internal: [`192.168.${cluster}.${number + 1}`],
     external: [external],
-    location: `location-${number % size.places}`,
+    location: `location-${number % size.locations}`,
     granularity: size.granularity,
     annotations: { "force-endpoint": `${external}:${port}` },
   });

@@ -5,7 +5,7 @@ import fc from "fast-check";
 import { CLUSTERS, inputs, meshes, nodes, plain, RUNS, views, withStatus } from "./arbitraries.test-kit.ts";
 import { withNode } from "./fleet.test-kit.ts";
 import type { ClusterId, ClusterView, MemberPlan, PlanInput } from "./model.ts";
-import { A, A1, B, hub, idOf, node } from "./plan.test-kit.ts";
+import { A, A1, B, idOf, node, planInput } from "./plan.test-kit.ts";
 import { type ClustersPlan, planClusters } from "./plan.ts";
 
 /** Changes one part of the input. All other objects keep their identity, as in the controller. */
@@ -56,7 +56,7 @@ describe("an incremental plan", () => {
   it("still rejects a target's address after the node that claims it has changed its endpoint", () => {
     const claiming = (external: string) =>
       node({ ...A1, internal: ["192.168.2.1"], annotations: { "force-endpoint": external } });
-    const input = hub({ a: { ...A, nodes: [claiming("203.0.113.1:1")] }, b: B });
+    const input = planInput({ a: { ...A, nodes: [claiming("203.0.113.1:1")] }, b: B });
     const after = withNode(input, idOf("a"), claiming("203.0.113.1:2"));
     const plan = planClusters(after, planClusters(input));
     assert.deepEqual(plain(plan), plain(planClusters(after)));
@@ -81,7 +81,7 @@ describe("an incremental plan", () => {
     );
   });
   it("keeps every member plan when a node checks in, or when the status records the plan", () => {
-    const input = hub({ a: A, b: B });
+    const input = planInput({ a: A, b: B });
     const first = planClusters(input);
     const checkedIn = withNode(input, idOf("a"), node({ ...A1, annotations: { "last-seen": "1700000000" } }));
     const second = planClusters(checkedIn, first);
@@ -93,9 +93,9 @@ describe("an incremental plan", () => {
 
   it("keeps the plans of the other pairs when one entry is edited", () => {
     const c = { networks: ["10.3.0.0/16"] };
-    const input = hub({ a: A, b: B, c });
+    const input = planInput({ a: A, b: B, c });
     const first = planClusters(input);
-    const { meshes } = hub({ a: A, b: B, c: { networks: ["10.4.0.0/16"] } });
+    const { meshes } = planInput({ a: A, b: B, c: { networks: ["10.4.0.0/16"] } });
     const second = planClusters({ ...input, meshes }, first);
     assert.equal(memberAt(second, 0).targets.get("b"), memberAt(first, 0).targets.get("b"));
   });

@@ -8,11 +8,11 @@
  * The planner is pure, and the order of its input does not matter. An invalid node, cluster or mesh affects
  * only itself and is reported with a reason.
  */
-export { cutToSize } from "./export/node-limits.ts";
+export { truncateNode } from "./export/node-limits.ts";
 export * from "./model.ts";
 export * from "./peers/diff.ts";
-export { createHeldPeerReader, endpointPatch, type RawPeer, readHeldPeer } from "./peers/manifest.ts";
-export { type ShrinkGuard, strayFinder } from "./peers/removal.ts";
+export { createPeerInterner, endpointPatch, parseObservedPeer, type RawPeer } from "./peers/manifest.ts";
+export { createOrphanCheck, type ShrinkGuard } from "./peers/removal.ts";
 export * from "./plan.ts";
-export { canBe, clusterIdOf, meshIdOf, namespaceOf } from "./spec/identity.ts";
-export { confirmedNames } from "./spec/parse.ts";
+export { clusterIdOf, mayMatchEntry, meshIdOf, namespaceOf } from "./spec/identity.ts";
+export { confirmedRemovals } from "./spec/parse.ts";

@@ -79,7 +79,7 @@ export interface MemberPlan {
    * kubeconfig. Nothing is written to such a cluster, because it could not be cleaned up once the kubeconfig
    * is corrected.
    */
-  readonly /*@rename deserted=mismatchedNetworks*/ deserted?: readonly Prefix[] | undefined;
+  readonly mismatchedNetworks?: readonly Prefix[] | undefined;
   /** The `CONFIRM_REMOVAL` annotation names this member. */
   readonly isConfirmed?: true | undefined;
   /** Problems that do not exclude a node, such as host bits in a network. */
@@ -101,7 +101,7 @@ export interface ExportSummary extends NodeRoles {
 /** The desired Peers of one source cluster in one target cluster. */
 export interface PairPlan {
   /** By Peer name, in byte order. Equal Peers in different targets are the same object. */
-  readonly peers: ReadonlyMap<string, WantedPeer>;
+  readonly peers: ReadonlyMap<string, DesiredPeer>;
   /** What was withheld from this target, and why. */
   readonly problems: readonly Problem[];
   /** Bypasses the shrink guard: another mesh manages this pair, or the target does not list the source. */
@@ -123,7 +123,7 @@ export interface NodeProblem extends Problem {
   readonly transient: boolean;
 }
 
-export interface /*@rename WantedPeer=DesiredPeer*/ WantedPeer {
+export interface DesiredPeer {
   readonly name: string;
   readonly publicKey: PublicKey;
   /** The server-side apply body as canonical JSON. A Peer is up to date if its observed text is equal. */
@@ -133,7 +133,7 @@ export interface /*@rename WantedPeer=DesiredPeer*/ WantedPeer {
 }
 
 /** A Peer that exists in a target cluster. */
-export interface /*@rename HeldPeer=ObservedPeer*/ HeldPeer {
+export interface ObservedPeer {
   readonly name: string;
   readonly publicKey?: PublicKey | undefined;
   /** The values of the `PEER_LABELS`. */

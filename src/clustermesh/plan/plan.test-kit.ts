@@ -3,10 +3,10 @@ import { type Address, parseAddress } from "../../ip/index.ts";
 import type { NodeObject } from "../../mesh/index.ts";
 import { type PublicKey, publicKeyFromBytes } from "../../wireguard/index.ts";
 import type { ClusterEntry, ClusterMeshObject, ClusterMeshStatus } from "../api/types.ts";
-import type { ClusterId, ClusterView, PairPlan, PlanInput, WantedPeer } from "./model.ts";
+import type { ClusterId, ClusterView, DesiredPeer, PairPlan, PlanInput } from "./model.ts";
 import { planClusters } from "./plan.ts";
 
-export interface /*@rename NodeSketch=NodeOptions*/ NodeSketch {
+export interface NodeOptions {
   readonly name: string;
   readonly key?: PublicKey | string | undefined;
   /** @default "10.244.1.0/24" */
@@ -21,7 +21,7 @@ export interface /*@rename NodeSketch=NodeOptions*/ NodeSketch {
 }
 
 /** A Node with the annotations that its agent would publish. */
-export function node(options: NodeSketch): NodeObject {
+export function node(options: NodeOptions): NodeObject {
   const { internal = [], external = [], pods = ["10.244.1.0/24"] } = options;
   const annotations: Record<string, string | undefined> = {
     key: options.key,
@@ -101,7 +101,7 @@ export function entry(
 }
 
 /** Planner input with one mesh, `kilo/mesh`, of these clusters. */
-export function /*@rename hub=planInput*/ hub(
+export function planInput(
   clusters: Readonly<Record<string, ClusterOptions>>,
   overrides: Partial<MeshOptions> & Pick<Partial<PlanInput>, "holderOf"> = {},
 ): PlanInput {
@@ -135,7 +135,7 @@ export interface PeerSummary {
   readonly keepalive: number;
 }
 
-export function summarizePeer({ name, text }: WantedPeer): PeerSummary {
+export function summarizePeer({ name, text }: DesiredPeer): PeerSummary {
   const { spec } = JSON.parse(text);
   const { dnsOrIP = {}, port } = spec.endpoint ?? {};
   const endpoint = spec.endpoint && `${dnsOrIP.dns ?? dnsOrIP.ip}:${port}`;
@@ -151,7 +151,7 @@ export function reasonsOf(problems: readonly { readonly reason: string }[]): str
 }
 
 /** Fixtures: clusters A and B have one node each, and A2 is an optional second node for A. */
-export const A1: NodeSketch = {
+export const A1: NodeOptions = {
   name: "a1",
   key: key(1),
   pods: ["10.1.1.0/24"],
@@ -159,7 +159,7 @@ export const A1: NodeSketch = {
   internal: ["192.168.1.1"],
   external: ["203.0.113.1"],
 };
-export const A2: NodeSketch = {
+export const A2: NodeOptions = {
   ...A1,
   name: "a2",
   key: key(2),
@@ -168,7 +168,7 @@ export const A2: NodeSketch = {
   internal: ["192.168.1.2"],
   external: ["203.0.113.2"],
 };
-export const B1: NodeSketch = {
+export const B1: NodeOptions = {
   name: "b1",
   key: key(11),
   pods: ["10.2.1.0/24"],
@@ -185,7 +185,7 @@ export function allowedIPsByNode(
   b: ClusterOptions = B,
 ): Record<string, readonly string[]> {
   return Object.fromEntries(
-    peersOf(pair(hub({ a, b }), "a", "b")).map((peer) => [
+    peersOf(pair(planInput({ a, b }), "a", "b")).map((peer) => [
       peer.name.replace("mesh--a--", ""),
       peer.allowedIPs,
     ]),

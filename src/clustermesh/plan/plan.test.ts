@@ -11,13 +11,13 @@ import {
   B1,
   type ClusterOptions,
   entry,
-  hub,
   idOf,
   key,
   mesh,
   node,
   pair,
   peersOf,
+  planInput,
   reasonsOf,
   view,
 } from "./plan.test-kit.ts";
@@ -25,7 +25,7 @@ import { planClusters } from "./plan.ts";
 
 describe("a Peer", () => {
   it("carries the pod CIDR, tunnel address, node address and services, and has the node's endpoint", () => {
-    assert.deepEqual(peersOf(pair(hub({ a: A, b: B }), "a", "b")), [
+    assert.deepEqual(peersOf(pair(planInput({ a: A, b: B }), "a", "b")), [
       {
         name: "mesh--a--a1",
         allowedIPs: ["10.1.1.0/24", "10.1.255.1/32", "10.96.0.0/16", "192.168.1.1/32"],
@@ -36,7 +36,7 @@ describe("a Peer", () => {
   });
 
   it("has the mesh, source and owner labels, and no preshared key", () => {
-    const [peer] = pair(hub({ a: A, b: B }), "a", "b").peers.values();
+    const [peer] = pair(planInput({ a: A, b: B }), "a", "b").peers.values();
     const { apiVersion, kind, metadata, spec } = JSON.parse(peer?.text ?? "");
     assert.deepEqual([apiVersion, kind], ["kilo.squat.ai/v1alpha1", "Peer"]);
     assert.deepEqual(metadata.labels, {
@@ -56,7 +56,7 @@ describe("a Peer", () => {
 
   it("has the highest keepalive of the mesh", () => {
     const keepalives = (a: number, b: number) => {
-      const input = hub({
+      const input = planInput({
         a: { ...A, entry: { persistentKeepalive: a } },
         b: { ...B, entry: { persistentKeepalive: b } },
       });
@@ -71,7 +71,7 @@ describe("a Peer", () => {
 
   it("has a keepalive if its node has no endpoint, or agents would reconfigure the device every 30 s", () => {
     const roaming = { ...A, nodes: [node({ ...A1, external: [] })] };
-    const [peer] = peersOf(pair(hub({ a: roaming, b: B }), "a", "b"));
+    const [peer] = peersOf(pair(planInput({ a: roaming, b: B }), "a", "b"));
     assert.deepEqual([peer?.endpoint, peer?.keepalive], [undefined, 25]);
   });
 
@@ -89,7 +89,7 @@ describe("a Peer", () => {
         }),
       ],
     };
-    const input = hub({ a: { ...A, nodes: [node(A1), node(A2)] }, b: B, c });
+    const input = planInput({ a: { ...A, nodes: [node(A1), node(A2)] }, b: B, c });
     const first = planClusters(input);
     const targets = first.meshes.get("kilo/mesh")?.members[0]?.targets;
     assert.equal(targets?.get("b"), targets?.get("c"));
@@ -112,7 +112,7 @@ describe("the endpoint for a target", () => {
     internal: readonly string[] = ["192.168.2.1"],
   ) => {
     const { peers, problems } = pair(
-      hub({ a, b: { ...B, nodes: [node({ ...B1, external, internal })] } }),
+      planInput({ a, b: { ...B, nodes: [node({ ...B1, external, internal })] } }),
       "a",
       "b",
     );
@@ -143,7 +143,7 @@ describe("an endpoint that the target discovered for a roaming node", () => {
       }),
     );
     const roaming = { ...A, nodes: [node({ ...A1, external: [] })] };
-    return peersOf(pair(hub({ a: roaming, b: { ...B, nodes } }), "a", "b"))[0]?.endpoint;
+    return peersOf(pair(planInput({ a: roaming, b: { ...B, nodes } }), "a", "b"))[0]?.endpoint;
   };
   const at = (IP: string, Port = 51820) => ({ IP, Port, Zone: "" });
 
@@ -181,18 +181,18 @@ describe("an endpoint that the target discovered for a roaming node", () => {
         }),
       ],
     };
-    assert.equal(peersOf(pair(hub({ a: A, b }), "a", "b"))[0]?.endpoint, "203.0.113.1:51820");
+    assert.equal(peersOf(pair(planInput({ a: A, b }), "a", "b"))[0]?.endpoint, "203.0.113.1:51820");
   });
 });
 
 describe("a target with an accept list", () => {
   it("gets only the listed networks, and the others are reported", () => {
     const accepts = readAcceptance({ a: "10.1.0.0/16" }).acceptance;
-    const { peers, problems } = pair(hub({ a: A, b: { ...B, accepts } }), "a", "b");
+    const { peers, problems } = pair(planInput({ a: A, b: { ...B, accepts } }), "a", "b");
     assert.deepEqual(peersOf({ peers, problems })[0]?.allowedIPs, ["10.1.1.0/24", "10.1.255.1/32"]);
     assert.deepEqual(reasonsOf(problems), ["NotAccepted", "NotAccepted"]);
     assert.equal(
-      pair(hub({ a: A, b: { ...B, accepts: readAcceptance({}).acceptance } }), "a", "b").peers.size,
+      pair(planInput({ a: A, b: { ...B, accepts: readAcceptance({}).acceptance } }), "a", "b").peers.size,
       0,
     );
   });
@@ -202,14 +202,14 @@ describe("a target that accepts nothing from a source", () => {
   it("bypasses the shrink guard if the source is not listed and has nodes", () => {
     const accepts = readAcceptance({}).acceptance;
     const target = { ...B, accepts };
-    assert.equal(pair(hub({ a: A, b: target }), "a", "b").removeAtOnce, true);
-    assert.equal(pair(hub({ a: { ...A, nodes: [] }, b: target }), "a", "b").removeAtOnce, undefined);
+    assert.equal(pair(planInput({ a: A, b: target }), "a", "b").removeAtOnce, true);
+    assert.equal(pair(planInput({ a: { ...A, nodes: [] }, b: target }), "a", "b").removeAtOnce, undefined);
   });
 
   it("reports an invalid CIDR in its list, and does not bypass the shrink guard", () => {
     const planOf = (text: string) => {
       const accepts = readAcceptance({ a: text }).acceptance;
-      return pair(hub({ a: A, b: { ...B, accepts } }), "a", "b");
+      return pair(planInput({ a: A, b: { ...B, accepts } }), "a", "b");
     };
     const invalid = planOf("10.1.0.0.0/16");
     assert.deepEqual([invalid.peers.size, invalid.removeAtOnce], [0, undefined]);
@@ -224,7 +224,7 @@ describe("a target that accepts nothing from a source", () => {
 
   it("does not bypass the shrink guard just because the only current node is not accepted", () => {
     const accepts = readAcceptance({ a: "10.1.2.0/24" }).acceptance;
-    const { peers, problems, removeAtOnce } = pair(hub({ a: A, b: { ...B, accepts } }), "a", "b");
+    const { peers, problems, removeAtOnce } = pair(planInput({ a: A, b: { ...B, accepts } }), "a", "b");
     assert.deepEqual([peers.size, new Set(reasonsOf(problems))], [0, new Set(["NotAccepted"])]);
     assert.equal(removeAtOnce, undefined);
   });
@@ -232,7 +232,7 @@ describe("a target that accepts nothing from a source", () => {
 
 describe("two meshes that join the same two clusters", () => {
   it("leave the pair to the older mesh; the newer one reports a conflict and removes its Peers", () => {
-    const input = hub({ a: A, b: B });
+    const input = planInput({ a: A, b: B });
     const clusters = [entry("a", A.networks), entry("b", B.networks)];
     const newer = mesh({ name: "again", createdAt: "2026-02-01T00:00:00Z", clusters });
     const both = { ...input, meshes: [newer, ...input.meshes] };
@@ -242,7 +242,7 @@ describe("two meshes that join the same two clusters", () => {
   });
 
   it("leave the pair to the newer mesh if its Peers already exist", () => {
-    const input = hub({ a: A, b: B });
+    const input = planInput({ a: A, b: B });
     const clusters = [entry("a", A.networks), entry("b", B.networks)];
     const newer = mesh({ name: "again", createdAt: "2026-02-01T00:00:00Z", clusters });
     const holderOf = (target: string, text: string) => {
@@ -267,14 +267,14 @@ describe("two meshes that join the same two clusters", () => {
     const withoutKey = node({ ...A1, key: undefined });
     const another = node({ ...A1, name: "x1", key: key(30), pods: ["10.9.1.0/24"] });
     for (const seen of [withoutKey, another]) {
-      const input = hub({ a: { ...A, nodes: [seen] }, b: B });
+      const input = planInput({ a: { ...A, nodes: [seen] }, b: B });
       const both = { ...input, meshes: [...input.meshes, newer], holderOf };
       assert.equal(pair(both, "a", "b", "kilo/again").removeAtOnce, undefined);
     }
   });
 
   it("leave the pair to the newer mesh if the older one's entry does not match its cluster", () => {
-    const input = hub({ a: A, b: { ...B, entry: { allowedNetworks: ["10.9.0.0/16"] } } });
+    const input = planInput({ a: A, b: { ...B, entry: { allowedNetworks: ["10.9.0.0/16"] } } });
     const clusters = [entry("a", A.networks), entry("b", B.networks)];
     const newer = mesh({ name: "again", createdAt: "2026-02-01T00:00:00Z", clusters });
     const both = { ...input, meshes: [...input.meshes, newer] };
@@ -283,13 +283,13 @@ describe("two meshes that join the same two clusters", () => {
     const { members = [] } = planClusters(both).meshes.get("kilo/mesh") ?? {};
     assert.deepEqual([...(members[0]?.targets.keys() ?? [])], [], "a mismatched cluster gets no Peers");
     assert.deepEqual(
-      members[1]?.deserted?.map(({ text }) => text),
+      members[1]?.mismatchedNetworks?.map(({ text }) => text),
       ["10.9.0.0/16"],
     );
   });
 
   it("leave the pair to a blocked older mesh only if its status records both clusters", () => {
-    const input = hub({ a: A, b: B });
+    const input = planInput({ a: A, b: B });
     const clusters = [entry("a", A.networks), entry("b", B.networks)];
     const newer = mesh({ name: "again", createdAt: "2026-02-01T00:00:00Z", clusters });
     const sizeBeside = (status: ClusterMeshStatus) => {

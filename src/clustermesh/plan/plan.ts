@@ -79,7 +79,7 @@ export function planClusters(input: PlanInput, previous?: ClustersPlan): Cluster
 
 export interface MeshReview {
   /** Each of these would block the mesh. */
-  readonly /*@rename faults=errors*/ faults: readonly SpecError[];
+  readonly errors: readonly SpecError[];
   readonly warnings: readonly string[];
 }
 
@@ -89,11 +89,11 @@ export interface MeshReview {
  */
 export function reviewMesh(object: ClusterMeshObject): MeshReview {
   const errors = validateMesh(object);
-  if (errors.length > 0 || isBeingDeleted(object)) return { faults: errors, warnings: [] };
+  if (errors.length > 0 || isBeingDeleted(object)) return { errors, warnings: [] };
   const mesh = parseMesh(object);
   const overlaps = [...findBlockedMeshes([mesh]).values()];
   return {
-    faults: overlaps.map(({ message }) => ({ field: "spec.clusters", message })),
+    errors: overlaps.map(({ message }) => ({ field: "spec.clusters", message })),
     warnings: mesh.members.flatMap(({ name, warnings }) =>
       warnings.map(({ message }) => `cluster ${name}: ${message}`),
     ),

@@ -4,15 +4,15 @@ import { describe, it } from "node:test";
 import fc from "fast-check";
 import { containsAddress, overlaps, parseAddress, parsePrefix } from "../../ip/index.ts";
 import { inputs, plain, RUNS, withStatus } from "./arbitraries.test-kit.ts";
-import type { ClusterId, PlanInput, WantedPeer } from "./model.ts";
+import type { ClusterId, DesiredPeer, PlanInput } from "./model.ts";
 import { idOf } from "./plan.test-kit.ts";
 import { type ClustersPlan, planClusters } from "./plan.ts";
 
 /** The desired Peers of all meshes and sources, by target. */
 function peersByTarget(
   input: PlanInput,
-): Map<ClusterId, { readonly source: string; readonly peer: WantedPeer }[]> {
-  const found = new Map<ClusterId, { source: string; peer: WantedPeer }[]>();
+): Map<ClusterId, { readonly source: string; readonly peer: DesiredPeer }[]> {
+  const found = new Map<ClusterId, { source: string; peer: DesiredPeer }[]>();
   for (const [id, { members }] of planClusters(input).meshes) {
     for (const { name, targets } of members) {
       for (const [target, { peers }] of targets) {

@@ -2,13 +2,13 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { fleet, fleetNode, withNode } from "./fleet.test-kit.ts";
-import type { WantedPeer } from "./model.ts";
+import type { DesiredPeer } from "./model.ts";
 import { idOf } from "./plan.test-kit.ts";
 import { type ClustersPlan, planClusters } from "./plan.ts";
 
-const SIZE = { clusters: 20, nodes: 50, places: 5 };
+const SIZE = { clusters: 20, nodes: 50, locations: 5 };
 
-function peersIn({ meshes }: ClustersPlan): WantedPeer[] {
+function peersIn({ meshes }: ClustersPlan): DesiredPeer[] {
   const members = [...meshes.values()].flatMap((mesh) => mesh.members);
   return members.flatMap(({ targets }) => [...targets.values()].flatMap(({ peers }) => [...peers.values()]));
 }
@@ -17,7 +17,7 @@ describe("twenty clusters of fifty nodes", () => {
   for (const granularity of ["location", "full"] as const) {
     it(`${granularity}: all targets share each Peer object, and changing one node replaces one Peer`, () => {
       const size = { ...SIZE, granularity };
-      const segments = SIZE.clusters * (granularity === "full" ? SIZE.nodes : SIZE.places);
+      const segments = SIZE.clusters * (granularity === "full" ? SIZE.nodes : SIZE.locations);
       const input = fleet(size);
       const first = planClusters(input);
       const before = new Set(peersIn(first));

@@ -11,7 +11,7 @@ import {
   formatTime,
   truncateMessage,
 } from "./conditions.ts";
-import type { PairWork, StatusInput } from "./input.ts";
+import type { PairSyncStatus, StatusInput } from "./input.ts";
 import { credentialProblems, reachability, readiness } from "./readiness.ts";
 
 const NOT_CONTACTED: ConditionState = {
@@ -29,8 +29,8 @@ export function clusterStatus(entry: ClusterEntry, input: StatusInput): ClusterS
   const roles = exported ?? previous;
   const targets = (mesh.spec?.clusters ?? [])
     .filter(({ name }) => name !== entry.name)
-    .map(({ name }) => ({ name, sync: input.workOf(entry.name, name) }));
-  const peerCounts = targets.flatMap(({ sync }) => sync?.standing ?? []);
+    .map(({ name }) => ({ name, sync: input.syncStatusOf(entry.name, name) }));
+  const peerCounts = targets.flatMap(({ sync }) => sync?.upToDate ?? []);
   const problems = member?.exported && groupProblems(problemsOf(member, input));
   return {
     name: entry.name,
@@ -80,7 +80,7 @@ function reachableCondition(
   previous: ClusterStatus | undefined,
   input: StatusInput,
 ): Condition {
-  const state = reachability(input.sightOf(name), input.now);
+  const state = reachability(input.connectionOf(name), input.now);
   const last = findCondition(previous, "Reachable");
   if (state === undefined && last !== undefined) return last;
   return buildCondition("Reachable", state ?? NOT_CONTACTED, previous, input);
@@ -89,7 +89,7 @@ function reachableCondition(
 /** A controller that found nothing to write does not know when the Peers were synced, and keeps that time. */
 function targetStatus(
   name: string,
-  sync: PairWork | undefined,
+  sync: PairSyncStatus | undefined,
   previous: ClusterStatus | undefined,
 ): TargetStatus {
   const last = previous?.targets?.find((target) => target.name === name);
@@ -97,7 +97,7 @@ function targetStatus(
   const { heldBack, syncedAt, error } = sync;
   return {
     name,
-    peers: sync.standing,
+    peers: sync.upToDate,
     ...omitEmpty("synced", syncedAt === undefined ? last?.synced : formatTime(syncedAt)),
     ...omitEmpty("held", heldBack === 0 ? undefined : heldBack),
     ...omitEmpty("error", error === undefined ? undefined : truncateMessage(error)),
@@ -107,19 +107,19 @@ function targetStatus(
 function* problemsOf(member: MemberPlan, input: StatusInput): Iterable<Problem> {
   yield* member.warnings;
   yield* member.exported?.skipped ?? [];
-  yield* credentialProblems(input.sightOf(member.name), input.now);
+  yield* credentialProblems(input.connectionOf(member.name), input.now);
   for (const [target, { problems }] of member.targets) {
     yield* problems;
-    const sync = input.workOf(member.name, target);
+    const sync = input.syncStatusOf(member.name, target);
     yield* sync?.conflicts ?? [];
     if (sync !== undefined && sync.heldBack > 0) yield postponedRemoval(member, target, sync.heldBack);
   }
 }
 
 /** With a wrong kubeconfig, the message must not suggest removing the Peers of the right cluster. */
-function postponedRemoval({ name, deserted }: MemberPlan, target: string, count: number): Problem {
+function postponedRemoval({ name, mismatchedNetworks }: MemberPlan, target: string, count: number): Problem {
   const until =
-    deserted === undefined
+    mismatchedNetworks === undefined
       ? `until a later Node list confirms their removal; annotate the ClusterMesh with ${CONFIRM_REMOVAL}=${name} to remove them now`
       : `while no node of ${name} has a pod CIDR in its allowedNetworks; correct its kubeconfig or its allowedNetworks`;
   return { reason: "RemovalHeld", message: `${count} Peers in ${target} are kept ${until}` };

@@ -29,7 +29,7 @@ function lastEvents(...steps: readonly StatusOverrides[]): string[] {
 describe("meshEvents", () => {
   const overlap: StatusOverrides = { blocked: { reason: "CIDROverlap", message: "10.0.0.0/16 is o's" } };
   const failing: StatusOverrides = { syncs: { "b>c": { error: "403" } } };
-  const writing: StatusOverrides = { syncs: { "b>c": { standing: 1 } } };
+  const writing: StatusOverrides = { syncs: { "b>c": { upToDate: 1 } } };
   const ready = "Normal Reconciled Reconcile: all clusters reconciled successfully";
   const table: Record<string, [StatusOverrides[], string[]]> = {
     "reports a new mesh that is ready": [[{}], [ready]],

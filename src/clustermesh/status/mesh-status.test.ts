@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import type { ClusterSight, PairWork } from "./input.ts";
+import type { ClusterConnectionStatus, PairSyncStatus } from "./input.ts";
 import { meshStatus } from "./mesh-status.ts";
 import { conditionText, NOW, type StatusOverrides, statusInput } from "./status.test-kit.ts";
 
@@ -61,19 +61,19 @@ describe("the status of a mesh", () => {
       "False SpecInvalid: two clusters are local",
     ],
     "a cluster is unreachable": [
-      { connections: { b: { live: false, heardAt: NOW - 60 } } },
+      { connections: { b: { live: false, lastContactAt: NOW - 60 } } },
       "False ClusterUnreachable: b: unreachable since 2026-11-30T23:59:00Z",
     ],
     "a cluster has been unreachable for less than a minute": [
-      { connections: { b: { live: false, heardAt: NOW - 59 } } },
+      { connections: { b: { live: false, lastContactAt: NOW - 59 } } },
       "True Reconciled: all clusters reconciled successfully",
     ],
     "a credential has expired": [
-      { connections: { b: { live: false, heardAt: NOW - 99, credentialEndsAt: NOW - 99 } } },
+      { connections: { b: { live: false, lastContactAt: NOW - 99, credentialExpiresAt: NOW - 99 } } },
       "False CredentialExpired: b: its credential expired at 2026-11-30T23:58:21Z; join it again (kgctl clustermesh join)",
     ],
     "all other clusters are unreachable": [
-      { connections: { b: { live: false, heardAt: 0 }, c: { live: false, heardAt: 0 } } },
+      { connections: { b: { live: false, lastContactAt: 0 }, c: { live: false, lastContactAt: 0 } } },
       "False ClusterUnreachable: b: unreachable since 1970-01-01T00:00:00Z (and 2 more of 3 clusters)",
     ],
     "all nodes of a cluster are skipped": [
@@ -95,12 +95,12 @@ describe("the status of a mesh", () => {
       "False NotAccepted: b: c gets none of its Peers: c refuses all",
     ],
     "writing fails": [
-      { syncs: { "b>c": { standing: 0, error: "403 forbidden" } } },
+      { syncs: { "b>c": { upToDate: 0, error: "403 forbidden" } } },
       "False PeersNotWritten: b: cannot write to c: 403 forbidden",
     ],
     "another owner has a Peer's name": [
       {
-        syncs: { "c>a": { standing: 1, conflicts: [{ reason: "Conflict", message: "m--c--1 is x's" }] } },
+        syncs: { "c>a": { upToDate: 1, conflicts: [{ reason: "Conflict", message: "m--c--1 is x's" }] } },
       },
       "False Conflict: c: in a: m--c--1 is x's",
     ],
@@ -109,7 +109,7 @@ describe("the status of a mesh", () => {
       "False Conflict: c: in a: the laptop has the key of 1",
     ],
     "Peers are being written": [
-      { syncs: { "c>a": { standing: 1 } } },
+      { syncs: { "c>a": { upToDate: 1 } } },
       "False WritingPeers: c: its Peers are being written",
     ],
     "a pair has not been compared yet": [
@@ -127,7 +127,7 @@ describe("the status of a mesh", () => {
   }
 
   it("has separate Ready and Reachable conditions for each cluster", () => {
-    const unreachable: ClusterSight = { live: false, heardAt: 0 };
+    const unreachable: ClusterConnectionStatus = { live: false, lastContactAt: 0 };
     const status = meshStatus(statusInput({ connections: { b: unreachable, c: unreachable } }));
     assert.equal(
       conditionText(status, "Ready", "a"),
@@ -184,7 +184,7 @@ describe("a status update", () => {
   });
 
   it("stays ready while a new Peer is written, but only for the previous generation", () => {
-    const writing: StatusOverrides = { ...later, mesh: { generation: 2 }, syncs: { "b>c": { wanted: 3 } } };
+    const writing: StatusOverrides = { ...later, mesh: { generation: 2 }, syncs: { "b>c": { desired: 3 } } };
     const status = meshStatus(statusInput(writing));
     const ready = status.conditions?.[0];
     assert.deepEqual([ready?.status, ready?.observedGeneration, status.peersReady], ["True", 1, "12/13"]);
@@ -220,10 +220,10 @@ describe("problems in a status", () => {
   });
 
   it("include a credential in the last quarter of its lifetime", () => {
-    const connection = (left: number): ClusterSight => ({
+    const connection = (left: number): ClusterConnectionStatus => ({
       live: true,
-      credentialSince: NOW + left - 4000,
-      credentialEndsAt: NOW + left,
+      credentialIssuedAt: NOW + left - 4000,
+      credentialExpiresAt: NOW + left,
     });
     const problemsWith = (left: number) =>
       meshStatus(statusInput({ connections: { a: connection(left) } })).clusters?.[0]?.problems?.map(
@@ -233,7 +233,7 @@ describe("problems in a status", () => {
   });
 
   it("include a credential with an unknown issue time in its last week", () => {
-    const connection: ClusterSight = { live: true, credentialEndsAt: NOW + 6 * 86_400 };
+    const connection: ClusterConnectionStatus = { live: true, credentialExpiresAt: NOW + 6 * 86_400 };
     const [problem] =
       meshStatus(statusInput({ connections: { a: connection } })).clusters?.[0]?.problems ?? [];
     assert.equal(problem?.reason, "CredentialEnds");
@@ -254,14 +254,14 @@ describe("problems in a status", () => {
       name: `c${index}`,
       allowedNetworks: ["10.0.0.0/8"],
     }));
-    const failing = (): PairWork => ({
-      standing: 0,
-      wanted: 1,
+    const failing = (): PairSyncStatus => ({
+      upToDate: 0,
+      desired: 1,
       heldBack: 0,
       conflicts: [],
       error: "x".repeat(1000),
     });
-    const huge = meshStatus({ ...base, mesh: { ...base.mesh, spec: { clusters } }, workOf: failing });
+    const huge = meshStatus({ ...base, mesh: { ...base.mesh, spec: { clusters } }, syncStatusOf: failing });
     assert.ok(JSON.stringify(huge).length < 1_000_000);
     assert.equal(huge.clusters?.length, 128);
   });

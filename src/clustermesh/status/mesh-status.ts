@@ -85,7 +85,7 @@ function peersReady(clusters: readonly ClusterStatus[], input: StatusInput): str
   for (const { name: source, targets = [] } of clusters) {
     for (const { name: target, peers } of targets) {
       upToDate += peers;
-      desired += input.workOf(source, target)?.wanted ?? peers;
+      desired += input.syncStatusOf(source, target)?.desired ?? peers;
     }
   }
   return `${upToDate}/${desired}`;

@@ -2,7 +2,7 @@
 import { CLUSTERMESH_ENDPOINT } from "../api/names.ts";
 import type { MemberPlan, Problem } from "../plan/model.ts";
 import { type ConditionState, formatTime } from "./conditions.ts";
-import type { ClusterSight, StatusInput } from "./input.ts";
+import type { ClusterConnectionStatus, StatusInput } from "./input.ts";
 
 /** Broken watches reconnect within seconds. This is the timeout that Kilo's agents use for nodes. */
 const UNREACHABLE_AFTER_SECONDS = 60;
@@ -11,18 +11,22 @@ const UNREACHABLE_AFTER_SECONDS = 60;
 const MAX_EXPIRY_WARNING_SECONDS = 7 * 86_400;
 
 /** The state of the `Reachable` condition, or undefined while it is unknown. */
-export function reachability(connection: ClusterSight | undefined, now: number): ConditionState | undefined {
+export function reachability(
+  connection: ClusterConnectionStatus | undefined,
+  now: number,
+): ConditionState | undefined {
   if (connection === undefined) return undefined;
-  const { live, heardAt, error, credentialEndsAt } = connection;
-  if (live || (heardAt !== undefined && now - heardAt < UNREACHABLE_AFTER_SECONDS)) {
+  const { live, lastContactAt, error, credentialExpiresAt } = connection;
+  if (live || (lastContactAt !== undefined && now - lastContactAt < UNREACHABLE_AFTER_SECONDS)) {
     return { status: "True", reason: "ClusterReached", message: "its nodes are being watched" };
   }
-  if (heardAt === undefined && error === undefined) return undefined;
-  if (credentialEndsAt !== undefined && credentialEndsAt <= now) {
-    const message = `its credential expired at ${formatTime(credentialEndsAt)}; join it again (kgctl clustermesh join)`;
+  if (lastContactAt === undefined && error === undefined) return undefined;
+  if (credentialExpiresAt !== undefined && credentialExpiresAt <= now) {
+    const message = `its credential expired at ${formatTime(credentialExpiresAt)}; join it again (kgctl clustermesh join)`;
     return { status: "False", reason: "CredentialExpired", message };
   }
-  const since = heardAt === undefined ? "never reached" : `unreachable since ${formatTime(heardAt)}`;
+  const since =
+    lastContactAt === undefined ? "never reached" : `unreachable since ${formatTime(lastContactAt)}`;
   const message = error === undefined ? since : `${since}: ${error.message}`;
   return { status: "False", reason: error?.reason ?? "ClusterUnreachable", message };
 }
@@ -31,8 +35,8 @@ export function reachability(connection: ClusterSight | undefined, now: number):
  * Credentials are renewed halfway through their lifetime, so one that reaches its last quarter needs
  * attention. The warning starts at most a week before it expires.
  */
-export function credentialProblems(connection: ClusterSight | undefined, now: number): Problem[] {
-  const { credentialSince: issuedAt, credentialEndsAt: expiresAt } = connection ?? {};
+export function credentialProblems(connection: ClusterConnectionStatus | undefined, now: number): Problem[] {
+  const { credentialIssuedAt: issuedAt, credentialExpiresAt: expiresAt } = connection ?? {};
   if (expiresAt === undefined || expiresAt <= now) return [];
   const quarter = issuedAt === undefined ? Number.POSITIVE_INFINITY : (expiresAt - issuedAt) / 4;
   if (expiresAt - now >= Math.min(quarter, MAX_EXPIRY_WARNING_SECONDS)) return [];
@@ -57,19 +61,19 @@ export function readiness(name: string, member: MemberPlan | undefined, input: S
   const { mesh, plan, now } = input;
   if (mesh.metadata.deletionTimestamp !== undefined) return REMOVING;
   if (plan.blocked !== undefined) return notReady(plan.blocked.reason, plan.blocked.message);
-  const reachable = reachability(input.sightOf(name), now);
+  const reachable = reachability(input.connectionOf(name), now);
   if (reachable?.status === "False") return reachable;
   if (reachable === undefined || member?.exported === undefined) return NOT_CHECKED;
   return checkSource(member) ?? checkTargets(member, input);
 }
 
 /** Explains why no target gets any Peer of this cluster, if that is the case. */
-function checkSource({ exported, targets, deserted }: MemberPlan): ConditionState | undefined {
+function checkSource({ exported, targets, mismatchedNetworks }: MemberPlan): ConditionState | undefined {
   const pairs = [...targets.values()];
   if (pairs.some(({ peers }) => peers.size > 0)) return undefined;
   const skipped = exported?.skipped ?? [];
   if (skipped[0] !== undefined) {
-    const hint = deserted !== undefined ? "; is this another cluster's kubeconfig?" : "";
+    const hint = mismatchedNetworks !== undefined ? "; is this another cluster's kubeconfig?" : "";
     return notReady(
       "NoUsableNode",
       `all of its nodes are skipped (${skipped.length})${hint}: ${skipped[0].message}`,
@@ -85,13 +89,13 @@ function checkSource({ exported, targets, deserted }: MemberPlan): ConditionStat
 
 /** Ignores unreachable and mismatched targets, which report that in their own conditions. */
 function checkTargets(member: MemberPlan, input: StatusInput): ConditionState {
-  const reachableStatus = (name: string) => reachability(input.sightOf(name), input.now)?.status;
+  const reachableStatus = (name: string) => reachability(input.connectionOf(name), input.now)?.status;
   const pairs = [...member.targets]
     .filter(([target]) => reachableStatus(target) === "True")
-    .map(([target, plan]) => ({ target, plan, sync: input.workOf(member.name, target) }));
+    .map(([target, plan]) => ({ target, plan, sync: input.syncStatusOf(member.name, target) }));
   if (pairs.length === 0) {
-    const isAlone = input.plan.members.every(({ name, deserted }) => {
-      return name === member.name || deserted !== undefined || reachableStatus(name) === "False";
+    const isAlone = input.plan.members.every(({ name, mismatchedNetworks }) => {
+      return name === member.name || mismatchedNetworks !== undefined || reachableStatus(name) === "False";
     });
     return isAlone ? notReady("NoOtherCluster", "no other cluster can be reached") : NOT_CHECKED;
   }
@@ -118,7 +122,9 @@ function checkTargets(member: MemberPlan, input: StatusInput): ConditionState {
     );
   }
   if (pairs.some(({ sync }) => sync === undefined)) return NOT_CHECKED;
-  return pairs.every(({ sync }) => sync !== undefined && sync.standing >= sync.wanted) ? RECONCILED : WRITING;
+  return pairs.every(({ sync }) => sync !== undefined && sync.upToDate >= sync.desired)
+    ? RECONCILED
+    : WRITING;
 }
 
 function notReady(reason: ConditionState["reason"], message: string): ConditionState {

@@ -1,8 +1,8 @@
 /** Status input for a healthy mesh of three clusters. Tests override the parts that they care about. */
 import type { PublicKey } from "../../wireguard/index.ts";
 import type { ClusterMeshObject, ClusterMeshStatus, Condition } from "../api/types.ts";
-import type { ExportSummary, MemberPlan, MeshPlan, PairPlan, WantedPeer } from "../plan/model.ts";
-import type { ClusterSight, PairWork, StatusInput } from "./input.ts";
+import type { DesiredPeer, ExportSummary, MemberPlan, MeshPlan, PairPlan } from "../plan/model.ts";
+import type { ClusterConnectionStatus, PairSyncStatus, StatusInput } from "./input.ts";
 
 /** 2026-12-01T00:00:00Z */
 export const NOW = 1_796_083_200;
@@ -16,10 +16,10 @@ export interface StatusOverrides {
   readonly blocked?: MeshPlan["blocked"];
   readonly exported?: Readonly<Record<string, Partial<ExportSummary> | undefined>>;
   readonly warnings?: Readonly<Record<string, MemberPlan["warnings"]>>;
-  readonly connections?: Readonly<Record<string, ClusterSight | undefined>>;
+  readonly connections?: Readonly<Record<string, ClusterConnectionStatus | undefined>>;
   /** Keyed by `source>target`, like `syncs`. */
   readonly pairs?: Readonly<Record<string, Partial<PairPlan>>>;
-  readonly syncs?: Readonly<Record<string, Partial<PairWork> | undefined>>;
+  readonly syncs?: Readonly<Record<string, Partial<PairSyncStatus> | undefined>>;
   readonly now?: number;
 }
 
@@ -33,11 +33,11 @@ export function statusInput(overrides: StatusOverrides = {}): StatusInput {
   return {
     mesh: { metadata, spec: { clusters }, status: overrides.status },
     plan: { blocked, members: NAMES.map((name) => memberPlan(name, overrides)) },
-    sightOf: (name) => (name in connections ? connections[name] : { live: true, heardAt: now }),
-    workOf: (source, target) => {
+    connectionOf: (name) => (name in connections ? connections[name] : { live: true, lastContactAt: now }),
+    syncStatusOf: (source, target) => {
       const pair = `${source}>${target}`;
       if (pair in syncs && syncs[pair] === undefined) return undefined;
-      return { standing: 2, wanted: 2, heldBack: 0, syncedAt: NOW - 100, conflicts: [], ...syncs[pair] };
+      return { upToDate: 2, desired: 2, heldBack: 0, syncedAt: NOW - 100, conflicts: [], ...syncs[pair] };
     },
     now,
   };
@@ -58,7 +58,7 @@ function memberPlan(name: string, { exported = {}, pairs = {}, warnings = {} }: 
   };
 }
 
-function twoPeers(source: string): ReadonlyMap<string, WantedPeer> {
+function twoPeers(source: string): ReadonlyMap<string, DesiredPeer> {
   const names = [`m--${source}--1`, `m--${source}--2`];
   return new Map(names.map((name) => [name, { name, publicKey: name as PublicKey, text: "{}" }]));
 }

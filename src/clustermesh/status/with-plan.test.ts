@@ -37,10 +37,10 @@ function planned(meshes: readonly ClusterMeshObject[], isPublic = true) {
     const status = meshStatus({
       mesh: object,
       plan: meshPlan,
-      sightOf: () => ({ live: true }),
-      workOf: (source, target) => {
-        const wanted = desiredCount(source, target);
-        return { wanted, standing: wanted, heldBack: 0, conflicts: [] };
+      connectionOf: () => ({ live: true }),
+      syncStatusOf: (source, target) => {
+        const desired = desiredCount(source, target);
+        return { desired, upToDate: desired, heldBack: 0, conflicts: [] };
       },
       now: NOW,
     });

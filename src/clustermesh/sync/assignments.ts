@@ -3,13 +3,13 @@ import type { ClusterEntry, ClusterMeshObject } from "../api/types.ts";
 import {
   type ClusterId,
   type ClustersPlan,
-  canBe,
+  createOrphanCheck,
+  type DesiredPairState,
+  desiredPairState,
   type MemberPlan,
+  mayMatchEntry,
   meshIdOf,
-  NOTHING_AT_ALL,
-  type PairWish,
-  strayFinder,
-  wishOf,
+  REMOVE_ALL_PEERS,
 } from "../plan/index.ts";
 import type { ClusterSource } from "../sources/source.ts";
 import { idOfEntry, inventoryOf, isDeleting } from "./inventory.ts";
@@ -17,7 +17,7 @@ import type { Owners } from "./ownership.ts";
 import type { PeerSink } from "./sink.ts";
 
 /** The Peers that one target cluster must hold for one member of one mesh. */
-export interface Assignment extends PairWish {
+export interface Assignment extends DesiredPairState {
   /** Identifies the pair. */
   readonly key: string;
   readonly mesh: { readonly name: string; readonly uid: string };
@@ -90,7 +90,9 @@ export class Assigner {
     const pair = { mesh: referenceTo(mesh), source: member.name, nodeList };
     const group = [...member.targets].flatMap(([name, plan]) => {
       const target = clusters.get(ids.get(name) ?? "")?.sink;
-      return target === undefined ? [] : assignment(owners, { ...pair, target }, wishOf(member, plan));
+      return target === undefined
+        ? []
+        : assignment(owners, { ...pair, target }, desiredPairState(member, plan));
     });
     this.#cache.set(member, { owners, listedAt, group });
     return group;
@@ -100,7 +102,7 @@ export class Assigner {
 function assignment(
   owners: Owners,
   { mesh, source, target, nodeList }: Pick<Assignment, "mesh" | "source" | "target"> & Partial<Assignment>,
-  desired: PairWish,
+  desired: DesiredPairState,
 ): Assignment {
   const adopts = owners.ownerOf({ mesh: mesh.name, source }, target.id) === mesh.uid;
   return { key: `${mesh.uid} ${source} ${target.id}`, mesh, source, target, adopts, nodeList, ...desired };
@@ -109,7 +111,7 @@ function assignment(
 /** Removes the Peers of a mesh whose entry is gone, or all of them if the mesh is being deleted. */
 function strayCleanups(mesh: ClusterMeshObject, input: AssignmentInput): AssignmentGroup {
   const { owners, plan, clusters } = input;
-  const isStray = strayFinder(mesh, plan.meshes.get(meshIdOf(mesh)));
+  const isStray = createOrphanCheck(mesh, plan.meshes.get(meshIdOf(mesh)));
   return [...inventoryOf(mesh).clusters].flatMap((id) => {
     const cluster = clusters.get(id);
     const target = cluster?.sink;
@@ -120,7 +122,7 @@ function strayCleanups(mesh: ClusterMeshObject, input: AssignmentInput): Assignm
     );
     if (strays.length === 0 || !mayRemoveStrays(cluster, entry, mesh, input)) return [];
     return strays.map(({ source = "" }) =>
-      assignment(owners, { mesh: referenceTo(mesh), source, target }, NOTHING_AT_ALL),
+      assignment(owners, { mesh: referenceTo(mesh), source, target }, REMOVE_ALL_PEERS),
     );
   });
 }
@@ -132,7 +134,7 @@ function orphanCleanups({ owners, clusters }: AssignmentInput): AssignmentGroup 
     if (target?.peers === undefined) return [];
     return [...target.peers.groups()].flatMap(({ mesh: name, source = "", owner: uid }) =>
       owners.isDeleted(uid)
-        ? assignment(owners, { mesh: { name, uid }, source, target }, NOTHING_AT_ALL)
+        ? assignment(owners, { mesh: { name, uid }, source, target }, REMOVE_ALL_PEERS)
         : [],
     );
   });
@@ -148,7 +150,7 @@ function mayRemoveStrays(
   if (isDeleting(mesh)) return true;
   if (entry === undefined) return isStillMember(cluster, mesh, clusters) === false;
   const member = plan.meshes.get(meshIdOf(mesh))?.members.find(({ name }) => name === entry.name);
-  return member?.exported !== undefined && member.deserted === undefined;
+  return member?.exported !== undefined && member.mismatchedNetworks === undefined;
 }
 
 /**
@@ -164,7 +166,7 @@ export function isStillMember(
   const matches = (mesh.spec?.clusters ?? []).map((entry) => {
     const member = clusters.get(idOfEntry(mesh, entry));
     if (member === cluster) return true;
-    const hasOtherNetworks = nodes !== undefined && !canBe(entry, nodes);
+    const hasOtherNetworks = nodes !== undefined && !mayMatchEntry(entry, nodes);
     return isSameCluster(member?.source, cluster.source) ?? (hasOtherNetworks ? false : undefined);
   });
   if (matches.includes(true)) return true;

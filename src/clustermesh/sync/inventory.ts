@@ -3,8 +3,8 @@
  * removes the name of its Secret, so a controller that was down at the time could not find the Peers again.
  * An annotation therefore records each cluster from before its first Peer is written until its last is gone.
  */
-import { onceFor } from "../../mesh/index.ts";
-import { CLUSTERS, FINALIZER } from "../api/names.ts";
+import { memoizeByIdentity } from "../../mesh/index.ts";
+import { CLUSTER_INVENTORY, FINALIZER } from "../api/names.ts";
 import type { ClusterEntry, ClusterMeshObject } from "../api/types.ts";
 import { type ClusterId, clusterIdOf, namespaceOf } from "../plan/index.ts";
 
@@ -21,14 +21,14 @@ export interface Inventory {
   readonly isRegistered: boolean;
 }
 
-export const inventoryOf = onceFor((mesh: ClusterMeshObject): Inventory => {
+export const inventoryOf = memoizeByIdentity((mesh: ClusterMeshObject): Inventory => {
   const namespace = namespaceOf(mesh.metadata);
   const entries = new Map<ClusterId, ClusterEntry>();
   for (const entry of mesh.spec?.clusters ?? []) {
     const id = idOfEntry(mesh, entry);
     if (isValidItem(annotationItem(mesh, id)) && !entries.has(id)) entries.set(id, entry);
   }
-  const items = (mesh.metadata.annotations?.[CLUSTERS] ?? "").split(" ").filter(isValidItem);
+  const items = (mesh.metadata.annotations?.[CLUSTER_INVENTORY] ?? "").split(" ").filter(isValidItem);
   const recorded = new Set(items.map((item) => (item === LOCAL ? item : `${namespace}/${item}`)));
   return {
     entries,
@@ -58,7 +58,7 @@ export function inventoryPatch(mesh: ClusterMeshObject, ids: Iterable<ClusterId>
     metadata: {
       resourceVersion: mesh.metadata.resourceVersion,
       finalizers: items.length === 0 ? others : [...others, FINALIZER],
-      annotations: { [CLUSTERS]: items.length === 0 ? null : items.join(" ") },
+      annotations: { [CLUSTER_INVENTORY]: items.length === 0 ? null : items.join(" ") },
     },
   };
 }

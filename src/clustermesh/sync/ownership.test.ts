@@ -2,18 +2,18 @@ import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { describe, it } from "node:test";
 import { PEER_LABELS } from "../api/names.ts";
-import { type HeldPeer, readHeldPeer } from "../plan/index.ts";
+import { type ObservedPeer, parseObservedPeer } from "../plan/index.ts";
 import { foreignKeys, Owners } from "./ownership.ts";
 
 const OWNERS = new Owners([{ metadata: { name: "m", uid: "ours" } }]);
 
-function peer(name: string, owner?: string): HeldPeer {
+function peer(name: string, owner?: string): ObservedPeer {
   const labels = owner === undefined ? {} : { [PEER_LABELS.mesh]: "m", [PEER_LABELS.owner]: owner };
   const publicKey = createHash("sha256").update("key").digest("base64");
-  return readHeldPeer({ metadata: { name, labels }, spec: { allowedIPs: ["10.1.0.0/16"], publicKey } });
+  return parseObservedPeer({ metadata: { name, labels }, spec: { allowedIPs: ["10.1.0.0/16"], publicKey } });
 }
 
-function classify(...peers: readonly HeldPeer[]) {
+function classify(...peers: readonly ObservedPeer[]) {
   const keys = foreignKeys(peers, OWNERS, "local");
   return { foreign: [...keys.foreignKeys.values()], shared: [...(keys.sharedKeys ?? []).values()] };
 }

@@ -2,7 +2,13 @@
 import { compareBytes } from "../../mesh/index.ts";
 import type { PublicKey } from "../../wireguard/index.ts";
 import type { ClusterMeshObject } from "../api/types.ts";
-import { type ClusterId, type ClusterView, type HeldPeer, meshIdOf, type PeerOwner } from "../plan/index.ts";
+import {
+  type ClusterId,
+  type ClusterView,
+  meshIdOf,
+  type ObservedPeer,
+  type PeerOwner,
+} from "../plan/index.ts";
 import { inventoryOf } from "./inventory.ts";
 
 type MeshUid = string;
@@ -39,7 +45,7 @@ export class Owners {
    * across namespaces, so the match counts only if exactly one mesh of that name includes the cluster.
    */
   ownerOf(
-    { mesh, source, owner }: Pick<HeldPeer, "mesh" | "source" | "owner">,
+    { mesh, source, owner }: Pick<ObservedPeer, "mesh" | "source" | "owner">,
     target: ClusterId,
   ): MeshUid | undefined {
     if (owner !== undefined) return this.#meshes.has(owner) || this.isDeleted(owner) ? owner : undefined;
@@ -71,7 +77,7 @@ export type ForeignKeys = Pick<ClusterView, "foreignKeys" | "sharedKeys">;
  * add a Peer with such a key. If one of ours already has it, the Peer whose name sorts first keeps it, as in
  * the agents. Without that tie-break, two hubs that wrote at once would both withdraw and both return.
  */
-export function foreignKeys(peers: Iterable<HeldPeer>, owners: Owners, target: ClusterId): ForeignKeys {
+export function foreignKeys(peers: Iterable<ObservedPeer>, owners: Owners, target: ClusterId): ForeignKeys {
   const all = [...peers];
   const foreign = new Map(
     all.flatMap((peer) => {
@@ -94,7 +100,7 @@ export function foreignKeys(peers: Iterable<HeldPeer>, owners: Owners, target: C
 
 interface ClusterPeers {
   /** Undefined before the first complete list. */
-  readonly peers: { all(): Iterable<HeldPeer>; get(name: string): HeldPeer | undefined } | undefined;
+  readonly peers: { all(): Iterable<ObservedPeer>; get(name: string): ObservedPeer | undefined } | undefined;
 }
 
 interface ClaimIndexInput {
@@ -107,9 +113,9 @@ interface ClaimIndexInput {
  * Finds the current holder of a contested host address or public key, during one planning run. The index is
  * built on first use: most runs have no conflict, but a hostile cluster can contest every address.
  */
-export class /*@rename Holders=ClaimIndex*/ Holders {
+export class ClaimIndex {
   readonly #input: ClaimIndexInput;
-  #index: ReadonlyMap<string, readonly HeldPeer[]> | undefined;
+  #index: ReadonlyMap<string, readonly ObservedPeer[]> | undefined;
 
   constructor(input: ClaimIndexInput) {
     this.#input = input;
@@ -131,10 +137,10 @@ export class /*@rename Holders=ClaimIndex*/ Holders {
 }
 
 /** Equal Peers in different clusters are one interned object, so a single index for all clusters is small. */
-function indexByClaim(clusters: Iterable<ClusterPeers>): ReadonlyMap<string, readonly HeldPeer[]> {
-  const distinct = new Set<HeldPeer>();
+function indexByClaim(clusters: Iterable<ClusterPeers>): ReadonlyMap<string, readonly ObservedPeer[]> {
+  const distinct = new Set<ObservedPeer>();
   for (const { peers } of clusters) for (const peer of peers?.all() ?? []) distinct.add(peer);
-  const index = new Map<string, HeldPeer[]>();
+  const index = new Map<string, ObservedPeer[]>();
   for (const peer of distinct) {
     const addresses = [...peer.text.matchAll(/"([0-9a-f.:]+\/(?:32|128))"/g)].map(
       ([, address = ""]) => address,

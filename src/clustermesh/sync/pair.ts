@@ -1,13 +1,13 @@
 import { isForbidden, isNotFound, StatusError } from "../../kube/index.ts";
 import { type Clock, errorMessage } from "../../runtime/index.ts";
 import {
-  type HeldPeer,
-  type PairChanges,
-  pairChanges,
+  type DesiredPeer,
+  diffPeers,
+  type ObservedPeer,
+  type PeerDiff,
   type ShrinkGuard,
-  type WantedPeer,
 } from "../plan/index.ts";
-import type { PairWork } from "../status/index.ts";
+import type { PairSyncStatus } from "../status/index.ts";
 import type { Assignment } from "./assignments.ts";
 import type { ObservedPeers } from "./sink.ts";
 
@@ -29,7 +29,7 @@ export interface PairOptions {
 export class Pair {
   readonly #options: PairOptions;
   #assignment: Assignment;
-  #lastSync: { readonly assignment: Assignment; readonly status: PairWork } | undefined;
+  #lastSync: { readonly assignment: Assignment; readonly status: PairSyncStatus } | undefined;
   /** Monotonic time. Undefined while the target is in the desired state. */
   #behindSince: number | undefined;
   #guard: (ShrinkGuard & { readonly listedAt: number }) | undefined;
@@ -50,12 +50,18 @@ export class Pair {
   }
 
   /** Undefined until the target has been compared with the current assignment. */
-  get status(): PairWork | undefined {
+  get status(): PairSyncStatus | undefined {
     const { peers, target } = this.#assignment;
     const { error } = target;
     if (error !== undefined) {
-      const standing = this.#lastSync?.status.standing ?? 0;
-      return { standing, wanted: peers.size, heldBack: 0, error: errorMessage(error), conflicts: [] };
+      const upToDate = this.#lastSync?.status.upToDate ?? 0;
+      return {
+        upToDate,
+        desired: peers.size,
+        heldBack: 0,
+        error: errorMessage(error),
+        conflicts: [],
+      };
     }
     return this.#lastSync?.assignment.peers === peers ? this.#lastSync.status : undefined;
   }
@@ -79,13 +85,13 @@ export class Pair {
       assignment.peers === previous.peers &&
       assignment.adopts === previous.adopts &&
       assignment.removeAtOnce === previous.removeAtOnce &&
-      assignment.deserted === previous.deserted;
+      assignment.mismatchedNetworks === previous.mismatchedNetworks;
     if (isSame && !isRelisted && !this.#awaitsPlan) return false;
     this.#behindSince ??= this.#options.clock.elapsed();
     return true;
   }
 
-  isAffectedBy({ name, mesh, source }: HeldPeer): boolean {
+  isAffectedBy({ name, mesh, source }: ObservedPeer): boolean {
     const own = this.#assignment;
     return this.#hasConflicts || (mesh === own.mesh.name && source === own.source) || own.peers.has(name);
   }
@@ -108,9 +114,9 @@ export class Pair {
     const isComplete = upToDate + changes.conflicts.length >= desired.size;
     const isSynced = error === undefined && changes.heldBack.length === 0 && isComplete;
     const hasWritten = changes.apply.length + changes.remove.length > 0;
-    const status: PairWork = {
-      standing: upToDate,
-      wanted: desired.size,
+    const status: PairSyncStatus = {
+      upToDate,
+      desired: desired.size,
       heldBack: changes.heldBack.length,
       syncedAt: isSynced && hasWritten ? Math.floor(clock.now() / 1000) : this.#lastSync?.status.syncedAt,
       error: error === undefined ? undefined : errorMessage(error),
@@ -130,23 +136,24 @@ export class Pair {
     return !signal.aborted && this.#options.mayWrite() && this.#assignment.target.isWritable;
   }
 
-  #diff(observed: ObservedPeers): PairChanges {
-    const { mesh, source, target, adopts, peers, removeAtOnce, deserted, nodeList } = this.#assignment;
+  #diff(observed: ObservedPeers): PeerDiff {
+    const { mesh, source, target, adopts, peers, removeAtOnce, mismatchedNetworks, nodeList } =
+      this.#assignment;
     const listedAt = nodeList?.listedAt ?? 0;
     // The plan omits a Peer that was foreign when it was made. Do not delete it: the next plan adopts it.
-    const isHandedOver = (peer: HeldPeer) =>
+    const isHandedOver = (peer: ObservedPeer) =>
       peer.mesh === mesh.name && peer.source === source && target.isHandedOver(peer);
     const relevant = [...observed.relevantTo(mesh.name, source, peers)];
     const compared = relevant.filter((peer) => !isHandedOver(peer));
     this.#awaitsPlan = compared.length < relevant.length;
-    const changes = pairChanges({
+    const changes = diffPeers({
       mesh,
       source,
       adopts,
-      wanted: peers,
-      held: compared,
+      desired: peers,
+      observed: compared,
       removeAtOnce,
-      deserted,
+      mismatchedNetworks,
       guard: this.#guard,
       now: this.#options.clock.elapsed() / 1000,
       listedAt: listedAt / 1000,
@@ -167,14 +174,14 @@ export class Pair {
    * A key or prefix that moves between Peers must never be on both. Deletions therefore come first, then
    * updates one by one in the planned order, then creations. Resolves to the first error, if any.
    */
-  async #write(changes: PairChanges, observed: ObservedPeers, signal: AbortSignal): Promise<unknown> {
+  async #write(changes: PeerDiff, observed: ObservedPeers, signal: AbortSignal): Promise<unknown> {
     const { target } = this.#assignment;
     const failures = new WriteFailures();
     const attempt = async (write: () => Promise<void>) => {
       if (failures.shouldStop || !this.#canWrite(signal)) return;
       await write().catch((error: unknown) => failures.add(error));
     };
-    const apply = (peer: WantedPeer) => attempt(() => target.apply(peer, signal));
+    const apply = (peer: DesiredPeer) => attempt(() => target.apply(peer, signal));
 
     await target.writeLimit.runAll(changes.remove, (peer) => attempt(() => target.remove(peer, signal)));
     // A Peer that could not be deleted still holds its key.

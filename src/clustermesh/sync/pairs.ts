@@ -1,7 +1,7 @@
-import { Retries } from "../../kube/index.ts";
+import { ApiRetryPolicy } from "../../kube/index.ts";
 import { WorkQueue } from "../../runtime/index.ts";
 import type { Logger } from "../../telemetry/index.ts";
-import type { ClusterId, HeldPeer } from "../plan/index.ts";
+import type { ClusterId, ObservedPeer } from "../plan/index.ts";
 import type { AssignmentGroup } from "./assignments.ts";
 import { Pair, type PairOptions } from "./pair.ts";
 import type { PeerSink } from "./sink.ts";
@@ -26,7 +26,7 @@ export class Pairs {
     this.#queue = new WorkQueue<Pair>({
       clock: options.clock,
       reconcile: (pair, signal) => this.#reconcile(pair, signal),
-      retryPolicy: () => new Retries(options.random),
+      retryPolicy: () => new ApiRetryPolicy(options.random),
     });
     this.#queue.start();
   }
@@ -61,7 +61,7 @@ export class Pairs {
   }
 
   /** Queues the pairs that these Peers affect, or all pairs of the target if `peers` is undefined. */
-  peersChanged(target: PeerSink, peers: readonly HeldPeer[] | undefined): void {
+  peersChanged(target: PeerSink, peers: readonly ObservedPeer[] | undefined): void {
     for (const pair of this.#byTarget.get(target) ?? []) {
       if (peers === undefined || peers.some((peer) => pair.isAffectedBy(peer))) this.#queue.add(pair);
     }

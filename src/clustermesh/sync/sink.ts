@@ -1,5 +1,5 @@
 import type { Semaphore } from "../../runtime/index.ts";
-import type { ClusterId, HeldPeer, WantedPeer } from "../plan/index.ts";
+import type { ClusterId, DesiredPeer, ObservedPeer } from "../plan/index.ts";
 import type { ForeignKeys, Owners } from "./ownership.ts";
 
 /**
@@ -19,20 +19,20 @@ export interface PeerSink {
   /** The public keys of Peers that no mesh of this hub owns. Undefined while the first list is pending. */
   foreignKeys(owners: Owners): ForeignKeys | undefined;
   /** Whether `foreignKeys` last reported this Peer as foreign, and it now has no owner label. */
-  isHandedOver(peer: HeldPeer): boolean;
+  isHandedOver(peer: ObservedPeer): boolean;
   /** Creates or updates a Peer. `peers` reflects the write when the promise resolves. */
-  apply(peer: WantedPeer, signal: AbortSignal): Promise<void>;
+  apply(peer: DesiredPeer, signal: AbortSignal): Promise<void>;
   /** Deletes a Peer, unless its ownership has changed since it was observed. */
-  remove(peer: HeldPeer, signal: AbortSignal): Promise<void>;
+  remove(peer: ObservedPeer, signal: AbortSignal): Promise<void>;
 }
 
 export interface ObservedPeers {
-  get(name: string): HeldPeer | undefined;
-  all(): Iterable<HeldPeer>;
+  get(name: string): ObservedPeer | undefined;
+  all(): Iterable<ObservedPeer>;
   /** The Peers that have a mesh label, grouped by their labels. */
   groups(): Iterable<PeerGroup>;
   /** The Peers labelled with this mesh and source, and others whose name or key a desired Peer needs. */
-  relevantTo(mesh: string, source: string, desired: ReadonlyMap<string, WantedPeer>): Iterable<HeldPeer>;
+  relevantTo(mesh: string, source: string, desired: ReadonlyMap<string, DesiredPeer>): Iterable<ObservedPeer>;
 }
 
 /** Peers with the same mesh, source and owner labels. */
@@ -40,5 +40,5 @@ export interface PeerGroup {
   readonly mesh: string;
   readonly source: string | undefined;
   readonly owner: string | undefined;
-  readonly peers: readonly HeldPeer[];
+  readonly peers: readonly ObservedPeer[];
 }

@@ -15,7 +15,7 @@ export interface ReflectorOptions<T, Raw extends KubeObject = RawObject> {
    * Returns the name held by a projection of a cluster-scoped object, for use as its key. Reflectors that
    * share equal projections then share the key strings too, which saves megabytes.
    */
-  readonly /*@rename nameOf=keyOf*/ nameOf?: ((projection: T) => string) | undefined;
+  readonly keyOf?: ((projection: T) => string) | undefined;
   /** Called for each change in the store, even before the first `onSynced`. Must not throw. */
   readonly onChange?: ((change: Change<T>) => void) | undefined;
   /** Called after each complete list, once its changes have been reported. */
@@ -69,7 +69,7 @@ export interface Reflector<T> {
   /** The monotonic time of the last complete list. */
   readonly listedAt: number | undefined;
   /** When a list or watch last received data, in Unix milliseconds. */
-  readonly /*@rename heardAt=lastContactAt*/ heardAt: number | undefined;
+  readonly lastContactAt: number | undefined;
   /** The last error. A successful list or watch clears it. */
   readonly lastError: unknown;
   /** Idempotent. After `stop`, it resumes from the last resource version. */

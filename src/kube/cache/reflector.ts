@@ -4,7 +4,7 @@ import { type Clock, sleep, systemClock } from "../../runtime/index.ts";
 import { DEFAULT_PAGE_SIZE } from "../client/client.ts";
 import { isExpired, StatusError } from "../errors.ts";
 import { isOlderVersion, type KubeObject, type RawObject, type WatchEvent } from "../objects.ts";
-import { Retries } from "../retry.ts";
+import { ApiRetryPolicy } from "../retry.ts";
 import type { Reflector, ReflectorOptions, ReflectorStatus } from "./reflector-options.ts";
 import { Store } from "./store.ts";
 
@@ -44,7 +44,7 @@ class ListWatchReflector<T, Raw extends KubeObject> implements Reflector<T> {
 
   synced = false;
   listedAt: number | undefined;
-  /*@rename heardAt=lastContactAt*/ heardAt: number | undefined;
+  lastContactAt: number | undefined;
   lastError: unknown;
 
   constructor(options: ReflectorOptions<T, Raw>) {
@@ -54,7 +54,7 @@ class ListWatchReflector<T, Raw extends KubeObject> implements Reflector<T> {
     this.#watchList = options.watchList ?? false;
     this.#store = new Store({
       project: options.project,
-      keyOf: options.nameOf,
+      keyOf: options.keyOf,
       onChange: (change) => options.onChange?.(change),
       onSkipped: (name, error) => this.#report({ kind: "left-out", name, error }),
     });
@@ -62,7 +62,7 @@ class ListWatchReflector<T, Raw extends KubeObject> implements Reflector<T> {
 
   get live(): boolean {
     const quietAfterMs = this.#options.quietAfterMs ?? Number.POSITIVE_INFINITY;
-    return this.#connected && this.#clock.now() - (this.heardAt ?? 0) < quietAfterMs;
+    return this.#connected && this.#clock.now() - (this.lastContactAt ?? 0) < quietAfterMs;
   }
 
   items(): ReadonlyMap<string, T> {
@@ -89,7 +89,7 @@ class ListWatchReflector<T, Raw extends KubeObject> implements Reflector<T> {
   }
 
   async #loop(signal: AbortSignal): Promise<void> {
-    const retries = new Retries(this.#random, this.#options.optional);
+    const retries = new ApiRetryPolicy(this.#random, this.#options.optional);
     while (!signal.aborted) {
       const relistAbort = new AbortController();
       this.#relistAbort = relistAbort;
@@ -177,7 +177,7 @@ class ListWatchReflector<T, Raw extends KubeObject> implements Reflector<T> {
           throw token !== undefined && isExpired(error) ? new PagesExpiredError() : error;
         });
       signal.throwIfAborted();
-      this.heardAt = this.#clock.now();
+      this.lastContactAt = this.#clock.now();
       for (const object of page.items) seen.add(this.#store.set(object));
       resourceVersion ??= page.resourceVersion;
       token = page.continue;
@@ -205,7 +205,7 @@ class ListWatchReflector<T, Raw extends KubeObject> implements Reflector<T> {
     // An empty store has nothing to prune. Skipping the set matters on a ClusterMesh hub, where the names of
     // half a million objects would set the peak memory.
     const seen = this.#store.items.size === 0 ? undefined : new Set<string>();
-    const stall = stallSignal(this.#clock, () => this.heardAt);
+    const stall = stallSignal(this.#clock, () => this.lastContactAt);
     let isInitial = true;
     try {
       await this.#options.client.watch(this.#options.resource, {
@@ -244,7 +244,7 @@ class ListWatchReflector<T, Raw extends KubeObject> implements Reflector<T> {
 
   /** Returns the list's resource version if the event ends the initial events. */
   #applyInitialEvent(event: WatchEvent<Raw>, seen: Set<string> | undefined): string | undefined {
-    this.heardAt = this.#clock.now();
+    this.lastContactAt = this.#clock.now();
     switch (event.type) {
       case "BOOKMARK":
         if (event.object.metadata.annotations?.[INITIAL_EVENTS_END] === "true") {
@@ -267,7 +267,7 @@ class ListWatchReflector<T, Raw extends KubeObject> implements Reflector<T> {
   }
 
   #applyEvent(event: WatchEvent<Raw>): void {
-    this.heardAt = this.#clock.now();
+    this.lastContactAt = this.#clock.now();
     if (event.type === "DELETED") this.#store.remove(event.object);
     else if (event.type !== "BOOKMARK") this.#store.set(event.object);
     this.#resourceVersion = event.object.metadata.resourceVersion ?? this.#resourceVersion;
@@ -285,7 +285,7 @@ class ListWatchReflector<T, Raw extends KubeObject> implements Reflector<T> {
 
   #markLive(): void {
     this.#connected = true;
-    this.heardAt = this.#clock.now();
+    this.lastContactAt = this.#clock.now();
     this.lastError = undefined;
     this.#report({ kind: "live" });
   }

@@ -8,7 +8,7 @@ const STALL_TIMEOUT_MS = 30_000;
 
 export interface ReadBodyOptions {
   /** For messages: `list nodes`. */
-  readonly /*@rename what=action*/ what: string;
+  readonly action: string;
   readonly maxBytes: number;
   readonly signal?: AbortSignal | undefined;
   readonly clock: Clock;
@@ -24,7 +24,7 @@ export function readBody(body: IncomingMessage, options: ReadBodyOptions): Promi
       body.removeAllListeners("data");
       body.destroy();
       if (options.signal?.aborted) reject(options.signal.reason);
-      else reject(new ProtocolError(code, `cannot ${options.what}: ${reason}`));
+      else reject(new ProtocolError(code, `cannot ${options.action}: ${reason}`));
     };
     const wait = () =>
       options.clock.after(STALL_TIMEOUT_MS, () =>

@@ -70,7 +70,7 @@ describe("client requests", () => {
     const server = await serve((_request, response) => sendJson(response, 201, { status }));
     const client = connect(server);
     const issued = await client.requestToken("hub", { namespace: "kube-system", seconds: 3_600 });
-    assert.deepEqual(issued, { token: "t", endsAt: 1_767_225_600 });
+    assert.deepEqual(issued, { token: "t", expiresAt: 1_767_225_600 });
     const [request] = server.requests;
     assert.equal(request?.path, "/api/v1/namespaces/kube-system/serviceaccounts/hub/token");
     assert.deepEqual(JSON.parse(request?.body ?? "").spec, { expirationSeconds: 3_600 });
@@ -212,10 +212,10 @@ describe("client connections", () => {
       const options = { resourceVersion: "1", timeoutSeconds: 60, onOpen: resolve, onEvent: () => {} };
       watch = client.watch(NODES, options);
     });
-    client.abandon(["127.0.0.2"]);
+    client.closeConnectionsFrom(["127.0.0.2"]);
     await client.get(NODES, "a");
     const before = server.connections;
-    client.abandon(["127.0.0.1"]);
+    client.closeConnectionsFrom(["127.0.0.1"]);
     await rejects(watch, ProtocolError, "CutOff", ["watch nodes"]);
     assert.deepEqual(await client.get(NODES, "a"), NODE);
     assert.equal(server.connections, before + 1);

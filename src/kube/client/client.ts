@@ -13,7 +13,7 @@ import {
   SERVICE_ACCOUNTS,
 } from "../resources.ts";
 import { readBody } from "./body.ts";
-import { statusErrorOfAnswer } from "./failures.ts";
+import { statusErrorFromResponse } from "./failures.ts";
 import type {
   CallOptions,
   DeleteOptions,
@@ -86,7 +86,7 @@ export interface KubeClient extends ListWatch {
    * Closes the connections from addresses that this host no longer has, which fails their requests and
    * watches. TCP keepalive would take 20 s to notice.
    */
-  /*@rename abandon=closeConnectionsFrom*/ abandon(localAddresses: readonly string[]): void;
+  closeConnectionsFrom(localAddresses: readonly string[]): void;
   /** Closes all connections. Requests in progress reject. */
   close(): void;
 }
@@ -153,7 +153,7 @@ class Client implements KubeClient {
       fieldSelector: options.fieldSelector,
     };
     const list = await this.#json(operation, { method: "GET" }, query, options);
-    return readPage<T>(list, operation);
+    return parseListPage<T>(list, operation);
   }
 
   async watch<T extends KubeObject>(resource: Resource<T>, options: WatchOptions<T>): Promise<void> {
@@ -174,8 +174,8 @@ class Client implements KubeClient {
     if (response.status !== 200) {
       const action = operationText(operation);
       const limits = { maxBytes: MAX_ERROR_BYTES, signal: options.signal, clock: this.#clock };
-      const body = await readBody(response.body, { what: action, ...limits });
-      throw statusErrorOfAnswer(operation, { ...response, body, source: this.#transport.source });
+      const body = await readBody(response.body, { action, ...limits });
+      throw statusErrorFromResponse(operation, { ...response, body, source: this.#transport.source });
     }
     options.onOpen?.();
     await readWatch(response.body, {
@@ -253,15 +253,14 @@ class Client implements KubeClient {
     const response = await this.#json(operation, { method: "POST", body }, {}, { signal });
     const { token, expirationTimestamp } = fieldsOf(fieldsOf(response).status);
     const expiresAt = Date.parse(String(expirationTimestamp)) / 1_000;
-    if (typeof token === "string" && token !== "" && !Number.isNaN(expiresAt))
-      return { token, endsAt: expiresAt };
+    if (typeof token === "string" && token !== "" && !Number.isNaN(expiresAt)) return { token, expiresAt };
     throw new ProtocolError(
       "NoToken",
       `cannot ${operationText(operation)}: the response has no token or no expiration time`,
     );
   }
 
-  /*@rename abandon=closeConnectionsFrom*/ abandon(localAddresses: readonly string[]): void {
+  closeConnectionsFrom(localAddresses: readonly string[]): void {
     this.#transport.closeConnectionsFrom(localAddresses);
   }
 
@@ -294,7 +293,7 @@ class Client implements KubeClient {
       if (response.status >= 200 && response.status < 300) return parseBody(response.body, operation);
       const wait = retryAfterDelay(response);
       if (wait === undefined || attempt === MAX_ATTEMPTS) {
-        throw statusErrorOfAnswer(operation, { ...response, source: this.#transport.source });
+        throw statusErrorFromResponse(operation, { ...response, source: this.#transport.source });
       }
       await sleep(this.#clock, wait, options.signal);
     }
@@ -352,10 +351,7 @@ function parseBody(body: Buffer, operation: Operation): unknown {
 }
 
 /** @throws ProtocolError if the response is not a list */
-export function /*@rename readPage=parseListPage*/ readPage<T extends KubeObject>(
-  list: unknown,
-  operation: Operation,
-): ListPage<T> {
+export function parseListPage<T extends KubeObject>(list: unknown, operation: Operation): ListPage<T> {
   const { items, metadata } = (list ?? {}) as {
     items?: unknown;
     metadata?: { resourceVersion?: unknown; continue?: unknown };

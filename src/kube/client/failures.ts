@@ -12,10 +12,7 @@ export interface ErrorResponse {
 }
 
 /** Converts a response that is not 2xx. Its body need not be a Status object. */
-export function /*@rename statusErrorOfAnswer=statusErrorFromResponse*/ statusErrorOfAnswer(
-  operation: Operation,
-  response: ErrorResponse,
-): StatusError {
+export function statusErrorFromResponse(operation: Operation, response: ErrorResponse): StatusError {
   const status = parseStatus(response.body);
   return makeStatusError(operation, response.source, {
     code: response.status,
@@ -26,11 +23,7 @@ export function /*@rename statusErrorOfAnswer=statusErrorFromResponse*/ statusEr
 }
 
 /** Converts the object of a watch's ERROR event. */
-export function /*@rename statusErrorOfEvent=statusErrorFromEvent*/ statusErrorOfEvent(
-  operation: Operation,
-  object: unknown,
-  source: string,
-): StatusError {
+export function statusErrorFromEvent(operation: Operation, object: unknown, source: string): StatusError {
   const status = readStatus(object);
   return makeStatusError(operation, source, {
     code: status?.code ?? 500,

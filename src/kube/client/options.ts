@@ -65,5 +65,5 @@ export interface TokenOptions extends CallOptions {
 export interface IssuedToken {
   readonly token: string;
   /** Unix seconds. */
-  readonly /*@rename endsAt=expiresAt*/ endsAt: number;
+  readonly expiresAt: number;
 }

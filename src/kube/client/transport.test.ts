@@ -5,7 +5,7 @@ import { rootCertificates } from "node:tls";
 import { NODES } from "../resources.ts";
 import { clientHarness } from "./client.test-kit.ts";
 import { sendJson } from "./scripted-server.test-kit.ts";
-import { bundledRoots, readWarnings } from "./transport.ts";
+import { bundledRoots, parseWarnings } from "./transport.ts";
 
 describe("root CAs for a kubeconfig without a CA", () => {
   it("are Node.js's bundled ones when bin/kg has started it with --use-openssl-ca", () => {
@@ -40,8 +40,8 @@ describe("API server warnings", () => {
   });
 
   it("are ignored if they are malformed or have another code", () => {
-    assert.deepEqual(readWarnings(undefined), []);
-    assert.deepEqual(readWarnings('110 proxy "stale"'), []);
-    assert.deepEqual(readWarnings('299 - "unfinished'), []);
+    assert.deepEqual(parseWarnings(undefined), []);
+    assert.deepEqual(parseWarnings('110 proxy "stale"'), []);
+    assert.deepEqual(parseWarnings('299 - "unfinished'), []);
   });
 });

@@ -103,7 +103,7 @@ export class Transport {
   async send(call: HttpRequest, maxBytes: number): Promise<BufferedResponse> {
     const response = await this.open(call);
     const body = await readBody(response.body, {
-      what: call.action,
+      action: call.action,
       maxBytes,
       signal: call.signal,
       clock: this.#options.clock,
@@ -140,7 +140,7 @@ export class Transport {
       const timers = armTimeouts(request, this.#isTls, this.#options.clock);
       request.on("response", (body) => {
         timers.clear();
-        for (const text of readWarnings(body.headers.warning)) this.#options.onWarning?.(call.action, text);
+        for (const text of parseWarnings(body.headers.warning)) this.#options.onWarning?.(call.action, text);
         resolve({
           status: body.statusCode ?? 0,
           retryAfterMs: parseRetryAfter(body.headers["retry-after"], this.#options.clock.now()),
@@ -283,7 +283,7 @@ const WARNING = /299 \S+ "((?:[^"\\]|\\.)*)"/g;
  * Extracts the texts from Warning headers, which Node.js has joined with commas. API servers use them to
  * report dropped fields and deprecated versions (KEP-1693; RFC 7234, section 5.5).
  */
-export function /*@rename readWarnings=parseWarnings*/ readWarnings(header: string | undefined): string[] {
+export function parseWarnings(header: string | undefined): string[] {
   if (header === undefined) return [];
   return [...header.matchAll(WARNING)].map(([, text = ""]) => text.replace(/\\(.)/g, "$1"));
 }

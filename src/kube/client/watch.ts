@@ -5,7 +5,7 @@ import { ProtocolError } from "../errors.ts";
 import { isNamed, type RawObject, type WatchEvent } from "../objects.ts";
 import { type Operation, operationText } from "../resources.ts";
 import { LineSplitter } from "./body.ts";
-import { statusErrorOfEvent } from "./failures.ts";
+import { statusErrorFromEvent } from "./failures.ts";
 
 /**
  * API servers send a bookmark about once a minute. After this much silence, a watch that has had bookmarks
@@ -101,7 +101,7 @@ function parseEvent(line: Buffer, options: WatchStreamOptions): WatchEvent<RawOb
       if (!isObject(object)) throw malformedEvent(options.operation);
       return { type, object };
     case "ERROR":
-      throw statusErrorOfEvent(options.operation, object, options.source);
+      throw statusErrorFromEvent(options.operation, object, options.source);
     default:
       return undefined;
   }

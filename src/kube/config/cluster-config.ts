@@ -73,7 +73,7 @@ export class CredentialFile {
       return text;
     } catch (error) {
       if (this.#last !== undefined) return this.#last;
-      const message = `cannot read the ${this.#description} ${this.#path}: ${fileReason(error)}`;
+      const message = `cannot read the ${this.#description} ${this.#path}: ${fileErrorReason(error)}`;
       throw new ConfigError("Unreadable", message, { cause: error });
     }
   }
@@ -89,7 +89,7 @@ const FILE_ERRORS: Readonly<Record<string, string>> = {
 };
 
 /** Describes a failed read or write without the errno name and system call of Node.js's own message. */
-export function /*@rename fileReason=fileErrorReason*/ fileReason(error: unknown): string {
+export function fileErrorReason(error: unknown): string {
   if (!(error instanceof Error)) return String(error);
   const code = "code" in error ? String(error.code) : "";
   return FILE_ERRORS[code] ?? error.message;

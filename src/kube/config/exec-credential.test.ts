@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { CredentialPlugin } from "./cluster-config.ts";
-import { loadClusterConfig, thisTerminal } from "./load.ts";
+import { interactiveHost, loadClusterConfig } from "./load.ts";
 
 const EXEC =
   "{apiVersion: client.authentication.k8s.io/v1, command: aws, args: [eks, get-token], env: [{name: A, value: b}]}";
@@ -47,7 +47,7 @@ describe("exec credential plugin", () => {
   it("does not have its arguments quoted in errors, because they may contain a secret", () => {
     const exec = "{command: sh, args: ['-c', 'exit 3', '--oidc-client-secret=XYZ']}";
     assert.throws(
-      () => load(exec, (plugin) => thisTerminal.run?.({ ...plugin, folder: "/" }) ?? ""),
+      () => load(exec, (plugin) => interactiveHost.run?.({ ...plugin, folder: "/" }) ?? ""),
       (error: Error) => /failed \(exit code 3\)/.test(error.message) && !error.message.includes("XYZ"),
     );
   });
@@ -55,7 +55,7 @@ describe("exec credential plugin", () => {
   it("runs with the configured environment variables", () => {
     const env = { KILOMESH_X: "y" };
     const plugin = { command: "sh", args: ["-c", 'printf "$KILOMESH_X"'], env, folder: "/" };
-    assert.equal(thisTerminal.run?.(plugin), "y");
+    assert.equal(interactiveHost.run?.(plugin), "y");
   });
 });
 

@@ -5,7 +5,7 @@
 
 import { ConfigError } from "../errors.ts";
 import { type Fields, fieldsOf } from "../json.ts";
-import { type ConfigHost, type Credentials, fileReason } from "./cluster-config.ts";
+import { type ConfigHost, type Credentials, fileErrorReason } from "./cluster-config.ts";
 
 export interface ExecOptions {
   /** The user's `exec` field in the kubeconfig. */
@@ -64,7 +64,7 @@ function runPlugin({ exec, run, folder, cluster, where }: ExecOptions) {
 function exitReason(error: unknown): string {
   const { status, signal } = fieldsOf(error);
   if (typeof status === "number") return `exit code ${status}`;
-  return typeof signal === "string" ? `killed by ${signal}` : fileReason(error);
+  return typeof signal === "string" ? `killed by ${signal}` : fileErrorReason(error);
 }
 
 function parseOutput(text: string, where: string, command: string) {

@@ -8,7 +8,7 @@ import {
   type ConfigHost,
   CredentialFile,
   type Credentials,
-  fileReason,
+  fileErrorReason,
 } from "./cluster-config.ts";
 import { execCredentials } from "./exec-credential.ts";
 
@@ -240,7 +240,7 @@ function readFile(path: string, host: ConfigHost): string {
   } catch (error) {
     throw new ConfigError(
       "Unreadable",
-      `cannot read kubeconfig ${path}: ${fileReason(error)}; check --kubeconfig and the file's permissions`,
+      `cannot read kubeconfig ${path}: ${fileErrorReason(error)}; check --kubeconfig and the file's permissions`,
       { cause: error },
     );
   }

@@ -23,15 +23,15 @@ const localHost: ConfigHost = {
 };
 
 /** For interactive commands, which may run the credential plugins that cloud providers' kubeconfigs use. */
-export const /*@rename thisTerminal=interactiveHost*/ thisTerminal: ConfigHost = {
-    ...localHost,
-    run: ({ command, args, env, folder }) =>
-      execFileSync(basename(command) !== command ? resolve(folder, command) : command, args, {
-        env: { ...process.env, ...env },
-        encoding: "utf8",
-        stdio: ["inherit", "pipe", "inherit"],
-      }),
-  };
+export const interactiveHost: ConfigHost = {
+  ...localHost,
+  run: ({ command, args, env, folder }) =>
+    execFileSync(basename(command) !== command ? resolve(folder, command) : command, args, {
+      env: { ...process.env, ...env },
+      encoding: "utf8",
+      stdio: ["inherit", "pipe", "inherit"],
+    }),
+};
 
 /**
  * Also validates the credentials, so that mistakes are reported at startup. With only `--master`, it uses the

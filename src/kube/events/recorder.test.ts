@@ -6,12 +6,12 @@ import { StatusError } from "../errors.ts";
 import { createMemoryServer, FORBIDDEN, UNREACHABLE } from "../memory-server.test-kit.ts";
 import type { EventObject } from "../objects.ts";
 import { EVENTS } from "../resources.ts";
-import { createEventKeeper, type EventKeeper } from "./recorder.ts";
-import { eventName, type WantedEvent } from "./warning.ts";
+import { createEventRecorder, type EventRecorder } from "./recorder.ts";
+import { eventName, type ObjectWarning } from "./warning.ts";
 
 const MINUTE = 60_000;
 
-function warning(name: string, message = "is bad", uid = "u1", reason = "PeerInvalid"): WantedEvent {
+function warning(name: string, message = "is bad", uid = "u1", reason = "PeerInvalid"): ObjectWarning {
   return { object: { apiVersion: "kilo.squat.ai/v1alpha1", kind: "Peer", name, uid }, reason, message };
 }
 
@@ -19,8 +19,8 @@ function createHarness() {
   const clock = createFakeClock();
   const server = createMemoryServer(clock, 5);
   const failures: { message: string; retryInMs: number }[] = [];
-  const createRecorder = (host = "a", mayWrite?: () => boolean): EventKeeper =>
-    createEventKeeper({
+  const createRecorder = (host = "a", mayWrite?: () => boolean): EventRecorder =>
+    createEventRecorder({
       client: server.client(host),
       component: "kilomesh",
       host,
@@ -34,7 +34,7 @@ function createHarness() {
     server,
     failures,
     keeper: createRecorder,
-    event: (subject: WantedEvent) => server.object(EVENTS, eventName(subject)),
+    event: (subject: ObjectWarning) => server.object(EVENTS, eventName(subject)),
     events: () => [...server.objects.values()] as EventObject[],
     writes: () => server.requests.filter((request) => !request.startsWith("list")).length,
   };
@@ -45,7 +45,7 @@ describe("Event recorder", () => {
     const { clock, keeper: createRecorder, event, writes } = createHarness();
     const recorder = createRecorder();
     recorder.start();
-    recorder.want([warning("lap")]);
+    recorder.setWarnings([warning("lap")]);
     await clock.advance(10_000);
     const written = event(warning("lap"));
     assert.deepEqual(
@@ -66,7 +66,7 @@ describe("Event recorder", () => {
     );
     assert.match(written?.firstTimestamp ?? "", /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ$/);
     for (let round = 0; round < 30; round++) {
-      recorder.want([warning("lap")]);
+      recorder.setWarnings([warning("lap")]);
       await clock.advance(MINUTE);
     }
     assert.equal(writes(), 1);
@@ -77,7 +77,7 @@ describe("Event recorder", () => {
     const { clock, keeper: createRecorder, event, events } = createHarness();
     const recorder = createRecorder();
     recorder.start();
-    recorder.want([warning("lap")]);
+    recorder.setWarnings([warning("lap")]);
     for (let minute = 0; minute < 300; minute++) {
       await clock.advance(MINUTE);
       const age = clock.now() - Date.parse(event(warning("lap"))?.lastTimestamp ?? "");
@@ -92,15 +92,15 @@ describe("Event recorder", () => {
     const { clock, keeper: createRecorder, event, events } = createHarness();
     const recorder = createRecorder();
     recorder.start();
-    recorder.want([warning("lap")]);
+    recorder.setWarnings([warning("lap")]);
     await clock.advance(2 * MINUTE);
-    recorder.want([]);
+    recorder.setWarnings([]);
     await clock.advance(2 * MINUTE);
     assert.equal(event(warning("lap"))?.type, "Normal");
     assert.equal(event(warning("lap"))?.message, "no longer: is bad");
     assert.equal(event(warning("lap"))?.count, 1);
-    assert.equal(recorder.opensInMs, undefined);
-    recorder.want([warning("lap")]);
+    assert.equal(recorder.dueInMs, undefined);
+    recorder.setWarnings([warning("lap")]);
     await clock.advance(2 * MINUTE);
     assert.equal(event(warning("lap"))?.type, "Warning");
     assert.equal(event(warning("lap"))?.count, 2);
@@ -112,17 +112,17 @@ describe("Event recorder", () => {
     const { clock, keeper: createRecorder, writes } = createHarness();
     const recorder = createRecorder();
     recorder.start();
-    recorder.want([warning("short")]);
-    assert.equal(recorder.opensInMs, 5_000);
+    recorder.setWarnings([warning("short")]);
+    assert.equal(recorder.dueInMs, 5_000);
     await clock.advance(4_000);
-    assert.equal(recorder.opensInMs, 1_000);
-    recorder.want([]);
+    assert.equal(recorder.dueInMs, 1_000);
+    recorder.setWarnings([]);
     await clock.advance(MINUTE);
     assert.equal(writes(), 0);
     for (let turn = 0; turn < 60; turn++) {
-      recorder.want([warning("flap")]);
+      recorder.setWarnings([warning("flap")]);
       await clock.advance(7_000);
-      recorder.want([]);
+      recorder.setWarnings([]);
       await clock.advance(3_000);
     }
     assert.equal(writes(), 1);
@@ -134,7 +134,7 @@ describe("Event recorder", () => {
     const recorder = createRecorder();
     recorder.start();
     for (let round = 0; round < 600; round++) {
-      recorder.want([warning("lap", `is bad in its ${round}th way`)]);
+      recorder.setWarnings([warning("lap", `is bad in its ${round}th way`)]);
       await clock.advance(1_000);
     }
     assert.equal(events().length, 1);
@@ -147,7 +147,7 @@ describe("Event recorder", () => {
     const recorder = createRecorder();
     recorder.start();
     const many = Array.from({ length: 5_000 }, (_, i) => warning(`p${String(i).padStart(4, "0")}`));
-    recorder.want(many);
+    recorder.setWarnings(many);
     await clock.advance(10_000);
     assert.ok(writes() >= 30 && writes() <= 35, `${writes()}`);
     await clock.advance(10 * MINUTE);
@@ -156,7 +156,7 @@ describe("Event recorder", () => {
     assert.equal(events().length, 1_000);
     const ages = events().map(({ lastTimestamp }) => clock.now() - Date.parse(lastTimestamp ?? ""));
     assert.ok(Math.max(...ages) < 59 * MINUTE, `${Math.max(...ages) / MINUTE}`);
-    recorder.want([warning("latest"), ...many]);
+    recorder.setWarnings([warning("latest"), ...many]);
     await clock.advance(10_000);
     assert.ok(events().some(({ involvedObject }) => involvedObject.name === "latest"));
     await recorder.stop();
@@ -166,13 +166,13 @@ describe("Event recorder", () => {
     const { clock, keeper: createRecorder, event } = createHarness();
     const recorder = createRecorder();
     recorder.start();
-    recorder.want([warning("lap")]);
+    recorder.setWarnings([warning("lap")]);
     await clock.advance(10_000);
     const more = Array.from({ length: 1_000 }, (_, i) => warning(`p${i}`));
-    recorder.want([...more, warning("lap")]);
+    recorder.setWarnings([...more, warning("lap")]);
     await clock.advance(45 * MINUTE);
     assert.equal(event(warning("lap"))?.type, "Warning");
-    recorder.want(more);
+    recorder.setWarnings(more);
     await clock.advance(2 * MINUTE);
     assert.equal(event(warning("lap"))?.type, "Normal");
     await recorder.stop();
@@ -182,10 +182,10 @@ describe("Event recorder", () => {
     const { clock, keeper: createRecorder, event, events } = createHarness();
     const recorder = createRecorder();
     recorder.start();
-    recorder.want([warning("lap")]);
+    recorder.setWarnings([warning("lap")]);
     await clock.advance(2 * MINUTE);
     const { firstTimestamp } = event(warning("lap")) ?? {};
-    recorder.want([warning("lap", "is bad", "u2")]);
+    recorder.setWarnings([warning("lap", "is bad", "u2")]);
     await clock.advance(2 * MINUTE);
     assert.equal(events().length, 1);
     assert.equal(event(warning("lap"))?.count, 1);
@@ -198,13 +198,13 @@ describe("Event recorder", () => {
     const { clock, server, keeper: createRecorder, event, events, writes } = createHarness();
     const first = createRecorder("a");
     first.start();
-    first.want([warning("x"), warning("y"), warning("z")]);
+    first.setWarnings([warning("x"), warning("y"), warning("z")]);
     await clock.advance(2 * MINUTE);
     await first.stop();
     server.remove(EVENTS, eventName(warning("z")));
     const before = writes();
     const second = createRecorder("b");
-    second.want([warning("x"), warning("z")]);
+    second.setWarnings([warning("x"), warning("z")]);
     second.start();
     await clock.advance(2 * MINUTE);
     assert.equal(event(warning("x"))?.count, 1);
@@ -225,7 +225,7 @@ describe("Event recorder", () => {
     recorder.start();
     await clock.advance(2_000);
     await create(clock, server.client("other"), warning("lap", "older"));
-    recorder.want([warning("lap")]);
+    recorder.setWarnings([warning("lap")]);
     await clock.advance(10_000);
     assert.equal(event(warning("lap"))?.message, "is bad");
     assert.deepEqual(failures, []);
@@ -239,7 +239,7 @@ describe("Event recorder", () => {
     await clock.advance(2_000);
     server.faults.set("a", UNREACHABLE);
     for (let minute = 0; minute < 60; minute++) {
-      recorder.want([warning(`p${minute}`), warning("persistent")]);
+      recorder.setWarnings([warning(`p${minute}`), warning("persistent")]);
       await clock.advance(MINUTE);
     }
     server.faults.clear();
@@ -260,7 +260,7 @@ describe("Event recorder", () => {
     const recorder = createRecorder();
     server.faults.set("a", "hang");
     recorder.start();
-    recorder.want([warning("lap")]);
+    recorder.setWarnings([warning("lap")]);
     await clock.advance(30_000);
     assert.match(failures[0]?.message ?? "", /no response from the API server/);
     server.faults.clear();
@@ -274,7 +274,7 @@ describe("Event recorder", () => {
     const recorder = createRecorder();
     server.faults.set("a", FORBIDDEN);
     recorder.start();
-    recorder.want([warning("lap")]);
+    recorder.setWarnings([warning("lap")]);
     await clock.advance(60 * MINUTE);
     assert.ok(server.requests.length >= 6 && server.requests.length <= 13, `${server.requests.length}`);
     assert.ok(failures.every(({ retryInMs }) => retryInMs >= 5 * MINUTE));
@@ -292,7 +292,7 @@ describe("Event recorder", () => {
       markRejected += 1;
       return new StatusError(422, "Invalid", "cannot create: 422");
     });
-    recorder.want([warning("bad"), warning("good")]);
+    recorder.setWarnings([warning("bad"), warning("good")]);
     await clock.advance(10 * MINUTE);
     assert.equal(markRejected, 1);
     assert.deepEqual(
@@ -307,7 +307,7 @@ describe("Event recorder", () => {
     let may = false;
     const recorder = createRecorder("a", () => may);
     recorder.start();
-    recorder.want([warning("lap")]);
+    recorder.setWarnings([warning("lap")]);
     await clock.advance(MINUTE);
     assert.equal(writes(), 0);
     may = true;
@@ -320,7 +320,7 @@ describe("Event recorder", () => {
 async function create(
   clock: ReturnType<typeof createFakeClock>,
   client: ReturnType<ReturnType<typeof createMemoryServer>["client"]>,
-  subject: WantedEvent,
+  subject: ObjectWarning,
 ): Promise<void> {
   const created = client.create(EVENTS, {
     metadata: { name: eventName(subject), namespace: "default" },

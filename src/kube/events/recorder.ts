@@ -7,7 +7,7 @@ import type { EventObject } from "../objects.ts";
 import { EVENTS } from "../resources.ts";
 import { forbiddenDelay, retryDelay } from "../retry.ts";
 import { type DueEvent, EventTracker } from "./tracker.ts";
-import { EVENT_NAMESPACE, eventName, type WantedEvent } from "./warning.ts";
+import { EVENT_NAMESPACE, eventName, type ObjectWarning } from "./warning.ts";
 
 /** A poll makes no request unless a write is due, and costs microseconds. */
 const POLL_INTERVAL_MS = 1_000;
@@ -42,14 +42,14 @@ export interface EventRecorderOptions {
  * The recorder is level-triggered, so no backlog builds up during an API server outage. It requires `list`,
  * `create` and `patch` on Events in the `default` namespace.
  */
-export interface /*@rename EventKeeper=EventRecorder*/ EventKeeper {
+export interface EventRecorder {
   /** Replaces the active warnings, even before `start`. Only the first 1,000 get an Event. */
-  /*@rename want=setWarnings*/ want(events: Iterable<WantedEvent>): void;
+  setWarnings(events: Iterable<ObjectWarning>): void;
   /**
    * Milliseconds until the recorder has work: 0 if an Event is due or a Warning needs maintaining, undefined
    * if there is nothing to do.
    */
-  readonly /*@rename opensInMs=dueInMs*/ opensInMs: number | undefined;
+  readonly dueInMs: number | undefined;
   /** Lists the existing Events, then begins to write. */
   start(): void;
   /** The recorder can be started again. */
@@ -57,13 +57,11 @@ export interface /*@rename EventKeeper=EventRecorder*/ EventKeeper {
 }
 
 /** Makes no request before `start`. */
-export function /*@rename createEventKeeper=createEventRecorder*/ createEventKeeper(
-  options: EventRecorderOptions,
-): EventKeeper {
+export function createEventRecorder(options: EventRecorderOptions): EventRecorder {
   return new Recorder(options);
 }
 
-class Recorder implements EventKeeper {
+class Recorder implements EventRecorder {
   readonly #options: EventRecorderOptions;
   readonly #clock: Clock;
   readonly #random: () => number;
@@ -81,11 +79,11 @@ class Recorder implements EventKeeper {
     this.#refilledAt = this.#clock.elapsed();
   }
 
-  get /*@rename opensInMs=dueInMs*/ opensInMs(): number | undefined {
+  get dueInMs(): number | undefined {
     return this.#tracker.dueIn(this.#clock.elapsed());
   }
 
-  /*@rename want=setWarnings*/ want(events: Iterable<WantedEvent>): void {
+  setWarnings(events: Iterable<ObjectWarning>): void {
     this.#tracker.setWarnings(events, this.#clock.elapsed());
   }
 

@@ -4,7 +4,7 @@
  */
 
 import type { EventObject } from "../objects.ts";
-import { eventMessage, eventName, type WantedEvent } from "./warning.ts";
+import { eventMessage, eventName, type ObjectWarning } from "./warning.ts";
 
 /** A warning gets an Event only after this time. That hides transient ones, as when a node joins. */
 const SETTLE_MS = 5_000;
@@ -27,7 +27,7 @@ const MAX_EVENTS = 1_000;
 
 export interface DueEvent {
   readonly name: string;
-  readonly warning: WantedEvent;
+  readonly warning: ObjectWarning;
   /** `Normal` marks the warning as resolved. */
   readonly type: EventObject["type"];
   readonly message: string;
@@ -38,7 +38,7 @@ export interface DueEvent {
 }
 
 interface Entry {
-  readonly warning: WantedEvent;
+  readonly warning: ObjectWarning;
   readonly type: EventObject["type"];
   readonly count: number;
   readonly first: string | undefined;
@@ -53,13 +53,13 @@ export class EventTracker {
   /** The Event names of all active warnings, including those beyond `MAX_EVENTS`. */
   readonly #activeNames = new Set<string>();
   /** The active warnings that should have an Event, and when each became active. */
-  readonly #desired = new Map<string, { readonly event: WantedEvent; readonly since: number }>();
+  readonly #desired = new Map<string, { readonly event: ObjectWarning; readonly since: number }>();
 
   /**
    * Replaces the active warnings. Those beyond `MAX_EVENTS` are not written, but their existing Events are
    * not marked as resolved either.
    */
-  setWarnings(events: Iterable<WantedEvent>, at: number): void {
+  setWarnings(events: Iterable<ObjectWarning>, at: number): void {
     const before = new Map(this.#desired);
     this.#desired.clear();
     this.#activeNames.clear();
@@ -160,7 +160,7 @@ export class EventTracker {
 }
 
 /** The count starts over for an object that was recreated under the same name. */
-function dueWarning(name: string, warning: WantedEvent, entry: Entry | undefined): DueEvent {
+function dueWarning(name: string, warning: ObjectWarning, entry: Entry | undefined): DueEvent {
   const isSameObject = entry !== undefined && entry.warning.object.uid === warning.object.uid;
   return {
     name,
@@ -173,6 +173,6 @@ function dueWarning(name: string, warning: WantedEvent, entry: Entry | undefined
   };
 }
 
-function isSameText(a: WantedEvent, b: WantedEvent): boolean {
+function isSameText(a: ObjectWarning, b: ObjectWarning): boolean {
   return a.message === b.message && a.object.uid === b.object.uid;
 }

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { eventMessage, eventName, type WantedEvent } from "./warning.ts";
+import { eventMessage, eventName, type ObjectWarning } from "./warning.ts";
 
-function warning(name: string, message = "is bad", uid = "u1", reason = "PeerInvalid"): WantedEvent {
+function warning(name: string, message = "is bad", uid = "u1", reason = "PeerInvalid"): ObjectWarning {
   return { object: { apiVersion: "kilo.squat.ai/v1alpha1", kind: "Peer", name, uid }, reason, message };
 }
 

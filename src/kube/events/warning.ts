@@ -2,7 +2,7 @@
 import { createHash } from "node:crypto";
 
 /** An ongoing warning. The object and the reason identify it. */
-export interface /*@rename WantedEvent=ObjectWarning*/ WantedEvent {
+export interface ObjectWarning {
   readonly object: {
     readonly apiVersion: string;
     readonly kind: string;
@@ -30,7 +30,7 @@ const HASH_DIGITS = 8;
  * Returns `object.reason.hash`. The name is deterministic, so a recurring warning updates the same Event,
  * whichever agent writes it. The hash distinguishes a Node from a Peer of the same name.
  */
-export function eventName({ object, reason }: WantedEvent): string {
+export function eventName({ object, reason }: ObjectWarning): string {
   const hash = createHash("sha256").update(`${object.kind}/${object.name}/${reason}`).digest("hex");
   const tail = `.${reason.toLowerCase()}.${hash.slice(0, HASH_DIGITS)}`;
   const head = object.name.slice(0, MAX_NAME_LENGTH - tail.length).replace(/[^a-z0-9]+$/, "");

@@ -49,9 +49,7 @@ const KINDS: readonly string[] = ["embedded", "real"] satisfies readonly ApiKind
  * Reads LAB_API, which lets whole test suites run against either server. The default is `embedded`.
  * @throws LabError `scenario` for an unknown value
  */
-export function /*@rename apiOfEnvironment=apiKindFromEnvironment*/ apiOfEnvironment(
-  environment: Readonly<Record<string, string | undefined>>,
-): ApiKind {
+export function apiKindFromEnvironment(environment: Readonly<Record<string, string | undefined>>): ApiKind {
   const kind = environment.LAB_API ?? "embedded";
   if (!isApiKind(kind))
     throw new LabError("scenario", `cannot use LAB_API=${kind}: expected ${KINDS.join(" or ")}`);

@@ -57,6 +57,6 @@ export class Cluster {
   }
 
   #withRole(kind: HostRole["kind"]): LabHost[] {
-    return this.hosts.filter((host) => host.placed.spec.role?.kind === kind);
+    return this.hosts.filter((host) => host.resolved.spec.role?.kind === kind);
   }
 }

@@ -70,10 +70,10 @@ export class ControlPlane {
   /** Starts the API server, and creates the Node and Peer objects of all hosts. */
   static async start(options: ControlPlaneOptions): Promise<ControlPlane> {
     const { host, hosts, state, signal } = options;
-    const address = host.placed.publicAddress ?? host.placed.publicAddress6;
+    const address = host.resolved.publicAddress ?? host.resolved.publicAddress6;
     if (address === undefined)
       throw new LabError("scenario", `cannot start the API server on ${host.name}: no public address`);
-    const nodes = hosts.filter((candidate) => candidate.placed.spec.role?.kind === "node");
+    const nodes = hosts.filter((candidate) => candidate.resolved.spec.role?.kind === "node");
     const api = await startServer(options, address, nodes.map(userOf));
     const peerKeys = await createObjects(api, hosts);
     signal?.throwIfAborted();
@@ -165,7 +165,7 @@ async function createObjects(
   hosts: readonly LabHost[],
 ): Promise<ReadonlyMap<string, string>> {
   const peerKeys = new Map<string, string>();
-  for (const { placed: resolved } of hosts) {
+  for (const { resolved } of hosts) {
     const role = resolved.spec.role;
     if (role?.kind === "node") {
       await api.expect("POST", NODES, nodeObject(resolved, role, new Date().toISOString()));

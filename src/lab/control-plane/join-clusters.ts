@@ -34,7 +34,7 @@ export interface JoinedClusters {
   /** Updates the ClusterMesh, without waiting for the controller to apply the change. */
   setMembers(members: readonly ClusterRanges[]): Promise<void>;
   /** Restarts the controller whenever it exits, until the signal aborts. */
-  /*@rename keep=supervise*/ keep(print: (text: string) => void, signal: AbortSignal): Promise<void>;
+  supervise(print: (text: string) => void, signal: AbortSignal): Promise<void>;
 }
 
 /** Starts the controller and creates the objects, without waiting for the clusters to connect. */
@@ -67,7 +67,7 @@ export async function joinClusters(lab: Lab, options: JoinOptions): Promise<Join
     },
     manifest: (desired) => JSON.stringify(meshObject(desired, options.hub), undefined, 2),
     setMembers: write,
-    keep: async (print, ended) => {
+    supervise: async (print, ended) => {
       while (await waitForRestart(controller, ended)) {
         print("kg clustermesh exited; restarting it (existing Peers are unaffected)");
         controller = await startController(lab, hub);

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { placeHosts } from "../scenario/addressing.ts";
+import { resolveHosts } from "../scenario/addressing.ts";
 import type { HostSpec } from "../scenario/scenario.ts";
 import { nodeObject } from "./objects.ts";
 
@@ -8,7 +8,7 @@ const ROLE = { kind: "node", podCIDR: "10.244.1.0/24" } as const;
 
 function addressesOf(host: Partial<HostSpec>, nat?: { address: string }): string[] {
   const hosts = [{ name: "a", role: ROLE, ...host }];
-  const [resolved] = placeHosts({ name: "x", places: [{ name: "p", lan: "10.1.0.0/24", nat, hosts }] });
+  const [resolved] = resolveHosts({ name: "x", places: [{ name: "p", lan: "10.1.0.0/24", nat, hosts }] });
   assert.ok(resolved !== undefined);
   const { addresses } = nodeObject(resolved, ROLE, "now").status as {
     addresses: { type: string; address: string }[];

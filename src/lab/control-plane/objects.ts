@@ -1,5 +1,5 @@
 /** Builds the Kubernetes objects of a scenario: Nodes, Leases, Peers, and those that join clusters. */
-import { type PlacedHost, reachesBy } from "../scenario/addressing.ts";
+import { internetAccess, type ResolvedHost } from "../scenario/addressing.ts";
 import type { NodeRole, PeerRole } from "../scenario/scenario.ts";
 
 export interface ApiObject {
@@ -28,10 +28,10 @@ const NODE_INFO = {
  * accepts no inbound connections, so it is an InternalIP too, as with a dual-stack `--node-ip`.
  * @param now the time of the conditions, in RFC 3339
  */
-export function nodeObject(host: PlacedHost, role: NodeRole, now: string): ApiObject {
+export function nodeObject(host: ResolvedHost, role: NodeRole, now: string): ApiObject {
   const { publicAddress, publicAddress6 } = host;
   const internal = host.privateAddress?.split("/")[0] ?? publicAddress ?? publicAddress6;
-  const type6 = reachesBy(host) === "router" ? "InternalIP" : "ExternalIP";
+  const type6 = internetAccess(host) === "router" ? "InternalIP" : "ExternalIP";
   const addresses = [
     { type: "InternalIP", address: internal },
     ...(publicAddress === undefined ? [] : [{ type: "ExternalIP", address: publicAddress }]),
@@ -95,9 +95,9 @@ export function peerObject(name: string, role: PeerRole, publicKey: string): Api
   };
 }
 
-function region(host: PlacedHost): Record<string, string> {
-  const location = host.place === undefined ? undefined : (host.place.location ?? host.place.name);
-  if (location === undefined || host.place?.location === null) return {};
+function region(host: ResolvedHost): Record<string, string> {
+  const location = host.site === undefined ? undefined : (host.site.location ?? host.site.name);
+  if (location === undefined || host.site?.location === null) return {};
   return { "topology.kubernetes.io/region": location };
 }
 

@@ -2,10 +2,10 @@
 import type { Cluster } from "../control-plane/cluster.ts";
 import type { ClusterRanges } from "../control-plane/objects.ts";
 import { LabError } from "../errors.ts";
-import { serveService } from "../hosts/service.ts";
+import { createService } from "../hosts/service.ts";
 import { allPairs, crossPairs, type Path, type PathEnd } from "../probes/paths.ts";
 
-export interface /*@rename Side=ClusterEnds*/ Side {
+export interface ClusterEnds {
   /** Name of the cluster. */
   readonly name: string;
   /** One on each node, named after the node. */
@@ -19,17 +19,14 @@ export interface ClusterEndsOptions {
   /** Additional flags for the agents. */
   readonly kgFlags: readonly string[];
   /** Milliseconds to wait for CNI configurations. */
-  readonly /*@rename patience=podTimeout*/ patience: number;
+  readonly podTimeout: number;
   readonly signal?: AbortSignal | undefined;
 }
 
 /** Starts a cluster's agents, a pod on each node, and a Service. */
-export async function /*@rename startSide=startClusterEnds*/ startSide(
-  cluster: Cluster,
-  options: ClusterEndsOptions,
-): Promise<Side> {
-  const { ranges, kgFlags, patience, signal } = options;
-  const attached = cluster.nodes.map((node) => node.addPod(`pod-${node.name}`, patience, signal));
+export async function startClusterEnds(cluster: Cluster, options: ClusterEndsOptions): Promise<ClusterEnds> {
+  const { ranges, kgFlags, podTimeout, signal } = options;
+  const attached = cluster.nodes.map((node) => node.addPod(`pod-${node.name}`, podTimeout, signal));
   const [pods] = await Promise.all([Promise.all(attached), cluster.startKg(kgFlags)]);
   const last = pods.at(-1);
   if (last === undefined)
@@ -37,12 +34,12 @@ export async function /*@rename startSide=startClusterEnds*/ startSide(
   return {
     name: ranges.name,
     pods: pods.map(({ host, address, mtu, prober }) => ({ name: host, address, mtu, prober })),
-    service: await serveService(cluster.nodes, { ...ranges, pod: last }),
+    service: await createService(cluster.nodes, { ...ranges, pod: last }),
   };
 }
 
 /** The paths from every pod to every other pod, and to the Services of the other clusters. */
-export function pathsAmong(clusters: readonly Side[]): Path[] {
+export function pathsAmong(clusters: readonly ClusterEnds[]): Path[] {
   const toServices = clusters.flatMap((cluster) => {
     const others = clusters.filter((other) => other !== cluster);
     return crossPairs(
@@ -54,10 +51,7 @@ export function pathsAmong(clusters: readonly Side[]): Path[] {
 }
 
 /** Whether exactly one end of the path is in this cluster. */
-export function /*@rename crossesBorder=crossesClusterBoundary*/ crossesBorder(
-  { pods, service }: Side,
-  { from, to }: Path,
-): boolean {
+export function crossesClusterBoundary({ pods, service }: ClusterEnds, { from, to }: Path): boolean {
   const isInside = (end: PathEnd): boolean => end === service || pods.includes(end);
   return isInside(from) !== isInside(to);
 }

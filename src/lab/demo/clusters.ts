@@ -10,13 +10,13 @@ import {
   waitForPaths,
   waitUntilClosed,
 } from "../probes/paths.ts";
-import { crossesBorder, pathsAmong, type Side, startSide } from "./cluster-ends.ts";
+import { type ClusterEnds, crossesClusterBoundary, pathsAmong, startClusterEnds } from "./cluster-ends.ts";
 import { CLUSTER_RANGES, CLUSTERS } from "./clusters-scenario.ts";
 import { findKubectl } from "./kubectl.ts";
 import { type DemoOptions, runDemoLab, type Verdict } from "./lifecycle.ts";
 import { restartFailed } from "./supervise.ts";
 import { agentLogs, withAgentLogs } from "./terminal/agent-logs.ts";
-import { drawDiagram, pictureOf } from "./terminal/diagram.ts";
+import { diagramOf, drawDiagram } from "./terminal/diagram.ts";
 import { pathSummary, pathTable } from "./terminal/tables.ts";
 import {
   closedText,
@@ -53,7 +53,7 @@ async function show(lab: Lab, options: DemoOptions): Promise<Result> {
   steps.begin("starting kg and a pod on every node, and a Service in every cluster");
   const kgFlags = [`--wireguard=${options.wireguard ?? "userspace"}`];
   const starts = MEMBERS.map((ranges) =>
-    startSide(lab.cluster(ranges.name), { ranges, kgFlags, patience: PATH_TIMEOUT, signal }),
+    startClusterEnds(lab.cluster(ranges.name), { ranges, kgFlags, podTimeout: PATH_TIMEOUT, signal }),
   );
   const clusters = await withAgentLogs(lab, Promise.all(starts));
   steps.begin("starting kg clustermesh and creating the ClusterMesh");
@@ -74,7 +74,7 @@ async function show(lab: Lab, options: DemoOptions): Promise<Result> {
   steps.begin(`removing cluster ${REMOVED} from the ClusterMesh`);
   await joined.setMembers(MEMBERS.filter(({ name }) => name !== REMOVED));
   const removed = clusters.filter(({ name }) => name === REMOVED);
-  const across = paths.filter((path) => removed.some((cluster) => crossesBorder(cluster, path)));
+  const across = paths.filter((path) => removed.some((cluster) => crossesClusterBoundary(cluster, path)));
   const open = await waitUntilClosed(across, { deadline: PATH_TIMEOUT, signal });
   const after = await checkPathsTwice(paths.filter((path) => !across.includes(path)));
   signal.throwIfAborted();
@@ -95,10 +95,10 @@ async function show(lab: Lab, options: DemoOptions): Promise<Result> {
 async function drawAllClusters(lab: Lab, width: number): Promise<string> {
   const lists = await Promise.all(lab.clusters.map(({ controlPlane }) => controlPlane.objects()));
   const nodes = lists.flatMap(({ items }) => items).filter(({ kind }) => kind === "Node");
-  return drawDiagram({ ...pictureOf(nodes, ""), caption: TUNNELS_TEXT }, width);
+  return drawDiagram({ ...diagramOf(nodes, ""), caption: TUNNELS_TEXT }, width);
 }
 
-function tableOf(clusters: readonly Side[], checked: readonly CheckedPath[]): string {
+function tableOf(clusters: readonly ClusterEnds[], checked: readonly CheckedPath[]): string {
   const columns = [...clusters.flatMap(({ pods }) => pods), ...clusters.map(({ service }) => service)];
   return pathTable(
     checked,
@@ -126,5 +126,5 @@ async function supervise(lab: Lab, options: DemoOptions, { joined }: Result): Pr
   const kgctl = join(dirname(options.program), "../bin/kgctl");
   const suggestions = { controller, fullManifest, removed: REMOVED, kubectl, kubectlScript, kgctl };
   options.print(clustersSuggestions(lab, suggestions));
-  return restartFailed(lab, options, (signal) => joined.keep(options.print, signal));
+  return restartFailed(lab, options, (signal) => joined.supervise(options.print, signal));
 }

@@ -16,7 +16,7 @@ import { type DemoOptions, runDemoLab, type Verdict } from "./lifecycle.ts";
 import { DEMO, DEMO_KG_FLAGS, DEMO_SUBNET } from "./scenario.ts";
 import { superviseMesh } from "./supervise.ts";
 import { agentLogs, withAgentLogs } from "./terminal/agent-logs.ts";
-import { drawDiagram, pictureOf } from "./terminal/diagram.ts";
+import { diagramOf, drawDiagram } from "./terminal/diagram.ts";
 import { pathSummary, pathTable } from "./terminal/tables.ts";
 import { demoIntroduction, demoSuggestions } from "./text.ts";
 
@@ -59,7 +59,7 @@ async function startAndCheck(lab: Lab, options: DemoOptions): Promise<CheckedPat
   const laptops = await withAgentLogs(lab, connectPeers(lab, DEMO_KG_FLAGS, signal));
 
   steps.begin("waiting for paths");
-  const nodes = await Promise.all(lab.nodes.map((node) => lab.hostEnd(node)));
+  const nodes = await Promise.all(lab.nodes.map((node) => lab.hostPathEnd(node)));
   const paths = pathsBetween({ pods, nodes, peers: laptops });
   const progress = (ok: number, all: number): void => steps.note(`${ok}/${all}`);
   await waitForPaths(paths, { deadline: PATH_TIMEOUT, progress, signal });
@@ -70,7 +70,7 @@ async function startAndCheck(lab: Lab, options: DemoOptions): Promise<CheckedPat
 
   const { items } = await lab.controlPlane.objects();
   const columns = [...pods, ...nodes, ...laptops].map((end) => end.name);
-  print(`\n${drawDiagram(pictureOf(items, DEMO_SUBNET), options.width)}\n`);
+  print(`\n${drawDiagram(diagramOf(items, DEMO_SUBNET), options.width)}\n`);
   print(`Round-trip time in ms:\n\n${pathTable(checked, columns)}\n`);
   const failures = describeFailures(checked);
   if (failures !== "") print(`${failures}\n\n${agentLogs(lab.nodes)}`);

@@ -11,7 +11,7 @@ import type { LabHost } from "../hosts/host.ts";
 import { keepPeersConnected } from "../hosts/peers/connect.ts";
 import type { Lab } from "../lab.ts";
 import { logTail } from "./terminal/agent-logs.ts";
-import { drawDiagram, pictureOf } from "./terminal/diagram.ts";
+import { diagramOf, drawDiagram } from "./terminal/diagram.ts";
 import { stoppedAgentText } from "./text.ts";
 
 export interface SuperviseOptions {
@@ -197,7 +197,7 @@ async function superviseApiServer(
 async function restartHost(host: LabHost, print: (text: string) => void): Promise<void> {
   print(`${host.name} has lost power (its init process exited); restarting it`);
   await host.reboot();
-  print(`${host.name} is up again; its PIDs have changed, and its init process is ${host.site.pid}`);
+  print(`${host.name} is up again; its PIDs have changed, and its init process is ${host.target.pid}`);
 }
 
 async function renewLeases({ nodes, controlPlane }: Cluster, signal: AbortSignal): Promise<void> {
@@ -235,7 +235,7 @@ class LiveDiagram {
   }
 
   #draw(items: readonly ApiObject[]): string {
-    return drawDiagram(pictureOf(items, this.#options.subnet), this.#options.width);
+    return drawDiagram(diagramOf(items, this.#options.subnet), this.#options.width);
   }
 }
 

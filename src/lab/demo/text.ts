@@ -73,7 +73,7 @@ type Suggestion = readonly [command: string, comment: string];
 
 function clusterCommands(lab: Lab, secondPeer: string): Suggestion[] {
   const [first, second] = lab.nodes;
-  const last = lab.nodes.findLast((node) => node.placed.publicAddress !== undefined);
+  const last = lab.nodes.findLast((node) => node.resolved.publicAddress !== undefined);
   const laptop = lab.peers[0]?.name;
   const plan = "kubectl get nodes,peers -o json | $KG plan -f -";
   return [
@@ -99,8 +99,8 @@ function hostCommands(lab: Lab): Suggestion[] {
   const laptop = lab.peers[0];
   const [device] = first.processes("wireguard-go");
   return [
-    [`nsenter -t ${laptop?.site.pid} -a ping ${second.pods[0]?.address}`, "ping a pod from the laptop"],
-    [`nsenter -t ${first.site.pid} -a wg show`, `show WireGuard on ${first.name}`],
+    [`nsenter -t ${laptop?.target.pid} -a ping ${second.pods[0]?.address}`, "ping a pod from the laptop"],
+    [`nsenter -t ${first.target.pid} -a wg show`, `show WireGuard on ${first.name}`],
     [`kill -9 ${first.kg?.pid}`, `kill kg on ${first.name}: traffic continues, and it restarts`],
     ...(device === undefined
       ? []
@@ -108,7 +108,7 @@ function hostCommands(lab: Lab): Suggestion[] {
     [`kill -TERM ${second.kg?.pid}`, `stop kg on ${second.name}, before the next two commands`],
     [cleanUpCommand(second), `remove the mesh from ${second.name}`],
     [startCommand(second), "join the mesh again"],
-    [`kill -9 ${third.site.pid}`, `power-cycle ${third.name}`],
+    [`kill -9 ${third.target.pid}`, `power-cycle ${third.name}`],
   ];
 }
 
@@ -122,7 +122,7 @@ function cleanUpCommand(node: LabHost): string {
 
 /** The command that runs `kg` in a host's namespaces. */
 function kgOf(node: LabHost): string {
-  return `nsenter -t ${node.site.pid} -a ${node.kgCommand.join(" ")}`;
+  return `nsenter -t ${node.target.pid} -a ${node.kgCommand.join(" ")}`;
 }
 
 /** A command longer than this gets its comment on the line above. */
@@ -204,7 +204,7 @@ export function clustersSuggestions(lab: Lab, suggestions: ClustersSuggestions):
     ]),
     "",
     ...alignComments(
-      lab.nodes.map((node) => [`nsenter -t ${node.site.pid} -a`, `open a shell on ${node.name}`] as const),
+      lab.nodes.map((node) => [`nsenter -t ${node.target.pid} -a`, `open a shell on ${node.name}`] as const),
     ),
     "",
     `  logs: ${lab.state.path}/hosts/*/kg.log, ${lab.state.path}/hosts/*/clustermesh.log`,

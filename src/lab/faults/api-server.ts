@@ -1,6 +1,6 @@
 /** API server outages. The lab's own requests bypass the network, so packet filters do not affect them. */
 import { ControlPlane } from "../control-plane/control-plane.ts";
-import { notInMemory } from "../control-plane/fake/launch.ts";
+import { needsRealApiServer } from "../control-plane/fake/launch.ts";
 import { LabError } from "../errors.ts";
 import type { LabHost } from "../hosts/host.ts";
 import type { Lab } from "../lab.ts";
@@ -32,7 +32,7 @@ export const API_AWAY: FaultDefinition<ApiAwayFault> = {
   },
   required: [],
   check: ({ how }, api) => {
-    if (how === "killed" && api === "embedded") throw notInMemory("kill the API server");
+    if (how === "killed" && api === "embedded") throw needsRealApiServer("kill the API server");
   },
   apply: async (lab, { how = "refused" }) => {
     const host = hostOf(lab);
@@ -64,7 +64,7 @@ export const API_COMPACT: FaultDefinition<ApiCompactFault> = {
   parameters: {},
   required: [],
   check: (_, api) => {
-    if (api === "embedded") throw notInMemory("compact etcd");
+    if (api === "embedded") throw needsRealApiServer("compact etcd");
   },
   apply: async (lab) => {
     hostOf(lab);
@@ -100,11 +100,11 @@ function drop(host: LabHost): Promise<Heal> {
 }
 
 function filter(host: LabHost, chains: readonly FaultChain[]): Promise<Heal> {
-  return addTable(() => host.site, { family: "inet", chains });
+  return addTable(() => host.target, { family: "inet", chains });
 }
 
 function hostOf(lab: Lab): LabHost {
-  const host = lab.hosts.find((candidate) => candidate.placed.spec.role?.kind === "control-plane");
+  const host = lab.hosts.find((candidate) => candidate.resolved.spec.role?.kind === "control-plane");
   if (host === undefined)
     throw new LabError("missing", "cannot find the API server: the lab has no control plane");
   return host;

@@ -98,7 +98,7 @@ async function startHelper(
   const log = lab.file("delay");
   const helper = await Daemon.start({
     name: `delay on ${router.name}`,
-    site: router,
+    target: router,
     command: [process.execPath, program, "delay", String(queue), ...times],
     environment: addonEnvironment(program),
     log,

@@ -2,7 +2,7 @@
 
 import { parseAddress } from "../../ip/index.ts";
 import { LabError } from "../errors.ts";
-import { MOODS, type Mood } from "../network/dns/responder.ts";
+import { DNS_MODES, type DnsMode } from "../network/dns/responder.ts";
 import { type FaultDefinition, healOnce } from "./fault.ts";
 
 export interface NameFault {
@@ -15,7 +15,7 @@ export interface NameFault {
 export interface DnsFault {
   readonly fault: "dns";
   /** @default "well", which answers normally */
-  readonly how?: Mood | undefined;
+  readonly how?: DnsMode | undefined;
   /** Response delay. @default 0 */
   readonly milliseconds?: number | undefined;
 }
@@ -58,7 +58,7 @@ export const DNS: FaultDefinition<DnsFault> = {
     how: {
       type: "string",
       description: "How the server responds. `well` answers normally, for use with `milliseconds`.",
-      enum: MOODS,
+      enum: DNS_MODES,
       default: "well",
     },
     milliseconds: {
@@ -72,8 +72,8 @@ export const DNS: FaultDefinition<DnsFault> = {
   required: [],
   apply: async (lab, { how = "well", milliseconds = 0 }) => {
     const server = await lab.nameServer();
-    const { mood, slow } = server.zone;
-    server.change({ mood: how, slow: milliseconds });
-    return healOnce(async () => server.change({ mood, slow }));
+    const { mode, delayMs } = server.zone;
+    server.change({ mode: how, delayMs: milliseconds });
+    return healOnce(async () => server.change({ mode, delayMs }));
   },
 };

@@ -54,32 +54,32 @@ export interface Ends {
 
 /** Whether a host reaches the internet only through a NAT. */
 function isBehindNat(lab: Lab, name: string): boolean {
-  return lab.underlay.publicAddress(name) === undefined && lab.host(name).placed.place?.nat !== undefined;
+  return lab.underlay.publicAddress(name) === undefined && lab.host(name).resolved.site?.nat !== undefined;
 }
 
 function onInternet(lab: Lab, name: string): { router: string; address: string } {
-  const { placed } = lab.host(name);
+  const { resolved } = lab.host(name);
   const own = lab.underlay.publicAddress(name);
   if (own !== undefined) return { router: INTERNET, address: own };
-  const address = placed.privateAddress?.split("/")[0];
-  if (placed.place?.nat === undefined || address === undefined)
+  const address = resolved.privateAddress?.split("/")[0];
+  if (resolved.site?.nat === undefined || address === undefined)
     throw new LabError("missing", `cannot match packets of ${name} on the internet: it has no route to it`);
-  return { router: placed.place.name, address };
+  return { router: resolved.site.name, address };
 }
 
 function inLan(lab: Lab, name: string): { router: string; address: string } {
-  const { placed } = lab.host(name);
-  const address = placed.privateAddress?.split("/")[0];
-  if (placed.place === undefined || address === undefined)
+  const { resolved } = lab.host(name);
+  const address = resolved.privateAddress?.split("/")[0];
+  if (resolved.site === undefined || address === undefined)
     throw new LabError("missing", `cannot match packets of ${name} in a LAN: it is not in a site`);
-  return { router: placed.place.name, address };
+  return { router: resolved.site.name, address };
 }
 
 /** The address of `other` as seen from the router next to `host`. */
 function farAddress(lab: Lab, host: string, other: string): string {
   const own = lab.underlay.publicAddress(other);
   if (own !== undefined) return own;
-  const site = lab.host(other).placed.place;
+  const site = lab.host(other).resolved.site;
   if (site?.nat === undefined)
     throw new LabError("missing", `cannot match packets of ${other} on the internet: it has no route to it`);
   const mapped = lab.underlay.natOf(site.name).oneToOne?.find((mapping) => mapping.host === other)?.address;

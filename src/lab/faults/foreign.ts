@@ -95,7 +95,7 @@ export const DROP_FORWARDING: FaultDefinition<DropForwardingFault> = {
   required: ["host"],
   // This priority runs first on the hook, so other chains cannot affect the result.
   apply: (lab, { host }) =>
-    addTable(() => lab.host(host).site, {
+    addTable(() => lab.host(host).target, {
       family: "inet",
       chains: [{ hook: "type filter hook forward priority -500; policy drop;", rules: [] }],
     }),
@@ -108,7 +108,7 @@ export const FOREIGN_POLICY: FaultDefinition<ForeignPolicyFault> = {
   parameters: { host: HOST },
   required: ["host"],
   apply: (lab, { host }) =>
-    addTable(() => lab.host(host).site, {
+    addTable(() => lab.host(host).target, {
       family: "ip",
       chains: [{ hook: "type filter hook forward priority filter; policy drop;", rules: [] }],
     }),
@@ -132,8 +132,8 @@ async function addAndDelete(
   [object, command]: readonly [string, string],
   text: string,
 ): Promise<Heal> {
-  const { site } = lab.host(host);
-  await run(site, ["ip", object, command, ...splitArguments(text)]);
+  const { target } = lab.host(host);
+  await run(target, ["ip", object, command, ...splitArguments(text)]);
   return healOnce(async () => {
     await lab.host(host).execute(["ip", object, "del", ...splitArguments(text)]);
   });

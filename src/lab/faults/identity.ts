@@ -70,8 +70,8 @@ async function withKgStopped(host: LabHost, change: () => void): Promise<void> {
 }
 
 async function readdress(lab: Lab, host: string, address: string): Promise<void> {
-  await lab.underlay.readdress(host, address);
-  if (lab.host(host).placed.spec.role?.kind !== "node") return;
+  await lab.underlay.changeAddress(host, address);
+  if (lab.host(host).resolved.spec.role?.kind !== "node") return;
   const { status } = freshNode(lab, host);
   const { addresses } = status as { addresses: unknown };
   const path = `/api/v1/nodes/${host}/status`;

@@ -94,7 +94,7 @@ export const DELETE_LINK: FaultDefinition<DeleteLinkFault> = {
   parameters: { host: HOST, link: { type: "string", description: "Name of the link.", default: "kilo0" } },
   required: ["host"],
   apply: async (lab, { host, link = "kilo0" }) => {
-    await runIp(lab.host(host).site, [`link del dev ${link}`]);
+    await runIp(lab.host(host).target, [`link del dev ${link}`]);
     return NOTHING_TO_HEAL;
   },
 };

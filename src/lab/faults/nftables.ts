@@ -1,5 +1,5 @@
 /** Adds and removes the nftables rules of faults: a separate table on hosts, and shared chains on routers. */
-import { run, type Site } from "../hosts/command.ts";
+import { type ExecTarget, run } from "../hosts/command.ts";
 import type { Namespace } from "../network/namespace.ts";
 import { faultsTable } from "../scenario/blueprint.ts";
 import { type Heal, healOnce } from "./fault.ts";
@@ -25,7 +25,7 @@ export function tableText(table: string, chains: readonly FaultChain[]): string 
  * Adds a table. Healing removes it if it still exists.
  * @param target called again when healing, because the host may have rebooted
  */
-export async function addTable(target: () => Site, { family, chains }: TableOptions): Promise<Heal> {
+export async function addTable(target: () => ExecTarget, { family, chains }: TableOptions): Promise<Heal> {
   tables += 1;
   const table = `${family} lab-fault-${tables}`;
   await run(target(), ["nft", "-f", "-"], { input: tableText(table, chains) });

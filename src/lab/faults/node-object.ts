@@ -91,13 +91,13 @@ export const REPLACE_NODE: FaultDefinition<ReplaceNodeFault> = {
  * @throws LabError `missing` if the host is not a node
  */
 export function freshNode(lab: Lab, host: string, podCIDR?: string): ApiObject {
-  const { placed } = lab.host(host);
-  const { role } = placed.spec;
+  const { resolved } = lab.host(host);
+  const { role } = resolved.spec;
   if (role?.kind !== "node")
     throw new LabError("missing", `cannot change the Node object of ${host}: it is not a node`);
   const publicAddress = lab.underlay.publicAddress(host);
   const now = new Date().toISOString();
-  return nodeObject({ ...placed, publicAddress }, { ...role, podCIDR: podCIDR ?? role.podCIDR }, now);
+  return nodeObject({ ...resolved, publicAddress }, { ...role, podCIDR: podCIDR ?? role.podCIDR }, now);
 }
 
 async function readNode(

@@ -69,12 +69,12 @@ export const PAUSE: FaultDefinition<PauseFault> = {
   apply: async (lab, { host: name, process = "kg" }) => {
     const host = lab.host(name);
     const pids = process === "kg" ? [runningKg(host).pid] : requireProcesses(host, process);
-    const site = host.site;
+    const site = host.target;
     host.signalPids(pids, "SIGSTOP");
     await waitFor(() => pids.every((pid) => isStopped(pid)));
     return healOnce(async () => {
       // After a reboot these processes are gone, and their IDs may have been reused.
-      if (host.site.pid === site.pid) host.signalPids(pids, "SIGCONT");
+      if (host.target.pid === site.pid) host.signalPids(pids, "SIGCONT");
     });
   },
 };
@@ -101,7 +101,7 @@ export const REBOOT: FaultDefinition<RebootFault> = {
   required: ["host"],
   apply: async (lab, { host: name }) => {
     const host = lab.host(name);
-    if (host.placed.spec.role?.kind === "control-plane")
+    if (host.resolved.spec.role?.kind === "control-plane")
       throw new LabError(
         "missing",
         `cannot reboot ${name}: the cluster's state would be lost (use api-away for an API server outage)`,

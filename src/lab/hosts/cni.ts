@@ -3,7 +3,7 @@ import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { LabError } from "../errors.ts";
 import { pollUntil } from "../wait.ts";
-import { execute, type Site } from "./command.ts";
+import { type ExecTarget, execute } from "./command.ts";
 
 /** Debian's plugin folder, and the conventional one. */
 export const PLUGIN_FOLDERS = ["/usr/lib/cni", "/opt/cni/bin"];
@@ -31,7 +31,11 @@ interface NetworkConfiguration {
  * Waits for a CNI configuration with address ranges, as a kubelet does before it starts pods.
  * @throws LabError `timeout`
  */
-export async function waitForNetwork(target: Site, timeoutMs: number, signal?: AbortSignal): Promise<void> {
+export async function waitForNetwork(
+  target: ExecTarget,
+  timeoutMs: number,
+  signal?: AbortSignal,
+): Promise<void> {
   const hasRanges = () =>
     readConfiguration(target)?.plugins.some(({ ipam }) => ipam?.ranges?.length) ?? false;
   if (await pollUntil(hasRanges, { timeoutMs, intervalMs: 20, signal })) return;
@@ -44,7 +48,7 @@ export async function waitForNetwork(target: Site, timeoutMs: number, signal?: A
  * @returns the first IPv4 address
  * @throws LabError `cni` with the plugin's output
  */
-export async function attach(target: Site, sandbox: Sandbox): Promise<string> {
+export async function attach(target: ExecTarget, sandbox: Sandbox): Promise<string> {
   const network = requireConfiguration(target);
   let previous: unknown;
   for (const plugin of network.plugins)
@@ -56,7 +60,7 @@ export async function attach(target: Site, sandbox: Sandbox): Promise<string> {
 }
 
 /** Runs CNI DEL, with the plugins in reverse order. */
-export async function detach(target: Site, sandbox: Sandbox): Promise<void> {
+export async function detach(target: ExecTarget, sandbox: Sandbox): Promise<void> {
   const network = requireConfiguration(target);
   for (const plugin of [...network.plugins].reverse())
     await runPlugin("DEL", target, network, plugin, sandbox, undefined);
@@ -64,7 +68,7 @@ export async function detach(target: Site, sandbox: Sandbox): Promise<void> {
 
 async function runPlugin(
   command: "ADD" | "DEL",
-  target: Site,
+  target: ExecTarget,
   network: NetworkConfiguration,
   plugin: PluginConfiguration,
   sandbox: Sandbox,
@@ -105,14 +109,14 @@ function pluginPath(type: string): string {
   return path;
 }
 
-function requireConfiguration(target: Site): NetworkConfiguration {
+function requireConfiguration(target: ExecTarget): NetworkConfiguration {
   const found = readConfiguration(target);
   if (found === undefined) throw new LabError("cni", `cannot find a CNI configuration on ${target.name}`);
   return found;
 }
 
 /** Reads the first file in name order, as container runtimes do, through the host's mount namespace. */
-function readConfiguration(target: Site): NetworkConfiguration | undefined {
+function readConfiguration(target: ExecTarget): NetworkConfiguration | undefined {
   const folder = `/proc/${target.pid}/root${CONFIGURATION_FOLDER}`;
   const file = readdirSync(folder)
     .filter((name) => name.endsWith(".conflist"))

@@ -3,14 +3,14 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { CommandError } from "../errors.ts";
 
 /** The namespaces in which a command runs, identified by a process in them. */
-export interface /*@rename Site=ExecTarget*/ Site {
+export interface ExecTarget {
   readonly name: string;
   /** The PID in the lab's namespace. */
   readonly pid: number;
   /** `network` enters only the network namespace, and keeps the lab's mounts and PIDs. @default "whole" */
   readonly enter?: "whole" | "network" | undefined;
   /** Where to register the `nsenter` wrappers of daemons. See `Namespace.wrappers`. */
-  readonly /*@rename guests=wrappers*/ guests?: Set<ChildProcess> | undefined;
+  readonly wrappers?: Set<ChildProcess> | undefined;
 }
 
 export interface CommandOptions {
@@ -33,24 +33,24 @@ export const BASE_ENVIRONMENT: Readonly<Record<string, string>> = {
   LC_ALL: "C.UTF-8",
 };
 
-function enterCommand(target: Site): string[] {
+function enterCommand(target: ExecTarget): string[] {
   const flags = target.enter === "network" ? ["-n"] : ["-m", "-u", "-i", "-n", "-p"];
   return ["nsenter", "-t", String(target.pid), ...flags, "--"];
 }
 
 /** Runs a command. A non-zero exit status is not an error. */
 export async function execute(
-  target: Site,
+  target: ExecTarget,
   command: readonly string[],
   options: CommandOptions = {},
 ): Promise<CommandResult> {
   // Node.js gives a child a socket as standard input, but some versions of nft read only files and pipes.
   const pipe = command[0] === "nft" && options.input !== undefined ? ["sh", "-c", 'cat | "$@"', "sh"] : [];
-  return executeHere([...enterCommand(target), ...pipe, ...command], options);
+  return executeLocally([...enterCommand(target), ...pipe, ...command], options);
 }
 
 /** Like `execute`, but in the lab's own namespaces. */
-export async function /*@rename executeHere=executeLocally*/ executeHere(
+export async function executeLocally(
   command: readonly string[],
   options: CommandOptions = {},
 ): Promise<CommandResult> {
@@ -83,7 +83,7 @@ export async function /*@rename executeHere=executeLocally*/ executeHere(
 
 /** Runs a command and returns its standard output. @throws CommandError on a non-zero exit status */
 export async function run(
-  target: Site,
+  target: ExecTarget,
   command: readonly string[],
   options: CommandOptions = {},
 ): Promise<string> {
@@ -96,7 +96,7 @@ export async function run(
 }
 
 /** Runs `ip -batch` in the target's network namespace. @throws CommandError with the failing line */
-export async function runIp(target: Site, lines: readonly string[]): Promise<void> {
+export async function runIp(target: ExecTarget, lines: readonly string[]): Promise<void> {
   await runIpBatch(enterCommand({ ...target, enter: "network" }), target.name, lines);
 }
 
@@ -110,7 +110,7 @@ export async function runIpIsolated(lines: readonly string[]): Promise<void> {
 
 async function runIpBatch(enter: readonly string[], where: string, lines: readonly string[]): Promise<void> {
   if (lines.length === 0) return;
-  const result = await executeHere([...enter, "ip", "-batch", "-"], { input: `${lines.join("\n")}\n` });
+  const result = await executeLocally([...enter, "ip", "-batch", "-"], { input: `${lines.join("\n")}\n` });
   if (result.status === 0) return;
   const number = Number(/-:(\d+)/.exec(result.stderr)?.[1] ?? 1);
   throw new CommandError(`"ip ${lines[number - 1] ?? ""}" on ${where}`, result.status, result.stderr);

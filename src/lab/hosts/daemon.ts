@@ -3,13 +3,13 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { closeSync, openSync } from "node:fs";
 import { Socket } from "node:net";
 import { LabError } from "../errors.ts";
-import { BASE_ENVIRONMENT, type Site } from "./command.ts";
+import { BASE_ENVIRONMENT, type ExecTarget } from "./command.ts";
 import { ManagedProcess, tailLog } from "./process.ts";
 
 export interface DaemonOptions {
   /** Used in messages, as in `kg on north-1`. */
   readonly name: string;
-  readonly /*@rename site=target*/ site: Site;
+  readonly target: ExecTarget;
   readonly command: readonly string[];
   /** Standard output and standard error are appended to this file. */
   readonly log: string;
@@ -38,7 +38,7 @@ export class Daemon extends ManagedProcess {
 
   /** Resolves when the process has a PID. It may have exited already. */
   static async start(options: DaemonOptions): Promise<Daemon> {
-    const { site: target } = options;
+    const { target } = options;
     const log = openSync(options.log, "a", 0o600);
     const nsenter = ["nsenter", "-t", String(target.pid)];
     const inner = [...nsenter, "-m", "-u", "-i", "-n", "--", ...options.command];
@@ -49,8 +49,8 @@ export class Daemon extends ManagedProcess {
       detached: true,
     });
     closeSync(log);
-    target.guests?.add(child);
-    child.on("exit", () => target.guests?.delete(child));
+    target.wrappers?.add(child);
+    child.on("exit", () => target.wrappers?.delete(child));
     // A failed spawn is reported below, as a missing PID.
     child.on("error", () => undefined);
     const pid = await readPid(child);

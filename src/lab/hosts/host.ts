@@ -3,8 +3,8 @@ import { readdirSync, readFileSync, readlinkSync } from "node:fs";
 import { LabError } from "../errors.ts";
 import type { Underlay } from "../network/underlay.ts";
 import { Prober } from "../probes/prober/index.ts";
-import type { PlacedHost } from "../scenario/addressing.ts";
-import { type CommandOptions, type CommandResult, execute, run, type Site } from "./command.ts";
+import type { ResolvedHost } from "../scenario/addressing.ts";
+import { type CommandOptions, type CommandResult, type ExecTarget, execute, run } from "./command.ts";
 import { Daemon } from "./daemon.ts";
 import { Pod } from "./pod.ts";
 
@@ -31,7 +31,7 @@ export const KUBECONFIG = "/etc/kubernetes/kg.conf";
 
 export class LabHost {
   readonly name: string;
-  readonly /*@rename placed=resolved*/ placed: PlacedHost;
+  readonly resolved: ResolvedHost;
   readonly #context: HostContext;
   /** By name. The value is undefined while the pod is being created. */
   readonly #pods = new Map<string, Pod | undefined>();
@@ -41,14 +41,14 @@ export class LabHost {
   /** Whether `kg` should be running, and so is started after a reboot. */
   #kgEnabled = false;
 
-  constructor(resolved: PlacedHost, context: HostContext) {
+  constructor(resolved: ResolvedHost, context: HostContext) {
     this.name = resolved.name;
-    this.placed = resolved;
+    this.resolved = resolved;
     this.#context = context;
   }
 
   /** The host's namespaces. They change with every reboot. */
-  get /*@rename site=target*/ site(): Site {
+  get target(): ExecTarget {
     return this.#context.underlay.namespace(this.name);
   }
 
@@ -63,7 +63,7 @@ export class LabHost {
 
   /** The LAN address, or the public address if the host has none. */
   get address(): string {
-    const { privateAddress, publicAddress, publicAddress6 } = this.placed;
+    const { privateAddress, publicAddress, publicAddress6 } = this.resolved;
     // A fault may have changed the public address.
     const current = publicAddress && (this.#context.underlay.publicAddress(this.name) ?? publicAddress);
     const address = privateAddress?.split("/")[0] ?? current ?? publicAddress6;
@@ -73,12 +73,12 @@ export class LabHost {
 
   /** Runs a command. A non-zero exit status is not an error. */
   execute(command: readonly string[], options?: CommandOptions): Promise<CommandResult> {
-    return execute(this.site, command, options);
+    return execute(this.target, command, options);
   }
 
   /** Runs a command and returns its standard output. @throws CommandError on a non-zero exit status */
   run(command: readonly string[], options?: CommandOptions): Promise<string> {
-    return run(this.site, command, options);
+    return run(this.target, command, options);
   }
 
   /** Starts a long-running process, which logs to the host's `NAME.log`. */
@@ -89,7 +89,7 @@ export class LabHost {
   ): Promise<Daemon> {
     return Daemon.start({
       name: `${name} on ${this.name}`,
-      site: this.site,
+      target: this.target,
       command,
       log: this.#context.file(`${name}.log`),
       environment,
@@ -101,7 +101,7 @@ export class LabHost {
     if (this.#prober?.running) return this.#prober;
     this.#prober = await Prober.start({
       name: this.name,
-      hostPid: this.site.pid,
+      hostPid: this.target.pid,
       program: this.#context.program,
       network: "host",
     });
@@ -170,7 +170,7 @@ export class LabHost {
 
   async #makePod(name: string): Promise<Pod> {
     try {
-      const pod = await Pod.create(name, this.name, this.site, this.#context.program);
+      const pod = await Pod.create(name, this.name, this.target, this.#context.program);
       this.#pods.set(name, pod);
       return pod;
     } catch (error) {
@@ -187,7 +187,7 @@ export class LabHost {
 
   /** The host's processes with this command name, as PIDs in the lab's namespace. */
   processes(name: string): number[] {
-    const own = readlinkSync(`/proc/${this.site.pid}/ns/pid`);
+    const own = readlinkSync(`/proc/${this.target.pid}/ns/pid`);
     return readdirSync("/proc")
       .filter((entry) => /^\d+$/.test(entry))
       .filter((pid) => ignoringErrors(() => readFileSync(`/proc/${pid}/comm`, "utf8").trim()) === name)
@@ -208,7 +208,7 @@ export class LabHost {
     for (const pid of pids) ignoringErrors(() => process.kill(pid, signal));
     if (signal !== "SIGCONT" && signal !== "SIGKILL") return;
     // nsenter stops when its child does, but does not resume with it.
-    for (const wrapper of this.site.guests ?? []) {
+    for (const wrapper of this.target.wrappers ?? []) {
       if (wrapper.pid !== undefined && parents.includes(wrapper.pid)) wrapper.kill("SIGCONT");
     }
   }

@@ -3,18 +3,18 @@
 import { LabError } from "../errors.ts";
 import { Prober } from "../probes/prober/index.ts";
 import { attach, detach, waitForNetwork } from "./cni.ts";
-import { run, type Site } from "./command.ts";
+import { type ExecTarget, run } from "./command.ts";
 
 export class Pod {
   readonly name: string;
   /** The name of its host. */
   readonly host: string;
   readonly prober: Prober;
-  readonly #hostTarget: Site;
+  readonly #hostTarget: ExecTarget;
   #address: string | undefined;
   #mtu = 0;
 
-  private constructor(name: string, host: string, hostTarget: Site, prober: Prober) {
+  private constructor(name: string, host: string, hostTarget: ExecTarget, prober: Prober) {
     this.name = name;
     this.host = host;
     this.#hostTarget = hostTarget;
@@ -22,18 +22,18 @@ export class Pod {
   }
 
   /** Starts the pod without a network, so that its startup time is not part of later measurements. */
-  static async create(name: string, host: string, hostTarget: Site, program: string): Promise<Pod> {
+  static async create(name: string, host: string, hostTarget: ExecTarget, program: string): Promise<Pod> {
     const prober = await Prober.start({ name, hostPid: hostTarget.pid, program, network: "own" });
     return new Pod(name, host, hostTarget, prober);
   }
 
   /** Only the pod's network namespace, for tools such as `ip` and `tcpdump`. */
-  get /*@rename site=target*/ site(): Site {
+  get target(): ExecTarget {
     return {
       name: this.name,
       pid: this.prober.hello.outer,
       enter: "network",
-      guests: this.#hostTarget.guests,
+      wrappers: this.#hostTarget.wrappers,
     };
   }
 
@@ -53,7 +53,7 @@ export class Pod {
   async attach(timeout: number, signal?: AbortSignal): Promise<void> {
     await waitForNetwork(this.#hostTarget, timeout, signal);
     this.#address = await attach(this.#hostTarget, this.#sandbox);
-    const links = JSON.parse(await run(this.site, ["ip", "-j", "link", "show", "eth0"])) as {
+    const links = JSON.parse(await run(this.target, ["ip", "-j", "link", "show", "eth0"])) as {
       mtu?: number;
     }[];
     this.#mtu = links[0]?.mtu ?? 0;

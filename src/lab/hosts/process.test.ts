@@ -3,11 +3,11 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, describe, it } from "node:test";
-import { startHere } from "./process.ts";
+import { localProcessStarter } from "./process.ts";
 
 describe("a local process", () => {
   const folder = mkdtempSync(join(tmpdir(), "kilomesh-start-"));
-  const start = startHere(folder);
+  const start = localProcessStarter(folder);
   after(() => rmSync(folder, { recursive: true }));
 
   it("reports its exit status and the end of its log", async () => {

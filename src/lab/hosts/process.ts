@@ -64,7 +64,7 @@ export type StartProcess = (name: string, command: readonly string[]) => Promise
  * Starts processes in the caller's namespaces, which does not need root. They log to `NAME.log` in the
  * folder, and are killed when the caller exits.
  */
-export function /*@rename startHere=localProcessStarter*/ startHere(folder: string): StartProcess {
+export function localProcessStarter(folder: string): StartProcess {
   return async (name, command) => {
     mkdirSync(folder, { recursive: true });
     const path = join(folder, `${name}.log`);

@@ -21,10 +21,7 @@ export interface ServiceOptions {
 }
 
 /** Installs the Service's rules on the nodes, and returns it as a probe endpoint named `svc-CLUSTER`. */
-export async function /*@rename serveService=createService*/ serveService(
-  nodes: readonly LabHost[],
-  options: ServiceOptions,
-): Promise<PathEnd> {
+export async function createService(nodes: readonly LabHost[], options: ServiceOptions): Promise<PathEnd> {
   const { name, pod } = options;
   const address = serviceAddress(options.services);
   const input = serviceRules(address, pod.address, options.pods);

@@ -1,7 +1,7 @@
 /** Addresses and routes of the simulated internet and its uplinks. Commands are lines for `ip -batch`. */
-import { type PlacedHost, reachesBy } from "../scenario/addressing.ts";
+import { internetAccess, type ResolvedHost } from "../scenario/addressing.ts";
 import type { LinkPlan } from "../scenario/blueprint.ts";
-import type { Place } from "../scenario/scenario.ts";
+import type { SiteSpec } from "../scenario/scenario.ts";
 
 /** The default gateway of everything with a public IPv4 address. From TEST-NET-1 (RFC 5737). */
 export const INTERNET_ADDRESS = "192.0.2.1";
@@ -36,7 +36,7 @@ export interface PathMtu {
  */
 export function internetRoutes(uplinks: readonly LinkPlan[], mtus: ReadonlyMap<string, PathMtu>): string[] {
   return uplinks.flatMap(({ near, addresses, ipv6 }) => [
-    ...(ipv6 === undefined ? [] : towards(near.link, ipv6)),
+    ...(ipv6 === undefined ? [] : upstreamIpv6Commands(near.link, ipv6)),
     ...addresses.flatMap((address) => {
       const route = `route replace ${address}/32 dev ${near.link}`;
       const own = mtus.get(near.link);
@@ -60,10 +60,7 @@ export interface Uplink6 {
 const NO_DAD = "nodad";
 
 /** Configures IPv6 on the upstream end of a link: the gateway address, and downstream routes. */
-export function /*@rename towards=upstreamIpv6Commands*/ towards(
-  link: string,
-  { addresses, at }: Uplink6,
-): string[] {
+export function upstreamIpv6Commands(link: string, { addresses, at }: Uplink6): string[] {
   const via = at === "behind" ? ` via ${ROUTER6}` : "";
   return [
     `addr replace ${GATEWAY6}/64 dev ${link} ${NO_DAD}`,
@@ -72,10 +69,7 @@ export function /*@rename towards=upstreamIpv6Commands*/ towards(
 }
 
 /** Configures IPv6 on the downstream end of a link: its addresses, and the default route. */
-export function /*@rename outwards=downstreamIpv6Commands*/ outwards(
-  link: string,
-  { addresses, at }: Uplink6,
-): string[] {
+export function downstreamIpv6Commands(link: string, { addresses, at }: Uplink6): string[] {
   const own = at === "behind" ? [`${ROUTER6}/64`] : addresses.map((address) => `${address}/128`);
   return [
     ...own.map((address) => `addr replace ${address} dev ${link} ${NO_DAD}`),
@@ -84,27 +78,21 @@ export function /*@rename outwards=downstreamIpv6Commands*/ outwards(
 }
 
 /** The public IPv6 addresses behind a site's router, if there are any. */
-export function /*@rename behindRouter=ipv6BehindRouter*/ behindRouter(
-  site: Place,
-  hosts: readonly PlacedHost[],
-): Uplink6 | undefined {
-  const behind = hosts.filter((host) => host.place === site && reachesBy(host) === "router");
+export function ipv6BehindRouter(site: SiteSpec, hosts: readonly ResolvedHost[]): Uplink6 | undefined {
+  const behind = hosts.filter((host) => host.site === site && internetAccess(host) === "router");
   const addresses = behind.flatMap((host) => host.publicAddress6 ?? []);
   return addresses.length === 0 ? undefined : { addresses, at: "behind" };
 }
 
 /** A host's public IPv6 address, if the host reaches the internet through this kind of link. */
-export function /*@rename ownOf=hostIpv6*/ ownOf(
-  host: PlacedHost,
-  link: "uplink" | "router",
-): Uplink6 | undefined {
+export function hostIpv6(host: ResolvedHost, link: "uplink" | "router"): Uplink6 | undefined {
   const { publicAddress6 } = host;
-  if (publicAddress6 === undefined || reachesBy(host) !== link) return undefined;
+  if (publicAddress6 === undefined || internetAccess(host) !== link) return undefined;
   return { addresses: [publicAddress6], at: "far" };
 }
 
 /** The IPv6 firewall of a home router, for `nft -f`: no NAT, and no inbound connections (RFC 6092). */
-export const /*@rename STATEFUL_RULES6=IPV6_FIREWALL_RULES*/ STATEFUL_RULES6 = `table ip6 router {
+export const IPV6_FIREWALL_RULES = `table ip6 router {
   chain forward {
     type filter hook forward priority filter;
     ct state established,related accept

@@ -72,7 +72,7 @@ export class Namespace {
    * The `nsenter` processes outside the namespace that wait for a program inside it. When its program is
    * stopped with SIGSTOP, `nsenter` stops too. It then never reaps the program, which blocks the teardown.
    */
-  readonly /*@rename guests=wrappers*/ guests = new Set<ChildProcess>();
+  readonly wrappers = new Set<ChildProcess>();
   /** Resolves when the holder exits, for any reason. */
   readonly ended: Promise<void>;
   readonly #holder: ChildProcess;
@@ -124,7 +124,7 @@ export class Namespace {
   }
 
   #signalWrappers(signal: NodeJS.Signals): void {
-    for (const wrapper of this.guests) wrapper.kill(signal);
+    for (const wrapper of this.wrappers) wrapper.kill(signal);
   }
 }
 

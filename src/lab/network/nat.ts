@@ -1,8 +1,8 @@
 /** Generates the nftables rules of a site's NAT router. */
 
 import { ScenarioError } from "../errors.ts";
-import type { PlacedHost } from "../scenario/addressing.ts";
-import type { Nat, Place } from "../scenario/scenario.ts";
+import type { ResolvedHost } from "../scenario/addressing.ts";
+import type { Nat, SiteSpec } from "../scenario/scenario.ts";
 
 /**
  * Returns input for `nft -f` that replaces the router's rules. The LAN is translated to the public address.
@@ -12,7 +12,7 @@ import type { Nat, Place } from "../scenario/scenario.ts";
  * LAN host that later sends from the same port to the same remote would be mapped to another port. That would
  * break hole punching in a way that home routers do not.
  */
-export function natRules(site: Place, nat: Nat, hosts: readonly PlacedHost[]): string {
+export function natRules(site: SiteSpec, nat: Nat, hosts: readonly ResolvedHost[]): string {
   const incoming = [
     ...(nat.oneToOne ?? []).map(
       ({ address, host }) => `ip daddr ${address} dnat to ${lanAddress(site, host, hosts)}`,
@@ -128,8 +128,8 @@ function chain(name: string, hook: string, rules: readonly string[]): string {
   return [`  chain ${name} {`, `    ${hook};`, ...rules.map((rule) => `    ${rule}`), "  }"].join("\n");
 }
 
-function lanAddress(site: Place, name: string, hosts: readonly PlacedHost[]): string {
-  const host = hosts.find((candidate) => candidate.name === name && candidate.place === site);
+function lanAddress(site: SiteSpec, name: string, hosts: readonly ResolvedHost[]): string {
+  const host = hosts.find((candidate) => candidate.name === name && candidate.site === site);
   const address = host?.privateAddress?.split("/")[0];
   if (address === undefined)
     throw new ScenarioError(`cannot build the NAT of ${site.name}: the site has no host ${name}`);

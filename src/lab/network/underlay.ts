@@ -95,7 +95,7 @@ export class Underlay {
    * Replaces the first public IPv4 address of an uplink, as an ISP might. The change survives reboots.
    * @throws LabError `missing` if there is no such uplink, or `scenario` if the address is in use
    */
-  async /*@rename readdress=changeAddress*/ readdress(name: string, address: string): Promise<void> {
+  async changeAddress(name: string, address: string): Promise<void> {
     const old = this.#uplinkOf(name);
     const before = old?.addresses[0];
     if (old === undefined || before === undefined)
@@ -150,7 +150,7 @@ export class Underlay {
     if (site === undefined) throw new LabError("missing", `cannot find site ${name}`);
     const rules = natRules(site, nat, this.blueprint.hosts);
     const router = this.namespace(name);
-    await this.readdress(name, nat.address);
+    await this.changeAddress(name, nat.address);
     await run(router, ["nft", "-f", "-"], { input: rules });
     await run(router, ["conntrack", "-F"]);
     this.#nats.set(name, nat);

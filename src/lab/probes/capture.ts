@@ -2,13 +2,13 @@
 import { readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { LabError } from "../errors.ts";
-import type { Site } from "../hosts/command.ts";
+import type { ExecTarget } from "../hosts/command.ts";
 import { Daemon } from "../hosts/daemon.ts";
-import { patient } from "../wait.ts";
+import { scaledTimeout } from "../wait.ts";
 
 export interface CaptureOptions {
   /** The namespace to capture in. `internet` carries all traffic between sites. */
-  readonly /*@rename site=target*/ site: Site;
+  readonly target: ExecTarget;
   /** @default all links of the namespace */
   readonly link?: string | undefined;
   /** pcap filter (pcap-filter(7)). @default everything */
@@ -29,17 +29,17 @@ export class Capture {
   static async start(options: CaptureOptions): Promise<Capture> {
     const command = ["tcpdump", "-i", options.link ?? "any", "-nn", "-l", "--immediate-mode", "-Z", "root"];
     const tcpdump = await Daemon.start({
-      name: `tcpdump on ${options.site.name}`,
-      site: options.site,
+      name: `tcpdump on ${options.target.name}`,
+      target: options.target,
       command: [...command, options.filter ?? ""],
       log: options.log,
     });
-    for (let tries = 0; tries < patient(1500); tries += 1) {
+    for (let tries = 0; tries < scaledTimeout(1500); tries += 1) {
       if (readFileSync(options.log, "utf8").includes("listening on")) return new Capture(tcpdump);
       if (!tcpdump.running) break;
       await sleep(10);
     }
-    throw new LabError("process", `cannot capture on ${options.site.name}: ${tcpdump.tail(5)}`);
+    throw new LabError("process", `cannot capture on ${options.target.name}: ${tcpdump.tail(5)}`);
   }
 
   /** The packets captured so far, as tcpdump lines. */

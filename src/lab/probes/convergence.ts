@@ -3,7 +3,7 @@ import { createHash } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import { LabError } from "../errors.ts";
 import type { LabHost } from "../hosts/host.ts";
-import { patient } from "../wait.ts";
+import { scaledTimeout } from "../wait.ts";
 
 export interface ConvergenceOptions {
   /** Milliseconds without a change, scaled on slow machines. @default 1000, twice the agent's debounce */
@@ -31,18 +31,18 @@ wg show all listen-port
 `;
 
 /** Waits until no host changes any more. Returns the milliseconds from this call to the last change. */
-export async function /*@rename waitUntilStill=waitUntilConverged*/ waitUntilStill(
+export async function waitUntilConverged(
   hosts: readonly LabHost[],
   options: ConvergenceOptions = {},
 ): Promise<number> {
-  const quiet = patient(options.quiet ?? 1000);
+  const quiet = scaledTimeout(options.quiet ?? 1000);
   const started = Date.now();
   let last = await fingerprintAll(hosts);
   let changed = started;
   let same = 0;
   // On a busy or emulated machine, one poll can take the whole quiet period, so require several.
   while (same < MIN_UNCHANGED_POLLS || Date.now() - changed < quiet) {
-    if (Date.now() - started > patient(options.timeout ?? 30_000)) {
+    if (Date.now() - started > scaledTimeout(options.timeout ?? 30_000)) {
       throw new LabError(
         "timeout",
         `hosts did not converge: still changing after ${Date.now() - started} ms`,

@@ -4,7 +4,7 @@
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { Semaphore } from "../../runtime/index.ts";
-import { patient } from "../wait.ts";
+import { scaledTimeout } from "../wait.ts";
 import type { Prober } from "./prober/index.ts";
 
 /** A pod, node or peer that sends and receives probes. */
@@ -48,7 +48,7 @@ const TIMEOUT = 2000;
  * Each ping starts a process. On a slow machine that takes 250 ms of CPU, and more than two at a time would
  * starve the agents.
  */
-const PARALLEL_PINGS = Math.max(2, 6 / patient(1));
+const PARALLEL_PINGS = Math.max(2, 6 / scaledTimeout(1));
 
 /** Pings that are expected to go unanswered mostly wait, so more can run at once. */
 const PARALLEL_SILENT_PINGS = 16;
@@ -158,7 +158,7 @@ export async function waitForPaths(
   options: WaitForPathsOptions,
 ): Promise<CheckedPath[]> {
   const start = Date.now();
-  const end = start + patient(options.deadline);
+  const end = start + scaledTimeout(options.deadline);
   const { progress, signal } = options;
   // Ping first, so that a path that comes up just after its ping does not wait for all other transfers.
   let checked = await waitForAnswers(paths, { deadline: Math.min(end - start, PING_ONLY_PERIOD), signal });
@@ -217,7 +217,7 @@ export async function waitUntilClosed(
   paths: readonly Path[],
   { deadline, signal }: Pick<WaitForPathsOptions, "deadline" | "signal">,
 ): Promise<Path[]> {
-  const end = Date.now() + patient(deadline);
+  const end = Date.now() + scaledTimeout(deadline);
   for (let quiet = 0; ; ) {
     const open = (await checkPings(paths, 300, PARALLEL_SILENT_PINGS)).filter(({ result }) => result.ok);
     signal?.throwIfAborted();

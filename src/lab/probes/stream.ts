@@ -2,25 +2,25 @@
 import { readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { MeasurementError } from "../errors.ts";
-import type { Site } from "../hosts/command.ts";
+import type { ExecTarget } from "../hosts/command.ts";
 import { Daemon } from "../hosts/daemon.ts";
 import { requireProgram } from "../preflight.ts";
-import { patient } from "../wait.ts";
+import { scaledTimeout } from "../wait.ts";
 import { hasReplySince, readStream, type StreamResult, type StreamTiming } from "./stream-result.ts";
 
 const TIMING: StreamTiming = {
-  interval: patient(10),
+  interval: scaledTimeout(10),
   // A late reply is not a loss: on a busy machine, packets queue for a second or more.
-  timeout: patient(3000),
+  timeout: scaledTimeout(3000),
   // Well above scheduling delays on a busy machine.
-  maxPause: patient(1000),
+  maxPause: scaledTimeout(1000),
 };
 
 /** Milliseconds to wait for replies in flight. Far above the lab's round-trip times. */
-const GRACE = patient(300);
+const GRACE = scaledTimeout(300);
 
 /** Milliseconds to wait for the first reply, and for fping to exit. */
-const PROCESS_TIMEOUT = patient(2000);
+const PROCESS_TIMEOUT = scaledTimeout(2000);
 
 /** A running measurement. fping runs among the processes of the sending host, and dies with it. */
 export class PingStream {
@@ -35,7 +35,7 @@ export class PingStream {
    * Starts pinging from the network of a pod or host, and waits up to 2 s for the first reply.
    * @param log a new file for fping's output
    */
-  static async start(from: Site, to: string, log: string): Promise<PingStream> {
+  static async start(from: ExecTarget, to: string, log: string): Promise<PingStream> {
     requireProgram("fping", "measure packet loss");
     const { interval, timeout } = TIMING;
     // -i stops fping from sending faster to catch up after a delay. It has room for only
@@ -43,7 +43,7 @@ export class PingStream {
     // than that corrupt its timeout queue.
     const command = ["fping", "-l", "-D", "-p", `${interval}`, "-i", `${interval}`, "-t", `${timeout}`, to];
     const name = `the ping stream from ${from.name} to ${to}`;
-    const fping = await Daemon.start({ name, site: from, command, log });
+    const fping = await Daemon.start({ name, target: from, command, log });
     await waitForReply(fping, 0, PROCESS_TIMEOUT, 10);
     return new PingStream(fping);
   }

@@ -62,7 +62,7 @@ function streamsOf(lab: Lab, step: FaultStep, patterns: readonly string[] | unde
     node.pods.slice(0, 1).map((pod) => ({
       name: pod.name,
       host: node.name,
-      site: node.placed.place?.name ?? node.name,
+      site: node.resolved.site?.name ?? node.name,
     })),
   );
   if (patterns === undefined) return defaultStreams(pods, target);
@@ -89,8 +89,8 @@ function endOf(lab: Lab, name: string): Pod | LabHost {
 
 /** A peer is addressed by its mesh address, which is its first allowed IP. */
 function addressOf(end: Pod | LabHost): string {
-  if (!("placed" in end)) return end.address;
-  const { role } = end.placed.spec;
+  if (!("resolved" in end)) return end.address;
+  const { role } = end.resolved.spec;
   return (role?.kind === "peer" ? role.allowedIPs[0]?.split("/")[0] : undefined) ?? end.address;
 }
 

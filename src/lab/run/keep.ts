@@ -35,7 +35,7 @@ function instructions(lab: Lab): string {
 }
 
 function shellCommand(host: LabHost): string {
-  return host.alive ? `nsenter -t ${host.site.pid} -a` : "(down)";
+  return host.alive ? `nsenter -t ${host.target.pid} -a` : "(down)";
 }
 
 function podText({ name, address }: LabHost["pods"][number]): string {

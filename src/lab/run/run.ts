@@ -15,7 +15,7 @@ import { evaluate, expectedPaths } from "./evaluate.ts";
 import { runFault } from "./fault-step.ts";
 import { countIdleApplies, timeToConverge } from "./inspect/convergence.ts";
 import { inspectHost } from "./inspect/host.ts";
-import { meshPrefixes, packetsInClear } from "./inspect/leaks.ts";
+import { findLeaks, meshPrefixes } from "./inspect/leaks.ts";
 import { keyOwners } from "./inspect/parse.ts";
 import { endsOf, reportPaths, waitForExpected } from "./inspect/paths.ts";
 import { collectPlanProblems, collectWarnings } from "./inspect/problems.ts";
@@ -214,7 +214,7 @@ class ScenarioRun {
     this.#results.hosts = await Promise.all(lab.hosts.map((host) => inspectHost(host, owners)));
     this.#results.problems = await collectPlanProblems(lab, items, this.#topologyFlags, signal);
     this.#results.warnings = collectWarnings(lab);
-    const packets = packetsInClear((await this.#capture?.stop()) ?? [], this.#plan, this.#starting);
+    const packets = findLeaks((await this.#capture?.stop()) ?? [], this.#plan, this.#starting);
     this.#results.inClear = { packets: packets.length, first: packets.slice(0, SHOWN_PACKETS) };
   }
 }

@@ -26,7 +26,7 @@ export async function startAgents(
   const isExplicit = plan.kgFlags.some((flag) => flag.startsWith("--wireguard="));
   const common = [...plan.kgFlags, ...(isExplicit ? [] : [`--wireguard=${wireguard}`])];
   const agents = lab.nodes.map((node) => {
-    const flags = [...common, ...(plan.ownFlags.get(node.name) ?? [])];
+    const flags = [...common, ...(plan.nodeFlags.get(node.name) ?? [])];
     return { node, started: node.startKg({ flags }) };
   });
   const pods = lab.nodes.flatMap((node) =>

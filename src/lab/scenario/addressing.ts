@@ -12,13 +12,13 @@ import {
 } from "../../ip/index.ts";
 import { ScenarioError } from "../errors.ts";
 import { INTERNET_ADDRESS, NAME_SERVER_ADDRESS } from "../network/internet.ts";
-import type { HostSpec, Place, Scenario } from "./scenario.ts";
+import type { HostSpec, Scenario, SiteSpec } from "./scenario.ts";
 
 /** A host with its site and all defaults resolved. */
-export interface /*@rename PlacedHost=ResolvedHost*/ PlacedHost {
+export interface ResolvedHost {
   readonly name: string;
   readonly spec: HostSpec;
-  readonly /*@rename place=site*/ place: Place | undefined;
+  readonly site: SiteSpec | undefined;
   readonly publicAddress: string | undefined;
   readonly publicAddress6: string | undefined;
   /** LAN address with prefix length, e.g. `10.1.0.11/24`. */
@@ -35,7 +35,7 @@ const FIRST_HOST_OFFSET = 11;
  *
  * @throws ScenarioError if a name or address is malformed, duplicated or outside its LAN
  */
-export function /*@rename placeHosts=resolveHosts*/ placeHosts(scenario: Scenario): PlacedHost[] {
+export function resolveHosts(scenario: Scenario): ResolvedHost[] {
   const sites = scenario.places ?? [];
   const inSites = sites.flatMap((site) => resolveSiteHosts(site));
   const onInternet = (scenario.hosts ?? []).map((spec) => resolveInternetHost(spec));
@@ -54,16 +54,16 @@ export function /*@rename placeHosts=resolveHosts*/ placeHosts(scenario: Scenari
 }
 
 /** How a host reaches the internet: through its own uplink, through its site's router, or not at all. */
-export function /*@rename reachesBy=internetAccess*/ reachesBy({
+export function internetAccess({
   spec,
-  place: site,
-}: Pick<PlacedHost, "spec" | "place">): "uplink" | "router" | undefined {
+  site,
+}: Pick<ResolvedHost, "spec" | "site">): "uplink" | "router" | undefined {
   if (spec.public !== undefined) return "uplink";
   if (site?.nat !== undefined) return "router";
   return spec.public6 === undefined ? undefined : "uplink";
 }
 
-export function lanOf(site: Place): Prefix {
+export function lanOf(site: SiteSpec): Prefix {
   const lan = parsePrefix(site.lan);
   if (lan === undefined || lan.family !== 4 || lan.length < 16 || lan.length > 27) {
     throw new ScenarioError(
@@ -74,17 +74,17 @@ export function lanOf(site: Place): Prefix {
 }
 
 /** The router has the first address of its LAN. */
-export function routerAddress(site: Place): string {
+export function routerAddress(site: SiteSpec): string {
   return addressText(lanOf(site), 1, site.name);
 }
 
 /** The public addresses that are routed to a site's router. */
-export function natAddresses(site: Place): string[] {
+export function natAddresses(site: SiteSpec): string[] {
   if (site.nat === undefined) return [];
   return [site.nat.address, ...(site.nat.oneToOne ?? []).map((mapping) => mapping.address)];
 }
 
-function resolveSiteHosts(site: Place): PlacedHost[] {
+function resolveSiteHosts(site: SiteSpec): ResolvedHost[] {
   const lan = lanOf(site);
   const router = routerAddress(site);
   const written = site.hosts.flatMap((spec) => spec.private ?? []);
@@ -110,23 +110,23 @@ function resolveSiteHosts(site: Place): PlacedHost[] {
     return {
       name: spec.name,
       spec,
-      place: site,
+      site,
       publicAddress: spec.public,
       publicAddress6: spec.public6,
       privateAddress: `${address}/${lan.length}`,
-      gateway: reachesBy({ spec, place: site }) === "router" ? router : undefined,
+      gateway: internetAccess({ spec, site }) === "router" ? router : undefined,
     };
   });
 }
 
-function resolveInternetHost(spec: HostSpec): PlacedHost {
+function resolveInternetHost(spec: HostSpec): ResolvedHost {
   if (spec.public === undefined && spec.public6 === undefined) {
     throw new ScenarioError(`cannot create host ${spec.name}: it needs a site or a public address`);
   }
   return {
     name: spec.name,
     spec,
-    place: undefined,
+    site: undefined,
     publicAddress: spec.public,
     publicAddress6: spec.public6,
     privateAddress: undefined,

@@ -1,22 +1,29 @@
 /** Turns a scenario into network namespaces, veth pairs and the commands that configure them. Pure. */
 
 import {
-  behindRouter,
+  downstreamIpv6Commands,
+  hostIpv6,
   INTERNET_ADDRESS,
+  IPV6_FIREWALL_RULES,
+  ipv6BehindRouter,
   NAME_SERVER_ADDRESS,
-  outwards,
-  ownOf,
-  STATEFUL_RULES6,
-  towards,
   type Uplink6,
+  upstreamIpv6Commands,
 } from "../network/internet.ts";
 import { natRules } from "../network/nat.ts";
-import { lanOf, natAddresses, type PlacedHost, placeHosts, reachesBy, routerAddress } from "./addressing.ts";
-import type { Place, Scenario } from "./scenario.ts";
+import {
+  internetAccess,
+  lanOf,
+  natAddresses,
+  type ResolvedHost,
+  resolveHosts,
+  routerAddress,
+} from "./addressing.ts";
+import type { Scenario, SiteSpec } from "./scenario.ts";
 
 export interface Blueprint {
   readonly scenario: Scenario;
-  readonly hosts: readonly PlacedHost[];
+  readonly hosts: readonly ResolvedHost[];
   readonly namespaces: readonly NamespacePlan[];
   readonly links: readonly LinkPlan[];
 }
@@ -84,7 +91,7 @@ export function faultsTable(family: "ip" | "bridge", hooks: readonly ("forward" 
 
 /** @throws ScenarioError if the scenario is invalid */
 export function makeBlueprint(scenario: Scenario): Blueprint {
-  const hosts = placeHosts(scenario);
+  const hosts = resolveHosts(scenario);
   const sites = scenario.places ?? [];
   return {
     scenario,
@@ -101,7 +108,7 @@ export function makeBlueprint(scenario: Scenario): Blueprint {
   };
 }
 
-function internetNamespace(hosts: readonly PlacedHost[]): NamespacePlan {
+function internetNamespace(hosts: readonly ResolvedHost[]): NamespacePlan {
   return {
     name: INTERNET,
     kind: "internet",
@@ -120,8 +127,8 @@ function routerSysctls(hasIPv6: boolean): string[] {
   return [...(hasIPv6 ? WITH_IPV6 : WITHOUT_IPV6), ...ROUTER_SYSCTLS];
 }
 
-function routerNamespace(site: Place, hosts: readonly PlacedHost[]): NamespacePlan {
-  const behind = behindRouter(site, hosts);
+function routerNamespace(site: SiteSpec, hosts: readonly ResolvedHost[]): NamespacePlan {
+  const behind = ipv6BehindRouter(site, hosts);
   return {
     name: site.name,
     kind: "router",
@@ -131,37 +138,35 @@ function routerNamespace(site: Place, hosts: readonly PlacedHost[]): NamespacePl
       "link add lan type bridge",
       `addr add ${routerAddress(site)}/${lanOf(site).length} dev lan`,
       "link set dev lan up",
-      ...(behind === undefined ? [] : towards("lan", { ...behind, at: "far" })),
+      ...(behind === undefined ? [] : upstreamIpv6Commands("lan", { ...behind, at: "far" })),
     ],
     nftables: [
       faultsTable("ip", ["forward", "output"]),
       site.nat === undefined ? "" : natRules(site, site.nat, hosts),
-      behind === undefined ? "" : STATEFUL_RULES6,
+      behind === undefined ? "" : IPV6_FIREWALL_RULES,
     ].join("\n"),
   };
 }
 
-function hostNamespace(host: PlacedHost): NamespacePlan {
+function hostNamespace(host: ResolvedHost): NamespacePlan {
   return { name: host.name, kind: "host", sysctls: HOST_SYSCTLS, commands: ["link set dev lo up"] };
 }
 
-function routerUplink(site: Place, hosts: readonly PlacedHost[]): LinkPlan[] {
+function routerUplink(site: SiteSpec, hosts: readonly ResolvedHost[]): LinkPlan[] {
   if (site.nat === undefined) return [];
   const mtu = site.nat.mtu ?? DEFAULT_MTU;
-  return [uplink(site.name, "wan", natAddresses(site), mtu, behindRouter(site, hosts))];
+  return [uplink(site.name, "wan", natAddresses(site), mtu, ipv6BehindRouter(site, hosts))];
 }
 
-function hostLinks(host: PlacedHost): LinkPlan[] {
+function hostLinks(host: ResolvedHost): LinkPlan[] {
   const mtu = host.spec.mtu ?? DEFAULT_MTU;
   const links: LinkPlan[] = [];
-  if (reachesBy(host) === "uplink") {
+  if (internetAccess(host) === "uplink") {
     const addresses = host.publicAddress === undefined ? [] : [host.publicAddress];
-    links.push(uplink(host.name, "eth0", addresses, mtu, ownOf(host, "uplink")));
+    links.push(uplink(host.name, "eth0", addresses, mtu, hostIpv6(host, "uplink")));
   }
-  if (host.place !== undefined && host.privateAddress !== undefined) {
-    links.push(
-      lanLink(host, host.place.name, links.length === 0 ? "eth0" : "eth1", host.privateAddress, mtu),
-    );
+  if (host.site !== undefined && host.privateAddress !== undefined) {
+    links.push(lanLink(host, host.site.name, links.length === 0 ? "eth0" : "eth1", host.privateAddress, mtu));
   }
   return links;
 }
@@ -183,7 +188,7 @@ export function uplink(
       commands: [
         `link set dev ${namespace} up`,
         ...addresses.map((address) => `route replace ${address}/32 dev ${namespace}`),
-        ...(ipv6 === undefined ? [] : towards(namespace, ipv6)),
+        ...(ipv6 === undefined ? [] : upstreamIpv6Commands(namespace, ipv6)),
       ],
     },
     far: {
@@ -193,7 +198,7 @@ export function uplink(
         ...addresses.map((address) => `addr replace ${address}/32 dev ${link}`),
         `link set dev ${link} up`,
         ...gateway,
-        ...(ipv6 === undefined ? [] : outwards(link, ipv6)),
+        ...(ipv6 === undefined ? [] : downstreamIpv6Commands(link, ipv6)),
       ],
     },
     addresses,
@@ -202,10 +207,10 @@ export function uplink(
   };
 }
 
-function lanLink(host: PlacedHost, router: string, link: string, address: string, mtu: number): LinkPlan {
+function lanLink(host: ResolvedHost, router: string, link: string, address: string, mtu: number): LinkPlan {
   const gateway = host.gateway === undefined ? [] : [`route replace default via ${host.gateway} dev ${link}`];
-  const own6 = ownOf(host, "router");
-  const ipv6 = own6 === undefined ? [] : outwards(link, own6);
+  const own6 = hostIpv6(host, "router");
+  const ipv6 = own6 === undefined ? [] : downstreamIpv6Commands(link, own6);
   return {
     near: {
       namespace: router,

@@ -6,7 +6,7 @@ export interface Scenario {
   /** Each has its own control plane, and hosts select one by name. @default one cluster with all hosts */
   readonly clusters?: readonly ClusterSpec[] | undefined;
   /** The sites: clouds, data centres, homes. */
-  readonly places?: readonly Place[] | undefined;
+  readonly places?: readonly SiteSpec[] | undefined;
   /** Hosts that are attached to the internet only. */
   readonly hosts?: readonly HostSpec[] | undefined;
 }
@@ -21,7 +21,7 @@ export interface ClusterSpec {
  * A LAN, implemented as a bridge in a router's namespace. Without `nat` the router has no uplink, so only
  * hosts with a public address reach the internet.
  */
-export interface /*@rename Place=SiteSpec*/ Place {
+export interface SiteSpec {
   readonly name: string;
   /** IPv4 prefix from /16 to /27. The router has the first address, and hosts start at the eleventh. */
   readonly lan: string;

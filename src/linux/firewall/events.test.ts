@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { constants } from "node:os";
 import { afterEach, beforeEach, describe, mock, test } from "node:test";
-import { FakePort, kernelMessage } from "../netlink/fake-addon.test-kit.ts";
+import { FakeAddon, kernelMessage } from "../netlink/fake-addon.test-kit.ts";
 import { ByteWriter } from "../netlink/index.ts";
 import { DriftWatcher, ForeignChainWatcher } from "./events.ts";
 
@@ -23,7 +23,7 @@ function generation(): Uint8Array {
 }
 
 function createWatcher() {
-  const addon = new FakePort();
+  const addon = new FakeAddon();
   const seen = { reported: 0 };
   const watch = new DriftWatcher({ onDrift: () => seen.reported++, addon });
   return { addon, seen, watch };

@@ -69,7 +69,7 @@ export class DriftWatcher {
     this.#close = subscribe({
       protocol: NETLINK_NETFILTER,
       groups: [NFNLGRP_NFTABLES],
-      port: addon,
+      addon,
       onMessage: (message) => this.#handle(message),
       onOverrun: () => {
         onDrift();

@@ -80,7 +80,7 @@ class Host implements HostDriver {
     this.#firewall = options.firewall;
     this.#cni = options.cni;
     this.#addon = options.addon;
-    this.#socket = new NetlinkSocket({ protocol: NETLINK_ROUTE, port: options.addon });
+    this.#socket = new NetlinkSocket({ protocol: NETLINK_ROUTE, addon: options.addon });
   }
 
   get mutations(): number {

@@ -66,7 +66,7 @@ export class HostEvents {
     this.#stop = subscribe({
       protocol: NETLINK_ROUTE,
       groups: GROUPS,
-      port: options.addon,
+      addon: options.addon,
       onMessage: (message) => this.#handle(message),
       onOverrun: () => {
         options.onDrift("overrun");

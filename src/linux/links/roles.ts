@@ -1,5 +1,5 @@
 /** Maps link roles to the names and indexes of this host's links. */
-import { type LinkRole, TUNNEL_LINK } from "../../mesh/index.ts";
+import { IPIP_LINK, type LinkRole } from "../../mesh/index.ts";
 import type { LinkNames } from "../drivers.ts";
 import type { NetlinkSocket } from "../netlink/index.ts";
 import { findLink, type Link } from "./links.ts";
@@ -11,7 +11,7 @@ export class LinkRoles implements LinkNames {
   constructor(names: { mesh: string; private?: string | undefined; tunnel?: string | undefined }) {
     this.#names = new Map([["mesh", names.mesh]]);
     this.set("private", names.private);
-    this.set("tunnel", names.tunnel ?? TUNNEL_LINK);
+    this.set("tunnel", names.tunnel ?? IPIP_LINK);
   }
 
   /** Assigns a role to a link, or unassigns it if `name` is undefined. */

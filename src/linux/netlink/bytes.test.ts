@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import { ByteWriter, listAttributes, readAttributes, readText, readU16, readU32, readU64 } from "./bytes.ts";
-import { readMessages, readVerdict, writeMessage } from "./message.ts";
+import { readAck, readMessages, writeMessage } from "./message.ts";
 
 test("attributes are padded to four bytes and read back in order", () => {
   const bytes = new ByteWriter()
@@ -49,7 +49,7 @@ test("parses arbitrary bytes without throwing or reading out of bounds", () => {
       const before = Uint8Array.from(bytes);
       let total = 0;
       for (const message of readMessages(bytes)) {
-        readVerdict(message);
+        readAck(message);
         total += 16 + message.payload.length;
         for (const attribute of listAttributes(message.payload)) {
           assert.ok(attribute.data.length <= message.payload.length);

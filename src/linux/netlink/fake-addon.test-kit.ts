@@ -20,7 +20,7 @@ interface FakeSocket {
 }
 
 /** The port ID of a socket is its file descriptor plus 1000. */
-export class /*@rename FakePort=FakeAddon*/ FakePort implements NetlinkAddon {
+export class FakeAddon implements NetlinkAddon {
   readonly sockets = new Map<number, FakeSocket>();
   readonly #kernel: FakeKernel;
   #nextFd = 3;
@@ -86,11 +86,7 @@ export function kernelMessage(message: Partial<NetlinkMessage>): Uint8Array {
 }
 
 /** Encodes a capped ACK, with an extended ACK message if `text` is given. */
-export function /*@rename kernelVerdict=kernelAck*/ kernelVerdict(
-  request: NetlinkMessage,
-  errno = 0,
-  text?: string,
-): Uint8Array {
+export function kernelAck(request: NetlinkMessage, errno = 0, text?: string): Uint8Array {
   const payload = new ByteWriter().u32(-errno >>> 0);
   payload.raw(new Uint8Array(MESSAGE_HEADER));
   if (text !== undefined) payload.attributeText(1, text);

@@ -70,7 +70,7 @@ export function readMessages(datagram: Uint8Array): NetlinkMessage[] {
 /**
  * Parses NLMSG_ERROR or NLMSG_DONE, which ends a dump and may carry its error. Otherwise returns undefined.
  */
-export function /*@rename readVerdict=readAck*/ readVerdict(message: NetlinkMessage): Ack | undefined {
+export function readAck(message: NetlinkMessage): Ack | undefined {
   if (message.type === NLMSG_DONE) {
     const errno = Math.abs(readI32(message.payload) ?? 0);
     return { errno, text: readErrorText(message, 4) };

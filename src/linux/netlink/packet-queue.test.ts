@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { constants } from "node:os";
 import { describe, test } from "node:test";
-import { FakePort, kernelMessage, kernelVerdict } from "./fake-addon.test-kit.ts";
+import { FakeAddon, kernelAck, kernelMessage } from "./fake-addon.test-kit.ts";
 import { ByteWriter, type NetlinkMessage, readAttributes } from "./index.ts";
 import { openPacketQueue } from "./packet-queue.ts";
 
@@ -17,20 +17,18 @@ function notification(id: number): Uint8Array {
 }
 
 function openQueue(errno = 0): {
-  addon: FakePort;
+  addon: FakeAddon;
   requests: NetlinkMessage[];
   seen: number[];
   release(ids: number[]): void;
 } {
   const requests: NetlinkMessage[] = [];
-  const addon = new FakePort((messages) => {
+  const addon = new FakeAddon((messages) => {
     requests.push(...messages.map((message) => ({ ...message, payload: message.payload.slice() })));
-    return messages
-      .filter((message) => message.type === CONFIG)
-      .map((message) => kernelVerdict(message, errno));
+    return messages.filter((message) => message.type === CONFIG).map((message) => kernelAck(message, errno));
   });
   const seen: number[] = [];
-  const queue = openPacketQueue({ queue: 7, onPacket: (id) => seen.push(id), port: addon });
+  const queue = openPacketQueue({ queue: 7, onPacket: (id) => seen.push(id), addon });
   return { addon, requests, seen, release: (ids) => queue.release(ids) };
 }
 
@@ -74,10 +72,10 @@ describe("openPacketQueue", () => {
   });
 
   test("throws and closes the socket if the queue cannot be bound", () => {
-    const addon = new FakePort((messages) =>
-      messages.map((message) => kernelVerdict(message, constants.errno.EBUSY)),
+    const addon = new FakeAddon((messages) =>
+      messages.map((message) => kernelAck(message, constants.errno.EBUSY)),
     );
-    assert.throws(() => openPacketQueue({ queue: 7, onPacket: () => undefined, port: addon }), /EBUSY/);
+    assert.throws(() => openPacketQueue({ queue: 7, onPacket: () => undefined, addon }), /EBUSY/);
     assert.equal(addon.sockets.size, 0);
   });
 });

@@ -10,9 +10,9 @@ import {
   NLM_F_ACK,
   NLM_F_REQUEST,
   nativeAddon,
+  readAck,
   readAttributes,
   readMessages,
-  readVerdict,
   writeMessage,
 } from "./index.ts";
 
@@ -58,7 +58,7 @@ export interface PacketQueueOptions {
   /** Called for each queued packet, in arrival order. */
   readonly onPacket: (id: number) => void;
   /** @default the native addon */
-  readonly /*@rename port=addon*/ port?: NetlinkAddon | undefined;
+  readonly addon?: NetlinkAddon | undefined;
 }
 
 export interface PacketQueue {
@@ -75,7 +75,7 @@ export interface PacketQueue {
  * or the kernel lacks NFQUEUE.
  */
 export function openPacketQueue(options: PacketQueueOptions): PacketQueue {
-  const addon = options.port ?? nativeAddon();
+  const addon = options.addon ?? nativeAddon();
   const fd = addon.open(NETLINK_NETFILTER, 0, RECEIVE_BUFFER);
   if (fd < 0) throw new NetlinkError("open a netlink socket", { errno: -fd });
   const buffer = new Uint8Array(MAX_DATAGRAM_BYTES);
@@ -130,7 +130,7 @@ function configure(addon: NetlinkAddon, fd: number, queue: number): void {
   const buffer = new Uint8Array(MAX_DATAGRAM_BYTES);
   const length = addon.recv(fd, buffer);
   const [reply] = length < 0 ? [] : readMessages(buffer.subarray(0, length));
-  const verdict = reply === undefined ? undefined : readVerdict(reply);
+  const verdict = reply === undefined ? undefined : readAck(reply);
   if (verdict?.errno === 0) return;
   throw new NetlinkError(
     "open a packet queue",

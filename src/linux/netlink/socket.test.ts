@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { constants } from "node:os";
 import { test } from "node:test";
 import { NetlinkError } from "./error.ts";
-import { FakePort, kernelDone, kernelMessage, kernelVerdict } from "./fake-addon.test-kit.ts";
+import { FakeAddon, kernelAck, kernelDone, kernelMessage } from "./fake-addon.test-kit.ts";
 import { NLM_F_DUMP_INTR, NLM_F_MULTI } from "./message.ts";
 import { NETLINK_ROUTE, NetlinkSocket, subscribe } from "./socket.ts";
 
@@ -10,15 +10,15 @@ const EMPTY = new Uint8Array();
 
 test("a batch returns one result per request, in order, and continues after a failure", () => {
   const datagramSizes: number[] = [];
-  const addon = new FakePort((messages) => {
+  const addon = new FakeAddon((messages) => {
     datagramSizes.push(messages.length);
     return messages.map((message) =>
       message.type === 7
-        ? kernelVerdict(message, constants.errno.EEXIST, "File exists already")
-        : kernelVerdict(message),
+        ? kernelAck(message, constants.errno.EEXIST, "File exists already")
+        : kernelAck(message),
     );
   });
-  const socket = new NetlinkSocket({ protocol: NETLINK_ROUTE, port: addon });
+  const socket = new NetlinkSocket({ protocol: NETLINK_ROUTE, addon });
   const types = Array.from({ length: 300 }, (_, i) => (i === 200 ? 7 : 1));
 
   const results = socket.batch(types.map((type) => ({ type, payload: EMPTY, what: `do ${type}` })));
@@ -33,7 +33,7 @@ test("a batch returns one result per request, in order, and continues after a fa
 });
 
 test("a request without a reply fails", () => {
-  const socket = new NetlinkSocket({ protocol: NETLINK_ROUTE, port: new FakePort() });
+  const socket = new NetlinkSocket({ protocol: NETLINK_ROUTE, addon: new FakeAddon() });
   assert.throws(() => socket.request({ type: 1, payload: EMPTY, what: "ask" }), {
     code: "EIO",
     message: "cannot ask: no answer (EIO)",
@@ -41,14 +41,14 @@ test("a request without a reply fails", () => {
 });
 
 test("skips replies to earlier requests", () => {
-  const addon = new FakePort((messages) =>
+  const addon = new FakeAddon((messages) =>
     messages.flatMap((message) => [
       kernelMessage({ type: 16, sequence: message.sequence - 1 }),
       kernelMessage({ type: 17, sequence: message.sequence }),
-      kernelVerdict(message),
+      kernelAck(message),
     ]),
   );
-  const socket = new NetlinkSocket({ protocol: NETLINK_ROUTE, port: addon });
+  const socket = new NetlinkSocket({ protocol: NETLINK_ROUTE, addon });
   socket.request({ type: 1, payload: EMPTY });
   const replies = socket.request({ type: 1, payload: EMPTY });
   assert.deepEqual(
@@ -60,7 +60,7 @@ test("skips replies to earlier requests", () => {
 test("restarts an interrupted dump and gives up after ten attempts", () => {
   let dumps = 0;
   let interruptions = 2;
-  const addon = new FakePort(([message]) => {
+  const addon = new FakeAddon(([message]) => {
     if (message === undefined) return [];
     dumps++;
     const flags = dumps <= interruptions ? NLM_F_DUMP_INTR : 0;
@@ -70,7 +70,7 @@ test("restarts an interrupted dump and gives up after ten attempts", () => {
       kernelDone(message),
     ];
   });
-  const socket = new NetlinkSocket({ protocol: NETLINK_ROUTE, port: addon });
+  const socket = new NetlinkSocket({ protocol: NETLINK_ROUTE, addon });
 
   assert.equal(socket.dump({ type: 18, payload: EMPTY }).length, 2);
   assert.equal(dumps, 3);
@@ -82,10 +82,10 @@ test("restarts an interrupted dump and gives up after ten attempts", () => {
 });
 
 test("throws the error that ends a dump", () => {
-  const addon = new FakePort((messages) =>
-    messages.map((message) => kernelVerdict(message, constants.errno.ENOENT)),
+  const addon = new FakeAddon((messages) =>
+    messages.map((message) => kernelAck(message, constants.errno.ENOENT)),
   );
-  const socket = new NetlinkSocket({ protocol: NETLINK_ROUTE, port: addon });
+  const socket = new NetlinkSocket({ protocol: NETLINK_ROUTE, addon });
   assert.throws(
     () => socket.dump({ type: 26, payload: EMPTY, what: "list routes" }),
     (error) => error instanceof NetlinkError && error.code === "ENOENT",
@@ -93,12 +93,12 @@ test("throws the error that ends a dump", () => {
 });
 
 test("reports an overrun once, after the queued events, and delivers later events", () => {
-  const addon = new FakePort();
+  const addon = new FakeAddon();
   const reported: string[] = [];
   const stop = subscribe({
     protocol: NETLINK_ROUTE,
     groups: [1, 7],
-    port: addon,
+    addon,
     onMessage: (message) => reported.push(`event ${message.type}`),
     onOverrun: () => reported.push("overrun"),
   });
@@ -119,12 +119,12 @@ test("reports an overrun once, after the queued events, and delivers later event
 });
 
 test("delivers nothing after a listener unsubscribes, even from queued datagrams", () => {
-  const addon = new FakePort();
+  const addon = new FakeAddon();
   let received = 0;
   const stop = subscribe({
     protocol: NETLINK_ROUTE,
     groups: [1],
-    port: addon,
+    addon,
     onMessage: () => {
       received++;
       stop();
@@ -136,12 +136,12 @@ test("delivers nothing after a listener unsubscribes, even from queued datagrams
 });
 
 test("reports an overrun only when the queue is empty, because the kernel drops events until then", () => {
-  const addon = new FakePort();
+  const addon = new FakeAddon();
   const reported: string[] = [];
   subscribe({
     protocol: NETLINK_ROUTE,
     groups: [1],
-    port: addon,
+    addon,
     onMessage: () => reported.push("event"),
     onOverrun: () => reported.push("overrun"),
   });

@@ -10,8 +10,8 @@ import {
   NLM_F_DUMP,
   NLM_F_DUMP_INTR,
   NLM_F_REQUEST,
+  readAck,
   readMessages,
-  readVerdict,
   writeMessage,
 } from "./message.ts";
 
@@ -63,7 +63,7 @@ export interface NetlinkOptions {
   /** One of the NETLINK_ constants. */
   readonly protocol: number;
   /** @default the native addon */
-  readonly /*@rename port=addon*/ port?: NetlinkAddon | undefined;
+  readonly addon?: NetlinkAddon | undefined;
 }
 
 /**
@@ -81,7 +81,7 @@ export class NetlinkSocket {
 
   /** Throws NetlinkError or AddonError. */
   constructor(options: NetlinkOptions) {
-    this.#addon = options.port ?? nativeAddon();
+    this.#addon = options.addon ?? nativeAddon();
     this.#fd = openSocket(this.#addon, options.protocol, 0, REQUEST_BUFFER);
     this.portId = this.#addon.port(this.#fd);
   }
@@ -153,7 +153,7 @@ export class NetlinkSocket {
       const index = message.sequence - first;
       const request = requests[index];
       if (request === undefined) return;
-      const ack = readVerdict(message);
+      const ack = readAck(message);
       if (ack === undefined) {
         replies[index]?.push(message);
         return;
@@ -186,7 +186,7 @@ export class NetlinkSocket {
     const onMessage = (message: NetlinkMessage): void => {
       if (message.sequence !== sequence) return;
       if ((message.flags & NLM_F_DUMP_INTR) !== 0) interrupted = true;
-      ack = readVerdict(message);
+      ack = readAck(message);
       const part = ack === undefined ? read(message) : undefined;
       if (part !== undefined) parts.push(part);
     };
@@ -234,7 +234,7 @@ export interface SubscriptionOptions extends NetlinkOptions {
 
 /** Subscribes to kernel events. Returns a function that unsubscribes. Throws NetlinkError. */
 export function subscribe(options: SubscriptionOptions): () => void {
-  const addon = options.port ?? nativeAddon();
+  const addon = options.addon ?? nativeAddon();
   const groups = options.groups.reduce((mask, group) => mask | (1 << (group - 1)), 0) >>> 0;
   const fd = openSocket(addon, options.protocol, groups, options.receiveBuffer ?? EVENT_BUFFER);
   let open = true;

@@ -5,11 +5,11 @@ import { parseAddress, parsePrefix } from "../../ip/index.ts";
 import { MAIN_TABLE, ROUTE_PROTOCOL, type Route } from "../../mesh/index.ts";
 import { LinkRoles, LinksByRole } from "../links/roles.ts";
 import {
+  FakeAddon,
   type FakeDatagram,
-  FakePort,
+  kernelAck,
   kernelDone,
   kernelMessage,
-  kernelVerdict,
 } from "../netlink/fake-addon.test-kit.ts";
 import {
   ByteWriter,
@@ -92,15 +92,15 @@ function fakeKernel(
   let installed = [...routes];
   const answer = (message: NetlinkMessage): FakeDatagram[] => {
     const errno = refuse(message);
-    if (message.type === RTM_GETLINK) return [linkReply(message), kernelVerdict(message)];
+    if (message.type === RTM_GETLINK) return [linkReply(message), kernelAck(message)];
     if ((message.flags & NLM_F_DUMP) === NLM_F_DUMP && message.type === RTM_GETROUTE) {
-      if (errno !== undefined) return [kernelVerdict(message, errno)];
+      if (errno !== undefined) return [kernelAck(message, errno)];
       return [...installed.map((own) => routeReply(own, message)), kernelDone(message)];
     }
     if (message.type === RTM_DELROUTE) {
       calls.push("remove");
       installed = [];
-      return [kernelVerdict(message, errno)];
+      return [kernelAck(message, errno)];
     }
     const exclusive = (message.flags & NLM_F_EXCL) !== 0;
     const result = errno ?? (exclusive && installed.length > 0 ? constants.errno.EEXIST : 0);
@@ -108,10 +108,10 @@ function fakeKernel(
       result
     ];
     calls.push(`${exclusive ? "add excl" : "replace"}${name}`);
-    return [kernelVerdict(message, result)];
+    return [kernelAck(message, result)];
   };
-  const addon = new FakePort((messages) => messages.flatMap(answer));
-  const socket = new NetlinkSocket({ protocol: NETLINK_ROUTE, port: addon });
+  const addon = new FakeAddon((messages) => messages.flatMap(answer));
+  const socket = new NetlinkSocket({ protocol: NETLINK_ROUTE, addon });
   return { socket, links: LinksByRole.read(socket, new LinkRoles({ mesh: "kilo0" })) };
 }
 

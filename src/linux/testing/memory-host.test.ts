@@ -57,7 +57,7 @@ test("reports external changes without counting them", async () => {
   const before = host.mutations;
   const reported: string[] = [];
   host.watch((event) => reported.push(event.kind));
-  host.changedByOthers("links", (kernel) => kernel.removeLink("mesh"));
+  host.changeExternally("links", (kernel) => kernel.removeLink("mesh"));
   assert.equal(host.mutations, before);
   assert.deepEqual(reported, ["links"]);
   const state = await host.read();
@@ -97,16 +97,16 @@ function subjectOf(host: MemoryHost): HostSubject {
     },
     removeForeignRoute: async (text) => {
       forget((entry) => isForeign(entry, text));
-      if (waiting.delete(text)) host.changedByOthers("routes");
+      if (waiting.delete(text)) host.changeExternally("routes");
     },
     hasForeignRoute: async (text) => [...kernel.routes.values()].some((entry) => isForeign(entry, text)),
     removeOwnRoute: async (text) => {
-      host.changedByOthers("routes", () => forget((entry) => entry.route.destination.text === text));
+      host.changeExternally("routes", () => forget((entry) => entry.route.destination.text === text));
     },
     setMeshUp: async (up) => {
       const link = kernel.links.get("mesh");
       assert.ok(link);
-      host.changedByOthers("links", () => kernel.setUp("mesh", link, up));
+      host.changeExternally("links", () => kernel.setUp("mesh", link, up));
     },
     settle: async () => undefined,
     close: async () => undefined,

@@ -149,10 +149,7 @@ export class MemoryHost implements HostDriver {
   }
 
   /** Simulates a change by another program: it is not counted, and listeners receive a drift event. */
-  /*@rename changedByOthers=changeExternally*/ changedByOthers(
-    kind: DriftEvent["kind"],
-    action: (kernel: MemoryKernel) => void = () => undefined,
-  ): void {
+  changeExternally(kind: DriftEvent["kind"], action: (kernel: MemoryKernel) => void = () => undefined): void {
     const { mutations, fault } = this.kernel;
     this.kernel.fault = undefined;
     action(this.kernel);

@@ -41,7 +41,7 @@ export interface DeviceOptions {
    */
   readonly isOwnKey?: ((privateKey: SecretKey) => boolean) | undefined;
   /** Fail early if this host cannot create the device. Cleanup sets it to false. @default true */
-  readonly /*@rename mustBeMakeable=mustBeCreatable*/ mustBeMakeable?: boolean | undefined;
+  readonly mustBeCreatable?: boolean | undefined;
   /**
    * Called when the device does not report its peers, a hung wireguard-go is killed, or an old link is
    * removed.
@@ -84,7 +84,7 @@ export async function createDeviceDriver(options: DeviceOptions): Promise<Wiregu
 }
 
 async function chooseKind(options: DeviceOptions): Promise<"kernel" | "userspace"> {
-  const { name, mode = "auto", create = true, mustBeMakeable: mustBeCreatable = true } = options;
+  const { name, mode = "auto", create = true, mustBeCreatable = true } = options;
   if (mode !== "kernel" && (await isListening(socketPath(name)))) return "userspace";
   const hasModule = mode !== "userspace" && kernelHasWireguard();
   const kind = mode === "auto" || mode === "tunnel" ? (hasModule ? "kernel" : "userspace") : mode;

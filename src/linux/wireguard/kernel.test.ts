@@ -2,11 +2,11 @@ import assert from "node:assert/strict";
 import { constants } from "node:os";
 import { test } from "node:test";
 import {
+  FakeAddon,
   type FakeDatagram,
-  FakePort,
+  kernelAck,
   kernelDone,
   kernelMessage,
-  kernelVerdict,
 } from "../netlink/fake-addon.test-kit.ts";
 import { ByteWriter, type NetlinkMessage, readAttributes, readText } from "../netlink/index.ts";
 import { prefixes, publicKey } from "./fixtures.test-kit.ts";
@@ -33,27 +33,23 @@ function kernel(
       const payload = new ByteWriter().raw(new Uint8Array(16)).attributeText(3, "kilo0");
       payload.nested(18, (info) => info.attributeText(1, kind));
       const link = { type: RTM_NEWLINK, sequence: request.sequence, payload: payload.finish() };
-      return [kernelMessage(link), kernelVerdict(request)];
+      return [kernelMessage(link), kernelAck(request)];
     }
-    if (isRoute)
-      return [kernelVerdict(request, request.type === RTM_NEWLINK ? errnos.create : errnos.remove)];
+    if (isRoute) return [kernelAck(request, request.type === RTM_NEWLINK ? errnos.create : errnos.remove)];
     if (request.type === CONTROLLER) {
-      if (errnos.family !== undefined) return [kernelVerdict(request, errnos.family)];
+      if (errnos.family !== undefined) return [kernelAck(request, errnos.family)];
       const payload = new ByteWriter().u32(0).attributeU16(1, FAMILY).finish();
-      return [
-        kernelMessage({ type: CONTROLLER, sequence: request.sequence, payload }),
-        kernelVerdict(request),
-      ];
+      return [kernelMessage({ type: CONTROLLER, sequence: request.sequence, payload }), kernelAck(request)];
     }
-    if (request.payload[0] === 1) return [kernelVerdict(request, errnos.set)];
-    if (errnos.get !== undefined) return [kernelVerdict(request, errnos.get)];
+    if (request.payload[0] === 1) return [kernelAck(request, errnos.set)];
+    if (errnos.get !== undefined) return [kernelAck(request, errnos.get)];
     const dump = parts.map((payload) =>
       kernelMessage({ type: FAMILY, flags: 2, sequence: request.sequence, payload }),
     );
     return [...dump, kernelDone(request)];
   };
   const protocols = new Map<number, number>();
-  const addon = new FakePort((messages, { fd }) =>
+  const addon = new FakeAddon((messages, { fd }) =>
     messages.flatMap((message) => answer(message, protocols.get(fd) === 0)),
   );
   const open = addon.open.bind(addon);

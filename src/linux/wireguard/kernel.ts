@@ -32,7 +32,7 @@ const IFINFOMSG_LENGTH = 16;
 
 /** Whether the kernel supports WireGuard. The query loads the module if it is installed. */
 export function kernelHasWireguard(addon?: NetlinkAddon): boolean {
-  const socket = new NetlinkSocket({ protocol: NETLINK_GENERIC, port: addon });
+  const socket = new NetlinkSocket({ protocol: NETLINK_GENERIC, addon });
   try {
     return familyId(socket) !== undefined;
   } finally {
@@ -126,7 +126,7 @@ export class KernelDevice {
 
   #genericSocket(): NetlinkSocket {
     if (this.#socket !== undefined) return this.#socket;
-    const socket = new NetlinkSocket({ protocol: NETLINK_GENERIC, port: this.#addon });
+    const socket = new NetlinkSocket({ protocol: NETLINK_GENERIC, addon: this.#addon });
     const family = familyId(socket);
     if (family === undefined) {
       socket.close();
@@ -138,7 +138,7 @@ export class KernelDevice {
   }
 
   #withRouteSocket<Value>(use: (socket: NetlinkSocket) => Value): Value {
-    const socket = new NetlinkSocket({ protocol: NETLINK_ROUTE, port: this.#addon });
+    const socket = new NetlinkSocket({ protocol: NETLINK_ROUTE, addon: this.#addon });
     try {
       return use(socket);
     } finally {

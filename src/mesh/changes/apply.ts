@@ -2,7 +2,7 @@
 import { mergePrefixes } from "../../ip/index.ts";
 import { applyDeviceChange, EMPTY_DEVICE } from "../../wireguard/index.ts";
 import type { FirewallChange, HostChanges, LinkChange, SetChange } from "../host-changes.ts";
-import type { Firewall, HostState, LinkState, MeshLink, Route, TunnelLink } from "../host-state.ts";
+import type { Firewall, HostState, IpipLink, LinkState, MeshLink, Route } from "../host-state.ts";
 import { addressKey, routeKey, ruleKey, toDeviceStatus } from "./diff.ts";
 
 /** Returns the state that a kernel would have after the changes. */
@@ -40,7 +40,7 @@ function applyMesh(mesh: MeshLink | undefined, { mesh: change, device }: HostCha
     : { ...changed, device: applyDeviceChange(toDeviceStatus(changed.device), device) };
 }
 
-function applyIpipLink(link: TunnelLink | undefined, change: LinkChange): TunnelLink {
+function applyIpipLink(link: IpipLink | undefined, change: LinkChange): IpipLink {
   return { ...applyLink(link ?? NEW_LINK, change), local: change.local ?? link?.local };
 }
 

@@ -1,15 +1,15 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
-  f3,
   K3,
   key,
+  laptopPeer,
   learned,
   NOW,
   node,
-  p1,
   planInput,
   prefix,
+  twoLocations,
   twoLocationsWithNat,
 } from "../fixtures.test-kit.ts";
 import type { HostState } from "../host-state.ts";
@@ -25,7 +25,7 @@ function stateOf(...[hostname, sketch]: Parameters<typeof planInput>): HostState
 }
 
 test("an empty host gets the whole state, after which the diff is empty", () => {
-  const desired = stateOf("a1", { peers: [p1()], options: { encapsulate: "always" } });
+  const desired = stateOf("a1", { peers: [laptopPeer()], options: { encapsulate: "always" } });
   const changes = diffHost(desired, EMPTY_HOST, CONTEXT);
   assert.equal(changes.mesh?.create, true);
   assert.equal(changes.tunnel?.create, true);
@@ -59,7 +59,7 @@ test("turning encapsulation off sets the IPIP link down", () => {
 
 test("a new internal IP changes only the local address of the IPIP link", () => {
   const before = stateOf("a1", { options: { encapsulate: "always" } });
-  const moved = f3({ a1: { internalIP: "10.0.1.77/24" } });
+  const moved = twoLocations({ a1: { internalIP: "10.0.1.77/24" } });
   const desired = stateOf("a1", { nodes: moved, options: { encapsulate: "always" } });
   const { tunnel } = diffHost(desired, before, CONTEXT);
   const { local, ...others } = tunnel ?? {};
@@ -77,7 +77,7 @@ test("a new node adds only one peer, its routes and set elements", () => {
     podCIDR: "10.244.3.0/24",
     key: key(7),
   });
-  const changes = diffHost(stateOf("a1", { nodes: [...f3(), c1] }), before, CONTEXT);
+  const changes = diffHost(stateOf("a1", { nodes: [...twoLocations(), c1] }), before, CONTEXT);
   assert.equal(changes.mesh, undefined);
   assert.deepEqual(
     changes.device?.peers.map(({ kind, publicKey }) => [kind, publicKey]),
@@ -123,7 +123,7 @@ test("a route with the same prefix in another table is a different route", () =>
 
 test("a leader that becomes a follower sets its link down and drops its address and peers", () => {
   const leader = applyChanges(EMPTY_HOST, diffHost(stateOf("a1"), EMPTY_HOST, CONTEXT));
-  const follower = stateOf("a1", { nodes: f3({ a2: { annotations: { leader: "" } } }) });
+  const follower = stateOf("a1", { nodes: twoLocations({ a2: { annotations: { leader: "" } } }) });
   const changes = diffHost(follower, leader, CONTEXT);
   assert.deepEqual([changes.mesh?.create, changes.mesh?.up], [false, false]);
   assert.deepEqual(
@@ -144,7 +144,7 @@ test("renumbering swaps the tunnel address and removes no peer", () => {
     podCIDR: "10.244.9.0/24",
     key: key(9),
   });
-  const changes = diffHost(stateOf("b1", { nodes: [...f3(), early] }), before, CONTEXT);
+  const changes = diffHost(stateOf("b1", { nodes: [...twoLocations(), early] }), before, CONTEXT);
   assert.deepEqual(
     changes.mesh?.addAddresses.map(({ text }) => text),
     ["10.4.0.3/16"],
@@ -197,7 +197,7 @@ test("switching from full to cross removes the local tunnel and leaves no stale 
 });
 
 test("a node that loses its pod CIDR keeps its existing routes and sets", () => {
-  const nodes = f3();
+  const nodes = twoLocations();
   const before = planHost(planInput("a1", { nodes }));
   const lost = planHost(planInput("a1", { nodes: nodes.map(withoutPodCidr("a1")) }));
   assert.equal(lost.ready, false);
@@ -212,6 +212,6 @@ test("a node that loses its pod CIDR keeps its existing routes and sets", () => 
 });
 
 function withoutPodCidr(name: string) {
-  return (node: ReturnType<typeof f3>[number]) =>
+  return (node: ReturnType<typeof twoLocations>[number]) =>
     node.metadata.name === name ? { ...node, spec: undefined } : node;
 }

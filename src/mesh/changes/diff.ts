@@ -13,12 +13,12 @@ import {
   type CniState,
   type Firewall,
   type HostState,
+  type IpipLink,
   type LinkState,
   type MeshLink,
   type Route,
   type Rule,
   SET_NAMES,
-  type TunnelLink,
 } from "../host-state.ts";
 
 /**
@@ -50,7 +50,7 @@ export function isEmptyChange(changes: HostChanges): boolean {
   return lists.every((list) => list.length === 0) && parts.every((part) => part === undefined);
 }
 
-function diffIpipLink({ mesh, tunnel }: HostState, actual: TunnelLink | undefined): LinkChange | undefined {
+function diffIpipLink({ mesh, tunnel }: HostState, actual: IpipLink | undefined): LinkChange | undefined {
   if (tunnel !== undefined) {
     const change = diffLink(tunnel, actual);
     if (tunnel.local?.text === actual?.local?.text) return change;

@@ -15,9 +15,7 @@ const DEFAULT_ROUTES = ["0.0.0.0/0", "::/0"].map(parsePrefix).filter((prefix) =>
  * The first plan removes the block after installing its own routes. A host that is excluded from the mesh
  * keeps it.
  */
-export function /*@rename closeFreshHost=blockPodsAfterBoot*/ closeFreshHost(
-  actual: HostState,
-): HostChanges | undefined {
+export function blockPodsAfterBoot(actual: HostState): HostChanges | undefined {
   const ranges = actual.cni?.ranges ?? [];
   // `kg tunnel` creates the link before the agent starts, but a link without a key carries no traffic.
   const hasMesh = actual.mesh?.device.privateKey !== undefined;
@@ -43,20 +41,17 @@ function unreachable(destination: Route["destination"]): Route {
  * lead into dead tunnels, and a new agent could never reach the API server through them. The first plan
  * restores the routes.
  */
-export function /*@rename freeServer=removeApiServerRoutes*/ freeServer(
+export function removeApiServerRoutes(
   host: HostState,
   apiServer: readonly Address[],
 ): HostChanges | undefined {
-  const removeRoutes = serverRoutes(host, apiServer);
+  const removeRoutes = apiServerRoutes(host, apiServer);
   if (removeRoutes.length === 0) return undefined;
   return { setRoutes: [], removeRoutes, addRules: [], removeRules: [] };
 }
 
 /** The mesh's host routes to the API server. */
-export function /*@rename serverRoutes=apiServerRoutes*/ serverRoutes(
-  { routes }: HostState,
-  apiServer: readonly Address[],
-): readonly Route[] {
+export function apiServerRoutes({ routes }: HostState, apiServer: readonly Address[]): readonly Route[] {
   const servers = new Set(apiServer.map((address) => hostPrefix(address).text));
   return routes.filter(({ kind, table, destination }) => {
     return kind === "unicast" && table === MAIN_TABLE && servers.has(destination.text);

@@ -29,5 +29,8 @@ for (const [source, text, expected] of CASES) {
 
 test("an invalid entry is returned and does not affect the others", () => {
   assert.deepEqual(invalid, [{ source: "cluster-c", text: "oops" }]);
-  assert.deepEqual([acceptance.unreadable("cluster-c"), acceptance.unreadable("cluster-d")], [["oops"], []]);
+  assert.deepEqual(
+    [acceptance.invalidEntries("cluster-c"), acceptance.invalidEntries("cluster-d")],
+    [["oops"], []],
+  );
 });

@@ -9,9 +9,9 @@ export interface Acceptance {
   /** Whether a Peer from the `source` cluster may have this prefix. */
   readonly accepts: (source: string, prefix: Prefix) => boolean;
   /** Whether the cluster has a non-empty list, even one with only invalid entries. */
-  readonly /*@rename lists=hasList*/ lists: (source: string) => boolean;
+  readonly hasList: (source: string) => boolean;
   /** The entries of the cluster's list that are not valid prefixes. */
-  readonly /*@rename unreadable=invalidEntries*/ unreadable: (source: string) => readonly string[];
+  readonly invalidEntries: (source: string) => readonly string[];
 }
 
 /**
@@ -31,11 +31,11 @@ export function readAcceptance(data: Readonly<Record<string, string>>): {
     acceptance: {
       accepts: (source, prefix) =>
         known.get(source)?.prefixes.some((outer) => containsPrefix(outer, prefix)) === true,
-      lists: (source) => {
+      hasList: (source) => {
         const { prefixes = [], invalid = [] } = known.get(source) ?? {};
         return prefixes.length + invalid.length > 0;
       },
-      unreadable: (source) => known.get(source)?.invalid ?? [],
+      invalidEntries: (source) => known.get(source)?.invalid ?? [],
     },
     invalid: lists.flatMap(({ source, invalid }) => invalid.map((text) => ({ source, text }))),
   };

@@ -66,7 +66,7 @@ export function isFalseValue(text: string): boolean {
 }
 
 /** Whether a `force-` annotation declares that the node has no such address. */
-export function /*@rename saysNone=isNoneValue*/ saysNone(text: string): boolean {
+export function isNoneValue(text: string): boolean {
   return text === "" || text === "-";
 }
 

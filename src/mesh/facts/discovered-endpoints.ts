@@ -4,11 +4,11 @@
  */
 import { isLocal, parseAddress } from "../../ip/index.ts";
 import {
+  isSessionAlive,
   type PublicKey,
   parsePort,
   parsePublicKey,
   type SocketEndpoint,
-  sessionLives,
   socketEndpoint,
 } from "../../wireguard/index.ts";
 import type { LearnedEndpoint } from "../options.ts";
@@ -59,11 +59,13 @@ const OBSERVATION_DELAY_SECONDS = 30;
  * @param persistentKeepalive the peer's interval in seconds, or 0
  */
 export function isEndpointCurrent(entry: LearnedEndpoint, persistentKeepalive: number, now: number): boolean {
-  const { latestHandshake, heardAt, toldSince } = entry;
-  if (!sessionLives(latestHandshake, now)) return false;
-  if (persistentKeepalive === 0 || heardAt === undefined) return true;
-  const isSilent = Math.abs(now - heardAt) >= SILENT_INTERVALS * persistentKeepalive;
-  return !isSilent || (toldSince !== undefined && toldSince < heardAt - OBSERVATION_DELAY_SECONDS);
+  const { latestHandshake, lastReceivedAt, publishedSince } = entry;
+  if (!isSessionAlive(latestHandshake, now)) return false;
+  if (persistentKeepalive === 0 || lastReceivedAt === undefined) return true;
+  const isSilent = Math.abs(now - lastReceivedAt) >= SILENT_INTERVALS * persistentKeepalive;
+  return (
+    !isSilent || (publishedSince !== undefined && publishedSince < lastReceivedAt - OBSERVATION_DELAY_SECONDS)
+  );
 }
 
 /**

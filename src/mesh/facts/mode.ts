@@ -6,7 +6,7 @@ import { ANNOTATIONS, annotationsOf } from "./annotations.ts";
 
 /** Considers every node that has a key, ready or not. An empty mesh is in mode `kilomesh`. */
 export function meshMode(nodes: readonly NodeObject[]): Mode {
-  return nodes.filter(hasKey).every(hasOurAgent) ? "kilomesh" : "kilo";
+  return nodes.filter(hasKey).every(runsKilomesh) ? "kilomesh" : "kilo";
 }
 
 /**
@@ -21,19 +21,17 @@ export function agentAnnotation(version: string, lastSeen: number): string {
 const WIREGUARD_FAILURE_SUFFIX = "+no-tunnel";
 
 /** The version that an agent announces while WireGuard does not work on its host. */
-export function /*@rename versionWithoutTunnel=versionWithWireGuardFailure*/ versionWithoutTunnel(
-  version: string,
-): string {
+export function versionWithWireGuardFailure(version: string): string {
   return `${version}${WIREGUARD_FAILURE_SUFFIX}`;
 }
 
-export function /*@rename saysNoTunnel=reportsWireGuardFailure*/ saysNoTunnel(node: NodeObject): boolean {
+export function reportsWireGuardFailure(node: NodeObject): boolean {
   const [version = ""] = (annotationsOf(node)[AGENT_ANNOTATION] ?? "").split(" ");
   return version.endsWith(WIREGUARD_FAILURE_SUFFIX);
 }
 
 /** Whether a Kilomesh agent wrote the node's last check-in. */
-export function /*@rename hasOurAgent=runsKilomesh*/ hasOurAgent(node: NodeObject): boolean {
+export function runsKilomesh(node: NodeObject): boolean {
   const annotations = annotationsOf(node);
   const text = annotations[AGENT_ANNOTATION] ?? "";
   const space = text.indexOf(" ");

@@ -19,15 +19,15 @@ import {
   ANNOTATIONS,
   annotationsOf,
   isFalseValue,
+  isNoneValue,
   lastSeenOf,
   readBareAddress,
   readGranularity,
   readKeepalive,
   readPrefixList,
-  saysNone,
 } from "./annotations.ts";
 import { type DiscoveredEndpoint, readDiscoveredEndpoints } from "./discovered-endpoints.ts";
-import { saysNoTunnel } from "./mode.ts";
+import { reportsWireGuardFailure } from "./mode.ts";
 import { OWN_ANNOTATIONS } from "./own-annotations.ts";
 
 export interface NodeFacts {
@@ -112,7 +112,7 @@ class NodeReader {
       podCIDRs: this.#podCIDRs(),
       lastSeen: lastSeenOf(this.#node),
       leader: this.#leader(),
-      cannotLead: this.#rules.skipsLeaderWithoutWireGuard && saysNoTunnel(this.#node),
+      cannotLead: this.#rules.skipsLeaderWithoutWireGuard && reportsWireGuardFailure(this.#node),
       persistentKeepalive: this.#keepalive(),
       discoveredEndpoints: this.#discoveredEndpoints(),
       allowedLocationIPs: this.#allowedLocationIPs(),
@@ -130,7 +130,7 @@ class NodeReader {
 
   #declaresNoEndpoint(): boolean {
     const forced = this.#annotations[ANNOTATIONS.forceEndpoint];
-    return this.#rules.allowsNoEndpoint && forced !== undefined && saysNone(forced);
+    return this.#rules.allowsNoEndpoint && forced !== undefined && isNoneValue(forced);
   }
 
   #endpoint(): Endpoint | undefined {
@@ -153,7 +153,7 @@ class NodeReader {
 
   #internalIP(): InterfaceAddress | undefined {
     const forced = this.#annotations[ANNOTATIONS.forceInternalIP];
-    if (forced !== undefined && saysNone(forced)) return undefined;
+    if (forced !== undefined && isNoneValue(forced)) return undefined;
     return this.#readInternalIP(ANNOTATIONS.forceInternalIP) ?? this.#readInternalIP(ANNOTATIONS.internalIP);
   }
 

@@ -5,15 +5,15 @@ import { parseInterfaceAddress } from "../../ip/index.ts";
 import {
   address,
   endpoint,
-  f3,
   K1,
   K3,
   KP,
+  laptopPeer,
   learned,
   NOW,
   node,
-  p1,
   planInput,
+  twoLocations,
   twoLocationsWithNat,
 } from "../fixtures.test-kit.ts";
 import { type AgentSelf, planAgent } from "../plan/agent.ts";
@@ -36,7 +36,7 @@ const NEW_A1 = {
 };
 
 test("a new node writes all annotations in one patch", () => {
-  const [, ...others] = f3();
+  const [, ...others] = twoLocations();
   const { plan, patch } = planAgent(planInput("a1", { nodes: [NEW_A1, ...others] }), A1);
   assert.equal(plan.ready, true);
   assert.deepEqual(patch, {
@@ -53,7 +53,7 @@ test("a new node writes all annotations in one patch", () => {
 });
 
 test("a restart writes nothing, before or after a check-in", () => {
-  const [, ...others] = f3();
+  const [, ...others] = twoLocations();
   const { patch } = planAgent(planInput("a1", { nodes: [NEW_A1, ...others] }), A1);
   assert.ok(patch);
   const written = withAnnotations(NEW_A1, patch);
@@ -64,7 +64,7 @@ test("a restart writes nothing, before or after a check-in", () => {
 });
 
 test("a new agent version writes only a check-in", () => {
-  const [, ...others] = f3();
+  const [, ...others] = twoLocations();
   const { patch } = planAgent(planInput("a1", { nodes: [NEW_A1, ...others] }), A1);
   const nodes = [withAnnotations(NEW_A1, patch ?? {}), ...others];
   const upgraded = planAgent(planInput("a1", { nodes, now: NOW + 5 }), { ...A1, version: "1.0.1" }).patch;
@@ -72,9 +72,9 @@ test("a new agent version writes only a check-in", () => {
 });
 
 test("the mode changes to kilomesh when the last Kilo agent is replaced", () => {
-  const kilo = f3().map((object) => withAnnotations(object, { "kilomesh.io/agent": "" }));
+  const kilo = twoLocations().map((object) => withAnnotations(object, { "kilomesh.io/agent": "" }));
   assert.equal(planAgent(planInput("a1", { nodes: kilo }), A1).plan.mode, "kilo");
-  const last = f3().map((object) =>
+  const last = twoLocations().map((object) =>
     object.metadata.name === "a1" ? withAnnotations(object, { "kilomesh.io/agent": "" }) : object,
   );
   assert.equal(planAgent(planInput("a1", { nodes: last }), A1).plan.mode, "kilomesh");
@@ -95,7 +95,7 @@ test("a learned endpoint is published only while its session is alive", () => {
 test("the endpoint of a Peer without a keepalive is not published", () => {
   const published = (persistentKeepalive: number) => {
     const own = { learned: [learned(KP, "198.51.100.77:4000", 5)] };
-    const peers = [p1({ persistentKeepalive })];
+    const peers = [laptopPeer({ persistentKeepalive })];
     return planAgent(planInput("a1", { peers, own }), A1).patch?.["kilo.squat.ai/discovered-endpoints"];
   };
   assert.equal(published(0), "{}");
@@ -103,13 +103,13 @@ test("the endpoint of a Peer without a keepalive is not published", () => {
 });
 
 test("an outdated endpoint is replaced by the discovered address and the configured port", () => {
-  const stale = f3({ a1: { endpoint: "192.0.2.99:4000" } });
+  const stale = twoLocations({ a1: { endpoint: "192.0.2.99:4000" } });
   const { patch } = planAgent(planInput("a1", { nodes: stale, options: { port: 51999 } }), A1);
   assert.equal(patch?.["kilo.squat.ai/endpoint"], "198.51.100.1:51999");
 });
 
 test("force-endpoint=- clears the endpoint, except in a mixed mesh", () => {
-  const forced = f3({ a1: { annotations: { "force-endpoint": "-" } } });
+  const forced = twoLocations({ a1: { annotations: { "force-endpoint": "-" } } });
   assert.equal(planAgent(planInput("a1", { nodes: forced }), A1).patch?.["kilo.squat.ai/endpoint"], "");
   const mixed = [...forced, node({ name: "k", key: KP, kilo: true })];
   const { plan, patch } = planAgent(planInput("a1", { nodes: mixed }), A1);
@@ -118,14 +118,17 @@ test("force-endpoint=- clears the endpoint, except in a mixed mesh", () => {
 });
 
 test("no node becomes stale during an API server outage of an hour", () => {
-  const nodes = f3({ a2: { lastSeen: NOW - 20 }, b1: { lastSeen: NOW - 10 } });
+  const nodes = twoLocations({ a2: { lastSeen: NOW - 20 }, b1: { lastSeen: NOW - 10 } });
   const liveness = evaluateLiveness({ now: NOW + 3600, lastContact: NOW });
-  const { plan } = planAgent(planInput("a1", { nodes, now: NOW + 3600, heardAt: NOW, liveness }), A1);
+  const { plan } = planAgent(
+    planInput("a1", { nodes, now: NOW + 3600, apiServerLastContact: NOW, liveness }),
+    A1,
+  );
   assert.deepEqual(plan.counts, { nodes: 3, peers: 0 });
 });
 
 test("a host stays in its own plan although its check-ins have failed for an hour", () => {
-  const nodes = f3({ a1: { lastSeen: NOW - 3600 } });
+  const nodes = twoLocations({ a1: { lastSeen: NOW - 3600 } });
   for (const receivedAt of [undefined, new Map([["a1", NOW - 3600]])]) {
     const liveness = evaluateLiveness({ now: NOW, receivedAt });
     const { plan } = planAgent(planInput("a1", { nodes, liveness }), A1);
@@ -143,14 +146,14 @@ test("a host whose links are all down keeps its announced addresses", () => {
 
 test("forced addresses override discovered ones, and the prefix length is optional", () => {
   const forced = { "force-endpoint": "vpn.example:4000", "force-internal-ip": "10.0.1.7" };
-  const { patch } = planAgent(planInput("a1", { nodes: f3({ a1: { annotations: forced } }) }), A1);
+  const { patch } = planAgent(planInput("a1", { nodes: twoLocations({ a1: { annotations: forced } }) }), A1);
   assert.equal(patch?.["kilo.squat.ai/endpoint"], "vpn.example:4000");
   assert.equal(patch?.["kilo.squat.ai/internal-ip"], "10.0.1.7/32");
 });
 
 test("an invalid forced address is ignored", () => {
   const forced = { "force-endpoint": "127.0.0.1:4000", "force-internal-ip": "foo" };
-  const { patch } = planAgent(planInput("a1", { nodes: f3({ a1: { annotations: forced } }) }), A1);
+  const { patch } = planAgent(planInput("a1", { nodes: twoLocations({ a1: { annotations: forced } }) }), A1);
   assert.equal(patch?.["kilo.squat.ai/endpoint"], undefined);
   assert.equal(patch?.["kilo.squat.ai/internal-ip"], undefined);
 });

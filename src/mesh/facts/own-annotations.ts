@@ -11,10 +11,10 @@ import { type Mode, rulesFor } from "../kilo-compatibility.ts";
 import { AGENT_ANNOTATION } from "../names.ts";
 import type { NodeObject } from "../objects.ts";
 import type { Granularity } from "../options.ts";
-import { ANNOTATIONS, annotationsOf, readBareAddress, saysNone } from "./annotations.ts";
+import { ANNOTATIONS, annotationsOf, isNoneValue, readBareAddress } from "./annotations.ts";
 import type { DiscoveredAddresses } from "./discover-addresses.ts";
 import { type DiscoveredEndpoint, formatDiscoveredEndpoints } from "./discovered-endpoints.ts";
-import { agentAnnotation, hasOurAgent } from "./mode.ts";
+import { agentAnnotation, runsKilomesh } from "./mode.ts";
 
 /** As in Kilo, an undefined value is written as an empty string instead of being deleted. */
 export interface OwnAnnotations {
@@ -92,7 +92,7 @@ function formatAnnotations(own: OwnAnnotations): AnnotationPatch {
 }
 
 function announcesVersion(node: NodeObject, version: string): boolean {
-  return hasOurAgent(node) && (annotationsOf(node)[AGENT_ANNOTATION] ?? "").startsWith(`${version} `);
+  return runsKilomesh(node) && (annotationsOf(node)[AGENT_ANNOTATION] ?? "").startsWith(`${version} `);
 }
 
 export interface OwnAddresses {
@@ -139,7 +139,7 @@ function forcedEndpoint(
   mode: Mode,
 ): Endpoint | undefined {
   if (text === undefined) return found;
-  if (rulesFor(mode).allowsNoEndpoint && saysNone(text)) return undefined;
+  if (rulesFor(mode).allowsNoEndpoint && isNoneValue(text)) return undefined;
   const forced = parseEndpoint(text);
   const isUsable = forced !== undefined && (forced.kind === "name" || !isLocal(forced.address));
   return isUsable ? forced : found;
@@ -150,7 +150,7 @@ function forcedInternalIP(
   found: InterfaceAddress | undefined,
 ): InterfaceAddress | undefined {
   if (text === undefined) return found;
-  if (saysNone(text)) return undefined;
+  if (isNoneValue(text)) return undefined;
   const forced = parseInterfaceAddress(text) ?? readBareAddress(text);
   return forced !== undefined && !isLocal(forced.address) ? forced : found;
 }

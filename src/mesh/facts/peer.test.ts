@@ -3,7 +3,7 @@ import test from "node:test";
 import { formatEndpoint } from "../../wireguard/index.ts";
 import { K1, KP, peer } from "../fixtures.test-kit.ts";
 import type { PeerObject } from "../objects.ts";
-import { MOST_ALLOWED_IPS, peerFacts } from "./peer.ts";
+import { MAX_ALLOWED_IPS, peerFacts } from "./peer.ts";
 import { isReadyPeer, whyPeerNotReady } from "./readiness.ts";
 
 function read(spec: PeerObject["spec"]) {
@@ -64,10 +64,10 @@ test("allowed IPs beyond the limit are dropped and reported", () => {
     (_, index) => `172.${16 + (index >> 15)}.${(index >> 7) & 255}.${(index & 127) * 2}/32`,
   );
   const { allowed, reasons, why } = read({ publicKey: KP, allowedIPs });
-  assert.equal(allowed.length, MOST_ALLOWED_IPS);
+  assert.equal(allowed.length, MAX_ALLOWED_IPS);
   assert.deepEqual(reasons, ["peer-too-large"]);
   assert.equal(why, undefined);
-  assert.deepEqual(read({ publicKey: KP, allowedIPs: allowedIPs.slice(0, MOST_ALLOWED_IPS) }).reasons, []);
+  assert.deepEqual(read({ publicKey: KP, allowedIPs: allowedIPs.slice(0, MAX_ALLOWED_IPS) }).reasons, []);
 });
 
 test("an invalid preshared key excludes the Peer and appears in no message", () => {

@@ -28,7 +28,7 @@ import { readBareAddress, readKeepalive } from "./annotations.ts";
  * their nodes went stale. Blocking the excess would cost as much, so traffic to it leaves unencrypted. Kilo
  * has no such limit.
  */
-export const /*@rename MOST_ALLOWED_IPS=MAX_ALLOWED_IPS*/ MOST_ALLOWED_IPS = 10_000;
+export const MAX_ALLOWED_IPS = 10_000;
 
 export interface PeerFacts {
   readonly name: string;
@@ -76,7 +76,7 @@ class PeerReader {
       source === undefined || accepts === undefined
         ? () => true
         : (network) => accepts.accepts(source, network);
-    const invalidEntries = accepts?.unreadable(this.#source) ?? [];
+    const invalidEntries = accepts?.invalidEntries(this.#source) ?? [];
     this.#invalidEntriesHint =
       invalidEntries.length === 0
         ? ""
@@ -131,7 +131,7 @@ class PeerReader {
         this.#report("peer-not-accepted", `this cluster ${what} (${where})`, field);
         continue;
       }
-      if (found.length === MOST_ALLOWED_IPS) {
+      if (found.length === MAX_ALLOWED_IPS) {
         excess += 1;
         continue;
       }
@@ -141,7 +141,7 @@ class PeerReader {
       found.push(parsed);
     }
     if (excess > 0) {
-      const message = `only the first ${MOST_ALLOWED_IPS} allowed IPs are used; traffic to the other ${excess} leaves unencrypted`;
+      const message = `only the first ${MAX_ALLOWED_IPS} allowed IPs are used; traffic to the other ${excess} leaves unencrypted`;
       this.#report("peer-too-large", message, "spec.allowedIPs");
     }
     return found;

@@ -27,7 +27,7 @@ export interface AgentSelf {
   readonly version: string;
   readonly cniCompatibilityIP?: InterfaceAddress | undefined;
   /** Whether the last contact with the API server bypassed the mesh. */
-  readonly /*@rename heardPastMesh=lastContactBypassedMesh*/ heardPastMesh?: boolean | undefined;
+  readonly lastContactBypassedMesh?: boolean | undefined;
 }
 
 export interface AgentPlan {
@@ -51,7 +51,7 @@ export function planAgent(input: PlanInput, self: AgentSelf): AgentPlan {
   const path = {
     publicKey: self.publicKey,
     internalIP: announced.internalIP,
-    lastContactBypassedMesh: self.heardPastMesh ?? false,
+    lastContactBypassedMesh: self.lastContactBypassedMesh ?? false,
   };
   const plan = planHost({
     ...input,

@@ -37,21 +37,23 @@ export interface ApiServerPathInput {
 export function shouldBypassMesh(
   own: NodeObject,
   { publicKey, internalIP, lastContactBypassedMesh }: ApiServerPathInput,
-  { now, heardAt = now }: Pick<PlanInput, "now" | "heardAt">,
+  { now, apiServerLastContact = now }: Pick<PlanInput, "now" | "apiServerLastContact">,
 ): boolean {
-  const attempt = serverTurn(now - heardAt);
+  const attempt = apiServerAttempt(now - apiServerLastContact);
   if (attempt > 0) return lastContactBypassedMesh === (attempt % 2 === 0);
   const annotations = annotationsOf(own);
   const isPublished =
     annotations[ANNOTATIONS.key] === publicKey &&
     (annotations[ANNOTATIONS.internalIP] ?? "") === (internalIP?.text ?? "");
-  return !isPublished || (lastContactBypassedMesh && heardAt - lastSeenOf(own) >= STALE_AFTER_SECONDS);
+  return (
+    !isPublished || (lastContactBypassedMesh && apiServerLastContact - lastSeenOf(own) >= STALE_AFTER_SECONDS)
+  );
 }
 
 /**
  * Numbers the attempts to reach a silent API server, from 1. Returns 0 before the timeout. Replan when it
  * changes.
  */
-export function /*@rename serverTurn=apiServerAttempt*/ serverTurn(silentSeconds: number): number {
+export function apiServerAttempt(silentSeconds: number): number {
   return Math.max(0, Math.floor((silentSeconds - SILENCE_TIMEOUT_SECONDS) / ATTEMPT_SECONDS) + 1);
 }

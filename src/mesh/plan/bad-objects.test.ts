@@ -1,13 +1,13 @@
 /** An invalid or conflicting object affects only itself. */
 import assert from "node:assert/strict";
 import test from "node:test";
-import { f3, K3, KP, key, node, p1, peer } from "../fixtures.test-kit.ts";
+import { K3, KP, key, laptopPeer, node, peer, twoLocations } from "../fixtures.test-kit.ts";
 import { AGENT_ANNOTATION } from "../names.ts";
 import type { NodeObject } from "../objects.ts";
 import { allowedIPs, plan, problems, routes, set, unreachable } from "./plan.test-kit.ts";
 
 test("a follower with its leader's internal IP gets no routes via its own address", () => {
-  const nodes = f3({ a2: { internalIP: "10.0.1.1/24" } });
+  const nodes = twoLocations({ a2: { internalIP: "10.0.1.1/24" } });
   const planned = plan("a2", { nodes });
   assert.deepEqual(routes(planned), []);
   assert.ok(unreachable(planned).includes("10.244.2.0/24"));
@@ -15,7 +15,7 @@ test("a follower with its leader's internal IP gets no routes via its own addres
 });
 
 test("an internal IP that equals a remote tunnel address drops only the routes via that address", () => {
-  const nodes = f3({ a1: { internalIP: "10.4.0.2/24" } });
+  const nodes = twoLocations({ a1: { internalIP: "10.4.0.2/24" } });
   const planned = plan("a1", { nodes });
   assert.ok(routes(planned).every((route) => !route.includes("via 10.4.0.2")));
   assert.ok(problems(planned).includes("Node b1: gateway-is-own"));
@@ -23,26 +23,26 @@ test("an internal IP that equals a remote tunnel address drops only the routes v
 });
 
 test("a 200 kB annotation is truncated in the message", () => {
-  const nodes = f3({ b1: { annotations: { "force-endpoint": "x".repeat(200_000) } } });
+  const nodes = twoLocations({ b1: { annotations: { "force-endpoint": "x".repeat(200_000) } } });
   const [first] = plan("a1", { nodes }).problems;
   assert.match(first?.message ?? "", /^cannot parse annotation .*force-endpoint: "x{100}…";.{0,50}$/);
 });
 
 test("the message for a forced endpoint without a port gives an example", () => {
-  const nodes = f3({ b1: { annotations: { "force-endpoint": "198.51.100.1" } } });
+  const nodes = twoLocations({ b1: { annotations: { "force-endpoint": "198.51.100.1" } } });
   const [first] = plan("a1", { nodes }).problems;
   assert.match(first?.message ?? "", /: "198\.51\.100\.1"; a valid example is 203\.0\.113\.7:51820$/);
 });
 
 test("terminal control characters are escaped in messages", () => {
-  const nodes = f3({ b1: { annotations: { "force-endpoint": "\u001b[2J\u009bA" } } });
+  const nodes = twoLocations({ b1: { annotations: { "force-endpoint": "\u001b[2J\u009bA" } } });
   const [first] = plan("a1", { nodes }).problems;
   assert.match(first?.message ?? "", /: "\\u001b\[2J\?A";/);
 });
 
 test("a Peer with thousands of invalid allowed IPs produces eleven problems", () => {
   const bad = peer("bad", { allowedIPs: Array.from({ length: 5_000 }, (_, i) => `no ${i}`) });
-  const reported = plan("a1", { peers: [bad, p1({ allowedIPs: ["10.5.0.1/24"] })] }).problems;
+  const reported = plan("a1", { peers: [bad, laptopPeer({ allowedIPs: ["10.5.0.1/24"] })] }).problems;
   const ofBad = reported.filter(({ object }) => object.name === "bad");
   assert.equal(ofBad.filter(({ reason }) => reason === "peer-invalid").length, 11);
   assert.ok(ofBad.some(({ message }) => message === "4990 more of this kind"));
@@ -51,22 +51,25 @@ test("a Peer with thousands of invalid allowed IPs produces eleven problems", ()
 
 test("a Peer cannot take a node's internal IP even if internal IPs are not routed", () => {
   const options = { routeInternalIP: false };
-  const planned = plan("a1", { options, peers: [p1({ allowedIPs: ["10.0.1.2/32", "10.5.0.1/32"] })] });
+  const planned = plan("a1", {
+    options,
+    peers: [laptopPeer({ allowedIPs: ["10.0.1.2/32", "10.5.0.1/32"] })],
+  });
   assert.deepEqual(allowedIPs(planned)[KP], ["10.5.0.1/32"]);
   assert.ok(routes(planned).every((route) => !route.startsWith("10.0.1.2/32")));
   assert.deepEqual(problems(planned), ["Peer lap: duplicate-prefix"]);
-  const shared = f3({ b1: { internalIP: "10.0.1.2/24" } });
+  const shared = twoLocations({ b1: { internalIP: "10.0.1.2/24" } });
   assert.deepEqual(problems(plan("a1", { nodes: shared, options })), []);
 });
 
 test("an internal IP inside the subnet is reported even if internal IPs are not routed", () => {
-  const nodes = f3({ b1: { internalIP: "10.4.7.7/24" } });
+  const nodes = twoLocations({ b1: { internalIP: "10.4.7.7/24" } });
   const planned = plan("a1", { nodes, options: { routeInternalIP: false } });
   assert.deepEqual(problems(planned), ["Option subnet: subnet-overlaps"]);
 });
 
 test("an internal IP that two locations use refers to the local node", () => {
-  const nodes = f3({ b1: { internalIP: "10.0.1.1/24" }, a1: { internalIP: "10.0.1.3/24" } });
+  const nodes = twoLocations({ b1: { internalIP: "10.0.1.1/24" }, a1: { internalIP: "10.0.1.3/24" } });
   const b2 = node({
     name: "b2",
     location: "B",
@@ -83,8 +86,8 @@ test("an internal IP that two locations use refers to the local node", () => {
 });
 
 test("a remote prefix inside this node's pod CIDR gets no route", () => {
-  const nodes = f3({ a1: { internalIP: "10.244.2.5/32" } });
-  const peers = [p1({ allowedIPs: ["10.244.2.6/32"] })];
+  const nodes = twoLocations({ a1: { internalIP: "10.244.2.5/32" } });
+  const peers = [laptopPeer({ allowedIPs: ["10.244.2.6/32"] })];
   const planned = plan("b1", { nodes, peers });
   assert.ok(routes(planned).every((route) => !route.startsWith("10.244.2.")));
   assert.deepEqual(problems(planned), ["Peer lap: peer-overlaps-mesh"]);
@@ -95,8 +98,11 @@ test("a remote prefix inside this node's pod CIDR gets no route", () => {
 
 test("of two Peers with the same prefix, the first by name keeps it and the other is reported", () => {
   const other = peer("other", { publicKey: key(90), allowedIPs: ["10.5.0.1/32"] });
-  for (const nodes of [f3(), f3().map((node, i) => (i === 2 ? withKiloAgent(node) : node))]) {
-    const planned = plan("a1", { nodes, peers: [other, p1()] });
+  for (const nodes of [
+    twoLocations(),
+    twoLocations().map((node, i) => (i === 2 ? withKiloAgent(node) : node)),
+  ]) {
+    const planned = plan("a1", { nodes, peers: [other, laptopPeer()] });
     assert.deepEqual(allowedIPs(planned)[KP], ["10.5.0.1/32"]);
     assert.ok(problems(planned).includes("Peer other: duplicate-prefix"));
   }
@@ -105,8 +111,8 @@ test("of two Peers with the same prefix, the first by name keeps it and the othe
 test("a Peer that is excluded for a duplicate key takes no prefix from another Peer", () => {
   const copy = peer("copy", { publicKey: K3, allowedIPs: ["10.5.0.1/32", "10.6.0.0/16"] });
   for (const hostname of ["a1", "a2", "b1"]) {
-    const without = plan(hostname, { peers: [p1()] });
-    const planned = plan(hostname, { peers: [copy, p1()] });
+    const without = plan(hostname, { peers: [laptopPeer()] });
+    const planned = plan(hostname, { peers: [copy, laptopPeer()] });
     assert.deepEqual(allowedIPs(planned), allowedIPs(without));
     assert.deepEqual(routes(planned), routes(without));
     assert.deepEqual(problems(planned), ["Peer copy: duplicate-key"]);
@@ -119,7 +125,7 @@ function withKiloAgent(node: NodeObject): NodeObject {
 }
 
 test("a leader that loses its internal IP to another location sends from its tunnel address", () => {
-  const nodes = f3({ b1: { internalIP: "10.0.1.1/24" } });
+  const nodes = twoLocations({ b1: { internalIP: "10.0.1.1/24" } });
   assert.ok(routes(plan("b1", { nodes })).includes("10.244.0.0/24 via 10.4.0.1 mesh"));
   assert.ok(routes(plan("b1")).includes("10.244.0.0/24 via 10.4.0.1 mesh src 10.0.2.1"));
 });

@@ -1,23 +1,23 @@
 /** Which peers a host waits for instead of initiating the handshake. */
 import assert from "node:assert/strict";
 import test from "node:test";
-import { f3, K1, K3 } from "../fixtures.test-kit.ts";
+import { K1, K3, twoLocations } from "../fixtures.test-kit.ts";
 import { plan } from "./plan.test-kit.ts";
 
 const B_PRIVATE = { b1: { endpoint: "10.0.2.1:51820", internalIP: "10.0.2.1/24" } };
 const A_PRIVATE = { a1: { endpoint: "10.0.1.1:51820", internalIP: "10.0.1.1/24" } };
 
 test("a public node waits for a node with a private endpoint, even one without a keepalive", () => {
-  assert.deepEqual([...plan("a1", { nodes: f3(B_PRIVATE) }).callers], [K3]);
+  assert.deepEqual([...plan("a1", { nodes: twoLocations(B_PRIVATE) }).inboundOnlyPeers], [K3]);
 });
 
 test("two nodes with private endpoints both initiate, because their networks may be connected", () => {
-  const nodes = f3({ ...B_PRIVATE, ...A_PRIVATE });
-  assert.deepEqual([...plan("a1", { nodes }).callers], []);
-  assert.deepEqual([...plan("b1", { nodes }).callers], []);
+  const nodes = twoLocations({ ...B_PRIVATE, ...A_PRIVATE });
+  assert.deepEqual([...plan("a1", { nodes }).inboundOnlyPeers], []);
+  assert.deepEqual([...plan("b1", { nodes }).inboundOnlyPeers], []);
 });
 
 test("no node waits for a node with a public endpoint", () => {
-  assert.deepEqual([...plan("a1", { nodes: f3() }).callers], []);
-  assert.ok(!plan("b1", { nodes: f3(B_PRIVATE) }).callers.has(K1));
+  assert.deepEqual([...plan("a1", { nodes: twoLocations() }).inboundOnlyPeers], []);
+  assert.ok(!plan("b1", { nodes: twoLocations(B_PRIVATE) }).inboundOnlyPeers.has(K1));
 });

@@ -4,14 +4,14 @@ import test from "node:test";
 import { readAcceptance } from "../facts/acceptance.ts";
 import {
   address,
-  f3,
   K2,
   K3,
+  laptopPeer,
   learned,
   NOW,
   node,
-  p1,
   peer,
+  twoLocations,
   twoLocationsWithNat,
 } from "../fixtures.test-kit.ts";
 import { CLUSTERMESH_LABELS } from "../names.ts";
@@ -20,8 +20,8 @@ import { plan, routes, set, unreachable } from "./plan.test-kit.ts";
 import type { Plan } from "./plan.ts";
 
 test("the subnet and the prefixes of all Peers and nodes get unreachable routes, ready or not", () => {
-  const nodes = f3({ b1: { lastSeen: NOW - 3600 } });
-  const peers = [p1(), peer("bad", { allowedIPs: ["10.6.0.0/24"] })];
+  const nodes = twoLocations({ b1: { lastSeen: NOW - 3600 } });
+  const peers = [laptopPeer(), peer("bad", { allowedIPs: ["10.6.0.0/24"] })];
   assert.deepEqual(unreachable(plan("a1", { nodes, peers })), [
     "10.4.0.0/16",
     "10.5.0.1/32",
@@ -51,15 +51,15 @@ test("the pod CIDR of a deleted Node stays blocked unless another node overlaps 
   const isBlocked = (...more: Parameters<typeof plan>) => unreachable(plan(...more)).includes(gone);
   assert.ok(isBlocked("a1", { deletedNodes }));
   assert.ok(set(plan("a1", { deletedNodes }), "remote_internal").includes(gone), "forwarding is restricted");
-  const nodes = [...f3(), node({ name: "new", location: "b", podCIDR: other })];
+  const nodes = [...twoLocations(), node({ name: "new", location: "b", podCIDR: other })];
   assert.ok(!isBlocked("a1", { deletedNodes, nodes }), "another node has part of it");
-  const peers = [p1({ allowedIPs: ["10.244.0.0/16"] })];
+  const peers = [laptopPeer({ allowedIPs: ["10.244.0.0/16"] })];
   assert.ok(isBlocked("a1", { deletedNodes, peers }), "a wider Peer does not unblock it");
 });
 
 test("a Peer with a default route does not displace allowed-location-ips", () => {
-  const nodes = f3({ b1: { annotations: { "allowed-location-ips": "192.168.50.0/24" } } });
-  const planned = plan("a1", { nodes, peers: [p1({ allowedIPs: ["0.0.0.0/0"] })] });
+  const nodes = twoLocations({ b1: { annotations: { "allowed-location-ips": "192.168.50.0/24" } } });
+  const planned = plan("a1", { nodes, peers: [laptopPeer({ allowedIPs: ["0.0.0.0/0"] })] });
   assert.ok(
     routes(planned).some((route) => route.startsWith("192.168.50.0/24 ")),
     routes(planned).join("\n"),
@@ -67,7 +67,7 @@ test("a Peer with a default route does not displace allowed-location-ips", () =>
 });
 
 test("a Peer's prefix that contains node addresses gets no unreachable route", () => {
-  const peers = [p1({ allowedIPs: ["10.0.0.0/8", "203.0.113.0/24"] })];
+  const peers = [laptopPeer({ allowedIPs: ["10.0.0.0/8", "203.0.113.0/24"] })];
   assert.deepEqual(unreachable(plan("a1", { peers })), [
     "10.4.0.0/16",
     "10.244.0.0/24",
@@ -80,7 +80,7 @@ test("a rejected ClusterMesh prefix is not blocked, so another cluster cannot cu
   const { acceptance: accepts } = readAcceptance({ b: "10.2.0.0/16" });
   const labels = { [CLUSTERMESH_LABELS.mesh]: "m", [CLUSTERMESH_LABELS.source]: "b" };
   const claiming = {
-    ...p1({ allowedIPs: ["10.2.1.0/24", "172.31.0.0/16"] }),
+    ...laptopPeer({ allowedIPs: ["10.2.1.0/24", "172.31.0.0/16"] }),
     metadata: { name: "p", labels },
   };
   const blocked = ["10.2.1.0/24", "10.4.0.0/16", "10.244.0.0/24", "10.244.1.0/24", "10.244.2.0/24"];
@@ -90,16 +90,16 @@ test("a rejected ClusterMesh prefix is not blocked, so another cluster cannot cu
 test("a bad annotation on one node unblocks neither the subnet nor pod CIDRs", () => {
   const blocked = ["10.4.0.0/16", "10.244.0.0/24", "10.244.1.0/24", "10.244.2.0/24"];
   for (const bad of ["10.4.0.99", "10.244.1.7", "10.244.2.1"]) {
-    const asEndpoint = f3({ b1: { annotations: { "force-endpoint": `${bad}:51820` } } });
-    const asInternalIP = f3({ b1: { annotations: { "force-internal-ip": `${bad}/24` } } });
+    const asEndpoint = twoLocations({ b1: { annotations: { "force-endpoint": `${bad}:51820` } } });
+    const asInternalIP = twoLocations({ b1: { annotations: { "force-internal-ip": `${bad}/24` } } });
     assert.deepEqual(unreachable(plan("a1", { nodes: asEndpoint })), blocked, `endpoint ${bad}`);
     assert.deepEqual(unreachable(plan("a1", { nodes: asInternalIP })), blocked, `internal IP ${bad}`);
   }
 });
 
 test("a Peer that duplicates a pod CIDR does not unblock it", () => {
-  const nodes = f3({ b1: { annotations: { "force-internal-ip": "10.244.2.1/24" } } });
-  const peers = [p1({ allowedIPs: ["10.244.2.0/24"] })];
+  const nodes = twoLocations({ b1: { annotations: { "force-internal-ip": "10.244.2.1/24" } } });
+  const peers = [laptopPeer({ allowedIPs: ["10.244.2.0/24"] })];
   assert.ok(unreachable(plan("a1", { nodes, peers })).includes("10.244.2.0/24"));
 });
 
@@ -113,8 +113,8 @@ test("the firewall also restricts the subnet and remote pod CIDRs, in case the r
 });
 
 test("a routed Peer prefix that contains nodes is restricted to the mesh link, in case that link disappears", () => {
-  const peers = [p1({ allowedIPs: ["203.0.112.0/20", "192.168.0.0/16"] })];
-  const nodes = f3({ b1: { endpoint: "192.0.2.1:51820", internalIP: "192.168.7.1/24" } });
+  const peers = [laptopPeer({ allowedIPs: ["203.0.112.0/20", "192.168.0.0/16"] })];
+  const nodes = twoLocations({ b1: { endpoint: "192.0.2.1:51820", internalIP: "192.168.7.1/24" } });
   const planned = plan("a1", { nodes, peers });
   assert.ok(!unreachable(planned).includes("192.168.0.0/16"), "the host itself may need it");
   assert.ok(routes(planned).some((route) => route.startsWith("192.168.0.0/16 ")));
@@ -123,14 +123,16 @@ test("a routed Peer prefix that contains nodes is restricted to the mesh link, i
 
 test("a leader also blocks its pods in the policy table, in case the firewall is flushed", () => {
   const endpoint = { dnsOrIP: { ip: "192.0.2.9" }, port: 1 };
-  const { state } = plan("a1", { peers: [p1({ allowedIPs: ["192.0.2.0/24"], endpoint })] });
+  const { state } = plan("a1", { peers: [laptopPeer({ allowedIPs: ["192.0.2.0/24"], endpoint })] });
   const rules = state.rules.map(({ from, to, table }) => `${from?.text} ${to?.text} ${table}`);
   assert.deepEqual(rules, ["10.244.0.0/24 192.0.2.0/24 1107"]);
 });
 
 test("a stale node's internal IP is restricted, but an internal IP that is also an endpoint is not", () => {
-  assert.deepEqual(internalIPs(plan("a1", { nodes: f3({ b1: { lastSeen: NOW - 3600 } }) })), ["10.0.2.1/32"]);
-  const direct = f3({ b1: { internalIP: "203.0.113.1/32" } });
+  assert.deepEqual(internalIPs(plan("a1", { nodes: twoLocations({ b1: { lastSeen: NOW - 3600 } }) })), [
+    "10.0.2.1/32",
+  ]);
+  const direct = twoLocations({ b1: { internalIP: "203.0.113.1/32" } });
   assert.deepEqual(internalIPs(plan("a1", { nodes: direct })), []);
   assert.ok(!set(plan("a1", { nodes: direct }), "keep_source").includes("203.0.113.1/32"));
 });
@@ -155,7 +157,7 @@ test("an internal IP that is a node's learned endpoint is not restricted", () =>
 });
 
 test("a stale node's internal IP is blocked on every link, unless it is the API server's address", () => {
-  const dead = f3({ b1: { lastSeen: NOW - 3600 } });
+  const dead = twoLocations({ b1: { lastSeen: NOW - 3600 } });
   for (const host of ["a1", "a2"])
     assert.deepEqual(set(plan(host, { nodes: dead }), "absent_internal"), ["10.0.2.1/32"]);
   assert.deepEqual(set(plan("a2"), "absent_internal"), []);
@@ -166,13 +168,13 @@ test("a stale node's internal IP is blocked on every link, unless it is the API 
 test("a stale node inside an allowed-location-ip or a Peer's prefix stays reachable through the mesh", () => {
   const site = { annotations: { "allowed-location-ips": "10.0.2.0/24" } };
   const dead = node({ name: "b2", location: "B", internalIP: "10.0.2.9/24", key: K2, lastSeen: NOW - 3600 });
-  const wide = [p1({ allowedIPs: ["10.0.2.0/24"] })];
+  const wide = [laptopPeer({ allowedIPs: ["10.0.2.0/24"] })];
   for (const host of ["a1", "a2"]) {
     const blocked = (nodes: NodeObject[], peers: PeerObject[]) =>
       set(plan(host, { nodes, peers }), "absent_internal");
-    assert.deepEqual(blocked([...f3({ b1: site }), dead], []), []);
-    assert.deepEqual(blocked([...f3(), dead], wide), []);
-    assert.deepEqual(blocked([...f3(), dead], []), ["10.0.2.9/32"], "no route covers it");
+    assert.deepEqual(blocked([...twoLocations({ b1: site }), dead], []), []);
+    assert.deepEqual(blocked([...twoLocations(), dead], wide), []);
+    assert.deepEqual(blocked([...twoLocations(), dead], []), ["10.0.2.9/32"], "no route covers it");
   }
 });
 

@@ -9,7 +9,7 @@ import {
   subtractPrefixes,
 } from "../../ip/index.ts";
 import type { MeshFacts } from "../facts/mesh.ts";
-import type { Firewall, LinkRole, Route, TunnelLink } from "../host-state.ts";
+import type { Firewall, IpipLink, LinkRole, Route } from "../host-state.ts";
 import { MAIN_TABLE, POLICY_TABLE } from "../names.ts";
 import type { MeshOptions } from "../options.ts";
 import { isEncapsulated, usesIpip } from "../topology/encapsulation.ts";
@@ -32,7 +32,7 @@ export interface FirewallInput {
   /** See `guardForwarded`. */
   readonly guarded: readonly Prefix[];
   readonly underlay: Underlay;
-  readonly tunnel: TunnelLink | undefined;
+  readonly tunnel: IpipLink | undefined;
 }
 
 /** A host that is excluded from the mesh still gets the sets, but does not restrict forwarding. */

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import { f3 } from "../fixtures.test-kit.ts";
+import { twoLocations } from "../fixtures.test-kit.ts";
 import { plan } from "./plan.test-kit.ts";
 
 it("samples one packet in each direction for each link that leads to other pods", () => {
@@ -21,7 +21,7 @@ it("samples one packet in each direction for each link that leads to other pods"
 });
 
 function texts(host: string, of = ["a1", "a2", "b1"]): string[] {
-  const nodes = f3().filter(({ metadata }) => of.includes(metadata.name));
+  const nodes = twoLocations().filter(({ metadata }) => of.includes(metadata.name));
   return plan(host, { nodes }).forwarded.map(
     ({ from, to, input, output }) => `${input ?? "pods"}: ${from.text} to ${to.text}: ${output ?? "pods"}`,
   );

@@ -1,7 +1,7 @@
 /** `--route-internal-ip=false`, for sites whose own networks already connect the nodes. */
 import assert from "node:assert/strict";
 import test from "node:test";
-import { f3, K3, NOW } from "../fixtures.test-kit.ts";
+import { K3, NOW, twoLocations } from "../fixtures.test-kit.ts";
 import { allowedIPs, plan, problems, routes, set } from "./plan.test-kit.ts";
 
 test("internal IPs are not routed through the mesh", () => {
@@ -20,13 +20,16 @@ test("a leader masquerades its location's nodes, because no tunnel accepts their
 });
 
 test("a mixed mesh still routes internal IPs and reports the option", () => {
-  const planned = plan("a1", { nodes: f3({ b1: { kilo: true } }), options: { routeInternalIP: false } });
+  const planned = plan("a1", {
+    nodes: twoLocations({ b1: { kilo: true } }),
+    options: { routeInternalIP: false },
+  });
   assert.ok(allowedIPs(planned)[K3]?.includes("10.0.2.1/32"));
   assert.deepEqual(problems(planned), ["Option route-internal-ip: option-refused"]);
 });
 
 test("a mixed mesh still restricts the internal IP of a stale node", () => {
-  const nodes = f3({ a2: { kilo: true }, b1: { lastSeen: NOW - 3600 } });
+  const nodes = twoLocations({ a2: { kilo: true }, b1: { lastSeen: NOW - 3600 } });
   const planned = plan("a1", { nodes, options: { routeInternalIP: false } });
   assert.ok(set(planned, "remote_internal").includes("10.0.2.1/32"));
 });

@@ -3,16 +3,16 @@ import assert from "node:assert/strict";
 import test from "node:test";
 import {
   address,
-  f3,
   K1,
   K2,
   K3,
   KP,
   key,
+  laptopPeer,
   learned,
   node,
-  p1,
   planInput,
+  twoLocations,
   twoLocationsWithNat,
 } from "../fixtures.test-kit.ts";
 import { planPeer } from "./external-peer.ts";
@@ -43,7 +43,7 @@ test("two nodes behind NAT get each other's endpoint from a public node", () => 
   const d = { ...c, name: "d1", location: "D", podCIDR: "10.244.4.0/24", key: key(8) };
   const discovered = { [c.key]: { IP: "198.18.0.3", Port: 4003 }, [d.key]: { IP: "198.18.0.4", Port: 4004 } };
   const nodes = [
-    ...f3({ a1: { annotations: { "discovered-endpoints": JSON.stringify(discovered) } } }),
+    ...twoLocations({ a1: { annotations: { "discovered-endpoints": JSON.stringify(discovered) } } }),
     node(c),
     node(d),
   ];
@@ -54,7 +54,7 @@ test("two nodes behind NAT get each other's endpoint from a public node", () => 
 test("a recreated device uses the last learned endpoint of a Peer that has none", () => {
   const own = { learned: [learned(KP, "198.18.0.7:4007", 4000)] };
   for (const persistentKeepalive of [0, 10]) {
-    const planned = plan("a1", { peers: [p1({ persistentKeepalive })], own });
+    const planned = plan("a1", { peers: [laptopPeer({ persistentKeepalive })], own });
     assert.equal(endpointOf(planned, KP), "198.18.0.7:4007", `keepalive ${persistentKeepalive}`);
   }
 });
@@ -68,7 +68,7 @@ test("a node behind NAT gets a route for its internal IP but not for its learned
 });
 
 test("an internal IP that is also the endpoint is not routed into the tunnel, even on followers", () => {
-  const nodes = f3({ b1: { internalIP: "203.0.113.1/32" } });
+  const nodes = twoLocations({ b1: { internalIP: "203.0.113.1/32" } });
   for (const host of ["a1", "a2"]) {
     const planned = plan(host, { nodes });
     assert.ok(
@@ -81,34 +81,34 @@ test("an internal IP that is also the endpoint is not routed into the tunnel, ev
 });
 
 test("a leader is flagged for asymmetric paths when its followers reach a remote leader directly", () => {
-  const seesHalves = (host: string, nodes: ReturnType<typeof f3>) =>
+  const seesHalves = (host: string, nodes: ReturnType<typeof twoLocations>) =>
     plan(host, { nodes }).state.firewall?.seesHalves;
-  const oneAddress = f3({ b1: { internalIP: "203.0.113.1/32" } });
+  const oneAddress = twoLocations({ b1: { internalIP: "203.0.113.1/32" } });
   assert.equal(seesHalves("a1", oneAddress), true);
   assert.equal(seesHalves("a2", oneAddress), undefined, "a2 is a follower");
   assert.equal(seesHalves("b1", oneAddress), undefined, "b1 has no followers");
-  assert.equal(seesHalves("a1", f3()), undefined, "b1's endpoint is not its internal IP");
+  assert.equal(seesHalves("a1", twoLocations()), undefined, "b1's endpoint is not its internal IP");
 });
 
 test("an external Peer's configuration uses the discovered endpoint", () => {
   const nodes = twoLocationsWithNat({ a1: published(K3, "198.18.0.9", 4009) });
-  const laptop = planPeer(planInput("a1", { nodes, peers: [p1()] }), "lap");
+  const laptop = planPeer(planInput("a1", { nodes, peers: [laptopPeer()] }), "lap");
   const b1 = laptop?.peers.find(({ publicKey }) => publicKey === K3);
   assert.equal(b1?.endpoint?.address.text, "198.18.0.9");
   assert.equal(b1.endpoint.port, 4009);
 });
 
 test("a node that declares no endpoint is ready, but is passed over as leader", () => {
-  const nodes = f3({ b1: { keepalive: 10, annotations: { "force-endpoint": "-" } } });
+  const nodes = twoLocations({ b1: { keepalive: 10, annotations: { "force-endpoint": "-" } } });
   const onA1 = plan("a1", { nodes });
   assert.deepEqual(onA1.counts, { nodes: 3, peers: 0 });
   assert.equal(endpointOf(onA1, K3), undefined);
-  const a1 = f3({ a1: { annotations: { "force-endpoint": "", leader: "true" } } });
+  const a1 = twoLocations({ a1: { annotations: { "force-endpoint": "", leader: "true" } } });
   assert.equal(plan("a2", { nodes: a1 }).leader, true);
 });
 
 test("a mixed mesh ignores force-endpoint=- and uses the announced endpoint", () => {
-  const nodes = f3({ b1: { annotations: { "force-endpoint": "-" } }, a2: { kilo: true } });
+  const nodes = twoLocations({ b1: { annotations: { "force-endpoint": "-" } }, a2: { kilo: true } });
   const mixed = plan("a1", { nodes });
   assert.equal(mixed.mode, "kilo");
   assert.equal(endpointOf(mixed, K3), "203.0.113.1:51820");
@@ -116,12 +116,12 @@ test("a mixed mesh ignores force-endpoint=- and uses the announced endpoint", ()
 });
 
 test("an endpoint that two nodes announce is reported on both", () => {
-  const nodes = f3({ b1: { annotations: { "force-endpoint": "198.51.100.1:51820" } } });
+  const nodes = twoLocations({ b1: { annotations: { "force-endpoint": "198.51.100.1:51820" } } });
   assert.deepEqual(problems(plan("a2", { nodes })), ["Node a1: endpoint-shared", "Node b1: endpoint-shared"]);
 });
 
 test("an endpoint follows its DNS name, and an unresolved name affects no other peer", () => {
-  const peers = [p1({ endpoint: { dnsOrIP: { dns: "home.example" }, port: 51820 } })];
+  const peers = [laptopPeer({ endpoint: { dnsOrIP: { dns: "home.example" }, port: 51820 } })];
   const at = (answer?: string) =>
     plan("a1", { peers, resolve: () => (answer === undefined ? undefined : [address(answer)]) });
   assert.equal(endpointOf(at("198.18.1.1"), KP), "198.18.1.1:51820");
@@ -134,13 +134,13 @@ test("an endpoint follows its DNS name, and an unresolved name affects no other 
 });
 
 test("a mixed mesh reports that an unresolved name may change the leader", () => {
-  const nodes = f3({ a2: { annotations: { "force-endpoint": "pub.example:51820" }, kilo: true } });
+  const nodes = twoLocations({ a2: { annotations: { "force-endpoint": "pub.example:51820" }, kilo: true } });
   assert.equal(plan("b1", { nodes }).unresolved[0]?.decidesLeaderOf, "location:A");
 });
 
 test("a node's keepalive applies to its own device only", () => {
   const keepalives = (host: string, keepalive: number) => {
-    return plan(host, { nodes: f3({ b1: { keepalive } }) }).state.mesh?.device.peers.map(
+    return plan(host, { nodes: twoLocations({ b1: { keepalive } }) }).state.mesh?.device.peers.map(
       (peer) => peer.persistentKeepalive,
     );
   };
@@ -149,7 +149,7 @@ test("a node's keepalive applies to its own device only", () => {
 });
 
 test("a Peer's keepalive applies to that peer only", () => {
-  const { state } = plan("a1", { peers: [p1({ persistentKeepalive: 25 })] });
+  const { state } = plan("a1", { peers: [laptopPeer({ persistentKeepalive: 25 })] });
   assert.deepEqual(
     state.mesh?.device.peers.map((peer) => [peer.publicKey, peer.persistentKeepalive]),
     [
@@ -161,19 +161,19 @@ test("a Peer's keepalive applies to that peer only", () => {
 
 test("a loopback endpoint or internal IP is never used, even in a mixed mesh", () => {
   for (const kilo of [false, true]) {
-    const nodes = f3({ b1: { internalIP: "127.0.0.1/32", kilo } });
+    const nodes = twoLocations({ b1: { internalIP: "127.0.0.1/32", kilo } });
     const onA1 = plan("a1", { nodes });
     assert.ok(routes(onA1).every((route) => !route.startsWith("127.")));
     assert.ok(!allowedIPs(onA1)[K3]?.includes("127.0.0.1/32"));
     assert.ok(problems(onA1).includes("Node b1: address-ignored"));
     assert.equal(onA1.topology.segments[1]?.name, kilo ? "location:B" : "node:b1");
   }
-  const local = plan("a1", { nodes: f3({ b1: { endpoint: "127.0.0.1:51820", kilo: true } }) });
+  const local = plan("a1", { nodes: twoLocations({ b1: { endpoint: "127.0.0.1:51820", kilo: true } }) });
   assert.equal(endpointOf(local, K3), undefined);
 });
 
 test("a node without an internal IP is its own segment", () => {
-  const nodes = f3({ a2: { annotations: { "force-internal-ip": "-" } } });
+  const nodes = twoLocations({ a2: { annotations: { "force-internal-ip": "-" } } });
   const onA2 = plan("a2", { nodes });
   assert.deepEqual(
     onA2.topology.segments.map(({ name }) => name),
@@ -188,12 +188,12 @@ test("a node without an internal IP is its own segment", () => {
 
 test("mesh routes use the internal IP as their source if the node has one", () => {
   assert.ok(routes(plan("a1")).includes("10.244.2.0/24 via 10.4.0.2 mesh src 10.0.1.1"));
-  const nodes = f3({ a1: { annotations: { "force-internal-ip": "" } } });
+  const nodes = twoLocations({ a1: { annotations: { "force-internal-ip": "" } } });
   assert.ok(routes(plan("a1", { nodes })).every((route) => !route.includes("src")));
 });
 
 test("mesh routes have no source if replies to the internal IP would bypass the mesh", () => {
-  const nodes = f3({ a1: { endpoint: "10.0.1.1:51820" }, a2: { endpoint: "10.0.1.2:51820" } });
+  const nodes = twoLocations({ a1: { endpoint: "10.0.1.1:51820" }, a2: { endpoint: "10.0.1.2:51820" } });
   assert.ok(
     !routes(plan("b1", { nodes })).some((route) => route.startsWith("10.0.1.1/32")),
     "b1 reaches a1's internal IP directly",
@@ -215,27 +215,27 @@ test("an unassigned internal IP is reported and not used as a source", () => {
 });
 
 test("a forced port also changes the node's listen port", () => {
-  const nodes = f3({ b1: { annotations: { "force-endpoint": "203.0.113.1:51999" } } });
+  const nodes = twoLocations({ b1: { annotations: { "force-endpoint": "203.0.113.1:51999" } } });
   assert.equal(plan("b1", { nodes }).state.mesh?.device.listenPort, 51999);
   assert.equal(endpointOf(plan("a1", { nodes }), K3), "203.0.113.1:51999");
 });
 
 test("leader=false does not make a node the leader, except in a mixed mesh", () => {
-  const nodes = f3({ a2: { annotations: { leader: "false" } } });
+  const nodes = twoLocations({ a2: { annotations: { leader: "false" } } });
   assert.equal(plan("a1", { nodes }).leader, true);
-  const mixed = f3({ a2: { annotations: { leader: "false" }, kilo: true } });
+  const mixed = twoLocations({ a2: { annotations: { leader: "false" }, kilo: true } });
   assert.equal(plan("a2", { nodes: mixed }).leader, true);
   assert.deepEqual(problems(plan("a2", { nodes: mixed })), ["Node a2: leader-false-counts"]);
 });
 
 test("a Peer with both a DNS name and an IP address is reached at the address", () => {
-  const peers = [p1({ endpoint: { dnsOrIP: { dns: "home.example", ip: "192.0.2.4" }, port: 7 } })];
+  const peers = [laptopPeer({ endpoint: { dnsOrIP: { dns: "home.example", ip: "192.0.2.4" }, port: 7 } })];
   assert.equal(endpointOf(plan("a1", { peers, resolve: () => [address("192.0.2.99")] }), KP), "192.0.2.4:7");
 });
 
 test("each excluded node is reported with its specific reason", () => {
   const nodes = [
-    ...f3({ b1: { podCIDR: undefined } }),
+    ...twoLocations({ b1: { podCIDR: undefined } }),
     node({
       name: "old",
       key: key(7),
@@ -261,7 +261,7 @@ test("each excluded node is reported with its specific reason", () => {
 });
 
 test("cross excludes and reports a node that still announces granularity location", () => {
-  const nodes = f3({ b1: { annotations: { granularity: "location" } } });
+  const nodes = twoLocations({ b1: { annotations: { granularity: "location" } } });
   const onA1 = plan("a1", { nodes, options: { granularity: "cross" } });
   assert.deepEqual(
     onA1.topology.segments.map(({ name }) => name),

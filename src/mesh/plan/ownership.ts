@@ -6,7 +6,7 @@ import { hostPrefix, isLocal, type Prefix } from "../../ip/index.ts";
 import type { PublicKey } from "../../wireguard/index.ts";
 import type { ReadyNode } from "../facts/readiness.ts";
 import { rulesFor } from "../kilo-compatibility.ts";
-import { onceFor } from "../memoize.ts";
+import { memoizeByIdentity } from "../memoize.ts";
 import type { Problem, ProblemObject } from "../problems.ts";
 import { compareNames } from "../topology/order.ts";
 import { locationIPOwners, type RouteOwner } from "../topology/routes.ts";
@@ -38,7 +38,7 @@ interface MemberClaims {
   readonly claims: readonly Claim[];
 }
 
-const claimsByMember = onceFor((segment: Segment): readonly MemberClaims[] => {
+const claimsByMember = memoizeByIdentity((segment: Segment): readonly MemberClaims[] => {
   const locationIPs = locationIPsByNode(segment);
   return segment.members.map((node) => {
     const owner: RouteOwner = { kind: "Node", name: node.name };

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import test from "node:test";
 import { formatEndpoint } from "../../wireguard/index.ts";
-import { K2, K3, KP, p1, planInput } from "../fixtures.test-kit.ts";
+import { K2, K3, KP, laptopPeer, planInput } from "../fixtures.test-kit.ts";
 import type { HostState } from "../host-state.ts";
 import { planHost } from "./plan.ts";
 
@@ -60,7 +60,7 @@ test("the leader of A has the leader of B as its only peer", () => {
 });
 
 test("a follower keeps its mesh link down and routes remote prefixes via its leader", () => {
-  const plan = planHost(planInput("a2", { peers: [p1()] }));
+  const plan = planHost(planInput("a2", { peers: [laptopPeer()] }));
   assert.equal(plan.leader, false);
   assert.deepEqual(
     { ...plan.state.mesh, device: plan.state.mesh?.device.peers },
@@ -83,7 +83,7 @@ test("a follower keeps its mesh link down and routes remote prefixes via its lea
 });
 
 test("the firewall sets of a leader include an external Peer", () => {
-  const plan = planHost(planInput("a1", { peers: [p1()] }));
+  const plan = planHost(planInput("a1", { peers: [laptopPeer()] }));
   assert.deepEqual(sets(plan.state), {
     masquerade_from: ["10.5.0.1/32", "10.244.0.0/24"],
     keep_source: [

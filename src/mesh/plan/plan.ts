@@ -46,7 +46,7 @@ export interface Plan {
   /** Whether this host leads its segment. */
   readonly leader: boolean;
   /** Peers that have no reachable endpoint, so they must initiate the handshake. */
-  readonly /*@rename callers=inboundOnlyPeers*/ callers: ReadonlySet<PublicKey>;
+  readonly inboundOnlyPeers: ReadonlySet<PublicKey>;
   readonly forwarded: readonly ForwardedPacket[];
   /** Whether this host is in the mesh. If not, `problems` gives the reason and `state` only fails closed. */
   readonly ready: boolean;
@@ -126,7 +126,7 @@ export function planHost(input: PlanInput): Plan {
     mode: facts.mode,
     topology,
     leader: topology.leader,
-    callers: inboundOnlyPeers(topology),
+    inboundOnlyPeers: inboundOnlyPeers(topology),
     forwarded: forwardedPackets(topology, routing.routes),
     ready: topology.own !== undefined,
     problems: sortProblems([

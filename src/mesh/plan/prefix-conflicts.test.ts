@@ -2,19 +2,19 @@
 import assert from "node:assert/strict";
 import test from "node:test";
 import {
-  f3,
   K1,
   K2,
   K3,
   KP,
   key,
   kiloFixture,
+  laptopPeer,
   NOW,
   node,
-  p1,
   peer,
   planInput,
   prefix,
+  twoLocations,
   twoLocationsWithNat,
 } from "../fixtures.test-kit.ts";
 import { planPeer } from "./external-peer.ts";
@@ -38,7 +38,10 @@ function laptop(sketch: Parameters<typeof planInput>[1]) {
 }
 
 test("an internal IP on three nodes goes to the first by name, and the others are reported", () => {
-  const nodes = [...f3({ b1: { internalIP: "10.0.1.1/24" } }), node({ ...C1, internalIP: "10.0.1.1/24" })];
+  const nodes = [
+    ...twoLocations({ b1: { internalIP: "10.0.1.1/24" } }),
+    node({ ...C1, internalIP: "10.0.1.1/24" }),
+  ];
   const onA1 = plan("a1", { nodes });
   assert.deepEqual(allowedIPs(onA1)[K3], ["10.4.0.2/32", "10.244.2.0/24"]);
   assert.deepEqual(allowedIPs(onA1)[C1.key], ["10.4.0.3/32", "10.244.3.0/24"]);
@@ -56,7 +59,7 @@ test("an internal IP on three nodes goes to the first by name, and the others ar
 });
 
 test("a pod CIDR on two nodes goes to the first by name, in any object order", () => {
-  const nodes = [...f3(), node({ ...C1, podCIDR: "10.244.2.0/24" })];
+  const nodes = [...twoLocations(), node({ ...C1, podCIDR: "10.244.2.0/24" })];
   for (const order of [nodes, [...nodes].reverse()]) {
     const onA1 = plan("a1", { nodes: order });
     assert.ok(allowedIPs(onA1)[K3]?.includes("10.244.2.0/24"));
@@ -66,7 +69,7 @@ test("a pod CIDR on two nodes goes to the first by name, in any object order", (
 
 test("a stale node takes no prefix from the node that replaced it", () => {
   const nodes = [
-    ...f3({ b1: { lastSeen: NOW - 86_400 } }),
+    ...twoLocations({ b1: { lastSeen: NOW - 86_400 } }),
     node({ ...C1, name: "b1x", location: "B", internalIP: "10.0.2.1/24", podCIDR: "10.244.2.0/24" }),
   ];
   assert.deepEqual(allowedIPs(plan("a1", { nodes })), {
@@ -75,7 +78,7 @@ test("a stale node takes no prefix from the node that replaced it", () => {
 });
 
 test("a duplicate public key goes to nodes before Peers, and then by name", () => {
-  const nodes = [...f3(), node({ ...C1, key: K3 })];
+  const nodes = [...twoLocations(), node({ ...C1, key: K3 })];
   const peers = [
     peer("p1", { publicKey: K3, allowedIPs: ["10.5.0.1/32"] }),
     peer("p2", { publicKey: KP, allowedIPs: ["10.5.0.2/32"] }),
@@ -96,7 +99,7 @@ test("a duplicate public key goes to nodes before Peers, and then by name", () =
 });
 
 test("a follower with a remote leader's key cuts off no location", () => {
-  const nodes = f3({ a2: { key: K3 } });
+  const nodes = twoLocations({ a2: { key: K3 } });
   const onA1 = plan("a1", { nodes });
   assert.deepEqual(allowedIPs(onA1), { [K3]: ["10.0.2.1/32", "10.4.0.2/32", "10.244.2.0/24"] });
   assert.ok(routes(onA1).includes("10.244.2.0/24 via 10.4.0.2 mesh src 10.0.1.1"));
@@ -109,13 +112,13 @@ test("a follower with a remote leader's key cuts off no location", () => {
 });
 
 test("a Peer cannot use a follower's key", () => {
-  const onA1 = plan("a1", { peers: [p1({ publicKey: K2 })] });
+  const onA1 = plan("a1", { peers: [laptopPeer({ publicKey: K2 })] });
   assert.deepEqual(Object.keys(allowedIPs(onA1)), [K3]);
   assert.deepEqual(problems(onA1), ["Peer lap: duplicate-key"]);
 });
 
 test("a device never has its own key as a peer", () => {
-  const nodes = [...f3(), node({ ...C1, key: K1 })];
+  const nodes = [...twoLocations(), node({ ...C1, key: K1 })];
   const onC1 = plan("c1", { nodes });
   assert.deepEqual(Object.keys(allowedIPs(onC1)), [K3]);
   assert.deepEqual(problems(onC1), ["Node c1: duplicate-key"]);
@@ -123,7 +126,7 @@ test("a device never has its own key as a peer", () => {
 
 test("a Peer that overlaps mesh addresses is reported with both owners", () => {
   const peers = [
-    p1({ allowedIPs: ["10.4.0.1/32"] }),
+    laptopPeer({ allowedIPs: ["10.4.0.1/32"] }),
     peer("pods", { publicKey: key(81), allowedIPs: ["10.244.0.0/16"] }),
   ];
   const onA1 = plan("a1", { peers });
@@ -142,16 +145,16 @@ test("a Peer that overlaps mesh addresses is reported with both owners", () => {
     ]),
     [["10.244.0.0/16", "pods", "10.244.0.0/24", "a1", 3]],
   );
-  assert.deepEqual(problems(plan("a1", { peers: [p1({ allowedIPs: ["10.4.0.99/32"] })] })), [
+  assert.deepEqual(problems(plan("a1", { peers: [laptopPeer({ allowedIPs: ["10.4.0.99/32"] })] })), [
     "Peer lap: peer-overlaps-mesh",
   ]);
 });
 
 test("a Peer wins a node's prefix only in a mixed mesh, and is reported in both modes", () => {
-  const peers = [p1({ allowedIPs: ["10.244.2.0/24"] })];
+  const peers = [laptopPeer({ allowedIPs: ["10.244.2.0/24"] })];
   const native = plan("a1", { peers });
   assert.deepEqual([allowedIPs(native)[K3]?.includes("10.244.2.0/24"), allowedIPs(native)[KP]], [true, []]);
-  const mixed = plan("a1", { peers, nodes: f3({ a2: { kilo: true } }) });
+  const mixed = plan("a1", { peers, nodes: twoLocations({ a2: { kilo: true } }) });
   assert.deepEqual(
     [allowedIPs(mixed)[K3]?.includes("10.244.2.0/24"), allowedIPs(mixed)[KP]],
     [false, ["10.244.2.0/24"]],
@@ -161,15 +164,15 @@ test("a Peer wins a node's prefix only in a mixed mesh, and is reported in both 
 });
 
 test("an external Peer's allowed IPs never contain the tunnel's endpoint", () => {
-  const nodes = f3({
+  const nodes = twoLocations({
     b1: { internalIP: "203.0.113.1/32", annotations: { "allowed-location-ips": "203.0.113.0/24" } },
   });
-  assert.deepEqual(laptop({ nodes, peers: [p1()] })[K3], ["10.4.0.2/32", "10.244.2.0/24"]);
+  assert.deepEqual(laptop({ nodes, peers: [laptopPeer()] })[K3], ["10.4.0.2/32", "10.244.2.0/24"]);
 });
 
 test("an external Peer gets the internal IP but no endpoint of an undiscovered node behind NAT", () => {
   const nodes = twoLocationsWithNat({ b1: { internalIP: "192.168.1.5/24" } });
-  const planned = planPeer(planInput("a1", { nodes, peers: [p1()] }), "lap");
+  const planned = planPeer(planInput("a1", { nodes, peers: [laptopPeer()] }), "lap");
   assert.ok(planned);
   const b1 = planned.peers.find(({ publicKey }) => publicKey === K3);
   assert.equal(b1?.endpoint, undefined, "the announced private address is unreachable");
@@ -178,7 +181,7 @@ test("an external Peer gets the internal IP but no endpoint of an undiscovered n
 });
 
 test("an allowed-location-ip that contains its tunnel's endpoint gets no route", () => {
-  const nodes = f3({ b1: { annotations: { "allowed-location-ips": "203.0.113.0/24" } } });
+  const nodes = twoLocations({ b1: { annotations: { "allowed-location-ips": "203.0.113.0/24" } } });
   for (const host of ["a1", "a2"]) {
     const planned = plan(host, { nodes });
     assert.ok(
@@ -191,7 +194,7 @@ test("an allowed-location-ip that contains its tunnel's endpoint gets no route",
 });
 
 test("a Peer's default route is configured in WireGuard but not in routes or firewall sets", () => {
-  const planned = plan("a1", { peers: [p1({ allowedIPs: ["0.0.0.0/0", "::/0"] })] });
+  const planned = plan("a1", { peers: [laptopPeer({ allowedIPs: ["0.0.0.0/0", "::/0"] })] });
   assert.deepEqual(allowedIPs(planned)[KP], ["0.0.0.0/0", "::/0"]);
   assert.ok(routes(planned).every((route) => !route.startsWith("0.0.0.0/0") && !route.startsWith("::/0")));
   assert.ok(unreachable(planned).every((text) => !text.endsWith("/0")));
@@ -201,7 +204,7 @@ test("a Peer's default route is configured in WireGuard but not in routes or fir
 });
 
 test("traffic to an allowed-location-ip is masqueraded only in that location", () => {
-  const nodes = [...f3({ b1: { annotations: { "allowed-location-ips": "192.168.50.10/32" } } })];
+  const nodes = [...twoLocations({ b1: { annotations: { "allowed-location-ips": "192.168.50.10/32" } } })];
   for (const host of ["a1", "a2"]) {
     assert.ok(set(plan(host, { nodes }), "keep_source").includes("192.168.50.10/32"), host);
     assert.deepEqual(set(plan(host, { nodes }), "location_ips"), []);
@@ -212,14 +215,16 @@ test("traffic to an allowed-location-ip is masqueraded only in that location", (
 });
 
 test("an external Peer's configuration includes allowed-location-ips", () => {
-  const nodes = f3({ b1: { annotations: { "allowed-location-ips": "192.168.50.0/24" } } });
-  assert.ok(laptop({ nodes, peers: [p1()] })[K3]?.includes("192.168.50.0/24"));
+  const nodes = twoLocations({ b1: { annotations: { "allowed-location-ips": "192.168.50.0/24" } } });
+  assert.ok(laptop({ nodes, peers: [laptopPeer()] })[K3]?.includes("192.168.50.0/24"));
 });
 
 test("a location's nodes are exempt from masquerading towards it, even when they are stale", () => {
   const vip = { annotations: { "allowed-location-ips": "10.0.1.0/24" } };
   for (const lastSeen of [NOW, NOW - 3600]) {
-    const planned = plan("a1", { nodes: f3({ a1: { ...vip, lastSeen: NOW }, a2: { ...vip, lastSeen } }) });
+    const planned = plan("a1", {
+      nodes: twoLocations({ a1: { ...vip, lastSeen: NOW }, a2: { ...vip, lastSeen } }),
+    });
     assert.deepEqual(set(planned, "location_ips"), ["10.0.1.0/24"]);
     assert.deepEqual(set(planned, "location_nodes"), ["10.0.1.1/32", "10.0.1.2/32"]);
     assert.deepEqual(set(planned, "masquerade_from"), ["10.244.0.0/24"]);
@@ -232,7 +237,7 @@ test("one plan contains both the firewall and the WireGuard link", () => {
 });
 
 test("a route whose gateway is its destination is refused", () => {
-  const nodes = [...f3({ a1: { internalIP: "10.0.1.1/24" }, b1: { internalIP: "10.0.1.1/24" } })];
+  const nodes = [...twoLocations({ a1: { internalIP: "10.0.1.1/24" }, b1: { internalIP: "10.0.1.1/24" } })];
   assert.ok(routes(plan("a2", { nodes })).every((route) => !route.startsWith("10.0.1.1/32")));
   const { nodes: fixture, peers } = kiloFixture();
   const onC = plan("c", { nodes: fixture, peers });
@@ -241,7 +246,7 @@ test("a route whose gateway is its destination is refused", () => {
 });
 
 test("a Peer's host bits are cleared in allowed IPs and routes", () => {
-  const planned = plan("a1", { peers: [p1({ allowedIPs: ["10.5.0.1/24"] })] });
+  const planned = plan("a1", { peers: [laptopPeer({ allowedIPs: ["10.5.0.1/24"] })] });
   assert.deepEqual(allowedIPs(planned)[KP], ["10.5.0.0/24"]);
   assert.ok(routes(planned).includes("10.5.0.0/24 mesh src 10.0.1.1"));
   assert.deepEqual(problems(planned), ["Peer lap: host-bits-masked"]);
@@ -256,7 +261,7 @@ test("a network that two Peers list with different host bits is configured once"
 
 test("segments that do not fit in the subnet are excluded and reported", () => {
   const nodes = [
-    ...f3(),
+    ...twoLocations(),
     node(C1),
     node({
       ...C1,
@@ -287,14 +292,14 @@ test("a subnet that overlaps pods or Services is reported", () => {
 });
 
 test("nested prefixes within one location are not listed", () => {
-  const nodes = f3({ a1: { annotations: { "allowed-location-ips": "10.0.1.0/24" } } });
+  const nodes = twoLocations({ a1: { annotations: { "allowed-location-ips": "10.0.1.0/24" } } });
   assert.deepEqual(plan("a1", { nodes }).nested, []);
   assert.deepEqual(plan("b1", { nodes }).nested, []);
 });
 
 test("an external Peer's configuration has every segment and other Peer, with its own keepalive", () => {
   const peers = [
-    p1({ persistentKeepalive: 10, presharedKey: K2 }),
+    laptopPeer({ persistentKeepalive: 10, presharedKey: K2 }),
     peer("other", { publicKey: key(81), allowedIPs: ["10.5.0.2/32"] }),
   ];
   const planned = planPeer(planInput("a1", { peers }), "lap");

@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { containsAddress, type Prefix, parseAddress, parsePrefix } from "../../ip/index.ts";
-import { f3, KP, key, NOW, node, p1, peer } from "../fixtures.test-kit.ts";
+import { KP, key, laptopPeer, NOW, node, peer, twoLocations } from "../fixtures.test-kit.ts";
 import { POLICY_TABLE } from "../names.ts";
 import { allowedIPs, plan, problems, routes, set, unreachable } from "./plan.test-kit.ts";
 import type { Plan } from "./plan.ts";
 
-const claiming = (...allowedIPs: string[]) => [p1({ allowedIPs })];
+const claiming = (...allowedIPs: string[]) => [laptopPeer({ allowedIPs })];
 
 const apiServer = [parseAddress("192.0.2.1")].filter((address) => address !== undefined);
 
@@ -76,7 +76,7 @@ test("a Peer whose prefix equals a local network or the subnet gets no route", (
 });
 
 const site = (endpoint: string) => [
-  p1({ allowedIPs: ["192.0.2.0/24"] }),
+  laptopPeer({ allowedIPs: ["192.0.2.0/24"] }),
   peer("x", {
     publicKey: key(4),
     allowedIPs: ["10.6.0.1/32"],
@@ -108,10 +108,10 @@ test("a follower blocks a refused prefix with a policy rule, because its uplink 
 });
 
 test("a Peer's prefix that contains an address the device sends to gets no route", () => {
-  const peers = [p1({ allowedIPs: ["198.18.0.0/24"] })];
+  const peers = [laptopPeer({ allowedIPs: ["198.18.0.0/24"] })];
   assert.equal(routesTo("198.18.0.0/24", plan("a1", { peers })).length, 1);
-  const sendsTo = [parsed("198.18.0.9/32").base];
-  const planned = plan("a1", { peers, own: { sendsTo } });
+  const deviceEndpoints = [parsed("198.18.0.9/32").base];
+  const planned = plan("a1", { peers, own: { deviceEndpoints } });
   assert.deepEqual(routesTo("198.18.0.0/24", planned), []);
   assert.ok(set(planned, "remote_internal").includes("198.18.0.0/24"), "pod traffic is restricted");
   assert.deepEqual(problems(planned), ["Peer lap: peer-over-underlay"]);
@@ -120,7 +120,7 @@ test("a Peer's prefix that contains an address the device sends to gets no route
 test("a Peer's prefix that contains its own endpoint gets no route and is restricted", () => {
   const endpoint = { dnsOrIP: { ip: "192.0.2.9" }, port: 1 };
   for (const host of ["a1", "a2"]) {
-    const planned = plan(host, { peers: [p1({ allowedIPs: ["192.0.2.0/24"], endpoint })] });
+    const planned = plan(host, { peers: [laptopPeer({ allowedIPs: ["192.0.2.0/24"], endpoint })] });
     assert.deepEqual(routesTo("192.0.2.0/24", planned), [], host);
     assert.ok(set(planned, "remote_internal").includes("192.0.2.0/24"), host);
   }
@@ -128,7 +128,7 @@ test("a Peer's prefix that contains its own endpoint gets no route and is restri
 
 test("restricting a refused Peer exempts the API server, local networks and nodes", () => {
   const lan = [parsePrefix("192.0.2.128/26")].filter((prefix) => prefix !== undefined);
-  const nodes = f3({ a2: { internalIP: "192.0.2.64/32" } });
+  const nodes = twoLocations({ a2: { internalIP: "192.0.2.64/32" } });
   const peers = [...site("192.0.2.9"), peer("y", { publicKey: key(9), allowedIPs: ["192.0.2.192/26"] })];
   const planned = plan("a1", { nodes, peers, own: { apiServer, connected: lan } });
   assert.ok(routes(planned).some((route) => route.startsWith("192.0.2.192/26 mesh")));
@@ -155,7 +155,7 @@ test("pods reach an API server on a remote node only through the mesh, even whil
 
 const withLocationIPs = (kilo: boolean, prefixes: string) =>
   [
-    ...f3({ b1: { kilo, annotations: { "allowed-location-ips": prefixes } } }),
+    ...twoLocations({ b1: { kilo, annotations: { "allowed-location-ips": prefixes } } }),
     node({
       name: "c1",
       location: "C",
@@ -195,7 +195,7 @@ test("an allowed-location-ip that contains the API server gets no route, even in
 });
 
 test("a subnet that overlaps a local network is blocked for pods but not for the host", () => {
-  const nodes = f3({ a1: { internalIP: "10.4.1.1/20" }, a2: { internalIP: "10.4.1.2/20" } });
+  const nodes = twoLocations({ a1: { internalIP: "10.4.1.1/20" }, a2: { internalIP: "10.4.1.2/20" } });
   for (const connected of [["10.4.0.0/20"], ["10.4.1.2/32"], ["10.0.0.0/8"]]) {
     const planned = plan("a2", { nodes, own: { connected: connected.map(parsed) } });
     assert.ok(!unreachable(planned).some((text) => text === "10.4.0.0/16"), `${connected}`);
@@ -223,7 +223,7 @@ test("a subnet or pod CIDR that contains the API server gets no unreachable rout
 });
 
 test("an internal IP annotation inside the subnet does not unblock the subnet", () => {
-  const nodes = f3({ b1: { internalIP: "10.4.9.9/16" } });
+  const nodes = twoLocations({ b1: { internalIP: "10.4.9.9/16" } });
   assert.ok(unreachable(plan("a2", { nodes })).includes("10.4.0.0/16"));
   assert.deepEqual(plan("a2", { nodes }).state.rules, []);
 });
@@ -247,7 +247,7 @@ test("an internal IP that is another leader's endpoint gets no route, in either 
       endpoint: "192.0.2.99:51820",
       internalIP: "203.0.113.1/32",
     });
-    const nodes = [...f3({ b1: { endpoint: "203.0.113.1:51820" } }), conflicting];
+    const nodes = [...twoLocations({ b1: { endpoint: "203.0.113.1:51820" } }), conflicting];
     const planned = plan("a1", { nodes });
     assert.ok(!routes(planned).some((route) => route.startsWith("203.0.113.1/32")), name);
     assert.ok(

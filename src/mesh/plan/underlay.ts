@@ -35,12 +35,12 @@ export class Underlay {
 
   constructor(
     topology: Topology,
-    { apiServer = [], connected = [], sendsTo = [], apiServerBypassesMesh = false }: OwnHost,
+    { apiServer = [], connected = [], deviceEndpoints = [], apiServerBypassesMesh = false }: OwnHost,
   ) {
     this.#mode = topology.mode;
     this.#bypassMesh = apiServerBypassesMesh;
     const servers = apiServer.map((address) => ({ address, description: "the API server" }));
-    this.#protected = indexOf([...tunnelEndpoints(topology, sendsTo), ...servers]);
+    this.#protected = indexOf([...tunnelEndpoints(topology, deviceEndpoints), ...servers]);
     this.#apiServer = indexOf(servers);
     this.#servers = apiServer.map(hostPrefix);
     this.#links = connected;
@@ -102,10 +102,10 @@ function indexOf(addresses: readonly ProtectedAddress[]): PrefixIndex<ProtectedA
 }
 
 /** The planned endpoints, plus any other address that the device sends to because a peer has roamed there. */
-function tunnelEndpoints(topology: Topology, sendsTo: readonly Address[]): ProtectedAddress[] {
+function tunnelEndpoints(topology: Topology, deviceEndpoints: readonly Address[]): ProtectedAddress[] {
   const known = plannedEndpoints(topology);
   const texts = new Set(known.map(({ address }) => address.text));
-  const others = sendsTo.filter(({ text }) => !texts.has(text));
+  const others = deviceEndpoints.filter(({ text }) => !texts.has(text));
   return [...known, ...others.map((address) => ({ address, description: "a tunnel endpoint" }))];
 }
 

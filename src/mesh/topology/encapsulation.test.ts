@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import test from "node:test";
 import { parseAddress } from "../../ip/index.ts";
-import { f3, type InputSketch, NOW, planInput } from "../fixtures.test-kit.ts";
+import { type InputSketch, NOW, planInput, twoLocations } from "../fixtures.test-kit.ts";
 import type { MeshOptions } from "../options.ts";
 import { plan, set } from "../plan/plan.test-kit.ts";
 import { planHost } from "../plan/plan.ts";
@@ -15,12 +15,12 @@ test("a host gets an IPIP link at its internal IP only if it can use one", () =>
   assert.deepEqual([local?.text, addresses?.map(({ text }) => text)], ["10.0.1.2", ["10.244.1.1/32"]]);
   assert.equal(tunnel({ encapsulate: "never" }), undefined);
   assert.equal(tunnel({ granularity: "full" }), undefined, "all traffic between nodes uses WireGuard");
-  assert.equal(tunnel({}, { nodes: f3({ a2: { internalIP: "" } }) }), undefined);
+  assert.equal(tunnel({}, { nodes: twoLocations({ a2: { internalIP: "" } }) }), undefined);
 });
 
 test("IPv6 traffic is not encapsulated", () => {
   const v6 = (n: number) => ({ internalIP: `fd00:1::${n}/64`, podCIDR: `fd00:244:${n}::/64` });
-  const nodes = f3({ a1: v6(1), a2: v6(2) });
+  const nodes = twoLocations({ a1: v6(1), a2: v6(2) });
   const { state } = planHost(planInput("a2", { nodes, options: { encapsulate: "always" } }));
   assert.equal(state.tunnel, undefined);
   const links = new Set(state.routes.map(({ link }) => link));
@@ -28,7 +28,7 @@ test("IPv6 traffic is not encapsulated", () => {
 });
 
 test("a host with an IPv6 internal IP has no IPIP link and no routes over it", () => {
-  const nodes = f3({ a2: { internalIP: "fd00:1::2/64" } });
+  const nodes = twoLocations({ a2: { internalIP: "fd00:1::2/64" } });
   for (const encapsulate of ["always", "crosssubnet"] as const) {
     const { state } = plan("a2", { nodes, options: { encapsulate } });
     assert.equal(state.tunnel, undefined);
@@ -51,7 +51,7 @@ test("IPIP uses the host's own address if the internal IP belongs to a NAT route
 });
 
 test("pods are masqueraded towards a stale neighbour if the network requires IPIP", () => {
-  const nodes = f3({ a1: { lastSeen: NOW - 3600 } });
+  const nodes = twoLocations({ a1: { lastSeen: NOW - 3600 } });
   const keeps = (encapsulate: MeshOptions["encapsulate"]) =>
     set(plan("a2", { nodes, options: { encapsulate } }), "keep_source").includes("10.0.1.1/32");
   assert.deepEqual([keeps("always"), keeps("crosssubnet"), keeps("never")], [false, true, true]);
@@ -62,7 +62,7 @@ test("pods are masqueraded towards a stale neighbour if the network requires IPI
 });
 
 test("a host that is excluded from the mesh still filters IPIP packets", () => {
-  const planned = plan("a2", { nodes: f3({ a2: { podCIDR: "" } }), options: ALWAYS });
+  const planned = plan("a2", { nodes: twoLocations({ a2: { podCIDR: "" } }), options: ALWAYS });
   assert.equal(planned.ready, false);
   assert.equal(planned.state.firewall?.guardsTunnel, true);
   assert.ok(set(planned, "location_nodes").includes("10.0.1.1/32"));

@@ -8,7 +8,7 @@ import {
   networkOf,
 } from "../../ip/index.ts";
 import type { NodeFacts } from "../facts/node.ts";
-import type { TunnelLink } from "../host-state.ts";
+import type { IpipLink } from "../host-state.ts";
 import type { Compatibility, Encapsulation, MeshOptions, OwnHost } from "../options.ts";
 import type { Topology } from "./topology.ts";
 
@@ -56,7 +56,7 @@ export function usesIpip({ encapsulate, granularity, compatibility }: MeshOption
  * `--local`, the link gets the first address of the pod CIDR. Its MTU fits both the mesh link and, with the
  * outer header, the local network.
  */
-export function planIpipLink(topology: Topology, options: MeshOptions, own: OwnHost): TunnelLink | undefined {
+export function planIpipLink(topology: Topology, options: MeshOptions, own: OwnHost): IpipLink | undefined {
   const { ownNode } = topology;
   const internalIP = ownNode && internalIPOf(ownNode, 4);
   if (internalIP === undefined || !usesIpip(options)) return undefined;

@@ -8,10 +8,10 @@ import {
   K1,
   K3,
   KP,
+  laptopPeer,
   learned,
   NOW,
   node,
-  p1,
   twoLocationsWithNat,
 } from "../fixtures.test-kit.ts";
 import { endpointOf, plan, routes } from "../plan/plan.test-kit.ts";
@@ -163,14 +163,16 @@ describe("endpoints in a host's plan", () => {
   });
 
   it("follow a changed DNS name after the session expires", () => {
-    const peers = [p1({ persistentKeepalive: 10, endpoint: { dnsOrIP: { dns: "home.example" }, port: 7 } })];
+    const peers = [
+      laptopPeer({ persistentKeepalive: 10, endpoint: { dnsOrIP: { dns: "home.example" }, port: 7 } }),
+    ];
     const own = { learned: [learned(KP, "198.18.1.1:7", 200)] };
     const planned = plan("a1", { peers, own, resolve: () => [address("198.18.1.2")] });
     assert.equal(endpointOf(planned, KP), "198.18.1.2:7");
   });
 
   it("prefer the host's address family for a DNS name", () => {
-    const peers = [p1({ endpoint: { dnsOrIP: { dns: "home.example" }, port: 7 } })];
+    const peers = [laptopPeer({ endpoint: { dnsOrIP: { dns: "home.example" }, port: 7 } })];
     const selected = (family: 4 | 6 | undefined, ...answer: string[]) =>
       endpointOf(plan("a1", { peers, own: { family }, resolve: () => answer.map(address) }), KP);
     assert.equal(selected(6, "198.18.1.2", "2001:db8::2"), "[2001:db8::2]:7");
@@ -180,7 +182,9 @@ describe("endpoints in a host's plan", () => {
   });
 
   it("ignore what this host published for a session that has expired", () => {
-    const peers = [p1({ persistentKeepalive: 10, endpoint: { dnsOrIP: { ip: "198.18.1.2" }, port: 7 } })];
+    const peers = [
+      laptopPeer({ persistentKeepalive: 10, endpoint: { dnsOrIP: { ip: "198.18.1.2" }, port: 7 } }),
+    ];
     const nodes = twoLocationsWithNat({ a1: { annotations: publishes(KP, "198.18.1.1", 7) } });
     const dead = { learned: [learned(KP, "198.18.1.1:7", 200)] };
     assert.equal(endpointOf(plan("a1", { nodes, peers, own: dead }), KP), "198.18.1.2:7");
@@ -213,7 +217,7 @@ describe("endpoints in a host's plan", () => {
 
   it("prefer a public published endpoint over a private one, in either node order", () => {
     const [lan, outside] = [publishes(KP, "192.168.20.50", 7), publishes(KP, "198.51.100.7", 4001)];
-    const peers = [p1({ persistentKeepalive: 10, endpoint: undefined })];
+    const peers = [laptopPeer({ persistentKeepalive: 10, endpoint: undefined })];
     for (const [a2, b1] of [
       [lan, outside],
       [outside, lan],
@@ -224,7 +228,7 @@ describe("endpoints in a host's plan", () => {
   });
 
   it("prefer the shared LAN behind the same router, because hairpin NAT is rare", () => {
-    const peers = [p1({ persistentKeepalive: 10, endpoint: undefined })];
+    const peers = [laptopPeer({ persistentKeepalive: 10, endpoint: undefined })];
     const seen = { [KP]: { IP: "198.51.100.7", Port: 4001 }, [K1]: { IP: "198.51.100.7", Port: 4002 } };
     const outside = { "discovered-endpoints": JSON.stringify(seen) };
     const nodes = twoLocationsWithNat({
@@ -245,7 +249,10 @@ describe("endpoints in a host's plan", () => {
       ...publishes(KP, "192.168.20.50", 7),
     };
     const nodes = twoLocationsWithNat({ b1: { annotations: office } });
-    const planned = plan("a1", { nodes, peers: [p1({ persistentKeepalive: 10, endpoint: undefined })] });
+    const planned = plan("a1", {
+      nodes,
+      peers: [laptopPeer({ persistentKeepalive: 10, endpoint: undefined })],
+    });
     assert.equal(endpointOf(planned, KP), undefined);
     assert.ok(routes(planned).some((route) => route.startsWith("192.168.20.0/24 via")));
   });

@@ -10,9 +10,9 @@ import {
 } from "../../ip/index.ts";
 import {
   type Endpoint,
+  isSessionAlive,
   type PublicKey,
   type SocketEndpoint,
-  sessionLives,
   socketEndpoint,
 } from "../../wireguard/index.ts";
 import { type DiscoveredEndpoint, isEndpointCurrent } from "../facts/discovered-endpoints.ts";
@@ -65,7 +65,7 @@ export class EndpointSelector {
 
   constructor(sources: EndpointSources) {
     const { learned, resolve, family = 4, now } = sources;
-    const live = learned.filter(({ latestHandshake }) => sessionLives(latestHandshake, now));
+    const live = learned.filter(({ latestHandshake }) => isSessionAlive(latestHandshake, now));
     this.#now = now;
     this.#live = new Map(live.map((entry) => [entry.publicKey, entry]));
     this.published = bestPublished(sources);

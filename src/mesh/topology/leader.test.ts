@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
 import test from "node:test";
-import { versionWithoutTunnel } from "../facts/mode.ts";
-import { f3 } from "../fixtures.test-kit.ts";
+import { versionWithWireGuardFailure } from "../facts/mode.ts";
+import { twoLocations } from "../fixtures.test-kit.ts";
 import { topologyOf } from "./topology.test-kit.ts";
 
 test("a node with broken WireGuard leads only if all members have it broken, or in a mixed mesh", () => {
-  const version = versionWithoutTunnel("test");
-  const leader = (overrides: Parameters<typeof f3>[0]) =>
-    topologyOf({ nodes: f3(overrides), hostname: "b1" }).segments[0]?.leader.name;
+  const version = versionWithWireGuardFailure("test");
+  const leader = (overrides: Parameters<typeof twoLocations>[0]) =>
+    topologyOf({ nodes: twoLocations(overrides), hostname: "b1" }).segments[0]?.leader.name;
   assert.deepEqual(
     [leader({}), leader({ a1: { version } }), leader({ a1: { version, annotations: { leader: "" } } })],
     ["a1", "a2", "a2"],

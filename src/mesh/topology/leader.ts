@@ -41,7 +41,7 @@ function hasPublicEndpoint(endpoints: readonly Endpoint[], mode: Mode, resolve: 
 }
 
 /** A segment described by node names. */
-export interface /*@rename LedSegment=SegmentWithLeader*/ LedSegment {
+export interface SegmentWithLeader {
   /** Undefined for a node that is a segment of its own. */
   readonly location?: string | undefined;
   /** Sorted. */
@@ -58,7 +58,7 @@ export function segmentLeaders(
   nodes: readonly NodeFacts[],
   rules: SegmentRules,
   stale: ReadonlySet<string>,
-): LedSegment[] {
+): SegmentWithLeader[] {
   const groups = groupBySegment(nodes.filter(hasKey), rules);
   return [...groups].map(([name, members]) => {
     const fresh = members.filter((node) => !stale.has(node.name));

@@ -1,7 +1,7 @@
 /** The route tables that Kilo produces for its test cluster, plus overlays and dual-stack cases. */
 import assert from "node:assert/strict";
 import test from "node:test";
-import { f3, key, kiloFixture, node } from "../fixtures.test-kit.ts";
+import { key, kiloFixture, node, twoLocations } from "../fixtures.test-kit.ts";
 import type { Encapsulation, Granularity, MeshOptions } from "../options.ts";
 import { candidateRouting } from "./routes.ts";
 import { routeTexts, ruleTexts, topologyOf } from "./topology.test-kit.ts";
@@ -245,7 +245,7 @@ test("a route never has a gateway or source of the other family", () => {
 });
 
 test("as in Kilo, only followers get a candidate route to an internal IP that is also an endpoint", () => {
-  const nodes = f3({ b1: { internalIP: "203.0.113.1/32" } });
+  const nodes = twoLocations({ b1: { internalIP: "203.0.113.1/32" } });
   const rules = { local: false, encapsulate: "never", compatibility: "none" } as const;
   const candidates = (hostname: string) =>
     routeTexts(candidateRouting(topologyOf({ nodes, hostname }), rules));

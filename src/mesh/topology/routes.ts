@@ -13,7 +13,7 @@ import {
 import type { ReadyNode } from "../facts/readiness.ts";
 import type { LinkRole } from "../host-state.ts";
 import { rulesFor } from "../kilo-compatibility.ts";
-import { onceFor } from "../memoize.ts";
+import { memoizeByIdentity } from "../memoize.ts";
 import { MAIN_TABLE, POLICY_TABLE } from "../names.ts";
 import { internalIPOf, isEncapsulated, type LocationRules, nextHop } from "./encapsulation.ts";
 import { nearSegments, remoteSegments, type Segment, type Topology } from "./topology.ts";
@@ -245,7 +245,7 @@ interface OwnedPrefix {
 }
 
 /** A segment's prefixes other than its tunnel address, each with the node that owns it. */
-const segmentPrefixes = onceFor((segment: Segment): readonly OwnedPrefix[] => {
+const segmentPrefixes = memoizeByIdentity((segment: Segment): readonly OwnedPrefix[] => {
   const members = segment.members.flatMap((node) => {
     const owner = nodeOwner(node);
     const pods = node.podCIDRs.map((prefix) => ({ prefix, owner, isInternalIP: false }));

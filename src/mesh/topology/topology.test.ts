@@ -5,17 +5,17 @@ import { hostPrefix } from "../../ip/index.ts";
 import { formatEndpoint } from "../../wireguard/index.ts";
 import {
   address,
-  f3,
   K1,
   K2,
   K3,
   key,
   kiloFixture,
+  laptopPeer,
   learned,
   node,
-  p1,
   peer,
   prefix,
+  twoLocations,
 } from "../fixtures.test-kit.ts";
 import type { NodeObject } from "../objects.ts";
 import type { Granularity } from "../options.ts";
@@ -137,7 +137,7 @@ test("in a mixed mesh, an allowed IP goes to the first Peer by name that lists i
     const objects = Object.entries(peers).map(([name, allowedIPs], i) =>
       peer(name, { publicKey: key(i + 50), allowedIPs }),
     );
-    const topology = topologyOf({ nodes: f3(), peers: objects, hostname: "a1", mode: "kilo" });
+    const topology = topologyOf({ nodes: twoLocations(), peers: objects, hostname: "a1", mode: "kilo" });
     return Object.fromEntries(topology.peers.map(({ name, allowedIPs }) => [name, texts(allowedIPs)]));
   };
   assert.deepEqual(kept({ p1: ips(1, 2), p2: ips(1, 3) }), { p1: ips(1, 2), p2: ips(3) });
@@ -199,7 +199,7 @@ test("a discovered endpoint replaces the announced one of a node with a keepaliv
     [K3]: { IP: "198.18.0.9", Port: 4009, Zone: "" },
     [K2]: { IP: "198.18.0.2", Port: 1, Zone: "" },
   });
-  const nodes = f3({ b1: { keepalive: 10, annotations: { "discovered-endpoints": discovered } } });
+  const nodes = twoLocations({ b1: { keepalive: 10, annotations: { "discovered-endpoints": discovered } } });
   const endpoints = (own = {}) =>
     topologyOf({ nodes, hostname: "a1", ...own }).segments.map(
       ({ endpoint }) => endpoint && formatEndpoint(endpoint),
@@ -218,7 +218,11 @@ test("a discovered endpoint replaces the announced one of a node with a keepaliv
 });
 
 test("a node without a keepalive keeps its announced endpoint", () => {
-  const topology = topologyOf({ nodes: f3(), hostname: "a1", learned: [learned(K3, "192.0.2.3:7", 5)] });
+  const topology = topologyOf({
+    nodes: twoLocations(),
+    hostname: "a1",
+    learned: [learned(K3, "192.0.2.3:7", 5)],
+  });
   assert.equal(topology.segments[1]?.endpoint?.address.text, "203.0.113.1");
 });
 
@@ -226,7 +230,7 @@ test("the first published endpoint by segment and node name wins", () => {
   const publishes = (ip: string) => ({
     "discovered-endpoints": JSON.stringify({ [K3]: { IP: ip, Port: 1, Zone: "" } }),
   });
-  const nodes = f3({
+  const nodes = twoLocations({
     a1: { annotations: publishes("192.0.2.1") },
     a2: { annotations: publishes("192.0.2.2") },
     b1: { keepalive: 5 },
@@ -237,8 +241,8 @@ test("the first published endpoint by segment and node name wins", () => {
 
 test("a new leader starts with the last learned endpoint of a Peer", () => {
   const topology = topologyOf({
-    nodes: f3(),
-    peers: [p1({ persistentKeepalive: 10 })],
+    nodes: twoLocations(),
+    peers: [laptopPeer({ persistentKeepalive: 10 })],
     hostname: "a1",
     learned: [learned(key(80), "198.18.0.7:4007", 900)],
   });
@@ -247,7 +251,7 @@ test("a new leader starts with the last learned endpoint of a Peer", () => {
 
 test("DNS answers affect the election only in a mixed mesh", () => {
   const nodes = (kilo: boolean) =>
-    f3({
+    twoLocations({
       a1: { endpoint: "10.0.1.1:51820", kilo },
       a2: { annotations: { "force-endpoint": "pub.example:51820" } },
     });
@@ -311,19 +315,19 @@ test("cross gives a node without an internal IP tunnels to all other nodes", () 
 
 test("cross gives every node a tunnel to each node in other locations", () => {
   assert.deepEqual(
-    ["a1", "a2", "b1"].map((host) => tunnels(f3(), host)),
+    ["a1", "a2", "b1"].map((host) => tunnels(twoLocations(), host)),
     ["b1", "b1", "a1,a2"],
   );
 });
 
 test("during a migration to cross, nodes that still announce full keep their tunnels", () => {
   const announces = (granularity: string) => ({ annotations: { granularity } });
-  const nodes = f3({ a1: announces("cross"), a2: announces("full"), b1: announces("cross") });
+  const nodes = twoLocations({ a1: announces("cross"), a2: announces("full"), b1: announces("cross") });
   assert.deepEqual(
     ["a1", "a2", "b1"].map((host) => tunnels(nodes, host)),
     ["a2,b1", "a1,b1", "a1,a2"],
   );
-  const kilo = f3({
+  const kilo = twoLocations({
     a1: { ...announces("cross"), kilo: true },
     a2: announces("full"),
     b1: announces("cross"),
@@ -333,7 +337,7 @@ test("during a migration to cross, nodes that still announce full keep their tun
 
 test("each segment has its leader's key", () => {
   assert.deepEqual(
-    topologyOf({ nodes: f3(), hostname: "a1" }).segments.map(({ leader }) => leader.publicKey),
+    topologyOf({ nodes: twoLocations(), hostname: "a1" }).segments.map(({ leader }) => leader.publicKey),
     [K1, K3],
   );
 });

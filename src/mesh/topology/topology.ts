@@ -79,7 +79,7 @@ export interface Topology extends SegmentRules {
   /** The address of the WireGuard link, with the subnet's prefix length. Undefined on a follower. */
   readonly wireguardIP?: InterfaceAddress | undefined;
   /** The endpoints that other nodes have discovered. */
-  readonly /*@rename heardByOthers=publishedEndpoints*/ heardByOthers: ReadonlyMap<PublicKey, SocketEndpoint>;
+  readonly publishedEndpoints: ReadonlyMap<PublicKey, SocketEndpoint>;
   /** External Peers, sorted by name. */
   readonly peers: readonly (ExternalPeer & {
     /** The discovered or announced endpoint. If undefined, wait for the Peer's handshake. */
@@ -114,7 +114,7 @@ export function buildTopology(input: TopologyInput): Topology {
     leader,
     wireguardIP: own && leader ? interfaceAddress(own.tunnelAddress, input.subnet.length) : undefined,
     peers: peers.map((peer) => ({ ...peer, endpoint: endpointOf(peer, endpoints) })),
-    heardByOthers: endpoints.published,
+    publishedEndpoints: endpoints.published,
     droppedLocationIPs: locationIPs.dropped,
     unnumbered: [...groups.keys()].filter((name) => !names.has(name)),
   };

@@ -85,7 +85,7 @@ export class ReviewError extends Error {
 }
 
 /** Any client that can reach the port can send a body, so nothing about it is assumed. @throws ReviewError */
-export function /*@rename readReview=parseReview*/ readReview(text: string): AdmissionRequest {
+export function parseReview(text: string): AdmissionRequest {
   const { apiVersion, kind, request } = fieldsOf(parse(text));
   if (apiVersion !== REVIEW_VERSION || kind !== "AdmissionReview") {
     throw new ReviewError(`invalid request: expected an AdmissionReview of ${REVIEW_VERSION}`);

@@ -8,6 +8,7 @@
  */
 
 import {
+  ApiRetryPolicy,
   createReflector,
   isConflict,
   type KubeClient,
@@ -15,14 +16,13 @@ import {
   type Reflector,
   type ReflectorStatus,
   type Resource,
-  Retries,
   SECRETS,
   type SecretObject,
 } from "../../kube/index.ts";
 import type { KeyPair } from "../../pki/index.ts";
 import { type Clock, systemClock, WorkQueue } from "../../runtime/index.ts";
 import { createWarnOnce, type Logger, type WarnOnce } from "../../telemetry/index.ts";
-import { type IssuedCertificate, issueCertificate, whyRenew, withAuthority } from "./issue.ts";
+import { type IssuedCertificate, issueCertificate, renewalReason, withAuthority } from "./issue.ts";
 
 const CONFIGURATIONS: Resource = {
   group: "admissionregistration.k8s.io",
@@ -81,7 +81,7 @@ export class CertificateController {
     this.#hosts = [`${name}.${namespace}.svc`, `${name}.${namespace}.svc.cluster.local`];
     this.#queue = new WorkQueue({
       clock,
-      retryPolicy: () => new Retries(Math.random),
+      retryPolicy: () => new ApiRetryPolicy(Math.random),
       reconcile: async () => {
         if (!this.#secret.synced || !this.#configuration.synced) return;
         this.#queue.addAfter(await this.#reconcile());
@@ -143,7 +143,7 @@ export class CertificateController {
       return RESYNC_INTERVAL_MS;
     }
     this.#warnings.clear("secret");
-    const reason = whyRenew(stored, this.#hosts, this.#clock.now());
+    const reason = renewalReason(stored, this.#hosts, this.#clock.now());
     if (reason !== undefined) {
       await this.#renew(stored, reason);
       return RESYNC_INTERVAL_MS;

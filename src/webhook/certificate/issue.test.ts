@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { X509Certificate } from "node:crypto";
 import { describe, it } from "node:test";
-import { issueCertificate, readBundle, whyRenew, withAuthority } from "./issue.ts";
+import { issueCertificate, parseBundle, renewalReason, withAuthority } from "./issue.ts";
 
 const HOST = "kilomesh-webhook.kilo.svc";
 const DAY = 86_400_000;
@@ -21,14 +21,17 @@ describe("the webhook's own certificate", () => {
   it("is renewed when a third of its lifetime is left, or when it is unusable", async () => {
     const pair = await issueCertificate([HOST, `${HOST}.cluster.local`]);
     const now = Date.now();
-    assert.equal(whyRenew(pair, [HOST], now), undefined);
-    assert.equal(whyRenew(pair, [HOST], now + 59 * DAY), undefined);
-    assert.match(String(whyRenew(pair, [HOST], now + 61 * DAY)), /^the certificate expires at/);
-    assert.match(String(whyRenew(pair, ["other.kilo.svc"], now)), /not valid for other/);
-    assert.match(String(whyRenew({ ...pair, certificate: "x" }, [HOST], now)), /cannot be parsed/);
+    assert.equal(renewalReason(pair, [HOST], now), undefined);
+    assert.equal(renewalReason(pair, [HOST], now + 59 * DAY), undefined);
+    assert.match(String(renewalReason(pair, [HOST], now + 61 * DAY)), /^the certificate expires at/);
+    assert.match(String(renewalReason(pair, ["other.kilo.svc"], now)), /not valid for other/);
+    assert.match(String(renewalReason({ ...pair, certificate: "x" }, [HOST], now)), /cannot be parsed/);
     const other = await issueCertificate([HOST]);
-    assert.match(String(whyRenew({ ...pair, key: other.key }, [HOST], now)), /key does not match/);
-    assert.match(String(whyRenew({ ...pair, authority: other.authority }, [HOST], now)), /not signed by/);
+    assert.match(String(renewalReason({ ...pair, key: other.key }, [HOST], now)), /key does not match/);
+    assert.match(
+      String(renewalReason({ ...pair, authority: other.authority }, [HOST], now)),
+      /not signed by/,
+    );
   });
 
   it("has a caBundle that keeps valid CAs, drops expired ones and is otherwise unchanged", async () => {
@@ -37,6 +40,6 @@ describe("the webhook's own certificate", () => {
     const both = withAuthority(a.authority, b.authority, now);
     assert.equal(withAuthority(both, a.authority, now), both);
     assert.equal(withAuthority("garbage", a.authority, now), a.authority);
-    assert.equal(readBundle(withAuthority(both, b.authority, now + 91 * DAY)).length, 1);
+    assert.equal(parseBundle(withAuthority(both, b.authority, now + 91 * DAY)).length, 1);
   });
 });

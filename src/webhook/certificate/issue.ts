@@ -36,7 +36,7 @@ export async function issueCertificate(
 }
 
 /** Parses a PEM bundle and skips invalid entries. */
-export function /*@rename readBundle=parseBundle*/ readBundle(text: string): X509Certificate[] {
+export function parseBundle(text: string): X509Certificate[] {
   const blocks = text.match(/-----BEGIN CERTIFICATE-----[^-]*-----END CERTIFICATE-----/g) ?? [];
   return blocks.flatMap((block) => {
     try {
@@ -53,9 +53,9 @@ export function /*@rename readBundle=parseBundle*/ readBundle(text: string): X50
  * @param now Unix milliseconds
  */
 export function withAuthority(bundle: string, authority: string, now: number): string {
-  const [added] = readBundle(authority);
+  const [added] = parseBundle(authority);
   if (added === undefined) return bundle;
-  const existing = readBundle(bundle);
+  const existing = parseBundle(bundle);
   const unexpired = existing.filter((entry) => Date.parse(entry.validTo) > now);
   const isPresent = unexpired.some((entry) => entry.fingerprint256 === added.fingerprint256);
   if (isPresent && unexpired.length === existing.length && existing.length <= MAX_AUTHORITIES) return bundle;
@@ -67,14 +67,14 @@ export function withAuthority(bundle: string, authority: string, now: number): s
 }
 
 /** Returns undefined if the certificate does not need renewal. @param now Unix milliseconds */
-export function /*@rename whyRenew=renewalReason*/ whyRenew(
+export function renewalReason(
   pair: IssuedCertificate,
   hosts: readonly string[],
   now: number,
 ): string | undefined {
   if (pair.certificate === "") return "the Secret has no certificate";
-  const [certificate] = readBundle(pair.certificate);
-  const [authority] = readBundle(pair.authority);
+  const [certificate] = parseBundle(pair.certificate);
+  const [authority] = parseBundle(pair.authority);
   if (certificate === undefined || authority === undefined)
     return "the certificate or its CA cannot be parsed";
   if (!certificate.verify(authority.publicKey)) return "the certificate is not signed by its CA";
@@ -97,6 +97,6 @@ function hasKey(certificate: X509Certificate, key: string): boolean {
 
 /** Unix seconds, or NaN if the certificate cannot be parsed. */
 export function expiryTime(certificate: string): number {
-  const [first] = readBundle(certificate);
+  const [first] = parseBundle(certificate);
   return first === undefined ? Number.NaN : Date.parse(first.validTo) / 1000;
 }

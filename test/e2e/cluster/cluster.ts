@@ -5,7 +5,7 @@
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Kubernetes, startKubernetes } from "../../../src/lab/control-plane/real/index.ts";
-import { type Lab, type LabHost, patient } from "../../../src/lab/index.ts";
+import { type Lab, type LabHost, scaledTimeout } from "../../../src/lab/index.ts";
 import { startRelays } from "../../../src/lab/network/relay/launch.ts";
 import type { Folder } from "../../../src/lab/state-folder.ts";
 import { cgroupOf, removeCgroups, removeStaleCgroups } from "./cgroups.ts";
@@ -72,7 +72,7 @@ export class RealCluster {
   static async start(options: ClusterOptions): Promise<RealCluster> {
     await removeStaleCgroups();
     const programs = await clusterPrograms(options.older);
-    const state = options.lab.state.part(`cluster-${controlPlaneOf(options).name}`);
+    const state = options.lab.state.subfolder(`cluster-${controlPlaneOf(options).name}`);
     const kubernetes = await startServers(options, state, programs);
     const cluster = new RealCluster(options, state, kubernetes, programs);
     await cluster.#startControllers();
@@ -119,7 +119,7 @@ export class RealCluster {
       folder,
       podRange,
       address: host.address,
-      location: host.placed.place?.name ?? name,
+      location: host.resolved.site?.name ?? name,
       isControlPlane: host === this.controlPlane,
       proxyMode: iptables.includes(name) ? "iptables" : "nftables",
       kubelet: kubeconfigOf(kubernetes, `system:node:${name}`),
@@ -187,7 +187,7 @@ async function startServers(
       ...(options.serviceRange === undefined ? [] : [`--service-cluster-ip-range=${options.serviceRange}`]),
     ],
     start: (name, command) => host.startDaemon(name, command),
-    reach: (port) => ({ path: socketOf(port) }),
+    connectOptions: (port) => ({ path: socketOf(port) }),
   });
 }
 
@@ -201,7 +201,7 @@ const LIMIT = 120_000;
 
 /** Polls until the condition holds. @param limit milliseconds */
 export async function until(what: string, condition: () => Promise<boolean>, limit = LIMIT): Promise<void> {
-  const deadline = Date.now() + patient(limit);
+  const deadline = Date.now() + scaledTimeout(limit);
   while (!(await condition())) {
     if (Date.now() > deadline) throw new Error(`timed out after ${limit / 1000} s waiting until ${what}`);
     await sleep(200);

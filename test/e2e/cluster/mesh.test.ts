@@ -210,7 +210,7 @@ describe("the mesh in a real cluster", () => {
   });
 
   it("the API server denied no request of the chart's service accounts", () => {
-    const events = readAudits([lab.state.part("cluster-api").path]);
+    const events = readAudits([lab.state.subfolder("cluster-api").path]);
     assert.ok(events.length > 0);
     assert.deepEqual(deniedRequests(events), []);
   });

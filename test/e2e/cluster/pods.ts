@@ -1,5 +1,5 @@
 /** Probe pods, one per node. Each serves its node's name over HTTP and is a source of pings. */
-import { execute, run, type Site } from "../../../src/lab/hosts/command.ts";
+import { type ExecTarget, execute, run } from "../../../src/lab/hosts/command.ts";
 import type { LabHost } from "../../../src/lab/index.ts";
 import { type RealCluster, until } from "./cluster.ts";
 import { BUSYBOX } from "./node-files.ts";
@@ -9,7 +9,7 @@ export interface ProbePod {
   readonly node: string;
   readonly address: string;
   /** Runs commands in the pod's network namespace, with the host's file system. */
-  readonly site: Site;
+  readonly target: ExecTarget;
 }
 
 const LABELS = { app: "probe" };
@@ -82,8 +82,8 @@ async function readyPods({ kubernetes }: RealCluster): Promise<readonly PodObjec
 async function probeOf(cluster: RealCluster, pod: PodObject): Promise<ProbePod | undefined> {
   const node = pod.spec.nodeName;
   const id = pod.status.containerStatuses?.[0]?.containerID?.replace("containerd://", "") ?? "";
-  const site = await enterPodNetwork(cluster, cluster.lab.host(node), id);
-  return site && { name: pod.metadata.name, node, address: pod.status.podIP ?? "", site };
+  const target = await enterPodNetwork(cluster, cluster.lab.host(node), id);
+  return target && { name: pod.metadata.name, node, address: pod.status.podIP ?? "", target };
 }
 
 /** Starts a process that enters only the container's network namespace, so the host's tools stay usable. */
@@ -91,17 +91,17 @@ async function enterPodNetwork(
   { programs }: RealCluster,
   host: LabHost,
   container: string,
-): Promise<Site | undefined> {
+): Promise<ExecTarget | undefined> {
   const tasks = await host.run([`${programs.containerd}/ctr`, "-n", "k8s.io", "tasks", "ls"]);
   const inner = new RegExp(`^${container}\\s+(\\d+)\\s+RUNNING`, "m").exec(tasks)?.[1];
   if (inner === undefined) return undefined;
   const holder = await host.startDaemon("probe", ["nsenter", "-t", inner, "-n", "--", "sleep", "infinity"]);
-  return { name: `a pod on ${host.name}`, pid: holder.pid, guests: host.site.guests };
+  return { name: `a pod on ${host.name}`, pid: holder.pid, wrappers: host.target.wrappers };
 }
 
 /** Whether a single ping from a pod or host is answered within two seconds. */
-export async function pings({ site }: Pick<ProbePod, "site">, address: string): Promise<boolean> {
-  return (await execute(site, ["ping", "-c", "1", "-W", "2", address])).status === 0;
+export async function pings({ target }: Pick<ProbePod, "target">, address: string): Promise<boolean> {
+  return (await execute(target, ["ping", "-c", "1", "-W", "2", address])).status === 0;
 }
 
 /** Enough that random balancing over a handful of endpoints misses one in about a million runs. */
@@ -115,9 +115,9 @@ const CLIENT_SCRIPT = `for (let i = 0; i < ${REQUESTS}; i += 1)
 
 /** Returns the distinct response bodies and error messages that a pod or host gets from a URL, sorted. */
 export async function responsesFrom(
-  { site }: Pick<ProbePod, "site">,
+  { target }: Pick<ProbePod, "target">,
   url: string,
 ): Promise<readonly string[]> {
-  const lines = (await run(site, [process.execPath, "-e", CLIENT_SCRIPT, url])).trim().split("\n");
+  const lines = (await run(target, [process.execPath, "-e", CLIENT_SCRIPT, url])).trim().split("\n");
   return [...new Set(lines)].sort();
 }

@@ -1,7 +1,7 @@
 /** How the specs of Peers written by kilo-clustermesh-operator change when the controller adopts them. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { type NodeSketch, node } from "../../../src/clustermesh/plan/plan.test-kit.ts";
+import { type NodeOptions, node } from "../../../src/clustermesh/plan/plan.test-kit.ts";
 import type { ApiObject, JsonMap } from "../../../src/lab/control-plane/fake/index.ts";
 import type { NodeObject } from "../../../src/mesh/index.ts";
 import { type Hub, keyOf, until } from "./clusters.ts";
@@ -11,7 +11,7 @@ import { oldPeers } from "./old-operator.ts";
 interface Case {
   readonly networks: readonly string[];
   /** By node number. kilo-clustermesh-operator uses the first node as the anchor. */
-  readonly nodes: Readonly<Record<number, Partial<NodeSketch>>>;
+  readonly nodes: Readonly<Record<number, Partial<NodeOptions>>>;
   /** The expected differences, by their reason. */
   readonly changes: Readonly<Record<string, readonly string[]>>;
 }
@@ -126,7 +126,7 @@ function itemsOf({ allowedIPs, endpoint, persistentKeepalive = 0, publicKey, ...
   ];
 }
 
-function sourceNode(number: number, { annotations, ...sketch }: Partial<NodeSketch>): NodeObject {
+function sourceNode(number: number, { annotations, ...sketch }: Partial<NodeOptions>): NodeObject {
   const name = `b-${number}`;
   return node({
     name,

@@ -28,7 +28,7 @@ describe("an entry that switches to another Secret", () => {
     hub.api.delete({ apiVersion: "v1", kind: "Secret", namespace: "kilo", name: "b" });
     // Lets the controller observe the deletion.
     await sleep(1_000);
-    for (const verb of ["list", "watch"]) b.refuses.add(`first ${verb} nodes`);
+    for (const verb of ["list", "watch"]) b.forbidden.add(`first ${verb} nodes`);
     for (const node of ["b-1", "b-2"]) b.removeNode(node);
     for (const node of ["b-3", "b-4"]) b.addNode(node);
     b.tokens.second = userOf("second");

@@ -10,7 +10,7 @@ import {
   CLUSTER_MESHES,
   type ClusterEntry,
   type ClusterMeshObject,
-  createHeldPeerReader,
+  createPeerInterner,
 } from "../../../src/clustermesh/index.ts";
 import { type ClusterConfig, createKubeClient } from "../../../src/kube/index.ts";
 import {
@@ -42,7 +42,7 @@ export interface TestCluster {
   /** The accepted bearer tokens. */
   readonly tokens: Record<string, User>;
   /** Forbidden requests, as `patch peers` for all users or as `first list nodes` for one. */
-  readonly /*@rename refuses=forbidden*/ refuses: Set<string>;
+  readonly forbidden: Set<string>;
   /** Every request so far, as `USER VERB RESOURCE`. Users are named after their tokens. */
   readonly requests: string[];
   /** Called with `VERB RESOURCE` before each request is handled. */
@@ -99,7 +99,7 @@ export async function startCluster(
     const request = `${verb} ${resource}`;
     requests.push(`${user.name} ${request}`);
     cluster.onRequest(request);
-    return !cluster.refuses.has(request) && !cluster.refuses.has(`${user.name} ${request}`);
+    return !cluster.forbidden.has(request) && !cluster.forbidden.has(`${user.name} ${request}`);
   };
   const api = await startApiServer({
     tokens,
@@ -116,7 +116,7 @@ export async function startCluster(
     certificates,
     tokens,
     requests,
-    refuses: new Set<string>(),
+    forbidden: new Set<string>(),
     onRequest: () => {},
     peers: () => api.list(PEER.apiVersion, PEER.kind).map(({ metadata }) => metadata.name ?? ""),
     peer: (peer) => api.get({ ...PEER, name: peer }),
@@ -174,7 +174,7 @@ export function runController(
     config,
     hub: client,
     mayWrite: () => mayWrite,
-    surroundings: {
+    dependencies: {
       clock,
       random,
       connect,
@@ -182,7 +182,7 @@ export function runController(
       lookUp: async () => ["127.0.0.1"],
       log: createLogger({ level: "info", write: (line) => void log.push(line) }),
       metrics,
-      readPeer: createHeldPeerReader(),
+      readPeer: createPeerInterner(),
     },
   });
   controller.start();

@@ -54,7 +54,7 @@ describe("the ClusterMesh controller", () => {
 
   it("reports a cluster that refuses writes, and keeps serving the others", async () => {
     const { hub, b, c } = await startMesh(2);
-    b.refuses.add("patch peers");
+    b.forbidden.add("patch peers");
     run(hub);
     const ready = await until(
       "the reason",
@@ -63,20 +63,20 @@ describe("the ClusterMesh controller", () => {
     );
     assert.equal(ready.status, "False");
     await until("Peers of a and b in c", c.peers, (peers) => peers.length === 4);
-    b.refuses.clear();
+    b.forbidden.clear();
     await untilReady(hub);
   });
 
   it("updates the status when a retried write succeeds, without a new plan or the periodic resync", async () => {
     const { hub, b } = await startMesh();
-    b.refuses.add("patch peers");
+    b.forbidden.add("patch peers");
     const after: Clock["after"] = (wait, act) => (wait < 5_000 ? systemClock.after(wait, act) : () => {});
     const running = run(hub, { clock: { ...systemClock, after }, random: () => 0.1 });
     await untilUnready(hub, /forbidden/i);
     // Lets the reconcile that follows the status write pass.
     await sleep(1_500);
     const plans = running.metric("plan_duration_seconds_count");
-    b.refuses.clear();
+    b.forbidden.clear();
     await untilReady(hub);
     assert.equal(running.metric("plan_duration_seconds_count"), plans);
   });
@@ -154,7 +154,7 @@ describe("the ClusterMesh controller", () => {
 
   it("reports a cluster whose Peers it may not read, and still exports its nodes", async () => {
     const { hub, b } = await startMesh();
-    for (const verb of ["list", "watch"]) b.refuses.add(`${verb} peers`);
+    for (const verb of ["list", "watch"]) b.forbidden.add(`${verb} peers`);
     run(hub);
     const ready = await until(
       "the reason",
@@ -163,13 +163,13 @@ describe("the ClusterMesh controller", () => {
     );
     assert.equal(ready.status, "False");
     await untilPeers(hub, ["m--b--b-1", "m--b--b-2"]);
-    b.refuses.clear();
+    b.forbidden.clear();
     await untilPeers(b, ["m--a--a-1", "m--a--a-2"]);
   });
 
   it("reports a Secret that it may not read", async () => {
     const { hub } = await startMesh();
-    for (const verb of ["list", "watch"]) hub.refuses.add(`${verb} secrets`);
+    for (const verb of ["list", "watch"]) hub.forbidden.add(`${verb} secrets`);
     run(hub);
     const ready = await until(
       "the reason",

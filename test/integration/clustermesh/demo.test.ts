@@ -3,10 +3,10 @@ import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { after, before, describe, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { patient } from "../../../src/lab/index.ts";
+import { scaledTimeout } from "../../../src/lab/index.ts";
 import { RunningDemo } from "../../e2e/mesh/lab/running-demo.ts";
 
-const TIMEOUT_MS = patient(180_000);
+const TIMEOUT_MS = scaledTimeout(180_000);
 
 describe("the running multi-cluster demo", () => {
   let demo: RunningDemo;

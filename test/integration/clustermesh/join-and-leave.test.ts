@@ -5,11 +5,11 @@
 import assert from "node:assert/strict";
 import { afterEach, describe, it } from "node:test";
 import {
+  type ClusterContext,
   type JoinInput,
-  type Member,
   planJoin,
   planLeave,
-  standingOf,
+  readMeshReports,
 } from "../../../src/clustermesh/index.ts";
 import { parsePrefix } from "../../../src/ip/index.ts";
 import { createKubeClient, type KubeClient, SECRETS } from "../../../src/kube/index.ts";
@@ -214,13 +214,13 @@ describe("joining and leaving", () => {
     };
     const data = { kubeconfig: Buffer.from(JSON.stringify(kubeconfig)).toString("base64") };
     hub.api.put({ apiVersion: "v1", kind: "Secret", metadata: { name: "b", namespace: NAMESPACE }, data });
-    const [report] = await standingOf(memberOf(hub));
-    assert.match(report?.credentials.get("b")?.fault ?? "", /kubeconfig of Secret kilo\/b/);
-    assert.equal(report?.credentials.get("c")?.fault, undefined);
+    const [report] = await readMeshReports(memberOf(hub));
+    assert.match(report?.credentials.get("b")?.error ?? "", /kubeconfig of Secret kilo\/b/);
+    assert.equal(report?.credentials.get("c")?.error, undefined);
   });
 
   function joinInput(hub: TestCluster, cluster: TestCluster, name: string): JoinInput {
-    const joining = (member: Member) => {
+    const joining = (member: ClusterContext) => {
       return { ...member, rejoin: "", networks: {}, server: member.config.server };
     };
     const { leaving: _, ...shared } = leaveInput(hub, cluster);
@@ -242,14 +242,14 @@ describe("joining and leaving", () => {
 
   function leaveInput(hub: TestCluster, leaving: TestCluster) {
     const shared = { namespace: NAMESPACE, name: "m", kiloNamespace: "kube-system" };
-    return { hub: memberOf(hub), leaving: [memberOf(leaving)], ...shared, patienceMs: 0, clock: systemClock };
+    return { hub: memberOf(hub), leaving: [memberOf(leaving)], ...shared, timeoutMs: 0, clock: systemClock };
   }
 
   function uidOf({ api }: TestCluster): string {
     return api.get({ apiVersion: "v1", kind: "Namespace", name: "kube-system" })?.metadata.uid ?? "";
   }
 
-  function memberOf({ name, api }: TestCluster): Member {
+  function memberOf({ name, api }: TestCluster): ClusterContext {
     const config = { server: api.url, source: name, credentials: () => ({ token: "first" }) };
     const client = createKubeClient({ config });
     clients.push(client);

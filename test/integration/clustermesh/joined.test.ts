@@ -5,19 +5,19 @@ import { setTimeout as sleep } from "node:timers/promises";
 import {
   applyFault,
   CLUSTER_RANGES,
-  crossesBorder,
+  type ClusterEnds,
+  crossesClusterBoundary,
   describeFailures,
   type JoinedClusters,
   type Lab,
   type Path,
   pathsAmong,
-  type Side,
   waitForPaths,
   waitUntilClosed,
 } from "../../../src/lab/index.ts";
 import {
   deleteMesh,
-  forgetNode,
+  deleteNode,
   peersIn,
   registerNode,
   renameEntry,
@@ -37,7 +37,7 @@ const LOST_NODE = "two-1";
 
 describe("joined clusters", () => {
   let lab: Lab;
-  let sides: Side[];
+  let sides: ClusterEnds[];
   let joined: JoinedClusters;
 
   before(async () => {
@@ -46,7 +46,7 @@ describe("joined clusters", () => {
 
   after(() => lab?.stop());
 
-  const side = (name: string): Side => {
+  const side = (name: string): ClusterEnds => {
     const found = sides.find((candidate) => candidate.name === name);
     assert.ok(found !== undefined);
     return found;
@@ -93,9 +93,9 @@ describe("joined clusters", () => {
     const node = lab.host("three-2");
     const isOf = ({ from, to }: Path): boolean => from.name === node.name || to.name === node.name;
     const paths = pathsAmong([side("one"), side("two"), side("three")]).filter(
-      (path) => isOf(path) && crossesBorder(side("three"), path),
+      (path) => isOf(path) && crossesClusterBoundary(side("three"), path),
     );
-    const object = await forgetNode(lab.cluster("three"), node);
+    const object = await deleteNode(lab.cluster("three"), node);
     assert.deepEqual(await waitUntilClosed(paths, { deadline: TIMEOUT_MS }), []);
     // Simulates a new machine with the same name, which generates a new key.
     await node.run(["rm", "-r", "/var/lib/kilo/key"]);
@@ -114,7 +114,7 @@ describe("joined clusters", () => {
     );
     sides = sides.map((each) => (each.name === "three" ? { ...each, pods } : each));
     const paths = pathsAmong(sides).filter(
-      (path) => path.to.name === node.name && crossesBorder(side("three"), path),
+      (path) => path.to.name === node.name && crossesClusterBoundary(side("three"), path),
     );
     await assertOk(paths);
     const heal = await applyFault(lab, { fault: "cut", host: node.name });
@@ -131,7 +131,7 @@ describe("joined clusters", () => {
     };
     assert.deepEqual(await carriers(), ["all--two--two-1"]);
     await applyFault(lab, { fault: "cut", host: LOST_NODE });
-    await forgetNode(lab.cluster("two"), lab.host(LOST_NODE));
+    await deleteNode(lab.cluster("two"), lab.host(LOST_NODE));
     const paths = pathsAmong(sides).filter(({ to }) => to === side("two").service);
     await assertOk(paths);
     assert.deepEqual(await carriers(), ["all--two--two-2"]);
@@ -140,7 +140,7 @@ describe("joined clusters", () => {
   test("a cluster that leaves is cut off, and no host keeps state for the other side", async () => {
     assert.notDeepEqual(await tracesOn(lab.host("one-2"), addressPrefixes("three")), []);
     await joined.setMembers(MEMBERS.filter(({ name }) => name !== "three"));
-    const paths = pathsAmong(sides).filter((path) => crossesBorder(side("three"), path));
+    const paths = pathsAmong(sides).filter((path) => crossesClusterBoundary(side("three"), path));
     assert.deepEqual(await waitUntilClosed(paths, { deadline: TIMEOUT_MS }), []);
     const rest = pathsAmong([side("one"), side("two")]).filter(
       ({ from, to }) => ![from.name, to.name].includes(LOST_NODE),

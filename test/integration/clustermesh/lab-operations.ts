@@ -1,7 +1,7 @@
 /** API operations and host inspection for tests of the joined lab clusters. */
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
-import { type Cluster, type LabHost, patient } from "../../../src/lab/index.ts";
+import { type Cluster, type LabHost, scaledTimeout } from "../../../src/lab/index.ts";
 
 const NODES = "/api/v1/nodes";
 
@@ -11,10 +11,7 @@ interface NodeObject {
 }
 
 /** Stops the node's agent and deletes its Node. Resolves to the deleted object. */
-export async function /*@rename forgetNode=deleteNode*/ forgetNode(
-  cluster: Cluster,
-  node: LabHost,
-): Promise<NodeObject> {
+export async function deleteNode(cluster: Cluster, node: LabHost): Promise<NodeObject> {
   const path = `${NODES}/${node.name}`;
   const { api } = cluster.controlPlane;
   const object = (await api.expect("GET", path)) as NodeObject;
@@ -60,7 +57,7 @@ export async function renameEntry(hub: Cluster, before: string, after: string): 
   const { spec } = (await api.expect("GET", MESH)) as { readonly spec: { clusters: { name: string }[] } };
   const clusters = spec.clusters.map((entry) => (entry.name === before ? { ...entry, name: after } : entry));
   await api.expect("PATCH", MESH, { spec: { clusters } }, "application/merge-patch+json");
-  const deadline = Date.now() + patient(30_000);
+  const deadline = Date.now() + scaledTimeout(30_000);
   const count = async (name: string) =>
     (await peersIn(hub)).filter((peer) => peer.name.startsWith(`all--${name}--`)).length;
   while ((await count(before)) > 0 || (await count(after)) === 0) {
@@ -72,7 +69,7 @@ export async function renameEntry(hub: Cluster, before: string, after: string): 
 /** Deletes the ClusterMesh and waits until it is gone, which is after its Peers. */
 export async function deleteMesh({ controlPlane: { api } }: Cluster): Promise<void> {
   await api.expect("DELETE", MESH);
-  const deadline = Date.now() + patient(60_000);
+  const deadline = Date.now() + scaledTimeout(60_000);
   while ((await api.send("GET", MESH)).status !== 404) {
     assert.ok(Date.now() < deadline, "the ClusterMesh was not deleted in time");
     await sleep(100);
@@ -94,7 +91,7 @@ wg show all allowed-ips
  * deleted Peer for some seconds.
  */
 export async function waitForNoTraces(host: LabHost, texts: readonly string[]): Promise<string[]> {
-  const deadline = Date.now() + patient(30_000);
+  const deadline = Date.now() + scaledTimeout(30_000);
   for (;;) {
     const found = await tracesOn(host, texts);
     if (found.length === 0 || Date.now() > deadline) return found;

@@ -163,14 +163,14 @@ describe("changes of membership", () => {
     const { hub, b } = await startMesh();
     run(hub);
     await untilPeers(b, ["m--a--a-1", "m--a--a-2"]);
-    b.refuses.add("delete peers");
+    b.forbidden.add("delete peers");
     hub.addNode("a-3", { key: keyOf("a-2") });
     hub.removeNode("a-2");
     hub.addNode("a-4");
     await untilPeers(b, ["m--a--a-1", "m--a--a-2", "m--a--a-4"]);
     await sleep(500);
     assert.equal(b.peers().length, 3);
-    b.refuses.clear();
+    b.forbidden.clear();
     await untilPeers(b, ["m--a--a-1", "m--a--a-3", "m--a--a-4"]);
   });
 

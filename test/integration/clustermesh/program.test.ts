@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { afterEach, describe, it } from "node:test";
 import { LEASE } from "../../../src/clustermesh/index.ts";
-import { ask, freePort } from "../kube/real/local-http.ts";
+import { freePort, httpGet } from "../kube/real/local-http.ts";
 import { type Hub, kubeconfigOf, startCluster, startHub, until } from "./clusters.ts";
 
 describe("kg clustermesh", () => {
@@ -37,12 +37,12 @@ describe("kg clustermesh", () => {
       () => second.output(),
       (text) => text.includes("starting"),
     );
-    assert.equal(await ask(first.port, "/healthz"), "200 ok\n");
-    assert.equal(await ask(first.port, "/readyz"), "200 ok\n");
-    const metrics = await ask(first.port, "/metrics");
+    assert.equal(await httpGet(first.port, "/healthz"), "200 ok\n");
+    assert.equal(await httpGet(first.port, "/readyz"), "200 ok\n");
+    const metrics = await httpGet(first.port, "/metrics");
     assert.match(metrics, /^kilomesh_clustermesh_leading 1$/m);
     assert.match(metrics, /^kilomesh_clustermesh_peers_standing\{mesh="kilo\/m",source="a",target="b"\} 2$/m);
-    assert.match(await ask(second.port, "/metrics"), /^kilomesh_clustermesh_leading 0$/m);
+    assert.match(await httpGet(second.port, "/metrics"), /^kilomesh_clustermesh_leading 0$/m);
 
     const holder = holderOf(hub);
     const stoppedAt = Date.now();
@@ -63,8 +63,8 @@ describe("kg clustermesh", () => {
     toClose.push(() => hub.api.close());
     const running = await start(hub, ["--metrics-secure=true"]);
     await until("the start", running.output, (text) => text.includes('"starting"'));
-    assert.equal(await ask(running.port, "/healthz"), "200 ok\n");
-    assert.match(await ask(running.port, "/metrics"), /^404 /);
+    assert.equal(await httpGet(running.port, "/healthz"), "200 ok\n");
+    assert.match(await httpGet(running.port, "/metrics"), /^404 /);
     assert.match(running.output(), /--metrics-secure disables metrics, because only plain HTTP is supported/);
   });
 

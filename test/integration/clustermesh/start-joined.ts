@@ -3,11 +3,11 @@ import { join } from "node:path";
 import {
   CLUSTER_RANGES,
   CLUSTERS,
+  type ClusterEnds,
   type JoinedClusters,
   joinClusters,
   Lab,
-  type Side,
-  startSide,
+  startClusterEnds,
 } from "../../../src/lab/index.ts";
 
 export const MEMBERS = Object.values(CLUSTER_RANGES);
@@ -17,7 +17,7 @@ export const HUB = "one";
 
 export interface JoinedLab {
   readonly lab: Lab;
-  readonly sides: Side[];
+  readonly sides: ClusterEnds[];
   readonly joined: JoinedClusters;
 }
 
@@ -34,10 +34,10 @@ export async function startJoined(timeoutMs: number, api?: "embedded"): Promise<
   try {
     const sides = await Promise.all(
       MEMBERS.map((ranges) =>
-        startSide(lab.cluster(ranges.name), {
+        startClusterEnds(lab.cluster(ranges.name), {
           ranges,
           kgFlags: ["--wireguard=userspace"],
-          patience: timeoutMs,
+          podTimeout: timeoutMs,
         }),
       ),
     );

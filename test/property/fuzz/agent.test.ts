@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import fc from "fast-check";
 import { keyOf, peerOf, prefixOf } from "../../../src/agent/testing/fake-cluster.test-kit.ts";
-import { holdClock, releaseClock, Stage } from "../../../src/agent/testing/harness.test-kit.ts";
+import { AgentHarness, mockTimers, restoreTimers } from "../../../src/agent/testing/harness.test-kit.ts";
 import {
   diffHost,
   type HostChanges,
@@ -38,20 +38,22 @@ describe("an agent after any sequence of events", () => {
   });
 });
 
-async function withHarness(run: (harness: Stage) => Promise<void>): Promise<void> {
-  holdClock();
-  const harness = new Stage({ peers: [peerOf("lap", { publicKey: keyOf(9), allowedIPs: ["10.5.0.1/32"] })] });
+async function withHarness(run: (harness: AgentHarness) => Promise<void>): Promise<void> {
+  mockTimers();
+  const harness = new AgentHarness({
+    peers: [peerOf("lap", { publicKey: keyOf(9), allowedIPs: ["10.5.0.1/32"] })],
+  });
   try {
     await harness.converge();
     await run(harness);
   } finally {
     await harness.agent.stop();
-    releaseClock();
+    restoreTimers();
   }
 }
 
 /** Diffs the host against a plan computed from scratch. Ignores routes that a foreign route blocks. */
-async function diffFromPlan(harness: Stage): Promise<HostChanges> {
+async function diffFromPlan(harness: AgentHarness): Promise<HostChanges> {
   const now = Math.floor(Date.now() / 1000);
   const actual = await harness.host.read();
   const plan = planHost(await inputOf(harness, now));
@@ -65,7 +67,10 @@ async function diffFromPlan(harness: Stage): Promise<HostChanges> {
   };
 }
 
-async function inputOf({ cluster, host, publicKey, privateKey }: Stage, now: number): Promise<PlanInput> {
+async function inputOf(
+  { cluster, host, publicKey, privateKey }: AgentHarness,
+  now: number,
+): Promise<PlanInput> {
   const { links } = await host.facts();
   const outer = links.filter(({ name }) => name !== "kilo0").flatMap(({ addresses }) => addresses);
   const learned = (host.device?.peers ?? []).flatMap(({ publicKey: peer, endpoint, latestHandshake }) => {
@@ -106,7 +111,7 @@ const OPTIONS: PlanInput["options"] = {
 };
 
 /** Asserts that two resync periods pass without host changes, and with no writes except check-ins. */
-async function assertIdle(harness: Stage, events: readonly AgentEvent[]): Promise<void> {
+async function assertIdle(harness: AgentHarness, events: readonly AgentEvent[]): Promise<void> {
   const { mutations } = harness.host;
   const written = harness.cluster.writes.length;
   await harness.advance(60_000, 500);

@@ -74,10 +74,10 @@ describe("docs/vpn.md", () => {
     assert.ok(cloud !== undefined && home !== undefined);
     const [gateway, router] = [lab.host("c1").address, "192.168.1.1"];
     const paths = [
-      { from: cloud.site, to: home.address, captureOn: ["h1", "kube-bridge"], source: cloud.address },
-      { from: laptop.site, to: home.address, captureOn: ["h1", "kube-bridge"], source: "10.5.0.1" },
-      { from: lab.host("c1").site, to: home.address, captureOn: ["h1", "kube-bridge"], source: gateway },
-      { from: cloud.site, to: router, captureOn: ["home", undefined], source: lab.host("h1").address },
+      { from: cloud.target, to: home.address, captureOn: ["h1", "kube-bridge"], source: cloud.address },
+      { from: laptop.target, to: home.address, captureOn: ["h1", "kube-bridge"], source: "10.5.0.1" },
+      { from: lab.host("c1").target, to: home.address, captureOn: ["h1", "kube-bridge"], source: gateway },
+      { from: cloud.target, to: router, captureOn: ["home", undefined], source: lab.host("h1").address },
     ] as const;
     await withCluster("kubectl annotate node h1 kilo.squat.ai/allowed-location-ips=192.168.1.1/32");
     for (const { from, to, captureOn, source } of paths) {

@@ -9,12 +9,12 @@ import {
   B,
   B1,
   type ClusterOptions,
-  hub,
   idOf,
   key,
   node,
   pair,
   peersOf,
+  planInput,
   reasonsOf,
 } from "../plan.test-kit.ts";
 import { planClusters } from "../plan.ts";
@@ -22,7 +22,7 @@ import { planClusters } from "../plan.ts";
 describe("routing loop prevention", () => {
   it("drops a node's internal address if it is also the endpoint", () => {
     const flat = node({ ...A1, external: [], annotations: { "clustermesh-endpoint": "192.168.1.1:51820" } });
-    const { peers, problems } = pair(hub({ a: { ...A, nodes: [flat] }, b: B }), "a", "b");
+    const { peers, problems } = pair(planInput({ a: { ...A, nodes: [flat] }, b: B }), "a", "b");
     assert.deepEqual(peersOf({ peers, problems })[0]?.allowedIPs, [
       "10.1.1.0/24",
       "10.1.255.1/32",
@@ -38,7 +38,7 @@ describe("routing loop prevention", () => {
       annotations: { "force-endpoint": "n1.example.com:51820" },
     };
     const { peers, problems } = pair(
-      hub({ a: { ...A, nodes: [node({ ...A1, ...named })] }, b: B }),
+      planInput({ a: { ...A, nodes: [node({ ...A1, ...named })] }, b: B }),
       "a",
       "b",
     );
@@ -55,7 +55,7 @@ describe("routing loop prevention", () => {
 
   it("drops an endpoint that is the node's tunnel address", () => {
     const looped = node({ ...A1, annotations: { "clustermesh-endpoint": "10.1.255.1:51820" } });
-    const { problems, peers } = pair(hub({ a: { ...A, nodes: [looped] }, b: B }), "a", "b");
+    const { problems, peers } = pair(planInput({ a: { ...A, nodes: [looped] }, b: B }), "a", "b");
     assert.equal(peersOf({ peers, problems })[0]?.endpoint, undefined);
     assert.deepEqual(reasonsOf(problems), ["EndpointInTunnel"]);
   });
@@ -86,7 +86,7 @@ describe("a node address outside allowedNetworks", () => {
   };
 
   it("is rejected inside another member's networks", () => {
-    assert.deepEqual(carriesAddress(hub({ a: claiming("10.3.7.7"), b: B, c: C }), "a", "10.3.7.7/32"), [
+    assert.deepEqual(carriesAddress(planInput({ a: claiming("10.3.7.7"), b: B, c: C }), "a", "10.3.7.7/32"), [
       false,
       "AddressNotAllowed",
     ]);
@@ -100,7 +100,7 @@ describe("a node address outside allowedNetworks", () => {
     };
     for (const taken of ["192.168.2.1", "203.0.113.11", "172.30.1.9", "198.51.100.77"]) {
       assert.deepEqual(
-        carriesAddress(hub({ a: claiming(taken), b }), "a", `${taken}/32`),
+        carriesAddress(planInput({ a: claiming(taken), b }), "a", `${taken}/32`),
         [false, "NetworkInTarget"],
         taken,
       );
@@ -111,7 +111,7 @@ describe("a node address outside allowedNetworks", () => {
     const sameTunnel = { wireguardIP: "10.4.0.1/16" };
     const a = { networks: ["10.1.0.0/16", "10.4.0.0/16"], nodes: [node({ ...A1, ...sameTunnel })] };
     const b = { networks: ["10.2.0.0/16"], nodes: [node({ ...B1, ...sameTunnel })] };
-    const { peers, problems } = pair(hub({ a, b }), "a", "b");
+    const { peers, problems } = pair(planInput({ a, b }), "a", "b");
     assert.ok(!peersOf({ peers, problems })[0]?.allowedIPs.includes("10.4.0.1/32"));
     assert.deepEqual(reasonsOf(problems), ["NetworkInTarget"]);
   });
@@ -120,7 +120,7 @@ describe("a node address outside allowedNetworks", () => {
     const servers = (id: string) => new Map([["198.51.100.77/32", [`kilo/${id}/kubeconfig`]]]);
     const found = (id: string) =>
       carriesAddress(
-        hub({ a: claiming("198.51.100.77"), b: { ...B, servers: servers(id) } }),
+        planInput({ a: claiming("198.51.100.77"), b: { ...B, servers: servers(id) } }),
         "a",
         "198.51.100.77/32",
       );
@@ -144,9 +144,9 @@ describe("a node address outside allowedNetworks", () => {
       ],
     };
     const clusters = { a: A, b: B, c };
-    assert.deepEqual(carriesAddress(hub(clusters), "a", "192.168.1.1/32"), [true]);
-    assert.deepEqual(carriesAddress(hub(clusters), "c", "192.168.1.1/32"), [false, "DuplicateNetwork"]);
-    const held = hub(clusters, {
+    assert.deepEqual(carriesAddress(planInput(clusters), "a", "192.168.1.1/32"), [true]);
+    assert.deepEqual(carriesAddress(planInput(clusters), "c", "192.168.1.1/32"), [false, "DuplicateNetwork"]);
+    const held = planInput(clusters, {
       holderOf: (target, prefix) =>
         target === idOf("b") && prefix === "192.168.1.1/32" ? { mesh: "kilo/mesh", source: "c" } : undefined,
     });
@@ -155,12 +155,12 @@ describe("a node address outside allowedNetworks", () => {
   });
 
   it("is rejected if it is another cluster's endpoint", () => {
-    const input = hub({ a: claiming("203.0.113.21"), b: B, c: C });
+    const input = planInput({ a: claiming("203.0.113.21"), b: B, c: C });
     assert.deepEqual(carriesAddress(input, "a", "203.0.113.21/32"), [false, "EndpointInNetwork"]);
   });
 
   it("is always rejected with strictNetworks", () => {
-    const input = hub({ a: A, b: B }, { strictNetworks: true });
+    const input = planInput({ a: A, b: B }, { strictNetworks: true });
     assert.deepEqual(carriesAddress(input, "a", "192.168.1.1/32"), [false]);
     assert.deepEqual(reasonsOf(planClusters(input).meshes.get("kilo/mesh")?.members[0]?.warnings ?? []), [
       "AddressNotAllowed",
@@ -190,14 +190,17 @@ describe("a duplicate key", () => {
 
   it("stays with an unmanaged Peer, unless the managed Peer already has it", () => {
     const b = { ...B, foreignKeys: new Map([[key(1), "laptop"]]) };
-    assert.deepEqual(gets(hub({ a: A, b }), "a"), [0, "Conflict"]);
+    assert.deepEqual(gets(planInput({ a: A, b }), "a"), [0, "Conflict"]);
     const later = { ...B, sharedKeys: new Map([[key(1), "zoe"]]) };
-    assert.deepEqual(gets(hub({ a: A, b: later }), "a"), [1, "Conflict"]);
+    assert.deepEqual(gets(planInput({ a: A, b: later }), "a"), [1, "Conflict"]);
   });
 
   it("of two source clusters goes to its current holder, or else to the first by name", () => {
     const clusters = { a: A, b: B, c };
-    assert.deepEqual([gets(hub(clusters), "a"), gets(hub(clusters), "c")], [[1], [0, "DuplicateKey"]]);
+    assert.deepEqual(
+      [gets(planInput(clusters), "a"), gets(planInput(clusters), "c")],
+      [[1], [0, "DuplicateKey"]],
+    );
     // `a` already has a Peer in the target with another key. That does not entitle it to this key.
     const holderOf = (_: string, text: string) =>
       text === "10.1.255.1/32"
@@ -205,12 +208,12 @@ describe("a duplicate key", () => {
         : text === key(1)
           ? { mesh: "kilo/mesh", source: "c" }
           : undefined;
-    const held = hub(clusters, { holderOf });
+    const held = planInput(clusters, { holderOf });
     assert.deepEqual([gets(held, "a"), gets(held, "c")], [[0, "DuplicateKey"], [1]]);
   });
 
   it("is rejected if a node of the target has it", () => {
-    assert.deepEqual(gets(hub({ a: A, b: { ...B, nodes: [node({ ...B1, key: key(1) })] } }), "a"), [
+    assert.deepEqual(gets(planInput({ a: A, b: { ...B, nodes: [node({ ...B1, key: key(1) })] } }), "a"), [
       0,
       "DuplicateKey",
     ]);

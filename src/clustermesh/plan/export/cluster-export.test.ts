@@ -11,12 +11,12 @@ import {
   B1,
   type ClusterOptions,
   entry,
-  hub,
   key,
   mesh,
   node,
   pair,
   peersOf,
+  planInput,
   reasonsOf,
 } from "../plan.test-kit.ts";
 import { planClusters } from "../plan.ts";
@@ -42,7 +42,7 @@ describe("a location", () => {
   });
 
   it("keeps its previous leader, with a warning, while the next one has no tunnel address", () => {
-    const input = hub({
+    const input = planInput({
       a: { networks, nodes: [node(leader), node(follower)], stale: new Set(["a1"]) },
       b: B,
     });
@@ -73,7 +73,7 @@ describe("a location", () => {
       ],
     };
     const clusters = { a: { networks, nodes }, b: B };
-    const name = (more: object) => peersOf(pair(hub(clusters, more), "a", "b"))[0]?.name;
+    const name = (more: object) => peersOf(pair(planInput(clusters, more), "a", "b"))[0]?.name;
     assert.equal(name({}), "mesh--a--a2");
     assert.equal(name({ status }), "mesh--a--a3");
   });
@@ -87,8 +87,8 @@ describe("a location", () => {
 
   it("skips all its members while none has a tunnel address", () => {
     const nodes = [node({ ...leader, wireguardIP: "" }), node(follower)];
-    const exported = planClusters(hub({ a: { networks, nodes }, b: B })).meshes.get("kilo/mesh")?.members[0]
-      ?.exported;
+    const exported = planClusters(planInput({ a: { networks, nodes }, b: B })).meshes.get("kilo/mesh")
+      ?.members[0]?.exported;
     assert.deepEqual(reasonsOf(exported?.skipped ?? []), ["NodeNoWireguardIP", "NodeNoWireguardIP"]);
   });
 
@@ -110,7 +110,8 @@ describe("shared networks", () => {
   }));
   const anchorOf = (a: ClusterOptions, anchor?: string) => {
     const status = { clusters: [{ name: "a", registeredPeers: 0, skippedNodes: 0, anchor }] };
-    return planClusters(hub({ a, b: B }, { status })).meshes.get("kilo/mesh")?.members[0]?.exported?.anchor;
+    return planClusters(planInput({ a, b: B }, { status })).meshes.get("kilo/mesh")?.members[0]?.exported
+      ?.anchor;
   };
 
   it("are carried by one Peer, and exclude the pod and tunnel networks", () => {
@@ -147,7 +148,7 @@ describe("shared networks", () => {
   it("are withheld from a target that has addresses in them", () => {
     const b = { ...B, nodes: [node({ ...B1, internal: ["192.168.1.77"] })] };
     const { peers, problems } = pair(
-      hub({ a: { networks: ["10.1.0.0/16", "192.168.1.0/24"], nodes }, b }),
+      planInput({ a: { networks: ["10.1.0.0/16", "192.168.1.0/24"], nodes }, b }),
       "a",
       "b",
     );

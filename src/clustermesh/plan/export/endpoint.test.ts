@@ -3,11 +3,11 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { Family } from "../../../ip/index.ts";
 import { formatEndpoint } from "../../../wireguard/index.ts";
-import { type NodeSketch, node } from "../plan.test-kit.ts";
+import { type NodeOptions, node } from "../plan.test-kit.ts";
 import { endpointsOf, parseEndpointAnnotation, selectEndpoint } from "./endpoint.ts";
 
 function selected(
-  options: Omit<NodeSketch, "name">,
+  options: Omit<NodeOptions, "name">,
   port = 51820,
   families: readonly Family[] = [4, 6],
 ): string | undefined {
@@ -21,7 +21,7 @@ describe("endpoint selection", () => {
   const force = { "force-endpoint": "198.51.100.1:51820" };
   const cases: readonly (readonly [
     name: string,
-    options: Omit<NodeSketch, "name">,
+    options: Omit<NodeOptions, "name">,
     expected: string | undefined,
   ])[] = [
     [
@@ -64,7 +64,7 @@ describe("endpoint selection", () => {
   for (const [name, options, expected] of cases) it(name, () => assert.equal(selected(options), expected));
 
   it("falls back to the endpoint that the agent announces, if it is public", () => {
-    const announced = (options: Omit<NodeSketch, "name">) => {
+    const announced = (options: Omit<NodeOptions, "name">) => {
       const endpoints = endpointsOf(node({ name: "n", ...options }), 51820);
       return typeof endpoints === "string" || endpoints.announced === undefined
         ? undefined

@@ -1,6 +1,6 @@
 /** Determines the WireGuard endpoint at which other clusters reach a node. */
 import { type Address, type Family, isLocal, isPublic, parseAddress } from "../../../ip/index.ts";
-import { ANNOTATIONS, annotationsOf, type NodeObject, quoted, saysNone } from "../../../mesh/index.ts";
+import { ANNOTATIONS, annotationsOf, isNoneValue, type NodeObject, quoted } from "../../../mesh/index.ts";
 import {
   type Endpoint,
   isDnsName,
@@ -42,7 +42,7 @@ export function endpointsOf(node: NodeObject, port: number): NodeEndpoints | str
     const text = annotations[annotation];
     if (text === undefined || text === "") continue;
     // As for the agents, "-" declares that the node has no endpoint.
-    if (annotation === ANNOTATIONS.forceEndpoint && saysNone(text)) return NO_ENDPOINTS;
+    if (annotation === ANNOTATIONS.forceEndpoint && isNoneValue(text)) return NO_ENDPOINTS;
     const explicit = parseEndpointAnnotation(text);
     return explicit === undefined ? `${annotation} ${quoted(text)}` : { explicit, external: {} };
   }

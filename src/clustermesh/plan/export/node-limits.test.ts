@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { A, A1, A2, B, hub, node, pair, peersOf } from "../plan.test-kit.ts";
+import { A, A1, A2, B, node, pair, peersOf, planInput } from "../plan.test-kit.ts";
 import { planClusters } from "../plan.ts";
-import { cutToSize } from "./node-limits.ts";
+import { truncateNode } from "./node-limits.ts";
 
 const entries = Array.from({ length: 1_000_000 }, (_, i) => `"${i}":{"IP":"203.0.113.7","Port":1}`);
 const HUGE = node({ ...A1, annotations: { "discovered-endpoints": `{${entries.join()}}` } });
@@ -13,7 +13,7 @@ const MANY = node({
 
 describe("Node size limits", () => {
   const warningsFor = (...nodes: (typeof HUGE)[]) => {
-    const [a] = planClusters(hub({ a: { ...A, nodes }, b: B })).meshes.get("kilo/mesh")?.members ?? [];
+    const [a] = planClusters(planInput({ a: { ...A, nodes }, b: B })).meshes.get("kilo/mesh")?.members ?? [];
     return a?.warnings.map(({ reason, message }) => `${reason}: ${message}`);
   };
 
@@ -27,13 +27,13 @@ describe("Node size limits", () => {
     assert.deepEqual(warningsFor(MANY), [
       'NodeTooLarge: node "a1": more than 16 addresses of type InternalIP; the rest are ignored',
     ]);
-    const [peer] = peersOf(pair(hub({ a: { ...A, nodes: [MANY] }, b: B }), "a", "b"));
+    const [peer] = peersOf(pair(planInput({ a: { ...A, nodes: [MANY] }, b: B }), "a", "b"));
     assert.equal(peer?.allowedIPs.filter((text) => text.startsWith("172.16.")).length, 16);
   });
 
   it("truncate an oversized Node without losing the warning", () => {
     for (const large of [HUGE, MANY]) {
-      const small = cutToSize(large);
+      const small = truncateNode(large);
       assert.ok(JSON.stringify(small).length < 600_000);
       assert.deepEqual(warningsFor(small), warningsFor(large));
     }
@@ -41,7 +41,7 @@ describe("Node size limits", () => {
 
   it("leave a normal Node unchanged", () => {
     const real = node(A1);
-    assert.equal(cutToSize(real), real);
+    assert.equal(truncateNode(real), real);
     assert.deepEqual(warningsFor(real), []);
   });
 });

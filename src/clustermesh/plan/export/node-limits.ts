@@ -20,7 +20,7 @@ export function addressTexts({ status }: NodeObject, type: AddressType, limit = 
  * Drops the excess of an oversized Node, but keeps just enough of it for `sizeProblems` to report it. A Node
  * within the limits is returned as it is.
  */
-export function /*@rename cutToSize=truncateNode*/ cutToSize(node: NodeObject): NodeObject {
+export function truncateNode(node: NodeObject): NodeObject {
   if (sizeProblems(node).length === 0) return node;
   const annotations = Object.entries(annotationsOf(node)).map(([name, text]) => [name, truncate(text)]);
   const addresses = ADDRESS_TYPES.flatMap((type) => {

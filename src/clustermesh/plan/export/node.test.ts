@@ -3,12 +3,12 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { NodeObject } from "../../../mesh/index.ts";
 import type { ExportSummary } from "../model.ts";
-import { hub, key, type NodeSketch, node, pair, peersOf } from "../plan.test-kit.ts";
+import { key, type NodeOptions, node, pair, peersOf, planInput } from "../plan.test-kit.ts";
 import { planClusters } from "../plan.ts";
 
 const NETWORKS = ["10.244.0.0/16", "10.4.0.0/24"];
 
-const VALID: NodeSketch = {
+const VALID: NodeOptions = {
   name: "node-1",
   key: key(1),
   pods: ["10.244.1.0/24"],
@@ -18,7 +18,7 @@ const VALID: NodeSketch = {
 
 function exportOf(nodes: readonly NodeObject[], strictNetworks = false): ExportSummary {
   const plan = planClusters(
-    hub({ a: { networks: NETWORKS, nodes }, b: { networks: ["10.9.0.0/16"] } }, { strictNetworks }),
+    planInput({ a: { networks: NETWORKS, nodes }, b: { networks: ["10.9.0.0/16"] } }, { strictNetworks }),
   );
   const exported = plan.meshes.get("kilo/mesh")?.members[0]?.exported;
   assert.ok(exported, plan.meshes.get("kilo/mesh")?.blocked?.message);
@@ -32,7 +32,7 @@ function skipped(
 }
 
 describe("a node is exported", () => {
-  const cases: Readonly<Record<string, Partial<NodeSketch>>> = {
+  const cases: Readonly<Record<string, Partial<NodeOptions>>> = {
     "with all annotations": {},
     "with the subnet's prefix length on its tunnel address": { wireguardIP: "10.4.0.1/24" },
     "without an endpoint": { annotations: {} },
@@ -44,7 +44,7 @@ describe("a node is exported", () => {
 });
 
 describe("a node is skipped", () => {
-  const cases: Readonly<Record<string, readonly [Partial<NodeSketch>, reason: string, transient: boolean]>> =
+  const cases: Readonly<Record<string, readonly [Partial<NodeOptions>, reason: string, transient: boolean]>> =
     {
       "without a pod CIDR": [{ pods: [] }, "NodeNoPodCIDR", true],
       "with a pod CIDR outside of the allowed networks": [
@@ -126,7 +126,7 @@ describe("two nodes with one tunnel address", () => {
       b: { networks: ["10.9.0.0/16"] },
     };
     assert.deepEqual(
-      peersOf(pair(hub(clusters), "a", "b")).map(({ name }) => name),
+      peersOf(pair(planInput(clusters), "a", "b")).map(({ name }) => name),
       ["mesh--a--node-2"],
     );
   });
@@ -143,8 +143,9 @@ describe("pod CIDRs and keys", () => {
   it("exports both pod CIDRs, but drops a second one that is outside the allowed networks", () => {
     const carried = (second: string, networks: readonly string[]) => {
       const nodes = [node({ ...VALID, pods: ["10.244.1.0/24", second] })];
-      return peersOf(pair(hub({ a: { networks, nodes }, b: { networks: ["10.9.0.0/16"] } }), "a", "b"))[0]
-        ?.allowedIPs;
+      return peersOf(
+        pair(planInput({ a: { networks, nodes }, b: { networks: ["10.9.0.0/16"] } }), "a", "b"),
+      )[0]?.allowedIPs;
     };
     assert.deepEqual(carried("fd00:1::/64", [...NETWORKS, "fd00::/16"]), [
       "10.244.1.0/24",

@@ -20,7 +20,7 @@ import { type Endpoint, formatEndpoint, type SocketEndpoint } from "../../../wir
 import type { ClusterExport, ExportedSegment } from "../export/cluster-export.ts";
 import { isRoaming, selectEndpoint } from "../export/endpoint.ts";
 import { isEqual, reuseIfEqual } from "../memoize.ts";
-import type { PairPlan, Problem, WantedPeer } from "../model.ts";
+import type { DesiredPeer, PairPlan, Problem } from "../model.ts";
 import type { Member } from "../spec/parse.ts";
 import { type PeerFields, peerName, peerText } from "./manifest.ts";
 
@@ -59,11 +59,11 @@ export interface PeerDraft {
   readonly selected: Endpoint | undefined;
   /** `selected`, or else the endpoint that the node's agent announces. */
   readonly endpoint: Endpoint | undefined;
-  readonly peer: WantedPeer;
+  readonly peer: DesiredPeer;
   /** Why prefixes were dropped. */
   readonly problems: readonly Problem[];
   /** Versions of the Peer with fewer prefixes or another endpoint, so that targets can share them. */
-  readonly variants: Map<string, WantedPeer>;
+  readonly variants: Map<string, DesiredPeer>;
 }
 
 /**
@@ -130,7 +130,7 @@ export function peerVariant(
   { segment, variants }: PeerDraft,
   prefixes: readonly Prefix[],
   endpoint: Endpoint | undefined,
-): WantedPeer | undefined {
+): DesiredPeer | undefined {
   if (prefixes.length === 0) return undefined;
   const key = `${endpoint === undefined ? "" : formatEndpoint(endpoint)} ${prefixes.map(({ text }) => text).join()}`;
   const cached = variants.get(key);
@@ -141,7 +141,7 @@ export function peerVariant(
   return peer;
 }
 
-export function peersByName(peers: readonly WantedPeer[]): PairPlan["peers"] {
+export function peersByName(peers: readonly DesiredPeer[]): PairPlan["peers"] {
   return new Map([...peers].sort((a, b) => compareBytes(a.name, b.name)).map((peer) => [peer.name, peer]));
 }
 
@@ -286,7 +286,7 @@ function buildPeer(
   { node, publicKey, endpoints }: ExportedSegment,
   prefixes: readonly Prefix[],
   endpoint: Endpoint | undefined,
-): WantedPeer {
+): DesiredPeer {
   const { mesh } = member;
   const name = peerName(mesh.name, member.name, node);
   const allowedIPs = prefixes.map(({ text }) => text);

@@ -2,10 +2,10 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { parsePrefix } from "../../../ip/index.ts";
-import type { HeldPeer, WantedPeer } from "../model.ts";
-import { A1, A2, B, hub, key, type NodeSketch, node, pair, summarizePeer } from "../plan.test-kit.ts";
-import { type PeerDiffInput, pairChanges } from "./diff.ts";
-import { allowedIPsOf, peerText, readHeldPeer } from "./manifest.ts";
+import type { DesiredPeer, ObservedPeer } from "../model.ts";
+import { A1, A2, B, key, type NodeOptions, node, pair, planInput, summarizePeer } from "../plan.test-kit.ts";
+import { diffPeers, type PeerDiffInput } from "./diff.ts";
+import { allowedIPsOf, parseObservedPeer, peerText } from "./manifest.ts";
 import { releaseClaimedPrefixes } from "./removal.ts";
 
 const MESH = { name: "mesh", uid: "uid-1" };
@@ -18,7 +18,7 @@ interface PeerOptions {
   readonly owner?: string | undefined;
 }
 
-function desired(name: string, options: PeerOptions = {}): WantedPeer {
+function desired(name: string, options: PeerOptions = {}): DesiredPeer {
   const publicKey = key(options.key ?? name.charCodeAt(0));
   const text = peerText({
     name,
@@ -33,21 +33,21 @@ function desired(name: string, options: PeerOptions = {}): WantedPeer {
   return { name, publicKey, text };
 }
 
-function observed(name: string, options: PeerOptions = {}): HeldPeer {
-  return readHeldPeer(JSON.parse(desired(name, options).text));
+function observed(name: string, options: PeerOptions = {}): ObservedPeer {
+  return parseObservedPeer(JSON.parse(desired(name, options).text));
 }
 
 function changes(
-  desiredPeers: readonly WantedPeer[],
-  observedPeers: readonly HeldPeer[],
+  desiredPeers: readonly DesiredPeer[],
+  observedPeers: readonly ObservedPeer[],
   overrides: Partial<PeerDiffInput> = {},
 ) {
-  return pairChanges({
+  return diffPeers({
     mesh: MESH,
     source: "a",
     adopts: true,
-    wanted: new Map(desiredPeers.map((peer) => [peer.name, peer])),
-    held: observedPeers,
+    desired: new Map(desiredPeers.map((peer) => [peer.name, peer])),
+    observed: observedPeers,
     removeAtOnce: false,
     listedAt: 1000,
     now: 1000,
@@ -55,7 +55,7 @@ function changes(
   });
 }
 
-function names({ apply, remove, heldBack, conflicts }: ReturnType<typeof pairChanges>) {
+function names({ apply, remove, heldBack, conflicts }: ReturnType<typeof diffPeers>) {
   const all = { apply, remove, heldBack };
   const found = Object.entries(all).flatMap(([kind, peers]) =>
     peers.length > 0 ? [[kind, peers.map(({ name }) => name)]] : [],
@@ -204,13 +204,18 @@ describe("the shrink guard", () => {
   });
 
   it("keeps Peers in a mismatched entry's networks indefinitely, and removes those outside them", () => {
-    const deserted = [parsePrefix("10.0.0.0/16")].flatMap((each) => each ?? []);
-    const first = changes([], [observed("x"), observed("y", { ips: ["10.9.1.0/24"] })], { deserted });
-    assert.deepEqual(names(first), { heldBack: ["x"], remove: ["y"] });
-    assert.deepEqual(names(changes([], [observed("x")], { deserted, guard: first.guard, listedAt: 9000 })), {
-      heldBack: ["x"],
+    const mismatchedNetworks = [parsePrefix("10.0.0.0/16")].flatMap((each) => each ?? []);
+    const first = changes([], [observed("x"), observed("y", { ips: ["10.9.1.0/24"] })], {
+      mismatchedNetworks,
     });
-    assert.deepEqual(names(changes([], [observed("x")], { deserted, removeAtOnce: true })), {
+    assert.deepEqual(names(first), { heldBack: ["x"], remove: ["y"] });
+    assert.deepEqual(
+      names(changes([], [observed("x")], { mismatchedNetworks, guard: first.guard, listedAt: 9000 })),
+      {
+        heldBack: ["x"],
+      },
+    );
+    assert.deepEqual(names(changes([], [observed("x")], { mismatchedNetworks, removeAtOnce: true })), {
       remove: ["x"],
     });
   });
@@ -230,7 +235,7 @@ describe("the shrink guard", () => {
       result.apply.map((peer) => summarizePeer(peer).allowedIPs),
       [["10.1.9.1/32"], ["10.1.1.0/24", "10.1.2.0/23"]],
     );
-    const again = readHeldPeer(JSON.parse(result.apply[0]?.text ?? ""));
+    const again = parseObservedPeer(JSON.parse(result.apply[0]?.text ?? ""));
     assert.deepEqual(
       names(
         changes([desired("z", { ips: ["10.1.1.0/24"] })], [again, observed("z", { ips: ["10.1.1.0/24"] })]),
@@ -248,7 +253,7 @@ describe("an observed Peer", () => {
       spec: { presharedKey: "secret", publicKey: spec.publicKey, allowedIPs: ["10.2.0.0/24", "10.1.0.0/24"] },
       metadata: { uid: "1", labels: { extra: "label", ...metadata.labels }, name: "x" },
     };
-    assert.equal(readHeldPeer(stored).text, text);
+    assert.equal(parseObservedPeer(stored).text, text);
   });
 
   it("is parsed from any malformed spec", () => {
@@ -260,7 +265,7 @@ describe("an observed Peer", () => {
       { allowedIPs: 7, endpoint: "x", publicKey: {}, persistentKeepalive: "a" },
       { endpoint: { dnsOrIP: 3 } },
     ]) {
-      assert.equal(readHeldPeer({ metadata: { name: "x" }, spec }).publicKey, undefined);
+      assert.equal(parseObservedPeer({ metadata: { name: "x" }, spec }).publicKey, undefined);
     }
   });
 });
@@ -268,9 +273,9 @@ describe("an observed Peer", () => {
 describe("a Peer whose removal is postponed", () => {
   it("keeps its pod CIDR when an incomplete node list turns the enclosing network into a shared one", () => {
     const networks = ["10.1.1.0/24", "10.1.2.0/23", "10.1.255.0/24"];
-    const peersFor = (...nodeOptions: NodeSketch[]) => {
+    const peersFor = (...nodeOptions: NodeOptions[]) => {
       const nodes = nodeOptions.map((options) => node({ ...options, granularity: "full" }));
-      return pair(hub({ a: { networks, nodes }, b: B }), "a", "b").peers;
+      return pair(planInput({ a: { networks, nodes }, b: B }), "a", "b").peers;
     };
     const whole = peersFor(A1, A2);
     const observed = [...whole.values()].filter(({ name }) => name.endsWith("a2"));

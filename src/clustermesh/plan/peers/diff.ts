@@ -5,40 +5,40 @@
  * or changing one of them removes the key from the device. So a key must never be on two Peers at once.
  */
 import type { Prefix } from "../../../ip/index.ts";
-import type { HeldPeer, MemberPlan, PairPlan, Problem, WantedPeer } from "../model.ts";
+import type { DesiredPeer, MemberPlan, ObservedPeer, PairPlan, Problem } from "../model.ts";
 import { allowedIPsOf } from "./manifest.ts";
 import { applyShrinkGuard, carriesAnyOf, releaseClaimedPrefixes, type ShrinkGuard } from "./removal.ts";
 
-export interface /*@rename PairWish=DesiredPairState*/ PairWish {
-  readonly peers: ReadonlyMap<string, WantedPeer>;
+export interface DesiredPairState {
+  readonly peers: ReadonlyMap<string, DesiredPeer>;
   /** Bypasses the shrink guard, for example because the entry was removed or the removal was confirmed. */
   readonly removeAtOnce: boolean;
   /** See `MemberPlan`. Peers in these networks are kept until the mismatch is corrected. */
-  readonly /*@rename deserted=mismatchedNetworks*/ deserted?: readonly Prefix[] | undefined;
+  readonly mismatchedNetworks?: readonly Prefix[] | undefined;
 }
 
-export function /*@rename wishOf=desiredPairState*/ wishOf(
-  { isConfirmed, deserted: mismatchedNetworks }: MemberPlan,
+export function desiredPairState(
+  { isConfirmed, mismatchedNetworks }: MemberPlan,
   { peers, removeAtOnce }: PairPlan,
-): PairWish {
-  return { peers, removeAtOnce: isConfirmed === true || removeAtOnce === true, deserted: mismatchedNetworks };
+): DesiredPairState {
+  return { peers, removeAtOnce: isConfirmed === true || removeAtOnce === true, mismatchedNetworks };
 }
 
 /** The desired state for orphaned Peers. */
-export const /*@rename NOTHING_AT_ALL=REMOVE_ALL_PEERS*/ NOTHING_AT_ALL: PairWish = {
-    peers: new Map(),
-    removeAtOnce: true,
-  };
+export const REMOVE_ALL_PEERS: DesiredPairState = {
+  peers: new Map(),
+  removeAtOnce: true,
+};
 
-export interface PeerDiffInput extends Omit<PairWish, "peers"> {
+export interface PeerDiffInput extends Omit<DesiredPairState, "peers"> {
   readonly mesh: { readonly name: string; readonly uid: string };
   readonly source: string;
-  readonly /*@rename wanted=desired*/ wanted: ReadonlyMap<string, WantedPeer>;
+  readonly desired: ReadonlyMap<string, DesiredPeer>;
   /**
    * Must include the target's Peers that have this mesh's and source's labels, that have a desired name, or
    * that have the key of a desired Peer that does not exist yet.
    */
-  readonly /*@rename held=observed*/ held: Iterable<HeldPeer>;
+  readonly observed: Iterable<ObservedPeer>;
   /**
    * Whether this mesh owns Peers that have its labels but no owner label, as kilo-clustermesh-operator wrote
    * them. False if they could belong to another mesh of the same name.
@@ -52,29 +52,29 @@ export interface PeerDiffInput extends Omit<PairWish, "peers"> {
   readonly listedAt: number;
 }
 
-export interface /*@rename PairChanges=PeerDiff*/ PairChanges {
+export interface PeerDiff {
   /** In order: a Peer that releases a key or prefix comes before the Peer that takes it over. */
-  readonly apply: readonly WantedPeer[];
+  readonly apply: readonly DesiredPeer[];
   /** To be removed before anything is applied. A Peer that is also in `apply` is recreated. */
-  readonly remove: readonly HeldPeer[];
+  readonly remove: readonly ObservedPeer[];
   /**
    * Peers whose removal is postponed, without the prefixes that desired Peers now claim. Those that lost
    * prefixes are also in `apply`.
    */
-  readonly heldBack: readonly HeldPeer[];
+  readonly heldBack: readonly ObservedPeer[];
   /** Desired Peers that cannot be written, because another owner has their name or key. */
   readonly conflicts: readonly Problem[];
   readonly guard?: ShrinkGuard | undefined;
 }
 
-type PeersByName = ReadonlyMap<string, HeldPeer>;
+type PeersByName = ReadonlyMap<string, ObservedPeer>;
 
 /** Never changes a Peer of another owner. A Peer whose key changed is updated in place. */
-export function /*@rename pairChanges=diffPeers*/ pairChanges(input: PeerDiffInput): PairChanges {
-  const { wanted: desired, deserted: protectedNetworks = [] } = input;
-  const owned = new Map<string, HeldPeer>();
-  const foreign: HeldPeer[] = [];
-  for (const peer of input.held) {
+export function diffPeers(input: PeerDiffInput): PeerDiff {
+  const { desired, mismatchedNetworks: protectedNetworks = [] } = input;
+  const owned = new Map<string, ObservedPeer>();
+  const foreign: ObservedPeer[] = [];
+  for (const peer of input.observed) {
     if (isOwned(peer, input)) owned.set(peer.name, peer);
     else foreign.push(peer);
   }
@@ -91,7 +91,7 @@ export function /*@rename pairChanges=diffPeers*/ pairChanges(input: PeerDiffInp
   }
 
   const keys = new Set([...desired.values()].map(({ publicKey }) => publicKey));
-  const isRenamed = ({ publicKey }: HeldPeer) => publicKey !== undefined && keys.has(publicKey);
+  const isRenamed = ({ publicKey }: ObservedPeer) => publicKey !== undefined && keys.has(publicKey);
   const missing = obsolete.filter((peer) => !isRenamed(peer));
   const protectedPeers = missing.filter((peer) => carriesAnyOf(peer, protectedNetworks));
   const unprotected = missing.filter((peer) => !protectedPeers.includes(peer));
@@ -110,15 +110,15 @@ export function /*@rename pairChanges=diffPeers*/ pairChanges(input: PeerDiffInp
   };
 }
 
-function isOwned({ mesh, source, owner }: HeldPeer, input: PeerDiffInput): boolean {
+function isOwned({ mesh, source, owner }: ObservedPeer, input: PeerDiffInput): boolean {
   const hasLabels = mesh === input.mesh.name && source === input.source;
   return hasLabels && (owner === undefined ? input.adopts : owner === input.mesh.uid);
 }
 
 /** Finds desired Peers whose name or key another owner has, as happens after a mesh or entry is renamed. */
 function findOwnerConflicts(
-  foreign: readonly HeldPeer[],
-  desired: PairWish["peers"],
+  foreign: readonly ObservedPeer[],
+  desired: DesiredPairState["peers"],
   owned: PeersByName,
 ): ReadonlyMap<string, Problem> {
   const conflicts = new Map<string, Problem>();
@@ -135,19 +135,19 @@ function findOwnerConflicts(
   return conflicts;
 }
 
-function describeOwner({ name, mesh, source, owner }: HeldPeer): string {
+function describeOwner({ name, mesh, source, owner }: ObservedPeer): string {
   if (mesh === undefined) return `Peer "${name}" already exists and belongs to no mesh`;
   return `Peer "${name}" belongs to cluster "${source ?? ""}" of mesh "${mesh}" (owner ${owner ?? "unknown"})`;
 }
 
 /** Sorts topologically, so that keys and prefixes are released first. A cycle is cut at its first Peer. */
-function orderWrites(changed: readonly WantedPeer[], owned: PeersByName): readonly WantedPeer[] {
+function orderWrites(changed: readonly DesiredPeer[], owned: PeersByName): readonly DesiredPeer[] {
   if (changed.length < 2) return changed;
   const releasedBy = findReleases(changed, owned);
   if (releasedBy.size === 0) return changed;
-  const ordered: WantedPeer[] = [];
-  const visited = new Set<WantedPeer>();
-  const visit = (peer: WantedPeer | undefined) => {
+  const ordered: DesiredPeer[] = [];
+  const visited = new Set<DesiredPeer>();
+  const visit = (peer: DesiredPeer | undefined) => {
     if (peer === undefined || visited.has(peer)) return;
     visited.add(peer);
     for (const claim of [peer.publicKey, ...allowedIPsOf(peer.text)]) visit(releasedBy.get(claim));
@@ -158,8 +158,8 @@ function orderWrites(changed: readonly WantedPeer[], owned: PeersByName): readon
 }
 
 /** Maps each key and prefix that an update removes from a Peer to that Peer. */
-function findReleases(changed: readonly WantedPeer[], owned: PeersByName): ReadonlyMap<string, WantedPeer> {
-  const releases = new Map<string, WantedPeer>();
+function findReleases(changed: readonly DesiredPeer[], owned: PeersByName): ReadonlyMap<string, DesiredPeer> {
+  const releases = new Map<string, DesiredPeer>();
   for (const peer of changed) {
     const current = owned.get(peer.name);
     if (current === undefined) continue;
@@ -173,8 +173,8 @@ function findReleases(changed: readonly WantedPeer[], owned: PeersByName): Reado
 }
 
 /** Finds the Peers to remove first because keys move in a cycle, as when two machines swap their names. */
-function breakKeyCycles(ordered: readonly WantedPeer[], owned: PeersByName): readonly HeldPeer[] {
-  const holders = new Map<string, HeldPeer>();
+function breakKeyCycles(ordered: readonly DesiredPeer[], owned: PeersByName): readonly ObservedPeer[] {
+  const holders = new Map<string, ObservedPeer>();
   for (const { name } of ordered) {
     const peer = owned.get(name);
     if (peer?.publicKey !== undefined) holders.set(peer.publicKey, peer);

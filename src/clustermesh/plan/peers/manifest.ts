@@ -5,7 +5,7 @@
 import { createHash } from "node:crypto";
 import { parsePublicKey } from "../../../wireguard/index.ts";
 import { CLUSTER_MESH_GROUP, CLUSTER_MESH_VERSION, PEER_LABELS } from "../../api/names.ts";
-import type { HeldPeer } from "../model.ts";
+import type { ObservedPeer } from "../model.ts";
 
 /** The Kubernetes limit for object names. */
 const MAX_NAME_LENGTH = 253;
@@ -112,19 +112,17 @@ export interface RawPeer {
   readonly spec?: unknown;
 }
 
-export function /*@rename readHeldPeer=parseObservedPeer*/ readHeldPeer(raw: RawPeer): HeldPeer {
+export function parseObservedPeer(raw: RawPeer): ObservedPeer {
   const fields = managedFields(raw);
   const { name, mesh, source, owner } = fields;
   return { name, publicKey: parsePublicKey(fields.publicKey), mesh, source, owner, text: peerText(fields) };
 }
 
 /** Returns a Peer parser that yields one object for equal Peers. Share it between clusters to save memory. */
-export function /*@rename createHeldPeerReader=createPeerInterner*/ createHeldPeerReader(): (
-  raw: RawPeer,
-) => HeldPeer {
-  const interned = new Map<string, HeldPeer>();
+export function createPeerInterner(): (raw: RawPeer) => ObservedPeer {
+  const interned = new Map<string, ObservedPeer>();
   return (raw) => {
-    const peer = readHeldPeer(raw);
+    const peer = parseObservedPeer(raw);
     const existing = interned.get(peer.text);
     if (existing !== undefined) return existing;
     if (interned.size >= MAX_INTERNED_PEERS) interned.clear();

@@ -3,7 +3,7 @@ import { ACCEPT_CONFIG_MAP, quoted } from "../../../mesh/index.ts";
 import { formatEndpoint, type SocketEndpoint } from "../../../wireguard/index.ts";
 import { type Contest, PeerFilter, type Target } from "../conflicts/peer-filter.ts";
 import { isRoaming } from "../export/endpoint.ts";
-import type { MeshId, PairPlan, Problem, WantedPeer } from "../model.ts";
+import type { DesiredPeer, MeshId, PairPlan, Problem } from "../model.ts";
 import type { Member } from "../spec/parse.ts";
 import {
   type Baseline,
@@ -44,7 +44,7 @@ export function planPair(
   if (hasSamePeers && filter.problems.length + acceptErrors.length === 0) return baseline.plan;
 
   // Rejecting every current node is not enough: an incomplete Node list may contain only unaccepted nodes.
-  const isUnlisted = peers.length === 0 && target.summary.accepts?.lists(source.name) === false;
+  const isUnlisted = peers.length === 0 && target.summary.accepts?.hasList(source.name) === false;
   const unreachable = filter.problems.filter(({ reason }) => reason === "NodeNoEndpoint").length;
   return {
     peers: peersByName(peers),
@@ -66,7 +66,7 @@ export function planCededPair({ member, drafts }: Baseline, target: Member, writ
 }
 
 function acceptListErrors(source: Member, { summary, member }: Target): Problem[] {
-  return (summary.accepts?.unreadable(source.name) ?? []).map((text) => ({
+  return (summary.accepts?.invalidEntries(source.name) ?? []).map((text) => ({
     reason: "AcceptInvalid",
     message: `${ACCEPT_CONFIG_MAP} of cluster "${member.name}", key "${source.name}": ignoring invalid CIDR ${quoted(text)}`,
   }));
@@ -78,7 +78,7 @@ function adaptPeer(
   baseline: Baseline,
   target: Target,
   filter: PeerFilter,
-): WantedPeer | undefined {
+): DesiredPeer | undefined {
   const { segment } = draft;
   if (filter.rejectsPeer(segment)) return undefined;
   const prefixes = draft.prefixes.filter((prefix) => !filter.rejectsPrefix(segment, prefix));

@@ -7,7 +7,7 @@ import {
   parsePrefix,
 } from "../../../ip/index.ts";
 import type { ClusterMeshObject } from "../../api/types.ts";
-import type { HeldPeer, MeshPlan, WantedPeer } from "../model.ts";
+import type { DesiredPeer, MeshPlan, ObservedPeer } from "../model.ts";
 import { allowedIPsOf, withAllowedIPs } from "./manifest.ts";
 
 /** Longer than an agent restart, a relist or a mistaken annotation usually lasts. */
@@ -23,8 +23,8 @@ export interface ShrinkGuard {
 }
 
 interface GuardDecision {
-  readonly removable: readonly HeldPeer[];
-  readonly postponed: readonly HeldPeer[];
+  readonly removable: readonly ObservedPeer[];
+  readonly postponed: readonly ObservedPeer[];
   readonly guard?: ShrinkGuard | undefined;
 }
 
@@ -34,13 +34,13 @@ interface GuardDecision {
  * @param total The number of the pair's existing Peers, including the obsolete ones.
  */
 export function applyShrinkGuard(
-  obsolete: readonly HeldPeer[],
+  obsolete: readonly ObservedPeer[],
   total: number,
   state: { readonly guard?: ShrinkGuard | undefined; readonly now: number; readonly listedAt: number },
 ): GuardDecision {
   const { guard, now, listedAt } = state;
   const hasElapsed = guard !== undefined && listedAt - guard.firstSeenAt >= CONFIRMATION_DELAY_SECONDS;
-  const isGuarded = ({ name }: HeldPeer) => guard?.names.has(name) === true;
+  const isGuarded = ({ name }: ObservedPeer) => guard?.names.has(name) === true;
   const confirmed = hasElapsed ? obsolete.filter(isGuarded) : [];
   const unconfirmed = hasElapsed ? obsolete.filter((peer) => !isGuarded(peer)) : obsolete;
   if (!isMassRemoval(unconfirmed.length, total - confirmed.length)) {
@@ -62,9 +62,9 @@ function isMassRemoval(count: number, total: number): boolean {
 }
 
 interface TrimmedPeer {
-  readonly before: HeldPeer;
+  readonly before: ObservedPeer;
   /** Undefined if no prefix is left. */
-  readonly after: (HeldPeer & WantedPeer) | undefined;
+  readonly after: (ObservedPeer & DesiredPeer) | undefined;
   readonly isChanged: boolean;
 }
 
@@ -77,8 +77,8 @@ interface TrimmedPeer {
  * @param owner The mesh's UID, which is set on the Peers that change.
  */
 export function releaseClaimedPrefixes(
-  postponed: readonly HeldPeer[],
-  desired: ReadonlyMap<string, WantedPeer>,
+  postponed: readonly ObservedPeer[],
+  desired: ReadonlyMap<string, DesiredPeer>,
   owner: string,
 ): TrimmedPeer[] {
   if (postponed.length === 0) return [];
@@ -107,7 +107,7 @@ export function releaseClaimedPrefixes(
 /** The Peers of one mesh and source in one cluster. */
 interface SourcePeers {
   readonly source: string | undefined;
-  readonly peers: readonly HeldPeer[];
+  readonly peers: readonly ObservedPeer[];
 }
 
 /**
@@ -120,14 +120,14 @@ interface SourcePeers {
  * The check's `target` is the entry name of the cluster that contains the Peers. Pass undefined if it has no
  * entry or the mesh is being deleted.
  */
-export function /*@rename strayFinder=createOrphanCheck*/ strayFinder(
+export function createOrphanCheck(
   { spec }: ClusterMeshObject,
   plan: MeshPlan | undefined,
 ): (group: SourcePeers, target: string | undefined) => boolean {
   const entries = spec?.clusters ?? [];
   const names = new Set(entries.map(({ name }) => name));
   const available = (plan?.members ?? []).filter(
-    (member) => member.exported && member.deserted === undefined,
+    (member) => member.exported && member.mismatchedNetworks === undefined,
   );
   const unavailableNetworks = entries
     .filter((entry) => available.every(({ name }) => name !== entry.name))
@@ -140,7 +140,7 @@ export function /*@rename strayFinder=createOrphanCheck*/ strayFinder(
 }
 
 /** Whether one of the Peer's allowed IPs is inside one of the networks. */
-export function carriesAnyOf(peer: HeldPeer, networks: readonly Prefix[]): boolean {
+export function carriesAnyOf(peer: ObservedPeer, networks: readonly Prefix[]): boolean {
   if (networks.length === 0) return false;
   return prefixesOf(peer).some((prefix) => networks.some((network) => containsPrefix(network, prefix)));
 }

@@ -1,7 +1,7 @@
 /** Nodes without a configured endpoint, such as those behind NAT or an IPv6 firewall. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { A, A1, B, B1, hub, key, node, pair, peersOf, reasonsOf } from "../plan.test-kit.ts";
+import { A, A1, B, B1, key, node, pair, peersOf, planInput, reasonsOf } from "../plan.test-kit.ts";
 
 const AT_HOME = node({
   name: "h",
@@ -12,7 +12,7 @@ const AT_HOME = node({
 
 describe("a roaming node", () => {
   it("does not have its public address routed through the tunnel", () => {
-    const input = hub({
+    const input = planInput({
       home: { networks: ["10.244.0.0/16", "10.4.0.0/16"], nodes: [AT_HOME] },
       other: { networks: ["10.5.0.0/16"] },
     });
@@ -43,7 +43,7 @@ describe("a roaming node", () => {
     });
     const discovered = JSON.stringify({ [key(2)]: { IP: "203.0.113.2", Port: 1024, Zone: "" } });
     const listener = node({ ...B1, annotations: { "discovered-endpoints": discovered } });
-    const input = hub({ a: { ...A, nodes: [gateway, behind] }, b: { ...B, nodes: [listener] } });
+    const input = planInput({ a: { ...A, nodes: [gateway, behind] }, b: { ...B, nodes: [listener] } });
     const [first, second] = peersOf(pair(input, "a", "b"));
     assert.ok(first?.allowedIPs.includes("203.0.113.2/32"));
     assert.equal(second?.endpoint, undefined);
@@ -57,7 +57,7 @@ describe("a roaming node", () => {
       pods: ["10.5.1.0/24"],
       annotations: { "discovered-endpoints": discovered },
     });
-    const input = hub({
+    const input = planInput({
       home: { networks: ["10.244.0.0/16", "10.4.0.0/16"], nodes: [AT_HOME] },
       other: { networks: ["10.5.0.0/16"], nodes: [listener] },
     });
@@ -73,13 +73,13 @@ describe("two clusters whose nodes have no ExternalIP", () => {
   it("connect through the public addresses that their agents announce, outside the tunnel", () => {
     const a = { ...A, nodes: [without({ ...A1, internal: ["203.0.113.1"] }, "203.0.113.1:51820")] };
     const b = { ...B, nodes: [without(B1, "192.168.2.1:51820")] };
-    const plan = pair(hub({ a, b }), "a", "b");
+    const plan = pair(planInput({ a, b }), "a", "b");
     const [peer] = peersOf(plan);
     assert.equal(peer?.endpoint, "203.0.113.1:51820");
     assert.equal(peer?.keepalive, 25, "the node may be behind a firewall");
     assert.equal(peer?.allowedIPs.includes("203.0.113.1/32"), false);
     assert.deepEqual(
-      [plan.hasNoEndpoints, pair(hub({ a, b }), "b", "a").hasNoEndpoints],
+      [plan.hasNoEndpoints, pair(planInput({ a, b }), "b", "a").hasNoEndpoints],
       [undefined, undefined],
     );
   });
@@ -89,7 +89,7 @@ describe("two clusters whose nodes have no ExternalIP", () => {
     const endpointAfter = (IP: string) => {
       const listener = node({ ...B1, external: [], annotations: { "discovered-endpoints": discovered(IP) } });
       const a = { ...A, nodes: [without(A1, "203.0.113.1:51820")] };
-      return peersOf(pair(hub({ a, b: { ...B, nodes: [listener] } }), "a", "b"))[0]?.endpoint;
+      return peersOf(pair(planInput({ a, b: { ...B, nodes: [listener] } }), "a", "b"))[0]?.endpoint;
     };
     assert.equal(endpointAfter("203.0.113.1"), "203.0.113.1:51820");
     assert.equal(endpointAfter("198.51.100.7"), "198.51.100.7:51820");
@@ -99,7 +99,7 @@ describe("two clusters whose nodes have no ExternalIP", () => {
     const a = { ...A, nodes: [without(A1, "192.168.1.1:51820")] };
     const b = { ...B, nodes: [without(B1, "192.168.2.1:51820")] };
     for (const [source, target] of [["a", "b"] as const, ["b", "a"] as const]) {
-      const plan = pair(hub({ a, b }), source, target);
+      const plan = pair(planInput({ a, b }), source, target);
       assert.deepEqual(
         [plan.peers.size, plan.hasNoEndpoints, ...reasonsOf(plan.problems)],
         [1, true, "NodeNoEndpoint"],

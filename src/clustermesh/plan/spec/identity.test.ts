@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { parsePrefix } from "../../../ip/index.ts";
 import { entry, node } from "../plan.test-kit.ts";
-import { canBe, isIdentityMismatch } from "./identity.ts";
+import { isIdentityMismatch, mayMatchEntry } from "./identity.ts";
 
 describe("matching a cluster to an entry", () => {
   const clusterEntry = entry("a", ["10.1.0.0/16", "fd00:1::/48"]);
@@ -19,7 +19,7 @@ describe("matching a cluster to an entry", () => {
   for (const [what, [pods, expected]] of Object.entries(cases)) {
     it(what, () => {
       const nodes = pods.map((texts, i) => node({ name: `n${i}`, pods: texts }));
-      assert.equal(canBe(clusterEntry, nodes), expected);
+      assert.equal(mayMatchEntry(clusterEntry, nodes), expected);
     });
   }
 

@@ -24,10 +24,7 @@ export function namespaceOf({ namespace }: ClusterMeshObject["metadata"]): strin
  * clusters are disjoint, so pod CIDRs identify a cluster without contacting the others. Nodes that have no
  * pod CIDR yet match any entry.
  */
-export function /*@rename canBe=mayMatchEntry*/ canBe(
-  entry: ClusterEntry,
-  nodes: readonly NodeObject[],
-): boolean {
+export function mayMatchEntry(entry: ClusterEntry, nodes: readonly NodeObject[]): boolean {
   const networks = entry.allowedNetworks.flatMap((text) => parsePrefix(text) ?? []);
   return !isIdentityMismatch(networks, nodes) || nodes.every((node) => podCIDRsOf(node).length === 0);
 }

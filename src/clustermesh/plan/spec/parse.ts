@@ -96,15 +96,13 @@ export function parseMesh(object: ClusterMeshObject, previous?: ParsedMesh): Par
     recordedRoles: new Map(
       recorded.map(({ name, anchor, leaders }) => [name, { anchor, leaders: leaders ?? [] }]),
     ),
-    confirmed: confirmedNames(object),
+    confirmed: confirmedRemovals(object),
   };
   return reuseIfEqual(parsed, previous);
 }
 
 /** The entry names in the `CONFIRM_REMOVAL` annotation. */
-export function /*@rename confirmedNames=confirmedRemovals*/ confirmedNames({
-  metadata,
-}: ClusterMeshObject): string[] {
+export function confirmedRemovals({ metadata }: ClusterMeshObject): string[] {
   const names = (metadata.annotations?.[CONFIRM_REMOVAL] ?? "").split(",").map((name) => name.trim());
   return names.filter((name) => name !== "");
 }

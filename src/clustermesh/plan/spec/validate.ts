@@ -1,7 +1,7 @@
 /** Validates a ClusterMesh. This repeats the CRD's rules, because an older CRD may be installed. */
 import { isLocal, parsePrefix } from "../../../ip/index.ts";
 import { quoted } from "../../../mesh/index.ts";
-import { type ClusterEntry, type ClusterMeshObject, MOST_CLUSTERS, MOST_NETWORKS } from "../../api/types.ts";
+import { type ClusterEntry, type ClusterMeshObject, MAX_CLUSTERS, MAX_NETWORKS } from "../../api/types.ts";
 import type { ClusterId } from "../model.ts";
 import { clusterIdOf, namespaceOf } from "./identity.ts";
 
@@ -26,8 +26,8 @@ export function validateMesh(mesh: ClusterMeshObject): SpecError[] {
     add("metadata.name", `the mesh name has more than ${MAX_LABEL_LENGTH} characters, the limit for a label`);
   }
   if (entries.length < 2) add(CLUSTERS_FIELD, `a mesh needs at least 2 clusters (${entries.length})`);
-  if (entries.length > MOST_CLUSTERS) {
-    add(CLUSTERS_FIELD, `a mesh has at most ${MOST_CLUSTERS} clusters (${entries.length})`);
+  if (entries.length > MAX_CLUSTERS) {
+    add(CLUSTERS_FIELD, `a mesh has at most ${MAX_CLUSTERS} clusters (${entries.length})`);
     return errors;
   }
   for (const message of duplicateNames(entries)) add(CLUSTERS_FIELD, message);
@@ -72,10 +72,10 @@ function validateEntry(entry: ClusterEntry, index: number): SpecError[] {
   if (!ENTRY_NAME.test(entry.name)) add(".name", "the name must be a DNS label (a-z, 0-9 and -)");
   if (!hasKubeconfigOrIsLocal(entry)) add("", "it is not local but has no kubeconfigSecretRef");
   if (allowedNetworks.length === 0) add(".allowedNetworks", "it has no allowedNetworks");
-  if (allowedNetworks.length > MOST_NETWORKS) {
-    add(".allowedNetworks", `it has more than ${MOST_NETWORKS} allowedNetworks (${allowedNetworks.length})`);
+  if (allowedNetworks.length > MAX_NETWORKS) {
+    add(".allowedNetworks", `it has more than ${MAX_NETWORKS} allowedNetworks (${allowedNetworks.length})`);
   }
-  for (const [i, text] of allowedNetworks.slice(0, MOST_NETWORKS).entries()) {
+  for (const [i, text] of allowedNetworks.slice(0, MAX_NETWORKS).entries()) {
     add(`.allowedNetworks[${i}]`, networkError(text));
   }
   if (wireguardCIDR !== undefined) add(".wireguardCIDR", networkError(wireguardCIDR));

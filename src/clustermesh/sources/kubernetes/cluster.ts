@@ -1,11 +1,11 @@
 import type { ClusterConfig, KubeClient, ReflectorStatus } from "../../../kube/index.ts";
 import { errorMessage } from "../../../runtime/index.ts";
 import type { ClusterId, Problem } from "../../plan/index.ts";
-import type { ClusterSight } from "../../status/index.ts";
+import type { ClusterConnectionStatus } from "../../status/index.ts";
 import type { PeerSink } from "../../sync/sink.ts";
 import type { ClusterSource } from "../source.ts";
 import { type ClusterListener, Connection } from "./connection.ts";
-import { type CredentialLifetime, credentialLife } from "./credentials.ts";
+import { type CredentialLifetime, credentialLifetime } from "./credentials.ts";
 import type { ClusterDependencies } from "./dependencies.ts";
 import { type KubeconfigState, type SecretKey, SecretWatch } from "./secret-watch.ts";
 import { TokenRenewer } from "./token-renewer.ts";
@@ -60,17 +60,17 @@ export class KubernetesCluster {
     return this.#connection?.sink;
   }
 
-  get status(): ClusterSight {
+  get status(): ClusterConnectionStatus {
     const nodes = this.#connection?.source.reflector;
-    const lastContact = nodes?.heardAt;
+    const lastContact = nodes?.lastContactAt;
     return {
       live: this.#kubeconfigProblem === undefined && nodes?.live === true,
-      heardAt: lastContact === undefined ? undefined : Math.floor(lastContact / 1000),
+      lastContactAt: lastContact === undefined ? undefined : Math.floor(lastContact / 1000),
       error:
         this.#kubeconfigProblem ??
         unreachable(nodes?.lastError ?? this.#connection?.sink.reflector.lastError),
-      credentialSince: this.#lifetime.issuedAt,
-      credentialEndsAt: this.#lifetime.endsAt,
+      credentialIssuedAt: this.#lifetime.issuedAt,
+      credentialExpiresAt: this.#lifetime.expiresAt,
     };
   }
 
@@ -96,7 +96,7 @@ export class KubernetesCluster {
   #onKubeconfig({ config, kubeconfig, problem }: KubeconfigState): void {
     this.#kubeconfigProblem = problem;
     // The hub's own credential has no Secret. Its issuer rotates it, and the client rereads it.
-    this.#lifetime = config !== undefined && kubeconfig !== undefined ? credentialLife(config) : {};
+    this.#lifetime = config !== undefined && kubeconfig !== undefined ? credentialLifetime(config) : {};
     this.#renewer?.update(kubeconfig, this.#lifetime);
     if (config !== undefined) this.#lastConfig = config;
     if (config !== undefined && this.#connection?.hasSameServer(config) !== true) this.#reconnect(config);

@@ -1,5 +1,5 @@
 import type { ClusterConfig, Credentials, KubeClient, ReflectorStatus } from "../../../kube/index.ts";
-import type { ClusterId, HeldPeer } from "../../plan/index.ts";
+import type { ClusterId, ObservedPeer } from "../../plan/index.ts";
 import type { PeerSink } from "../../sync/sink.ts";
 import type { ClusterDependencies } from "./dependencies.ts";
 import { IdentityCheck } from "./identity-check.ts";
@@ -11,7 +11,7 @@ export interface ClusterListener {
   /** Called when the planner's input or the connection status may have changed. */
   readonly onChange: () => void;
   /** Called with the Peers that changed, or with undefined if all must be compared again. */
-  readonly onPeers: (sink: PeerSink, peers: readonly HeldPeer[] | undefined) => void;
+  readonly onPeers: (sink: PeerSink, peers: readonly ObservedPeer[] | undefined) => void;
 }
 
 export interface ConnectionOptions extends ClusterListener {

@@ -1,23 +1,23 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { type IssuedToken, parseClusterConfig, type TokenOptions } from "../../../kube/index.ts";
-import { type ClusterSight, credentialProblems } from "../../status/index.ts";
+import { type ClusterConnectionStatus, credentialProblems } from "../../status/index.ts";
 import {
   type AccountAccess,
   accountKubeconfig,
-  credentialLife,
+  credentialLifetime,
   renewCredential,
   TOKEN_SECONDS,
 } from "./credentials.ts";
 
 describe("a client certificate", () => {
   it("triggers the expiry warning only in the last quarter of a one-day lifetime", () => {
-    const lifetime = credentialLife({ credentials: () => ({ certificate: ONE_DAY_CERTIFICATE }) });
+    const lifetime = credentialLifetime({ credentials: () => ({ certificate: ONE_DAY_CERTIFICATE }) });
     const at = (hour: string) => {
-      const status: ClusterSight = {
+      const status: ClusterConnectionStatus = {
         live: true,
-        credentialSince: lifetime.issuedAt,
-        credentialEndsAt: lifetime.endsAt,
+        credentialIssuedAt: lifetime.issuedAt,
+        credentialExpiresAt: lifetime.expiresAt,
       };
       return credentialProblems(status, Date.parse(`2020-01-01T${hour}Z`) / 1_000).length;
     };
@@ -61,7 +61,7 @@ describe("a service account token", () => {
 
   it("is due earlier if the server grants a shorter lifetime than requested", async () => {
     const cluster = new FakeCluster();
-    cluster.endsAt = 900;
+    cluster.expiresAt = 900;
     const kubeconfig = kubeconfigWith(tokenOf({ iat: 0, exp: 600 }));
     const { dueAt } = await renewCredential({ client: cluster, kubeconfig, now: 300 });
     assert.equal(dueAt, 600);
@@ -100,11 +100,14 @@ describe("a service account token", () => {
   });
 
   it("yields its expiry, while opaque tokens and invalid certificates yield none", () => {
-    const expiryOf = (token: string) => credentialLife({ credentials: () => ({ token }) }).endsAt;
+    const expiryOf = (token: string) => credentialLifetime({ credentials: () => ({ token }) }).expiresAt;
     assert.equal(expiryOf(tokenOf({ iat: 0, exp: 9, sub: "user" })), 9);
     assert.equal(expiryOf("opaque"), undefined);
-    assert.equal(credentialLife({ credentials: () => ({ certificate: "nonsense" }) }).endsAt, undefined);
-    assert.equal(credentialLife({ credentials: () => ({}) }).endsAt, undefined);
+    assert.equal(
+      credentialLifetime({ credentials: () => ({ certificate: "nonsense" }) }).expiresAt,
+      undefined,
+    );
+    assert.equal(credentialLifetime({ credentials: () => ({}) }).expiresAt, undefined);
   });
 
   it("is written to a kubeconfig with everything that a client needs", () => {
@@ -137,12 +140,12 @@ function tokenOf(claims: Readonly<Record<string, unknown>>): string {
 class FakeCluster {
   readonly requests: unknown[] = [];
   /** The expiry of the tokens that it issues. */
-  endsAt = 5 * DAY;
+  expiresAt = 5 * DAY;
   refuses = false;
 
   async requestToken(account: string, { namespace, seconds }: TokenOptions): Promise<IssuedToken> {
     if (this.refuses) throw new Error("refused");
     this.requests.push([account, namespace, seconds]);
-    return { token: "renewed", endsAt: this.endsAt };
+    return { token: "renewed", expiresAt: this.expiresAt };
   }
 }

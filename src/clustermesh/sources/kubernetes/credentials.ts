@@ -47,15 +47,13 @@ export function accountKubeconfig(access: AccountAccess): string {
 /** Times are Unix seconds, and undefined if the credential does not state them. */
 export interface CredentialLifetime {
   readonly issuedAt?: number | undefined;
-  readonly /*@rename endsAt=expiresAt*/ endsAt?: number | undefined;
+  readonly expiresAt?: number | undefined;
   /** Set for a renewable credential: a service account token with an issue time and an expiry. */
   readonly account?: { readonly namespace: string; readonly name: string } | undefined;
 }
 
 /** Reads the lifetime of the token, or else of the client certificate. Signatures are not verified. */
-export function /*@rename credentialLife=credentialLifetime*/ credentialLife(
-  config: Pick<ClusterConfig, "credentials">,
-): CredentialLifetime {
+export function credentialLifetime(config: Pick<ClusterConfig, "credentials">): CredentialLifetime {
   const { token, certificate } = config.credentials();
   if (token !== undefined && token !== "") return tokenLifetime(token);
   return certificate === undefined ? {} : certificateLifetime(certificate);
@@ -68,7 +66,7 @@ function tokenLifetime(token: string): CredentialLifetime {
   const [, namespace, name] = /^system:serviceaccount:([^:]+):([^:]+)$/.exec(String(sub)) ?? [];
   const issuedAt = typeof iat === "number" ? iat : undefined;
   const isRenewable = namespace !== undefined && name !== undefined && issuedAt !== undefined;
-  return { issuedAt, endsAt: exp, account: isRenewable ? { namespace, name } : undefined };
+  return { issuedAt, expiresAt: exp, account: isRenewable ? { namespace, name } : undefined };
 }
 
 function claimsOf(token: string): Mapping {
@@ -82,7 +80,7 @@ function claimsOf(token: string): Mapping {
 function certificateLifetime(pem: string): CredentialLifetime {
   try {
     const { validFrom, validTo } = new X509Certificate(pem);
-    return { issuedAt: Date.parse(validFrom) / 1_000, endsAt: Date.parse(validTo) / 1_000 };
+    return { issuedAt: Date.parse(validFrom) / 1_000, expiresAt: Date.parse(validTo) / 1_000 };
   } catch {
     return {};
   }
@@ -114,14 +112,14 @@ export interface Renewal {
  */
 export async function renewCredential(input: RenewalInput): Promise<Renewal> {
   const { client, kubeconfig, now, assertCanStore, signal } = input;
-  const lifetime = credentialLife(parseClusterConfig(kubeconfig, "kubeconfig"));
+  const lifetime = credentialLifetime(parseClusterConfig(kubeconfig, "kubeconfig"));
   const dueAt = renewalDueAt(lifetime);
   if (lifetime.account === undefined || dueAt === undefined || now < dueAt) {
-    return { expiresAt: lifetime.endsAt, dueAt };
+    return { expiresAt: lifetime.expiresAt, dueAt };
   }
   await assertCanStore?.();
   const { namespace, name } = lifetime.account;
-  const { token, endsAt: expiresAt } = await client.requestToken(name, {
+  const { token, expiresAt } = await client.requestToken(name, {
     namespace,
     seconds: TOKEN_SECONDS,
     signal,
@@ -133,11 +131,7 @@ export async function renewCredential(input: RenewalInput): Promise<Renewal> {
 }
 
 /** The middle of the lifetime in Unix seconds, or undefined if the credential cannot be renewed. */
-export function renewalDueAt({
-  account,
-  issuedAt,
-  endsAt: expiresAt,
-}: CredentialLifetime): number | undefined {
+export function renewalDueAt({ account, issuedAt, expiresAt }: CredentialLifetime): number | undefined {
   const isRenewable = account !== undefined && issuedAt !== undefined && expiresAt !== undefined;
   return isRenewable ? (issuedAt + expiresAt) / 2 : undefined;
 }

@@ -1,7 +1,7 @@
 import type { ClusterConfig, KubeClient } from "../../../kube/index.ts";
 import type { Clock } from "../../../runtime/index.ts";
 import type { Logger } from "../../../telemetry/index.ts";
-import type { ClusterId, HeldPeer, RawPeer } from "../../plan/index.ts";
+import type { ClusterId, ObservedPeer, RawPeer } from "../../plan/index.ts";
 
 /** What the connections to all clusters share. Tests replace parts of it. */
 export interface ClusterDependencies {
@@ -17,7 +17,7 @@ export interface ClusterDependencies {
   readonly log: Logger;
   readonly metrics: RequestMetrics;
   /** Parses and interns a Peer, so that equal Peers in different clusters are one object. */
-  readonly readPeer: (raw: RawPeer) => HeldPeer;
+  readonly readPeer: (raw: RawPeer) => ObservedPeer;
 }
 
 export interface RequestMetrics {

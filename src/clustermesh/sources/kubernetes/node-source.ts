@@ -13,12 +13,12 @@ import {
   AGENT_ANNOTATION,
   ANNOTATIONS,
   agentAnnotation,
-  hasOurAgent,
   lastSeenOf,
   type NodeObject,
+  runsKilomesh,
 } from "../../../mesh/index.ts";
 import type { Clock } from "../../../runtime/index.ts";
-import { cutToSize } from "../../plan/index.ts";
+import { truncateNode } from "../../plan/index.ts";
 import type { ClusterSource, SourceSnapshot } from "../source.ts";
 import type { ClusterDependencies } from "./dependencies.ts";
 import type { ServerAddress } from "./server-address.ts";
@@ -118,7 +118,7 @@ export class NodeSource implements ClusterSource {
   }
 
   #project(raw: RawObject): NodeObject {
-    const node = cutToSize(projectWithoutTopology(raw));
+    const node = truncateNode(projectWithoutTopology(raw));
     const checkIn = { name: raw.metadata.name, lastSeen: lastSeenOf(node) };
     this.#liveness.record(checkIn, this.#clock.elapsed(), this.#clock.now());
     const labels = Object.entries(raw.metadata.labels ?? {}).filter(([name]) =>
@@ -141,6 +141,6 @@ function withoutCheckInTimes(node: NodeObject): Record<string, string> {
   } = node.metadata.annotations ?? {};
   if (lastSeen === undefined) return rest;
   const version = agent?.split(" ")[0] ?? "";
-  const ours = hasOurAgent(node) ? { [AGENT_ANNOTATION]: agentAnnotation(version, PLACEHOLDER_TIME) } : {};
+  const ours = runsKilomesh(node) ? { [AGENT_ANNOTATION]: agentAnnotation(version, PLACEHOLDER_TIME) } : {};
   return { ...rest, ...ours, [ANNOTATIONS.lastSeen]: String(PLACEHOLDER_TIME) };
 }

@@ -4,7 +4,7 @@ import { describe, it } from "node:test";
 import { createFakeListWatch } from "../../../kube/cache/fake-list-watch.test-kit.ts";
 import type { RawObject } from "../../../kube/index.ts";
 import { systemClock } from "../../../runtime/index.ts";
-import { readHeldPeer } from "../../plan/index.ts";
+import { parseObservedPeer } from "../../plan/index.ts";
 import { PeerCache } from "./peer-cache.ts";
 
 describe("PeerCache", () => {
@@ -14,9 +14,9 @@ describe("PeerCache", () => {
     await cache.write("x", async () => {
       watch.send("ADDED", ours, "2");
       watch.send("MODIFIED", theirs, "3");
-      return readHeldPeer(ours);
+      return parseObservedPeer(ours);
     });
-    assert.equal(cache.get("x")?.text, readHeldPeer(theirs).text);
+    assert.equal(cache.get("x")?.text, parseObservedPeer(theirs).text);
     await cache.reflector.stop();
   });
 
@@ -24,7 +24,7 @@ describe("PeerCache", () => {
     const { cache, watch, changes } = setUp();
     const [first, second] = [peer("10.1.0.0/24", "first"), peer("10.1.0.0/24", "second")];
     for (const [index, object] of [first, first, second].entries()) {
-      await cache.write("x", async () => readHeldPeer(object));
+      await cache.write("x", async () => parseObservedPeer(object));
       watch.send(index === 0 ? "ADDED" : "MODIFIED", object, String(index + 2));
     }
     assert.deepEqual(changes, [["x", "x"]]);
@@ -45,7 +45,7 @@ function setUp() {
     client,
     clock: systemClock,
     random: Math.random,
-    read: readHeldPeer,
+    read: parseObservedPeer,
     onChange: (peers = []) => void changes.push(peers.map(({ name }) => name)),
     onStatus: () => {},
   });

@@ -6,7 +6,7 @@ import {
   type ReflectorStatus,
 } from "../../../kube/index.ts";
 import type { Clock } from "../../../runtime/index.ts";
-import type { HeldPeer, RawPeer, WantedPeer } from "../../plan/index.ts";
+import type { DesiredPeer, ObservedPeer, RawPeer } from "../../plan/index.ts";
 import type { ObservedPeers, PeerGroup } from "../../sync/sink.ts";
 
 export interface PeerCacheOptions {
@@ -14,36 +14,36 @@ export interface PeerCacheOptions {
   readonly clock: Clock;
   /** Uniform in [0, 1). */
   readonly random: () => number;
-  readonly read: (raw: RawPeer) => HeldPeer;
+  readonly read: (raw: RawPeer) => ObservedPeer;
   /** Called with the old and new version of a changed Peer, or with undefined after a complete list. */
-  readonly onChange: (peers: readonly HeldPeer[] | undefined) => void;
+  readonly onChange: (peers: readonly ObservedPeer[] | undefined) => void;
   readonly onStatus: (status: ReflectorStatus) => void;
 }
 
-type MutableGroup = PeerGroup & { readonly peers: HeldPeer[] };
+type MutableGroup = PeerGroup & { readonly peers: ObservedPeer[] };
 
 /** The Peers of one cluster: the watch cache, overlaid with the results of our own recent writes. */
 export class PeerCache implements ObservedPeers {
-  readonly reflector: Reflector<HeldPeer>;
+  readonly reflector: Reflector<ObservedPeer>;
   /**
    * Write results that the watch has not delivered yet. Undefined marks a deletion. Without this overlay, a
    * reconcile right after another would repeat all of its writes.
    */
-  readonly #written = new Map<string, HeldPeer | undefined>();
+  readonly #written = new Map<string, ObservedPeer | undefined>();
   /** Peers with a write in progress and no watch event since it began. */
   readonly #inFlight = new Set<string>();
   /** Maintained incrementally, because a cluster has thousands of Peers and every plan reads the groups. */
   #groups: Map<string, MutableGroup> | undefined;
 
   constructor({ client, clock, random, read, onChange, onStatus }: PeerCacheOptions) {
-    this.reflector = createReflector<HeldPeer>({
+    this.reflector = createReflector<ObservedPeer>({
       client,
       clock,
       random,
       resource: PEERS,
       watchList: true,
       project: read,
-      nameOf: (peer) => peer.name,
+      keyOf: (peer) => peer.name,
       onChange: (change) => {
         const after = change.kind === "removed" ? undefined : change.object;
         const before = change.kind === "added" ? undefined : change.previous;
@@ -67,11 +67,11 @@ export class PeerCache implements ObservedPeers {
     });
   }
 
-  get(name: string): HeldPeer | undefined {
+  get(name: string): ObservedPeer | undefined {
     return this.#written.has(name) ? this.#written.get(name) : this.reflector.items().get(name);
   }
 
-  *all(): Iterable<HeldPeer> {
+  *all(): Iterable<ObservedPeer> {
     for (const [name, peer] of this.reflector.items()) if (!this.#written.has(name)) yield peer;
     for (const peer of this.#written.values()) if (peer !== undefined) yield peer;
   }
@@ -84,11 +84,15 @@ export class PeerCache implements ObservedPeers {
     return this.#groups.values();
   }
 
-  *relevantTo(mesh: string, source: string, desired: ReadonlyMap<string, WantedPeer>): Iterable<HeldPeer> {
-    const isLabelled = (peer: Pick<HeldPeer, "mesh" | "source">) =>
+  *relevantTo(
+    mesh: string,
+    source: string,
+    desired: ReadonlyMap<string, DesiredPeer>,
+  ): Iterable<ObservedPeer> {
+    const isLabelled = (peer: Pick<ObservedPeer, "mesh" | "source">) =>
       peer.mesh === mesh && peer.source === source;
     for (const group of this.groups()) if (isLabelled(group)) yield* group.peers;
-    const missingKeys = new Set<HeldPeer["publicKey"]>();
+    const missingKeys = new Set<ObservedPeer["publicKey"]>();
     for (const { name, publicKey } of desired.values()) {
       const peer = this.get(name);
       if (peer !== undefined && !isLabelled(peer)) yield peer;
@@ -104,7 +108,7 @@ export class PeerCache implements ObservedPeers {
    * Runs a write and caches its result, unless a watch event arrived meanwhile, which may be newer.
    * @param send resolves to the stored Peer, or to undefined if it was deleted
    */
-  async write(name: string, send: () => Promise<HeldPeer | undefined>): Promise<void> {
+  async write(name: string, send: () => Promise<ObservedPeer | undefined>): Promise<void> {
     this.#inFlight.add(name);
     try {
       const peer = await send();
@@ -117,7 +121,7 @@ export class PeerCache implements ObservedPeers {
     }
   }
 
-  #regroup(before: HeldPeer | undefined, after: HeldPeer | undefined): void {
+  #regroup(before: ObservedPeer | undefined, after: ObservedPeer | undefined): void {
     const groups = this.#groups;
     if (groups === undefined || before === after) return;
     if (before !== undefined) removeFromGroup(groups, before);
@@ -129,11 +133,11 @@ export class PeerCache implements ObservedPeers {
   }
 }
 
-function groupKey({ mesh, source, owner }: HeldPeer): string {
+function groupKey({ mesh, source, owner }: ObservedPeer): string {
   return `${mesh} ${source} ${owner}`;
 }
 
-function removeFromGroup(groups: Map<string, MutableGroup>, peer: HeldPeer): void {
+function removeFromGroup(groups: Map<string, MutableGroup>, peer: ObservedPeer): void {
   const peers = groups.get(groupKey(peer))?.peers ?? [];
   const index = peers.findIndex(({ name }) => name === peer.name);
   if (index >= 0) peers.splice(index, 1);

@@ -11,10 +11,10 @@ import { Semaphore } from "../../../runtime/index.ts";
 import { FIELD_MANAGER } from "../../api/names.ts";
 import {
   type ClusterId,
+  type DesiredPeer,
   endpointPatch,
-  type HeldPeer,
+  type ObservedPeer,
   type RawPeer,
-  type WantedPeer,
 } from "../../plan/index.ts";
 import { type ForeignKeys, foreignKeys, type Owners } from "../../sync/ownership.ts";
 import type { ObservedPeers, PeerSink } from "../../sync/sink.ts";
@@ -34,7 +34,7 @@ export interface PeerSinkOptions {
   readonly identity: IdentityCheck;
   readonly dependencies: ClusterDependencies;
   readonly onForeignKeysChanged: () => void;
-  readonly onPeers: (peers: readonly HeldPeer[] | undefined) => void;
+  readonly onPeers: (peers: readonly ObservedPeer[] | undefined) => void;
   readonly onStatus: (status: ReflectorStatus) => void;
 }
 
@@ -69,7 +69,7 @@ export class KubernetesPeerSink implements PeerSink {
     });
   }
 
-  get reflector(): Reflector<HeldPeer> {
+  get reflector(): Reflector<ObservedPeer> {
     return this.#cache.reflector;
   }
 
@@ -93,18 +93,18 @@ export class KubernetesPeerSink implements PeerSink {
     return this.#foreignKeys;
   }
 
-  isHandedOver({ name, owner, publicKey }: HeldPeer): boolean {
+  isHandedOver({ name, owner, publicKey }: ObservedPeer): boolean {
     if (owner !== undefined || publicKey === undefined) return false;
     return this.#foreignKeys?.foreignKeys.get(publicKey) === name;
   }
 
-  apply(peer: WantedPeer, signal: AbortSignal): Promise<void> {
+  apply(peer: DesiredPeer, signal: AbortSignal): Promise<void> {
     const existing = this.#cache.get(peer.name);
     const adopt = existing !== undefined && existing.owner === undefined;
     return this.#write("apply", peer.name, signal, (target) => applyPeer(target, peer, adopt));
   }
 
-  remove(peer: HeldPeer, signal: AbortSignal): Promise<void> {
+  remove(peer: ObservedPeer, signal: AbortSignal): Promise<void> {
     return this.#write("delete", peer.name, signal, (target) => removePeer(target, peer));
   }
 
@@ -122,7 +122,7 @@ export class KubernetesPeerSink implements PeerSink {
     verb: "apply" | "delete",
     name: string,
     signal: AbortSignal,
-    send: (target: Target) => Promise<HeldPeer | undefined>,
+    send: (target: WriteTarget) => Promise<ObservedPeer | undefined>,
   ): Promise<void> {
     const { client, dependencies } = this.#options;
     const { clock, metrics, readPeer } = dependencies;
@@ -137,10 +137,10 @@ export class KubernetesPeerSink implements PeerSink {
   }
 }
 
-export interface /*@rename Target=WriteTarget*/ Target {
+export interface WriteTarget {
   readonly client: Pick<KubeClient, "get" | "patch" | "delete">;
   readonly signal: AbortSignal;
-  readonly read: (raw: RawPeer) => HeldPeer;
+  readonly read: (raw: RawPeer) => ObservedPeer;
 }
 
 /**
@@ -149,10 +149,10 @@ export interface /*@rename Target=WriteTarget*/ Target {
  * those that a later apply omits would not be removed.
  */
 export async function applyPeer(
-  target: Target,
-  { name, text }: WantedPeer,
+  target: WriteTarget,
+  { name, text }: DesiredPeer,
   adopt: boolean,
-): Promise<HeldPeer> {
+): Promise<ObservedPeer> {
   const { client, signal, read } = target;
   const options = { kind: "apply", force: true, fieldManager: FIELD_MANAGER, signal } as const;
   const apply = () => client.patch(PEERS, name, JSON.parse(text), options);
@@ -175,9 +175,9 @@ export async function applyPeer(
  * Rejects with a conflict if another client writes it at the same moment.
  */
 export async function removePeer(
-  { client, signal, read }: Target,
-  observed: HeldPeer,
-): Promise<HeldPeer | undefined> {
+  { client, signal, read }: WriteTarget,
+  observed: ObservedPeer,
+): Promise<ObservedPeer | undefined> {
   const { name, mesh, source, owner } = observed;
   try {
     const stored = await client.get(PEERS, name, { signal });
@@ -202,7 +202,7 @@ interface ManagedFieldsEntry {
  * Rewrites the `managedFields` entry of the Peer's creator, recognised by the public key, as if we had
  * applied it. Fields that others added, such as a preshared key, keep their manager.
  */
-async function takeOverFields({ client, signal }: Target, name: string): Promise<void> {
+async function takeOverFields({ client, signal }: WriteTarget, name: string): Promise<void> {
   const { metadata } = await client.get(PEERS, name, { signal });
   const stored = (metadata as { readonly managedFields?: unknown }).managedFields;
   const entries: readonly ManagedFieldsEntry[] = Array.isArray(stored) ? stored : [];

@@ -3,7 +3,7 @@ import { describe, it } from "node:test";
 import { StatusError } from "../../../kube/index.ts";
 import { createFakeClock } from "../../../runtime/fake-clock.test-kit.ts";
 import { createLogger } from "../../../telemetry/index.ts";
-import { accountKubeconfig, credentialLife } from "./credentials.ts";
+import { accountKubeconfig, credentialLifetime } from "./credentials.ts";
 import { TokenRenewer } from "./token-renewer.ts";
 
 describe("TokenRenewer", () => {
@@ -85,7 +85,7 @@ function setUp() {
     async requestToken() {
       cluster.requests += 1;
       if (cluster.fails) throw new Error("refused");
-      return { token: "renewed", endsAt: clock.now() / 1000 + 1_000 };
+      return { token: "renewed", expiresAt: clock.now() / 1000 + 1_000 };
     },
   };
   const hub = {
@@ -111,7 +111,7 @@ function setUp() {
     patches,
     log,
     setToken: (token: string) =>
-      renewer.update(kubeconfigWith(token), credentialLife({ credentials: () => ({ token }) })),
+      renewer.update(kubeconfigWith(token), credentialLifetime({ credentials: () => ({ token }) })),
     advanceTo: (seconds: number) => clock.advance(seconds * 1000 - clock.now()),
   };
 }

@@ -56,16 +56,16 @@ export async function startEmbedded(options: EmbeddedOptions): Promise<ApiServer
       return () => daemon.signal("SIGCONT");
     },
     async start() {
-      if (!daemon.running) throw notInMemory("restart the API server");
+      if (!daemon.running) throw needsRealApiServer("restart the API server");
     },
-    kill: () => Promise.reject(notInMemory("kill the API server")),
-    startAnother: () => Promise.reject(notInMemory("start another API server")),
-    compact: () => Promise.reject(notInMemory("compact etcd")),
+    kill: () => Promise.reject(needsRealApiServer("kill the API server")),
+    startAnother: () => Promise.reject(needsRealApiServer("start another API server")),
+    compact: () => Promise.reject(needsRealApiServer("compact etcd")),
   };
 }
 
 /** @param action completes "cannot ...", as in `compact etcd` */
-export function /*@rename notInMemory=needsRealApiServer*/ notInMemory(action: string): LabError {
+export function needsRealApiServer(action: string): LabError {
   return new LabError(
     "missing",
     `cannot ${action}: the embedded API server stores objects in its own memory (use a real one: --api=real or LAB_API=real)`,

@@ -7,7 +7,7 @@
  * There is no controller manager, so nothing creates service accounts, collects garbage or approves
  * certificates. scripts/kubernetes.sh downloads or builds the binaries.
  */
-export { startHere } from "../../hosts/process.ts";
+export { localProcessStarter } from "../../hosts/process.ts";
 export type { ClientSubject } from "../certificates.ts";
 export { findPrograms } from "./binaries.ts";
 export { type Kubernetes, startKubernetes } from "./kubernetes.ts";

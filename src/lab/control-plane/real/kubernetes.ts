@@ -41,7 +41,7 @@ export interface KubernetesOptions {
   readonly flags?: readonly string[] | undefined;
   readonly start: StartProcess;
   /** How this process connects to a port of the servers. @default by TCP to `address` */
-  readonly /*@rename reach=connectOptions*/ reach?: ((port: number) => NetConnectOpts) | undefined;
+  readonly connectOptions?: ((port: number) => NetConnectOpts) | undefined;
   /** Cancels the start. */
   readonly signal?: AbortSignal | undefined;
 }
@@ -108,7 +108,7 @@ export async function startKubernetes(options: KubernetesOptions): Promise<Kuber
   writeFileSync(join(folder, FILES.signingKey), signingKey, { mode: 0o600 });
 
   function clientFor(port: number, pki: Certificates, user: string): AdminClient {
-    const target = options.reach?.(port) ?? { host: address, port };
+    const target = options.connectOptions?.(port) ?? { host: address, port };
     return adminClient({ target, ca: pki.ca, ...clientKeyPair(pki, user) });
   }
   const apiClient = clientFor(ports.api, certificates, ADMIN);

@@ -42,7 +42,7 @@ export async function startReal(options: RealOptions): Promise<ApiServer> {
     clients: options.clients,
     flags: auditFlags(state),
     start: (name, command) => host.startDaemon(name, command),
-    reach: (serverPort) => ({ path: socketOf(serverPort) }),
+    connectOptions: (serverPort) => ({ path: socketOf(serverPort) }),
     signal,
   });
   await installKilomesh(cluster, signal);

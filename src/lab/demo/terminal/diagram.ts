@@ -123,10 +123,7 @@ interface AnnotatedNode {
 }
 
 /** Builds the diagram from what the agents published on Nodes, and from Peers. Sorted by name. */
-export function /*@rename pictureOf=diagramOf*/ pictureOf(
-  objects: readonly ApiObject[],
-  subnet: string,
-): Diagram {
+export function diagramOf(objects: readonly ApiObject[], subnet: string): Diagram {
   const nodes = objects.filter((object) => object.kind === "Node") as unknown as AnnotatedNode[];
   const bySegment = new Map<string, DiagramNode[]>();
   for (const node of [...nodes].sort((a, b) => (a.metadata.name < b.metadata.name ? -1 : 1))) {

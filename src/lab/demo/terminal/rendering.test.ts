@@ -3,7 +3,7 @@ import { describe, test } from "node:test";
 import type { ApiObject } from "../../control-plane/objects.ts";
 import type { CheckedPath } from "../../probes/paths.ts";
 import type { Prober } from "../../probes/prober/index.ts";
-import { drawDiagram, pictureOf } from "./diagram.ts";
+import { diagramOf, drawDiagram } from "./diagram.ts";
 import { stepsUntil, terminalSteps } from "./steps.ts";
 import { pathSummary, pathTable } from "./tables.ts";
 
@@ -75,11 +75,11 @@ test("columns appear in the requested order", () => {
 
 describe("the topology diagram", () => {
   test("shows segments side by side, leaders starred, tunnels and peers", () => {
-    assert.equal(drawDiagram(pictureOf(OBJECTS, "10.4.0.0/16"), 120), WIDE);
+    assert.equal(drawDiagram(diagramOf(OBJECTS, "10.4.0.0/16"), 120), WIDE);
   });
 
   test("breaks into rows on a narrow terminal", () => {
-    const lines = drawDiagram(pictureOf(OBJECTS, "10.4.0.0/16"), 70).split("\n");
+    const lines = drawDiagram(diagramOf(OBJECTS, "10.4.0.0/16"), 70).split("\n");
     assert.ok(lines.filter((line) => line.includes("┌─")).length >= 2);
     for (const line of lines.filter((line) => /[┌│└]/.test(line))) assert.ok(line.length <= 70, line);
   });
@@ -154,7 +154,7 @@ test("a node is marked as behind NAT only if its discovered endpoint differs fro
       node("a-1", "a", { key: "K=", endpoint }),
       node("b-2", "b", { "discovered-endpoints": discovered(ip) }),
     ];
-    return pictureOf(objects, "").segments[0]?.nodes[0]?.endpoint;
+    return diagramOf(objects, "").segments[0]?.nodes[0]?.endpoint;
   };
   assert.equal(result("203.0.113.11:51820", "203.0.113.11"), "203.0.113.11:51820");
   assert.equal(result("[2001:db8::1]:51820", "2001:db8::1"), "[2001:db8::1]:51820");

@@ -5,8 +5,8 @@ import type { ApiObject } from "../../control-plane/objects.ts";
 import { CommandError, LabError } from "../../errors.ts";
 import type { Lab } from "../../lab.ts";
 import type { PathEnd } from "../../probes/paths.ts";
-import { patient } from "../../wait.ts";
-import { executeHere } from "../command.ts";
+import { scaledTimeout } from "../../wait.ts";
+import { executeLocally } from "../command.ts";
 import type { LabHost } from "../host.ts";
 import { connectPeer } from "./tunnel.ts";
 
@@ -45,7 +45,7 @@ async function planPeer(
 ): Promise<string> {
   const command = [...lab.options.kg, "plan", "-f", "-", "--peer", host.name, "-o", "conf", ...topologyFlags];
   const input = JSON.stringify({ kind: "List", apiVersion: "v1", items });
-  const result = await executeHere(command, { input, signal });
+  const result = await executeLocally(command, { input, signal });
   if (result.status !== 0)
     throw new CommandError(`kg plan --peer ${host.name}`, result.status, result.stderr);
   return result.stdout;
@@ -76,9 +76,12 @@ async function waitForPublishedNodes(lab: Lab, signal: AbortSignal | undefined):
       ({ annotations }) => isBehindNat(annotations) && !discovered.includes(annotations.key ?? ""),
     );
     const waited = Date.now() - started;
-    if (unpublished.length === 0 && (undiscovered.length === 0 || waited > patient(DISCOVERY_TIMEOUT_MS)))
+    if (
+      unpublished.length === 0 &&
+      (undiscovered.length === 0 || waited > scaledTimeout(DISCOVERY_TIMEOUT_MS))
+    )
       return;
-    if (waited > patient(PUBLISH_TIMEOUT_MS)) {
+    if (waited > scaledTimeout(PUBLISH_TIMEOUT_MS)) {
       const names = unpublished.map(({ name }) => name).join(", ");
       throw new LabError(
         "timeout",
@@ -154,7 +157,7 @@ function fingerprint(items: readonly ApiObject[], hosts: readonly LabHost[]): st
 
 /** Changes on reboot, when the host loses its WireGuard configuration. */
 function bootId(host: LabHost): string {
-  return `${host.name} ${host.site.pid}`;
+  return `${host.name} ${host.target.pid}`;
 }
 
 async function updatePeer(

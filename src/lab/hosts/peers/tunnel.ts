@@ -42,7 +42,7 @@ export async function connectPeer(host: LabHost, options: ConnectOptions): Promi
     await host.run(["wg", "setconf", LINK, options.path]);
   }
   const stale = (await routesOf(host)).filter((prefix) => !configuration.allowedIPs.includes(prefix));
-  await runIp(host.site, [
+  await runIp(host.target, [
     ...own.map((address) => `addr replace ${address} dev ${LINK}`),
     `link set dev ${LINK} mtu ${mtu} up`,
     ...configuration.allowedIPs.map((prefix) => `route replace ${prefix} dev ${LINK}`),
@@ -57,7 +57,7 @@ export async function connectPeer(host: LabHost, options: ConnectOptions): Promi
 /** Falls back to the Peer's first allowed IP. */
 function ownAddresses(host: LabHost, configuration: PeerConfiguration): readonly string[] {
   if (configuration.addresses.length > 0) return configuration.addresses;
-  const role = host.placed.spec.role;
+  const role = host.resolved.spec.role;
   return role?.kind === "peer" ? role.allowedIPs.slice(0, 1) : [];
 }
 
@@ -74,9 +74,9 @@ async function linkExists(host: LabHost): Promise<boolean> {
 }
 
 async function createLink(host: LabHost, wireguard: "userspace" | "kernel"): Promise<void> {
-  if (wireguard === "kernel") return runIp(host.site, [`link add ${LINK} type wireguard`]);
+  if (wireguard === "kernel") return runIp(host.target, [`link add ${LINK} type wireguard`]);
   const daemon = await host.startDaemon("wireguard-go", ["wireguard-go", "-f", LINK]);
-  const socket = `/proc/${host.site.pid}/root/run/wireguard/${LINK}.sock`;
+  const socket = `/proc/${host.target.pid}/root/run/wireguard/${LINK}.sock`;
   if (await pollUntil(() => existsSync(socket), { timeoutMs: 5000, intervalMs: 10, process: daemon })) return;
   throw new LabError("process", `cannot start wireguard-go on ${host.name}: ${daemon.tail()}`);
 }

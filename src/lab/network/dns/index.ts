@@ -21,7 +21,7 @@ export async function serveDns(args: readonly string[]): Promise<void> {
   const respond = async (message: Uint8Array, maxBytes: number): Promise<Uint8Array | undefined> => {
     const zone = JSON.parse(readFileSync(file, "utf8")) as Zone;
     const response = responder.respond(message, zone, maxBytes);
-    if (zone.slow > 0) await sleep(zone.slow);
+    if (zone.delayMs > 0) await sleep(zone.delayMs);
     return response;
   };
 

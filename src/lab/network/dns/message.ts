@@ -26,7 +26,7 @@ export interface Query {
 }
 
 /** Decodes the first question of a message and ignores the rest. Returns undefined if it is malformed. */
-export function /*@rename readQuestion=decodeQuery*/ readQuestion(message: Uint8Array): Query | undefined {
+export function decodeQuery(message: Uint8Array): Query | undefined {
   try {
     const packet = Buffer.from(message);
     if (packet.readUInt16BE(4) === 0) return undefined;
@@ -47,7 +47,7 @@ export function /*@rename readQuestion=decodeQuery*/ readQuestion(message: Uint8
  * Encodes a response with the addresses of the requested family. The TTL is 0, so that nothing is cached.
  * @param maxBytes a larger response is sent empty and marked as truncated, so the resolver retries over TCP
  */
-export function /*@rename writeAnswer=encodeResponse*/ writeAnswer(
+export function encodeResponse(
   query: Query,
   rcode: number,
   addresses: readonly string[],

@@ -2,7 +2,7 @@
 import { readFileSync, renameSync, writeFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { LabError } from "../../errors.ts";
-import type { Site } from "../../hosts/command.ts";
+import type { ExecTarget } from "../../hosts/command.ts";
 import { Daemon } from "../../hosts/daemon.ts";
 import { NAME_SERVER_ADDRESS } from "../internet.ts";
 import { READY } from "./index.ts";
@@ -10,7 +10,7 @@ import { EMPTY_ZONE, type Zone } from "./responder.ts";
 
 export interface NameServerOptions {
   /** The internet namespace. */
-  readonly target: Site;
+  readonly target: ExecTarget;
   readonly program: string;
   readonly zoneFile: string;
   readonly log: string;
@@ -30,7 +30,7 @@ export class NameServer {
     const server = new NameServer(zoneFile);
     server.change({});
     const command = [process.execPath, program, "dns", zoneFile, NAME_SERVER_ADDRESS];
-    const daemon = await Daemon.start({ name: "name server", site: target, command, log });
+    const daemon = await Daemon.start({ name: "name server", target, command, log });
     while (daemon.running && !readFileSync(log, "utf8").includes(READY)) await sleep(10);
     if (!daemon.running) throw new LabError("process", `cannot start the name server: ${daemon.tail()}`);
     return server;

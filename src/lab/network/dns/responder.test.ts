@@ -65,9 +65,9 @@ describe("the DNS responder", () => {
 
   test("refuses, fails or stays silent as configured", () => {
     const message = query("one.example");
-    assert.equal(resolve(message, { zone: { ...ZONE, mood: "refused" } }).rcode, 5);
-    assert.equal(resolve(message, { zone: { ...ZONE, mood: "failing" } }).rcode, 2);
-    assert.equal(new Responder().respond(message, { ...ZONE, mood: "silent" }, 512), undefined);
+    assert.equal(resolve(message, { zone: { ...ZONE, mode: "refused" } }).rcode, 5);
+    assert.equal(resolve(message, { zone: { ...ZONE, mode: "failing" } }).rcode, 2);
+    assert.equal(new Responder().respond(message, { ...ZONE, mode: "silent" }, 512), undefined);
   });
 
   test("ignores malformed queries", () => {

@@ -1,16 +1,16 @@
 /** Decides how the lab's DNS server responds to a query. */
-import { RCODE, readQuestion, writeAnswer } from "./message.ts";
+import { decodeQuery, encodeResponse, RCODE } from "./message.ts";
 
 /** Respond normally, with REFUSED, with SERVFAIL, or not at all. Scenario files use these values. */
-export const /*@rename MOODS=DNS_MODES*/ MOODS = ["well", "refused", "failing", "silent"] as const;
+export const DNS_MODES = ["well", "refused", "failing", "silent"] as const;
 
-export type /*@rename Mood=DnsMode*/ Mood = (typeof MOODS)[number];
+export type DnsMode = (typeof DNS_MODES)[number];
 
 /** The server's records and behaviour. */
 export interface Zone {
-  readonly /*@rename mood=mode*/ mood: Mood;
+  readonly mode: DnsMode;
   /** The delay of every response, in milliseconds. */
-  readonly /*@rename slow=delayMs*/ slow: number;
+  readonly delayMs: number;
   /**
    * For each lower-case name, the address lists that successive queries cycle through. An empty list means
    * NXDOMAIN.
@@ -20,7 +20,7 @@ export interface Zone {
   readonly serial: number;
 }
 
-export const EMPTY_ZONE: Zone = { mood: "well", slow: 0, names: {}, serial: 0 };
+export const EMPTY_ZONE: Zone = { mode: "well", delayMs: 0, names: {}, serial: 0 };
 
 export class Responder {
   /** By record type and name. */
@@ -29,18 +29,23 @@ export class Responder {
 
   /** Returns undefined if no response should be sent. */
   respond(message: Uint8Array, zone: Zone, maxBytes: number): Uint8Array | undefined {
-    const query = readQuestion(message);
+    const query = decodeQuery(message);
     if (this.#serial !== zone.serial) this.#queryCounts.clear();
     this.#serial = zone.serial;
-    if (query === undefined || zone.mood === "silent") return undefined;
-    if (zone.mood === "refused") return writeAnswer(query, RCODE.refused, [], maxBytes);
-    if (zone.mood === "failing") return writeAnswer(query, RCODE.serverFailure, [], maxBytes);
+    if (query === undefined || zone.mode === "silent") return undefined;
+    if (zone.mode === "refused") return encodeResponse(query, RCODE.refused, [], maxBytes);
+    if (zone.mode === "failing") return encodeResponse(query, RCODE.serverFailure, [], maxBytes);
 
     const key = `${query.question.type} ${query.name}`;
     const count = this.#queryCounts.get(key) ?? 0;
     this.#queryCounts.set(key, count + 1);
     const cycle = zone.names[query.name] ?? [];
     const addresses = cycle[count % Math.max(cycle.length, 1)] ?? [];
-    return writeAnswer(query, addresses.length === 0 ? RCODE.nameError : RCODE.noError, addresses, maxBytes);
+    return encodeResponse(
+      query,
+      addresses.length === 0 ? RCODE.nameError : RCODE.noError,
+      addresses,
+      maxBytes,
+    );
   }
 }

@@ -4,14 +4,14 @@ import { createInterface } from "node:readline";
 import type { Readable, Writable } from "node:stream";
 import { LabError } from "../../errors.ts";
 import { BASE_ENVIRONMENT } from "../../hosts/command.ts";
-import { patient } from "../../wait.ts";
+import { scaledTimeout } from "../../wait.ts";
 import {
   type Hello,
   type HttpResult,
   type PingsResult,
   type ProberResponse,
   type Request,
-  readAnswer,
+  readResponse,
   type TransferResult,
 } from "./protocol.ts";
 
@@ -73,7 +73,7 @@ export class Prober {
       let started: Prober | undefined;
       const lines = createInterface({ input: child.stdout });
       lines.on("line", (line) => {
-        if (started !== undefined) return started.#receive(readAnswer(line));
+        if (started !== undefined) return started.#receive(readResponse(line));
         started = new Prober(options.name, JSON.parse(line) as Hello, child);
         resolve(started);
       });
@@ -94,7 +94,7 @@ export class Prober {
 
   /** Sends a small ping and a full-size ping. @param timeout milliseconds for each */
   async pings(to: string, mtu: number, timeout: number): Promise<PingsResult> {
-    const each = patient(timeout);
+    const each = scaledTimeout(timeout);
     const response = await this.#request({ kind: "pings", to, mtu, timeout: each }, 2 * each + GRACE);
     return response?.kind === "pings"
       ? response
@@ -103,7 +103,7 @@ export class Prober {
 
   /** Transfers a megabyte to the prober at an address. @param timeout milliseconds */
   async transfer(to: string, timeout: number): Promise<TransferResult> {
-    const own = patient(timeout);
+    const own = scaledTimeout(timeout);
     const response = await this.#request({ kind: "transfer", to, timeout: own }, own + GRACE);
     return response?.kind === "transfer"
       ? response
@@ -112,7 +112,7 @@ export class Prober {
 
   /** Fetches a URL from the prober's network namespace. */
   async http(url: string, timeout = 2000): Promise<HttpResult> {
-    const own = patient(timeout);
+    const own = scaledTimeout(timeout);
     const response = await this.#request({ kind: "http", url, timeout: own }, own + GRACE);
     return response?.kind === "http" ? response : { body: `no response from the prober of ${this.name}` };
   }

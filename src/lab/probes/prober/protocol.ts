@@ -62,7 +62,7 @@ export function readRequest(line: string): Request | undefined {
 }
 
 /** Returns undefined for a malformed line. */
-export function /*@rename readAnswer=readResponse*/ readAnswer(line: string): ProberResponse | undefined {
+export function readResponse(line: string): ProberResponse | undefined {
   return readMessage(line) as ProberResponse | undefined;
 }
 

@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { LabError } from "../../errors.ts";
 import type { LabHost } from "../../hosts/host.ts";
-import { waitUntilStill } from "../../probes/convergence.ts";
+import { waitUntilConverged } from "../../probes/convergence.ts";
 
 /** Milliseconds. Longer than the agent's 500 ms debounce and the 1 s delay before it publishes endpoints. */
 const IDLE_PERIOD = 2000;
@@ -41,7 +41,7 @@ export async function timeToConverge(
   signal: AbortSignal,
 ): Promise<number | undefined> {
   try {
-    return await waitUntilStill(
+    return await waitUntilConverged(
       hosts.filter((host) => host.alive),
       { signal },
     );

@@ -22,13 +22,13 @@ wg show all dump | awk -F '\\t' -v OFS='\\t' 'NF == 5 { print $1, $3, $4 } NF ==
 const SEPARATOR = /\n=====\n/;
 
 export async function inspectHost(host: LabHost, owners: KeyOwners): Promise<HostReport> {
-  const { placed } = host;
+  const { resolved } = host;
   const known = {
     name: host.name,
-    kind: placed.spec.role?.kind ?? "machine",
-    ...(placed.place !== undefined && { place: placed.place.name }),
+    kind: resolved.spec.role?.kind ?? "machine",
+    ...(resolved.site !== undefined && { place: resolved.site.name }),
     alive: host.alive,
-    ...(placed.spec.role?.kind === "node" && { agent: agentState(host) }),
+    ...(resolved.spec.role?.kind === "node" && { agent: agentState(host) }),
     pods: host.alive ? podsOf(host) : [],
   };
   if (!host.alive) return { ...known, links: [], wireguard: [], routes: [], rules: [], sets: [] };

@@ -6,7 +6,7 @@ import { scenarioHosts } from "../../scenario/scenario.ts";
 import { subnetOf } from "../topology-flags.ts";
 
 /** The parts of a plan that determine the mesh's addresses and ports. */
-export type MeshPlan = Pick<RunPlan, "scenario" | "kgFlags" | "ownFlags" | "faults">;
+export type MeshPlan = Pick<RunPlan, "scenario" | "kgFlags" | "nodeFlags" | "faults">;
 
 const DEFAULT_PORT = 51820;
 
@@ -20,11 +20,7 @@ const DEFAULT_PORT = 51820;
  * @param starting the number of packets captured before the mesh converged. Of these, only packets with a
  * pod, tunnel or peer address count: until then, a host's traffic to another LAN takes its default route.
  */
-export function /*@rename packetsInClear=findLeaks*/ packetsInClear(
-  packets: readonly string[],
-  plan: MeshPlan,
-  starting = 0,
-): string[] {
+export function findLeaks(packets: readonly string[], plan: MeshPlan, starting = 0): string[] {
   const ports = wireguardPorts(plan);
   const mesh = meshPrefixes(plan).flatMap((text) => parsePrefix(text) ?? []);
   const isMesh = (text: string): boolean => {
@@ -83,8 +79,8 @@ export function meshPrefixes({ scenario, kgFlags }: MeshPlan): string[] {
 }
 
 /** The ports on which agents listen, and the ports that routers forward. */
-function wireguardPorts({ scenario, kgFlags, ownFlags }: MeshPlan): ReadonlySet<number> {
-  const flags = [kgFlags, ...ownFlags.values()].flat().filter((flag) => flag.startsWith("--port="));
+function wireguardPorts({ scenario, kgFlags, nodeFlags }: MeshPlan): ReadonlySet<number> {
+  const flags = [kgFlags, ...nodeFlags.values()].flat().filter((flag) => flag.startsWith("--port="));
   const forwards = (scenario.places ?? []).flatMap(({ nat }) => nat?.forwards ?? []);
   return new Set([
     DEFAULT_PORT,

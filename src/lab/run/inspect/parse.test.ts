@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, test } from "node:test";
 import { planOf } from "../../scenario/file/index.ts";
 import { readCounter } from "./convergence.ts";
-import { packetsInClear } from "./leaks.ts";
+import { findLeaks } from "./leaks.ts";
 import { readAddresses, readDevices, readRoutes, readRules, readSets } from "./parse.ts";
 import { readWarnings } from "./problems.ts";
 
@@ -129,15 +129,15 @@ test("WireGuard packets are not leaks, unless the outer header has a pod address
     packet("10.244.1.2.51820 > 192.168.1.11.51820: UDP"),
     "15:57:53.8 a In  IP 10.1.0.11 > 10.244.1.2: ICMP echo request, id 1, seq 1, length 64",
   ];
-  assert.deepEqual(packetsInClear([...own, ...leaks], plan), leaks);
+  assert.deepEqual(findLeaks([...own, ...leaks], plan), leaks);
 });
 
 test("before convergence, a host's packet to another LAN is not a leak, but a pod's is", () => {
   const plan = planOf({ name: "x", hosts: [{ name: "a", public: "203.0.113.1", podCIDR: "10.244.0.0/24" }] });
   const host = "12:00:00.1 eth0 In  IP 203.0.113.21 > 10.1.0.11: ICMP echo request, id 1, seq 1, length 64";
   const pod = "12:00:00.2 eth0 In  IP 10.244.0.2.4000 > 10.1.0.11.80: Flags [S], seq 1, length 0";
-  assert.deepEqual(packetsInClear([host, pod], plan, 2), [pod]);
-  assert.deepEqual(packetsInClear([host, pod], plan, 0), [host, pod]);
+  assert.deepEqual(findLeaks([host, pod], plan, 2), [pod]);
+  assert.deepEqual(findLeaks([host, pod], plan, 0), [host, pod]);
 });
 
 test("traffic to a node with only a public address is not a leak, but traffic from its pods is", () => {
@@ -152,5 +152,5 @@ test("traffic to a node with only a public address is not a leak, but traffic fr
     packet("203.0.113.1.4000 > 10.1.0.11.5001"),
     packet("203.0.113.2.4000 > 203.0.113.2.5001"),
   ];
-  assert.deepEqual(packetsInClear([packet("203.0.113.2.4000 > 203.0.113.1.5001"), ...leaks], plan), leaks);
+  assert.deepEqual(findLeaks([packet("203.0.113.2.4000 > 203.0.113.1.5001"), ...leaks], plan), leaks);
 });

@@ -83,7 +83,7 @@ export async function endsOf(
   const alive = lab.nodes.filter((node) => node.alive);
   return {
     pods: kinds.has("pods") ? alive.flatMap((node) => node.pods) : [],
-    nodes: kinds.has("nodes") ? await Promise.all(alive.map((node) => lab.hostEnd(node))) : [],
+    nodes: kinds.has("nodes") ? await Promise.all(alive.map((node) => lab.hostPathEnd(node))) : [],
     peers: kinds.has("peers") ? await Promise.all(peers.map((peer) => withProber(lab, peer))) : [],
   };
 }

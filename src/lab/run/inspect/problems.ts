@@ -1,7 +1,7 @@
 /** Collects the problems that kg reports: warnings in the agents' logs, and problems in `kg plan`. */
 import { readFileSync } from "node:fs";
 import type { ApiObject } from "../../control-plane/objects.ts";
-import { executeHere } from "../../hosts/command.ts";
+import { executeLocally } from "../../hosts/command.ts";
 import type { Lab } from "../../lab.ts";
 import type { ProblemReport, WarningReport } from "../report-schema.ts";
 
@@ -81,7 +81,10 @@ export async function collectPlanProblems(
   const found = new Map<string, ProblemReport>();
   for (const node of lab.nodes) {
     const command = [...lab.options.kg, "plan", "-f", "-", "--hostname", node.name, "-o", "json"];
-    const { status, stdout, stderr } = await executeHere([...command, ...topologyFlags], { input, signal });
+    const { status, stdout, stderr } = await executeLocally([...command, ...topologyFlags], {
+      input,
+      signal,
+    });
     const problems =
       status === 0 || status === NOT_IN_MESH
         ? (JSON.parse(stdout) as { problems?: readonly PlanProblem[] }).problems

@@ -11,5 +11,5 @@ export { readScenarioFile } from "./read.ts";
 export type { Expect, FaultExpect, FaultStep } from "./schema.ts";
 export { SCENARIO_SCHEMA } from "./schema.ts";
 export { parseDuration, strictObject } from "./schema-types.ts";
-export { mistakesOf } from "./validate.ts";
+export { validate } from "./validate.ts";
 export { pathText } from "./violation.ts";

@@ -50,7 +50,7 @@ describe("defaults", () => {
       kgFlags,
       pathTimeout: patience,
       pods,
-      ownFlags: nodeFlags,
+      nodeFlags,
       ends,
       wireguard,
       api,

@@ -1,5 +1,5 @@
 /** Applies the defaults to a scenario file. Pure. */
-import type { HostRole, HostSpec, Place, Scenario } from "../scenario.ts";
+import type { HostRole, HostSpec, Scenario, SiteSpec } from "../scenario.ts";
 import type { Expect, FaultStep, FileHost, FileSite, ScenarioFile } from "./schema.ts";
 import { parseDuration } from "./schema-types.ts";
 
@@ -11,7 +11,7 @@ export interface RunPlan {
   /** Flags of `kg` on every node. */
   readonly kgFlags: readonly string[];
   /** Additional flags, by node name. */
-  readonly /*@rename ownFlags=nodeFlags*/ ownFlags: ReadonlyMap<string, readonly string[]>;
+  readonly nodeFlags: ReadonlyMap<string, readonly string[]>;
   /** Number of pods, by node name. */
   readonly pods: ReadonlyMap<string, number>;
   readonly objects: NonNullable<ScenarioFile["objects"]>;
@@ -42,7 +42,7 @@ export function planOf(file: ScenarioFile): RunPlan {
     wireguard: file.wireguard ?? "auto",
     api: file.api,
     kgFlags: file.kg ?? KG_FLAGS,
-    ownFlags: new Map(nodes.map((node) => [node.name, node.kg ?? []])),
+    nodeFlags: new Map(nodes.map((node) => [node.name, node.kg ?? []])),
     pods: new Map(nodes.map((node) => [node.name, node.pods ?? 1])),
     objects: file.objects ?? [],
     ends: new Set(file.ends ?? ["pods", "nodes", "peers"]),
@@ -77,7 +77,7 @@ function scenarioOf(file: ScenarioFile): Scenario {
   return { name: file.name, places, hosts: hasControlPlane ? hosts : [...hosts, DEFAULT_CONTROL_PLANE] };
 }
 
-function toSite(site: FileSite, roles: Roles): Place {
+function toSite(site: FileSite, roles: Roles): SiteSpec {
   const { hosts, ...rest } = site;
   return { ...rest, hosts: hosts.map((host) => toHost(host, roles)) };
 }

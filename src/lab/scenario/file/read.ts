@@ -2,7 +2,7 @@
 import { LabError } from "../../errors.ts";
 import { SCENARIO_SCHEMA, type ScenarioFile } from "./schema.ts";
 import { readSource } from "./source.ts";
-import { mistakesOf } from "./validate.ts";
+import { validate } from "./validate.ts";
 import { pathText, Violation } from "./violation.ts";
 
 /** An invalid scenario file. The message has one line for each violation. */
@@ -32,7 +32,7 @@ export function readScenarioFile(
 ): ScenarioFile {
   const source = sourceOf(file, text);
   const lineOf = (violation: Violation): number => violation.line ?? source.lineOf(violation.path);
-  const violations = mistakesOf(SCENARIO_SCHEMA, source.value);
+  const violations = validate(SCENARIO_SCHEMA, source.value);
   if (violations.length > 0) throw new ScenarioFileError(file, violations, lineOf);
   const scenario = source.value as ScenarioFile;
   const inconsistencies = check(scenario);

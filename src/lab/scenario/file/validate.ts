@@ -10,7 +10,7 @@ import { type KeyPath, Violation, valueText } from "./violation.ts";
 const MAX_VIOLATIONS = 100;
 
 /** Returns at most one violation for each key or element, in schema order. */
-export function /*@rename mistakesOf=validate*/ mistakesOf(schema: object, value: unknown): Violation[] {
+export function validate(schema: object, value: unknown): Violation[] {
   const narrowed = narrow(schema as JsonSchema, value);
   Settings.Set({ maxErrors: MAX_VIOLATIONS });
   const [, errors] = Errors(narrowed, value);

@@ -53,11 +53,11 @@ describe("changes to a host's network configuration", () => {
   test(TABLE["uplink-flapped"].fault, async (t) => {
     const [s1, n2] = [mesh.host("s1"), mesh.host("n2")];
     await mesh.assertLoss(t, "uplink-flapped", { through: THROUGH_S1, elsewhere: AVOIDING_S1 }, async () => {
-      await runIp(s1.site, ["link set eth0 down", "link set eth0 up"]);
-      await runIp(s1.site, ["route replace default via 192.0.2.1 dev eth0 onlink"]);
+      await runIp(s1.target, ["link set eth0 down", "link set eth0 up"]);
+      await runIp(s1.target, ["route replace default via 192.0.2.1 dev eth0 onlink"]);
     });
     await mesh.assertLoss(t, "uplink-flapped", { through: THROUGH_N2, elsewhere: AVOIDING_N2 }, async () => {
-      await runIp(n2.site, ["link set eth1 down", "link set eth1 up"]);
+      await runIp(n2.target, ["link set eth1 down", "link set eth1 up"]);
     });
   });
 
@@ -114,7 +114,7 @@ describe("changes to a host's network configuration", () => {
     await mesh.assertLoss(t, "foreign-routes", { through: THROUGH_N2, elsewhere: AVOIDING_N2 }, async () => {
       const changes = foreignRoutes(1_000);
       await runIp(
-        n2.site,
+        n2.target,
         changes.map((route) => `route add ${route} dev eth1`),
       );
       await sleep(2_000);
@@ -123,7 +123,7 @@ describe("changes to a host's network configuration", () => {
         1_000,
       );
       await runIp(
-        n2.site,
+        n2.target,
         changes.map((route) => `route del ${route} dev eth1`),
       );
       await sleep(1_000);
@@ -163,11 +163,11 @@ function foreignRoutes(count: number): string[] {
 async function churnRoutes(host: LabHost, count: number, where: string): Promise<void> {
   const routes = foreignRoutes(count);
   await runIp(
-    host.site,
+    host.target,
     routes.map((route) => `route add ${route} dev lo ${where}`),
   );
   await runIp(
-    host.site,
+    host.target,
     routes.map((route) => `route del ${route} dev lo ${where}`),
   );
 }

@@ -106,7 +106,7 @@ describe("no pod traffic leaves unencrypted", () => {
     assert.deepEqual(await leaksAfter(async () => {}), []);
     const node = mesh.host("s1");
     const seen = await leaksAfter(async () => {
-      await runIp(node.site, ["route add 10.244.99.0/24 via 192.0.2.1 dev eth0 onlink"]);
+      await runIp(node.target, ["route add 10.244.99.0/24 via 192.0.2.1 dev eth0 onlink"]);
       await node.execute(["ping", "-c", "1", "-W", "0.2", "203.0.113.99"]);
     });
     assert.equal(seen.length, 1, "the host's own ping is not tunneled");
@@ -128,7 +128,7 @@ describe("no pod traffic leaves unencrypted", () => {
   test("when WireGuard links are deleted and a follower's LAN link flaps", async () => {
     const deleted = everywhere((node) => node.execute(["ip", "link", "del", "kilo0"]));
     assert.deepEqual(await leaksAfter(deleted), []);
-    const flapped = () => runIp(mesh.host("n2").site, ["link set eth1 down", "link set eth1 up"]);
+    const flapped = () => runIp(mesh.host("n2").target, ["link set eth1 down", "link set eth1 up"]);
     assert.deepEqual(await leaksAfter(flapped), []);
     const cut = async () => {
       const heal = await applyFault(mesh.lab, { fault: "cut", host: "n2", link: "lan" });

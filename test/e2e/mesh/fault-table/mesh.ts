@@ -15,7 +15,7 @@ import {
   type Pod,
   type Scenario,
   waitForPaths,
-  waitUntilStill,
+  waitUntilConverged,
 } from "../../../../src/lab/index.ts";
 import { type Fault, TABLE } from "./table.ts";
 
@@ -177,9 +177,9 @@ export class FaultMesh {
   }
 
   /** The pod of a node, or an external peer itself. */
-  #end(name: string): Pick<Pod, "prober" | "address" | "mtu" | "site"> {
+  #end(name: string): Pick<Pod, "prober" | "address" | "mtu" | "target"> {
     const peer = this.#peers.find((end) => end.name === name);
-    return peer === undefined ? this.pod(name) : { ...peer, site: this.host(name).site };
+    return peer === undefined ? this.pod(name) : { ...peer, target: this.host(name).target };
   }
 
   /**
@@ -190,7 +190,7 @@ export class FaultMesh {
     const pods = this.lab.nodes.flatMap((node) => node.pods);
     const failures = describeFailures(await waitForPaths(allPairs(pods), { deadline: TIMEOUT_MS }));
     assert.equal(failures, "");
-    await waitUntilStill(this.lab.nodes, { timeout: TIMEOUT_MS });
+    await waitUntilConverged(this.lab.nodes, { timeout: TIMEOUT_MS });
   }
 
   /** Waits until each flow answers a few pings. */

@@ -4,10 +4,10 @@ import { readFileSync } from "node:fs";
 import { after, before, describe, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { memoryOf } from "../../../../bench/process.ts";
-import { apiOfEnvironment } from "../../../../src/lab/control-plane/api-server.ts";
+import { apiKindFromEnvironment } from "../../../../src/lab/control-plane/api-server.ts";
 import { generateKeyPair } from "../../../../src/lab/hosts/peers/configuration.ts";
 import { applyFault } from "../../../../src/lab/index.ts";
-import { MOST_ALLOWED_IPS } from "../../../../src/mesh/facts/peer.ts";
+import { MAX_ALLOWED_IPS } from "../../../../src/mesh/facts/peer.ts";
 import { eventually, FaultMesh, NODES, PEERS, resetPeers } from "./mesh.ts";
 import { TABLE } from "./table.ts";
 
@@ -75,7 +75,7 @@ describe("API server faults", () => {
       const started = Date.now();
       await api.expect("POST", NODES, largeNode());
       await api.expect("POST", PEERS, peer);
-      const last = peer.spec.allowedIPs[MOST_ALLOWED_IPS - 1] ?? "";
+      const last = peer.spec.allowedIPs[MAX_ALLOWED_IPS - 1] ?? "";
       await eventually(
         "the last accepted prefix is routed",
         async () => (await mesh.host("s1").run(["ip", "route", "show", last])) !== "",
@@ -137,7 +137,7 @@ function largePeer() {
  * etcd and restarting a real server.
  */
 async function expireWatches(mesh: FaultMesh): Promise<void> {
-  if (apiOfEnvironment(process.env) === "real") {
+  if (apiKindFromEnvironment(process.env) === "real") {
     const { api } = mesh.lab.controlPlane;
     await changeBystanders(mesh);
     await api.compact();

@@ -89,7 +89,7 @@ describe("external peers of a mesh", () => {
     await sleep(3_000);
     const before = await mesh.devices();
     const applies = await mesh.metric("kilomesh_applies_total");
-    const office = mesh.host("office").placed.publicAddress ?? "";
+    const office = mesh.host("office").resolved.publicAddress ?? "";
     const others = [elsewhere(71), elsewhere(72), elsewhere(250)];
     await setDnsAnswers(mesh, "laptop.example", [[]]);
     await setDnsAnswers(mesh, "office.example", [
@@ -154,7 +154,7 @@ async function remove(mesh: FaultMesh, name: string): Promise<void> {
 async function setDnsEndpoint(mesh: FaultMesh, peer: string, name: string): Promise<void> {
   const host = mesh.host(peer);
   await host.run(["wg", "set", "wg0", "listen-port", String(PORT)]);
-  await setDnsAnswers(mesh, name, [[host.placed.publicAddress ?? ""]]);
+  await setDnsAnswers(mesh, name, [[host.resolved.publicAddress ?? ""]]);
   const patch = { spec: { endpoint: dnsEndpoint(name) } };
   await mesh.lab.controlPlane.api.expect("PATCH", `${PEERS}/${peer}`, patch, "application/merge-patch+json");
 }

@@ -4,12 +4,15 @@ import { resolve } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { applyFault, DEMO_KG_FLAGS, Lab } from "../../../../src/lab/index.ts";
 import { eventually } from "../fault-table/mesh.ts";
-import { twoPlaces } from "./two-locations.ts";
+import { twoLocations } from "./two-locations.ts";
 
 describe("an agent with a wrong clock", () => {
   let lab: Lab;
   before(async () => {
-    lab = await Lab.start(twoPlaces("clock"), { program: resolve("dist/lab.cjs"), kg: [resolve("bin/kg")] });
+    lab = await Lab.start(twoLocations("clock"), {
+      program: resolve("dist/lab.cjs"),
+      kg: [resolve("bin/kg")],
+    });
     await Promise.all([lab.addPodOnEveryNode(), lab.startKg(DEMO_KG_FLAGS)]);
   });
   after(() => lab?.stop());

@@ -3,7 +3,7 @@ import { execFile, execFileSync } from "node:child_process";
 import { after, before, describe, test } from "node:test";
 import { promisify } from "node:util";
 import { DEMO, Lab } from "../../../../src/lab/index.ts";
-import { standInOptions } from "./support.ts";
+import { stubAgentOptions } from "./support.ts";
 
 const run = promisify(execFile);
 
@@ -14,7 +14,7 @@ describe("the control plane of a lab", () => {
   let lab: Lab;
 
   before(async () => {
-    lab = await Lab.start(DEMO, await standInOptions([]));
+    lab = await Lab.start(DEMO, await stubAgentOptions([]));
   });
 
   after(() => lab?.stop());

@@ -14,6 +14,7 @@ import {
   DEMO,
   DEMO_KG_FLAGS,
   describeFailures,
+  detectWireguard,
   fingerprint,
   keepPeersConnected,
   Lab,
@@ -23,8 +24,7 @@ import {
   type Pod,
   type StreamResult,
   waitForPaths,
-  waitUntilStill,
-  wireguardOfThisMachine,
+  waitUntilConverged,
 } from "../../../../src/lab/index.ts";
 
 const run = promisify(execFile);
@@ -33,7 +33,7 @@ const run = promisify(execFile);
 const PING_INTERVAL = 10;
 
 /** The expected number of wireguard-go processes per node. */
-const DAEMONS = wireguardOfThisMachine() === "kernel" ? 0 : 1;
+const DAEMONS = detectWireguard() === "kernel" ? 0 : 1;
 
 describe("the experiments that the demo suggests", () => {
   let lab: Lab;
@@ -53,7 +53,7 @@ describe("the experiments that the demo suggests", () => {
     laptop = peer;
     peerUpdates = keepPeersConnected(lab, { topologyFlags: DEMO_KG_FLAGS, signal: ended.signal });
     await assertAllOk(everyPath(), 30_000);
-    await waitUntilStill(lab.nodes);
+    await waitUntilConverged(lab.nodes);
   });
 
   after(async () => {
@@ -162,7 +162,7 @@ describe("the experiments that the demo suggests", () => {
 
   test("changing a region label moves the node to its own location, and all paths recover", async () => {
     await kubectl("label", "node", "south-2", "--overwrite", "topology.kubernetes.io/region=east");
-    await waitUntilStill(lab.nodes);
+    await waitUntilConverged(lab.nodes);
     const address = await lab.host("south-2").run(["ip", "-4", "addr", "show", "kilo0"]);
     assert.match(address, /10\.4\.0\./);
     await assertAllOk(everyPath(), 20_000);
@@ -171,7 +171,7 @@ describe("the experiments that the demo suggests", () => {
   test("a flushed firewall is restored", async () => {
     const node = lab.host("south-1");
     const table = ["nft", "-s", "list", "table", "inet", "kilomesh"];
-    await waitUntilStill(lab.nodes);
+    await waitUntilConverged(lab.nodes);
     const before = await node.run(table);
     await applyFault(lab, { fault: "flush-firewall", host: node.name });
     await untilSame(before, async () => (await node.execute(table)).stdout);

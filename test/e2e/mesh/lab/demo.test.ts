@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { after, before, describe, test } from "node:test";
-import { wireguardOfThisMachine } from "../../../../src/lab/index.ts";
+import { detectWireguard } from "../../../../src/lab/index.ts";
 import { RunningDemo } from "./running-demo.ts";
 
 test("Ctrl-C stops the demo promptly at every step of its startup", async (t) => {
@@ -28,7 +28,7 @@ test("Ctrl-C stops the demo promptly at every step of its startup", async (t) =>
 });
 
 test("--wireguard=kernel works if the kernel has WireGuard, and otherwise fails before building the lab", async () => {
-  const supported = wireguardOfThisMachine() === "kernel";
+  const supported = detectWireguard() === "kernel";
   const demo = new RunningDemo("--once", "--wireguard=kernel");
   const status = await demo.end();
   assert.equal(status, supported ? 0 : 1, demo.output);

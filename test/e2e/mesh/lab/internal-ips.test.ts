@@ -41,7 +41,7 @@ describe("internal IPs outside the mesh", () => {
   after(() => lab?.stop());
 
   test("leaders and followers reach pods in other locations", async () => {
-    const hosts = await Promise.all(lab.nodes.map((node) => lab.hostEnd(node)));
+    const hosts = await Promise.all(lab.nodes.map((node) => lab.hostPathEnd(node)));
     const checked = await waitForPaths(crossPairs(hosts, pods), { deadline: 60_000 });
     assert.equal(describeFailures(checked), "");
   });

@@ -4,11 +4,11 @@
  */
 import { readlinkSync } from "node:fs";
 import { applyFault, Lab } from "../../../../src/lab/index.ts";
-import { THREE_PLACES, threePlacesPlans } from "./stub-agent.ts";
-import { standInOptions } from "./support.ts";
+import { THREE_SITES, threeSitesPlans } from "./stub-agent.ts";
+import { stubAgentOptions } from "./support.ts";
 
 async function main(): Promise<void> {
-  const lab = await Lab.start(THREE_PLACES, await standInOptions(threePlacesPlans()));
+  const lab = await Lab.start(THREE_SITES, await stubAgentOptions(threeSitesPlans()));
   process.on("SIGINT", () => {
     void lab.stop().then(() => process.exit(0));
   });
@@ -19,7 +19,7 @@ async function main(): Promise<void> {
   await lab.captureLeaks([]);
   await applyFault(lab, { fault: "drop", from: "n1" });
   const pids = [...lab.underlay.blueprint.namespaces.map((plan) => lab.underlay.namespace(plan.name).pid)];
-  const networks = [...pids, ...pods.map((pod) => pod.site.pid)].map((pid) =>
+  const networks = [...pids, ...pods.map((pod) => pod.target.pid)].map((pid) =>
     readlinkSync(`/proc/${pid}/ns/net`),
   );
   process.stdout.write(

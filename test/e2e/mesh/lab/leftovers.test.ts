@@ -9,8 +9,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { build } from "esbuild";
 import { changedSince, traces } from "../../../../bench/mesh/traces.ts";
 import { Lab, ScenarioError } from "../../../../src/lab/index.ts";
-import { THREE_PLACES } from "./stub-agent.ts";
-import { standInOptions } from "./support.ts";
+import { THREE_SITES } from "./stub-agent.ts";
+import { stubAgentOptions } from "./support.ts";
 
 interface LabResources {
   readonly folder: string;
@@ -49,8 +49,8 @@ describe("a lab leaves nothing behind", () => {
   });
 
   test("when it stops while one of its processes is paused", async () => {
-    const lab = await Lab.start(THREE_PLACES, await standInOptions([]));
-    const networks = lab.hosts.map((host) => readlinkSync(`/proc/${host.site.pid}/ns/net`));
+    const lab = await Lab.start(THREE_SITES, await stubAgentOptions([]));
+    const networks = lab.hosts.map((host) => readlinkSync(`/proc/${host.target.pid}/ns/net`));
     const daemon = await lab.host("n1").startDaemon("sleeper", ["sleep", "1000"]);
     daemon.signal("SIGSTOP");
     await sleep(50);
@@ -81,13 +81,13 @@ describe("a lab leaves nothing behind", () => {
         { name: "a", public: "203.0.113.2" },
       ],
     };
-    await assert.rejects(Lab.start(twice, await standInOptions([])), ScenarioError);
+    await assert.rejects(Lab.start(twice, await stubAgentOptions([])), ScenarioError);
     assert.deepEqual(foldersOf(process.pid), []);
   });
 
   test("when it is stopped twice concurrently", async () => {
-    const lab = await Lab.start(THREE_PLACES, await standInOptions([]));
-    const networks = lab.hosts.map((host) => readlinkSync(`/proc/${host.site.pid}/ns/net`));
+    const lab = await Lab.start(THREE_SITES, await stubAgentOptions([]));
+    const networks = lab.hosts.map((host) => readlinkSync(`/proc/${host.target.pid}/ns/net`));
     await Promise.all([lab.stop(), lab.stop()]);
     assert.equal(existsSync(lab.state.path), false);
     assert.deepEqual(processesIn(networks), []);
@@ -98,10 +98,10 @@ describe("a lab leaves nothing behind", () => {
 
 test("the benchmarks' leftover check detects a running lab but not a stopped one", async () => {
   const before = traces();
-  const lab = await Lab.start(THREE_PLACES, await standInOptions([]));
+  const lab = await Lab.start(THREE_SITES, await stubAgentOptions([]));
   const [host] = lab.hosts;
   assert.ok(host !== undefined);
-  const network = `network namespace ${readlinkSync(`/proc/${host.site.pid}/ns/net`)}`;
+  const network = `network namespace ${readlinkSync(`/proc/${host.target.pid}/ns/net`)}`;
   const folder = `folder ${lab.state.path}`;
   const seen = await changedSince(before, 0);
   await lab.stop();

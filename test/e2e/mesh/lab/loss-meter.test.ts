@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { applyFault, type Lab, patient } from "../../../../src/lab/index.ts";
+import { applyFault, type Lab, scaledTimeout } from "../../../../src/lab/index.ts";
 import { ADDRESS, plainLab } from "../../../integration/lab/faults/plain-hosts.ts";
 
 describe("the loss meter", () => {
@@ -26,7 +26,7 @@ describe("the loss meter", () => {
 
   for (const [cause, begin] of Object.entries(OUTAGES)) {
     // Shorter and longer than the time after which a ping counts as lost.
-    for (const length of [patient(500), patient(4000)]) {
+    for (const length of [scaledTimeout(500), scaledTimeout(4000)]) {
       test(`measures ${length} ms of ${cause}`, async () => {
         const stream = await start();
         const began = Date.now();
@@ -34,12 +34,12 @@ describe("the loss meter", () => {
         await sleep(length);
         await heal();
         const atMost = Date.now() - began;
-        await sleep(patient(500));
+        await sleep(scaledTimeout(500));
         const { lost, outages } = await stream.stop();
         const [outage = assert.fail("no outage"), ...others] = outages;
         assert.deepEqual([others, outage.until !== undefined], [[], true]);
-        assertBetween(outage.duration, length, atMost + patient(500));
-        assertBetween(lost, length / patient(20), atMost / patient(10) + 2);
+        assertBetween(outage.duration, length, atMost + scaledTimeout(500));
+        assertBetween(lost, length / scaledTimeout(20), atMost / scaledTimeout(10) + 2);
       });
     }
 
@@ -47,15 +47,15 @@ describe("the loss meter", () => {
       const stream = await start();
       const began = Date.now();
       t.after(await begin());
-      await sleep(patient(1000));
+      await sleep(scaledTimeout(1000));
       const atMost = Date.now() - began;
       const { lost, longestGap, outages } = await stream.stop();
       assert.deepEqual(
         outages.map(({ until }) => until),
         [undefined],
       );
-      assertBetween(longestGap, patient(1000), atMost + patient(500));
-      assertBetween(lost, 50, atMost / patient(10) + 20);
+      assertBetween(longestGap, scaledTimeout(1000), atMost + scaledTimeout(500));
+      assertBetween(lost, 50, atMost / scaledTimeout(10) + 20);
     });
   }
 
@@ -63,7 +63,7 @@ describe("the loss meter", () => {
     const stream = await start();
     signal("SIGSTOP");
     const heal = await OUTAGES["dropped packets"]();
-    await sleep(patient(1500));
+    await sleep(scaledTimeout(1500));
     await heal();
     signal("SIGCONT");
     await sleep(300);

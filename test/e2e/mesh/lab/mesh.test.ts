@@ -10,10 +10,10 @@ import {
   Lab,
   type PathEnd,
   waitForPaths,
-  waitUntilStill,
+  waitUntilConverged,
 } from "../../../../src/lab/index.ts";
-import { THREE_PLACES, threePlacesPlans } from "./stub-agent.ts";
-import { standInOptions } from "./support.ts";
+import { THREE_SITES, threeSitesPlans } from "./stub-agent.ts";
+import { stubAgentOptions } from "./support.ts";
 
 const MESH_PREFIXES = ["10.244.0.0/16", "10.4.0.0/16"];
 
@@ -22,7 +22,7 @@ describe("a lab with three sites and stub agents", () => {
   let pods: PathEnd[];
 
   before(async () => {
-    lab = await Lab.start(THREE_PLACES, await standInOptions(threePlacesPlans()));
+    lab = await Lab.start(THREE_SITES, await stubAgentOptions(threeSitesPlans()));
     await lab.startKg([]);
     pods = await lab.addPodOnEveryNode();
   });
@@ -30,7 +30,7 @@ describe("a lab with three sites and stub agents", () => {
   after(() => lab?.stop());
 
   test("every pod reaches every pod and every node's internal address", async () => {
-    const nodes = await Promise.all(lab.nodes.map((node) => lab.hostEnd(node)));
+    const nodes = await Promise.all(lab.nodes.map((node) => lab.hostPathEnd(node)));
     const paths = [...allPairs(pods), ...crossPairs(pods, nodes)];
     const checked = await waitForPaths(paths, { deadline: 60_000 });
     assert.equal(describeFailures(checked), "");
@@ -119,7 +119,7 @@ describe("a lab with three sites and stub agents", () => {
   });
 
   test("a host's fingerprint is stable until its configuration changes", async () => {
-    await waitUntilStill(lab.nodes, { quiet: 400 });
+    await waitUntilConverged(lab.nodes, { quiet: 400 });
     const n1 = lab.host("n1");
     const before = await fingerprint(n1);
     for (let attempt = 0; attempt < 10; attempt += 1) assert.equal(await fingerprint(n1), before);

@@ -56,7 +56,7 @@ describe("nodes with one address each", () => {
   after(() => lab?.stop());
 
   test("leaders and followers reach pods in other locations, and replies to the leader are encrypted", async () => {
-    const hosts = await Promise.all(lab.nodes.map((node) => lab.hostEnd(node)));
+    const hosts = await Promise.all(lab.nodes.map((node) => lab.hostPathEnd(node)));
     const leader = lab.host("node-11").address;
     const answers = await lab.capture("site", `icmp and src net ${PODS_OF_SOUTH} and dst host ${leader}`);
     const checked = await waitForPaths(crossPairs(hosts, pods), { deadline: 60_000 });
@@ -65,7 +65,7 @@ describe("nodes with one address each", () => {
   });
 
   test("hosts and pods reach all hosts although kube-proxy drops packets with an invalid conntrack state", async () => {
-    const hosts = await Promise.all(lab.nodes.map((node) => lab.hostEnd(node)));
+    const hosts = await Promise.all(lab.nodes.map((node) => lab.hostPathEnd(node)));
     await Promise.all(lab.nodes.map((node) => node.run(["nft", "-f", "-"], { input: KUBE_PROXY })));
     const checked = await waitForPaths(crossPairs([...hosts, ...pods], hosts), { deadline: 60_000 });
     assert.equal(describeFailures(checked), "");
@@ -75,7 +75,7 @@ describe("nodes with one address each", () => {
     const [follower, farLeader, leader] = ["node-12", "node-21", "node-11"].map((name) => lab.host(name));
     assert.ok(follower && farLeader && leader);
     await follower.run(["ip", "route", "replace", `${farLeader.address}/32`, "via", leader.address]);
-    const paths = crossPairs([await lab.hostEnd(follower)], [await lab.hostEnd(farLeader)]);
+    const paths = crossPairs([await lab.hostPathEnd(follower)], [await lab.hostPathEnd(farLeader)]);
     assert.equal(describeFailures(await waitForPaths(paths, { deadline: 30_000 })), "");
     const route = await follower.run(["ip", "route", "get", farLeader.address]);
     assert.match(String(route), new RegExp(`via ${leader.address}`), "the test's route was replaced");

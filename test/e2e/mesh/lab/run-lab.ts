@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { REPORT_SCHEMA, type Report } from "../../../../src/lab/run/report-schema.ts";
-import { mistakesOf, pathText } from "../../../../src/lab/scenario/file/index.ts";
+import { pathText, validate } from "../../../../src/lab/scenario/file/index.ts";
 
 interface Run {
   readonly status: number | null;
@@ -34,7 +34,7 @@ export async function report(name: string): Promise<Report> {
   const { status, stdout, stderr } = await lab(["run", `docs/examples/lab/${name}.yaml`, "-o", "json"]);
   assert.notEqual(stdout, "", stderr);
   const parsed = JSON.parse(stdout) as Report;
-  const schemaErrors = mistakesOf(REPORT_SCHEMA, parsed).map(
+  const schemaErrors = validate(REPORT_SCHEMA, parsed).map(
     ({ path, message }) => `${pathText(path)} ${message}`,
   );
   assert.deepEqual(schemaErrors, []);

@@ -4,7 +4,7 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { readdirSync } from "node:fs";
 import { describe, test } from "node:test";
-import { wireguardOfThisMachine } from "../../../../src/lab/index.ts";
+import { detectWireguard } from "../../../../src/lab/index.ts";
 import type { Report } from "../../../../src/lab/run/report-schema.ts";
 import { lab, report } from "./run-lab.ts";
 
@@ -174,10 +174,7 @@ ends: [pods]
     );
     const { wireguard, error } = JSON.parse(stdout) as Report;
     assert.equal(wireguard, "kernel");
-    assert.deepEqual(
-      [status, error === undefined],
-      wireguardOfThisMachine() === "kernel" ? [0, true] : [3, false],
-    );
+    assert.deepEqual([status, error === undefined], detectWireguard() === "kernel" ? [0, true] : [3, false]);
   });
 
   test("keeps running with --keep until Ctrl-C, then cleans up", async () => {

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
-import { apiOfEnvironment } from "../../../../src/lab/control-plane/api-server.ts";
+import { apiKindFromEnvironment } from "../../../../src/lab/control-plane/api-server.ts";
 import { runScenario } from "../../../../src/lab/run/run.ts";
 import { planOf } from "../../../../src/lab/scenario/file/index.ts";
 
@@ -42,7 +42,7 @@ test("packets sent to another LAN before the agents have converged are not repor
   const { error, failures, looks } = await runScenario(plan, {
     program: join(process.cwd(), "dist/lab.cjs"),
     kg: ["env", `NODE_OPTIONS=--require=${preload}`, join(process.cwd(), "bin/kg")],
-    api: apiOfEnvironment(process.env),
+    api: apiKindFromEnvironment(process.env),
     wireguard: "userspace",
     steps: { begin: () => undefined, note: () => undefined, end: () => undefined },
     signal: new AbortController().signal,

@@ -9,27 +9,27 @@ export interface NodePlan {
 }
 
 /** Two sites with one public node each, and one node behind NAT. */
-export const /*@rename THREE_PLACES=THREE_SITES*/ THREE_PLACES: Scenario = {
-    name: "three-places",
-    places: [
-      {
-        name: "north",
-        lan: "10.1.0.0/24",
-        hosts: [{ name: "n1", public: "203.0.113.11", role: { kind: "node", podCIDR: "10.244.1.0/24" } }],
-      },
-      {
-        name: "south",
-        lan: "10.2.0.0/24",
-        hosts: [{ name: "s1", public: "203.0.113.21", role: { kind: "node", podCIDR: "10.244.2.0/24" } }],
-      },
-      {
-        name: "home",
-        lan: "192.168.1.0/24",
-        nat: { address: "198.51.100.7" },
-        hosts: [{ name: "h1", role: { kind: "node", podCIDR: "10.244.3.0/24" } }],
-      },
-    ],
-  };
+export const THREE_SITES: Scenario = {
+  name: "three-places",
+  places: [
+    {
+      name: "north",
+      lan: "10.1.0.0/24",
+      hosts: [{ name: "n1", public: "203.0.113.11", role: { kind: "node", podCIDR: "10.244.1.0/24" } }],
+    },
+    {
+      name: "south",
+      lan: "10.2.0.0/24",
+      hosts: [{ name: "s1", public: "203.0.113.21", role: { kind: "node", podCIDR: "10.244.2.0/24" } }],
+    },
+    {
+      name: "home",
+      lan: "192.168.1.0/24",
+      nat: { address: "198.51.100.7" },
+      hosts: [{ name: "h1", role: { kind: "node", podCIDR: "10.244.3.0/24" } }],
+    },
+  ],
+};
 
 interface StubNode {
   readonly name: string;
@@ -59,7 +59,7 @@ const NODES: readonly StubNode[] = [
 ];
 
 /** Returns the scripts for `THREE_PLACES`, with fresh keys. */
-export function /*@rename threePlacesPlans=threeSitesPlans*/ threePlacesPlans(): NodePlan[] {
+export function threeSitesPlans(): NodePlan[] {
   const keys = new Map(NODES.map((node) => [node.name, generateKeyPairSync("x25519")]));
   const jwk = (name: string): { d?: string; x?: string } =>
     keys.get(name)?.privateKey.export({ format: "jwk" }) ?? {};

@@ -29,9 +29,7 @@ async function bundle(): Promise<string> {
 }
 
 /** Returns lab options whose agent is a stub: a script that configures its node and then sleeps. */
-export async function /*@rename standInOptions=stubAgentOptions*/ standInOptions(
-  plans: readonly NodePlan[],
-): Promise<LabOptions> {
+export async function stubAgentOptions(plans: readonly NodePlan[]): Promise<LabOptions> {
   const script = join(process.cwd(), ".build", `stub-agent.${process.pid}.sh`);
   mkdirSync(join(process.cwd(), ".build"), { recursive: true });
   writeFileSync(script, plans.map((plan) => plan.script).join("\n") + WAIT);

@@ -12,7 +12,7 @@ import {
   type Pod,
   waitForPaths,
 } from "../../../../src/lab/index.ts";
-import { twoPlaces } from "./two-locations.ts";
+import { twoLocations } from "./two-locations.ts";
 
 /** The typical time to replace a pod. */
 const REPLACED_MS = 1_500;
@@ -31,7 +31,7 @@ describe("a mesh with separate tunnel processes", () => {
   const startTunnel = (host: LabHost) => host.startDaemon("tunnel", [kg, "tunnel"]);
 
   before(async () => {
-    lab = await Lab.start(twoPlaces("tunnel"), { program: join(process.cwd(), "dist/lab.cjs"), kg: [kg] });
+    lab = await Lab.start(twoLocations("tunnel"), { program: join(process.cwd(), "dist/lab.cjs"), kg: [kg] });
     // Start the agents first, so that they have to wait for the link.
     const [pods] = await Promise.all([
       lab.addPodOnEveryNode(),

@@ -1,7 +1,7 @@
 /** The smallest mesh: two locations with one node each, and the API server. */
 import type { Scenario } from "../../../../src/lab/index.ts";
 
-export function /*@rename twoPlaces=twoLocations*/ twoPlaces(name: string): Scenario {
+export function twoLocations(name: string): Scenario {
   return {
     name,
     places: ["north", "south"].map((location, at) => ({

@@ -7,20 +7,20 @@ import {
   DEMO_KG_FLAGS,
   describeFailures,
   Lab,
-  patient,
+  scaledTimeout,
   waitForPaths,
 } from "../../../../src/lab/index.ts";
-import { twoPlaces } from "../../mesh/lab/two-locations.ts";
+import { twoLocations } from "../../mesh/lab/two-locations.ts";
 
 test("pods in two locations reach each other over kernel WireGuard", async (t) => {
-  const lab = await Lab.start(twoPlaces("kernel-smoke"), {
+  const lab = await Lab.start(twoLocations("kernel-smoke"), {
     program: resolve("dist/lab.cjs"),
     kg: [resolve("bin/kg")],
     wireguard: "kernel",
   });
   t.after(() => lab.stop());
   const [pods] = await Promise.all([
-    lab.addPodOnEveryNode(patient(30_000)),
+    lab.addPodOnEveryNode(scaledTimeout(30_000)),
     lab.startKg([...DEMO_KG_FLAGS, "--wireguard=kernel"]),
   ]);
   assert.equal(describeFailures(await waitForPaths(allPairs(pods), { deadline: 60_000 })), "");

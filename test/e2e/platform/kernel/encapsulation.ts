@@ -15,7 +15,7 @@ import {
   type LabHost,
   type Path,
   type Pod,
-  patient,
+  scaledTimeout,
   waitForPaths,
 } from "../../../../src/lab/index.ts";
 
@@ -46,7 +46,7 @@ export function describeEncapsulation(meshOf: () => DemoMesh): void {
       ({ lab } = mesh);
       neighbours = ["north-1", "north-2"].map((name) => lab.host(name));
       pods = ["north-1", "north-2", "south-1"].map((name) => mesh.pod(name));
-      const hosts = await Promise.all(neighbours.map((node) => lab.hostEnd(node)));
+      const hosts = await Promise.all(neighbours.map((node) => lab.hostPathEnd(node)));
       paths = [...allPairs(pods), ...crossPairs(pods, hosts), ...crossPairs(hosts, pods)];
       await restartAll("always");
     });
@@ -140,7 +140,7 @@ async function droppedBy(node: LabHost): Promise<number> {
 }
 
 async function waitUntil(what: string, condition: () => Promise<boolean>): Promise<void> {
-  const end = Date.now() + patient(20_000);
+  const end = Date.now() + scaledTimeout(20_000);
   while (!(await condition())) {
     assert.ok(Date.now() < end, `timed out waiting until ${what}`);
     await sleep(200);

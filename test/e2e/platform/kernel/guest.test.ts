@@ -2,10 +2,10 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { test } from "node:test";
-import { wireguardOfThisMachine } from "../../../../src/lab/index.ts";
+import { detectWireguard } from "../../../../src/lab/index.ts";
 
 test("the kernel supports WireGuard", () => {
-  assert.equal(wireguardOfThisMachine(), "kernel");
+  assert.equal(detectWireguard(), "kernel");
 });
 
 test("the kernel supports IPIP, so a new network namespace contains tunl0", () => {

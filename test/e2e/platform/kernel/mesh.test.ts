@@ -9,7 +9,12 @@ import { withoutApi } from "../../../../bench/mesh/api-outage.ts";
 import { DemoMesh, metricOf } from "../../../../bench/mesh/demo-mesh.ts";
 import { deleteLink, killAgent, lookAtRest } from "../../../../bench/mesh/disruptions.ts";
 import { changeObjects } from "../../../../bench/mesh/object-changes.ts";
-import { describeFailures, fingerprint, patient, waitUntilStill } from "../../../../src/lab/index.ts";
+import {
+  describeFailures,
+  fingerprint,
+  scaledTimeout,
+  waitUntilConverged,
+} from "../../../../src/lab/index.ts";
 import { describeEncapsulation } from "./encapsulation.ts";
 
 /** Milliseconds; four resync periods. */
@@ -34,7 +39,7 @@ describe("a mesh on kernel WireGuard", () => {
     assert.equal(describeFailures(failed), "");
     const daemons = mesh.lab.nodes.flatMap((node) => node.processes("wireguard-go"));
     assert.deepEqual(daemons, []);
-    await waitUntilStill(mesh.lab.nodes);
+    await waitUntilConverged(mesh.lab.nodes);
   });
 
   test("an idle agent changes nothing on its host or Node", async () => {
@@ -59,7 +64,7 @@ describe("a mesh on kernel WireGuard", () => {
     for (const damage of ["nft flush ruleset", "ip route del 10.244.1.0/24 dev kilo0"]) {
       const before = await applies();
       await node.run(damage.split(" "));
-      const end = Date.now() + patient(5_000);
+      const end = Date.now() + scaledTimeout(5_000);
       // The repair may finish before the damage can be observed, so wait for the counter too.
       while ((await applies()) === before || (await fingerprint(node)) !== intact) {
         assert.ok(Date.now() < end, `not repaired after: ${damage}`);
@@ -70,7 +75,7 @@ describe("a mesh on kernel WireGuard", () => {
 
   test("a deleted link is re-created, and all paths recover", async () => {
     await deleteLink(mesh, "south-1");
-    await waitUntilStill(mesh.lab.nodes);
+    await waitUntilConverged(mesh.lab.nodes);
   });
 
   test("changing one object leaves the other WireGuard peers untouched", async () => {

@@ -9,7 +9,7 @@ import {
   Lab,
   type LabHost,
   type Path,
-  waitUntilStill,
+  waitUntilConverged,
 } from "../../../../src/lab/index.ts";
 import { eventually, TIMEOUT_MS } from "../../mesh/fault-table/mesh.ts";
 import {
@@ -40,7 +40,7 @@ describe("released and current agents", () => {
     await assertPaths(allPairs(pods));
     paths = allPairs([...pods, ...(await connectPeers(lab, DEMO_KG_FLAGS))]);
     await assertPaths(paths);
-    await waitUntilStill(lab.nodes);
+    await waitUntilConverged(lab.nodes);
     stored = await storedState();
     metrics = await metricTypes(lab.host("north-1"), PORT);
   });
@@ -73,7 +73,7 @@ describe("released and current agents", () => {
         /^kilo_leader 1$/m.test((await httpGet(lab.host(name), PORT, "/metrics")) ?? ""),
       );
     }
-    await waitUntilStill(lab.nodes);
+    await waitUntilConverged(lab.nodes);
     // The laptop's static file still names the former leaders.
     await assertPaths(paths.filter(({ from, to }) => from.name !== "laptop" && to.name !== "laptop"));
   });
@@ -91,7 +91,7 @@ describe("released and current agents", () => {
   async function rollOut(version: string, ...names: readonly string[]) {
     await assertNoLoss(lab, async () => {
       for (const name of names) await replaceAgent(lab.host(name), version);
-      await waitUntilStill(lab.nodes);
+      await waitUntilConverged(lab.nodes);
     });
     await assertPaths(paths);
   }

@@ -11,8 +11,8 @@ import {
   Lab,
   type Path,
   pathsAmong,
-  startSide,
-  waitUntilStill,
+  startClusterEnds,
+  waitUntilConverged,
 } from "../../../../src/lab/index.ts";
 import { eventually, PEERS, TIMEOUT_MS } from "../../mesh/fault-table/mesh.ts";
 import {
@@ -52,9 +52,9 @@ describe("a ClusterMesh created by the last release", () => {
       kg: [`${CURRENT}/bin/kg`],
       api: "real",
     });
-    const options = { kgFlags: ["--wireguard=userspace"], patience: TIMEOUT_MS };
+    const options = { kgFlags: ["--wireguard=userspace"], podTimeout: TIMEOUT_MS };
     const sides = await Promise.all(
-      MEMBERS.map((ranges) => startSide(lab.cluster(ranges.name), { ranges, ...options })),
+      MEMBERS.map((ranges) => startClusterEnds(lab.cluster(ranges.name), { ranges, ...options })),
     );
     paths = pathsAmong(sides);
     kubeconfig = `--kubeconfig=${lab.state.write("both.conf", JSON.stringify(bothContexts()))}`;
@@ -76,7 +76,7 @@ describe("a ClusterMesh created by the last release", () => {
     ]);
     await kgctl(RELEASED, "join", "--context=two", "--yes", "--keepalive=10", ...networks);
     await assertPaths(paths);
-    await waitUntilStill(lab.nodes);
+    await waitUntilConverged(lab.nodes);
   });
 
   for (const [change, version] of [
@@ -101,7 +101,7 @@ describe("a ClusterMesh created by the last release", () => {
           "the Peer is repaired",
           async () => !JSON.stringify(await list("two", PEERS)).includes('"persistentKeepalive":7'),
         );
-        await waitUntilStill(lab.nodes);
+        await waitUntilConverged(lab.nodes);
       });
       assertExtends(await storedObjects(), stored);
       if (version === CURRENT) assertIncludes(await metricTypes(hub(), 8080), metrics);

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, test } from "node:test";
 import { REPORT_SCHEMA } from "../../../../src/lab/run/report-schema.ts";
-import { mistakesOf } from "../../../../src/lab/scenario/file/index.ts";
+import { validate } from "../../../../src/lab/scenario/file/index.ts";
 import { objectsOf, renderChart } from "../../../repo/charts/render.ts";
 import { assertExtends, assertIncludes, CURRENT, RELEASED, run } from "./released.ts";
 
@@ -136,7 +136,7 @@ describe("lab files of the last release", () => {
         "json",
       ]);
       assert.equal(status, 0, stderr);
-      assert.deepEqual(mistakesOf(REPORT_SCHEMA, JSON.parse(stdout)), []);
+      assert.deepEqual(validate(REPORT_SCHEMA, JSON.parse(stdout)), []);
     }
   });
 });

@@ -3,11 +3,11 @@ import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 import {
   createElector,
-  createEventKeeper,
+  createEventRecorder,
   type Elector,
   EVENTS,
-  type EventKeeper,
   type EventObject,
+  type EventRecorder,
   LEASES,
   type LeaseObject,
   NODES,
@@ -77,7 +77,7 @@ export function electionContract(name: string, open: () => Promise<ServerUnderTe
 
   describe(`${name}: Event recording`, () => {
     let fixture: Fixture;
-    const recorders: EventKeeper[] = [];
+    const recorders: EventRecorder[] = [];
     before(async () => {
       fixture = await openFixture(open);
     });
@@ -89,7 +89,7 @@ export function electionContract(name: string, open: () => Promise<ServerUnderTe
     });
 
     const startRecorder = (host: string, failures: unknown[]) => {
-      const recorder = createEventKeeper({
+      const recorder = createEventRecorder({
         client: fixture.client,
         component: fixture.name("component"),
         host,
@@ -120,7 +120,7 @@ export function electionContract(name: string, open: () => Promise<ServerUnderTe
         message: "is wrong: 🦊",
       }));
       const first = startRecorder("a", failures);
-      first.want(warnings);
+      first.setWarnings(warnings);
       let found: readonly EventObject[] = [];
       const poller = setInterval(() => void events().then((now) => (found = now)), 200);
       await eventually("both Events", () => found.length === 2, EVENT_TIMEOUT_MS).finally(() =>
@@ -128,7 +128,7 @@ export function electionContract(name: string, open: () => Promise<ServerUnderTe
       );
       await first.stop();
       const second = startRecorder("b", failures);
-      second.want(warnings.map((event) => ({ ...event })));
+      second.setWarnings(warnings.map((event) => ({ ...event })));
       await new Promise((resolve) => setTimeout(resolve, 7_000));
       const after = await events();
       assert.deepEqual(

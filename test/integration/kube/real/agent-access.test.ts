@@ -5,7 +5,7 @@ import { after, before, describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { AGENT_ACCESS } from "../../../../src/api/index.ts";
 import { allPairs, DEMO_KG_FLAGS, describeFailures, Lab, waitForPaths } from "../../../../src/lab/index.ts";
-import { twoPlaces } from "../../../e2e/mesh/lab/two-locations.ts";
+import { twoLocations } from "../../../e2e/mesh/lab/two-locations.ts";
 import { readAudit, refusedCalls, unusedGrants } from "./audit.ts";
 
 /** Root with only CAP_NET_ADMIN and no privilege escalation, like the container in charts/kilomesh. */
@@ -33,7 +33,7 @@ const WATCH_LIST_FALLBACK = ["list nodes", "list peers.kilo.squat.ai", "list con
 describe("agent permissions", () => {
   let lab: Lab;
   before(async () => {
-    lab = await Lab.start(twoPlaces("access"), {
+    lab = await Lab.start(twoLocations("access"), {
       program: join(process.cwd(), "dist/lab.cjs"),
       kg: [...POD_PRIVILEGES, join(process.cwd(), "bin/kg")],
       api: "real",

@@ -2,11 +2,11 @@
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 import { PEER_CRD } from "../../../../src/api/index.ts";
-import { PEER_LABELS, readHeldPeer } from "../../../../src/clustermesh/index.ts";
+import { PEER_LABELS, parseObservedPeer } from "../../../../src/clustermesh/index.ts";
 import {
   applyPeer,
   removePeer,
-  type Target,
+  type WriteTarget,
 } from "../../../../src/clustermesh/sources/kubernetes/peer-sink.ts";
 import {
   CUSTOM_RESOURCE_DEFINITIONS,
@@ -26,11 +26,11 @@ const ENDPOINT = { dnsOrIP: { ip: "203.0.113.1" }, port: 51820 };
 describe("kube-apiserver: adopting Peers from kilo-clustermesh-operator", () => {
   let server: RealServer;
   let client: KubeClient;
-  let target: Target;
+  let target: WriteTarget;
   before(async () => {
     server = await startServer();
     client = createKubeClient({ config: configOf(server) });
-    target = { client, signal: new AbortController().signal, read: readHeldPeer };
+    target = { client, signal: new AbortController().signal, read: parseObservedPeer };
     await client.create(CUSTOM_RESOURCE_DEFINITIONS, PEER_CRD);
     await until("Peers are served", () =>
       client.list(PEERS).then(
@@ -83,7 +83,7 @@ describe("kube-apiserver: adopting Peers from kilo-clustermesh-operator", () => 
     const newOwner = { metadata: { labels: { [PEER_LABELS.owner]: "other" } } };
     await client.patch(PEERS, "r", newOwner, { kind: "merge" });
     assert.equal((await removePeer(target, applied))?.owner, "other");
-    const now = readHeldPeer((await client.get(PEERS, "r")) as Parameters<typeof readHeldPeer>[0]);
+    const now = parseObservedPeer((await client.get(PEERS, "r")) as Parameters<typeof parseObservedPeer>[0]);
     assert.equal(await removePeer(target, now), undefined);
     await assert.rejects(client.get(PEERS, "r"), isNotFound);
     assert.equal(await removePeer(target, now), undefined, "removing an already deleted Peer succeeds");
@@ -92,7 +92,7 @@ describe("kube-apiserver: adopting Peers from kilo-clustermesh-operator", () => 
 
 function desiredPeer(name: string, spec: Readonly<Record<string, unknown>>) {
   const labels = { ...LABELS, [PEER_LABELS.owner]: "u" };
-  const peer = readHeldPeer({ metadata: { name, labels }, spec });
+  const peer = parseObservedPeer({ metadata: { name, labels }, spec });
   if (peer.publicKey === undefined) throw new TypeError("invalid public key");
   return { name, publicKey: peer.publicKey, text: peer.text };
 }

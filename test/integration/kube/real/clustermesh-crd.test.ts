@@ -8,8 +8,8 @@ import {
   CLUSTER_MESHES,
   type ClusterEntry,
   type ClusterMeshObject,
-  MOST_CLUSTERS,
-  MOST_NETWORKS,
+  MAX_CLUSTERS,
+  MAX_NETWORKS,
 } from "../../../../src/clustermesh/index.ts";
 import {
   CUSTOM_RESOURCE_DEFINITIONS,
@@ -61,13 +61,13 @@ describe("kube-apiserver: the ClusterMesh CRD", () => {
     ]);
   });
 
-  it(`accepts the largest mesh: ${MOST_CLUSTERS} clusters with ${MOST_NETWORKS} networks each`, async () => {
+  it(`accepts the largest mesh: ${MAX_CLUSTERS} clusters with ${MAX_NETWORKS} networks each`, async () => {
     const network = "ffff:ffff:ffff:ffff:ffff:ffff:ffff:ffff/128";
-    const networks = new Array<string>(MOST_NETWORKS).fill(network);
+    const networks = new Array<string>(MAX_NETWORKS).fill(network);
     const named = (index: number) => `${"x".repeat(60)}${String(index).padStart(3, "0")}`;
     await create(
       "largest",
-      Array.from({ length: MOST_CLUSTERS }, (_, index) => remote(named(index), networks)),
+      Array.from({ length: MAX_CLUSTERS }, (_, index) => remote(named(index), networks)),
     );
   });
 

@@ -5,7 +5,7 @@ import { PEER_CRD } from "../../../../src/api/index.ts";
 import {
   accountKubeconfig,
   accountName,
-  credentialLife,
+  credentialLifetime,
   renewCredential,
   TOKEN_SECONDS,
 } from "../../../../src/clustermesh/index.ts";
@@ -49,10 +49,10 @@ describe("a hub's token", () => {
 
   it("is capped by the server, and its claims give the actual expiry", async () => {
     const now = Date.now() / 1_000;
-    const { token, endsAt } = await requestHubToken(admin, TOKEN_SECONDS);
-    assert.ok(endsAt - now <= HOUR + 60, `${endsAt - now} s`);
-    const life = credentialLife({ credentials: () => ({ token }) });
-    assert.ok(Math.abs((life.endsAt ?? 0) - endsAt) <= 1);
+    const { token, expiresAt: expiresAt } = await requestHubToken(admin, TOKEN_SECONDS);
+    assert.ok(expiresAt - now <= HOUR + 60, `${expiresAt - now} s`);
+    const life = credentialLifetime({ credentials: () => ({ token }) });
+    assert.ok(Math.abs((life.expiresAt ?? 0) - expiresAt) <= 1);
     assert.deepEqual(
       [life.account?.namespace, life.account?.name],
       [ACCOUNT.namespace, accountName(ACCOUNT.mesh)],

@@ -2,10 +2,10 @@
 import {
   accountName,
   accountObjects,
-  guardObjects,
+  admissionPolicyObjects,
   type HubAccount,
-  type Placed,
-  userName,
+  type ManagedObject,
+  serviceAccountUser,
 } from "../../../../src/clustermesh/index.ts";
 import {
   createKubeClient,
@@ -24,8 +24,8 @@ const PROPAGATION_TIMEOUT_MS = 60_000;
 
 /** Creates the account and, where supported, its admission policies. */
 export async function createHubAccount(admin: KubeClient): Promise<void> {
-  const user = userName({ namespace: ACCOUNT.namespace, name: accountName(ACCOUNT.mesh) });
-  const guard = HAS_POLICIES ? guardObjects({ ...ACCOUNT, user }) : [];
+  const user = serviceAccountUser({ namespace: ACCOUNT.namespace, name: accountName(ACCOUNT.mesh) });
+  const guard = HAS_POLICIES ? admissionPolicyObjects({ ...ACCOUNT, user }) : [];
   for (const placed of [...guard, ...accountObjects(ACCOUNT)]) await create(admin, placed);
 }
 
@@ -69,6 +69,6 @@ export async function denialOf(call: Promise<unknown>): Promise<string | undefin
   }
 }
 
-async function create(admin: KubeClient, { resource, object }: Placed): Promise<void> {
+async function create(admin: KubeClient, { resource, object }: ManagedObject): Promise<void> {
   await admin.create(resource, object, { namespace: object.metadata.namespace });
 }

@@ -10,13 +10,13 @@ import { runKgctl as kgctl } from "../../../../src/cli/index.ts";
 import {
   CLUSTER_MESH_CRD,
   CLUSTER_MESHES,
-  credentialLife,
+  type ClusterContext,
+  credentialLifetime,
   type JoinInput,
-  type Joining,
-  type Member,
+  type JoiningMember,
+  type MembershipStep,
   planJoin,
   planLeave,
-  type Step,
 } from "../../../../src/clustermesh/index.ts";
 import { parsePrefix } from "../../../../src/ip/index.ts";
 import {
@@ -60,8 +60,8 @@ const KINDS: readonly Resource<KubeObject>[] = [
 describe("joining and leaving a ClusterMesh", () => {
   const servers: RealServer[] = [];
   const clients: KubeClient[] = [];
-  let a: Joining;
-  let b: Joining;
+  let a: JoiningMember;
+  let b: JoiningMember;
   let initialObjects: readonly string[];
   before(async () => {
     a = await cluster("a", "10.1.0.0/24", "10.200.0.1/24");
@@ -96,7 +96,7 @@ describe("joining and leaving a ClusterMesh", () => {
   });
 
   it("rejects overlapping Service ranges while planning", async () => {
-    const plan = (ofA: Joining["networks"], ofB: Joining["networks"]) =>
+    const plan = (ofA: JoiningMember["networks"], ofB: JoiningMember["networks"]) =>
       planJoin({ ...input(), hub: { ...a, networks: ofA }, others: [{ ...b, networks: ofB }] });
     const none = { services: [] };
     await assert.rejects(
@@ -128,7 +128,7 @@ describe("joining and leaving a ClusterMesh", () => {
       { ...metadata, kind: "merge" },
     );
     await assert.rejects(planJoin(input()), /belongs to another hub \(x\/y\/prod\)/);
-    await runAll(await planLeave({ ...input(), leaving: [b], patienceMs: 0, clock: systemClock }));
+    await runAll(await planLeave({ ...input(), leaving: [b], timeoutMs: 0, clock: systemClock }));
     await b.client.delete(SERVICE_ACCOUNTS, metadata.name, metadata);
   });
 
@@ -162,7 +162,7 @@ describe("joining and leaving a ClusterMesh", () => {
     const c = { name: "c", kubeconfigSecretRef: ref, allowedNetworks: ["10.3.0.0/16"] };
     const clusters = [...(mesh.spec?.clusters ?? []), c];
     await a.client.patch(CLUSTER_MESHES, "prod", { spec: { clusters } }, { kind: "merge", namespace });
-    await runAll(await planLeave({ ...input(), leaving: [b], patienceMs: 0, clock: systemClock }));
+    await runAll(await planLeave({ ...input(), leaving: [b], timeoutMs: 0, clock: systemClock }));
     const left = await a.client.get(CLUSTER_MESHES, "prod", { namespace });
     assert.deepEqual(
       left.spec?.clusters.map(({ name }) => name),
@@ -193,7 +193,7 @@ describe("joining and leaving a ClusterMesh", () => {
       { kind: "merge", namespace: "kilo-system" },
     );
 
-    const leave = () => planLeave({ ...input(), leaving: [b], patienceMs: 100, clock: systemClock });
+    const leave = () => planLeave({ ...input(), leaving: [b], timeoutMs: 100, clock: systemClock });
     assert.match(await runAll(await leave()), /no controller removed them in time, so kgctl deleted 1\b/);
     await b.client.delete(PEERS, "theirs");
     assert.deepEqual(await listObjects(), initialObjects);
@@ -205,7 +205,7 @@ describe("joining and leaving a ClusterMesh", () => {
     const folder = await mkdtemp(join(tmpdir(), "kilomesh-join-"));
     await runAll((await planJoin(input())).steps);
     const controller = await startController(serverOf(a), a.client, folder);
-    const namesIn = async ({ client }: Member) => {
+    const namesIn = async ({ client }: ClusterContext) => {
       return (await client.list(PEERS)).items.map(({ metadata }) => metadata.name).join();
     };
     try {
@@ -214,7 +214,7 @@ describe("joining and leaving a ClusterMesh", () => {
         async () => `${await namesIn(a)} ${await namesIn(b)}` === "prod--b--b1 prod--a--a1",
       );
       const output = await runAll(
-        await planLeave({ ...input(), leaving: [b], patienceMs: 60_000, clock: systemClock }),
+        await planLeave({ ...input(), leaving: [b], timeoutMs: 60_000, clock: systemClock }),
       );
       assert.doesNotMatch(output, /no controller/);
       assert.deepEqual(await listObjects(), initialObjects);
@@ -281,7 +281,7 @@ describe("joining and leaving a ClusterMesh", () => {
     }
   });
 
-  function serverOf({ config }: Member): RealServer {
+  function serverOf({ config }: ClusterContext): RealServer {
     const found = servers.find(({ cluster }) => cluster.url === config.server);
     assert.ok(found !== undefined);
     return found;
@@ -303,7 +303,7 @@ describe("joining and leaving a ClusterMesh", () => {
     const secret = await a.client.get(SECRETS, "clustermesh-prod-b", { namespace: "kilo-system" });
     const text = Buffer.from(secret.data?.kubeconfig ?? "", "base64").toString("utf8");
     const config = parseClusterConfig(text, "the Secret");
-    assert.ok((credentialLife(config).endsAt ?? 0) > Date.now() / 1_000 + 6 * 86_400);
+    assert.ok((credentialLifetime(config).expiresAt ?? 0) > Date.now() / 1_000 + 6 * 86_400);
     assert.equal(secret.metadata.annotations?.["kilomesh.io/rejoin"], "join b");
     return config;
   }
@@ -322,7 +322,7 @@ describe("joining and leaving a ClusterMesh", () => {
     return found.sort();
   }
 
-  async function cluster(name: string, podCIDR: string, wireguardIP: string): Promise<Joining> {
+  async function cluster(name: string, podCIDR: string, wireguardIP: string): Promise<JoiningMember> {
     const server = await startServer();
     servers.push(server);
     const config = configOf(server);
@@ -354,7 +354,7 @@ async function runCommand(args: readonly string[]): Promise<string> {
   return `${await kgctl(args, io)} ${output}`;
 }
 
-function kubeconfigOf(members: readonly Member[]): string {
+function kubeconfigOf(members: readonly ClusterContext[]): string {
   const base64 = (text: string | undefined) => Buffer.from(text ?? "").toString("base64");
   const entries = members.map(({ name, config }) => {
     const { ca, certificate, key } = config.credentials();
@@ -369,7 +369,7 @@ function kubeconfigOf(members: readonly Member[]): string {
   });
 }
 
-async function runAll(steps: readonly Step[]): Promise<string> {
+async function runAll(steps: readonly MembershipStep[]): Promise<string> {
   const output: string[] = [];
   for (const step of steps) output.push((await step.run()) ?? "");
   return output.join("\n");

@@ -12,7 +12,7 @@ export async function freePort(): Promise<number> {
 }
 
 /** Returns the status and body, such as `200 ok`. Avoids `fetch`, whose connections outlive a test. */
-export function /*@rename ask=httpGet*/ ask(port: number, path: string): Promise<string> {
+export function httpGet(port: number, path: string): Promise<string> {
   return new Promise((resolve, reject) => {
     get(`http://127.0.0.1:${port}${path}`, { agent: false }, (response) => {
       let body = "";

@@ -1,6 +1,6 @@
 /** Sends raw requests and reduces the responses to the parts that must match across API servers. */
 import { request } from "node:https";
-import { readWarnings } from "../../../../src/kube/client/transport.ts";
+import { parseWarnings } from "../../../../src/kube/client/transport.ts";
 import type { ClusterConfig } from "../../../../src/kube/index.ts";
 
 export interface RawRequest {
@@ -54,7 +54,7 @@ export function sendRaw(
       response.on("error", reject);
       response.on("end", () => {
         const parsed = parseBody(Buffer.concat(parts).toString());
-        resolve(summarize(response.statusCode ?? 0, readWarnings(response.headers.warning), parsed));
+        resolve(summarize(response.statusCode ?? 0, parseWarnings(response.headers.warning), parsed));
       });
     });
     outgoing.on("error", reject);

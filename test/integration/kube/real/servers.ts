@@ -8,7 +8,7 @@ import {
   type ClientSubject,
   findPrograms,
   type Kubernetes,
-  startHere,
+  localProcessStarter,
   startKubernetes,
 } from "../../../../src/lab/control-plane/real/index.ts";
 
@@ -40,7 +40,7 @@ export async function startServer(options: StartOptions = {}): Promise<RealServe
     folder,
     address: loopbackAddress(),
     ports: PORTS,
-    start: startHere(folder),
+    start: localProcessStarter(folder),
   }).catch(async (error: unknown) => {
     await rm(folder, { recursive: true });
     throw error;

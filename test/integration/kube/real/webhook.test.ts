@@ -21,7 +21,7 @@ import {
 import { peerSpec } from "../contract/fixture.ts";
 import { readAudit, refusedCalls, unusedGrants } from "./audit.ts";
 import { applyManifest, type RunningProgram, startKg, writeKubeconfig } from "./kg-process.ts";
-import { ask, freePort } from "./local-http.ts";
+import { freePort, httpGet } from "./local-http.ts";
 import { configOf, type RealServer, startServer } from "./servers.ts";
 
 const ACCOUNT = { name: "kilomesh-webhook", namespace: "kube-system" };
@@ -92,8 +92,8 @@ describe("kube-apiserver: kg webhook", () => {
     );
     assert.equal(error.status, 422);
     await create("good", peerSpec());
-    assert.match(await ask(health, "/readyz"), /^200 ok/);
-    assert.match(await ask(health, "/metrics"), /response="denied"\} \d/);
+    assert.match(await httpGet(health, "/readyz"), /^200 ok/);
+    assert.match(await httpGet(health, "/metrics"), /response="denied"\} \d/);
   });
 
   it("returns warnings to the client", async () => {

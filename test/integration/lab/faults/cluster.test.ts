@@ -63,7 +63,7 @@ describe("cluster faults", () => {
 
   const file = (host: string, path: string): string | undefined => {
     try {
-      return readFileSync(`/proc/${lab.host(host).site.pid}/root${path}`, "utf8");
+      return readFileSync(`/proc/${lab.host(host).target.pid}/root${path}`, "utf8");
     } catch {
       return undefined;
     }

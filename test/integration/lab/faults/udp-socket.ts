@@ -41,7 +41,7 @@ export class UdpSocket {
 
   static async open(lab: Lab, host: string, port: number, echo = false): Promise<UdpSocket> {
     const node = [process.execPath, "-e", PROGRAM, String(port), ...(echo ? ["echo"] : [])];
-    const child = spawn("nsenter", ["-t", String(lab.host(host).site.pid), "-n", "--", ...node], {
+    const child = spawn("nsenter", ["-t", String(lab.host(host).target.pid), "-n", "--", ...node], {
       stdio: ["pipe", "pipe", "inherit"],
     });
     const end = new UdpSocket(child);

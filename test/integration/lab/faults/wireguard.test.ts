@@ -10,8 +10,8 @@ import {
   type PathEnd,
   waitForPaths,
 } from "../../../../src/lab/index.ts";
-import { THREE_PLACES, threePlacesPlans } from "../../../e2e/mesh/lab/stand-in.ts";
-import { standInOptions } from "../../../e2e/mesh/lab/support.ts";
+import { THREE_SITES, threeSitesPlans } from "../../../e2e/mesh/lab/stub-agent.ts";
+import { stubAgentOptions } from "../../../e2e/mesh/lab/support.ts";
 import { duringFault } from "./plain-hosts.ts";
 
 describe("a mesh", () => {
@@ -19,7 +19,7 @@ describe("a mesh", () => {
   let pods: PathEnd[];
 
   before(async () => {
-    lab = await Lab.start(THREE_PLACES, await standInOptions(threePlacesPlans()));
+    lab = await Lab.start(THREE_SITES, await stubAgentOptions(threeSitesPlans()));
     await lab.startKg([]);
     pods = await lab.addPodOnEveryNode();
     const checked = await waitForPaths(allPairs(pods), { deadline: 60_000 });
@@ -67,7 +67,7 @@ describe("a mesh", () => {
     const before = await endpoints("n1");
     const heal = await applyFault(lab, { fault: "delay", from: "h1", milliseconds: 30, jitter: 10 });
     // Start the stream after the fault, so that it measures the delay and not the transition.
-    const stream = await lab.stream({ site: lab.host("h1").site }, pod("n1").address);
+    const stream = await lab.stream({ target: lab.host("h1").target }, pod("n1").address);
     await sleep(2000);
     const { sent, lost } = await stream.stop();
     assert.equal(lost, 0);

@@ -1,5 +1,5 @@
 /** The kinds of WireGuard device that the suites run against. */
-import { wireguardOfThisMachine } from "../../../../src/lab/index.ts";
+import { detectWireguard } from "../../../../src/lab/index.ts";
 
 export type DeviceKind = "userspace" | "kernel";
 
@@ -9,7 +9,7 @@ export const KINDS: readonly DeviceKind[] = (["userspace", "kernel"] as const).f
 );
 
 function isSupported(kind: DeviceKind): boolean {
-  return kind === "userspace" || wireguardOfThisMachine() === "kernel";
+  return kind === "userspace" || detectWireguard() === "kernel";
 }
 
 function isSelected(kind: DeviceKind): boolean {

@@ -29,7 +29,7 @@ describe("kg clean-up --wait", () => {
   });
 
   test("retries and stays unready until the host is clean, then runs until it is stopped", async () => {
-    cluster.refuses.add("patch nodes");
+    cluster.forbidden.add("patch nodes");
     const kubeconfig = join(folder, "kubeconfig");
     writeFileSync(kubeconfig, kubeconfigOf(cluster, "first"));
     const flags = ["--interface=t-stay", "--hostname=a-1", "--cni=false", `--listen=127.0.0.1:${PORT}`];
@@ -43,7 +43,7 @@ describe("kg clean-up --wait", () => {
       await until("the first try", async () => output.includes("not clean"), TIMEOUT_MS);
       assert.equal(await statusOf("/readyz"), 503);
       assert.equal(await statusOf("/livez"), 200);
-      cluster.refuses.clear();
+      cluster.forbidden.clear();
       await until("a clean host", async () => (await statusOf("/readyz")) === 200, TIMEOUT_MS);
       assert.match(output, /removed annotations of Node a-1\n.*clean; the private key is kept\n$/s);
       assert.equal(kg.exitCode, null);

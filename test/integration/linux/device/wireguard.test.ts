@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { existsSync, readFileSync, readlinkSync } from "node:fs";
 import { before, describe, test } from "node:test";
-import { wireguardOfThisMachine } from "../../../../src/lab/index.ts";
+import { detectWireguard } from "../../../../src/lab/index.ts";
 import { createDeviceDriver } from "../../../../src/linux/wireguard/driver.ts";
 import { generateKey, publicKeyOf } from "../../../../src/linux/wireguard/key-file.ts";
 import { processOfDevice } from "../../../../src/linux/wireguard/process.ts";
@@ -12,7 +12,7 @@ import { assertSandbox, run, runAll, succeeds, until } from "./sandbox.ts";
 import { describeTwoDevices, farKey, handshakeAfter, NEAR } from "./two-devices.ts";
 
 const signal = new AbortController().signal;
-const inKernel = wireguardOfThisMachine() === "kernel";
+const inKernel = detectWireguard() === "kernel";
 
 test("derives the same public keys as wg pubkey", () => {
   for (let count = 0; count < 20; count++) {
@@ -90,7 +90,7 @@ describe("userspace devices", () => {
         "a running one is adopted",
       );
       await createDeviceDriver({ name: "t-none", create: false });
-      const cleaner = await createDeviceDriver({ name: "knear", mustBeMakeable: false });
+      const cleaner = await createDeviceDriver({ name: "knear", mustBeCreatable: false });
       assert.deepEqual(await cleaner.remove(), ["WireGuard link knear (userspace)"]);
     } finally {
       run(`umount ${program}`);
@@ -122,7 +122,7 @@ describe("kernel devices", () => {
         code: "DEVICE_NO_KERNEL",
         message: /^cannot create t-kernel: .*not available in this kernel; .*package wireguard-go/,
       });
-      const driver = await createDeviceDriver({ ...options, mustBeMakeable: false });
+      const driver = await createDeviceDriver({ ...options, mustBeCreatable: false });
       assert.deepEqual(await driver.remove(), [], "clean-up needs no module");
       driver.close();
     });

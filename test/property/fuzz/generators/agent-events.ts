@@ -1,12 +1,12 @@
 /** Random events for an agent: object changes, host drift, API server outages and restarts. */
 import fc from "fast-check";
 import {
+  type FakeNodeOptions,
   keyOf,
-  type NodeSketch,
   nodeOf,
   peerOf,
 } from "../../../../src/agent/testing/fake-cluster.test-kit.ts";
-import type { Stage } from "../../../../src/agent/testing/harness.test-kit.ts";
+import type { AgentHarness } from "../../../../src/agent/testing/harness.test-kit.ts";
 import type { MemoryHost } from "../../../../src/linux/testing/index.ts";
 import { prefix } from "../../../../src/mesh/fixtures.test-kit.ts";
 import { ANNOTATIONS, ROUTE_PROTOCOL, routeKey } from "../../../../src/mesh/index.ts";
@@ -14,7 +14,7 @@ import { ANNOTATIONS, ROUTE_PROTOCOL, routeKey } from "../../../../src/mesh/inde
 export interface AgentEvent {
   /** Shown in the report of a counterexample. */
   readonly description: string;
-  readonly apply: (harness: Stage) => Promise<void> | void;
+  readonly apply: (harness: AgentHarness) => Promise<void> | void;
 }
 
 /** Generates one event. The waits range from milliseconds to longer than a session or liveness timeout. */
@@ -30,10 +30,10 @@ export function agentEvents(): fc.Arbitrary<AgentEvent> {
 }
 
 /** Ends every injected fault, so that the agent can converge. */
-export async function heal(harness: Stage): Promise<void> {
+export async function heal(harness: AgentHarness): Promise<void> {
   harness.host.failWhen(undefined);
   harness.host.losePeersOnRead = false;
-  harness.mute.clear();
+  harness.silentPeers.clear();
   harness.peersAnswer = true;
   harness.cluster.othersLive = true;
   harness.cluster.othersAhead = 0;
@@ -46,7 +46,7 @@ export async function heal(harness: Stage): Promise<void> {
 const OWN = { name: "a1", location: "A" };
 
 function nodeChanges(): fc.Arbitrary<AgentEvent> {
-  const sketch: fc.Arbitrary<NodeSketch> = fc
+  const sketch: fc.Arbitrary<FakeNodeOptions> = fc
     .record({
       name: fc.constantFrom("a0", "a2", "b1", "b2", "c1"),
       location: fc.constantFrom("A", "B", "C"),
@@ -209,11 +209,11 @@ const DRIFT: readonly AgentEvent[] = [
 
 function drift(
   description: string,
-  kind: Parameters<MemoryHost["changedByOthers"]>[0],
+  kind: Parameters<MemoryHost["changeExternally"]>[0],
   work: (host: MemoryHost) => void,
 ): AgentEvent[] {
   return [
-    agentEvent(description, ({ host }) => host.changedByOthers(kind, () => work(host))),
+    agentEvent(description, ({ host }) => host.changeExternally(kind, () => work(host))),
     agentEvent(`${description}, without a notification`, ({ host }) => {
       const { mutations, fault } = host.kernel;
       host.kernel.fault = undefined;
@@ -255,7 +255,7 @@ const AGENT_FAULTS: readonly AgentEvent[] = [
   }),
   agentEvent("b1 sends a handshake from a new address", (harness) => {
     if (harness.host.device?.peers.some(({ publicKey }) => publicKey === keyOf(3)))
-      harness.hear(keyOf(3), "198.51.100.9:7");
+      harness.receiveHandshake(keyOf(3), "198.51.100.9:7");
   }),
   agentEvent("the device reads back without peers", ({ host }) => {
     host.losePeersOnRead = true;
@@ -269,7 +269,7 @@ const AGENT_FAULTS: readonly AgentEvent[] = [
 ];
 
 /** An agent must not change the host before it has listed all objects. */
-async function restartWithoutLists(harness: Stage): Promise<void> {
+async function restartWithoutLists(harness: AgentHarness): Promise<void> {
   harness.cluster.synced = false;
   const before = [...harness.cluster.nodes];
   harness.cluster.nodes.clear();
@@ -280,7 +280,7 @@ async function restartWithoutLists(harness: Stage): Promise<void> {
     throw new Error("the host was changed before the first complete list");
   harness.cluster.synced = true;
   for (const [name, node] of before) harness.cluster.nodes.set(name, node);
-  harness.agent.changed("nodes");
+  harness.agent.requestReconcile("nodes");
 }
 
 function waiting(): fc.Arbitrary<AgentEvent> {

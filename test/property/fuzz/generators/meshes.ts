@@ -60,7 +60,7 @@ export function inputOf(mesh: FuzzMesh, hostname: string): PlanInput {
     options: meshOptions(mesh.options),
     resolve: resolveFuzzName,
     own: mesh.facts.own,
-    heardAt: mesh.facts.lastContact,
+    apiServerLastContact: mesh.facts.lastContact,
     liveness: evaluateLiveness({ ...mesh.facts, now: NOW }),
   };
 }

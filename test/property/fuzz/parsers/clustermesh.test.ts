@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import fc from "fast-check";
-import { planClusters, readHeldPeer } from "../../../../src/clustermesh/plan/index.ts";
-import { hub, key, node, pair, peersOf } from "../../../../src/clustermesh/plan/plan.test-kit.ts";
+import { parseObservedPeer, planClusters } from "../../../../src/clustermesh/plan/index.ts";
+import { key, node, pair, peersOf, planInput } from "../../../../src/clustermesh/plan/plan.test-kit.ts";
 import { mutatedText, NASTY_JSON } from "../generators/mutations.ts";
 import { runs } from "../runs.ts";
 import { assertLinearTime } from "./assertions.ts";
@@ -32,7 +32,7 @@ const NAMES = [
 /** Returns a mesh in which the node of cluster `a` is malformed, while `b` and `c` are valid. */
 function meshWithBadNode(annotations: Readonly<Record<string, string>>, pods: string, address: string) {
   const valid = { name: "a1", key: key(1), pods: ["10.1.1.0/24"], wireguardIP: "10.1.255.1/24" };
-  return hub({
+  return planInput({
     a: {
       networks: ["10.1.0.0/16"],
       nodes: [node({ ...valid, pods: [pods], internal: [address], external: [address], annotations })],
@@ -104,7 +104,7 @@ describe("a malformed node in one cluster", () => {
           "allowed-location-ips": addresses.join(),
         },
       });
-      return hub({
+      return planInput({
         a: { networks: ["10.1.0.0/16", "10.244.0.0/16"], nodes: [many] },
         b: { networks: ["10.2.0.0/16"] },
       });
@@ -117,7 +117,7 @@ describe("a malformed node in one cluster", () => {
 
 describe("an existing Peer", () => {
   it("is parsed to a stable canonical form, whatever its spec", () => {
-    for (const spec of NASTY_JSON) readHeldPeer({ metadata: { name: "x" }, spec });
+    for (const spec of NASTY_JSON) parseObservedPeer({ metadata: { name: "x" }, spec });
     fc.assert(
       fc.property(
         fc.dictionary(
@@ -125,8 +125,8 @@ describe("an existing Peer", () => {
           fc.jsonValue(),
         ),
         (spec) => {
-          const { text } = readHeldPeer({ metadata: { name: "x" }, spec });
-          assert.equal(readHeldPeer(JSON.parse(text)).text, text);
+          const { text } = parseObservedPeer({ metadata: { name: "x" }, spec });
+          assert.equal(parseObservedPeer(JSON.parse(text)).text, text);
         },
       ),
       runs(200),

@@ -4,7 +4,7 @@ import { describe, it } from "node:test";
 import fc from "fast-check";
 import {
   accountKubeconfig,
-  credentialLife,
+  credentialLifetime,
   renewCredential,
 } from "../../../../src/clustermesh/sources/kubernetes/credentials.ts";
 import { ConfigError, parseClusterConfig } from "../../../../src/kube/index.ts";
@@ -18,8 +18,8 @@ describe("credentials of other clusters", () => {
     const claims = [JSON.stringify(CLAIMS), ...NASTY_JSON];
     fc.assert(
       fc.property(mutatedText(claims), (text) => {
-        const { endsAt } = credentialLife({ credentials: () => ({ token: tokenOf(text) }) });
-        assert.ok(endsAt === undefined || typeof endsAt === "number");
+        const { expiresAt: expiresAt } = credentialLifetime({ credentials: () => ({ token: tokenOf(text) }) });
+        assert.ok(expiresAt === undefined || typeof expiresAt === "number");
       }),
       runs(100),
     );
@@ -28,7 +28,7 @@ describe("credentials of other clusters", () => {
   it("a malformed kubeconfig is renewed, left unchanged, or rejected with a ConfigError", async () => {
     const good = kubeconfigWith(tokenOf(JSON.stringify(CLAIMS)));
     let renewed = 0;
-    const client = { requestToken: async () => ({ token: "new-token", endsAt: 99 }) };
+    const client = { requestToken: async () => ({ token: "new-token", expiresAt: 99 }) };
     await fc.assert(
       fc.asyncProperty(
         fc.oneof(mutatedText([good]), fc.constantFrom(...NASTY_JSON, ...NASTY_YAML)),

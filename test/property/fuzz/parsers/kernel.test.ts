@@ -9,11 +9,11 @@ import { parseAddressMessage } from "../../../../src/linux/links/addresses.ts";
 import { parseLink } from "../../../../src/linux/links/links.ts";
 import { ByteWriter, listAttributes, readAttributes, readText } from "../../../../src/linux/netlink/bytes.ts";
 import { NetlinkError } from "../../../../src/linux/netlink/error.ts";
-import { FakePort, kernelMessage, kernelVerdict } from "../../../../src/linux/netlink/fake-addon.test-kit.ts";
+import { FakeAddon, kernelAck, kernelMessage } from "../../../../src/linux/netlink/fake-addon.test-kit.ts";
 import {
   type NetlinkMessage,
+  readAck,
   readMessages,
-  readVerdict,
   writeMessage,
 } from "../../../../src/linux/netlink/message.ts";
 import { openPacketQueue } from "../../../../src/linux/netlink/packet-queue.ts";
@@ -37,7 +37,7 @@ describe("netlink messages", () => {
         let read = 0;
         for (const message of readMessages(datagram)) {
           read += message.payload.length;
-          readVerdict(message);
+          readAck(message);
           if (readObjects(message) !== undefined) routes += 1;
           for (const { data } of listAttributes(message.payload)) {
             assert.ok(data.length <= message.payload.length);
@@ -62,7 +62,7 @@ describe("netlink messages", () => {
       for (let i = 0; i < size; i++) writeMessage(writer, { type: 24, flags: 0, sequence: i }, payload);
       return Uint8Array.from(writer.finish());
     };
-    assertLinearTime(datagramOf, (datagram) => readMessages(datagram).map(readVerdict), 2_000);
+    assertLinearTime(datagramOf, (datagram) => readMessages(datagram).map(readAck), 2_000);
     const attributesOf = (size: number): Uint8Array => {
       const writer = new ByteWriter();
       for (let i = 0; i < size; i++) writer.attributeU32(i & 0x3fff, i);
@@ -80,10 +80,10 @@ describe("netlink sockets", () => {
     fc.assert(
       fc.property(answers, (datagrams) => {
         // The socket ignores replies with another sequence number, so give half of them the right one.
-        const port = new FakePort(([sent]) =>
+        const addon = new FakeAddon(([sent]) =>
           datagrams.map((answer, i) => (i % 2 === 0 ? withSequence(answer, sent?.sequence ?? 0) : answer)),
         );
-        const socket = new NetlinkSocket({ protocol: NETLINK_ROUTE, port });
+        const socket = new NetlinkSocket({ protocol: NETLINK_ROUTE, addon });
         const request = { type: 26, payload: new Uint8Array(), what: "list" };
         onlyThrows(() => socket.dump(request), NetlinkError);
         onlyThrows(() => socket.request({ ...request, readOnly: true }), NetlinkError);
@@ -104,13 +104,13 @@ describe("netlink sockets", () => {
     const datagram = kernelMessage({ type: 0x300, payload: notice });
     fc.assert(
       fc.property(mutatedBytes([Uint8Array.from(datagram)]), (mutated) => {
-        const port = new FakePort((messages) => messages.map((message) => kernelVerdict(message)));
+        const addon = new FakeAddon((messages) => messages.map((message) => kernelAck(message)));
         const queue = openPacketQueue({
           queue: 7,
           onPacket: (id) => assert.ok(id >= 0 && id <= 0xffffffff),
-          port,
+          addon,
         });
-        port.emit(mutated);
+        addon.emit(mutated);
         queue.close();
       }),
       runs(60),

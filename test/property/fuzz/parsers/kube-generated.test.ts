@@ -4,7 +4,7 @@ import { PassThrough } from "node:stream";
 import { describe, it } from "node:test";
 import fc from "fast-check";
 import { projectNode, projectPeer } from "../../../../src/api/index.ts";
-import { parseRetryAfter, statusErrorOfAnswer } from "../../../../src/kube/client/failures.ts";
+import { parseRetryAfter, statusErrorFromResponse } from "../../../../src/kube/client/failures.ts";
 import { readWatch } from "../../../../src/kube/client/watch.ts";
 import { loadClusterConfig } from "../../../../src/kube/config/load.ts";
 import { ConfigError, KubeError } from "../../../../src/kube/errors.ts";
@@ -50,7 +50,11 @@ describe("the Kubernetes client on arbitrary input", () => {
     );
     fc.assert(
       fc.property(text, fc.integer({ min: 300, max: 599 }), (body, code) => {
-        const error = statusErrorOfAnswer(OPERATION, { status: code, body: Buffer.from(body), source: "k" });
+        const error = statusErrorFromResponse(OPERATION, {
+          status: code,
+          body: Buffer.from(body),
+          source: "k",
+        });
         assert.equal(error.status, code);
         assert.match(error.message, /^cannot watch nodes: /);
       }),

@@ -6,13 +6,13 @@ import { describe, it } from "node:test";
 import fc from "fast-check";
 import { projectNode, projectPeer } from "../../../../src/api/index.ts";
 import { LineSplitter, readBody } from "../../../../src/kube/client/body.ts";
-import { createKubeClient, readPage } from "../../../../src/kube/client/client.ts";
+import { createKubeClient, parseListPage } from "../../../../src/kube/client/client.ts";
 import {
   parseRetryAfter,
-  statusErrorOfAnswer,
-  statusErrorOfEvent,
+  statusErrorFromEvent,
+  statusErrorFromResponse,
 } from "../../../../src/kube/client/failures.ts";
-import { readWarnings } from "../../../../src/kube/client/transport.ts";
+import { parseWarnings } from "../../../../src/kube/client/transport.ts";
 import { readWatch } from "../../../../src/kube/client/watch.ts";
 import { loadClusterConfig } from "../../../../src/kube/config/load.ts";
 import { ConfigError, KubeError, ProtocolError, StatusError } from "../../../../src/kube/errors.ts";
@@ -94,13 +94,13 @@ describe("a response", () => {
     fc.assert(
       fc.property(body, fc.integer({ min: 300, max: 599 }), (text, code) => {
         const answer = { status: code, body: Buffer.from(text), source: "k" };
-        const error = statusErrorOfAnswer(OPERATION, answer);
+        const error = statusErrorFromResponse(OPERATION, answer);
         assert.ok(error instanceof StatusError);
         assert.ok(error.message.length < 4_000, `a message of ${error.message.length} characters`);
       }),
       runs(60),
     );
-    const long = statusErrorOfEvent(OPERATION, { ...status, message: "x".repeat(MIB) }, "k");
+    const long = statusErrorFromEvent(OPERATION, { ...status, message: "x".repeat(MIB) }, "k");
     assert.ok(long.message.length < 4_000, `a message of ${long.message.length} characters`);
   });
 
@@ -115,7 +115,7 @@ describe("a response", () => {
     let read = 0;
     fc.assert(
       fc.property(page, (value) => {
-        const found = onlyThrows(() => readPage(value, OPERATION), ProtocolError);
+        const found = onlyThrows(() => parseListPage(value, OPERATION), ProtocolError);
         for (const item of found?.items ?? []) assert.equal(typeof item.metadata.name, "string");
         read += found === undefined ? 0 : 1;
       }),
@@ -128,7 +128,7 @@ describe("a response", () => {
     const limit = MIB;
     const body = new PassThrough({ highWaterMark: 2 * MIB });
     const reading = readBody(body as unknown as IncomingMessage, {
-      what: "list nodes",
+      action: "list nodes",
       maxBytes: limit,
       clock: createFakeClock(),
     });
@@ -146,12 +146,12 @@ describe("a response", () => {
         (header) => {
           const milliseconds = parseRetryAfter(header, 0);
           assert.ok(milliseconds === undefined || (milliseconds >= 0 && Number.isFinite(milliseconds)));
-          for (const text of readWarnings(header)) assert.ok(text.length <= header.length);
+          for (const text of parseWarnings(header)) assert.ok(text.length <= header.length);
         },
       ),
       runs(100),
     );
-    assertLinearTime((size) => '299 a "\\'.repeat(size), readWarnings, 500);
+    assertLinearTime((size) => '299 a "\\'.repeat(size), parseWarnings, 500);
   });
 });
 

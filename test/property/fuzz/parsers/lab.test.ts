@@ -7,12 +7,12 @@ import fc from "fast-check";
 import { projectNode } from "../../../../src/api/index.ts";
 import { startApiServer } from "../../../../src/lab/control-plane/fake/index.ts";
 import { jsonPath } from "../../../../src/lab/control-plane/fake/output/json-path.ts";
-import { pictureOf } from "../../../../src/lab/demo/terminal/diagram.ts";
+import { diagramOf } from "../../../../src/lab/demo/terminal/diagram.ts";
 import { LabError } from "../../../../src/lab/errors.ts";
 import { readPeerConfiguration } from "../../../../src/lab/hosts/peers/configuration.ts";
-import { readQuestion, writeAnswer } from "../../../../src/lab/network/dns/message.ts";
+import { decodeQuery, encodeResponse } from "../../../../src/lab/network/dns/message.ts";
 import { readPing } from "../../../../src/lab/probes/prober/path-probe.ts";
-import { readAnswer, readRequest } from "../../../../src/lab/probes/prober/protocol.ts";
+import { readRequest, readResponse } from "../../../../src/lab/probes/prober/protocol.ts";
 import { readStream } from "../../../../src/lab/probes/stream-result.ts";
 import { readScenarioFile } from "../../../../src/lab/scenario/file/read.ts";
 import { mutatedBytes, mutatedText, NASTY_JSON, NASTY_YAML } from "../generators/mutations.ts";
@@ -155,15 +155,15 @@ describe("the lab's DNS server", () => {
         mutatedBytes([Uint8Array.from(question)]),
         fc.array(fc.ipV4(), { maxLength: 40 }),
         (message, addresses) => {
-          const query = readQuestion(message);
+          const query = decodeQuery(message);
           if (query === undefined) return;
-          const answer = writeAnswer(query, 0, addresses, 512);
+          const answer = encodeResponse(query, 0, addresses, 512);
           assert.ok(answer.length <= Math.max(512, 12 + query.bytes.length));
         },
       ),
       runs(100),
     );
-    assert.equal(readQuestion(Uint8Array.from(question))?.name, "a.com");
+    assert.equal(decodeQuery(Uint8Array.from(question))?.name, "a.com");
   });
 });
 
@@ -178,7 +178,7 @@ describe("the lab's mesh diagram", () => {
             const annotations = { ...node.metadata.annotations, "kilo.squat.ai/discovered-endpoints": text };
             return { apiVersion: "v1", kind: "Node", ...node, metadata: { ...node.metadata, annotations } };
           });
-          pictureOf(objects as never, "10.4.0.0/16");
+          diagramOf(objects as never, "10.4.0.0/16");
         },
       ),
       runs(60),
@@ -238,14 +238,14 @@ describe("the lab's parsers", () => {
     const answer = JSON.stringify({ id: 1, kind: "http", status: 200, body: "x" });
     fc.assert(
       fc.property(mutatedText([request, answer]), (line) => {
-        for (const message of [readRequest(line), readAnswer(line)]) {
+        for (const message of [readRequest(line), readResponse(line)]) {
           assert.ok(message === undefined || Number.isSafeInteger(message.id));
         }
       }),
       runs(100),
     );
     assert.equal(readRequest(request)?.kind, "pings");
-    assert.equal(readAnswer(answer)?.kind, "http");
+    assert.equal(readResponse(answer)?.kind, "http");
     for (const line of NASTY_JSON) assert.equal(readRequest(line), undefined);
   });
 });

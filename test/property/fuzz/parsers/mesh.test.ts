@@ -12,7 +12,7 @@ import {
 } from "../../../../src/mesh/facts/annotations.ts";
 import { readDiscoveredEndpoints } from "../../../../src/mesh/facts/discovered-endpoints.ts";
 import { meshMode } from "../../../../src/mesh/facts/mode.ts";
-import { f3, key, p1, planInput } from "../../../../src/mesh/fixtures.test-kit.ts";
+import { key, laptopPeer, planInput, twoLocations } from "../../../../src/mesh/fixtures.test-kit.ts";
 import { type NodeObject, type PeerObject, planHost } from "../../../../src/mesh/index.ts";
 import { parseEndpoint, parsePort, parsePublicKey, SecretKey } from "../../../../src/wireguard/index.ts";
 import { mutatedText, NASTY_JSON } from "../generators/mutations.ts";
@@ -137,7 +137,7 @@ function prefixesOf(size: number, base: string): string[] {
 
 /** Returns a Peer with many prefixes, and another whose prefixes contain them all. */
 function peersOf(size: number, base: string): PeerObject[] {
-  const wide = { ...p1({ allowedIPs: [`${base}.0.0/15`, `${base}.0.0/16`] }) };
+  const wide = { ...laptopPeer({ allowedIPs: [`${base}.0.0/15`, `${base}.0.0/16`] }) };
   return [
     wide,
     { metadata: { name: "many" }, spec: { publicKey: key(90), allowedIPs: prefixesOf(size, base) } },
@@ -151,7 +151,7 @@ function planWith(peers: readonly PeerObject[]): void {
 
 function nodesOf(size: number, base: string): NodeObject[] {
   const texts = prefixesOf(size, base).join(",");
-  return f3({ b1: { annotations: { "allowed-location-ips": texts } } });
+  return twoLocations({ b1: { annotations: { "allowed-location-ips": texts } } });
 }
 
 function planOfNodes(nodes: readonly NodeObject[]): void {

@@ -3,11 +3,11 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import fc from "fast-check";
 import { PEER_REVIEWERS } from "../../../../src/webhook/admission/peer-reviewer.ts";
-import { ReviewError, readReview, reviewRequest } from "../../../../src/webhook/admission/review.ts";
+import { parseReview, ReviewError, reviewRequest } from "../../../../src/webhook/admission/review.ts";
 import {
   issueCertificate,
-  readBundle,
-  whyRenew,
+  parseBundle,
+  renewalReason,
   withAuthority,
 } from "../../../../src/webhook/certificate/issue.ts";
 import { mutatedText, NASTY_JSON } from "../generators/mutations.ts";
@@ -37,7 +37,7 @@ describe("the webhook", () => {
     let answered = 0;
     fc.assert(
       fc.property(fc.oneof(mutatedText([REVIEW]), fc.constantFrom(...NASTY_JSON)), (text) => {
-        const request = onlyThrows(() => readReview(text), ReviewError);
+        const request = onlyThrows(() => parseReview(text), ReviewError);
         if (request === undefined) return;
         assert.equal(reviewRequest(request, PEER_REVIEWERS).uid, request.uid);
         answered += 1;
@@ -49,12 +49,12 @@ describe("the webhook", () => {
 
   it("adds its CA to a corrupted bundle, and renews a corrupted certificate", async () => {
     const [pair, other] = [await issueCertificate(["a.b.svc"]), await issueCertificate(["a.b.svc"])];
-    const [authority] = readBundle(pair.authority);
+    const [authority] = parseBundle(pair.authority);
     fc.assert(
       fc.property(mutatedText([`${other.authority}${pair.authority}`]), (text) => {
-        const bundle = readBundle(withAuthority(text, pair.authority, Date.now()));
+        const bundle = parseBundle(withAuthority(text, pair.authority, Date.now()));
         assert.ok(bundle.some((one) => one.fingerprint256 === authority?.fingerprint256));
-        assert.notEqual(whyRenew({ ...pair, certificate: text }, ["a.b.svc"], Date.now()), undefined);
+        assert.notEqual(renewalReason({ ...pair, certificate: text }, ["a.b.svc"], Date.now()), undefined);
       }),
       runs(100),
     );

@@ -1,1 +1,0 @@
-export * from "./testing/fake-cluster.test-kit.ts"; // @moved

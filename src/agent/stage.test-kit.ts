@@ -1,1 +1,0 @@
-export * from "./testing/harness.test-kit.ts"; // @moved

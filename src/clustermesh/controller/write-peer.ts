@@ -1,1 +1,0 @@
-export * from "../sources/kubernetes/peer-sink.ts"; // @moved

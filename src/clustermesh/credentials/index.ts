@@ -1,1 +1,0 @@
-export * from "../sources/kubernetes/credentials.ts"; // @moved

@@ -1,1 +1,0 @@
-export * from "./cache/fake-list-watch.test-kit.ts"; // @moved

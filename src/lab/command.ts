@@ -1,1 +1,0 @@
-export * from "./hosts/command.ts"; // @moved

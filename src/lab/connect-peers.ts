@@ -1,1 +1,0 @@
-export * from "./hosts/peers/connect.ts"; // @moved

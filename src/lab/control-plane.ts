@@ -1,1 +1,0 @@
-export * from "./control-plane/control-plane.ts"; // @moved

@@ -1,1 +1,0 @@
-export * from "../network/delay/index.ts"; // @moved

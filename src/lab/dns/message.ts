@@ -1,1 +1,0 @@
-export * from "../network/dns/message.ts"; // @moved

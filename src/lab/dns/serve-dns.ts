@@ -1,1 +1,0 @@
-export * from "../network/dns/index.ts"; // @moved

@@ -1,1 +1,0 @@
-export * from "../network/dns/responder.ts"; // @moved

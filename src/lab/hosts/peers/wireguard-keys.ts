@@ -1,1 +1,0 @@
-export * from "./configuration.ts"; // @moved

@@ -1,1 +1,0 @@
-export * from "./control-plane/join-clusters.ts"; // @moved

@@ -1,1 +1,0 @@
-export * from "./hosts/pod.ts"; // @moved

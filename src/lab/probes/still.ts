@@ -1,1 +1,0 @@
-export * from "./convergence.ts"; // @moved

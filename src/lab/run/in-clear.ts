@@ -1,1 +1,0 @@
-export * from "./inspect/leaks.ts"; // @moved

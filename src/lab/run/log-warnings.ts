@@ -1,1 +1,0 @@
-export * from "./inspect/problems.ts"; // @moved

@@ -1,1 +1,0 @@
-export * from "./hosts/service.ts"; // @moved

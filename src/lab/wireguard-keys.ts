@@ -1,1 +1,0 @@
-export * from "./hosts/peers/configuration.ts"; // @moved

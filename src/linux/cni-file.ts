@@ -1,1 +1,0 @@
-export * from "./cni/config-file.ts"; // @moved

@@ -1,1 +1,0 @@
-export * from "./wireguard/key-file.ts"; // @moved

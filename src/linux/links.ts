@@ -1,1 +1,0 @@
-export * from "./links/links.ts"; // @moved

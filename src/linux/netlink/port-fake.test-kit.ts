@@ -1,1 +1,0 @@
-export * from "./fake-addon.test-kit.ts"; // @moved

@@ -1,1 +1,0 @@
-export * from "./netlink/packet-queue.ts"; // @moved

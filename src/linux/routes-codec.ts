@@ -1,1 +1,0 @@
-export * from "./routes/codec.ts"; // @moved

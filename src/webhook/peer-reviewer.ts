@@ -1,1 +1,0 @@
-export * from "./admission/peer-reviewer.ts"; // @moved

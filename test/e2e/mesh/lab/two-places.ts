@@ -1,1 +1,0 @@
-export * from "./two-locations.ts"; // @moved
