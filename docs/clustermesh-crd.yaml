@@ -1,5 +1,5 @@
 # kubectl apply --server-side -f docs/clustermesh-crd.yaml
-# Made from src/clustermesh/crd.ts.
+# Generated from src/clustermesh/api/crd.ts.
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:

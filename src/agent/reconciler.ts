@@ -210,8 +210,7 @@ export class Reconciler {
 
 /**
  * Keeps the status from reporting a write that did not happen. If the firewall fails, the host driver skips
- * the
- * CNI file without reporting a failure for it.
+ * the CNI file without reporting a failure for it.
  */
 function withoutFailedWrites(changes: HostChanges, failures: readonly ApplyFailure[]): HostChanges {
   if (failures.some(({ part, subject }) => part === "firewall" && subject !== "read")) {

@@ -32,8 +32,7 @@ const clock = systemClock;
 
 /**
  * Runs the agent until SIGTERM or SIGINT, and returns the exit code. The data plane and the annotations stay
- * in
- * place; `kg clean-up` removes them.
+ * in place; `kg clean-up` removes them.
  * @throws HostError, KeyFileError, MissingToolError, DeviceError, AddonError, ConfigError, ListenError or
  * NoContactError if it cannot start
  */

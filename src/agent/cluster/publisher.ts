@@ -34,8 +34,7 @@ interface Write {
 
 /**
  * Writes the local Node's annotations when they differ, and a check-in 30 s after the last write. Writes run
- * in
- * the background, one at a time, so that a slow API server never delays a reconcile.
+ * in the background, one at a time, so that a slow API server never delays a reconcile.
  */
 export class NodePublisher {
   readonly #deps: Dependencies;

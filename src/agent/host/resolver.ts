@@ -18,8 +18,7 @@ const CONFIRM_MS = 2_000;
 
 /**
  * A lookup can hang for 10 s or more. Node.js runs lookups on half of its thread pool, which bin/kg sets to
- * 12,
- * so this leaves two threads for connecting to the API server.
+ * 12, so this leaves two threads for connecting to the API server.
  */
 const MAX_CONCURRENT_LOOKUPS = 4;
 

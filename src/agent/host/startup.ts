@@ -44,9 +44,8 @@ export async function applyBootGuard({
 
 /**
  * Resolves some time after the Nodes have been listed. On a host without a mesh it gives up after 30 s, so
- * that
- * a wrong configuration is noticed. With a mesh it waits indefinitely, because exiting would only delay the
- * recovery, and it removes the routes that may be sending API server traffic into dead tunnels.
+ * that a wrong configuration is noticed. With a mesh it waits indefinitely, because exiting would only delay
+ * the recovery, and it removes the routes that may be sending API server traffic into dead tunnels.
  * @throws NoContactError
  */
 export async function awaitFirstContact(deps: StartupDependencies, signal: AbortSignal): Promise<void> {

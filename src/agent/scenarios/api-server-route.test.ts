@@ -69,7 +69,7 @@ describe("the route to an API server in another location", () => {
   it("alternates during an outage, and nothing else changes", async () => {
     await harness.converge();
     const applied = harness.applied.length;
-    harness.cluster.connection = "away";
+    harness.cluster.connection = "down";
     await harness.advance(300_000, 500);
     const changes = harness.applied.slice(applied);
     assert.ok(changes.length >= 5, `${changes.length} turns`);
@@ -90,12 +90,12 @@ describe("the route to an API server in another location", () => {
     await harness.advance(30_000);
     const before = harness.host.mutations;
     for (const seconds of [40, 65, 85]) {
-      harness.cluster.connection = "away";
+      harness.cluster.connection = "down";
       await harness.advance(seconds * 1_000);
       await harness.reconnect();
       await harness.advance(60_000);
     }
-    harness.cluster.connection = "mute";
+    harness.cluster.connection = "writes-down";
     for (let second = 0; second < 180; second++) {
       harness.cluster.annotate("b1", { "another.io/status": String(second) });
       await harness.advance(1_000, 500);
@@ -130,10 +130,10 @@ describe("the route to an API server in another location", () => {
       await write(annotations);
     };
     for (let passed = 0; passed < seconds * 4; passed++) {
-      const wasAway = harness.cluster.connection === "away";
+      const wasAway = harness.cluster.connection === "down";
       const isReachable = !throughMesh() || isAnswered();
       if (wasAway && isReachable) await harness.reconnect();
-      harness.cluster.connection = isReachable ? "up" : "away";
+      harness.cluster.connection = isReachable ? "up" : "down";
       await harness.advance(250);
     }
   }

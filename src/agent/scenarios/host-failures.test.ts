@@ -78,7 +78,7 @@ describe("drift", () => {
     };
     await harness.advance(60_000);
     assert.deepEqual(harness.announced, [], "nothing is sent while idle");
-    harness.cluster.connection = "mute";
+    harness.cluster.connection = "writes-down";
     move("198.51.100.99/24");
     await harness.advance(500);
     assert.deepEqual(harness.announced, [[keyOf(3)]]);

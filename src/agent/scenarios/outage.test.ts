@@ -24,7 +24,7 @@ describe("an agent during an API server outage", () => {
       await harness.advance(28_000);
       harness.agent.requestReconcile("out of step with the others' check-ins");
       const before = harness.host.mutations;
-      harness.cluster.connection = "away";
+      harness.cluster.connection = "down";
       await harness.advance(seconds * 1_000);
       assert.equal(harness.host.mutations, before);
       assert.deepEqual(harness.agent.status.notReady, []);
@@ -38,10 +38,10 @@ describe("an agent during an API server outage", () => {
   it("removes no node when its own check-in succeeds before those of the others", async () => {
     await harness.advance(25_000);
     const before = harness.host.mutations;
-    harness.cluster.connection = "away";
+    harness.cluster.connection = "down";
     await harness.advance(90_000);
     harness.cluster.othersLive = false;
-    harness.cluster.connection = "deaf";
+    harness.cluster.connection = "watch-down";
     await harness.advance(10_000);
     await harness.reconnect();
     await harness.advance(10_000);
@@ -57,7 +57,7 @@ describe("an agent during an API server outage", () => {
       await nextCheckIn(harness);
       await harness.advance(2_000);
       const before = harness.host.mutations;
-      harness.cluster.connection = "away";
+      harness.cluster.connection = "down";
       await harness.advance(seconds * 1_000);
       await harness.reconnect();
       await harness.advance(5_000);
@@ -71,7 +71,7 @@ describe("an agent during an API server outage", () => {
   it("removes no node and writes only every 30 s while writes succeed but the watch is down", async () => {
     const before = harness.host.mutations;
     const written = harness.cluster.writes.length;
-    harness.cluster.connection = "deaf";
+    harness.cluster.connection = "watch-down";
     harness.receiveHandshake(keyOf(3), "203.0.113.1:4000");
     for (let second = 0; second < 300; second++) {
       harness.agent.requestReconcile("a peer");
@@ -90,7 +90,7 @@ describe("an agent during an API server outage", () => {
 
   it("checks in although the API server is up for only two seconds at a time", async () => {
     for (let times = 0; times < 8; times++) {
-      harness.cluster.connection = "away";
+      harness.cluster.connection = "down";
       await harness.advance(15_000);
       await harness.reconnect();
       await harness.advance(1_000);
@@ -100,7 +100,7 @@ describe("an agent during an API server outage", () => {
   });
 
   it("retries failed writes and logs the failure once", async () => {
-    harness.cluster.connection = "away";
+    harness.cluster.connection = "down";
     const tried = harness.cluster.attempts;
     await harness.advance(300_000);
     assert.ok(harness.cluster.attempts - tried >= 30, `${harness.cluster.attempts - tried} tries`);
@@ -115,9 +115,9 @@ describe("an agent during an API server outage", () => {
   it("removes no node when a second outage falls in the grace period of the first", async () => {
     const before = harness.host.mutations;
     for (const seconds of [90, 40, 40]) {
-      harness.cluster.connection = "away";
+      harness.cluster.connection = "down";
       await harness.advance(seconds * 1_000);
-      await harness.reconnect("mute");
+      await harness.reconnect("writes-down");
     }
     assert.equal(harness.host.mutations, before);
     await harness.reconnect();
@@ -130,7 +130,7 @@ describe("an agent during an API server outage", () => {
     it(`removes no live node when all check-ins are rejected from ${offset} s after the last one`, async () => {
       await harness.advance(offset * 1_000);
       const before = harness.host.mutations;
-      harness.cluster.connection = "mute";
+      harness.cluster.connection = "writes-down";
       for (let second = 0; second < 180; second++) {
         harness.cluster.annotate("b1", { "another.io/status": String(second) });
         await harness.advance(1_000, 500);
@@ -151,7 +151,7 @@ describe("an agent during an API server outage", () => {
 
   it("removes nothing when the API server hangs with its connections open", async () => {
     const before = harness.host.mutations;
-    harness.cluster.connection = "away";
+    harness.cluster.connection = "down";
     for (let second = 0; second < 120; second++) {
       harness.agent.requestReconcile("drift");
       await harness.advance(1_000);
@@ -160,7 +160,7 @@ describe("an agent during an API server outage", () => {
   });
 
   it("removes a node that died during the outage a minute after it ends", async () => {
-    harness.cluster.connection = "away";
+    harness.cluster.connection = "down";
     await harness.advance(90_000);
     harness.cluster.removeNode("a2");
     harness.cluster.othersLive = false;
@@ -175,7 +175,7 @@ describe("an agent during an API server outage", () => {
     await harness.advance(95_000);
     assert.equal(harness.peer(keyOf(3)), undefined);
     const before = harness.host.mutations;
-    harness.cluster.connection = "away";
+    harness.cluster.connection = "down";
     await harness.advance(90_000);
     await harness.reconnect();
     await harness.advance(30_000);

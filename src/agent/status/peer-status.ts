@@ -90,8 +90,7 @@ export function statusUpdates(
     const condition = conditions.get(name) ?? NO_PROBLEMS;
     if (current === undefined || isSameCondition(current, condition)) return [];
     // Only ClusterMesh Peers keep labels in the projection. There can be thousands, and the ClusterMesh has
-    // its
-    // own status, so they get no condition until they have a problem.
+    // its own status, so they get no condition until they have a problem.
     if (condition === NO_PROBLEMS && current.status === "" && metadata.labels !== undefined) return [];
     const lastTransitionTime = current.status === condition.status ? current.lastTransitionTime : undefined;
     return [{ name, uid: metadata.uid, condition, lastTransitionTime }];
@@ -99,8 +98,8 @@ export function statusUpdates(
 }
 
 /**
- * The message of a valid Peer is not compared. Versions word it differently, and during a rollout their agents
- * would take turns with the Lease and keep rewriting every Peer.
+ * The message of a valid Peer is not compared. Versions word it differently, and during a rollout their
+ * agents would take turns with the Lease and keep rewriting every Peer.
  */
 function isSameCondition(a: Condition | undefined, b: Condition): boolean {
   return (

@@ -1,7 +1,6 @@
 /**
  * Reports problems as Events on Nodes and Peers, and as Peer conditions. One agent writes them: the holder of
- * a
- * Lease. The mesh does not depend on any of this, so it works without the permissions.
+ * a Lease. The mesh does not depend on any of this, so it works without the permissions.
  */
 import { randomBytes } from "node:crypto";
 import {

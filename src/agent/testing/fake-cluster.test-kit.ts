@@ -80,8 +80,8 @@ export class FakeCluster {
   readonly peers = new Map<string, PeerObject>();
   /** Whether the initial lists are complete. */
   synced = true;
-  /** `away`: watches and writes fail. `deaf`: only watches fail. `mute`: only writes fail, for all agents. */
-  connection: "up" | "away" | "deaf" | "mute" = "up";
+  /** `down` fails both watches and writes. `writes-down` applies to the other agents too. */
+  connection: "up" | "down" | "watch-down" | "writes-down" = "up";
   /** Whether the agents of other nodes check in. */
   othersLive = true;
   /** Names of nodes that have stopped checking in. */
@@ -203,12 +203,12 @@ export class FakeCluster {
   }
 
   get #isWritable(): boolean {
-    return this.connection === "up" || this.connection === "deaf";
+    return this.connection === "up" || this.connection === "watch-down";
   }
 
   /** Updates the caches if the watch is connected, and returns whether it is. */
   #deliver(): boolean {
-    if (this.connection !== "up" && this.connection !== "mute") return false;
+    if (this.connection !== "up" && this.connection !== "writes-down") return false;
     this.list();
     return true;
   }

@@ -133,7 +133,7 @@ export class AgentHarness {
   }
 
   /** Ends an API server outage: relists and restores the watch. */
-  async reconnect(connection: "up" | "mute" = "up"): Promise<void> {
+  async reconnect(connection: "up" | "writes-down" = "up"): Promise<void> {
     this.cluster.connection = connection;
     this.cluster.list();
     this.agent.requestReconcile("nodes");

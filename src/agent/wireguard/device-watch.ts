@@ -28,8 +28,7 @@ type Dependencies = Pick<AgentDependencies, "host" | "device" | "clock" | "log" 
 
 /**
  * Polls the WireGuard device, which emits no events: after each reconcile, and every second while a handshake
- * is
- * outstanding. It also speeds up handshakes for new peers and after address changes.
+ * is outstanding. It also speeds up handshakes for new peers and after address changes.
  */
 export class DeviceWatch {
   readonly #deps: Dependencies;
@@ -61,8 +60,7 @@ export class DeviceWatch {
   /**
    * Sets the desired device after a reconcile, and polls.
    * @param inboundOnly peers that cannot be reached first, and so get no handshake retries. A retry recreates
-   * the
-   * peer; if that discards a handshake that the peer has just initiated, the peer takes 15 s to notice.
+   * the peer; if that discards a handshake that the peer has just initiated, the peer takes 15 s to notice.
    * @param roaming peers without a configured endpoint
    */
   update(

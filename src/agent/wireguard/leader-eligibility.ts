@@ -12,8 +12,7 @@ const FAILURE_TIMEOUT_MS = 30_000;
 
 /**
  * A follower does not exercise everything that can fail, such as listening, so only leading again shows
- * whether
- * the fault is gone. Each such attempt can cost `FAILURE_TIMEOUT_MS` of outage, so they are rare.
+ * whether the fault is gone. Each such attempt can cost `FAILURE_TIMEOUT_MS` of outage, so they are rare.
  */
 const COOLDOWN_MS = 600_000;
 
@@ -28,8 +27,7 @@ export interface ReconcileOutcome {
 
 /**
  * Decides whether this node offers to lead its segment. A leader without working WireGuard would disconnect
- * the
- * whole segment. Times are monotonic milliseconds.
+ * the whole segment. Times are monotonic milliseconds.
  */
 export class LeaderEligibility {
   #failingSince: number | undefined;

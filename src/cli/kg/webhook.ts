@@ -66,8 +66,8 @@ const REVIEWERS: Reviewers = {
     // The API server validates the object against the CRD's schema before it calls the webhook.
     const { errors, warnings } = reviewMesh(raw as ClusterMeshObject);
     return [
-      ...errors.map((fault) => ({ ...fault, refuses: true })),
-      ...warnings.map((message) => ({ field: "spec.clusters", message, refuses: false })),
+      ...errors.map((error) => ({ ...error, rejects: true })),
+      ...warnings.map((message) => ({ field: "spec.clusters", message, rejects: false })),
     ];
   },
 };

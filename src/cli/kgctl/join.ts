@@ -147,7 +147,7 @@ function networksText({ clusters }: JoinPlan): string {
   return section("Networks", lines);
 }
 
-function networkText({ kind, prefixes, from, warning: caution }: DiscoveredNetwork): string {
-  const warning = caution === undefined ? "" : `; WARNING: ${caution}`;
-  return `${KIND_TEXT[kind]} ${prefixes.map(({ text }) => text).join(", ") || "none"} (${from}${warning})`;
+function networkText({ kind, prefixes, from, warning }: DiscoveredNetwork): string {
+  const suffix = warning === undefined ? "" : `; WARNING: ${warning}`;
+  return `${KIND_TEXT[kind]} ${prefixes.map(({ text }) => text).join(", ") || "none"} (${from}${suffix})`;
 }

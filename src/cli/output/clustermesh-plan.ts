@@ -38,8 +38,8 @@ export function meshPreviewText(preview: MeshPreview, known: ReadonlyMap<string,
 }
 
 function peersIn(target: string, { plan: { members }, pairs }: MeshPreview): string[] {
-  const deserted = members.find(({ name }) => name === target)?.mismatchedNetworks;
-  if (deserted !== undefined) return mismatchLines(target, deserted);
+  const mismatched = members.find(({ name }) => name === target)?.mismatchedNetworks;
+  if (mismatched !== undefined) return mismatchLines(target, mismatched);
   return pairs.filter((pair) => pair.target === target).flatMap(pairLines);
 }
 
@@ -54,9 +54,11 @@ function mismatchLines(name: string, networks: NonNullable<MemberPlan["mismatche
 function pairLines({ source, plan, changes, observed }: PairPreview): string[] {
   const written = new Set(changes.apply.map(({ name }) => name));
   const refused = new Set(changes.conflicts.length === 0 ? [] : conflicting(plan.peers, observed, written));
-  const wanted = [...plan.peers.values()].filter(({ name }) => !refused.has(name));
+  const desired = [...plan.peers.values()].filter(({ name }) => !refused.has(name));
   return [
-    ...wanted.flatMap((peer) => (written.has(peer.name) ? writtenLines(peer, observed) : [`= ${peer.name}`])),
+    ...desired.flatMap((peer) =>
+      written.has(peer.name) ? writtenLines(peer, observed) : [`= ${peer.name}`],
+    ),
     ...changes.remove.map(({ name }) => `- ${name}`),
     ...changes.heldBack.map(({ name }) =>
       changes.guard?.names.has(name)
@@ -68,25 +70,25 @@ function pairLines({ source, plan, changes, observed }: PairPreview): string[] {
 
 /** Desired Peers that are neither written nor up to date, because another owner has that name. */
 function conflicting(
-  wanted: ReadonlyMap<string, DesiredPeer>,
+  desired: ReadonlyMap<string, DesiredPeer>,
   observed: ReadonlyMap<string, ObservedPeer>,
   written: ReadonlySet<string>,
 ): string[] {
-  const names = [...wanted.values()].filter(({ name, text }) => observed.get(name)?.text !== text);
+  const names = [...desired.values()].filter(({ name, text }) => observed.get(name)?.text !== text);
   return names.flatMap(({ name }) => (written.has(name) ? [] : name));
 }
 
 function writtenLines(peer: DesiredPeer, observed: ReadonlyMap<string, ObservedPeer>): string[] {
   const now = describePeer(peer.text);
-  const held = observed.get(peer.name);
-  if (held === undefined) {
+  const existing = observed.get(peer.name);
+  if (existing === undefined) {
     return [
       `+ ${peer.name}`,
       `    ${now.endpoint}, ${now.keepalive}`,
       ...hanging(now.networks.join(", ")).map((line) => `    ${line}`),
     ];
   }
-  const before = describePeer(held.text);
+  const before = describePeer(existing.text);
   const added = now.networks.filter((network) => !before.networks.includes(network));
   const removed = before.networks.filter((network) => !now.networks.includes(network));
   const lines = [
@@ -95,7 +97,7 @@ function writtenLines(peer: DesiredPeer, observed: ReadonlyMap<string, ObservedP
     ...(now.publicKey === before.publicKey ? [] : ["new public key"]),
     ...added.map((network) => `+ ${network}`),
     ...removed.map((network) => `- ${network}`),
-    ...(held.owner === undefined ? ["owner label added"] : []),
+    ...(existing.owner === undefined ? ["owner label added"] : []),
   ];
   return [`~ ${peer.name}`, ...lines.map((line) => `    ${line}`)];
 }

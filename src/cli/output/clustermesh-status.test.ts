@@ -95,7 +95,7 @@ function summary(status: ClusterMeshStatus | undefined): MeshReport {
     credentials: new Map([
       ["b", { expiresAt: NOW, isRenewed: true, rejoin }],
       ["c", { expiresAt: NOW + 60, isRenewed: true, rejoin }],
-      ["d", { isRenewed: false, fault: "there is no Secret x" }],
+      ["d", { isRenewed: false, error: "there is no Secret x" }],
     ]),
   };
 }

@@ -52,9 +52,7 @@ async function credentialOf(
     rejoin = metadata.annotations?.[REJOIN];
     const text = Buffer.from(data?.[ref.key] ?? "", "base64").toString("utf8");
     if (text === "") return { isRenewed: false, rejoin, error: `${where} has no key ${ref.key}` };
-    const { expiresAt: expiresAt, account } = credentialLifetime(
-      parseClusterConfig(text, `kubeconfig of ${where}`),
-    );
+    const { expiresAt, account } = credentialLifetime(parseClusterConfig(text, `kubeconfig of ${where}`));
     return { expiresAt: expiresAt, isRenewed: account !== undefined, rejoin };
   } catch (error) {
     if (isNotFound(error)) return { isRenewed: false, error: `there is no ${where}` };

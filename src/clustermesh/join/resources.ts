@@ -30,7 +30,9 @@ function v1<T extends RawObject = RawObject>(group: string, kind: string, plural
   return { group, version: "v1", plural, kind, namespaced: false };
 }
 
-/** For `catch`. An API server responds with 404 for a missing object, and for a resource it does not serve. */
+/**
+ * For `catch`. An API server responds with 404 for a missing object, and for a resource it does not serve.
+ */
 export function ignoreNotFound(error: unknown): undefined {
   if (!isNotFound(error)) throw error;
 }

@@ -33,7 +33,7 @@ function createHarness() {
     clock,
     server,
     failures,
-    keeper: createRecorder,
+    recorder: createRecorder,
     event: (subject: ObjectWarning) => server.object(EVENTS, eventName(subject)),
     events: () => [...server.objects.values()] as EventObject[],
     writes: () => server.requests.filter((request) => !request.startsWith("list")).length,
@@ -42,7 +42,7 @@ function createHarness() {
 
 describe("Event recorder", () => {
   it("writes one Event for a warning and does not rewrite it while it is unchanged", async () => {
-    const { clock, keeper: createRecorder, event, writes } = createHarness();
+    const { clock, recorder: createRecorder, event, writes } = createHarness();
     const recorder = createRecorder();
     recorder.start();
     recorder.setWarnings([warning("lap")]);
@@ -74,7 +74,7 @@ describe("Event recorder", () => {
   });
 
   it("refreshes a lasting warning before the server's one-hour TTL expires it", async () => {
-    const { clock, keeper: createRecorder, event, events } = createHarness();
+    const { clock, recorder: createRecorder, event, events } = createHarness();
     const recorder = createRecorder();
     recorder.start();
     recorder.setWarnings([warning("lap")]);
@@ -89,7 +89,7 @@ describe("Event recorder", () => {
   });
 
   it("marks a resolved warning as Normal, and counts a recurrence in the same Event", async () => {
-    const { clock, keeper: createRecorder, event, events } = createHarness();
+    const { clock, recorder: createRecorder, event, events } = createHarness();
     const recorder = createRecorder();
     recorder.start();
     recorder.setWarnings([warning("lap")]);
@@ -109,7 +109,7 @@ describe("Event recorder", () => {
   });
 
   it("ignores a warning that lasts under 5 s, and writes a flapping one once", async () => {
-    const { clock, keeper: createRecorder, writes } = createHarness();
+    const { clock, recorder: createRecorder, writes } = createHarness();
     const recorder = createRecorder();
     recorder.start();
     recorder.setWarnings([warning("short")]);
@@ -130,7 +130,7 @@ describe("Event recorder", () => {
   });
 
   it("writes a constantly changing message once a minute, in one Event", async () => {
-    const { clock, keeper: createRecorder, events, writes } = createHarness();
+    const { clock, recorder: createRecorder, events, writes } = createHarness();
     const recorder = createRecorder();
     recorder.start();
     for (let round = 0; round < 600; round++) {
@@ -143,7 +143,7 @@ describe("Event recorder", () => {
   });
 
   it("limits 5,000 warnings to a burst of 30, then 30 a minute and 1,000 Events, with new ones first", async () => {
-    const { clock, keeper: createRecorder, events, writes } = createHarness();
+    const { clock, recorder: createRecorder, events, writes } = createHarness();
     const recorder = createRecorder();
     recorder.start();
     const many = Array.from({ length: 5_000 }, (_, i) => warning(`p${String(i).padStart(4, "0")}`));
@@ -163,7 +163,7 @@ describe("Event recorder", () => {
   });
 
   it("does not resolve an active warning that others push beyond the limit of 1,000", async () => {
-    const { clock, keeper: createRecorder, event } = createHarness();
+    const { clock, recorder: createRecorder, event } = createHarness();
     const recorder = createRecorder();
     recorder.start();
     recorder.setWarnings([warning("lap")]);
@@ -179,7 +179,7 @@ describe("Event recorder", () => {
   });
 
   it("restarts the count in the same Event when the object is recreated", async () => {
-    const { clock, keeper: createRecorder, event, events } = createHarness();
+    const { clock, recorder: createRecorder, event, events } = createHarness();
     const recorder = createRecorder();
     recorder.start();
     recorder.setWarnings([warning("lap")]);
@@ -195,7 +195,7 @@ describe("Event recorder", () => {
   });
 
   it("adopts a previous recorder's Events: it keeps counts, resolves old warnings and recreates expired Events", async () => {
-    const { clock, server, keeper: createRecorder, event, events, writes } = createHarness();
+    const { clock, server, recorder: createRecorder, event, events, writes } = createHarness();
     const first = createRecorder("a");
     first.start();
     first.setWarnings([warning("x"), warning("y"), warning("z")]);
@@ -220,7 +220,7 @@ describe("Event recorder", () => {
   });
 
   it("patches an Event that was created after the list", async () => {
-    const { clock, server, keeper: createRecorder, event, failures } = createHarness();
+    const { clock, server, recorder: createRecorder, event, failures } = createHarness();
     const recorder = createRecorder("a");
     recorder.start();
     await clock.advance(2_000);
@@ -233,7 +233,7 @@ describe("Event recorder", () => {
   });
 
   it("builds no backlog during an outage, and then writes only the active warnings", async () => {
-    const { clock, server, keeper: createRecorder, events, writes } = createHarness();
+    const { clock, server, recorder: createRecorder, events, writes } = createHarness();
     const recorder = createRecorder();
     recorder.start();
     await clock.advance(2_000);
@@ -256,7 +256,7 @@ describe("Event recorder", () => {
   });
 
   it("times out after 10 s and retries", async () => {
-    const { clock, server, keeper: createRecorder, events, failures } = createHarness();
+    const { clock, server, recorder: createRecorder, events, failures } = createHarness();
     const recorder = createRecorder();
     server.faults.set("a", "hang");
     recorder.start();
@@ -270,7 +270,7 @@ describe("Event recorder", () => {
   });
 
   it("retries every 5 to 10 minutes without permission", async () => {
-    const { clock, server, keeper: createRecorder, failures } = createHarness();
+    const { clock, server, recorder: createRecorder, failures } = createHarness();
     const recorder = createRecorder();
     server.faults.set("a", FORBIDDEN);
     recorder.start();
@@ -282,7 +282,7 @@ describe("Event recorder", () => {
   });
 
   it("skips an Event that the server rejects, and writes the others", async () => {
-    const { clock, server, keeper: createRecorder, events } = createHarness();
+    const { clock, server, recorder: createRecorder, events } = createHarness();
     const recorder = createRecorder();
     recorder.start();
     await clock.advance(2_000);
@@ -303,7 +303,7 @@ describe("Event recorder", () => {
   });
 
   it("does not write while mayWrite returns false", async () => {
-    const { clock, keeper: createRecorder, writes } = createHarness();
+    const { clock, recorder: createRecorder, writes } = createHarness();
     let may = false;
     const recorder = createRecorder("a", () => may);
     recorder.start();

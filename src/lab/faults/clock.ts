@@ -54,7 +54,9 @@ export const CLOCK: FaultDefinition<ClockFault> = {
   },
 };
 
-/** An agent that rejects the API server's certificate changes nothing, so the scenario would pass untested. */
+/**
+ * An agent that rejects the API server's certificate changes nothing, so the scenario would pass untested.
+ */
 function checkOffset(seconds: number): void {
   const { from, until } = VALIDITY;
   const moved = Date.now() + seconds * 1000;

@@ -40,7 +40,9 @@ function chosen(sketch: Case): string | undefined {
   const { keepalive = 10, announced, internalIP, live, silentFor, remembered, published } = sketch;
   const internal = internalIP === undefined ? undefined : parseInterfaceAddress(internalIP);
   const own = [
-    ...(live === undefined ? [] : [{ ...learned(K3, live, 5), heardAt: silentFor && NOW - silentFor }]),
+    ...(live === undefined
+      ? []
+      : [{ ...learned(K3, live, 5), lastReceivedAt: silentFor && NOW - silentFor }]),
     ...(remembered === undefined ? [] : [learned(K3, remembered, 3600)]),
   ];
   const selector = new EndpointSelector({

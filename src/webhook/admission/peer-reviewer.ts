@@ -19,7 +19,7 @@ function reviewPeer(raw: RawObject): readonly Finding[] {
   const { facts, problems } = peerFacts(peer);
   const notReady = whyPeerNotReady(facts);
   const found = (notReady === undefined ? problems : [...problems, notReady]).map(
-    ({ field = "spec", message, reason }) => ({ field, message, refuses: REJECTED_REASONS.has(reason) }),
+    ({ field = "spec", message, reason }) => ({ field, message, rejects: REJECTED_REASONS.has(reason) }),
   );
   return [...found, ...ambiguousEndpoint(peer)];
 }
@@ -30,5 +30,5 @@ function ambiguousEndpoint({ spec }: PeerObject): Finding[] {
   if (dns === "" || ip === "") return [];
   const message =
     "both dns and ip are set; Kilomesh uses the address and Kilo uses the name, so set only one";
-  return [{ field: "spec.endpoint.dnsOrIP", message, refuses: false }];
+  return [{ field: "spec.endpoint.dnsOrIP", message, rejects: false }];
 }

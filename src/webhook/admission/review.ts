@@ -7,7 +7,7 @@ export interface Finding {
   readonly field: string;
   readonly message: string;
   /** True for an error that rejects the object, false for a warning. */
-  readonly refuses: boolean;
+  readonly rejects: boolean;
 }
 
 /** Validates one object in isolation. */
@@ -46,7 +46,7 @@ export function reviewRequest(request: AdmissionRequest, reviewers: Reviewers): 
   if (object === undefined || reviewer === undefined) return { uid, allowed: true };
   const findings = reviewer(object);
   const before = new Set(oldObject === undefined ? [] : reviewer(oldObject).map(({ message }) => message));
-  const errors = findings.filter(({ refuses, message }) => refuses && !before.has(message));
+  const errors = findings.filter(({ rejects, message }) => rejects && !before.has(message));
   if (errors.length === 0) return { uid, allowed: true, ...warningsOf(findings) };
   const reported = errors.slice(0, MAX_REPORTED_FINDINGS).map(textOf);
   const more = errors.length - reported.length;

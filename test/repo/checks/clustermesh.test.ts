@@ -12,7 +12,7 @@ const PAGE = "docs/clustermesh.md";
 
 describe("docs/clustermesh-crd.yaml", () => {
   it("matches the code (UPDATE_GOLDEN=1 node scripts/test.mjs unit test/repo/checks -- clustermesh)", () => {
-    const head = `# kubectl apply --server-side -f ${DEFINITION}\n# Made from src/clustermesh/crd.ts.\n`;
+    const head = `# kubectl apply --server-side -f ${DEFINITION}\n# Generated from src/clustermesh/api/crd.ts.\n`;
     const text = head + dump(CLUSTER_MESH_CRD, { lineWidth: -1, noRefs: true });
     if (process.env.UPDATE_GOLDEN !== undefined) writeFileSync(DEFINITION, text);
     assert.equal(read(DEFINITION), text);

@@ -49,7 +49,7 @@ describe("a hub's token", () => {
 
   it("is capped by the server, and its claims give the actual expiry", async () => {
     const now = Date.now() / 1_000;
-    const { token, expiresAt: expiresAt } = await requestHubToken(admin, TOKEN_SECONDS);
+    const { token, expiresAt } = await requestHubToken(admin, TOKEN_SECONDS);
     assert.ok(expiresAt - now <= HOUR + 60, `${expiresAt - now} s`);
     const life = credentialLifetime({ credentials: () => ({ token }) });
     assert.ok(Math.abs((life.expiresAt ?? 0) - expiresAt) <= 1);

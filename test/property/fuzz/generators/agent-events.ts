@@ -226,7 +226,7 @@ function drift(
 
 function connections(): fc.Arbitrary<AgentEvent> {
   return fc
-    .constantFrom("up" as const, "away" as const, "deaf" as const, "mute" as const)
+    .constantFrom("up" as const, "down" as const, "watch-down" as const, "writes-down" as const)
     .map((connection) => {
       return agentEvent(`the API server is ${connection}`, async (harness) => {
         if (connection === "up") await harness.reconnect();

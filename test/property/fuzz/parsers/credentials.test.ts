@@ -18,7 +18,7 @@ describe("credentials of other clusters", () => {
     const claims = [JSON.stringify(CLAIMS), ...NASTY_JSON];
     fc.assert(
       fc.property(mutatedText(claims), (text) => {
-        const { expiresAt: expiresAt } = credentialLifetime({ credentials: () => ({ token: tokenOf(text) }) });
+        const { expiresAt } = credentialLifetime({ credentials: () => ({ token: tokenOf(text) }) });
         assert.ok(expiresAt === undefined || typeof expiresAt === "number");
       }),
       runs(100),
