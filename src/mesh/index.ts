@@ -16,7 +16,6 @@
  *   `kilo-compatibility.ts` lists the exceptions for a mesh that has Kilo agents.
  * - After the changes are applied, the next diff is empty.
  */
-export { STALE_AFTER_SECONDS as FRESH_SECONDS } from "../health/index.ts";
 export * from "./changes/apply.ts";
 export { diffHost, isEmptyChange, routeKey, ruleKey, withoutRemovals } from "./changes/diff.ts";
 export * from "./changes/startup.ts";
@@ -26,7 +25,6 @@ export { ANNOTATIONS, annotationsOf, isNoneValue, lastSeenOf } from "./facts/ann
 export * from "./facts/discover-addresses.ts";
 export * from "./facts/mode.ts";
 export * from "./facts/node.ts";
-export * from "./facts/own-annotations.ts";
 export * from "./facts/own-annotations.ts";
 export * from "./facts/peer.ts";
 export { whyPeerNotReady } from "./facts/readiness.ts";
@@ -44,6 +42,6 @@ export * from "./plan/external-peer.ts";
 export type { ForwardedPacket } from "./plan/forwarded.ts";
 export { type Plan, planHost } from "./plan/plan.ts";
 export * from "./problems.ts";
-export { type SegmentWithLeader, segmentLeaders } from "./topology/leader.ts";
+export { segmentLeaders } from "./topology/leader.ts";
 export { compareBytes } from "./topology/order.ts";
 export type { Topology } from "./topology/topology.ts";

@@ -1,13 +1,7 @@
 /** Addresses and routes of the simulated internet and its uplinks. Commands are lines for `ip -batch`. */
-import { internetAccess, type ResolvedHost } from "../scenario/addressing.ts";
+import { INTERNET_ADDRESS, internetAccess, type ResolvedHost } from "../scenario/addressing.ts";
 import type { LinkPlan } from "../scenario/blueprint.ts";
 import type { SiteSpec } from "../scenario/scenario.ts";
-
-/** The default gateway of everything with a public IPv4 address. From TEST-NET-1 (RFC 5737). */
-export const INTERNET_ADDRESS = "192.0.2.1";
-
-/** The DNS server in every host's resolv.conf. Nothing listens there until `Lab.nameServer` is called. */
-export const NAME_SERVER_ADDRESS = "192.0.2.53";
 
 /**
  * The IPv6 default gateway. Every router link carries it, because neighbour discovery does not answer for the

@@ -6,7 +6,7 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { createInterface } from "node:readline";
 import { LabError } from "../errors.ts";
-import { NAME_SERVER_ADDRESS } from "./internet.ts";
+import { NAME_SERVER_ADDRESS } from "../scenario/addressing.ts";
 
 export interface NamespaceOptions {
   readonly name: string;

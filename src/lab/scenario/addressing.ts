@@ -11,8 +11,13 @@ import {
   parsePrefix,
 } from "../../ip/index.ts";
 import { ScenarioError } from "../errors.ts";
-import { INTERNET_ADDRESS, NAME_SERVER_ADDRESS } from "../network/internet.ts";
 import type { HostSpec, Scenario, SiteSpec } from "./scenario.ts";
+
+/** The default gateway of everything with a public IPv4 address. From TEST-NET-1 (RFC 5737). */
+export const INTERNET_ADDRESS = "192.0.2.1";
+
+/** The DNS server in every host's resolv.conf. Nothing listens there until `Lab.nameServer` is called. */
+export const NAME_SERVER_ADDRESS = "192.0.2.53";
 
 /** A host with its site and all defaults resolved. */
 export interface ResolvedHost {

@@ -3,7 +3,6 @@
 import {
   downstreamIpv6Commands,
   hostIpv6,
-  INTERNET_ADDRESS,
   IPV6_FIREWALL_RULES,
   ipv6BehindRouter,
   NAME_SERVER_ADDRESS,
@@ -12,6 +11,7 @@ import {
 } from "../network/internet.ts";
 import { natRules } from "../network/nat.ts";
 import {
+  INTERNET_ADDRESS,
   internetAccess,
   lanOf,
   natAddresses,

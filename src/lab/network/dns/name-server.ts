@@ -4,7 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { LabError } from "../../errors.ts";
 import type { ExecTarget } from "../../hosts/command.ts";
 import { Daemon } from "../../hosts/daemon.ts";
-import { NAME_SERVER_ADDRESS } from "../internet.ts";
+import { NAME_SERVER_ADDRESS } from "../../scenario/addressing.ts";
 import { READY } from "./index.ts";
 import { EMPTY_ZONE, type Zone } from "./responder.ts";
 
