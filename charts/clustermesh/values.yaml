@@ -30,7 +30,7 @@ kubeconfigSecrets: []
 # Namespace of the clustermesh-accept ConfigMap in each cluster. Use the namespace of the agents.
 acceptNamespace: kube-system
 
-# Resources of the controller. The defaults are enough for 50 clusters and 490,000 Peers.
+# Resources of the controller. See docs/benchmarks.md for its memory use.
 resources:
   limits: {cpu: 500m, memory: 256Mi}
   requests: {cpu: 10m, memory: 64Mi}

@@ -41,7 +41,7 @@ mesh:
   port: 51820
   # MTU of the WireGuard interface and of pods, in bytes. `auto` is the default route's MTU minus 80.
   mtu: auto
-  # Service CIDRs. Set them if Services are reached from outside the cluster; they are then not masqueraded.
+  # Service CIDRs. Pod traffic to them is not masqueraded. Set them if Services are reached from outside the cluster.
   serviceCIDRs: []
   # A private address counts as a node's internal IP only if it is in one of these CIDRs. Empty allows all.
   internalCIDRs: []
@@ -87,7 +87,7 @@ agent:
 
 # Priority class of the agent and tunnel pods.
 priorityClassName: system-node-critical
-# Tolerations of those pods. All taints are tolerated, because a node without an agent is cut off.
+# Tolerations of the agent and tunnel pods. All taints are tolerated, because a node without an agent is cut off.
 tolerations:
   - operator: Exists
 # Node selector of all pods, in addition to `kubernetes.io/os: linux`. Other nodes are not in the mesh.

@@ -92,7 +92,7 @@ function peerEndpointSchema(): JsonSchema {
           ip: { type: "string", description: "An IPv4 or IPv6 address." },
         },
       },
-      port: { type: "integer", format: "int32", description: "UDP port, 1 to 65535.", maximum: 65535 },
+      port: { type: "integer", format: "int32", description: "UDP port.", maximum: 65535 },
     },
   };
 }

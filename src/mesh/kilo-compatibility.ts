@@ -16,7 +16,7 @@ function defineRules(enabled: boolean) {
   return {
     // Reading Node objects
 
-    /** A `force-endpoint` of "-" or "" means that the node has no endpoint. Kilo excludes such a node. */
+    /** A `force-endpoint` of "-" or "" means that the node has no endpoint. A mixed mesh ignores it. */
     allowsNoEndpoint: enabled,
     /** An internal IP may be written without a prefix length. Kilo ignores such an annotation. */
     acceptsBareInternalIP: enabled,

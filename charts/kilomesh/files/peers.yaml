@@ -99,7 +99,7 @@ spec:
                     port:
                       type: integer
                       format: int32
-                      description: UDP port, 1 to 65535.
+                      description: UDP port.
                       maximum: 65535
                 persistentKeepalive:
                   type: integer

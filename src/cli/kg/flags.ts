@@ -178,11 +178,15 @@ export const AGENT_FLAGS = {
     default: true,
     help: "Accepted for Kilo's manifests, but has no effect: stopping the agent never removes the data plane, `kg clean-up` does",
   }),
-  cleanUpInterface: booleanFlag({ name: "clean-up-interface", default: false, help: "Not supported" }),
+  cleanUpInterface: booleanFlag({
+    name: "clean-up-interface",
+    default: false,
+    help: "Not supported; use `kg clean-up`",
+  }),
   iptablesForwardRules: booleanFlag({
     name: "iptables-forward-rules",
     default: false,
-    help: "Not supported",
+    help: "Not supported; allow mesh traffic in your firewall instead",
   }),
 } as const;
 

@@ -27,7 +27,7 @@ const FLAGS = {
   services: perClusterPrefixesFlag({
     name: "services",
     allowNone: true,
-    help: "Service ranges of a cluster; none shares only its pods",
+    help: "Service ranges of a cluster, or none to share no Services",
   }),
   tunnels: perClusterPrefixesFlag({
     name: "tunnels",

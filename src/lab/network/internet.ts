@@ -1,5 +1,5 @@
 /** Addresses and routes of the simulated internet and its uplinks. Commands are lines for `ip -batch`. */
-import { INTERNET_ADDRESS, internetAccess, type ResolvedHost } from "../scenario/addressing.ts";
+import { internetAccess, type ResolvedHost } from "../scenario/addressing.ts";
 import type { LinkPlan } from "../scenario/blueprint.ts";
 import type { SiteSpec } from "../scenario/scenario.ts";
 

@@ -5,7 +5,6 @@ import {
   hostIpv6,
   IPV6_FIREWALL_RULES,
   ipv6BehindRouter,
-  NAME_SERVER_ADDRESS,
   type Uplink6,
   upstreamIpv6Commands,
 } from "../network/internet.ts";
@@ -14,6 +13,7 @@ import {
   INTERNET_ADDRESS,
   internetAccess,
   lanOf,
+  NAME_SERVER_ADDRESS,
   natAddresses,
   type ResolvedHost,
   resolveHosts,

@@ -18,13 +18,14 @@ export const ANNOTATION_MEANINGS: readonly AnnotationMeaning[] = [
   {
     annotation: ANNOTATIONS.leader,
     example: "true",
-    meaning: "Prefer this node as the leader of its location. `false`, `0` and `no` turn the preference off.",
+    meaning:
+      "Prefer this node as the leader of its location. `false`, `0` and `no` turn the preference off, unless Kilo agents are in the mesh.",
   },
   {
     annotation: ANNOTATIONS.forceEndpoint,
     example: "203.0.113.7:51820",
     meaning:
-      "The address or DNS name, with port, at which other locations reach the node. `-` or empty means that it has no endpoint and initiates all connections.",
+      "The address or DNS name, with port, at which other locations reach the node. `-` or empty means that it has no endpoint and initiates all connections, unless Kilo agents are in the mesh.",
   },
   {
     annotation: ANNOTATIONS.forceInternalIP,

@@ -63,7 +63,7 @@ function meaningOf(field: JsonSchema): string {
     initial === undefined ? "" : `Default: ${code(String(initial))}.`,
     minimum === undefined ? "" : `At least ${minimum}.`,
     maximum === undefined ? "" : `At most ${maximum}.`,
-    minItems === undefined ? "" : `At least ${minItems} items.`,
+    minItems === undefined ? "" : `At least ${minItems} ${minItems === 1 ? "item" : "items"}.`,
     maxItems === undefined ? "" : `At most ${maxItems} items.`,
     ...rules.map(({ message }) => `Validation: ${message}.`),
   ];
