@@ -48,7 +48,7 @@ const CASES: readonly Case[] = [
   {
     what: "the HTTP port is in use",
     flags: ["--listen=127.0.0.1:%P"],
-    expectedError: /^kg: cannot listen on "127\.0\.0\.1:\d+": the port is taken.*--listen/,
+    expectedError: /^kg: cannot listen on "127\.0\.0\.1:\d+": the port is in use.*--listen/,
   },
   {
     what: "wireguard-go is not installed",
