@@ -1,0 +1,94 @@
+/** The part of `GET /status` that an agent reads when it is asked, because it changes between reconciles. */
+import type { Compatibility, Encapsulation, Granularity } from "../mesh/index.ts";
+import type { AgentStatus } from "./agent-status.ts";
+
+/** The response to `GET /status`. */
+export interface AgentReport extends AgentStatus {
+  /** Absent if the agent is too old to report it. */
+  readonly live?: LiveStatus | undefined;
+}
+
+/** Times are Unix milliseconds on the agent's clock, unless noted. */
+export interface LiveStatus {
+  /** Taken after everything else was read, just before the response is sent. */
+  readonly now: number;
+  readonly startedAt: number;
+  readonly settings: AgentSettings;
+  readonly api: ApiStatus;
+  readonly forwarding: ForwardingStatus;
+  /** The peers of the WireGuard device. Empty on a follower, and if `tunnelsError` is set. */
+  readonly tunnels: readonly TunnelStatus[];
+  /** Why the device could not be read. */
+  readonly tunnelsError?: string | undefined;
+}
+
+export interface AgentSettings {
+  readonly granularity: Granularity;
+  /** The pool of tunnel addresses, as a CIDR. */
+  readonly subnet: string;
+  readonly encapsulate: Encapsulation;
+  readonly compatibility: Compatibility;
+  readonly topologyLabel: string;
+  readonly interface: string;
+  /** WireGuard's listen port, which `force-endpoint` may change from `--port`. */
+  readonly port: number;
+  /** The MTU of the WireGuard link. Absent until a reconcile has planned the link. */
+  readonly mtu?: number | undefined;
+  readonly wireguard: "kernel" | "userspace";
+  readonly resyncPeriodSeconds: number;
+}
+
+export interface ApiStatus {
+  /** When the API server last responded. Absent if it never did. */
+  readonly lastContactAt?: number | undefined;
+  /** The latest request that failed and has not succeeded since. */
+  readonly lastError?: ApiFailure | undefined;
+  /** Requests that were last answered with 403 Forbidden, at most one per verb and resource. */
+  readonly denials: readonly ApiFailure[];
+  /** When the client certificate or token expires. Absent if it does not, or if that is unknown. */
+  readonly credentialExpiresAt?: number | undefined;
+  /** Whether something replaces the credential before it expires: the kubelet, or an exec plugin. */
+  readonly credentialRenews?: boolean | undefined;
+}
+
+export interface ApiFailure {
+  readonly at: number;
+  /** As in RBAC, for example `watch`. */
+  readonly verb: string;
+  /** As in RBAC, for example `peers` or `peers/status`. */
+  readonly resource: string;
+  /** The HTTP status. Absent if the server did not respond. 404 for `peers` means that the CRD is missing. */
+  readonly status?: number | undefined;
+  readonly message: string;
+}
+
+export interface ForwardingStatus {
+  /** `net.ipv4.ip_forward`. Absent until it has been checked. */
+  readonly enabled?: boolean | undefined;
+  /** The rules and policies of other firewalls that drop forwarded packets of the mesh. */
+  readonly foreignDrops: readonly string[];
+  /** Why the last check failed. The other fields then hold earlier results. */
+  readonly error?: string | undefined;
+}
+
+export interface TunnelOwner {
+  readonly kind: "Node" | "Peer";
+  readonly name: string;
+}
+
+export interface TunnelStatus {
+  readonly publicKey: string;
+  /** Absent for a peer that is not in the plan, which the next reconcile removes. */
+  readonly owner?: TunnelOwner | undefined;
+  /** Where the device sends to, as `host:port`. */
+  readonly endpoint?: string | undefined;
+  /** Unix seconds, as `wg show` reports it; 0 if there was none. An idle tunnel does not renew it. */
+  readonly latestHandshake: number;
+  /** The counters include handshake messages, and restart when the agent recreates the peer to retry one. */
+  readonly receivedBytes: number;
+  readonly sentBytes: number;
+  /** Seconds; 0 is off. */
+  readonly persistentKeepalive: number;
+  /** This node knows no endpoint that it can reach, so it has to wait for the other side's handshake. */
+  readonly inboundOnly: boolean;
+}
