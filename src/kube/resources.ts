@@ -109,7 +109,7 @@ export interface Operation {
   readonly resource: Resource<KubeObject>;
   readonly namespace?: string | undefined;
   readonly name?: string | undefined;
-  readonly subresource?: "status" | "token" | undefined;
+  readonly subresource?: "status" | "token" | "portforward" | undefined;
 }
 
 /** Describes an operation for messages: `list nodes`, `patch status of Lease kube-system/x`. */

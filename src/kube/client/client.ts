@@ -1,8 +1,10 @@
 /** A typed REST client for the Kubernetes API. */
 
+import type { IncomingMessage } from "node:http";
+import type { RequestOptions } from "node:https";
 import { type Clock, sleep, systemClock } from "../../runtime/index.ts";
 import type { ClusterConfig } from "../config/cluster-config.ts";
-import { ProtocolError } from "../errors.ts";
+import { type KubeError, ProtocolError } from "../errors.ts";
 import { fieldsOf } from "../json.ts";
 import { isNamed, type KubeObject, type ListPage, type WatchEvent } from "../objects.ts";
 import {
@@ -25,13 +27,13 @@ import type {
   WatchOptions,
   WriteOptions,
 } from "./options.ts";
-import { type BufferedResponse, type HttpRequest, Transport } from "./transport.ts";
+import { type BufferedResponse, type HttpRequest, type StreamedResponse, Transport } from "./transport.ts";
 import { readWatch } from "./watch.ts";
 
 /** Enough for a page of 50 objects of etcd's maximum size, 1.5 MiB. */
 const MAX_BODY_BYTES = 80 * 1024 * 1024;
 
-/** The largest error response that is read when a watch is rejected. */
+/** The largest error response that is read when a watch or WebSocket is rejected. */
 const MAX_ERROR_BYTES = 1024 * 1024;
 
 /** Attempts of a request that the server rejects with Retry-After. */
@@ -59,6 +61,7 @@ export interface ListWatch {
 
 /** Every request rejects with a KubeError, or with the abort reason of its signal. */
 export interface KubeClient extends ListWatch {
+  readonly config: ClusterConfig;
   get<T extends KubeObject>(resource: Resource<T>, name: string, options?: CallOptions): Promise<T>;
   /** Reads all pages. Rejects with 410 if the list expires between two pages. */
   list<T extends KubeObject>(resource: Resource<T>, options?: ListPageOptions): Promise<ListPage<T>>;
@@ -82,6 +85,10 @@ export interface KubeClient extends ListWatch {
   delete<T extends KubeObject>(resource: Resource<T>, name: string, options?: DeleteOptions): Promise<void>;
   /** Creates a service account token with the TokenRequest API. */
   requestToken(account: string, options: TokenOptions): Promise<IssuedToken>;
+  /** Prepares a WebSocket to a subresource, with this client's credentials, TLS settings and proxy. */
+  prepareWebSocket(operation: Operation, query: Query): Promise<WebSocketRequest>;
+  /** Estimates the server's clock from its last response: Unix milliseconds, accurate to about a second. */
+  serverTime(): number | undefined;
   /**
    * Closes the connections from addresses that this host no longer has, which fails their requests and
    * watches. TCP keepalive would take 20 s to notice.
@@ -89,6 +96,16 @@ export interface KubeClient extends ListWatch {
   closeConnectionsFrom(localAddresses: readonly string[]): void;
   /** Closes all connections. Requests in progress reject. */
   close(): void;
+}
+
+/** For `new WebSocket(url, protocols, options)` of the `ws` library. `options` contains secrets. */
+export interface WebSocketRequest {
+  readonly url: string;
+  readonly options: RequestOptions;
+  /** Reads a response that declines the upgrade, and returns its error. */
+  readonly statusError: (response: IncomingMessage) => Promise<KubeError>;
+  /** Converts a socket or TLS error. */
+  readonly connectionError: (error: unknown) => KubeError;
 }
 
 export interface KubeClientOptions {
@@ -104,14 +121,16 @@ export interface KubeClientOptions {
 export function createKubeClient(options: KubeClientOptions): KubeClient {
   const clock = options.clock ?? systemClock;
   const { config, userAgent = "kilomesh", onWarning } = options;
-  return new Client(new Transport(config, { userAgent, clock, onWarning }), clock);
+  return new Client(config, new Transport(config, { userAgent, clock, onWarning }), clock);
 }
 
 class Client implements KubeClient {
+  readonly config: ClusterConfig;
   readonly #transport: Transport;
   readonly #clock: Clock;
 
-  constructor(transport: Transport, clock: Clock) {
+  constructor(config: ClusterConfig, transport: Transport, clock: Clock) {
+    this.config = config;
     this.#transport = transport;
     this.#clock = clock;
   }
@@ -171,12 +190,7 @@ class Client implements KubeClient {
     const response = await this.#transport.open(
       buildRequest(operation, { method: "GET" }, query, options.signal),
     );
-    if (response.status !== 200) {
-      const action = operationText(operation);
-      const limits = { maxBytes: MAX_ERROR_BYTES, signal: options.signal, clock: this.#clock };
-      const body = await readBody(response.body, { action, ...limits });
-      throw statusErrorFromResponse(operation, { ...response, body, source: this.#transport.source });
-    }
+    if (response.status !== 200) throw await this.#statusError(operation, response, options.signal);
     options.onOpen?.();
     await readWatch(response.body, {
       operation,
@@ -260,12 +274,32 @@ class Client implements KubeClient {
     );
   }
 
+  async prepareWebSocket(operation: Operation, query: Query): Promise<WebSocketRequest> {
+    const call = buildRequest(operation, { method: "GET" }, query, undefined);
+    return {
+      ...(await this.#transport.webSocketRequest(call)),
+      statusError: (body) =>
+        this.#statusError(operation, { status: body.statusCode ?? 0, retryAfterMs: undefined, body }),
+      connectionError: (error) => this.#transport.connectionError(call, error),
+    };
+  }
+
+  serverTime(): number | undefined {
+    return this.#transport.serverTime();
+  }
+
   closeConnectionsFrom(localAddresses: readonly string[]): void {
     this.#transport.closeConnectionsFrom(localAddresses);
   }
 
   close(): void {
     this.#transport.close();
+  }
+
+  async #statusError(operation: Operation, response: StreamedResponse, signal?: AbortSignal) {
+    const limits = { maxBytes: MAX_ERROR_BYTES, signal, clock: this.#clock };
+    const body = await readBody(response.body, { action: operationText(operation), ...limits });
+    return statusErrorFromResponse(operation, { ...response, body, source: this.#transport.source });
   }
 
   async #patch<T>(operation: Operation, body: unknown, options: PatchOptions): Promise<T> {

@@ -71,6 +71,7 @@ export class Transport {
   readonly #url: URL;
   readonly #agent: http.Agent;
   #tls: TlsCredentials | undefined;
+  #lastDate: { readonly header: string; readonly receivedAt: number } | undefined;
 
   constructor(config: ClusterConfig, options: TransportOptions) {
     this.source = config.source;
@@ -95,7 +96,7 @@ export class Transport {
    */
   async open(call: HttpRequest): Promise<StreamedResponse> {
     const response = (await this.#attempt(call)) ?? (await this.#attempt(call));
-    if (response === undefined) throw this.#connectionError(call, { code: "ECONNRESET" });
+    if (response === undefined) throw this.connectionError(call, { code: "ECONNRESET" });
     return response;
   }
 
@@ -109,6 +110,23 @@ export class Transport {
       clock: this.#options.clock,
     });
     return { status: response.status, retryAfterMs: response.retryAfterMs, body };
+  }
+
+  /** The address and options with which a WebSocket library sends `call` through this transport. */
+  async webSocketRequest(call: HttpRequest): Promise<{ url: string; options: https.RequestOptions }> {
+    const { path, socketPath, ...options } = this.#requestOptions(call, this.#config.credentials());
+    const origin = socketPath
+      ? `ws+unix:${socketPath}:`
+      : `${this.#isTls ? "wss" : "ws"}://${this.#url.host}`;
+    return { url: `${origin}${path}`, options };
+  }
+
+  /** The Date header is truncated to seconds, so the middle of that second is the best estimate. */
+  serverTime(): number | undefined {
+    if (this.#lastDate === undefined) return undefined;
+    const { header, receivedAt } = this.#lastDate;
+    const time = Date.parse(header) + 500 + this.#options.clock.elapsed() - receivedAt;
+    return Number.isNaN(time) ? undefined : time;
   }
 
   /** Requests on these connections fail as if the server had closed them. */
@@ -128,7 +146,7 @@ export class Transport {
     return this.#url.protocol === "https:";
   }
 
-  #connectionError(call: HttpRequest, error: unknown): KubeError {
+  connectionError(call: HttpRequest, error: unknown): KubeError {
     return connectionError({ action: call.action, server: this.#config.server, source: this.source }, error);
   }
 
@@ -140,6 +158,8 @@ export class Transport {
       const timers = armTimeouts(request, this.#isTls, this.#options.clock);
       request.on("response", (body) => {
         timers.clear();
+        if (body.headers.date !== undefined)
+          this.#lastDate = { header: body.headers.date, receivedAt: this.#options.clock.elapsed() };
         for (const text of parseWarnings(body.headers.warning)) this.#options.onWarning?.(call.action, text);
         resolve({
           status: body.statusCode ?? 0,
@@ -152,7 +172,7 @@ export class Transport {
         if (call.signal?.aborted) reject(call.signal.reason);
         else if (request.reusedSocket && wasClosed(error) && call.method !== "POST") resolve(undefined);
         else if (error.code?.startsWith("HPE_")) reject(notHttp(call, error));
-        else reject(this.#connectionError(call, error));
+        else reject(this.connectionError(call, error));
       });
       request.end(call.body);
     });

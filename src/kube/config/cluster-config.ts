@@ -20,6 +20,8 @@ export interface ClusterConfig {
   readonly source: string;
   /** The default namespace, if the configuration has one. */
   readonly namespace?: string | undefined;
+  /** Whether a credential plugin or an OIDC refresh token replaces the credentials when they expire. */
+  readonly isSelfRenewing?: boolean | undefined;
   /** Returns the current credentials. As a function, it reveals nothing if the object is printed. */
   readonly credentials: () => Credentials;
 }
