@@ -26,6 +26,7 @@ const PROGRAMS = [
   "kg-tools",
   "kg-launcher",
   "kgctl",
+  "graphviz",
   "lab",
 ];
 const CROSS_COMPILERS = { x64: "x86_64-linux-gnu-gcc", arm64: "aarch64-linux-gnu-gcc" };

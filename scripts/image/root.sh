@@ -104,7 +104,7 @@ copy_notices() {
   done
   install -D -m 644 "$work/node/LICENSE" "$TARGET/usr/share/doc/nodejs/copyright"
   install -D -m 644 "$ROOT/LICENSE" "$TARGET/usr/share/doc/kilomesh/copyright"
-  for notices in "$work"/dist/notices/kg*; do cp -r "$notices/." "$TARGET/usr/share/doc/kilomesh"; done
+  for notices in "$work"/dist/notices/kg* "$work"/dist/notices/graphviz; do cp -r "$notices/." "$TARGET/usr/share/doc/kilomesh"; done
   install -D -m 644 "$ROOT/package.json" "$TARGET/opt/kilomesh/package.json"
 }
 
@@ -133,5 +133,7 @@ for program in kg kgctl; do
   # The path that Kilo's image and manifests use.
   ln -s "../kilomesh/bin/$program" "$TARGET/opt/bin/$program"
 done
-for role in agent clustermesh webhook tools; do install -m 644 "$work/dist/kg-$role.cjs" "$TARGET/opt/kilomesh/dist"; done
+for bundle in kg-agent kg-clustermesh kg-webhook kg-tools graphviz; do
+  install -m 644 "$work/dist/$bundle.cjs" "$TARGET/opt/kilomesh/dist"
+done
 install -m 755 "$work/dist/netlink.node" "$TARGET/opt/kilomesh/dist/netlink.node"

@@ -63,6 +63,7 @@ export const SUITES = {
   },
   "fault-table": { ...LAB, paths: ["test/e2e/mesh/fault-table"] },
   lab: { ...LAB, paths: ["test/e2e/mesh/lab"], alone: [LEFTOVERS] },
+  kgctl: { ...LAB, paths: ["test/e2e/kgctl"] },
   "kernel-smoke": { ...(hasKernelWireguard() ? LAB : IN_GUEST), paths: ["test/e2e/platform/kernel-smoke"] },
   kubernetes: onApiServer({}),
   compatibility: {
@@ -88,6 +89,7 @@ export const SUITES = {
   },
 
   "fault-table-long": { ...LAB, full: true, paths: ["test/e2e/mesh/fault-table-long"] },
+  "kgctl-long": { ...LAB, full: true, paths: ["test/e2e/kgctl-long"] },
   examples: { ...LAB, full: true, paths: ["test/integration/lab/examples"] },
   cluster: {
     full: true,

@@ -3,4 +3,5 @@
  * never ignored: it ends the program with one line and exit code 2. No command prints a secret.
  */
 export { KG_COMMANDS } from "./kg/index.ts";
-export { KGCTL_COMMANDS, runKgctl } from "./kgctl/index.ts";
+export { loadKgctlCommands } from "./kgctl/commands.ts";
+export { runKgctl } from "./kgctl/index.ts";

@@ -9,22 +9,48 @@ declare const KILOMESH_VERSION: string;
 
 export const VERSION = KILOMESH_VERSION;
 
-export interface Command<Table extends FlagTable = FlagTable> {
-  /** One or two words. Empty for the agent, which is `kg` without a subcommand. */
+/** A positional argument. Only kgctl has them. */
+export interface Operand {
+  /** The placeholder in help, such as `NAME`. */
   readonly name: string;
-  /** One line for the list of commands. */
-  readonly summary: string;
+  readonly optional?: boolean;
+  /** Takes all remaining arguments. */
+  readonly repeatable?: boolean;
+  /** What shell completion offers: the names of the cluster's objects, or fixed words. */
+  readonly complete?: "nodes" | "peers" | readonly string[];
+}
+
+/** What a command takes and does. */
+export interface Action<Table extends FlagTable = FlagTable> {
   /** The arguments in the usage line. */
   readonly usage: string;
   readonly description?: string;
   readonly flags: Table;
+  readonly operands?: readonly Operand[];
   /** Returns the exit code. @param given the names of the flags on the command line */
-  run(values: FlagValues<Table>, io: Io, given: ReadonlySet<string>): Promise<number>;
+  run(
+    values: FlagValues<Table>,
+    io: Io,
+    given: ReadonlySet<string>,
+    operands: readonly string[],
+  ): Promise<number>;
+}
+
+export interface Command<Table extends FlagTable = FlagTable> extends Action<Table> {
+  /** One or two words. Empty for the agent, which is `kg` without a subcommand. */
+  readonly name: string;
+  /** One line for the list of commands. */
+  readonly summary: string;
 }
 
 /** Infers the types of the flag values. */
 export function defineCommand<Table extends FlagTable>(command: Command<Table>): Command {
   return command;
+}
+
+/** Like `defineCommand`, for kgctl, whose names and summaries are in a table of their own. */
+export function defineAction<Table extends FlagTable>(action: Action<Table>): Action {
+  return action;
 }
 
 export const version = defineCommand({

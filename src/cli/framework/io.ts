@@ -6,12 +6,17 @@ import { EXIT, InputError } from "./errors.ts";
 
 export interface Io {
   readonly stdout: (text: string) => void;
+  /** For output that must not be lost. @throws InputError if it cannot be written, also to a closed pipe */
+  readonly stdoutConfirmed: (text: string) => Promise<void>;
   readonly stderr: (text: string) => void;
   /** Reads a file, or standard input for `-`. @throws InputError on failure, or above `limit` bytes */
   readonly read: (path: string, limit: number) => Promise<string>;
+  /** Like `read`, without decoding. */
+  readonly readBytes: (path: string, limit: number) => Promise<Buffer>;
   /** Reads one line from standard input. Empty at the end of input. */
   readonly line: () => Promise<string>;
   readonly hostname: () => string;
+  readonly isTerminal: (stream: "stdout" | "stderr") => boolean;
 }
 
 /** The part of `process` that is needed. */
@@ -23,7 +28,8 @@ export interface Streams {
 }
 
 interface Output {
-  write(text: string): unknown;
+  readonly isTTY?: boolean;
+  write(text: string, done?: (error?: Error | null) => void): unknown;
   on(event: "error", listener: (error: NodeJS.ErrnoException) => void): unknown;
 }
 
@@ -32,7 +38,7 @@ interface Output {
  * not throw, because the agent must keep running without its log.
  */
 export function processIo(streams: Streams = process, program = "kg"): Io {
-  const { stdin, stdout, stderr } = streams;
+  const { stdout, stderr } = streams;
   let reported = false;
   stdout.on("error", (error) => {
     // The reader closed the pipe, as in `kg plan | head`.
@@ -42,17 +48,28 @@ export function processIo(streams: Streams = process, program = "kg"): Io {
     reported = true;
   });
   stderr.on("error", () => {});
+  const readBytes: Io["readBytes"] = (path, limit) =>
+    path === "-" ? readStream("standard input", streams.stdin, limit) : readFile(path, limit);
   return {
     stdout: (text) => void stdout.write(text),
+    stdoutConfirmed: (text) =>
+      new Promise((resolve, reject) => {
+        stdout.write(text, (cause) => {
+          if (!cause) return resolve();
+          reported = true;
+          reject(new InputError(`cannot write to standard output: ${fileErrorReason(cause)}`, { cause }));
+        });
+      }),
     stderr: (text) => void stderr.write(text),
-    read: (path, limit) =>
-      path === "-" ? readStream("standard input", stdin, limit) : readFile(path, limit),
-    line: () => readLine(stdin),
+    read: async (path, limit) => (await readBytes(path, limit)).toString("utf8"),
+    readBytes,
+    line: () => readLine(streams.stdin),
     hostname,
+    isTerminal: (stream) => streams[stream].isTTY === true,
   };
 }
 
-async function readFile(path: string, limit: number): Promise<string> {
+async function readFile(path: string, limit: number): Promise<Buffer> {
   try {
     await using file = await open(path, "r");
     return await collect(path, file.createReadStream({ autoClose: false }), limit);
@@ -70,7 +87,7 @@ async function readLine(chunks: AsyncIterable<Buffer>): Promise<string> {
   return text.split("\n")[0] ?? "";
 }
 
-async function readStream(name: string, chunks: AsyncIterable<Buffer>, limit: number): Promise<string> {
+async function readStream(name: string, chunks: AsyncIterable<Buffer>, limit: number): Promise<Buffer> {
   try {
     return await collect(name, chunks, limit);
   } catch (cause) {
@@ -83,7 +100,7 @@ function readError(name: string, cause: unknown): InputError {
   return new InputError(`cannot read ${name}: ${fileErrorReason(cause)}`, { cause });
 }
 
-async function collect(name: string, chunks: AsyncIterable<Buffer>, limit: number): Promise<string> {
+async function collect(name: string, chunks: AsyncIterable<Buffer>, limit: number): Promise<Buffer> {
   const parts: Buffer[] = [];
   let size = 0;
   for await (const chunk of chunks) {
@@ -91,5 +108,5 @@ async function collect(name: string, chunks: AsyncIterable<Buffer>, limit: numbe
     if (size > limit) throw new InputError(`cannot read ${name}: larger than ${limit} bytes`);
     parts.push(chunk);
   }
-  return Buffer.concat(parts).toString("utf8");
+  return Buffer.concat(parts);
 }

@@ -14,7 +14,7 @@ export async function runKg(commands: readonly Command[], args: readonly string[
     if (asksForHelp(rest)) return help(commands, nameParts(command), io);
     const [selected, flags] = rest[0] === "--version" ? [version, rest.slice(1)] : [command, rest];
     const { values, given } = parseFlags(selected.flags, flags);
-    return await selected.run(values, io, given);
+    return await selected.run(values, io, given, []);
   } catch (error) {
     return reportError("kg", error, io.stderr);
   }

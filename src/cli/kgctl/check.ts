@@ -1,12 +1,10 @@
-import { defineCommand } from "../framework/command.ts";
+import { defineAction } from "../framework/command.ts";
 import { EXIT } from "../framework/errors.ts";
 import { integerFlag } from "../framework/flag-types.ts";
 import { probeAgents } from "./agents.ts";
 import { INSTALLATION_FLAGS, withInstallation } from "./clients.ts";
 
-export const check = defineCommand({
-  name: "check",
-  summary: "Check that the agent on every node is ready",
+export const check = defineAction({
   usage: "[FLAGS]",
   description:
     "Contacts each agent at its node's address, so run it on a node or in a pod, as `helm test` does. From a pod, this also shows that the mesh carries traffic to every node. Exits with 1 if an agent is not ready or does not respond.",

@@ -1,12 +1,10 @@
-import { defineCommand } from "../framework/command.ts";
+import { defineAction } from "../framework/command.ts";
 import { EXIT } from "../framework/errors.ts";
 import { durationFlag } from "../framework/flag-types.ts";
 import { cleanUpNodes } from "./agents.ts";
 import { INSTALLATION_FLAGS, withInstallation } from "./clients.ts";
 
-export const cleanUp = defineCommand({
-  name: "clean-up",
-  summary: "Remove the mesh from every node, before uninstalling",
+export const cleanUp = defineAction({
   usage: "[FLAGS]",
   description:
     "Changes the DaemonSet to run `kg clean-up --wait` instead of the agent; delete it afterwards. `helm uninstall` does both. If some nodes do not finish in time, lists them and exits with 1; run the command again to keep waiting.",

@@ -1,84 +1,85 @@
 /** `kgctl`, the administrator's tool. commander selects the command, splits the flags and prints help. */
 import type { Command as Commander } from "commander";
-import { type Command, VERSION, version } from "../framework/command.ts";
+import { type Action, VERSION } from "../framework/command.ts";
 import { createProgram, onRun, runCommander } from "../framework/commander.ts";
-import { UsageError } from "../framework/errors.ts";
 import { type FlagArgument, flagHelp, flagValues } from "../framework/flags.ts";
 import type { Io } from "../framework/io.ts";
-import { check } from "./check.ts";
-import { cleanUp } from "./clean-up.ts";
-import { join } from "./join.ts";
-import { leave } from "./leave.ts";
-import { status } from "./status.ts";
-
-export const KGCTL_COMMANDS = [join, leave, status, check, cleanUp, version];
-
-const GROUPS = { clustermesh: "Join clusters into one network, and show its status" };
-
-/** Commands of Kilo's kgctl that are not implemented, with the alternative. */
-const MISSING = {
-  connect: "`kg plan --peer NAME -o conf` prints a wg-quick file",
-  graph: "`kg plan --hostname NAME` shows the tunnels of a node",
-  showconf: "use `kg plan --hostname NAME` for a node, or `kg plan --peer NAME -o conf` for a Peer",
-};
+import { COMMANDS, GROUPS, splitCommand } from "./commands.ts";
 
 /** Returns the exit code. Rejects only for internal errors. */
-export function runKgctl(args: readonly string[], io: Io): Promise<number> {
+export async function runKgctl(typed: readonly string[], io: Io): Promise<number> {
   const program = createProgram(
     "kgctl",
-    "Manage Kilomesh installations and the meshes between clusters.",
+    "Inspect a Kilomesh network, and connect machines and clusters to it.",
     io,
   );
   // Without positional options, a stray --version would turn any command into a successful no-op.
   program.enablePositionalOptions().version(VERSION, "--version", "Print the version");
-  for (const [name, summary] of Object.entries(GROUPS))
-    program.command(name).description(summary).helpCommand("help [command]", "Show help for a command");
-  for (const command of KGCTL_COMMANDS) addCommand(program, command, io);
-  for (const [name, alternative] of Object.entries(MISSING)) {
-    onRun(program.command(name, { hidden: true }).allowUnknownOption().allowExcessArguments(), () => {
-      throw new UsageError(`${name} is not implemented yet; ${alternative}`);
-    });
+  const args = normalizeArgs(typed);
+  const selected = splitCommand(args.filter((arg, index) => index > 1 || arg !== "help")).command;
+  for (const entry of COMMANDS) {
+    const [first = "", second] = entry.name.split(" ");
+    const parent = second === undefined ? program : group(program, first);
+    const command = parent.command(second ?? first).summary(entry.summary);
+    if (entry === selected) configure(command, await entry.load(), io);
   }
-  return runCommander(program, normalizeArgs(args), io);
+  return runCommander(program, args, io);
 }
 
-function addCommand(program: Commander, definition: Command, io: Io): void {
-  const [first = "", second] = definition.name.split(" ");
-  const group = program.commands.find((each) => each.name() === first);
-  const command = (group ?? program)
-    .command(second ?? first)
-    .summary(definition.summary)
-    .usage(definition.usage)
-    .description([`${definition.summary}.`, definition.description].filter(Boolean).join("\n\n"));
+function group(program: Commander, name: string): Commander {
+  return (
+    program.commands.find((each) => each.name() === name) ??
+    program
+      .command(name)
+      .description(GROUPS[name] ?? "")
+      .helpCommand("help [command]", "Show help for a command")
+  );
+}
+
+function configure(command: Commander, action: Action, io: Io): void {
+  command
+    .usage(action.usage)
+    .description([`${command.summary()}.`, action.description].filter(Boolean).join("\n\n"));
+  for (const { name, optional, repeatable } of action.operands ?? []) {
+    const text = repeatable ? `${name}...` : name;
+    command.argument(optional ? `[${text}]` : `<${text}>`);
+  }
   const found: FlagArgument[] = [];
-  const flags = Object.values(definition.flags);
+  const flags = Object.values(action.flags);
   for (const flag of flags) {
     const syntax = [flag.short && `-${flag.short},`, `--${flag.name}`, flag.value && `<${flag.value}>`];
     command.option(syntax.filter(Boolean).join(" "), flag.value ? flagHelp(flag) : flag.help);
     command.on(`option:${flag.name}`, (text = "true") => found.push([flag, text]));
   }
-  // commander takes `--yes=false`, which kubectl users expect to work, for an unknown option.
+  // kubectl users expect `--yes=false` and `-o=json` to work. commander knows neither form.
   const parseOptions = command.parseOptions.bind(command);
   command.parseOptions = (args) =>
     parseOptions(
-      args.filter((arg) => {
-        const flag = flags.find(({ name, value }) => value === undefined && arg.startsWith(`--${name}=`));
-        if (flag !== undefined) found.push([flag, arg.slice(arg.indexOf("=") + 1)]);
-        return flag === undefined;
-      }),
+      args
+        .filter((arg) => {
+          const flag = flags.find(({ name, value }) => value === undefined && arg.startsWith(`--${name}=`));
+          if (flag !== undefined) found.push([flag, arg.slice(arg.indexOf("=") + 1)]);
+          return flag === undefined;
+        })
+        .map((arg) => arg.replace(/^(-[a-z])=(?=.)/, "$1")),
     );
   onRun(command, () => {
-    const { values, given } = flagValues(definition.flags, found);
-    return definition.run(values, io, given);
+    const { values, given } = flagValues(action.flags, found);
+    return action.run(values, io, given, command.args);
   });
 }
 
-/** Supports forms that commander does not: a bare group, `help GROUP COMMAND` and `COMMAND --version`. */
+/**
+ * Supports forms that commander does not: a bare group, `help GROUP COMMAND`, `COMMAND --version`, and flags
+ * before the command, as in `kgctl --kubeconfig FILE graph`.
+ */
 function normalizeArgs(args: readonly string[]): readonly string[] {
   const line = args.join(" ");
   if (line === "" || line === "help help") return ["--help"];
   if (Object.hasOwn(GROUPS, line)) return [line, "--help"];
-  if (KGCTL_COMMANDS.some(({ name }) => line === `${name} --version`)) return ["--version"];
+  if (COMMANDS.some(({ name }) => line === `${name} --version`)) return ["--version"];
   const [first, group = "", ...rest] = args;
-  return first === "help" && rest.length > 0 ? [group, "help", ...rest] : args;
+  if (first === "help") return rest.length > 0 ? [group, "help", ...rest] : args;
+  const { words, others } = splitCommand(args);
+  return first === "--version" ? args : [...words, ...others];
 }

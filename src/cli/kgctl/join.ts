@@ -5,7 +5,7 @@ import {
   type JoinPlan,
   planJoin,
 } from "../../clustermesh/index.ts";
-import { defineCommand } from "../framework/command.ts";
+import { defineAction } from "../framework/command.ts";
 import {
   autoIntegerFlag,
   checkClusterNames,
@@ -62,9 +62,7 @@ const FLAGS = {
 
 type Values = FlagValues<typeof FLAGS>;
 
-export const join = defineCommand({
-  name: "clustermesh join",
-  summary: "Add clusters to a mesh",
+export const join = defineAction({
   usage: "--context HUB --context OTHER... [FLAGS]",
   description:
     "Discovers each cluster's networks and shows where they were found; use flags for those that cannot be discovered. In each cluster except the hub, creates a service account, its role, and admission policies that restrict what the hub may write. The account's token lasts 7 days, or as long as the API server allows, and the controller renews it. If it has expired, run the same command again. Existing members keep their settings unless a flag overrides them.",

@@ -3,7 +3,10 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, describe, it } from "node:test";
+import { processIo } from "../framework/io.ts";
 import { runKgctl } from "./index.ts";
+
+const REAL_IO = processIo();
 
 /** Returns the output, after checking the exit code. */
 async function kgctl(args: readonly string[], exitCode: number): Promise<string> {
@@ -11,7 +14,7 @@ async function kgctl(args: readonly string[], exitCode: number): Promise<string>
   const write = (text: string) => {
     output += text;
   };
-  const io = { stdout: write, stderr: write, hostname: () => "", line: async () => "", read: async () => "" };
+  const io = { ...REAL_IO, stdout: write, stderr: write, line: async () => "", isTerminal: () => false };
   assert.equal(await runKgctl(args, io), exitCode, output);
   return output;
 }
@@ -36,12 +39,6 @@ describe("kgctl", () => {
     for (const args of [["version"], ["--version"], ["check", "--version"]])
       assert.equal(await kgctl(args, 0), "test\n");
   });
-
-  for (const args of [["connect", "laptop"], ["showconf", "node", "a", "-o", "yaml"], ["graph"]]) {
-    it(`names an alternative to Kilo's ${args[0]}`, async () => {
-      assert.match(await kgctl(args, 2), new RegExp(`^kgctl: ${args[0]} is not implemented yet; .*kg plan`));
-    });
-  }
 });
 
 describe("kgctl clustermesh", () => {

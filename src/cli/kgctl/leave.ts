@@ -1,6 +1,6 @@
 import { planLeave } from "../../clustermesh/index.ts";
 import { systemClock } from "../../runtime/index.ts";
-import { defineCommand } from "../framework/command.ts";
+import { defineAction } from "../framework/command.ts";
 import { EXIT } from "../framework/errors.ts";
 import { checkClusterNames, durationFlag, repeatedFlag } from "../framework/flag-types.ts";
 import { withContexts } from "./clients.ts";
@@ -20,9 +20,7 @@ const FLAGS = {
   }),
 } as const;
 
-export const leave = defineCommand({
-  name: "clustermesh leave",
-  summary: "Remove clusters from a mesh, and delete what join created",
+export const leave = defineAction({
   usage: "--context HUB --context LEAVING... [FLAGS]",
   description:
     "Every named cluster except the hub leaves. The ClusterMesh is deleted if fewer than two clusters would remain. The ConfigMap clustermesh-accept belongs to the cluster and is kept.",

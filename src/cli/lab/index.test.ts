@@ -16,6 +16,9 @@ async function lab(...args: string[]) {
     read: () => assert.fail("unexpected read"),
     line: () => assert.fail("unexpected read"),
     hostname: () => "test",
+    readBytes: async () => Buffer.alloc(0),
+    isTerminal: () => false,
+    stdoutConfirmed: async () => {},
   });
   return { status, ...output };
 }

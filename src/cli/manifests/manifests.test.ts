@@ -126,6 +126,9 @@ function load(files: Readonly<Record<string, string>>) {
     stderr: () => {},
     line: async () => "",
     hostname: () => "",
+    readBytes: async () => Buffer.alloc(0),
+    isTerminal: () => false,
+    stdoutConfirmed: async () => {},
     read: async (path) => files[path] ?? "",
   });
 }

@@ -1,4 +1,5 @@
 /** Layout of terminal output. */
+import { stripVTControlCharacters } from "node:util";
 
 export const WIDTH = 100;
 
@@ -28,4 +29,18 @@ export function hanging(text: string, indent = 2): string[] {
 /** `1 node`, `2 nodes`. */
 export function count(number: number, noun: string): string {
   return `${number} ${noun}${number === 1 ? "" : "s"}`;
+}
+
+/** Aligns columns as kubectl does. Cells may be coloured. Returns the lines. */
+export function table(rows: readonly (readonly string[])[]): string[] {
+  const width = (cell: string) => stripVTControlCharacters(cell).length;
+  const widths: number[] = [];
+  for (const row of rows)
+    for (const [column, cell] of row.entries()) widths[column] = Math.max(widths[column] ?? 0, width(cell));
+  return rows.map((row) =>
+    row
+      .map((cell, column) => cell + " ".repeat((widths[column] ?? 0) - width(cell)))
+      .join("   ")
+      .trimEnd(),
+  );
 }

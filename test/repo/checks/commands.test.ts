@@ -3,9 +3,12 @@ import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
 import { describe, it } from "node:test";
 import type { Command } from "../../../src/cli/framework/command.ts";
-import { KG_COMMANDS, KGCTL_COMMANDS } from "../../../src/cli/index.ts";
+import { KG_COMMANDS, loadKgctlCommands } from "../../../src/cli/index.ts";
+import { splitCommand } from "../../../src/cli/kgctl/commands.ts";
 import { commandsIn } from "./reference/commands.ts";
 import { filesBelow, read } from "./sources.ts";
+
+const KGCTL_COMMANDS = await loadKgctlCommands();
 
 /** Decision records are left out, because they also describe rejected options. */
 const PAGES = ["README.md", "CONTRIBUTING.md", ...filesBelow("docs", [".md"])].filter(
@@ -17,9 +20,6 @@ const PROGRAMS: readonly { name: string; commands: readonly Command[] }[] = [
   { name: "kgctl", commands: KGCTL_COMMANDS },
 ];
 
-/** Commands of Kilo's kgctl that the documentation lists as missing. */
-const MISSING = ["connect", "showconf", "graph"];
-
 describe("commands in the documentation", () => {
   const commands = PAGES.flatMap((page) => commandsIn(read(page)).map((words) => ({ page, words })));
 
@@ -28,13 +28,7 @@ describe("commands in the documentation", () => {
       PROGRAMS.some((program) => program.name === name),
     );
     assert.ok(own.length >= 60, `only ${own.length} commands found: the scan is broken`);
-    const isMissing = ({ words }: { readonly words: readonly string[] }) => MISSING.includes(words[1] ?? "");
-    const wrong = own.filter((command) => !isMissing(command) && !isValid(command.words));
-    assert.deepEqual(
-      KGCTL_COMMANDS.filter(({ name }) => MISSING.includes(name)),
-      [],
-      "no longer missing",
-    );
+    const wrong = own.filter((command) => !isValid(command.words));
     assert.deepEqual(
       wrong.map(({ page, words }) => `${page}: ${words.join(" ")}`),
       [],
@@ -56,7 +50,7 @@ describe("commands in the documentation", () => {
   it("are reported if they are wrong", () => {
     assert.ok(isValid(["kgctl", "clustermesh", "join", "--context", "a"]));
     assert.ok(!isValid(["kgctl", "clustermesh", "join", "--contest", "a"]));
-    assert.ok(!isValid(["kgctl", "connect"]));
+    assert.ok(!isValid(["kgctl", "disconnect"]));
     assert.deepEqual(unknownInHelm(["helm", "install", "x", "charts/kilomesh", "--set", "mesh.prot=1"]), [
       "mesh.prot",
     ]);
@@ -65,7 +59,8 @@ describe("commands in the documentation", () => {
 
 function isValid([name, ...rest]: readonly string[]): boolean {
   const commands = PROGRAMS.find((program) => program.name === name)?.commands ?? [];
-  const text = rest.join(" ");
+  const { words, others } = splitCommand(rest);
+  const text = (name === "kgctl" ? [...words, ...others] : rest).join(" ");
   if (text === "" || rest[0] === "help" || commands.some((command) => command.name.startsWith(`${text} `)))
     return true;
   const fitting = commands.filter((command) =>

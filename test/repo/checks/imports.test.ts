@@ -6,7 +6,7 @@ import { filesBelow, importsOf, read, resolveImport, withoutComments } from "./s
 /** A module may import only modules of later rows. */
 const LAYERS = [
   ["cli"],
-  ["agent", "clustermesh", "webhook", "lab"],
+  ["agent", "clustermesh", "webhook", "vpn", "lab"],
   ["api"],
   ["linux", "kube"],
   ["pki"],

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { describe, it } from "node:test";
 import { PEER_CRD } from "../../../src/api/index.ts";
-import { KG_COMMANDS, KGCTL_COMMANDS } from "../../../src/cli/index.ts";
+import { KG_COMMANDS, loadKgctlCommands } from "../../../src/cli/index.ts";
 import { CLUSTER_MESH_CRD } from "../../../src/clustermesh/index.ts";
 import { AGENT_ANNOTATION, ANNOTATION_MEANINGS, ANNOTATIONS } from "../../../src/mesh/index.ts";
 import { annotationsPage } from "./reference/annotations.ts";
@@ -13,6 +13,8 @@ import { metricsPage } from "./reference/metrics.ts";
 import { programPage } from "./reference/programs.ts";
 import { valuesPage } from "./reference/values.ts";
 import { filesBelow } from "./sources.ts";
+
+const KGCTL_COMMANDS = await loadKgctlCommands();
 
 const PAGES: Readonly<Record<string, () => string>> = {
   "annotations.md": annotationsPage,

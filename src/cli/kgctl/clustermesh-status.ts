@@ -1,13 +1,11 @@
 import { readMeshReports } from "../../clustermesh/index.ts";
-import { defineCommand } from "../framework/command.ts";
+import { defineAction } from "../framework/command.ts";
 import { EXIT, InputError } from "../framework/errors.ts";
 import { optionalFlag } from "../framework/flag-types.ts";
 import { isReady, meshStatusText } from "../output/clustermesh-status.ts";
 import { CONTEXT_FLAGS, withHub } from "./clients.ts";
 
-export const status = defineCommand({
-  name: "clustermesh status",
-  summary: "Show connections, skipped nodes and credential expiry",
+export const status = defineAction({
   usage: "[--context HUB] [FLAGS]",
   description:
     "Contacts only the hub, which defaults to the current context. Exits with 1 if a mesh is not ready.",

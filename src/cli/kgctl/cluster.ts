@@ -1,0 +1,275 @@
+/** Reads a cluster's mesh, once or continuously, as input for the planner. */
+import { lookup } from "node:dns/promises";
+import { setTimeout as delay } from "node:timers/promises";
+import { projectNode, projectPeer } from "../../api/index.ts";
+import { ClusterLivenessTracker, type Liveness, STALE_AFTER_SECONDS } from "../../health/index.ts";
+import {
+  type Address,
+  compareAddresses,
+  networkOf,
+  parseAddress,
+  parseInterfaceAddress,
+} from "../../ip/index.ts";
+import {
+  createReflector,
+  fieldsOf,
+  isNotFound,
+  type KubeClient,
+  NODES,
+  PEERS,
+  type RawObject,
+} from "../../kube/index.ts";
+import {
+  ANNOTATIONS,
+  annotationsOf,
+  lastSeenOf,
+  meshMode,
+  type NodeObject,
+  nodeFacts,
+  type PeerObject,
+  type PlanInput,
+  peerFacts,
+  readGranularity,
+} from "../../mesh/index.ts";
+import { systemClock as clock, exponentialBackoff, WorkQueue } from "../../runtime/index.ts";
+import { InputError } from "../framework/errors.ts";
+import { choiceFlag } from "../framework/flag-types.ts";
+import type { Flag, FlagValues } from "../framework/flags.ts";
+import { AGENT_FLAGS, meshOptions, TOPOLOGY_FLAGS } from "../kg/flags.ts";
+import { INSTALLATION_FLAGS } from "./clients.ts";
+import { type Installation, readInstallation } from "./installation.ts";
+
+/** Kilo's global flags, and the agent settings that the cluster may not reveal. */
+export const MESH_FLAGS = {
+  ...INSTALLATION_FLAGS,
+  granularity: choiceFlag({
+    name: "mesh-granularity",
+    choices: ["auto", "location", "full", "cross"],
+    default: "auto",
+    help: "Granularity of the mesh; auto reads it from the Nodes",
+  }),
+  subnet: override(TOPOLOGY_FLAGS.subnet, "Range of the tunnel addresses; read from the Nodes by default"),
+  topologyLabel: override(
+    TOPOLOGY_FLAGS.topologyLabel,
+    "Node label that names the location; read from the DaemonSet by default",
+  ),
+  port: override(TOPOLOGY_FLAGS.port, "WireGuard port to listen on"),
+  backend: AGENT_FLAGS.backend,
+} as const;
+
+export type MeshValues = FlagValues<typeof MESH_FLAGS>;
+
+/** An agent flag whose default comes from the cluster. */
+function override<T>(flag: Flag<T>, help: string): Flag<T | undefined> {
+  return { ...flag, help, default: undefined, defaultText: undefined };
+}
+
+export interface MeshSnapshot extends Pick<Installation, "daemonSet" | "agentFlags"> {
+  /** Whole objects. `input` has their projections. */
+  readonly nodes: readonly RawObject[];
+  readonly peers: readonly RawObject[];
+  /** For no host: set `hostname` to plan one. Its `now` is the API server's time. */
+  readonly input: PlanInput;
+}
+
+/** The agent uses the same value when it cannot determine the underlay's MTU. */
+const FALLBACK_MTU = 1420;
+
+/** kgctl has no memory limit, and large pages save round trips. */
+const PAGE_SIZE = 500;
+
+/** @throws KubeError, NoPeerCrdError */
+export async function readMesh(client: KubeClient, values: MeshValues): Promise<MeshSnapshot> {
+  const [installation, nodes, peers] = await Promise.all([
+    readInstallation(client, values),
+    client.list(NODES, { limit: PAGE_SIZE }),
+    client.list(PEERS, { limit: PAGE_SIZE }).catch(explainMissingCrd),
+  ]);
+  return new MeshReader(client, values, installation).snapshot(nodes.items, peers.items);
+}
+
+export interface MeshHandlers {
+  /** Called with the first snapshot, after changes, and every `resyncMs`. Calls never overlap. */
+  readonly onSnapshot: (snapshot: MeshSnapshot) => Promise<void> | void;
+  /** A watch or `onSnapshot` failed. Both are retried, and the last known objects stay in use. */
+  readonly onError: (error: unknown) => void;
+  /** @default 10 s, which bounds the delay until a silent node is dropped */
+  readonly resyncMs?: number;
+}
+
+/**
+ * Watches until the returned function is called. No node becomes stale while the API server is away. Call
+ * `readMesh` first if an unusable cluster should be an error instead of being retried.
+ */
+export async function watchMesh(
+  client: KubeClient,
+  values: MeshValues,
+  handlers: MeshHandlers,
+): Promise<() => Promise<void>> {
+  const reader = new MeshReader(client, values, await readInstallation(client, values));
+  const queue: WorkQueue = new WorkQueue({
+    clock,
+    debounce: { quietMs: 50, maxMs: 500 },
+    retryPolicy: () => exponentialBackoff({ initialMs: 1_000, maxMs: 30_000, random: Math.random }),
+    onFailure: (error) => handlers.onError(error),
+    async reconcile() {
+      if (!nodes.synced || !peers.synced) return;
+      await handlers.onSnapshot(
+        await reader.snapshot([...nodes.items().values()], [...peers.items().values()]),
+      );
+      queue.addAfter(handlers.resyncMs ?? 10_000);
+    },
+  });
+  const watch = (resource: typeof NODES) =>
+    createReflector<RawObject>({
+      client,
+      resource,
+      pageSize: PAGE_SIZE,
+      project: (object) => object,
+      onChange: () => queue.add(),
+      onSynced: () => queue.add(),
+      onStatus: (status) => status.kind === "failed" && handlers.onError(status.error),
+    });
+  const nodes = watch(NODES);
+  const peers = watch(PEERS);
+  for (const part of [queue, nodes, peers]) part.start();
+  return async () => void (await Promise.all([nodes.stop(), peers.stop(), queue.stop()]));
+}
+
+/** The Peer CRD is missing, so no agent can be running. */
+export class NoPeerCrdError extends InputError {}
+
+function explainMissingCrd(error: unknown): never {
+  if (!isNotFound(error)) throw error;
+  throw new NoPeerCrdError(
+    "cannot list Peers: this cluster has no peers.kilo.squat.ai CRD; install Kilomesh, or choose another --context",
+  );
+}
+
+/** Keeps what outlasts one snapshot: the installation's settings, check-in times and DNS answers. */
+class MeshReader {
+  readonly #client: KubeClient;
+  readonly #values: MeshValues;
+  readonly #installation: Installation;
+  readonly #liveness = new ClusterLivenessTracker();
+  readonly #projections = new WeakMap<RawObject, NodeObject>();
+  readonly #answers = new Map<string, { addresses: readonly Address[]; at: number }>();
+  #known: readonly string[] = [];
+
+  constructor(client: KubeClient, values: MeshValues, installation: Installation) {
+    this.#client = client;
+    this.#values = values;
+    this.#installation = installation;
+  }
+
+  async snapshot(rawNodes: readonly RawObject[], rawPeers: readonly RawObject[]): Promise<MeshSnapshot> {
+    const values = this.#values;
+    const { agentFlags, daemonSet, accepts } = this.#installation;
+    const topologyLabel = values.topologyLabel ?? agentFlags.topologyLabel;
+    const project = projectNode(topologyLabel);
+    const nodes = rawNodes.map((raw) => {
+      const node = this.#projections.get(raw) ?? project(raw);
+      this.#projections.set(raw, node);
+      return node;
+    });
+    const peers = rawPeers.map(projectPeer);
+    // The clock of a laptop says nothing about the cluster.
+    const now = Math.floor((this.#client.serverTime() ?? clock.now()) / 1_000);
+    const liveness = this.#trackLiveness(rawNodes, now);
+    const alive = nodes.filter((node) =>
+      liveness.isAlive({ name: node.metadata.name, lastSeen: lastSeenOf(node) }, "receipt"),
+    );
+    const announced = (name: string) => alive.map((node) => annotationsOf(node)[name] ?? "");
+    const subnets = announced(ANNOTATIONS.wireguardIP)
+      .flatMap((text) => parseInterfaceAddress(text) ?? [])
+      .map(networkOf);
+    const granularities = announced(ANNOTATIONS.granularity).flatMap((text) => readGranularity(text) ?? []);
+    const options = meshOptions({
+      ...agentFlags,
+      topologyLabel,
+      subnet: values.subnet ?? mostCommon(subnets, ({ text }) => text, agentFlags.subnet),
+      granularity:
+        values.granularity === "auto"
+          ? mostCommon(granularities, String, agentFlags.granularity)
+          : values.granularity,
+    });
+    await Promise.all(endpointNames(nodes, peers, topologyLabel).map((name) => this.#lookUp(name)));
+    const resolve = (name: string) => this.#answers.get(name)?.addresses;
+    const own = { mtu: agentFlags.mtu ?? FALLBACK_MTU, learned: [] };
+    const input = { hostname: "", now, nodes, peers, accepts, options, own, liveness, resolve };
+    return { nodes: rawNodes, peers: rawPeers, daemonSet, agentFlags, input };
+  }
+
+  /** Like the agents, dates a check-in by its arrival, so that a node's clock may be wrong. */
+  #trackLiveness(nodes: readonly RawObject[], now: number): Liveness {
+    const elapsed = clock.elapsed();
+    const names = new Set(nodes.map(({ metadata }) => metadata.name));
+    for (const name of this.#known) if (!names.has(name)) this.#liveness.forget(name);
+    this.#known = [...names];
+    const offsets = new Map<string, number>();
+    for (const node of nodes) {
+      const { name } = node.metadata;
+      const lastSeen = lastSeenOf({ metadata: node.metadata });
+      const offset = lastSeen - (checkInTime(node) ?? Math.min(lastSeen, now));
+      offsets.set(name, offset);
+      this.#liveness.record({ name, lastSeen }, elapsed, (now + offset) * 1_000);
+    }
+    const stale = this.#liveness.staleNodes(elapsed);
+    return {
+      isAlive: ({ name, lastSeen }, timing) =>
+        lastSeen > 0 &&
+        !stale.has(name) &&
+        (timing === "receipt" || (offsets.get(name) ?? 0) > -STALE_AFTER_SECONDS),
+      clockOffset: ({ name, lastSeen }) => (lastSeen > 0 ? offsets.get(name) : undefined),
+    };
+  }
+
+  /** A failed or slow lookup keeps the previous answer. */
+  async #lookUp(name: string): Promise<void> {
+    const previous = this.#answers.get(name);
+    if (previous !== undefined && clock.elapsed() - previous.at < DNS_REFRESH_MS) return;
+    const timeout = delay(DNS_TIMEOUT_MS, [], { ref: false });
+    const found = await Promise.race([lookup(name, { all: true }).catch(() => []), timeout]);
+    const addresses = found.flatMap(({ address }) => parseAddress(address) ?? []);
+    // The order of a round-robin answer changes, and the output must not.
+    addresses.sort((a, b) => a.family - b.family || compareAddresses(a, b));
+    this.#answers.set(name, {
+      addresses: addresses.length > 0 ? addresses : (previous?.addresses ?? []),
+      at: clock.elapsed(),
+    });
+  }
+}
+
+const DNS_REFRESH_MS = 30_000;
+const DNS_TIMEOUT_MS = 3_000;
+
+function endpointNames(
+  nodes: readonly NodeObject[],
+  peers: readonly PeerObject[],
+  topologyLabel: string,
+): string[] {
+  const context = { mode: meshMode(nodes), topologyLabel };
+  const endpoints = [
+    ...nodes.flatMap((node) => nodeFacts(node, context).facts.endpoints),
+    ...peers.flatMap((peer) => peerFacts(peer, undefined).facts.endpoint ?? []),
+  ];
+  return [...new Set(endpoints.flatMap((endpoint) => (endpoint.kind === "name" ? endpoint.name : [])))];
+}
+
+/** When the API server stored the node's last check-in, in Unix seconds, according to `managedFields`. */
+function checkInTime({ metadata }: RawObject): number | undefined {
+  const { managedFields } = fieldsOf(metadata);
+  const entry = (Array.isArray(managedFields) ? managedFields : []).map(fieldsOf).find(({ fieldsV1 }) => {
+    const annotations = fieldsOf(fieldsOf(fieldsV1)["f:metadata"])["f:annotations"];
+    return `f:${ANNOTATIONS.lastSeen}` in fieldsOf(annotations);
+  });
+  return Date.parse(String(entry?.time)) / 1_000 || undefined;
+}
+
+/** Of equally common values, `fallback` wins, and then the first in the order of their keys. */
+function mostCommon<T>(values: readonly T[], keyOf: (value: T) => string, fallback: T): T {
+  const counts = new Map([[keyOf(fallback), { value: fallback, count: 0 }]]);
+  for (const value of values.toSorted((a, b) => (keyOf(a) < keyOf(b) ? -1 : 1)))
+    counts.set(keyOf(value), { value, count: (counts.get(keyOf(value))?.count ?? 0) + 1 });
+  return [...counts.values()].reduce((best, each) => (each.count > best.count ? each : best)).value;
+}
