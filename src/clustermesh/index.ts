@@ -13,6 +13,7 @@ export * from "./api/reasons.ts";
 export * from "./api/types.ts";
 export { runClusterMesh } from "./controller/run.ts";
 export * from "./join/index.ts";
+export { discoverNetworks } from "./join/networks.ts";
 export * from "./plan/index.ts";
 export * from "./preview.ts";
 export * from "./sources/kubernetes/credentials.ts";

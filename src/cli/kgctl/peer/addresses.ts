@@ -1,0 +1,99 @@
+/** Finds the addresses that are in use in a cluster, and the free ones in a pool. No I/O. */
+import { projectPeer } from "../../../api/index.ts";
+import {
+  type Address,
+  addressAt,
+  familyBits,
+  hostPrefix,
+  lastAddress,
+  networkOf,
+  overlaps,
+  type Prefix,
+  parseAddress,
+  parsePrefix,
+  subtractPrefixes,
+} from "../../../ip/index.ts";
+import type { RawObject } from "../../../kube/index.ts";
+import { meshMode, nodeFacts, type PlanInput, peerFacts } from "../../../mesh/index.ts";
+
+/** The range that Kilo's documentation uses for VPN peers. */
+export const DEFAULT_POOL = "10.5.0.0/16";
+
+/** Holds a Peer's future allowed IPs, separated by commas, while `registerPeer` checks that they are free. */
+export const RESERVATION_ANNOTATION = "kilomesh.io/reserved-ips";
+
+export interface UsedNetwork {
+  readonly prefix: Prefix;
+  /** For messages, such as `a pod CIDR of Node a1`. */
+  readonly use: string;
+}
+
+/** The tunnel subnet, the agents' Service ranges, and the networks of all Nodes, ready or not. */
+export function meshNetworks({ nodes, options }: Pick<PlanInput, "nodes" | "options">): UsedNetwork[] {
+  const context = { mode: meshMode(nodes), topologyLabel: options.topologyLabel };
+  return [
+    ...usedAs("the tunnel subnet", [options.subnet]),
+    ...usedAs("the Service range", options.serviceCIDRs),
+    ...nodes.flatMap((node) => {
+      const { name, internalIPs, endpoints, allowedLocationIPs } = nodeFacts(node, context).facts;
+      const pods = [node.spec?.podCIDR ?? "", ...(node.spec?.podCIDRs ?? [])];
+      const addresses = [
+        ...(node.status?.addresses ?? []).flatMap(({ address }) => parseAddress(address) ?? []),
+        ...endpoints.flatMap((endpoint) => (endpoint.kind === "address" ? [endpoint.address] : [])),
+      ];
+      return [
+        ...usedAs(`a pod CIDR of Node ${name}`, parsePrefixes(pods)),
+        ...usedAs(`an address of Node ${name}`, addresses.map(hostPrefix)),
+        ...usedAs(`the network of Node ${name}`, internalIPs.map(networkOf)),
+        ...usedAs(`an allowed-location-ip of Node ${name}`, allowedLocationIPs),
+      ];
+    }),
+  ];
+}
+
+/** The allowed IPs of a Peer, and those that it has reserved. */
+export function peerNetworks(peer: RawObject): UsedNetwork[] {
+  const { name } = peer.metadata;
+  return [
+    ...usedAs(`an allowed IP of Peer ${name}`, peerFacts(projectPeer(peer)).facts.allowedIPs),
+    ...usedAs(`reserved by the unfinished Peer ${name}`, reservationOf(peer)),
+  ];
+}
+
+export function reservationOf({ metadata }: RawObject): Prefix[] {
+  return parsePrefixes(metadata.annotations?.[RESERVATION_ANNOTATION]?.split(",") ?? []);
+}
+
+/** Skips default routes. They contain every address, and any longer prefix takes precedence over them. */
+export function usedAs(use: string, prefixes: readonly Prefix[]): UsedNetwork[] {
+  return prefixes.filter(({ length }) => length > 0).map((prefix) => ({ prefix, use }));
+}
+
+export function findOverlap(
+  prefixes: readonly Prefix[],
+  used: readonly UsedNetwork[],
+): UsedNetwork | undefined {
+  return used.find((network) => prefixes.some((prefix) => overlaps(prefix, network.prefix)));
+}
+
+/** Returns the lowest free addresses of the pool, at most `limit`. */
+export function freeAddresses(pool: Prefix, used: readonly UsedNetwork[], limit: number): Address[] {
+  // Some systems refuse a network's first and last address. RFC 3021 makes an exception for a /31.
+  const edges = pool.length < familyBits(pool.family) - 1 ? [pool.base, lastAddress(pool)] : [];
+  const free: Address[] = [];
+  for (const block of subtractPrefixes(pool, [
+    ...edges.map(hostPrefix),
+    ...used.map(({ prefix }) => prefix),
+  ])) {
+    for (let offset = 0; free.length < limit; offset += 1) {
+      const address = addressAt(block, offset);
+      if (address === undefined) break;
+      free.push(address);
+    }
+  }
+  return free;
+}
+
+function parsePrefixes(texts: readonly string[]): Prefix[] {
+  return texts.flatMap((text) => parsePrefix(text) ?? []);
+}

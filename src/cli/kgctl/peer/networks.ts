@@ -1,0 +1,86 @@
+/** Reads what a client needs to know beyond the mesh: the pod and Service ranges, and the cluster's DNS. */
+import { discoverNetworks } from "../../../clustermesh/index.ts";
+import { type Address, type Prefix, parseAddress } from "../../../ip/index.ts";
+import {
+  CONFIG_MAPS,
+  fieldsOf,
+  isForbidden,
+  isNotFound,
+  type KubeClient,
+  type Resource,
+} from "../../../kube/index.ts";
+import type { PlanInput } from "../../../mesh/index.ts";
+import { InputError } from "../../framework/errors.ts";
+import { meshNetworks, type UsedNetwork, usedAs } from "./addresses.ts";
+import type { ClientDns } from "./client-config.ts";
+
+export interface ClusterNetworks {
+  /** What a Peer's address must not overlap, apart from other Peers. */
+  readonly used: readonly UsedNetwork[];
+  /** From the ServiceCIDR API, kube-controller-manager or the agents' flags. Empty if none has it. */
+  readonly services: readonly Prefix[];
+}
+
+/** Sources that the user may not read are skipped. */
+export async function readNetworks(
+  client: KubeClient,
+  input: Pick<PlanInput, "nodes" | "options">,
+): Promise<ClusterNetworks> {
+  const discovered = await discoverNetworks(client, {});
+  const ofKind = (kind: string) => discovered.find((network) => network.kind === kind)?.prefixes;
+  const services = ofKind("services") ?? input.options.serviceCIDRs;
+  return {
+    services,
+    used: [
+      ...meshNetworks(input),
+      ...usedAs("the Service range", services),
+      ...usedAs("the pod range", ofKind("pods") ?? []),
+    ],
+  };
+}
+
+const SERVICES: Resource = {
+  group: "",
+  version: "v1",
+  plural: "services",
+  kind: "Service",
+  namespaced: true,
+};
+const DNS_NAMESPACE = "kube-system";
+
+/** CoreDNS keeps the label of kube-dns, even in distributions that rename the Service. */
+const DNS_SELECTOR = "k8s-app=kube-dns";
+
+/** Discovers the values that are not given. @throws InputError if the cluster has no DNS Service */
+export async function readClusterDns(
+  client: KubeClient,
+  given: { readonly server?: Address | undefined; readonly domain?: string | undefined },
+): Promise<ClientDns> {
+  const server = given.server ?? (await readDnsServer(client));
+  const domain = given.domain ?? (await readClusterDomain(client)) ?? "cluster.local";
+  return { servers: [server], search: [`svc.${domain}`, domain] };
+}
+
+async function readDnsServer(client: KubeClient): Promise<Address> {
+  const { items } = await client.list(SERVICES, { namespace: DNS_NAMESPACE, labelSelector: DNS_SELECTOR });
+  const [address] = items.flatMap(({ spec }) => {
+    const { clusterIP, ports } = fieldsOf(spec);
+    const servesDns = Array.isArray(ports) && ports.some((port) => fieldsOf(port).port === 53);
+    return servesDns ? (parseAddress(String(clusterIP)) ?? []) : [];
+  });
+  if (address !== undefined) return address;
+  throw new InputError(
+    `cannot find the cluster's DNS: no Service in ${DNS_NAMESPACE} has the label ${DNS_SELECTOR} and a cluster IP; pass --dns-server`,
+  );
+}
+
+/** The first zone of the `kubernetes` plugin in CoreDNS's configuration. */
+async function readClusterDomain(client: KubeClient): Promise<string | undefined> {
+  try {
+    const { data } = await client.get(CONFIG_MAPS, "coredns", { namespace: DNS_NAMESPACE });
+    return /^\s*kubernetes[ \t]+([a-z0-9][a-z0-9.-]*[a-z0-9])\.?\s/m.exec(data?.Corefile ?? "")?.[1];
+  } catch (error) {
+    if (isNotFound(error) || isForbidden(error)) return undefined;
+    throw error;
+  }
+}
