@@ -14,6 +14,7 @@ export type { Change } from "./cache/store.ts";
 export * from "./client/client.ts";
 export * from "./client/options.ts";
 export { type ClusterConfig, type Credentials, fileErrorReason } from "./config/cluster-config.ts";
+export { type CredentialLifetime, credentialLifetime } from "./config/lifetime.ts";
 export { interactiveHost, loadClusterConfig, parseClusterConfig } from "./config/load.ts";
 export * from "./crd.ts";
 export * from "./election/elector.ts";

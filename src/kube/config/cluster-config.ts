@@ -1,4 +1,6 @@
 /** The address and credentials of an API server, and access to the files that they come from. */
+import type { Agent } from "node:http";
+import type { AgentOptions } from "node:https";
 import { ConfigError } from "../errors.ts";
 
 /** PEM certificates, a PEM key and a bearer token. They are secret and rotate: never log or cache them. */
@@ -20,10 +22,18 @@ export interface ClusterConfig {
   readonly source: string;
   /** The default namespace, if the configuration has one. */
   readonly namespace?: string | undefined;
+  /** Returns the proxy through which an address is reached, if any. Only kgctl uses proxies. */
+  readonly proxyFor?: ((server: URL) => ProxyServer | undefined) | undefined;
   /** Whether a credential plugin or an OIDC refresh token replaces the credentials when they expire. */
   readonly isSelfRenewing?: boolean | undefined;
   /** Returns the current credentials. As a function, it reveals nothing if the object is printed. */
   readonly credentials: () => Credentials;
+}
+
+export interface ProxyServer {
+  /** Without the user name and password. */
+  readonly url: URL;
+  readonly createAgent: (options: AgentOptions) => Agent;
 }
 
 /** The environment in which a configuration is loaded. */

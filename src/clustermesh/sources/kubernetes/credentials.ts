@@ -3,9 +3,15 @@
  * tokens for itself only, and the hub does so at half of the token's lifetime. If the hub is down until the
  * token expires, existing Peers stay, but the cluster must be joined again. Errors never contain a token.
  */
-import { X509Certificate } from "node:crypto";
 import { dump, load } from "js-yaml";
-import { type ClusterConfig, type KubeClient, parseClusterConfig } from "../../../kube/index.ts";
+import {
+  type CredentialLifetime,
+  credentialLifetime,
+  type KubeClient,
+  parseClusterConfig,
+} from "../../../kube/index.ts";
+
+export { type CredentialLifetime, credentialLifetime };
 
 /** The requested lifetime. It lets a hub be down over a long weekend. The API server may grant less. */
 export const TOKEN_SECONDS = 7 * 24 * 3_600;
@@ -42,48 +48,6 @@ export function accountKubeconfig(access: AccountAccess): string {
     contexts: [{ name: account, context: { cluster: "cluster", user: account, namespace } }],
     "current-context": account,
   });
-}
-
-/** Times are Unix seconds, and undefined if the credential does not state them. */
-export interface CredentialLifetime {
-  readonly issuedAt?: number | undefined;
-  readonly expiresAt?: number | undefined;
-  /** Set for a renewable credential: a service account token with an issue time and an expiry. */
-  readonly account?: { readonly namespace: string; readonly name: string } | undefined;
-}
-
-/** Reads the lifetime of the token, or else of the client certificate. Signatures are not verified. */
-export function credentialLifetime(config: Pick<ClusterConfig, "credentials">): CredentialLifetime {
-  const { token, certificate } = config.credentials();
-  if (token !== undefined && token !== "") return tokenLifetime(token);
-  return certificate === undefined ? {} : certificateLifetime(certificate);
-}
-
-/** Reads the claims of a JSON Web Token (RFC 7519, section 4.1). An opaque token has no known lifetime. */
-function tokenLifetime(token: string): CredentialLifetime {
-  const { exp, iat, sub } = claimsOf(token);
-  if (typeof exp !== "number") return {};
-  const [, namespace, name] = /^system:serviceaccount:([^:]+):([^:]+)$/.exec(String(sub)) ?? [];
-  const issuedAt = typeof iat === "number" ? iat : undefined;
-  const isRenewable = namespace !== undefined && name !== undefined && issuedAt !== undefined;
-  return { issuedAt, expiresAt: exp, account: isRenewable ? { namespace, name } : undefined };
-}
-
-function claimsOf(token: string): Mapping {
-  try {
-    return mappingOf(JSON.parse(Buffer.from(token.split(".")[1] ?? "", "base64url").toString("utf8")));
-  } catch {
-    return {};
-  }
-}
-
-function certificateLifetime(pem: string): CredentialLifetime {
-  try {
-    const { validFrom, validTo } = new X509Certificate(pem);
-    return { issuedAt: Date.parse(validFrom) / 1_000, expiresAt: Date.parse(validTo) / 1_000 };
-  } catch {
-    return {};
-  }
 }
 
 export interface RenewalInput {
