@@ -18,8 +18,10 @@ OLDEST_NODE=20.19
 # python3                                             the routing model that the planner is compared with
 # debian-archive-keyring                              verifies the packages of the image
 # git                                                 builds the last release for the compatibility tests
+# graphviz, zsh, fish                                 read the graphs and completion scripts of kgctl in tests
 PACKAGES="wireguard-go wireguard-tools nftables iproute2 containernetworking-plugins iputils-ping fping tcpdump conntrack
-iperf3 iptables faketime procps util-linux gcc libc6-dev python3 ca-certificates make debian-archive-keyring git"
+iperf3 iptables faketime procps util-linux gcc libc6-dev python3 ca-certificates make debian-archive-keyring git
+graphviz zsh fish"
 
 # scripts/guest/image.sh fetches the guest's kernel, and needs kmod to index its modules.
 PACKAGES_guest="qemu-system-x86 kmod"

@@ -76,6 +76,8 @@ export const SUITES = {
   },
   package: { paths: ["test/e2e/release/package"], weight: 2, needs: [KUBECTL] },
   clustermesh: { ...LAB, paths: ["test/integration/clustermesh"] },
+  // Go never uses a proxy for loopback addresses, so these tests add others in their own namespace.
+  kubeconfig: { paths: ["test/integration/kube/kubeconfig"], needs: [BUILD, KUBECTL], unshare: ["--net"] },
   contract: { paths: ["test/integration/kube/contract"] },
   "linux-device": { ...SANDBOX, paths: ["test/integration/linux/device"], needs: [BUILD, NFT], split: true },
   linux: { paths: ["test/integration/linux/host"], needs: [BUILD], unshare: ["--net", "--mount"] },

@@ -64,11 +64,18 @@ export const version = defineCommand({
   },
 });
 
-/** Runs a program with the arguments and streams of this process. */
-export function runMain(name: string, main: (args: readonly string[], io: Io) => Promise<number>): void {
+/**
+ * Runs a program with the arguments and streams of this process.
+ * @param describe returns the text for an internal error
+ */
+export function runMain(
+  name: string,
+  main: (args: readonly string[], io: Io) => Promise<number>,
+  describe = errorStack,
+): void {
   // Node.js would print the source line first, which in a bundle is the whole program.
   process.on("uncaughtException", (error) => {
-    process.stderr.write(`${name}: internal error: ${errorStack(error)}\n`);
+    process.stderr.write(`${name}: internal error: ${describe(error)}\n`);
     process.exit(EXIT.failed);
   });
   main(process.argv.slice(2), processIo(process, name)).then((exitCode) => {

@@ -88,6 +88,11 @@ export const COMMANDS: readonly LazyCommand[] = [
     summary: "Remove the mesh from every node, before uninstalling",
     load: async () => (await import("./clean-up.ts")).cleanUp,
   },
+  {
+    name: "completion",
+    summary: "Print a shell completion script",
+    load: async () => (await import("./completion.ts")).completion,
+  },
   { ...version, load: async () => version },
 ];
 

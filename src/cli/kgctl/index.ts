@@ -2,12 +2,18 @@
 import type { Command as Commander } from "commander";
 import { type Action, VERSION } from "../framework/command.ts";
 import { createProgram, onRun, runCommander } from "../framework/commander.ts";
+import { EXIT } from "../framework/errors.ts";
 import { type FlagArgument, flagHelp, flagValues } from "../framework/flags.ts";
 import type { Io } from "../framework/io.ts";
 import { COMMANDS, GROUPS, splitCommand } from "./commands.ts";
 
 /** Returns the exit code. Rejects only for internal errors. */
 export async function runKgctl(typed: readonly string[], io: Io): Promise<number> {
+  if (typed[0] === "__complete") {
+    const { complete } = await import("./completion.ts");
+    io.stdout(await complete(typed.slice(1)));
+    return EXIT.ok;
+  }
   const program = createProgram(
     "kgctl",
     "Inspect a Kilomesh network, and connect machines and clusters to it.",

@@ -35,6 +35,15 @@ describe("kgctl", () => {
         assert.ok((await kgctl(line.split(" ").filter(Boolean), 0)).startsWith(`Usage: ${usage}`), line);
   });
 
+  it("takes flags before the command and between its words", async () => {
+    for (const line of [
+      "--name=x clustermesh status --hub a",
+      "clustermesh --hub a status",
+      "--hub status clustermesh status",
+    ])
+      assert.match(await kgctl(line.split(" "), 2), /--context must name at least the hub\n/, line);
+  });
+
   it("prints its version", async () => {
     for (const args of [["version"], ["--version"], ["check", "--version"]])
       assert.equal(await kgctl(args, 0), "test\n");
