@@ -30,7 +30,7 @@ export * from "./facts/own-annotations.ts";
 export * from "./facts/peer.ts";
 export { type ReadyNode, type ReadyPeer, whyPeerNotReady } from "./facts/readiness.ts";
 export * from "./graph/formats.ts";
-export { type MeshGraph, maxLinks, meshGraph } from "./graph/model.ts";
+export { defaultLayout, type MeshGraph, maxLinks, meshGraph } from "./graph/model.ts";
 export * from "./host-changes.ts";
 export * from "./host-state.ts";
 export * from "./kilo-compatibility.ts";

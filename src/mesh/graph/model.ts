@@ -74,6 +74,15 @@ export function maxLinks({ segments, peers }: Topology): number {
   return followers + (segments.length * (segments.length - 1)) / 2 + segments.length * peers.length;
 }
 
+/**
+ * Chooses a Graphviz layout that is legible and fast. Kilo's default, circo, suits only small meshes. fdp also
+ * draws the boxes around locations and copes with many followers, but is slow with many tunnels.
+ */
+export function defaultLayout({ groups, peers, links }: MeshGraph): "circo" | "fdp" | "twopi" {
+  if (groups.reduce((sum, { nodes }) => sum + nodes.length, peers.length) <= 15) return "circo";
+  return links.filter(({ type }) => type !== "local").length <= 400 ? "fdp" : "twopi";
+}
+
 /** The lines of a node's label, in Kilo's order. */
 export function nodeLabel(node: GraphNode): string[] {
   const { segment, name, podCIDRs, internalIPs, tunnelAddress, endpoint } = node;
