@@ -1,20 +1,3 @@
-import { defineAction } from "../../framework/command.ts";
-import { UsageError } from "../../framework/errors.ts";
-
-export const add = defineAction({
-  usage: "[FLAGS]",
-  flags: {},
-  run: () => Promise.reject(new UsageError("peer add is not implemented yet")),
-});
-
-export const list = defineAction({
-  usage: "[FLAGS]",
-  flags: {},
-  run: () => Promise.reject(new UsageError("peer list is not implemented yet")),
-});
-
-export const remove = defineAction({
-  usage: "[FLAGS]",
-  flags: {},
-  run: () => Promise.reject(new UsageError("peer remove is not implemented yet")),
-});
+export { add } from "./add.ts";
+export { list } from "./list.ts";
+export { remove } from "./remove.ts";

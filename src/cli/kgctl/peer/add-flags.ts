@@ -1,0 +1,131 @@
+/** The arguments of `kgctl peer add`. */
+import { parseAddress } from "../../../ip/index.ts";
+import { quoted } from "../../../mesh/index.ts";
+import { parsePublicKey } from "../../../wireguard/index.ts";
+import { UsageError } from "../../framework/errors.ts";
+import {
+  autoIntegerFlag,
+  booleanFlag,
+  integerFlag,
+  optionalFlag,
+  prefixesFlag,
+  prefixFlag,
+} from "../../framework/flag-types.ts";
+import { type Flag, type FlagValues, flagError } from "../../framework/flags.ts";
+import { MESH_FLAGS } from "../cluster.ts";
+import { DEFAULT_POOL } from "./addresses.ts";
+
+/** A DNS subdomain name as in RFC 1123, which Kubernetes requires of object names. */
+const SUBDOMAIN = /^(?=.{1,253}$)[a-z0-9]([a-z0-9-]*[a-z0-9])?(\.[a-z0-9]([a-z0-9-]*[a-z0-9])?)*$/;
+
+export const ADD_FLAGS = {
+  file: optionalFlag({
+    name: "file",
+    short: "f",
+    value: "FILE",
+    help: "Write the configuration to this new file, with mode 0600, instead of standard output",
+  }),
+  qr: booleanFlag({ name: "qr", default: false, help: "Print a QR code for the WireGuard app" }),
+  publicKey: parsedFlag(
+    { name: "public-key", value: "KEY", help: "Use this public key instead of generating a key pair" },
+    (text) => parsePublicKey(text.trim()),
+    "32 bytes in base64, as `wg pubkey` prints them",
+  ),
+  pool: prefixFlag({ name: "pool", default: DEFAULT_POOL, help: "Range from which to take a free address" }),
+  address: parsedFlag(
+    { name: "address", value: "IP", help: "Use this address instead of one from the pool" },
+    (text) => parseAddress(text.replace(text.includes(":") ? /\/128$/ : /\/32$/, "")),
+    "one IP address, such as 10.5.0.7",
+  ),
+  services: booleanFlag({ name: "services", default: false, help: "Route the cluster's Service range" }),
+  serviceCIDRs: prefixesFlag({
+    name: "service-cidr",
+    help: "The Service range, if the cluster does not reveal it; implies --services",
+  }),
+  dns: booleanFlag({
+    name: "dns",
+    default: false,
+    help: "Resolve names with the cluster's DNS; implies --services",
+  }),
+  dnsServer: parsedFlag(
+    {
+      name: "dns-server",
+      value: "IP",
+      help: "Address of the cluster's DNS, if it is not found; implies --dns",
+    },
+    parseAddress,
+    "an IP address",
+  ),
+  clusterDomain: parsedFlag(
+    {
+      name: "cluster-domain",
+      value: "DOMAIN",
+      help: "The cluster's DNS domain, if CoreDNS's ConfigMap does not have it; implies --dns",
+    },
+    (text) => (SUBDOMAIN.test(text) ? text : undefined),
+    "a DNS name, such as cluster.local",
+  ),
+  allTraffic: booleanFlag({
+    name: "all-traffic",
+    default: false,
+    help: "Route all traffic through the cluster, including that to the internet",
+  }),
+  via: optionalFlag({
+    name: "via",
+    value: "NODE",
+    help: "Leader that receives Service, DNS and internet traffic; defaults to the first that is not behind NAT",
+  }),
+  keepalive: integerFlag({
+    name: "persistent-keepalive",
+    value: "SECONDS",
+    default: 25,
+    min: 0,
+    max: 65_535,
+    help: "Interval of keepalive packets, which a client behind NAT needs; 0 turns them off",
+  }),
+  mtu: autoIntegerFlag({
+    name: "mtu",
+    value: "BYTES",
+    min: 1280,
+    max: 65_535,
+    help: "MTU of the client's interface; auto is the agents' --mtu, but at most 1420",
+  }),
+  ...MESH_FLAGS,
+} as const;
+
+export type AddValues = FlagValues<typeof ADD_FLAGS>;
+
+/** Checks the arguments against each other, and turns on the flags that others imply. @throws UsageError */
+export function completeAddValues(name: string, values: AddValues, given: ReadonlySet<string>): AddValues {
+  const dns = values.dns || values.dnsServer !== undefined || values.clusterDomain !== undefined;
+  const services = values.services || values.serviceCIDRs.length > 0 || dns;
+  const invalid = (reason: string) => new UsageError(`cannot add a Peer: ${reason}`);
+  if (!SUBDOMAIN.test(name))
+    throw invalid(
+      `${quoted(name)} is not a valid name; use a-z, 0-9, - and ., and start and end with a letter or digit`,
+    );
+  if (values.address !== undefined && given.has(ADD_FLAGS.pool.name))
+    throw invalid("use --address or --pool, not both");
+  if (values.qr && values.publicKey !== undefined)
+    throw invalid("a QR code must contain the private key, so --qr cannot be used with --public-key");
+  if (values.via !== undefined && !services && !values.allTraffic)
+    throw invalid("--via needs --services, --dns or --all-traffic");
+  return { ...values, dns, services, file: values.file === "-" ? undefined : values.file };
+}
+
+/** The error does not repeat the value, which could be a private key that was pasted by mistake. */
+function parsedFlag<T>(
+  spec: { readonly name: string; readonly value: string; readonly help: string },
+  parse: (text: string) => T | undefined,
+  expected: string,
+): Flag<T | undefined> {
+  return {
+    ...spec,
+    default: undefined,
+    parse(text) {
+      const value = parse(text);
+      if (value === undefined) throw flagError(spec, `expected ${expected}`);
+      return value;
+    },
+  };
+}

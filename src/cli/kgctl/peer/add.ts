@@ -1,0 +1,178 @@
+/** `kgctl peer add`: generates a key, creates a Peer and delivers its configuration. */
+import { projectPeer } from "../../../api/index.ts";
+import { familyBits, type InterfaceAddress, interfaceAddress } from "../../../ip/index.ts";
+import type { KubeClient } from "../../../kube/index.ts";
+import { generateKey, publicKeyOf } from "../../../linux/index.ts";
+import { type PeerPlan, type PlanInput, planPeer } from "../../../mesh/index.ts";
+import { defineAction } from "../../framework/command.ts";
+import { EXIT, InputError } from "../../framework/errors.ts";
+import type { Io } from "../../framework/io.ts";
+import { problemText } from "../../output/plan-problems.ts";
+import { printable, withProgress } from "../../output/terminal.ts";
+import { withInstallation } from "../clients.ts";
+import { readMesh } from "../cluster.ts";
+import { ADD_FLAGS, type AddValues, completeAddValues } from "./add-flags.ts";
+import { usedAs } from "./addresses.ts";
+import { type ClientOptions, clientConfig } from "./client-config.ts";
+import { readClusterDns, readNetworks } from "./networks.ts";
+import { qrCode, withNewFile } from "./output.ts";
+import { chooseAddresses, type PeerRequest, peerObject, registerPeer, rollBack } from "./register.ts";
+
+/** WireGuard's packets then fit the usual 1500 bytes, even if the nodes have jumbo frames. */
+const MAX_AUTO_MTU = 1420;
+
+export const add = defineAction({
+  usage: "NAME [FLAGS]",
+  description:
+    "Generates a key on this machine, creates a Peer with a free address, and prints a file for wg-quick or the WireGuard app. The private key is stored nowhere else. If the output cannot be written, the Peer is deleted again.",
+  flags: ADD_FLAGS,
+  operands: [{ name: "NAME" }],
+  run(flags, io, given, [name = ""]) {
+    const values = completeAddValues(name, flags, given);
+    const { file } = values;
+    return withInstallation(values, (client) =>
+      withInterrupt(name, (signal) => {
+        const job = { name, values, client, io, signal };
+        return file === undefined ? addPeer(job) : withNewFile(file, (write) => addPeer(job, write));
+      }),
+    );
+  },
+});
+
+interface Job {
+  readonly name: string;
+  readonly values: AddValues;
+  readonly client: KubeClient;
+  readonly io: Io;
+  readonly signal: AbortSignal;
+}
+
+async function addPeer(job: Job, writeFile?: (text: string) => Promise<void>): Promise<number> {
+  const { values, client, io, signal } = job;
+  const { input, peers, request, options } = await withProgress(io, "Reading the cluster", () =>
+    unlessAborted(signal, prepare(job)),
+  );
+  const render = async (addresses: readonly InterfaceAddress[]) => {
+    const plan = planNewPeer(input, request, addresses);
+    const config = clientConfig(plan, options);
+    const stdout = values.qr
+      ? await qrCode(clientConfig(plan, { ...options, compact: true }).text, screenOf(io))
+      : writeFile === undefined && config.text;
+    return { plan, config, stdout };
+  };
+
+  // A trial with the likely address finds every error that it can before anything is created.
+  await render(chooseAddresses(request, peers));
+  const { object, addresses } = await registerPeer(client, request, { signal });
+  try {
+    const { plan, config, stdout } = await render(addresses);
+    await writeFile?.(config.text);
+    if (stdout !== false) await io.stdoutConfirmed(stdout);
+    for (const line of summary(job, plan, config.gateway)) io.stderr(`${printable(line)}\n`);
+    return EXIT.ok;
+  } catch (error) {
+    return rollBack(client, object, error);
+  }
+}
+
+async function prepare({ name, values, client }: Job) {
+  const { input, peers } = await readMesh(client, values);
+  const networks = await readNetworks(client, input);
+  const services = values.serviceCIDRs.length > 0 ? values.serviceCIDRs : networks.services;
+  if (values.services && !values.allTraffic && services.length === 0)
+    throw new InputError("cannot find the cluster's Service range; pass it with --service-cidr");
+  const dns = values.dns
+    ? await readClusterDns(client, { server: values.dnsServer, domain: values.clusterDomain })
+    : undefined;
+
+  const generated = generateKey();
+  const { address, pool } = values;
+  const request: PeerRequest = {
+    name,
+    publicKey: values.publicKey ?? publicKeyOf(generated),
+    persistentKeepalive: values.keepalive,
+    addresses: address === undefined ? [] : [interfaceAddress(address, familyBits(address.family))],
+    pool,
+    used: [...networks.used, ...usedAs("the Service range", values.serviceCIDRs)],
+  };
+  const options: ClientOptions = {
+    privateKey: values.publicKey === undefined ? generated : undefined,
+    mtu: values.mtu ?? Math.min(input.own.mtu, MAX_AUTO_MTU),
+    routes: values.services ? services : [],
+    dns,
+    allTraffic: values.allTraffic,
+    via: values.via,
+  };
+  return { input, peers, request, options };
+}
+
+/** @throws InputError if the agents would not accept the Peer, for example because a node has its key */
+function planNewPeer(
+  input: PlanInput,
+  request: PeerRequest,
+  addresses: readonly InterfaceAddress[],
+): PeerPlan {
+  const { name } = request;
+  const others = input.peers.filter(({ metadata }) => metadata.name !== name);
+  const plan = planPeer({ ...input, peers: [...others, projectPeer(peerObject(request, addresses))] }, name);
+  if (plan?.ready) return plan;
+  const problem = plan?.problems.find(({ object }) => object.kind === "Peer" && object.name === name);
+  throw new InputError(`cannot add Peer ${name}: it ${problem?.message ?? "would not be in the mesh"}`);
+}
+
+function summary({ name, values }: Job, plan: PeerPlan, gateway: string | undefined): string[] {
+  const { file, qr, publicKey, allTraffic } = values;
+  const addresses = plan.addresses.map(({ address }) => address.text).join(", ");
+  const warnings = plan.problems.filter(({ object, reason }) =>
+    object.kind === "Peer" ? object.name === name : reason === "endpoint-hidden" || reason === "node-stale",
+  );
+  const start =
+    file === undefined
+      ? "Save the output as kilomesh.conf, and run: wg-quick up ./kilomesh.conf"
+      : startHint(file);
+  return [
+    ...warnings.map((problem) => `warning: ${problemText(problem)}`),
+    `Added Peer ${name} with address ${addresses}.`,
+    ...(gateway === undefined
+      ? []
+      : [`${allTraffic ? "Other" : "Service"} traffic goes through ${gateway}.`]),
+    ...(publicKey === undefined ? [] : ["Insert the private key in the [Interface] section."]),
+    qr ? "Scan the code with the WireGuard app. It contains the private key." : start,
+  ];
+}
+
+/** wg-quick names the interface after the file, and looks in /etc/wireguard unless it is given a path. */
+function startHint(file: string): string {
+  if (/(^|\/)[\w=+.-]{1,15}\.conf$/.test(file))
+    return `To connect, run: wg-quick up ${file.includes("/") ? file : `./${file}`}`;
+  return `Wrote ${file}. For wg-quick, rename it to at most 15 letters or digits, followed by .conf.`;
+}
+
+function screenOf(io: Io) {
+  const isTerminal = io.isTerminal("stdout");
+  return {
+    colour: isTerminal && !process.env.NO_COLOR && process.env.TERM !== "dumb",
+    columns: (isTerminal && process.stdout.columns) || undefined,
+  };
+}
+
+/** The first signal aborts `action`, so that it can undo its changes. The same signal again ends the process. */
+async function withInterrupt<T>(name: string, action: (signal: AbortSignal) => Promise<T>): Promise<T> {
+  const controller = new AbortController();
+  const abort = () => controller.abort(new InputError(`cannot add Peer ${name}: interrupted`));
+  const signals = ["SIGINT", "SIGTERM", "SIGHUP"];
+  for (const signal of signals) process.once(signal, abort);
+  try {
+    return await action(controller.signal);
+  } finally {
+    for (const signal of signals) process.off(signal, abort);
+  }
+}
+
+/** For work that changes nothing. Closing the client ends its requests. */
+function unlessAborted<T>(signal: AbortSignal, work: Promise<T>): Promise<T> {
+  return new Promise((resolve, reject) => {
+    signal.addEventListener("abort", () => reject(signal.reason), { once: true });
+    work.then(resolve, reject);
+  });
+}

@@ -1,0 +1,58 @@
+/** `kgctl peer list`. */
+import { defineAction } from "../../framework/command.ts";
+import { EXIT } from "../../framework/errors.ts";
+import { choiceFlag } from "../../framework/flag-types.ts";
+import { type Palette, palette, printable, withProgress } from "../../output/terminal.ts";
+import { table } from "../../output/text.ts";
+import { withInstallation } from "../clients.ts";
+import { MESH_FLAGS, readMesh } from "../cluster.ts";
+import { type PeerSummary, summarizePeers } from "./summary.ts";
+
+/** A ClusterMesh Peer has two for each node of a location. */
+const MAX_LISTED_IPS = 3;
+
+export const list = defineAction({
+  usage: "[FLAGS]",
+  description:
+    "Shows each Peer's addresses, whether the agents accept it, and which ClusterMesh manages it. For handshakes and traffic, use kgctl status.",
+  flags: {
+    output: choiceFlag({
+      name: "output",
+      short: "o",
+      choices: ["text", "json"],
+      default: "text",
+      help: "Output format",
+    }),
+    ...MESH_FLAGS,
+  },
+  async run(values, io) {
+    const { peers, input } = await withInstallation(values, (client) =>
+      withProgress(io, "Reading the cluster", () => readMesh(client, values)),
+    );
+    const summaries = summarizePeers(peers, input);
+    if (values.output === "json") io.stdout(`${JSON.stringify({ peers: summaries }, null, 2)}\n`);
+    else if (summaries.length === 0)
+      io.stderr("This cluster has no Peers. To add one, run: kgctl peer add NAME\n");
+    else io.stdout(peerTable(summaries, palette(io)));
+    return EXIT.ok;
+  },
+});
+
+function peerTable(peers: readonly PeerSummary[], { red }: Palette): string {
+  const rows = peers.map(({ name, accepted, allowedIPs, endpoint, managedBy }) => {
+    const more = allowedIPs.length - MAX_LISTED_IPS;
+    const source = managedBy?.cluster ? ` (cluster ${managedBy.cluster})` : "";
+    return [
+      printable(name),
+      accepted ? "yes" : red("no"),
+      `${allowedIPs.slice(0, MAX_LISTED_IPS).join(",") || "-"}${more > 0 ? ` +${more} more` : ""}`,
+      endpoint ?? "-",
+      managedBy === null ? "-" : printable(`ClusterMesh ${managedBy.clusterMesh}${source}`),
+    ];
+  });
+  const notes = peers.flatMap(({ name, problems }) =>
+    problems.map((text) => printable(`Peer ${name}: ${text}`)),
+  );
+  const lines = table([["NAME", "ACCEPTED", "ALLOWED IPS", "ENDPOINT", "MANAGED BY"], ...rows]);
+  return `${[...lines, ...(notes.length === 0 ? [] : ["", ...notes])].join("\n")}\n`;
+}
