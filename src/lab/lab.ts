@@ -141,6 +141,11 @@ export class Lab {
     await Promise.all(this.nodes.map((node) => node.startKg({ flags })));
   }
 
+  /** Lets kgctl find and reach the agents of all clusters. See `Cluster.publishAgents`. */
+  async publishAgents(): Promise<void> {
+    await Promise.all(this.clusters.map((cluster) => cluster.publishAgents()));
+  }
+
   /**
    * Adds a pod named `pod-NODE` to every node.
    * @param timeout how long to wait for each CNI configuration, in milliseconds

@@ -51,6 +51,11 @@ export class Cluster {
     await Promise.all(this.nodes.map((node) => node.startKg({ flags: [...this.kgFlags, ...flags] })));
   }
 
+  /** Lets kgctl find and reach the agents. Call it after starting them, and again after changing flags. */
+  publishAgents(): Promise<void> {
+    return this.controlPlane.publishAgents(this.nodes);
+  }
+
   /** Closes the relay from the machine to the API server. Idempotent. */
   async close(): Promise<void> {
     await this.#controlPlane?.close();

@@ -13,7 +13,17 @@ import type { AdminClient } from "./admin-client.ts";
 import type { ApiKind, ApiServer } from "./api-server.ts";
 import { type ClientSubject, clientKeyPair, type KeyPair, makeCertificates } from "./certificates.ts";
 import { startEmbedded } from "./fake/launch.ts";
-import { type ApiObject, leaseObject, nodeObject, peerObject } from "./objects.ts";
+import { type Kubelet, startKubelet } from "./kubelet.ts";
+import {
+  AGENT_NAME,
+  AGENT_NAMESPACE,
+  type ApiObject,
+  agentDaemonSet,
+  agentPod,
+  leaseObject,
+  nodeObject,
+  peerObject,
+} from "./objects.ts";
 import { AGENT_GROUP, type RbacObject } from "./rbac.ts";
 import { startReal } from "./real/launch.ts";
 
@@ -37,6 +47,7 @@ interface ControlPlaneFields {
   readonly url: string;
   readonly kubeconfig: string;
   readonly relay: Relay;
+  readonly kubelet: Kubelet;
   readonly peerKeys: ReadonlyMap<string, string>;
 }
 
@@ -56,6 +67,7 @@ export class ControlPlane {
   readonly kubeconfig: string;
   readonly #kind: ApiKind;
   readonly #relay: Relay;
+  readonly #kubelet: Kubelet;
   readonly #peerKeys: ReadonlyMap<string, string>;
 
   private constructor(fields: ControlPlaneFields) {
@@ -64,6 +76,7 @@ export class ControlPlane {
     this.kubeconfig = fields.kubeconfig;
     this.#kind = fields.kind;
     this.#relay = fields.relay;
+    this.#kubelet = fields.kubelet;
     this.#peerKeys = fields.peerKeys;
   }
 
@@ -74,10 +87,12 @@ export class ControlPlane {
     if (address === undefined)
       throw new LabError("scenario", `cannot start the API server on ${host.name}: no public address`);
     const nodes = hosts.filter((candidate) => candidate.resolved.spec.role?.kind === "node");
-    const api = await startServer(options, address, nodes.map(userOf));
+    const kubeletSocket = join(state.path, "kubelet.sock");
+    const api = await startServer({ ...options, address, kubeletSocket }, nodes.map(userOf));
     const peerKeys = await createObjects(api, hosts);
     signal?.throwIfAborted();
-    // Start the relay after the steps that can fail. If it leaked, it would keep the lab's process alive.
+    // Listen only after the steps that can fail. A leaked server would keep the lab's process alive.
+    const kubelet = await startKubelet(kubeletSocket, nodes, clientKeyPair(api, ADMIN));
     const relay = await startRelay({ host: "127.0.0.1", port: 0 }, { path: api.socketPath });
     const kubeconfig = state.write(
       "kubeconfig",
@@ -88,7 +103,7 @@ export class ControlPlane {
       const text = kubeconfigText(url, api.ca, clientKeyPair(api, userOf(node)));
       writeFileSync(diskPath(options.underlay, node.name, KUBECONFIG), text, { mode: 0o600 });
     }
-    return new ControlPlane({ kind: options.kind, api, url, kubeconfig, relay, peerKeys });
+    return new ControlPlane({ kind: options.kind, api, url, kubeconfig, relay, kubelet, peerKeys });
   }
 
   /** The WireGuard private key of an external peer, in base64. */
@@ -131,9 +146,31 @@ export class ControlPlane {
       await this.api.expect("PATCH", `${LEASES}/${node}`, patch, "application/merge-patch+json");
   }
 
-  /** Closes the relay from the machine. The server itself exits with its host. Idempotent. */
-  close(): Promise<void> {
-    return this.#relay.close();
+  /**
+   * Creates or replaces a DaemonSet and a Pod for each node's agent, through which kgctl finds and reaches
+   * them. The DaemonSet gets the flags of the first node.
+   */
+  async publishAgents(nodes: readonly LabHost[]): Promise<void> {
+    const namespace = `namespaces/${AGENT_NAMESPACE}`;
+    // kube-apiserver admits no pod without its service account. On later calls, that exists already.
+    if (this.#kind === "real")
+      await this.api.send("POST", `/api/v1/${namespace}/serviceaccounts`, { metadata: { name: AGENT_NAME } });
+    const daemonSet = agentDaemonSet(nodes[0]?.kgFlags ?? [], nodes.length);
+    await this.#replace(`/apis/apps/v1/${namespace}/daemonsets`, daemonSet);
+    for (const { name, address, kgFlags } of nodes)
+      await this.#replace(`/api/v1/${namespace}/pods`, agentPod(name, address, kgFlags));
+  }
+
+  /** Closes what runs on the machine. The server itself exits with its host. Idempotent. */
+  async close(): Promise<void> {
+    await Promise.all([this.#relay.close(), this.#kubelet.close()]);
+  }
+
+  async #replace(collection: string, { status, ...object }: ApiObject): Promise<void> {
+    const path = `${collection}/${object.metadata.name}`;
+    await this.api.send("DELETE", `${path}?gracePeriodSeconds=0`);
+    await this.api.expect("POST", collection, object);
+    await this.api.expect("PATCH", `${path}/status`, { status }, "application/merge-patch+json");
   }
 
   async #list(path: string, apiVersion: string, kind: string): Promise<ApiObject[]> {
@@ -143,21 +180,20 @@ export class ControlPlane {
 }
 
 async function startServer(
-  options: ControlPlaneOptions,
-  address: string,
+  options: ControlPlaneOptions & { readonly address: string; readonly kubeletSocket: string },
   agents: readonly string[],
 ): Promise<ApiServer> {
-  const { kind, host, state, program, signal } = options;
+  const { kind, address, state } = options;
   const clients = [
     { name: ADMIN, groups: ["system:masters"] },
     ...agents.map((name) => ({ name, groups: [AGENT_GROUP] })),
     ...(options.extraUsers ?? []),
   ];
   const port = ControlPlane.PORT;
-  if (kind === "real") return startReal({ host, address, port, clients, state, program, signal });
+  if (kind === "real") return startReal({ ...options, port, clients, signal: options.signal });
   const hosts = ["localhost", "127.0.0.1", address];
   const certificates = await makeCertificates(state.folder("pki"), { hosts, clients });
-  return startEmbedded({ host, address, port, certificates, admin: ADMIN, state, program, signal });
+  return startEmbedded({ ...options, port, certificates, admin: ADMIN, signal: options.signal });
 }
 
 async function createObjects(

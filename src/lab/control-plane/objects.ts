@@ -1,4 +1,4 @@
-/** Builds the Kubernetes objects of a scenario: Nodes, Leases, Peers, and those that join clusters. */
+/** Builds the Kubernetes objects of a scenario: Nodes, Leases, Peers, the agents' pods, and those that join clusters. */
 import { internetAccess, type ResolvedHost } from "../scenario/addressing.ts";
 import type { NodeRole, PeerRole } from "../scenario/scenario.ts";
 
@@ -92,6 +92,63 @@ export function peerObject(name: string, role: PeerRole, publicKey: string): Api
     kind: "Peer",
     metadata: { name },
     spec: { allowedIPs: [...role.allowedIPs], publicKey, persistentKeepalive: role.persistentKeepalive ?? 0 },
+  };
+}
+
+export const AGENT_NAMESPACE = "kube-system";
+
+/** The name of the DaemonSet and of its service account, as in the chart. */
+export const AGENT_NAME = "kilomesh";
+
+const AGENT_LABELS = { "app.kubernetes.io/name": AGENT_NAME, "app.kubernetes.io/component": "agent" };
+
+export function agentPodName(node: string): string {
+  return `${AGENT_NAME}-${node}`;
+}
+
+/** Describes agents that the lab has started itself. No controller acts on it. */
+export function agentDaemonSet(flags: readonly string[], nodeCount: number): ApiObject {
+  const args = flags.map((flag) => flag.replace(/^--hostname=.*/, "--hostname=$(NODE_NAME)"));
+  return {
+    apiVersion: "apps/v1",
+    kind: "DaemonSet",
+    metadata: { name: AGENT_NAME, namespace: AGENT_NAMESPACE, labels: AGENT_LABELS },
+    spec: {
+      selector: { matchLabels: AGENT_LABELS },
+      template: { metadata: { labels: AGENT_LABELS }, spec: agentPodSpec(args) },
+    },
+    status: {
+      desiredNumberScheduled: nodeCount,
+      currentNumberScheduled: nodeCount,
+      updatedNumberScheduled: nodeCount,
+      numberAvailable: nodeCount,
+      numberReady: nodeCount,
+    },
+  };
+}
+
+/** The status never changes, even if the agent stops. */
+export function agentPod(node: string, address: string, flags: readonly string[]): ApiObject {
+  const container = { name: "kg", image: "lab", ready: true, restartCount: 0, state: { running: {} } };
+  return {
+    apiVersion: "v1",
+    kind: "Pod",
+    metadata: { name: agentPodName(node), namespace: AGENT_NAMESPACE, labels: AGENT_LABELS },
+    spec: { ...agentPodSpec(flags), nodeName: node },
+    status: {
+      phase: "Running",
+      podIP: address,
+      conditions: [{ type: "Ready", status: "True" }],
+      containerStatuses: [container],
+    },
+  };
+}
+
+function agentPodSpec(args: readonly string[]) {
+  return {
+    serviceAccountName: AGENT_NAME,
+    hostNetwork: true,
+    containers: [{ name: "kg", image: "lab", command: ["kg"], args }],
   };
 }
 

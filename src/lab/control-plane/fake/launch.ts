@@ -17,6 +17,7 @@ export interface EmbeddedOptions {
   readonly certificates: Certificates;
   /** The user as which the lab sends its own requests. */
   readonly admin: string;
+  readonly kubeletSocket: string;
   readonly state: Folder;
   readonly program: string;
   readonly signal: AbortSignal | undefined;
@@ -27,10 +28,10 @@ const START_TIMEOUT_MS = 15_000;
 
 /** Resolves when the server is ready. @throws LabError `process` with the end of its log */
 export async function startEmbedded(options: EmbeddedOptions): Promise<ApiServer> {
-  const { host, address, port, certificates, state, program, signal } = options;
+  const { host, address, port, certificates, kubeletSocket, state, program, signal } = options;
   const socketPath = join(state.path, "api.sock");
   const { ca, server, clients } = certificates;
-  const settings: ServeSettings = { address, port, socketPath, ca, server };
+  const settings: ServeSettings = { address, port, socketPath, kubeletSocket, ca, server };
   const file = state.write("apiserver.json", JSON.stringify(settings));
   const daemon = await host.startDaemon("apiserver", [process.execPath, program, "apiserver", file]);
   const client = adminClient({

@@ -19,6 +19,8 @@ export interface ApiServerOptions {
   readonly port?: number;
   /** A Unix socket to listen on as well, which is reachable from other network namespaces. */
   readonly socketPath?: string;
+  /** The Unix socket of a kubelet, to which pods/portforward is passed on. */
+  readonly kubeletSocket?: string;
   /** @default plain HTTP */
   readonly tls?: ServerTls;
   /** Users by bearer token. Changes apply to the next request. Without it, authentication is optional. */

@@ -49,6 +49,7 @@ const BUILT_IN: readonly Resource[] = [
     status: true,
     fields: ["spec.nodeName", "status.phase", "status.podIP", "spec.restartPolicy"],
   }),
+  builtIn("apps", "v1", "daemonsets", "DaemonSet", ["ds"], { namespaced: true, status: true }),
   builtIn("coordination.k8s.io", "v1", "leases", "Lease", [], { namespaced: true }),
   builtIn(
     "apiextensions.k8s.io",

@@ -78,6 +78,7 @@ export interface ServeSettings {
   readonly address: string;
   readonly port: number;
   readonly socketPath: string;
+  readonly kubeletSocket: string;
   /** The CA of client certificates, in PEM. */
   readonly ca: string;
   readonly server: KeyPair;
@@ -90,6 +91,7 @@ export async function serveApi(file: string): Promise<void> {
     host: settings.address,
     port: settings.port,
     socketPath: settings.socketPath,
+    kubeletSocket: settings.kubeletSocket,
     tls: { ...settings.server, clientCa: settings.ca },
     // An empty token table rejects clients without a certificate, as a real cluster does.
     tokens: {},

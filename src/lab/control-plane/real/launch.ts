@@ -16,6 +16,7 @@ export interface RealOptions {
   readonly address: string;
   readonly port: number;
   readonly clients: readonly ClientSubject[];
+  readonly kubeletSocket: string;
   readonly state: Folder;
   /** Path of the built `lab` program. scripts/ must be a sibling of its folder. */
   readonly program: string;
@@ -40,7 +41,7 @@ export async function startReal(options: RealOptions): Promise<ApiServer> {
     address,
     ports: { api: port, ...ETCD_PORTS },
     clients: options.clients,
-    flags: auditFlags(state),
+    flags: [...auditFlags(state), egressFlag(state, options.kubeletSocket)],
     start: (name, command) => host.startDaemon(name, command),
     connectOptions: (serverPort) => ({ path: socketOf(serverPort) }),
     signal,
@@ -76,6 +77,17 @@ function auditFlags(state: Folder): string[] {
   };
   const file = state.write("audit-policy.json", JSON.stringify(policy));
   return [`--audit-policy-file=${file}`, `--audit-log-path=${join(state.path, "audit.log")}`];
+}
+
+/** Sends the connections to kubelets through a Unix socket, as a cluster with Konnectivity does. */
+function egressFlag(state: Folder, udsName: string): string {
+  const connection = { proxyProtocol: "HTTPConnect", transport: { uds: { udsName } } };
+  const configuration = {
+    apiVersion: "apiserver.k8s.io/v1beta1",
+    kind: "EgressSelectorConfiguration",
+    egressSelections: [{ name: "cluster", connection }],
+  };
+  return `--egress-selector-config-file=${state.write("egress.json", JSON.stringify(configuration))}`;
 }
 
 async function installKilomesh(api: AdminClient, signal: AbortSignal | undefined): Promise<void> {

@@ -6,6 +6,7 @@ import { createServer as createHttpsServer } from "node:https";
 import { type AddressInfo, isIPv6, type ListenOptions, type Socket } from "node:net";
 import type { ApiServerOptions, PauseMode } from "../options.ts";
 import { type HandlerContext, handle } from "./handler.ts";
+import { handleUpgrade } from "./port-forward.ts";
 
 /** The idle timeout of Go's HTTP stack. The 5 s of Node.js would disconnect clients that pause briefly. */
 const KEEP_ALIVE_MS = 90_000;
@@ -98,6 +99,9 @@ export class Listeners {
     server.keepAliveTimeout = KEEP_ALIVE_MS;
     server.on("request", (request, response) => {
       if (!this.#hanging) handle(this.#context, request, response).catch(() => response.destroy());
+    });
+    server.on("upgrade", (request, socket) => {
+      if (!this.#hanging) handleUpgrade(this.#context, this.#options.kubeletSocket, request, socket);
     });
     server.on("connection", (socket: Socket) => this.#track(socket));
     return server;

@@ -1,0 +1,62 @@
+/** Runs the built kgctl against a lab. */
+import assert from "node:assert/strict";
+import { join } from "node:path";
+import { type CommandResult, executeLocally } from "../../../src/lab/hosts/command.ts";
+import {
+  allPairs,
+  DEMO_KG_FLAGS,
+  describeFailures,
+  Lab,
+  type LabOptions,
+  type Pod,
+  type Scenario,
+  waitForPaths,
+} from "../../../src/lab/index.ts";
+
+export const KGCTL = join(process.cwd(), "bin/kgctl");
+
+/** Builds a lab that uses the built programs. It starts no agent. */
+export function startLab(scenario: Scenario, options: Partial<LabOptions> = {}): Promise<Lab> {
+  const programs = { program: join(process.cwd(), "dist/lab.cjs"), kg: [join(process.cwd(), "bin/kg")] };
+  return Lab.start(scenario, { ...programs, ...options });
+}
+
+/** Starts the agents of one cluster and a pod on each node, and waits until all pods reach each other. */
+export async function startMesh(
+  scenario: Scenario,
+  flags: readonly string[] = DEMO_KG_FLAGS,
+  options: Partial<LabOptions> = {},
+): Promise<{ lab: Lab; pods: Pod[] }> {
+  const lab = await startLab(scenario, options);
+  try {
+    const [pods] = await Promise.all([lab.addPodOnEveryNode(), lab.startKg(flags)]);
+    await lab.publishAgents();
+    assert.equal(describeFailures(await waitForPaths(allPairs(pods), { deadline: 60_000 })), "");
+    return { lab, pods };
+  } catch (error) {
+    await lab.stop();
+    throw error;
+  }
+}
+
+/**
+ * Runs kgctl on this machine as the cluster's administrator. A non-zero exit status is not an error. Never run
+ * it synchronously: the way to the API server leads through the test's own process.
+ * @param cluster a lab with one cluster, or one of its clusters
+ */
+export function kgctl(cluster: Pick<Lab, "controlPlane">, ...args: string[]): Promise<CommandResult> {
+  return executeLocally([KGCTL, ...args], { environment: { KUBECONFIG: cluster.controlPlane.kubeconfig } });
+}
+
+/** Like `kgctl`, but asserts success and returns the standard output. */
+export async function kgctlOutput(cluster: Pick<Lab, "controlPlane">, ...args: string[]): Promise<string> {
+  const { status, stdout, stderr } = await kgctl(cluster, ...args);
+  assert.equal(status, 0, `kgctl ${args.join(" ")}:\n${stdout}${stderr}`);
+  return stdout;
+}
+
+/** Writes an administrator's kubeconfig for running `KGCTL` on a host of the lab, and returns its path. */
+export function kubeconfigInLab(lab: Lab, cluster: Pick<Lab, "controlPlane"> = lab): string {
+  const { controlPlane } = cluster;
+  return lab.state.write(`admin-${new URL(controlPlane.url).host}.conf`, controlPlane.kubeconfigOf("admin"));
+}
