@@ -8,6 +8,9 @@ import type { UnknownReason } from "./agent-reply.ts";
 /** Incremented when a field is removed or changes its meaning. Adding a field keeps the version. */
 export const CLUSTER_STATUS_VERSION = 1;
 
+/** A full mesh of 200 nodes has 19,900 tunnels, which take about 7 MB as JSON. */
+export const MAX_LISTED_TUNNELS = 20_000;
+
 export interface ClusterStatus {
   readonly version: typeof CLUSTER_STATUS_VERSION;
   /** RFC 3339. */

@@ -2,7 +2,7 @@
  * Sends requests to the agents through pods/portforward. Agents serve their status only on loopback, so
  * Kubernetes decides who may read it.
  */
-import { once } from "node:events";
+import { once, setMaxListeners } from "node:events";
 import { type IncomingMessage, request } from "node:http";
 import {
   DAEMON_SETS,
@@ -30,6 +30,8 @@ const DEFAULT_TIMEOUT_MS = 10_000;
 const MAX_RESPONSE_BYTES = 16 * 1024 * 1024;
 
 const DEFAULT_PORT = 1107;
+
+const PAGE_SIZE = 500;
 
 export interface AgentPod extends PodPort {
   readonly node: string;
@@ -74,6 +76,8 @@ export class Agents {
     options: AgentsOptions = {},
   ): Promise<Agents> {
     const { signal } = options;
+    // Each request in progress listens to it.
+    if (signal !== undefined) setMaxListeners(0, signal);
     try {
       daemonSet ??= await client.get(DAEMON_SETS, flags.daemonSet, { namespace: flags.namespace, signal });
       return new Agents(client, await listPods(client, daemonSet, signal), options);
@@ -179,7 +183,12 @@ async function listPods(
 ) {
   const { namespace = "" } = metadata;
   const labels = Object.entries(spec?.selector?.matchLabels ?? {}).map(([key, value]) => `${key}=${value}`);
-  const { items } = await client.list(PODS, { namespace, labelSelector: labels.join(","), signal });
+  const { items } = await client.list(PODS, {
+    namespace,
+    labelSelector: labels.join(","),
+    limit: PAGE_SIZE,
+    signal,
+  });
   // A node can have two pods during a rollout. The better one comes last, and replaces the other.
   const rank = (pod: PodObject) =>
     (fieldsOf(pod.status).phase === "Running" ? 2 : 0) + (pod.metadata.deletionTimestamp ? 0 : 1);

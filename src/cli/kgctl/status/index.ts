@@ -1,8 +1,148 @@
+/** `kgctl status`. */
+import { fieldsOf, type KubeClient } from "../../../kube/index.ts";
+import { didYouMean, errorMessage, sleep, stopSignal, systemClock } from "../../../runtime/index.ts";
+import { type ClusterStatus, ClusterStatusBuilder } from "../../../status/cluster/index.ts";
 import { defineAction } from "../../framework/command.ts";
-import { UsageError } from "../../framework/errors.ts";
+import { EXIT, InputError } from "../../framework/errors.ts";
+import { booleanFlag, choiceFlag, durationFlag, optionalFlag } from "../../framework/flag-types.ts";
+import { type Flag, type FlagValues, flagError } from "../../framework/flags.ts";
+import type { Io } from "../../framework/io.ts";
+import { palette, printable, withProgress } from "../../output/terminal.ts";
+import { withInstallation } from "../clients.ts";
+import { MESH_FLAGS, type MeshSnapshot, readMesh, watchMesh } from "../cluster.ts";
+import { Agents } from "./agents.ts";
+import { statusText } from "./text.ts";
+
+const FLAGS = {
+  output: choiceFlag({
+    name: "output",
+    short: "o",
+    choices: ["text", "json"],
+    default: "text",
+    help: "Output format",
+  }),
+  node: optionalFlag({ name: "node", value: "NAME", help: "Show only this node, and its leader's tunnels" }),
+  location: {
+    name: "location",
+    value: "NAME",
+    default: undefined,
+    help: 'Show only this location; "" is the default location',
+    parse: (text) => text,
+  } as Flag<string | undefined>,
+  all: booleanFlag({ name: "all", default: false, help: "Do not shorten long tables" }),
+  watch: booleanFlag({
+    name: "watch",
+    short: "w",
+    default: false,
+    help: "Keep printing the status; with -o json, one document per line",
+  }),
+  interval: durationFlag({ name: "interval", default: "5s", help: "Pause between the updates of --watch" }),
+  timeout: durationFlag({ name: "timeout", default: "10s", help: "How long to wait for each agent" }),
+  ...MESH_FLAGS,
+} as const;
+
+type Values = FlagValues<typeof FLAGS>;
 
 export const status = defineAction({
-  usage: "[FLAGS]",
-  flags: {},
-  run: () => Promise.reject(new UsageError("status is not implemented yet")),
+  usage: "[--node NAME | --location NAME] [-o json] [--watch] [FLAGS]",
+  description:
+    "Asks each agent through the API server, as `kubectl port-forward` does. An agent that cannot be reached is shown as unknown. The exit code does not depend on the state of the mesh; use `kgctl doctor` for that.",
+  flags: FLAGS,
+  run(values, io) {
+    if (values.node !== undefined && values.location !== undefined)
+      throw flagError(FLAGS.node, "it cannot be combined with --location");
+    return withInstallation(values, async (client) => {
+      const snapshot = await withProgress(io, "reading the cluster", () => readMesh(client, values));
+      const builder = newBuilder(snapshot, values);
+      checkSelection(builder, values);
+      if (values.watch) return watch(client, snapshot, values, io);
+      const result = await withProgress(io, "asking the agents", (report) =>
+        collect(client, snapshot, builder, values, { report }),
+      );
+      io.stdout(
+        values.output === "json" ? `${JSON.stringify(result, undefined, 2)}\n` : text(result, values, io),
+      );
+      return EXIT.ok;
+    });
+  },
 });
+
+function newBuilder({ input }: MeshSnapshot, { node, location }: Values): ClusterStatusBuilder {
+  return new ClusterStatusBuilder(input, { node, location });
+}
+
+function checkSelection({ choices }: ClusterStatusBuilder, values: Values): void {
+  for (const kind of ["node", "location"] as const) {
+    const name = values[kind];
+    if (name === undefined || choices[kind].includes(name)) continue;
+    throw new InputError(`cannot find ${kind} "${name}"${printable(didYouMean(name, choices[kind]))}`);
+  }
+}
+
+async function collect(
+  client: KubeClient,
+  { daemonSet }: MeshSnapshot,
+  builder: ClusterStatusBuilder,
+  values: Values,
+  { signal, report }: { readonly signal?: AbortSignal; readonly report?: (text: string) => void },
+): Promise<ClusterStatus> {
+  const agents = await Agents.find(client, daemonSet, values, { timeoutMs: values.timeout, signal });
+  const { nodesToAsk } = builder;
+  let done = 0;
+  await Promise.all(
+    nodesToAsk.map(async (node) => {
+      builder.add(node, await agents.status(node));
+      done += 1;
+      report?.(`asking the agents: ${done} of ${nodesToAsk.length}`);
+    }),
+  );
+  return builder.build(systemClock.now());
+}
+
+function text(result: ClusterStatus, { all }: Values, io: Io): string {
+  return statusText(result, { colors: palette(io), all });
+}
+
+const CLEAR_SCREEN = "\x1b[H\x1b[J";
+
+/** Runs until interrupted. While the API server is away, the topology stays and the agents are unknown. */
+async function watch(client: KubeClient, first: MeshSnapshot, values: Values, io: Io): Promise<number> {
+  const stop = new AbortController();
+  const { signal } = stop;
+  void stopSignal().then(() => stop.abort());
+  const redraws = values.output === "text" && io.isTerminal("stdout") && process.env.TERM !== "dumb";
+  let snapshot = first;
+  let warning: string | undefined;
+  const stopWatching = await watchMesh(client, values, {
+    onSnapshot(next) {
+      snapshot = next;
+    },
+    onError(error) {
+      warning = `warning: ${printable(errorMessage(error))}\n`;
+    },
+  });
+  try {
+    for (;;) {
+      const result = await collect(client, snapshot, newBuilder(snapshot, values), values, { signal });
+      if (warning !== undefined && !redraws) io.stderr(`kgctl: ${warning}`);
+      const page = () => `Time:     ${result.generatedAt.slice(0, 19)}Z\n${text(result, values, io)}`;
+      if (redraws) await io.stdoutConfirmed(CLEAR_SCREEN + fitScreen((warning ?? "") + page()));
+      else await io.stdoutConfirmed(`${values.output === "json" ? JSON.stringify(result) : page()}\n`);
+      warning = undefined;
+      await sleep(systemClock, values.interval, signal);
+    }
+  } catch (error) {
+    // The reader has left, as in `kgctl status --watch | head`.
+    if (signal.aborted || fieldsOf(fieldsOf(error).cause).code === "EPIPE") return EXIT.ok;
+    throw error;
+  } finally {
+    await stopWatching();
+  }
+}
+
+/** Cuts off the end of a page that is too long, because the summary at its top would scroll away. */
+function fitScreen(page: string, height = process.stdout.rows || Number.POSITIVE_INFINITY): string {
+  const lines = page.split("\n");
+  if (lines.length <= height) return page;
+  return [...lines.slice(0, Math.max(1, height - 2)), "... (enlarge the terminal to see more)\n"].join("\n");
+}

@@ -1,0 +1,223 @@
+/** Renders a ClusterStatus for people. */
+import type {
+  AgentCounts,
+  ClusterStatus,
+  NodeSummary,
+  PeerSummary,
+  Traffic,
+  Tunnel,
+  TunnelCounts,
+} from "../../../status/cluster/index.ts";
+import { type Palette, printable } from "../../output/terminal.ts";
+import { count, table, wrap } from "../../output/text.ts";
+
+export interface TextOptions {
+  readonly colors: Palette;
+  /** Do not shorten long tables. */
+  readonly all: boolean;
+}
+
+const MAX_ROWS = 20;
+const MAX_NAMES = 3;
+
+type State = keyof AgentCounts | keyof TunnelCounts;
+
+/** A shortened table keeps the rows with the highest `urgency`. */
+const STATES: Readonly<Record<State, { readonly color?: keyof Palette; readonly urgency: number }>> = {
+  ready: { color: "green", urgency: 0 },
+  active: { color: "green", urgency: 0 },
+  idle: { urgency: 0 },
+  unknown: { color: "yellow", urgency: 1 },
+  "no-handshake": { color: "yellow", urgency: 2 },
+  stale: { color: "red", urgency: 3 },
+  missing: { color: "red", urgency: 4 },
+  "not-ready": { color: "red", urgency: 5 },
+};
+
+export function statusText(status: ClusterStatus, options: TextOptions): string {
+  const blocks = [
+    overview(status, options),
+    locationTable(status, options),
+    nodeTable(status.nodes, options),
+    peerTable(status.peers, options),
+    tunnelTable(status.tunnels, options),
+    notes(status, options),
+  ];
+  return blocks.flatMap((lines) => (lines.length === 0 ? [] : `${lines.join("\n")}\n`)).join("\n");
+}
+
+function overview({ mesh, nodes, locations, peers, summary }: ClusterStatus, options: TextOptions): string[] {
+  const size = `${count(nodes.length, "node")} in ${count(locations.length, "location")}, ${count(peers.length, "Peer")}`;
+  const mode = mesh.mode === "kilo" ? ", with Kilo agents" : "";
+  return [
+    `Mesh:     ${size} (granularity ${mesh.granularity}, subnet ${mesh.subnet}${mode})`,
+    `Agents:   ${countsText(summary.agents, options)}`,
+    `Tunnels:  ${countsText(summary.tunnels, options)}`,
+  ];
+}
+
+function locationTable({ locations }: ClusterStatus, options: TextOptions): string[] {
+  return rows(locations, options, {
+    header: ["LOCATION", "LEADERS", "AGENTS"],
+    urgency: ({ agents }) => urgencyOf(agents),
+    cells: ({ name, leaders, agents }) => [locationText(name), names(leaders), countsText(agents, options)],
+  });
+}
+
+function nodeTable(nodes: readonly NodeSummary[], options: TextOptions): string[] {
+  return rows(nodes, options, {
+    header: ["NODE", "LOCATION", "ROLE", "AGENT", "TUNNEL IP", "TUNNELS", "RECEIVED", "SENT"],
+    urgency: ({ role, agent, tunnels }) =>
+      Math.max(
+        STATES[role === "excluded" ? "not-ready" : agent.state].urgency,
+        // Otherwise one failed node would be hidden among the others, which all have a tunnel to it.
+        Math.min(0.5, urgencyOf(tunnels ?? {})),
+        role === "leader" ? 0.25 : 0,
+      ),
+    cells: ({ name, location, role, agent, tunnelIP, tunnels, traffic }) => [
+      printable(name),
+      locationText(location),
+      role === "excluded" ? options.colors.red(role) : role,
+      stateText(agent.state, options),
+      ...(tunnels === undefined
+        ? []
+        : [tunnelIP ?? "", countsText(tunnels, options), ...trafficCells(traffic)]),
+    ],
+  });
+}
+
+function peerTable(peers: readonly PeerSummary[], options: TextOptions): string[] {
+  return rows(peers, options, {
+    header: ["PEER", "ALLOWED IPS", "TUNNELS", "HANDSHAKE", "FROM PEER", "TO PEER"],
+    urgency: ({ excludedBecause, tunnels }) =>
+      excludedBecause === undefined ? urgencyOf(tunnels) : STATES["not-ready"].urgency,
+    cells: ({ name, allowedIPs, excludedBecause, tunnels, handshakeAgeSeconds, traffic }) => [
+      printable(name),
+      names(allowedIPs),
+      ...(excludedBecause === undefined
+        ? [
+            countsText(tunnels, options),
+            ageText(handshakeAgeSeconds, tunnels.unknown),
+            ...trafficCells(traffic),
+          ]
+        : [options.colors.red("excluded")]),
+    ],
+  });
+}
+
+function tunnelTable(tunnels: readonly Tunnel[] | undefined, options: TextOptions): string[] {
+  if (tunnels === undefined)
+    return ["There are too many tunnels to list. Select some with --node or --location."];
+  return rows(tunnels, options, {
+    header: ["FROM", "TO", "ENDPOINT", "TUNNEL", "HANDSHAKE", "RECEIVED", "SENT"],
+    urgency: ({ state }) => STATES[state].urgency,
+    cells({ state, handshakeAgeSeconds, ends: [a, b] }) {
+      // The row shows the view of its first end, so that should be one that answered.
+      const [from, to] = a.state === "unknown" && b.state !== "unknown" ? [b, a] : [a, b];
+      const isUnknown = from.state === "unknown";
+      return [
+        printable(from.name),
+        printable(to.kind === "Peer" ? `peer/${to.name}` : to.name),
+        printable(from.remoteEndpoint ?? (isUnknown ? "?" : "none")),
+        stateText(state, options),
+        ageText(handshakeAgeSeconds, Number(isUnknown)),
+        ...trafficCells(from.traffic),
+      ];
+    },
+  });
+}
+
+/** Explains unknown and unready agents and excluded objects, with one entry for each distinct reason. */
+function notes({ nodes, peers }: ClusterStatus, { all }: TextOptions): string[] {
+  const groups = new Map<string, { state: string; message: string; subjects: string[] }>();
+  const add = (name: string, state: string, message: string | undefined) => {
+    if (message === undefined) return;
+    const group = groups.get(state + message) ?? { state, message, subjects: [] };
+    groups.set(state + message, group);
+    group.subjects.push(name);
+  };
+  for (const { name, agent, excludedBecause } of nodes) {
+    if (agent.state === "not-ready") add(name, "not ready", agent.message);
+    if (agent.state === "unknown") add(name, `unknown (${agent.reason})`, agent.message);
+    add(name, "excluded", excludedBecause);
+  }
+  for (const { name, excludedBecause } of peers) add(`peer/${name}`, "excluded", excludedBecause);
+  const shown = [...groups.values()].slice(0, all ? undefined : MAX_ROWS);
+  const lines = shown.flatMap(({ state, message, subjects }) =>
+    wrap(printable(`${names(subjects)}: ${state}: ${message}`), 98).map((line, index) =>
+      index === 0 ? line : `  ${line}`,
+    ),
+  );
+  return [...lines, ...moreLine(groups.size - shown.length)];
+}
+
+interface Columns<T> {
+  readonly header: readonly string[];
+  readonly urgency: (item: T) => number;
+  readonly cells: (item: T) => readonly string[];
+}
+
+function rows<T>(items: readonly T[], { all, colors }: TextOptions, { header, urgency, cells }: Columns<T>) {
+  if (items.length === 0) return [];
+  const isShortened = !all && items.length > MAX_ROWS;
+  const shown = isShortened ? items.toSorted((a, b) => urgency(b) - urgency(a)).slice(0, MAX_ROWS) : items;
+  return [...table([header.map(colors.bold), ...shown.map(cells)]), ...moreLine(items.length - shown.length)];
+}
+
+function moreLine(omitted: number): string[] {
+  return omitted === 0 ? [] : [`... and ${omitted} more (see --all, --node and --location)`];
+}
+
+function presentStates(counts: Partial<Record<State, number>>): [State, number][] {
+  return (Object.entries(counts) as [State, number][]).filter(([, number]) => number > 0);
+}
+
+function urgencyOf(counts: Partial<Record<State, number>>): number {
+  return Math.max(0, ...presentStates(counts).map(([state]) => STATES[state].urgency));
+}
+
+function countsText(counts: AgentCounts | TunnelCounts, options: TextOptions): string {
+  const parts = presentStates(counts).map(([state, number]) => `${number} ${stateText(state, options)}`);
+  return parts.join(", ") || "none";
+}
+
+function stateText(state: State, { colors }: TextOptions): string {
+  const { color } = STATES[state];
+  return color === undefined ? state : colors[color](state);
+}
+
+function locationText(name: string): string {
+  return name === "" ? "(default)" : printable(name);
+}
+
+function names(all: readonly string[]): string {
+  const more = all.length > MAX_NAMES ? ` and ${all.length - MAX_NAMES} more` : "";
+  return printable(all.slice(0, MAX_NAMES).join(", ") + more) || "none";
+}
+
+const AGE_UNITS = [
+  ["d", 86_400],
+  ["h", 3_600],
+  ["m", 60],
+] as const;
+
+/** @param unknown the number of ends that did not report, and so may have had a handshake */
+function ageText(seconds: number | undefined, unknown: number): string {
+  if (seconds === undefined) return unknown > 0 ? "?" : "never";
+  const [unit, length] = AGE_UNITS.find(([, each]) => seconds >= 2 * each) ?? ["s", 1];
+  return `${Math.floor(seconds / length)}${unit} ago`;
+}
+
+function trafficCells(traffic: Traffic | undefined): string[] {
+  return traffic === undefined
+    ? ["?", "?"]
+    : [bytesText(traffic.receivedBytes), bytesText(traffic.sentBytes)];
+}
+
+const BYTE_UNITS = ["KiB", "MiB", "GiB", "TiB", "PiB"];
+
+/** Binary units, as in `wg show`. */
+function bytesText(bytes: number): string {
+  const index = BYTE_UNITS.findLastIndex((_unit, each) => bytes >= 1024 ** (each + 1));
+  return index < 0 ? `${bytes} B` : `${(bytes / 1024 ** (index + 1)).toFixed(1)} ${BYTE_UNITS[index]}`;
+}

@@ -1,0 +1,227 @@
+/** Combines the planned topology with the replies of the agents. */
+import {
+  CLUSTERMESH_LABELS,
+  compareBytes,
+  type NodeFacts,
+  type NodeObject,
+  nodeFacts,
+  type PeerObject,
+  type Plan,
+  type PlanInput,
+  type ProblemReason,
+  peerFacts,
+  planHost,
+  runsKilomesh,
+  type Topology,
+  whyPeerNotReady,
+} from "../../mesh/index.ts";
+import { formatEndpoint } from "../../wireguard/index.ts";
+import type { AgentReport } from "../live-status.ts";
+import { type AgentReply, noAnswer } from "./agent-reply.ts";
+import {
+  type AgentCounts,
+  type AgentState,
+  CLUSTER_STATUS_VERSION,
+  type ClusterStatus,
+  type LocationSummary,
+  type NodeSummary,
+  type PeerSummary,
+  type Selection,
+  type Traffic,
+} from "./model.ts";
+import { TunnelTable } from "./tunnel-table.ts";
+
+type Segment = Topology["segments"][number];
+
+interface MeshNode {
+  readonly object: NodeObject;
+  readonly facts: NodeFacts;
+  readonly segment: Segment | undefined;
+}
+
+type TunnelSummary = ReturnType<TunnelTable["summarize"]>;
+
+const EXCLUSION_REASONS: ReadonlySet<ProblemReason> = new Set([
+  "node-without-key",
+  "node-without-pod-cidr",
+  "node-without-endpoint",
+  "node-stale",
+  "granularity-left-out",
+]);
+
+/** Takes the replies one at a time and keeps little of each, because together they can be gigabytes. */
+export class ClusterStatusBuilder {
+  /** The nodes whose replies matter: the selected ones, and the leaders at the ends of their tunnels. */
+  readonly nodesToAsk: readonly string[];
+  /** What a selection can name. */
+  readonly choices: Readonly<Record<keyof Selection, readonly string[]>>;
+  readonly #input: PlanInput;
+  readonly #plan: Plan;
+  readonly #selection: Selection | undefined;
+  readonly #nodes: readonly MeshNode[];
+  readonly #tunnels: TunnelTable;
+  readonly #agents = new Map<string, { state: AgentState; traffic?: Traffic | undefined }>();
+
+  constructor(input: PlanInput, selection: Selection = {}) {
+    this.#input = input;
+    this.#plan = planHost({ ...input, hostname: "" });
+    this.#selection = (selection.node ?? selection.location) === undefined ? undefined : selection;
+    const { mode, topology } = this.#plan;
+    const segments = new Map(
+      topology.segments.flatMap((segment) => segment.members.map(({ name }) => [name, segment] as const)),
+    );
+    const all = input.nodes
+      .map((object) => ({
+        object,
+        facts: nodeFacts(object, { mode, topologyLabel: input.options.topologyLabel }).facts,
+        segment: segments.get(object.metadata.name),
+      }))
+      .sort((a, b) => compareBytes(a.facts.name, b.facts.name));
+    this.choices = {
+      node: all.map(({ facts }) => facts.name),
+      location: [...new Set(all.map(({ facts }) => facts.location))],
+    };
+    this.#nodes = all.filter(
+      ({ facts: { name, location } }) =>
+        (selection.node ?? name) === name && (selection.location ?? location) === location,
+    );
+    const selected = new Set(this.#nodes.flatMap(({ segment }) => segment ?? []));
+    const leaders = topology.segments
+      .map((segment) => ({
+        kind: "Node" as const,
+        name: segment.leader.name,
+        group: segment.neighbourhood,
+        isSelected: selected.has(segment),
+      }))
+      .sort((a, b) => compareBytes(a.name, b.name));
+    const peers = topology.peers.map(({ name }) => ({
+      kind: "Peer" as const,
+      name,
+      group: "",
+      isSelected: false,
+    }));
+    this.#tunnels = new TunnelTable([...leaders, ...peers]);
+    const asked = [...this.#nodes.map(({ facts }) => facts), ...(selected.size > 0 ? leaders : [])];
+    this.nodesToAsk = [...new Set(asked.map(({ name }) => name))];
+  }
+
+  /** Call it once for each of `nodesToAsk`. */
+  add(node: string, reply: AgentReply<AgentReport>): void {
+    const checked =
+      reply.ok && reply.value.node !== node
+        ? noAnswer("malformed", `the agent reports itself as node ${reply.value.node}`)
+        : reply;
+    const live =
+      checked.ok && checked.value.live?.tunnelsError === undefined ? checked.value.live : undefined;
+    if (live !== undefined) this.#tunnels.add(node, live);
+    const sum = (field: keyof Traffic) => live?.tunnels.reduce((total, each) => total + each[field], 0) ?? 0;
+    const traffic = live && { receivedBytes: sum("receivedBytes"), sentBytes: sum("sentBytes") };
+    this.#agents.set(node, { state: agentState(checked), traffic });
+  }
+
+  /** @param now Unix milliseconds */
+  build(now: number): ClusterStatus {
+    const { mode, granularity, subnet } = this.#plan.topology;
+    const tunnels = this.#tunnels.summarize();
+    const exclusions = new Map(
+      this.#plan.problems.flatMap(({ object, reason, message }) =>
+        EXCLUSION_REASONS.has(reason) ? [[object.name, message] as const] : [],
+      ),
+    );
+    const nodes = this.#nodes.map((node) => this.#node(node, tunnels, exclusions.get(node.facts.name)));
+    const peers = this.#input.peers.map((peer) => this.#peer(peer, tunnels));
+    return {
+      version: CLUSTER_STATUS_VERSION,
+      generatedAt: new Date(now).toISOString(),
+      mesh: { granularity, subnet: subnet.text, mode },
+      selection: this.#selection,
+      summary: { agents: countAgents(nodes), tunnels: tunnels.total },
+      locations: locationsOf(nodes),
+      nodes,
+      peers: peers.sort((a, b) => compareBytes(a.name, b.name)),
+      tunnels: this.#tunnels.list(),
+    };
+  }
+
+  #node(
+    { object, facts, segment }: MeshNode,
+    tunnels: TunnelSummary,
+    exclusion: string | undefined,
+  ): NodeSummary {
+    const { name, location } = facts;
+    const agent = this.#agents.get(name);
+    if (agent === undefined) throw new Error(`no reply was added for ${name}`);
+    const endpoint =
+      segment?.leader.name === name ? (segment.endpoint ?? facts.endpoints[0]) : facts.endpoints[0];
+    // Kilo's pods belong to another DaemonSet during a migration.
+    const runsKilo = facts.publicKey !== undefined && segment !== undefined && !runsKilomesh(object);
+    const isKilos = runsKilo && agent.state.state === "unknown" && agent.state.reason === "no-pod";
+    const common = {
+      name,
+      location,
+      endpoint: endpoint && formatEndpoint(endpoint),
+      podCIDRs: facts.podCIDRs.map(({ text }) => text),
+      agent: isKilos ? agentState(noAnswer("unsupported", "the node runs Kilo's agent")) : agent.state,
+    };
+    if (segment === undefined)
+      return {
+        ...common,
+        role: "excluded",
+        excludedBecause: exclusion ?? "the subnet has no address left for it",
+      };
+    if (segment.leader.name !== name) return { ...common, role: "follower", leader: segment.leader.name };
+    return {
+      ...common,
+      role: "leader",
+      leader: name,
+      tunnelIP: segment.tunnelAddress.text,
+      tunnels: tunnels.of({ kind: "Node", name }).counts,
+      traffic: agent.traffic,
+    };
+  }
+
+  #peer(object: PeerObject, tunnels: TunnelSummary): PeerSummary {
+    const { facts } = peerFacts(object, this.#input.accepts);
+    const { counts, endpoint, handshakeAgeSeconds, traffic } = tunnels.of({ kind: "Peer", name: facts.name });
+    return {
+      name: facts.name,
+      cluster: object.metadata.labels?.[CLUSTERMESH_LABELS.source],
+      allowedIPs: facts.allowedIPs.map(({ text }) => text),
+      endpoint: endpoint ?? (facts.endpoint && formatEndpoint(facts.endpoint)),
+      excludedBecause: whyPeerNotReady(facts)?.message,
+      tunnels: counts,
+      handshakeAgeSeconds,
+      traffic,
+    };
+  }
+}
+
+function agentState(reply: AgentReply<AgentReport>): AgentState {
+  if (!reply.ok) {
+    const { reason, message } = reply;
+    return reason === "starting" ? { state: "not-ready", message } : { state: "unknown", reason, message };
+  }
+  const { agentVersion: version, notReady, live } = reply.value;
+  const reasons = live?.tunnelsError === undefined ? notReady : [...notReady, `device: ${live.tunnelsError}`];
+  return reasons.length === 0
+    ? { state: "ready", version }
+    : { state: "not-ready", version, message: reasons.join("; ") };
+}
+
+function countAgents(nodes: readonly NodeSummary[]): AgentCounts {
+  const counts = { ready: 0, "not-ready": 0, unknown: 0 };
+  for (const { agent } of nodes) counts[agent.state] += 1;
+  return counts;
+}
+
+function locationsOf(nodes: readonly NodeSummary[]): LocationSummary[] {
+  const members = new Map<string, NodeSummary[]>();
+  for (const node of nodes) members.get(node.location)?.push(node) ?? members.set(node.location, [node]);
+  return [...members]
+    .sort(([a], [b]) => compareBytes(a, b))
+    .map(([name, located]) => ({
+      name,
+      leaders: [...new Set(located.flatMap(({ leader }) => leader ?? []))].sort(compareBytes),
+      agents: countAgents(located),
+    }));
+}
