@@ -19,6 +19,7 @@ export { createFirewallDriver } from "./firewall/driver.ts";
 export { createHost } from "./host/driver.ts";
 export { LinkRoles } from "./links/roles.ts";
 export { openPacketQueue } from "./netlink/packet-queue.ts";
+export * from "./probe/prober.ts";
 export { createDeviceDriver } from "./wireguard/driver.ts";
 export { kernelHasWireguard } from "./wireguard/kernel.ts";
 export { generateKey, loadOrCreateKey, publicKeyOf, readKey } from "./wireguard/key-file.ts";

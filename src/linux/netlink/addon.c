@@ -1,5 +1,5 @@
 /*
-* Netlink sockets for Node.js, which has no built-in support for them.
+ * Netlink and ICMP sockets for Node.js, which has no built-in support for them.
  *
  *   open(protocol, groups, buffer)  -> fd; buffer is the socket buffer size in bytes, or 0 for the default
  *   port(fd)                        -> the port ID that the kernel assigned
@@ -7,17 +7,21 @@
  *   recv(fd, bytes)                 -> the length of one datagram; -EAGAIN if none, -EMSGSIZE if too long
  *   poll(fd, callback)              -> 0; calls callback(status) when the socket is readable or has an error
  *   close(fd)                       -> 0; also stops polling
+ *   openIcmp(flags, addresses)      -> fd of a connected socket; addresses holds the source, then the target
+ *   recvIcmp(fd, bytes)             -> the length of an error header and one packet; -EAGAIN if none
  *
- * Every call returns a negative errno on failure. Messages are encoded in message.ts and bytes.ts.
+ * Every call returns a negative errno on failure. Messages are encoded and parsed in TypeScript.
  * All symbols resolve against the node process, so one binary works with Node.js 20 and later.
  * Use it only on the main thread: sockets are not closed when a worker exits.
  */
 #define _GNU_SOURCE
 #include <errno.h>
 #include <linux/netlink.h>
+#include <netinet/in.h>
 #include <node_api.h>
 #include <stdint.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/socket.h>
 #include <unistd.h>
 #include <uv.h>
@@ -118,8 +122,8 @@ static napi_value send_bytes(napi_env env, napi_callback_info info) {
   void *data;
   size_t length;
   if (!read_bytes(env, info, &fd, &data, &length)) return number(env, -EINVAL);
-  struct sockaddr_nl kernel = {.nl_family = AF_NETLINK};
-  ssize_t sent = sendto(fd, data, length, 0, (struct sockaddr *)&kernel, sizeof kernel);
+  /* A netlink socket that is not connected sends to the kernel. */
+  ssize_t sent = send(fd, data, length, 0);
   return number(env, sent < 0 ? -errno : sent);
 }
 
@@ -138,6 +142,80 @@ static napi_value receive_bytes(napi_env env, napi_callback_info info) {
     if (sender.nl_pid != 0) continue;
     return number(env, (size_t)got > length ? -EMSGSIZE : got);
   }
+}
+
+enum { ICMP_RAW = 1, ICMP_DONT_FRAGMENT = 2 };
+
+/* Calls bind or connect with an address of 4 or 16 bytes. */
+static int use_address(int fd, const uint8_t *bytes, size_t size, int is_target) {
+  struct sockaddr_in v4 = {.sin_family = AF_INET};
+  struct sockaddr_in6 v6 = {.sin6_family = AF_INET6};
+  if (size == 4) memcpy(&v4.sin_addr, bytes, 4);
+  else memcpy(&v6.sin6_addr, bytes, 16);
+  struct sockaddr *address = size == 4 ? (struct sockaddr *)&v4 : (struct sockaddr *)&v6;
+  socklen_t length = size == 4 ? sizeof v4 : sizeof v6;
+  return is_target ? connect(fd, address, length) : bind(fd, address, length);
+}
+
+static int set_option(int fd, int level, int name, int value) {
+  return setsockopt(fd, level, name, &value, sizeof value);
+}
+
+/* PMTUDISC_PROBE sets don't-fragment but ignores the cached path MTU, so the packet tests the path itself. */
+static int set_icmp_options(int fd, int is_v4, int dont_fragment) {
+  if (is_v4) {
+    if (set_option(fd, IPPROTO_IP, IP_RECVERR, 1) < 0) return -1;
+    return set_option(fd, IPPROTO_IP, IP_MTU_DISCOVER, dont_fragment ? IP_PMTUDISC_PROBE : IP_PMTUDISC_DONT);
+  }
+  if (set_option(fd, IPPROTO_IPV6, IPV6_RECVERR, 1) < 0) return -1;
+  if (!dont_fragment) return 0;
+  if (set_option(fd, IPPROTO_IPV6, IPV6_DONTFRAG, 1) < 0) return -1;
+  return set_option(fd, IPPROTO_IPV6, IPV6_MTU_DISCOVER, IPV6_PMTUDISC_PROBE);
+}
+
+static napi_value open_icmp(napi_env env, napi_callback_info info) {
+  int flags;
+  void *data;
+  size_t length;
+  if (!read_bytes(env, info, &flags, &data, &length) || (length != 8 && length != 32)) return number(env, -EINVAL);
+  const uint8_t *addresses = data;
+  size_t size = length / 2;
+  int type = (flags & ICMP_RAW ? SOCK_RAW : SOCK_DGRAM) | SOCK_CLOEXEC | SOCK_NONBLOCK;
+  int fd = size == 4 ? socket(AF_INET, type, IPPROTO_ICMP) : socket(AF_INET6, type, IPPROTO_ICMPV6);
+  if (fd < 0) return number(env, -errno);
+  if (set_icmp_options(fd, size == 4, flags & ICMP_DONT_FRAGMENT) < 0 || use_address(fd, addresses, size, 0) < 0 ||
+      use_address(fd, addresses + size, size, 1) < 0) {
+    int error = errno;
+    close(fd);
+    return number(env, -error);
+  }
+  return number(env, fd);
+}
+
+/* Holds a struct sock_extended_err and the address of the error's sender. See IP_RECVERR in ip(7). */
+#define ERROR_HEADER 48
+
+/* Reads the error queue first. The header is zero for a normal packet. Long packets are truncated. */
+static napi_value receive_icmp(napi_env env, napi_callback_info info) {
+  int fd;
+  void *data;
+  size_t length;
+  if (!read_bytes(env, info, &fd, &data, &length) || length < ERROR_HEADER) return number(env, -EINVAL);
+  uint8_t *header = data;
+  memset(header, 0, ERROR_HEADER);
+  _Alignas(struct cmsghdr) char control[256];
+  struct iovec packet = {.iov_base = header + ERROR_HEADER, .iov_len = length - ERROR_HEADER};
+  struct msghdr message = {.msg_iov = &packet, .msg_iovlen = 1, .msg_control = control, .msg_controllen = sizeof control};
+  ssize_t got = recvmsg(fd, &message, MSG_ERRQUEUE);
+  if (got < 0) got = recvmsg(fd, &message, 0);
+  if (got < 0) return number(env, -errno);
+  /* The error is the only control message that the socket asks for. */
+  struct cmsghdr *error = CMSG_FIRSTHDR(&message);
+  if (error != NULL) {
+    size_t size = error->cmsg_len - CMSG_LEN(0);
+    memcpy(header, CMSG_DATA(error), size < ERROR_HEADER ? size : ERROR_HEADER);
+  }
+  return number(env, ERROR_HEADER + got);
 }
 
 static void on_ready(uv_poll_t *handle, int status, int events) {
@@ -232,5 +310,7 @@ NAPI_MODULE_INIT() {
   export_function(env, exports, "recv", receive_bytes);
   export_function(env, exports, "poll", poll_socket);
   export_function(env, exports, "close", close_socket);
+  export_function(env, exports, "openIcmp", open_icmp);
+  export_function(env, exports, "recvIcmp", receive_icmp);
   return exports;
 }

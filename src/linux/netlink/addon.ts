@@ -1,10 +1,10 @@
-/** Loads the native addon that makes the netlink system calls. */
+/** Loads the native addon that makes the system calls for netlink and ICMP sockets. */
 import { existsSync, realpathSync } from "node:fs";
 import { createRequire } from "node:module";
 import { dirname, join, resolve } from "node:path";
 import { errorMessage } from "../../runtime/index.ts";
 
-/** The exports of addon.c. Every call returns a negative errno on failure. */
+/** The netlink functions of addon.c. Every call returns a negative errno on failure. */
 export interface NetlinkAddon {
   /**
    * Opens a socket. In the `groups` mask, bit n-1 selects group n. `buffer` is the size of the send and
@@ -21,26 +21,36 @@ export interface NetlinkAddon {
   close(fd: number): number;
 }
 
+/** The ICMP functions of addon.c. */
+export interface IcmpAddon extends Pick<NetlinkAddon, "send" | "poll" | "close"> {
+  /** Opens a socket that is bound to the first half of `addresses` and connected to the second. */
+  openIcmp(flags: number, addresses: Uint8Array): number;
+  /** Reads an error header and one packet, and returns their length, or -EAGAIN if there is none. */
+  recvIcmp(fd: number, into: Uint8Array): number;
+}
+
+type Addon = NetlinkAddon & IcmpAddon;
+
 /** The addon could not be loaded. */
 export class AddonError extends Error {
   override readonly name = "AddonError";
   readonly code = "NETLINK_ADDON";
 }
 
-let loaded: NetlinkAddon | undefined;
+let loaded: Addon | undefined;
 
 /**
  * Loads the addon once, from the first of: the file in $KILOMESH_NETLINK, `netlink.node` or the npm package's
  * `netlink-ARCH.node` next to the running program, and `dist/netlink.node` in the working directory. Throws
  * AddonError.
  */
-export function nativeAddon(): NetlinkAddon {
+export function nativeAddon(): Addon {
   loaded ??= loadAddon(addonPath());
   return loaded;
 }
 
 /** Throws AddonError. */
-export function loadAddon(path: string): NetlinkAddon {
+export function loadAddon(path: string): Addon {
   try {
     const addon: unknown = createRequire(path)(path);
     if (isAddon(addon)) return addon;
@@ -78,9 +88,9 @@ function addonPath(): string {
   );
 }
 
-function isAddon(value: unknown): value is NetlinkAddon {
+function isAddon(value: unknown): value is Addon {
   if (typeof value !== "object" || value === null) return false;
-  return ["open", "port", "send", "recv", "poll", "close"].every(
+  return ["open", "port", "send", "recv", "poll", "close", "openIcmp", "recvIcmp"].every(
     (name) => typeof Reflect.get(value, name) === "function",
   );
 }

@@ -1,0 +1,155 @@
+/**
+ * Sends ICMP and ICMPv6 echo requests. The remote kernel answers them, so they test a path even while the
+ * agent at its end is down.
+ *
+ * Each request has its own connected socket. The kernel then attributes replies and errors to it, and an
+ * idle prober holds nothing.
+ */
+import { randomInt } from "node:crypto";
+import { type Address, addressToBytes } from "../../ip/index.ts";
+import { type Clock, sleep } from "../../runtime/index.ts";
+import { errnoName, type IcmpAddon, nativeAddon } from "../netlink/index.ts";
+import { type EchoFailure, type EchoIdentity, echoRequest, RECEIVE_BYTES, readResponse } from "./packets.ts";
+
+export interface EchoRequest {
+  readonly target: Address;
+  /** A local address of the target's family. @default the route's preferred source */
+  readonly source?: Address | undefined;
+  /** Bytes, including the IP header. */
+  readonly size: number;
+  readonly dontFragment: boolean;
+  /** Counted from when the packet is sent. */
+  readonly timeoutMs: number;
+}
+
+export type EchoOutcome =
+  /** The time is measured on the event loop, so it includes any delay of this process. */
+  { readonly kind: "reply"; readonly rttMs: number } | { readonly kind: "lost" } | EchoFailure;
+
+export interface Prober {
+  /** Why this process cannot send echo requests, or undefined if it can. */
+  whyUnavailable(): string | undefined;
+  /** Sends one request when the packet budget allows it. Never rejects: an aborted request is `lost`. */
+  echo(request: EchoRequest, signal?: AbortSignal): Promise<EchoOutcome>;
+}
+
+export interface ProberOptions {
+  readonly clock: Clock;
+  /** The packet budget. Requests beyond it wait in order, so that the limit never looks like loss. */
+  readonly packetsPerSecond: number;
+}
+
+/** The unused budget of this period may be spent at once. */
+const BURST_MS = 50;
+
+/** The flags of `openIcmp` in addon.c. */
+const RAW = 1;
+const DONT_FRAGMENT = 2;
+
+/** Limits the work per event, because a raw socket receives every ICMP packet from its target. */
+const MAX_READS = 256;
+
+const LOST = { kind: "lost" } as const;
+
+/** @throws AddonError */
+export function createProber(options: ProberOptions): Prober {
+  return new SocketProber(options, nativeAddon());
+}
+
+class SocketProber implements Prober {
+  readonly #options: ProberOptions;
+  readonly #addon: IcmpAddon;
+  /** When the budget allows the next packet, on the monotonic clock. */
+  #nextSlot = Number.NEGATIVE_INFINITY;
+
+  constructor(options: ProberOptions, addon: IcmpAddon) {
+    this.#options = options;
+    this.#addon = addon;
+  }
+
+  whyUnavailable(): string | undefined {
+    if (this.#socketKind() !== undefined) return undefined;
+    return (
+      "cannot open an ICMP socket: add the capability NET_RAW to the agent, as the current chart does, " +
+      "or include its group in the sysctl net.ipv4.ping_group_range"
+    );
+  }
+
+  async echo(request: EchoRequest, signal?: AbortSignal): Promise<EchoOutcome> {
+    await this.#awaitBudget(signal);
+    if (signal?.aborted) return LOST;
+    const { target, source, dontFragment } = request;
+    const to = addressToBytes(target);
+    const from = source === undefined ? new Uint8Array(to.length) : addressToBytes(source);
+    const kind = this.#socketKind() ?? RAW;
+    const fd = this.#addon.openIcmp(kind | (dontFragment ? DONT_FRAGMENT : 0), Buffer.concat([from, to]));
+    if (fd < 0) return localError(fd);
+    try {
+      const identity = { family: target.family, isRaw: kind === RAW, token: randomInt(2 ** 32) };
+      return await this.#exchange(fd, identity, request, signal);
+    } finally {
+      this.#addon.close(fd);
+    }
+  }
+
+  /**
+   * Prefers a ping socket, which needs no capability but must be allowed by a sysctl that can change at any
+   * time. The test sockets connect to the unspecified address and send nothing. Only `socket` itself checks
+   * permissions, so other errors, such as a loopback link that is down, do not count.
+   */
+  #socketKind(): number | undefined {
+    return [0, RAW].find((kind) => {
+      const fd = this.#addon.openIcmp(kind, new Uint8Array(8));
+      if (fd >= 0) this.#addon.close(fd);
+      return fd >= 0 || !["EACCES", "EPERM", "EPROTONOSUPPORT"].includes(errnoName(-fd));
+    });
+  }
+
+  async #awaitBudget(signal: AbortSignal | undefined): Promise<void> {
+    const { clock, packetsPerSecond } = this.#options;
+    const now = clock.elapsed();
+    const slot = Math.max(this.#nextSlot, now - BURST_MS);
+    this.#nextSlot = slot + 1_000 / packetsPerSecond;
+    if (slot > now) await sleep(clock, slot - now, signal).catch(() => {});
+  }
+
+  #exchange(fd: number, identity: EchoIdentity, request: EchoRequest, signal: AbortSignal | undefined) {
+    const { clock } = this.#options;
+    const sentAt = clock.elapsed();
+    const sent = this.#addon.send(fd, echoRequest(identity, request.size));
+    // The error queue has more detail than the errno, such as the MTU.
+    if (sent < 0) return this.#receive(fd, identity, sentAt) ?? localError(sent);
+    return new Promise<EchoOutcome>((resolve) => {
+      const finish = (outcome: EchoOutcome) => {
+        cancelTimer();
+        signal?.removeEventListener("abort", giveUp);
+        resolve(outcome);
+      };
+      // After a long reconcile the timer fires before the socket is polled, although the reply has arrived.
+      const giveUp = () => finish(this.#receive(fd, identity, sentAt) ?? LOST);
+      const cancelTimer = clock.after(request.timeoutMs, giveUp);
+      signal?.addEventListener("abort", giveUp);
+      const polling = this.#addon.poll(fd, () => {
+        const outcome = this.#receive(fd, identity, sentAt);
+        if (outcome !== undefined) finish(outcome);
+      });
+      if (polling < 0) finish(localError(polling));
+    });
+  }
+
+  #receive(fd: number, identity: EchoIdentity, sentAt: number): EchoOutcome | undefined {
+    const buffer = Buffer.alloc(RECEIVE_BYTES);
+    for (let reads = 0; reads < MAX_READS; reads++) {
+      const length = this.#addon.recvIcmp(fd, buffer);
+      if (length < 0) break;
+      const response = readResponse(buffer.subarray(0, length), identity);
+      if (response === "reply") return { kind: "reply", rttMs: this.#options.clock.elapsed() - sentAt };
+      if (response !== undefined) return response;
+    }
+    return undefined;
+  }
+}
+
+function localError(negativeErrno: number): EchoFailure {
+  return { kind: "error", code: errnoName(-negativeErrno) };
+}
