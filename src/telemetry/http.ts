@@ -1,15 +1,27 @@
-/** A small read-only HTTP server for health probes and metrics scrapes. */
-import { createServer, type IncomingMessage, type Server } from "node:http";
-import type { Server as NetServer, Socket } from "node:net";
+/** A small HTTP server for health probes, metrics scrapes and status. It never reads a request body. */
+import { createServer, type IncomingHttpHeaders, type IncomingMessage, type Server } from "node:http";
+import type { AddressInfo, Server as NetServer, Socket } from "node:net";
 
 export interface HttpOptions {
   /** `:1107`, `127.0.0.1:1107` or `[::1]:1107`. An empty host means all addresses. */
   readonly listen: string;
   /** The program's name on the index page, for example `kilomesh agent`. */
   readonly name: string;
-  /** Handlers by path. The query string is ignored. */
-  readonly pages: Readonly<Record<string, (request: { readonly remoteAddress: string | undefined }) => Page>>;
+  /** Handlers of GET and HEAD, by path. */
+  readonly pages: Readonly<Record<string, PageHandler>>;
+  /** Handlers of POST, by path. */
+  readonly actions?: Readonly<Record<string, PageHandler>> | undefined;
+  /** Called when a handler throws. The client gets a 500 without details. */
+  readonly onError?: ((error: unknown) => void) | undefined;
 }
+
+export interface PageRequest {
+  readonly remoteAddress: string | undefined;
+  readonly headers: IncomingHttpHeaders;
+  readonly query: URLSearchParams;
+}
+
+export type PageHandler = (request: PageRequest) => Page | Promise<Page>;
 
 export interface Page {
   readonly status: number;
@@ -19,7 +31,7 @@ export interface Page {
 
 /** Responds with 200 if there are no reasons to be unready, and otherwise with 503 and the reasons. */
 export function healthPage(reasons: readonly string[] = []): Page {
-  return reasons.length === 0 ? text(200, "ok\n") : text(503, `not ready\n${reasons.join("\n")}\n`);
+  return reasons.length === 0 ? textPage(200, "ok\n") : textPage(503, `not ready\n${reasons.join("\n")}\n`);
 }
 
 export function metricsPage(metrics: string): Page {
@@ -36,19 +48,27 @@ const REQUEST_TIMEOUT_MS = 10_000;
 /** Enough for the scrapers and probes that keep connections open, and a bound on memory use. */
 const MAX_CONNECTIONS = 64;
 
+export interface HttpServer {
+  /** The bound IP address, which is `::` or `0.0.0.0` for all addresses. */
+  readonly address: string;
+  readonly port: number;
+  close(): Promise<void>;
+}
+
 /** Resolves once the server is listening. @throws ListenError if the address is invalid or in use */
-export async function serveHttp(
-  options: HttpOptions,
-): Promise<{ readonly port: number; close(): Promise<void> }> {
-  const server = createServer((request, response) => {
-    const { status, type, body } = route(request, options);
+export async function serveHttp(options: HttpOptions): Promise<HttpServer> {
+  const server = createServer(async (request, response) => {
+    const { status, type, body } = await route(request, options).catch((error: unknown) => {
+      options.onError?.(error);
+      return textPage(500, "internal error\n");
+    });
     response.writeHead(status, { "Content-Type": type, "Content-Length": Buffer.byteLength(body) });
     response.end(request.method === "HEAD" ? "" : body);
   });
   server.requestTimeout = REQUEST_TIMEOUT_MS;
   limitConnections(server, MAX_CONNECTIONS);
   const port = await listenOn(server, options.listen);
-  return { port, close: () => close(server) };
+  return { address: (server.address() as AddressInfo).address, port, close: () => close(server) };
 }
 
 export function parseListen(text: string): { host: string | undefined; port: number } {
@@ -61,17 +81,25 @@ export function parseListen(text: string): { host: string | undefined; port: num
   return { host: host === "" ? undefined : host, port };
 }
 
-function route({ method, url = "", socket }: IncomingMessage, { name, pages }: HttpOptions): Page {
-  if (method !== "GET" && method !== "HEAD") return text(405, "only GET and HEAD are allowed\n");
-  const path = url.split("?")[0] ?? "";
-  const paths = Object.keys(pages).join(" ");
-  if (path === "/") return text(200, `${name}: ${paths}\n`);
-  return Object.hasOwn(pages, path) && pages[path] !== undefined
-    ? pages[path]({ remoteAddress: socket.remoteAddress })
-    : text(404, `not found; available paths: ${paths}\n`);
+async function route(request: IncomingMessage, { name, pages, actions = {} }: HttpOptions): Promise<Page> {
+  const { method, url = "", headers, socket } = request;
+  const [path = "", ...query] = url.split("?");
+  const details = {
+    remoteAddress: socket.remoteAddress,
+    headers,
+    query: new URLSearchParams(query.join("?")),
+  };
+  const action = Object.hasOwn(actions, path) ? actions[path] : undefined;
+  if (action !== undefined)
+    return method === "POST" ? action(details) : textPage(405, "only POST is allowed\n");
+  if (method !== "GET" && method !== "HEAD") return textPage(405, "only GET and HEAD are allowed\n");
+  const paths = [...Object.keys(pages), ...Object.keys(actions)].join(" ");
+  if (path === "/") return textPage(200, `${name}: ${paths}\n`);
+  const page = Object.hasOwn(pages, path) ? pages[path] : undefined;
+  return page === undefined ? textPage(404, `not found; available paths: ${paths}\n`) : page(details);
 }
 
-function text(status: number, body: string): Page {
+export function textPage(status: number, body: string): Page {
   return { status, type: "text/plain; charset=utf-8", body };
 }
 

@@ -12,6 +12,8 @@ export class MetricError extends Error {
 export interface Counter<Label extends string = never> {
   /** @param by negative values and NaN are ignored */
   add(by: number, ...labels: LabelValues<Label>): void;
+  /** Removes all series. For counters that copy their totals from elsewhere, such as the kernel. */
+  clear(): void;
 }
 
 export interface Gauge<Label extends string = never> {
@@ -79,6 +81,9 @@ class MetricRegistry implements Registry {
     return {
       add(by, ...labels) {
         if (by >= 0) series.of(labels).value += by;
+      },
+      clear() {
+        series.clear();
       },
     };
   }
