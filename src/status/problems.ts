@@ -7,6 +7,13 @@ export interface ProblemGroup {
   readonly message: string;
 }
 
+/** Problems that leave a Peer's whole spec in use, so that it is still accepted. */
+export const PEER_WARNINGS: ReadonlySet<ProblemReason> = new Set([
+  "host-bits-masked",
+  "name-unresolved",
+  "peer-overlaps-mesh",
+]);
+
 /** Messages per group. The first few are enough to explain a long list of invalid entries. */
 const MAX_MESSAGES = 5;
 

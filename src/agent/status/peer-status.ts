@@ -10,18 +10,11 @@ import {
   type RawObject,
   StatusError,
 } from "../../kube/index.ts";
-import type { PeerObject, ProblemReason } from "../../mesh/index.ts";
+import type { PeerObject } from "../../mesh/index.ts";
 import { type Clock, WorkQueue, withTimeout } from "../../runtime/index.ts";
-import { eventReason, type ProblemGroup } from "../../status/index.ts";
+import { eventReason, PEER_WARNINGS, type ProblemGroup } from "../../status/index.ts";
 
 const ACCEPTED = "Accepted";
-
-/** Problems that leave the whole spec in use. */
-const WARNINGS: ReadonlySet<ProblemReason> = new Set([
-  "host-bits-masked",
-  "name-unresolved",
-  "peer-overlaps-mesh",
-]);
 
 /** Events and `kg plan` have the full text. */
 const MAX_MESSAGE_LENGTH = 1_000;
@@ -112,7 +105,7 @@ function problemConditions(problems: readonly ProblemGroup[]): ReadonlyMap<strin
   const conditions = new Map<string, Condition>();
   for (const { object, reason, message } of problems) {
     if (object.kind !== "Peer") continue;
-    const status = WARNINGS.has(reason) ? "True" : "False";
+    const status = PEER_WARNINGS.has(reason) ? "True" : "False";
     const previous = conditions.get(object.name);
     if (previous?.status === "False" && status === "True") continue;
     const isMerged = previous?.status === status;
