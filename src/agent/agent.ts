@@ -1,6 +1,13 @@
 /** The agent's control loop. Each reconcile observes, plans, applies, and ends by publishing a status. */
 import type { Change } from "../kube/index.ts";
-import { lastSeenOf, type NodeObject, type Plan, versionWithWireGuardFailure } from "../mesh/index.ts";
+import {
+  lastSeenOf,
+  type NodeObject,
+  type Plan,
+  planHost,
+  type Topology,
+  versionWithWireGuardFailure,
+} from "../mesh/index.ts";
 import { errorMessage, exponentialBackoff, WorkQueue } from "../runtime/index.ts";
 import {
   type AgentStatus,
@@ -16,6 +23,7 @@ import { NodePublisher } from "./cluster/publisher.ts";
 import type { AgentDependencies } from "./dependencies.ts";
 import type { AgentOptions } from "./options.ts";
 import { type ApplyResult, Reconciler } from "./reconciler.ts";
+import { type PlanSummary, summarizePlan } from "./status/plan-summary.ts";
 import { DeviceWatch } from "./wireguard/device-watch.ts";
 import { LeaderEligibility } from "./wireguard/leader-eligibility.ts";
 
@@ -37,6 +45,7 @@ export class Agent {
   readonly #nodeWatch: NodeWatch;
   readonly #eligibility = new LeaderEligibility();
   #status: AgentStatus;
+  #planSummary: PlanSummary | undefined;
   #stopHostWatch = () => {};
   #hasReconciled = false;
 
@@ -65,6 +74,28 @@ export class Agent {
 
   get status(): AgentStatus {
     return this.#status;
+  }
+
+  /** Undefined until a plan has been applied. */
+  get planSummary(): PlanSummary | undefined {
+    return this.#planSummary;
+  }
+
+  /** Computed on each call, because it is too large to keep. Undefined until a plan has been applied. */
+  topology(): Topology | undefined {
+    if (this.#planSummary === undefined) return undefined;
+    const { nodes, peers, acceptance, clock } = this.#deps;
+    return planHost({
+      hostname: this.#options.hostname,
+      now: Math.floor(clock.now() / 1000),
+      nodes: [...nodes.items().values()],
+      peers: [...peers.items().values()],
+      accepts: acceptance.current,
+      options: this.#options.mesh,
+      own: { mtu: this.#planSummary.mtu ?? 0, learned: [] },
+      liveness: this.#nodeWatch.peek(),
+      resolve: () => undefined,
+    }).topology;
   }
 
   /** Reconciles begin once the caches are synced. */
@@ -154,6 +185,7 @@ export class Agent {
     this.#followUp(plan, result);
 
     // Publish.
+    this.#planSummary = summarizePlan(plan, observed);
     const { changes, failures, wireguardWorks } = result;
     const now = clock.elapsed();
     const mayPublish = this.#eligibility.record({ wasEligible, wireguardWorks, plan, storedNode }, now);

@@ -7,11 +7,12 @@ import {
   createDeviceDriver,
   createFirewallDriver,
   createHost,
+  createProber,
   LinkRoles,
   loadOrCreateKey,
 } from "../linux/index.ts";
 import { every, type Resources, stopSignal, systemClock, withResources } from "../runtime/index.ts";
-import { createLogger, type Logger, serveHttp } from "../telemetry/index.ts";
+import { createLogger, type Logger } from "../telemetry/index.ts";
 import { Agent } from "./agent.ts";
 import { connectKubernetes } from "./cluster/kubernetes.ts";
 import { hostnameAddresses } from "./host/addresses.ts";
@@ -20,13 +21,19 @@ import { lockLink, requireRoot } from "./host/preconditions.ts";
 import { createResolver } from "./host/resolver.ts";
 import { applyBootGuard, awaitFirstContact } from "./host/startup.ts";
 import type { AgentOptions } from "./options.ts";
+import { ProbeRounds } from "./probe/rounds.ts";
+import { graphPage } from "./status/graph.ts";
+import { LiveReader } from "./status/live.ts";
 import { statusLogger } from "./status/log.ts";
 import { createAgentMetrics, statusMetrics } from "./status/metrics.ts";
-import { agentPages } from "./status/pages.ts";
+import { agentRoutes, serveAgent } from "./status/pages.ts";
 import { ProblemEvents } from "./status/problem-events.ts";
 
 /** How often expired DNS answers are looked for, so that a change is noticed between reconciles. */
 const DNS_REFRESH_MS = 1_000;
+
+/** At most 12 Mbit/s at the default MTU. A round on a healthy mesh sends about 100 packets in all. */
+const PROBE_PACKETS_PER_SECOND = 1_000;
 
 const clock = systemClock;
 
@@ -67,9 +74,28 @@ async function start(options: AgentOptions, version: string, log: Logger, resour
   });
   resources.push(() => kubernetes.stop());
   const { host, device } = await connectHost(options, log, resources);
-  const pages = agentPages(() => agent?.status, metrics);
-  const http = await serveHttp({ listen: options.listen, name: "kilomesh agent", pages });
-  resources.push(() => http.close());
+  const forwardWatch = new ForwardWatch({ host, log, metrics, clock });
+  resources.push(() => forwardWatch.stop());
+  const shutdown = new AbortController();
+  resources.push(() => shutdown.abort());
+  const live = new LiveReader(options, {
+    host,
+    wireguard: device.kind,
+    plan: () => agent?.planSummary,
+    api: () => kubernetes.status(),
+    forwarding: () => forwardWatch.status,
+    metrics,
+    clock,
+  });
+  const prober = createProber({ clock, packetsPerSecond: PROBE_PACKETS_PER_SECOND });
+  const rounds = new ProbeRounds({ node: hostname, prober, clock, signal: shutdown.signal });
+  const routes = agentRoutes({
+    status: () => agent?.status,
+    live,
+    probe: () => agent?.planSummary && rounds.run(agent.planSummary.probes),
+    graph: graphPage(() => agent?.topology(), shutdown.signal),
+  });
+  resources.push(await serveAgent(options.listen, routes, log));
   const { privateKey, publicKey, created } = await loadOrCreateKey(join(stateFolder, "key"));
   if (created) log.info("generated a private key", { folder: stateFolder, publicKey });
   await applyBootGuard({ host, log });
@@ -85,8 +111,6 @@ async function start(options: AgentOptions, version: string, log: Logger, resour
     },
   });
   resources.push(every(clock, DNS_REFRESH_MS, () => resolver.refresh()));
-  const forwardWatch = new ForwardWatch({ host, log, metrics, clock });
-  resources.push(() => forwardWatch.stop());
   const events = new ProblemEvents({
     client,
     nodes,

@@ -47,7 +47,7 @@ export interface ApiStatus {
   readonly denials: readonly ApiFailure[];
   /** When the client certificate or token expires. Absent if it does not, or if that is unknown. */
   readonly credentialExpiresAt?: number | undefined;
-  /** Whether something replaces the credential before it expires: the kubelet, or an exec plugin. */
+  /** True for a pod's token, which the kubelet replaces before it expires. */
   readonly credentialRenews?: boolean | undefined;
 }
 
@@ -78,7 +78,7 @@ export interface TunnelOwner {
 
 export interface TunnelStatus {
   readonly publicKey: string;
-  /** Absent for a peer that is not in the plan, which the next reconcile removes. */
+  /** Absent for a peer that is not in the last applied plan, such as one that was added by hand. */
   readonly owner?: TunnelOwner | undefined;
   /** Where the device sends to, as `host:port`. */
   readonly endpoint?: string | undefined;

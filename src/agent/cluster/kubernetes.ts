@@ -5,6 +5,7 @@ import {
   type Change,
   createKubeClient,
   createReflector,
+  credentialLifetime,
   type KubeClient,
   loadClusterConfig,
   NODES,
@@ -14,9 +15,12 @@ import {
   sameValue,
 } from "../../kube/index.ts";
 import type { NodeObject } from "../../mesh/index.ts";
+import { systemClock } from "../../runtime/index.ts";
+import type { ApiStatus } from "../../status/index.ts";
 import { createWarnOnce, type Logger, type WarnOnce } from "../../telemetry/index.ts";
 import type { AgentOptions } from "../options.ts";
 import { type WatchedPeer, watchedPeer } from "../status/peer-status.ts";
+import { ApiMonitor } from "./api-monitor.ts";
 
 /** Bounds the distinct API server warnings that are logged. A webhook may word each one differently. */
 const MAX_WARNINGS = 20;
@@ -28,6 +32,7 @@ export interface Kubernetes {
   readonly client: KubeClient;
   /** The API server's name or address; undefined for a Unix socket. */
   readonly serverHost: string | undefined;
+  status(): ApiStatus;
   patchLocalNode(annotations: Readonly<Record<string, string>>, signal: AbortSignal): Promise<void>;
   closeConnectionsFrom(addresses: readonly Address[]): void;
   start(): void;
@@ -63,7 +68,8 @@ export function connectKubernetes(
       message: "warning from the API server",
       context: { call, warning },
     });
-  const client = createKubeClient({ config, userAgent: "kg", onWarning });
+  const monitor = new ApiMonitor(systemClock);
+  const client = monitor.observe(createKubeClient({ config, userAgent: "kg", onWarning }));
   const handleStatus = (resource: string, status: ReflectorStatus) => {
     logStatus(log, watchWarnings, resource, status);
     if (status.kind === "failed") handlers.onFailed();
@@ -101,6 +107,11 @@ export function connectKubernetes(
     acceptance,
     client,
     serverHost: hostOf(config.server),
+    status() {
+      const { expiresAt, isBoundToPod } = credentialLifetime(config);
+      const credentialExpiresAt = expiresAt === undefined ? undefined : expiresAt * 1_000;
+      return { ...monitor.status(), credentialExpiresAt, credentialRenews: isBoundToPod };
+    },
     patchLocalNode: (annotations, signal) => patchAnnotations(client, options.hostname, annotations, signal),
     closeConnectionsFrom: (addresses) => client.closeConnectionsFrom(addresses.map(({ text }) => text)),
     start() {

@@ -1,6 +1,7 @@
 import type { HostDriver } from "../../linux/index.ts";
 import type { ForwardedPacket } from "../../mesh/index.ts";
-import { type Clock, exponentialBackoff, WorkQueue } from "../../runtime/index.ts";
+import { type Clock, errorMessage, exponentialBackoff, WorkQueue } from "../../runtime/index.ts";
+import type { ForwardingStatus } from "../../status/index.ts";
 import { createWarnOnce, type Logger, type Problem, type WarnOnce } from "../../telemetry/index.ts";
 import type { AgentMetrics } from "../status/metrics.ts";
 
@@ -25,8 +26,9 @@ export class ForwardWatch {
   readonly #queue: WorkQueue;
   readonly #warnings: WarnOnce;
   /** The last successful results. A failed check does not clear them. */
-  #firewallProblems: readonly Problem[] = [];
-  #sysctlProblems: readonly Problem[] = [];
+  #foreignDrops: readonly string[] = [];
+  #enabled: boolean | undefined;
+  #error: string | undefined;
   #packets: readonly ForwardedPacket[] = [];
   #stopWatch: (() => void) | undefined;
 
@@ -40,6 +42,10 @@ export class ForwardWatch {
         exponentialBackoff({ initialMs: RECHECK_MS, maxMs: RECHECK_MS, random: Math.random }),
     });
     this.#queue.start();
+  }
+
+  get status(): ForwardingStatus {
+    return { enabled: this.#enabled, foreignDrops: this.#foreignDrops, error: this.#error };
   }
 
   /** Sets the sample packets that must get through. The first call starts the watch. */
@@ -59,38 +65,42 @@ export class ForwardWatch {
 
   /** The two checks fail independently, so that a broken `nft` does not hide a wrong sysctl. */
   async #check(): Promise<void> {
-    const failures: Problem[] = [];
+    const { host, metrics } = this.#deps;
+    const failures: (Problem & { context: { error: unknown } })[] = [];
     try {
-      this.#firewallProblems = await this.#checkFirewalls();
+      this.#foreignDrops = await host.foreignForwardDrops(this.#packets);
+      metrics.foreignDrops.set(this.#foreignDrops.length);
     } catch (error) {
       const message = "cannot check whether a foreign firewall drops forwarded packets";
       failures.push({ key: "check/firewalls", message, context: { error } });
     }
     try {
-      this.#sysctlProblems = await this.#checkSysctl();
+      this.#enabled = await host.forwardsPackets();
     } catch (error) {
       const message = "cannot check whether the host forwards packets";
       failures.push({ key: "check/ip_forward", message, context: { error } });
     }
-    this.#warnings.replace([...this.#firewallProblems, ...this.#sysctlProblems, ...failures]);
-    if (this.#firewallProblems.length > 0) this.#queue.addAfter(RECHECK_MS);
+    const [failure] = failures;
+    this.#error = failure && `${failure.message}: ${errorMessage(failure.context.error)}`;
+    this.#warnings.replace([...problemsOf(this.status), ...failures]);
+    if (this.#foreignDrops.length > 0) this.#queue.addAfter(RECHECK_MS);
   }
+}
 
-  async #checkFirewalls(): Promise<Problem[]> {
-    const drops = await this.#deps.host.foreignForwardDrops(this.#packets);
-    this.#deps.metrics.foreignDrops.set(drops.length);
-    return drops.map((where) => ({
-      key: where,
-      message:
-        "a foreign firewall drops forwarded packets; pods and locations cannot reach each other until it accepts them",
-      context: { where },
-    }));
+function problemsOf({ foreignDrops, enabled }: ForwardingStatus): Problem[] {
+  const problems: Problem[] = foreignDrops.map((where) => ({
+    key: where,
+    message:
+      "a foreign firewall drops forwarded packets; pods and locations cannot reach each other until it accepts them",
+    context: { where },
+  }));
+  if (enabled === false) {
+    problems.push({
+      key: "ip_forward",
+      message: "the host does not forward packets: set net.ipv4.ip_forward=1",
+    });
   }
-
-  async #checkSysctl(): Promise<Problem[]> {
-    if (await this.#deps.host.forwardsPackets()) return [];
-    return [{ key: "ip_forward", message: "the host does not forward packets: set net.ipv4.ip_forward=1" }];
-  }
+  return problems;
 }
 
 /** Addresses are ignored, because any node that joins may become the sample. */

@@ -1,9 +1,24 @@
-/** The agent's metrics. Those that start with `kilo_` have Kilo's names and labels. */
-import { PROBLEM_REASONS } from "../../mesh/index.ts";
-import { type AgentStatus, problemKey } from "../../status/index.ts";
+/**
+ * The agent's metrics. Those that start with `kilo_` have Kilo's names and labels, and those that start with
+ * `wireguard_` have the names of the exporter that Kilo's dashboard expects.
+ */
+import { compareBytes, PROBLEM_REASONS } from "../../mesh/index.ts";
+import { type AgentStatus, problemKey, type TunnelStatus } from "../../status/index.ts";
 import { addProcessMetrics, createRegistry } from "../../telemetry/index.ts";
 
 export type AgentMetrics = ReturnType<typeof createAgentMetrics>;
+
+/**
+ * Series grow with the square of the number of leaders across a cluster. Nodes and Peers have a limit each,
+ * so that many of one kind do not hide the other.
+ */
+const MAX_TUNNELS_PER_KIND = 250;
+
+/**
+ * Anyone may read the metrics, so the labels have no endpoint, allowed IP or key. WireGuard ignores whoever
+ * does not know the receiver's public key, which protects it from scans and floods.
+ */
+const TUNNEL_LABELS = ["interface", "peer_kind", "peer"] as const;
 
 export function createAgentMetrics() {
   const registry = createRegistry();
@@ -55,9 +70,54 @@ export function createAgentMetrics() {
       name: "kilomesh_silent_peers",
       help: "WireGuard peers that do not respond to this host. Peers without an endpoint, such as laptops, are excluded.",
     }),
+    receivedBytes: registry.counter({
+      name: "wireguard_received_bytes_total",
+      help: "Bytes received from a WireGuard peer, including handshakes and keepalives.",
+      labels: TUNNEL_LABELS,
+      maxSeries: 2 * MAX_TUNNELS_PER_KIND,
+    }),
+    sentBytes: registry.counter({
+      name: "wireguard_sent_bytes_total",
+      help: "Bytes sent to a WireGuard peer, including handshakes and keepalives.",
+      labels: TUNNEL_LABELS,
+      maxSeries: 2 * MAX_TUNNELS_PER_KIND,
+    }),
+    latestHandshake: registry.gauge({
+      name: "wireguard_latest_handshake_seconds",
+      help: "Unix time of the latest handshake with a WireGuard peer, or 0 if there was none.",
+      labels: TUNNEL_LABELS,
+      maxSeries: 2 * MAX_TUNNELS_PER_KIND,
+    }),
+    omittedTunnels: registry.gauge({
+      name: "kilomesh_peers_without_metrics",
+      help: `WireGuard peers that have no wireguard_ series, because only ${MAX_TUNNELS_PER_KIND} Nodes and ${MAX_TUNNELS_PER_KIND} Peers get them.`,
+    }),
   };
   addProcessMetrics(registry);
   return metrics;
+}
+
+/** Replaces the series of all tunnels. Above the limit, the first by name are kept, so that they are stable. */
+export function setTunnelMetrics(
+  metrics: AgentMetrics,
+  link: string,
+  tunnels: readonly TunnelStatus[],
+): void {
+  const { receivedBytes, sentBytes, latestHandshake, omittedTunnels } = metrics;
+  for (const metric of [receivedBytes, sentBytes, latestHandshake]) metric.clear();
+  const exported = ["Node", "Peer"].flatMap((kind) =>
+    tunnels
+      .flatMap((tunnel) => (tunnel.owner?.kind === kind ? [{ kind, name: tunnel.owner.name, tunnel }] : []))
+      .sort((a, b) => compareBytes(a.name, b.name))
+      .slice(0, MAX_TUNNELS_PER_KIND),
+  );
+  for (const { kind, name, tunnel } of exported) {
+    const labels = { interface: link, peer_kind: kind, peer: name };
+    receivedBytes.add(tunnel.receivedBytes, labels);
+    sentBytes.add(tunnel.sentBytes, labels);
+    latestHandshake.set(tunnel.latestHandshake, labels);
+  }
+  omittedTunnels.set(tunnels.length - exported.length);
 }
 
 /** Returns the subscriber that updates the metrics from each status. */

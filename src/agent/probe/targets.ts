@@ -1,0 +1,155 @@
+/** Chooses what to probe from a plan. Only paths that the plan expects to work are chosen. Pure. */
+import { type Address, addressAt, containsAddress, hostPrefix, type Prefix } from "../../ip/index.ts";
+import { MAIN_TABLE, type Plan, type Route, type Topology } from "../../mesh/index.ts";
+import type { ProbePath } from "../../status/index.ts";
+
+export interface ProbeTarget {
+  readonly path: ProbePath;
+  readonly node: string;
+  readonly via?: string | undefined;
+  readonly address: Address;
+  readonly source?: Address | undefined;
+  /** The largest packet that the path should carry. */
+  readonly mtu: number;
+  /** Whether to let the other end of the tunnel send first. True at exactly one end. */
+  readonly yields?: boolean | undefined;
+}
+
+export interface ProbeTargets {
+  readonly targets: readonly ProbeTarget[];
+  /** The nodes that the samples leave out. */
+  readonly omitted: number;
+}
+
+export interface ProbingHost {
+  /** The addresses on all of the host's links. */
+  readonly addresses: readonly Address[];
+  /** The MTU of the link with the internal IP. */
+  readonly privateMtu: number | undefined;
+}
+
+/** Sample sizes. Followers need few remote leaders, because they only test that their own leader forwards. */
+const MAX_TUNNELS = 32;
+const MAX_NEIGHBOURS = 8;
+const MAX_FORWARDED = 4;
+
+type Segment = Topology["segments"][number];
+type Member = Segment["leader"];
+
+/** Peers are never probed: a laptop may be offline, and its allowed IPs need not answer. */
+export function probeTargets(plan: Plan, host: ProbingHost): ProbeTargets {
+  const { own, ownNode, segments, leader } = plan.topology;
+  const mtu = plan.state.mesh?.mtu;
+  if (own === undefined || ownNode === undefined || mtu === undefined) return { targets: [], omitted: 0 };
+  const near = segments.filter(({ neighbourhood }) => neighbourhood === own.neighbourhood);
+  const members = near.flatMap((segment) => segment.members);
+  const position = members.indexOf(ownNode);
+  const neighbours = members.filter((node) => node !== own.leader && isNeighbour(ownNode, node));
+  const nextHops = [
+    ...(isNeighbour(ownNode, own.leader) ? [own.leader] : []),
+    ...sample(neighbours, MAX_NEIGHBOURS, position),
+  ];
+  const remote = leader ? configuredSegments(plan) : segments.filter((segment) => segment !== own);
+  const sampled = sample(
+    remote,
+    leader ? MAX_TUNNELS : MAX_FORWARDED,
+    segments.indexOf(own) + (leader ? 0 : position),
+  );
+  const context = { plan, host, ownNode, mtu, localMtu: Math.min(mtu, host.privateMtu ?? mtu) };
+  return {
+    targets: [
+      ...sampled.flatMap((segment) => (leader ? tunnel(context, segment) : forwarded(context, segment))),
+      ...nextHops.flatMap((node) => inLocation(context, node)),
+    ],
+    omitted: remote.length - sampled.length + Math.max(0, neighbours.length - MAX_NEIGHBOURS),
+  };
+}
+
+interface Context {
+  readonly plan: Plan;
+  readonly host: ProbingHost;
+  readonly ownNode: Member;
+  /** The MTU of the WireGuard link and of pods. */
+  readonly mtu: number;
+  /** The same, but limited by the location's own link. */
+  readonly localMtu: number;
+}
+
+/**
+ * Takes evenly spaced items, starting at an offset that differs between nodes. Together the nodes cover every
+ * item, and each node repeats its own choice, so that a finding does not come and go.
+ */
+function sample<T>(items: readonly T[], count: number, offset: number): readonly T[] {
+  if (items.length <= count) return items;
+  const indexes = Array.from({ length: count }, (_, i) => offset + Math.floor((i * items.length) / count));
+  return indexes.flatMap((index) => items[index % items.length] ?? []);
+}
+
+/** Like the planner, skips a node that has one of this node's addresses, including this node itself. */
+function isNeighbour(own: Member, { internalIPs }: Member): boolean {
+  const isOwn = ({ text }: Address) => own.internalIPs.some(({ address }) => address.text === text);
+  return internalIPs.length > 0 && !internalIPs.some(({ address }) => isOwn(address));
+}
+
+/** The segments whose tunnel address is in the allowed IPs of their WireGuard peer. */
+function configuredSegments({ topology, state }: Plan): Segment[] {
+  const peers = new Map(state.mesh?.device.peers.map((peer) => [peer.publicKey, peer.allowedIPs]));
+  return topology.segments.filter(({ leader, tunnelAddress }) =>
+    peers.get(leader.publicKey)?.some((prefix) => containsAddress(prefix, tunnelAddress)),
+  );
+}
+
+function tunnel({ plan, mtu }: Context, { leader, tunnelAddress }: Segment): ProbeTarget[] {
+  const source = plan.topology.wireguardIP?.address;
+  const yields = plan.topology.hostname > leader.name;
+  return [{ path: "tunnel", node: leader.name, address: tunnelAddress, source, mtu, yields }];
+}
+
+/**
+ * The source must be an address that the remote leader routes back here. One in the pod CIDR, such as the
+ * bridge's, is best, because firewalls then treat the probe like a pod's packet. A forced internal IP may
+ * belong to a router, so the host may have no such address.
+ */
+function forwarded(context: Context, { leader, tunnelAddress }: Segment): ProbeTarget[] {
+  const { plan, host, ownNode, localMtu } = context;
+  const route = routeTo(plan, hostPrefix(tunnelAddress));
+  const candidates = host.addresses.filter(({ family }) => family === tunnelAddress.family);
+  const source =
+    candidates.find((address) => ownNode.podCIDRs.some((prefix) => containsAddress(prefix, address))) ??
+    candidates.find(({ text }) => ownNode.internalIPs.some(({ address }) => address.text === text));
+  if (route === undefined || source === undefined) return [];
+  const mtu = route.link === "tunnel" ? (plan.state.tunnel?.mtu ?? localMtu) : localMtu;
+  const via = plan.topology.own?.leader.name;
+  const yields = via !== undefined && via > leader.name;
+  return [{ path: "forwarded", node: leader.name, via, address: tunnelAddress, source, mtu, yields }];
+}
+
+/**
+ * A direct probe, and one between the addresses of the two IPIP links if the plan encapsulates. The IPIP link
+ * has the first address of the pod CIDR. IPv4 is preferred, so that both probes take the same underlay.
+ */
+function inLocation({ plan, ownNode, localMtu }: Context, node: Member): ProbeTarget[] {
+  const shared = node.internalIPs
+    .map(({ address }) => address)
+    .filter(({ family }) => ownNode.internalIPs.some(({ address }) => address.family === family));
+  const address = shared.find(({ family }) => family === 4) ?? shared[0];
+  if (address === undefined) return [];
+  const direct: ProbeTarget = { path: "direct", node: node.name, address, mtu: localMtu };
+
+  const link = plan.state.tunnel;
+  const source = link?.addresses[0]?.address;
+  const podCIDR = node.podCIDRs.find(({ family }) => family === 4);
+  if (link === undefined || source === undefined || podCIDR === undefined) return [direct];
+  const route = routeTo(plan, podCIDR);
+  const remoteLink = addressAt(podCIDR, 1);
+  // With another CNI's overlay, the gateway is not the internal IP.
+  if (route?.link !== "tunnel" || route.gateway?.text !== address.text || remoteLink === undefined)
+    return [direct];
+  return [direct, { path: "ipip", node: node.name, address: remoteLink, source, mtu: link.mtu }];
+}
+
+function routeTo({ state }: Plan, { text }: Prefix): Route | undefined {
+  return state.routes.find(
+    ({ kind, table, destination }) => destination.text === text && kind === "unicast" && table === MAIN_TABLE,
+  );
+}

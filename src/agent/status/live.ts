@@ -1,0 +1,118 @@
+/** Reads what changes between reconciles, when `/status` or `/metrics` asks for it. Nothing runs otherwise. */
+import type { DeviceDriver, HostDriver } from "../../linux/index.ts";
+import { type Clock, errorMessage } from "../../runtime/index.ts";
+import type { ApiStatus, ForwardingStatus, LiveStatus } from "../../status/index.ts";
+import type { AgentOptions } from "../options.ts";
+import { type AgentMetrics, setTunnelMetrics } from "./metrics.ts";
+import { type PlanSummary, tunnelStatus } from "./plan-summary.ts";
+
+export interface LiveDependencies {
+  readonly host: Pick<HostDriver, "readDevice">;
+  readonly wireguard: DeviceDriver["kind"];
+  readonly plan: () => PlanSummary | undefined;
+  readonly api: () => ApiStatus;
+  readonly forwarding: () => ForwardingStatus;
+  readonly metrics: AgentMetrics;
+  readonly clock: Clock;
+}
+
+/** A hung wireguard-go must not fail the whole scrape or status, which is how one finds out about it. */
+const READ_TIMEOUT_MS = 2_000;
+
+/**
+ * Anyone may scrape. The tunnel metrics are therefore reused for a second, or for this multiple of the CPU
+ * time that they took, so that scrapes spend about 2% of a core on reading the device.
+ */
+const REUSE_MS = 1_000;
+const REUSE_PER_CPU_TIME = 50;
+const MAX_REUSE_MS = 15_000;
+
+type Tunnels = Pick<LiveStatus, "tunnels" | "tunnelsError">;
+
+export class LiveReader {
+  readonly #options: AgentOptions;
+  readonly #deps: LiveDependencies;
+  readonly #startedAt: number;
+  #reading: Promise<Tunnels> | undefined;
+  #refreshing: Promise<void> = Promise.resolve();
+  #refreshDueAt = Number.NEGATIVE_INFINITY;
+
+  constructor(options: AgentOptions, deps: LiveDependencies) {
+    this.#options = options;
+    this.#deps = deps;
+    this.#startedAt = deps.clock.now();
+  }
+
+  async status(): Promise<LiveStatus> {
+    const tunnels = await this.#tunnels();
+    const { wireguard, api, forwarding, clock } = this.#deps;
+    const { granularity, subnet, encapsulate, compatibility, topologyLabel, port } = this.#options.mesh;
+    const plan = this.#deps.plan();
+    return {
+      startedAt: this.#startedAt,
+      settings: {
+        granularity,
+        subnet: subnet.text,
+        encapsulate,
+        compatibility,
+        topologyLabel,
+        interface: this.#options.interface,
+        port: plan?.port ?? port,
+        mtu: plan?.mtu,
+        wireguard,
+        resyncPeriodSeconds: this.#options.resyncPeriod,
+      },
+      api: api(),
+      forwarding: forwarding(),
+      ...tunnels,
+      now: clock.now(),
+    };
+  }
+
+  /** All of the agent's metrics, in the Prometheus text format. */
+  async metrics(): Promise<string> {
+    if (this.#deps.clock.elapsed() >= this.#refreshDueAt) this.#refreshing = this.#refreshTunnelMetrics();
+    await this.#refreshing;
+    return this.#deps.metrics.registry.render();
+  }
+
+  async #refreshTunnelMetrics(): Promise<void> {
+    const { metrics, clock } = this.#deps;
+    this.#refreshDueAt = Number.POSITIVE_INFINITY;
+    const start = clock.elapsed();
+    const cpuBefore = process.cpuUsage();
+    setTunnelMetrics(metrics, this.#options.interface, (await this.#tunnels()).tunnels);
+    const { user, system } = process.cpuUsage(cpuBefore);
+    // The process's CPU time includes any reconcile that ran meanwhile, so the pause needs an upper bound.
+    const pause = Math.min(MAX_REUSE_MS, ((user + system) / 1_000) * REUSE_PER_CPU_TIME);
+    this.#refreshDueAt = start + Math.max(REUSE_MS, pause);
+  }
+
+  /** Concurrent requests share one read, also after they have stopped waiting for it. Never rejects. */
+  #tunnels(): Promise<Tunnels> {
+    this.#reading ??= this.#readTunnels().finally(() => {
+      this.#reading = undefined;
+    });
+    const reading = this.#reading;
+    return new Promise((resolve) => {
+      const tunnelsError = `the WireGuard device did not respond within ${READ_TIMEOUT_MS / 1_000} s`;
+      const cancel = this.#deps.clock.after(READ_TIMEOUT_MS, () => resolve({ tunnels: [], tunnelsError }));
+      void reading.then(resolve).finally(cancel);
+    });
+  }
+
+  async #readTunnels(): Promise<Tunnels> {
+    try {
+      const device = await this.#deps.host.readDevice();
+      const plan = this.#deps.plan();
+      if (device !== undefined) return { tunnels: device.peers.map((peer) => tunnelStatus(peer, plan)) };
+      const isPlanned = plan?.mtu !== undefined;
+      return {
+        tunnels: [],
+        tunnelsError: isPlanned ? `the link ${this.#options.interface} does not exist` : undefined,
+      };
+    } catch (error) {
+      return { tunnels: [], tunnelsError: errorMessage(error) };
+    }
+  }
+}

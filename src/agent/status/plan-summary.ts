@@ -1,0 +1,63 @@
+/** What the HTTP routes need from the last plan, which is itself too large to keep. Pure. */
+import type { Plan } from "../../mesh/index.ts";
+import type { TunnelOwner, TunnelStatus } from "../../status/index.ts";
+import { formatEndpoint, type PeerStatus, type PublicKey } from "../../wireguard/index.ts";
+import { type ProbeTargets, probeTargets } from "../probe/targets.ts";
+import type { ObservedHost } from "../reconciler.ts";
+
+export interface PlanSummary {
+  /** Both are undefined while the node is excluded from the mesh. */
+  readonly mtu: number | undefined;
+  readonly port: number | undefined;
+  /** The names of the Nodes and Peers that this host may have tunnels to. */
+  readonly nodes: ReadonlyMap<PublicKey, string>;
+  readonly peers: ReadonlyMap<PublicKey, string>;
+  readonly inboundOnly: ReadonlySet<PublicKey>;
+  readonly probes: ProbeTargets;
+}
+
+export function summarizePlan(plan: Plan, { facts, discovered }: ObservedHost): PlanSummary {
+  const { segments, peers } = plan.leader ? plan.topology : { segments: [], peers: [] };
+  return {
+    mtu: plan.state.mesh?.mtu,
+    port: plan.state.mesh?.device.listenPort,
+    nodes: namesByKey(segments.map(({ leader }) => leader)),
+    peers: namesByKey(peers.map(({ name, facts }) => ({ name, publicKey: facts.publicKey }))),
+    inboundOnly: plan.inboundOnlyPeers,
+    probes: probeTargets(plan, {
+      addresses: facts.links.flatMap((link) => link.addresses.map(({ address }) => address)),
+      privateMtu: facts.links.find(({ name }) => name === discovered.privateLink)?.mtu,
+    }),
+  };
+}
+
+/** As in the plan, the first by name wins a duplicate key. */
+function namesByKey(owners: readonly { name: string; publicKey: PublicKey }[]): Map<PublicKey, string> {
+  const names = new Map<PublicKey, string>();
+  for (const { name, publicKey } of owners) {
+    if (name <= (names.get(publicKey) ?? name)) names.set(publicKey, name);
+  }
+  return names;
+}
+
+/** Copies field by field, because the device's peer also has the preshared key. */
+export function tunnelStatus(peer: PeerStatus, plan: PlanSummary | undefined): TunnelStatus {
+  const { publicKey, endpoint, latestHandshake, receivedBytes, sentBytes, persistentKeepalive } = peer;
+  return {
+    publicKey,
+    owner: plan && ownerOf(publicKey, plan),
+    endpoint: endpoint && formatEndpoint(endpoint),
+    latestHandshake,
+    receivedBytes,
+    sentBytes,
+    persistentKeepalive,
+    inboundOnly: plan?.inboundOnly.has(publicKey) ?? false,
+  };
+}
+
+function ownerOf(publicKey: PublicKey, { nodes, peers }: PlanSummary): TunnelOwner | undefined {
+  const node = nodes.get(publicKey);
+  if (node !== undefined) return { kind: "Node", name: node };
+  const peer = peers.get(publicKey);
+  return peer === undefined ? undefined : { kind: "Peer", name: peer };
+}
