@@ -381,8 +381,9 @@ spec:
             seLinuxOptions: {type: spc_t, level: s0}
             capabilities:
               drop: [ALL]
-              # NET_ADMIN is for links, routes, nftables and WireGuard; DAC_OVERRIDE for the CNI directory.
-              add: [NET_ADMIN, DAC_OVERRIDE]
+              # NET_ADMIN is for links, routes, nftables and WireGuard; NET_RAW for the pings of
+              # `kgctl doctor`; DAC_OVERRIDE for the CNI directory.
+              add: [NET_ADMIN, NET_RAW, DAC_OVERRIDE]
           volumeMounts:
             - {name: state, mountPath: /var/lib/kilo}
             - {name: wireguard, mountPath: /var/run/wireguard}

@@ -73,8 +73,8 @@ agent:
   logLevel: info
   # TCP port for health checks and metrics.
   port: 1107
-  # Serve that port on all addresses, as Kilo does. If false, listen only on the node IP, so that other,
-  # public addresses expose nothing. The node IP must then be on a local interface; in some clouds it is not.
+  # Serve that port on all addresses, as Kilo does. If false, listen only on the node IP and loopback, so that
+  # other, public addresses expose nothing. The node IP must then be on a local interface; in some clouds it is not.
   listenOnAllAddresses: true
   # Extra flags for `kg`, for example `["--prioritise-private-addresses"]`.
   extraArgs: []

@@ -96,8 +96,9 @@ spec:
             failureThreshold: 5
           resources: {{- toYaml .Values.agent.resources | nindent 12 }}
           securityContext: {{- include "kilomesh.rootSecurityContext" . | nindent 12 }}
-              # NET_ADMIN is for links, routes, nftables and WireGuard; DAC_OVERRIDE for the CNI directory.
-              add: [NET_ADMIN{{ if .Values.cni.enabled }}, DAC_OVERRIDE{{ end }}]
+              # NET_ADMIN is for links, routes, nftables and WireGuard; NET_RAW for the pings of
+              # `kgctl doctor`; DAC_OVERRIDE for the CNI directory.
+              add: [NET_ADMIN, NET_RAW{{ if .Values.cni.enabled }}, DAC_OVERRIDE{{ end }}]
           volumeMounts:
             - {name: state, mountPath: /var/lib/kilo}
             {{- if .Values.tunnel.enabled }}

@@ -383,6 +383,96 @@ data:
               "legendFormat": "{{node}}"
             }
           ]
+        },
+        {
+          "id": 10,
+          "type": "timeseries",
+          "title": "Traffic sent by tunnel",
+          "description": "The 20 busiest tunnels.",
+          "datasource": {
+            "type": "prometheus",
+            "uid": "${datasource}"
+          },
+          "gridPos": {
+            "x": 0,
+            "y": 24,
+            "w": 8,
+            "h": 8
+          },
+          "fieldConfig": {
+            "defaults": {
+              "unit": "Bps",
+              "min": 0
+            },
+            "overrides": []
+          },
+          "targets": [
+            {
+              "refId": "A",
+              "expr": "topk(20, rate(wireguard_sent_bytes_total{peer!=\"\"}[5m]))",
+              "legendFormat": "{{node}} → {{peer_kind}} {{peer}}"
+            }
+          ]
+        },
+        {
+          "id": 11,
+          "type": "timeseries",
+          "title": "Traffic received by tunnel",
+          "description": "The 20 busiest tunnels.",
+          "datasource": {
+            "type": "prometheus",
+            "uid": "${datasource}"
+          },
+          "gridPos": {
+            "x": 8,
+            "y": 24,
+            "w": 8,
+            "h": 8
+          },
+          "fieldConfig": {
+            "defaults": {
+              "unit": "Bps",
+              "min": 0
+            },
+            "overrides": []
+          },
+          "targets": [
+            {
+              "refId": "A",
+              "expr": "topk(20, rate(wireguard_received_bytes_total{peer!=\"\"}[5m]))",
+              "legendFormat": "{{node}} ← {{peer_kind}} {{peer}}"
+            }
+          ]
+        },
+        {
+          "id": 12,
+          "type": "timeseries",
+          "title": "Time since the latest handshake",
+          "description": "The 20 oldest. A tunnel with traffic renews its handshake every two minutes; an idle one does not. Tunnels that never had a handshake are not shown.",
+          "datasource": {
+            "type": "prometheus",
+            "uid": "${datasource}"
+          },
+          "gridPos": {
+            "x": 16,
+            "y": 24,
+            "w": 8,
+            "h": 8
+          },
+          "fieldConfig": {
+            "defaults": {
+              "unit": "s",
+              "min": 0
+            },
+            "overrides": []
+          },
+          "targets": [
+            {
+              "refId": "A",
+              "expr": "topk(20, time() - (wireguard_latest_handshake_seconds{peer!=\"\"} > 0))",
+              "legendFormat": "{{node}} → {{peer_kind}} {{peer}}"
+            }
+          ]
         }
       ]
     }
@@ -870,8 +960,9 @@ spec:
             seLinuxOptions: {type: spc_t, level: s0}
             capabilities:
               drop: [ALL]
-              # NET_ADMIN is for links, routes, nftables and WireGuard; DAC_OVERRIDE for the CNI directory.
-              add: [NET_ADMIN, DAC_OVERRIDE]
+              # NET_ADMIN is for links, routes, nftables and WireGuard; NET_RAW for the pings of
+              # `kgctl doctor`; DAC_OVERRIDE for the CNI directory.
+              add: [NET_ADMIN, NET_RAW, DAC_OVERRIDE]
           volumeMounts:
             - {name: state, mountPath: /var/lib/kilo}
             - {name: wireguard, mountPath: /var/run/wireguard}

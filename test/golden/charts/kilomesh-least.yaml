@@ -245,8 +245,9 @@ spec:
             seLinuxOptions: {type: spc_t, level: s0}
             capabilities:
               drop: [ALL]
-              # NET_ADMIN is for links, routes, nftables and WireGuard; DAC_OVERRIDE for the CNI directory.
-              add: [NET_ADMIN]
+              # NET_ADMIN is for links, routes, nftables and WireGuard; NET_RAW for the pings of
+              # `kgctl doctor`; DAC_OVERRIDE for the CNI directory.
+              add: [NET_ADMIN, NET_RAW]
           volumeMounts:
             - {name: state, mountPath: /var/lib/kilo}
       volumes:

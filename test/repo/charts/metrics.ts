@@ -6,9 +6,9 @@ const METRICS_SOURCE = readdirSync("src", { recursive: true, encoding: "utf8" })
   .map((file) => readFileSync(`src/${file}`, "utf8"))
   .join("\n");
 
-/** Fails if the query uses a `kilo_` or `kilomesh_` metric that no program defines. */
+/** Fails if the query uses a `kilo_`, `kilomesh_` or `wireguard_` metric that no program defines. */
 export function assertMetricsExist(query: string): void {
-  for (const [metric] of query.matchAll(/\bkilo(?:mesh)?_\w+/g)) {
+  for (const [metric] of query.matchAll(/\b(?:kilo|kilomesh|wireguard)_\w+/g)) {
     // The ClusterMesh controller adds this prefix at run time.
     const short = metric.replace("kilomesh_clustermesh_", "");
     assert.ok(METRICS_SOURCE.includes(`"${metric}"`) || METRICS_SOURCE.includes(`"${short}"`), metric);
