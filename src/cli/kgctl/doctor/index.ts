@@ -1,8 +1,126 @@
+/** `kgctl doctor`: gathers evidence and prints its diagnosis. */
+import { ConfigError, isForbidden, type KubeClient, KubeError, StatusError } from "../../../kube/index.ts";
+import { systemClock as clock } from "../../../runtime/index.ts";
+import {
+  type DoctorReport,
+  diagnose,
+  type Evidence,
+  FINDING_CODES,
+  PROBLEM_FIXES,
+  type Severity,
+  type UnreadableMesh,
+} from "../../../status/doctor/index.ts";
 import { defineAction } from "../../framework/command.ts";
-import { UsageError } from "../../framework/errors.ts";
+import { EXIT } from "../../framework/errors.ts";
+import { choiceFlag, repeatedFlag } from "../../framework/flag-types.ts";
+import { flagError } from "../../framework/flags.ts";
+import { palette, withProgress } from "../../output/terminal.ts";
+import { withInstallation } from "../clients.ts";
+import { MESH_FLAGS, type MeshValues, NoPeerCrdError, readMesh } from "../cluster.ts";
+import { Agents } from "../status/agents.ts";
+import { askAgents } from "./agents.ts";
+import { ApiEvidence, userCredentials } from "./api.ts";
+import { reportText } from "./text.ts";
+
+const FLAGS = {
+  output: choiceFlag({
+    name: "output",
+    short: "o",
+    choices: ["text", "json"],
+    default: "text",
+    help: "Output format",
+  }),
+  failOn: choiceFlag({
+    name: "fail-on",
+    choices: ["error", "warning"],
+    default: "error",
+    help: "Lowest severity that gives exit code 1",
+  }),
+  ignore: repeatedFlag({
+    name: "ignore",
+    value: "CODE",
+    help: "Leave out the findings with this code; may be repeated",
+  }),
+  ...MESH_FLAGS,
+} as const;
+
+const EXIT_INCOMPLETE = 3;
+
+/** A probe round takes 2 s, and a dead node must not push the whole run past 10 s. */
+const AGENT_TIMEOUT_MS = 7_000;
 
 export const doctor = defineAction({
   usage: "[FLAGS]",
-  flags: {},
-  run: () => Promise.reject(new UsageError("doctor is not implemented yet")),
+  description:
+    "Checks the Nodes, Peers, agents, permissions and credentials, and has the agents ping each other. It changes nothing. Each finding has a code, a cause and a fix. Exit codes: 0 if no finding reaches --fail-on and everything was checked; 1 if one does; 2 for invalid flags; 3 if none does, but something could not be checked.",
+  flags: FLAGS,
+  async run(values, io) {
+    const known: readonly string[] = [...FINDING_CODES, ...Object.keys(PROBLEM_FIXES)];
+    const unknown = values.ignore.find((code) => !known.includes(code));
+    if (unknown !== undefined) throw flagError(FLAGS.ignore, `no finding has this code (${unknown})`);
+    const evidence = await withInstallation(values, (client) =>
+      withProgress(io, "Reading the cluster", (showProgress) => gather(client, values, showProgress)),
+    );
+    const report = diagnose(evidence, values.ignore);
+    io.stdout(
+      values.output === "json"
+        ? `${JSON.stringify(report, undefined, 2)}\n`
+        : reportText(report, palette(io)),
+    );
+    return exitCode(report, values.failOn);
+  },
 });
+
+function exitCode({ result, unchecked }: DoctorReport, failOn: Severity): number {
+  if (result === "error" || result === failOn) return EXIT.failed;
+  return unchecked.length > 0 ? EXIT_INCOMPLETE : EXIT.ok;
+}
+
+async function gather(
+  client: KubeClient,
+  values: MeshValues,
+  showProgress: (text: string) => void,
+): Promise<Evidence> {
+  const api = new ApiEvidence(client);
+  const snapshot = await readMesh(client, values).catch(explainFailure);
+  if ("failure" in snapshot) {
+    const nothing = { failedRequests: [], deniedToAgents: [], members: [] };
+    return { ...readClocks(client), ...nothing, credentials: userCredentials(client), mesh: snapshot };
+  }
+  const { input, daemonSet, agentFlags } = snapshot;
+  const agents = await Agents.find(client, daemonSet, values, { timeoutMs: AGENT_TIMEOUT_MS });
+  // Read after a small response and before the probes, while no backlog delays the Date header.
+  const clocks = readClocks(client);
+  const nodes = input.nodes.map(({ metadata }) => metadata.name);
+  const [replies, deniedToAgents, webhooks, members] = await Promise.all([
+    askAgents(agents, nodes, clock, showProgress),
+    api.deniedToAgents(daemonSet, agentFlags.acceptNamespace),
+    api.webhookCredentials(),
+    api.memberClusters(),
+  ]);
+  return {
+    ...clocks,
+    credentials: [...userCredentials(client), ...webhooks],
+    failedRequests: api.failures.toSorted((a, b) => (a.subject < b.subject ? -1 : 1)),
+    deniedToAgents,
+    members,
+    mesh: { input, agents: replies, podsUnavailable: agents.unavailable },
+  };
+}
+
+function readClocks(client: KubeClient): Pick<Evidence, "localTime" | "serverOffset"> {
+  const [localTime, serverTime] = [clock.now(), client.serverTime()];
+  return { localTime, serverOffset: serverTime === undefined ? undefined : serverTime - localTime };
+}
+
+/** A cluster that cannot be read is a finding, so that `-o json` has a report then too. */
+function explainFailure(error: unknown): UnreadableMesh {
+  if (error instanceof NoPeerCrdError) return { failure: "crd-missing", message: error.message };
+  if (!(error instanceof KubeError) || error instanceof ConfigError) throw error;
+  const { message } = error;
+  if (isForbidden(error)) return { failure: "forbidden", message };
+  return {
+    failure: error instanceof StatusError && error.status === 401 ? "unauthorized" : "unreachable",
+    message,
+  };
+}

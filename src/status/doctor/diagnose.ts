@@ -1,0 +1,162 @@
+/** Runs all checks, causes before their effects, so that one fault gives one finding. */
+import { lastSeenOf, nodeFacts, type Plan, type PlanInput, planHost } from "../../mesh/index.ts";
+import { formatEndpoint } from "../../wireguard/index.ts";
+import {
+  agentPermissionFindings,
+  credentialFindings,
+  isEssential,
+  unreadableMeshFindings,
+  userPermissionFindings,
+} from "./access.ts";
+import { agentFindings, settingFindings, uncheckedAgents } from "./agents.ts";
+import { clockFindings } from "./clocks.ts";
+import { type Evidence, liveStatus, liveStatuses, type MeshEvidence } from "./evidence.ts";
+import { buildReport, CHECKS, type DoctorReport, type Finding, groupBy, type Unchecked } from "./findings.ts";
+import { type Path, Paths } from "./paths.ts";
+import { problemFindings } from "./problems.ts";
+import { failedTunnels, keepaliveFindings, peerFindings, tunnelFindings } from "./tunnels.ts";
+import { failedHops, forwardingFindings, locationFindings, mtuFindings } from "./underlay.ts";
+
+export function diagnose(evidence: Evidence, ignoredCodes: readonly string[] = []): DoctorReport {
+  const { mesh, serverOffset } = evidence;
+  const now = evidence.localTime + (serverOffset ?? 0);
+  if ("failure" in mesh) {
+    const credentials = credentialFindings(evidence, new Map(), now);
+    const isExpired = credentials.some(
+      ({ code, objects }) => code === "credential-expired" && objects[0]?.kind === "User",
+    );
+    const findings = [...credentials, ...unreadableMeshFindings(mesh, isExpired)];
+    const unchecked = [{ checks: CHECKS, nodes: [], reason: "the Nodes and Peers cannot be listed" }];
+    return buildReport(findings, unchecked, { nodes: 0, peers: 0, agents: 0, paths: 0 }, ignoredCodes);
+  }
+
+  const { input, agents } = mesh;
+  const plan = planHost(input);
+  const paths = new Paths(agents);
+  const access = [
+    ...credentialFindings(evidence, agents, now),
+    ...agentPermissionFindings(evidence, agents),
+    ...userPermissionFindings(evidence, agents),
+  ];
+  const clocks = serverOffset === undefined ? [] : clockFindings(mesh, serverOffset);
+  // A node whose clock is far behind checks in, but its timestamps look old.
+  const alive = new Set([
+    ...aliveNodes(input),
+    ...nodesWithError(clocks).filter((node) => agents.get(node)?.status.ok),
+  ]);
+  const lockedOut = new Set(
+    evidence.deniedToAgents.some(isEssential) ? agents.keys() : nodesWithError(access),
+  );
+  const ofAgents = agentFindings(mesh, { alive, lockedOut, unanswered: unansweredProbes(paths) });
+  const settings = settingFindings(mesh, alive);
+  const faulty = new Set([...lockedOut, ...nodesWithError([...ofAgents, ...settings, ...clocks])]);
+  const problems = problemFindings(plan.problems, agents, faulty);
+  const network = networkFindings(mesh, plan, paths, new Set([...faulty, ...nodesWithError(problems)]));
+
+  const unchecked: Unchecked[] = [
+    ...evidence.failedRequests.map(({ check, subject, message }) => ({
+      checks: [check],
+      nodes: [],
+      reason: `${subject}: ${message}`,
+    })),
+    ...(serverOffset === undefined
+      ? [{ checks: ["clocks" as const], nodes: [], reason: "the API server does not state its time" }]
+      : []),
+    ...(input.nodes.length === 0
+      ? [{ checks: ["agents" as const], nodes: [], reason: "the cluster has no Nodes" }]
+      : []),
+    ...uncheckedAgents(mesh),
+    ...uncheckedOnHosts(mesh, paths),
+    ...network.unchecked,
+  ];
+  const counts = {
+    nodes: input.nodes.length,
+    peers: input.peers.length,
+    agents: [...agents.values()].filter(({ status }) => status.ok).length,
+    paths: paths.all.length,
+  };
+  const findings = [...access, ...clocks, ...ofAgents, ...settings, ...problems, ...network.findings];
+  return buildReport(findings, unchecked, counts, ignoredCodes);
+}
+
+/** @param explained nodes that already have an error, which is likely to break their paths too */
+function networkFindings(
+  { input, agents }: MeshEvidence,
+  plan: Plan,
+  paths: Paths,
+  explained: ReadonlySet<string>,
+) {
+  const context = { mode: plan.mode, topologyLabel: input.options.topologyLabel };
+  const nodes = new Map(input.nodes.map((node) => [node.metadata.name, nodeFacts(node, context).facts]));
+  const isUnexplained = ({ from, node, via = "" }: Path) =>
+    ![from, node, via].some((name) => explained.has(name));
+  const tunnels = tunnelFindings(
+    failedTunnels(agents, paths).filter((ends) => !ends.some(({ node }) => explained.has(node))),
+    nodes,
+  );
+  // A leader that reaches no other leader reaches no Peer either.
+  const cutOff = new Set([...explained, ...nodesWithError(tunnels)]);
+  const endpoints = plan.topology.peers.flatMap(({ name, facts: { endpoint } }) =>
+    endpoint === undefined ? [] : [[name, formatEndpoint(endpoint)] as const],
+  );
+  const location = locationFindings(agents, paths, isUnexplained);
+  const findings = [
+    ...tunnels,
+    ...keepaliveFindings(agents, nodes),
+    ...peerFindings(new Map([...agents].filter(([node]) => !cutOff.has(node))), new Map(endpoints)),
+    ...location.findings,
+    ...forwardingFindings(agents, paths, isUnexplained),
+    ...mtuFindings(paths),
+  ];
+  return { findings, unchecked: location.unchecked };
+}
+
+function aliveNodes({ nodes, liveness }: PlanInput): string[] {
+  const checkIns = nodes.map((node) => ({ name: node.metadata.name, lastSeen: lastSeenOf(node) }));
+  return checkIns.filter((checkIn) => liveness?.isAlive(checkIn, "receipt")).map(({ name }) => name);
+}
+
+function nodesWithError(findings: readonly Finding<string>[]): string[] {
+  return findings
+    .filter(({ severity }) => severity === "error")
+    .flatMap(({ objects }) => objects.filter(({ kind }) => kind === "Node" || kind === "Host"))
+    .map(({ name }) => name);
+}
+
+/** The nodes that answer no probe at all, each with the nodes that tried. */
+function unansweredProbes(paths: Paths): Map<string, string[]> {
+  const { unreachable, inconclusive } = failedHops(paths);
+  const answering = new Set(paths.all.filter(({ small }) => small.received > 0).map(({ node }) => node));
+  const failed = [...paths.down("tunnel"), ...unreachable, ...inconclusive].filter(
+    ({ node }) => !answering.has(node),
+  );
+  return new Map(
+    groupBy(failed, ({ node }) => node).map((group) => [group[0].node, group.map(({ from }) => from)]),
+  );
+}
+
+/** What agents that did answer could not check. */
+function uncheckedOnHosts({ agents }: MeshEvidence, paths: Paths): Unchecked[] {
+  return liveStatuses(agents).flatMap(([node, { forwarding, tunnels, tunnelsError }]) => {
+    const [probe] = agents.get(node)?.probes ?? [];
+    const probeError = probe?.ok
+      ? probe.value.unavailable
+      : (probe?.message ?? "the agent was not asked to probe");
+    // Agents with many tunnels probe a sample, and either end's probe covers a tunnel.
+    const isLeftOut = tunnels.some(
+      ({ owner }) =>
+        owner?.kind === "Node" &&
+        liveStatus(agents.get(owner.name)?.status) !== undefined &&
+        !paths.find("tunnel", node, owner.name) &&
+        !paths.find("tunnel", owner.name, node),
+    );
+    const sampled = isLeftOut ? "some tunnels were not probed, to limit the number of packets" : undefined;
+    const reasons = [
+      ["paths", tunnelsError ?? probeError ?? sampled],
+      ["forwarding", forwarding.error],
+    ] as const;
+    return reasons.flatMap(([check, reason]) =>
+      reason === undefined ? [] : [{ checks: [check], nodes: [node], reason }],
+    );
+  });
+}

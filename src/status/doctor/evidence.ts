@@ -1,0 +1,94 @@
+/** What `kgctl doctor` observed. Times are Unix milliseconds. */
+import type { PlanInput } from "../../mesh/index.ts";
+import type { AgentReply, NoAnswer } from "../cluster/index.ts";
+import type { AgentReport, LiveStatus } from "../live-status.ts";
+import type { ProbeReport } from "../probe-report.ts";
+import type { Check } from "./findings.ts";
+
+export interface Evidence {
+  /** On the local clock, which may be wrong. */
+  readonly localTime: number;
+  /** The API server's clock minus the local one. Undefined if the server did not state its time. */
+  readonly serverOffset: number | undefined;
+  /** The user's own and the webhook's. Those that renew themselves are left out. */
+  readonly credentials: readonly Credential[];
+  readonly failedRequests: readonly FailedRequest[];
+  /** The agents' permissions that a SubjectAccessReview denied. */
+  readonly deniedToAgents: readonly Permission[];
+  readonly members: readonly MemberCluster[];
+  readonly mesh: MeshEvidence | UnreadableMesh;
+}
+
+export interface MeshEvidence {
+  readonly input: PlanInput;
+  /** By node name, for every Node. */
+  readonly agents: ReadonlyMap<string, AgentEvidence>;
+  /** Set if the agents' pods could not be listed. */
+  readonly podsUnavailable?: NoAnswer | undefined;
+}
+
+/** Why the Nodes and Peers could not be listed. */
+export interface UnreadableMesh {
+  readonly failure: "crd-missing" | "forbidden" | "unauthorized" | "unreachable";
+  readonly message: string;
+}
+
+export interface AgentEvidence {
+  /** Read before the first probe. */
+  readonly status: AgentReply<AgentReport>;
+  /** Only for an agent that has no /status. */
+  readonly readiness?: AgentReply<readonly string[]> | undefined;
+  /** One for each round. A round is repeated if a path failed. */
+  readonly probes: readonly AgentReply<ProbeReport>[];
+  /** Read after the last probe, and only at the ends of a failed tunnel. */
+  readonly laterStatus?: AgentReply<AgentReport> | undefined;
+}
+
+export interface Credential {
+  readonly holder: "user" | "webhook";
+  /** The kubeconfig, or the ValidatingWebhookConfiguration. */
+  readonly name: string;
+  readonly issuedAt?: number | undefined;
+  readonly expiresAt: number;
+}
+
+/** A request of kgctl itself, without which a check cannot run. */
+export interface FailedRequest {
+  readonly check: Check;
+  /** What could not be checked, as a noun phrase. */
+  readonly subject: string;
+  readonly message: string;
+  /** Set if the request was denied, for example `list clustermeshes.kilo.squat.ai`. */
+  readonly missingPermission?: string | undefined;
+}
+
+export interface Permission {
+  /** `namespace/name`. */
+  readonly serviceAccount: string;
+  readonly verb: string;
+  /** As in RBAC, for example `peers/status`. */
+  readonly resource: string;
+  readonly namespace?: string | undefined;
+}
+
+/** One cluster in the status of a ClusterMesh. */
+export interface MemberCluster {
+  /** `namespace/name`. */
+  readonly clusterMesh: string;
+  readonly name: string;
+  /** Its problems, and its `Ready` condition if that is false. */
+  readonly problems: readonly { readonly reason: string; readonly message: string }[];
+  readonly notReady?: { readonly reason: string; readonly message: string } | undefined;
+}
+
+export function liveStatus(reply: AgentReply<AgentReport> | undefined): LiveStatus | undefined {
+  return reply?.ok ? reply.value.live : undefined;
+}
+
+/** The node names and live statuses of the agents that reported one. */
+export function liveStatuses(agents: MeshEvidence["agents"]): (readonly [string, LiveStatus])[] {
+  return [...agents].flatMap(([node, { status }]) => {
+    const live = liveStatus(status);
+    return live === undefined ? [] : [[node, live] as const];
+  });
+}

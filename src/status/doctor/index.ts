@@ -1,0 +1,7 @@
+/** The diagnosis behind `kgctl doctor`: turns evidence from a cluster and its agents into findings. Pure. */
+export { diagnose } from "./diagnose.ts";
+export * from "./evidence.ts";
+export * from "./findings.ts";
+export { bestResults, isBlackHole, isDown, Paths } from "./paths.ts";
+export { PROBLEM_FIXES } from "./problem-fixes.ts";
+export { failedTunnels, isUndecided } from "./tunnels.ts";

@@ -1,0 +1,84 @@
+/** The severity and the fix for each of the planner's problem reasons. */
+import type { ProblemReason } from "../../mesh/index.ts";
+import type { Severity } from "./findings.ts";
+
+export interface Advice {
+  readonly severity: Severity;
+  readonly fix: string;
+}
+
+const error = (fix: string): Advice => ({ severity: "error", fix });
+const warning = (fix: string): Advice => ({ severity: "warning", fix });
+
+/** A problem is an error if it takes a node or Peer out of the mesh, or misroutes traffic. */
+export const PROBLEM_FIXES: Readonly<Record<ProblemReason, Advice>> = {
+  "address-ignored": warning("Use an address that other hosts can reach, or remove the annotation."),
+  "annotation-invalid": warning("Correct or remove the annotation named in the message."),
+  "clock-ahead": warning("Synchronize that host's clock with NTP."),
+  "clock-behind": warning("Synchronize that host's clock with NTP."),
+  "default-route-refused": warning("List the specific networks instead."),
+  "duplicate-key": error(
+    "Give one of them a new key. On a node, stop the agent, delete `/var/lib/kilo/key` and start the agent again.",
+  ),
+  "duplicate-prefix": error(
+    "Remove the prefix from one of them. If two Nodes have the same pod CIDR, delete the obsolete Node.",
+  ),
+  "endpoint-hidden": warning(
+    "Nothing, if the node's location has a leader with a public address. Otherwise set `force-endpoint`.",
+  ),
+  "endpoint-shared": warning(
+    "For nodes behind the same router, forward a separate port to each and set `force-endpoint`, or set `persistent-keepalive` so that they initiate the handshakes.",
+  ),
+  "gateway-is-own": error(
+    "Give each node a unique internal IP outside `--subnet`, with `force-internal-ip`.",
+  ),
+  "granularity-differs": error("Start all agents with the same `--mesh-granularity`."),
+  "granularity-left-out": error("Start that node's agent with the same `--mesh-granularity` as the others."),
+  "host-bits-masked": warning(
+    "Nothing is required. Write the prefix without host bits to clear the warning.",
+  ),
+  "host-left-out": error("Fix the problem of this host's Node that the message names."),
+  "host-unknown": error("Set `--hostname` to the name of this host's Node."),
+  "internal-ip-unassigned": warning("Correct `force-internal-ip`, or assign the address to an interface."),
+  "leader-false-counts": warning("Remove the annotation instead of setting it to `false`."),
+  "location-ip-left-out": warning("Remove the overlapping prefix from `allowed-location-ips`."),
+  "location-ip-over-underlay": warning(
+    "Use smaller prefixes in `allowed-location-ips` that exclude the address in the message.",
+  ),
+  "name-unresolved": warning(
+    "Check the name, and DNS on the host that reports it. The agent retries the lookup.",
+  ),
+  "node-stale": error(
+    "Check that the agent runs on that node and reaches the API server. If the machine is gone, delete the Node.",
+  ),
+  "node-without-endpoint": error(
+    'Set `force-endpoint`, or give the Node an InternalIP. For a node that only initiates handshakes, set `force-endpoint: "-"`.',
+  ),
+  "node-without-key": error(
+    "Start the agent on that node. If it is running, its log shows why it cannot write the annotation.",
+  ),
+  "node-without-pod-cidr": error(
+    "Start kube-controller-manager with `--allocate-node-cidrs`, or set `spec.podCIDR`.",
+  ),
+  "option-refused": warning("Remove the option, or replace the remaining Kilo agents."),
+  "peer-invalid": warning("Correct the field named in the message."),
+  "peer-not-accepted": warning(
+    "If the prefix is legitimate, add it to that cluster's entry in the `clustermesh-accept` ConfigMap. Otherwise contact the administrator of the ClusterMesh.",
+  ),
+  "peer-over-underlay": warning(
+    "Use smaller prefixes in `allowedIPs` that exclude the address in the message.",
+  ),
+  "peer-overlaps-mesh": warning(
+    "Unless the overlap is intended, choose allowed IPs outside the pod CIDRs, the subnet and the node addresses.",
+  ),
+  "peer-too-large": error("Use fewer, larger prefixes. The limit is 10,000 per Peer."),
+  "peer-without-allowed-ips": error("Add at least one prefix to `spec.allowedIPs`."),
+  "peer-without-key": error("Set `spec.publicKey` to the output of `wg pubkey`."),
+  "pod-cidr-invalid": error(
+    "`spec.podCIDRs` cannot be changed, so delete the Node and register it again with a valid prefix.",
+  ),
+  "route-to-endpoint": error("Remove the endpoint's address from the prefixes that its tunnel carries."),
+  "self-gateway": error("Give each node in the location a unique internal IP, with `force-internal-ip`."),
+  "subnet-exhausted": error("Start all agents with a larger `--subnet`."),
+  "subnet-overlaps": error("Start all agents with a `--subnet` that nothing else uses."),
+};

@@ -1,0 +1,208 @@
+/**
+ * Explains WireGuard tunnels that do not answer. A probe shows only that the round trip fails. The direction
+ * comes from both ends' byte counters, which include handshake messages: packets are lost on the way from A to
+ * B if A sent some during the probes and B received none.
+ */
+import { isPublic } from "../../ip/index.ts";
+import { ANNOTATIONS, type NodeFacts } from "../../mesh/index.ts";
+import { isSessionAlive, parseEndpoint } from "../../wireguard/index.ts";
+import type { LiveStatus, TunnelStatus } from "../live-status.ts";
+import { liveStatus, liveStatuses, type MeshEvidence } from "./evidence.ts";
+import { type Finding, groupBy, listOf, nodeObjects, uniqueSorted } from "./findings.ts";
+import { type Attribution, attribute, type Paths, type Suspect } from "./paths.ts";
+
+/** What one end saw during the probes. All but `node` are undefined if its agent did not say. */
+interface End {
+  readonly node: string;
+  /** Its WireGuard peer for the other end. */
+  readonly tunnel: TunnelStatus | undefined;
+  readonly sent: boolean | undefined;
+  readonly received: boolean | undefined;
+}
+
+export type FailedTunnel = readonly [End, End];
+
+export function failedTunnels(agents: MeshEvidence["agents"], paths: Paths): FailedTunnel[] {
+  const indexes = new Map<LiveStatus, ReadonlyMap<string | undefined, TunnelStatus>>();
+  const tunnelTo = (live: LiveStatus | undefined, node: string) => {
+    if (live === undefined) return undefined;
+    const index = indexes.get(live) ?? new Map(live.tunnels.map((each) => [nodeOf(each), each]));
+    indexes.set(live, index);
+    return index.get(node);
+  };
+  const end = (node: string, other: string): End => {
+    const before = tunnelTo(liveStatus(agents.get(node)?.status), other);
+    const after = tunnelTo(liveStatus(agents.get(node)?.laterStatus), other);
+    // A counter restarts at 0 when the agent recreates the peer to retry a handshake.
+    const grew = (counter: "sentBytes" | "receivedBytes") =>
+      before && after && after[counter] !== before[counter] && after[counter] > 0;
+    return { node, tunnel: after ?? before, sent: grew("sentBytes"), received: grew("receivedBytes") };
+  };
+  const pairs = groupBy(paths.down("tunnel"), ({ from, node }) => uniqueSorted([from, node]).join(" "));
+  return pairs.map(([{ from, node }]) => [end(node, from), end(from, node)]);
+}
+
+function nodeOf({ owner }: TunnelStatus): string | undefined {
+  return owner?.kind === "Node" ? owner.name : undefined;
+}
+
+/**
+ * Whether more probes could change the diagnosis. An end sends at most one handshake every 5 s, so it may not
+ * have tried yet. If both ends received packets, their handshakes may have crossed and cancelled each other.
+ */
+export function isUndecided(ends: FailedTunnel): boolean {
+  const hasNotTried = ({ sent, tunnel }: End) => sent === false && tunnel?.inboundOnly === false;
+  return (
+    ends.some(hasNotTried) ||
+    (ends.some(({ received }) => received) && !ends.some(({ received }) => received === false))
+  );
+}
+
+/** Relative to the suspect. With `nat`, neither end can be reached. With `none`, no packets are lost. */
+type Loss = "inbound" | "outbound" | "both" | "nat" | "none";
+
+export function tunnelFindings(
+  failed: readonly FailedTunnel[],
+  nodes: ReadonlyMap<string, NodeFacts>,
+): Finding[] {
+  /** Whether a handshake from `other` could arrive at `end` if nothing blocked it. */
+  const isReachable = (end: End, other: End) =>
+    other.tunnel?.inboundOnly !== true && !isBehindNat(nodes.get(end.node));
+  const suspects = ([a, b]: FailedTunnel): Suspect<Loss>[] => {
+    const both = (role: Loss) => [a, b].map(({ node }) => ({ node, role }));
+    const lost = (from: End, to: End): Suspect<Loss>[] => [
+      { node: to.node, role: "inbound" },
+      { node: from.node, role: "outbound" },
+    ];
+    if (a.received && b.received === false) return lost(a, b);
+    if (b.received && a.received === false) return lost(b, a);
+    if (a.received || b.received || a.tunnel === undefined || b.tunnel === undefined) return both("none");
+    if (isReachable(a, b) && isReachable(b, a)) return both("both");
+    // Only the end behind NAT can start a handshake, so nothing is known about the other direction.
+    if (isReachable(a, b)) return [...lost(b, a), ...both("both")];
+    return isReachable(b, a) ? [...lost(a, b), ...both("both")] : both("nat");
+  };
+  return attribute(failed, suspects).map(tunnelFinding);
+}
+
+function isBehindNat(node: NodeFacts | undefined): boolean {
+  return (
+    node !== undefined &&
+    (node.declaresNoEndpoint || (node.persistentKeepalive > 0 && hasPrivateEndpoint(node)))
+  );
+}
+
+function hasPrivateEndpoint({ endpoints: [endpoint] }: NodeFacts): boolean {
+  return endpoint?.kind === "address" && !isPublic(endpoint.address);
+}
+
+function tunnelFinding({ node, role, failures }: Attribution<FailedTunnel, Loss>): Finding {
+  const ends = failures.map(([a, b]) => (a.node === node ? { own: a, other: b } : { own: b, other: a }));
+  const names = uniqueSorted(ends.map(({ other }) => other.node));
+  const others = listOf(names);
+  const addressesOf = (end: "own" | "other") => ends.flatMap((each) => each[end].tunnel?.endpoint ?? []);
+  const [ownAddress, otherAddress] = [udpTarget(addressesOf("other")), udpTarget(addressesOf("own"))];
+  const finding = (cause: string, fix: string): Finding => ({
+    code: role === "none" ? "tunnel-no-reply" : "no-handshake",
+    severity: "error",
+    objects: nodeObjects(node),
+    cause,
+    fix,
+    details: { ...(role === "none" ? {} : { direction: role === "nat" ? "both" : role }), nodes: names },
+  });
+  const arrives = (end: "own" | "other") =>
+    ends.every((each) => each[end].received) ? ", although the other direction works" : "";
+  const places = "in host firewalls, security groups and routers";
+  switch (role) {
+    case "inbound":
+      return finding(
+        `no handshake can complete: WireGuard packets from ${others} do not reach ${node}${arrives("other")}`,
+        `Allow inbound ${ownAddress} (${node}), ${places}.`,
+      );
+    case "outbound":
+      return finding(
+        `no handshake can complete: WireGuard packets from ${node} do not reach ${others}${arrives("own")}`,
+        `Allow outbound ${otherAddress} from ${node}, ${places}.`,
+      );
+    case "both":
+      return finding(
+        `no handshake can complete: WireGuard packets between ${node} and ${others} are lost in both directions`,
+        `Allow inbound ${ownAddress} (${node}) and outbound ${otherAddress}, ${places}. If an address is wrong, set the node's ${ANNOTATIONS.forceEndpoint} annotation.`,
+      );
+    case "nat":
+      return finding(
+        `no handshake can complete between ${node} and ${others}: both ends are behind NAT`,
+        `Forward a UDP port of the router to WireGuard's port on ${node}, and put the router's address and port in its ${ANNOTATIONS.forceEndpoint} annotation.`,
+      );
+    case "none":
+      return finding(
+        `the tunnel between ${node} and ${others} does not answer pings, but no loss of WireGuard packets was seen`,
+        "Allow ICMP and pod traffic on the WireGuard interface in the hosts' firewalls, and check that no other route covers the tunnel subnet. After a leader change, run this check again.",
+      );
+  }
+}
+
+/** `UDP port 51820 to 203.0.113.1 and 203.0.113.2`. */
+function udpTarget(texts: readonly string[]): string {
+  const endpoints = texts.flatMap((text) => parseEndpoint(text) ?? []);
+  const addresses = endpoints.map((each) => (each.kind === "name" ? each.name : each.address.text));
+  if (addresses.length === 0) return "UDP to WireGuard's port";
+  return `UDP port ${listOf(endpoints.map(({ port }) => String(port)))} to ${listOf(addresses)}`;
+}
+
+/** Such a tunnel answers while it is in use, and fails once the router has forgotten the idle flow. */
+export function keepaliveFindings(
+  agents: MeshEvidence["agents"],
+  nodes: ReadonlyMap<string, NodeFacts>,
+): Finding[] {
+  const hidden = [...agents.values()].flatMap(({ status, laterStatus }) =>
+    (liveStatus(laterStatus ?? status)?.tunnels ?? []).flatMap((tunnel) => {
+      const node = nodes.get(nodeOf(tunnel) ?? "");
+      if (node === undefined || node.persistentKeepalive > 0 || tunnel.persistentKeepalive > 0) return [];
+      const seen = parseEndpoint(tunnel.endpoint ?? "");
+      return hasPrivateEndpoint(node) && seen?.kind === "address" && isPublic(seen.address)
+        ? [node.name]
+        : [];
+    }),
+  );
+  if (hidden.length === 0) return [];
+  const cause =
+    "the node is behind NAT and sends no keepalives, so other locations cannot reach it once it is idle";
+  const fix = `Run \`kubectl annotate node NAME ${ANNOTATIONS.persistentKeepalive}=10\`.`;
+  return [{ code: "keepalive-missing", severity: "warning", objects: nodeObjects(...hidden), cause, fix }];
+}
+
+/**
+ * Peers are not probed. One that has a fixed endpoint should have answered the agent's first handshake, and
+ * should answer keepalives. One without, such as a laptop, may be offline.
+ * @param endpoints by Peer name, for those that have one
+ */
+export function peerFindings(
+  agents: MeshEvidence["agents"],
+  endpoints: ReadonlyMap<string, string>,
+): Finding[] {
+  const silent = liveStatuses(agents).flatMap(([node, { tunnels, now }]) =>
+    tunnels.flatMap(({ owner, latestHandshake, persistentKeepalive, sentBytes, receivedBytes }) => {
+      const endpoint = owner?.kind === "Peer" ? endpoints.get(owner.name) : undefined;
+      if (owner === undefined || endpoint === undefined || sentBytes === 0) return [];
+      const isExpected = latestHandshake === 0 || persistentKeepalive > 0;
+      if (!isExpected || isSessionAlive(latestHandshake, now / 1_000)) return [];
+      return [{ peer: owner.name, endpoint, node, isHeard: latestHandshake === 0 && receivedBytes > 0 }];
+    }),
+  );
+  return groupBy(silent, ({ peer }) => peer).map((group) => {
+    const [{ peer, endpoint }] = group;
+    const names = group.map(({ node }) => node);
+    const cause = group.every(({ isHeard }) => isHeard)
+      ? `the Peer's packets reach ${listOf(names)}, but the replies are lost or its preshared key differs`
+      : `the Peer does not answer the handshakes of ${listOf(names)}`;
+    return {
+      code: "peer-no-handshake",
+      severity: "warning",
+      objects: [{ kind: "Peer", name: peer }],
+      cause,
+      fix: `Check that the Peer is running with the current \`kgctl showconf peer ${peer}\`, and allow inbound ${udpTarget([endpoint])}. If it is not always online, remove its \`spec.endpoint\`.`,
+      details: { nodes: uniqueSorted(names) },
+    };
+  });
+}

@@ -1,0 +1,141 @@
+/** Checks of what carries packets besides WireGuard: a location's network, IPIP, forwarding and the MTU. */
+import { liveStatus, liveStatuses, type MeshEvidence } from "./evidence.ts";
+import { type Finding, groupBy, listOf, nodeObjects, type Unchecked, uniqueSorted } from "./findings.ts";
+import { attributeToEnds, isBlackHole, isDown, type Path, type Paths } from "./paths.ts";
+
+type Agents = MeshEvidence["agents"];
+
+/** Whether a failed path is not already explained by a finding about one of its nodes. */
+export type IsUnexplained = (path: Path) => boolean;
+
+/** Sorts the failed hops inside locations. A firewall may drop plain pings and still pass the mesh's traffic. */
+export function failedHops(paths: Paths) {
+  const isDirectOk = ({ from, node }: Path) =>
+    paths.works("direct", from, node) || paths.works("direct", node, from);
+  const ipip = paths.down("ipip");
+  const forwarded = paths.all.filter(({ path }) => path === "forwarded");
+  const hopOf = (a: string, b = "") => uniqueSorted([a, b]).join(" ");
+  const carrying = new Set([
+    ...forwarded.filter((path) => !isDown(path)).map(({ from, via }) => hopOf(from, via)),
+    ...paths.all.filter(({ path }) => path === "ipip").map(({ from, node }) => hopOf(from, node)),
+  ]);
+  const failing = new Set(
+    forwarded
+      .filter((path) => isDown(path) && paths.works("tunnel", path.via ?? "", path.node))
+      .map(({ from, via }) => hopOf(from, via)),
+  );
+  const direct = paths.down("direct").filter(({ from, node }) => !carrying.has(hopOf(from, node)));
+  const isCertain = ({ from, node, small }: Path) =>
+    failing.has(hopOf(from, node)) || small.error?.code === "EHOSTUNREACH";
+  return {
+    ipipBlocked: ipip.filter(isDirectOk),
+    unreachable: [...ipip.filter((path) => !isDirectOk(path)), ...direct.filter(isCertain)],
+    inconclusive: direct.filter((path) => !isCertain(path)),
+  };
+}
+
+export function locationFindings(agents: Agents, paths: Paths, isUnexplained: IsUnexplained) {
+  const { ipipBlocked, unreachable, inconclusive } = failedHops(paths);
+  const withoutIpip = (node: string) =>
+    liveStatus(agents.get(node)?.status)?.settings.encapsulate === "never";
+  const ipip = attributeToEnds(ipipBlocked.filter(isUnexplained)).map(
+    ({ node, others }): Finding => ({
+      code: "ipip-blocked",
+      severity: "error",
+      objects: nodeObjects(node),
+      cause: `IPIP packets between ${node} and ${listOf(others)} are lost, although plain pings pass`,
+      fix: [node, ...others].some(withoutIpip)
+        ? "Start all agents of the location with the same `--encapsulate`."
+        : "Allow IP protocol 4 between the nodes. If the network cannot carry it, set `mesh.granularity=full`, or `mesh.encapsulate=never` on one layer-2 network.",
+      details: { nodes: uniqueSorted(others) },
+    }),
+  );
+  const neighbours = attributeToEnds(unreachable.filter(isUnexplained)).map(
+    ({ node, others }): Finding => ({
+      code: "neighbour-unreachable",
+      severity: "error",
+      objects: nodeObjects(node),
+      cause: `${node} and ${listOf(others)} are in one location, but cannot reach each other at their internal IPs`,
+      fix: "Allow all traffic between the nodes' internal IPs, including IP protocol 4 if IPIP is in use. If they share no network, give them different locations.",
+      details: { nodes: uniqueSorted(others) },
+    }),
+  );
+  const unchecked = inconclusive.filter(isUnexplained).map(
+    ({ node }): Unchecked => ({
+      checks: ["paths"],
+      nodes: [node],
+      reason: "the node does not answer pings from its location, which a firewall may filter",
+    }),
+  );
+  return { findings: [...ipip, ...neighbours], unchecked };
+}
+
+/** Uses the agents' analysis of their firewalls, and probes that fail only when a leader has to forward them. */
+export function forwardingFindings(agents: Agents, paths: Paths, isUnexplained: IsUnexplained): Finding[] {
+  const reported = liveStatuses(agents).flatMap(([node, { forwarding, settings }]): Finding[] => {
+    const error = { severity: "error", objects: nodeObjects(node) } as const;
+    if (forwarding.enabled === false) {
+      const fix =
+        "Run `sysctl -w net.ipv4.ip_forward=1` on the node, and remove what sets it to 0 from /etc/sysctl.d.";
+      return [{ ...error, code: "forwarding-disabled", cause: "the host does not forward packets", fix }];
+    }
+    if (forwarding.foreignDrops.length === 0) return [];
+    const cause = `another firewall drops forwarded packets: ${forwarding.foreignDrops.join("; ")}`;
+    const link = settings.interface;
+    const fix = `In that firewall, accept forwarded packets from and to the pod network and ${link}. With iptables: \`iptables -I FORWARD -i ${link} -j ACCEPT\`, and the same with \`-o ${link}\`, \`-s POD-NETWORK\` and \`-d POD-NETWORK\`.`;
+    return [{ ...error, code: "forwarding-dropped", cause, fix }];
+  });
+  const known = new Set(reported.flatMap(({ objects }) => objects.map(({ name }) => name)));
+  const lost = paths.down("forwarded").filter((path) => {
+    const { from, via = "", node } = path;
+    const hop = paths.find("ipip", from, via) === undefined ? "direct" : "ipip";
+    return (
+      isUnexplained(path) &&
+      !known.has(via) &&
+      paths.works(hop, from, via) &&
+      paths.works("tunnel", via, node)
+    );
+  });
+  const probed = groupBy(lost, ({ via = "" }) => via).map((group): Finding => {
+    const [{ via = "" }] = group;
+    const followers = group.map(({ from }) => from);
+    return {
+      code: "forwarding-dropped",
+      severity: "error",
+      objects: nodeObjects(via),
+      cause: `packets from ${listOf(followers)} to ${listOf(group.map(({ node }) => node))} are lost when ${via} has to forward them, although both hops work`,
+      fix: `Accept forwarded packets in the firewall of ${via}. If the network drops packets with other addresses than the nodes' own, as cloud networks do, turn that check off or set \`mesh.encapsulate=always\`.`,
+      details: { nodes: uniqueSorted(followers) },
+    };
+  });
+  return [...reported, ...probed];
+}
+
+/** The lowest value of the agent's `--mtu`, which is the minimum for IPv6 (RFC 8200, section 5). */
+const MIN_MTU = 1280;
+
+/** There is one setting for the whole mesh, so all paths give one finding, with the smallest MTU. */
+export function mtuFindings(paths: Paths): Finding[] {
+  const holes = paths.all.filter(isBlackHole);
+  const measured = ({ pathMtu, small }: Path) => pathMtu ?? small.size;
+  const [worst] = holes.toSorted((a, b) => measured(a) - measured(b));
+  if (worst === undefined) return [];
+  // A forwarded probe also crosses a tunnel and a local hop, which show better where the limit is.
+  const hops = holes.filter(({ path }) => path !== "forwarded");
+  const suspects = attributeToEnds(hops.length > 0 ? hops : holes);
+  const [pathMtu, mtu = 0] = [measured(worst), worst.full?.size];
+  const where = listOf(suspects.map(({ node, others }) => `between ${node} and ${listOf(others)}`));
+  return [
+    {
+      code: "path-mtu",
+      severity: "error",
+      objects: nodeObjects(...suspects.map(({ node }) => node)),
+      cause: `packets of ${mtu} bytes are lost without an ICMP error ${where}; the largest that pass have ${pathMtu} bytes`,
+      fix:
+        pathMtu >= MIN_MTU
+          ? `Set \`mesh.mtu=${pathMtu}\` (the agent's \`--mtu\`), and then recreate the pods, which keep their MTU.`
+          : `Raise the MTU of that network, or allow fragments and ICMP "fragmentation needed" on it. \`mesh.mtu\` cannot be lower than ${MIN_MTU}.`,
+      details: { pathMtu, mtu },
+    },
+  ];
+}
