@@ -1,6 +1,10 @@
-/** Simulates kernel routing and WireGuard, forwarding packets hop by hop according to each host's plan. */
-import { type Address, containsAddress, networkOf, type Prefix } from "../../../src/ip/index.ts";
+/**
+ * Forwards packets hop by hop according to each host's plan. Unlike `src/mesh/trace`, which has only the
+ * objects, it knows the real sites and links, so it notices when a plan relies on a wrong annotation.
+ */
+import { type Address, networkOf, type Prefix } from "../../../src/ip/index.ts";
 import type { HostState, LinkRole, Plan, Route } from "../../../src/mesh/index.ts";
+import { dropsForwarded, peerFor, selectRoute } from "../../../src/mesh/trace/forwarding.ts";
 import type { PublicKey } from "../../../src/wireguard/index.ts";
 import {
   type Cluster,
@@ -30,7 +34,7 @@ type Input = LinkRole | "pod" | "none";
 
 /** A planned route, or one that the kernel or the CNI provides. */
 interface FibEntry {
-  readonly prefix: Prefix;
+  readonly destination: Prefix;
   readonly metric: number;
   readonly to: "route" | "pods" | "lan" | "mesh" | "overlay" | "uplink";
   readonly route?: Route | undefined;
@@ -102,8 +106,11 @@ class Packet {
     const entry = this.#lookUp(host, this.#source, destination, input);
     if (entry.to === "pods") return this.#finish("delivered", "to a pod");
     if (entry.route?.kind === "unreachable")
-      return this.#finish("blocked", `unreachable ${entry.prefix.text}`);
-    if (input !== "none" && this.#isGuarded(host, linkOf(entry, host)))
+      return this.#finish("blocked", `unreachable ${entry.destination.text}`);
+    if (
+      input !== "none" &&
+      dropsForwarded(this.#plane.state(host).firewall, destination, linkOf(entry, host))
+    )
       return this.#finish("blocked", "the firewall");
     if (entry.to === "uplink") return this.#viaDefaultRoute(host, destination);
     if (entry.to === "overlay" && entry.host !== undefined) return { host: entry.host, input: "tunnel" };
@@ -121,13 +128,13 @@ class Packet {
    * the source against its allowed IPs.
    */
   #throughTunnel(host: SimulatedHost): Trace | { host: SimulatedHost; input: Input } {
-    const peer = peerFor(this.#plane.state(host), this.#destination);
+    const peer = keyFor(this.#plane.state(host), this.#destination);
     if (peer === undefined) return this.#finish("blocked", "no peer has a matching allowed IP");
     const far = this.#cluster.hosts.find(({ publicKey }) => publicKey === peer);
     if (far === undefined) return this.#finish("peer", "an external Peer's tunnel");
     if (!this.#canInitiate(host, far) && !this.#canInitiate(far, host))
       return this.#finish("lost", "no endpoint reaches it");
-    if (peerFor(this.#plane.state(far), this.#source) !== host.publicKey) {
+    if (keyFor(this.#plane.state(far), this.#source) !== host.publicKey) {
       return this.#finish("blocked", `${far.name} does not allow this source from that peer`);
     }
     return { host: far, input: "mesh" };
@@ -189,42 +196,31 @@ class Packet {
   }
 
   #lookUp(host: SimulatedHost, source: Address, destination: Address, input: Input): FibEntry {
-    const { rules, routes } = this.#plane.state(host);
-    const inOrder = [...rules].sort((a, b) => a.priority - b.priority);
-    for (const { from, to, inputLink, table } of inOrder) {
-      const matches =
-        (from === undefined || containsAddress(from, source)) &&
-        (to === undefined || containsAddress(to, destination)) &&
-        (inputLink === undefined || inputLink === input);
-      const entry = matches ? longest(entriesOf(routes, table), destination) : undefined;
-      if (entry !== undefined) return entry;
-    }
-    return (
-      longest([...this.#baseRoutes(host), ...entriesOf(routes, 254)], destination) ?? uplinkOf(destination)
-    );
+    const inputLink = input === "pod" || input === "none" ? undefined : input;
+    const found = selectRoute(this.#plane.state(host), this.#baseRoutes(host), {
+      source,
+      destination,
+      inputLink,
+    });
+    if (found === undefined) return uplinkOf(destination);
+    return "to" in found
+      ? found
+      : { destination: found.destination, metric: found.metric, to: "route", route: found };
   }
 
   /** The routes that kg does not add: local pods, the LAN, the WireGuard subnet and the CNI's overlay. */
   #baseRoutes(host: SimulatedHost): FibEntry[] {
     const { options, hosts } = this.#cluster;
     const plan = this.#plane.plans.get(host.name);
-    const entries: FibEntry[] = [{ prefix: host.podCIDR, metric: 0, to: "pods" }];
+    const entries: FibEntry[] = [{ destination: host.podCIDR, metric: 0, to: "pods" }];
     if (host.internalIP !== undefined)
-      entries.push({ prefix: networkOf(host.internalIP), metric: 0, to: "lan" });
+      entries.push({ destination: networkOf(host.internalIP), metric: 0, to: "lan" });
     const [meshAddress] = plan?.state.mesh?.addresses ?? [];
-    if (meshAddress !== undefined) entries.push({ prefix: networkOf(meshAddress), metric: 0, to: "mesh" });
+    if (meshAddress !== undefined)
+      entries.push({ destination: networkOf(meshAddress), metric: 0, to: "mesh" });
     if (options.local) return entries;
     const others = hosts.filter((other) => other.site === host.site && other !== host);
     return [...entries, ...others.map((other) => carriedByCni(host, other))];
-  }
-
-  #isGuarded(host: SimulatedHost, link: LinkRole | undefined): boolean {
-    const { firewall } = this.#plane.state(host);
-    if (firewall?.remoteInternalLink === undefined) return false;
-    const { remote_internal, absent_internal } = firewall.sets;
-    const blocked =
-      link === firewall.remoteInternalLink ? absent_internal : [...remote_internal, ...absent_internal];
-    return blocked.some((prefix) => containsAddress(prefix, this.#destination));
   }
 
   #isOwn(host: SimulatedHost, { text }: Address): boolean {
@@ -241,23 +237,11 @@ class Packet {
 /** An overlay carries pod traffic within a site. The mesh takes precedence if a host has no internal IP. */
 function carriedByCni(host: SimulatedHost, other: SimulatedHost): FibEntry {
   const isSecond = host.internalIP === undefined || other.internalIP === undefined;
-  return { prefix: other.podCIDR, metric: isSecond ? 1 : 0, to: "overlay", host: other };
-}
-
-function entriesOf(routes: readonly Route[], table: number): FibEntry[] {
-  const inTable = routes.filter((route) => route.table === table);
-  return inTable.map((route) => ({ prefix: route.destination, metric: route.metric, to: "route", route }));
-}
-
-/** Picks the longest prefix, then the lowest metric, then the earliest route. */
-function longest(entries: readonly FibEntry[], destination: Address): FibEntry | undefined {
-  const matching = entries.filter(({ prefix }) => containsAddress(prefix, destination));
-  const [best] = matching.sort((a, b) => b.prefix.length - a.prefix.length || a.metric - b.metric);
-  return best;
+  return { destination: other.podCIDR, metric: isSecond ? 1 : 0, to: "overlay", host: other };
 }
 
 function uplinkOf(destination: Address): FibEntry {
-  return { prefix: networkOf({ address: destination, length: 0, text: "" }), metric: 0, to: "uplink" };
+  return { destination: networkOf({ address: destination, length: 0, text: "" }), metric: 0, to: "uplink" };
 }
 
 /** As in most clouds, a host has one physical link, so its LAN is also its uplink. */
@@ -267,13 +251,6 @@ function linkOf({ to, route }: FibEntry, { internalIP }: SimulatedHost): LinkRol
   return to === "mesh" ? "mesh" : undefined;
 }
 
-function peerFor({ mesh }: HostState, address: Address): PublicKey | undefined {
-  let best: { length: number; key: PublicKey } | undefined;
-  for (const { publicKey, allowedIPs } of mesh?.device.peers ?? []) {
-    for (const prefix of allowedIPs) {
-      if (!containsAddress(prefix, address) || (best !== undefined && best.length >= prefix.length)) continue;
-      best = { length: prefix.length, key: publicKey };
-    }
-  }
-  return best?.key;
+function keyFor({ mesh }: HostState, address: Address): PublicKey | undefined {
+  return peerFor(mesh?.device.peers ?? [], address)?.publicKey;
 }

@@ -79,7 +79,8 @@ export class PeerExistsError extends InputError {
   }
 }
 
-const MAX_ATTEMPTS = 20;
+const MAX_MOVES = 20;
+const MAX_WAITS = 20;
 const WAIT_MS = 100;
 
 /** If this rejects, no Peer remains, or else the error says so. @throws InputError, KubeError */
@@ -103,7 +104,7 @@ export async function registerPeer(
   };
 
   try {
-    for (let attempt = 1; ; attempt += 1) {
+    for (let waits = 0, moves = 0; ; ) {
       const others = (await listPeers()).filter(({ metadata }) => metadata.name !== name);
       const prefixes = addresses.map(networkOf);
       const conflicts = others.filter((peer) => findOverlap(prefixes, peerNetworks(peer)) !== undefined);
@@ -111,15 +112,17 @@ export async function registerPeer(
         checkKeyIsUnused(request, others);
         return { object: await update(null, { allowedIPs: textsOf(addresses) }), addresses };
       }
-      // Given addresses cannot move. The first name waits and the others give up, so that one succeeds.
-      const waits = isExplicit(request) && conflicts.every((peer) => yieldsTo(peer, name));
-      if (waits && attempt < MAX_ATTEMPTS) {
+      // The first name waits for the others to move, so that one client always succeeds. The wait is
+      // limited, because they may have been killed.
+      if (waits < MAX_WAITS && conflicts.every((peer) => yieldsTo(peer, name))) {
+        waits += 1;
         await sleep(clock, WAIT_MS, signal);
         continue;
       }
-      // The choice is random and widens with each attempt, so that clients stop choosing the same address.
-      addresses = chooseAddresses(request, others, { among: Math.min(4 ** attempt, 256), random });
-      if (attempt === MAX_ATTEMPTS) throw refusal(name, "other clients keep taking the free addresses");
+      moves += 1;
+      if (moves > MAX_MOVES) throw refusal(name, "other clients keep taking the free addresses");
+      // The choice is random and widens with each move, so that clients stop choosing the same address.
+      addresses = chooseAddresses(request, others, { among: Math.min(4 ** moves, 256), random });
       await update(textsOf(addresses).join(","));
     }
   } catch (error) {
@@ -158,7 +161,7 @@ export function chooseAddresses(
     const taken = findOverlap([networkOf(address)], used);
     if (taken !== undefined) throw refusal(name, `${address.text} overlaps ${describe(taken)}`);
   }
-  if (isExplicit(request)) return addresses;
+  if (addresses.length > 0) return addresses;
 
   const free = freeAddresses(pool, used, among);
   const isPreferredFree = preferred !== undefined && findOverlap([hostPrefix(preferred)], used) === undefined;
@@ -212,7 +215,6 @@ function yieldsTo(peer: RawObject, name: string): boolean {
   return reservationOf(peer).length > 0 && peer.metadata.name > name;
 }
 
-const isExplicit = ({ addresses = [] }: PeerRequest) => addresses.length > 0;
 const keyOf = (peer: RawObject) => peerFacts(projectPeer(peer)).facts.publicKey;
 const textsOf = (addresses: readonly InterfaceAddress[]) => addresses.map(({ text }) => text);
 const describe = ({ prefix, use }: UsedNetwork) => `${prefix.text}, which is ${use}`;

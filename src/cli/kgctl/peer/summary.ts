@@ -9,10 +9,9 @@ import {
   peerFacts,
   planHost,
 } from "../../../mesh/index.ts";
+import { PEER_WARNINGS } from "../../../status/index.ts";
 import { formatEndpoint } from "../../../wireguard/index.ts";
 import { reservationOf } from "./addresses.ts";
-
-const PEER_WARNINGS = new Set(["host-bits-masked", "name-unresolved", "peer-overlaps-mesh"]);
 
 /** `kgctl peer list -o json` prints this type, so its field names are public. */
 export interface PeerSummary {

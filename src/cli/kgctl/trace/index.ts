@@ -1,8 +1,68 @@
+/** `kgctl trace`. */
+import { type Trace, TracedMesh, tracePath } from "../../../mesh/trace/index.ts";
 import { defineAction } from "../../framework/command.ts";
-import { UsageError } from "../../framework/errors.ts";
+import { EXIT } from "../../framework/errors.ts";
+import { choiceFlag, optionalFlag } from "../../framework/flag-types.ts";
+import { palette, withProgress } from "../../output/terminal.ts";
+import { withInstallation } from "../clients.ts";
+import { MESH_FLAGS, readMesh } from "../cluster.ts";
+import { type Cluster, refusal, resolveTerminal } from "./terminals.ts";
+import { traceText } from "./text.ts";
 
 export const trace = defineAction({
-  usage: "[FLAGS]",
-  flags: {},
-  run: () => Promise.reject(new UsageError("trace is not implemented yet")),
+  usage: "FROM TO [FLAGS]",
+  description:
+    "FROM and TO are [pod/]NAMESPACE/NAME, [node/]NAME, [peer/]NAME or an IP address. No packet is sent: the hops follow from the routes, firewall rules and allowed IPs that are planned for each host. Exit codes: 0 if there is a path in both directions; 3 if there is none; 1 for other errors; 2 for invalid arguments.",
+  flags: {
+    output: choiceFlag({
+      name: "output",
+      short: "o",
+      choices: ["text", "json"],
+      default: "text",
+      help: "Output format",
+    }),
+    via: optionalFlag({
+      name: "via",
+      value: "NODE",
+      help: "Leader through which a Peer routes all other traffic, as after peer add --all-traffic",
+    }),
+    ...MESH_FLAGS,
+  },
+  operands: [
+    { name: "FROM", complete: "nodes" },
+    { name: "TO", complete: "nodes" },
+  ],
+  async run(values, io, _given, [from = "", to = ""]) {
+    const result = await withInstallation(values, (client) =>
+      withProgress(io, "Reading the cluster", async () => {
+        const { input } = await readMesh(client, values);
+        return traceBetween(from, to, values.via, { client, input, mesh: new TracedMesh(input) });
+      }),
+    );
+    io.stdout(
+      values.output === "json" ? `${JSON.stringify(result, null, 2)}\n` : traceText(result, palette(io)),
+    );
+    return result.reachable ? EXIT.ok : EXIT.excluded;
+  },
 });
+
+async function traceBetween(
+  from: string,
+  to: string,
+  via: string | undefined,
+  cluster: Cluster,
+): Promise<Trace> {
+  const { mesh } = cluster;
+  const source = await resolveTerminal(from, cluster);
+  const target = await resolveTerminal(to, cluster);
+  if (source.kind === "host" && source.node === undefined)
+    throw refusal(
+      `${from} belongs to no pod CIDR, node, Peer or allowed-location-ip, so it cannot be the source`,
+    );
+  if (via !== undefined && source.kind !== "peer" && target.kind !== "peer")
+    throw refusal("--via applies only to a Peer");
+  if (via !== undefined && !mesh.isLeader(via)) throw refusal(`--via must name a leader, and ${via} is none`);
+  const result = tracePath(mesh, source, target, { via });
+  if (result === undefined) throw refusal(`${from} and ${to} have no addresses of the same IP family`);
+  return result;
+}

@@ -1,0 +1,164 @@
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+import {
+  address,
+  type InputSketch,
+  K1,
+  K3,
+  key,
+  laptopPeer,
+  node,
+  peer,
+  planInput,
+  prefix,
+  twoLocations,
+} from "../../../mesh/fixtures.test-kit.ts";
+import { planPeer } from "../../../mesh/index.ts";
+import { SecretKey } from "../../../wireguard/index.ts";
+import { type ClientOptions, clientConfig } from "./client-config.ts";
+import { qrCode } from "./output.ts";
+import { scanQrCode } from "./qr.test-kit.ts";
+
+const PRIVATE_KEY = key(200);
+const SERVICES = { routes: [prefix("10.96.0.0/12")] };
+
+function config(options: Partial<ClientOptions> = {}, sketch: InputSketch = {}) {
+  const plan = planPeer(
+    planInput("", { peers: [laptopPeer({ persistentKeepalive: 25 })], ...sketch }),
+    "lap",
+  );
+  return clientConfig(plan ?? assert.fail(), {
+    privateKey: SecretKey.parse(PRIVATE_KEY),
+    mtu: 1420,
+    ...options,
+  });
+}
+
+const allowedIPs = ({ text }: { text: string }) =>
+  [...text.matchAll(/^AllowedIPs = (.*)/gm)].map(([, list]) => list);
+
+describe("clientConfig", () => {
+  it("has the key, the resolver and a section for each leader, but none for other Peers", () => {
+    const dns = { servers: [address("10.96.0.10")], search: ["svc.cluster.local"] };
+    const peers = [
+      laptopPeer({ persistentKeepalive: 25 }),
+      peer("x", { publicKey: key(9), allowedIPs: ["10.6.0.0/24"] }),
+    ];
+    assert.equal(
+      config({ ...SERVICES, dns }, { peers }).text,
+      `[Interface]
+PrivateKey = ${PRIVATE_KEY}
+Address = 10.5.0.1/32
+DNS = 10.96.0.10, svc.cluster.local
+MTU = 1420
+
+# Node a1, leader of location:A
+[Peer]
+AllowedIPs = 10.0.1.1/32, 10.0.1.2/32, 10.4.0.1/32, 10.244.0.0/24, 10.244.1.0/24, 10.96.0.0/12
+Endpoint = 198.51.100.1:51820
+PersistentKeepalive = 25
+PublicKey = ${K1}
+
+# Node b1, leader of location:B
+[Peer]
+AllowedIPs = 10.0.2.1/32, 10.4.0.2/32, 10.244.2.0/24
+Endpoint = 203.0.113.1:51820
+PersistentKeepalive = 25
+PublicKey = ${K3}
+`,
+    );
+  });
+
+  it("keeps a location's name from adding lines, which wg-quick would run as root", () => {
+    const { text } = config(
+      {},
+      { nodes: twoLocations({ b1: { location: "B\n[Interface]\nPostUp = reboot" } }) },
+    );
+    assert.doesNotMatch(text, /^PostUp/m);
+  });
+
+  it("routes both families through the gateway for all traffic", () => {
+    const { text, gateway } = config({ allTraffic: true, via: "b1" });
+    assert.equal(gateway, "b1");
+    assert.match(text, /^Address = 10.5.0.1\/32, fd[\w:]+\/128$/m);
+    assert.deepEqual(
+      allowedIPs({ text }).map((list) => list?.endsWith(", 0.0.0.0/0, ::/0")),
+      [false, true],
+    );
+  });
+
+  it("leaves a Service range with the location that announces it", () => {
+    const nodes = twoLocations({ b1: { annotations: { "allowed-location-ips": "10.96.0.0/12" } } });
+    assert.deepEqual(
+      allowedIPs(config(SERVICES, { nodes })).map((list) => list?.includes("10.96.")),
+      [false, true],
+    );
+  });
+
+  it("prefers a gateway that is not behind NAT, and explains why a node cannot be one", () => {
+    assert.equal(config(SERVICES, { nodes: twoLocations({ a1: { keepalive: 10 } }) }).gateway, "b1");
+    assert.throws(() => config({ via: "a2" }), /not a leader; its location is led by a1/);
+    assert.throws(() => config({ via: "b11" }), /did you mean b1\?/);
+    assert.throws(() => config({}, { nodes: [] }), /no leader is ready/);
+  });
+
+  it("keeps an endpoint's DNS name", () => {
+    const nodes = twoLocations({ b1: { endpoint: "b.example:51820" } });
+    assert.match(
+      config({}, { nodes, resolve: () => [address("192.0.2.1")] }).text,
+      /^Endpoint = b.example:51820$/m,
+    );
+  });
+
+  it("merges adjacent prefixes, unless that would change which tunnel wins", () => {
+    assert.equal(
+      allowedIPs(config({ compact: true }))[0],
+      "10.0.1.1/32, 10.0.1.2/32, 10.4.0.1/32, 10.244.0.0/23",
+    );
+    const nodes = twoLocations({ b1: { podCIDR: "10.244.0.0/23" } });
+    assert.match(
+      String(allowedIPs(config({ compact: true }, { nodes }))[0]),
+      /10.244.0.0\/24, 10.244.1.0\/24$/,
+    );
+  });
+});
+
+describe("qrCode", () => {
+  const screen = { colour: true, columns: undefined };
+  const mesh = (size: number, locations: number) =>
+    Array.from({ length: size }, (_, i) => {
+      const location = Math.floor((i * locations) / size);
+      const addresses = { endpoint: `198.51.100.${i + 1}:51820`, internalIP: `10.0.0.${i + 1}/24` };
+      return node({
+        name: `n${i}`,
+        location: `l${location}`,
+        podCIDR: `10.244.${i}.0/24`,
+        key: key(i + 1),
+        ...addresses,
+      });
+    }).filter(({ metadata }) => metadata.name !== "n79");
+
+  it("can be scanned, with and without colour", async () => {
+    const { text } = config({ compact: true, allTraffic: true });
+    for (const colour of [true, false])
+      assert.equal(scanQrCode(await qrCode(text, { ...screen, colour })), text);
+  });
+
+  it("holds a large location only because prefixes are merged", async () => {
+    const nodes = mesh(190, 2);
+    await assert.rejects(qrCode(config({}, { nodes }).text, screen), /at most 2953 fit; use --file/);
+    const { text } = config({ compact: true }, { nodes });
+    assert.equal(scanQrCode(await qrCode(text, screen)), text);
+  });
+
+  it("holds as many bytes as it claims", async () => {
+    assert.ok((await qrCode("a".repeat(2953), screen)).length > 0);
+  });
+
+  it("refuses a terminal in which the lines would wrap", async () => {
+    await assert.rejects(
+      qrCode(config().text, { ...screen, columns: 60 }),
+      /needs \d+ columns, and the terminal has 60/,
+    );
+  });
+});

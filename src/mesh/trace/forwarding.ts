@@ -1,0 +1,92 @@
+/**
+ * What the kernel does with one packet on a host that has a given `HostState`. The firewall functions mirror
+ * the rules in `linux/firewall`.
+ */
+import { type Address, containsAddress, type Prefix } from "../../ip/index.ts";
+import type { PeerConfig } from "../../wireguard/index.ts";
+import type { Firewall, HostState, LinkRole, Route } from "../host-state.ts";
+import { MAIN_TABLE } from "../names.ts";
+
+export interface Packet {
+  /** Undefined until the sending host has chosen one. */
+  readonly source: Address | undefined;
+  readonly destination: Address;
+  /** Undefined if the packet came from this host, a pod, or a link that has no role. */
+  readonly inputLink: LinkRole | undefined;
+}
+
+type AnyRoute = Pick<Route, "destination" | "metric">;
+
+/**
+ * Applies the policy rules, and then the main table. Undefined means the host's default route.
+ * @param foreign routes of the main table that the kernel or a CNI provides. They win a tie.
+ */
+export function selectRoute<Foreign extends AnyRoute>(
+  { rules, routes }: HostState,
+  foreign: readonly Foreign[],
+  { source, destination, inputLink }: Packet,
+): Route | Foreign | undefined {
+  const inTable = (table: number) => routes.filter((route) => route.table === table);
+  for (const rule of rules.toSorted((a, b) => a.priority - b.priority)) {
+    const matches =
+      (rule.from === undefined || (source !== undefined && containsAddress(rule.from, source))) &&
+      (rule.to === undefined || containsAddress(rule.to, destination)) &&
+      (rule.inputLink === undefined || rule.inputLink === inputLink);
+    const route = matches ? bestRoute(inTable(rule.table), destination) : undefined;
+    if (route !== undefined) return route;
+  }
+  return bestRoute([...foreign, ...inTable(MAIN_TABLE)], destination);
+}
+
+/** The longest prefix, then the lowest metric, then the earliest route. */
+function bestRoute<T extends AnyRoute>(routes: readonly T[], address: Address): T | undefined {
+  return routes
+    .filter(({ destination }) => containsAddress(destination, address))
+    .sort((a, b) => b.destination.length - a.destination.length || a.metric - b.metric)[0];
+}
+
+/** The peer that WireGuard sends to for this destination, and the only one it accepts this source from. */
+export function peerFor(peers: readonly PeerConfig[], address: Address): PeerConfig | undefined {
+  const routes = peers.flatMap((peer) =>
+    peer.allowedIPs.map((destination) => ({ destination, metric: 0, peer })),
+  );
+  return bestRoute(routes, address)?.peer;
+}
+
+/** Whether the firewall drops a forwarded packet that would leave through `link`. */
+export function dropsForwarded(
+  firewall: Firewall | undefined,
+  destination: Address,
+  link: LinkRole | undefined,
+): boolean {
+  if (firewall?.remoteInternalLink === undefined) return false;
+  const { remote_internal, absent_internal } = firewall.sets;
+  return (
+    inSet(absent_internal, destination) ||
+    (link !== firewall.remoteInternalLink && inSet(remote_internal, destination))
+  );
+}
+
+export interface Departure {
+  readonly source: Address;
+  readonly destination: Address;
+  readonly link: LinkRole | undefined;
+}
+
+/** Whether the firewall masquerades the first packet of a connection, unless its source is that link's. */
+export function masquerades(
+  firewall: Firewall | undefined,
+  { source, destination, link }: Departure,
+): boolean {
+  if (firewall === undefined) return false;
+  const { sets, hidesNodes, remoteInternalLink } = firewall;
+  const isFromNode = inSet(sets.location_nodes, source);
+  if (hidesNodes && isFromNode && link === remoteInternalLink) return true;
+  if (inSet(sets.keep_source, destination)) return false;
+  if (inSet(sets.masquerade_from, source)) return true;
+  return inSet(sets.location_ips, destination) && !isFromNode;
+}
+
+function inSet(set: readonly Prefix[], address: Address): boolean {
+  return set.some((prefix) => containsAddress(prefix, address));
+}

@@ -1,0 +1,213 @@
+/** The nodes and Peers that a trace can pass: their plans, their addresses, and who owns an address. */
+import {
+  type Address,
+  addressAt,
+  containsAddress,
+  familyBits,
+  networkOf,
+  type Prefix,
+} from "../../ip/index.ts";
+import type { PeerConfig, PublicKey } from "../../wireguard/index.ts";
+import type { NodeFacts } from "../facts/node.ts";
+import type { HostState } from "../host-state.ts";
+import type { MeshOptions, PlanInput } from "../options.ts";
+import { planPeer } from "../plan/external-peer.ts";
+import { isSegment } from "../plan/ownership.ts";
+import { planHost, resolveMesh } from "../plan/plan.ts";
+import type { ProblemReason } from "../problems.ts";
+import { nextHop } from "../topology/encapsulation.ts";
+import type { Place } from "./types.ts";
+
+/** One end of a trace. */
+export interface Terminal extends Place {
+  /** In order of preference. */
+  readonly addresses: readonly Address[];
+  /** The node that runs a pod, or through which a host reaches the mesh. */
+  readonly node?: string | undefined;
+  /** A node that is given by name sends from whichever address its route selects. */
+  readonly choosesSource?: boolean | undefined;
+}
+
+export interface TracedNode {
+  readonly facts: NodeFacts;
+  readonly state: HostState;
+  /** Why the node is not in the mesh. */
+  readonly exclusion: string | undefined;
+}
+
+/** These problems never cost an object its routes. */
+const IGNORED_REASONS: ReadonlySet<ProblemReason> = new Set(["host-bits-masked", "clock-ahead"]);
+
+/** Plans a host only when a packet reaches it. */
+export class TracedMesh {
+  readonly options: MeshOptions;
+  readonly #input: PlanInput;
+  readonly #mesh: ReturnType<typeof resolveMesh>;
+  /** By the name of the leader. */
+  readonly #tunnelAddresses: ReadonlyMap<string, Address>;
+  readonly #nodes = new Map<string, TracedNode>();
+
+  constructor(input: PlanInput) {
+    this.#input = input;
+    this.#mesh = resolveMesh({ ...input, hostname: "" });
+    this.options = this.#mesh.options;
+    const { segments } = this.#mesh.topology;
+    this.#tunnelAddresses = new Map(
+      segments.map(({ leader, tunnelAddress }) => [leader.name, tunnelAddress]),
+    );
+  }
+
+  /** Undefined if no Node has this name. */
+  nodeTerminal(name: string): Terminal | undefined {
+    const facts = this.#facts(name);
+    return facts && { kind: "node", name, addresses: this.addressesOf(facts), choosesSource: true };
+  }
+
+  /** Undefined if no Peer has this name. A network behind the Peer is represented by its first host. */
+  peerTerminal(name: string): Terminal | undefined {
+    const peer = this.#mesh.facts.peers.find((each) => each.name === name);
+    const addresses = (peer?.writtenAllowedIPs ?? [])
+      .filter(({ length }) => length > 0)
+      .sort((a, b) => a.address.family - b.address.family || b.length - a.length)
+      .map((written) => {
+        const network = networkOf(written);
+        return network.text === written.text ? (addressAt(network, 1) ?? network.base) : written.address;
+      });
+    return peer && { kind: "peer", name, addresses };
+  }
+
+  /** Finds the owner of an address by the longest prefix, also among objects that are not ready. */
+  addressTerminal(address: Address): Terminal {
+    const { facts, ownership } = this.#mesh;
+    const addresses = [address];
+    const owner = facts.nodes.find((node) => this.hasAddress(node, address));
+    if (owner !== undefined) return { kind: "node", name: owner.name, addresses };
+
+    const name = address.text;
+    const pod = (node: string): Terminal => ({ kind: "pod", name, addresses, node });
+    const peer = (peerName: string): Terminal => ({ kind: "peer", name: peerName, addresses });
+    const candidates: (readonly [Prefix, Terminal])[] = [
+      ...ownership.claims.map(({ prefix, kind, owner, holder }) => {
+        if (!isSegment(holder)) return [prefix, peer(owner.name)] as const;
+        const host: Terminal = { kind: "host", name, addresses, node: holder.leader.name };
+        return [prefix, kind === "pod CIDR" ? pod(owner.name) : host] as const;
+      }),
+      ...facts.nodes.flatMap((node) => node.podCIDRs.map((prefix) => [prefix, pod(node.name)] as const)),
+      ...facts.peers.flatMap((each) => each.allowedIPs.map((prefix) => [prefix, peer(each.name)] as const)),
+    ];
+    const [best] = candidates
+      .filter(([prefix]) => prefix.length > 0 && containsAddress(prefix, address))
+      .sort(([a], [b]) => b.length - a.length);
+    return best?.[1] ?? { kind: "host", name, addresses };
+  }
+
+  node(name: string): TracedNode | undefined {
+    const facts = this.#facts(name);
+    if (facts === undefined) return undefined;
+    const node = this.#nodes.get(name) ?? this.#plan(facts);
+    this.#nodes.set(name, node);
+    return node;
+  }
+
+  /** A Peer's tunnels to the leaders. The cluster does not know whether it has any to other Peers. */
+  peerTunnels(name: string): readonly PeerConfig[] {
+    const plan = planPeer(this.#input, name);
+    const leaders = new Set(plan?.topology.segments.map(({ leader }) => leader.publicKey));
+    return plan?.ready ? plan.peers.filter(({ publicKey }) => leaders.has(publicKey)) : [];
+  }
+
+  keyOf({ kind, name }: Place): PublicKey | undefined {
+    const { nodes, peers } = this.#mesh.facts;
+    return (kind === "node" ? nodes : peers).find((each) => each.name === name)?.publicKey;
+  }
+
+  ownerOf(key: PublicKey): Place | undefined {
+    const { topology, ownership } = this.#mesh;
+    const leader = topology.segments.find(
+      (segment) => segment.leader.publicKey === key && ownership.hasUsableKey(segment),
+    )?.leader;
+    if (leader !== undefined) return { kind: "node", name: leader.name };
+    const peer = topology.peers.find(({ facts }) => facts.publicKey === key);
+    return peer && { kind: "peer", name: peer.name };
+  }
+
+  /** The other nodes in the location, ready or not. Other locations may use the same addresses. */
+  neighbours(node: NodeFacts): NodeFacts[] {
+    return this.#mesh.facts.nodes.filter(
+      ({ name, location }) => name !== node.name && location === node.location,
+    );
+  }
+
+  /** The neighbour that has this internal IP, or this address in another CNI's overlay. */
+  neighbourAt(node: NodeFacts, address: Address): NodeFacts | undefined {
+    return this.neighbours(node).find((other) =>
+      (["none", this.options.compatibility] as const).some(
+        (compatibility) => nextHop(other, address.family, compatibility)?.text === address.text,
+      ),
+    );
+  }
+
+  /** The node that other locations reach at this address without the mesh. */
+  nodeWithEndpoint(address: Address): NodeFacts | undefined {
+    // A follower without a public address announces its internal IP, which other locations cannot reach.
+    const isReachable = ({ name, hosts }: NodeFacts) =>
+      this.isLeader(name) || !hosts.some((host) => containsAddress(host, address));
+    return this.#mesh.facts.nodes.find(
+      (node) => this.publicAddress(node)?.text === address.text && isReachable(node),
+    );
+  }
+
+  isLeader(name: string): boolean {
+    return this.#tunnelAddresses.has(name);
+  }
+
+  /** The internal IP, the tunnel address and the endpoint's address. */
+  addressesOf(node: NodeFacts): Address[] {
+    const addresses = [
+      node.internalIPs[0]?.address,
+      this.#tunnelAddresses.get(node.name),
+      this.publicAddress(node),
+    ];
+    return addresses.filter((address) => address !== undefined);
+  }
+
+  /** Also counts the first address of a pod CIDR, which the pod bridge and the IPIP link have. */
+  hasAddress(node: NodeFacts, { text }: Address): boolean {
+    const bridges = this.options.cni ? node.podCIDRs.map((prefix) => addressAt(prefix, 1)) : [];
+    return [...this.addressesOf(node), ...bridges].some((address) => address?.text === text);
+  }
+
+  /** Undefined behind NAT. */
+  publicAddress({ endpoints: [endpoint], persistentKeepalive }: NodeFacts): Address | undefined {
+    if (endpoint === undefined || persistentKeepalive > 0) return undefined;
+    return endpoint.kind === "address" ? endpoint.address : this.#input.resolve(endpoint.name)?.[0];
+  }
+
+  /** The planner's first complaint about the object, such as `Node a1: ...`. */
+  problemWith({ kind, name, node }: Place & Pick<Terminal, "node">): string | undefined {
+    const object = kind === "peer" ? { kind: "Peer", name } : { kind: "Node", name: node ?? name };
+    const problem = this.#mesh.problems.find(
+      (each) =>
+        each.object.kind === object.kind &&
+        each.object.name === object.name &&
+        !IGNORED_REASONS.has(each.reason),
+    );
+    return problem && `${object.kind} ${object.name}: ${problem.message}`;
+  }
+
+  #facts(name: string): NodeFacts | undefined {
+    return this.#mesh.facts.nodes.find((node) => node.name === name);
+  }
+
+  /** Of the node's local networks, only that of its internal IP is known. */
+  #plan(facts: NodeFacts): TracedNode {
+    const own = { ...this.#input.own, publicKey: facts.publicKey, connected: localNetworks(facts) };
+    const { state, ready, problems } = planHost({ ...this.#input, hostname: facts.name, own });
+    const reason = problems.find((problem) => problem.reason === "host-left-out")?.message;
+    return { facts, state, exclusion: ready ? undefined : (reason ?? "it is not ready") };
+  }
+}
+
+export function localNetworks({ internalIPs }: NodeFacts): Prefix[] {
+  return internalIPs.filter(({ address, length }) => length < familyBits(address.family)).map(networkOf);
+}
