@@ -1,9 +1,7 @@
+/** `kgctl`: prints the list of commands itself, because parsing their bundle takes as long as starting Node.js. */
+import { createRequire } from "node:module";
 import { runMain } from "../src/cli/framework/command.ts";
-import { runKgctl } from "../src/cli/kgctl/index.ts";
-import { errorMessage, errorStack } from "../src/runtime/index.ts";
 
-runMain("kgctl", runKgctl, (error) =>
-  process.env.KGCTL_DEBUG
-    ? errorStack(error)
-    : `${errorMessage(error)}; please report it, with the output of the same command under KGCTL_DEBUG=1`,
-);
+if (["", "-h", "--help", "help", "--version"].includes(process.argv.slice(2).join(" ")))
+  runMain("kgctl", async (args, io) => (await import("../src/cli/kgctl/program.ts")).runProgram(args, io));
+else createRequire(__filename)("./kgctl-commands.cjs");

@@ -26,6 +26,7 @@ const PROGRAMS = [
   "kg-tools",
   "kg-launcher",
   "kgctl",
+  "kgctl-commands",
   "graphviz",
   "lab",
 ];

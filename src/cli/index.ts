@@ -3,5 +3,5 @@
  * never ignored: it ends the program with one line and exit code 2. No command prints a secret.
  */
 export { KG_COMMANDS } from "./kg/index.ts";
-export { loadKgctlCommands } from "./kgctl/commands.ts";
+export { loadKgctlCommands } from "./kgctl/actions.ts";
 export { runKgctl } from "./kgctl/index.ts";

@@ -21,3 +21,19 @@ export function errorStack(error: unknown): string {
 export function errorMessage(error: unknown): string {
   return error instanceof Error ? error.message : String(error);
 }
+
+const FILE_ERRORS: Readonly<Record<string, string>> = {
+  ENOENT: "no such file",
+  ENOTDIR: "a part of the path is not a folder",
+  EACCES: "permission denied",
+  EISDIR: "it is a folder",
+  ENOSPC: "no space left on device",
+  EBADF: "it is closed",
+};
+
+/** Describes a failed read or write without the errno name and system call of Node.js's own message. */
+export function fileErrorReason(error: unknown): string {
+  if (!(error instanceof Error)) return String(error);
+  const code = "code" in error ? String(error.code) : "";
+  return FILE_ERRORS[code] ?? error.message;
+}

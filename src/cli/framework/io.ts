@@ -1,7 +1,7 @@
 /** Input and output of a command, as an interface that tests can replace. */
 import { open } from "node:fs/promises";
 import { hostname } from "node:os";
-import { fileErrorReason } from "../../kube/index.ts";
+import { fileErrorReason } from "../../runtime/index.ts";
 import { EXIT, InputError } from "./errors.ts";
 
 export interface Io {

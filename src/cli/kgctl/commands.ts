@@ -1,9 +1,5 @@
-/** kgctl's commands. Each is loaded only when it is used, so that help and completion start quickly. */
-import { type Action, type Command, version } from "../framework/command.ts";
-
-export interface LazyCommand extends Pick<Command, "name" | "summary"> {
-  load(): Promise<Action>;
-}
+/** The names of kgctl's commands. They are apart from the code, which the list of commands does not need. */
+import type { Action } from "../framework/command.ts";
 
 export const GROUPS: Readonly<Record<string, string>> = {
   peer: "Add, list and remove laptops, phones and other machines",
@@ -11,94 +7,30 @@ export const GROUPS: Readonly<Record<string, string>> = {
   clustermesh: "Join clusters into one network, and show its status",
 };
 
-/** In the order of the help. */
-export const COMMANDS: readonly LazyCommand[] = [
-  {
-    name: "status",
-    summary: "Show locations, leaders, Peers and tunnels",
-    load: async () => (await import("./status/index.ts")).status,
-  },
-  {
-    name: "doctor",
-    summary: "Find what is wrong with the mesh, and how to fix it",
-    load: async () => (await import("./doctor/index.ts")).doctor,
-  },
-  {
-    name: "trace",
-    summary: "Show the planned hops between two pods, nodes or addresses",
-    load: async () => (await import("./trace/index.ts")).trace,
-  },
-  {
-    name: "graph",
-    summary: "Draw the topology",
-    load: async () => (await import("./graph/index.ts")).graph,
-  },
-  {
-    name: "connect",
-    summary: "Connect this machine to the mesh",
-    load: async () => (await import("./connect/index.ts")).connect,
-  },
-  {
-    name: "peer add",
-    summary: "Create a Peer, and print its WireGuard configuration",
-    load: async () => (await import("./peer/index.ts")).add,
-  },
-  {
-    name: "peer list",
-    summary: "List the Peers",
-    load: async () => (await import("./peer/index.ts")).list,
-  },
-  {
-    name: "peer remove",
-    summary: "Delete Peers",
-    load: async () => (await import("./peer/index.ts")).remove,
-  },
-  {
-    name: "showconf node",
-    summary: "Print the WireGuard configuration of a leader",
-    load: async () => (await import("./showconf/index.ts")).node,
-  },
-  {
-    name: "showconf peer",
-    summary: "Print the WireGuard configuration of a Peer",
-    load: async () => (await import("./showconf/index.ts")).peer,
-  },
-  {
-    name: "clustermesh join",
-    summary: "Add clusters to a mesh",
-    load: async () => (await import("./join.ts")).join,
-  },
-  {
-    name: "clustermesh leave",
-    summary: "Remove clusters from a mesh, and delete what join created",
-    load: async () => (await import("./leave.ts")).leave,
-  },
-  {
-    name: "clustermesh status",
-    summary: "Show connections, skipped nodes and credential expiry",
-    load: async () => (await import("./clustermesh-status.ts")).status,
-  },
-  {
-    name: "check",
-    summary: "Check that the agent on every node is ready",
-    load: async () => (await import("./check.ts")).check,
-  },
-  {
-    name: "clean-up",
-    summary: "Remove the mesh from every node, before uninstalling",
-    load: async () => (await import("./clean-up.ts")).cleanUp,
-  },
-  {
-    name: "completion",
-    summary: "Print a shell completion script",
-    load: async () => (await import("./completion.ts")).completion,
-  },
-  { ...version, load: async () => version },
-];
+/** Summaries by name, in the order of the help. */
+export const COMMANDS = {
+  status: "Show locations, leaders, Peers and tunnels",
+  doctor: "Find what is wrong with the mesh, and how to fix it",
+  trace: "Show the planned hops between two pods, nodes or addresses",
+  graph: "Draw the topology",
+  connect: "Connect this machine to the mesh",
+  "peer add": "Create a Peer, and print its WireGuard configuration",
+  "peer list": "List the Peers",
+  "peer remove": "Delete Peers",
+  "showconf node": "Print the WireGuard configuration of a leader",
+  "showconf peer": "Print the WireGuard configuration of a Peer",
+  "clustermesh join": "Add clusters to a mesh",
+  "clustermesh leave": "Remove clusters from a mesh, and delete what join created",
+  "clustermesh status": "Show connections, skipped nodes and credential expiry",
+  check: "Check that the agent on every node is ready",
+  "clean-up": "Remove the mesh from every node, before uninstalling",
+  completion: "Print a shell completion script",
+  version: "Print the version",
+} as const;
 
-export function loadKgctlCommands(): Promise<Command[]> {
-  return Promise.all(COMMANDS.map(async ({ name, summary, load }) => ({ ...(await load()), name, summary })));
-}
+export type CommandName = keyof typeof COMMANDS;
+
+export type Actions = Readonly<Record<CommandName, () => Promise<Action>>>;
 
 /** Flags without a value that may precede the command's last word. */
 const SWITCHES = ["-h", "--help", "--version", "--as-peer"];
@@ -117,5 +49,6 @@ export function splitCommand(args: readonly string[]) {
     (expectsWord && !isFlag && !isValue ? words : others).push(arg);
     isValue = !isValue && /^(--[^=]+|-.)$/.test(arg) && !SWITCHES.includes(arg);
   }
-  return { words, others, command: COMMANDS.find(({ name }) => name === words.join(" ")) };
+  const name = words.join(" ");
+  return { words, others, command: Object.hasOwn(COMMANDS, name) ? (name as CommandName) : undefined };
 }

@@ -7,7 +7,7 @@ import { homedir } from "node:os";
 import { type Action, defineAction } from "../framework/command.ts";
 import { EXIT, UsageError } from "../framework/errors.ts";
 import { type Flag, type FlagArgument, flagValues, visibleFlags } from "../framework/flags.ts";
-import { COMMANDS, GROUPS, splitCommand } from "./commands.ts";
+import { type Actions, COMMANDS, GROUPS, splitCommand } from "./commands.ts";
 
 const SCRIPTS: Readonly<Record<string, string>> = {
   bash: `_kgctl() {
@@ -72,10 +72,10 @@ const DIRECTIVE = { files: 0, noFiles: 4 };
 type Candidate = readonly [word: string, description?: string];
 
 /** @param args the words after `kgctl`, ending with the one to complete, which may be empty */
-export async function complete(args: readonly string[]): Promise<string> {
+export async function complete(args: readonly string[], actions: Actions): Promise<string> {
   const typed = args.slice(0, -1).filter((arg, index) => index > 0 || arg !== "help");
   const [, flag, current = args.at(-1) ?? ""] = /^(--[^=]+)=(.*)$/.exec(args.at(-1) ?? "") ?? [];
-  const found = await candidates(flag === undefined ? typed : [...typed, flag], current);
+  const found = await candidates(flag === undefined ? typed : [...typed, flag], current, actions);
   if (found === "files") return `:${DIRECTIVE.files}\n`;
   const lines = found.filter(([word]) => word.startsWith(current)).map((candidate) => candidate.join("\t"));
   return [...lines, `:${DIRECTIVE.noFiles}\n`].join("\n");
@@ -84,11 +84,14 @@ export async function complete(args: readonly string[]): Promise<string> {
 async function candidates(
   typed: readonly string[],
   current: string,
+  actions: Actions,
 ): Promise<readonly Candidate[] | "files"> {
   const { words, others, command } = splitCommand(typed);
   const isGlobalFlag = [others.at(-1), current].some((arg) => arg?.startsWith("-"));
   if (command === undefined && !isGlobalFlag) return subcommands(words);
-  const action: Pick<Action, "flags" | "operands"> = await (command?.load() ?? globalFlags());
+  const action: Pick<Action, "flags" | "operands"> = await (command === undefined
+    ? globalFlags()
+    : actions[command]());
   const flags = visibleFlags(action.flags);
   const { values, operands, pending } = readArguments(others, flags);
   if (pending?.value === "FILE") return "files";
@@ -103,7 +106,7 @@ async function candidates(
 
 function subcommands(words: readonly string[]): Candidate[] {
   const prefix = words.map((word) => `${word} `).join("");
-  const all = [...Object.entries(GROUPS), ...COMMANDS.map(({ name, summary }) => [name, summary] as const)];
+  const all = Object.entries({ ...GROUPS, ...COMMANDS });
   return all
     .filter(([name]) => name.startsWith(prefix) && !name.includes(" ", prefix.length))
     .map(([name, summary]) => [name.slice(prefix.length), summary]);

@@ -1,0 +1,30 @@
+/** The code of kgctl's commands. Each is initialized only when it is used. */
+import { type Command, version } from "../framework/command.ts";
+import { type Actions, COMMANDS, type CommandName } from "./commands.ts";
+
+export const ACTIONS: Actions = {
+  status: async () => (await import("./status/index.ts")).status,
+  doctor: async () => (await import("./doctor/index.ts")).doctor,
+  trace: async () => (await import("./trace/index.ts")).trace,
+  graph: async () => (await import("./graph/index.ts")).graph,
+  connect: async () => (await import("./connect/index.ts")).connect,
+  "peer add": async () => (await import("./peer/index.ts")).add,
+  "peer list": async () => (await import("./peer/index.ts")).list,
+  "peer remove": async () => (await import("./peer/index.ts")).remove,
+  "showconf node": async () => (await import("./showconf/index.ts")).node,
+  "showconf peer": async () => (await import("./showconf/index.ts")).peer,
+  "clustermesh join": async () => (await import("./join.ts")).join,
+  "clustermesh leave": async () => (await import("./leave.ts")).leave,
+  "clustermesh status": async () => (await import("./clustermesh-status.ts")).status,
+  check: async () => (await import("./check.ts")).check,
+  "clean-up": async () => (await import("./clean-up.ts")).cleanUp,
+  completion: async () => (await import("./completion.ts")).completion,
+  version: async () => version,
+};
+
+export function loadKgctlCommands(): Promise<Command[]> {
+  const names = Object.keys(COMMANDS) as CommandName[];
+  return Promise.all(
+    names.map(async (name) => ({ ...(await ACTIONS[name]()), name, summary: COMMANDS[name] })),
+  );
+}
