@@ -1,6 +1,6 @@
 /** What `kg` needs before it may change a host: root, and exclusive use of the WireGuard link. */
-import { connect, createServer } from "node:net";
-import { AGENT_SOCKET } from "../../mesh/index.ts";
+import { connect } from "node:net";
+import { lockSocket, tryLockLink } from "../../linux/lock/index.ts";
 
 /** `kg` cannot work on this host. The message says how to fix that. */
 export class HostError extends Error {
@@ -17,35 +17,23 @@ export function requireRoot(action: string): void {
 }
 
 /**
- * Locks the link for this process, and returns the function that unlocks it. The lock is an abstract Unix
- * socket: it is scoped to the network namespace, and the kernel releases it however the process ends.
- * @throws HostError if another agent holds the lock
+ * Locks the link for this process, and returns the function that unlocks it.
+ * @throws HostError if another agent or `kgctl connect` holds the lock
  */
 export async function lockLink(link: string): Promise<() => Promise<void>> {
-  const server = createServer((connection) => connection.destroy());
-  await new Promise<void>((resolve, reject) => {
-    server.once("error", (cause: NodeJS.ErrnoException) => {
-      const message = `cannot start: another kg manages ${link} on this host; stop it first`;
-      reject(cause.code === "EADDRINUSE" ? new HostError(message, { cause }) : cause);
-    });
-    server.listen({ path: socketName(link) }, resolve);
-  });
-  server.unref();
-  return () => new Promise((resolve) => server.close(() => resolve()));
+  const unlock = await tryLockLink(link);
+  if (unlock !== undefined) return unlock;
+  throw new HostError(`cannot start: another kg manages ${link} on this host; stop it first`);
 }
 
 /** An agent that is suspended by a signal still holds its lock. */
 export function isLinkLocked(link: string): Promise<boolean> {
   return new Promise((resolve) => {
-    const probe = connect({ path: socketName(link) });
+    const probe = connect({ path: lockSocket(link) });
     probe.once("connect", () => {
       probe.destroy();
       resolve(true);
     });
     probe.once("error", () => resolve(false));
   });
-}
-
-function socketName(link: string): string {
-  return `\0${AGENT_SOCKET}${link}`;
 }

@@ -19,6 +19,7 @@ const IFLA_IFNAME = 3;
 const IFLA_MTU = 4;
 const IFLA_MASTER = 10;
 const IFLA_LINKINFO = 18;
+const IFLA_IFALIAS = 20;
 const IFLA_INFO_KIND = 1;
 const IFLA_INFO_DATA = 2;
 /** linux/if_tunnel.h */
@@ -52,6 +53,8 @@ export interface Link {
   readonly master: number | undefined;
   /** The outer address of an IPIP link, for sending and receiving. Undefined means any address. */
   readonly local: Address | undefined;
+  /** Free text, which `ip link` shows. */
+  readonly alias?: string;
 }
 
 /** Returns undefined if there is no such link. Throws NetlinkError. */
@@ -91,6 +94,7 @@ export function parseLink(message: NetlinkMessage): Link | undefined {
   if (name === undefined) return undefined;
   const info = readAttributes(attributes.get(IFLA_LINKINFO) ?? new Uint8Array());
   const kind = readText(info.get(IFLA_INFO_KIND));
+  const alias = readText(attributes.get(IFLA_IFALIAS));
   return {
     index,
     name,
@@ -100,12 +104,18 @@ export function parseLink(message: NetlinkMessage): Link | undefined {
     mtu: readU32(attributes.get(IFLA_MTU)) ?? 0,
     master: readU32(attributes.get(IFLA_MASTER)),
     local: kind === IPIP ? readLocal(info.get(IFLA_INFO_DATA)) : undefined,
+    ...(alias !== undefined && { alias }),
   };
 }
 
 export function mtuRequest(link: { index: number; name: string }, mtu: number): NetlinkRequest {
   const payload = linkHeader(link.index).attributeU32(IFLA_MTU, mtu).finish();
   return { type: RTM_SETLINK, payload, what: `set the MTU of ${link.name} to ${mtu}` };
+}
+
+export function aliasRequest(link: { index: number; name: string }, alias: string): NetlinkRequest {
+  const payload = linkHeader(link.index).attribute(IFLA_IFALIAS, Buffer.from(alias)).finish();
+  return { type: RTM_SETLINK, payload, what: `set the alias of ${link.name}` };
 }
 
 /** Setting a link down flushes its routes. The kernel sends no event for the IPv4 ones. */

@@ -40,6 +40,8 @@ export interface DeviceOptions {
    * @default accepts any key
    */
   readonly isOwnKey?: ((privateKey: SecretKey) => boolean) | undefined;
+  /** Whether setting the private key removes other links that have the same key. @default true */
+  readonly removesStaleLinks?: boolean | undefined;
   /** Fail early if this host cannot create the device. Cleanup sets it to false. @default true */
   readonly mustBeCreatable?: boolean | undefined;
   /**
@@ -75,7 +77,7 @@ export async function createDeviceDriver(options: DeviceOptions): Promise<Wiregu
   const { name, onWarning, mode } = options;
   const kind = await chooseKind(options);
   const removeStale: RemoveStaleLinks = async (key) =>
-    options.create === false ? [] : removeStaleLinks(name, key);
+    options.create === false || options.removesStaleLinks === false ? [] : removeStaleLinks(name, key);
   if (kind === "kernel") return new WireguardDevice(options, kernelBackend(name), removeStale);
   const onKilled = (message: string): void => onWarning?.(message);
   const create = (options.create ?? true) && mode !== "tunnel";

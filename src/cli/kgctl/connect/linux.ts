@@ -1,0 +1,166 @@
+/** `connect` on Linux: runs the tunnel until a signal arrives, and cleans up. */
+import { once } from "node:events";
+import { ConfigError, type KubeClient } from "../../../kube/index.ts";
+import { systemClock as clock, errorMessage, withTimeout } from "../../../runtime/index.ts";
+import {
+  choosePort,
+  claimLink,
+  RUNS_FOLDER,
+  Run,
+  requirePrivileges,
+  SUDO_ADVICE,
+  Tunnel,
+} from "../../../vpn/index.ts";
+import { EXIT, InputError } from "../../framework/errors.ts";
+import { withInstallation } from "../clients.ts";
+import { readMesh, watchMesh } from "../cluster.ts";
+import { registerPeer } from "../peer/register.ts";
+import { apiServerOf, existingPeer, peerRequest, type Session } from "./session.ts";
+
+const STOP_SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
+
+/** The same limit as in Kilo. */
+const DELETE_TIMEOUT_MS = 10_000;
+
+/** A watch fails again with every retry. */
+const OUTAGE_WARNING_MS = 5 * 60_000;
+
+/** Steps to undo, which run in reverse order. */
+type Undo = (() => Promise<void> | void)[];
+
+export async function connectOnLinux(session: Session): Promise<number> {
+  requirePrivileges();
+  try {
+    return await withInstallation(session.values, (client) => run(session, client));
+  } catch (error) {
+    const { SUDO_USER, KUBECONFIG } = process.env;
+    const isHidden = SUDO_USER !== undefined && !KUBECONFIG && session.values.kubeconfig === undefined;
+    if (isHidden && error instanceof ConfigError) throw new InputError(`${error.message}; ${SUDO_ADVICE}`);
+    throw error;
+  }
+}
+
+async function run(session: Session, client: KubeClient): Promise<number> {
+  const stop = new AbortController();
+  // The handlers stay during the clean-up. Under sudo, one Ctrl-C can arrive twice.
+  const onSignal = () => stop.abort();
+  for (const name of STOP_SIGNALS) process.on(name, onSignal);
+  const undo: Undo = [];
+  let exitCode: number = EXIT.ok;
+  try {
+    await start(session, client, undo, stop.signal);
+    await unlessStopped(new Promise(() => {}), stop.signal);
+  } catch (error) {
+    if (!stop.signal.aborted) throw error;
+  } finally {
+    for (const step of undo.reverse()) {
+      try {
+        await step();
+      } catch (error) {
+        session.report("error", errorMessage(error));
+        exitCode = EXIT.failed;
+      }
+    }
+    for (const name of STOP_SIGNALS) process.off(name, onSignal);
+  }
+  return exitCode;
+}
+
+/** Whatever can fail on this machine comes before the Peer is created. */
+async function start(session: Session, client: KubeClient, undo: Undo, signal: AbortSignal): Promise<void> {
+  const { name, publicKey, values, report } = session;
+  const claimed = await claimLink(values.interface, !values.cleanUp, report);
+  const { link } = claimed;
+  undo.push(claimed.release);
+  const record = {
+    server: client.config.server,
+    peer: name,
+    interface: link.name,
+    publicKey,
+    isKept: !values.cleanUp,
+  };
+  const ownRun = new Run(record, { client, folder: RUNS_FOLDER, report });
+  undo.push(() => ownRun.close());
+  await ownRun.deleteLeftovers(signal);
+  const mesh = await unlessStopped(readMesh(client, values), signal);
+  const isNew = existingPeer(session, mesh) === undefined;
+  const request = isNew ? await unlessStopped(peerRequest(session, client, mesh), signal) : undefined;
+
+  // `--clean-up=false` keeps a tunnel, but not the remains of a failed start.
+  let isKept = false;
+  await ownRun.record();
+  undo.push(async () => {
+    if (isKept)
+      report("info", `kept ${link.name} and Peer ${name}; the tunnel no longer follows the cluster`);
+    // A kept Peer whose key is in a file can be used again, so no later run may delete it.
+    if (!isNew || (isKept && session.hasKeyFile)) await ownRun.forget();
+    else if (!isKept) await deletePeer(session, ownRun);
+  });
+  await claimed.create(signal);
+  undo.push(async () => {
+    if (isKept) return;
+    await link.remove();
+    report("info", `removed ${link.name} and its routes`);
+  });
+  const listenPort = await choosePort(link.name, values.port);
+  if (request === undefined) report("info", `using the existing Peer ${name}`);
+  else {
+    const { addresses } = await registerPeer(
+      client,
+      { ...request, annotations: ownRun.annotations },
+      { signal },
+    );
+    report("info", `created Peer ${name} with address ${addresses.map(({ text }) => text).join(", ")}`);
+  }
+
+  const tunnel = new Tunnel({
+    ...session,
+    peer: name,
+    extraPrefixes: values.allowedIPs,
+    listenPort,
+    mtu: values.mtu,
+    resyncMs: values.resyncPeriod,
+    link,
+    apiServer: apiServerOf(client),
+    clock,
+  });
+  undo.push(() => tunnel.stop());
+  await tunnel.start();
+  const following = followMesh(session, client, tunnel);
+  // Not awaited, because the watch may still be starting.
+  undo.push(() => void following.then((stop) => stop()).catch(() => {}));
+  await unlessStopped(following, signal);
+  isKept = !values.cleanUp;
+  const kind = link.device.kind === "kernel" ? "kernel WireGuard" : "wireguard-go";
+  report("info", `connecting through ${link.name} (${kind}); press Ctrl-C to stop`);
+}
+
+function followMesh({ values, report }: Session, client: KubeClient, tunnel: Tunnel) {
+  let warnedAt = Number.NEGATIVE_INFINITY;
+  return watchMesh(client, values, {
+    onSnapshot: ({ input }) => tunnel.update(input),
+    onError(error) {
+      const isDue = clock.elapsed() - warnedAt > OUTAGE_WARNING_MS;
+      if (isDue) warnedAt = clock.elapsed();
+      report(isDue ? "warn" : "debug", `${errorMessage(error)}; keeping the tunnel as it is, and retrying`);
+    },
+  });
+}
+
+async function deletePeer({ name, report }: Session, ownRun: Run): Promise<void> {
+  try {
+    const limit = { clock, milliseconds: DELETE_TIMEOUT_MS };
+    if (await withTimeout(limit, (signal) => ownRun.deletePeer(signal)))
+      report("info", `deleted Peer ${name}`);
+  } catch (error) {
+    throw new InputError(
+      `Peer ${name} remains: ${errorMessage(error)}; the next kgctl connect deletes it, or run: kgctl peer remove ${name}`,
+    );
+  }
+}
+
+/** For reads that take no signal. Closing the client ends them. */
+async function unlessStopped<T>(work: Promise<T>, signal: AbortSignal): Promise<T> {
+  const stopped = signal.aborted ? Promise.resolve() : once(signal, "abort");
+  return Promise.race([work, stopped.then(() => Promise.reject(signal.reason))]);
+}
