@@ -105,6 +105,11 @@ describe("kgctl connect", () => {
     const endpoints = await laptop.host.run(["wg", "show", "kilo0", "endpoints"]);
     assert.deepEqual(endpoints.match(/203[\d.]+/g)?.sort(), ["203.0.113.2", "203.0.113.3"]);
 
+    const annotations = { "kilo.squat.ai/force-endpoint": "203.0.113.2:51999" };
+    await lab.controlPlane.patchNode("north-2", { metadata: { annotations } });
+    await eventually(run.output, async () => /:51999/.test(await laptop.host.run(["wg", "show"])));
+    await echoes();
+
     const changes = () => run.output().match(/^configured /gm)?.length;
     const before = changes();
     const heal = await applyFault(lab, { fault: "api-away" });

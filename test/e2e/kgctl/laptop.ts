@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Lab, type LabHost, scaledTimeout } from "../../../src/lab/index.ts";
-import { KGCTL, kubeconfigInLab } from "./support.ts";
+import { KGCTL } from "./support.ts";
 
 export async function eventually(what: () => string, condition: () => Promise<boolean> | boolean) {
   const deadline = Date.now() + scaledTimeout(30_000);
@@ -20,7 +20,7 @@ export class Laptop {
 
   constructor(lab: Lab, name: string) {
     this.host = lab.host(name);
-    this.kubeconfig = kubeconfigInLab(lab);
+    this.kubeconfig = lab.state.write(`${name}.kubeconfig`, lab.controlPlane.kubeconfigOf("admin"));
   }
 
   /** Starts the command and waits until it reports a handshake. */
