@@ -78,13 +78,14 @@ export function graphMermaid({ groups, peers, links }: MeshGraph): string {
 }
 
 /**
- * Mermaid reads HTML, Markdown, directives and icon names such as `fa:fa-car` in labels. So all punctuation
- * becomes an entity code, apart from what is harmless and common in addresses.
+ * What becomes an entity code in a label. Mermaid reads HTML, Markdown and directives there, so this is all
+ * punctuation but that of addresses. It also reads icon names and URLs, and some keywords anywhere in a line.
  */
+const MERMAID_SPECIAL = /[^\p{L}\p{N} ./:-]|:(?=fa-|\/)|s(?=tyle)|c(?=lassDef)|d(?=irection)/gu;
+
 function mermaidLabel(lines: readonly string[]): string {
   const encode = (character: string) => `#${character.codePointAt(0)};`;
-  const encoded = lines.map((line) => visible(line).replaceAll(/[^\p{L}\p{N} ./:-]|:(?=fa-|\/)/gu, encode));
-  return `"${encoded.join("<br>")}"`;
+  return `"${lines.map((line) => visible(line).replaceAll(MERMAID_SPECIAL, encode)).join("<br>")}"`;
 }
 
 /** `JSON.stringify` leaves DEL and the C1 control characters, which a terminal may interpret. */

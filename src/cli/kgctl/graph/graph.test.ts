@@ -55,10 +55,10 @@ describe("graph", () => {
   });
 
   it("writes markup and control characters in a location as text", () => {
-    const location = '"] <b>`x`</b> %%{a}%% #1; fa:fa-car\n\x9b';
+    const location = '"] <b>`x`</b> %%{a}%% #1; fa:fa-car style direction TB\n\x9b';
     const graph = graphOf(sampleMesh({ "west-1": { location } }));
     const [, label = ""] = /subgraph g0\["(.*)"\]\n/.exec(graphMermaid(graph)) ?? [];
-    assert.doesNotMatch(label.replaceAll(/#\d+;/g, ""), /["<>`%#\]]|fa:fa/);
+    assert.doesNotMatch(label.replaceAll(/#\d+;/g, ""), /["<>`%#\]]|fa:fa|style|direction/);
     assert.equal(
       label.replaceAll(/#(\d+);/g, (_, code) => String.fromCodePoint(Number(code))),
       `location:${location.slice(0, -2)}\\u000a\\u009b`,

@@ -22,6 +22,7 @@ import {
   sameEndpoint,
 } from "../../../wireguard/index.ts";
 import { InputError } from "../../framework/errors.ts";
+import { printable } from "../../output/terminal.ts";
 import { NO_NODES } from "../../output/warnings.ts";
 
 /** The configuration of a node's or a Peer's own interface. */
@@ -117,7 +118,7 @@ function findLeader(mesh: Mesh, name: string): Segment {
   const segment = mesh.topology.segments.find(({ members }) => members.some((node) => node.name === name));
   if (segment !== undefined && segment.leader.name !== name) {
     throw new InputError(
-      `Node ${name} is not a leader, so it has no tunnels; the leader of ${segment.name} is ${segment.leader.name}`,
+      `Node ${name} is not a leader, so it has no tunnels; the leader of ${printable(segment.name)} is ${segment.leader.name}`,
     );
   }
   if (segment === undefined || !mesh.ownership.hasUsableKey(segment)) throw excluded(mesh, "Node", name);
