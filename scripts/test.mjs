@@ -125,7 +125,9 @@ function isolation() {
   }
   const hide = isolated.hide === undefined ? "" : `mount -t tmpfs tmpfs ${isolated.hide} || exit 1`;
   if (isolated.hide !== undefined) mkdirSync(isolated.hide, { recursive: true });
-  const namespaces = ["unshare", ...isolated.unshare, "sh", "-c", `${hide}\n${RUN_AND_CLEAN_UP}`, "sh"];
+  // Both must always be new: the clean-up kills every process that shares either of them.
+  const flags = ["--net", "--mount", ...isolated.unshare];
+  const namespaces = ["unshare", ...flags, "sh", "-c", `${hide}\n${RUN_AND_CLEAN_UP}`, "sh"];
   // The guest times out a minute earlier, so that it can still print its console.
   const guest = [process.execPath, "scripts/guest/run.mjs", `--minutes=${limitMinutes - 1}`];
   return isolated.guest ? [...guest, ...namespaces] : namespaces;

@@ -8,7 +8,7 @@
 //   lock      processes with the same lock run one at a time, because they share a folder in .build
 //   needs     shell commands that provide programs; each runs once, before the suite
 //   env       variables for the tests; `defaults` are those that the caller may override
-//   unshare   flags of unshare(1), for a suite that needs its own namespaces
+//   unshare   gives the suite its own network and mount namespaces; lists further flags of unshare(1)
 //   hide      a folder that is an empty tmpfs in those namespaces
 //   guest     run on Debian's kernel in an emulated machine (scripts/guest)
 //   minutes   the time limit of each process
@@ -30,7 +30,7 @@ const NODES = "scripts/kubernetes.sh nodes";
 const LAST_RELEASE = "scripts/last-release.sh";
 const LAST_IMAGE = `${LAST_RELEASE} image`;
 
-const SANDBOX = { unshare: ["--net", "--mount", "--fork", "--kill-child"], hide: "/run/wireguard" };
+const SANDBOX = { unshare: ["--fork", "--kill-child"], hide: "/run/wireguard" };
 
 const IN_GUEST = {
   ...SANDBOX,
@@ -77,10 +77,10 @@ export const SUITES = {
   package: { paths: ["test/e2e/release/package"], weight: 2, needs: [KUBECTL] },
   clustermesh: { ...LAB, paths: ["test/integration/clustermesh"] },
   // Go never uses a proxy for loopback addresses, so these tests add others in their own namespace.
-  kubeconfig: { paths: ["test/integration/kube/kubeconfig"], needs: [BUILD, KUBECTL], unshare: ["--net"] },
+  kubeconfig: { paths: ["test/integration/kube/kubeconfig"], needs: [BUILD, KUBECTL], unshare: [] },
   contract: { paths: ["test/integration/kube/contract"] },
   "linux-device": { ...SANDBOX, paths: ["test/integration/linux/device"], needs: [BUILD, NFT], split: true },
-  linux: { paths: ["test/integration/linux/host"], needs: [BUILD], unshare: ["--net", "--mount"] },
+  linux: { paths: ["test/integration/linux/host"], needs: [BUILD], unshare: [] },
   apiserver: { paths: ["test/integration/lab/apiserver"], needs: [HELM] },
   docs: { paths: ["test/repo/docs"], needs: [BUILD, KUBECTL, HELM] },
   charts: { paths: ["test/repo/charts"], needs: [HELM, "scripts/promtool.sh"] },
