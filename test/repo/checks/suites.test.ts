@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { resolve } from "node:path";
 import { describe, it } from "node:test";
 
 const BEGIN = 'import { test } from "node:test";\n';
@@ -65,6 +66,16 @@ describe("scripts/suites.mjs", () => {
     assert.equal(output.match(/^attempt$/gm)?.length, 2);
     assert.match(output, /\n0 passed, 1 failed\nexit 1$/);
     assert.doesNotMatch(runSuites({ one: { command: stall } }, []), /repeating/);
+  });
+
+  it("gives an isolated suite both namespaces whose processes it kills afterwards", (t) => {
+    // This unshare only prints its flags, so that a failure of the test kills nothing.
+    const folder = resolve(mkdtempSync(".build/unshare-"));
+    t.after(() => rmSync(folder, { recursive: true }));
+    writeFileSync(`${folder}/unshare`, '#!/bin/sh\necho "flags: $1 $2 $3"', { mode: 0o755 });
+    const one = { paths: ["test"], unshare: ["--fork"], env: { PATH: `${folder}:${process.env.PATH}` } };
+    const expected = process.getuid?.() === 0 ? /flags: --net --mount --fork/ : /needs root/;
+    assert.match(runSuites({ one }, [passing]), expected);
   });
 
   it("keeps apart suites that share a lock or exceed the slots", () => {
