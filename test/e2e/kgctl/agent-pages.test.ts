@@ -1,10 +1,10 @@
 /** The agent's `/status`, `/probe`, `/graph` and tunnel metrics, in the demo mesh. Its laptop is offline. */
 import assert from "node:assert/strict";
-import { resolve } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { applyFault, DEMO, DEMO_KG_FLAGS, Lab, scaledTimeout } from "../../../src/lab/index.ts";
+import { applyFault, DEMO, DEMO_KG_FLAGS, type Lab, scaledTimeout } from "../../../src/lab/index.ts";
 import type { LiveStatus, ProbeReport } from "../../../src/status/index.ts";
+import { startLab } from "./support.ts";
 
 const HEALTHY = {
   "north-1": ["tunnel home-1 ok", "tunnel south-1 ok", "direct north-2 ok"],
@@ -14,13 +14,19 @@ const HEALTHY = {
   "home-1": ["tunnel north-1 ok", "tunnel south-1 ok"],
 };
 
+const CLIENT = `http.request(JSON.parse(process.argv[1]), (response) => {
+  console.log(response.statusCode, response.headers["content-type"]);
+  response.pipe(process.stdout);
+}).end()`;
+
 describe("the agent's HTTP routes in a mesh", () => {
   let lab: Lab;
 
-  async function request(from: string, path: string, options: string[] = [], address = "127.0.0.1") {
-    const curl = ["curl", "--silent", "--noproxy", "*", "--write-out", "\n%{http_code} %{content_type}"];
-    const output = await lab.host(from).run([...curl, ...options, `http://${address}:1107${path}`]);
-    const [, body = "", status, type] = /^(.*)\n(\d+) (.*)$/s.exec(output) ?? [];
+  async function request(from: string, path: string, host = "127.0.0.1") {
+    const method = path === "/probe" ? "POST" : "GET";
+    const options = JSON.stringify({ host, port: 1107, path, method, headers: { host: "localhost" } });
+    const output = await lab.host(from).run([process.execPath, "-e", CLIENT, options]);
+    const [, status, type, body = ""] = /^(\d+) (.*?)\n(.*)$/s.exec(output) ?? [];
     return { body, status: Number(status), type };
   }
 
@@ -28,7 +34,7 @@ describe("the agent's HTTP routes in a mesh", () => {
     JSON.parse((await request(node, "/status")).body).live;
 
   const probe = async (node: string): Promise<ProbeReport> =>
-    JSON.parse((await request(node, "/probe", ["--request", "POST"])).body);
+    JSON.parse((await request(node, "/probe")).body);
 
   const verdicts = async (node: string) =>
     (await probe(node)).results.map(({ path, node, small, full }) => {
@@ -55,7 +61,7 @@ describe("the agent's HTTP routes in a mesh", () => {
   const nft = (node: string, script: string) => lab.host(node).run(["nft", script]);
 
   before(async () => {
-    lab = await Lab.start(DEMO, { program: resolve("dist/lab.cjs"), kg: [resolve("bin/kg")] });
+    lab = await startLab(DEMO);
     await lab.startKg(DEMO_KG_FLAGS);
     await eventually(async () => void (await assertHealthy()));
   });
@@ -90,13 +96,8 @@ describe("the agent's HTTP routes in a mesh", () => {
   });
 
   test("other hosts get metrics without keys or addresses, and nothing else", async () => {
-    const remote = (path: string, options: string[] = []) =>
-      request("api", path, ["--header", "Host: localhost", ...options], "203.0.113.11");
-    const refused = [
-      await remote("/status"),
-      await remote("/graph"),
-      await remote("/probe", ["--request", "POST"]),
-    ];
+    const remote = (path: string) => request("api", path, "203.0.113.11");
+    const refused = [await remote("/status"), await remote("/graph"), await remote("/probe")];
     assert.deepEqual(
       refused.map(({ status }) => status),
       [403, 403, 403],
@@ -173,7 +174,7 @@ describe("the agent's HTTP routes in a mesh", () => {
       flags: [...DEMO_KG_FLAGS, `--listen=${host.address}:1107`],
     });
     await eventually(async () => assert.match((await probe("south-2")).unavailable ?? "", /NET_RAW/));
-    assert.equal((await request("south-1", "/readyz", [], host.address)).status, 200);
+    assert.equal((await request("south-1", "/readyz", host.address)).status, 200);
     await host.run(["sh", "-c", "echo 0 0 > /proc/sys/net/ipv4/ping_group_range"]);
     assert.deepEqual(await verdicts("south-2"), HEALTHY["south-2"]);
   });

@@ -1,0 +1,95 @@
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+import {
+  address,
+  type InputSketch,
+  K1,
+  key,
+  laptopPeer,
+  node,
+  planInput,
+  prefix,
+  twoLocations,
+} from "../../mesh/fixtures.test-kit.ts";
+import { planHost } from "../../mesh/index.ts";
+import { probeTargets } from "./targets.ts";
+
+function choose(hostname: string, sketch: InputSketch = {}, addresses = ["10.0.1.2"], privateMtu = 1500) {
+  return probeTargets(planHost(planInput(hostname, sketch)), {
+    addresses: addresses.map(address),
+    privateMtu,
+  });
+}
+
+function lines(...args: Parameters<typeof choose>): string[] {
+  return choose(...args).targets.map(({ path, node, source, address, mtu }) => {
+    return `${path} ${node} ${source?.text ?? "any"} > ${address.text} ${mtu}`;
+  });
+}
+
+describe("probeTargets", () => {
+  it("probes remote leaders and neighbours from a leader, but no Peer", () => {
+    assert.deepEqual(lines("a1", { peers: [laptopPeer()] }), [
+      "tunnel b1 10.4.0.1 > 10.4.0.2 1420",
+      "direct a2 any > 10.0.1.2 1420",
+    ]);
+  });
+
+  it("probes from a follower through its leader, preferring an address in its pod CIDR", () => {
+    assert.deepEqual(lines("a2"), ["forwarded b1 10.0.1.2 > 10.4.0.2 1420", "direct a1 any > 10.0.1.1 1420"]);
+    assert.equal(lines("a2", {}, ["10.0.1.2", "10.244.1.1"])[0], "forwarded b1 10.244.1.1 > 10.4.0.2 1420");
+  });
+
+  it("skips forwarding if the reply would have no route back", () => {
+    const onlyDirect = ["direct a1 any > 10.0.1.1 1420"];
+    assert.deepEqual(lines("a2", {}, ["172.16.0.9"]), onlyDirect);
+    assert.deepEqual(
+      lines("a2", { options: { subnet: prefix("fd00::/64") } }, ["10.0.1.2", "fd01::1"]),
+      onlyDirect,
+    );
+  });
+
+  it("adds IPIP only where the plan encapsulates, within the MTU of each link", () => {
+    const own = { location: { address: address("10.0.1.2"), mtu: 1400 } };
+    assert.deepEqual(lines("a2", { options: { encapsulate: "always" }, own }, ["10.244.1.1"], 1400), [
+      "forwarded b1 10.244.1.1 > 10.4.0.2 1380",
+      "direct a1 any > 10.0.1.1 1400",
+      "ipip a1 10.244.1.1 > 10.244.0.1 1380",
+    ]);
+    assert.deepEqual(lines("a2", { options: { encapsulate: "crosssubnet" } }), lines("a2"));
+  });
+
+  it("follows the granularity", () => {
+    const paths = (granularity: "full" | "cross") =>
+      choose("a2", { options: { granularity } }).targets.map(({ path, node }) => `${path} ${node}`);
+    assert.deepEqual(paths("full"), ["tunnel a1", "tunnel b1"]);
+    assert.deepEqual(paths("cross"), ["tunnel b1", "direct a1"]);
+  });
+
+  it("skips a leader that has no tunnel, and probes nothing from an excluded node", () => {
+    assert.deepEqual(lines("a1", { nodes: twoLocations({ b1: { key: K1 } }) }), [
+      "direct a2 any > 10.0.1.2 1420",
+    ]);
+    assert.deepEqual(lines("unknown"), []);
+  });
+
+  it("lets exactly one end of a tunnel yield", () => {
+    assert.deepEqual(
+      ["a1", "a2", "b1"].map((name) => choose(name).targets[0]?.yields),
+      [false, false, true],
+    );
+  });
+
+  it("samples a large mesh so that every node is probed by several others", () => {
+    const names = Array.from({ length: 100 }, (_, i) => `n${i}`);
+    const nodes = names.map((name, i) =>
+      node({ name, key: key(i + 1), endpoint: `203.0.113.${i + 1}:51820`, podCIDR: `10.244.${i}.0/24` }),
+    );
+    const rounds = names.map((name) => choose(name, { nodes, options: { granularity: "full" } }));
+    for (const { targets, omitted } of rounds) {
+      assert.deepEqual([new Set(targets.map(({ node }) => node)).size, omitted], [32, 67]);
+    }
+    const probed = rounds.flatMap(({ targets }) => targets.map(({ node }) => node));
+    for (const name of names) assert.ok(probed.filter((other) => other === name).length > 20, name);
+  });
+});

@@ -1,0 +1,97 @@
+/** The prober against the kernel: this namespace, a router, and a host behind a link with a smaller MTU. */
+import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { readdirSync, writeFileSync } from "node:fs";
+import { after, before, describe, it } from "node:test";
+import { createProber, type EchoRequest } from "../../../../src/linux/index.ts";
+import { address } from "../../../../src/mesh/fixtures.test-kit.ts";
+import { createFakeClock } from "../../../../src/runtime/fake-clock.test-kit.ts";
+import { systemClock } from "../../../../src/runtime/index.ts";
+import { requireFreshNamespace } from "./namespace.ts";
+
+const NETWORK = `
+  mkdir -p /run/netns && mount -t tmpfs none /run/netns
+  ip netns add router; ip netns add far; ip link set lo up
+  ip link add near type veth peer name near netns router
+  ip -n router link add far mtu 1300 type veth peer name far mtu 1300 netns far
+  configure() { $1 link set $2 up; $1 addr add 10.0.$3.$4/24 dev $2; $1 addr add fd0$3::$4/64 dev $2 nodad; }
+  configure ip near 1 2; configure "ip -n router" near 1 1; configure "ip -n router" far 2 1; configure "ip -n far" far 2 2
+  ip addr add 10.0.3.2/32 dev near; ip addr add fd03::2/128 dev near nodad
+  ip route add 10.0.0.0/16 via 10.0.1.1; ip route add fd00::/8 via fd01::1
+  ip -n far route add 10.0.1.0/24 via 10.0.2.1; ip -n far route add fd01::/64 via fd02::1
+  ip netns exec router sh -c 'cd /proc/sys/net; echo 1 > ipv4/ip_forward; echo 1 > ipv6/conf/all/forwarding
+    echo 0 > ipv4/icmp_ratemask; echo 0 > ipv6/icmp/ratelimit'
+`;
+
+const FAMILIES = [
+  { router: "10.0.1.1", far: "10.0.2.2", noWayBack: "10.0.3.2", unknown: "10.0.9.9", unrouted: "10.9.9.9" },
+  { router: "fd01::1", far: "fd02::2", noWayBack: "fd03::2", unknown: "fd09::9", unrouted: "fc00::9" },
+];
+
+describe("the prober", () => {
+  const prober = createProber({ clock: systemClock, packetsPerSecond: 1_000 });
+  const echo = (target: string, options: Partial<EchoRequest> = {}) =>
+    prober.echo({ target: address(target), size: 84, dontFragment: true, timeoutMs: 5_000, ...options });
+
+  before(() => {
+    requireFreshNamespace();
+    execFileSync("sh", ["-ec", NETWORK]);
+  });
+
+  after(() =>
+    execFileSync("sh", ["-ec", "ip link del near; ip netns del router; ip netns del far; umount /run/netns"]),
+  );
+
+  for (const [kind, groups] of [
+    ["raw", "1 0"],
+    ["ping", "0 0"],
+  ] as const) {
+    for (const { router, far, noWayBack, unknown, unrouted } of FAMILIES) {
+      it(`reports replies, loss and errors on a ${kind} socket to ${far}`, async () => {
+        writeFileSync("/proc/sys/net/ipv4/ping_group_range", groups);
+        assert.equal(prober.whyUnavailable(), undefined);
+        const files = readdirSync("/proc/self/fd").length;
+        const source = address(router.replace(/1$/, "2"));
+        const [fits, tooBig] = await Promise.all([
+          echo(far, { source, size: 1300 }),
+          echo(far, { source, size: 1301 }),
+        ]);
+        assert.equal(fits.kind, "reply");
+        assert.deepEqual(tooBig, { kind: "error", code: "EMSGSIZE", from: address(router), mtu: 1300 });
+        assert.deepEqual(await echo(router, { source, size: 1501 }), {
+          kind: "error",
+          code: "EMSGSIZE",
+          mtu: 1500,
+        });
+        assert.equal((await echo(far, { source, size: 2000, dontFragment: false })).kind, "reply");
+        assert.deepEqual(await echo(far, { source: address(noWayBack), timeoutMs: 100 }), { kind: "lost" });
+        assert.deepEqual(await echo(unknown, { source }), {
+          kind: "error",
+          code: "ENETUNREACH",
+          from: address(router),
+          mtu: undefined,
+        });
+        assert.deepEqual(await echo(unrouted), { kind: "error", code: "ENETUNREACH" });
+        assert.deepEqual(await echo(far, { source: address(unknown) }), {
+          kind: "error",
+          code: "EADDRNOTAVAIL",
+        });
+        assert.equal(readdirSync("/proc/self/fd").length, files);
+      });
+    }
+  }
+
+  it("delays the packets that exceed its budget, and sends none after an abort", async () => {
+    const clock = createFakeClock();
+    const limited = createProber({ clock, packetsPerSecond: 10 });
+    const stop = new AbortController();
+    const request = { target: address("10.9.9.9"), size: 84, dontFragment: true, timeoutMs: 1 };
+    const outcomes = Promise.all(Array.from({ length: 10 }, () => limited.echo(request, stop.signal)));
+    await clock.advance(500);
+    stop.abort();
+    assert.deepEqual(
+      (await outcomes).map(({ kind }) => kind),
+      [...Array(6).fill("error"), ...Array(4).fill("lost")],
+    );
+  });
+});
