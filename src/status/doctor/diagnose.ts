@@ -10,7 +10,7 @@ import {
 } from "./access.ts";
 import { agentFindings, settingFindings, uncheckedAgents } from "./agents.ts";
 import { clockFindings } from "./clocks.ts";
-import { type Evidence, liveStatus, liveStatuses, type MeshEvidence } from "./evidence.ts";
+import { type Evidence, liveStatuses, type MeshEvidence } from "./evidence.ts";
 import { buildReport, CHECKS, type DoctorReport, type Finding, groupBy, type Unchecked } from "./findings.ts";
 import { type Path, Paths } from "./paths.ts";
 import { problemFindings } from "./problems.ts";
@@ -27,7 +27,12 @@ export function diagnose(evidence: Evidence, ignoredCodes: readonly string[] = [
     );
     const findings = [...credentials, ...unreadableMeshFindings(mesh, isExpired)];
     const unchecked = [{ checks: CHECKS, nodes: [], reason: "the Nodes and Peers cannot be listed" }];
-    return buildReport(findings, unchecked, { nodes: 0, peers: 0, agents: 0, paths: 0 }, ignoredCodes);
+    return buildReport(
+      findings,
+      unchecked,
+      { nodes: 0, peers: 0, agents: 0, paths: 0, sampled: false },
+      ignoredCodes,
+    );
   }
 
   const { input, agents } = mesh;
@@ -66,7 +71,7 @@ export function diagnose(evidence: Evidence, ignoredCodes: readonly string[] = [
       ? [{ checks: ["agents" as const], nodes: [], reason: "the cluster has no Nodes" }]
       : []),
     ...uncheckedAgents(mesh),
-    ...uncheckedOnHosts(mesh, paths),
+    ...uncheckedOnHosts(mesh),
     ...network.unchecked,
   ];
   const counts = {
@@ -74,6 +79,7 @@ export function diagnose(evidence: Evidence, ignoredCodes: readonly string[] = [
     peers: input.peers.length,
     agents: [...agents.values()].filter(({ status }) => status.ok).length,
     paths: paths.all.length,
+    sampled: [...agents.values()].some(({ probes: [first] }) => first?.ok && first.value.omitted > 0),
   };
   const findings = [...access, ...clocks, ...ofAgents, ...settings, ...problems, ...network.findings];
   return buildReport(findings, unchecked, counts, ignoredCodes);
@@ -136,23 +142,11 @@ function unansweredProbes(paths: Paths): Map<string, string[]> {
 }
 
 /** What agents that did answer could not check. */
-function uncheckedOnHosts({ agents }: MeshEvidence, paths: Paths): Unchecked[] {
-  return liveStatuses(agents).flatMap(([node, { forwarding, tunnels, tunnelsError }]) => {
+function uncheckedOnHosts({ agents }: MeshEvidence): Unchecked[] {
+  return liveStatuses(agents).flatMap(([node, { forwarding, tunnelsError }]) => {
     const [probe] = agents.get(node)?.probes ?? [];
-    const probeError = probe?.ok
-      ? probe.value.unavailable
-      : (probe?.message ?? "the agent was not asked to probe");
-    // Agents with many tunnels probe a sample, and either end's probe covers a tunnel.
-    const isLeftOut = tunnels.some(
-      ({ owner }) =>
-        owner?.kind === "Node" &&
-        liveStatus(agents.get(owner.name)?.status) !== undefined &&
-        !paths.find("tunnel", node, owner.name) &&
-        !paths.find("tunnel", owner.name, node),
-    );
-    const sampled = isLeftOut ? "some tunnels were not probed, to limit the number of packets" : undefined;
     const reasons = [
-      ["paths", tunnelsError ?? probeError ?? sampled],
+      ["paths", tunnelsError ?? (probe?.ok ? probe.value.unavailable : probe?.message)],
       ["forwarding", forwarding.error],
     ] as const;
     return reasons.flatMap(([check, reason]) =>

@@ -99,6 +99,8 @@ export interface Summary {
   readonly agents: number;
   /** The paths that were probed, counting each direction. */
   readonly paths: number;
+  /** Whether agents left out some paths to limit their packets. Every node is still probed by several others. */
+  readonly sampled: boolean;
   /** The findings that `--ignore` removed. */
   readonly ignored: number;
 }

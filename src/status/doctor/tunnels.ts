@@ -11,9 +11,13 @@ import { liveStatus, liveStatuses, type MeshEvidence } from "./evidence.ts";
 import { type Finding, groupBy, listOf, nodeObjects, uniqueSorted } from "./findings.ts";
 import { type Attribution, attribute, type Paths, type Suspect } from "./paths.ts";
 
-/** What one end saw during the probes. All but `node` are undefined if its agent did not say. */
+/** What one end saw during the probes. */
 interface End {
   readonly node: string;
+  /** In a large mesh, each agent probes only a sample of its tunnels. */
+  readonly probed: boolean;
+  /** Whether its agent reported its device. If not, the remaining fields are undefined. */
+  readonly isKnown: boolean;
   /** Its WireGuard peer for the other end. */
   readonly tunnel: TunnelStatus | undefined;
   readonly sent: boolean | undefined;
@@ -32,11 +36,19 @@ export function failedTunnels(agents: MeshEvidence["agents"], paths: Paths): Fai
   };
   const end = (node: string, other: string): End => {
     const before = tunnelTo(liveStatus(agents.get(node)?.status), other);
-    const after = tunnelTo(liveStatus(agents.get(node)?.laterStatus), other);
+    const later = liveStatus(agents.get(node)?.laterStatus);
+    const after = tunnelTo(later, other);
     // A counter restarts at 0 when the agent recreates the peer to retry a handshake.
     const grew = (counter: "sentBytes" | "receivedBytes") =>
       before && after && after[counter] !== before[counter] && after[counter] > 0;
-    return { node, tunnel: after ?? before, sent: grew("sentBytes"), received: grew("receivedBytes") };
+    return {
+      node,
+      probed: paths.find("tunnel", node, other) !== undefined,
+      isKnown: later !== undefined,
+      tunnel: after ?? before,
+      sent: grew("sentBytes"),
+      received: grew("receivedBytes"),
+    };
   };
   const pairs = groupBy(paths.down("tunnel"), ({ from, node }) => uniqueSorted([from, node]).join(" "));
   return pairs.map(([{ from, node }]) => [end(node, from), end(from, node)]);
@@ -51,23 +63,28 @@ function nodeOf({ owner }: TunnelStatus): string | undefined {
  * have tried yet. If both ends received packets, their handshakes may have crossed and cancelled each other.
  */
 export function isUndecided(ends: FailedTunnel): boolean {
-  const hasNotTried = ({ sent, tunnel }: End) => sent === false && tunnel?.inboundOnly === false;
+  const hasNotTried = ({ probed, sent, tunnel }: End) =>
+    probed && sent === false && tunnel?.inboundOnly === false;
   return (
     ends.some(hasNotTried) ||
     (ends.some(({ received }) => received) && !ends.some(({ received }) => received === false))
   );
 }
 
-/** Relative to the suspect. With `nat`, neither end can be reached. With `none`, no packets are lost. */
-type Loss = "inbound" | "outbound" | "both" | "nat" | "none";
+/**
+ * Which packets are lost, relative to the suspect. With `nat`, neither end can be reached. With `unknown`, the
+ * suspect's agent gave no counters. With `none`, the loss is not between the WireGuard devices.
+ */
+type Loss = "inbound" | "outbound" | "both" | "nat" | "unknown" | "none";
 
 export function tunnelFindings(
   failed: readonly FailedTunnel[],
   nodes: ReadonlyMap<string, NodeFacts>,
 ): Finding[] {
-  /** Whether a handshake from `other` could arrive at `end` if nothing blocked it. */
-  const isReachable = (end: End, other: End) =>
-    other.tunnel?.inboundOnly !== true && !isBehindNat(nodes.get(end.node));
+  /** Whether `from` sent packets that would have arrived if nothing blocked them. */
+  const tried = (from: End, to: End) => (from.probed || from.sent) && isReachable(to, from);
+  const isReachable = (end: End, from: End) =>
+    from.tunnel?.inboundOnly !== true && !isBehindNat(nodes.get(end.node));
   const suspects = ([a, b]: FailedTunnel): Suspect<Loss>[] => {
     const both = (role: Loss) => [a, b].map(({ node }) => ({ node, role }));
     const lost = (from: End, to: End): Suspect<Loss>[] => [
@@ -76,11 +93,14 @@ export function tunnelFindings(
     ];
     if (a.received && b.received === false) return lost(a, b);
     if (b.received && a.received === false) return lost(b, a);
-    if (a.received || b.received || a.tunnel === undefined || b.tunnel === undefined) return both("none");
-    if (isReachable(a, b) && isReachable(b, a)) return both("both");
-    // Only the end behind NAT can start a handshake, so nothing is known about the other direction.
-    if (isReachable(a, b)) return [...lost(b, a), ...both("both")];
-    return isReachable(b, a) ? [...lost(a, b), ...both("both")] : both("nat");
+    const unknown = [a, b].filter(({ isKnown }) => !isKnown);
+    if (a.received || b.received) return both("none");
+    if (unknown.length > 0) return unknown.map(({ node }) => ({ node, role: "unknown" }));
+    if (a.tunnel === undefined || b.tunnel === undefined) return both("none");
+    if (!isReachable(a, b) && !isReachable(b, a)) return both("nat");
+    if (tried(a, b) && tried(b, a)) return both("both");
+    // Nothing is known about the direction that was not tried.
+    return [...(tried(a, b) ? lost(a, b) : lost(b, a)), ...both("both")];
   };
   return attribute(failed, suspects).map(tunnelFinding);
 }
@@ -108,7 +128,7 @@ function tunnelFinding({ node, role, failures }: Attribution<FailedTunnel, Loss>
     objects: nodeObjects(node),
     cause,
     fix,
-    details: { ...(role === "none" ? {} : { direction: role === "nat" ? "both" : role }), nodes: names },
+    details: role === "none" ? { nodes: names } : { direction: role === "nat" ? "both" : role, nodes: names },
   });
   const arrives = (end: "own" | "other") =>
     ends.every((each) => each[end].received) ? ", although the other direction works" : "";
@@ -128,6 +148,11 @@ function tunnelFinding({ node, role, failures }: Attribution<FailedTunnel, Loss>
       return finding(
         `no handshake can complete: WireGuard packets between ${node} and ${others} are lost in both directions`,
         `Allow inbound ${ownAddress} (${node}) and outbound ${otherAddress}, ${places}. If an address is wrong, set the node's ${ANNOTATIONS.forceEndpoint} annotation.`,
+      );
+    case "unknown":
+      return finding(
+        `${node} does not answer the WireGuard packets of ${others}, and its agent cannot tell in which direction they are lost`,
+        `Allow inbound ${ownAddress} (${node}) and the replies, ${places}.`,
       );
     case "nat":
       return finding(

@@ -53,8 +53,8 @@ function summaryLine({ result, findings, unchecked, summary }: DoctorReport, col
     ),
     error: colours.red(`Found ${found}.`),
   }[result];
-  const { nodes, peers, agents, paths, ignored } = summary;
-  const checked = `Checked ${count(nodes, "node")}, ${count(peers, "Peer")}, ${count(agents, "agent")} and ${count(paths, "path")}.`;
+  const { nodes, peers, agents, paths, sampled, ignored } = summary;
+  const checked = `Checked ${count(nodes, "node")}, ${count(peers, "Peer")}, ${count(agents, "agent")} and ${sampled ? "a sample of " : ""}${count(paths, "path")}.`;
   return [
     verdict,
     ...(nodes > 0 ? [checked] : []),
