@@ -8,14 +8,17 @@
  *   deletions that happened while it was disconnected. It retries every failure, with full jitter.
  */
 
+export { fileErrorReason } from "../runtime/index.ts";
 export { createReflector } from "./cache/reflector.ts";
 export * from "./cache/reflector-options.ts";
 export type { Change } from "./cache/store.ts";
 export * from "./client/client.ts";
 export * from "./client/options.ts";
-export { type ClusterConfig, type Credentials, fileErrorReason } from "./config/cluster-config.ts";
+export { privateRoot } from "./client/private-root.ts";
+export type { ClusterConfig, Credentials } from "./config/cluster-config.ts";
+export { withToken } from "./config/kubeconfig.ts";
 export { type CredentialLifetime, credentialLifetime } from "./config/lifetime.ts";
-export { interactiveHost, loadClusterConfig, parseClusterConfig } from "./config/load.ts";
+export { loadClusterConfig, parseClusterConfig } from "./config/load.ts";
 export * from "./crd.ts";
 export * from "./election/elector.ts";
 export * from "./errors.ts";

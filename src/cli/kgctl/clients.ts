@@ -1,20 +1,25 @@
 /** Flags that select clusters, and the API clients for them. Kubeconfig contexts work as in kubectl. */
-import { homedir } from "node:os";
-import { delimiter, join } from "node:path";
 import type { ClusterContext } from "../../clustermesh/index.ts";
-import { createKubeClient, interactiveHost, type KubeClient, loadClusterConfig } from "../../kube/index.ts";
+import { createKubeClient, type KubeClient } from "../../kube/index.ts";
+import { type KubectlFlags, loadKubectlConfig } from "../../kube/kubectl/index.ts";
 import { UsageError } from "../framework/errors.ts";
 import { optionalFlag, repeatedFlag, stringFlag } from "../framework/flag-types.ts";
 import { type FlagValues, flagError } from "../framework/flags.ts";
 import { AGENT_FLAGS } from "../kg/flags.ts";
 
-/** For commands that work on several clusters. */
-export const CONTEXT_FLAGS = {
+const KUBECONFIG_FLAGS = {
   kubeconfig: optionalFlag({
     name: "kubeconfig",
     value: "FILE",
     help: "Path to the kubeconfig; defaults to $KUBECONFIG or ~/.kube/config",
   }),
+  as: optionalFlag({ name: "as", value: "USER", help: "User or service account to impersonate" }),
+  asGroups: repeatedFlag({ name: "as-group", value: "GROUP", help: "Group to impersonate; once for each" }),
+} as const;
+
+/** For commands that work on several clusters. */
+export const CONTEXT_FLAGS = {
+  ...KUBECONFIG_FLAGS,
   contexts: repeatedFlag({
     name: "context",
     value: "[NAME=]CONTEXT",
@@ -29,7 +34,7 @@ export const CONTEXT_FLAGS = {
 
 /** For commands that work on the agents of one cluster. */
 export const INSTALLATION_FLAGS = {
-  kubeconfig: CONTEXT_FLAGS.kubeconfig,
+  ...KUBECONFIG_FLAGS,
   context: optionalFlag({
     name: "context",
     value: "CONTEXT",
@@ -38,6 +43,7 @@ export const INSTALLATION_FLAGS = {
   master: AGENT_FLAGS.master,
   namespace: stringFlag({
     name: "namespace",
+    short: "n",
     value: "NAMESPACE",
     default: "kube-system",
     help: "Namespace of the agents",
@@ -65,7 +71,6 @@ export async function withContexts<T>(
   minimum: 1 | 2,
   action: (hub: ContextMember, others: readonly ContextMember[]) => Promise<T>,
 ): Promise<T> {
-  const kubeconfig = values.kubeconfig ?? defaultKubeconfig();
   const entries = values.contexts.map(parseContext);
   const duplicate = entries.find(
     ({ name }, index) => entries.findIndex((each) => each.name === name) !== index,
@@ -82,7 +87,7 @@ export async function withContexts<T>(
   const toMember = ({ name, context }: typeof hubEntry) => ({
     name,
     context,
-    ...connect({ kubeconfig, context: values.gone?.includes(name) ? hubEntry.context : context }),
+    ...connect({ ...values, context: values.gone?.includes(name) ? hubEntry.context : context }),
   });
   const hub = toMember(hubEntry);
   const others = entries.filter((entry) => entry !== hubEntry).map(toMember);
@@ -101,31 +106,22 @@ export async function withHub<T>(
   if (values.contexts.length > 0 || values.hub !== undefined) return withContexts(values, 1, action);
   const hub = {
     name: "the current context",
-    ...connect({ kubeconfig: values.kubeconfig ?? defaultKubeconfig() }),
+    ...connect(values),
   };
   return action(hub).finally(() => hub.client.close());
 }
 
-/**
- * In a pod, this uses the service account, unless a context or kubeconfig is given: a CI runner may be a pod
- * in a different cluster.
- */
+/** Runs `action` with a client for the selected cluster, and closes it. @throws ConfigError */
 export async function withInstallation<T>(
-  { kubeconfig, context, master }: FlagValues<typeof INSTALLATION_FLAGS>,
+  values: FlagValues<typeof INSTALLATION_FLAGS>,
   action: (client: KubeClient) => Promise<T>,
 ): Promise<T> {
-  const inCluster =
-    process.env.KUBERNETES_SERVICE_HOST !== undefined && context === undefined && !process.env.KUBECONFIG;
-  const { client } = connect({
-    kubeconfig: kubeconfig ?? (inCluster ? undefined : defaultKubeconfig()),
-    context,
-    master,
-  });
+  const { client } = connect(values);
   return action(client).finally(() => client.close());
 }
 
-function connect(source: Parameters<typeof loadClusterConfig>[0]) {
-  const config = loadClusterConfig(source, interactiveHost);
+function connect(flags: KubectlFlags) {
+  const config = loadKubectlConfig(flags);
   return { config, client: createKubeClient({ config, userAgent: "kgctl" }) };
 }
 
@@ -136,15 +132,5 @@ function parseContext(text: string): { readonly name: string; readonly context: 
   throw flagError(
     CONTEXT_FLAGS.contexts,
     `a cluster name must be a DNS label of a-z, 0-9 and -; use --context NAME=${context}`,
-  );
-}
-
-function defaultKubeconfig(): string {
-  const [file = join(homedir(), ".kube", "config"), ...more] = (process.env.KUBECONFIG ?? "")
-    .split(delimiter)
-    .filter(Boolean);
-  if (more.length === 0) return file;
-  throw new UsageError(
-    "cannot use KUBECONFIG: it names several files; merge them with `kubectl config view --flatten` and pass --kubeconfig FILE",
   );
 }

@@ -13,6 +13,7 @@ export const MEMBERSHIP_FLAGS = {
   name: stringFlag({ name: "name", value: "MESH", default: "clusters", help: "Name of the ClusterMesh" }),
   namespace: stringFlag({
     name: "namespace",
+    short: "n",
     value: "NAMESPACE",
     default: "kilo-system",
     help: "Namespace on the hub for the ClusterMesh and the kubeconfig Secrets",

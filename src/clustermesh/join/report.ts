@@ -1,5 +1,6 @@
 /** Reads what `kgctl clustermesh status` shows: each ClusterMesh, and the state of its credentials. */
 import { ConfigError, isForbidden, isNotFound, parseClusterConfig, SECRETS } from "../../kube/index.ts";
+import { decodeText } from "../../kube/yaml/index.ts";
 import { REJOIN } from "../api/names.ts";
 import type { ClusterEntry, ClusterMeshObject } from "../api/types.ts";
 import { credentialLifetime } from "../sources/kubernetes/credentials.ts";
@@ -50,7 +51,7 @@ async function credentialOf(
   try {
     const { metadata, data } = await client.get(SECRETS, ref.name, { namespace, signal });
     rejoin = metadata.annotations?.[REJOIN];
-    const text = Buffer.from(data?.[ref.key] ?? "", "base64").toString("utf8");
+    const text = decodeText(Buffer.from(data?.[ref.key] ?? "", "base64"));
     if (text === "") return { isRenewed: false, rejoin, error: `${where} has no key ${ref.key}` };
     const { expiresAt, account } = credentialLifetime(parseClusterConfig(text, `kubeconfig of ${where}`));
     return { expiresAt: expiresAt, isRenewed: account !== undefined, rejoin };

@@ -98,6 +98,9 @@ function adviceFor(operation: Operation, source: string, { code, message }: Fail
   if (code === 403 && !DENIED_BY_AUTHORIZER.test(message)) {
     return "this is not a missing permission: an admission rule or a proxy denied this request";
   }
+  if (code === 403 && message.includes(" cannot impersonate ")) {
+    return `grant the verb "impersonate" with RBAC, or do not impersonate in ${source}`;
+  }
   if (code === 401) {
     return `the API server rejected the credentials: check that the token or client certificate of ${source} is valid and has not expired`;
   }
@@ -154,6 +157,11 @@ function retryAfterOf(details: unknown): number | undefined {
 
 function bodyExcerpt(body: Buffer): string {
   return body.subarray(0, QUOTED_BYTES).toString("utf8").replace(/\s+/g, " ").trim();
+}
+
+/** A proxy did not provide a connection. The message continues `cannot list nodes: `. */
+export class ProxyFailure extends Error {
+  readonly code = "ProxyFailed";
 }
 
 /** Context for the error message. */
@@ -219,7 +227,7 @@ function networkAdvice(code: string, source: string): string {
 }
 
 /** An AggregateError from trying several addresses takes the code of its first error. */
-function codeOf(error: unknown): string {
+export function codeOf(error: unknown): string {
   const { code, errors } = fieldsOf(error);
   if (typeof code === "string" && code !== "") return code;
   return Array.isArray(errors) && errors.length > 0 ? codeOf(errors[0]) : "UNKNOWN";

@@ -5,9 +5,9 @@ import { isIP } from "node:net";
 import { checkServerIdentity, createSecureContext, rootCertificates, type SecureContext } from "node:tls";
 import type { Clock } from "../../runtime/index.ts";
 import type { ClusterConfig, Credentials } from "../config/cluster-config.ts";
-import { ConfigError, type KubeError, ProtocolError } from "../errors.ts";
+import { ConfigError, type KubeError, ProtocolError, UnreachableError } from "../errors.ts";
 import { readBody } from "./body.ts";
-import { connectionError, parseRetryAfter } from "./failures.ts";
+import { connectionError, ProxyFailure, parseRetryAfter } from "./failures.ts";
 
 /**
  * The idle time before the first TCP keepalive probe. Node.js then probes every second and gives up after ten
@@ -85,9 +85,10 @@ export class Transport {
       timeout: IDLE_TIMEOUT_MS,
       autoSelectFamilyAttemptTimeout: ADDRESS_TIMEOUT_MS,
     };
-    this.#agent = this.#isTls
-      ? new https.Agent({ ...connections, ...serverIdentity(config.serverName) })
-      : new http.Agent(connections);
+    const agentOptions = { ...connections, ...serverIdentity(config.serverName) };
+    this.#agent =
+      config.proxyFor?.(this.#url)?.createAgent(agentOptions) ??
+      (this.#isTls ? new https.Agent(agentOptions) : new http.Agent(connections));
   }
 
   /**
@@ -95,6 +96,7 @@ export class Transport {
    * request except a POST is sent once more. Rejects with a KubeError or the abort reason.
    */
   async open(call: HttpRequest): Promise<StreamedResponse> {
+    if (this.#config.refresh !== undefined) await this.#config.refresh();
     const response = (await this.#attempt(call)) ?? (await this.#attempt(call));
     if (response === undefined) throw this.connectionError(call, { code: "ECONNRESET" });
     return response;
@@ -114,6 +116,7 @@ export class Transport {
 
   /** The address and options with which a WebSocket library sends `call` through this transport. */
   async webSocketRequest(call: HttpRequest): Promise<{ url: string; options: https.RequestOptions }> {
+    await this.#config.refresh?.();
     const { path, socketPath, ...options } = this.#requestOptions(call, this.#config.credentials());
     const origin = socketPath
       ? `ws+unix:${socketPath}:`
@@ -147,6 +150,8 @@ export class Transport {
   }
 
   connectionError(call: HttpRequest, error: unknown): KubeError {
+    if (error instanceof ProxyFailure)
+      return new UnreachableError(error.code, `cannot ${call.action}: ${error.message}`, { cause: error });
     return connectionError({ action: call.action, server: this.#config.server, source: this.source }, error);
   }
 
@@ -154,10 +159,19 @@ export class Transport {
   #attempt(call: HttpRequest): Promise<StreamedResponse | undefined> {
     return new Promise((resolve, reject) => {
       call.signal?.throwIfAborted();
-      const request = this.#startRequest(call);
+      const credentials = this.#config.credentials();
+      const request = this.#startRequest(call, credentials);
       const timers = armTimeouts(request, this.#isTls, this.#options.clock);
-      request.on("response", (body) => {
+      // An aborted request emits no error until it has a socket, which a proxy can delay.
+      const onAbort = () => reject(call.signal?.reason);
+      call.signal?.addEventListener("abort", onAbort);
+      const settle = () => {
         timers.clear();
+        call.signal?.removeEventListener("abort", onAbort);
+      };
+      request.on("response", (body) => {
+        settle();
+        if (body.statusCode === 401) this.#config.onRejected?.(credentials);
         if (body.headers.date !== undefined)
           this.#lastDate = { header: body.headers.date, receivedAt: this.#options.clock.elapsed() };
         for (const text of parseWarnings(body.headers.warning)) this.#options.onWarning?.(call.action, text);
@@ -168,27 +182,26 @@ export class Transport {
         });
       });
       request.on("error", (error: NodeJS.ErrnoException) => {
-        timers.clear();
+        settle();
         if (call.signal?.aborted) reject(call.signal.reason);
         else if (request.reusedSocket && wasClosed(error) && call.method !== "POST") resolve(undefined);
         else if (error.code?.startsWith("HPE_")) reject(notHttp(call, error));
         else reject(this.connectionError(call, error));
       });
-      request.end(call.body);
+      // A string would be written together with the headers, and change their encoding.
+      request.end(call.body === undefined ? undefined : Buffer.from(call.body));
     });
   }
 
   /** @throws ConfigError if the credentials have been rotated to something unusable */
-  #startRequest(call: HttpRequest): http.ClientRequest {
-    // Outside the `try`, because the configuration's own error explains missing credentials best.
-    const credentials = this.#config.credentials();
+  #startRequest(call: HttpRequest, credentials: Credentials): http.ClientRequest {
     try {
       return (this.#isTls ? https : http).request(this.#requestOptions(call, credentials));
     } catch (error) {
       const code = error instanceof Error && "code" in error ? String(error.code) : "";
       const reason =
         code === "ERR_INVALID_CHAR"
-          ? "the token has characters that are not allowed in a header"
+          ? "the token or an impersonated name has characters that are not allowed in a header"
           : "the credentials are malformed";
       const message = `cannot ${call.action}: ${reason} (${this.source}, ${code})`;
       throw new ConfigError("Malformed", message, { cause: error });
@@ -199,8 +212,10 @@ export class Transport {
   #tlsCredentials({ ca, cert, key }: Omit<TlsCredentials, "secureContext">): TlsCredentials {
     const last = this.#tls;
     if (last !== undefined && last.ca === ca && last.cert === cert && last.key === key) return last;
-    // Like kubectl, trust a cluster CA that is an intermediate certificate without asking for its root.
-    const secureContext = createSecureContext({ ca, cert, key, allowPartialTrustChain: ca !== undefined });
+    const roots = ca ?? this.#config.systemRoots?.() ?? bundledRoots();
+    // Like kubectl, trust a CA that is an intermediate certificate without asking for its root.
+    const allowPartialTrustChain = roots !== undefined;
+    const secureContext = createSecureContext({ ca: roots, cert, key, allowPartialTrustChain });
     this.#tls = { ca, cert, key, secureContext };
     return this.#tls;
   }
@@ -211,6 +226,7 @@ export class Transport {
       "user-agent": this.#options.userAgent,
     };
     if (token !== undefined && token !== "") headers.authorization = `Bearer ${token}`;
+    Object.assign(headers, this.#config.headers?.());
     if (call.body !== undefined) {
       headers["content-type"] = call.contentType ?? "application/json";
       headers["content-length"] = Buffer.byteLength(call.body);
@@ -229,7 +245,7 @@ export class Transport {
     return {
       ...target,
       // The PEM texts accompany the context, because the HTTPS agent pools connections by them.
-      ...this.#tlsCredentials({ ca: ca ?? bundledRoots(), cert: certificate, key }),
+      ...this.#tlsCredentials({ ca, cert: certificate, key }),
       rejectUnauthorized: this.#config.insecureSkipTlsVerify !== true,
     };
   }

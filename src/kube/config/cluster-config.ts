@@ -1,6 +1,7 @@
 /** The address and credentials of an API server, and access to the files that they come from. */
-import type { Agent } from "node:http";
+import type { Agent, OutgoingHttpHeaders } from "node:http";
 import type { AgentOptions } from "node:https";
+import { fileErrorReason } from "../../runtime/index.ts";
 import { ConfigError } from "../errors.ts";
 
 /** PEM certificates, a PEM key and a bearer token. They are secret and rotate: never log or cache them. */
@@ -28,6 +29,14 @@ export interface ClusterConfig {
   readonly isSelfRenewing?: boolean | undefined;
   /** Returns the current credentials. As a function, it reveals nothing if the object is printed. */
   readonly credentials: () => Credentials;
+  /** Renews expired credentials over the network. It is awaited before each request. */
+  readonly refresh?: (() => Promise<void>) | undefined;
+  /** Called when the server rejects these credentials, so that the next request can use new ones. */
+  readonly onRejected?: ((credentials: Credentials) => void) | undefined;
+  /** Returns further headers, for impersonation and basic authentication. They may be secret. */
+  readonly headers?: (() => OutgoingHttpHeaders) | undefined;
+  /** Returns the PEM certificates to trust if there is no CA. @default those bundled with Node.js */
+  readonly systemRoots?: (() => string[]) | undefined;
 }
 
 export interface ProxyServer {
@@ -39,22 +48,8 @@ export interface ProxyServer {
 /** The environment in which a configuration is loaded. */
 export interface ConfigHost {
   readonly env: Readonly<Record<string, string | undefined>>;
-  /** Reads a file as UTF-8. Throws Node.js's error on failure. */
+  /** Reads a text file. Throws Node.js's error on failure. */
   readonly readFile: (path: string) => string;
-  /**
-   * Runs a credential plugin and returns its output. Throws Node.js's error on failure. Without it,
-   * kubeconfigs that use `exec` are rejected.
-   */
-  readonly run?: ((plugin: CredentialPlugin) => string) | undefined;
-}
-
-export interface CredentialPlugin {
-  /** A name on the PATH, or a path relative to `folder`. */
-  readonly command: string;
-  readonly args: readonly string[];
-  /** Added to the environment of this process. */
-  readonly env: Readonly<Record<string, string>>;
-  readonly folder: string;
 }
 
 /**
@@ -89,20 +84,4 @@ export class CredentialFile {
       throw new ConfigError("Unreadable", message, { cause: error });
     }
   }
-}
-
-const FILE_ERRORS: Readonly<Record<string, string>> = {
-  ENOENT: "no such file",
-  ENOTDIR: "a part of the path is not a folder",
-  EACCES: "permission denied",
-  EISDIR: "it is a folder",
-  ENOSPC: "no space left on device",
-  EBADF: "it is closed",
-};
-
-/** Describes a failed read or write without the errno name and system call of Node.js's own message. */
-export function fileErrorReason(error: unknown): string {
-  if (!(error instanceof Error)) return String(error);
-  const code = "code" in error ? String(error.code) : "";
-  return FILE_ERRORS[code] ?? error.message;
 }

@@ -141,7 +141,7 @@ describe("kubeconfig", () => {
       "a certificate without a key",
       kubeconfig({ user: `{client-certificate-data: ${base64(CLIENT.certificate)}}` }),
       "Malformed",
-      /or neither/,
+      /but no client-key/,
     ],
     [
       "a key of another certificate",

@@ -1,12 +1,12 @@
 /** Loads a kubeconfig or the in-cluster configuration, following Kilo's `--kubeconfig` and `--master`. */
-import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
-import { basename, resolve } from "node:path";
 import { createSecureContext } from "node:tls";
 import { errorMessage } from "../../runtime/index.ts";
 import { ConfigError } from "../errors.ts";
+import { decodeText } from "../yaml/index.ts";
 import { type ClusterConfig, type ConfigHost, CredentialFile } from "./cluster-config.ts";
-import { parseKubeconfig, readKubeconfig } from "./kubeconfig.ts";
+import { restrictedConfig, selectContext } from "./kubeconfig.ts";
+import { parseKubeconfig, readKubeconfig } from "./section.ts";
 
 export interface ConfigFlags {
   /** The path of a kubeconfig. @default the pod's service account */
@@ -17,20 +17,11 @@ export interface ConfigFlags {
   readonly master?: string | undefined;
 }
 
-const localHost: ConfigHost = {
-  env: process.env,
-  readFile: (path) => readFileSync(path, "utf8"),
-};
-
-/** For interactive commands, which may run the credential plugins that cloud providers' kubeconfigs use. */
-export const interactiveHost: ConfigHost = {
-  ...localHost,
-  run: ({ command, args, env, folder }) =>
-    execFileSync(basename(command) !== command ? resolve(folder, command) : command, args, {
-      env: { ...process.env, ...env },
-      encoding: "utf8",
-      stdio: ["inherit", "pipe", "inherit"],
-    }),
+export const localHost: ConfigHost = {
+  get env() {
+    return process.env;
+  },
+  readFile: (path) => decodeText(readFileSync(path)),
 };
 
 /**
@@ -39,10 +30,8 @@ export const interactiveHost: ConfigHost = {
  * @throws ConfigError
  */
 export function loadClusterConfig(flags: ConfigFlags, host: ConfigHost = localHost): ClusterConfig {
-  const config = withMaster(selectConfig(flags, host), flags.master);
-  checkServer(config);
-  checkCredentials(config);
-  return config;
+  const server = masterUrl(flags.master);
+  return checkConfig(withMaster(selectConfig(flags, server, host), server));
 }
 
 /**
@@ -52,20 +41,18 @@ export function loadClusterConfig(flags: ConfigFlags, host: ConfigHost = localHo
  * @throws ConfigError
  */
 export function parseClusterConfig(text: string, name: string): ClusterConfig {
-  const config = parseKubeconfig(text, name);
-  checkServer(config, NETWORK_PROTOCOLS);
-  checkCredentials(config);
-  return config;
+  const selected = selectContext([parseKubeconfig(text, { name })], {});
+  return checkConfig(restrictedConfig(selected), NETWORK_PROTOCOLS);
 }
 
 const NETWORK_PROTOCOLS: readonly string[] = ["https:", "http:"];
 
-function selectConfig(flags: ConfigFlags, host: ConfigHost): ClusterConfig {
-  if (isSet(flags.kubeconfig)) return readKubeconfig(flags.kubeconfig, flags.context, host);
+function selectConfig(flags: ConfigFlags, server: string | undefined, host: ConfigHost): ClusterConfig {
+  const { kubeconfig, context } = flags;
+  if (kubeconfig)
+    return restrictedConfig(selectContext([readKubeconfig(kubeconfig, host)], { context, server }));
   if (isInCluster(host)) return inClusterConfig(host);
-  if (isSet(flags.master)) {
-    return { server: flags.master, source: "--master", credentials: () => ({}) };
-  }
+  if (server !== undefined) return { server, source: "--master", credentials: () => ({}) };
   throw new ConfigError(
     "NoCluster",
     "cannot find an API server: --kubeconfig is not set and this is not a pod (KUBERNETES_SERVICE_HOST is not set); " +
@@ -73,28 +60,31 @@ function selectConfig(flags: ConfigFlags, host: ConfigHost): ClusterConfig {
   );
 }
 
-function withMaster(config: ClusterConfig, master: string | undefined): ClusterConfig {
-  if (!isSet(master)) return config;
-  const server = master.includes("://") ? master : `https://${master}`;
-  return {
-    ...config,
-    server,
-    source: config.source === "--master" ? "--master" : `${config.source} and --master`,
-  };
+export function masterUrl(master: string | undefined): string | undefined {
+  if (!master) return undefined;
+  return master.includes("://") ? master : `https://${master}`;
 }
 
-function isSet(text: string | undefined): text is string {
-  return text !== undefined && text !== "";
+export function withMaster(config: ClusterConfig, server: string | undefined): ClusterConfig {
+  if (server === undefined || config.source === "--master") return config;
+  return { ...config, server, source: `${config.source} and --master` };
 }
 
-function checkServer(
+/** Returns the configuration if its address and credentials are usable. @throws ConfigError */
+export function checkConfig(
   config: ClusterConfig,
   protocols: readonly string[] = [...NETWORK_PROTOCOLS, "unix:"],
-): void {
+): ClusterConfig {
+  checkServer(config, protocols);
+  checkCredentials(config);
+  return config;
+}
+
+function checkServer(config: ClusterConfig, protocols: readonly string[]): void {
   const url = URL.canParse(config.server) ? new URL(config.server) : undefined;
   const usable = url !== undefined && protocols.includes(url.protocol);
   if (usable && url.username === "" && url.password === "") return;
-  const shown = url === undefined ? config.server : `${url.protocol}//${url.host}`;
+  const shown = url === undefined ? config.server.replace(/[^/]*@/, "") : `${url.protocol}//${url.host}`;
   throw new ConfigError(
     "Malformed",
     `cannot use the API server address of ${config.source}: it must have the form https://host:port, without a user name (${shown})`,
@@ -120,7 +110,7 @@ function checkCredentials(config: ClusterConfig): void {
 const SERVICE_ACCOUNT_FOLDER = "/var/run/secrets/kubernetes.io/serviceaccount";
 
 /** The kubelet sets both variables in every container. */
-function isInCluster(host: ConfigHost): boolean {
+export function isInCluster(host: ConfigHost): boolean {
   return Boolean(host.env.KUBERNETES_SERVICE_HOST) && Boolean(host.env.KUBERNETES_SERVICE_PORT);
 }
 

@@ -3,12 +3,13 @@
  * tokens for itself only, and the hub does so at half of the token's lifetime. If the hub is down until the
  * token expires, existing Peers stay, but the cluster must be joined again. Errors never contain a token.
  */
-import { dump, load } from "js-yaml";
+import { dump } from "js-yaml";
 import {
   type CredentialLifetime,
   credentialLifetime,
   type KubeClient,
   parseClusterConfig,
+  withToken,
 } from "../../../kube/index.ts";
 
 export { type CredentialLifetime, credentialLifetime };
@@ -40,14 +41,15 @@ export function accountKubeconfig(access: AccountAccess): string {
     "tls-server-name": serverName,
     "insecure-skip-tls-verify": insecureSkipTlsVerify === true ? true : undefined,
   };
-  return toYaml({
+  const kubeconfig = {
     apiVersion: "v1",
     kind: "Config",
     clusters: [{ name: "cluster", cluster }],
     users: [{ name: account, user: { token } }],
     contexts: [{ name: account, context: { cluster: "cluster", user: account, namespace } }],
     "current-context": account,
-  });
+  };
+  return dump(kubeconfig, { lineWidth: -1, skipInvalid: true });
 }
 
 export interface RenewalInput {
@@ -98,29 +100,4 @@ export async function renewCredential(input: RenewalInput): Promise<Renewal> {
 export function renewalDueAt({ account, issuedAt, expiresAt }: CredentialLifetime): number | undefined {
   const isRenewable = account !== undefined && issuedAt !== undefined && expiresAt !== undefined;
   return isRenewable ? (issuedAt + expiresAt) / 2 : undefined;
-}
-
-/** Replaces the token of the current context's user. */
-function withToken(kubeconfig: string, token: string): string {
-  const root = mappingOf(load(kubeconfig));
-  const context = listOf(root.contexts).find(({ name }) => name === root["current-context"]);
-  const userName = mappingOf(context?.context).user;
-  const users = listOf(root.users).map((entry) =>
-    entry.name === userName ? { ...entry, user: { ...mappingOf(entry.user), token } } : entry,
-  );
-  return toYaml({ ...root, users });
-}
-
-type Mapping = Readonly<Record<string, unknown>>;
-
-function toYaml(root: Mapping): string {
-  return dump(root, { lineWidth: -1, noRefs: true, skipInvalid: true });
-}
-
-function listOf(value: unknown): Mapping[] {
-  return Array.isArray(value) ? value.map(mappingOf) : [];
-}
-
-function mappingOf(value: unknown): Mapping {
-  return typeof value === "object" && value !== null ? (value as Mapping) : {};
 }

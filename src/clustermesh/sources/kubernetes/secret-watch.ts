@@ -8,6 +8,7 @@ import {
   SECRETS,
   type SecretObject,
 } from "../../../kube/index.ts";
+import { decodeText } from "../../../kube/yaml/index.ts";
 import { errorMessage } from "../../../runtime/index.ts";
 import type { ACCESS_REASONS } from "../../api/reasons.ts";
 import type { Problem } from "../../plan/index.ts";
@@ -82,7 +83,7 @@ function readKubeconfig(secret: SecretKey, base64: string | undefined): Kubeconf
   if (base64 === undefined) return problem("KubeconfigMissing", `there is no ${name}`);
   if (base64 === "") return problem("KubeconfigMissing", `${name} has no key ${secret.key}`);
   try {
-    const kubeconfig = Buffer.from(base64, "base64").toString("utf8");
+    const kubeconfig = decodeText(Buffer.from(base64, "base64"));
     return { config: parseClusterConfig(kubeconfig, `kubeconfig of ${name}`), kubeconfig };
   } catch (error) {
     return problem("KubeconfigInvalid", errorMessage(error));

@@ -16,6 +16,7 @@ import { parseWarnings } from "../../../../src/kube/client/transport.ts";
 import { readWatch } from "../../../../src/kube/client/watch.ts";
 import { loadClusterConfig } from "../../../../src/kube/config/load.ts";
 import { ConfigError, KubeError, ProtocolError, StatusError } from "../../../../src/kube/errors.ts";
+import { loadKubectlConfig } from "../../../../src/kube/kubectl/index.ts";
 import { NODES } from "../../../../src/kube/resources.ts";
 import { createFakeClock } from "../../../../src/runtime/fake-clock.test-kit.ts";
 import { mutatedText, NASTY_JSON, NASTY_YAML } from "../generators/mutations.ts";
@@ -201,14 +202,16 @@ describe("credentials", () => {
   });
 
   it("from an exec plugin are loaded, or rejected with a ConfigError", () => {
-    const kubeconfig = good.replace("{token: secret-token}", "{exec: {command: aws}}");
     const answer = JSON.stringify({
       status: { token: "secret-token", expirationTimestamp: "2030-01-01T00:00:00Z" },
     });
     fc.assert(
       fc.property(fc.oneof(mutatedText([answer]), fc.constantFrom(...NASTY_JSON)), (text) => {
-        const host = { env: {}, readFile: () => kubeconfig, run: () => text };
-        onlyThrows(() => loadClusterConfig({ kubeconfig: "/k" }, host), ConfigError);
+        const user = JSON.stringify({ exec: { command: "printf", args: ["%s", text] } });
+        const kubeconfig = good.replace("{token: secret-token}", () => user);
+        const host = { env: { PATH: process.env.PATH }, readFile: () => kubeconfig };
+        const config = onlyThrows(() => loadKubectlConfig({ kubeconfig: "/k" }, host), ConfigError);
+        if (text === answer) assert.equal(config?.credentials().token, "secret-token");
       }),
       runs(80, [[answer]]),
     );
