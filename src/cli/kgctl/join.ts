@@ -8,6 +8,7 @@ import {
 import { defineAction } from "../framework/command.ts";
 import {
   autoIntegerFlag,
+  booleanFlag,
   checkClusterNames,
   perClusterFlag,
   perClusterPrefixesFlag,
@@ -43,8 +44,13 @@ const FLAGS = {
       value: "URL",
       help: "API server address that the hub uses for a cluster, if it differs from the context's",
     },
-    String,
+    parseServer,
   ),
+  verify: booleanFlag({
+    name: "verify",
+    default: true,
+    help: "Try each new kubeconfig from this machine before storing it",
+  }),
   keepalive: autoIntegerFlag({
     name: "keepalive",
     value: "SECONDS",
@@ -81,6 +87,7 @@ export const join = defineAction({
         kiloNamespace: values.kiloNamespace,
         persistentKeepalive: values.keepalive,
         controller,
+        verify: values.verify,
       });
       io.stdout(`${networksText(plan)}\n`);
       for (const warning of plan.warnings) io.stdout(`WARNING: ${warning}\n\n`);
@@ -115,12 +122,20 @@ function rejoinCommand(member: ContextMember, hub: ContextMember, values: Values
       values[key] === FLAGS[key].default ? [] : [`--${FLAGS[key].name} ${shellQuote(values[key])}`],
     ),
     ...(server === undefined ? [] : [`--server ${shellQuote(`${member.name}=${server}`)}`]),
+    ...(values.verify ? [] : ["--verify=false"]),
   ];
   return `kgctl clustermesh join ${flags.join(" ")}`;
 }
 
 function shellQuote(text: string): string {
   return /^[\w@%+=:,./-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
+}
+
+function parseServer(text: string): string {
+  const url = URL.canParse(text) ? new URL(text) : undefined;
+  if (url !== undefined && /^https?:$/.test(url.protocol) && url.username === "" && url.password === "")
+    return text;
+  throw flagError({ name: "server" }, "expected NAME=https://HOST:PORT, without a user name");
 }
 
 function parseAccount(text: string): JoinInput["controller"] {

@@ -3,7 +3,6 @@ import { StatusError } from "../../kube/index.ts";
 import { CLUSTER_MESHES } from "../api/crd.ts";
 import { CLUSTER_UID, REJOIN } from "../api/names.ts";
 import type { ClusterMeshObject } from "../api/types.ts";
-import { accountKubeconfig, TOKEN_SECONDS } from "../sources/kubernetes/credentials.ts";
 import {
   accountName,
   accountObjects,
@@ -15,6 +14,7 @@ import {
 } from "./account.ts";
 import { admissionPolicyObjects } from "./admission-policies.ts";
 import { assertNotJoinedUnderOtherName } from "./context-checks.ts";
+import { issueKubeconfig, type MemberAddress, proxyWarning } from "./credential.ts";
 import {
   assertNotBlocked,
   buildEntry,
@@ -28,9 +28,7 @@ import { type ClusterContext, clusterUid, JoinError, type MembershipStep, type M
 import { ADMISSION_POLICIES, ignoreNotFound, NAMESPACES } from "./resources.ts";
 import { kubeconfigSecret, readMeshState, secretName } from "./secrets.ts";
 
-export interface JoiningMember extends MemberWithNetworks {
-  /** The API server's URL as reachable from the hub. Defaults to the one in the context. */
-  readonly server?: string | undefined;
+export interface JoiningMember extends MemberWithNetworks, MemberAddress {
   /** The command line that joins this cluster again. */
   readonly rejoin: string;
 }
@@ -45,11 +43,13 @@ export interface JoinInput extends MeshRef {
   readonly persistentKeepalive?: number | undefined;
   /** The account gets access to the Secrets, and admission policies check the Peers it writes on the hub. */
   readonly controller: ControllerAccount;
+  /** Whether to try each new kubeconfig before storing it. @default true */
+  readonly verify?: boolean | undefined;
 }
 
 export interface JoinPlan {
   readonly clusters: readonly MemberEntry[];
-  /** Warnings about protections that will be missing. */
+  /** Warnings about protections that will be missing, and addresses that the hub may not reach. */
   readonly warnings: readonly string[];
   readonly steps: readonly MembershipStep[];
 }
@@ -72,7 +72,7 @@ export async function planJoin(input: JoinInput, signal?: AbortSignal): Promise<
   );
   assertNotBlocked(meshes, desired, input, clusters);
 
-  const warnings: string[] = [];
+  const warnings = input.others.flatMap((member) => proxyWarning(member) ?? []);
   for (const member of all)
     if (!(await hasPolicies(member, signal))) warnings.push(noPoliciesWarning(member));
   const steps: MembershipStep[] = [];
@@ -206,32 +206,21 @@ function applyStep({ name, client }: ClusterContext, object: ManagedObject): Mem
   };
 }
 
-/** Requests a token for the new account, and stores it in a kubeconfig on the hub. */
+/** Requests a token for the new account, and stores it in a kubeconfig on the hub if it works. */
 function credentialStep(
   member: JoiningMember,
-  { hub }: MeshRef,
+  { hub, verify = true }: JoinInput,
   account: HubAccount,
   secret: ManagedObject,
 ): MembershipStep {
-  const { config, client } = member;
-  const name = accountName(account.mesh);
-  const { namespace } = account;
+  const request = { account: accountName(account.mesh), namespace: account.namespace, verify };
   return {
     text: `${hub.name}: ${describeObject(secret)}, with a token of that account (renewed by the controller)`,
     run: async (signal) => {
-      const issued = await client.requestToken(name, { namespace, seconds: TOKEN_SECONDS, signal });
-      const kubeconfig = accountKubeconfig({
-        server: member.server ?? config.server,
-        serverName: config.serverName,
-        ca: config.credentials().ca,
-        insecureSkipTlsVerify: config.insecureSkipTlsVerify,
-        account: name,
-        namespace,
-        token: issued.token,
-      });
+      const { kubeconfig, note } = await issueKubeconfig(member, { ...request, signal });
       const data = { [KUBECONFIG_KEY]: Buffer.from(kubeconfig).toString("base64") };
       await applyObject(hub.client, { ...secret, object: { ...secret.object, data } }, signal);
-      return `the token expires at ${new Date(issued.expiresAt * 1_000).toISOString()}`;
+      return note;
     },
   };
 }

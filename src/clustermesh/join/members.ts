@@ -50,8 +50,8 @@ export function isMesh({ metadata }: ClusterMeshObject, { namespace, name }: Mes
  * Why a cluster cannot join or leave. The message is for the user and says what to do.
  *
  * Codes: `SameCluster`, `WrongCluster` (a context leads to another cluster), `Foreign` (an object has another
- * owner), `NotInstalled`, `NotReachable`, `NetworksUnknown`, `Blocked` (the controller would reject the mesh)
- * and `NoSuchCluster`.
+ * owner), `NotInstalled`, `NotReachable`, `CredentialRejected`, `NetworksUnknown`, `Blocked` (the controller
+ * would reject the mesh) and `NoSuchCluster`.
  */
 export class JoinError extends Error {
   override readonly name = "JoinError";

@@ -19,7 +19,9 @@ import {
   planLeave,
 } from "../../../../src/clustermesh/index.ts";
 import { parsePrefix } from "../../../../src/ip/index.ts";
+import { OTHER_CA, TEST_CA } from "../../../../src/kube/certificates.test-kit.ts";
 import {
+  CONFIG_MAPS,
   CUSTOM_RESOURCE_DEFINITIONS,
   createKubeClient,
   type KubeClient,
@@ -34,8 +36,12 @@ import {
 import { systemClock } from "../../../../src/runtime/index.ts";
 import { installControllerChart, startController } from "./clustermesh-controller.ts";
 import { denialOf, until } from "./clustermesh-hub.ts";
+import { GATEWAY_TOKEN, startGateway } from "./gateway.ts";
 import { configOf, type RealServer, startServer } from "./servers.ts";
 import { HAS_POLICIES, MINOR } from "./versions.ts";
+
+/** Made once, because each call adds listeners to the standard streams. */
+const PROCESS_IO = processIo();
 
 const RBAC = { group: "rbac.authorization.k8s.io", version: "v1" };
 const ADMISSION = { group: "admissionregistration.k8s.io", version: "v1", namespaced: false };
@@ -281,6 +287,71 @@ describe("joining and leaving a ClusterMesh", () => {
     }
   });
 
+  it("kgctl stores only a kubeconfig that works, also through a proxy like Rancher's", async (t) => {
+    const folder = await mkdtemp(join(tmpdir(), "kilomesh-kgctl-"));
+    const gateway = await startGateway(b.config);
+    const { SSL_CERT_FILE } = process.env;
+    t.after(async () => {
+      if (SSL_CERT_FILE === undefined) delete process.env.SSL_CERT_FILE;
+      else process.env.SSL_CERT_FILE = SSL_CERT_FILE;
+      gateway.close();
+      await rm(folder, { recursive: true });
+    });
+    process.env.SSL_CERT_FILE = join(folder, "roots");
+    await writeFile(join(folder, "roots"), `${OTHER_CA}${TEST_CA}`);
+    const file = JSON.parse(kubeconfigOf([a, b]));
+    file.clusters[1].cluster = { server: gateway.url };
+    file.users[1].user = { token: GATEWAY_TOKEN, as: "jane", "as-groups": ["system:masters"] };
+    await writeFile(join(folder, "config"), JSON.stringify(file));
+    const common = [`--kubeconfig=${folder}/config`, "--context=a", "--context=b", "--name=prod", "--yes"];
+    const services = ["--services=a=none", "--services=b=none"];
+    const joinAt = (server: string, ...flags: string[]) =>
+      runCommand(["clustermesh", "join", ...common, ...services, `--server=b=${server}`, ...flags]);
+    const stored = async () => {
+      const { data } = await a.client.get(SECRETS, "clustermesh-prod-b", { namespace: "kilo-system" });
+      return Buffer.from(data?.kubeconfig ?? "", "base64").toString("utf8");
+    };
+    /** Uses the Secret as the controller does, which would reject impersonation. */
+    const workingCa = async () => {
+      const client = createKubeClient({ config: parseClusterConfig(await stored(), "the Secret") });
+      clients.push(client);
+      assert.equal((await client.list(NODES)).items[0]?.metadata.name, "b1");
+      return client.config.credentials().ca?.trim();
+    };
+
+    gateway.passesTokens = true;
+    assert.match(await joinAt(gateway.url), /^0 .*its CA is from this machine's trust store/s);
+    assert.equal(await workingCa(), TEST_CA.trim());
+
+    gateway.passesTokens = false;
+    const working = await stored();
+    assert.match(
+      await joinAt(gateway.url),
+      /^1 .*rejects the new service account token \(401.*--server b=URL/s,
+    );
+    assert.match(await joinAt(b.config.server), /^1 .*does not work .*not signed by the CA/s);
+    assert.equal(await stored(), working);
+
+    const { ca = "" } = b.config.credentials();
+    const metadata = { name: "kube-root-ca.crt", namespace: "kube-system" };
+    await b.client.create(CONFIG_MAPS, { metadata, data: { "ca.crt": ca } });
+    assert.match(await joinAt(b.config.server), /^0 /);
+    assert.equal(await workingCa(), ca.trim());
+
+    assert.match(await joinAt("https://127.0.0.1:1"), /^0 .*WARNING: it is untested/s);
+    assert.match(await joinAt(gateway.url, "--verify=false"), /^0 /);
+    assert.match(await joinAt("b.example:6443"), /^2 .*--server: expected NAME=https:/);
+  });
+
+  it("planning warns that the hub will not use this machine's proxy", async () => {
+    const proxyFor = () => ({ url: new URL("socks5://proxy.test:1080"), createAgent: () => assert.fail() });
+    const { warnings } = await planJoin({
+      ...input(),
+      others: [{ ...b, config: { ...b.config, proxyFor } }],
+    });
+    assert.match(warnings.join(), /you reach b through the proxy proxy\.test:1080, but the hub connects/);
+  });
+
   function serverOf({ config }: ClusterContext): RealServer {
     const found = servers.find(({ cluster }) => cluster.url === config.server);
     assert.ok(found !== undefined);
@@ -350,7 +421,7 @@ async function runCommand(args: readonly string[]): Promise<string> {
   const append = (text: string) => {
     output += text;
   };
-  const io = { ...processIo(), stdout: append, stderr: append, line: async () => "" };
+  const io = { ...PROCESS_IO, stdout: append, stderr: append, line: async () => "" };
   return `${await kgctl(args, io)} ${output}`;
 }
 
