@@ -105,6 +105,26 @@ export const CHECK_ACCESS: readonly AccessRule[] = [
   { apiGroups: [""], resources: ["pods"], verbs: ["list"] },
 ];
 
+/** A user of `kgctl status`. Without the Role, all agents are unknown. Only `--watch` needs `watch`. */
+export const STATUS_ACCESS: readonly Access[] = [
+  {
+    name: "kilomesh-status",
+    rules: [
+      { apiGroups: [""], resources: ["nodes"], verbs: ["list", "watch"] },
+      { apiGroups: ["kilo.squat.ai"], resources: ["peers"], verbs: ["list", "watch"] },
+    ],
+  },
+  {
+    name: "kilomesh-status",
+    namespace: "kube-system",
+    rules: [
+      ...CHECK_ACCESS,
+      // A WebSocket starts with a GET. Kubernetes 1.35 and later check `create` as well.
+      { apiGroups: [""], resources: ["pods/portforward"], verbs: ["get", "create"] },
+    ],
+  },
+];
+
 /** The leader election Lease of kilo-clustermesh-operator, shared so that the two never run at once. */
 export const CONTROLLER_LEASE = "f27237f1.squat.ai";
 

@@ -58,5 +58,8 @@ export async function kgctlOutput(cluster: Pick<Lab, "controlPlane">, ...args: s
 /** Writes an administrator's kubeconfig for running `KGCTL` on a host of the lab, and returns its path. */
 export function kubeconfigInLab(lab: Lab, cluster: Pick<Lab, "controlPlane"> = lab): string {
   const { controlPlane } = cluster;
-  return lab.state.write(`admin-${new URL(controlPlane.url).host}.conf`, controlPlane.kubeconfigOf("admin"));
+  return lab.state.write(
+    `admin-${new URL(controlPlane.url).hostname.replaceAll(":", "-")}.conf`,
+    controlPlane.kubeconfigOf("admin"),
+  );
 }
