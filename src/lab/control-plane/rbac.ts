@@ -47,7 +47,7 @@ function controllerRbac(access: Access): RbacObject[] {
   return roleAndBinding(CONTROLLER_GROUP, inOwnNamespace ? { ...access, namespace: HUB_NAMESPACE } : access);
 }
 
-function roleAndBinding(group: string, { name, namespace, rules }: Access): RbacObject[] {
+export function roleAndBinding(group: string, { name, namespace, rules }: Access): RbacObject[] {
   const apiGroup = "rbac.authorization.k8s.io";
   const kind = namespace === undefined ? "ClusterRole" : "Role";
   const scope = namespace === undefined ? "" : `/namespaces/${namespace}`;

@@ -125,6 +125,7 @@ async function supervise(lab: Lab, options: DemoOptions, { joined }: Result): Pr
   const controller = joined.controller.pid;
   const kgctl = join(dirname(options.program), "../bin/kgctl");
   const suggestions = { controller, fullManifest, removed: REMOVED, kubectl, kubectlScript, kgctl };
+  await lab.publishAgents();
   options.print(clustersSuggestions(lab, suggestions));
   return restartFailed(lab, options, (signal) => joined.supervise(options.print, signal));
 }

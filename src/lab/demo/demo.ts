@@ -37,7 +37,9 @@ async function supervise(lab: Lab, options: DemoOptions): Promise<string | undef
   // The bundle is in dist/.
   const kubectlScript = join(dirname(options.program), "../scripts/kubectl.sh");
   const kubectl = await findKubectl(kubectlScript);
-  options.print(demoSuggestions(lab, { secondPeer: file, kubectl, kubectlScript }));
+  const kgctl = join(dirname(options.program), "../bin/kgctl");
+  await lab.publishAgents();
+  options.print(demoSuggestions(lab, { secondPeer: file, kubectl, kubectlScript, kgctl }));
   return superviseMesh(lab, { ...options, topologyFlags: DEMO_KG_FLAGS, subnet: DEMO_SUBNET });
 }
 

@@ -24,17 +24,22 @@ export interface DemoSuggestions {
   readonly kubectl: string | undefined;
   /** Path of the script that downloads kubectl. */
   readonly kubectlScript: string;
+  /** Path of the program. */
+  readonly kgctl: string;
 }
 
 /** Commands to try while the demo is running. */
 export function demoSuggestions(lab: Lab, suggestions: DemoSuggestions): string {
-  const { secondPeer, kubectl, kubectlScript } = suggestions;
+  const { secondPeer, kubectl, kubectlScript, kgctl } = suggestions;
   return [
     "The mesh keeps running until Ctrl-C. In another terminal:",
     "",
     `  export KUBECONFIG=${lab.controlPlane.kubeconfig}`,
     `  KG=${lab.options.kg.join(" ")}`,
+    kgctlLine(kgctl),
     ...kubectlLines(kubectl, kubectlScript, process.env.PATH),
+    "",
+    ...alignComments(kgctlCommands(lab)),
     "",
     ...alignComments(clusterCommands(lab, secondPeer)),
     "",
@@ -43,6 +48,11 @@ export function demoSuggestions(lab: Lab, suggestions: DemoSuggestions): string 
     `  logs: ${lab.state.path}/hosts/*/kg.log`,
     "",
   ].join("\n");
+}
+
+/** This build goes first in the PATH, because a `kgctl` that is already there may be Kilo's. */
+function kgctlLine(kgctl: string): string {
+  return `  export PATH=${dirname(kgctl)}${delimiter}$PATH  # for kgctl`;
 }
 
 /**
@@ -70,6 +80,15 @@ export function stoppedAgentText(node: LabHost): string {
 }
 
 type Suggestion = readonly [command: string, comment: string];
+
+function kgctlCommands({ nodes }: Lab): Suggestion[] {
+  const [from, to] = [nodes[1], nodes.at(-1)].map((node) => node?.pods[0]?.address);
+  return [
+    ["kgctl status", "show the leaders, tunnels and traffic"],
+    ["kgctl doctor", "look for faults; try it again after breaking something"],
+    [`kgctl trace ${from} ${to}`, "show the hops between two pods"],
+  ];
+}
 
 function clusterCommands(lab: Lab, secondPeer: string): Suggestion[] {
   const [first, second] = lab.nodes;
@@ -188,11 +207,13 @@ export function clustersSuggestions(lab: Lab, suggestions: ClustersSuggestions):
     "",
     ...lab.clusters.map(({ name, controlPlane }) => `  ${name?.toUpperCase()}=${controlPlane.kubeconfig}`),
     `  export KUBECONFIG=$${hub?.name?.toUpperCase()}`,
+    kgctlLine(kgctl),
     ...kubectlLines(kubectl, kubectlScript, process.env.PATH),
     "",
     ...alignComments([
       [`${mesh} get clustermeshes`, "list the ClusterMesh and its status"],
-      [`${kgctl} clustermesh status --context lab`, "explain that status"],
+      ["kgctl clustermesh status --context lab", "explain that status"],
+      ["kgctl status", "show the hub's tunnels, also to the other clusters"],
       [`${mesh} apply --server-side -f ${fullManifest}`, `add cluster ${removed} again`],
       [`${mesh} get clustermeshes -o yaml`, "show the full status, with skipped nodes"],
       [

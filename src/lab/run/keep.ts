@@ -1,5 +1,6 @@
 /** `lab run --keep`: keeps a scenario running after its report, for manual inspection. */
 
+import { errorMessage } from "../../runtime/index.ts";
 import { superviseMesh } from "../demo/supervise.ts";
 import { textTable } from "../demo/terminal/tables.ts";
 import type { LabHost } from "../hosts/host.ts";
@@ -9,6 +10,10 @@ import { subnetOf, topologyFlagsOf } from "./topology-flags.ts";
 
 /** Supervises the lab until the signal aborts. Writes to stderr, because stdout carries the report. */
 export async function keepAfterReport(lab: Lab, { kgFlags }: RunPlan, signal: AbortSignal): Promise<void> {
+  // A fault that lasts forever may have taken the API server away.
+  await lab
+    .publishAgents()
+    .catch((error) => console.error(`kgctl will find no agents: ${errorMessage(error)}`));
   console.error(`\n${instructions(lab)}`);
   const failure = await superviseMesh(lab, {
     print: (text) => console.error(text),

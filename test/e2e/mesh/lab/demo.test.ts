@@ -1,6 +1,6 @@
 /** Runs `lab demo` and checks how it handles signals and killed processes. */
 import assert from "node:assert/strict";
-import { execFileSync } from "node:child_process";
+import { execFileSync, spawnSync } from "node:child_process";
 import { after, before, describe, test } from "node:test";
 import { detectWireguard } from "../../../../src/lab/index.ts";
 import { RunningDemo } from "./running-demo.ts";
@@ -46,6 +46,21 @@ describe("a running demo", () => {
   });
 
   after(() => demo?.process.kill("SIGKILL"));
+
+  test("prints kgctl commands that work", () => {
+    const suggested = (command: string) => {
+      const lines = demo.output
+        .split("\n")
+        .filter((line) => /^ {2}export /.test(line) || line.startsWith(`  ${command} `));
+      assert.ok(lines.at(-1)?.includes(command), demo.output);
+      const { status, stdout, stderr } = spawnSync("sh", ["-c", lines.join("\n")], { encoding: "utf8" });
+      assert.equal(status, 0, stdout + stderr);
+      return stdout;
+    };
+    assert.match(suggested("kgctl status"), /^Agents: +5 ready\nTunnels: +6 active$/m);
+    assert.match(suggested("kgctl trace"), /north-2.*north-1.*home-1/s);
+    assert.match(suggested("kgctl doctor"), /The mesh is healthy/);
+  });
 
   test("restarts a killed agent but not a stopped one", async () => {
     process.kill(demo.pid("kill -9", /# kill kg on north-1/), "SIGKILL");
