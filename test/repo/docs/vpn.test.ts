@@ -4,18 +4,20 @@
  */
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
+import { scanQrCode } from "../../../src/cli/kgctl/peer/qr.test-kit.ts";
 import { execute } from "../../../src/lab/hosts/command.ts";
 import { Lab, type LabHost, type Pod, type Scenario } from "../../../src/lab/index.ts";
 import { read } from "../checks/sources.ts";
 
 const KEEPALIVE = { "kilo.squat.ai/persistent-keepalive": "5" };
 const INTERNET_HOST = "203.0.113.99";
+const NAT = "198.51.100.7";
 const GATEWAY = "203.0.113.11";
 
 const TWO_LOCATIONS: Scenario = {
@@ -29,7 +31,7 @@ const TWO_LOCATIONS: Scenario = {
     {
       name: "home",
       lan: "192.168.1.0/24",
-      nat: { address: "198.51.100.7" },
+      nat: { address: NAT },
       hosts: [{ name: "h1", role: { kind: "node", podCIDR: "10.244.2.0/24", annotations: KEEPALIVE } }],
     },
   ],
@@ -58,14 +60,15 @@ describe("docs/vpn.md", () => {
     rmSync(folder, { recursive: true });
   });
 
-  test("the four steps connect a laptop to the pods of all locations", async () => {
-    const [generateKey = "", peer = "", generateConfig = "", start = ""] = steps();
-    const publicKey = await onLaptop(generateKey);
-    writeFileSync(join(folder, "peer.yaml"), peer.replace("PUBLIC-KEY", publicKey.trim()));
-    await withCluster("kubectl apply -f peer.yaml");
-    await withCluster(generateConfig);
-    await onLaptop(start);
+  test("a laptop reaches the pods of all locations", async () => {
+    // The file has an endpoint for the node behind NAT only after another node has discovered it.
+    await until(async () => (await withCluster("kubectl get node c1 -o yaml")).includes(NAT));
+    await follow("Connect a laptop");
     for (const { address } of pods) await until(() => laptopReaches(address));
+  });
+
+  test("a phone gets a QR code", async () => {
+    assert.match(String(scanQrCode(await follow("Connect a phone"))), /^Address = 10\.5\.0\.2\/32$/m);
   });
 
   // Each packet is captured on the last link before its destination.
@@ -97,13 +100,8 @@ describe("docs/vpn.md", () => {
   });
 
   test("internet traffic through the cluster has the chosen leader's address", async () => {
-    const file = join(folder, "mesh.conf");
-    const line = /(leader of location:cloud\n\[Peer\]\n)AllowedIPs = .*/;
-    assert.match(readFileSync(file, "utf8"), line);
-    await onLaptop("wg-quick down ./mesh.conf");
-    const [, allowAll = ""] = /^```ini\n(AllowedIPs = .*)$/m.exec(read("docs/vpn.md")) ?? [];
-    writeFileSync(file, readFileSync(file, "utf8").replace(line, `$1${allowAll}`));
-    await onLaptop("wg-quick up ./mesh.conf");
+    await onLaptop("wg-quick down ./kilomesh.conf");
+    await follow("Internet access through the cluster");
     const capture = await lab.capture("internet", `icmp and host ${INTERNET_HOST}`);
     await until(() => laptopReaches(INTERNET_HOST));
     const seen = await capture.stop();
@@ -114,31 +112,39 @@ describe("docs/vpn.md", () => {
     );
   });
 
+  test("Peers are listed and removed", async () => {
+    assert.match(await follow("List and remove Peers"), /^laptop +yes +10\.5\.0\.1\/32/m);
+    assert.equal(await withCluster("kubectl get peers -o name"), "peer.kilo.squat.ai/travel\n");
+  });
+
+  /** Runs the commands of a section, and returns their output. wg-quick runs on the laptop. */
+  async function follow(heading: string): Promise<string> {
+    const [, block = ""] =
+      /```sh\n(.*?)\n```/s.exec(read("docs/vpn.md").split(`## ${heading}\n`)[1] ?? "") ?? [];
+    assert.notEqual(block, "", heading);
+    let output = "";
+    for (const line of block.split("\n"))
+      output += await (line.startsWith("wg-quick") ? onLaptop : withCluster)(line);
+    return output;
+  }
+
   function onLaptop(script: string): Promise<string> {
     return laptop.run(["sh", "-ec", `cd ${folder}\n${script}`]);
   }
 
-  async function withCluster(script: string): Promise<void> {
+  async function withCluster(script: string): Promise<string> {
     const env = {
       ...process.env,
       KUBECONFIG: lab.controlPlane.kubeconfig,
       PATH: `${resolve("bin")}:${process.env.PATH}`,
     };
-    await promisify(execFile)("sh", ["-ec", script], { cwd: folder, env });
+    return (await promisify(execFile)("sh", ["-ec", script], { cwd: folder, env })).stdout;
   }
 
   async function laptopReaches(address: string): Promise<boolean> {
     return (await laptop.execute(["ping", "-c", "1", "-W", "1", address])).status === 0;
   }
 });
-
-/** Returns the code block of each numbered step. */
-function steps(): string[] {
-  const [, list = ""] = /\n(1\. [\s\S]*?)\n\n`kubectl get peers`/.exec(read("docs/vpn.md")) ?? [];
-  const blocks = list.match(/^ {3}```\w+\n[\s\S]*?^ {3}```/gm) ?? [];
-  assert.equal(blocks.length, 4);
-  return blocks.map((block) => block.replaceAll(/^ *```.*$/gm, "").replaceAll(/^ {3}/gm, ""));
-}
 
 async function until(condition: () => Promise<boolean>): Promise<void> {
   for (const deadline = Date.now() + 30_000; !(await condition()); await sleep(200))

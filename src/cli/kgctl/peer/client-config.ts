@@ -2,12 +2,12 @@
 import {
   type Address,
   containsPrefix,
+  createPrefixIndex,
   type Family,
   hostPrefix,
   makeAddress,
   makePrefix,
   mergePrefixes,
-  overlaps,
   type Prefix,
   uniquePrefixes,
 } from "../../../ip/index.ts";
@@ -144,15 +144,18 @@ function gatewayRoutes(
 
 /** The longest prefix wins, so one that overlaps another tunnel's must keep its length. */
 function mergeAllowedIPs(tunnels: readonly Tunnel[]): Tunnel[] {
+  const index = createPrefixIndex(
+    tunnels.flatMap((tunnel) => tunnel.peer.allowedIPs.map((prefix) => [prefix, tunnel] as const)),
+  );
   return tunnels.map((tunnel) => {
-    const others = tunnels
-      .flatMap((other) => (other === tunnel ? [] : other.peer.allowedIPs))
-      .filter(({ length }) => length > 0);
+    const isFixed = (own: Prefix) =>
+      own.length === 0 ||
+      [...index.covering(own), ...index.within(own)].some(
+        ([{ length }, other]) => length > 0 && other !== tunnel,
+      );
     const { allowedIPs } = tunnel.peer;
-    const fixed = new Set(
-      allowedIPs.filter((own) => own.length === 0 || others.some((other) => overlaps(own, other))),
-    );
-    return withAllowedIPs(tunnel, [...mergePrefixes(allowedIPs.filter((own) => !fixed.has(own))), ...fixed]);
+    const merged = mergePrefixes(allowedIPs.filter((own) => !isFixed(own)));
+    return withAllowedIPs(tunnel, [...merged, ...allowedIPs.filter(isFixed)]);
   });
 }
 
