@@ -4,6 +4,7 @@ import { inspect } from "node:util";
 import { CLIENT, SERVER, TEST_CA } from "../certificates.test-kit.ts";
 import { ConfigError } from "../errors.ts";
 import type { ConfigHost } from "./cluster-config.ts";
+import { withToken } from "./kubeconfig.ts";
 import { type ConfigFlags, loadClusterConfig, parseClusterConfig } from "./load.ts";
 
 const ACCOUNT = "/var/run/secrets/kubernetes.io/serviceaccount";
@@ -103,7 +104,23 @@ describe("kubeconfig", () => {
     assert.equal(config.credentials().certificate, CLIENT.certificate);
   });
 
+  it("uses an unnamed context if there is no current-context, as Typhoon's kubeconfig requires", () => {
+    const config = load(unnamed("{token: t}"));
+    assert.deepEqual([config.source, config.credentials().token], ["kubeconfig /etc/k/config", "t"]);
+  });
+
+  it("ignores unsupported fields that are empty", () => {
+    const user = "{token: t, tokenFile: '', exec: null, as: '', as-groups: [], as-user-extra: {}}";
+    assert.equal(load(kubeconfig({ user })).credentials().token, "t");
+  });
+
   const rejected: [string, string, string, RegExp][] = [
+    [
+      "a non-breaking space",
+      kubeconfig({ cluster: "\u00a0c" }),
+      "Malformed",
+      /contains a non-breaking space/,
+    ],
     [
       "a missing file",
       "",
@@ -185,7 +202,17 @@ describe("untrusted kubeconfig", () => {
     assert.equal(config.credentials().ca, TEST_CA);
   });
 
+  it("gets a renewed token in the user that it selects", () => {
+    const renewed = withToken(`${unnamed("{<<: {token: old}}")}---\n`, "010");
+    const tokenOf = (context?: string) => load(renewed, {}, { context }).credentials().token;
+    assert.deepEqual([tokenOf(), tokenOf("tokens")], ["010", "abc"]);
+  });
+
   const rejected = [
+    ["a plugin from a merge key", kubeconfig({ user: "{token: t, <<: {exec: {command: aws}}}" }), /has exec/],
+    ["a token file beside a token", kubeconfig({ user: "{token: t, tokenFile: /t}" }), /refers to a file/],
+    ["a proxy", kubeconfig({ ca: "proxy-url: socks5://p" }), /has proxy-url/],
+    ["impersonation", kubeconfig({ user: "{token: t, as-groups: [g]}" }), /has as-groups/],
     [
       "a credential plugin",
       kubeconfig({ user: "{exec: {command: aws}}" }),
@@ -259,6 +286,10 @@ users:
 - name: u
   user: ${parts.user ?? pair(CLIENT.certificate, CLIENT.key)}
 `;
+}
+
+function unnamed(user: string): string {
+  return kubeconfig({ user }).replace("current-context: main\n", "").replace("name: main, ", "");
 }
 
 function pair(certificate: string, key: string): string {

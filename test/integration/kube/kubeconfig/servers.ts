@@ -2,10 +2,10 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { once } from "node:events";
-import { readlinkSync } from "node:fs";
 import http from "node:http";
 import https from "node:https";
 import net, { type AddressInfo, type Socket } from "node:net";
+import { networkInterfaces } from "node:os";
 import type { Duplex } from "node:stream";
 import { text } from "node:stream/consumers";
 import type { TLSSocket } from "node:tls";
@@ -26,8 +26,8 @@ export const RENEWED = jwt("renewed", 4e9);
 export type Servers = Awaited<ReturnType<typeof startServers>>;
 
 export async function startServers() {
-  const [own, machine] = ["self", "1"].map((process) => readlinkSync(`/proc/${process}/ns/net`));
-  assert.notEqual(own, machine, "this test needs its own network namespace");
+  // In a new namespace, even the loopback link is down.
+  assert.deepEqual(Object.keys(networkInterfaces()), [], "this test needs its own network namespace");
   const setup = `link set lo up\naddress replace ${ADDRESS} dev lo\naddress replace ${ADDRESS6} dev lo nodad\n`;
   execFileSync("ip", ["-batch", "-"], { input: setup });
 
