@@ -94,9 +94,9 @@ export function tunnelFindings(
     if (a.received && b.received === false) return lost(a, b);
     if (b.received && a.received === false) return lost(b, a);
     const unknown = [a, b].filter(({ isKnown }) => !isKnown);
-    if (a.received || b.received) return both("none");
+
     if (unknown.length > 0) return unknown.map(({ node }) => ({ node, role: "unknown" }));
-    if (a.tunnel === undefined || b.tunnel === undefined) return both("none");
+    if (a.received || b.received || a.tunnel === undefined || b.tunnel === undefined) return both("none");
     if (!isReachable(a, b) && !isReachable(b, a)) return both("nat");
     if (tried(a, b) && tried(b, a)) return both("both");
     // Nothing is known about the direction that was not tried.
@@ -151,7 +151,7 @@ function tunnelFinding({ node, role, failures }: Attribution<FailedTunnel, Loss>
       );
     case "unknown":
       return finding(
-        `${node} does not answer the WireGuard packets of ${others}, and its agent cannot tell in which direction they are lost`,
+        `${node} does not answer ${others} through WireGuard, and its agent cannot tell in which direction packets are lost`,
         `Allow inbound ${ownAddress} (${node}) and the replies, ${places}.`,
       );
     case "nat":

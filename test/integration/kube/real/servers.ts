@@ -19,6 +19,8 @@ export interface StartOptions {
 
 export interface RealServer {
   readonly cluster: Kubernetes;
+  /** Holds the servers' certificates and data. */
+  readonly folder: string;
   /** For example `v1.37.2 on etcd 3.4.23`. */
   readonly version: string;
   /** Restarts both with empty etcd data, as after losing etcd without a backup. */
@@ -47,6 +49,7 @@ export async function startServer(options: StartOptions = {}): Promise<RealServe
   });
   return {
     cluster,
+    folder,
     version: `v${apiServer.version} on etcd ${etcd.version}`,
     async restartWithEmptyEtcd() {
       await cluster.close();
