@@ -25,6 +25,11 @@ function defineRules(enabled: boolean) {
      * with it, so it must be kept for that. It is never routed or sent to in either mode.
      */
     dropsLocalAddresses: enabled,
+    /**
+     * A DNS name in `force-endpoint` or in a Peer may have capitals. Kilo rejects it, but follows the lower-case
+     * `endpoint` that a Kilomesh agent publishes for its own node.
+     */
+    ignoresCaseOfNames: enabled,
     /** All of `spec.podCIDRs` are used. Kilo knows only the first. */
     usesAllPodCIDRs: enabled,
     /** A `leader` annotation of "false", "0" or "no" means no. Kilo only checks that it is present. */

@@ -4,6 +4,9 @@
 export const PROBLEM_REASONS = {
   "address-ignored": "An annotation contains an address that other hosts cannot reach. It is ignored.",
   "annotation-invalid": "An annotation cannot be parsed. It is ignored.",
+  "annotation-suspicious": "A location or leader value is probably mistyped. It is used as written.",
+  "annotation-unknown":
+    "An annotation or label resembles one that the mesh reads, or has its prefix. It is ignored.",
   "clock-ahead":
     "A node's clock is at least 60 s ahead of this host's, or this host's clock is that far ahead of most nodes.",
   "clock-behind":
@@ -88,10 +91,14 @@ export function peerProblem(name: string, reason: ProblemReason, message: string
 /** Longer than any address or key. The limit keeps a 1 MB annotation out of the logs. */
 const MAX_QUOTE_LENGTH = 100;
 
-/** Quotes untrusted text for a message. Truncates it and escapes terminal control characters. */
+const INVISIBLE = /[\u00a0\u00ad\u2000-\u200f\u2028-\u202f\u205f-\u2069\u3000\ufeff]/g;
+
+/** Quotes untrusted text for a message. Truncates it, and escapes control characters and invisible ones. */
 export function quoted(text: string): string {
   const cut = text.length > MAX_QUOTE_LENGTH ? `${text.slice(0, MAX_QUOTE_LENGTH)}…` : text;
-  return JSON.stringify(cut).replaceAll(/[\x7f-\x9f]/g, "?");
+  return JSON.stringify(cut)
+    .replaceAll(/[\x7f-\x9f]/g, "?")
+    .replaceAll(INVISIBLE, (found) => `\\u${found.charCodeAt(0).toString(16).padStart(4, "0")}`);
 }
 
 /** Per object and reason, so that one object with thousands of errors cannot crowd out the others. */

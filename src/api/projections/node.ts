@@ -1,6 +1,7 @@
 /** Reduces a Node to the fields that the mesh reads, which is about 1 kB out of 10 kB. */
 
 import { fieldsOf, type RawObject } from "../../kube/index.ts";
+import { isNearMissKey } from "../../mesh/facts/near-misses/index.ts";
 import type { NodeObject } from "../../mesh/index.ts";
 
 const KEPT_PREFIXES = ["kilo.squat.ai/", "kilomesh.io/"] as const;
@@ -13,7 +14,8 @@ const INTERNED_ANNOTATIONS = new Set([
 ]);
 
 /**
- * Returns a reflector projection. Fields of the wrong type are dropped.
+ * Returns a reflector projection. Fields of the wrong type are dropped. Misspelt keys are kept without their
+ * values, so that the planner can report them.
  * @param topologyLabel the label that names the location, such as `topology.kubernetes.io/region`
  */
 export function projectNode(topologyLabel: string): (raw: RawObject) => NodeObject {
@@ -23,7 +25,7 @@ export function projectNode(topologyLabel: string): (raw: RawObject) => NodeObje
       name: raw.metadata.name,
       uid: raw.metadata.uid,
       labels: keptLabels(raw, topologyLabel, intern),
-      annotations: keptAnnotations(raw, intern),
+      annotations: keptAnnotations(raw, topologyLabel, intern),
     },
     spec: podCidrs(raw.spec),
     status: { addresses: addresses(raw.status, intern) },
@@ -31,16 +33,22 @@ export function projectNode(topologyLabel: string): (raw: RawObject) => NodeObje
 }
 
 function keptLabels(raw: RawObject, label: string, intern: Intern): Record<string, string> | undefined {
-  const labels = raw.metadata.labels ?? {};
-  const value = Object.hasOwn(labels, label) ? labels[label] : undefined;
-  return typeof value === "string" ? { [label]: intern(value) } : undefined;
+  let kept: Record<string, string> | undefined;
+  for (const [name, value] of Object.entries(raw.metadata.labels ?? {})) {
+    if (typeof value !== "string") continue;
+    if (name === label) kept = { ...kept, [name]: intern(value) };
+    else if (isNearMissKey(name, label)) kept = { ...kept, [name]: "" };
+  }
+  return kept;
 }
 
-function keptAnnotations(raw: RawObject, intern: Intern): Record<string, string> {
+function keptAnnotations(raw: RawObject, label: string, intern: Intern): Record<string, string> {
   const kept: Record<string, string> = {};
   for (const [name, value] of Object.entries(raw.metadata.annotations ?? {})) {
-    if (typeof value !== "string" || !KEPT_PREFIXES.some((prefix) => name.startsWith(prefix))) continue;
-    kept[name] = INTERNED_ANNOTATIONS.has(name) ? intern(value) : value;
+    if (typeof value !== "string") continue;
+    if (KEPT_PREFIXES.some((prefix) => name.startsWith(prefix)))
+      kept[name] = INTERNED_ANNOTATIONS.has(name) ? intern(value) : value;
+    else if (isNearMissKey(name, label)) kept[name] = "";
   }
   return kept;
 }

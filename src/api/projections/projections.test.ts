@@ -48,6 +48,15 @@ describe("projectNode", () => {
     });
   });
 
+  it("keeps misspelt keys without their values, so that the planner can report them", () => {
+    const labels = { "kilo.squat.ai/leader": "true", "topology.kubernetes.io/regoin": "eu" };
+    const { metadata } = project({
+      metadata: { name: "a", labels, annotations: { "kilo.squat.io/location": "eu" } },
+    });
+    assert.deepEqual(metadata.labels, { "kilo.squat.ai/leader": "", "topology.kubernetes.io/regoin": "" });
+    assert.deepEqual(metadata.annotations, { "kilo.squat.io/location": "" });
+  });
+
   it("accepts a Node without spec or status, and drops fields of the wrong type", () => {
     const bare = project({ metadata: { name: "a" } });
     const malformed = project({

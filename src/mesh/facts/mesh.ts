@@ -5,6 +5,7 @@ import type { NodeObject } from "../objects.ts";
 import type { PlanInput } from "../options.ts";
 import { nodeProblem, type Problem } from "../problems.ts";
 import { meshMode } from "./mode.ts";
+import { locationNearMisses, nodeNearMisses } from "./near-misses/index.ts";
 import { type NodeContext, type NodeFacts, nodeFacts } from "./node.ts";
 import { type PeerFacts, peerFacts } from "./peer.ts";
 import { isReadyPeer, type ReadyNode, type ReadyPeer, whyNotReady, whyPeerNotReady } from "./readiness.ts";
@@ -28,7 +29,7 @@ export function readMesh(input: PlanInput): MeshFacts {
   const liveness = input.liveness ?? evaluateLiveness({ now: input.now });
   const timing = checkInTiming(mode);
   const nodes = input.nodes.map((object) => cachedNodeFacts(object, context));
-  const peers = input.peers.map((object) => peerFacts(object, input.accepts));
+  const peers = input.peers.map((object) => peerFacts(object, input.accepts, mode));
 
   const allNodes = nodes.map(({ facts }) => facts);
   const allPeers = peers.map(({ facts }) => facts);
@@ -39,6 +40,10 @@ export function readMesh(input: PlanInput): MeshFacts {
   );
   const problems = [
     ...[...nodes, ...peers].flatMap((read) => read.problems),
+    ...locationNearMisses(
+      input.nodes,
+      allNodes.map(({ location }) => location),
+    ),
     ...exclusions,
     ...allPeers.map(whyPeerNotReady),
     ...findClockSkew(allNodes, input.hostname, liveness).map((skew) => clockProblem(skew, input.hostname)),
@@ -66,7 +71,8 @@ function cachedNodeFacts(node: NodeObject, context: NodeContext): ParsedNode {
   const cached = nodeFactsCache.get(node);
   const { mode, topologyLabel } = context;
   if (cached?.context.mode === mode && cached.context.topologyLabel === topologyLabel) return cached;
-  const read = { ...nodeFacts(node, context), context };
+  const { facts, problems } = nodeFacts(node, context);
+  const read = { facts, problems: problems.concat(nodeNearMisses(node, topologyLabel)), context };
   nodeFactsCache.set(node, read);
   return read;
 }

@@ -4,12 +4,19 @@ import {
   hostPrefix,
   type InterfaceAddress,
   isLocal,
+  isPublic,
   type Prefix,
   parseInterfaceAddress,
   parsePrefix,
   uniquePrefixes,
 } from "../../ip/index.ts";
-import { type Endpoint, type PublicKey, parseEndpoint, parsePublicKey } from "../../wireguard/index.ts";
+import {
+  type Endpoint,
+  type PublicKey,
+  parseEndpoint,
+  parsePublicKey,
+  sameEndpoint,
+} from "../../wireguard/index.ts";
 import { type CompatibilityRules, type Mode, rulesFor } from "../kilo-compatibility.ts";
 import type { NodeObject } from "../objects.ts";
 import type { Granularity } from "../options.ts";
@@ -28,6 +35,7 @@ import {
 } from "./annotations.ts";
 import { type DiscoveredEndpoint, readDiscoveredEndpoints } from "./discovered-endpoints.ts";
 import { reportsWireGuardFailure } from "./mode.ts";
+import { guessAnnotationValue, suggestion } from "./near-misses/suggestions.ts";
 import { OWN_ANNOTATIONS } from "./own-annotations.ts";
 
 export interface NodeFacts {
@@ -99,8 +107,8 @@ class NodeReader {
   }
 
   facts(): NodeFacts {
-    const endpoint = this.#endpoint();
     const internalIP = this.#internalIP();
+    const endpoint = this.#endpoint(internalIP);
     return {
       name: this.#node.metadata.name,
       location: this.#location(),
@@ -133,9 +141,34 @@ class NodeReader {
     return this.#rules.allowsNoEndpoint && forced !== undefined && isNoneValue(forced);
   }
 
-  #endpoint(): Endpoint | undefined {
+  #endpoint(internalIP: InterfaceAddress | undefined): Endpoint | undefined {
     if (this.#declaresNoEndpoint()) return undefined;
+    const forced = this.#annotations[ANNOTATIONS.forceEndpoint] ?? "";
+    const lowerCase = /[A-Z]/.test(forced) ? parseEndpoint(forced.toLowerCase()) : undefined;
+    if (lowerCase?.kind === "name") return this.#capitalizedEndpoint(forced, lowerCase, internalIP);
     return this.#readEndpoint(ANNOTATIONS.forceEndpoint) ?? this.#readEndpoint(ANNOTATIONS.endpoint);
+  }
+
+  /**
+   * Kilo and older agents reject a forced name with capitals and use the announced endpoint. All agents agree
+   * once the node's own agent has announced the name in lower case. Before that, the name may replace only a
+   * public address that is not the internal IP, which changes neither the leader nor the routes.
+   */
+  #capitalizedEndpoint(text: string, forced: Endpoint, internalIP?: InterfaceAddress): Endpoint | undefined {
+    const announced = this.#readEndpoint(ANNOTATIONS.endpoint);
+    if (sameEndpoint(announced, forced)) return forced;
+    const { ignoresCaseOfNames } = this.#rules;
+    const address = announced?.kind === "address" ? announced.address : undefined;
+    if (ignoresCaseOfNames && address && isPublic(address) && address.text !== internalIP?.address.text)
+      return forced;
+    const cause = ignoresCaseOfNames
+      ? "older agents reject capitals, and this node's agent has not announced the name in lower case"
+      : "Kilo agents in the mesh reject capitals in DNS names, and all agents must use the same endpoint";
+    this.#report(
+      "annotation-invalid",
+      `annotation ${ANNOTATIONS.forceEndpoint} ${quoted(text)} is ignored: ${cause}${suggestion(text.toLowerCase())}`,
+    );
+    return announced;
   }
 
   #readEndpoint(annotation: string): Endpoint | undefined {
@@ -244,7 +277,8 @@ class NodeReader {
 
   #invalid(annotation: string, text: string): void {
     const message = `cannot parse annotation ${annotation}: ${quoted(text)}`;
-    this.#report("annotation-invalid", `${message}${exampleHint(annotation)}`);
+    const hint = suggestion(guessAnnotationValue(annotation, text)) || exampleHint(annotation);
+    this.#report("annotation-invalid", `${message}${hint}`);
   }
 
   #report(reason: ProblemReason, message: string): void {

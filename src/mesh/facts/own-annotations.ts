@@ -140,7 +140,8 @@ function forcedEndpoint(
 ): Endpoint | undefined {
   if (text === undefined) return found;
   if (rulesFor(mode).allowsNoEndpoint && isNoneValue(text)) return undefined;
-  const forced = parseEndpoint(text);
+  // Kilo and older agents reject capitals, and then use the endpoint that is published here.
+  const forced = parseEndpoint(text.toLowerCase());
   const isUsable = forced !== undefined && (forced.kind === "name" || !isLocal(forced.address));
   return isUsable ? forced : found;
 }

@@ -16,11 +16,13 @@ import {
   SecretKey,
   socketEndpoint,
 } from "../../wireguard/index.ts";
+import { type Mode, rulesFor } from "../kilo-compatibility.ts";
 import { ACCEPT_CONFIG_MAP, CLUSTERMESH_LABELS } from "../names.ts";
 import type { PeerObject } from "../objects.ts";
 import { type Problem, type ProblemReason, peerProblem, quoted } from "../problems.ts";
 import type { Acceptance } from "./acceptance.ts";
 import { readBareAddress, readKeepalive } from "./annotations.ts";
+import { guessCidrs, guessHost, suggestion } from "./near-misses/suggestions.ts";
 
 /**
  * The number of allowed IPs per Peer that are used. Each costs every host two routes, a WireGuard entry and
@@ -48,12 +50,14 @@ export interface PeerFacts {
 /**
  * Invalid values are ignored and reported in `problems`. So are the prefixes of a ClusterMesh Peer that
  * `accepts` rejects.
+ * @param mode defaults to the stricter one
  */
 export function peerFacts(
   peer: PeerObject,
   accepts?: Acceptance,
+  mode: Mode = "kilo",
 ): { readonly facts: PeerFacts; readonly problems: readonly Problem[] } {
-  const reader = new PeerReader(peer, accepts);
+  const reader = new PeerReader(peer, accepts, mode);
   return { facts: reader.facts(), problems: reader.problems };
 }
 
@@ -61,14 +65,15 @@ class PeerReader {
   readonly problems: Problem[] = [];
   readonly #name: string;
   readonly #spec: NonNullable<PeerObject["spec"]>;
-
+  readonly #mode: Mode;
   readonly #isAccepted: (network: Prefix) => boolean;
   /** The cluster that the Peer represents, for messages. */
   readonly #source: string;
   /** Mentions invalid entries in that cluster's accept list, which often explain a rejection. */
   readonly #invalidEntriesHint: string;
 
-  constructor(peer: PeerObject, accepts: Acceptance | undefined) {
+  constructor(peer: PeerObject, accepts: Acceptance | undefined, mode: Mode) {
+    this.#mode = mode;
     this.#name = peer.metadata.name;
     const source = sourceCluster(peer);
     this.#source = source ?? "";
@@ -119,9 +124,11 @@ class PeerReader {
       const field = `spec.allowedIPs[${index}]`;
       const parsed = parseInterfaceAddress(text);
       if (parsed === undefined) {
-        const single = readBareAddress(text);
-        const hint = single === undefined ? "" : `; write a single address as ${single.text}`;
-        this.#report("peer-invalid", `allowed IP ${quoted(text)} is not a valid CIDR${hint}`, field);
+        this.#report(
+          "peer-invalid",
+          `allowed IP ${quoted(text)} is not a valid CIDR${allowedIPHint(text)}`,
+          field,
+        );
         continue;
       }
       const network = networkOf(parsed);
@@ -156,10 +163,12 @@ class PeerReader {
     const name = endpoint.dnsOrIP?.dns ?? "";
     const address = parseAddress(ip);
     if (port !== undefined && address !== undefined) return socketEndpoint(address, port);
-    if (port !== undefined && isDnsName(name)) return { kind: "name", name, port };
+    // Older agents ignore a name with capitals. That is harmless, because no topology depends on a Peer's endpoint.
+    const lookedUp = rulesFor(this.#mode).ignoresCaseOfNames ? name.toLowerCase() : name;
+    if (port !== undefined && isDnsName(lookedUp)) return { kind: "name", name: lookedUp, port };
     this.#report(
       "peer-invalid",
-      `invalid endpoint: ip ${quoted(ip)}, dns ${quoted(name)}, port ${endpoint.port}`,
+      `invalid endpoint: ip ${quoted(ip)}, dns ${quoted(name)}, port ${endpoint.port}${port === undefined ? "" : hostHint(ip, name)}`,
       "spec.endpoint",
     );
     return undefined;
@@ -180,6 +189,21 @@ class PeerReader {
   #report(reason: ProblemReason, message: string, field: string): void {
     this.problems.push(peerProblem(this.#name, reason, message, field));
   }
+}
+
+function allowedIPHint(text: string): string {
+  const single = readBareAddress(text);
+  if (single !== undefined) return `; write a single address as ${single.text}`;
+  const guesses = guessCidrs(text) ?? [];
+  return guesses.length > 1 ? "; write each network as its own list item" : suggestion(guesses[0]);
+}
+
+function hostHint(ip: string, name: string): string {
+  if (isDnsName(name.toLowerCase()))
+    return `; Kilo agents reject capitals in DNS names${suggestion(name.toLowerCase())}`;
+  const host = guessHost(ip || name);
+  if (host === undefined) return "";
+  return `; did you mean ${parseAddress(host) === undefined ? "dns" : "ip"} ${quoted(host)}?`;
 }
 
 /** The source cluster of a ClusterMesh Peer, or "" if that label is missing. Undefined for other Peers. */

@@ -28,10 +28,10 @@ test("a 200 kB annotation is truncated in the message", () => {
   assert.match(first?.message ?? "", /^cannot parse annotation .*force-endpoint: "x{100}…";.{0,50}$/);
 });
 
-test("the message for a forced endpoint without a port gives an example", () => {
-  const nodes = twoLocations({ b1: { annotations: { "force-endpoint": "198.51.100.1" } } });
+test("the message for an unrecognizable forced endpoint gives an example", () => {
+  const nodes = twoLocations({ b1: { annotations: { "force-endpoint": "auto" } } });
   const [first] = plan("a1", { nodes }).problems;
-  assert.match(first?.message ?? "", /: "198\.51\.100\.1"; a valid example is 203\.0\.113\.7:51820$/);
+  assert.match(first?.message ?? "", /: "auto"; a valid example is 203\.0\.113\.7:51820$/);
 });
 
 test("terminal control characters are escaped in messages", () => {
