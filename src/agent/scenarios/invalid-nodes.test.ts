@@ -104,7 +104,9 @@ describe("a Node with an invalid annotation", () => {
         const plans = plansWith({ node: badNode({ annotations: { [annotation]: `z${text}` } }) });
         assertUnaffected(plans, plansWith(), what);
         assert.deepEqual(
-          [...plans.values()].flatMap(({ problems }) => problems),
+          [...plans.values()]
+            .flatMap(({ problems }) => problems)
+            .filter(({ reason }) => reason !== "annotation-suspicious"),
           [],
           what,
         );

@@ -14,7 +14,7 @@ describe("--resolve", () => {
   });
 
   it("rejects anything but NAME=IP", () => {
-    for (const bad of ["a.example", "=1.2.3.4", "a.example=", "a.example=b.example", "A.example=1.2.3.4"]) {
+    for (const bad of ["a.example", "=1.2.3.4", "a.example=", "a.example=b.example", "a_b.example=1.2.3.4"]) {
       assert.throws(() => staticResolver([bad]), UsageError, bad);
     }
   });

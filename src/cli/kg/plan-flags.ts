@@ -5,7 +5,7 @@ import { isDnsName } from "../../wireguard/index.ts";
 import { UsageError } from "../framework/errors.ts";
 import { choiceFlag, optionalFlag, repeatedFlag } from "../framework/flag-types.ts";
 import { type FlagValues, flagError } from "../framework/flags.ts";
-import { checkStdinOnce } from "../manifests/index.ts";
+import { checkStdinOnce, RECURSIVE_FLAG } from "../manifests/index.ts";
 import { TOPOLOGY_FLAGS } from "./flags.ts";
 
 export const PLAN_FLAGS = {
@@ -13,8 +13,9 @@ export const PLAN_FLAGS = {
     name: "filename",
     short: "f",
     value: "FILE",
-    help: "Nodes and Peers as YAML or JSON, or - for standard input; repeatable",
+    help: "Nodes and Peers as YAML or JSON: a file, a directory, or - for standard input; repeatable",
   }),
+  recursive: RECURSIVE_FLAG,
   hostname: optionalFlag({ name: "hostname", value: "NAME", help: "Name of the Node to plan" }),
   peer: optionalFlag({ name: "peer", value: "NAME", help: "Name of the Peer to plan, instead of a Node" }),
   against: optionalFlag({
@@ -60,7 +61,7 @@ export function staticResolver(entries: readonly string[]): Resolve {
   const addresses = new Map<string, Address[]>();
   for (const text of entries) {
     const equals = text.indexOf("=");
-    const name = text.slice(0, Math.max(equals, 0));
+    const name = text.slice(0, Math.max(equals, 0)).toLowerCase();
     const address = parseAddress(text.slice(equals + 1));
     if (!isDnsName(name) || address === undefined)
       throw flagError(PLAN_FLAGS.resolve, `expected NAME=IP, such as vpn.example.com=192.0.2.1 (${text})`);

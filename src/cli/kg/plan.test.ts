@@ -173,7 +173,7 @@ describe("kg plan", () => {
         /no Node named a1 in docs\/examples\/mistakes.yaml/,
       ],
       [["-f", "no/such.yaml", "--hostname=a1"], 1, /^kg: cannot read no\/such.yaml: no such file\n$/],
-      [["-f", "docs", "--hostname=a1"], 1, /^kg: cannot read docs: .*(folder|directory)\n$/],
+      [["-f", "bin", "--hostname=a1"], 1, /^kg: cannot read bin: the directory has no .yaml/],
       [["-f", "README.md", "--hostname=a1"], 1, /^kg: cannot (read|use) README.md/],
       [["--hostname=a1"], 2, /^kg: cannot plan: -f FILE is required/],
       [["-f", TWO_LOCATIONS], 2, /^kg: cannot plan: --hostname or --peer is required\n$/],

@@ -44,7 +44,7 @@ export const plan = defineCommand({
   flags: PLAN_FLAGS,
   async run(flags, io) {
     checkPlanFlags(flags);
-    const objects = await loadObjects(flags.files, io);
+    const objects = await loadObjects(flags.files, io, flags.recursive);
     const excluded =
       flags.peer === undefined
         ? await printHost(objects, flags, io)
@@ -70,7 +70,10 @@ async function printHost(objects: Objects, flags: PlanFlags, io: Io): Promise<st
     io.stdout(output === "text" ? hostReport(desired, notes) : hostJson(timed, unsupported));
   } else {
     // The older objects are planned at their own time. At --now, all their nodes might be stale.
-    const oldInput = planInput(await loadObjects([against], io), { ...flags, now: undefined });
+    const oldInput = planInput(await loadObjects([against], io, flags.recursive), {
+      ...flags,
+      now: undefined,
+    });
     const old = planNode(oldInput, [against]);
     const diff = diffHost(desired.state, old.state, { now: input.now, previous: old.state.mesh?.device });
     // Like the agent, remove nothing from a node that is not in the mesh.

@@ -10,7 +10,7 @@ export const MISTAKES = "docs/examples/mistakes.yaml";
 const REAL = processIo();
 
 /** Captures the output and supplies standard input. Files are read from disk. */
-export async function kg(args: readonly string[], standardInput = "") {
+export async function kg(args: readonly string[], standardInput: string | Buffer = "") {
   const output = { stdout: "", stderr: "" };
   const status = await runKg(KG_COMMANDS, args, {
     ...REAL,
@@ -20,7 +20,8 @@ export async function kg(args: readonly string[], standardInput = "") {
     stderr: (text) => {
       output.stderr += text;
     },
-    read: async (path, limit) => (path === "-" ? standardInput : REAL.read(path, limit)),
+    readBytes: async (path, limit) =>
+      path === "-" ? Buffer.from(standardInput) : REAL.readBytes(path, limit),
   });
   return { status, ...output };
 }

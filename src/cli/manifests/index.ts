@@ -1,16 +1,30 @@
-/** Loads Kubernetes objects from YAML or JSON files. The file name `-` means standard input. */
-import { CLUSTER_MESH_GROUP, type ClusterMeshObject } from "../../clustermesh/index.ts";
+/** Loads Kubernetes objects from the files that `kubectl apply -f` takes, with the same meaning. */
+import {
+  CLUSTER_MESH_GROUP,
+  CLUSTERMESH_ANNOTATIONS,
+  type ClusterMeshObject,
+  namespaceOf,
+} from "../../clustermesh/index.ts";
+import { decodeText } from "../../kube/yaml/index.ts";
+import { nearestWord } from "../../mesh/facts/near-misses/index.ts";
 import {
   ACCEPT_CONFIG_MAP,
   type Acceptance,
   type NodeObject,
   type PeerObject,
+  quoted,
   readAcceptance,
 } from "../../mesh/index.ts";
-import { InputError, UsageError } from "../framework/errors.ts";
+import { InputError } from "../framework/errors.ts";
 import type { Io } from "../framework/io.ts";
-import { type Document, isMapping, readDocuments } from "./documents.ts";
-import { ClusterMeshManifest, ConfigMapManifest, decode, NodeManifest, PeerManifest } from "./schemas.ts";
+import { printable } from "../output/terminal.ts";
+import { decode } from "./decode.ts";
+import { type Document, isMapping, readDocuments, type Warn } from "./documents.ts";
+import { expandPaths, sourceName } from "./files.ts";
+import { checkName, qualifiedKind, withGeneratedName } from "./identity.ts";
+import { ClusterMeshManifest, ConfigMapManifest, NodeManifest, PeerManifest } from "./schemas.ts";
+
+export { checkStdinOnce, RECURSIVE_FLAG, sourceName } from "./files.ts";
 
 export interface Objects {
   readonly nodes: readonly NodeObject[];
@@ -21,77 +35,122 @@ export interface Objects {
   readonly ignored: ReadonlyMap<string, number>;
 }
 
-/** 5,000 Node objects are about 50 MB as JSON. */
-const MAX_BYTES = 128 * 1024 * 1024;
+type ManifestIo = Pick<Io, "readBytes" | "stderr">;
 
-/** @throws InputError naming the file, document and field, also for a duplicate name */
-export async function loadObjects(files: readonly string[], io: Io): Promise<Objects> {
-  const documents = await loadDocuments(files, io);
+/** 5,000 Node objects are about 100 MB as kubectl prints them in JSON. */
+const MAX_BYTES = 256 * 1024 * 1024;
+
+const MAX_WARNINGS = 10;
+
+/** Prints warnings to stderr. @throws InputError naming the file, document and field */
+export async function loadObjects(
+  paths: readonly string[],
+  io: ManifestIo,
+  recursive = false,
+): Promise<Objects> {
+  const warn = warningsTo(io);
+  const documents = await loadDocuments(paths, recursive, io, warn);
   if (documents.length === 0)
-    throw new InputError(`cannot use ${files.map(sourceName).join(", ")}: no objects found`);
-  const nodes: NodeObject[] = [];
-  const peers: PeerObject[] = [];
+    throw new InputError(`cannot use ${paths.map(sourceName).join(", ")}: no objects found`);
+  const nodes = new Applied<NodeObject>(warn);
+  const peers = new Applied<PeerObject>(warn);
+  const accepts = new Applied<Acceptance>(warn);
   const ignored = new Map<string, number>();
-  const origins = new Map<string, string>();
-  let accepts: Acceptance | undefined;
   for (const document of documents) {
-    const { origin, value } = document;
-    const kind = qualifiedKind(document);
-    const name = isMapping(value.metadata) ? value.metadata.name : undefined;
-    const id = `${kind} ${typeof name === "string" ? name : "without name"}`;
-    const where = `${origin} (${id})`;
-    if (kind === "Node") nodes.push(decode(NodeManifest, value, where));
-    else if (kind === "Peer") peers.push(decode(PeerManifest, value, where));
-    else if (kind === "ConfigMap" && name === ACCEPT_CONFIG_MAP)
-      accepts = readAcceptance(decode(ConfigMapManifest, value, where).data ?? {}).acceptance;
-    else {
+    const { origin, value, kind, name, where } = identify(document);
+    if (kind === "Node" || kind === "Peer") {
+      if (kind === "Node") nodes.apply(`Node ${name}`, origin, decode(NodeManifest, value, where, warn));
+      else peers.apply(`Peer ${name}`, origin, decode(PeerManifest, value, where, warn));
+      checkName("name", name, origin);
+    } else if (kind === "ConfigMap" && name === ACCEPT_CONFIG_MAP) {
+      const { data = {} } = decode(ConfigMapManifest, value, where, warn);
+      accepts.apply(`ConfigMap ${name}`, origin, readAcceptance(data).acceptance);
+    } else {
+      if (kind === "ConfigMap" && nearestWord(name ?? "", [ACCEPT_CONFIG_MAP]) !== undefined)
+        warn(`${where}: it is ignored (did you mean ${ACCEPT_CONFIG_MAP}?)`);
       ignored.set(kind, (ignored.get(kind) ?? 0) + 1);
-      continue;
     }
-    if (origins.has(id))
-      throw new InputError(`cannot use ${origin}: ${id} is already defined in ${origins.get(id)}`);
-    origins.set(id, origin);
   }
-  return { nodes, peers, accepts, ignored };
+  if (nodes.all().length === 0 && ignored.size > 0)
+    warn(
+      `no Node in ${paths.map(sourceName).join(", ")}; ignored kinds: ${quoted([...ignored.keys()].join(", "))}`,
+    );
+  return { nodes: nodes.all(), peers: peers.all(), accepts: accepts.all()[0], ignored };
 }
 
-/** Skips other kinds. @throws InputError, also if there is no ClusterMesh */
-export async function loadMeshes(files: readonly string[], io: Io): Promise<readonly ClusterMeshObject[]> {
-  const meshes = (await loadDocuments(files, io))
-    .filter(
-      ({ value }) =>
-        value.kind === "ClusterMesh" && String(value.apiVersion).startsWith(`${CLUSTER_MESH_GROUP}/`),
-    )
-    .map(({ origin, value }) => decode(ClusterMeshManifest, value, origin));
-  if (meshes.length > 0) return meshes;
+/** Skips other kinds, and prints warnings to stderr. @throws InputError, also if there is no ClusterMesh */
+export async function loadMeshes(
+  paths: readonly string[],
+  io: ManifestIo,
+  recursive = false,
+): Promise<readonly ClusterMeshObject[]> {
+  const warn = warningsTo(io);
+  const meshes = new Applied<ClusterMeshObject>(warn);
+  for (const document of await loadDocuments(paths, recursive, io, warn)) {
+    const { origin, value, kind, name } = identify(document);
+    if (kind !== "ClusterMesh") continue;
+    const mesh = decode(ClusterMeshManifest, value, origin, warn);
+    checkName("name", name, origin);
+    checkName("namespace", mesh.metadata.namespace, origin);
+    for (const key of Object.keys(mesh.metadata.annotations ?? {})) {
+      const meant = nearestWord(key.replace(/^kilo[^/]*/, "kilomesh.io"), MESH_ANNOTATIONS);
+      if (meant !== undefined && meant !== key)
+        warn(`${origin}: unknown annotation ${quoted(key)} is ignored (did you mean ${meant}?)`);
+    }
+    meshes.apply(`ClusterMesh ${namespaceOf(mesh.metadata)}/${name}`, origin, mesh);
+  }
+  if (meshes.all().length > 0) return meshes.all();
   throw new InputError(
-    `cannot use ${files.map(sourceName).join(", ")}: no ClusterMesh found (apiVersion ${CLUSTER_MESH_GROUP}/v1alpha1)`,
+    `cannot use ${paths.map(sourceName).join(", ")}: no ClusterMesh found (apiVersion ${CLUSTER_MESH_GROUP}/v1alpha1)`,
   );
 }
 
-export function sourceName(file: string): string {
-  return file === "-" ? "standard input" : file;
+const MESH_ANNOTATIONS = CLUSTERMESH_ANNOTATIONS.filter(({ on }) => on === "ClusterMesh").map(
+  ({ annotation }) => annotation,
+);
+
+/** Returns a function that prints the first few warnings. */
+export function warningsTo(io: ManifestIo): Warn {
+  let count = 0;
+  return (message) => {
+    count++;
+    if (count <= MAX_WARNINGS) io.stderr(`kg: warning: ${printable(message)}\n`);
+    else if (count === MAX_WARNINGS + 1) io.stderr("kg: warning: further warnings are not shown\n");
+  };
 }
 
-/** @throws UsageError */
-export function checkStdinOnce(files: readonly (string | undefined)[]): void {
-  if (files.filter((file) => file === "-").length > 1)
-    throw new UsageError("cannot plan: standard input can be read only once");
+async function loadDocuments(paths: readonly string[], recursive: boolean, io: ManifestIo, warn: Warn) {
+  const files: Document[][] = [];
+  for (const file of expandPaths(paths, recursive))
+    files.push(readDocuments(sourceName(file), decodeText(await io.readBytes(file, MAX_BYTES)), warn));
+  return files.flat().map(withGeneratedName);
 }
 
-async function loadDocuments(files: readonly string[], io: Io): Promise<Document[]> {
-  const documents: Document[] = [];
-  for (const file of files)
-    documents.push(...readDocuments(sourceName(file), await io.read(file, MAX_BYTES)));
-  return documents;
+function identify(document: Document) {
+  const { origin, value } = document;
+  const kind = qualifiedKind(document);
+  const name =
+    isMapping(value.metadata) && typeof value.metadata.name === "string" ? value.metadata.name : undefined;
+  const where = `${origin} (${kind} ${printable(name?.slice(0, 253) || "without name")})`;
+  return { origin, value, kind, name, where };
 }
 
-/** A Node or Peer of another API group gets its group appended, so that it is not mistaken for ours. */
-function qualifiedKind({ origin, value: { kind, apiVersion } }: Document): string {
-  if (typeof kind !== "string" || kind === "") throw new InputError(`cannot use ${origin}: kind is missing`);
-  if (typeof apiVersion !== "string" || apiVersion === "")
-    throw new InputError(`cannot use ${origin}: apiVersion is missing`);
-  const isForeign =
-    (kind === "Node" && apiVersion !== "v1") || (kind === "Peer" && !apiVersion.startsWith("kilo.squat.ai/"));
-  return isForeign ? `${kind}.${apiVersion}` : kind;
+/** As with `kubectl apply`, a later object replaces an earlier one of the same name. */
+class Applied<Value> {
+  readonly #byId = new Map<string, { readonly origin: string; readonly value: Value }>();
+  readonly #warn: Warn;
+
+  constructor(warn: Warn) {
+    this.#warn = warn;
+  }
+
+  apply(id: string, origin: string, value: Value): void {
+    const earlier = this.#byId.get(id);
+    if (earlier !== undefined) this.#warn(`${origin}: ${id} replaces the one in ${earlier.origin}`);
+    this.#byId.set(id, { origin, value });
+  }
+
+  all(): Value[] {
+    return [...this.#byId.values()].map(({ value }) => value);
+  }
 }

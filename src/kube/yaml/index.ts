@@ -29,14 +29,23 @@ export interface YamlOptions {
  * @throws YamlError
  */
 export function parseYaml(text: string, { firstLine = 1, warn }: YamlOptions = {}): unknown {
-  const { source, events } = parseSyntax(firstDocument(text), firstLine);
+  const document = text.slice(0, endOfFirstDocument(text));
+  if (warn !== undefined && text.slice(document.length + 3).search(CONTENT) >= 0)
+    warn(
+      firstLine + document.split("\n").length - 1,
+      "the text after ... is ignored; separate documents with ---",
+    );
+  const { source, events } = parseSyntax(document, firstLine);
   return new ValueBuilder(source, events, firstLine, warn).value();
 }
 
-function firstDocument(text: string): string {
+/** The start of a line that is not blank, a comment or a directive. */
+const CONTENT = /^(?!\ufeff?[ \t]*(?:#|$)|%)/m;
+
+function endOfFirstDocument(text: string): number | undefined {
   // The first line with content may be the marker that opens the document.
-  const start = text.search(/^(?!\ufeff?[ \t]*(?:#|$)|%)/m);
+  const start = text.search(CONTENT);
   const marker = /^(?:---|\.\.\.)(?=[ \t]|$)/gm;
   marker.lastIndex = start + 2;
-  return text.slice(0, marker.exec(text)?.index);
+  return marker.exec(text)?.index;
 }

@@ -30,5 +30,5 @@ function resolveNumber(text: string): number | undefined {
     if (value <= 2 ** 64) return sign === "-" ? 0 - value : value;
   }
   // A number that overflows stays a string, such as the commit hash 12e4567.
-  return DECIMAL.test(digits) && Number.isFinite(Number(digits)) ? Number(digits) : undefined;
+  return DECIMAL.test(digits) && Number.isFinite(Number(digits)) ? 0 + Number(digits) : undefined;
 }

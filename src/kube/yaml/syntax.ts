@@ -15,8 +15,10 @@ export class YamlError extends Error {
   }
 }
 
+export const SLASH_COMMENT = "remove the comment; JSON has none, and those of YAML start with #";
+
 /** Bounds the characters that are parsed again after indenting a line. */
-const MAX_REPARSED = 50_000_000;
+const MAX_REPARSED = 10_000_000;
 
 /**
  * YAML 1.2 wants the later lines of a bracketed or quoted value indented below its key, and kubectl does not.
@@ -29,20 +31,34 @@ export function parseSyntax(text: string, firstLine: number): { source: string; 
   /** The latest run of consecutive lines that were indented. */
   let [runStart, runEnd] = [-1, -2];
   for (let reparsed = 0; ; reparsed += source.length) {
-    try {
-      return { source, events: parseEvents(source, {}) };
-    } catch (error) {
-      if (!(error instanceof YAMLException)) throw error;
-      const { line = 0, position = 0 } = error.mark ?? {};
-      if (error.reason !== "deficient indentation" || reparsed > MAX_REPARSED) {
-        if (line > runEnd + 1) throw new YamlError(firstLine + line, explain(error.reason, source, line));
-        throw new YamlError(firstLine + runStart, "a quote or bracket before this line is not closed");
-      }
-      if (line > runEnd + 1) runStart = line;
-      runEnd = line;
-      source = `${source.slice(0, position)}${" ".repeat(32)}${source.slice(position)}`;
+    const events = tryParse(source);
+    if (Array.isArray(events)) return { source, events };
+    const { reason, mark: { line = 0, column = 0, position = 0 } = {} } = events;
+    const before = source.slice(position - column, position);
+    const isIndentation = before.trim() === "";
+    const repaired = isIndentation ? before + " ".repeat(32) : withoutTabs(before);
+    const startsRun = line > runEnd + 1;
+    if (reason !== "deficient indentation" || repaired === before || reparsed > MAX_REPARSED) {
+      if (startsRun) throw syntaxError(reason, source.split("\n", line + 1), firstLine);
+      throw new YamlError(firstLine + runStart, "a quote or bracket before this line is not closed");
     }
+    if (isIndentation) [runStart, runEnd] = [startsRun ? line : runStart, line];
+    source = source.slice(0, position - column) + repaired + source.slice(position);
   }
+}
+
+function tryParse(source: string): Event[] | YAMLException {
+  try {
+    return parseEvents(source, {});
+  } catch (error) {
+    if (error instanceof YAMLException) return error;
+    throw error;
+  }
+}
+
+/** js-yaml takes a tab between a key and its closing bracket for bad indentation. */
+function withoutTabs(line: string): string {
+  return line.replaceAll(/("(?:[^"\\]|\\.)*"|'[^']*')|\t/g, (_, quoted) => quoted ?? " ");
 }
 
 /** Web pages and chat programs put these in copied text. They look like spaces, but YAML reads them as letters. */
@@ -56,16 +72,22 @@ export function describeFalseSpace(text: string): string | undefined {
   return `${name} (U+${code.toString(16).toUpperCase().padStart(4, "0")})`;
 }
 
-function explain(reason: string, source: string, line: number): string {
-  if (reason.startsWith("null byte")) return "a null byte; save the file as UTF-8";
-  // The parser often notices a fault one line late.
-  const found = describeFalseSpace(
-    source
-      .split("\n", line + 1)
-      .slice(-2)
-      .join(""),
-  );
+/** The part of a line in which spaces matter: the indentation, the key, and the character after its colon. */
+const STRUCTURE = /^[^#:"']*(?::.?)?/;
+
+function syntaxError(reason: string, lines: readonly string[], firstLine: number): YamlError {
+  // The parser often notices a false space only some lines later.
+  const suspect = lines.findLastIndex((line) => FALSE_SPACE.test(STRUCTURE.exec(line)?.[0] ?? ""));
+  const found = describeFalseSpace(lines[suspect] ?? "");
+  if (found !== undefined) return new YamlError(firstLine + suspect, `replace ${found} with a space`);
+  const line = firstLine + lines.length - 1;
+  if (lines.at(-1)?.startsWith("```")) return new YamlError(line, "remove the Markdown fence (```)");
+  const comment = lines.findLastIndex((text) => /^\s*\/[/*] /.test(text));
+  if (comment >= 0 && comment >= lines.length - 3) return new YamlError(firstLine + comment, SLASH_COMMENT);
+  if (reason.startsWith("null byte")) return new YamlError(line, "a null byte; save the file as UTF-8");
   // These reasons quote a tag, which may be a password that starts with "!".
-  const cause = /^(tag name|undeclared tag|there is a previously)/.test(reason) ? "invalid tag" : reason;
-  return found === undefined ? cause : `${cause}; replace ${found} in or before this line with a space`;
+  return new YamlError(
+    line,
+    /^(tag name|undeclared tag|there is a previously)/.test(reason) ? "invalid tag" : reason,
+  );
 }

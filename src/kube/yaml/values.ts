@@ -4,7 +4,7 @@
  */
 import { EVENT_ID, type Event, getScalarValue, SCALAR_STYLE, type ScalarEvent } from "js-yaml";
 import { resolveScalar, type Scalar } from "./scalars.ts";
-import { describeFalseSpace, YamlError } from "./syntax.ts";
+import { describeFalseSpace, SLASH_COMMENT, YamlError } from "./syntax.ts";
 
 /** Aliases share their value, so this only protects code that walks or copies the result. */
 const MAX_ALIASED_VALUES = 1_000_000;
@@ -65,7 +65,7 @@ export class ValueBuilder {
   }
 
   #scalar(event: ScalarEvent): Scalar {
-    if (event.valueStart >= 0) this.#position = event.valueStart;
+    this.#position = Math.max(this.#position, event.valueStart, event.tagStart);
     const text = getScalarValue(this.#source, event);
     let value: Scalar = text;
     if (event.tagStart >= 0) value = this.#tagged(text, this.#source.slice(event.tagStart, event.tagEnd));
@@ -76,7 +76,11 @@ export class ValueBuilder {
   /** An unknown tag leaves a string. */
   #tagged(text: string, tag: string): Scalar {
     const name = /^!(?:!|<tag:yaml\.org,2002:)(binary|bool|int|float|null)>?$/.exec(tag)?.[1];
-    if (name === undefined) return text;
+    if (name === undefined) {
+      if (!/^!(?:$|!|<)/.test(tag))
+        this.#warn?.(this.#currentLine(), "a tag is ignored; quote a value that starts with !");
+      return text;
+    }
     if (name === "binary") return Buffer.from(text, "base64").toString();
     const value = resolveScalar(text);
     return typeof value === TAG_TYPES[name]
@@ -106,6 +110,8 @@ export class ValueBuilder {
         continue;
       }
       const name = String(key);
+      // In braces, js-yaml would join such a comment to the key on the next line.
+      if (isPlain && /^\/[/*].* "/.test(name)) this.#fail(SLASH_COMMENT);
       if (this.#warn !== undefined) {
         if (!merged?.delete(name) && Object.hasOwn(mapping, name))
           this.#warn(this.#currentLine(), "this key is repeated, and only its last value counts");

@@ -34,6 +34,11 @@ export function annotationsOf(node: NodeObject): Readonly<Record<string, string>
   return node.metadata.annotations ?? {};
 }
 
+/** As in Kilo, the annotation overrides the label even if it is empty. */
+export function locationOf(node: NodeObject, topologyLabel: string): string | undefined {
+  return annotationsOf(node)[ANNOTATIONS.location] ?? node.metadata.labels?.[topologyLabel];
+}
+
 /** Like Kilo, reads anything but a decimal number as 0. */
 function readUnixSeconds(text: string | undefined): number {
   return text !== undefined && /^\d{1,15}$/.test(text) ? Number(text) : 0;

@@ -28,6 +28,7 @@ import {
   isFalseValue,
   isNoneValue,
   lastSeenOf,
+  locationOf,
   readBareAddress,
   readGranularity,
   readKeepalive,
@@ -111,7 +112,7 @@ class NodeReader {
     const endpoint = this.#endpoint(internalIP);
     return {
       name: this.#node.metadata.name,
-      location: this.#location(),
+      location: locationOf(this.#node, this.#context.topologyLabel) ?? "",
       endpoints: endpoint === undefined ? [] : [endpoint],
       declaresNoEndpoint: this.#declaresNoEndpoint(),
       internalIPs: internalIP === undefined ? [] : [internalIP],
@@ -128,12 +129,6 @@ class NodeReader {
       cniCompatibilityIP: this.#read(ANNOTATIONS.cniCompatibilityIP, parseInterfaceAddress)?.address,
       tunnelAddress: this.#rules.keepsTunnelAddresses ? this.#tunnelAddress() : undefined,
     };
-  }
-
-  /** As in Kilo, the annotation overrides the label even if it is empty. */
-  #location(): string {
-    const label = this.#node.metadata.labels?.[this.#context.topologyLabel];
-    return this.#annotations[ANNOTATIONS.location] ?? label ?? "";
   }
 
   #declaresNoEndpoint(): boolean {

@@ -5,7 +5,7 @@
 import { AGENT_ANNOTATION, ANNOTATION_PREFIX } from "../../names.ts";
 import type { NodeObject } from "../../objects.ts";
 import { nodeProblem, type Problem, quoted } from "../../problems.ts";
-import { ANNOTATIONS, annotationsOf, isFalseValue } from "../annotations.ts";
+import { ANNOTATIONS, annotationsOf, isFalseValue, locationOf } from "../annotations.ts";
 import { fold, isWithinEdits, nearestWord, tidy } from "./spelling.ts";
 import { suggestion } from "./suggestions.ts";
 
@@ -74,6 +74,14 @@ export function isNearMissKey(key: string, topologyLabel: string): boolean {
   return intendedAnnotation(key) !== "" || resemblesLabel(key, topologyLabel);
 }
 
+export function nearMisses(nodes: readonly NodeObject[], topologyLabel: string): Problem[] {
+  const locations = nodes.map((node) => locationOf(node, topologyLabel) ?? "");
+  return [
+    ...nodes.flatMap((node) => nodeNearMisses(node, topologyLabel)),
+    ...locationNearMisses(nodes, locations),
+  ];
+}
+
 /** The near misses that show in one Node. */
 export function nodeNearMisses(node: NodeObject, topologyLabel: string): Problem[] {
   const { name } = node.metadata;
@@ -89,7 +97,7 @@ export function nodeNearMisses(node: NodeObject, topologyLabel: string): Problem
 function ignoredKeys(node: NodeObject, topologyLabel: string): string[] {
   const annotations = annotationsOf(node);
   const labels = node.metadata.labels ?? {};
-  const hasLocation = (annotations[ANNOTATIONS.location] ?? labels[topologyLabel]) !== undefined;
+  const hasLocation = locationOf(node, topologyLabel) !== undefined;
   const messages: string[] = [];
   for (const key of Object.keys(annotations)) {
     const intended = intendedAnnotation(key);

@@ -1,8 +1,11 @@
 /** Compares text with what its writer may have meant. */
 
-/** Drops case and everything but letters and digits. */
+/** Drops case, accents and everything but letters and digits. */
 export function fold(text: string): string {
-  return text.toLowerCase().replaceAll(/[^\p{L}\p{N}]/gu, "");
+  return text
+    .normalize("NFKD")
+    .toLowerCase()
+    .replaceAll(/[^\p{L}\p{N}]/gu, "");
 }
 
 /** Undoes what copying and shell quoting add: invisible characters, and spaces and quotes around the text. */
