@@ -1,7 +1,7 @@
 /** Reduces a Node to the fields that the mesh reads, which is about 1 kB out of 10 kB. */
 
 import { fieldsOf, type RawObject } from "../../kube/index.ts";
-import { isNearMissKey } from "../../mesh/facts/near-misses/index.ts";
+import { nearMissKeyFilter } from "../../mesh/facts/near-misses/index.ts";
 import type { NodeObject } from "../../mesh/index.ts";
 
 const KEPT_PREFIXES = ["kilo.squat.ai/", "kilomesh.io/"] as const;
@@ -20,35 +20,46 @@ const INTERNED_ANNOTATIONS = new Set([
  */
 export function projectNode(topologyLabel: string): (raw: RawObject) => NodeObject {
   const intern = createInterner();
+  const isNearMiss = nearMissKeyFilter(topologyLabel);
   return (raw) => ({
     metadata: {
       name: raw.metadata.name,
       uid: raw.metadata.uid,
-      labels: keptLabels(raw, topologyLabel, intern),
-      annotations: keptAnnotations(raw, topologyLabel, intern),
+      labels: keptLabels(raw, topologyLabel, isNearMiss, intern),
+      annotations: keptAnnotations(raw, isNearMiss, intern),
     },
     spec: podCidrs(raw.spec),
     status: { addresses: addresses(raw.status, intern) },
   });
 }
 
-function keptLabels(raw: RawObject, label: string, intern: Intern): Record<string, string> | undefined {
+type KeyFilter = (key: string) => boolean;
+
+function keptLabels(
+  raw: RawObject,
+  label: string,
+  isNearMiss: KeyFilter,
+  intern: Intern,
+): Record<string, string> | undefined {
   let kept: Record<string, string> | undefined;
-  for (const [name, value] of Object.entries(raw.metadata.labels ?? {})) {
-    if (typeof value !== "string") continue;
-    if (name === label) kept = { ...kept, [name]: intern(value) };
-    else if (isNearMissKey(name, label)) kept = { ...kept, [name]: "" };
+  const labels = raw.metadata.labels ?? {};
+  for (const name in labels) {
+    const value = labels[name];
+    if (typeof value === "string" && (name === label || isNearMiss(name))) {
+      kept ??= {};
+      kept[name] = name === label ? intern(value) : "";
+    }
   }
   return kept;
 }
 
-function keptAnnotations(raw: RawObject, label: string, intern: Intern): Record<string, string> {
+function keptAnnotations(raw: RawObject, isNearMiss: KeyFilter, intern: Intern): Record<string, string> {
   const kept: Record<string, string> = {};
   for (const [name, value] of Object.entries(raw.metadata.annotations ?? {})) {
     if (typeof value !== "string") continue;
     if (KEPT_PREFIXES.some((prefix) => name.startsWith(prefix)))
       kept[name] = INTERNED_ANNOTATIONS.has(name) ? intern(value) : value;
-    else if (isNearMissKey(name, label)) kept[name] = "";
+    else if (isNearMiss(name)) kept[name] = "";
   }
   return kept;
 }

@@ -14,6 +14,10 @@ const warning = (fix: string): Advice => ({ severity: "warning", fix });
 export const PROBLEM_FIXES: Readonly<Record<ProblemReason, Advice>> = {
   "address-ignored": warning("Use an address that other hosts can reach, or remove the annotation."),
   "annotation-invalid": warning("Correct or remove the annotation named in the message."),
+  "annotation-suspicious": warning(
+    "Write the value that the message suggests. If two locations really are separate, give them clearly different names.",
+  ),
+  "annotation-unknown": warning("Set the key that the message suggests, and remove the other."),
   "clock-ahead": warning("Synchronize that host's clock with NTP."),
   "clock-behind": warning("Synchronize that host's clock with NTP."),
   "default-route-refused": warning("List the specific networks instead."),

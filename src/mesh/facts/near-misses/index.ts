@@ -34,20 +34,25 @@ function aliases(key: string, ...names: string[]) {
   return names.map((name) => [name, key] as const);
 }
 
-/** Nodes share their keys, so few are ever examined. The cache is cleared when it is full. */
-const intendedKeys = new Map<string, string>();
 const MAX_CACHED_KEYS = 1_024;
 
-/** The Node annotation that `key` is or resembles, or "". */
-function intendedAnnotation(key: string): string {
-  let intended = intendedKeys.get(key);
-  if (intended === undefined) {
-    intended = findIntendedAnnotation(key) ?? "";
-    if (intendedKeys.size >= MAX_CACHED_KEYS) intendedKeys.clear();
-    intendedKeys.set(key, intended);
-  }
-  return intended;
+/** Nodes share their keys, so few are ever examined. The cache is cleared when it is full. */
+function memoizeByKey<Value extends string | boolean>(
+  compute: (key: string) => Value,
+): (key: string) => Value {
+  const cache = new Map<string, Value>();
+  return (key) => {
+    const cached = cache.get(key);
+    if (cached !== undefined) return cached;
+    if (cache.size >= MAX_CACHED_KEYS) cache.clear();
+    const value = compute(key);
+    cache.set(key, value);
+    return value;
+  };
 }
+
+/** The Node annotation that a key is or resembles, or "". */
+const intendedAnnotation = memoizeByKey((key) => findIntendedAnnotation(key) ?? "");
 
 function findIntendedAnnotation(key: string): string | undefined {
   const slash = key.lastIndexOf("/");
@@ -69,9 +74,9 @@ function resemblesLabel(key: string, label: string): boolean {
   return isWithinEdits(key.toLowerCase(), label.toLowerCase(), label.length < 12 ? 1 : 2);
 }
 
-/** Whether a cache must keep this annotation or label key, for `nodeNearMisses` to see it. */
-export function isNearMissKey(key: string, topologyLabel: string): boolean {
-  return intendedAnnotation(key) !== "" || resemblesLabel(key, topologyLabel);
+/** Selects the annotation and label keys that a cache must keep, for `nodeNearMisses` to see them. */
+export function nearMissKeyFilter(topologyLabel: string): (key: string) => boolean {
+  return memoizeByKey((key) => intendedAnnotation(key) !== "" || resemblesLabel(key, topologyLabel));
 }
 
 export function nearMisses(nodes: readonly NodeObject[], topologyLabel: string): Problem[] {
