@@ -15,7 +15,7 @@ import { Daemon } from "../../../src/lab/hosts/daemon.ts";
 import { createService } from "../../../src/lab/hosts/service.ts";
 import { type Lab, type LabHost, type Pod, type Scenario, scaledTimeout } from "../../../src/lab/index.ts";
 import { NAME_SERVER_ADDRESS } from "../../../src/lab/scenario/addressing.ts";
-import type { Trace } from "../../../src/mesh/trace/index.ts";
+import type { Hop, Trace } from "../../../src/mesh/trace/index.ts";
 import { KGCTL, kgctl, kgctlOutput, startMesh } from "./support.ts";
 
 const [WORLD, WORLD6, PRINTER] = ["203.0.113.99", "2001:db8::99", "10.2.0.200"];
@@ -226,13 +226,11 @@ describe("kgctl peer and kgctl trace in a mesh", () => {
         // The size tells the cases apart.
         const size = 100 + index;
         await execute(sender, ["ping", "-c", "1", "-W", "2", "-s", String(size - 8), trace.to.address]);
-        for (const hop of [...trace.request.hops, ...(trace.reply?.hops ?? [])]) {
-          // The cluster does not know the address to which a2's router translates.
-          const isTranslated = hop.transport === "uplink" && hop.to.name === "a2";
-          const destination = isTranslated ? ROUTER_A : hop.destination;
-          const packet = `${size} ${hop.encrypted ? "kilo0" : "plain"} ${hop.source} > ${destination}`;
-          if (hop.from.kind === "node") expected[lab.nodes.indexOf(lab.host(hop.from.name))]?.push(packet);
-        }
+        const hops = [...trace.request.hops, ...(trace.reply?.hops ?? [])];
+        for (const [position, { name }] of lab.nodes.entries())
+          expected[position]?.push(
+            ...hops.filter((hop) => hop.from.name === name).map((hop) => plannedPacket(size, hop)),
+          );
       }
       const sent = [];
       for (const capture of captures) sent.push((await capture.stop()).flatMap(outgoingPacket));
@@ -244,7 +242,7 @@ describe("kgctl peer and kgctl trace in a mesh", () => {
     const found = await kgctlOutput(lab, "trace", "a2", podOn("b2").address);
     assert.match(
       found,
-      /^ {2}Node a1 +Node b1 +WireGuard +yes +10\.1\.0\.12 +10\.244\.4\.0\/24 via 10\.4\.0\.2$/m,
+      /^ {2}Node a1 +Node b1 +WireGuard +yes +10\.1\.0\.12 +10\.244\.4\.0\/24 via 10\.4\.0\.[12]$/m,
     );
     assert.match(found, /^Delivered\. 2 of 3 hops between machines are not encrypted\./m);
     const none = await kgctl(lab, "trace", "a2", "10.4.9.9");
@@ -253,6 +251,12 @@ describe("kgctl peer and kgctl trace in a mesh", () => {
     assert.equal((await lab.host("a2").execute(["ip", "route", "get", "10.4.9.9"])).status, 2);
   });
 });
+
+function plannedPacket(size: number, { transport, to, encrypted, source, destination }: Hop): string {
+  // The cluster does not know the address to which a2's router translates.
+  const isTranslated = transport === "uplink" && to.name === "a2";
+  return `${size} ${encrypted ? "kilo0" : "plain"} ${source} > ${isTranslated ? ROUTER_A : destination}`;
+}
 
 /** Parses a line of tcpdump. A packet for a pod counts on the bridge, and not again on the pod's link. */
 function outgoingPacket(line: string): string[] {

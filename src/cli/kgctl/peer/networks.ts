@@ -62,16 +62,21 @@ export async function readClusterDns(
 }
 
 async function readDnsServer(client: KubeClient): Promise<Address> {
-  const { items } = await client.list(SERVICES, { namespace: DNS_NAMESPACE, labelSelector: DNS_SELECTOR });
+  const notFound = (reason: string) =>
+    new InputError(`cannot find the cluster's DNS: ${reason}; pass --dns-server`);
+  const { items } = await client
+    .list(SERVICES, { namespace: DNS_NAMESPACE, labelSelector: DNS_SELECTOR })
+    .catch((error: unknown) => {
+      if (!isNotFound(error) && !isForbidden(error)) throw error;
+      throw notFound(`the Services in ${DNS_NAMESPACE} cannot be listed`);
+    });
   const [address] = items.flatMap(({ spec }) => {
     const { clusterIP, ports } = fieldsOf(spec);
     const servesDns = Array.isArray(ports) && ports.some((port) => fieldsOf(port).port === 53);
     return servesDns ? (parseAddress(String(clusterIP)) ?? []) : [];
   });
   if (address !== undefined) return address;
-  throw new InputError(
-    `cannot find the cluster's DNS: no Service in ${DNS_NAMESPACE} has the label ${DNS_SELECTOR} and a cluster IP; pass --dns-server`,
-  );
+  throw notFound(`no Service in ${DNS_NAMESPACE} has the label ${DNS_SELECTOR} and a cluster IP`);
 }
 
 /** The first zone of the `kubernetes` plugin in CoreDNS's configuration. */
