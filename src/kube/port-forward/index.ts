@@ -43,6 +43,8 @@ export async function portForward(
   const socket = new WebSocket(request.url, PORT_FORWARD_PROTOCOL, {
     // The library's types misdeclare `checkServerIdentity`.
     ...(request.options as object),
+    // The kubelet declares no media type for this route, and answers 406 unless any is accepted.
+    headers: { ...(request.options.headers as Record<string, string>), accept: "application/json, */*" },
     perMessageDeflate: false,
     maxPayload: MAX_MESSAGE_BYTES,
   });

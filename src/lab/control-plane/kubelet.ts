@@ -5,7 +5,7 @@
  */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { createServer, type IncomingMessage } from "node:http";
+import { createServer, type IncomingMessage, STATUS_CODES } from "node:http";
 import type { Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import { TLSSocket } from "node:tls";
@@ -44,8 +44,9 @@ export async function startKubelet(path: string, nodes: readonly LabHost[], tls:
     const [, pod, port] =
       /^\/portForward\/[^/]+\/([^/?]+)\?port=(\d{1,4}|[1-5]\d{4})$/.exec(request.url ?? "") ?? [];
     const node = nodes.find(({ name }) => agentPodName(name) === pod);
-    // kubectl tunnels SPDY, and sends no port.
+    // kubectl tunnels SPDY, and sends no port. The check of Accept is that of a real kubelet.
     if (port === undefined) socket.end(failure("the lab forwards ports only for kgctl"));
+    else if (request.headers.accept?.includes("*/*") === false) socket.end(failure("not acceptable", 406));
     else if (!node?.alive) socket.end(failure("error dialing backend: the node is down"));
     else webSockets.handleUpgrade(request, socket, head, (ws) => forward(ws, node, Number(port)));
   });
@@ -58,8 +59,8 @@ export async function startKubelet(path: string, nodes: readonly LabHost[], tls:
   };
 }
 
-function failure(text: string): string {
-  return `HTTP/1.1 500 Internal Server Error\r\nContent-Length: ${text.length}\r\n\r\n${text}`;
+function failure(text: string, status = 500): string {
+  return `HTTP/1.1 ${status} ${STATUS_CODES[status]}\r\nContent-Length: ${text.length}\r\n\r\n${text}`;
 }
 
 function forward(socket: WebSocket, node: LabHost, port: number): void {
