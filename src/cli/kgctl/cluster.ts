@@ -53,7 +53,7 @@ export const MESH_FLAGS = {
     TOPOLOGY_FLAGS.topologyLabel,
     "Node label that names the location; read from the DaemonSet by default",
   ),
-  port: override(TOPOLOGY_FLAGS.port, "WireGuard port to listen on"),
+  port: override(TOPOLOGY_FLAGS.port, "UDP port that `connect` listens on; other commands ignore it"),
   backend: AGENT_FLAGS.backend,
 } as const;
 
