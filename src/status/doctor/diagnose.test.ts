@@ -88,6 +88,23 @@ describe("a mesh of 100 leaders", () => {
   });
 });
 
+describe("agents", () => {
+  it("that have lost the API server explain their stale node", () => {
+    const lastError = { at: NOW_MS, verb: "patch", resource: "nodes", message: "timeout" };
+    const live = (name: string) => (name === "n2" ? { api: { denials: [], lastError } } : {});
+    const finding = expect({ size: 2, live, nodes: { n2: { lastSeen: NOW - 300 } } }, ["agent-api-error n2"]);
+    assert.equal(finding?.severity, "error");
+  });
+
+  it("may be left off a node on purpose", () => {
+    const evidence = simulate({ size: 2, nodes: { n2: { lastSeen: 0 } }, agent: silent("n2", "no-pod") });
+    assert.deepEqual(
+      [diagnose(evidence).result, diagnose(evidence, ["agent-missing"]).result],
+      ["error", "healthy"],
+    );
+  });
+});
+
 describe("tunnels", () => {
   it("says if neither end can be reached through NAT", () => {
     const behindNat = (address: string) => ({ endpoint: `${address}:51820`, keepalive: 10 });
@@ -105,6 +122,13 @@ describe("tunnels", () => {
       agent: silent("n1", "unsupported"),
     };
     assert.equal(expect(sketch, ["no-handshake n1"])?.details?.direction, "unknown");
+  });
+
+  it("are not hidden by an ignored finding", () => {
+    const live = (name: string) => (name === "n2" ? { now: NOW_MS + 600_000 } : {});
+    const evidence = simulate({ size: 2, live, drops: (_from, to) => to === "n2" });
+    const codes = (...ignored: string[]) => diagnose(evidence, ignored).findings.map(({ code }) => code);
+    assert.deepEqual([codes(), codes("clock-skew")], [["clock-skew"], ["no-handshake"]]);
   });
 
   it("counts a reply in any round", () => {

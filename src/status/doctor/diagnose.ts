@@ -8,12 +8,13 @@ import {
   unreadableMeshFindings,
   userPermissionFindings,
 } from "./access.ts";
-import { agentFindings, settingFindings, uncheckedAgents } from "./agents.ts";
+import { agentFindings, uncheckedAgents } from "./agents.ts";
 import { clockFindings } from "./clocks.ts";
 import { type Evidence, liveStatuses, type MeshEvidence } from "./evidence.ts";
 import { buildReport, CHECKS, type DoctorReport, type Finding, groupBy, type Unchecked } from "./findings.ts";
 import { type Path, Paths } from "./paths.ts";
 import { problemFindings } from "./problems.ts";
+import { settingFindings } from "./settings.ts";
 import { failedTunnels, keepaliveFindings, peerFindings, tunnelFindings } from "./tunnels.ts";
 import { failedHops, forwardingFindings, locationFindings, mtuFindings } from "./underlay.ts";
 
@@ -56,7 +57,10 @@ export function diagnose(evidence: Evidence, ignoredCodes: readonly string[] = [
   const settings = settingFindings(mesh, alive);
   const faulty = new Set([...lockedOut, ...nodesWithError([...ofAgents, ...settings, ...clocks])]);
   const problems = problemFindings(plan.problems, agents, faulty);
-  const network = networkFindings(mesh, plan, paths, new Set([...faulty, ...nodesWithError(problems)]));
+  const causes = [...access, ...clocks, ...ofAgents, ...settings, ...problems];
+  // An ignored finding must not hide a broken path.
+  const explained = nodesWithError(causes.filter(({ code }) => !ignoredCodes.includes(code)));
+  const network = networkFindings(mesh, plan, paths, new Set(explained));
 
   const unchecked: Unchecked[] = [
     ...evidence.failedRequests.map(({ check, subject, message }) => ({
@@ -70,7 +74,7 @@ export function diagnose(evidence: Evidence, ignoredCodes: readonly string[] = [
     ...(input.nodes.length === 0
       ? [{ checks: ["agents" as const], nodes: [], reason: "the cluster has no Nodes" }]
       : []),
-    ...uncheckedAgents(mesh),
+    ...uncheckedAgents(mesh, alive),
     ...uncheckedOnHosts(mesh),
     ...network.unchecked,
   ];
@@ -81,8 +85,7 @@ export function diagnose(evidence: Evidence, ignoredCodes: readonly string[] = [
     paths: paths.all.length,
     sampled: [...agents.values()].some(({ probes: [first] }) => first?.ok && first.value.omitted > 0),
   };
-  const findings = [...access, ...clocks, ...ofAgents, ...settings, ...problems, ...network.findings];
-  return buildReport(findings, unchecked, counts, ignoredCodes);
+  return buildReport([...causes, ...network.findings], unchecked, counts, ignoredCodes);
 }
 
 /** @param explained nodes that already have an error, which is likely to break their paths too */
