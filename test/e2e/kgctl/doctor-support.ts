@@ -72,13 +72,23 @@ export async function whileBroken(
   await untilHealthy(lab);
 }
 
-/** A fault that restarts one agent with more flags, or as another program. */
+/** A fault that restarts one agent with other flags, or as another program. */
 export function restartedWith(lab: Lab, name: string, flags: readonly string[], command?: readonly string[]) {
   return async (): Promise<Heal> => {
     const host = lab.host(name);
     const original = host.kgOptions;
+    const isReplaced = (flag: string) => flags.some((each) => each.split("=")[0] === flag.split("=")[0]);
+    const words = [
+      ...(command ?? host.kgCommand),
+      ...host.kgFlags.filter((flag) => !isReplaced(flag)),
+      ...flags,
+    ];
     await host.stopKg();
-    await host.startKg({ ...original, command, flags: [...(original.flags ?? []), ...flags] });
+    // The shell swallows the flags that the lab appends, because kg rejects a repeated one.
+    await host.startKg({
+      ...original,
+      command: ["sh", "-c", `exec ${words.map((word) => `'${word}'`).join(" ")}`],
+    });
     return async () => {
       await host.stopKg();
       await host.startKg(original);
