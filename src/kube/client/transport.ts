@@ -279,7 +279,8 @@ function armTimeouts(request: http.ClientRequest, isTls: boolean, clock: Clock):
   const cancelConnectTimeout = clock.after(CONNECT_TIMEOUT_MS, fail("CONNECT_TIMEOUT"));
   request.on("socket", (socket) => {
     socket.setKeepAlive(true, TCP_PROBE_AFTER_MS);
-    if (request.reusedSocket) cancelConnectTimeout();
+    // A proxy's agent hands over a socket that is already connected.
+    if (request.reusedSocket || (!isTls && !socket.connecting)) cancelConnectTimeout();
     else socket.once(isTls ? "secureConnect" : "connect", cancelConnectTimeout);
   });
   return {

@@ -33,20 +33,19 @@ export interface KubectlFlags extends ConfigFlags, ImpersonationFlags {}
 export function loadKubectlConfig(flags: KubectlFlags, host: ConfigHost = localHost): ClusterConfig {
   const { env } = host;
   const server = masterUrl(flags.master);
-  const paths = env.KUBECONFIG
-    ? [...new Set(env.KUBECONFIG.split(delimiter).filter(Boolean))]
-    : [join(homedir(), ".kube", "config")];
-  const [first, ...more] = flags.kubeconfig
-    ? [readKubeconfig(flags.kubeconfig, host)]
-    : paths.flatMap((path) => readIfPresent(path, host));
+  const listed = [...new Set(env.KUBECONFIG?.split(delimiter).filter(Boolean))];
+  const paths = listed.length > 0 ? listed : [homeKubeconfig()];
   const empty = new Section({ name: "--master" }, "", {});
 
   // A CI runner may be a pod in a different cluster than the one that KUBECONFIG or --context was meant for.
   const isDefault = !flags.kubeconfig && !env.KUBECONFIG && flags.context === undefined;
-  if (isDefault && isInCluster(host) && (first?.sections("clusters").length ?? 0) === 0) {
+  if (isDefault && isInCluster(host) && !selectsCluster(homeKubeconfig(), host)) {
     const headers = impersonationHeaders(empty, flags);
     return { ...loadClusterConfig({ master: server }, host), headers: () => headers };
   }
+  const [first, ...more] = flags.kubeconfig
+    ? [readKubeconfig(flags.kubeconfig, host)]
+    : paths.flatMap((path) => readIfPresent(path, host));
   if (first === undefined && (server === undefined || flags.context !== undefined)) {
     throw new ConfigError(
       "Unreadable",
@@ -56,6 +55,32 @@ export function loadKubectlConfig(flags: KubectlFlags, host: ConfigHost = localH
   const selected = selectContext([first ?? empty, ...more], { context: flags.context, server });
   const config = contextConfig(selected, flags, host);
   return checkConfig(withMaster(config, server && config.server));
+}
+
+function homeKubeconfig(): string {
+  try {
+    return join(homedir(), ".kube", "config");
+  } catch {
+    // A container may run without HOME, as a user who is not in /etc/passwd.
+    return "/.kube/config";
+  }
+}
+
+/** An unreadable file selects none: with `runAsUser`, HOME is often another user's folder. */
+function selectsCluster(path: string, host: ConfigHost): boolean {
+  let file: Section;
+  try {
+    file = readKubeconfig(path, host);
+  } catch (error) {
+    if (error instanceof ConfigError && error.code === "Unreadable") return false;
+    throw error;
+  }
+  if (file.sections("clusters").length === 0) return false;
+  const name = file.string("current-context") ?? "";
+  const context = file.entry("context", name);
+  // A reference to a missing entry counts, so that it is reported.
+  if (context === undefined && name !== "") return true;
+  return context?.string("cluster") !== undefined || file.entry("cluster", "") !== undefined;
 }
 
 function readIfPresent(path: string, host: ConfigHost): Section[] {
@@ -78,8 +103,11 @@ function contextConfig(selected: SelectedContext, flags: KubectlFlags, host: Con
     headers: () => headers,
   };
   if (login !== undefined) headers.authorization = login;
-  // kubectl does not send the user's credentials without TLS.
-  if (/^http:/i.test(server)) return { ...connection, namespace, source, credentials: () => ({}) };
+  // kubectl does not send the user's credentials without TLS. The source explains the resulting 401 or 403.
+  if (/^http:/i.test(server)) {
+    const note = Object.keys(user.fields).length > 0 ? " (credentials are not sent over http://)" : "";
+    return { ...connection, namespace, source: `${source}${note}`, credentials: () => ({}) };
+  }
 
   const config = { ...staticConfig(selected), ...connection };
   const { token, certificate } = config.credentials();

@@ -163,6 +163,25 @@ describe("kubeconfigs of kgctl", () => {
     assert.deepEqual([proxyFor, systemRoots], [undefined, undefined]);
   });
 
+  it("explain a rejection by a server without TLS, which gets no credentials", async () => {
+    const server = await serve((_, response) => sendStatus(response, 401, "Unauthorized", ""), {
+      plain: true,
+    });
+    const client = clientOf(write(server.url, { token: "t" }));
+    await assert.rejects(client.get(NODES, "a"), /credentials are not sent over http/);
+    assert.equal(server.requests[0]?.headers.authorization, undefined);
+  });
+
+  it("leave a pod its service account if the home folder is unreadable", () => {
+    const readFile = (path: string) =>
+      path.includes("/serviceaccount/")
+        ? TEST_CA
+        : assert.fail(Object.assign(new Error(), { code: "EACCES" }));
+    const env = { KUBERNETES_SERVICE_HOST: "10.96.0.1", KUBERNETES_SERVICE_PORT: "443" };
+    assert.equal(loadKubectlConfig({}, { env, readFile }).server, "https://10.96.0.1:443");
+    assert.throws(() => loadKubectlConfig({}, { env: {}, readFile }), /permission denied/);
+  });
+
   it("take precedence over a pod's service account, which is only the last default", () => {
     const kubeconfig = readFileSync(write("https://kube.test", {}), "utf8");
     const serverIn = (home: string | undefined, env = {}, flags = {}) => {
@@ -175,6 +194,10 @@ describe("kubeconfigs of kgctl", () => {
     };
     assert.equal(serverIn(kubeconfig), "https://kube.test");
     assert.equal(serverIn(undefined), "https://10.96.0.1:443");
+    const named = { clusters: [{ name: "c", cluster: { server: "https://kube.test" } }] };
+    assert.equal(serverIn(JSON.stringify(named)), "https://10.96.0.1:443");
+    assert.throws(() => serverIn(JSON.stringify({ ...named, "current-context": "x" })), /no entry named "x"/);
+    assert.equal(serverIn(kubeconfig, { KUBECONFIG: ":" }), "https://kube.test");
     assert.throws(() => serverIn(undefined, { KUBECONFIG: "x" }), /no such file/);
     assert.throws(() => serverIn(undefined, {}, { context: "x" }), /no such file/);
   });
