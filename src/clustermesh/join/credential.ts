@@ -58,8 +58,10 @@ export async function issueKubeconfig(
     namespace,
     token,
   };
-  let failure = verify ? await tryAccess(member, access, signal) : undefined;
   const isOtherAddress = access.server !== config.server;
+  // From this machine, the hub's address may lead to another host, which must not receive the token.
+  const isUnknownHost = isOtherAddress && (access.insecureSkipTlsVerify || !/^https:/i.test(access.server));
+  let failure = verify && !isUnknownHost ? await tryAccess(member, access, signal) : undefined;
   // Behind a proxy such as Rancher's, the API server has a certificate from its own CA.
   const ownCa =
     failure instanceof TlsError && isOtherAddress ? await clusterCa(member, namespace, signal) : undefined;
@@ -68,10 +70,12 @@ export async function issueKubeconfig(
     failure = await tryAccess(member, access, signal);
   }
 
-  if (failure instanceof UnreachableError && isOtherAddress) {
-    const advice = "check it with kgctl clustermesh status";
-    notes.push(`WARNING: it is untested, because this machine cannot reach ${access.server}; ${advice}`);
-  } else if (failure !== undefined) throw rejection(name, access.server, failure);
+  const untested = (reason: string) =>
+    notes.push(`WARNING: it is untested, because ${reason}; check it with kgctl clustermesh status`);
+  if (verify && isUnknownHost) untested(`no certificate is checked at ${access.server}`);
+  else if (failure instanceof UnreachableError && isOtherAddress)
+    untested(`this machine cannot reach ${access.server}`);
+  else if (failure !== undefined) throw rejection(name, access.server, failure, isOtherAddress);
   if (root !== undefined && access.ca === root) notes.push("its CA is from this machine's trust store");
   return { kubeconfig: accountKubeconfig(access), note: notes.join("; ") };
 }
@@ -114,15 +118,16 @@ async function clusterCa({ client }: ClusterContext, namespace: string, signal?:
   }
 }
 
-function rejection(name: string, server: string, failure: KubeError): JoinError {
+function rejection(name: string, server: string, failure: KubeError, isOtherAddress: boolean): JoinError {
   const isDenied = failure instanceof StatusError && [401, 403].includes(failure.status);
   const reason = isDenied
     ? `${server} rejects the new service account token (${failure.status} ${failure.code}), as proxies such as Rancher's do`
     : `the new kubeconfig does not work (${failure.message})`;
   const advice = `give the API server's own address with --server ${name}=URL, or use a context that reaches it directly`;
+  const skip = isOtherAddress ? "; if that address leads to another host from here, add --verify=false" : "";
   return new JoinError(
     "CredentialRejected",
-    `cannot join ${name}: ${reason}; the Secret is unchanged; ${advice}`,
+    `cannot join ${name}: ${reason}; the Secret is unchanged; ${advice}${skip}`,
   );
 }
 
