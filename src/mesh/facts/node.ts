@@ -147,13 +147,15 @@ class NodeReader {
   /**
    * Kilo and older agents reject a forced name with capitals and use the announced endpoint. All agents agree
    * once the node's own agent has announced the name in lower case. Before that, the name may replace only a
-   * public address that is not the internal IP, which changes neither the leader nor the routes.
+   * public address that is not the internal IP, which keeps the leader. The port must be the same, because an
+   * older agent listens on the one that it announced.
    */
   #capitalizedEndpoint(text: string, forced: Endpoint, internalIP?: InterfaceAddress): Endpoint | undefined {
     const announced = this.#readEndpoint(ANNOTATIONS.endpoint);
     if (sameEndpoint(announced, forced)) return forced;
     const { ignoresCaseOfNames } = this.#rules;
-    const address = announced?.kind === "address" ? announced.address : undefined;
+    const address =
+      announced?.kind === "address" && announced.port === forced.port ? announced.address : undefined;
     if (ignoresCaseOfNames && address && isPublic(address) && address.text !== internalIP?.address.text)
       return forced;
     const cause = ignoresCaseOfNames

@@ -191,6 +191,12 @@ describe("a DNS name with capitals", () => {
     assert.match(problems.join(), /older agents reject capitals.*did you mean "home.example.org:51820"/);
   });
 
+  it("is refused while an older agent listens on another port", () => {
+    const { endpoint, problems } = read(meshNode(1, { annotations, endpoint: "203.0.113.1:51821" }));
+    assert.equal(endpoint, "203.0.113.1:51821");
+    assert.match(problems.join(), /older agents reject capitals/);
+  });
+
   it("is refused on a node that runs Kilo", () => {
     const { endpoint, problems } = read(meshNode(1, { annotations, kilo: true }));
     assert.equal(endpoint, "203.0.113.1:51820");
