@@ -17,7 +17,7 @@ export class YamlError extends Error {
 
 export const SLASH_COMMENT = "remove the comment; JSON has none, and those of YAML start with #";
 
-/** Bounds the characters that are parsed again after indenting a line. */
+/** Bounds the characters that are parsed again after a repair. */
 const MAX_REPARSED = 10_000_000;
 
 /**
@@ -34,6 +34,11 @@ export function parseSyntax(text: string, firstLine: number): { source: string; 
     const events = tryParse(source);
     if (Array.isArray(events)) return { source, events };
     const { reason, mark: { line = 0, column = 0, position = 0 } = {} } = events;
+    const respelt = reparsed > MAX_REPARSED ? undefined : respell(source, position, reason);
+    if (respelt !== undefined) {
+      source = respelt;
+      continue;
+    }
     const before = source.slice(position - column, position);
     const isIndentation = before.trim() === "";
     const repaired = isIndentation ? before + " ".repeat(32) : withoutTabs(before);
@@ -54,6 +59,14 @@ function tryParse(source: string): Event[] | YAMLException {
     if (error instanceof YAMLException) return error;
     throw error;
   }
+}
+
+/** kubectl also takes a comment without a space before it, as in `"a"#b`, and a lone dash, as in `{a: -}`. */
+function respell(source: string, position: number, reason: string): string | undefined {
+  const [before, after] = [source.slice(0, position), source.slice(position)];
+  if (after.startsWith("#") && /\S/.test(before.slice(-1))) return `${before} ${after}`;
+  if (reason.startsWith("missed comma") && /^-[,\]}]/.test(after)) return `${before}"-"${after.slice(1)}`;
+  return undefined;
 }
 
 /** js-yaml takes a tab between a key and its closing bracket for bad indentation. */

@@ -26,6 +26,11 @@ describe("parseYaml", () => {
     assert.deepEqual(parseYaml('a:\n  b: [\n  1,\n2\n  ]\n  c: "x\ny"\n'), { a: { b: [1, 2], c: "x y" } });
   });
 
+  it("accepts a comment without a space before it, and a lone dash in brackets", () => {
+    const text = "a: 'x'#c\nb: {c: -,#c\n  d: [-]}#c\ne: x#y\n";
+    assert.deepEqual(parseYaml(text), { a: "x", b: { c: "-", d: ["-"] }, e: "x#y" });
+  });
+
   it("keeps __proto__ as a key", () => {
     assert.deepEqual(Object.keys(Object(parseYaml("__proto__: {a: 1}"))), ["__proto__"]);
   });
