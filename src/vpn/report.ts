@@ -8,11 +8,17 @@ export class VpnError extends Error {
   readonly code = "vpn";
 }
 
+/** A local network that overlaps the nodes' causes one warning per node. */
+const MAX_WARNINGS = 10;
+
 /** Returns a function that takes the current warnings, and reports those that the last call did not have. */
 export function warnOfNew(report: Report): (warnings: readonly string[]) => void {
   let previous: ReadonlySet<string> = new Set();
   return (warnings) => {
-    for (const warning of warnings) if (!previous.has(warning)) report("warn", warning);
+    const added = warnings.filter((warning) => !previous.has(warning));
+    for (const [index, warning] of added.entries()) report(index < MAX_WARNINGS ? "warn" : "debug", warning);
+    if (added.length > MAX_WARNINGS)
+      report("warn", `${added.length - MAX_WARNINGS} more warnings; --log-level=debug shows them`);
     previous = new Set(warnings);
   };
 }

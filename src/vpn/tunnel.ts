@@ -31,6 +31,8 @@ export interface TunnelOptions {
   readonly resyncMs: number;
   readonly link: ClientLink;
   readonly apiServer: ApiServerAddresses;
+  /** Connections from these addresses are dead, which TCP would take long to notice. */
+  readonly onAddressesLost: (addresses: readonly string[]) => void;
   readonly clock: Clock;
   readonly report: Report;
 }
@@ -50,7 +52,7 @@ export class Tunnel {
   #mesh: PeerPlan | undefined;
   #applied: AppliedDevice | undefined;
   #leaders: readonly Leader[] = [];
-  #networks: string | undefined;
+  #localAddresses: readonly string[] | undefined;
   #lastFailure: string | undefined;
 
   constructor(options: TunnelOptions) {
@@ -120,7 +122,7 @@ export class Tunnel {
       // Endpoints that this change removed no longer have to be routed around.
       if (changes.device !== undefined) this.#queue.addAfter(1_000, "link");
     }
-    await this.#announceIfMoved(host, signal);
+    await this.#handleMove(host, signal);
     if (failures[0] !== undefined) throw new VpnError(failures[0].message);
     this.#lastFailure = undefined;
   }
@@ -154,12 +156,14 @@ export class Tunnel {
   }
 
   /** After a move to another network, the leaders would send to the old address until the next keepalive. */
-  async #announceIfMoved({ networks }: ClientState, signal: AbortSignal): Promise<void> {
-    const current = networks.map(({ prefix }) => prefix.text).join();
-    const hasMoved = this.#networks !== undefined && this.#networks !== current;
-    this.#networks = current;
+  async #handleMove({ localAddresses }: ClientState, signal: AbortSignal): Promise<void> {
+    const current = localAddresses.map(({ text }) => text);
+    const previous = this.#localAddresses ?? current;
+    this.#localAddresses = current;
+    if (previous.join() === current.join()) return;
+    this.#options.onAddressesLost(previous.filter((text) => !current.includes(text)));
     const keys = this.#leaders.map(({ publicKey }) => publicKey);
-    if (hasMoved) await this.#options.link.device.announce(keys, signal);
+    await this.#options.link.device.announce(keys, signal);
   }
 
   async #checkHandshakes(signal: AbortSignal): Promise<void> {

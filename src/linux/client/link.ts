@@ -6,7 +6,7 @@
  * static routes through that link. Removing the link removes them too.
  */
 import { readFileSync } from "node:fs";
-import { type Family, networkOf, type Prefix } from "../../ip/index.ts";
+import { type Address, type Family, networkOf, type Prefix } from "../../ip/index.ts";
 import { type HostChanges, type HostState, MAIN_TABLE, type Route, routeKey } from "../../mesh/index.ts";
 import type { ApplyFailure } from "../drivers.ts";
 import { failureOf } from "../failures.ts";
@@ -38,6 +38,8 @@ export interface ClientState {
   readonly own: HostState;
   /** The networks on the other links that are up, except loopback. */
   readonly networks: readonly LocalNetwork[];
+  /** This machine's addresses in those networks. */
+  readonly localAddresses: readonly Address[];
   /** The destinations of all other routes in the main table. */
   readonly foreignRoutes: readonly Prefix[];
   /** The family of the default route. */
@@ -108,13 +110,13 @@ export class ClientLink {
     });
     this.#routeKeys = new Set(routes.map(routeKey));
     const mesh = link && device && { up: link.up, mtu: link.mtu, addresses: addressesOf(link), device };
+    const others = links.filter(({ name, up, loopback }) => up && !loopback && name !== this.name);
     return {
       own: { mesh, routes, rules: [] },
-      networks: links
-        .filter(({ name, up, loopback }) => up && !loopback && name !== this.name)
-        .flatMap((other) =>
-          addressesOf(other).map((cidr) => ({ prefix: networkOf(cidr), link: other.name })),
-        ),
+      networks: others.flatMap((other) =>
+        addressesOf(other).map((cidr) => ({ prefix: networkOf(cidr), link: other.name })),
+      ),
+      localAddresses: others.flatMap(addressesOf).map(({ address }) => address),
       foreignRoutes: all.filter((route) => !isOwn(route)).map(({ destination }) => destination),
       family: defaultRoute?.family,
     };

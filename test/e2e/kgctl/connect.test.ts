@@ -269,6 +269,17 @@ describe("kgctl connect", () => {
     await lab.controlPlane.api.expect("DELETE", `${PEERS}/my-macbook.local`);
   });
 
+  test("follows the cluster after moving to another address", async () => {
+    const run = await desktop.connect();
+    const { address } = podOn("north-1");
+    const moveBack = await applyFault(lab, { fault: "address", host: "desktop", address: "198.51.100.201" });
+    await desktop.reaches(address);
+    await lab.controlPlane.api.expect("DELETE", "/api/v1/nodes/north-1");
+    await eventually(run.output, async () => (await desktop.linkTo(address)) !== "kilo0");
+    assert.equal(await run.stop("SIGINT"), 0, run.output());
+    await moveBack();
+  });
+
   function createPeer(name: string, publicKey: string, allowedIP: string) {
     return lab.controlPlane.api.expect("POST", PEERS, {
       apiVersion: "kilo.squat.ai/v1alpha1",

@@ -122,6 +122,7 @@ async function start(session: Session, client: KubeClient, undo: Undo, signal: A
     resyncMs: values.resyncPeriod,
     link,
     apiServer: apiServerOf(client),
+    onAddressesLost: (addresses) => client.closeConnectionsFrom(addresses),
     clock,
   });
   undo.push(() => tunnel.stop());
