@@ -135,7 +135,15 @@ function mergeFindings(findings: readonly Finding<string>[]): Finding<string>[] 
       group.flatMap((finding) => finding.objects),
       ({ kind, name }) => `${kind}/${name}`,
     ).map(([object]) => object);
-    return { ...group[0], objects: objects.sort((a, b) => compareBytes(a.name, b.name)) };
+    const [{ code, severity, cause, fix, details }] = group;
+    return {
+      code,
+      severity,
+      objects: objects.sort((a, b) => compareBytes(a.name, b.name)),
+      cause,
+      fix,
+      details,
+    };
   });
 }
 
