@@ -5,6 +5,9 @@ import { joined } from "./clustermesh/joined.ts";
 import { peerWrites } from "./clustermesh/peer-writes.ts";
 import type { Benchmark } from "./harness.ts";
 import { image } from "./image.ts";
+import { doctor } from "./kgctl/doctor.ts";
+import { help } from "./kgctl/help.ts";
+import { manifests } from "./manifests.ts";
 import { apiRestart } from "./mesh/api-restart.ts";
 import { convergence } from "./mesh/convergence.ts";
 import { clustersDemo, demo } from "./mesh/demos.ts";
@@ -29,6 +32,9 @@ export const BENCHMARKS: readonly Benchmark[] = [
   peerWrites,
   demo,
   clustersDemo,
+  help,
+  doctor,
+  manifests,
   image,
 ];
 
@@ -39,4 +45,5 @@ export const GROUPS: Readonly<Record<string, readonly Benchmark[]>> = {
   holds: [reconcile, rest, traffic, repairs, apiRestart],
   clustermesh: [joined, controller, peerWrites, clustersDemo],
   cluster: [realCluster],
+  tools: [help, doctor, manifests],
 };

@@ -251,7 +251,7 @@ function endpointNames(
   const context = { mode: meshMode(nodes), topologyLabel };
   const endpoints = [
     ...nodes.flatMap((node) => nodeFacts(node, context).facts.endpoints),
-    ...peers.flatMap((peer) => peerFacts(peer, undefined).facts.endpoint ?? []),
+    ...peers.flatMap((peer) => peerFacts(peer, undefined, context.mode).facts.endpoint ?? []),
   ];
   return [...new Set(endpoints.flatMap((endpoint) => (endpoint.kind === "name" ? endpoint.name : [])))];
 }

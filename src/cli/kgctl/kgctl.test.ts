@@ -44,6 +44,13 @@ describe("kgctl", () => {
       assert.match(await kgctl(line.split(" "), 2), /--context must name at least the hub\n/, line);
   });
 
+  it("never succeeds without running a command", async () => {
+    assert.match(await kgctl(["--", "doctor"], 2), /start with `kgctl doctor`/);
+    assert.match(await kgctl(["peer", "--", "list"], 2), /start with `kgctl peer list`/);
+    assert.match(await kgctl(["--kubeconfig", "x"], 2), /^Usage: kgctl \[options\] \[command\]/);
+    assert.match(await kgctl(["peer", "--kubeconfig", "x"], 2), /^Usage: kgctl peer/);
+  });
+
   it("prints its version", async () => {
     for (const args of [["version"], ["--version"], ["check", "--version"]])
       assert.equal(await kgctl(args, 0), "test\n");

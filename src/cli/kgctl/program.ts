@@ -2,6 +2,7 @@
 import type { Command as Commander } from "commander";
 import { type Action, VERSION } from "../framework/command.ts";
 import { createProgram, onRun, runCommander } from "../framework/commander.ts";
+import { UsageError } from "../framework/errors.ts";
 import { type FlagArgument, flagHelp, flagValues } from "../framework/flags.ts";
 import type { Io } from "../framework/io.ts";
 import { COMMANDS, GROUPS, splitCommand } from "./commands.ts";
@@ -27,6 +28,11 @@ export async function runProgram(
     const command = parent.command(second ?? first).summary(summary);
     const action = name === selected ? await actions[name]?.() : undefined;
     if (action !== undefined) configure(command, action, io);
+    // commander may find a command where `splitCommand` saw none, as in `kgctl -- doctor`.
+    else
+      onRun(command, () =>
+        Promise.reject(new UsageError(`cannot parse the arguments: start with \`kgctl ${name}\``)),
+      );
   }
   return runCommander(program, args, io);
 }
@@ -85,6 +91,12 @@ function normalizeArgs(args: readonly string[]): readonly string[] {
   if (Object.keys(COMMANDS).some((name) => line === `${name} --version`)) return ["--version"];
   const [first, group = "", ...rest] = args;
   if (first === "help") return rest.length > 0 ? [group, "help", ...rest] : args;
-  const { words, others } = splitCommand(args);
-  return first === "--version" ? args : [...words, ...others];
+  const { words, others, command } = splitCommand(args);
+  if (first === "--version") return args;
+  // With flags but no command, commander would call the first flag unknown. Without them it lists the commands.
+  const lacksCommand =
+    command === undefined && (words.length === 0 || Object.hasOwn(GROUPS, words.join(" ")));
+  return lacksCommand && !others.some((arg) => ["-h", "--help", "--"].includes(arg)) && others.length > 1
+    ? words
+    : [...words, ...others];
 }
