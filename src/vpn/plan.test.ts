@@ -60,6 +60,13 @@ describe("planTunnel", () => {
     assert.equal(via("10.96.0.1"), K3);
   });
 
+  it("uses the private endpoint of a leader behind NAT, which cannot connect first", () => {
+    const nodes = twoLocations({ b1: { endpoint: "10.0.2.1:51820", keepalive: 10 } });
+    const { leaders, via } = plan({}, { nodes });
+    assert.equal(leaders[1]?.endpoint, "10.0.2.1:51820");
+    assert.deepEqual(["10.0.2.1", "10.244.2.5"].map(via), [undefined, K3]);
+  });
+
   it("routes everything except the API server, the endpoints and the local network", () => {
     const { via, peers } = plan({
       extraPrefixes: [prefix("0.0.0.0/0")],

@@ -13,7 +13,7 @@ import {
   uniquePrefixes,
 } from "../ip/index.ts";
 import type { LocalNetwork } from "../linux/client/index.ts";
-import { compareBytes, type PeerPlan } from "../mesh/index.ts";
+import { awaitsDiscovery, compareBytes, type PeerPlan } from "../mesh/index.ts";
 import { formatEndpoint, type PeerConfig, type PublicKey } from "../wireguard/index.ts";
 import { abbreviate } from "./report.ts";
 
@@ -39,7 +39,7 @@ export interface DirectAddress {
 export interface Leader {
   readonly name: string;
   readonly publicKey: PublicKey;
-  /** Undefined if the node is behind NAT, and its public endpoint is not known. */
+  /** Undefined if the node has to initiate the handshake. */
   readonly endpoint: string | undefined;
 }
 
@@ -102,11 +102,12 @@ function leadersOf({ topology, peers }: PeerPlan): Leader[] {
   });
 }
 
-/** As in Kilo, they go to the location of the first node by name. Locations without an endpoint come last. */
+/** As in Kilo, they go to the location of the first node by name. Those that may be unreachable come last. */
 function withExtraPrefixes({ topology, peers }: PeerPlan, extra: readonly Prefix[]): readonly PeerConfig[] {
   const configured = new Map(peers.map((peer) => [peer.publicKey, peer]));
   const candidates = [...topology.segments]
     .sort((a, b) => compareBytes(a.members[0]?.name ?? "", b.members[0]?.name ?? ""))
+    .sort((a, b) => Number(awaitsDiscovery(a)) - Number(awaitsDiscovery(b)))
     .flatMap(({ leader }) => configured.get(leader.publicKey) ?? []);
   const gateway = candidates.find(({ endpoint }) => endpoint !== undefined) ?? candidates[0];
   const taken = new Set(candidates.flatMap(({ allowedIPs }) => allowedIPs.map(({ text }) => text)));

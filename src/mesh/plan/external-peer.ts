@@ -36,12 +36,13 @@ export function planPeer(input: PlanInput, peerName: string): PeerPlan | undefin
   const configured = remotePeers(topology, ownership, peerName).map((peer) =>
     withoutOwnEndpoint(peer, peerName),
   );
-  const hidden = topology.segments.filter(awaitsDiscovery).map(({ leader }) => {
-    return nodeProblem(
-      leader.name,
-      "endpoint-hidden",
-      `no public endpoint has been discovered yet, so ${peerName} must wait for this node to connect`,
-    );
+  const hidden = topology.segments.filter(awaitsDiscovery).map(({ leader, endpoint }) => {
+    const consequence =
+      own.endpoint === undefined && endpoint !== undefined
+        ? `and only its own network can reach ${formatEndpoint(endpoint)}`
+        : `so ${peerName} must wait for this node to connect`;
+    const message = `no public endpoint has been discovered yet, ${consequence}`;
+    return nodeProblem(leader.name, "endpoint-hidden", message);
   });
   const isReady = topology.peers.some((peer) => peer.name === peerName && ownership.hasUsableKey(peer));
   return {
@@ -68,7 +69,9 @@ function remotePeers(topology: Topology, ownership: Ownership, peerName: string)
   const keepalive = own?.persistentKeepalive ?? 0;
   const segments = topology.segments.filter(ownership.hasUsableKey).map((segment) => {
     const peer = segmentPeer(segment, ownership, keepalive);
-    const endpoint = awaitsDiscovery(segment) ? undefined : peer.endpoint;
+    // A leader behind NAT initiates the handshake, but it cannot if the Peer has no endpoint. Its private
+    // address at least works on its own network.
+    const endpoint = awaitsDiscovery(segment) && own?.endpoint !== undefined ? undefined : peer.endpoint;
     return { ...peer, endpoint, presharedKey: own?.presharedKey };
   });
   const peers = topology.peers.filter((peer) => peer.name !== peerName && ownership.hasUsableKey(peer));

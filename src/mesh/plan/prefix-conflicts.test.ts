@@ -170,14 +170,27 @@ test("an external Peer's allowed IPs never contain the tunnel's endpoint", () =>
   assert.deepEqual(laptop({ nodes, peers: [laptopPeer()] })[K3], ["10.4.0.2/32", "10.244.2.0/24"]);
 });
 
-test("an external Peer gets the internal IP but no endpoint of an undiscovered node behind NAT", () => {
+test("an external Peer waits for an undiscovered node behind NAT only if that node can reach it", () => {
   const nodes = twoLocationsWithNat({ b1: { internalIP: "192.168.1.5/24" } });
-  const planned = planPeer(planInput("a1", { nodes, peers: [laptopPeer()] }), "lap");
-  assert.ok(planned);
-  const b1 = planned.peers.find(({ publicKey }) => publicKey === K3);
-  assert.equal(b1?.endpoint, undefined, "the announced private address is unreachable");
-  assert.ok(b1?.allowedIPs.some(({ text }) => text === "192.168.1.5/32"));
-  assert.ok(planned.problems.some(({ reason }) => reason === "endpoint-hidden"));
+  const tunnelToB1 = (spec: Parameters<typeof laptopPeer>[0]) => {
+    const planned = planPeer(planInput("a1", { nodes, peers: [laptopPeer(spec)] }), "lap");
+    const b1 = planned?.peers.find(({ publicKey }) => publicKey === K3);
+    return [
+      b1?.endpoint?.address.text,
+      b1?.allowedIPs.some(({ text }) => text === "192.168.1.5/32"),
+      planned?.problems.find(({ reason }) => reason === "endpoint-hidden")?.message.split(", ")[1],
+    ];
+  };
+  assert.deepEqual(tunnelToB1({ endpoint: { ip: "192.0.2.9", port: 51820 } }), [
+    undefined,
+    true,
+    "so lap must wait for this node to connect",
+  ]);
+  assert.deepEqual(tunnelToB1({}), [
+    "192.168.1.5",
+    false,
+    "and only its own network can reach 192.168.1.5:51820",
+  ]);
 });
 
 test("an allowed-location-ip that contains its tunnel's endpoint gets no route", () => {

@@ -11,6 +11,7 @@ import type { PeerConfig, PublicKey } from "../../wireguard/index.ts";
 import type { NodeFacts } from "../facts/node.ts";
 import type { HostState } from "../host-state.ts";
 import type { MeshOptions, PlanInput } from "../options.ts";
+import { awaitsDiscovery } from "../plan/device.ts";
 import { planPeer } from "../plan/external-peer.ts";
 import { isSegment } from "../plan/ownership.ts";
 import { planHost, resolveMesh } from "../plan/plan.ts";
@@ -112,8 +113,14 @@ export class TracedMesh {
   /** A Peer's tunnels to the leaders. The cluster does not know whether it has any to other Peers. */
   peerTunnels(name: string): readonly PeerConfig[] {
     const plan = planPeer(this.#input, name);
-    const leaders = new Set(plan?.topology.segments.map(({ leader }) => leader.publicKey));
-    return plan?.ready ? plan.peers.filter(({ publicKey }) => leaders.has(publicKey)) : [];
+    if (!plan?.ready) return [];
+    const segments = new Map(plan.topology.segments.map((segment) => [segment.leader.publicKey, segment]));
+    return plan.peers.flatMap((peer) => {
+      const segment = segments.get(peer.publicKey);
+      if (segment === undefined) return [];
+      // The cluster does not know whether the Peer is on the private network of a leader behind NAT.
+      return awaitsDiscovery(segment) ? { ...peer, endpoint: undefined } : peer;
+    });
   }
 
   keyOf({ kind, name }: Place): PublicKey | undefined {

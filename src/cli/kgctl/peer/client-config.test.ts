@@ -15,7 +15,7 @@ import {
 } from "../../../mesh/fixtures.test-kit.ts";
 import { planPeer } from "../../../mesh/index.ts";
 import { SecretKey } from "../../../wireguard/index.ts";
-import { type ClientOptions, clientConfig } from "./client-config.ts";
+import { type ClientOptions, clientConfig, nodeWarnings } from "./client-config.ts";
 import { qrCode } from "./output.ts";
 import { scanQrCode } from "./qr.test-kit.ts";
 
@@ -70,11 +70,11 @@ PublicKey = ${K3}
   });
 
   it("keeps a location's name from adding lines, which wg-quick would run as root", () => {
-    const { text } = config(
-      {},
-      { nodes: twoLocations({ b1: { location: "B\n[Interface]\nPostUp = reboot" } }) },
-    );
-    assert.doesNotMatch(text, /^PostUp/m);
+    for (const newline of ["\n", "\r", "\u2028", "\u2029"]) {
+      const location = ["B", "[Interface]", "PostUp = reboot"].join(newline);
+      const { text } = config({}, { nodes: twoLocations({ b1: { location } }) });
+      assert.match(text, /^# Node b1, leader of location:B \[Interface\] PostUp = reboot$/m);
+    }
   });
 
   it("routes both families through the gateway for all traffic", () => {
@@ -100,6 +100,25 @@ PublicKey = ${K3}
     assert.throws(() => config({ via: "a2" }), /not a leader; its location is led by a1/);
     assert.throws(() => config({ via: "b11" }), /did you mean b1\?/);
     assert.throws(() => config({}, { nodes: [] }), /no leader is ready/);
+  });
+
+  it("uses the private endpoint of a leader behind NAT, and makes that leader the gateway last", () => {
+    const hidden = { endpoint: "10.0.1.1:51820", keepalive: 10, leader: true };
+    const { text, gateway } = config(SERVICES, { nodes: twoLocations({ a1: hidden }).slice(0, 1) });
+    assert.equal(gateway, "a1");
+    assert.match(text, /^Endpoint = 10.0.1.1:51820$/m);
+    assert.doesNotMatch(text, /10.0.1.1\/32/);
+    const nodes = twoLocations({ a1: hidden, b1: { keepalive: 10 } });
+    assert.equal(config(SERVICES, { nodes }).gateway, "b1");
+  });
+
+  it("warns of a leader whose name does not resolve", () => {
+    const nodes = twoLocations({ b1: { endpoint: "b.example:51820" } });
+    const plan = planPeer(planInput("", { nodes, peers: [laptopPeer()] }), "lap") ?? assert.fail();
+    assert.deepEqual(
+      nodeWarnings(plan).map(({ message }) => message),
+      ["endpoint b.example does not resolve"],
+    );
   });
 
   it("keeps an endpoint's DNS name", () => {

@@ -11,7 +11,7 @@ import {
   type Prefix,
   uniquePrefixes,
 } from "../../../ip/index.ts";
-import type { PeerPlan } from "../../../mesh/index.ts";
+import { awaitsDiscovery, type PeerPlan, type Problem } from "../../../mesh/index.ts";
 import { didYouMean } from "../../../runtime/index.ts";
 import { type ConfigFilePeer, renderConfig, type SecretKey } from "../../../wireguard/index.ts";
 import { InputError } from "../../framework/errors.ts";
@@ -83,7 +83,7 @@ export function clientConfig(plan: PeerPlan, options: ClientOptions): ClientConf
     ...(resolver.length === 0 ? [] : [`DNS = ${resolver.join(", ")}`]),
     `MTU = ${mtu}`,
     ...(compact ? mergeAllowedIPs(routed) : routed).flatMap(({ leader, segment, peer }) => [
-      ...(compact ? [] : ["", `# Node ${leader}, leader of ${segment.replace(/\p{Cc}/gu, " ")}`]),
+      ...(compact ? [] : ["", comment(`Node ${leader}, leader of ${segment}`)]),
       renderConfig(
         { listenPort: 0, peers: [peer] },
         { interface: false, revealPresharedKeys: true },
@@ -91,6 +91,19 @@ export function clientConfig(plan: PeerPlan, options: ClientOptions): ClientConf
     ]),
   ];
   return { text: `${lines.join("\n")}\n`, gateway: routes.length > 0 ? gateway.leader : undefined };
+}
+
+/** Problems of nodes that keep a client from reaching them. wg-quick fails if a name does not resolve. */
+export function nodeWarnings({ problems }: PeerPlan): Problem[] {
+  return problems.filter(
+    ({ object, reason }) =>
+      object.kind === "Node" && ["endpoint-hidden", "name-unresolved", "node-stale"].includes(reason),
+  );
+}
+
+/** Text from the cluster must not start a new line, because wg-quick runs `PostUp` lines as root. */
+function comment(text: string): string {
+  return `# ${text.replaceAll(/[\p{Cc}\p{Zl}\p{Zp}]/gu, " ")}`;
 }
 
 function tunnelsOf({ topology, peers }: PeerPlan): Tunnel[] {
@@ -111,8 +124,9 @@ function chooseGateway(tunnels: readonly Tunnel[], { topology }: PeerPlan, via: 
   const reachable = tunnels.filter(({ peer }) => peer.endpoint !== undefined);
   if (via === undefined) {
     const behindNat = topology.segments.filter(({ leader }) => leader.persistentKeepalive > 0);
-    const open = reachable.find(({ segment }) => !behindNat.some(({ name }) => name === segment));
-    const gateway = open ?? reachable[0];
+    const firstExcept = (segments: typeof behindNat) =>
+      reachable.find(({ segment }) => !segments.some(({ name }) => name === segment));
+    const gateway = firstExcept(behindNat) ?? firstExcept(behindNat.filter(awaitsDiscovery)) ?? reachable[0];
     if (gateway !== undefined) return gateway;
     throw new InputError(
       "cannot configure a client: no leader is ready and has an endpoint; run: kgctl doctor",
