@@ -27,6 +27,8 @@ export interface RunRecord {
   readonly publicKey: string;
   /** The run had `--clean-up=false`. */
   readonly isKept: boolean;
+  /** The run had `--private-key`, so the key outlasts the link. */
+  readonly hasKeyFile: boolean;
 }
 
 export interface RunOptions {
@@ -50,7 +52,7 @@ export class Run {
 
   /**
    * Deletes the Peers of crashed runs. A Peer that `--clean-up=false` left behind is deleted only if this run
-   * replaces both it and its link, which held the only copy of its key.
+   * replaces both it and its link, which held the only copy of its key. One whose key is in a file stays.
    * @throws VpnError if another run is using the same key
    */
   async deleteLeftovers(signal: AbortSignal): Promise<void> {
@@ -61,6 +63,10 @@ export class Run {
       if (await isListening(join(folder, `${id}.sock`))) {
         if (!isSameCluster || record.publicKey !== own.publicKey) continue;
         throw new VpnError(`cannot connect: another kgctl connect uses the same key, on ${record.interface}`);
+      }
+      if (record.isKept && record.hasKeyFile) {
+        await forget(folder, id);
+        continue;
       }
       const isReplaced = record.peer === own.peer && record.interface === own.interface;
       if (record.isKept && !isReplaced) continue;

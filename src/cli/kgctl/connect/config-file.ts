@@ -1,44 +1,43 @@
 /** `connect` where it cannot run a tunnel: creates the Peer, and writes a file for the WireGuard app. */
-import { type FileHandle, open, rm } from "node:fs/promises";
 import { resolve } from "node:path";
 import { projectPeer } from "../../../api/index.ts";
-import { fileErrorReason, type KubeClient, type RawObject } from "../../../kube/index.ts";
+import type { KubeClient } from "../../../kube/index.ts";
 import { type PlanInput, planPeer } from "../../../mesh/index.ts";
 import { ownAddresses, planTunnel, type TunnelRequest } from "../../../vpn/index.ts";
 import { InputError } from "../../framework/errors.ts";
+import { problemText } from "../../output/plan-problems.ts";
 import { readMesh } from "../cluster.ts";
-import { clientConfig } from "../peer/client-config.ts";
+import { clientConfig, nodeWarnings } from "../peer/client-config.ts";
+import { withInterrupt } from "../peer/interrupt.ts";
+import { withNewFile } from "../peer/output.ts";
 import { registerPeer, rollBack } from "../peer/register.ts";
 import { apiServerOf, existingPeer, peerRequest, type Session } from "./session.ts";
 
-/**
- * Resolves to instructions for the user. If it rejects, neither a new Peer nor the file remains.
- */
+/** Resolves to instructions for the user. If it rejects, neither a new Peer nor the file remains. */
 export async function writeConfigFile(session: Session, client: KubeClient): Promise<string> {
   const { name, values } = session;
   const mesh = await readMesh(client, values);
-  const existing = existingPeer(session, mesh);
+  const isNew = existingPeer(session, mesh) === undefined;
+  const request = isNew ? await peerRequest(session, client, mesh) : undefined;
   const apiServer = apiServerOf(client);
   await apiServer.refresh();
   // The apps and wg-quick name the tunnel after its file.
   const path = resolve(session.platform.folder, `${values.interface}.conf`);
-  const file = await createFile(path);
-  let created: RawObject | undefined;
-  try {
-    if (existing === undefined)
-      created = (await registerPeer(client, await peerRequest(session, client, mesh))).object;
-    const peers = created === undefined ? mesh.input.peers : [...mesh.input.peers, projectPeer(created)];
-    const text = render(session, { ...mesh.input, peers }, apiServer.list());
-    await file.writeFile(text).catch((cause: unknown) => Promise.reject(writeError(path, cause)));
-    await file.close();
-  } catch (error) {
-    await file.close();
-    await rm(path, { force: true });
-    if (created !== undefined) await rollBack(client, created, error);
-    throw error;
-  }
+  await withInterrupt(name, (signal) =>
+    withNewFile(path, "--interface", async (write) => {
+      const writeFor = (peers: PlanInput["peers"]) =>
+        write(render(session, { ...mesh.input, peers }, apiServer.list()));
+      if (request === undefined) return writeFor(mesh.input.peers);
+      const { object } = await registerPeer(client, request, { signal });
+      try {
+        await writeFor([...mesh.input.peers, projectPeer(object)]);
+      } catch (error) {
+        await rollBack(client, object, error);
+      }
+    }),
+  );
   return [
-    `${created === undefined ? "Using the existing" : "Created"} Peer ${name}, and wrote ${path}.`,
+    `${isNew ? "Created" : "Using the existing"} Peer ${name}, and wrote ${path}.`,
     "The file holds the private key. kgctl runs the tunnel itself only on Linux.",
     "",
     "To connect, import the file into the WireGuard app (https://www.wireguard.com/install/)",
@@ -67,7 +66,7 @@ function render(session: Session, input: PlanInput, direct: TunnelRequest["direc
     networks,
     foreignRoutes: [],
   });
-  for (const omission of plan.omissions) report("warn", omission);
+  for (const warning of [...nodeWarnings(mesh).map(problemText), ...plan.omissions]) report("warn", warning);
   const peers = plan.peers.map((peer) => ({
     ...peer,
     allowedIPs: plan.routes.flatMap(({ publicKey, destination }) =>
@@ -75,20 +74,4 @@ function render(session: Session, input: PlanInput, direct: TunnelRequest["direc
     ),
   }));
   return clientConfig({ ...mesh, addresses, peers }, { privateKey, mtu: values.mtu }).text;
-}
-
-/** Never replaces a file, which may hold the only copy of a key. */
-async function createFile(path: string): Promise<FileHandle> {
-  try {
-    return await open(path, "wx", 0o600);
-  } catch (cause) {
-    if ((cause as NodeJS.ErrnoException).code !== "EEXIST") throw writeError(path, cause);
-    throw new InputError(
-      `cannot write ${path}: it already exists; remove it, or choose another name with --interface`,
-    );
-  }
-}
-
-function writeError(path: string, cause: unknown): InputError {
-  return new InputError(`cannot write ${path}: ${fileErrorReason(cause)}`, { cause });
 }

@@ -1,5 +1,4 @@
 /** `connect` on Linux: runs the tunnel until a signal arrives, and cleans up. */
-import { once } from "node:events";
 import { ConfigError, type KubeClient } from "../../../kube/index.ts";
 import { systemClock as clock, errorMessage, withTimeout } from "../../../runtime/index.ts";
 import {
@@ -14,10 +13,9 @@ import {
 import { EXIT, InputError } from "../../framework/errors.ts";
 import { withInstallation } from "../clients.ts";
 import { readMesh, watchMesh } from "../cluster.ts";
+import { STOP_SIGNALS, unlessAborted } from "../peer/interrupt.ts";
 import { registerPeer } from "../peer/register.ts";
 import { apiServerOf, existingPeer, peerRequest, type Session } from "./session.ts";
-
-const STOP_SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 
 /** The same limit as in Kilo. */
 const DELETE_TIMEOUT_MS = 10_000;
@@ -49,7 +47,7 @@ async function run(session: Session, client: KubeClient): Promise<number> {
   let exitCode: number = EXIT.ok;
   try {
     await start(session, client, undo, stop.signal);
-    await unlessStopped(new Promise(() => {}), stop.signal);
+    await unlessAborted(new Promise(() => {}), stop.signal);
   } catch (error) {
     if (!stop.signal.aborted) throw error;
   } finally {
@@ -78,13 +76,14 @@ async function start(session: Session, client: KubeClient, undo: Undo, signal: A
     interface: link.name,
     publicKey,
     isKept: !values.cleanUp,
+    hasKeyFile: session.hasKeyFile,
   };
   const ownRun = new Run(record, { client, folder: RUNS_FOLDER, report });
   undo.push(() => ownRun.close());
   await ownRun.deleteLeftovers(signal);
-  const mesh = await unlessStopped(readMesh(client, values), signal);
+  const mesh = await unlessAborted(readMesh(client, values), signal);
   const isNew = existingPeer(session, mesh) === undefined;
-  const request = isNew ? await unlessStopped(peerRequest(session, client, mesh), signal) : undefined;
+  const request = isNew ? await unlessAborted(peerRequest(session, client, mesh), signal) : undefined;
 
   // `--clean-up=false` keeps a tunnel, but not the remains of a failed start.
   let isKept = false;
@@ -130,7 +129,7 @@ async function start(session: Session, client: KubeClient, undo: Undo, signal: A
   const following = followMesh(session, client, tunnel);
   // Not awaited, because the watch may still be starting.
   undo.push(() => void following.then((stop) => stop()).catch(() => {}));
-  await unlessStopped(following, signal);
+  await unlessAborted(following, signal);
   isKept = !values.cleanUp;
   const kind = link.device.kind === "kernel" ? "kernel WireGuard" : "wireguard-go";
   report("info", `connecting through ${link.name} (${kind}); press Ctrl-C to stop`);
@@ -158,10 +157,4 @@ async function deletePeer({ name, report }: Session, ownRun: Run): Promise<void>
       `Peer ${name} remains: ${errorMessage(error)}; the next kgctl connect deletes it, or run: kgctl peer remove ${name}`,
     );
   }
-}
-
-/** For reads that take no signal. Closing the client ends them. */
-async function unlessStopped<T>(work: Promise<T>, signal: AbortSignal): Promise<T> {
-  const stopped = signal.aborted ? Promise.resolve() : once(signal, "abort");
-  return Promise.race([work, stopped.then(() => Promise.reject(signal.reason))]);
 }

@@ -13,7 +13,8 @@ import { withInstallation } from "../clients.ts";
 import { readMesh } from "../cluster.ts";
 import { ADD_FLAGS, type AddValues, completeAddValues } from "./add-flags.ts";
 import { usedAs } from "./addresses.ts";
-import { type ClientOptions, clientConfig } from "./client-config.ts";
+import { type ClientOptions, clientConfig, nodeWarnings } from "./client-config.ts";
+import { unlessAborted, withInterrupt } from "./interrupt.ts";
 import { readClusterDns, readNetworks } from "./networks.ts";
 import { qrCode, withNewFile } from "./output.ts";
 import { chooseAddresses, type PeerRequest, peerObject, registerPeer, rollBack } from "./register.ts";
@@ -33,7 +34,9 @@ export const add = defineAction({
     return withInstallation(values, (client) =>
       withInterrupt(name, (signal) => {
         const job = { name, values, client, io, signal };
-        return file === undefined ? addPeer(job) : withNewFile(file, (write) => addPeer(job, write));
+        return file === undefined
+          ? addPeer(job)
+          : withNewFile(file, "--file", (write) => addPeer(job, write));
       }),
     );
   },
@@ -50,7 +53,7 @@ interface Job {
 async function addPeer(job: Job, writeFile?: (text: string) => Promise<void>): Promise<number> {
   const { values, client, io, signal } = job;
   const { input, peers, request, options } = await withProgress(io, "Reading the cluster", () =>
-    unlessAborted(signal, prepare(job)),
+    unlessAborted(prepare(job), signal),
   );
   const render = async (addresses: readonly InterfaceAddress[]) => {
     const plan = planNewPeer(input, request, addresses);
@@ -123,9 +126,10 @@ function planNewPeer(
 function summary({ name, values }: Job, plan: PeerPlan, gateway: string | undefined): string[] {
   const { file, qr, publicKey, allTraffic } = values;
   const addresses = plan.addresses.map(({ address }) => address.text).join(", ");
-  const warnings = plan.problems.filter(({ object, reason }) =>
-    object.kind === "Peer" ? object.name === name : reason === "endpoint-hidden" || reason === "node-stale",
-  );
+  const warnings = [
+    ...nodeWarnings(plan),
+    ...plan.problems.filter(({ object }) => object.kind === "Peer" && object.name === name),
+  ];
   const start =
     file === undefined
       ? "Save the output as kilomesh.conf, and run: wg-quick up ./kilomesh.conf"
@@ -154,25 +158,4 @@ function screenOf(io: Io) {
     colour: isTerminal && !process.env.NO_COLOR && process.env.TERM !== "dumb",
     columns: (isTerminal && process.stdout.columns) || undefined,
   };
-}
-
-/** The first signal aborts `action`, so that it can undo its changes. The same signal again ends the process. */
-async function withInterrupt<T>(name: string, action: (signal: AbortSignal) => Promise<T>): Promise<T> {
-  const controller = new AbortController();
-  const abort = () => controller.abort(new InputError(`cannot add Peer ${name}: interrupted`));
-  const signals = ["SIGINT", "SIGTERM", "SIGHUP"];
-  for (const signal of signals) process.once(signal, abort);
-  try {
-    return await action(controller.signal);
-  } finally {
-    for (const signal of signals) process.off(signal, abort);
-  }
-}
-
-/** For work that changes nothing. Closing the client ends its requests. */
-function unlessAborted<T>(signal: AbortSignal, work: Promise<T>): Promise<T> {
-  return new Promise((resolve, reject) => {
-    signal.addEventListener("abort", () => reject(signal.reason), { once: true });
-    work.then(resolve, reject);
-  });
 }

@@ -36,13 +36,19 @@ export async function qrCode(text: string, { colour, columns }: Screen): Promise
 /**
  * Creates a file that only its owner can read, and passes `action` a function that fills it. The file is
  * created first, so that a bad path fails before anything else happens. It is removed if `action` fails.
+ * An existing file is never replaced, because it may hold the only copy of a key.
+ * @param flag the flag that names the file
  */
 export async function withNewFile<T>(
   path: string,
+  flag: string,
   action: (write: (text: string) => Promise<void>) => Promise<T>,
 ): Promise<T> {
   const fail = (cause: NodeJS.ErrnoException): never => {
-    const reason = cause.code === "EEXIST" ? "it already exists" : fileErrorReason(cause);
+    const reason =
+      cause.code === "EEXIST"
+        ? `it already exists; choose another name with ${flag}`
+        : fileErrorReason(cause);
     throw new InputError(`cannot write ${path}: ${reason}`, { cause });
   };
   await using file: FileHandle = await open(path, "wx", 0o600).catch(fail);
