@@ -1,5 +1,5 @@
 /** What `kgctl showconf` prints: the planner's results in Kilo's order, with DNS names kept. Pure. */
-import { containsAddress, type InterfaceAddress, type Prefix, uniquePrefixes } from "../../../ip/index.ts";
+import { type InterfaceAddress, type Prefix, uniquePrefixes } from "../../../ip/index.ts";
 import {
   awaitsDiscovery,
   type PlanInput,
@@ -55,24 +55,11 @@ export function nodeConfig(input: PlanInput, name: string): InterfaceConfig {
 /** @throws InputError unless the Peer is in the mesh */
 export function peerConfig(input: PlanInput, name: string): InterfaceConfig {
   const mesh = meshFromOutside(input);
-  const own = findPeer(mesh, name);
+  findPeer(mesh, name);
   if (mesh.topology.segments.length === 0) throw new InputError(NO_NODES);
   const plan = planPeer(input, name);
   if (plan === undefined) throw new TypeError(`no plan for Peer ${name}`);
-  const { topology, peers, problems } = plan;
-  if (own.endpoint !== undefined) return { peers: inKiloOrder(peers, mesh), problems };
-  // The planner leaves a leader behind NAT to initiate the handshake, which it cannot do towards a Peer
-  // without an endpoint. The private address at least works on the leader's own network.
-  const hidden = topology.segments.filter(awaitsDiscovery);
-  const endpoints = new Map(hidden.map(({ leader, endpoint }) => [leader.publicKey, endpoint]));
-  const reachable = peers.map((peer) => withEndpoint(peer, endpoints.get(peer.publicKey)));
-  return {
-    peers: inKiloOrder(reachable, mesh),
-    problems: [
-      ...problems.filter(({ reason }) => reason !== "endpoint-hidden"),
-      ...hidden.flatMap(privateEndpointProblems),
-    ],
-  };
+  return { peers: inKiloOrder(plan.peers, mesh), problems: plan.problems };
 }
 
 /**
@@ -161,13 +148,6 @@ function privateEndpointProblems(segment: Segment): Problem[] {
   if (segment.endpoint === undefined || !awaitsDiscovery(segment)) return [];
   const message = `no public endpoint has been discovered yet, and only its own network can reach ${formatEndpoint(segment.endpoint)}`;
   return [{ object: { kind: "Node", name: segment.leader.name }, reason: "endpoint-hidden", message }];
-}
-
-/** A client routes all allowed IPs into the tunnel, so they must not contain the endpoint. */
-function withEndpoint(peer: PeerConfig, endpoint: SocketEndpoint | undefined): PeerConfig {
-  if (endpoint === undefined) return peer;
-  const allowedIPs = peer.allowedIPs.filter((prefix) => !containsAddress(prefix, endpoint.address));
-  return { ...peer, endpoint, allowedIPs };
 }
 
 /** Segments by name and then Peers by name, each with its prefixes in the order of the objects. */
