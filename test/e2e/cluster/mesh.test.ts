@@ -2,12 +2,17 @@
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 import { isDeepStrictEqual } from "node:util";
+import { type Access, STATUS_ACCESS } from "../../../src/api/index.ts";
+import { roleAndBinding } from "../../../src/lab/control-plane/rbac.ts";
 import type { Lab, LabHost } from "../../../src/lab/index.ts";
 import { leakFilter } from "../../../src/lab/probes/capture.ts";
+import type { ClusterStatus } from "../../../src/status/cluster/index.ts";
+import { KGCTL } from "../kgctl/support.ts";
 import { AGENTS, IN_NAMESPACE, install, installLastVersion, test, uninstall, upgrade } from "./chart.ts";
 import { RealCluster, until } from "./cluster.ts";
 import { type Figures, recordFigure } from "./figures.ts";
 import { ownAnnotations, putForeignFiles, readyNodes, snapshotHost } from "./host-state.ts";
+import { kubeconfigOf } from "./kubeconfig.ts";
 import { startLab, stopLab } from "./lab.ts";
 import { connectLaptop, peer } from "./laptop.ts";
 import { BUSYBOX } from "./node-files.ts";
@@ -95,6 +100,67 @@ describe("the mesh in a real cluster", () => {
     await upgrade(cluster, "tunnel.updateStrategy=RollingUpdate");
     assert.deepEqual(await imageTags("tunnel"), ["test"]);
     await allPodsConnect();
+  });
+
+  it("kgctl status shows tunnels with handshakes and traffic", async (context) => {
+    // The way to the kubelet at home leads through the tunnel, whose pods have just restarted.
+    await until(
+      "all agents answer",
+      async () => (await kgctlStatus()).summary.agents.ready === 4,
+      30_000,
+    ).finally(async () => context.diagnostic(await cluster.run(KGCTL, ["status"])));
+    const { tunnels = [] } = await kgctlStatus();
+    assert.equal(tunnels.length, 3);
+    for (const { state, handshakeAgeSeconds, traffic } of tunnels.flatMap(({ ends }) => ends))
+      assert.ok(state === "active" && handshakeAgeSeconds !== undefined && traffic?.receivedBytes);
+  });
+
+  it("kgctl doctor finds nothing", async (context) => {
+    const admin = lab.state.write("doctor.conf", kubeconfigOf(cluster.kubernetes, "admin"));
+    const { status, stdout, stderr } = await cluster.controlPlane.execute([
+      KGCTL,
+      "doctor",
+      "--fail-on=warning",
+      `--kubeconfig=${admin}`,
+    ]);
+    context.diagnostic(stdout);
+    assert.equal(status, 0, stdout + stderr);
+  });
+
+  it("kgctl status shows the agents as unknown to a user who may not forward ports", async () => {
+    const config = JSON.parse(kubeconfigOf(cluster.kubernetes, "admin"));
+    config.users[0].user = { token: (await cluster.kubectl(["create", "token", "default"])).trim() };
+    const viewer = `--kubeconfig=${lab.state.write("viewer.conf", JSON.stringify(config))}`;
+    const asViewer = async (): Promise<ClusterStatus> =>
+      JSON.parse(await cluster.controlPlane.run([KGCTL, "status", "--output=json", viewer]));
+    const grant = async (access: readonly Access[]) => {
+      for (const { path, object } of access.flatMap((each) =>
+        roleAndBinding("system:serviceaccounts:default", each),
+      ))
+        await cluster.kubernetes.expect("POST", path, object);
+    };
+    const seen = (expected: string) =>
+      until(
+        `all agents are ${expected}`,
+        async () => {
+          const { nodes } = await asViewer().catch(() => ({ nodes: [] }));
+          const states = nodes.map(({ agent }) => (agent.state === "unknown" ? agent.message : agent.state));
+          return states.length === 4 && states.every((state) => state.includes(expected));
+        },
+        30_000,
+      );
+    await grant(
+      STATUS_ACCESS.map(({ name, rules, ...scope }) => ({
+        ...scope,
+        name: `${name}-limited`,
+        rules: rules.filter(({ resources }) => !resources.includes("pods/portforward")),
+      })),
+    );
+    await seen("pods/portforward");
+    const { summary } = await asViewer();
+    assert.deepEqual([summary.agents.unknown, summary.tunnels.unknown], [4, 3]);
+    await grant(STATUS_ACCESS);
+    await seen("ready");
   });
 
   it("a laptop reaches pods and services in all locations", async () => {
@@ -214,6 +280,10 @@ describe("the mesh in a real cluster", () => {
     assert.ok(events.length > 0);
     assert.deepEqual(deniedRequests(events), []);
   });
+
+  async function kgctlStatus(): Promise<ClusterStatus> {
+    return JSON.parse(await cluster.run(KGCTL, ["status", "--output=json"]));
+  }
 
   async function allPodsConnect() {
     for (const from of traffic.probes) {
