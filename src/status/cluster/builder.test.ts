@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { laptopPeer, NOW, peer, planInput, twoLocations } from "../../mesh/fixtures.test-kit.ts";
+import { K1, laptopPeer, NOW, peer, planInput, twoLocations } from "../../mesh/fixtures.test-kit.ts";
 import type { LiveStatus, TunnelStatus } from "../live-status.ts";
 import { noAnswer } from "./agent-reply.ts";
 import { answer, fullMesh, report, statusOf, tunnelTo } from "./fixtures.test-kit.ts";
@@ -56,6 +56,10 @@ describe("the cluster status", () => {
     assert.equal(stateOf({ ...old, persistentKeepalive: 7_200 }), "idle");
     assert.equal(stateOf({ latestHandshake: 0 }), "no-handshake");
     assert.equal(stateOf({}, { owner: undefined }), "missing");
+  });
+
+  it("recognizes a tunnel by its key while the agent has no plan", () => {
+    assert.equal(stateOf({}, { owner: undefined, publicKey: K1 }), "active");
   });
 
   it("measures ages on the clock of the agent that reports them", () => {

@@ -90,13 +90,15 @@ export class ClusterStatusBuilder {
       .map((segment) => ({
         kind: "Node" as const,
         name: segment.leader.name,
+        publicKey: segment.leader.publicKey,
         group: segment.neighbourhood,
         isSelected: selected.has(segment),
       }))
       .sort((a, b) => compareBytes(a.name, b.name));
-    const peers = topology.peers.map(({ name }) => ({
+    const peers = topology.peers.map(({ name, facts }) => ({
       kind: "Peer" as const,
       name,
+      publicKey: facts.publicKey,
       group: "",
       isSelected: false,
     }));

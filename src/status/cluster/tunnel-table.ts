@@ -14,6 +14,7 @@ import {
 import { type EndView, endView, STATE_PRECEDENCE } from "./tunnel-state.ts";
 
 export interface PlannedEnd extends TunnelOwner {
+  readonly publicKey: string;
   /** Ends in the same group have no tunnel between them. */
   readonly group: string;
   /** Only tunnels with a selected end are considered. */
@@ -47,8 +48,16 @@ export class TunnelTable {
   constructor(ends: readonly PlannedEnd[]) {
     this.#ends = ends
       .toSorted((a, b) => Number(b.isSelected) - Number(a.isSelected))
-      .map(({ kind, name, group, isSelected }, index) => {
-        return { kind, name, group, isSelected, index, seen: { reports: 0, receivedBytes: 0, sentBytes: 0 } };
+      .map(({ kind, name, publicKey, group, isSelected }, index) => {
+        return {
+          kind,
+          name,
+          publicKey,
+          group,
+          isSelected,
+          index,
+          seen: { reports: 0, receivedBytes: 0, sentBytes: 0 },
+        };
       });
     this.#byKey = new Map(this.#ends.map((end) => [keyOf(end), end]));
     let total = 0;
@@ -60,12 +69,13 @@ export class TunnelTable {
   add(node: string, { tunnels, now }: Pick<LiveStatus, "tunnels" | "now">): void {
     const end = this.#byKey.get(keyOf({ kind: "Node", name: node }));
     if (end === undefined) return;
-    const reported = new Map(tunnels.map((tunnel) => [tunnel.owner && keyOf(tunnel.owner), tunnel]));
+    // An agent that has just started has no plan yet, and so cannot name the owners of its working tunnels.
+    const reported = new Map(tunnels.map((each) => [each.owner ? keyOf(each.owner) : each.publicKey, each]));
     end.states = new Uint8Array(this.#ends.length);
     if (this.#isListed) end.views = new Map();
     for (const [key, other] of this.#byKey) {
       if (!isTunnel(end, other)) continue;
-      const view = endView(reported.get(key), now);
+      const view = endView(reported.get(key) ?? reported.get(other.publicKey), now);
       end.states[other.index] = STATE_PRECEDENCE.indexOf(view.state);
       end.views?.set(other, view);
       const { seen } = other;
