@@ -2,7 +2,7 @@ import { defineAction } from "../framework/command.ts";
 import { EXIT } from "../framework/errors.ts";
 import { integerFlag } from "../framework/flag-types.ts";
 import { probeAgents } from "./agents.ts";
-import { INSTALLATION_FLAGS, withInstallation } from "./clients.ts";
+import { INSTALLATION_FLAGS, withOwnInstallation } from "./clients.ts";
 
 export const check = defineAction({
   usage: "[FLAGS]",
@@ -20,7 +20,7 @@ export const check = defineAction({
     }),
   },
   run: (values, io) =>
-    withInstallation(values, async (client) => {
+    withOwnInstallation(values, async (client) => {
       const { namespace, daemonSet: name, port } = values;
       const results = await probeAgents({ client, namespace, name }, port);
       for (const { node, problem } of results) io.stdout(`${node}: ${problem ?? "ok"}\n`);

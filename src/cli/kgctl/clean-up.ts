@@ -2,7 +2,7 @@ import { defineAction } from "../framework/command.ts";
 import { EXIT } from "../framework/errors.ts";
 import { durationFlag } from "../framework/flag-types.ts";
 import { cleanUpNodes } from "./agents.ts";
-import { INSTALLATION_FLAGS, withInstallation } from "./clients.ts";
+import { INSTALLATION_FLAGS, withOwnInstallation } from "./clients.ts";
 
 export const cleanUp = defineAction({
   usage: "[FLAGS]",
@@ -13,7 +13,7 @@ export const cleanUp = defineAction({
     timeout: durationFlag({ name: "patience", default: "4m", help: "How long to wait for the nodes" }),
   },
   run: (values, io) =>
-    withInstallation(values, async (client) => {
+    withOwnInstallation(values, async (client) => {
       const { namespace, daemonSet: name, timeout } = values;
       const print = (line: string) => io.stdout(`${line}\n`);
       const pending = await cleanUpNodes({ client, namespace, name }, timeout, print);

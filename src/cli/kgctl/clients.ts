@@ -113,12 +113,16 @@ export async function withHub<T>(
 
 /** Runs `action` with a client for the selected cluster, and closes it. @throws ConfigError */
 export async function withInstallation<T>(
-  values: FlagValues<typeof INSTALLATION_FLAGS>,
+  values: FlagValues<typeof INSTALLATION_FLAGS> & KubectlFlags,
   action: (client: KubeClient) => Promise<T>,
 ): Promise<T> {
   const { client } = connect(values);
   return action(client).finally(() => client.close());
 }
+
+/** For `check` and `clean-up`, which run as Jobs of the chart. In a pod, they default to the pod's own cluster. */
+export const withOwnInstallation: typeof withInstallation = (values, action) =>
+  withInstallation({ ...values, preferServiceAccount: true }, action);
 
 function connect(flags: KubectlFlags) {
   const config = loadKubectlConfig(flags);

@@ -82,6 +82,10 @@ describe("readMesh", () => {
     }
   });
 
+  it("fails if the DaemonSet that the user names does not exist", async () => {
+    await assert.rejects(read({ nodes }, "--daemonset=typo"), /no DaemonSet kube-system\/typo/);
+  });
+
   it("dates a check-in by the API server's clock, except where Kilo's rules apply", async () => {
     const { input } = await read({
       nodes: [

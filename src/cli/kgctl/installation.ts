@@ -10,6 +10,7 @@ import {
   type KubeClient,
 } from "../../kube/index.ts";
 import { ACCEPT_CONFIG_MAP, type Acceptance, readAcceptance } from "../../mesh/index.ts";
+import { InputError } from "../framework/errors.ts";
 import { type Flag, type FlagArgument, type FlagValues, flagValues } from "../framework/flags.ts";
 import { AGENT_FLAGS, TOPOLOGY_FLAGS } from "../kg/flags.ts";
 import { INSTALLATION_FLAGS } from "./clients.ts";
@@ -49,8 +50,15 @@ async function findDaemonSet(
   client: KubeClient,
   { namespace, daemonSet }: Selection,
 ): Promise<DaemonSetObject | undefined> {
-  const named = await ifVisible(client.get(DAEMON_SETS, daemonSet, { namespace }));
-  if (named !== undefined || daemonSet !== INSTALLATION_FLAGS.daemonSet.default) return named;
+  const isExplicit = daemonSet !== INSTALLATION_FLAGS.daemonSet.default;
+  const request = client.get(DAEMON_SETS, daemonSet, { namespace }).catch((error: unknown) => {
+    // After a typo in the name, planning with the default settings would give wrong results silently.
+    if (isExplicit && isNotFound(error))
+      throw new InputError(`cannot use --daemonset: there is no DaemonSet ${namespace}/${daemonSet}`);
+    throw error;
+  });
+  const named = await ifVisible(request);
+  if (named !== undefined || isExplicit) return named;
   const labelSelector =
     "app.kubernetes.io/name in (kilomesh,kilo),app.kubernetes.io/component notin (tunnel)";
   const isDefault = namespace === INSTALLATION_FLAGS.namespace.default;

@@ -27,7 +27,10 @@ import { oidcAuthentication } from "./oidc.ts";
 import { proxySelector } from "./proxy-rules.ts";
 import { systemRoots } from "./system-roots.ts";
 
-export interface KubectlFlags extends ConfigFlags, ImpersonationFlags {}
+export interface KubectlFlags extends ConfigFlags, ImpersonationFlags {
+  /** In a pod, ignores ~/.kube/config. */
+  readonly preferServiceAccount?: boolean;
+}
 
 /** Also runs the user's credential plugin, if there is one. @throws ConfigError */
 export function loadKubectlConfig(flags: KubectlFlags, host: ConfigHost = localHost): ClusterConfig {
@@ -39,7 +42,11 @@ export function loadKubectlConfig(flags: KubectlFlags, host: ConfigHost = localH
 
   // A CI runner may be a pod in a different cluster than the one that KUBECONFIG or --context was meant for.
   const isDefault = !flags.kubeconfig && !env.KUBECONFIG && flags.context === undefined;
-  if (isDefault && isInCluster(host) && !selectsCluster(homeKubeconfig(), host)) {
+  if (
+    isDefault &&
+    isInCluster(host) &&
+    (flags.preferServiceAccount || !selectsCluster(homeKubeconfig(), host))
+  ) {
     const headers = impersonationHeaders(empty, flags);
     return { ...loadClusterConfig({ master: server }, host), headers: () => headers };
   }

@@ -193,6 +193,7 @@ describe("kubeconfigs of kgctl", () => {
       return loadKubectlConfig(flags, { env: pod, readFile }).server;
     };
     assert.equal(serverIn(kubeconfig), "https://kube.test");
+    assert.equal(serverIn(kubeconfig, {}, { preferServiceAccount: true }), "https://10.96.0.1:443");
     assert.equal(serverIn(undefined), "https://10.96.0.1:443");
     const named = { clusters: [{ name: "c", cluster: { server: "https://kube.test" } }] };
     assert.equal(serverIn(JSON.stringify(named)), "https://10.96.0.1:443");
