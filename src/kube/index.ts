@@ -8,7 +8,6 @@
  *   deletions that happened while it was disconnected. It retries every failure, with full jitter.
  */
 
-export { fileErrorReason } from "../runtime/index.ts";
 export { createReflector } from "./cache/reflector.ts";
 export * from "./cache/reflector-options.ts";
 export type { Change } from "./cache/store.ts";

@@ -1,7 +1,7 @@
 /** Expands the values of `-f` into files, as kubectl does. */
 import { existsSync, readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { fileErrorReason } from "../../kube/index.ts";
+import { fileErrorReason } from "../../runtime/index.ts";
 import { InputError, UsageError } from "../framework/errors.ts";
 import { booleanFlag } from "../framework/flag-types.ts";
 
