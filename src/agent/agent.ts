@@ -1,13 +1,6 @@
 /** The agent's control loop. Each reconcile observes, plans, applies, and ends by publishing a status. */
 import type { Change } from "../kube/index.ts";
-import {
-  lastSeenOf,
-  type NodeObject,
-  type Plan,
-  planHost,
-  type Topology,
-  versionWithWireGuardFailure,
-} from "../mesh/index.ts";
+import { lastSeenOf, type NodeObject, type Plan, versionWithWireGuardFailure } from "../mesh/index.ts";
 import { errorMessage, exponentialBackoff, WorkQueue } from "../runtime/index.ts";
 import {
   type AgentStatus,
@@ -81,21 +74,9 @@ export class Agent {
     return this.#planSummary;
   }
 
-  /** Computed on each call, because it is too large to keep. Undefined until a plan has been applied. */
-  topology(): Topology | undefined {
-    if (this.#planSummary === undefined) return undefined;
-    const { nodes, peers, acceptance, clock } = this.#deps;
-    return planHost({
-      hostname: this.#options.hostname,
-      now: Math.floor(clock.now() / 1000),
-      nodes: [...nodes.items().values()],
-      peers: [...peers.items().values()],
-      accepts: acceptance.current,
-      options: this.#options.mesh,
-      own: { mtu: this.#planSummary.mtu ?? 0, learned: [] },
-      liveness: this.#nodeWatch.peek(),
-      resolve: () => undefined,
-    }).topology;
+  /** The WireGuard peers that did not answer at the last poll of the device. */
+  get unresponsivePeers(): ReadonlySet<PublicKey> {
+    return this.#deviceWatch.unresponsive;
   }
 
   /** Reconciles begin once the caches are synced. */

@@ -82,6 +82,7 @@ async function start(options: AgentOptions, version: string, log: Logger, resour
     host,
     wireguard: device.kind,
     plan: () => agent?.planSummary,
+    unresponsive: () => agent?.unresponsivePeers,
     api: () => kubernetes.status(),
     forwarding: () => forwardWatch.status,
     metrics,
@@ -93,7 +94,7 @@ async function start(options: AgentOptions, version: string, log: Logger, resour
     status: () => agent?.status,
     live,
     probe: () => agent?.planSummary && rounds.run(agent.planSummary.probes),
-    graph: graphPage(() => agent?.topology(), shutdown.signal),
+    graph: graphPage(() => agent?.planSummary?.topology, shutdown.signal),
   });
   resources.push(await serveAgent(options.listen, routes, log));
   const { privateKey, publicKey, created } = await loadOrCreateKey(join(stateFolder, "key"));

@@ -91,4 +91,9 @@ export interface TunnelStatus {
   readonly persistentKeepalive: number;
   /** This node knows no endpoint that it can reach, so it has to wait for the other side's handshake. */
   readonly inboundOnly: boolean;
+  /**
+   * There is no session, although this node has tried to start one: it has never had an answer, or it sent
+   * something in the last three minutes. Never true for a Peer without an endpoint.
+   */
+  readonly unresponsive?: boolean | undefined;
 }

@@ -84,11 +84,6 @@ export class NodeWatch {
     return this.#tracker.evaluate(state);
   }
 
-  /** The current liveness, without the side effects of a reconcile. */
-  peek(): Liveness {
-    return this.#tracker.peek(this.#watchState());
-  }
-
   #poll(): void {
     const state = this.#watchState();
     const aliveCount = this.#countAlive(state);

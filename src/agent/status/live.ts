@@ -1,15 +1,18 @@
 /** Reads what changes between reconciles, when `/status` or `/metrics` asks for it. Nothing runs otherwise. */
+import { type Address, isPublic } from "../../ip/index.ts";
 import type { DeviceDriver, HostDriver } from "../../linux/index.ts";
 import { type Clock, errorMessage } from "../../runtime/index.ts";
 import type { ApiStatus, ForwardingStatus, LiveStatus } from "../../status/index.ts";
+import type { PublicKey } from "../../wireguard/index.ts";
 import type { AgentOptions } from "../options.ts";
-import { type AgentMetrics, setTunnelMetrics } from "./metrics.ts";
-import { type PlanSummary, tunnelStatus } from "./plan-summary.ts";
+import { type AgentMetrics, setTunnelMetrics, TUNNEL_METRIC_PREFIX } from "./metrics.ts";
+import { isNodeOrPod, type PlanSummary, tunnelStatus } from "./plan-summary.ts";
 
 export interface LiveDependencies {
   readonly host: Pick<HostDriver, "readDevice">;
   readonly wireguard: DeviceDriver["kind"];
   readonly plan: () => PlanSummary | undefined;
+  readonly unresponsive: () => ReadonlySet<PublicKey> | undefined;
   readonly api: () => ApiStatus;
   readonly forwarding: () => ForwardingStatus;
   readonly metrics: AgentMetrics;
@@ -20,7 +23,7 @@ export interface LiveDependencies {
 const READ_TIMEOUT_MS = 2_000;
 
 /**
- * Anyone may scrape. The tunnel metrics are therefore reused for a second, or for this multiple of the CPU
+ * Any pod may scrape. The tunnel metrics are therefore reused for a second, or for this multiple of the CPU
  * time that they took, so that scrapes spend about 2% of a core on reading the device.
  */
 const REUSE_MS = 1_000;
@@ -69,11 +72,18 @@ export class LiveReader {
     };
   }
 
-  /** All of the agent's metrics, in the Prometheus text format. */
-  async metrics(): Promise<string> {
+  /**
+   * The agent's metrics, in the Prometheus text format. The tunnel metrics show when each Peer is connected,
+   * so clients on the Internet do not get them.
+   * @param client the address of the scraper
+   */
+  async metrics(client: Address | undefined): Promise<string> {
+    const { registry } = this.#deps.metrics;
+    if (client === undefined || (isPublic(client) && !isNodeOrPod(client, this.#deps.plan())))
+      return registry.render((name) => !name.startsWith(TUNNEL_METRIC_PREFIX));
     if (this.#deps.clock.elapsed() >= this.#refreshDueAt) this.#refreshing = this.#refreshTunnelMetrics();
     await this.#refreshing;
-    return this.#deps.metrics.registry.render();
+    return registry.render();
   }
 
   async #refreshTunnelMetrics(): Promise<void> {
@@ -105,7 +115,9 @@ export class LiveReader {
     try {
       const device = await this.#deps.host.readDevice();
       const plan = this.#deps.plan();
-      if (device !== undefined) return { tunnels: device.peers.map((peer) => tunnelStatus(peer, plan)) };
+      const unresponsive = this.#deps.unresponsive();
+      if (device !== undefined)
+        return { tunnels: device.peers.map((peer) => tunnelStatus(peer, plan, unresponsive)) };
       const isPlanned = plan?.mtu !== undefined;
       return {
         tunnels: [],

@@ -14,8 +14,10 @@ export type AgentMetrics = ReturnType<typeof createAgentMetrics>;
  */
 const MAX_TUNNELS_PER_KIND = 250;
 
+export const TUNNEL_METRIC_PREFIX = "wireguard_";
+
 /**
- * Anyone may read the metrics, so the labels have no endpoint, allowed IP or key. WireGuard ignores whoever
+ * Scrapes are not authenticated, so the labels have no endpoint, allowed IP or key. WireGuard ignores whoever
  * does not know the receiver's public key, which protects it from scans and floods.
  */
 const TUNNEL_LABELS = ["interface", "peer_kind", "peer"] as const;

@@ -94,6 +94,17 @@ describe("the agent's HTTP routes", () => {
     await assertRefused("127.0.0.1", { host: "localhost", "sec-fetch-site": "cross-site" });
   });
 
+  it("pass the scraper's address to the metrics in its plain form", async () => {
+    const live = { ...SOURCES.live, metrics: async (client?: { text: string }) => String(client?.text) };
+    const seen = async (address: string) =>
+      (await request("/metrics", address, {}, { ...SOURCES, live })).body;
+    assert.deepEqual(await Promise.all(["::ffff:203.0.113.9", "fe80::1%eth0", "2001:db8::1"].map(seen)), [
+      "203.0.113.9",
+      "fe80::1",
+      "2001:db8::1",
+    ]);
+  });
+
   it("serve readiness to any client", async () => {
     for (const path of ["/health", "/healthz", "/readyz"]) {
       const { status, body } = await request(path, "10.0.0.1");

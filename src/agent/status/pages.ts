@@ -1,4 +1,5 @@
 /** The agent's HTTP routes, and who may use them. */
+import { type Address, parseAddress } from "../../ip/index.ts";
 import type { AgentReport, AgentStatus, ProbeReport } from "../../status/index.ts";
 import {
   type HttpOptions,
@@ -41,7 +42,7 @@ export function agentRoutes({ status, live, probe, graph }: RouteSources): Route
       "/health": readiness,
       "/healthz": readiness,
       "/readyz": readiness,
-      "/metrics": async () => metricsPage(await live.metrics()),
+      "/metrics": async (request) => metricsPage(await live.metrics(clientAddress(request))),
       "/status": loopbackOnly(async () => {
         const current = status();
         return current === undefined
@@ -105,6 +106,11 @@ function whyForbidden({ remoteAddress = "", headers }: PageRequest): string | un
   return isSameOrigin
     ? undefined
     : "requests from other websites are not allowed; enter the address directly";
+}
+
+/** Removes the IPv4-mapped prefix of a dual-stack socket, and the zone of a link-local address. */
+function clientAddress({ remoteAddress = "" }: PageRequest): Address | undefined {
+  return parseAddress(remoteAddress.replace(/^::ffff:(?=\d+\.)|%.*$/g, ""));
 }
 
 function jsonPage(value: AgentReport | ProbeReport): Page {

@@ -1,5 +1,6 @@
 /** What the HTTP routes need from the last plan, which is itself too large to keep. Pure. */
-import type { Plan } from "../../mesh/index.ts";
+import { type Address, containsAddress } from "../../ip/index.ts";
+import type { Plan, Topology } from "../../mesh/index.ts";
 import type { TunnelOwner, TunnelStatus } from "../../status/index.ts";
 import { formatEndpoint, type PeerStatus, type PublicKey } from "../../wireguard/index.ts";
 import { type ProbeTargets, probeTargets } from "../probe/targets.ts";
@@ -14,6 +15,8 @@ export interface PlanSummary {
   readonly peers: ReadonlyMap<PublicKey, string>;
   readonly inboundOnly: ReadonlySet<PublicKey>;
   readonly probes: ProbeTargets;
+  /** Without `publishedEndpoints`. The planner caches the segments and their nodes anyway. */
+  readonly topology: Topology;
 }
 
 export function summarizePlan(plan: Plan, { facts, discovered }: ObservedHost): PlanSummary {
@@ -28,7 +31,18 @@ export function summarizePlan(plan: Plan, { facts, discovered }: ObservedHost): 
       addresses: facts.links.flatMap((link) => link.addresses.map(({ address }) => address)),
       privateMtu: facts.links.find(({ name }) => name === discovered.privateLink)?.mtu,
     }),
+    topology: { ...plan.topology, publishedEndpoints: new Map() },
   };
+}
+
+/** Pods that connect to a public address appear with their node's address, or with that of its NAT. */
+export function isNodeOrPod(client: Address, plan: PlanSummary | undefined): boolean {
+  return (plan?.topology.segments ?? []).some(
+    ({ endpoint, allowedIPs, members }) =>
+      endpoint?.address.text === client.text ||
+      allowedIPs.some((prefix) => containsAddress(prefix, client)) ||
+      members.some(({ endpoints: [own] }) => own?.kind === "address" && own.address.text === client.text),
+  );
 }
 
 /** As in the plan, the first by name wins a duplicate key. */
@@ -41,7 +55,11 @@ function namesByKey(owners: readonly { name: string; publicKey: PublicKey }[]): 
 }
 
 /** Copies field by field, because the device's peer also has the preshared key. */
-export function tunnelStatus(peer: PeerStatus, plan: PlanSummary | undefined): TunnelStatus {
+export function tunnelStatus(
+  peer: PeerStatus,
+  plan: PlanSummary | undefined,
+  unresponsive: ReadonlySet<PublicKey> | undefined,
+): TunnelStatus {
   const { publicKey, endpoint, latestHandshake, receivedBytes, sentBytes, persistentKeepalive } = peer;
   return {
     publicKey,
@@ -52,6 +70,7 @@ export function tunnelStatus(peer: PeerStatus, plan: PlanSummary | undefined): T
     sentBytes,
     persistentKeepalive,
     inboundOnly: plan?.inboundOnly.has(publicKey) ?? false,
+    unresponsive: unresponsive?.has(publicKey),
   };
 }
 

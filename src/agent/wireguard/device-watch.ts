@@ -35,7 +35,8 @@ export class DeviceWatch {
   readonly #onEndpointChange: () => void;
   readonly #queue: WorkQueue;
   readonly #retries = new HandshakeRetries();
-  readonly #unresponsive = new UnresponsivePeers();
+  readonly #activity = new UnresponsivePeers();
+  #unresponsive: ReadonlySet<PublicKey> = new Set();
   #planned: AppliedDevice | undefined;
   #inboundOnly: ReadonlySet<PublicKey> = new Set();
   #roaming: ReadonlySet<PublicKey> = new Set();
@@ -55,6 +56,11 @@ export class DeviceWatch {
       retryPolicy: () => ({ failed: () => POLL_MS, succeeded() {} }),
     });
     this.#queue.start();
+  }
+
+  /** The peers that should have answered, as of the last poll. */
+  get unresponsive(): ReadonlySet<PublicKey> {
+    return this.#unresponsive;
   }
 
   /**
@@ -129,6 +135,7 @@ export class DeviceWatch {
     const { host, device, metrics, clock } = this.#deps;
     const planned = this.#planned;
     if (planned === undefined) {
+      this.#unresponsive = new Set();
       metrics.silentPeers.set(0);
       return false;
     }
@@ -136,15 +143,15 @@ export class DeviceWatch {
     if (observed === undefined) return false;
     if (this.#hasAnnouncements) await this.#announce(planned, signal);
     const now = clock.now() / 1000;
-    const unresponsive = this.#unresponsive.count(planned, observed, this.#roaming, now);
-    metrics.silentPeers.set(unresponsive);
+    this.#unresponsive = this.#activity.find(planned, observed, this.#roaming, now);
+    metrics.silentPeers.set(this.#unresponsive.size);
     const endpoints = snapshotEndpoints(planned, observed, now);
     if (endpointsChanged(this.#endpoints, endpoints)) this.#onEndpointChange();
     this.#endpoints = endpoints;
     const awaited = peersAwaitingHandshake(planned, observed, now);
     const due = this.#retries.next(awaited.filter((key) => !this.#inboundOnly.has(key)));
     if (due.length > 0) await device.renew(due, signal);
-    return awaited.length > 0 || unresponsive > 0 || this.#hasAnnouncements;
+    return awaited.length > 0 || this.#unresponsive.size > 0 || this.#hasAnnouncements;
   }
 
   /** The requests are cleared first, so that those made meanwhile are kept, and restored on failure. */

@@ -99,7 +99,7 @@ describe("UnresponsivePeers", () => {
   /** Polls a device with one peer, the given number of seconds after NOW. */
   function poll(after: number, fields: Partial<PeerStatus>, roaming = new Set<PublicKey>()): number {
     const device = { listenPort: 51820, peers: [{ ...peer(1, NOW - 200), ...fields }] };
-    return unresponsive.count(device, device, roaming, NOW + after);
+    return unresponsive.find(device, device, roaming, NOW + after).size;
   }
 
   it("counts a node whose UDP port was blocked, even without a keepalive", () => {

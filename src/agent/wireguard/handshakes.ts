@@ -93,24 +93,24 @@ interface SendActivity {
   readonly sentAt: number | undefined;
 }
 
-/** Counts the peers that should raise an alert. An idle peer without a session is healthy. */
+/** Finds the peers that should raise an alert. An idle peer without a session is healthy. */
 export class UnresponsivePeers {
   #withoutSession: ReadonlyMap<PublicKey, SendActivity> = new Map();
 
   /**
-   * Counts peers without a session that were sent to in the last three minutes, or that have an endpoint and
+   * Returns peers without a session that were sent to in the last three minutes, or that have an endpoint and
    * never responded.
    * @param roaming peers without a configured endpoint, such as laptops, which may be offline
    */
-  count(
+  find(
     planned: AppliedDevice,
     observed: DeviceStatus,
     roaming: ReadonlySet<PublicKey>,
     now: number,
-  ): number {
+  ): ReadonlySet<PublicKey> {
     const plannedPeers = new Map(planned.peers.map((peer) => [peer.publicKey, peer]));
     const withoutSession = new Map<PublicKey, SendActivity>();
-    let count = 0;
+    const found = new Set<PublicKey>();
     for (const { publicKey, latestHandshake, sentBytes } of observed.peers) {
       const peer = plannedPeers.get(publicKey);
       if (peer === undefined || roaming.has(publicKey) || isSessionAlive(latestHandshake, now)) continue;
@@ -118,9 +118,9 @@ export class UnresponsivePeers {
       const sentAt = previous !== undefined && sentBytes > previous.sentBytes ? now : previous?.sentAt;
       withoutSession.set(publicKey, { sentBytes, sentAt });
       const neverResponded = latestHandshake === 0 && peer.endpoint !== undefined;
-      if (neverResponded || (sentAt !== undefined && now - sentAt < SESSION_SECONDS)) count += 1;
+      if (neverResponded || (sentAt !== undefined && now - sentAt < SESSION_SECONDS)) found.add(publicKey);
     }
     this.#withoutSession = withoutSession;
-    return count;
+    return found;
   }
 }

@@ -50,8 +50,8 @@ export interface Registry {
   histogram<Label extends string = never>(options: HistogramOptions<Label>): Histogram<Label>;
   /** Calls `update` before each rendering, to refresh gauges. Its errors are ignored. */
   beforeRender(update: () => void): void;
-  /** Renders all metrics in the order of their registration. */
-  render(): string;
+  /** Renders the metrics in the order of their registration. @param includes selects by name; default all */
+  render(includes?: (name: string) => boolean): string;
   /** Lists the metrics without values, for generating the reference documentation. */
   describe(): readonly MetricDescription[];
 }
@@ -125,7 +125,7 @@ class MetricRegistry implements Registry {
     this.#updates.push(update);
   }
 
-  render(): string {
+  render(includes = (_name: string) => true): string {
     for (const update of this.#updates) {
       try {
         update();
@@ -134,6 +134,7 @@ class MetricRegistry implements Registry {
       }
     }
     return [...this.#families.values()]
+      .filter(({ name }) => includes(name))
       .map(({ name, help, type, samples }) => renderFamily(name, help, type, samples()))
       .join("");
   }

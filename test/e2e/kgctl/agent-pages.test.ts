@@ -95,14 +95,17 @@ describe("the agent's HTTP routes in a mesh", () => {
     assert.deepEqual((await live("north-2")).tunnels, []);
   });
 
-  test("other hosts get metrics without keys or addresses, and nothing else", async () => {
+  test("other hosts get only metrics, and those of tunnels only if they are nodes", async () => {
     const remote = (path: string) => request("api", path, "203.0.113.11");
     const refused = [await remote("/status"), await remote("/graph"), await remote("/probe")];
     assert.deepEqual(
       refused.map(({ status }) => status),
       [403, 403, 403],
     );
-    const { body } = await remote("/metrics");
+    const outside = (await remote("/metrics")).body;
+    assert.match(outside, /^kilo_nodes 5$/m);
+    assert.doesNotMatch(outside, /^wireguard_/m);
+    const { body } = await request("south-1", "/metrics", "203.0.113.11");
     for (const name of ["sent_bytes_total", "received_bytes_total", "latest_handshake_seconds"]) {
       assert.match(
         body,
