@@ -16,9 +16,10 @@ export interface ProbeReport {
  * - `tunnel`: from a leader through WireGuard to a remote leader's tunnel address.
  * - `direct`: over the location's own network to a next hop's internal IP.
  * - `ipip`: through IPIP to the same next hop. There is always a `direct` result for that node too.
+ * - `pod`: where there is no IPIP, like `direct` but from this node's address in its pod CIDR.
  * - `forwarded`: from a follower through its leader to a remote leader's tunnel address.
  */
-export type ProbePath = "tunnel" | "direct" | "ipip" | "forwarded";
+export type ProbePath = "tunnel" | "direct" | "ipip" | "pod" | "forwarded";
 
 export interface ProbeResult {
   readonly path: ProbePath;

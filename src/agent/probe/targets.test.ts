@@ -59,6 +59,17 @@ describe("probeTargets", () => {
     assert.deepEqual(lines("a2", { options: { encapsulate: "crosssubnet" } }), lines("a2"));
   });
 
+  it("tests whether the location's network carries pod addresses, unless another CNI routes them", () => {
+    const addresses = ["10.0.1.2", "10.244.1.1"];
+    assert.deepEqual(lines("a2", {}, addresses).slice(1), [
+      "direct a1 any > 10.0.1.1 1420",
+      "pod a1 10.244.1.1 > 10.0.1.1 1420",
+    ]);
+    assert.deepEqual(lines("a2", { options: { local: false } }, addresses).slice(1), [
+      "direct a1 any > 10.0.1.1 1420",
+    ]);
+  });
+
   it("follows the granularity", () => {
     const paths = (granularity: "full" | "cross") =>
       choose("a2", { options: { granularity } }).targets.map(({ path, node }) => `${path} ${node}`);

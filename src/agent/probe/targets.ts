@@ -1,5 +1,12 @@
 /** Chooses what to probe from a plan. Only paths that the plan expects to work are chosen. Pure. */
-import { type Address, addressAt, containsAddress, hostPrefix, type Prefix } from "../../ip/index.ts";
+import {
+  type Address,
+  addressAt,
+  containsAddress,
+  type Family,
+  hostPrefix,
+  type Prefix,
+} from "../../ip/index.ts";
 import { MAIN_TABLE, type Plan, type Route, type Topology } from "../../mesh/index.ts";
 import type { ProbePath } from "../../status/index.ts";
 
@@ -113,10 +120,12 @@ function tunnel({ plan, mtu }: Context, { leader, tunnelAddress }: Segment): Pro
 function forwarded(context: Context, { leader, tunnelAddress }: Segment): ProbeTarget[] {
   const { plan, host, ownNode, localMtu } = context;
   const route = routeTo(plan, hostPrefix(tunnelAddress));
-  const candidates = host.addresses.filter(({ family }) => family === tunnelAddress.family);
   const source =
-    candidates.find((address) => ownNode.podCIDRs.some((prefix) => containsAddress(prefix, address))) ??
-    candidates.find(({ text }) => ownNode.internalIPs.some(({ address }) => address.text === text));
+    podAddress(context, tunnelAddress.family) ??
+    host.addresses.find(
+      ({ family, text }) =>
+        family === tunnelAddress.family && ownNode.internalIPs.some(({ address }) => address.text === text),
+    );
   if (route === undefined || source === undefined) return [];
   const mtu = route.link === "tunnel" ? (plan.state.tunnel?.mtu ?? localMtu) : localMtu;
   const via = plan.topology.own?.leader.name;
@@ -125,10 +134,11 @@ function forwarded(context: Context, { leader, tunnelAddress }: Segment): ProbeT
 }
 
 /**
- * A direct probe, and one between the addresses of the two IPIP links if the plan encapsulates. The IPIP link
- * has the first address of the pod CIDR. IPv4 is preferred, so that both probes take the same underlay.
+ * A direct probe, and one that travels like a pod's packet. IPv4 is preferred, so that both take the same
+ * underlay.
  */
-function inLocation({ plan, ownNode, localMtu }: Context, node: Member): ProbeTarget[] {
+function inLocation(context: Context, node: Member): ProbeTarget[] {
+  const { plan, ownNode, localMtu } = context;
   const shared = node.internalIPs
     .map(({ address }) => address)
     .filter(({ family }) => ownNode.internalIPs.some(({ address }) => address.family === family));
@@ -136,16 +146,28 @@ function inLocation({ plan, ownNode, localMtu }: Context, node: Member): ProbeTa
   if (address === undefined) return [];
   const direct: ProbeTarget = { path: "direct", node: node.name, address, mtu: localMtu };
 
+  const podCIDR = node.podCIDRs.find(({ family }) => family === address.family);
+  const route = podCIDR && routeTo(plan, podCIDR);
+  // With another CNI's overlay, there is no such route, or its gateway is not the internal IP.
+  if (podCIDR === undefined || route?.gateway?.text !== address.text) return [direct];
+  if (route.link !== "tunnel") {
+    // The other node may have no pod address yet, but the request and the reply both carry this one.
+    const source = podAddress(context, address.family);
+    return source === undefined ? [direct] : [direct, { ...direct, path: "pod", source }];
+  }
+  // Each IPIP link has the first address of its pod CIDR.
   const link = plan.state.tunnel;
   const source = link?.addresses[0]?.address;
-  const podCIDR = node.podCIDRs.find(({ family }) => family === 4);
-  if (link === undefined || source === undefined || podCIDR === undefined) return [direct];
-  const route = routeTo(plan, podCIDR);
   const remoteLink = addressAt(podCIDR, 1);
-  // With another CNI's overlay, the gateway is not the internal IP.
-  if (route?.link !== "tunnel" || route.gateway?.text !== address.text || remoteLink === undefined)
-    return [direct];
+  if (link === undefined || source === undefined || remoteLink === undefined) return [direct];
   return [direct, { path: "ipip", node: node.name, address: remoteLink, source, mtu: link.mtu }];
+}
+
+/** The host's own address in its pod CIDR. The bridge gets one with the first pod. */
+function podAddress({ host, ownNode }: Context, family: Family): Address | undefined {
+  return host.addresses.find(
+    (address) => address.family === family && ownNode.podCIDRs.some((pods) => containsAddress(pods, address)),
+  );
 }
 
 function routeTo({ state }: Plan, { text }: Prefix): Route | undefined {

@@ -1,5 +1,8 @@
 import assert from "node:assert/strict";
+import { once } from "node:events";
+import { request as httpRequest } from "node:http";
 import { createServer } from "node:net";
+import { text } from "node:stream/consumers";
 import { describe, it } from "node:test";
 import { agentStatus, type LiveStatus } from "../../status/index.ts";
 import { createLogger, listenOn, serveHttp, textPage } from "../../telemetry/index.ts";
@@ -29,6 +32,12 @@ async function request(path: string, remoteAddress: string | undefined, headers 
   return handler({ remoteAddress, headers, query: new URLSearchParams() });
 }
 
+/** The timers of `fetch` outlive a test, and can throw in a later one that runs in the same process. */
+async function send(url: string, method = "GET") {
+  const [response] = await once(httpRequest(url, { method, agent: false }).end(), "response");
+  return { status: response.statusCode, type: response.headers["content-type"], body: await text(response) };
+}
+
 async function assertRefused(address: string | undefined, headers = {}) {
   for (const path of PRIVATE_PATHS) {
     const { status, body } = await request(path, address, headers);
@@ -42,9 +51,9 @@ describe("the agent's HTTP routes", () => {
     const server = await serveHttp({ listen: "127.0.0.1:0", name: "agent", ...agentRoutes(SOURCES) });
     context.after(() => server.close());
     const url = `http://127.0.0.1:${server.port}`;
-    const response = await fetch(`${url}/status`);
-    assert.equal(response.headers.get("content-type"), "application/json");
-    assert.deepEqual(await response.json(), {
+    const response = await send(`${url}/status`);
+    assert.equal(response.type, "application/json");
+    assert.deepEqual(JSON.parse(response.body), {
       version: 1,
       node: "a1",
       agentVersion: "1.0.0",
@@ -53,9 +62,9 @@ describe("the agent's HTTP routes", () => {
       reconcile: { result: "applied", failures: ["no route"], kernelCalls: 3 },
       live: { now: 7 },
     });
-    assert.equal((await fetch(`${url}/probe`)).status, 405);
-    assert.equal((await fetch(`${url}/probe`, { method: "POST" })).status, 200);
-    assert.equal((await fetch(`${url}/status`, { method: "POST" })).status, 405);
+    assert.equal((await send(`${url}/probe`)).status, 405);
+    assert.equal((await send(`${url}/probe`, "POST")).status, 200);
+    assert.equal((await send(`${url}/status`, "POST")).status, 405);
   });
 
   it("serve private paths to loopback clients, also through a port-forward in a browser", async () => {
@@ -134,8 +143,8 @@ describe("serveAgent on a single address", () => {
     const routes = agentRoutes({ ...SOURCES, graph: () => Promise.reject(new Error("broken")) });
     context.after(await serveAgent(`127.0.0.2:${port}`, routes, log));
     assert.match(lines.join(), /cannot listen on loopback/);
-    assert.equal((await fetch(`http://127.0.0.2:${port}/livez`)).status, 200);
-    assert.equal((await fetch(`http://127.0.0.2:${port}/graph`)).status, 500);
+    assert.equal((await send(`http://127.0.0.2:${port}/livez`)).status, 200);
+    assert.equal((await send(`http://127.0.0.2:${port}/graph`)).status, 500);
     assert.match(lines.join(), /internal error while serving a request.*broken/);
   });
 });

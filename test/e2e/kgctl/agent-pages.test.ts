@@ -36,10 +36,13 @@ describe("the agent's HTTP routes in a mesh", () => {
   const probe = async (node: string): Promise<ProbeReport> =>
     JSON.parse((await request(node, "/probe")).body);
 
+  // A `pod` probe is left out, because it appears at some time after the node's first pod.
   const verdicts = async (node: string) =>
-    (await probe(node)).results.map(({ path, node, small, full }) => {
-      return `${path} ${node} ${small.received === 0 ? "down" : full?.received ? "ok" : "small only"}`;
-    });
+    (await probe(node)).results
+      .filter(({ path }) => path !== "pod")
+      .map(({ path, node, small, full }) => {
+        return `${path} ${node} ${small.received === 0 ? "down" : full?.received ? "ok" : "small only"}`;
+      });
 
   async function eventually(check: () => Promise<void>) {
     const deadline = Date.now() + scaledTimeout(45_000);
@@ -73,6 +76,21 @@ describe("the agent's HTTP routes in a mesh", () => {
     await assertHealthy();
     await eventually(async () => assert.equal((await probe("north-2")).results[0]?.source, "10.244.2.1"));
     await assertHealthy();
+  });
+
+  test("a network that drops pod addresses fails the `pod` probe, but not the direct one", async () => {
+    const local = async () =>
+      (await probe("north-2")).results
+        .filter(({ node }) => node === "north-1")
+        .map(({ path, small }) => `${path} ${small.received > 0}`);
+    assert.deepEqual(await local(), ["direct true", "pod true"]);
+    await nft(
+      "north-1",
+      "add table ip other; add chain ip other in { type filter hook prerouting priority 0; }; add rule ip other in ip saddr 10.244.2.0/24 drop",
+    );
+    const results = await local();
+    await nft("north-1", "delete table ip other");
+    assert.deepEqual(results, ["direct true", "pod false"]);
   });
 
   test("/status has the settings, the API connection and the tunnels, but no secret", async () => {
