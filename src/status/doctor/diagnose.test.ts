@@ -1,7 +1,9 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { NOW } from "../../mesh/fixtures.test-kit.ts";
+import { key, NOW } from "../../mesh/fixtures.test-kit.ts";
+import { CLUSTERMESH_LABELS } from "../../mesh/index.ts";
 import { noAnswer } from "../cluster/index.ts";
+import type { TunnelStatus } from "../live-status.ts";
 import { diagnose } from "./diagnose.ts";
 import { answer, type MeshSketch, NOW_MS, result, round, simulate } from "./evidence.test-kit.ts";
 import type { Evidence } from "./evidence.ts";
@@ -131,6 +133,15 @@ describe("tunnels", () => {
     assert.deepEqual([codes(), codes("clock-skew")], [["clock-skew"], ["no-handshake"]]);
   });
 
+  it("does not guess the direction to an agent that cannot read its device", () => {
+    const live = (name: string) => (name === "n1" ? { tunnels: [], tunnelsError: "no response" } : {});
+    assert.equal(
+      expect({ size: 3, live, drops: (...ends) => ends.includes("n1") }, ["no-handshake n1"])?.details
+        ?.direction,
+      "unknown",
+    );
+  });
+
   it("counts a reply in any round", () => {
     const agent: MeshSketch["agent"] = (name, { probes }) => ({
       probes: [round(result("tunnel", name === "n1" ? "n2" : "n1", false)), ...probes],
@@ -168,12 +179,71 @@ describe("paths", () => {
     assert.equal(run(probing(result("direct", "n2", false), result("ipip", "n2", true))).result, "healthy");
   });
 
+  it("blame pod addresses only if plain pings pass, and nothing else shows that they are carried", () => {
+    const blocked = [result("direct", "n2", true), result("pod", "n2", false)];
+    const forwarded = (works: boolean) => result("forwarded", "n3", works, { via: "n2" });
+    expect(probing(...blocked), ["pod-traffic-dropped n1 n2"]);
+    expect(probing(...blocked, forwarded(true)), []);
+    assert.equal(run(probing(result("direct", "n2", false), result("pod", "n2", true))).result, "healthy");
+  });
+
+  it("that fail behind a leader are never healthy, whichever end probed the tunnel", () => {
+    const mesh = (prober: string) => ({
+      size: 3,
+      probes: (from: string) => from === prober,
+      agent: (name: string) =>
+        name === "n1"
+          ? { probes: [round(result("direct", "n2", true), result("forwarded", "n3", false, { via: "n2" }))] }
+          : {},
+    });
+    expect(mesh("n2"), ["forwarding-dropped n2"]);
+    expect(mesh("n3"), ["forwarding-dropped n2"]);
+    assert.equal(run(mesh("none")).result, "incomplete");
+  });
+
   it("are unchecked if plain pings are the only evidence, or the agent cannot probe", () => {
     assert.equal(run(probing(result("direct", "n2", false))).result, "incomplete");
     const agent = () => ({ probes: [answer({ ...round().value, unavailable: "no raw socket" })] });
     assert.deepEqual(run({ size: 2, agent }).unchecked, [
       { checks: ["paths"], nodes: ["n1", "n2"], reason: "no raw socket" },
     ]);
+  });
+});
+
+describe("a Peer with an endpoint and an expired session", () => {
+  function findingsOf(fields: Partial<TunnelStatus>, labels = {}) {
+    const tunnel: TunnelStatus = {
+      publicKey: key(9),
+      owner: { kind: "Peer", name: "remote" },
+      latestHandshake: NOW - 190,
+      sentBytes: 148,
+      receivedBytes: 92,
+      persistentKeepalive: 0,
+      inboundOnly: false,
+      ...fields,
+    };
+    const evidence = simulate({ size: 1, live: () => ({ tunnels: [tunnel] }) });
+    assert.ok("input" in evidence.mesh);
+    const spec = {
+      publicKey: key(9),
+      allowedIPs: ["10.5.0.1/32"],
+      endpoint: { dnsOrIP: { ip: "198.51.100.1" }, port: 51820 },
+    };
+    const input = { ...evidence.mesh.input, peers: [{ metadata: { name: "remote", labels }, spec }] };
+    return diagnose({ ...evidence, mesh: { ...evidence.mesh, input } }).findings;
+  }
+
+  it("is no finding before the next keepalive, or if it has answered since the agent's poll", () => {
+    assert.deepEqual(findingsOf({ persistentKeepalive: 25, unresponsive: false }), []);
+    assert.deepEqual(findingsOf({ latestHandshake: NOW - 1, unresponsive: true }), []);
+  });
+
+  it("is a finding if traffic gets no answer, and an error if it belongs to a joined cluster", () => {
+    const [own] = findingsOf({ unresponsive: true });
+    assert.deepEqual([own?.code, own?.severity], ["peer-no-handshake", "warning"]);
+    const [joined] = findingsOf({ unresponsive: true }, { [CLUSTERMESH_LABELS.source]: "edge" });
+    assert.equal(joined?.severity, "error");
+    assert.match(joined?.fix ?? "", /in cluster edge/);
   });
 });
 

@@ -1,5 +1,12 @@
 /** Runs all checks, causes before their effects, so that one fault gives one finding. */
-import { lastSeenOf, nodeFacts, type Plan, type PlanInput, planHost } from "../../mesh/index.ts";
+import {
+  CLUSTERMESH_LABELS,
+  lastSeenOf,
+  nodeFacts,
+  type Plan,
+  type PlanInput,
+  planHost,
+} from "../../mesh/index.ts";
 import { formatEndpoint } from "../../wireguard/index.ts";
 import {
   agentPermissionFindings,
@@ -16,7 +23,13 @@ import { type Path, Paths } from "./paths.ts";
 import { problemFindings } from "./problems.ts";
 import { settingFindings } from "./settings.ts";
 import { failedTunnels, keepaliveFindings, peerFindings, tunnelFindings } from "./tunnels.ts";
-import { failedHops, forwardingFindings, locationFindings, mtuFindings } from "./underlay.ts";
+import {
+  failedHops,
+  forwardingFindings,
+  locationFindings,
+  mtuFindings,
+  uncheckedForwarding,
+} from "./underlay.ts";
 
 export function diagnose(evidence: Evidence, ignoredCodes: readonly string[] = []): DoctorReport {
   const { mesh, serverOffset } = evidence;
@@ -82,7 +95,8 @@ export function diagnose(evidence: Evidence, ignoredCodes: readonly string[] = [
     nodes: input.nodes.length,
     peers: input.peers.length,
     agents: [...agents.values()].filter(({ status }) => status.ok).length,
-    paths: paths.all.length,
+    // A `pod` probe repeats a direct one from another address.
+    paths: paths.all.filter(({ path }) => path !== "pod").length,
     sampled: [...agents.values()].some(({ probes: [first] }) => first?.ok && first.value.omitted > 0),
   };
   return buildReport([...causes, ...network.findings], unchecked, counts, ignoredCodes);
@@ -105,19 +119,24 @@ function networkFindings(
   );
   // A leader that reaches no other leader reaches no Peer either.
   const cutOff = new Set([...explained, ...nodesWithError(tunnels)]);
-  const endpoints = plan.topology.peers.flatMap(({ name, facts: { endpoint } }) =>
-    endpoint === undefined ? [] : [[name, formatEndpoint(endpoint)] as const],
+  const clusters = new Map(
+    input.peers.map(({ metadata }) => [metadata.name, metadata.labels?.[CLUSTERMESH_LABELS.source]]),
+  );
+  const peers = plan.topology.peers.flatMap(({ name, facts: { endpoint } }) =>
+    endpoint === undefined
+      ? []
+      : [[name, { endpoint: formatEndpoint(endpoint), cluster: clusters.get(name) }] as const],
   );
   const location = locationFindings(agents, paths, isUnexplained);
   const findings = [
     ...tunnels,
     ...keepaliveFindings(agents, nodes),
-    ...peerFindings(new Map([...agents].filter(([node]) => !cutOff.has(node))), new Map(endpoints)),
+    ...peerFindings(new Map([...agents].filter(([node]) => !cutOff.has(node))), new Map(peers)),
     ...location.findings,
     ...forwardingFindings(agents, paths, isUnexplained),
     ...mtuFindings(paths),
   ];
-  return { findings, unchecked: location.unchecked };
+  return { findings, unchecked: [...location.unchecked, ...uncheckedForwarding(paths, isUnexplained)] };
 }
 
 function aliveNodes({ nodes, liveness }: PlanInput): string[] {

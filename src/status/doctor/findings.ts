@@ -27,6 +27,7 @@ export const FINDING_CODES = [
   "no-handshake",
   "path-mtu",
   "peer-no-handshake",
+  "pod-traffic-dropped",
   "subnet-mixed",
   "topology-label-mixed",
   "tunnel-no-reply",

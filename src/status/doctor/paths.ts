@@ -55,11 +55,14 @@ export class Paths {
     return path !== undefined && !isDown(path);
   }
 
-  /** The failed paths of a kind. A reply to the other end's probe proves both directions. */
+  /** Whether either node got a reply from the other, which proves both directions. */
+  connects(kind: ProbePath, a: string, b: string): boolean {
+    return this.works(kind, a, b) || this.works(kind, b, a);
+  }
+
+  /** The paths of a kind on which neither end got a reply. */
   down(kind: ProbePath): Path[] {
-    return this.all.filter(
-      (each) => each.path === kind && isDown(each) && !this.works(kind, each.node, each.from),
-    );
+    return this.all.filter((each) => each.path === kind && !this.connects(kind, each.from, each.node));
   }
 }
 

@@ -44,7 +44,7 @@ export function failedTunnels(agents: MeshEvidence["agents"], paths: Paths): Fai
     return {
       node,
       probed: paths.find("tunnel", node, other) !== undefined,
-      isKnown: later !== undefined,
+      isKnown: later !== undefined && later.tunnelsError === undefined,
       tunnel: after ?? before,
       sent: grew("sentBytes"),
       received: grew("receivedBytes"),
@@ -197,36 +197,47 @@ export function keepaliveFindings(
   return [{ code: "keepalive-missing", severity: "warning", objects: nodeObjects(...hidden), cause, fix }];
 }
 
+/** A Peer that has an endpoint. */
+export interface ReachablePeer {
+  readonly endpoint: string;
+  /** The cluster that it stands for, if a ClusterMesh wrote it. */
+  readonly cluster: string | undefined;
+}
+
 /**
- * Peers are not probed. One that has a fixed endpoint should have answered the agent's first handshake, and
- * should answer keepalives. One without, such as a laptop, may be offline.
- * @param endpoints by Peer name, for those that have one
+ * Peers are not probed, so this relies on the handshakes that agents have tried. A Peer without an endpoint,
+ * such as a laptop, may be offline.
+ * @param peers by name
  */
 export function peerFindings(
   agents: MeshEvidence["agents"],
-  endpoints: ReadonlyMap<string, string>,
+  peers: ReadonlyMap<string, ReachablePeer>,
 ): Finding[] {
   const silent = liveStatuses(agents).flatMap(([node, { tunnels, now }]) =>
-    tunnels.flatMap(({ owner, latestHandshake, persistentKeepalive, sentBytes, receivedBytes }) => {
-      const endpoint = owner?.kind === "Peer" ? endpoints.get(owner.name) : undefined;
-      if (owner === undefined || endpoint === undefined || sentBytes === 0) return [];
-      const isExpected = latestHandshake === 0 || persistentKeepalive > 0;
-      if (!isExpected || isSessionAlive(latestHandshake, now / 1_000)) return [];
-      return [{ peer: owner.name, endpoint, node, isHeard: latestHandshake === 0 && receivedBytes > 0 }];
+    tunnels.flatMap(({ owner, unresponsive, latestHandshake, sentBytes, receivedBytes }) => {
+      const peer = owner?.kind === "Peer" ? peers.get(owner.name) : undefined;
+      if (owner === undefined || peer === undefined || sentBytes === 0) return [];
+      // The handshake time is newer than the agent's verdict.
+      if (!unresponsive || isSessionAlive(latestHandshake, now / 1_000)) return [];
+      return [{ ...peer, name: owner.name, node, isHeard: latestHandshake === 0 && receivedBytes > 0 }];
     }),
   );
-  return groupBy(silent, ({ peer }) => peer).map((group) => {
-    const [{ peer, endpoint }] = group;
+  return groupBy(silent, ({ name }) => name).map((group) => {
+    const [{ name, endpoint, cluster }] = group;
     const names = group.map(({ node }) => node);
     const cause = group.every(({ isHeard }) => isHeard)
       ? `the Peer's packets reach ${listOf(names)}, but the replies are lost or its preshared key differs`
       : `the Peer does not answer the handshakes of ${listOf(names)}`;
+    const allow = `allow inbound ${udpTarget([endpoint])}`;
     return {
       code: "peer-no-handshake",
-      severity: "warning",
-      objects: [{ kind: "Peer", name: peer }],
+      severity: cluster === undefined ? "warning" : "error",
+      objects: [{ kind: "Peer", name }],
       cause,
-      fix: `Check that the Peer is running with the current \`kgctl showconf peer ${peer}\`, and allow inbound ${udpTarget([endpoint])}. If it is not always online, remove its \`spec.endpoint\`.`,
+      fix:
+        cluster === undefined
+          ? `Check that the Peer is running with the current \`kgctl showconf peer ${name}\`, and ${allow}. If it is not always online, remove its \`spec.endpoint\`.`
+          : `Run \`kgctl doctor\` in cluster ${cluster}, which the Peer belongs to, and ${allow} there.`,
       details: { nodes: uniqueSorted(names) },
     };
   });

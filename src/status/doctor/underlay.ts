@@ -10,24 +10,33 @@ export type IsUnexplained = (path: Path) => boolean;
 
 /** Sorts the failed hops inside locations. A firewall may drop plain pings and still pass the mesh's traffic. */
 export function failedHops(paths: Paths) {
-  const isDirectOk = ({ from, node }: Path) =>
-    paths.works("direct", from, node) || paths.works("direct", node, from);
+  const isDirectOk = ({ from, node }: Path) => paths.connects("direct", from, node);
   const ipip = paths.down("ipip");
   const forwarded = paths.all.filter(({ path }) => path === "forwarded");
   const hopOf = (a: string, b = "") => uniqueSorted([a, b]).join(" ");
   const carrying = new Set([
     ...forwarded.filter((path) => !isDown(path)).map(({ from, via }) => hopOf(from, via)),
     ...paths.all.filter(({ path }) => path === "ipip").map(({ from, node }) => hopOf(from, node)),
+    ...paths.all
+      .filter((each) => each.path === "pod" && !isDown(each))
+      .map(({ from, node }) => hopOf(from, node)),
   ]);
   const failing = new Set(
     forwarded
-      .filter((path) => isDown(path) && paths.works("tunnel", path.via ?? "", path.node))
+      .filter((path) => isDown(path) && paths.connects("tunnel", path.via ?? "", path.node))
       .map(({ from, via }) => hopOf(from, via)),
   );
   const direct = paths.down("direct").filter(({ from, node }) => !carrying.has(hopOf(from, node)));
   const isCertain = ({ from, node, small }: Path) =>
     failing.has(hopOf(from, node)) || small.error?.code === "EHOSTUNREACH";
+  // A forwarded probe has the same source as a `pod` probe, but does not depend on the leader answering it.
+  const isForwarded = new Set(
+    forwarded.filter((path) => !isDown(path)).map(({ from, via }) => `${from} ${via}`),
+  );
   return {
+    podsBlocked: paths
+      .down("pod")
+      .filter((path) => isDirectOk(path) && !isForwarded.has(`${path.from} ${path.node}`)),
     ipipBlocked: ipip.filter(isDirectOk),
     unreachable: [...ipip.filter((path) => !isDirectOk(path)), ...direct.filter(isCertain)],
     inconclusive: direct.filter((path) => !isCertain(path)),
@@ -35,7 +44,7 @@ export function failedHops(paths: Paths) {
 }
 
 export function locationFindings(agents: Agents, paths: Paths, isUnexplained: IsUnexplained) {
-  const { ipipBlocked, unreachable, inconclusive } = failedHops(paths);
+  const { podsBlocked, ipipBlocked, unreachable, inconclusive } = failedHops(paths);
   const withoutIpip = (node: string) =>
     liveStatus(agents.get(node)?.status)?.settings.encapsulate === "never";
   const ipip = attributeToEnds(ipipBlocked.filter(isUnexplained)).map(
@@ -48,6 +57,17 @@ export function locationFindings(agents: Agents, paths: Paths, isUnexplained: Is
         ? "Start all agents of the location with the same `--encapsulate`."
         : "Allow IP protocol 4 between the nodes. If the network cannot carry it, set `mesh.granularity=full`, or `mesh.encapsulate=never` on one layer-2 network.",
       details: { nodes: uniqueSorted(others) },
+    }),
+  );
+  // Usually the whole network is the cause, so all nodes share one finding.
+  const blocked = podsBlocked.filter(isUnexplained).flatMap(({ from, node }) => [from, node]);
+  const pods = uniqueSorted(blocked).map(
+    (node): Finding => ({
+      code: "pod-traffic-dropped",
+      severity: "error",
+      objects: nodeObjects(node),
+      cause: "packets with pod addresses are lost between nodes of one location, although plain pings pass",
+      fix: "If the network carries only the nodes' own addresses, as cloud and routed networks do, set `mesh.encapsulate=always` or `mesh.granularity=full`. Otherwise allow the pod network in the hosts' firewalls.",
     }),
   );
   const neighbours = attributeToEnds(unreachable.filter(isUnexplained)).map(
@@ -67,7 +87,7 @@ export function locationFindings(agents: Agents, paths: Paths, isUnexplained: Is
       reason: "the node does not answer pings from its location, which a firewall may filter",
     }),
   );
-  return { findings: [...ipip, ...neighbours], unchecked };
+  return { findings: [...ipip, ...pods, ...neighbours], unchecked };
 }
 
 /** Uses the agents' analysis of their firewalls, and probes that fail only when a leader has to forward them. */
@@ -88,12 +108,12 @@ export function forwardingFindings(agents: Agents, paths: Paths, isUnexplained: 
   const known = new Set(reported.flatMap(({ objects }) => objects.map(({ name }) => name)));
   const lost = paths.down("forwarded").filter((path) => {
     const { from, via = "", node } = path;
-    const hop = paths.find("ipip", from, via) === undefined ? "direct" : "ipip";
+    const hop = (["ipip", "pod"] as const).find((kind) => paths.find(kind, from, via)) ?? "direct";
     return (
       isUnexplained(path) &&
       !known.has(via) &&
-      paths.works(hop, from, via) &&
-      paths.works("tunnel", via, node)
+      paths.connects(hop, from, via) &&
+      paths.connects("tunnel", via, node)
     );
   });
   const probed = groupBy(lost, ({ via = "" }) => via).map((group): Finding => {
@@ -109,6 +129,20 @@ export function forwardingFindings(agents: Agents, paths: Paths, isUnexplained: 
     };
   });
   return [...reported, ...probed];
+}
+
+/** Failed probes through a tunnel that neither of its ends probed, so that their cause is unknown. */
+export function uncheckedForwarding(paths: Paths, isUnexplained: IsUnexplained): Unchecked[] {
+  const isUnprobed = ({ via = "", node }: Path) =>
+    paths.find("tunnel", via, node) === undefined && paths.find("tunnel", node, via) === undefined;
+  return paths
+    .down("forwarded")
+    .filter((path) => isUnexplained(path) && isUnprobed(path))
+    .map(({ from, via, node }) => ({
+      checks: ["paths"],
+      nodes: [from],
+      reason: `pings through ${via} to ${node} are lost, and neither of them probed that tunnel`,
+    }));
 }
 
 /** The lowest value of the agent's `--mtu`, which is the minimum for IPv6 (RFC 8200, section 5). */

@@ -11,6 +11,7 @@ import {
   untilFinding,
   untilHealthy,
   whileBroken,
+  withRule,
 } from "./doctor-support.ts";
 import { KGCTL, kgctl, kgctlOutput, startMesh } from "./support.ts";
 
@@ -131,6 +132,13 @@ Found 1 error and 0 warnings. Checked 5 nodes, 1 Peer, 5 agents and 14 paths.
     assert.deepEqual([status, result, findings], [3, "incomplete", []]);
     assert.match(unchecked[0]?.reason ?? "", /no DaemonSet kube-system\/other/);
   });
+
+  test("reports a location whose network drops pod addresses", () =>
+    whileBroken(
+      lab,
+      withRule(lab, "north-2", "prerouting", "ip saddr 10.244.0.0/16 drop; ip daddr 10.244.0.0/16 drop"),
+      () => untilFinding(lab, "error pod-traffic-dropped north-1 north-2"),
+    ));
 
   test("rejects an unknown code", async () => {
     const { status, stderr } = await kgctl(lab, "doctor", "--ignore=clock");
