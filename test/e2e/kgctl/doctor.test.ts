@@ -128,9 +128,9 @@ Found 1 error and 0 warnings. Checked 5 nodes, 1 Peer, 5 agents and 14 paths.
   });
 
   test("does not pass if it cannot find the agents", async () => {
-    const { status, result, findings, unchecked } = await doctor(lab, "--daemonset=other");
+    const { status, result, findings, unchecked } = await doctor(lab, "--namespace=other");
     assert.deepEqual([status, result, findings], [3, "incomplete", []]);
-    assert.match(unchecked[0]?.reason ?? "", /no DaemonSet kube-system\/other/);
+    assert.match(unchecked[0]?.reason ?? "", /no DaemonSet other\/kilomesh/);
   });
 
   test("reports a location whose network drops pod addresses", () =>
