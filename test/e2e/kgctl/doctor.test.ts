@@ -127,6 +127,16 @@ Found 1 error and 0 warnings. Checked 5 nodes, 1 Peer, 5 agents and 14 paths.
     await whileBroken(lab, fault, () => onlyFinding(lab, "error agent-missing home-1"));
   });
 
+  test("does not expect an agent on a Windows node", async () => {
+    const { api } = lab.controlPlane;
+    const metadata = { name: "windows-1", labels: { "kubernetes.io/os": "windows" } };
+    const fault = async () => {
+      await api.expect("POST", "/api/v1/nodes", { apiVersion: "v1", kind: "Node", metadata });
+      return () => api.expect("DELETE", "/api/v1/nodes/windows-1");
+    };
+    await whileBroken(lab, fault, async () => assert.deepEqual(headlines(await doctor(lab)), []));
+  });
+
   test("does not pass if it cannot find the agents", async () => {
     const { status, result, findings, unchecked } = await doctor(lab, "--namespace=other");
     assert.deepEqual([status, result, findings], [3, "incomplete", []]);

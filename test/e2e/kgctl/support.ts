@@ -54,12 +54,3 @@ export async function kgctlOutput(cluster: Pick<Lab, "controlPlane">, ...args: s
   assert.equal(status, 0, `kgctl ${args.join(" ")}:\n${stdout}${stderr}`);
   return stdout;
 }
-
-/** Writes an administrator's kubeconfig for running `KGCTL` on a host of the lab, and returns its path. */
-export function kubeconfigInLab(lab: Lab, cluster: Pick<Lab, "controlPlane"> = lab): string {
-  const { controlPlane } = cluster;
-  return lab.state.write(
-    `admin-${new URL(controlPlane.url).hostname.replaceAll(":", "-")}.conf`,
-    controlPlane.kubeconfigOf("admin"),
-  );
-}

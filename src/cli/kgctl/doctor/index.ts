@@ -16,7 +16,7 @@ import { choiceFlag, repeatedFlag } from "../../framework/flag-types.ts";
 import { flagError } from "../../framework/flags.ts";
 import { palette, withProgress } from "../../output/terminal.ts";
 import { withInstallation } from "../clients.ts";
-import { MESH_FLAGS, type MeshValues, NoPeerCrdError, readMesh } from "../cluster.ts";
+import { MESH_FLAGS, type MeshSnapshot, type MeshValues, NoPeerCrdError, readMesh } from "../cluster.ts";
 import { Agents } from "../status/agents.ts";
 import { askAgents } from "./agents.ts";
 import { ApiEvidence, userCredentials } from "./api.ts";
@@ -87,7 +87,8 @@ async function gather(
     const nothing = { failedRequests: [], deniedToAgents: [], members: [] };
     return { ...readClocks(client), ...nothing, credentials: userCredentials(client), mesh: snapshot };
   }
-  const { input, daemonSet, agentFlags } = snapshot;
+  const { daemonSet, agentFlags } = snapshot;
+  const input = withLinuxNodes(snapshot);
   const agents = await Agents.find(client, daemonSet, values, { timeoutMs: AGENT_TIMEOUT_MS });
   // Read after a small response and before the probes, while no backlog delays the Date header.
   const clocks = readClocks(client);
@@ -106,6 +107,15 @@ async function gather(
     members,
     mesh: { input, agents: replies, podsUnavailable: agents.unavailable },
   };
+}
+
+/** The agent runs only on Linux, so it is no fault that other nodes have none. */
+function withLinuxNodes({ nodes, input }: MeshSnapshot): MeshSnapshot["input"] {
+  const others = nodes.filter(
+    ({ metadata }) => (metadata.labels?.["kubernetes.io/os"] ?? "linux") !== "linux",
+  );
+  const names = new Set(others.map(({ metadata }) => metadata.name));
+  return { ...input, nodes: input.nodes.filter(({ metadata }) => !names.has(metadata.name)) };
 }
 
 function readClocks(client: KubeClient): Pick<Evidence, "localTime" | "serverOffset"> {
