@@ -132,7 +132,7 @@ Found 1 error and 0 warnings. Checked 5 nodes, 1 Peer, 5 agents and 14 paths.
     const metadata = { name: "windows-1", labels: { "kubernetes.io/os": "windows" } };
     const fault = async () => {
       await api.expect("POST", "/api/v1/nodes", { apiVersion: "v1", kind: "Node", metadata });
-      return () => api.expect("DELETE", "/api/v1/nodes/windows-1");
+      return async () => void (await api.expect("DELETE", "/api/v1/nodes/windows-1"));
     };
     await whileBroken(lab, fault, async () => assert.deepEqual(headlines(await doctor(lab)), []));
   });
