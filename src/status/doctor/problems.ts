@@ -46,7 +46,9 @@ export function problemFindings(
   const own = groupProblems(planned).filter(({ reason }) => !ONLY_FROM_AGENTS.includes(reason));
   const problems = [...own, ...reported].filter(({ object, reason, reporter = "" }: Reported) => {
     const isSymptom = AGENT_SYMPTOMS.includes(reason) && (faulty.has(object.name) || faulty.has(reporter));
-    return !isSymptom && !RELATIVE.includes(reason);
+    // Agents also report nodes that are not examined, such as Windows nodes.
+    const isExamined = object.kind !== "Node" || agents.has(object.name);
+    return isExamined && !isSymptom && !RELATIVE.includes(reason);
   });
   const hasCause = (host: string) =>
     problems.some(
