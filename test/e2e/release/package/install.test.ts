@@ -46,7 +46,8 @@ describe("the npm package", () => {
   after(() => rmSync(work, { recursive: true }));
 
   test("is small, and holds no sources", () => {
-    assert.ok(statSync(tarball).size < 2_000_000);
+    // Graphviz alone is about 600 kB of this.
+    assert.ok(statSync(tarball).size < 2_600_000);
     assert.doesNotMatch(run("tar", ["-tf", tarball]), /\.ts$|node_modules/m);
   });
 
