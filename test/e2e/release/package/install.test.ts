@@ -46,7 +46,7 @@ describe("the npm package", () => {
   after(() => rmSync(work, { recursive: true }));
 
   test("is small, and holds no sources", () => {
-    // Graphviz alone is about 600 kB of this.
+    // Graphviz alone is about 500 kB of this.
     assert.ok(statSync(tarball).size < 2_600_000);
     assert.doesNotMatch(run("tar", ["-tf", tarball]), /\.ts$|node_modules/m);
   });
