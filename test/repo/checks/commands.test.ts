@@ -61,7 +61,11 @@ function isValid([name, ...rest]: readonly string[]): boolean {
   const commands = PROGRAMS.find((program) => program.name === name)?.commands ?? [];
   const { words, others } = splitCommand(rest);
   const text = (name === "kgctl" ? [...words, ...others] : rest).join(" ");
-  if (text === "" || rest[0] === "help" || commands.some((command) => command.name.startsWith(`${text} `)))
+  if (
+    ["", "--help"].includes(text) ||
+    rest[0] === "help" ||
+    commands.some((command) => command.name.startsWith(`${text} `))
+  )
     return true;
   const fitting = commands.filter((command) =>
     command.name === "" ? /^[[-]/.test(text) : `${text} `.startsWith(`${command.name} `),
