@@ -1,6 +1,12 @@
 /** The agent's control loop. Each reconcile observes, plans, applies, and ends by publishing a status. */
 import type { Change } from "../kube/index.ts";
-import { lastSeenOf, type NodeObject, type Plan, versionWithWireGuardFailure } from "../mesh/index.ts";
+import {
+  lastSeenOf,
+  type NodeObject,
+  type Plan,
+  versionWithLevel,
+  versionWithWireGuardFailure,
+} from "../mesh/index.ts";
 import { errorMessage, exponentialBackoff, WorkQueue } from "../runtime/index.ts";
 import {
   type AgentStatus,
@@ -159,7 +165,8 @@ export class Agent {
 
     // Plan.
     const wasEligible = this.#eligibility.isEligible(clock.elapsed());
-    const version = wasEligible ? this.#deps.version : versionWithWireGuardFailure(this.#deps.version);
+    const announced = versionWithLevel(this.#deps.version);
+    const version = wasEligible ? announced : versionWithWireGuardFailure(announced);
     const { plan, patch } = this.#reconciler.plan(observed, { localNode, version, lastContact, liveness });
 
     // Apply.

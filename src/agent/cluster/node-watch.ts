@@ -10,6 +10,7 @@ import type { Change } from "../../kube/index.ts";
 import {
   AGENT_ANNOTATION,
   ANNOTATIONS,
+  agentLevel,
   annotationsOf,
   apiServerAttempt,
   checkInTiming,
@@ -18,7 +19,6 @@ import {
   meshMode,
   type NodeObject,
   reportsWireGuardFailure,
-  runsKilomesh,
 } from "../../mesh/index.ts";
 import { type Clock, every } from "../../runtime/index.ts";
 import type { ObjectCache } from "../dependencies.ts";
@@ -117,7 +117,7 @@ export class NodeWatch {
 
 function differsOnlyInCheckIn(a: NodeObject, b: NodeObject): boolean {
   const isSameAgent =
-    runsKilomesh(a) === runsKilomesh(b) && reportsWireGuardFailure(a) === reportsWireGuardFailure(b);
+    agentLevel(a) === agentLevel(b) && reportsWireGuardFailure(a) === reportsWireGuardFailure(b);
   return isSameAgent && jsonWithoutCheckIn(a) === jsonWithoutCheckIn(b);
 }
 

@@ -31,7 +31,10 @@ describe("an agent in a steady state", () => {
     assert.equal(cluster.annotationOf("a1", "endpoint"), "198.51.100.1:51820");
     assert.equal(cluster.annotationOf("a1", "internal-ip"), "10.0.1.1/24");
     assert.equal(cluster.annotationOf("a1", "key"), harness.publicKey);
-    assert.match(cluster.nodes.get("a1")?.metadata.annotations?.["kilomesh.io/agent"] ?? "", /^1\.0\.0 \d+$/);
+    assert.match(
+      cluster.nodes.get("a1")?.metadata.annotations?.["kilomesh.io/agent"] ?? "",
+      /^1\.0\.0\+level2 \d+$/,
+    );
   });
 
   it("reconciles only for its check-ins over 300 s, with no kernel change and no other write", async () => {

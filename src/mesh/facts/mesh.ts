@@ -4,7 +4,7 @@ import { checkInTiming, type Mode, rulesFor } from "../kilo-compatibility.ts";
 import type { NodeObject } from "../objects.ts";
 import type { PlanInput } from "../options.ts";
 import { nodeProblem, type Problem } from "../problems.ts";
-import { meshMode } from "./mode.ts";
+import { meshLevel, meshMode } from "./mode.ts";
 import { locationNearMisses, nodeNearMisses } from "./near-misses/index.ts";
 import { type NodeContext, type NodeFacts, nodeFacts } from "./node.ts";
 import { type PeerFacts, peerFacts } from "./peer.ts";
@@ -12,6 +12,8 @@ import { isReadyPeer, type ReadyNode, type ReadyPeer, whyNotReady, whyPeerNotRea
 
 export interface MeshFacts {
   readonly mode: Mode;
+  /** See `meshLevel`. */
+  readonly level: number;
   /** All nodes, ready or not. */
   readonly nodes: readonly NodeFacts[];
   readonly readyNodes: readonly ReadyNode[];
@@ -51,6 +53,7 @@ export function readMesh(input: PlanInput): MeshFacts {
   ];
   return {
     mode,
+    level: meshLevel(input.nodes),
     nodes: allNodes,
     readyNodes,
     deletedNodes: (input.deletedNodes ?? []).map((object) => nodeFacts(object, context).facts),

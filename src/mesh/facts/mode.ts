@@ -1,4 +1,4 @@
-/** The `kilomesh.io/agent` annotation, which shows whether a node runs Kilomesh or Kilo. */
+/** The `kilomesh.io/agent` annotation, which shows whether a node runs Kilomesh or Kilo, and what it supports. */
 import type { Mode } from "../kilo-compatibility.ts";
 import { AGENT_ANNOTATION } from "../names.ts";
 import type { NodeObject } from "../objects.ts";
@@ -15,6 +15,33 @@ export function meshMode(nodes: readonly NodeObject[]): Mode {
  */
 export function agentAnnotation(version: string, lastSeen: number): string {
   return `${version} ${lastSeen}`;
+}
+
+/**
+ * What an agent supports, for behaviour on which agents must agree. Each level includes those below it.
+ * - 0: Kilo.
+ * - 1: a Kilomesh agent that announces no level.
+ * - 2: endpoint candidates, NAT detection, and IPv6 routes inside a location.
+ */
+export const AGENT_LEVEL = 2;
+
+/**
+ * The level is a suffix of the version. Older agents ignore it, their node guard allows it, and their first
+ * check-in after a rollback removes it.
+ */
+export function versionWithLevel(version: string): string {
+  return `${version}+level${AGENT_LEVEL}`;
+}
+
+export function agentLevel(node: NodeObject): number {
+  if (!runsKilomesh(node)) return 0;
+  const [, level = "1"] = /\+level([1-9]\d{0,3})[+ ]/.exec(annotationsOf(node)[AGENT_ANNOTATION] ?? "") ?? [];
+  return Number(level);
+}
+
+/** The level that all agents support. Like `meshMode`, it considers every node that has a key. */
+export function meshLevel(nodes: readonly NodeObject[]): number {
+  return nodes.filter(hasKey).reduce((lowest, node) => Math.min(lowest, agentLevel(node)), AGENT_LEVEL);
 }
 
 /** A suffix of the version, which older agents ignore. They would take a third field to mean a Kilo agent. */

@@ -35,12 +35,14 @@ import {
   readPrefixList,
 } from "./annotations.ts";
 import { type DiscoveredEndpoint, readDiscoveredEndpoints } from "./discovered-endpoints.ts";
-import { reportsWireGuardFailure } from "./mode.ts";
+import { agentLevel, reportsWireGuardFailure } from "./mode.ts";
 import { guessAnnotationValue, suggestion } from "./near-misses/suggestions.ts";
 import { OWN_ANNOTATIONS } from "./own-annotations.ts";
 
 export interface NodeFacts {
   readonly name: string;
+  /** See `AGENT_LEVEL`. */
+  readonly level: number;
   /** Empty is the default location. */
   readonly location: string;
   /** The forced endpoint, or else the announced one. Has at most one element. */
@@ -112,6 +114,7 @@ class NodeReader {
     const endpoint = this.#endpoint(internalIP);
     return {
       name: this.#node.metadata.name,
+      level: agentLevel(this.#node),
       location: locationOf(this.#node, this.#context.topologyLabel) ?? "",
       endpoints: endpoint === undefined ? [] : [endpoint],
       declaresNoEndpoint: this.#declaresNoEndpoint(),

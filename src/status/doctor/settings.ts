@@ -61,7 +61,7 @@ function settings({ input: { options } }: MeshEvidence): Setting[] {
     {
       code: "version-mixed",
       name: "version",
-      // The annotation's version may have a suffix that reports a WireGuard failure.
+      // The annotation's version has suffixes for the agent's level and for a WireGuard failure.
       read: (_agent, node) =>
         runsKilomesh(node) ? annotationsOf(node)[AGENT_ANNOTATION]?.split(/[ +]/)[0] : undefined,
     },
