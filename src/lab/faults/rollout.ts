@@ -133,7 +133,7 @@ async function startAgent(host: LabHost, options: KgOptions, signal: AbortSignal
   throw new LabError("process", `${options.name} on ${host.name} ${reason}`);
 }
 
-/** As `kgctl migrate back` does, because a restarted Kilo may not check in for its first 30 s. */
+/** Writes a check-in for Kilo, as `kgctl migrate back` does. A restarted Kilo may write none for 30 s. */
 function checkInForKilo(lab: Lab, node: string): Promise<void> {
   const now = String(Math.floor(Date.now() / 1000));
   const annotations = { [ANNOTATIONS.lastSeen]: now, [AGENT_ANNOTATION]: null };

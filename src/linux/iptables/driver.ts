@@ -84,7 +84,7 @@ async function writeOwnRules(backends: readonly Backend[], rules: readonly Accep
     if (commands.length === 0) return;
     await backend.commit("filter", commands);
     written.push(backend);
-    // The jump is inserted by position, which is off if another program changed the chain after the listing.
+    // The jump is inserted by position, which is wrong if another program changed the chain since the listing.
     if (!commands.some((command) => command.startsWith("-I "))) return;
     const correction = await ownCommands(backend, rules);
     if (correction.length > 0) await backend.commit("filter", correction);
