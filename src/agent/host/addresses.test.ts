@@ -2,10 +2,10 @@ import assert from "node:assert/strict";
 import { it } from "node:test";
 import { parseInterfaceAddress } from "../../ip/index.ts";
 import type { HostFacts } from "../../linux/index.ts";
-import { node } from "../../mesh/fixtures.test-kit.ts";
+import { node, prefix } from "../../mesh/fixtures.test-kit.ts";
 import { createFakeClock } from "../../runtime/fake-clock.test-kit.ts";
 import type { AgentOptions } from "../options.ts";
-import { AddressSelector, hostnameAddresses } from "./addresses.ts";
+import { AddressSelector, discoveryProblems, hostnameAddresses } from "./addresses.ts";
 
 it("resolves the hostname, or returns no address if the lookup fails or times out", async () => {
   const clock = createFakeClock();
@@ -37,4 +37,56 @@ it("keeps an announced address on a VPN, unless it came from force-internal-ip",
       links,
     } as unknown as HostFacts).privateLink;
   assert.deepEqual([select(), select(vpn), select()], ["tailscale0", "eth0", "eth0"]);
+});
+
+const linkWith = (name: string, kind: string | undefined, text: string) => ({
+  name,
+  kind,
+  up: true,
+  loopback: false,
+  addresses: [parseInterfaceAddress(text)],
+});
+const TAILSCALE = linkWith("tailscale0", "tun", "100.64.0.7/32");
+
+/** Selects for a Node whose InternalIP is the address of `TAILSCALE`. */
+function tailscaleSelector(options: Partial<AgentOptions> = {}) {
+  const selector = new AddressSelector({ interface: "kilo0", ...options } as AgentOptions, []);
+  return (links: readonly unknown[], endpoint?: string, internalIP?: string) => {
+    const annotations = {
+      ...(endpoint !== undefined && { "kilo.squat.ai/endpoint": endpoint }),
+      ...(internalIP !== undefined && { "kilo.squat.ai/internal-ip": internalIP }),
+    };
+    const status = { addresses: [{ type: "InternalIP", address: "100.64.0.7" }] };
+    const localNode = { metadata: { name: "a", annotations }, status };
+    return selector.select(localNode, { links } as unknown as HostFacts).internalIP?.text;
+  };
+}
+
+it("leaves an upgraded node without an internal IP until the user asks for one", () => {
+  const links = [linkWith("eth0", undefined, "203.0.113.5/24"), TAILSCALE];
+  const endpoint = "203.0.113.5:51820";
+  const select = tailscaleSelector();
+  assert.equal(select(links, endpoint, ""), undefined);
+  assert.equal(select(links, endpoint, ""), undefined);
+  assert.equal(select(links, endpoint), "100.64.0.7/32", "the annotation was deleted");
+  const filtered = tailscaleSelector({ internalCIDRs: [prefix("100.64.0.0/10")] });
+  assert.equal(filtered(links, endpoint, ""), "100.64.0.7/32");
+});
+
+it("moves a new node to its InternalIP when the VPN comes up after the agent", () => {
+  const uplink = linkWith("eth0", undefined, "10.0.0.1/24");
+  const select = tailscaleSelector();
+  assert.equal(select([uplink]), "10.0.0.1/24");
+  assert.equal(select([uplink], "10.0.0.1:51820", "10.0.0.1/24"), "10.0.0.1/24");
+  assert.equal(select([uplink, TAILSCALE], "10.0.0.1:51820", "10.0.0.1/24"), "100.64.0.7/32");
+});
+
+it("reports an --internal-cidr that matches nothing, unless the internal IP is forced", () => {
+  const discovered = { external: parseInterfaceAddress("10.0.0.1/24")?.address };
+  const reasons = (forced: string | undefined, internalCIDRs = [prefix("172.16.0.0/12")]) =>
+    discoveryProblems(node({ name: "a", annotations: { "force-internal-ip": forced } }), discovered, {
+      internalCIDRs,
+    }).map(({ reason }) => reason);
+  assert.deepEqual(reasons(undefined), ["internal-cidr-unmatched"]);
+  assert.deepEqual([reasons("-"), reasons(undefined, [])], [[], []]);
 });

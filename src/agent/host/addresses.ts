@@ -7,6 +7,7 @@ import {
   type DiscoveredAddresses,
   discoverAddresses,
   type NodeObject,
+  type Problem,
 } from "../../mesh/index.ts";
 import type { Clock } from "../../runtime/index.ts";
 import { parseEndpoint } from "../../wireguard/index.ts";
@@ -35,11 +36,13 @@ interface PublishedAddresses {
 export class AddressSelector {
   readonly #options: AgentOptions;
   readonly #hostnameAddresses: readonly Address[];
-  /** The internal IP chosen before the Node listed one. A cloud controller may set another minutes later. */
+  /** The internal IP chosen before the Node's was known or assigned. A cloud controller or a VPN may be late. */
   #guess: Address | undefined;
   /** Published addresses that went missing, as before a DHCP lease. They are preferred when they return. */
   #displaced: PublishedAddresses = {};
   #wasForced = false;
+  /** The annotations that the previous agent left. Empty once they have changed, or if there were none. */
+  #inherited: string | undefined;
 
   constructor(options: AgentOptions, hostnameAddresses: readonly Address[]) {
     this.#options = options;
@@ -52,7 +55,12 @@ export class AddressSelector {
     const nodeInternalIPs = (localNode.status?.addresses ?? [])
       .filter(({ type }) => type === "InternalIP")
       .flatMap(({ address }) => parseAddress(address) ?? []);
-    const dropGuess = nodeInternalIPs.length > 0 && published.internalIP?.text === this.#guess?.text;
+    const announcement = nodeInternalIPs.length > 0 ? announcementOf(localNode) : "";
+    this.#inherited = (this.#inherited ?? announcement) === announcement ? announcement : "";
+    const hasInternalIP = links.some(({ addresses }) =>
+      addresses.some(({ address }) => nodeInternalIPs.some(({ text }) => text === address.text)),
+    );
+    const dropGuess = hasInternalIP && published.internalIP?.text === this.#guess?.text;
     const preferred = (kind: keyof PublishedAddresses) =>
       [this.#displaced[kind], published[kind]].filter((address) => address !== undefined);
     const discovered = discoverAddresses(
@@ -62,6 +70,7 @@ export class AddressSelector {
         hostnameAddresses: this.#hostnameAddresses,
         nodeInternalIPs,
         wasForced: this.#wasForced,
+        isInherited: this.#inherited !== "",
         announced: { endpoint: preferred("endpoint"), internalIP: dropGuess ? [] : preferred("internalIP") },
       },
       this.#options,
@@ -73,9 +82,33 @@ export class AddressSelector {
         ? undefined
         : displaced(this.#displaced.internalIP, published.internalIP, internalIP),
     };
-    if (published.internalIP === undefined && nodeInternalIPs.length === 0) this.#guess = internalIP;
+    if (published.internalIP === undefined && !hasInternalIP) this.#guess = internalIP;
     return discovered;
   }
+}
+
+/** Empty unless the Node has an endpoint and an internal IP annotation, which itself may be empty. */
+function announcementOf(node: NodeObject): string {
+  const { [ANNOTATIONS.endpoint]: endpoint, [ANNOTATIONS.internalIP]: internalIP } = annotationsOf(node);
+  return endpoint && internalIP !== undefined ? `${endpoint} ${internalIP}` : "";
+}
+
+/** Reports an `--internal-cidr` that leaves the node without an internal IP. */
+export function discoveryProblems(
+  localNode: NodeObject,
+  { internalIP, external }: DiscoveredAddresses,
+  { internalCIDRs = [] }: Pick<AgentOptions, "internalCIDRs">,
+): Problem[] {
+  const isForced = annotationsOf(localNode)[ANNOTATIONS.forceInternalIP] !== undefined;
+  if (internalCIDRs.length === 0 || internalIP !== undefined || external === undefined || isForced) return [];
+  const ranges = internalCIDRs.map(({ text }) => text).join(",");
+  return [
+    {
+      object: { kind: "Host", name: localNode.metadata.name },
+      reason: "internal-cidr-unmatched",
+      message: `no private address of this host is in --internal-cidr=${ranges}, so the node has no internal IP`,
+    },
+  ];
 }
 
 /** An address is displaced from when another is selected in its place until it is published again. */

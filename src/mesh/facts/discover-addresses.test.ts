@@ -136,3 +136,51 @@ test("the result does not depend on the order of links and addresses", () => {
 test("a host with only loopback addresses gets no addresses", () => {
   assert.deepEqual(discover([LO], { defaultRoute: undefined }), [undefined, undefined, undefined]);
 });
+
+const PUBLIC_UPLINK = link("eth0", ["203.0.113.5/20"]);
+
+for (const [name, kind, privateLink] of [
+  ["br-lan", "bridge", "br-lan"],
+  ["eth0.40", "vlan", "eth0.40"],
+  ["tailscale0", "tun", "tailscale0"],
+  ["wg0", "wireguard", "wg0"],
+  ["veth7", "veth", "veth7"],
+  ["dummy0", "dummy", "eth0"],
+  ["lo", undefined, "eth0"],
+] as const) {
+  test(`the Node's InternalIP is used on ${name}`, () => {
+    const links = [PUBLIC_UPLINK, link("eth1", ["10.0.0.2/24"]), link(name, ["10.8.0.2/32"], { kind })];
+    const found = discover(links, { nodeInternalIPs: [address("10.8.0.2")] });
+    assert.deepEqual(found, ["10.8.0.2/32", "203.0.113.5", privateLink]);
+  });
+}
+
+test("the Node's InternalIP is ignored on the mesh's own links, on a link that is down, and if it is local", () => {
+  const nodeInternalIPs = [address("10.8.0.2"), address("127.0.0.1")];
+  for (const other of [
+    link("kilo-ipip", ["10.8.0.2/32"], { kind: "ipip" }),
+    link("kube-bridge", ["10.8.0.2/24"], { kind: "bridge" }),
+    link("tailscale0", ["10.8.0.2/32"], { kind: "tun", up: false }),
+  ]) {
+    assert.equal(discover([LO, PUBLIC_UPLINK, other], { nodeInternalIPs })[0], undefined);
+  }
+});
+
+test("a public InternalIP on the loopback becomes the endpoint, unless an inherited one works", () => {
+  const links = [link("lo", ["198.51.100.9/32"]), link("eth0", ["10.0.0.2/24"])];
+  const facts = { nodeInternalIPs: [address("198.51.100.9")] };
+  const inherited = (endpoint: string) => {
+    const announced = { endpoint: [address(endpoint)], internalIP: [address("10.0.0.2")] };
+    return discover(links, { ...facts, announced, isInherited: true })[1];
+  };
+  assert.deepEqual(discover(links, facts), ["10.0.0.2/24", "198.51.100.9", "eth0"]);
+  assert.equal(inherited("10.0.0.2"), "10.0.0.2");
+  assert.equal(inherited("198.51.100.9"), "198.51.100.9");
+});
+
+test("an --internal-cidr that matches nothing leaves the endpoint", () => {
+  const options = { internalCIDRs: [prefix("172.16.0.0/12")] };
+  const links = [LO, link("eth0", ["192.168.1.5/24"]), link("eth1", ["10.0.0.2/24"])];
+  assert.deepEqual(discover(links, {}, options), [undefined, "192.168.1.5", undefined]);
+  assert.equal(discover(links, { nodeInternalIPs: [address("10.0.0.2")] }, options)[1], "10.0.0.2");
+});

@@ -33,6 +33,8 @@ export interface DiscoveryFacts {
     | undefined;
   /** The announced internal IP may be a copy of `force-internal-ip`, which must not outlast that annotation. */
   readonly wasForced?: boolean | undefined;
+  /** `announced` is what the previous agent left on the Node, and this agent has not had to change it. */
+  readonly isInherited?: boolean | undefined;
 }
 
 export interface DiscoveryOptions {
@@ -45,7 +47,7 @@ export interface DiscoveryOptions {
 export interface DiscoveredAddresses {
   /** Undefined if the host has no suitable private address. */
   readonly internalIP?: InterfaceAddress | undefined;
-  /** The link that has the internal IP. */
+  /** The link that leads to the location. It has the internal IP, unless that is on a loopback or dummy link. */
   readonly privateLink?: string | undefined;
   /** The endpoint address. Undefined if the host has no usable address. */
   readonly external?: Address | undefined;
@@ -75,17 +77,50 @@ const FOREIGN_NAMES =
 /** The foreign links that cannot lead to other nodes. The rest may be a bridged LAN, or a VPN between nodes. */
 const LOCAL_NAMES = /^(docker|br-[0-9a-f]{12}|veth|cni|cilium|lxc|flannel|cali|kube-|virbr|tunl|kilo)/;
 
+/** The mesh's encapsulation links and the pod bridge. Their addresses exist only because the mesh does. */
+const MESH_NAMES = /^(kilo|kube-bridge$)/;
+
 /**
  * Prefers, in this order: the announced address, the Node's `InternalIP`, the hostname's address, the link of
- * the default route, and any other link. Ties go to IPv4 and then to the lowest address. Only addresses on
- * the host's own links that are up are considered. An announced internal IP also stays if it is on a bridge or
- * a VPN: Kilo may have chosen it, and losing it would split the location.
+ * the default route, and any other link. Ties go to IPv4 and then to the lowest address.
+ *
+ * The `InternalIP` counts on any link that is up. Other addresses must be on the host's own links, except that
+ * an announced internal IP also stays on a bridge or a VPN: Kilo may have chosen it, and losing it would split
+ * the location.
  */
 export function discoverAddresses(
   facts: DiscoveryFacts,
   options: DiscoveryOptions = {},
 ): DiscoveredAddresses {
-  const candidates = candidatesOf(facts);
+  const own = candidatesOf(facts);
+  const trusted = internalIPsOnForeignLinks(facts);
+  const withoutTrusted = choose(own, facts, options);
+  if (keepsInherited(withoutTrusted, trusted, facts, options)) return withoutTrusted;
+  return choose([...own, ...trusted], facts, options);
+}
+
+/**
+ * An earlier agent may have passed over an `InternalIP` on a foreign link. Adopting it during an upgrade would
+ * move the endpoint of a working node, or merge its segment into a location that it may not reach. The user
+ * asks for it with `--internal-cidr`, or by deleting the annotation.
+ */
+function keepsInherited(
+  { internalIP }: DiscoveredAddresses,
+  trusted: readonly Candidate[],
+  { isInherited, wasForced, announced }: DiscoveryFacts,
+  { internalCIDRs = [] }: DiscoveryOptions,
+): boolean {
+  const endpoint = announced?.endpoint?.[0];
+  if (!isInherited || wasForced || internalCIDRs.length > 0) return false;
+  if (trusted.some(({ address }) => address.text === endpoint?.text)) return false;
+  return internalIP?.address.text === announced?.internalIP?.[0]?.text;
+}
+
+function choose(
+  candidates: readonly Candidate[],
+  facts: DiscoveryFacts,
+  options: DiscoveryOptions,
+): DiscoveredAddresses {
   const { endpoint = [], internalIP = [] } = facts.announced ?? {};
   const hints = [facts.nodeInternalIPs ?? [], facts.hostnameAddresses ?? []].flatMap(sortAddresses);
   const isInternal = internalIPFilter(options.internalCIDRs ?? []);
@@ -96,9 +131,24 @@ export function discoverAddresses(
   const kept = facts.wasForced ? undefined : announcedOnForeignLink(facts, internalIP[0]).find(isInternal);
   const isKeptEndpoint = kept !== undefined && kept.address.text === endpoint[0]?.text;
   const fallback = isKeptEndpoint ? kept : internal;
-  const external = isPrivateFirst ? (fallback ?? publicAddress) : (publicAddress ?? fallback);
+  const preferred = isPrivateFirst ? (fallback ?? publicAddress) : (publicAddress ?? fallback);
+  // `--internal-cidr` may have rejected every private address. Any of them is still a usable endpoint.
+  const external = preferred ?? firstOf(candidates, [...endpoint, ...hints], () => true);
   const { assigned, link } = kept ?? internal ?? {};
   return { internalIP: assigned, privateLink: link, external: external?.address };
+}
+
+function internalIPsOnForeignLinks({ links, defaultRoute, nodeInternalIPs = [] }: DiscoveryFacts) {
+  const texts = new Set(nodeInternalIPs.filter((address) => !isLocal(address)).map(({ text }) => text));
+  return links
+    .filter((link) => link.up && !isOwnLink(link, defaultRoute?.link) && !MESH_NAMES.test(link.name))
+    .flatMap(({ name, kind, loopback, addresses }) => {
+      // These links only hold a routed address. Packets that are sent into them go nowhere.
+      const link = loopback || kind === "dummy" ? (defaultRoute?.link ?? name) : name;
+      return addresses.map((assigned): Candidate => ({ address: assigned.address, assigned, link }));
+    })
+    .filter(({ address }) => texts.has(address.text))
+    .sort((a, b) => compareAddresses(a.address, b.address));
 }
 
 function announcedOnForeignLink({ links, defaultRoute }: DiscoveryFacts, address?: Address): Candidate[] {
