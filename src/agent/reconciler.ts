@@ -25,7 +25,7 @@ import {
 import { type AppliedDevice, type DeviceStatus, toAppliedDevice } from "../wireguard/index.ts";
 import { DeletedNodes, PeerGracePeriod } from "./cluster/grace-periods.ts";
 import type { AgentDependencies } from "./dependencies.ts";
-import { AddressSelector, meshMtu } from "./host/addresses.ts";
+import { AddressSelector, discoveryProblems, meshMtu } from "./host/addresses.ts";
 import { HostError } from "./host/preconditions.ts";
 import type { AgentOptions } from "./options.ts";
 import { LearnedEndpoints } from "./wireguard/learned-endpoints.ts";
@@ -117,7 +117,10 @@ export class Reconciler {
         peers: this.#peerGracePeriod.update(peers.items(), clock.elapsed()),
         accepts: acceptance.current,
         options: mesh,
-        own: this.#describeHost(observed),
+        own: {
+          ...this.#describeHost(observed),
+          problems: discoveryProblems(localNode, discovered, this.#options),
+        },
         liveness,
         apiServerLastContact: lastContactSeconds,
         resolve,

@@ -4,6 +4,7 @@ import type { Address, Family, InterfaceAddress, Prefix } from "../ip/index.ts";
 import type { PublicKey, SecretKey, SocketEndpoint } from "../wireguard/index.ts";
 import type { Acceptance } from "./facts/acceptance.ts";
 import type { NodeObject, PeerObject } from "./objects.ts";
+import type { Problem } from "./problems.ts";
 
 export type Granularity = "location" | "full" | "cross";
 export type Encapsulation = "never" | "crosssubnet" | "always";
@@ -62,6 +63,8 @@ export interface OwnHost {
   readonly apiServer?: readonly Address[] | undefined;
   /** Whether traffic to the API server currently bypasses the mesh. See `shouldBypassMesh`. */
   readonly apiServerBypassesMesh?: boolean | undefined;
+  /** Problems that the agent found while it observed this host. */
+  readonly problems?: readonly Problem[] | undefined;
 }
 
 export interface HostLink {

@@ -34,6 +34,8 @@ export const PROBLEM_REASONS = {
     "A node announces granularity location in a mesh that uses cross. It is excluded until that changes.",
   "host-bits-masked": "A prefix has host bits set. They are cleared.",
   "host-left-out": "This host is excluded from the mesh. The message gives the cause.",
+  "internal-cidr-unmatched":
+    "No private address of this host is in --internal-cidr. The node has no internal IP, and reaches all others through WireGuard.",
   "internal-ip-unassigned":
     "This host's internal IP is not assigned to any of its interfaces. Routes are installed without a source address.",
   "host-unknown": "No Node object has this host's name. The host is excluded from the mesh.",

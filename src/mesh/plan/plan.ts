@@ -153,6 +153,7 @@ export function planHost(input: PlanInput): Plan {
       ...overlay.problems,
       ...cilium.problems,
       ...nameProblems(unresolved),
+      ...(input.own.problems ?? []),
       ...ownHostProblems(facts, topology, input),
     ]),
     unresolved,

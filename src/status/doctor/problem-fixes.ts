@@ -56,6 +56,9 @@ export const PROBLEM_FIXES: Readonly<Record<ProblemReason, Advice>> = {
   ),
   "host-left-out": error("Fix the problem of this host's Node that the message names."),
   "host-unknown": error("Set `--hostname` to the name of this host's Node."),
+  "internal-cidr-unmatched": warning(
+    "Add this host's network to `--internal-cidr`. If the node should have no internal IP, set `force-internal-ip` to `-`.",
+  ),
   "internal-ip-unassigned": warning("Correct `force-internal-ip`, or assign the address to an interface."),
   "kilo-running": error("Stop one of the two agents."),
   "kilo-state-kept": warning("Do what the message says, or reboot the host."),

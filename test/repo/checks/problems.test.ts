@@ -12,6 +12,7 @@ const WITHOUT_EVENT = [
   "endpoint-hidden",
   "host-left-out",
   "host-unknown",
+  "internal-cidr-unmatched",
   "option-refused",
   "subnet-exhausted",
   "kilo-running",
