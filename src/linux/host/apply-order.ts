@@ -18,13 +18,25 @@ export interface ApplySteps {
 /** Adds new routes and rules before removing old ones, so that traffic always has a path. */
 export async function applyInOrder(changes: HostChanges, steps: ApplySteps): Promise<void> {
   const { tunnel, setRoutes, addRules, firewall, removeRoutes, removeRules, cni } = changes;
-  const hasMesh = await steps.changeMesh();
+  // Once the device accepts a source, replies to it need their route, or they take the default one unencrypted.
+  // Only a link that is still being set up must come first, because routes cannot use it before.
+  const routesFirst = keepsRoutes(changes.mesh);
+  const hasMesh = routesFirst || (await steps.changeMesh());
   if (tunnel !== undefined) steps.changeTunnel(tunnel);
   if (setRoutes.length > 0) steps.setRoutes(setRoutes, hasMesh);
   if (addRules.length > 0) steps.addRules(addRules);
+  if (routesFirst) await steps.changeMesh();
   const hasFirewall = firewall === undefined || (await steps.changeFirewall(firewall));
   if (removeRoutes.length > 0) steps.removeRoutes(removeRoutes);
   if (removeRules.length > 0) steps.removeRules(removeRules);
   // The CNI file lets pods start, and their traffic needs the firewall.
   if (cni !== undefined && hasFirewall) await steps.writeCni(cni);
+}
+
+/** Whether the change neither enables routes over the link nor makes the kernel delete them. */
+function keepsRoutes(link: LinkChange | undefined): boolean {
+  if (link === undefined) return true;
+  return (
+    !link.create && link.up === undefined && link.addAddresses.length + link.removeAddresses.length === 0
+  );
 }
