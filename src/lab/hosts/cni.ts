@@ -2,6 +2,7 @@
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { LabError } from "../errors.ts";
+import { familyOf } from "../scenario/scenario.ts";
 import { pollUntil } from "../wait.ts";
 import { type ExecTarget, execute } from "./command.ts";
 
@@ -45,18 +46,18 @@ export async function waitForNetwork(
 
 /**
  * Runs CNI ADD, which gives the sandbox `eth0` with addresses and routes.
- * @returns the first IPv4 address
+ * @returns the sandbox's addresses, IPv4 first
  * @throws LabError `cni` with the plugin's output
  */
-export async function attach(target: ExecTarget, sandbox: Sandbox): Promise<string> {
+export async function attach(target: ExecTarget, sandbox: Sandbox): Promise<string[]> {
   const network = requireConfiguration(target);
   let previous: unknown;
   for (const plugin of network.plugins)
     previous = await runPlugin("ADD", target, network, plugin, sandbox, previous);
-  const address = firstAddress(previous);
-  if (address === undefined)
-    throw new LabError("cni", `cannot attach a pod on ${target.name}: no IPv4 address in the result`);
-  return address;
+  const addresses = addressesOf(previous);
+  if (addresses.length === 0)
+    throw new LabError("cni", `cannot attach a pod on ${target.name}: no address in the result`);
+  return addresses;
 }
 
 /** Runs CNI DEL, with the plugins in reverse order. */
@@ -125,7 +126,9 @@ function readConfiguration(target: ExecTarget): NetworkConfiguration | undefined
   return JSON.parse(readFileSync(join(folder, file), "utf8")) as NetworkConfiguration;
 }
 
-function firstAddress(result: unknown): string | undefined {
+function addressesOf(result: unknown): string[] {
   const ips = (result as { ips?: readonly { address?: string }[] } | undefined)?.ips ?? [];
-  return ips.map((ip) => ip.address?.split("/")[0]).find((address) => address?.includes("."));
+  return ips
+    .flatMap((ip) => ip.address?.split("/")[0] ?? [])
+    .sort((a, b) => familyOf(a).localeCompare(familyOf(b)));
 }

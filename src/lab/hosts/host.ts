@@ -1,9 +1,11 @@
 /** A simulated host, which runs commands, daemons, `kg` and pods. */
 import { readdirSync, readFileSync, readlinkSync } from "node:fs";
+import { parsePrefix } from "../../ip/index.ts";
 import { LabError } from "../errors.ts";
 import type { Underlay } from "../network/underlay.ts";
 import { Prober } from "../probes/prober/index.ts";
-import type { ResolvedHost } from "../scenario/addressing.ts";
+import { type ResolvedHost, routerAddress } from "../scenario/addressing.ts";
+import { familyOf, podCIDRsOf } from "../scenario/scenario.ts";
 import { type CommandOptions, type CommandResult, type ExecTarget, execute, run } from "./command.ts";
 import { Daemon } from "./daemon.ts";
 import { Pod } from "./pod.ts";
@@ -80,12 +82,26 @@ export class LabHost {
 
   /** The LAN address, or the public address if the host has none. */
   get address(): string {
-    const { privateAddress, publicAddress, publicAddress6 } = this.resolved;
+    const { privateAddress, privateAddress6, publicAddress, publicAddress6 } = this.resolved;
     // A fault may have changed the public address.
     const current = publicAddress && (this.#context.underlay.publicAddress(this.name) ?? publicAddress);
-    const address = privateAddress?.split("/")[0] ?? current ?? publicAddress6;
+    const address = (privateAddress ?? privateAddress6)?.split("/")[0] ?? current ?? publicAddress6;
     if (address === undefined) throw new LabError("missing", `cannot reach ${this.name}: it has no address`);
     return address;
+  }
+
+  /**
+   * `address`, and one of the other family if the host's pods have it: its LAN address, or else the address
+   * of its pod bridge.
+   */
+  get addresses(): string[] {
+    const { address } = this;
+    const { spec, privateAddress6 } = this.resolved;
+    const podCIDRs = spec.role?.kind === "node" && this.pods.length > 0 ? podCIDRsOf(spec.role) : [];
+    const other = parsePrefix(podCIDRs.find((cidr) => familyOf(cidr) !== familyOf(address)) ?? "");
+    if (other === undefined) return [address];
+    const lan = other.family === 6 ? privateAddress6?.split("/")[0] : undefined;
+    return [address, lan ?? routerAddress(other)];
   }
 
   /** Runs a command. A non-zero exit status is not an error. */

@@ -11,7 +11,7 @@ export class Pod {
   readonly host: string;
   readonly prober: Prober;
   readonly #hostTarget: ExecTarget;
-  #address: string | undefined;
+  #addresses: readonly string[] = [];
   #mtu = 0;
 
   private constructor(name: string, host: string, hostTarget: ExecTarget, prober: Prober) {
@@ -37,11 +37,17 @@ export class Pod {
     };
   }
 
-  /** The IPv4 address. @throws LabError `missing` before the pod is attached */
+  /** The IPv4 address, or else the IPv6 address. @throws LabError `missing` before the pod is attached */
   get address(): string {
-    if (this.#address === undefined)
+    const [address] = this.#addresses;
+    if (address === undefined)
       throw new LabError("missing", `cannot reach pod ${this.name}: not attached yet`);
-    return this.#address;
+    return address;
+  }
+
+  /** One for each family, IPv4 first. */
+  get addresses(): readonly string[] {
+    return this.#addresses;
   }
 
   /** The MTU of `eth0`. */
@@ -52,7 +58,7 @@ export class Pod {
   /** Runs the host's CNI plugins. @param timeout how long to wait for a CNI configuration, in milliseconds */
   async attach(timeout: number, signal?: AbortSignal): Promise<void> {
     await waitForNetwork(this.#hostTarget, timeout, signal);
-    this.#address = await attach(this.#hostTarget, this.#sandbox);
+    this.#addresses = await attach(this.#hostTarget, this.#sandbox);
     const links = JSON.parse(await run(this.target, ["ip", "-j", "link", "show", "eth0"])) as {
       mtu?: number;
     }[];
@@ -61,7 +67,7 @@ export class Pod {
 
   /** Runs CNI DEL and stops the pod. */
   async remove(): Promise<void> {
-    if (this.#address !== undefined) await detach(this.#hostTarget, this.#sandbox);
+    if (this.#addresses.length > 0) await detach(this.#hostTarget, this.#sandbox);
     await this.prober.stop();
   }
 

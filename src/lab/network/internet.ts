@@ -1,7 +1,12 @@
 /** Addresses and routes of the simulated internet and its uplinks. Commands are lines for `ip -batch`. */
-import { internetAccess, type ResolvedHost } from "../scenario/addressing.ts";
+import {
+  internetAccess,
+  internetAddresses6,
+  type ResolvedHost,
+  reachesInternet,
+} from "../scenario/addressing.ts";
 import type { LinkPlan } from "../scenario/blueprint.ts";
-import type { SiteSpec } from "../scenario/scenario.ts";
+import { familyOf, type SiteSpec } from "../scenario/scenario.ts";
 
 /**
  * The IPv6 default gateway. Every router link carries it, because neighbour discovery does not answer for the
@@ -53,6 +58,11 @@ export interface Uplink6 {
 /** Skips duplicate address detection, so that addresses are usable at once. The lab has no duplicates. */
 const NO_DAD = "nodad";
 
+/** @param address of either family, with its prefix length */
+export function addressCommand(address: string, link: string): string {
+  return `addr replace ${address} dev ${link}${familyOf(address) === "IPv6" ? ` ${NO_DAD}` : ""}`;
+}
+
 /** Configures IPv6 on the upstream end of a link: the gateway address, and downstream routes. */
 export function upstreamIpv6Commands(link: string, { addresses, at }: Uplink6): string[] {
   const via = at === "behind" ? ` via ${ROUTER6}` : "";
@@ -74,15 +84,15 @@ export function downstreamIpv6Commands(link: string, { addresses, at }: Uplink6)
 /** The public IPv6 addresses behind a site's router, if there are any. */
 export function ipv6BehindRouter(site: SiteSpec, hosts: readonly ResolvedHost[]): Uplink6 | undefined {
   const behind = hosts.filter((host) => host.site === site && internetAccess(host) === "router");
-  const addresses = behind.flatMap((host) => host.publicAddress6 ?? []);
+  const addresses = behind.flatMap((host) => internetAddresses6(host));
   return addresses.length === 0 ? undefined : { addresses, at: "behind" };
 }
 
-/** A host's public IPv6 address, if the host reaches the internet through this kind of link. */
+/** A host's public IPv6 address outside its LAN, if the host reaches the internet through this kind of link. */
 export function hostIpv6(host: ResolvedHost, link: "uplink" | "router"): Uplink6 | undefined {
   const { publicAddress6 } = host;
-  if (publicAddress6 === undefined || internetAccess(host) !== link) return undefined;
-  return { addresses: [publicAddress6], at: "far" };
+  if (!reachesInternet(host, 6) || internetAccess(host) !== link) return undefined;
+  return { addresses: publicAddress6 === undefined ? [] : [publicAddress6], at: "far" };
 }
 
 /** The IPv6 firewall of a home router, for `nft -f`: no NAT, and no inbound connections (RFC 6092). */

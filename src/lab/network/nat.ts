@@ -131,7 +131,9 @@ function chain(name: string, hook: string, rules: readonly string[]): string {
 function lanAddress(site: SiteSpec, name: string, hosts: readonly ResolvedHost[]): string {
   const host = hosts.find((candidate) => candidate.name === name && candidate.site === site);
   const address = host?.privateAddress?.split("/")[0];
-  if (address === undefined)
-    throw new ScenarioError(`cannot build the NAT of ${site.name}: the site has no host ${name}`);
+  if (address === undefined) {
+    const missing = host === undefined ? `host ${name}` : "IPv4 lan";
+    throw new ScenarioError(`cannot build the NAT of ${site.name}: the site has no ${missing}`);
+  }
   return address;
 }

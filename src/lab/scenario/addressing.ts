@@ -3,6 +3,7 @@
 import {
   addressAt,
   containsAddress,
+  type Family,
   isLocal,
   isPublic,
   lastAddress,
@@ -28,7 +29,9 @@ export interface ResolvedHost {
   readonly publicAddress6: string | undefined;
   /** LAN address with prefix length, e.g. `10.1.0.11/24`. */
   readonly privateAddress: string | undefined;
-  /** The LAN's router, if the host's default route uses it. */
+  /** IPv6 LAN address with prefix length, e.g. `fd00:1::b/64`. */
+  readonly privateAddress6: string | undefined;
+  /** The LAN's router, if the host's IPv4 default route uses it. */
   readonly gateway: string | undefined;
 }
 
@@ -52,8 +55,11 @@ export function resolveHosts(scenario: Scenario): ResolvedHost[] {
     ...sites.flatMap((site) => natAddresses(site)),
   ];
   checkPublicAddresses(publicAddresses);
-  checkPublicAddresses6(hosts.flatMap((host) => host.publicAddress6 ?? []));
-  for (const site of sites) checkLan(site.name, lanOf(site), publicAddresses);
+  const publicAddresses6 = hosts.flatMap((host) => host.publicAddress6 ?? []);
+  checkPublicAddresses6(hosts.flatMap((host) => internetAddresses6(host)));
+  for (const site of sites) {
+    for (const lan of lansOf(site)) checkLan(site.name, lan, [...publicAddresses, ...publicAddresses6]);
+  }
   checkClusters(scenario, hosts);
   return hosts;
 }
@@ -68,19 +74,52 @@ export function internetAccess({
   return spec.public6 === undefined ? undefined : "uplink";
 }
 
-export function lanOf(site: SiteSpec): Prefix {
-  const lan = parsePrefix(site.lan);
-  if (lan === undefined || lan.family !== 4 || lan.length < 16 || lan.length > 27) {
+/** A host's IPv6 addresses that are routed on the internet. */
+export function internetAddresses6(host: ResolvedHost): string[] {
+  const lan = parseAddress(host.privateAddress6?.split("/")[0] ?? "");
+  const isRouted = lan !== undefined && isPublic(lan) && internetAccess(host) === "router";
+  return [
+    ...(host.publicAddress6 === undefined ? [] : [host.publicAddress6]),
+    ...(isRouted ? [lan.text] : []),
+  ];
+}
+
+/** Whether a host has a route to the internet in this family. */
+export function reachesInternet(host: ResolvedHost, family: Family): boolean {
+  return family === 4
+    ? (host.publicAddress ?? host.gateway) !== undefined
+    : internetAddresses6(host).length > 0;
+}
+
+/** The keys and the allowed prefix lengths of a LAN. */
+const LANS = {
+  4: { key: "lan", hostKey: "private", shortest: 16, longest: 27 },
+  6: { key: "lan6", hostKey: "private6", shortest: 48, longest: 112 },
+} as const;
+
+function lanOf(site: SiteSpec, family: Family): Prefix | undefined {
+  const { key, shortest, longest } = LANS[family];
+  const text = site[key];
+  if (text === undefined) return undefined;
+  const lan = parsePrefix(text);
+  if (lan?.family !== family || lan.length < shortest || lan.length > longest) {
     throw new ScenarioError(
-      `cannot build site ${site.name}: lan must be an IPv4 prefix from /16 to /27, not ${site.lan}`,
+      `cannot build site ${site.name}: ${key} must be an IPv${family} prefix from /${shortest} to /${longest}, not ${text}`,
     );
   }
   return lan;
 }
 
+/** One prefix for each family that the site has. */
+export function lansOf(site: SiteSpec): Prefix[] {
+  const lans = [lanOf(site, 4), lanOf(site, 6)].filter((lan) => lan !== undefined);
+  if (lans.length === 0) throw new ScenarioError(`cannot build site ${site.name}: it needs lan or lan6`);
+  return lans;
+}
+
 /** The router has the first address of its LAN. */
-export function routerAddress(site: SiteSpec): string {
-  return addressText(lanOf(site), 1, site.name);
+export function routerAddress(lan: Prefix): string {
+  return addressText(lan, 1, "the router");
 }
 
 /** The public addresses that are routed to a site's router. */
@@ -90,11 +129,32 @@ export function natAddresses(site: SiteSpec): string[] {
 }
 
 function resolveSiteHosts(site: SiteSpec): ResolvedHost[] {
-  const lan = lanOf(site);
-  const router = routerAddress(site);
-  const written = site.hosts.flatMap((spec) => spec.private ?? []);
-  const taken = new Set(written);
-  checkAddresses([router, ...written]);
+  const lan = lanOf(site, 4);
+  const addresses = lanAddresses(site, 4);
+  const addresses6 = lanAddresses(site, 6);
+  return site.hosts.map((spec, index) => ({
+    name: spec.name,
+    spec,
+    site,
+    publicAddress: spec.public,
+    publicAddress6: spec.public6,
+    privateAddress: addresses[index],
+    privateAddress6: addresses6[index],
+    gateway:
+      lan !== undefined && internetAccess({ spec, site }) === "router" ? routerAddress(lan) : undefined,
+  }));
+}
+
+/** The address of each host of a site with its prefix length, or none if the site lacks the family. */
+function lanAddresses(site: SiteSpec, family: Family): string[] {
+  const { key, hostKey } = LANS[family];
+  const lan = lanOf(site, family);
+  const written = site.hosts.flatMap((spec) => spec[hostKey] ?? []);
+  if (lan === undefined) {
+    if (written.length === 0) return [];
+    throw new ScenarioError(`cannot use address ${written[0]}: its site has no ${key}`);
+  }
+  const taken = checkAddresses([routerAddress(lan), ...written], family);
   let offset = FIRST_HOST_OFFSET;
 
   const nextFree = (name: string): string => {
@@ -106,21 +166,13 @@ function resolveSiteHosts(site: SiteSpec): ResolvedHost[] {
   };
 
   return site.hosts.map((spec) => {
-    const address = spec.private ?? nextFree(spec.name);
+    const address = spec[hostKey] ?? nextFree(spec.name);
     const parsed = parseAddress(address);
     if (parsed === undefined || !containsAddress(lan, parsed)) {
       throw new ScenarioError(`cannot create host ${spec.name}: ${address} is not in ${lan.text}`);
     }
-    checkHostAddress(address, lan);
-    return {
-      name: spec.name,
-      spec,
-      site,
-      publicAddress: spec.public,
-      publicAddress6: spec.public6,
-      privateAddress: `${address}/${lan.length}`,
-      gateway: internetAccess({ spec, site }) === "router" ? router : undefined,
-    };
+    checkHostAddress(parsed.text, lan);
+    return `${parsed.text}/${lan.length}`;
   });
 }
 
@@ -135,6 +187,7 @@ function resolveInternetHost(spec: HostSpec): ResolvedHost {
     publicAddress: spec.public,
     publicAddress6: spec.public6,
     privateAddress: undefined,
+    privateAddress6: undefined,
     gateway: undefined,
   };
 }
@@ -164,20 +217,25 @@ function checkNames(names: readonly string[]): void {
   }
 }
 
-/** @throws ScenarioError if an address is not a usable IPv4 host address, or is a duplicate */
-function checkAddresses(addresses: readonly string[]): void {
+/**
+ * @returns the addresses in canonical form
+ * @throws ScenarioError if an address is not a usable host address of the family, or is a duplicate
+ */
+function checkAddresses(addresses: readonly string[], family: Family): ReadonlySet<string> {
   const seen = new Set<string>();
   for (const address of addresses) {
     const parsed = parseAddress(address);
-    if (parsed?.family !== 4) throw new ScenarioError(`cannot use address ${address}: not an IPv4 address`);
+    if (parsed?.family !== family)
+      throw new ScenarioError(`cannot use address ${address}: not an IPv${family} address`);
     if (isLocal(parsed)) throw new ScenarioError(`cannot use address ${address}: it is not routable`);
-    if (seen.has(address)) throw new ScenarioError(`cannot use address ${address}: it is used twice`);
-    seen.add(address);
+    if (seen.has(parsed.text)) throw new ScenarioError(`cannot use address ${address}: it is used twice`);
+    seen.add(parsed.text);
   }
+  return seen;
 }
 
 function checkPublicAddresses(addresses: readonly string[]): void {
-  checkAddresses(addresses);
+  checkAddresses(addresses, 4);
   const reserved = addresses.find((address) => [INTERNET_ADDRESS, NAME_SERVER_ADDRESS].includes(address));
   if (reserved !== undefined)
     throw new ScenarioError(`cannot use address ${reserved}: it is reserved for the lab`);

@@ -1,6 +1,7 @@
 /** Turns a scenario into network namespaces, veth pairs and the commands that configure them. Pure. */
 
 import {
+  addressCommand,
   downstreamIpv6Commands,
   hostIpv6,
   IPV6_FIREWALL_RULES,
@@ -12,10 +13,11 @@ import { natRules } from "../network/nat.ts";
 import {
   INTERNET_ADDRESS,
   internetAccess,
-  lanOf,
+  lansOf,
   NAME_SERVER_ADDRESS,
   natAddresses,
   type ResolvedHost,
+  reachesInternet,
   resolveHosts,
   routerAddress,
 } from "./addressing.ts";
@@ -71,7 +73,7 @@ const ROUTER_SYSCTLS = [
   "net/ipv4/ip_forward=1",
 ];
 
-/** Keeps the routers' own IPv6 traffic out of captures when no host has a public IPv6 address. */
+/** Keeps the routers' own IPv6 traffic out of captures when no host uses them for IPv6. */
 const WITHOUT_IPV6 = ["net/ipv6/conf/all/disable_ipv6=1", "net/ipv6/conf/default/disable_ipv6=1"];
 
 const WITH_IPV6 = ["net/ipv6/conf/all/forwarding=1"];
@@ -112,7 +114,7 @@ function internetNamespace(hosts: readonly ResolvedHost[]): NamespacePlan {
   return {
     name: INTERNET,
     kind: "internet",
-    sysctls: routerSysctls(hosts.some((host) => host.publicAddress6 !== undefined)),
+    sysctls: routerSysctls(hosts.some((host) => reachesInternet(host, 6))),
     commands: [
       "link set dev lo up",
       `addr add ${INTERNET_ADDRESS}/32 dev lo`,
@@ -132,11 +134,11 @@ function routerNamespace(site: SiteSpec, hosts: readonly ResolvedHost[]): Namesp
   return {
     name: site.name,
     kind: "router",
-    sysctls: routerSysctls(behind !== undefined),
+    sysctls: routerSysctls(behind !== undefined || site.lan6 !== undefined),
     commands: [
       "link set dev lo up",
       "link add lan type bridge",
-      `addr add ${routerAddress(site)}/${lanOf(site).length} dev lan`,
+      ...lansOf(site).map((lan) => addressCommand(`${routerAddress(lan)}/${lan.length}`, "lan")),
       "link set dev lan up",
       ...(behind === undefined ? [] : upstreamIpv6Commands("lan", { ...behind, at: "far" })),
     ],
@@ -165,8 +167,8 @@ function hostLinks(host: ResolvedHost): LinkPlan[] {
     const addresses = host.publicAddress === undefined ? [] : [host.publicAddress];
     links.push(uplink(host.name, "eth0", addresses, mtu, hostIpv6(host, "uplink")));
   }
-  if (host.site !== undefined && host.privateAddress !== undefined) {
-    links.push(lanLink(host, host.site.name, links.length === 0 ? "eth0" : "eth1", host.privateAddress, mtu));
+  if (host.site !== undefined) {
+    links.push(lanLink(host, host.site.name, links.length === 0 ? "eth0" : "eth1", mtu));
   }
   return links;
 }
@@ -207,7 +209,8 @@ export function uplink(
   };
 }
 
-function lanLink(host: ResolvedHost, router: string, link: string, address: string, mtu: number): LinkPlan {
+function lanLink(host: ResolvedHost, router: string, link: string, mtu: number): LinkPlan {
+  const own = [host.privateAddress, host.privateAddress6].filter((address) => address !== undefined);
   const gateway = host.gateway === undefined ? [] : [`route replace default via ${host.gateway} dev ${link}`];
   const own6 = hostIpv6(host, "router");
   const ipv6 = own6 === undefined ? [] : downstreamIpv6Commands(link, own6);
@@ -220,9 +223,14 @@ function lanLink(host: ResolvedHost, router: string, link: string, address: stri
     far: {
       namespace: host.name,
       link,
-      commands: [`addr replace ${address} dev ${link}`, `link set dev ${link} up`, ...gateway, ...ipv6],
+      commands: [
+        ...own.map((address) => addressCommand(address, link)),
+        `link set dev ${link} up`,
+        ...gateway,
+        ...ipv6,
+      ],
     },
-    addresses: [address],
+    addresses: host.privateAddress === undefined ? [] : [host.privateAddress],
     mtu,
   };
 }

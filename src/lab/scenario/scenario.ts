@@ -24,7 +24,12 @@ export interface ClusterSpec {
 export interface SiteSpec {
   readonly name: string;
   /** IPv4 prefix from /16 to /27. The router has the first address, and hosts start at the eleventh. */
-  readonly lan: string;
+  readonly lan?: string | undefined;
+  /**
+   * IPv6 prefix from /48 to /112, beside or instead of `lan`, and numbered in the same way. With `nat`, a
+   * public prefix is routed without translation through a stateful firewall.
+   */
+  readonly lan6?: string | undefined;
   readonly nat?: Nat | undefined;
   /** The region label of the site's nodes, or `null` for no label. @default the site's name */
   readonly location?: string | null | undefined;
@@ -64,11 +69,13 @@ export interface HostSpec {
   readonly public?: string | undefined;
   /**
    * Public IPv6 address. In a site with NAT it is routed without translation through a stateful firewall;
-   * elsewhere it is on the host's own uplink. If no host has one, IPv6 is disabled on all routers.
+   * elsewhere it is on the host's own uplink.
    */
   readonly public6?: string | undefined;
   /** LAN address. @default the next free address, starting at the eleventh */
   readonly private?: string | undefined;
+  /** Address in the site's `lan6`. @default the next free address, starting at the eleventh */
+  readonly private6?: string | undefined;
   /** MTU of the host's links in bytes. @default 1500 */
   readonly mtu?: number | undefined;
   /** A host without a role is not part of the mesh. */
@@ -86,14 +93,31 @@ export const OWN_AGENT = "kilomesh";
 export interface NodeRole {
   readonly kind: "node";
   readonly podCIDR: string;
+  /** The pod CIDR of the other family, on a dual-stack node. */
+  readonly secondaryPodCIDR?: string | undefined;
+  /** The Node's ExternalIP, such as its address on a 1:1 NAT. @default the host's public address */
+  readonly externalIP?: string | undefined;
   readonly labels?: Readonly<Record<string, string>> | undefined;
   readonly annotations?: Readonly<Record<string, string>> | undefined;
+}
+
+/** A Node's `spec.podCIDRs`. */
+export function podCIDRsOf({ podCIDR, secondaryPodCIDR }: NodeRole): string[] {
+  return secondaryPodCIDR === undefined ? [podCIDR] : [podCIDR, secondaryPodCIDR];
+}
+
+/** An address family, as Kubernetes spells it. */
+export type FamilyName = "IPv4" | "IPv6";
+
+/** @param text an address or a prefix */
+export function familyOf(text: string): FamilyName {
+  return text.includes(":") ? "IPv6" : "IPv4";
 }
 
 /** An external peer. It has a Peer object without an endpoint, and is configured by `kg plan --peer`. */
 export interface PeerRole {
   readonly kind: "peer";
-  /** The address of the first prefix is the peer's own address in the mesh. */
+  /** The first prefix of each family has the peer's own address in the mesh. */
   readonly allowedIPs: readonly string[];
   /** Seconds. @default 0, off */
   readonly persistentKeepalive?: number | undefined;

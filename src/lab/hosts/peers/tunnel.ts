@@ -1,7 +1,9 @@
 /** Configures WireGuard on an external peer, such as a laptop, with `wg` and `ip`. */
 import { readFileSync, writeFileSync } from "node:fs";
 import { LabError } from "../../errors.ts";
+import { addressCommand } from "../../network/internet.ts";
 import type { PathEnd } from "../../probes/paths.ts";
+import { familyOf } from "../../scenario/scenario.ts";
 import { runIp } from "../command.ts";
 import type { LabHost } from "../host.ts";
 import { linkExists, startWireguardGo } from "../wireguard-go.ts";
@@ -43,30 +45,37 @@ export async function connectPeer(host: LabHost, options: ConnectOptions): Promi
   }
   const stale = (await routesOf(host)).filter((prefix) => !configuration.allowedIPs.includes(prefix));
   await runIp(host.target, [
-    ...own.map((address) => `addr replace ${address} dev ${LINK}`),
+    ...own.map((address) => addressCommand(address, LINK)),
     `link set dev ${LINK} mtu ${mtu} up`,
     ...configuration.allowedIPs.map((prefix) => `route replace ${prefix} dev ${LINK}`),
     ...stale.map((prefix) => `route del ${prefix} dev ${LINK}`),
   ]);
-  const address = own[0]?.split("/")[0];
+  const addresses = own.flatMap((prefix) => prefix.split("/")[0] ?? []);
+  const [address] = addresses;
   if (address === undefined)
     throw new LabError("scenario", `cannot connect peer ${host.name}: it has no address in the mesh`);
-  return { name: host.name, address, mtu, prober: await host.prober() };
+  return { name: host.name, address, addresses, mtu, prober: await host.prober() };
 }
 
-/** Falls back to the Peer's first allowed IP. */
+/** Falls back to the Peer's first allowed IP of each family. */
 function ownAddresses(host: LabHost, configuration: PeerConfiguration): readonly string[] {
   if (configuration.addresses.length > 0) return configuration.addresses;
   const role = host.resolved.spec.role;
-  return role?.kind === "peer" ? role.allowedIPs.slice(0, 1) : [];
+  const allowedIPs = role?.kind === "peer" ? role.allowedIPs : [];
+  return allowedIPs.filter(
+    (prefix) => prefix === allowedIPs.find((first) => familyOf(first) === familyOf(prefix)),
+  );
 }
 
-/** The prefixes routed into the tunnel. All are added here, because a /32 address has no connected route. */
+/** The prefixes that `connectPeer` has routed into the tunnel. `ip` gives its routes the protocol `boot`. */
 async function routesOf(host: LabHost): Promise<string[]> {
-  const routes = JSON.parse(await host.run(["ip", "-4", "-j", "route", "show", "dev", LINK])) as {
-    dst: string;
-  }[];
-  return routes.map(({ dst }) => (dst.includes("/") ? dst : `${dst}/32`));
+  const list = async (family: string, bits: number): Promise<string[]> => {
+    const text = await host.run(["ip", family, "-j", "route", "show", "dev", LINK, "proto", "boot"]);
+    return (JSON.parse(text) as { dst: string }[]).map(({ dst }) =>
+      dst.includes("/") ? dst : `${dst}/${bits}`,
+    );
+  };
+  return (await Promise.all([list("-4", 32), list("-6", 128)])).flat();
 }
 
 async function createLink(host: LabHost, wireguard: "userspace" | "kernel"): Promise<void> {

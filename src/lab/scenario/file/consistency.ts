@@ -1,17 +1,20 @@
 /** Checks what the schema cannot: references between the parts of a scenario file, and its ranges. Pure. */
 
-import { containsPrefix, type Prefix, parsePrefix } from "../../../ip/index.ts";
+import { containsPrefix, familyBits, type Prefix, parseAddress, parsePrefix } from "../../../ip/index.ts";
 import { ScenarioError } from "../../errors.ts";
 import { faultTargets, type TargetKind } from "../../faults/index.ts";
+import { reachesInternet, resolveHosts } from "../addressing.ts";
 import { makeBlueprint } from "../blueprint.ts";
-import { OWN_AGENT, scenarioHosts } from "../scenario.ts";
-import { type Ends, matchingPairs } from "./patterns.ts";
+import { familyOf, OWN_AGENT, podCIDRsOf, scenarioHosts } from "../scenario.ts";
+import { type Ends, matchingPairs, withoutFamily } from "./patterns.ts";
 import { hostsOf, isNode, joiningNodes, planOf, podNames } from "./plan.ts";
 import type { FileHost, ScenarioFile } from "./schema.ts";
 import { type KeyPath, unknownName, Violation, valueText } from "./violation.ts";
 
 /** Returns the violations of the first group of checks that fails. A file without violations can be built. */
 export function checkConsistency(file: ScenarioFile): Violation[] {
+  const malformed = checkIPv6Syntax(file);
+  if (malformed.length > 0) return malformed;
   const unbuildable = checkTopology(file);
   if (unbuildable.length > 0) return unbuildable;
   const stranded = checkApiReachable(file);
@@ -20,6 +23,19 @@ export function checkConsistency(file: ScenarioFile): Violation[] {
   if (ranges.length > 0) return ranges;
   const checks = [checkAgents, checkFaultTargets, checkJoins, checkPathEnds, checkExpectedHosts];
   return checks.flatMap((check) => check(file));
+}
+
+/** The schema checks only the characters of IPv6 values. Those of the network are parsed when it is built. */
+function checkIPv6Syntax(file: ScenarioFile): Violation[] {
+  return hostEntries(file).flatMap(({ host, path }) => {
+    const { podCIDR6, externalIP } = isNode(host) ? host : {};
+    const allowedIPs = host.kind === "peer" ? host.allowedIPs : undefined;
+    return findStrings({ podCIDR6, externalIP, allowedIPs }, path)
+      .filter(
+        ({ text }) => familyOf(text) === "IPv6" && (parsePrefix(text) ?? parseAddress(text)) === undefined,
+      )
+      .map(({ path: at, text }) => new Violation(at, `is not valid IPv6 (${valueText(text)})`));
+  });
 }
 
 /** Even a large machine cannot run more: the number of paths grows with the square of the hosts. */
@@ -38,15 +54,24 @@ function checkTopology(file: ScenarioFile): Violation[] {
   }
 }
 
-/** Finds nodes without a route out of their site. They would only fail later, with a timeout. */
-function checkApiReachable({ places = [] }: ScenarioFile): Violation[] {
-  return places.flatMap(({ name, nat, hosts }, siteIndex) =>
-    hosts.flatMap((host, index) => {
-      if (nat !== undefined || host.public !== undefined || !isNode(host)) return [];
-      const reason = `cannot reach the API server: give it a public address, or add a nat to site ${name}`;
-      return [new Violation(["places", siteIndex, "hosts", index], reason)];
-    }),
-  );
+/** Finds nodes without a route to the API server. They would only fail later, with a timeout. */
+function checkApiReachable(file: ScenarioFile): Violation[] {
+  const resolved = resolveHosts(planOf(file).scenario);
+  const api = resolved.find(({ spec }) => spec.role?.kind === "control-plane");
+  const family = api?.publicAddress === undefined ? 6 : 4;
+  // Both lists are in file order.
+  return hostEntries(file).flatMap(({ host, path }, index) => {
+    const own = resolved[index];
+    if (own === api && (host.public ?? host.public6) === undefined)
+      return [new Violation([...path, "public"], "is missing")];
+    if (own === undefined || !isNode(host) || reachesInternet(own, family)) return [];
+    if (family === 6)
+      return [
+        new Violation(path, "cannot reach the API server, which has only IPv6: give it a public6 address"),
+      ];
+    const orNat = own.site?.lan === undefined ? "" : `, or add a nat to site ${own.site.name}`;
+    return [new Violation(path, `cannot reach the API server: give it a public address${orNat}`)];
+  });
 }
 
 /** Guesses which value a message is about: the last string in the topology that the message contains. */
@@ -202,11 +227,11 @@ function rangesOf(file: ScenarioFile, hosts: readonly HostEntry[]): Range[] {
   const planned = scenarioHosts(planOf(file).scenario);
   return hosts.flatMap(({ host, path }) => {
     const role = planned.find(({ name }) => name === host.name)?.role;
-    const key = rangeKey(host);
-    const texts = role?.kind === "node" ? [role.podCIDR] : role?.kind === "peer" ? role.allowedIPs : [];
+    const texts = role?.kind === "node" ? podCIDRsOf(role) : role?.kind === "peer" ? role.allowedIPs : [];
     return texts.flatMap((text) => {
       const prefix = parsePrefix(text);
       if (prefix === undefined) return [];
+      const key = isNode(host) && prefix.family === 6 ? "podCIDR6" : rangeKey(host);
       return [{ owner: host.name, prefix, path: key in host ? [...path, key] : undefined, key }];
     });
   });
@@ -218,13 +243,16 @@ function rangeKey(host: FileHost): "podCIDR" | "allowedIPs" {
 
 function checkPodCapacity(hosts: readonly HostEntry[]): Violation[] {
   return hosts.flatMap(({ host, path }) => {
-    if (!isNode(host) || host.podCIDR === undefined) return [];
-    const { podCIDR, pods = 1 } = host;
-    const length = parsePrefix(podCIDR)?.length ?? 0;
-    const capacity = Math.max(0, 2 ** (32 - length) - RESERVED_ADDRESSES);
-    if (pods <= capacity) return [];
-    const message = `is too small for ${pods} pods (${podCIDR} has ${capacity} usable addresses)`;
-    return [new Violation([...path, "podCIDR"], message)];
+    if (!isNode(host)) return [];
+    const { pods = 1 } = host;
+    return (["podCIDR", "podCIDR6"] as const).flatMap((key) => {
+      const prefix = parsePrefix(host[key] ?? "");
+      if (prefix === undefined) return [];
+      const capacity = Math.max(0, 2 ** (familyBits(prefix.family) - prefix.length) - RESERVED_ADDRESSES);
+      if (pods <= capacity) return [];
+      const message = `is too small for ${pods} pods (${host[key]} has ${capacity} usable addresses)`;
+      return [new Violation([...path, key], message)];
+    });
   });
 }
 
@@ -300,10 +328,12 @@ function checkPatterns(
 ): Violation[] {
   return patterns.flatMap((pattern, index) => {
     const at = [...path, index];
-    const unknown = pattern.split(" -> ").filter((name) => !name.includes("*") && !names.includes(name));
+    const unknown = withoutFamily(pattern)
+      .split(" -> ")
+      .filter((name) => !name.includes("*") && !names.includes(name));
     if (unknown.length > 0)
       return unknown.map((name) => new Violation(at, unknownName("a pod, node or peer", name, names)));
-    if (matchingPairs(names, [pattern]).some(isPath)) return [];
+    if (matchingPairs(names, [withoutFamily(pattern)]).some(isPath)) return [];
     return [new Violation(at, `matches no path (${valueText(pattern)}); valid names: ${names.join(", ")}`)];
   });
 }

@@ -5,7 +5,7 @@
 
 export { scenarioHosts } from "../scenario.ts";
 export { checkConsistency } from "./consistency.ts";
-export { type Ends, matchingPairs, pathMatcher } from "./patterns.ts";
+export { type Ends, matchingPairs, pathMatcher, pathName } from "./patterns.ts";
 export { joiningNodes, planOf, podNames, type RunPlan } from "./plan.ts";
 export { readScenarioFile } from "./read.ts";
 export type { Expect, FaultExpect, FaultStep } from "./schema.ts";

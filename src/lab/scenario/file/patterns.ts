@@ -1,14 +1,33 @@
-/** Path patterns such as `laptop -> pod-north-*`, where `*` matches any characters. Pure. */
+/**
+ * Path patterns such as `laptop -> pod-north-*`, where `*` matches any characters. A pattern matches both
+ * families unless it ends in `over IPv4` or `over IPv6`. Pure.
+ */
 
 export interface Ends {
   readonly from: string;
   readonly to: string;
+  /** @default "IPv4" */
+  readonly family?: string | undefined;
 }
 
 export function pathMatcher(pattern: string): (path: Ends) => boolean {
-  const [from, to] = pattern.split(" -> ").map((name) => name.split("*"));
+  const [names = "", family] = pattern.split(" over ");
+  const [from, to] = names.split(" -> ").map((name) => name.split("*"));
   return (path) =>
-    from !== undefined && to !== undefined && matchesGlob(path.from, from) && matchesGlob(path.to, to);
+    from !== undefined &&
+    to !== undefined &&
+    (family === undefined || family === (path.family ?? "IPv4")) &&
+    matchesGlob(path.from, from) &&
+    matchesGlob(path.to, to);
+}
+
+export function withoutFamily(pattern: string): string {
+  return pattern.replace(/ over IPv[46]$/, "");
+}
+
+/** For example `a -> b`, or `a -> b over IPv6`. */
+export function pathName({ from, to, family }: Ends): string {
+  return `${from} -> ${to}${family === undefined ? "" : ` over ${family}`}`;
 }
 
 /** Returns the ordered pairs of distinct names that match at least one pattern. */

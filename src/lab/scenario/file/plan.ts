@@ -1,5 +1,12 @@
 /** Applies the defaults to a scenario file. Pure. */
-import { type HostRole, type HostSpec, OWN_AGENT, type Scenario, type SiteSpec } from "../scenario.ts";
+import {
+  type FamilyName,
+  type HostRole,
+  type HostSpec,
+  OWN_AGENT,
+  type Scenario,
+  type SiteSpec,
+} from "../scenario.ts";
 import type { Expect, FaultStep, FileHost, FileSite, OtherAgent, ScenarioFile } from "./schema.ts";
 import { parseDuration } from "./schema-types.ts";
 
@@ -33,6 +40,13 @@ const KG_FLAGS = ["--encapsulate=never"];
 const DEFAULT_CONTROL_PLANE: HostSpec = {
   name: "api",
   public: "192.0.2.2",
+  role: { kind: "control-plane" },
+};
+
+/** The address is from the documentation prefix (RFC 3849). */
+const IPV6_CONTROL_PLANE: HostSpec = {
+  name: "api",
+  public6: "2001:db8:ffff::2",
   role: { kind: "control-plane" },
 };
 
@@ -84,11 +98,23 @@ export function podNames(node: string, pods: number): string[] {
 }
 
 function scenarioOf(file: ScenarioFile): Scenario {
-  const roles = new Roles(hostsOf(file), file.agents && KUBELET_ANNOTATIONS);
+  const roles = new Roles(hostsOf(file), file.podFamilies ?? ["IPv4"], file.agents && KUBELET_ANNOTATIONS);
   const places = (file.places ?? []).map((site) => toSite(site, roles));
   const hosts = (file.hosts ?? []).map((host) => toHost(host, roles));
   const hasControlPlane = hostsOf(file).some((host) => host.kind === "control-plane");
-  return { name: file.name, places, hosts: hasControlPlane ? hosts : [...hosts, DEFAULT_CONTROL_PLANE] };
+  const controlPlane = hasIPv6OnlyNode(file) ? IPV6_CONTROL_PLANE : DEFAULT_CONTROL_PLANE;
+  return { name: file.name, places, hosts: hasControlPlane ? hosts : [...hosts, controlPlane] };
+}
+
+function hasIPv6OnlyNode({ places = [], hosts = [] }: ScenarioFile): boolean {
+  const lacksIPv4 = (host: FileHost, site?: FileSite): boolean =>
+    isNode(host) &&
+    host.public === undefined &&
+    (site?.nat === undefined ? host.public6 !== undefined : site.lan === undefined);
+  return (
+    hosts.some((host) => lacksIPv4(host)) ||
+    places.some((site) => site.hosts.some((host) => lacksIPv4(host, site)))
+  );
 }
 
 function toSite(site: FileSite, roles: Roles): SiteSpec {
@@ -101,7 +127,9 @@ function toHost(host: FileHost, roles: Roles): HostSpec {
   return {
     name: host.name,
     ...(host.public !== undefined && { public: host.public }),
+    ...(host.public6 !== undefined && { public6: host.public6 }),
     ...("private" in host && { private: host.private }),
+    ...("private6" in host && { private6: host.private6 }),
     ...("mtu" in host && { mtu: host.mtu }),
     ...(role !== undefined && { role }),
   };
@@ -111,10 +139,16 @@ function toHost(host: FileHost, roles: Roles): HostSpec {
 class Roles {
   readonly #nodes: readonly FileHost[];
   readonly #peers: readonly FileHost[];
+  readonly #families: readonly FamilyName[];
   readonly #annotations: Readonly<Record<string, string>> | undefined;
 
   /** @param annotations are added to every node */
-  constructor(hosts: readonly FileHost[], annotations?: Readonly<Record<string, string>>) {
+  constructor(
+    hosts: readonly FileHost[],
+    families: readonly FamilyName[],
+    annotations?: Readonly<Record<string, string>>,
+  ) {
+    this.#families = families;
     this.#annotations = annotations;
     this.#nodes = hosts.filter(isNode);
     this.#peers = hosts.filter((host) => host.kind === "peer");
@@ -122,16 +156,38 @@ class Roles {
 
   of(host: FileHost): HostRole | undefined {
     if (isNode(host)) {
-      const { podCIDR = `10.244.${this.#nodes.indexOf(host) + 1}.0/24`, labels } = host;
+      const { labels, externalIP } = host;
+      const [podCIDR = "", secondaryPodCIDR] = this.#podCIDRs(host);
       const annotations = this.#annotations
         ? { ...this.#annotations, ...host.annotations }
         : host.annotations;
-      return { kind: "node", podCIDR, ...(labels && { labels }), ...(annotations && { annotations }) };
+      return {
+        kind: "node",
+        podCIDR,
+        ...(secondaryPodCIDR && { secondaryPodCIDR }),
+        ...(externalIP && { externalIP }),
+        ...(labels && { labels }),
+        ...(annotations && { annotations }),
+      };
     }
     if (host.kind === "peer") {
-      const allowedIPs = host.allowedIPs ?? [`10.5.0.${this.#peers.indexOf(host) + 1}/32`];
+      const number = this.#peers.indexOf(host) + 1;
+      const defaults = { IPv4: `10.5.0.${number}/32`, IPv6: `fd00:5::${number}/128` };
+      const allowedIPs = host.allowedIPs ?? this.#families.map((family) => defaults[family]);
       return { kind: "peer", allowedIPs, persistentKeepalive: host.persistentKeepalive ?? KEEPALIVE };
     }
     return host.kind === "control-plane" ? { kind: "control-plane" } : undefined;
+  }
+
+  /** An explicit CIDR counts even outside the scenario's families, so that nodes can differ. */
+  #podCIDRs(node: FileNode): string[] {
+    const number = this.#nodes.indexOf(node) + 1;
+    const written = { IPv4: node.podCIDR, IPv6: node.podCIDR6 };
+    const defaults = { IPv4: `10.244.${number}.0/24`, IPv6: `fd00:244:0:${number}::/64` };
+    const others = (["IPv4", "IPv6"] as const).filter((family) => !this.#families.includes(family));
+    return [
+      ...this.#families.map((family) => written[family] ?? defaults[family]),
+      ...others.flatMap((family) => written[family] ?? []),
+    ];
   }
 }

@@ -34,7 +34,7 @@ describe("a file is rejected", () => {
   const cases: Record<string, [string, string]> = {
     "for a misspelt key": [
       `${NORTH}wiregard: auto`,
-      "  x.yaml:9: wiregard is not a known key (did you mean wireguard?); valid keys: name, description, wireguard, api, kg, agents, agent, places, hosts, objects, ends, patience, faults, expect",
+      "  x.yaml:9: wiregard is not a known key (did you mean wireguard?); valid keys: name, description, wireguard, api, kg, agents, agent, podFamilies, places, hosts, objects, ends, patience, faults, expect",
     ],
     "for a misspelt enum value": [
       `${NORTH}wireguard: kernal`,
@@ -62,7 +62,7 @@ describe("a file is rejected", () => {
     ],
     "for a key of another kind of host": [
       NORTH.replace("name: a,", "name: a, kind: machine, podCIDR: 10.244.9.0/24,"),
-      "  x.yaml:7: places[0].hosts[0].podCIDR is not a known key; valid keys: name, public, private, mtu, kind",
+      "  x.yaml:7: places[0].hosts[0].podCIDR is not a known key; valid keys: name, public, private, public6, private6, mtu, kind",
     ],
     "for an unknown fault": [
       `${NORTH}faults:\n  - { fault: rebot, host: a }`,
@@ -162,7 +162,7 @@ describe("a file is rejected", () => {
     ],
     "for an unknown key, without a suggestion if no letter matches": [
       `${NORTH}q: 1`,
-      "  x.yaml:9: q is not a known key; valid keys: name, description, wireguard, api, kg, agents, agent, places, hosts, objects, ends, patience, faults, expect",
+      "  x.yaml:9: q is not a known key; valid keys: name, description, wireguard, api, kg, agents, agent, podFamilies, places, hosts, objects, ends, patience, faults, expect",
     ],
     "for aliases that expand to billions of values": [
       `${NORTH}objects:\n  - &o0 { apiVersion: v1, kind: Node, metadata: { name: a } }\n${BOMB}`,
@@ -257,8 +257,8 @@ test("nodes after the 254th need an explicit pod CIDR", () => {
 });
 
 test("a missing key is reported at the line of its parent", () => {
-  const text = NORTH.replace("    lan: 10.1.0.0/24\n", "");
-  assert.match(errorLines(text)[0] ?? "", /^ {2}x\.yaml:4: places\[0\]\.lan is missing \(Prefix of the LAN/);
+  const text = NORTH.replace("name: north\n    lan", "lan");
+  assert.match(errorLines(text)[0] ?? "", /^ {2}x\.yaml:4: places\[0\]\.name is missing \(Name of the site/);
 });
 
 test("JSON files are supported", () => {

@@ -30,6 +30,21 @@ export const address = formatted(`^${IPV4}$`, "an IPv4 address, e.g. 203.0.113.1
 
 export const prefix = formatted(`^${IPV4}/(3[0-2]|[12]?\\d)$`, "an IPv4 CIDR, e.g. 10.1.0.0/24");
 
+/** Only the characters. `checkConsistency` parses the value. */
+const IPV6 = "[0-9a-fA-F]*:[0-9a-fA-F:]+";
+const LENGTH6 = "(12[0-8]|1[01]\\d|[1-9]?\\d)";
+
+export const address6 = formatted(`^${IPV6}$`, "an IPv6 address, e.g. 2001:db8::11");
+
+export const prefix6 = formatted(`^${IPV6}/${LENGTH6}$`, "an IPv6 CIDR, e.g. fd00:1::/64");
+
+export const anyAddress = formatted(`^(${IPV4}|${IPV6})$`, "an IP address, e.g. 203.0.113.11");
+
+export const anyPrefix = formatted(
+  `^(${IPV4}/(3[0-2]|[12]?\\d)|${IPV6}/${LENGTH6})$`,
+  "a CIDR, e.g. 10.1.0.0/24 or fd00:1::/64",
+);
+
 /** The digit limits keep a duration below 2^31 ms (24 days). A longer timer would fire immediately. */
 export const duration = formatted(
   "^(\\d{1,9}(\\.\\d+)?ms|\\d{1,6}(\\.\\d+)?s|\\d{1,4}(\\.\\d+)?m|\\d{1,2}(\\.\\d+)?h)$",
@@ -42,6 +57,12 @@ export const flag = formatted("^-", "a flag in the form --name=value, e.g. --mtu
 /** See `pathMatcher`. */
 export const pathPattern = formatted(
   "^\\S+ -> \\S+$",
+  'two names with an arrow, e.g. "laptop -> pod-north-*"',
+);
+
+/** A `pathPattern` that may end in `over IPv4` or `over IPv6`. */
+export const familyPathPattern = formatted(
+  "^\\S+ -> \\S+( over IPv[46])?$",
   'two names with an arrow, e.g. "laptop -> pod-north-*"',
 );
 

@@ -7,11 +7,16 @@ import { FAULTS, type FaultSpec, faultSchemas } from "../../faults/index.ts";
 import { NAT_KINDS } from "../scenario.ts";
 import {
   address,
+  address6,
+  anyAddress,
+  anyPrefix,
   duration,
+  familyPathPattern,
   flag,
   name,
   pathPattern,
   prefix,
+  prefix6,
   strictObject,
   stringEnum,
   stringMap,
@@ -28,6 +33,14 @@ const HOST_FIELDS = {
   private: Type.Optional(
     address("Address in the site's LAN. Default: the next free address, starting at the eleventh"),
   ),
+  public6: Type.Optional(
+    address6(
+      "Public IPv6 address: behind the router's firewall if the host uses a NAT, or else on its own uplink.",
+    ),
+  ),
+  private6: Type.Optional(
+    address6("Address in the site's lan6. Default: the next free address, starting at the eleventh"),
+  ),
   mtu: mtu("the host's links"),
 };
 
@@ -38,7 +51,19 @@ const NODE = strictObject(
       Type.Literal("node", { description: "A Kubernetes node that runs kg. This is the default kind." }),
     ),
     podCIDR: Type.Optional(
-      prefix("The node's pod CIDR. Default: 10.244.N.0/24 for the Nth node in the file"),
+      prefix(
+        "The node's IPv4 pod CIDR. Default: 10.244.N.0/24 for the Nth node in the file, if podFamilies has IPv4",
+      ),
+    ),
+    podCIDR6: Type.Optional(
+      prefix6(
+        "The node's IPv6 pod CIDR. Default: fd00:244:0:N::/64 for the Nth node in the file, if podFamilies has IPv6",
+      ),
+    ),
+    externalIP: Type.Optional(
+      anyAddress(
+        "The Node's ExternalIP, such as its address on a 1:1 NAT. Default: the host's public address",
+      ),
     ),
     labels: Type.Optional(stringMap("Labels of the Node object.")),
     annotations: Type.Optional(
@@ -73,10 +98,10 @@ const PEER = strictObject(
         "An external peer. It has a Peer object without an endpoint, and is configured by `kg plan --peer`.",
     }),
     allowedIPs: Type.Optional(
-      Type.Array(prefix("A prefix behind the peer."), {
+      Type.Array(anyPrefix("A prefix behind the peer."), {
         minItems: 1,
         description:
-          "The first prefix is the peer's own address in the mesh. Default: 10.5.0.N/32 for the Nth peer in the file",
+          "The first prefix of each family is the peer's own address in the mesh. Default: 10.5.0.N/32 and fd00:5::N/128, according to podFamilies, for the Nth peer in the file",
       }),
     ),
     persistentKeepalive: Type.Optional(
@@ -89,9 +114,13 @@ const PEER = strictObject(
 const CONTROL_PLANE = strictObject(
   {
     name: HOST_FIELDS.name,
-    public: address("Public IPv4 address."),
+    public: Type.Optional(address("Public IPv4 address.")),
+    public6: Type.Optional(
+      address6("Public IPv6 address. The API server uses it if there is no IPv4 address."),
+    ),
     kind: Type.Literal("control-plane", {
-      description: "Runs the API server. If the file has none, a host named api is added at 192.0.2.2.",
+      description:
+        "Runs the API server. If the file has none, a host named api is added at 192.0.2.2, or at 2001:db8:ffff::2 if a node has only IPv6.",
     }),
   },
   { title: "control-plane" },
@@ -134,7 +163,12 @@ const NAT = strictObject({
 
 const SITE = strictObject({
   name: name("Name of the site and of its router."),
-  lan: prefix("Prefix of the LAN, /16 to /27. The router has its first address."),
+  lan: Type.Optional(prefix("IPv4 prefix of the LAN, /16 to /27. The router has its first address.")),
+  lan6: Type.Optional(
+    prefix6(
+      "IPv6 prefix of the LAN, /48 to /112, beside or instead of lan. With nat, a public prefix is routed through the router's firewall.",
+    ),
+  ),
   location: Type.Optional(
     Type.Union([Type.String(), Type.Null()], {
       description: "The region label of the site's nodes, or null for no label. Default: the site's name",
@@ -191,12 +225,12 @@ const FAULT_EXPECT = strictObject(
 
 const PATHS = {
   reachable: Type.Optional(
-    Type.Array(pathPattern("A path pattern."), {
+    Type.Array(familyPathPattern("A path pattern."), {
       description: 'Paths that must work, except those that match unreachable. Default: ["* -> *"]',
     }),
   ),
   unreachable: Type.Optional(
-    Type.Array(pathPattern("A path pattern."), {
+    Type.Array(familyPathPattern("A path pattern."), {
       description: "Paths that must not work. Default: none",
     }),
   ),
@@ -217,7 +251,7 @@ const EXPECT = strictObject(
       }),
     ),
     keepSource: Type.Optional(
-      Type.Array(pathPattern("A path pattern."), {
+      Type.Array(familyPathPattern("A path pattern."), {
         description: "Paths on which the receiver must see the sender's own address. Default: none",
       }),
     ),
@@ -365,6 +399,13 @@ export const SCENARIO_SCHEMA = strictObject(
     ),
     agent: Type.Optional(
       name("The agent that nodes start with: kilomesh, or a key of agents. Default: kilomesh"),
+    ),
+    podFamilies: Type.Optional(
+      Type.Array(stringEnum(["IPv4", "IPv6"], "An address family."), {
+        minItems: 1,
+        uniqueItems: true,
+        description: "The families of the pod network, with the primary one first. Default: [IPv4]",
+      }),
     ),
     ...TOPOLOGY,
     objects: Type.Optional(
