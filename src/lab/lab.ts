@@ -157,7 +157,8 @@ export class Lab {
 
   /** The host itself as a probe endpoint. */
   async hostPathEnd(host: LabHost, address = host.address, mtu = MESH_MTU): Promise<PathEnd> {
-    return { name: host.name, address, mtu, prober: await host.prober() };
+    const addresses = address === host.address ? host.addresses : [address];
+    return { name: host.name, address, addresses, mtu, prober: await host.prober() };
   }
 
   /** Starts a stream of 100 pings a second. */

@@ -1,6 +1,6 @@
 /** Builds the Kubernetes objects of a scenario: Nodes, Leases, Peers, the agents' pods, and those that join clusters. */
 import { internetAccess, type ResolvedHost } from "../scenario/addressing.ts";
-import type { NodeRole, PeerRole } from "../scenario/scenario.ts";
+import { type NodeRole, type PeerRole, podCIDRsOf } from "../scenario/scenario.ts";
 
 export interface ApiObject {
   readonly apiVersion: string;
@@ -24,18 +24,23 @@ const NODE_INFO = {
 };
 
 /**
- * The InternalIP is the LAN address, or the public address if there is none. An IPv6 address behind a router
+ * The InternalIPs are the LAN addresses, or the public address if there is none. An IPv6 address behind a router
  * accepts no inbound connections, so it is an InternalIP too, as with a dual-stack `--node-ip`.
  * @param now the time of the conditions, in RFC 3339
  */
 export function nodeObject(host: ResolvedHost, role: NodeRole, now: string): ApiObject {
   const { publicAddress, publicAddress6 } = host;
-  const internal = host.privateAddress?.split("/")[0] ?? publicAddress ?? publicAddress6;
-  const type6 = internetAccess(host) === "router" ? "InternalIP" : "ExternalIP";
+  const lan = [host.privateAddress, host.privateAddress6].flatMap((address) => address?.split("/")[0] ?? []);
+  const isBehindRouter = internetAccess(host) === "router";
+  const internal = [
+    ...(lan.length > 0 ? lan : [publicAddress ?? publicAddress6]),
+    isBehindRouter ? publicAddress6 : undefined,
+  ];
+  const own = [publicAddress, isBehindRouter ? undefined : publicAddress6];
+  const external = role.externalIP === undefined ? own : [role.externalIP];
   const addresses = [
-    { type: "InternalIP", address: internal },
-    ...(publicAddress === undefined ? [] : [{ type: "ExternalIP", address: publicAddress }]),
-    ...(publicAddress6 === undefined ? [] : [{ type: type6, address: publicAddress6 }]),
+    ...internal.flatMap((address) => (address === undefined ? [] : { type: "InternalIP", address })),
+    ...external.flatMap((address) => (address === undefined ? [] : { type: "ExternalIP", address })),
     { type: "Hostname", address: host.name },
   ];
   return {
@@ -51,7 +56,7 @@ export function nodeObject(host: ResolvedHost, role: NodeRole, now: string): Api
       },
       annotations: { ...role.annotations },
     },
-    spec: { podCIDR: role.podCIDR, podCIDRs: [role.podCIDR] },
+    spec: { podCIDR: role.podCIDR, podCIDRs: podCIDRsOf(role) },
     status: {
       addresses,
       nodeInfo: NODE_INFO,

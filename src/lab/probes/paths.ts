@@ -4,6 +4,7 @@
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { Semaphore } from "../../runtime/index.ts";
+import { familyOf } from "../scenario/scenario.ts";
 import { scaledTimeout } from "../wait.ts";
 import type { Prober } from "./prober/index.ts";
 
@@ -11,6 +12,8 @@ import type { Prober } from "./prober/index.ts";
 export interface PathEnd {
   readonly name: string;
   readonly address: string;
+  /** At most one for each family. @default only `address` */
+  readonly addresses?: readonly string[] | undefined;
   readonly prober: Prober;
   /** The MTU of its link into the mesh: a pod's interface, or a peer's tunnel. */
   readonly mtu: number;
@@ -83,6 +86,22 @@ export function pathsBetween({ pods, nodes, peers }: PathEnds): Path[] {
     ...crossPairs(nodes, [...pods, ...nodes, ...peers]),
     ...crossPairs(peers, [...pods, ...nodes]),
   ];
+}
+
+/** Repeats each path for every family that both its ends have, IPv4 first. */
+export function inEachFamily(paths: readonly Path[]): Path[] {
+  return ["IPv4", "IPv6"].flatMap((family) => {
+    const select = (end: PathEnd): PathEnd | undefined => {
+      const address = (end.addresses ?? [end.address]).find((text) => familyOf(text) === family);
+      return address === undefined
+        ? undefined
+        : { name: end.name, address, prober: end.prober, mtu: end.mtu };
+    };
+    return paths.flatMap((path) => {
+      const [from, to] = [select(path.from), select(path.to)];
+      return from === undefined || to === undefined ? [] : { from, to };
+    });
+  });
 }
 
 /** Probes each path once: all pings first, then all transfers. Results are in input order. */
@@ -237,6 +256,9 @@ export async function waitUntilClosed(
 export function describeFailures(checked: readonly CheckedPath[]): string {
   return checked
     .filter((path) => !path.result.ok)
-    .map((path) => `${path.from.name} -> ${path.to.name}: ${path.result.reason}`)
+    .map(
+      (path) =>
+        `${path.from.name} -> ${path.to.name}${familyOf(path.to.address) === "IPv6" ? " over IPv6" : ""}: ${path.result.reason}`,
+    )
     .join("\n");
 }

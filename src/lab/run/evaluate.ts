@@ -6,6 +6,7 @@ import {
   type FaultStep,
   parseDuration,
   pathMatcher,
+  pathName,
 } from "../scenario/file/index.ts";
 import type {
   Failure,
@@ -44,7 +45,7 @@ export function evaluate(
 
 function evaluatePaths(expected: ExpectedPaths, check: PathCheck): Failure[] {
   const failures = check.paths.flatMap((path) => {
-    const what = `path ${path.from} -> ${path.to} ${check.stage}`;
+    const what = `path ${pathName(path)} ${check.stage}`;
     const mustWork = expected.of(path);
     if (mustWork === undefined || mustWork === path.ok) return [];
     return mustWork
@@ -56,9 +57,13 @@ function evaluatePaths(expected: ExpectedPaths, check: PathCheck): Failure[] {
 
 function evaluateSources(patterns: readonly string[], { stage, paths }: PathCheck): Failure[] {
   const matchers = patterns.map(pathMatcher);
-  return paths.flatMap(({ from, to, seenAs }) =>
-    seenAs !== undefined && matchers.some((matches) => matches({ from, to }))
-      ? { what: `source of ${from} -> ${to} ${stage}`, expected: `the address of ${from}`, seen: seenAs }
+  return paths.flatMap(({ seenAs, ...path }) =>
+    seenAs !== undefined && matchers.some((matches) => matches(path))
+      ? {
+          what: `source of ${pathName(path)} ${stage}`,
+          expected: `the address of ${path.from}`,
+          seen: seenAs,
+        }
       : [],
   );
 }

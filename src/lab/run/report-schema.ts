@@ -13,6 +13,7 @@ const optional = <T extends TSchema>(schema: T) => Type.Optional(schema);
 const PATH = strictObject({
   from: text("Name of a pod, a node or a peer."),
   to: text("Name of a pod, a node or a peer."),
+  family: optional(text("IPv6. Absent for IPv4.")),
   ok: Type.Boolean({
     description: "Whether a ping, a full-size ping with DF set and a 1 MB TCP transfer all succeeded.",
   }),
@@ -87,7 +88,14 @@ const HOST = strictObject({
     }),
     { description: "nftables sets." },
   ),
-  pods: Type.Array(strictObject({ name: Type.String(), address: Type.String(), mtu: count("Bytes.") })),
+  pods: Type.Array(
+    strictObject({
+      name: Type.String(),
+      address: Type.String(),
+      addresses: optional(Type.Array(Type.String(), { description: "Both addresses of a dual-stack pod." })),
+      mtu: count("Bytes."),
+    }),
+  ),
 });
 
 const STREAM = strictObject({

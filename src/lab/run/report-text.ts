@@ -6,7 +6,7 @@ import type { Failure, FaultReport, HostReport, PathCheck, Report, StreamReport 
 /** The last line is the verdict. */
 export function reportText(report: Report): string {
   const sections = [
-    ...report.looks.map(pathsText),
+    ...report.looks.flatMap(familyTables),
     faultsText(report.faults),
     hostsText(report.hosts),
     problemsText(report),
@@ -17,8 +17,18 @@ export function reportText(report: Report): string {
   return `${sections.filter((section) => section !== "").join("\n\n")}\n`;
 }
 
-function pathsText(check: PathCheck): string {
-  const when = check.stage === "before" ? "Paths" : "Paths after the faults";
+function familyTables(check: PathCheck): string[] {
+  const ipv4 = check.paths.filter(({ family }) => family === undefined);
+  const ipv6 = check.paths.filter(({ family }) => family !== undefined);
+  if (ipv6.length === 0) return [pathsText(check, "Paths")];
+  return [
+    ...(ipv4.length === 0 ? [] : [pathsText({ ...check, paths: ipv4 }, "IPv4 paths")]),
+    pathsText({ ...check, paths: ipv6 }, "IPv6 paths"),
+  ];
+}
+
+function pathsText(check: PathCheck, title: string): string {
+  const when = check.stage === "before" ? title : `${title} after the faults`;
   const paths = check.paths.map(toTablePath);
   const failed = check.paths
     .filter(({ ok }) => !ok)

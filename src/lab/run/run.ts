@@ -9,7 +9,7 @@ import { connectPeers, keepPeersConnected } from "../hosts/peers/connect.ts";
 import { Lab, type LabOptions } from "../lab.ts";
 import { requireProgram } from "../preflight.ts";
 import type { Capture } from "../probes/capture.ts";
-import { type PathEnd, pathsBetween } from "../probes/paths.ts";
+import { inEachFamily, type PathEnd, pathsBetween } from "../probes/paths.ts";
 import type { Ends, FaultStep, RunPlan } from "../scenario/file/index.ts";
 import { OWN_AGENT } from "../scenario/scenario.ts";
 import { evaluate, expectedPaths } from "./evaluate.ts";
@@ -193,7 +193,7 @@ class ScenarioRun {
     const { expect, pathTimeout } = this.#plan;
     const expected = expectedPaths(expect, stage);
     steps.begin(stage === "before" ? "waiting for paths" : "waiting for paths after the faults");
-    const paths = pathsBetween(await endsOf(lab, this.#plan.ends, peers));
+    const paths = inEachFamily(pathsBetween(await endsOf(lab, this.#plan.ends, peers)));
     const options = {
       isExpected: (path: Ends) => expected.of(path) === true,
       timeout: pathTimeout,

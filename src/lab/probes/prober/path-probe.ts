@@ -1,10 +1,10 @@
 /** The probes that run inside the prober process: pings and TCP connections. */
 import { type ChildProcess, spawn } from "node:child_process";
-import { connect } from "node:net";
+import { connect, isIPv6 } from "node:net";
 import { type PingsResult, SINK_PORT, TRANSFER_BYTES, type TransferResult } from "./protocol.ts";
 
-/** Bytes of the IPv4 and ICMP headers, which `ping -s` does not include. */
-const PING_HEADERS = 28;
+/** Bytes of the IP and ICMP headers, which `ping -s` does not include. */
+const PING_HEADERS = { IPv4: 28, IPv6: 48 };
 
 const BLOCK = Buffer.alloc(TRANSFER_BYTES, "kilomesh ");
 
@@ -19,7 +19,7 @@ const PING_INTERVAL = "0.3";
 export async function probePings(to: string, mtu: number, timeout: number): Promise<PingsResult> {
   const plain = await ping(to, 56, timeout);
   if (plain.rtt === undefined) return { ok: false, lost: plain.lost, reason: `ping: ${plain.reason}` };
-  const full = await ping(to, mtu - PING_HEADERS, timeout);
+  const full = await ping(to, mtu - PING_HEADERS[isIPv6(to) ? "IPv6" : "IPv4"], timeout);
   const lost = plain.lost + full.lost;
   if (full.rtt === undefined)
     return { ok: false, rtt: plain.rtt, lost, reason: `ping of ${mtu} bytes: ${full.reason}` };
@@ -97,7 +97,9 @@ export function readPing(output: string): PingResult {
   const errorText = output
     .split("\n")
     .find((line) =>
-      /unreachable|exceeded|too long|Frag needed|not permitted|filtered|prohibited|ENOENT|EMFILE/i.test(line),
+      /unreachable|exceeded|too long|Frag needed|too big|not permitted|filtered|prohibited|ENOENT|EMFILE/i.test(
+        line,
+      ),
     );
   return {
     lost,

@@ -46,12 +46,13 @@ async function startSink(): Promise<void> {
     socket.on("data", (data) => {
       bytes += data.length;
     });
-    socket.on("end", () => socket.end(`${bytes} ${socket.remoteAddress}\n`));
+    socket.on("end", () => socket.end(`${bytes} ${socket.remoteAddress?.replace(/^::ffff:/, "")}\n`));
     socket.on("error", () => socket.destroy());
   });
   await new Promise<void>((resolve, reject) => {
     server.on("error", reject);
-    server.listen({ port: SINK_PORT, host: "0.0.0.0" }, resolve);
+    // Without a host, the socket accepts both families.
+    server.listen({ port: SINK_PORT }, resolve);
   });
 }
 

@@ -52,5 +52,10 @@ function agentState({ kg }: LabHost): string {
 }
 
 function podsOf(host: LabHost): HostReport["pods"] {
-  return host.pods.map(({ name, address, mtu }) => ({ name, address, mtu }));
+  return host.pods.map(({ name, address, addresses, mtu }) => ({
+    name,
+    address,
+    ...(addresses.length > 1 && { addresses: [...addresses] }),
+    mtu,
+  }));
 }

@@ -1,8 +1,8 @@
 /** Finds unencrypted mesh traffic in a packet capture taken between sites. Pure. */
 import { containsAddress, parseAddress, parsePrefix } from "../../../ip/index.ts";
-import { natAddresses } from "../../scenario/addressing.ts";
+import { internetAddresses6, natAddresses, resolveHosts } from "../../scenario/addressing.ts";
 import type { RunPlan } from "../../scenario/file/index.ts";
-import { scenarioHosts } from "../../scenario/scenario.ts";
+import { podCIDRsOf, scenarioHosts } from "../../scenario/scenario.ts";
 import { subnetOf } from "../topology-flags.ts";
 
 /** The parts of a plan that determine the mesh's addresses and ports. */
@@ -49,12 +49,13 @@ function tunnelEndpointMatcher({ scenario, faults }: MeshPlan): (ends: readonly 
   );
   const publicAddresses = new Set([
     ...all.map((host) => host.public),
+    ...resolveHosts(scenario).flatMap(internetAddresses6),
     ...places.flatMap(natAddresses),
     ...later,
   ]);
   const nodesWithoutLan = hosts.filter(({ role }) => role?.kind === "node");
   const soleAddresses = new Set([
-    ...nodesWithoutLan.map((host) => host.public),
+    ...nodesWithoutLan.flatMap((host) => [host.public, host.public6]),
     ...moved
       .filter(({ host }) => nodesWithoutLan.some(({ name }) => name === host))
       .map(({ address }) => address),
@@ -72,7 +73,7 @@ function addressesOf(packet: string): string[] {
 /** The pod, tunnel and peer prefixes. A peer's default route is omitted because it would match everything. */
 export function meshPrefixes({ scenario, kgFlags }: MeshPlan): string[] {
   const prefixes = scenarioHosts(scenario).flatMap(({ role }) => {
-    if (role?.kind === "node") return [role.podCIDR];
+    if (role?.kind === "node") return podCIDRsOf(role);
     return role?.kind === "peer" ? role.allowedIPs : [];
   });
   return [subnetOf(kgFlags), ...prefixes.filter((prefix) => !prefix.endsWith("/0"))];

@@ -8,7 +8,8 @@ import {
   type PathEnds,
   waitForPaths,
 } from "../../probes/paths.ts";
-import type { Ends } from "../../scenario/file/index.ts";
+import { type Ends, pathName } from "../../scenario/file/index.ts";
+import { familyOf } from "../../scenario/scenario.ts";
 import type { PathCheck } from "../report-schema.ts";
 
 export interface PathCheckOptions {
@@ -38,7 +39,7 @@ export async function reportPaths(
 ): Promise<Pick<PathCheck, "ok" | "paths">> {
   const { timeout, signal } = options;
   const expected = expectedOf(paths, options);
-  const others = paths.filter((path) => !options.isExpected({ from: path.from.name, to: path.to.name }));
+  const others = paths.filter((path) => !options.isExpected(namesOf(path)));
   const checked = [
     ...(await waitForPaths(expected, { timeout: PROBE_TIMEOUT, deadline: timeout, signal })),
     ...(await checkPaths(others, { timeout: PROBE_TIMEOUT })),
@@ -55,18 +56,21 @@ export async function reportPaths(
 const PROBE_TIMEOUT = 2000;
 
 function expectedOf(paths: readonly Path[], { isExpected }: PathCheckOptions): Path[] {
-  return paths.filter(({ from, to }) => isExpected({ from: from.name, to: to.name }));
+  return paths.filter((path) => isExpected(namesOf(path)));
 }
 
-function endsText({ from, to }: Path): string {
-  return `${from.name} -> ${to.name}`;
+function namesOf({ from, to }: Path): { from: string; to: string; family?: string } {
+  return { from: from.name, to: to.name, ...(familyOf(to.address) === "IPv6" && { family: "IPv6" }) };
+}
+
+function endsText(path: Path): string {
+  return pathName(namesOf(path));
 }
 
 function pathReport({ from, to, result }: CheckedPath): PathCheck["paths"][number] {
   const { ok, rtt, lost, reason, source } = result;
   return {
-    from: from.name,
-    to: to.name,
+    ...namesOf({ from, to }),
     ok,
     ...(rtt !== undefined && { rtt }),
     lost,
