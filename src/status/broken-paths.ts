@@ -1,0 +1,186 @@
+/** The paths that an agent has found broken, and their likely causes. `kgctl doctor` uses the same rules. */
+import { isPublic } from "../ip/index.ts";
+import { ANNOTATIONS, type NodeFacts } from "../mesh/index.ts";
+
+/** The result of an agent's continuous checks. It never affects readiness. */
+export interface PathStatus {
+  readonly broken: readonly BrokenPath[];
+  /** Broken paths beyond the limit of the list. */
+  readonly omitted: number;
+  /** Why the agent sends no probes. It then sees only broken tunnels that have traffic. */
+  readonly probesUnavailable?: string | undefined;
+}
+
+/**
+ * - `tunnel`: from a leader through WireGuard to a remote leader or a Peer.
+ * - `next-hop`: to another node of the same location.
+ * - `forwarded`: from a follower through its leader to a remote leader.
+ */
+export const PATH_KINDS = ["tunnel", "next-hop", "forwarded"] as const;
+
+/** It starts at the node that reports it. */
+export interface BrokenPath extends Explanation {
+  readonly kind: (typeof PATH_KINDS)[number];
+  readonly to: { readonly kind: "Node" | "Peer"; readonly name: string };
+  /** For `forwarded`, the local leader. */
+  readonly via?: string | undefined;
+  /** The tunnel's endpoint, or the next hop. Absent for a tunnel without an endpoint. */
+  readonly address?: string | undefined;
+  /** When the path first failed to answer, in Unix milliseconds. */
+  readonly since: number;
+}
+
+export interface Explanation {
+  readonly cause: PathCause;
+  readonly message: string;
+  readonly fix: string;
+}
+
+/** These codes are stable. */
+export type PathCause = HopCause | TunnelCause | "not-forwarded";
+
+export type HopCause = "ipip-blocked" | "neighbour-unreachable" | "not-layer-2" | "pod-traffic-dropped";
+
+type TunnelCause =
+  | "both-behind-nat"
+  | "device-unreadable"
+  | "no-inbound-handshake"
+  | "no-route"
+  | "peer-silent"
+  | "replies-lost"
+  | "udp-blocked";
+
+const ENCAPSULATE = "set `mesh.encapsulate=always` (`--encapsulate=always`) or `mesh.granularity=full`";
+
+export const HOP_FIXES: Readonly<Record<HopCause, string>> = {
+  "ipip-blocked":
+    "Allow IP protocol 4 between the nodes. If the network cannot carry it, set `mesh.granularity=full`, or `mesh.encapsulate=never` on one layer-2 network.",
+  "neighbour-unreachable":
+    "Allow all traffic between the nodes' internal IPs, including IP protocol 4 if IPIP is in use. If they share no network, give them different locations.",
+  "not-layer-2": `To carry pod traffic across the router, ${ENCAPSULATE}.`,
+  "pod-traffic-dropped": `If the network carries only the nodes' own addresses, as cloud and routed networks do, ${ENCAPSULATE}. Otherwise allow the pod network in the hosts' firewalls.`,
+};
+
+/** What is known about a next hop that does not carry the mesh's traffic. */
+export interface HopSymptoms {
+  /** Whether the node answers plain probes at its internal IP. */
+  readonly isReachable: boolean;
+  readonly isEncapsulated: boolean;
+  /** The gateway of the host's own route to that internal IP. */
+  readonly router?: string | undefined;
+}
+
+export function hopCause({ isReachable, isEncapsulated, router }: HopSymptoms): HopCause {
+  if (!isReachable) return "neighbour-unreachable";
+  if (isEncapsulated) return "ipip-blocked";
+  return router === undefined ? "pod-traffic-dropped" : "not-layer-2";
+}
+
+export function explainHop(node: string, address: string, symptoms: HopSymptoms): Explanation {
+  const hop = `${node} (${address})`;
+  const messages: Record<HopCause, string> = {
+    "ipip-blocked": `encapsulated packets to ${hop} are lost, although plain pings pass`,
+    "neighbour-unreachable": `${hop} is in this location, but does not answer at its internal IP`,
+    "not-layer-2": `the location is not a layer-2 network: ${hop} is behind the router ${symptoms.router}, so it cannot be a next hop`,
+    "pod-traffic-dropped": `packets with pod addresses to ${hop} are lost, although plain pings pass`,
+  };
+  const cause = hopCause(symptoms);
+  return { cause, message: messages[cause], fix: HOP_FIXES[cause] };
+}
+
+/** A follower cannot see its leader's tunnels, so it cannot tell these causes apart. */
+export function explainForwarding(leader: string, address: string, remote: string): Explanation {
+  return {
+    cause: "not-forwarded",
+    message: `the leader ${leader} (${address}) answers, but ${remote} cannot be reached through it`,
+    fix: `If ${leader} reports a broken tunnel, repair that. Otherwise set net.ipv4.ip_forward=1 on it, and accept the mesh's traffic in the firewalls of both leaders (\`--iptables-forward-rules\`).`,
+  };
+}
+
+/** What is known about a tunnel that does not answer. */
+export interface TunnelSymptoms {
+  readonly to: BrokenPath["to"];
+  /** Where the device sends to. */
+  readonly endpoint: string | undefined;
+  /** This host's listen port. */
+  readonly port: number | undefined;
+  readonly isDeviceUnreadable: boolean;
+  /** The host would not send the other end's packets through WireGuard. */
+  readonly hasNoRoute: boolean;
+  /** Packets arrive, but no handshake completes. */
+  readonly isOneWay: boolean;
+  readonly areBothBehindNat: boolean;
+  /** This host knows no endpoint that it can reach. */
+  readonly isInboundOnly: boolean;
+}
+
+const FIREWALLS = "in host firewalls, security groups and routers";
+
+export function explainTunnel(symptoms: TunnelSymptoms): Explanation {
+  const { to, endpoint, port } = symptoms;
+  const remote = `${to.kind === "Peer" ? "Peer " : ""}${to.name} (${endpoint ?? "no endpoint"})`;
+  const allow = `UDP to ${endpoint ?? "its WireGuard port"}`;
+  if (symptoms.isDeviceUnreadable) {
+    return {
+      cause: "device-unreadable",
+      message: `${remote} does not answer, and the local WireGuard device cannot be read`,
+      fix: "Check this node's readiness, and the log of its tunnel pod if it has one.",
+    };
+  }
+  if (symptoms.hasNoRoute) {
+    return {
+      cause: "no-route",
+      message: `packets for ${remote} are not routed to the WireGuard link`,
+      fix: "Remove the route or policy rule that covers the tunnel subnet, or choose another `mesh.subnet`.",
+    };
+  }
+  if (symptoms.isOneWay) {
+    const key = to.kind === "Peer" ? " Check that the preshared keys match." : "";
+    return {
+      cause: "replies-lost",
+      message: `WireGuard packets from ${remote} arrive, but no handshake completes`,
+      fix: `Allow outbound ${allow}, ${FIREWALLS}.${key}`,
+    };
+  }
+  if (to.kind === "Peer") {
+    return {
+      cause: "peer-silent",
+      message: `${remote} does not answer through WireGuard`,
+      fix: `Check that it is running with its current configuration, and allow ${allow}. If it is not always online, remove its \`spec.endpoint\`.`,
+    };
+  }
+  if (symptoms.areBothBehindNat) {
+    return {
+      cause: "both-behind-nat",
+      message: `there is no direct path to ${remote}: both ends are behind NAT`,
+      fix: natFix(to.name),
+    };
+  }
+  if (symptoms.isInboundOnly) {
+    return {
+      cause: "no-inbound-handshake",
+      message: `${remote} has no endpoint that this node can reach, and its own handshakes do not arrive`,
+      fix: `Check that ${to.name} is running, and allow UDP from it to port ${port} of this node, ${FIREWALLS}.`,
+    };
+  }
+  return {
+    cause: "udp-blocked",
+    message: `${remote} does not answer through WireGuard`,
+    fix: `Check that ${to.name} is running, and allow ${allow} and the replies, ${FIREWALLS}. If the address is wrong, set its ${ANNOTATIONS.forceEndpoint} annotation.`,
+  };
+}
+
+export function natFix(node: string): string {
+  return `Forward a UDP port of the router to WireGuard's port on ${node}, and put the router's address and port in its ${ANNOTATIONS.forceEndpoint} annotation. Or give one end a public address, or both ends IPv6.`;
+}
+
+export function isBehindNat(node: NodeFacts | undefined): boolean {
+  return (
+    node !== undefined &&
+    (node.declaresNoEndpoint || (node.persistentKeepalive > 0 && hasPrivateEndpoint(node)))
+  );
+}
+
+export function hasPrivateEndpoint({ endpoints: [endpoint] }: NodeFacts): boolean {
+  return endpoint?.kind === "address" && !isPublic(endpoint.address);
+}
