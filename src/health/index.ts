@@ -1,5 +1,7 @@
-/** Node liveness: decides from check-ins which nodes are alive. Pure; callers pass in the time. */
+/** Decides from check-ins which nodes are alive, and from traffic which paths are. Pure; callers pass in the time. */
 export * from "./agent-tracker.ts";
 export * from "./clock-skew.ts";
 export * from "./cluster-tracker.ts";
 export * from "./liveness.ts";
+export * from "./path-tracker.ts";
+export * from "./tunnel-traffic.ts";

@@ -1,5 +1,6 @@
 /** The status that an agent publishes after each reconcile. Pure. */
 export * from "./agent-status.ts";
+export * from "./broken-paths.ts";
 export * from "./changes.ts";
 export * from "./live-status.ts";
 export * from "./probe-report.ts";

@@ -1,6 +1,7 @@
 /** The part of `GET /status` that an agent reads when it is asked, because it changes between reconciles. */
 import type { Compatibility, Encapsulation, Granularity } from "../mesh/index.ts";
 import type { AgentStatus } from "./agent-status.ts";
+import type { PathStatus } from "./broken-paths.ts";
 
 /** The response to `GET /status`. */
 export interface AgentReport extends AgentStatus {
@@ -20,6 +21,8 @@ export interface LiveStatus {
   readonly tunnels: readonly TunnelStatus[];
   /** Why the device could not be read. */
   readonly tunnelsError?: string | undefined;
+  /** Absent if the agent is too old to check its paths. */
+  readonly paths?: PathStatus | undefined;
 }
 
 export interface AgentSettings {
