@@ -25,10 +25,12 @@ export function peerNameOf(hostname: string): string {
 /**
  * Chooses at most one address per family from a Peer's allowed IPs, which may also list networks behind this
  * machine. They are single addresses, so that the kernel adds no route of its own.
+ * @param ipv6 whether the link can have an IPv6 address
  */
 export function ownAddresses(
   allowedIPs: readonly InterfaceAddress[],
   requested: InterfaceAddress | undefined,
+  ipv6 = true,
 ): InterfaceAddress[] {
   const isSingle = ({ address, length }: InterfaceAddress) => length === familyBits(address.family);
   const candidates = [
@@ -38,7 +40,7 @@ export function ownAddresses(
     ...allowedIPs.filter(isSingle).map(({ address }) => address),
     ...allowedIPs.filter((entry) => networkOf(entry).text !== entry.text).map(({ address }) => address),
   ];
-  return [4, 6]
+  return (ipv6 ? [4, 6] : [4])
     .flatMap((family) => candidates.find((address) => address.family === family) ?? [])
     .map((address) => interfaceAddress(address, familyBits(address.family)));
 }

@@ -70,7 +70,9 @@ export function planTunnel(mesh: PeerPlan, request: TunnelRequest): TunnelPlan {
   for (const { publicKey, prefix } of claims) {
     const { family, text } = prefix;
     if (request.addresses.every(({ address }) => address.family !== family)) {
-      omissions.add(`IPv${family} networks are not routed: the Peer has no IPv${family} address`);
+      omissions.add(
+        `IPv${family} networks are not routed: this machine has no IPv${family} address in the mesh`,
+      );
       continue;
     }
     const exclusions = findExclusions(prefix);

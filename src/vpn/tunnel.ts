@@ -24,6 +24,8 @@ export interface TunnelOptions {
   readonly privateKey: SecretKey;
   readonly publicKey: PublicKey;
   readonly requested: InterfaceAddress | undefined;
+  /** Whether the link can have an IPv6 address. */
+  readonly ipv6: boolean;
   readonly extraPrefixes: readonly Prefix[];
   /** 0 lets the device choose. */
   readonly listenPort: number;
@@ -39,6 +41,9 @@ export interface TunnelOptions {
 
 /** WireGuard has no events, so handshakes are polled: quickly while one is expected. */
 const POLL_MS = { waiting: 200, settled: 5_000 };
+
+/** Problems that `planTunnel` reports in its own words. */
+const OMISSIONS = ["route-to-endpoint", "peer-without-family"];
 
 type Job = "link" | "handshakes" | "api-server";
 
@@ -93,7 +98,7 @@ export class Tunnel {
   }
 
   async #reconcile(signal: AbortSignal): Promise<void> {
-    const { link, clock, report, extraPrefixes, apiServer, requested } = this.#options;
+    const { link, clock, report, extraPrefixes, apiServer, requested, ipv6 } = this.#options;
     if (this.#input === undefined) return;
     this.#queue.addAfter(this.#options.resyncMs, "link");
     if (await link.ensure(signal)) report("warn", `${link.name} disappeared, and was created again`);
@@ -101,7 +106,7 @@ export class Tunnel {
     const problems = this.#planMesh(this.#input, host);
     if (this.#mesh === undefined) return this.#warn(problems);
 
-    const addresses = ownAddresses(this.#mesh.addresses, requested);
+    const addresses = ownAddresses(this.#mesh.addresses, requested, ipv6);
     // A peer may have roamed away from its planned endpoint.
     const direct = [...apiServer.list(), ...endpointsOf(host.own.mesh?.device.peers ?? [])];
     const plan = planTunnel(this.#mesh, { ...host, addresses, extraPrefixes, direct });
@@ -138,8 +143,7 @@ export class Tunnel {
     if (plan.ready) this.#mesh = plan;
     return plan.problems
       .filter(
-        ({ object, reason }) =>
-          object.kind === "Peer" && object.name === name && reason !== "route-to-endpoint",
+        ({ object, reason }) => object.kind === "Peer" && object.name === name && !OMISSIONS.includes(reason),
       )
       .map(({ message }) => `Peer ${name}: ${message}`);
   }

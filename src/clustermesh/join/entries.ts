@@ -10,7 +10,7 @@ import {
   discoverNetworks,
   type GivenNetworks,
   type NetworkKind,
-  ownServices,
+  networksOfKind,
 } from "./networks.ts";
 import { ignoreNotFound } from "./resources.ts";
 import { secretName } from "./secrets.ts";
@@ -27,7 +27,8 @@ export interface MemberEntry {
   /** `kept` if the networks of the existing entry are unchanged. */
   readonly networks: readonly DiscoveredNetwork[] | "kept";
   readonly entry: ClusterEntry;
-  /** The service networks that the cluster reports, even if they are not exported. */
+  /** The networks that the cluster reports, even if they are not exported. */
+  readonly pods: readonly Prefix[];
   readonly services: readonly Prefix[];
 }
 
@@ -41,7 +42,8 @@ export async function buildEntry(
   await assertPeerCrd(member, signal);
   const { name } = member;
   const existing = current?.spec?.clusters.find((entry) => entry.name === name);
-  const found = await resolveNetworks(member, existing, signal);
+  const discovered = await discoverNetworks(member.client, {}, signal);
+  const found = await resolveNetworks(member, existing, discovered, signal);
   if (existing !== undefined && found === "kept") await assertHasNetworksOf(member, existing, signal);
   const allowedNetworks =
     found === "kept"
@@ -52,7 +54,22 @@ export async function buildEntry(
   const keepalive =
     input.persistentKeepalive === undefined ? {} : { persistentKeepalive: input.persistentKeepalive };
   const entry: ClusterEntry = { ...existing, name, ...access, allowedNetworks, ...keepalive };
-  return { name, networks: found, entry, services: await ownServices(member.client, signal) };
+  const [pods, services] = [networksOfKind(discovered, "pods"), networksOfKind(discovered, "services")];
+  return { name, networks: found, entry, pods, services };
+}
+
+/** Names the ranges of a dual-stack cluster that its entry shares in only one family. */
+export function omittedFamilyWarnings(member: MemberEntry): string[] {
+  const { name, entry } = member;
+  return (["pods", "services"] as const).flatMap((kind) => {
+    const isShared = (prefix: Prefix) => overlapping(entry.allowedNetworks, [prefix]).length > 0;
+    const [shared, ...others] = new Set(member[kind].filter(isShared).map(({ family }) => family));
+    const omitted = member[kind].filter(({ family }) => family !== shared);
+    if (shared === undefined || others.length > 0 || omitted.length === 0) return [];
+    const texts = (prefixes: readonly Prefix[]) => prefixes.map(({ text }) => text).join(",");
+    const all = [...overlapping(entry.allowedNetworks, member[kind]), texts(omitted)].join(",");
+    return `${name} shares its ${kind} only over IPv${shared}, and leaves out ${texts(omitted)}; to share both families, give ${FLAG_OF[kind]} ${name}=${all}`;
+  });
 }
 
 /**
@@ -62,12 +79,12 @@ export async function buildEntry(
 async function resolveNetworks(
   member: MemberWithNetworks,
   existing: ClusterEntry | undefined,
+  discovered: readonly DiscoveredNetwork[],
   signal?: AbortSignal,
 ): Promise<MemberEntry["networks"]> {
-  const { client, networks } = member;
+  const { networks } = member;
   if (existing === undefined) return requireAllNetworks(member, signal);
   if (Object.values(networks).every((prefixes) => prefixes === undefined)) return "kept";
-  const discovered = await discoverNetworks(client, {}, signal);
   const areKindsKnown = (["pods", "tunnels", "services"] as const).every((kind) => {
     return networks[kind] === undefined || discovered.some((network) => network.kind === kind);
   });
@@ -162,9 +179,11 @@ export function assertNotBlocked(
  */
 function assertServicesNotShadowed(desired: ClusterMeshObject, members: readonly MemberEntry[]): void {
   for (const member of members) {
-    const [claim] = serviceOverlaps(member, desired);
-    if (claim === undefined || overlapping(member.entry.allowedNetworks, member.services).length > 0)
-      continue;
+    const isExported = (prefix: Prefix) => overlapping(member.entry.allowedNetworks, [prefix]).length > 0;
+    const exported = member.services.filter(isExported).map(({ family }) => family);
+    const services = member.services.filter(({ family }) => !exported.includes(family));
+    const [claim] = serviceOverlaps({ ...member, services }, desired);
+    if (claim === undefined) continue;
     const { claimant, network } = claim;
     throw new JoinError(
       "Blocked",

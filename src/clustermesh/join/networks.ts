@@ -36,11 +36,7 @@ export async function discoverNetworks(
   const nodes = items.map(projectNode(""));
   const flags = await controllerManagerFlags(client, signal);
   return [
-    firstAvailable("pods", [
-      [GIVEN, given.pods],
-      ["kube-controller-manager", flags.get("--cluster-cidr")],
-      ["pod CIDRs of its nodes", podNetworks(nodes), FUTURE_NODES_WARNING],
-    ]),
+    given.pods === undefined ? discoverPods(nodes, flags) : firstAvailable("pods", [[GIVEN, given.pods]]),
     firstAvailable("tunnels", [
       [GIVEN, given.tunnels],
       ["tunnel addresses of its nodes", tunnelNetworks(nodes)],
@@ -50,16 +46,28 @@ export async function discoverNetworks(
   ].flat();
 }
 
+/** A cloud's own allocator may give nodes a family that kube-controller-manager's flag does not have. */
+function discoverPods(
+  nodes: readonly NodeObject[],
+  flags: ReadonlyMap<string, readonly Prefix[]>,
+): DiscoveredNetwork[] {
+  const configured = flags.get("--cluster-cidr") ?? [];
+  const others = podNetworks(nodes).filter(({ family }) =>
+    configured.every((prefix) => prefix.family !== family),
+  );
+  return [
+    ...firstAvailable("pods", [["kube-controller-manager", configured]]),
+    ...firstAvailable("pods", [["pod CIDRs of its nodes", others, FUTURE_NODES_WARNING]]),
+  ];
+}
+
+/** The networks of one kind, from all sources. */
+export function networksOfKind(networks: readonly DiscoveredNetwork[], kind: NetworkKind): Prefix[] {
+  return networks.flatMap((network) => (network.kind === kind ? network.prefixes : []));
+}
+
 /** Unlike other sources, the command line counts even if its list is empty. */
 const GIVEN = "given";
-
-/** The service networks that the cluster reports, whether or not they are exported. Empty if unknown. */
-export async function ownServices(client: KubeClient, signal?: AbortSignal): Promise<readonly Prefix[]> {
-  const flags = await controllerManagerFlags(client, signal);
-  return firstAvailable("services", await serviceSources(client, flags, signal)).flatMap(
-    ({ prefixes }) => prefixes,
-  );
-}
 
 async function serviceSources(
   client: KubeClient,

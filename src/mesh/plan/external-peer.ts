@@ -55,10 +55,27 @@ export function planPeer(input: PlanInput, peerName: string): PeerPlan | undefin
       ...problems,
       ...nameProblems(unresolved),
       ...hidden,
+      ...(isReady ? missingFamilies(topology, peerName, own.allowedIPs) : []),
       ...configured.flatMap((entry) => entry.problems),
     ]),
     unresolved,
   };
+}
+
+/** The leaders drop packets whose source is not among the Peer's allowed IPs. */
+function missingFamilies({ segments }: Topology, peerName: string, allowedIPs: readonly Prefix[]): Problem[] {
+  const pods = segments.flatMap(({ members }) => members.flatMap(({ podCIDRs }) => podCIDRs));
+  const has = (prefixes: readonly Prefix[], family: number) =>
+    prefixes.some((prefix) => prefix.family === family);
+  return [4, 6]
+    .filter((family) => has(pods, family) && !has(allowedIPs, family))
+    .map((family) =>
+      peerProblem(
+        peerName,
+        "peer-without-family",
+        `has no IPv${family} allowed IP, so it cannot reach pods over IPv${family}`,
+      ),
+    );
 }
 
 /**

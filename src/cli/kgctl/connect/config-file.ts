@@ -57,7 +57,7 @@ function render(session: Session, input: PlanInput, direct: TunnelRequest["direc
     const problem = mesh?.problems.find(({ object }) => object.kind === "Peer" && object.name === name);
     throw new InputError(`cannot connect as Peer ${name}: ${problem?.message ?? "it is not in the mesh"}`);
   }
-  const addresses = ownAddresses(mesh.addresses, requested);
+  const addresses = ownAddresses(mesh.addresses, requested, session.ipv6);
   const networks = session.platform.networks();
   const plan = planTunnel(mesh, {
     addresses,

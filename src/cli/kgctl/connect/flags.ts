@@ -4,6 +4,7 @@ import { booleanFlag, integerFlag, optionalFlag, prefixesFlag } from "../../fram
 import { type Flag, type FlagValues, flagError } from "../../framework/flags.ts";
 import { AGENT_FLAGS, interfaceName } from "../../kg/flags.ts";
 import { MESH_FLAGS } from "../cluster.ts";
+import { IPV6_FLAG } from "../peer/add-flags.ts";
 
 const allowedIP: Flag<InterfaceAddress | undefined> = {
   name: "allowed-ip",
@@ -25,6 +26,7 @@ export const CONNECT_FLAGS = {
     name: "allowed-ips",
     help: "More networks to route into the cluster, such as the Service range",
   }),
+  ipv6: IPV6_FLAG,
   privateKey: optionalFlag({
     name: "private-key",
     value: "FILE",

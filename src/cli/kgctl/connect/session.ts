@@ -1,7 +1,8 @@
 /** What `connect` needs on every platform: an identity, a Peer for it, and a way to talk to the user. */
+import { existsSync, readFileSync } from "node:fs";
 import { networkInterfaces } from "node:os";
 import { projectPeer } from "../../../api/index.ts";
-import { interfaceAddress, networkOf, type Prefix, parsePrefix } from "../../../ip/index.ts";
+import { interfaceAddress, networkOf, parsePrefix } from "../../../ip/index.ts";
 import type { KubeClient, RawObject } from "../../../kube/index.ts";
 import { generateKey, publicKeyOf } from "../../../linux/index.ts";
 import { peerFacts } from "../../../mesh/index.ts";
@@ -18,9 +19,10 @@ import {
 import { isDnsName, SecretKey } from "../../../wireguard/index.ts";
 import { InputError, UsageError } from "../../framework/errors.ts";
 import type { Io } from "../../framework/io.ts";
+import { MIN_MTU } from "../../kg/flags.ts";
 import { printable } from "../../output/terminal.ts";
 import type { MeshSnapshot } from "../cluster.ts";
-import { DEFAULT_POOL, usedAs } from "../peer/addresses.ts";
+import { poolsFor, usedAs } from "../peer/addresses.ts";
 import { readNetworks } from "../peer/networks.ts";
 import type { PeerRequest } from "../peer/register.ts";
 import type { ConnectValues } from "./flags.ts";
@@ -31,14 +33,23 @@ export interface Platform {
   /** Receives the configuration file, except on Linux. */
   readonly folder: string;
   readonly networks: () => TunnelRequest["networks"];
+  /** Whether a new link would have no IPv6. @default false */
+  readonly lacksIPv6?: (() => boolean) | undefined;
 }
 
-export const THIS_PLATFORM: Platform = { name: process.platform, folder: ".", networks: localNetworks };
+export const THIS_PLATFORM: Platform = {
+  name: process.platform,
+  folder: ".",
+  networks: localNetworks,
+  lacksIPv6,
+};
 
 export interface Session extends Identity {
   readonly platform: Platform;
   readonly privateKey: SecretKey;
   readonly values: ConnectValues;
+  /** Whether the tunnel may have an IPv6 address. */
+  readonly ipv6: boolean;
   readonly report: Report;
 }
 
@@ -57,6 +68,8 @@ export async function createSession(
     throw new UsageError(
       `cannot name a Peer "${printable(name)}": use lower-case letters, digits, - and ., as in: kgctl connect my-laptop`,
     );
+  const asksForIPv6 = values.allowedIP?.address.family === 6;
+  if (asksForIPv6 && !values.ipv6) throw new UsageError("cannot use --ipv6=false with an IPv6 --allowed-ip");
   const file = values.privateKey;
   const privateKey = file === undefined ? generateKey() : SecretKey.parse(await io.read(file, MAX_KEY_BYTES));
   if (privateKey === undefined || privateKey.isZero())
@@ -78,6 +91,7 @@ export async function createSession(
     requested: values.allowedIP,
     platform,
     values,
+    ipv6: asksForIPv6 || (values.ipv6 && values.mtu >= MIN_MTU.ipv6 && !platform.lacksIPv6?.()),
     report,
   };
 }
@@ -92,7 +106,7 @@ export function existingPeer(session: Session, { peers }: MeshSnapshot): RawObje
 
 /** Describes the Peer to create. An address that is chosen automatically also avoids local networks. */
 export async function peerRequest(
-  { name, publicKey, requested, values, platform }: Session,
+  { name, publicKey, requested, values, platform, ipv6 }: Session,
   client: KubeClient,
   { input }: MeshSnapshot,
 ): Promise<PeerRequest> {
@@ -100,15 +114,16 @@ export async function peerRequest(
   const local = platform
     .networks()
     .filter(({ link }) => link !== values.interface)
-    .map(({ prefix }) => prefix);
+    .map(({ prefix }) => prefix)
+    .filter(({ family }) => family !== requested?.address.family);
   return {
     name,
     publicKey,
     persistentKeepalive: values.persistentKeepalive,
     addresses: requested && [interfaceAddress(networkOf(requested).base, requested.length)],
     preferred: DEFAULT_ADDRESS,
-    pool: parsePrefix(DEFAULT_POOL) as Prefix,
-    used: requested === undefined ? [...used, ...usedAs("a network of this machine", local)] : used,
+    pools: poolsFor({ addresses: requested ? [requested.address] : [], pools: [], ipv6 }, input),
+    used: [...used, ...usedAs("a network of this machine", local)],
   };
 }
 
@@ -119,6 +134,12 @@ function localNetworks(): TunnelRequest["networks"] {
       .flatMap(({ cidr }) => parsePrefix(cidr ?? "") ?? [])
       .map((prefix) => ({ link, prefix })),
   );
+}
+
+/** The file is missing if the kernel was started without IPv6. */
+function lacksIPv6(): boolean {
+  const file = "/proc/sys/net/ipv6/conf/default/disable_ipv6";
+  return process.platform === "linux" && (!existsSync(file) || readFileSync(file, "utf8").trim() !== "0");
 }
 
 export function apiServerOf({ config }: KubeClient): ApiServerAddresses {

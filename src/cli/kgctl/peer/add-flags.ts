@@ -1,5 +1,5 @@
 /** The arguments of `kgctl peer add`. */
-import { parseAddress } from "../../../ip/index.ts";
+import { type Address, parseAddress } from "../../../ip/index.ts";
 import { quoted } from "../../../mesh/index.ts";
 import { parsePublicKey } from "../../../wireguard/index.ts";
 import { UsageError } from "../../framework/errors.ts";
@@ -9,14 +9,19 @@ import {
   integerFlag,
   optionalFlag,
   prefixesFlag,
-  prefixFlag,
 } from "../../framework/flag-types.ts";
 import { type Flag, type FlagValues, flagError } from "../../framework/flags.ts";
 import { MESH_FLAGS } from "../cluster.ts";
-import { DEFAULT_POOL } from "./addresses.ts";
+import { DEFAULT_POOL, DEFAULT_POOL6 } from "./addresses.ts";
 
 /** A DNS subdomain name as in RFC 1123, which Kubernetes requires of object names. */
 const SUBDOMAIN = /^(?=.{1,253}$)[a-z0-9]([a-z0-9-]*[a-z0-9])?(\.[a-z0-9]([a-z0-9-]*[a-z0-9])?)*$/;
+
+export const IPV6_FLAG = booleanFlag({
+  name: "ipv6",
+  default: true,
+  help: "Use IPv6 too if the cluster's pods have it; --ipv6=false is for a machine that has IPv6 disabled",
+});
 
 export const ADD_FLAGS = {
   file: optionalFlag({
@@ -31,12 +36,16 @@ export const ADD_FLAGS = {
     (text) => parsePublicKey(text.trim()),
     "32 bytes in base64, as `wg pubkey` prints them",
   ),
-  pool: prefixFlag({ name: "pool", default: DEFAULT_POOL, help: "Range from which to take a free address" }),
-  address: parsedFlag(
-    { name: "address", value: "IP", help: "Use this address instead of one from the pool" },
-    (text) => parseAddress(text.replace(text.includes(":") ? /\/128$/ : /\/32$/, "")),
-    "one IP address, such as 10.5.0.7",
+  pools: {
+    ...prefixesFlag({ name: "pool", help: "Range from which to take a free address, one for each family" }),
+    defaultText: `${DEFAULT_POOL}, and ${DEFAULT_POOL6} if pods have IPv6`,
+  },
+  addresses: parsedFlag(
+    { name: "address", value: "IP,...", help: "Use this address instead of one from the pool of its family" },
+    parseAddresses,
+    "one IP address, such as 10.5.0.7, or one of each family",
   ),
+  ipv6: IPV6_FLAG,
   services: booleanFlag({ name: "services", default: false, help: "Route the cluster's Service range" }),
   serviceCIDRs: prefixesFlag({
     name: "service-cidr",
@@ -96,7 +105,7 @@ export const ADD_FLAGS = {
 export type AddValues = FlagValues<typeof ADD_FLAGS>;
 
 /** Checks the arguments against each other, and turns on the flags that others imply. @throws UsageError */
-export function completeAddValues(name: string, values: AddValues, given: ReadonlySet<string>): AddValues {
+export function completeAddValues(name: string, values: AddValues): AddValues {
   const dns = values.dns || values.dnsServer !== undefined || values.clusterDomain !== undefined;
   const services = values.services || values.serviceCIDRs.length > 0 || dns;
   const invalid = (reason: string) => new UsageError(`cannot add a Peer: ${reason}`);
@@ -104,13 +113,27 @@ export function completeAddValues(name: string, values: AddValues, given: Readon
     throw invalid(
       `${quoted(name)} is not a valid name; use a-z, 0-9, - and ., and start and end with a letter or digit`,
     );
-  if (values.address !== undefined && given.has(ADD_FLAGS.pool.name))
-    throw invalid("use --address or --pool, not both");
+  const [addresses = [], pools = []] = [values.addresses, values.pools].map((list) =>
+    list?.map(({ family }) => family),
+  );
+  if (addresses.some((family) => pools.includes(family))) throw invalid("use --address or --pool, not both");
+  const families = [...addresses, ...pools];
+  if (new Set(families).size < families.length)
+    throw invalid("give at most one address or pool of each family");
+  if (!values.ipv6 && families.includes(6))
+    throw invalid("--ipv6=false cannot be used with an IPv6 address or pool");
   if (values.qr && values.publicKey !== undefined)
     throw invalid("a QR code must contain the private key, so --qr cannot be used with --public-key");
   if (values.via !== undefined && !services && !values.allTraffic)
     throw invalid("--via needs --services, --dns or --all-traffic");
   return { ...values, dns, services, file: values.file === "-" ? undefined : values.file };
+}
+
+function parseAddresses(text: string): Address[] | undefined {
+  const addresses = text
+    .split(",")
+    .map((part) => parseAddress(part.replace(part.includes(":") ? /\/128$/ : /\/32$/, "")));
+  return addresses.every((address) => address !== undefined) ? addresses : undefined;
 }
 
 /** The error does not repeat the value, which could be a private key that was pasted by mistake. */

@@ -7,12 +7,13 @@ import { type PeerPlan, type PlanInput, planPeer } from "../../../mesh/index.ts"
 import { defineAction } from "../../framework/command.ts";
 import { EXIT, InputError } from "../../framework/errors.ts";
 import type { Io } from "../../framework/io.ts";
+import { MIN_MTU } from "../../kg/flags.ts";
 import { problemText } from "../../output/plan-problems.ts";
 import { printable, withProgress } from "../../output/terminal.ts";
 import { withInstallation } from "../clients.ts";
 import { readMesh } from "../cluster.ts";
 import { ADD_FLAGS, type AddValues, completeAddValues } from "./add-flags.ts";
-import { usedAs } from "./addresses.ts";
+import { poolsFor, usedAs } from "./addresses.ts";
 import { type ClientOptions, clientConfig, nodeWarnings } from "./client-config.ts";
 import { unlessAborted, withInterrupt } from "./interrupt.ts";
 import { readClusterDns, readNetworks } from "./networks.ts";
@@ -28,8 +29,8 @@ export const add = defineAction({
     "Generates a key on this machine, creates a Peer with a free address, and prints a file for wg-quick or the WireGuard app. The private key is stored nowhere else. If the output cannot be written, the Peer is deleted again.",
   flags: ADD_FLAGS,
   operands: [{ name: "NAME" }],
-  run(flags, io, given, [name = ""]) {
-    const values = completeAddValues(name, flags, given);
+  run(flags, io, _given, [name = ""]) {
+    const values = completeAddValues(name, flags);
     const { file } = values;
     return withInstallation(values, (client) =>
       withInterrupt(name, (signal) => {
@@ -89,18 +90,20 @@ async function prepare({ name, values, client }: Job) {
     : undefined;
 
   const generated = generateKey();
-  const { address, pool } = values;
+  const { addresses = [], pools } = values;
+  const mtu = values.mtu ?? Math.min(input.own.mtu, MAX_AUTO_MTU);
   const request: PeerRequest = {
     name,
     publicKey: values.publicKey ?? publicKeyOf(generated),
     persistentKeepalive: values.keepalive,
-    addresses: address === undefined ? [] : [interfaceAddress(address, familyBits(address.family))],
-    pool,
+    addresses: addresses.map((address) => interfaceAddress(address, familyBits(address.family))),
+    pools: poolsFor({ addresses, pools, ipv6: values.ipv6 && mtu >= MIN_MTU.ipv6 }, input),
     used: [...networks.used, ...usedAs("the Service range", values.serviceCIDRs)],
   };
   const options: ClientOptions = {
     privateKey: values.publicKey === undefined ? generated : undefined,
-    mtu: values.mtu ?? Math.min(input.own.mtu, MAX_AUTO_MTU),
+    mtu,
+    ipv6: values.ipv6,
     routes: values.services ? services : [],
     dns,
     allTraffic: values.allTraffic,
@@ -128,7 +131,10 @@ function summary({ name, values }: Job, plan: PeerPlan, gateway: string | undefi
   const addresses = plan.addresses.map(({ address }) => address.text).join(", ");
   const warnings = [
     ...nodeWarnings(plan),
-    ...plan.problems.filter(({ object }) => object.kind === "Peer" && object.name === name),
+    ...plan.problems.filter(
+      ({ object, reason }) =>
+        object.kind === "Peer" && object.name === name && (values.ipv6 || reason !== "peer-without-family"),
+    ),
   ];
   const start =
     file === undefined
@@ -136,6 +142,7 @@ function summary({ name, values }: Job, plan: PeerPlan, gateway: string | undefi
       : startHint(file);
   return [
     ...warnings.map((problem) => `warning: ${problemText(problem)}`),
+    ...(allTraffic && !values.ipv6 ? ["warning: with --ipv6=false, IPv6 traffic bypasses the tunnel"] : []),
     `Added Peer ${name} with address ${addresses}.`,
     ...(gateway === undefined
       ? []

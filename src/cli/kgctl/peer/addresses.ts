@@ -19,6 +19,35 @@ import { meshMode, nodeFacts, type PlanInput, peerFacts } from "../../../mesh/in
 /** The range that Kilo's documentation uses for VPN peers. */
 export const DEFAULT_POOL = "10.5.0.0/16";
 
+/** Unique local addresses (RFC 4193) whose global ID spells "kilo", apart from the ranges of installers. */
+export const DEFAULT_POOL6 = "fd6b:696c:6f00:5::/64";
+
+/** What the user chose. Each list has at most one entry for each family. */
+export interface AddressChoice {
+  readonly addresses: readonly Address[];
+  readonly pools: readonly Prefix[];
+  /** False if the client must not get an IPv6 address by default. */
+  readonly ipv6: boolean;
+}
+
+/**
+ * The pools that each supply one address to a new Peer. Where pods have IPv6, a Peer needs both families:
+ * even without IPv4 pods, the tunnel addresses and often the nodes have IPv4.
+ */
+export function poolsFor(
+  choice: AddressChoice,
+  { nodes, options }: Pick<PlanInput, "nodes" | "options">,
+): Prefix[] {
+  const context = { mode: meshMode(nodes), topologyLabel: options.topologyLabel };
+  const isDualStack =
+    choice.ipv6 &&
+    nodes.some((node) => nodeFacts(node, context).facts.podCIDRs.some(({ family }) => family === 6));
+  const chosen = [...choice.addresses, ...choice.pools].map(({ family }) => family);
+  if (!isDualStack && chosen.length > 0) return [...choice.pools];
+  const defaults = parsePrefixes(isDualStack ? [DEFAULT_POOL, DEFAULT_POOL6] : [DEFAULT_POOL]);
+  return [...choice.pools, ...defaults.filter(({ family }) => !chosen.includes(family))];
+}
+
 /** Holds a Peer's future allowed IPs, separated by commas, while `registerPeer` checks that they are free. */
 export const RESERVATION_ANNOTATION = "kilomesh.io/reserved-ips";
 

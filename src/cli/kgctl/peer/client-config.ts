@@ -28,6 +28,8 @@ export interface ClientOptions {
   readonly allTraffic?: boolean | undefined;
   /** The name of the leader that is the gateway. Defaults to the first one that has an endpoint. */
   readonly via?: string | undefined;
+  /** False omits IPv6, because wg-quick fails to route it on a machine that has it disabled. @default true */
+  readonly ipv6?: boolean | undefined;
   /** Omit comments and merge adjacent prefixes, to fit a QR code. */
   readonly compact?: boolean | undefined;
 }
@@ -62,16 +64,20 @@ const UNROUTED_IPV6_ADDRESS = "fd6b:696c:6f00::1/128";
 
 /** The file lists only leaders, because other Peers do not know a new client's key. @throws InputError */
 export function clientConfig(plan: PeerPlan, options: ClientOptions): ClientConfig {
-  const { privateKey, mtu, dns, allTraffic = false, compact = false } = options;
+  const { privateKey, mtu, dns, allTraffic = false, ipv6 = true, compact = false } = options;
   const direct = tunnelsOf(plan);
   const gateway = chooseGateway(direct, plan, options.via);
   const routes = gatewayRoutes(direct, options);
-  const routed = direct.map((tunnel) =>
-    tunnel === gateway ? withAllowedIPs(tunnel, [...tunnel.peer.allowedIPs, ...routes]) : tunnel,
-  );
+  const routed = direct.map((tunnel) => {
+    const prefixes = [...tunnel.peer.allowedIPs, ...(tunnel === gateway ? routes : [])];
+    return withAllowedIPs(
+      tunnel,
+      prefixes.filter(({ family }) => ipv6 || family === 4),
+    );
+  });
 
   const addresses = plan.addresses.map(({ text }) => text);
-  if (allTraffic && !plan.addresses.some(({ address }) => address.family === 6))
+  if (allTraffic && ipv6 && !plan.addresses.some(({ address }) => address.family === 6))
     addresses.push(UNROUTED_IPV6_ADDRESS);
   const resolver = dns === undefined ? [] : [...dns.servers.map(({ text }) => text), ...dns.search];
   const lines = [

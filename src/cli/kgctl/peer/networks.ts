@@ -27,14 +27,15 @@ export async function readNetworks(
   input: Pick<PlanInput, "nodes" | "options">,
 ): Promise<ClusterNetworks> {
   const discovered = await discoverNetworks(client, {});
-  const ofKind = (kind: string) => discovered.find((network) => network.kind === kind)?.prefixes;
-  const services = ofKind("services") ?? input.options.serviceCIDRs;
+  const ofKind = (kind: string) =>
+    discovered.flatMap((network) => (network.kind === kind ? network.prefixes : []));
+  const services = ofKind("services").length > 0 ? ofKind("services") : input.options.serviceCIDRs;
   return {
     services,
     used: [
       ...meshNetworks(input),
       ...usedAs("the Service range", services),
-      ...usedAs("the pod range", ofKind("pods") ?? []),
+      ...usedAs("the pod range", ofKind("pods")),
     ],
   };
 }

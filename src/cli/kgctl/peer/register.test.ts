@@ -6,7 +6,7 @@ import { fieldsOf, type RawObject } from "../../../kube/index.ts";
 import { createMemoryServer, FORBIDDEN, UNREACHABLE } from "../../../kube/memory-server.test-kit.ts";
 import { address, key, meshOptions, prefix, twoLocations } from "../../../mesh/fixtures.test-kit.ts";
 import { type Clock, systemClock } from "../../../runtime/index.ts";
-import { freeAddresses, meshNetworks, reservationOf, usedAs } from "./addresses.ts";
+import { freeAddresses, meshNetworks, poolsFor, reservationOf, usedAs } from "./addresses.ts";
 import { type PeerClient, PeerExistsError, type PeerRequest, registerPeer } from "./register.ts";
 
 const NO_DELAY: Clock = {
@@ -47,10 +47,44 @@ function cluster() {
 
 function request(name: string, more: Partial<PeerRequest> = {}): PeerRequest {
   const publicKey = key(name.charCodeAt(0));
-  return { name, publicKey, persistentKeepalive: 25, pool: prefix("10.5.0.0/16"), used: [], ...more };
+  return { name, publicKey, persistentKeepalive: 25, pools: [prefix("10.5.0.0/16")], used: [], ...more };
 }
 
-const exactly = (text: string) => ({ addresses: [parseInterfaceAddress(text) ?? assert.fail(text)] });
+const exactly = (text: string) => ({
+  addresses: [parseInterfaceAddress(text) ?? assert.fail(text)],
+  pools: [],
+});
+
+describe("the address families of a new Peer", () => {
+  const withPods = (...podCIDRs: string[]) => ({
+    options: meshOptions(),
+    nodes: twoLocations().map((node) => ({ ...node, spec: { podCIDRs } })),
+  });
+  const [v4, v6] = ["10.244.1.0/24", "fd00:244::/64"];
+  const pools = (pods: string[], choice = {}) =>
+    poolsFor({ addresses: [], pools: [], ipv6: true, ...choice }, withPods(...pods)).map(({ text }) => text);
+
+  it("are both if any pod has IPv6, unless the user declines", () => {
+    const both = ["10.5.0.0/16", "fd6b:696c:6f00:5::/64"];
+    assert.deepEqual([pools([v4, v6]), pools([v6])], [both, both]);
+    assert.deepEqual([pools([v4]), pools([v4, v6], { ipv6: false })], [["10.5.0.0/16"], ["10.5.0.0/16"]]);
+  });
+
+  it("are completed from the default pool only where pods have IPv6", () => {
+    const given = { addresses: [address("fd00:5::7")] };
+    assert.deepEqual([pools([v4, v6], given), pools([v4], given)], [["10.5.0.0/16"], []]);
+  });
+
+  it("never repeat an address among concurrent adds", async () => {
+    const { client, allowedIPs } = cluster();
+    const both = { pools: [prefix("fd00:5::/64"), prefix("10.5.0.0/16")] };
+    await Promise.all(
+      ["a", "b", "c"].map((name) => registerPeer(client(), request(name, both), { clock: NO_DELAY })),
+    );
+    assert.equal(new Set(allowedIPs()).size, 6);
+    assert.deepEqual(allowedIPs().slice(0, 2), ["10.5.0.1/32", "fd00:5::1/128"]);
+  });
+});
 
 describe("freeAddresses", () => {
   const free = (pool: string, used: string[], limit = 3) =>
@@ -97,7 +131,7 @@ describe("registerPeer", () => {
         new RegExp(`which is ${use}$`),
       );
     await assert.rejects(
-      registerPeer(client(), request("a", { used, pool: prefix("10.4.1.0/24") })),
+      registerPeer(client(), request("a", { used, pools: [prefix("10.4.1.0/24")] })),
       /no free address; it overlaps 10.4.0.0\/16/,
     );
     assert.deepEqual(peers(), []);
@@ -186,7 +220,7 @@ describe("registerPeer in several clients at once", () => {
   });
 
   it("gives three clients the last three addresses of a pool", async () => {
-    const scarce = { pool: prefix("10.5.0.0/29"), used: usedAs("", [prefix("10.5.0.4/30")]) };
+    const scarce = { pools: [prefix("10.5.0.0/29")], used: usedAs("", [prefix("10.5.0.4/30")]) };
     assert.ok(
       (await everyOrder(
         ["a", "b", "c"].map((name) => request(name, scarce)),

@@ -49,10 +49,11 @@ export interface PeerRequest {
   readonly publicKey: PublicKey;
   /** Seconds, or 0 for none. */
   readonly persistentKeepalive: number;
-  /** The allowed IPs. If empty or undefined, one free address is taken from `pool`. */
+  /** Allowed IPs that must be free. */
   readonly addresses?: readonly InterfaceAddress[] | undefined;
-  readonly pool: Prefix;
-  /** Taken instead of an address from the pool, if it is free. */
+  /** Each supplies one more allowed IP. See `poolsFor`. */
+  readonly pools: readonly Prefix[];
+  /** Taken instead of an address from the pool of its family, if it is free. */
   readonly preferred?: Address | undefined;
   /** What the addresses must not overlap, apart from other Peers. See `readNetworks`. */
   readonly used: readonly UsedNetwork[];
@@ -154,25 +155,31 @@ export function chooseAddresses(
   peers: readonly RawObject[],
   { among, random } = { among: 1, random: () => 0 as number },
 ): readonly InterfaceAddress[] {
-  const { name, pool, preferred, addresses = [] } = request;
+  const { name, pools, preferred, addresses = [] } = request;
   checkKeyIsUnused(request, peers);
   const used = [...request.used, ...peers.flatMap(peerNetworks)];
   for (const address of addresses) {
     const taken = findOverlap([networkOf(address)], used);
     if (taken !== undefined) throw refusal(name, `${address.text} overlaps ${describe(taken)}`);
   }
-  if (addresses.length > 0) return addresses;
-
-  const free = freeAddresses(pool, used, among);
   const isPreferredFree = preferred !== undefined && findOverlap([hostPrefix(preferred)], used) === undefined;
-  const address = isPreferredFree ? preferred : free[Math.floor(random() * free.length)];
-  if (address !== undefined) return [interfaceAddress(address, familyBits(address.family))];
+  const taken = pools.map((pool) => {
+    const free =
+      isPreferredFree && preferred.family === pool.family ? [preferred] : freeAddresses(pool, used, among);
+    const address = free[Math.floor(random() * free.length)];
+    if (address === undefined) throw poolExhausted(name, pool, used);
+    return interfaceAddress(address, familyBits(address.family));
+  });
+  return [...addresses, ...taken].sort((a, b) => a.address.family - b.address.family);
+}
+
+function poolExhausted(name: string, pool: Prefix, used: readonly UsedNetwork[]): InputError {
   const widest = findOverlap(
     [pool],
-    used.sort((a, b) => a.prefix.length - b.prefix.length),
+    [...used].sort((a, b) => a.prefix.length - b.prefix.length),
   );
   const reason = widest === undefined ? "" : `; it overlaps ${describe(widest)}`;
-  throw refusal(name, `the pool ${pool.text} has no free address${reason}`);
+  return refusal(name, `the pool ${pool.text} has no free address${reason}`);
 }
 
 /** The Peer as it will be once it is registered. */

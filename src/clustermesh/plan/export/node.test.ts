@@ -159,6 +159,21 @@ describe("pod CIDRs and keys", () => {
     ]);
   });
 
+  for (const pods of [
+    ["10.244.1.0/24", "fd00:1::/64"],
+    ["fd00:1::/64", "10.244.1.0/24"],
+  ]) {
+    it(`exports IPv4 and reports the rest if only IPv4 is listed for ${pods}`, () => {
+      const a = { networks: NETWORKS, nodes: [node({ ...VALID, pods })] };
+      const input = planInput({ a, b: { networks: ["10.9.0.0/16"] } });
+      assert.deepEqual(peersOf(pair(input, "a", "b"))[0]?.allowedIPs, ["10.244.1.0/24", "10.4.0.1/32"]);
+      assert.match(
+        JSON.stringify(planClusters(input).meshes.get("kilo/mesh")?.members[0]?.warnings),
+        /NodePodCIDROutOfRange.*fd00:1::\/64.*other clusters reach its pods only over IPv4/,
+      );
+    });
+  }
+
   it("gives a duplicate key to the first node by name", () => {
     const second = node({ ...VALID, name: "node-2", pods: ["10.244.2.0/24"], wireguardIP: "10.4.0.2/32" });
     assert.deepEqual(skipped(second, node(VALID)), [["node-2", "DuplicateKey", false]]);

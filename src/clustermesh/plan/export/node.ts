@@ -30,7 +30,7 @@ const MAX_POD_CIDRS = 2;
 export interface SourceNode {
   readonly name: string;
   readonly facts: NodeFacts;
-  /** Set if the first pod CIDR is missing or not allowed. None of the node's networks is exported then. */
+  /** Set if the node has no pod CIDR that is allowed. None of the node's networks is exported then. */
   readonly podProblem?: NodeProblem | undefined;
   readonly key: PublicKey | NodeProblem;
   /** The pod CIDRs that are inside `allowedNetworks`. */
@@ -52,19 +52,13 @@ export function parseSourceNode(node: NodeObject, member: Member, mode: Mode): S
   return {
     name,
     facts,
-    podProblem: podProblem(name, texts[0], member),
+    podProblem: allowedPods.length > 0 ? undefined : podProblem(name, texts[0], member),
     key: facts.publicKey ?? keyProblem(name, node),
     pods: allowedPods,
     hosts: hostPrefixes(node, facts),
     tunnel: tunnelAddress(name, node, member),
     endpoints: validEndpoints(name, node, member),
-    warnings: [
-      ...sizeProblems(node),
-      ...pods
-        .slice(1)
-        .filter((prefix) => !allowedPods.includes(prefix))
-        .map((prefix) => podOutOfRange(name, prefix, member)),
-    ],
+    warnings: [...sizeProblems(node), ...omittedPods(name, pods, allowedPods, member)],
   };
 }
 
@@ -96,17 +90,32 @@ function podCIDRTexts({ spec }: NodeObject): string[] {
   return texts.slice(0, MAX_POD_CIDRS).filter((text) => text !== "");
 }
 
-/**
- * As in kilo-clustermesh-operator, only the first pod CIDR can exclude a node. A bad second one is dropped.
- */
-function podProblem(name: string, first: string | undefined, member: Member): NodeProblem | undefined {
+/** A dual-stack node with one allowed pod CIDR is exported with that one, whichever family is primary. */
+function omittedPods(
+  name: string,
+  pods: readonly Prefix[],
+  allowed: readonly Prefix[],
+  member: Member,
+): Problem[] {
+  const [kept] = allowed;
+  if (kept === undefined) return [];
+  return pods
+    .filter((prefix) => !allowed.includes(prefix))
+    .map((prefix) => {
+      const { reason, message } = podOutOfRange(name, prefix, member);
+      return { reason, message: `${message}; other clusters reach its pods only over IPv${kept.family}` };
+    });
+}
+
+/** Like kilo-clustermesh-operator, names the first pod CIDR. */
+function podProblem(name: string, first: string | undefined, member: Member): NodeProblem {
   if (first === undefined)
     return transientProblem("NodeNoPodCIDR", `node "${name}" has no PodCIDRs assigned`);
   const prefix = parsePrefix(first);
   if (prefix === undefined) {
     return transientProblem("NodeNoPodCIDR", `node "${name}" has invalid PodCIDR ${quoted(first)}`);
   }
-  return isAllowed(prefix, member) ? undefined : podOutOfRange(name, prefix, member);
+  return podOutOfRange(name, prefix, member);
 }
 
 function podOutOfRange(name: string, prefix: Prefix, member: Member): NodeProblem {
