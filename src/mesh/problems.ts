@@ -65,6 +65,8 @@ export const PROBLEM_REASONS = {
   "peer-too-large":
     "A Peer has too many allowed IPs. The excess ones are neither routed nor blocked, so traffic to them leaves unencrypted.",
   "peer-without-allowed-ips": "A Peer has no usable allowed IP. It is excluded from the mesh.",
+  "peer-without-family":
+    "A Peer has no allowed IP in an address family of the pods, so it cannot reach them in that family.",
   "peer-without-key": "A Peer has no usable public key. It is excluded from the mesh.",
   "pod-cidr-invalid": "A node's pod CIDR cannot be parsed. It is ignored.",
   "route-to-endpoint": "A route is skipped because it would send a tunnel's own packets into that tunnel.",

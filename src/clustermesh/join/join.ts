@@ -21,6 +21,7 @@ import {
   KUBECONFIG_KEY,
   type MemberEntry,
   type MemberWithNetworks,
+  omittedFamilyWarnings,
   withEntries,
 } from "./entries.ts";
 import { applyObject, assertNotForeign, describeObject } from "./managed-objects.ts";
@@ -49,7 +50,7 @@ export interface JoinInput extends MeshRef {
 
 export interface JoinPlan {
   readonly clusters: readonly MemberEntry[];
-  /** Warnings about protections that will be missing, and addresses that the hub may not reach. */
+  /** Warnings about networks and protections that will be missing, and addresses that the hub may not reach. */
   readonly warnings: readonly string[];
   readonly steps: readonly MembershipStep[];
 }
@@ -72,7 +73,10 @@ export async function planJoin(input: JoinInput, signal?: AbortSignal): Promise<
   );
   assertNotBlocked(meshes, desired, input, clusters);
 
-  const warnings = input.others.flatMap((member) => proxyWarning(member) ?? []);
+  const warnings = [
+    ...clusters.flatMap(omittedFamilyWarnings),
+    ...input.others.flatMap((member) => proxyWarning(member) ?? []),
+  ];
   for (const member of all)
     if (!(await hasPolicies(member, signal))) warnings.push(noPoliciesWarning(member));
   const steps: MembershipStep[] = [];

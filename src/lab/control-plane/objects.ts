@@ -170,6 +170,8 @@ export interface ClusterRanges {
   readonly services: string;
   /** The WireGuard subnet, which its agents get as `--subnet`. */
   readonly tunnels: string;
+  /** Additional networks, such as the pod range of the other family. */
+  readonly more?: readonly string[] | undefined;
   /** The persistent keepalive in seconds, for nodes behind NAT. @default 0 (disabled) */
   readonly keepalive?: number | undefined;
 }
@@ -183,10 +185,10 @@ const KUBECONFIG_KEY = "kubeconfig";
 
 /** Builds the ClusterMesh. @param hub the name of the cluster that runs the controller */
 export function meshObject(members: readonly ClusterRanges[], hub: string): ApiObject {
-  const clusters = members.map(({ name, pods, services, tunnels, keepalive = 0 }) => ({
+  const clusters = members.map(({ name, pods, services, tunnels, more = [], keepalive = 0 }) => ({
     name,
     ...(name === hub ? { local: true } : { kubeconfigSecretRef: { name, key: KUBECONFIG_KEY } }),
-    allowedNetworks: [pods, services, tunnels],
+    allowedNetworks: [pods, services, tunnels, ...more],
     wireguardCIDR: tunnels,
     ...(keepalive > 0 && { persistentKeepalive: keepalive }),
   }));

@@ -95,6 +95,9 @@ export const PROBLEM_FIXES: Readonly<Record<ProblemReason, Advice>> = {
   ),
   "peer-too-large": error("Use fewer, larger prefixes. The limit is 10,000 per Peer."),
   "peer-without-allowed-ips": error("Add at least one prefix to `spec.allowedIPs`."),
+  "peer-without-family": warning(
+    "Add an unused address of that family to `spec.allowedIPs`, and give it to the Peer's interface.",
+  ),
   "peer-without-key": error("Set `spec.publicKey` to the output of `wg pubkey`."),
   "pod-cidr-invalid": error(
     "`spec.podCIDRs` cannot be changed, so delete the Node and register it again with a valid prefix.",

@@ -14,6 +14,7 @@ const WITHOUT_EVENT = [
   "host-unknown",
   "internal-cidr-unmatched",
   "option-refused",
+  "peer-without-family",
   "subnet-exhausted",
   "kilo-running",
   "kilo-state-kept",

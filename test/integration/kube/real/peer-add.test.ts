@@ -198,7 +198,7 @@ describe("kube-apiserver: kgctl peer and trace", () => {
       name: `n${number}`,
       publicKey: key(number),
       persistentKeepalive: 0,
-      pool: prefix("10.5.0.0/24"),
+      pools: [prefix("10.5.0.0/24")],
       used: [],
     };
   }
