@@ -97,6 +97,13 @@ describe("API server faults", () => {
       "the large Peer's routes are removed",
       async () => !(await mesh.host("s1").run(["ip", "route"])).includes("172.16."),
     );
+    for (const node of mesh.lab.nodes) {
+      await eventually(
+        `the large Peer's firewall elements are removed on ${node.name}`,
+        async () => !(await node.run(["nft", "list", "table", "inet", "kilomesh"])).includes("172.16."),
+      );
+      assert.doesNotMatch(readFileSync(node.kg?.log ?? "", "utf8"), /cannot apply/);
+    }
     assert.deepEqual(resetPeers(before, await mesh.devices()), []);
   });
 });

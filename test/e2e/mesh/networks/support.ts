@@ -15,7 +15,7 @@ import {
   scaledTimeout,
   waitForPaths,
 } from "../../../../src/lab/index.ts";
-import { pathsBetween } from "../../../../src/lab/probes/paths.ts";
+import { inEachFamily, pathsBetween } from "../../../../src/lab/probes/paths.ts";
 import { endsOf } from "../../../../src/lab/run/inspect/paths.ts";
 import { applyObjects, startAgents } from "../../../../src/lab/run/setup.ts";
 import { topologyFlagsOf } from "../../../../src/lab/run/topology-flags.ts";
@@ -26,6 +26,7 @@ import {
   type RunPlan,
   readScenarioFile,
 } from "../../../../src/lab/scenario/file/index.ts";
+import { familyOf } from "../../../../src/lab/scenario/scenario.ts";
 
 type Prepare = (network: Network) => Promise<unknown>;
 
@@ -85,11 +86,13 @@ export class Network {
     return readFileSync(this.lab.host(node).kg?.log ?? assert.fail(`${node} has no agent`), "utf8");
   }
 
-  /** The paths between the scenario's `ends` that match a pattern such as `pod-a1 -> *`. */
+  /** The paths between the scenario's `ends` that match a pattern such as `pod-a1 -> *`, in each family. */
   async paths(pattern = "* -> *"): Promise<Path[]> {
     const matches = pathMatcher(pattern);
-    const all = pathsBetween(await endsOf(this.lab, this.plan.ends, this.#peers));
-    const paths = all.filter(({ from, to }) => matches({ from: from.name, to: to.name }));
+    const all = inEachFamily(pathsBetween(await endsOf(this.lab, this.plan.ends, this.#peers)));
+    const paths = all.filter(({ from, to }) =>
+      matches({ from: from.name, to: to.name, family: familyOf(to.address) }),
+    );
     assert.notEqual(paths.length, 0, `no path matches ${pattern}`);
     return paths;
   }
