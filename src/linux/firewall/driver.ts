@@ -37,6 +37,18 @@ export function createFirewallDriver(options: FirewallOptions): FirewallDriver {
 
 const LINK_ROLES: readonly LinkRole[] = ["mesh", "private", "tunnel"];
 
+/**
+ * nft scans the whole set for each interval that it deletes. With 10,000 elements, nft 1.0.6 takes 7 ms for
+ * each, and 130 ms to replace the table.
+ */
+const MAX_ELEMENT_REMOVALS = 20;
+
+/**
+ * Because kg subscribes to nftables events, the kernel builds a message for each element while it commits. For
+ * 20,000 elements, a kernel without preemption runs nothing else on that CPU for 0.3 s.
+ */
+const MAX_ELEMENT_ADDITIONS = 2_000;
+
 const LIST_TABLE = ["-j", "list", "table", TABLE_FAMILY, NFT_TABLE];
 
 class NftablesDriver implements FirewallDriver {
@@ -78,7 +90,7 @@ class NftablesDriver implements FirewallDriver {
     return this.#lock.run(async () => {
       const listing = await runProgram(this.#nft, LIST_TABLE, "");
       if (listing.status !== 0) return [];
-      await this.#write(renderRemoval(), undefined);
+      await this.#write([renderRemoval()], undefined);
       return [`nftables table ${TABLE}`];
     });
   }
@@ -126,11 +138,7 @@ class NftablesDriver implements FirewallDriver {
   }
 
   async #replace(firewall: Firewall, signal: AbortSignal): Promise<void> {
-    await this.#write(
-      renderTable(firewall, (role) => this.#links.nameOf(role)),
-      firewall,
-      signal,
-    );
+    await this.#write([renderTable(firewall, (role) => this.#links.nameOf(role))], firewall, signal);
   }
 
   async #changeElements(changes: readonly SetChange[], signal: AbortSignal): Promise<void> {
@@ -145,8 +153,10 @@ class NftablesDriver implements FirewallDriver {
     const after = applyToFirewall(before, changes);
     // Adding the first IPv6 prefix or removing the last one also changes the rules.
     if (hasIPv6(before) !== hasIPv6(after)) return this.#replace(after, signal);
+    const removals = changes.reduce((sum, change) => sum + change.remove.length, 0);
+    if (removals > MAX_ELEMENT_REMOVALS) return this.#replace(after, signal);
     try {
-      await this.#write(renderElements(changes), after, signal);
+      await this.#write(splitAdditions(changes).map(renderElements), after, signal);
     } catch (error) {
       // Older kernels reject some sequences of overlapping intervals. Replacing the table has the same
       // result.
@@ -155,12 +165,17 @@ class NftablesDriver implements FirewallDriver {
     }
   }
 
-  /** Runs one transaction. `result` is the state of the table afterwards. */
-  async #write(text: string, result: Firewall | undefined, signal?: AbortSignal): Promise<void> {
+  /** Runs each text as one transaction. `result` is the state of the table afterwards. */
+  async #write(texts: readonly string[], result: Firewall | undefined, signal?: AbortSignal): Promise<void> {
     const epoch = this.#epoch;
     // An aborted transaction may or may not have been committed.
     this.#cache = undefined;
-    await this.#drift.runOwnTransaction(async () => {
+    for (const text of texts) await this.#runTransaction(text, signal);
+    this.#updateCache(result, epoch);
+  }
+
+  #runTransaction(text: string, signal: AbortSignal | undefined): Promise<void> {
+    return this.#drift.runOwnTransaction(async () => {
       const { status, stderr } = await loadRules(this.#nft, text, signal);
       if (status === 0) return;
       throw new FirewallError(
@@ -168,7 +183,6 @@ class NftablesDriver implements FirewallDriver {
         `cannot write nftables table ${TABLE}: ${firstLine(stderr)}`,
       );
     });
-    this.#updateCache(result, epoch);
   }
 
   /** Caches the table, unless another program has written to it since `epoch`. */
@@ -191,6 +205,18 @@ class NftablesDriver implements FirewallDriver {
     this.#cache = undefined;
     for (const listener of this.#listeners) listener();
   }
+}
+
+/** Splits many additions into several transactions. Elements that replace others must be added atomically. */
+function splitAdditions(changes: readonly SetChange[]): (readonly SetChange[])[] {
+  const additions = changes.reduce((sum, { add }) => sum + add.length, 0);
+  if (additions <= MAX_ELEMENT_ADDITIONS || changes.some(({ remove }) => remove.length > 0)) return [changes];
+  return changes.flatMap((change) =>
+    Array.from({ length: Math.ceil(change.add.length / MAX_ELEMENT_ADDITIONS) }, (_, index) => {
+      const start = index * MAX_ELEMENT_ADDITIONS;
+      return [{ ...change, add: change.add.slice(start, start + MAX_ELEMENT_ADDITIONS) }];
+    }),
+  );
 }
 
 interface CachedTable {

@@ -246,6 +246,23 @@ describe("nftables on a real kernel", () => {
     driver.close();
   });
 
+  test("adds many elements in several transactions, and removes them by replacing the table", async (t) => {
+    const driver = createDriver();
+    t.after(() => driver.close());
+    const addresses = Array.from({ length: 5000 }, (_, at) => `172.16.${at >> 7}.${(at & 127) * 2}/32`);
+    const [empty, large] = [firewallWith({}), firewallWith({ keep_source: addresses })];
+    await driver.apply({ kind: "replace", firewall: empty }, signal);
+    await driver.apply({ kind: "elements", sets: [setChange("keep_source", empty, large)] }, signal);
+    assert.equal(calls().filter((call) => call === "-f -").length, 1 + 3);
+    assert.deepEqual(await readWithNewDriver(), large);
+    // The heading has the table's handle, which changes only when the table is replaced.
+    const heading = () => run("nft -a list table inet kilomesh").split("\n")[0];
+    const before = heading();
+    await driver.apply({ kind: "elements", sets: [setChange("keep_source", large, empty)] }, signal);
+    assert.notEqual(heading(), before);
+    assert.deepEqual(await readWithNewDriver(), empty);
+  });
+
   test("reports the error of a rejected transaction", async () => {
     const broken = join(folder, "broken");
     rmSync(broken, { recursive: true, force: true });
