@@ -1,11 +1,14 @@
+import { type EndpointProgress, remoteSegments, type Topology } from "../../mesh/index.ts";
 import { WorkQueue } from "../../runtime/index.ts";
 import {
   type AppliedDevice,
   type DeviceConfig,
+  type DeviceStatus,
   type PublicKey,
   toAppliedDevice,
 } from "../../wireguard/index.ts";
 import type { AgentDependencies } from "../dependencies.ts";
+import { EndpointRotation } from "./endpoint-rotation.ts";
 import {
   type EndpointSnapshot,
   endpointsChanged,
@@ -24,11 +27,16 @@ const POLL_MS = 1_000;
  */
 const PAUSE_PER_CPU_TIME = 20;
 
+/** While all tunnels work, but some could move to another endpoint. Limited to 0.5% of a core. */
+const IDLE_POLL_MS = 2_000;
+const IDLE_PAUSE_PER_CPU_TIME = 200;
+
 type Dependencies = Pick<AgentDependencies, "host" | "device" | "clock" | "log" | "metrics">;
 
 /**
  * Polls the WireGuard device, which emits no events: after each reconcile, and every second while a handshake
- * is outstanding. It also speeds up handshakes for new peers and after address changes.
+ * is outstanding. It also speeds up handshakes for new peers and after address changes, and feeds the
+ * endpoint rotation.
  */
 export class DeviceWatch {
   readonly #deps: Dependencies;
@@ -36,6 +44,7 @@ export class DeviceWatch {
   readonly #queue: WorkQueue;
   readonly #retries = new HandshakeRetries();
   readonly #activity = new UnresponsivePeers();
+  readonly #rotation = new EndpointRotation();
   #unresponsive: ReadonlySet<PublicKey> = new Set();
   #planned: AppliedDevice | undefined;
   #inboundOnly: ReadonlySet<PublicKey> = new Set();
@@ -46,7 +55,7 @@ export class DeviceWatch {
   #announceToAll = false;
   #announceTo = new Set<PublicKey>();
 
-  /** @param onEndpointChange called when an endpoint was learned, moved or lost */
+  /** @param onEndpointChange called when an endpoint was learned, moved or lost, or the next one is due */
   constructor(deps: Dependencies, onEndpointChange: () => void) {
     this.#deps = deps;
     this.#onEndpointChange = onEndpointChange;
@@ -61,6 +70,19 @@ export class DeviceWatch {
   /** The peers that should have answered, as of the last poll. */
   get unresponsive(): ReadonlySet<PublicKey> {
     return this.#unresponsive;
+  }
+
+  /** Which endpoints have answered or failed, including what a reconcile has just read from the device. */
+  endpointProgress(device: DeviceStatus | undefined): ReadonlyMap<PublicKey, EndpointProgress> {
+    this.#observeEndpoints(device);
+    return this.#rotation.progress;
+  }
+
+  /** Records the endpoints that a reconcile has configured. Call it before `update`. */
+  trackEndpoints(topology: Topology): void {
+    const segments = topology.leader ? remoteSegments(topology) : [];
+    const choices = segments.map((segment) => [segment.leader.publicKey, segment] as const);
+    this.announceTo(this.#rotation.plan(choices, this.#deps.clock.elapsed()));
   }
 
   /**
@@ -127,7 +149,16 @@ export class DeviceWatch {
     this.#isPolling = false;
     const { user, system } = process.cpuUsage(cpuBefore);
     if (this.#requestedDuringPoll) this.#queue.addAfter(POLL_MS);
-    if (pollAgain) this.#queue.addAfter(Math.max(POLL_MS, ((user + system) / 1_000) * PAUSE_PER_CPU_TIME));
+    const cpuMs = (user + system) / 1_000;
+    if (pollAgain || this.#rotation.isWaiting)
+      this.#queue.addAfter(Math.max(POLL_MS, cpuMs * PAUSE_PER_CPU_TIME));
+    else if (this.#rotation.hasAlternatives)
+      this.#queue.addAfter(Math.max(IDLE_POLL_MS, cpuMs * IDLE_PAUSE_PER_CPU_TIME));
+  }
+
+  #observeEndpoints(device: DeviceStatus | undefined): boolean {
+    const { clock } = this.#deps;
+    return this.#rotation.observe(device, clock.elapsed(), clock.now() / 1000);
   }
 
   /** Returns whether anything is outstanding. */
@@ -141,6 +172,7 @@ export class DeviceWatch {
     }
     const observed = await host.readDevice();
     if (observed === undefined) return false;
+    if (this.#observeEndpoints(observed)) this.#onEndpointChange();
     if (this.#hasAnnouncements) await this.#announce(planned, signal);
     const now = clock.now() / 1000;
     this.#unresponsive = this.#activity.find(planned, observed, this.#roaming, now);
@@ -149,7 +181,7 @@ export class DeviceWatch {
     if (endpointsChanged(this.#endpoints, endpoints)) this.#onEndpointChange();
     this.#endpoints = endpoints;
     const awaited = peersAwaitingHandshake(planned, observed, now);
-    const due = this.#retries.next(awaited.filter((key) => !this.#inboundOnly.has(key)));
+    const due = this.#retries.next(awaited, this.#inboundOnly);
     if (due.length > 0) await device.renew(due, signal);
     return awaited.length > 0 || this.#unresponsive.size > 0 || this.#hasAnnouncements;
   }

@@ -38,10 +38,14 @@ export function peersAwaitingHandshake(
 export class HandshakeRetries {
   #attempts = new Map<PublicKey, number>();
 
-  /** Returns the peers to retry now. Peers that are no longer awaited are forgotten. */
-  next(awaited: readonly PublicKey[]): PublicKey[] {
-    this.#attempts = new Map(awaited.map((key) => [key, (this.#attempts.get(key) ?? 0) + 1]));
-    return awaited.filter((key) => (this.#attempts.get(key) ?? 0) <= MAX_RETRIES);
+  /**
+   * Returns the peers to retry now. Peers that are no longer awaited are forgotten.
+   * @param paused peers that get no retry now, and keep the ones that they have left
+   */
+  next(awaited: readonly PublicKey[], paused: ReadonlySet<PublicKey> = new Set()): PublicKey[] {
+    const count = (key: PublicKey) => this.#attempts.get(key) ?? 0;
+    this.#attempts = new Map(awaited.map((key) => [key, count(key) + (paused.has(key) ? 0 : 1)]));
+    return awaited.filter((key) => !paused.has(key) && count(key) <= MAX_RETRIES);
   }
 
   reset(): void {

@@ -29,9 +29,12 @@ export class LearnedEndpoints {
       const previous = this.#entries.get(publicKey);
       // Any difference means traffic, because a recreated device counts from 0.
       const lastReceivedAt = receivedBytes === previous?.receivedBytes ? previous.lastReceivedAt : now;
+      // Without a packet from it, a new endpoint is only a candidate that the agent is trying.
+      const isUnchanged =
+        receivedBytes === previous?.receivedBytes && latestHandshake === previous.latestHandshake;
       this.#entries.set(publicKey, {
         publicKey,
-        endpoint,
+        endpoint: isUnchanged ? previous.endpoint : endpoint,
         latestHandshake,
         receivedBytes,
         lastReceivedAt,

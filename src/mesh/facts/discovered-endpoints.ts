@@ -103,6 +103,6 @@ function parseJson(text: string): unknown {
   }
 }
 
-function byKey(a: DiscoveredEndpoint, b: DiscoveredEndpoint): number {
+export function byKey(a: DiscoveredEndpoint, b: DiscoveredEndpoint): number {
   return a.publicKey < b.publicKey ? -1 : 1;
 }

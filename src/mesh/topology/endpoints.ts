@@ -59,16 +59,21 @@ export class EndpointSelector {
   readonly published: ReadonlyMap<PublicKey, SocketEndpoint>;
   /** Learned endpoints that completed a handshake at any time. */
   readonly #remembered: ReadonlyMap<PublicKey, SocketEndpoint>;
+  readonly #reports: ReadonlyMap<PublicKey, readonly SocketEndpoint[]>;
+  /** The public addresses at which other nodes see this host. */
+  readonly #routers: ReadonlySet<string>;
   readonly #resolve: Resolve;
   readonly #family: Family;
   readonly #now: number;
 
   constructor(sources: EndpointSources) {
-    const { learned, resolve, family = 4, now } = sources;
+    const { learned, resolve, family = 4, now, ownKey, connected = [] } = sources;
     const live = learned.filter(({ latestHandshake }) => isSessionAlive(latestHandshake, now));
     this.#now = now;
     this.#live = new Map(live.map((entry) => [entry.publicKey, entry]));
-    this.published = bestPublished(sources);
+    this.#reports = groupByKey(sources.published);
+    this.#routers = new Set(ownKey === undefined ? [] : this.#publicAddresses(ownKey));
+    this.published = this.#bestPublished(connected);
     this.#remembered = firstOfEach([learned.filter(({ latestHandshake }) => latestHandshake > 0)]);
     this.#resolve = resolve;
     this.#family = family;
@@ -85,7 +90,7 @@ export class EndpointSelector {
    *    announced private address, which only the peer's own network can reach.
    */
   select(owner: EndpointOwner): SocketEndpoint | undefined {
-    const announced = this.#resolved(owner.announced);
+    const announced = this.resolved(owner.announced);
     const current = this.#current(owner);
     const remembered = this.#remembered.get(owner.publicKey);
     const known = isBehindNat(owner) ? (remembered ?? announced) : (announced ?? remembered);
@@ -99,6 +104,49 @@ export class EndpointSelector {
     return this.published.has(publicKey) || this.#remembered.has(publicKey);
   }
 
+  /** The endpoints that other nodes publish for the key, public ones first. */
+  allPublished(publicKey: PublicKey): readonly SocketEndpoint[] {
+    const rank = ({ address }: SocketEndpoint) => (isPublic(address) ? 0 : 1);
+    return this.#reports.get(publicKey)?.toSorted((a, b) => rank(a) - rank(b)) ?? [];
+  }
+
+  /** Whether others see the peer at the same public address as this host. Undefined until they see both. */
+  sharesRouter(publicKey: PublicKey): boolean | undefined {
+    const addresses = this.#routers.size === 0 ? [] : this.#publicAddresses(publicKey);
+    return addresses.length === 0 ? undefined : addresses.some((text) => this.#routers.has(text));
+  }
+
+  /** The published endpoint, if the peer has a session but has probably moved. See `isEndpointCurrent`. */
+  replacementOf(publicKey: PublicKey, keepalive: number): SocketEndpoint | undefined {
+    const own = this.#live.get(publicKey);
+    if (own === undefined || isEndpointCurrent(own, keepalive, this.#now)) return undefined;
+    return this.published.get(publicKey);
+  }
+
+  #publicAddresses(publicKey: PublicKey): string[] {
+    return (this.#reports.get(publicKey) ?? []).flatMap(({ address }) =>
+      isPublic(address) ? address.text : [],
+    );
+  }
+
+  /**
+   * Picks one published endpoint per key. For a peer behind the same NAT router as this host, its address on a
+   * shared network is best. For any other peer a public address is best.
+   */
+  #bestPublished(connected: readonly Prefix[]): Map<PublicKey, SocketEndpoint> {
+    const isOnLocalNetwork = ({ address }: SocketEndpoint) =>
+      !isPublic(address) && connected.some((prefix) => containsAddress(prefix, address));
+    const chosen = new Map<PublicKey, SocketEndpoint>();
+    for (const [publicKey, all] of this.#reports) {
+      const best =
+        (this.sharesRouter(publicKey) ? all.find(isOnLocalNetwork) : undefined) ??
+        all.find(({ address }) => isPublic(address)) ??
+        all[0];
+      if (best !== undefined) chosen.set(publicKey, best);
+    }
+    return chosen;
+  }
+
   #current({ publicKey, persistentKeepalive }: EndpointOwner): SocketEndpoint | undefined {
     const own = this.#live.get(publicKey);
     if (own !== undefined && isEndpointCurrent(own, persistentKeepalive, this.#now)) return own.endpoint;
@@ -106,7 +154,7 @@ export class EndpointSelector {
   }
 
   /** Resolves a DNS endpoint, preferring this host's address family. */
-  #resolved(announced: Endpoint | undefined): SocketEndpoint | undefined {
+  resolved(announced: Endpoint | undefined): SocketEndpoint | undefined {
     if (announced === undefined || announced.kind === "address") return announced;
     const addresses = this.#resolve(announced.name) ?? [];
     const address = addresses.find(({ family }) => family === this.#family) ?? addresses[0];
@@ -136,35 +184,14 @@ function isOneOf(internalIPs: readonly InterfaceAddress[], target: Address): boo
   return internalIPs.some(({ address }) => address.text === target.text);
 }
 
-/**
- * Picks one published endpoint per key. A peer with the same public address as this host is behind the same
- * NAT router, so its address on a shared network is best. For any other peer a public address is best.
- */
-function bestPublished({
-  published,
-  ownKey,
-  connected = [],
-}: EndpointSources): Map<PublicKey, SocketEndpoint> {
-  const candidates = new Map<PublicKey, SocketEndpoint[]>();
+function groupByKey(published: EndpointSources["published"]): Map<PublicKey, SocketEndpoint[]> {
+  const byKey = new Map<PublicKey, SocketEndpoint[]>();
   for (const { publicKey, endpoint } of published.flat()) {
-    const others = candidates.get(publicKey);
-    if (others === undefined) candidates.set(publicKey, [endpoint]);
+    const others = byKey.get(publicKey);
+    if (others === undefined) byKey.set(publicKey, [endpoint]);
     else others.push(endpoint);
   }
-  const own = ownKey === undefined ? [] : (candidates.get(ownKey) ?? []);
-  const routers = new Set(own.flatMap(({ address }) => (isPublic(address) ? address.text : [])));
-  const chosen = new Map<PublicKey, SocketEndpoint>();
-  for (const [publicKey, all] of candidates) {
-    const sharesRouter = all.some(({ address }) => routers.has(address.text));
-    const isOnLocalNetwork = ({ address }: SocketEndpoint) =>
-      !isPublic(address) && connected.some((prefix) => containsAddress(prefix, address));
-    const best =
-      (sharesRouter ? all.find(isOnLocalNetwork) : undefined) ??
-      all.find(({ address }) => isPublic(address)) ??
-      all[0];
-    if (best !== undefined) chosen.set(publicKey, best);
-  }
-  return chosen;
+  return byKey;
 }
 
 function firstOfEach(lists: readonly (readonly DiscoveredEndpoint[])[]): Map<PublicKey, SocketEndpoint> {

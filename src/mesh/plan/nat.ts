@@ -1,0 +1,101 @@
+/** Detects NAT in front of this host, turns keepalive on, and selects the discovered endpoints to publish. */
+import { type Address, containsAddress, isPublic } from "../../ip/index.ts";
+import { type PublicKey, type SocketEndpoint, sameEndpoint } from "../../wireguard/index.ts";
+import { byKey, type DiscoveredEndpoint, publishableEndpoints } from "../facts/discovered-endpoints.ts";
+import { AUTOMATIC_KEEPALIVE, keepaliveOf, mayBeBehindNat } from "../facts/nat.ts";
+import type { ReadyNode } from "../facts/readiness.ts";
+import type { OwnHost, PlanInput } from "../options.ts";
+import { remoteSegments, type Topology } from "../topology/topology.ts";
+
+/**
+ * Returns the keepalive that this host needs towards an endpoint, or 0. It is decided per tunnel, so that nodes
+ * on a shared private network stay silent towards each other. An annotation, even 0, turns it off.
+ */
+export function automaticKeepalive(
+  topology: Topology,
+  own: OwnHost,
+): (endpoint: SocketEndpoint | undefined) => number {
+  const { ownNode } = topology;
+  if (ownNode === undefined || ownNode.level < 2 || ownNode.hasKeepaliveAnnotation) return () => 0;
+  const addresses = addressesOf(ownNode, own);
+  const isShielded = isShieldedFromInternet(addresses);
+  // A NAT between two private networks, such as that of a virtual machine, shows only in what others see.
+  const seenAs = topology.publishedEndpoints.get(ownNode.publicKey)?.address;
+  const isTranslated =
+    seenAs !== undefined && !isPublic(seenAs) && addresses.every(({ text }) => text !== seenAs.text);
+  return (endpoint) => {
+    if (endpoint === undefined) return 0;
+    const crossesNat = isTranslated || (isShielded && isPublic(endpoint.address));
+    const isOnLink = () => own.connected?.some((prefix) => containsAddress(prefix, endpoint.address));
+    return crossesNat && !isOnLink() ? AUTOMATIC_KEEPALIVE : 0;
+  };
+}
+
+/** Outside an agent, only the announced addresses are known. */
+function addressesOf({ endpoints, internalIPs }: ReadyNode, { addresses }: OwnHost): readonly Address[] {
+  const announced = endpoints.flatMap((endpoint) => (endpoint.kind === "address" ? [endpoint.address] : []));
+  return addresses ?? [...announced, ...internalIPs.map(({ address }) => address)];
+}
+
+/**
+ * Without a public IPv4 address, a host reaches the Internet through NAT. A global IPv6 address does not count,
+ * because a stateful firewall in front of it needs keepalives as well, and cannot be detected.
+ */
+function isShieldedFromInternet(addresses: readonly Address[]): boolean {
+  return !addresses.some((address) => address.family === 4 && isPublic(address));
+}
+
+/**
+ * The number of nodes that publish the endpoint of a node without a keepalive annotation. If all did, the
+ * annotations would grow with the square of the mesh.
+ */
+const MAX_REPORTERS = 3;
+
+/** About 90 kB. Kubernetes limits all annotations of an object to 256 kB. */
+const MAX_DETECTED_ENDPOINTS = 1_000;
+
+/** The `discovered-endpoints` of this host, sorted by key. */
+export function endpointsToPublish(topology: Topology, { own, now }: PlanInput): DiscoveredEndpoint[] {
+  const nodes = topology.segments.flatMap(({ members }) => members);
+  const annotated = [...nodes, ...topology.peers.map(({ facts }) => facts)].filter(
+    ({ persistentKeepalive }) => persistentKeepalive > 0,
+  );
+  const roaming = [...annotated, ...translatedLeaders(topology, nodes, own)];
+  const keepalives = new Map(roaming.map((owner) => [owner.publicKey, keepaliveOf(owner)]));
+  const all = [
+    ...publishableEndpoints(own.learned, keepalives, now),
+    ...endpointsForFollowers(topology, own),
+  ];
+  return [...new Map(all.map((entry) => [entry.publicKey, entry])).values()].sort(byKey);
+}
+
+/** The remote leaders that this host sees behind NAT, unless enough other nodes already report them. */
+function translatedLeaders(topology: Topology, nodes: readonly ReadyNode[], own: OwnHost): ReadyNode[] {
+  if (!topology.leader || own.endpointProgress === undefined) return [];
+  const reporters = new Map<PublicKey, number>();
+  for (const node of nodes.filter(({ name }) => name < topology.hostname)) {
+    for (const { publicKey, endpoint } of node.discoveredEndpoints) {
+      if (isPublic(endpoint.address)) reporters.set(publicKey, (reporters.get(publicKey) ?? 0) + 1);
+    }
+  }
+  const learned = new Map(own.learned.map(({ publicKey, endpoint }) => [publicKey, endpoint]));
+  return remoteSegments(topology)
+    .map(({ leader }) => leader)
+    .filter((node) => isTranslated(node, learned.get(node.publicKey)))
+    .filter(({ publicKey }) => (reporters.get(publicKey) ?? 0) < MAX_REPORTERS)
+    .slice(0, MAX_DETECTED_ENDPOINTS);
+}
+
+function isTranslated(node: ReadyNode, seen: SocketEndpoint | undefined): boolean {
+  if (seen === undefined || !mayBeBehindNat(node) || sameEndpoint(seen, node.endpoints[0])) return false;
+  return node.internalIPs.every(({ address }) => address.text !== seen.address.text);
+}
+
+/** The internal IPs that this leader uses as endpoints. Its followers must not route them to it. */
+function endpointsForFollowers(topology: Topology, { endpointProgress }: OwnHost): DiscoveredEndpoint[] {
+  if (!topology.leader || topology.own?.members.length === 1) return [];
+  return remoteSegments(topology).flatMap(({ leader: { publicKey }, internalEndpoint }) => {
+    const endpoint = endpointProgress?.get(publicKey)?.answered;
+    return internalEndpoint === "confirmed" && endpoint !== undefined ? { publicKey, endpoint } : [];
+  });
+}

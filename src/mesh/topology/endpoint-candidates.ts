@@ -1,0 +1,320 @@
+/**
+ * Lists the endpoints at which a remote leader may answer, best first, and picks the first that has not failed.
+ * The agent reports which one answered and which ones failed (`EndpointProgress`).
+ */
+import { type Address, containsAddress, isLocal, isPublic, type Prefix } from "../../ip/index.ts";
+import {
+  type Endpoint,
+  formatEndpoint,
+  type PublicKey,
+  type SocketEndpoint,
+  sameEndpoint,
+  socketEndpoint,
+} from "../../wireguard/index.ts";
+import { keepaliveOf, mayBeBehindNat } from "../facts/nat.ts";
+import type { ReadyNode } from "../facts/readiness.ts";
+import type { EndpointProgress, OwnHost } from "../options.ts";
+import { announcesInternalIP, type EndpointSelector, endpointOwner } from "./endpoints.ts";
+
+export interface EndpointCandidate {
+  readonly endpoint: SocketEndpoint;
+  /**
+   * - `annotation`: `force-endpoint`, or the public endpoint that the node's agent announces.
+   * - `internal-ip`: the node's address on its own network.
+   * - `node-address`: an ExternalIP, or a public InternalIP, in the Node's status.
+   * - `discovered`: where this host or another node received the node's packets from.
+   */
+  readonly source: "annotation" | "internal-ip" | "node-address" | "discovered";
+}
+
+export interface EndpointChoice {
+  /** The leader's discovered or announced endpoint. If undefined, wait for its handshake. */
+  readonly endpoint?: SocketEndpoint | undefined;
+  /** In the order in which they are tried. Empty on a follower, which does not choose. */
+  readonly candidates: readonly EndpointCandidate[];
+  /** See `EndpointProgress`. */
+  readonly announced?: SocketEndpoint | undefined;
+  /**
+   * How the tunnel uses the leader's private internal IP. Undefined if it does not, or outside an agent.
+   * - `confirmed`: as its endpoint, so other traffic reaches that address outside the mesh too.
+   * - `lost`: it was confirmed, and has stopped answering.
+   * - `new`: as a candidate of a tunnel that has never worked. The address may belong to a stranger.
+   * - `fallback`: as the candidate that is being tried, although it is otherwise routed through the tunnel.
+   */
+  readonly internalEndpoint?: "confirmed" | "lost" | "new" | "fallback" | undefined;
+}
+
+/** A NAT mapping that gets no reply lasts 30 s on Linux. One round over all candidates must be shorter. */
+const MAX_CANDIDATES = 5;
+
+interface CandidateContext extends Pick<OwnHost, "addresses" | "connected" | "family"> {
+  readonly selector: EndpointSelector;
+  /** The leaders of all segments. */
+  readonly leaders: readonly ReadyNode[];
+  /** The nodes that this host reaches without WireGuard. */
+  readonly neighbours: readonly ReadyNode[];
+  /** Undefined outside the mesh, as for an external Peer. */
+  readonly ownNode: ReadyNode | undefined;
+  /** Undefined outside an agent. */
+  readonly progress: ReadonlyMap<PublicKey, EndpointProgress> | undefined;
+}
+
+interface SegmentNodes {
+  readonly neighbourhood: string;
+  readonly members: readonly ReadyNode[];
+  readonly leader: ReadyNode;
+}
+
+type Host = Pick<OwnHost, "addresses" | "connected" | "family" | "endpointProgress"> & {
+  readonly hostname: string;
+};
+
+/** Returns a function that chooses the endpoint of a segment for this host. */
+export function endpointChooser(
+  segments: readonly SegmentNodes[],
+  selector: EndpointSelector,
+  { hostname, addresses, connected, family, endpointProgress: progress }: Host,
+): (segment: SegmentNodes) => EndpointChoice {
+  const own = segments.find(({ members }) => members.some(({ name }) => name === hostname));
+  const ownNode = own?.members.find(({ name }) => name === hostname);
+  const leaders = segments.map(({ leader }) => leader);
+  const neighbours = segments.flatMap((each) =>
+    each.neighbourhood === own?.neighbourhood ? each.members : [],
+  );
+  const candidates = new EndpointCandidates({
+    selector,
+    leaders,
+    neighbours,
+    ownNode,
+    progress,
+    addresses,
+    connected,
+    family,
+  });
+  const followed = own !== undefined && own.leader !== ownNode ? own.leader : undefined;
+  const reported = new Map(followed?.discoveredEndpoints.map((each) => [each.publicKey, each.endpoint]));
+  return (segment) => {
+    const { leader } = segment;
+    // This is how older agents see the segment. They have no candidates.
+    if (segment === own || (followed !== undefined && followed.level < 2))
+      return { endpoint: selector.select(endpointOwner(leader, leader.endpoints[0])), candidates: [] };
+    return followed ? candidates.follow(leader, reported.get(leader.publicKey)) : candidates.choose(leader);
+  };
+}
+
+class EndpointCandidates {
+  readonly #context: CandidateContext;
+  readonly #connected: readonly Prefix[];
+  readonly #ownAddresses: ReadonlySet<string>;
+  /** Locations may reuse addresses. These internal IPs are in use for the nodes given. */
+  readonly #neighbourIPs = new Map<string, ReadyNode>();
+  readonly #routedIPs = new Map<string, ReadyNode>();
+  /** Endpoints that several leaders list, such as the address of the router in front of them. */
+  readonly #shared = new Set<string>();
+
+  constructor(context: CandidateContext) {
+    this.#context = context;
+    this.#connected = (context.connected ?? []).filter(({ base }) => !isLocal(base));
+    this.#ownAddresses = new Set(context.addresses?.map(({ text }) => text));
+    for (const node of context.neighbours) {
+      for (const { address } of node.internalIPs) this.#neighbourIPs.set(address.text, node);
+    }
+    const listed = new Set<string>();
+    for (const node of context.leaders) {
+      for (const text of node.externalEndpoints.map(formatEndpoint)) {
+        (listed.has(text) ? this.#shared : listed).add(text);
+      }
+      const internal = internalEndpointOf(node)?.address.text;
+      const answered = context.progress?.get(node.publicKey)?.answered?.address.text;
+      if (internal !== undefined && answered !== undefined && answered !== internal)
+        this.#routedIPs.set(internal, node);
+    }
+  }
+
+  choose(leader: ReadyNode): EndpointChoice {
+    const announced = this.#context.selector.resolved(leader.endpoints[0]);
+    const recorded = this.#context.progress?.get(leader.publicKey);
+    const isValid = [recorded?.announced ?? announced, recorded?.answered].some((each) =>
+      sameEndpoint(each, announced),
+    );
+    const progress = isValid ? recorded : undefined;
+    const candidates = this.#list(leader, announced, progress);
+    const untried = candidates.find(({ endpoint }) => !progress?.skipped.has(formatEndpoint(endpoint)));
+    const endpoint = (untried ?? candidates[0])?.endpoint;
+    const choice = { endpoint, candidates, announced };
+    return { ...choice, internalEndpoint: this.#internalEndpointUse(leader, choice, progress) };
+  }
+
+  /**
+   * A follower has no tunnels, but must know whether its leader sends to a remote internal IP. The leader says
+   * so in its `discovered-endpoints`. Otherwise the address is routed to the leader, which decides.
+   * @param reported the endpoint that this host's leader publishes for the remote one
+   */
+  follow(leader: ReadyNode, reported: SocketEndpoint | undefined): EndpointChoice {
+    const isInternal = ({ address }: SocketEndpoint) =>
+      address.text === internalEndpointOf(leader)?.address.text;
+    const endpoint =
+      reported ?? this.choose(leader).candidates.find((each) => !isInternal(each.endpoint))?.endpoint;
+    return { endpoint, candidates: [] };
+  }
+
+  #list(
+    leader: ReadyNode,
+    announced: SocketEndpoint | undefined,
+    progress: EndpointProgress | undefined,
+  ): EndpointCandidate[] {
+    const { selector } = this.#context;
+    const internal = internalEndpointOf(leader);
+    const sourceOf = (endpoint: SocketEndpoint): EndpointCandidate["source"] => {
+      if (sameEndpoint(endpoint, announced) && leader.hasForcedEndpoint) return "annotation";
+      if (sameEndpoint(endpoint, internal)) return "internal-ip";
+      if (sameEndpoint(endpoint, announced)) return "annotation";
+      return leader.externalEndpoints.some((each) => sameEndpoint(each, endpoint))
+        ? "node-address"
+        : "discovered";
+    };
+
+    const answered = progress?.answered;
+    const lastWorking: (SocketEndpoint | undefined)[] = [];
+    if (answered !== undefined && sourceOf(answered) !== "discovered") lastWorking.push(answered);
+    else if (answered !== undefined && progress?.isRecent)
+      lastWorking.push(selector.replacementOf(leader.publicKey, keepaliveOf(leader)), answered);
+    else if (answered !== undefined && mayBeBehindNat(leader))
+      lastWorking.push(selector.published.get(leader.publicKey), answered);
+
+    const others = leader.hasForcedEndpoint
+      ? [selector.select(endpointOwner(leader, leader.endpoints[0])), announced]
+      : this.#automatic(leader, announced, answered);
+    const isUsable = (endpoint: SocketEndpoint) =>
+      sourceOf(endpoint) === "annotation" && leader.hasForcedEndpoint
+        ? true
+        : this.#isUsable(endpoint, leader);
+    const unique = new Map<string, SocketEndpoint>();
+    for (const endpoint of [...lastWorking, ...others.filter((each) => each && isUsable(each))]) {
+      if (endpoint !== undefined && !isLocal(endpoint.address))
+        unique.set(formatEndpoint(endpoint), endpoint);
+    }
+    return [...unique.values()]
+      .slice(0, MAX_CANDIDATES)
+      .map((endpoint) => ({ endpoint, source: sourceOf(endpoint) }));
+  }
+
+  /** The candidates of a node without `force-endpoint`. */
+  #automatic(
+    leader: ReadyNode,
+    announced: SocketEndpoint | undefined,
+    answered: SocketEndpoint | undefined,
+  ): (SocketEndpoint | undefined)[] {
+    const { selector, family = 4, progress } = this.#context;
+    const owner = endpointOwner(leader, leader.endpoints[0]);
+    const internal = internalEndpointOf(leader);
+    const external = leader.externalEndpoints.toSorted(
+      (a, b) => Number(b.address.family === family) - Number(a.address.family === family),
+    );
+    const exclusive = external.filter((endpoint) => !this.#shared.has(formatEndpoint(endpoint)));
+    const published = selector.allPublished(leader.publicKey);
+
+    if (!announcesInternalIP(owner)) {
+      // Traffic to an internal IP that is the endpoint is not encrypted, so a public endpoint that has worked
+      // is never exchanged for it.
+      const hasWorked = answered !== undefined && isPublic(answered.address);
+      const fallback = progress === undefined || hasWorked ? undefined : internal;
+      const sameRouter = selector.sharesRouter(leader.publicKey) === true ? fallback : undefined;
+      return [
+        selector.select(owner),
+        announced,
+        ...exclusive,
+        sameRouter,
+        published[0],
+        fallback,
+        ...external,
+      ];
+    }
+    const selected = selector.select({ ...owner, persistentKeepalive: keepaliveOf(leader) });
+    const discovered = sameEndpoint(selected, internal) ? undefined : selected;
+    return [
+      this.#isProbablyAdjacent(leader, internal) ? internal : undefined,
+      discovered,
+      ...exclusive,
+      internal,
+      ...external,
+      ...published,
+    ];
+  }
+
+  /** Whether the leader's internal IP is more likely to answer than its public addresses. */
+  #isProbablyAdjacent(leader: ReadyNode, internal: SocketEndpoint | undefined): boolean {
+    const { selector, ownNode, progress } = this.#context;
+    const sharesRouter = selector.sharesRouter(leader.publicKey);
+    if (internal === undefined || ownNode === undefined || sharesRouter === false) return false;
+    if (this.#isOnLink(internal.address)) return true;
+    if (sharesRouter === undefined && selector.published.has(leader.publicKey)) return false;
+    // An older agent sends only to this host's internal IP. If that works, both ends should keep using it.
+    const isOlderAgent = progress !== undefined && leader.level < 2 && leader.persistentKeepalive === 0;
+    return (
+      sharesRouter === true ||
+      isOlderAgent ||
+      (leader.location !== "" && leader.location === ownNode.location)
+    );
+  }
+
+  #isUsable({ address }: SocketEndpoint, leader: ReadyNode): boolean {
+    if (this.#context.progress === undefined) return true;
+    const isTaken = (users: ReadonlyMap<string, ReadyNode>) => (users.get(address.text) ?? leader) !== leader;
+    if (this.#ownAddresses.has(address.text) || isTaken(this.#neighbourIPs)) return false;
+    return this.#isOnLink(address) || (!isTaken(this.#routedIPs) && this.#canSendTo(address));
+  }
+
+  #canSendTo(address: Address): boolean {
+    if (address.family === (this.#context.family ?? 4)) return true;
+    // A host with only unique local addresses has no route to the IPv6 Internet.
+    const needsPublicSource = address.family === 6 && isPublic(address);
+    return this.#connected.some(
+      ({ family, base }) => family === address.family && (!needsPublicSource || isPublic(base)),
+    );
+  }
+
+  #isOnLink(address: Address): boolean {
+    return this.#connected.some((prefix) => containsAddress(prefix, address));
+  }
+
+  #internalEndpointUse(
+    leader: ReadyNode,
+    { endpoint, candidates }: EndpointChoice,
+    progress: EndpointProgress | undefined,
+  ): EndpointChoice["internalEndpoint"] {
+    const internal = internalEndpointOf(leader)?.address;
+    if (internal === undefined || this.#context.progress === undefined) return undefined;
+    const isInternal = (each: SocketEndpoint | undefined) => each?.address.text === internal.text;
+    if (isInternal(progress?.answered)) {
+      // An address on a local link stays local while its node is down.
+      const works = isInternal(endpoint) && progress?.isSearching === false;
+      return works || this.#isOnLink(internal) ? "confirmed" : "lost";
+    }
+    const isAnnounced = announcesInternalIP(endpointOwner(leader, leader.endpoints[0]));
+    if (progress?.answered !== undefined || !isAnnounced)
+      return isInternal(endpoint) ? "fallback" : undefined;
+    // The leader's first handshake may come from this address at any moment, and the reply must not loop.
+    return candidates.some((each) => isInternal(each.endpoint)) ? "new" : undefined;
+  }
+}
+
+/** The node's private internal IP with its WireGuard port. Undefined if it has none or declares no endpoint. */
+export function internalEndpointOf({
+  internalIPs: [internal],
+  endpoints: [announced],
+}: ReadyNode): SocketEndpoint | undefined {
+  if (internal === undefined || announced === undefined || isPublic(internal.address)) return undefined;
+  return socketEndpoint(internal.address, announced.port);
+}
+
+export function sameChoice(a: EndpointChoice, b: EndpointChoice): boolean {
+  const same = (x: Endpoint | undefined, y: Endpoint | undefined) => x === y || sameEndpoint(x, y);
+  return (
+    same(a.endpoint, b.endpoint) &&
+    same(a.announced, b.announced) &&
+    a.internalEndpoint === b.internalEndpoint &&
+    a.candidates.length === b.candidates.length &&
+    a.candidates.every(({ endpoint }, i) => same(endpoint, b.candidates[i]?.endpoint))
+  );
+}
