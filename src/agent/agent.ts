@@ -167,7 +167,9 @@ export class Agent {
     const wasEligible = this.#eligibility.isEligible(clock.elapsed());
     const announced = versionWithLevel(this.#deps.version);
     const version = wasEligible ? announced : versionWithWireGuardFailure(announced);
-    const { plan, patch } = this.#reconciler.plan(observed, { localNode, version, lastContact, liveness });
+    const endpointProgress = this.#deviceWatch.endpointProgress(observed.device);
+    const view = { localNode, version, lastContact, liveness };
+    const { plan, patch } = this.#reconciler.plan(observed, view, endpointProgress);
 
     // Apply.
     const result = await this.#reconciler.apply(plan, observed, signal);
@@ -202,6 +204,7 @@ export class Agent {
     if (result.changes?.mesh?.create) this.#deviceWatch.restartHandshakes();
     if (result.addressChanged) this.#deviceWatch.announceToAll();
     this.#deviceWatch.announceTo(movedKeepalivePeers(plan, result));
+    this.#deviceWatch.trackEndpoints(plan.topology);
     this.#deviceWatch.update(plan.state.mesh?.device, plan.inboundOnlyPeers, roamingPeers(plan));
   }
 

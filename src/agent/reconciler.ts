@@ -98,7 +98,11 @@ export class Reconciler {
     return { now, facts, discovered, state, device };
   }
 
-  plan(observed: ObservedHost, { localNode, version, lastContact, liveness }: ClusterView): AgentPlan {
+  plan(
+    observed: ObservedHost,
+    { localNode, version, lastContact, liveness }: ClusterView,
+    endpointProgress: OwnHost["endpointProgress"],
+  ): AgentPlan {
     const { nodes, peers, acceptance, publicKey, resolve, apiServer, clock } = this.#deps;
     const { hostname, mesh } = this.#options;
     const { now, facts, discovered, state } = observed;
@@ -119,6 +123,7 @@ export class Reconciler {
         options: mesh,
         own: {
           ...this.#describeHost(observed),
+          endpointProgress,
           problems: discoveryProblems(localNode, discovered, this.#options),
         },
         liveness,

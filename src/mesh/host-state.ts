@@ -103,11 +103,22 @@ export type SetName = (typeof SET_NAMES)[number];
  */
 export const ADD_ON_SET_NAMES = ["via_mesh", "overlay_direct", "leader_gateways"] as const;
 type AddOnSetName = (typeof ADD_ON_SET_NAMES)[number];
-export type AnySetName = SetName | AddOnSetName;
+
+/**
+ * The sets that exist only while a remote internal IP is being tried as an endpoint. The host sends only
+ * WireGuard packets to these addresses.
+ *
+ * - `trial_new`: addresses that the mesh has never reached. Established connections are exempt, because they
+ *   prove that a private network leads there.
+ * - `trial_fallback`: addresses that are otherwise routed through the mesh.
+ */
+export const TRIAL_SET_NAMES = ["trial_new", "trial_fallback"] as const;
+type OptionalSetName = AddOnSetName | (typeof TRIAL_SET_NAMES)[number];
+export type AnySetName = SetName | OptionalSetName;
 
 /** The sets that a firewall has, in a fixed order. */
 export function setsOf({ sets }: Firewall): (readonly [AnySetName, readonly Prefix[]])[] {
-  return [...SET_NAMES, ...ADD_ON_SET_NAMES].flatMap((name) =>
+  return [...SET_NAMES, ...ADD_ON_SET_NAMES, ...TRIAL_SET_NAMES].flatMap((name) =>
     sets[name] ? [[name, sets[name]] as const] : [],
   );
 }
@@ -115,7 +126,7 @@ export function setsOf({ sets }: Firewall): (readonly [AnySetName, readonly Pref
 export interface Firewall {
   /** Each list is sorted and without overlaps (`mergePrefixes`); both families in one list. */
   readonly sets: Readonly<
-    Record<SetName, readonly Prefix[]> & Partial<Record<AddOnSetName, readonly Prefix[]>>
+    Record<SetName, readonly Prefix[]> & Partial<Record<OptionalSetName, readonly Prefix[]>>
   >;
   /** The sorted UDP ports of the CNI's overlay. Like the add-on sets, defined exactly in add-on mode. */
   readonly overlayPorts?: readonly number[] | undefined;

@@ -49,6 +49,7 @@ export * from "./plan/external-peer.ts";
 export type { ForwardedPacket } from "./plan/forwarded.ts";
 export { type Plan, planHost, resolveMesh } from "./plan/plan.ts";
 export * from "./problems.ts";
+export type { EndpointCandidate, EndpointChoice } from "./topology/endpoint-candidates.ts";
 export { segmentLeaders } from "./topology/leader.ts";
 export { compareBytes } from "./topology/order.ts";
-export type { Segment, Topology } from "./topology/topology.ts";
+export { remoteSegments, type Segment, type Topology } from "./topology/topology.ts";

@@ -46,6 +46,8 @@ export interface OwnHost {
    */
   readonly deviceEndpoints?: readonly Address[] | undefined;
   readonly learned: readonly LearnedEndpoint[];
+  /** Which endpoints of the remote leaders have answered or failed. Undefined outside an agent. */
+  readonly endpointProgress?: ReadonlyMap<PublicKey, EndpointProgress> | undefined;
   /**
    * The addresses on this host's links, except those that Kilomesh manages. Routes may use only these as
    * their source. Undefined if unknown.
@@ -91,6 +93,20 @@ export interface LearnedEndpoint {
    * did. If undefined, silence alone makes the endpoint outdated.
    */
   readonly publishedSince?: number | undefined;
+}
+
+/** What the agent has found out about one tunnel. */
+export interface EndpointProgress {
+  /** The leader's resolved endpoint annotation in the previous plan. If it changes, the progress is void. */
+  readonly announced: SocketEndpoint | undefined;
+  /** Where the last authenticated packet came from. */
+  readonly answered: SocketEndpoint | undefined;
+  /** Whether that packet arrived within the lifetime of a session. */
+  readonly isRecent: boolean;
+  /** Whether the tunnel is waiting for an answer, because it is new or has stopped working. */
+  readonly isSearching: boolean;
+  /** The endpoints to skip for now, as text. */
+  readonly skipped: ReadonlySet<string>;
 }
 
 export interface PlanInput {

@@ -76,8 +76,12 @@ export async function applyObjects(api: AdminClient, objects: readonly ExtraObje
     const path = `${collection}/${encodeURIComponent(object.metadata.name)}`;
     // Try the patch first: a POST of a partial object would fail validation, not report a conflict.
     const merged = await api.send("PATCH", path, object, "application/merge-patch+json");
+    const written = merged.status === NOT_FOUND ? await api.send("POST", collection, object) : merged;
+    // A patch of the object itself leaves the status unchanged.
     const { status, body } =
-      merged.status === NOT_FOUND ? await api.send("POST", collection, object) : merged;
+      merged.status < 300 && "status" in object
+        ? await api.send("PATCH", `${path}/status`, { status: object.status }, "application/merge-patch+json")
+        : written;
     if (status >= 300) {
       const reason = (body as { message?: string } | undefined)?.message ?? `status ${status}`;
       throw new LabError("scenario", `cannot create ${object.kind} ${object.metadata.name}: ${reason}`);

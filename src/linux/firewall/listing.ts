@@ -16,6 +16,7 @@ import {
   type Firewall,
   type LinkRole,
   SET_NAMES,
+  TRIAL_SET_NAMES,
 } from "../../mesh/index.ts";
 import { FirewallError } from "./errors.ts";
 import {
@@ -117,10 +118,12 @@ function scalar(value: unknown): string | number | null {
 
 /** Returns undefined if a set is missing, unknown, of the wrong type or has an invalid element. */
 function readSets(entries: readonly ListingEntry[]): Firewall["sets"] | undefined {
-  const isAddOn = entries.length > SET_NAMES.length * FAMILIES.length;
-  const names = isAddOn ? [...SET_NAMES, ...ADD_ON_SET_NAMES] : SET_NAMES;
-  if (entries.length !== names.length * FAMILIES.length) return undefined;
   const byName = new Map(entries.map((entry) => [entry.name, entry]));
+  const optional = [ADD_ON_SET_NAMES, TRIAL_SET_NAMES].filter(([first]) =>
+    byName.has(kernelSetName(first, 4)),
+  );
+  const names = [...SET_NAMES, ...optional.flat()];
+  if (entries.length !== names.length * FAMILIES.length) return undefined;
   const sets: [AnySetName, readonly Prefix[]][] = [];
   for (const name of names) {
     const both = FAMILIES.map((family) => readSet(byName.get(kernelSetName(name, family)), family));

@@ -46,6 +46,8 @@ export interface TableShape {
    * this host (asymmetric routing).
    */
   readonly seesHalves: boolean;
+  /** Some remote internal IP is being tried as an endpoint. */
+  readonly hasTrials?: boolean | undefined;
   /** Set in add-on mode. `meshLink` is the name of the WireGuard link, on a leader. */
   readonly addOn?: { readonly ports: readonly number[]; readonly meshLink: string | undefined } | undefined;
 }
@@ -97,6 +99,7 @@ export function fixedChains(shape: TableShape): FixedChain[] {
     ]),
   };
   const always = [postrouting, ...(guardsTunnel ? [INPUT] : []), ...(addOn ? overlayChains(addOn) : [])];
+  if (shape.hasTrials) always.push(TRIALS);
   if (guard === undefined) return [...always, UNGUARDED];
   const forward: FixedChain = {
     name: "forward",
@@ -121,6 +124,22 @@ const INPUT: FixedChain = {
   rules: [tunnelRule()],
 };
 
+/** The three bytes after the type of a WireGuard message are zero (white paper, section 5.4). */
+const TRIALS: FixedChain = {
+  name: "trials",
+  hook: { type: "filter", name: "output", priority: FILTER_PRIORITY },
+  rules: [
+    rule("meta l4proto udp @th,72,24 0 return", "WireGuard packets"),
+    ...FAMILIES.flatMap((family) => {
+      const to = (set: AnySetName) => `${IP_KEYWORD[family]} daddr @${kernelSetName(set, family)}`;
+      return [
+        rule(`${to("trial_new")} ct state != established counter drop`, "endpoint has never answered"),
+        rule(`${to("trial_fallback")} counter drop`, "endpoint is being tried"),
+      ];
+    }),
+  ],
+};
+
 export function shapeOf(firewall: Firewall, nameOf: (role: LinkRole) => string | undefined): TableShape {
   const { overlayPorts: ports, remoteInternalLink } = firewall;
   return {
@@ -129,6 +148,7 @@ export function shapeOf(firewall: Firewall, nameOf: (role: LinkRole) => string |
     guardsTunnel: firewall.guardsTunnel === true,
     hidesNodes: firewall.hidesNodes === true,
     seesHalves: firewall.seesHalves === true,
+    hasTrials: firewall.sets.trial_new !== undefined,
     addOn: ports && { ports, meshLink: remoteInternalLink === "mesh" ? nameOf("mesh") : undefined },
   };
 }

@@ -96,6 +96,7 @@ function diffFirewall(
     actual?.guardsTunnel === desired.guardsTunnel &&
     actual?.hidesNodes === desired.hidesNodes &&
     actual?.seesHalves === desired.seesHalves &&
+    (actual?.sets.trial_new === undefined) === (desired.sets.trial_new === undefined) &&
     actual?.overlayPorts?.join() === desired.overlayPorts?.join();
   if (actual === undefined || actual.outdated || !sameRules) {
     return { kind: "replace", firewall: desired };

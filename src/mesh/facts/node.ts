@@ -15,6 +15,7 @@ import {
   type PublicKey,
   parseEndpoint,
   parsePublicKey,
+  type SocketEndpoint,
   sameEndpoint,
 } from "../../wireguard/index.ts";
 import { type CompatibilityRules, type Mode, rulesFor } from "../kilo-compatibility.ts";
@@ -36,6 +37,7 @@ import {
 } from "./annotations.ts";
 import { type DiscoveredEndpoint, readDiscoveredEndpoints } from "./discovered-endpoints.ts";
 import { agentLevel, reportsWireGuardFailure } from "./mode.ts";
+import { externalEndpoints } from "./nat.ts";
 import { guessAnnotationValue, suggestion } from "./near-misses/suggestions.ts";
 import { OWN_ANNOTATIONS } from "./own-annotations.ts";
 
@@ -47,6 +49,10 @@ export interface NodeFacts {
   readonly location: string;
   /** The forced endpoint, or else the announced one. Has at most one element. */
   readonly endpoints: readonly Endpoint[];
+  /** The administrator has set `force-endpoint`, so no other address is tried. */
+  readonly hasForcedEndpoint: boolean;
+  /** Further addresses from the Node's status. See `externalEndpoints`. */
+  readonly externalEndpoints: readonly SocketEndpoint[];
   /** The node declares that it has no endpoint and initiates all handshakes. Never set in a mixed mesh. */
   readonly declaresNoEndpoint: boolean;
   /** With the prefix length of the network. Has at most one element. */
@@ -63,6 +69,8 @@ export interface NodeFacts {
   readonly cannotLead: boolean;
   /** Seconds, or 0 for none. A keepalive also means that the node's endpoint may change. */
   readonly persistentKeepalive: number;
+  /** The administrator has set the keepalive, possibly to 0, so the agent does not choose one. */
+  readonly hasKeepaliveAnnotation: boolean;
   readonly discoveredEndpoints: readonly DiscoveredEndpoint[];
   readonly allowedLocationIPs: readonly Prefix[];
   readonly granularity?: Granularity | undefined;
@@ -112,11 +120,15 @@ class NodeReader {
   facts(): NodeFacts {
     const internalIP = this.#internalIP();
     const endpoint = this.#endpoint(internalIP);
+    const forced = parseEndpoint(this.#annotations[ANNOTATIONS.forceEndpoint]?.toLowerCase() ?? "");
+    const hasForcedEndpoint = endpoint !== undefined && sameEndpoint(forced, endpoint);
     return {
       name: this.#node.metadata.name,
       level: agentLevel(this.#node),
       location: locationOf(this.#node, this.#context.topologyLabel) ?? "",
       endpoints: endpoint === undefined ? [] : [endpoint],
+      hasForcedEndpoint,
+      externalEndpoints: externalEndpoints(this.#node, hasForcedEndpoint ? undefined : endpoint),
       declaresNoEndpoint: this.#declaresNoEndpoint(),
       internalIPs: internalIP === undefined ? [] : [internalIP],
       hosts: internalIP === undefined ? [] : [hostPrefix(internalIP.address)],
@@ -126,6 +138,8 @@ class NodeReader {
       leader: this.#leader(),
       cannotLead: this.#rules.skipsLeaderWithoutWireGuard && reportsWireGuardFailure(this.#node),
       persistentKeepalive: this.#keepalive(),
+      hasKeepaliveAnnotation:
+        readKeepalive(this.#annotations[ANNOTATIONS.persistentKeepalive] ?? "") !== undefined,
       discoveredEndpoints: this.#discoveredEndpoints(),
       allowedLocationIPs: this.#allowedLocationIPs(),
       granularity: this.#read(ANNOTATIONS.granularity, readGranularity),

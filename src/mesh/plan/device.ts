@@ -4,6 +4,7 @@ import type { DeviceConfig, PeerConfig, PublicKey } from "../../wireguard/index.
 import type { OwnHost } from "../options.ts";
 import { announcesInternalIP, endpointOwner, isBehindNat } from "../topology/endpoints.ts";
 import { remoteSegments, type Segment, type Topology } from "../topology/topology.ts";
+import { automaticKeepalive } from "./nat.ts";
 import type { Holder, Ownership } from "./ownership.ts";
 
 export interface DeviceOptions {
@@ -24,7 +25,7 @@ export function planDevice(
   { own, port, extraAllowedIPs }: DeviceOptions,
 ): DeviceConfig {
   const listenPort = topology.ownNode?.endpoints[0]?.port ?? port;
-  const peers = topology.leader ? leaderPeers(topology, ownership, extraAllowedIPs) : [];
+  const peers = topology.leader ? leaderPeers(topology, ownership, own, extraAllowedIPs) : [];
   return {
     privateKey: own.privateKey,
     listenPort,
@@ -35,22 +36,27 @@ export function planDevice(
 function leaderPeers(
   topology: Topology,
   ownership: Ownership,
+  own: OwnHost,
   extra: DeviceOptions["extraAllowedIPs"],
 ): PeerConfig[] {
   const keepalive = topology.ownNode?.persistentKeepalive ?? 0;
+  const automatic = automaticKeepalive(topology, own);
   const segments = remoteSegments(topology).filter(ownership.hasUsableKey);
   const peers = topology.peers.filter(ownership.hasUsableKey);
   return [
     ...segments.map((segment) =>
-      withAllowedIPs(segmentPeer(segment, ownership, keepalive), extra?.get(segment)),
+      withAllowedIPs(
+        segmentPeer(segment, ownership, keepalive || automatic(segment.endpoint)),
+        extra?.get(segment),
+      ),
     ),
     ...peers.map((peer) => ({
       publicKey: peer.facts.publicKey,
       presharedKey: peer.facts.presharedKey,
       endpoint: peer.endpoint,
       allowedIPs: heldPrefixes(peer, peer.facts.allowedIPs, ownership),
-      // Use the Peer's own setting, not this node's annotation.
-      persistentKeepalive: peer.facts.persistentKeepalive,
+      // Use the Peer's own setting, not this node's annotation. A Peer without an endpoint may be offline.
+      persistentKeepalive: peer.facts.persistentKeepalive || automatic(peer.facts.endpoint && peer.endpoint),
     })),
   ];
 }

@@ -15,6 +15,7 @@ import type { MeshOptions } from "../options.ts";
 import { isEncapsulated, usesIpip } from "../overlay/index.ts";
 import { nearSegments, type Segment, type Topology } from "../topology/topology.ts";
 import { guardLinkOf } from "./fail-closed.ts";
+import { type TrialSets, unconfirmedInternalIPs } from "./internal-endpoints.ts";
 import { type Claim, isSegment } from "./ownership.ts";
 import type { Underlay } from "./underlay.ts";
 import { internalPrefixes, type Vicinity } from "./vicinity.ts";
@@ -33,6 +34,7 @@ export interface FirewallInput {
   readonly guarded: readonly Prefix[];
   readonly underlay: Underlay;
   readonly tunnel: IpipLink | undefined;
+  readonly trials?: TrialSets | undefined;
   /** The other CNI's overlay, in add-on mode. */
   readonly cni?: CniOverlay | undefined;
 }
@@ -58,6 +60,7 @@ export function planFirewall(input: FirewallInput): Firewall {
       location_nodes: mergePrefixes([...input.vicinity.nearIPs, ...planner.outerAddresses()]),
       remote_internal: mergePrefixes(planner.remoteInternalIPs()),
       absent_internal: mergePrefixes(planner.absentInternalIPs()),
+      ...input.trials,
       ...(cni && {
         via_mesh: mergePrefixes(planner.viaMesh()),
         overlay_direct: mergePrefixes([...cni.direct, ...vicinity.nearIPs, ...(options.overlayAllow ?? [])]),
@@ -76,7 +79,7 @@ class FirewallPlanner {
   readonly #input: FirewallInput;
   readonly #routed: ReadonlyMap<string, Route>;
   readonly #near: ReadonlySet<Segment>;
-  /** Internal IPs of remote nodes that are not ready, or are behind NAT and not yet discovered. */
+  /** Internal IPs of remote nodes that are not ready, or are behind NAT and have not answered yet. */
   readonly #absent: readonly Prefix[];
 
   constructor(input: FirewallInput) {
@@ -136,8 +139,10 @@ class FirewallPlanner {
     const { topology, vicinity, claims } = this.#input;
     if ((topology.own?.members.length ?? 0) < 2) return false;
     return claims.some((claim) => {
-      const { kind, prefix } = claim;
-      const isEndpoint = kind === "internal IP" && vicinity.endpointAddresses.has(prefix.base.text);
+      const { kind, prefix, holder } = claim;
+      const isConfirmed = isSegment(holder) && holder.internalEndpoint === "confirmed";
+      const isEndpoint =
+        kind === "internal IP" && (isConfirmed || vicinity.endpointAddresses.has(prefix.base.text));
       return isEndpoint && !this.#isNear(claim) && !this.#routed.has(prefix.text);
     });
   }
@@ -241,10 +246,13 @@ class FirewallPlanner {
   }
 }
 
-function absentIPs({ options, topology, facts, vicinity }: FirewallInput): Prefix[] {
+function absentIPs({ options, topology, facts, vicinity, underlay }: FirewallInput): Prefix[] {
   if (!options.routeInternalIP) return [];
   const reachable = topology.segments.filter(({ isUndiscovered }) => !isUndiscovered);
   const ready = new Set(reachable.flatMap(({ members }) => members.map(({ name }) => name)));
   const absent = facts.nodes.filter((node) => !ready.has(node.name) && !vicinity.isNear(node));
-  return internalPrefixes(absent).filter(({ base }) => !vicinity.endpointAddresses.has(base.text));
+  return [
+    ...internalPrefixes(absent).filter(({ base }) => !vicinity.endpointAddresses.has(base.text)),
+    ...unconfirmedInternalIPs(topology).filter(({ text }) => !underlay.isApiServer(text)),
+  ];
 }

@@ -7,7 +7,7 @@ import {
   interfaceAddress,
 } from "../../ip/index.ts";
 import type { PublicKey } from "../../wireguard/index.ts";
-import { type DiscoveredEndpoint, publishableEndpoints } from "../facts/discovered-endpoints.ts";
+import type { DiscoveredEndpoint } from "../facts/discovered-endpoints.ts";
 import { type MeshFacts, readMesh } from "../facts/mesh.ts";
 import type { NodeFacts } from "../facts/node.ts";
 import type { CniState, HostState, MeshLink } from "../host-state.ts";
@@ -35,6 +35,8 @@ import {
 import { guardForwarded, planUnreachable } from "./fail-closed.ts";
 import { planFirewall } from "./firewall.ts";
 import { type ForwardedPacket, forwardedPackets } from "./forwarded.ts";
+import { trialSets, withoutInternalEndpoints } from "./internal-endpoints.ts";
+import { endpointsToPublish } from "./nat.ts";
 import { cniRoutesNeighbours, outrankCniRoutes, planOverlay } from "./overlay.ts";
 import { nodeClaims, type Ownership, resolveOwners } from "./ownership.ts";
 import { hostRouting } from "./routes.ts";
@@ -82,7 +84,8 @@ export function planHost(input: PlanInput): Plan {
   ];
   const nearNodes = nearSegments(topology).flatMap(({ members }) => members);
   const underlay = new Underlay(topology, input.own);
-  const routing = hostRouting(candidateRouting(topology, options), {
+  const candidates = withoutInternalEndpoints(candidateRouting(topology, options), topology, input.own);
+  const routing = hostRouting(candidates, {
     ownership,
     ownAddresses,
     nearAddresses: nearNodes.flatMap(({ internalIPs }) => internalIPs).map(({ address }) => address),
@@ -134,6 +137,7 @@ export function planHost(input: PlanInput): Plan {
       guarded: guard.prefixes,
       underlay,
       tunnel,
+      trials: trialSets(topology, underlay, input.own),
       cni: overlay.cni,
     }),
     cni: cniState(facts, input),
@@ -163,7 +167,7 @@ export function planHost(input: PlanInput): Plan {
     counts: { nodes: facts.readyNodes.length, peers: facts.readyPeers.length },
     published: {
       wireguardIP: topology.wireguardIP ?? addressToHandOver(facts, topology, input),
-      discoveredEndpoints: publishableEndpoints(input.own.learned, roamingKeys(topology), input.now),
+      discoveredEndpoints: endpointsToPublish(topology, input),
       granularity: options.granularity,
     },
   };
@@ -188,6 +192,8 @@ export function resolveMesh(input: PlanInput) {
     ownKey: own.publicKey,
     connected: own.connected,
     family: own.family,
+    addresses: own.addresses,
+    endpointProgress: own.endpointProgress,
   });
   const claimed = nodeClaims(topology);
   const ownership = resolveOwners(topology, claimed, options);
@@ -277,13 +283,4 @@ function meshLink(
 function cniState({ nodes }: MeshFacts, { hostname, options, own }: PlanInput): CniState | undefined {
   const ranges = nodes.find(({ name }) => name === hostname)?.podCIDRs ?? [];
   return options.cni && ranges.length > 0 ? { ranges, mtu: own.mtu } : undefined;
-}
-
-/**
- * Maps each key whose endpoint may change to its keepalive. Only these discovered endpoints are published.
- */
-function roamingKeys({ segments, peers }: Topology): ReadonlyMap<PublicKey, number> {
-  const owners = [...segments.flatMap(({ members }) => members), ...peers.map(({ facts }) => facts)];
-  const roaming = owners.filter(({ persistentKeepalive }) => persistentKeepalive > 0);
-  return new Map(roaming.map(({ publicKey, persistentKeepalive }) => [publicKey, persistentKeepalive]));
 }

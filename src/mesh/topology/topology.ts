@@ -18,15 +18,16 @@ import type { DiscoveredEndpoint } from "../facts/discovered-endpoints.ts";
 import type { NodeFacts } from "../facts/node.ts";
 import type { ReadyNode, ReadyPeer } from "../facts/readiness.ts";
 import { type Mode, rulesFor } from "../kilo-compatibility.ts";
-import type { LearnedEndpoint, Resolve } from "../options.ts";
+import type { LearnedEndpoint, OwnHost, Resolve } from "../options.ts";
 import { type DroppedLocationIP, filterLocationIPs } from "./allowed-location-ips.ts";
-import { EndpointSelector, endpointOwner } from "./endpoints.ts";
+import { type EndpointChoice, endpointChooser, sameChoice } from "./endpoint-candidates.ts";
+import { EndpointSelector } from "./endpoints.ts";
 import { electLeader } from "./leader.ts";
 import { assignTunnelAddresses } from "./numbering.ts";
 import { compareBytes, compareNames } from "./order.ts";
 import { groupBySegment, neighbourhood, type SegmentRules } from "./segments.ts";
 
-export interface TopologyInput extends SegmentRules {
+export interface TopologyInput extends SegmentRules, Pick<OwnHost, "addresses" | "endpointProgress"> {
   readonly hostname: string;
   readonly subnet: Prefix;
   readonly now: number;
@@ -43,7 +44,7 @@ export interface TopologyInput extends SegmentRules {
   readonly connected?: readonly Prefix[] | undefined;
 }
 
-export interface Segment {
+export interface Segment extends EndpointChoice {
   readonly name: string;
   /**
    * Segments of one neighbourhood have no WireGuard tunnel between them. Only `cross` puts several in one.
@@ -61,8 +62,6 @@ export interface Segment {
    * The leader has a keepalive, so it is presumed to be behind NAT, and its endpoint is not yet discovered.
    */
   readonly isUndiscovered: boolean;
-  /** The leader's discovered or announced endpoint. If undefined, wait for its handshake. */
-  readonly endpoint?: SocketEndpoint | undefined;
 }
 
 export interface Topology extends SegmentRules {
@@ -99,7 +98,10 @@ export function buildTopology(input: TopologyInput): Topology {
   const locationIPs = resolveLocationIPs(numbered, peers, input.mode);
   const names = new Set(numbered.map(({ name }) => name));
 
-  const segments = numbered.map((draft, i) => completeSegment(draft, locationIPs.kept[i] ?? [], endpoints));
+  const choose = endpointChooser(numbered, endpoints, input);
+  const segments = numbered.map((draft, i) =>
+    completeSegment(draft, locationIPs.kept[i] ?? [], endpoints, choose(draft)),
+  );
   const own = segments.find(({ members }) => members.some(({ name }) => name === input.hostname));
   const ownNode = own?.members.find(({ name }) => name === input.hostname);
   const leader = own !== undefined && own.leader === ownNode;
@@ -196,10 +198,10 @@ function completeSegment(
   draft: Draft,
   allowedLocationIPs: readonly Prefix[],
   endpoints: EndpointSelector,
+  choice: EndpointChoice,
 ): Segment {
   const { leader, members, tunnelAddress } = draft;
   const isUndiscovered = leader.persistentKeepalive > 0 && !endpoints.isDiscovered(leader.publicKey);
-  const endpoint = endpoints.select(endpointOwner(leader, leader.endpoints[0]));
   const last = lastSegmentByLeader.get(leader);
   if (
     last !== undefined &&
@@ -207,13 +209,13 @@ function completeSegment(
     last.neighbourhood === draft.neighbourhood &&
     last.tunnelAddress.text === tunnelAddress.text &&
     last.isUndiscovered === isUndiscovered &&
-    last.endpoint === endpoint &&
+    sameChoice(last, choice) &&
     sameItems(last.members, members) &&
     sameItems(last.allowedLocationIPs, allowedLocationIPs)
   )
     return last;
   const allowedIPs = [...members.flatMap(memberPrefixes), hostPrefix(tunnelAddress)];
-  const segment = { ...draft, allowedIPs, allowedLocationIPs, isUndiscovered, endpoint };
+  const segment = { ...draft, allowedIPs, allowedLocationIPs, isUndiscovered, ...choice };
   lastSegmentByLeader.set(leader, segment);
   return segment;
 }
