@@ -1,0 +1,105 @@
+/**
+ * Which nodes of a scenario must be able to connect. The model reads only the scenario, and shares no code with
+ * the planner. Where it is in doubt, it requires nothing. Pure.
+ */
+
+import { containsAddress, parseAddress, parsePrefix } from "../../../src/ip/index.ts";
+import { flagValue } from "../../../src/lab/hosts/command.ts";
+import { type ResolvedHost, reachesInternet, resolveHosts } from "../../../src/lab/scenario/addressing.ts";
+import type { RunPlan } from "../../../src/lab/scenario/file/index.ts";
+
+export class NetworkModel {
+  readonly #nodes: readonly ResolvedHost[];
+  readonly #granularity: string;
+
+  constructor({ scenario, kgFlags }: RunPlan) {
+    this.#nodes = resolveHosts(scenario).filter(({ spec }) => spec.role?.kind === "node");
+    this.#granularity = flagValue(kgFlags, "mesh-granularity") ?? "location";
+  }
+
+  /** Whether one location spans several LANs, so that its nodes wrongly count on a direct route. */
+  get isMislabelled(): boolean {
+    return this.#nodes.some((node) => this.#spansSites(node));
+  }
+
+  /** Why the pods of two nodes must reach each other, or undefined if they need not. */
+  whyConnected(from: string, to: string): string | undefined {
+    if (from === to) return "they are on one node";
+    const [a, b] = [this.#node(from), this.#node(to)];
+    const sharesLan = a.site !== undefined && a.site === b.site;
+    if (this.#granularity !== "full" && (this.#spansSites(a) || this.#spansSites(b)))
+      return sharesLan && !this.#hasTwin(a) && !this.#hasTwin(b) ? "they share a LAN" : undefined;
+    if (sharesLan) return "they share a LAN";
+    const pairs = this.#tunnelEnds(a).flatMap((x) => this.#tunnelEnds(b).map((y) => this.#whyTunnel(x, y)));
+    return pairs.find((reason) => reason !== undefined);
+  }
+
+  /** Whether a node's address also belongs to the LAN of another site, where it cannot lead to that node. */
+  isAmbiguous(node: string, address: string): boolean {
+    const { site } = this.#node(node);
+    const parsed = parseAddress(address);
+    return this.#nodes.some((other) => {
+      const lan = parsePrefix(other.site?.lan ?? "");
+      return other.site !== site && lan !== undefined && parsed !== undefined && containsAddress(lan, parsed);
+    });
+  }
+
+  #whyTunnel(a: ResolvedHost, b: ResolvedHost): string | undefined {
+    const areBoth = (family: 4 | 6) => reachesInternet(a, family) && reachesInternet(b, family);
+    const open = [a, b].find(isOpen);
+    if (areBoth(4) && open !== undefined) return `${open.name} has a public or forwarded port`;
+    // Without translation, two stateful firewalls open as soon as both ends send.
+    if (areBoth(6) && !isForwarded(a) && !isForwarded(b)) return "both have public IPv6";
+    const witness = this.#nodes.find((node) => isOpen(node) && node.site !== a.site && node.site !== b.site);
+    if (!areBoth(4) || witness === undefined) return undefined;
+    return this.#canPunch(a, b) ? `${witness.name} sees both, and their NATs allow hole punching` : undefined;
+  }
+
+  #canPunch(a: ResolvedHost, b: ResolvedHost): boolean {
+    const acceptsAnyPort = ({ site }: ResolvedHost) =>
+      site?.nat?.kind === "full-cone" || site?.nat?.kind === "address-restricted";
+    return acceptsAnyPort(a) || acceptsAnyPort(b) || (this.#keepsPort(a) && this.#keepsPort(b));
+  }
+
+  /** Linux keeps a source port only until another host behind it sends from that port to the same place. */
+  #keepsPort({ site }: ResolvedHost): boolean {
+    const isOnlyTunnelEnd = this.#granularity === "location" || site?.hosts.length === 1;
+    return (site?.nat?.kind ?? "port-restricted") === "port-restricted" && isOnlyTunnelEnd;
+  }
+
+  /** The nodes that could carry a node's traffic. The mesh must elect one that works. */
+  #tunnelEnds(node: ResolvedHost): ResolvedHost[] {
+    if (this.#granularity !== "location" || node.site === undefined) return [node];
+    return this.#nodes.filter(({ site }) => site === node.site);
+  }
+
+  #spansSites({ site }: ResolvedHost): boolean {
+    return (
+      site?.location === null &&
+      this.#nodes.some((other) => other.site?.location === null && other.site !== site)
+    );
+  }
+
+  #hasTwin(node: ResolvedHost): boolean {
+    const { privateAddress } = node;
+    return this.#nodes.some(
+      (other) => other !== node && privateAddress && other.privateAddress === privateAddress,
+    );
+  }
+
+  #node(name: string): ResolvedHost {
+    const node = this.#nodes.find((candidate) => candidate.name === name);
+    if (node === undefined) throw new RangeError(`the scenario has no node ${name}`);
+    return node;
+  }
+}
+
+/** Whether anyone can send to the node over IPv4. */
+function isOpen(node: ResolvedHost): boolean {
+  const isMapped = node.site?.nat?.oneToOne?.some(({ host }) => host === node.name) === true;
+  return node.publicAddress !== undefined || isMapped || isForwarded(node);
+}
+
+function isForwarded({ name, site }: ResolvedHost): boolean {
+  return site?.nat?.forwards?.some(({ host }) => host === name) === true;
+}

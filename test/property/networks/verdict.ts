@@ -1,0 +1,80 @@
+/** Compares the paths that work in a network with the model, and with what its agents report. Pure. */
+import type { NetworkModel } from "./model.ts";
+
+export interface PathEndpoint {
+  readonly node: string;
+  readonly address: string;
+  readonly isPod: boolean;
+}
+
+export interface ProbedPath {
+  /** As the lab's patterns spell it. */
+  readonly name: string;
+  readonly from: PathEndpoint;
+  readonly to: PathEndpoint;
+  /** Undefined if the path works. */
+  readonly failure?: string | undefined;
+}
+
+/** What one agent reports. */
+export interface AgentReport {
+  readonly node: string;
+  /** Undefined if the node is excluded from the mesh. */
+  readonly leader: string | undefined;
+  readonly broken: readonly { readonly to: string; readonly cause: string }[];
+  readonly problems: readonly { readonly node: string; readonly reason: string }[];
+}
+
+export interface Verdict {
+  readonly working: number;
+  /** Paths that are broken, need not work, and are named by a finding. */
+  readonly named: number;
+  /** One for each path that fails the test. */
+  readonly faults: readonly { readonly path: ProbedPath; readonly message: string }[];
+  /** Reports of a broken path between nodes whose pods reach each other. */
+  readonly falseAlarms: readonly string[];
+}
+
+/** Problems that say that a node's own address is not routed. They excuse no path between pods. */
+const ADDRESS_PROBLEMS: ReadonlySet<string> = new Set(["duplicate-prefix"]);
+
+export function judge(
+  model: NetworkModel,
+  paths: readonly ProbedPath[],
+  reports: readonly AgentReport[],
+): Verdict {
+  const broken = paths.filter(({ failure }) => failure !== undefined);
+  const faults = broken.flatMap((path) => {
+    const why = whyRequired(model, path);
+    if (why !== undefined) return { path, message: `must work, because ${why}` };
+    return isNamed(path, reports) ? [] : { path, message: "no finding names it" };
+  });
+  const falseAlarms = reports.flatMap(({ node, broken: reported }) =>
+    reported
+      .filter(({ to }) => !broken.some((path) => isBetweenPods(path, node, to)))
+      .map(({ to, cause }) => `${node} reports ${cause} for ${to}, but their pods reach each other`),
+  );
+  return { working: paths.length - broken.length, named: broken.length - faults.length, faults, falseAlarms };
+}
+
+function whyRequired(model: NetworkModel, { from, to }: ProbedPath): string | undefined {
+  const isAmbiguous = [from, to].some(({ node, address }) => model.isAmbiguous(node, address));
+  return isAmbiguous && from.node !== to.node ? undefined : model.whyConnected(from.node, to.node);
+}
+
+/** A finding names a path if it is about a hop of its route, or about the address of a node at its end. */
+function isNamed({ from, to }: ProbedPath, reports: readonly AgentReport[]): boolean {
+  const leaderOf = (node: string) => reports.find((report) => report.node === node)?.leader ?? node;
+  const leaders = [leaderOf(from.node), leaderOf(to.node)];
+  const route = [from.node, ...(leaders[0] === leaders[1] ? [] : leaders), to.node];
+  const addressed = [from, to].filter(({ isPod }) => !isPod).map(({ node }) => node);
+  return reports.some(
+    ({ node, broken, problems }) =>
+      (route.includes(node) && broken.some((hop) => route.includes(hop.to))) ||
+      problems.some((problem) => ADDRESS_PROBLEMS.has(problem.reason) && addressed.includes(problem.node)),
+  );
+}
+
+function isBetweenPods({ from, to }: ProbedPath, a: string, b: string): boolean {
+  return from.isPod && to.isPod && [from.node, to.node].every((node) => node === a || node === b);
+}
