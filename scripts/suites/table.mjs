@@ -58,7 +58,7 @@ const CILIUM = [BUILD, KUBECTL, HELM, API_SERVER, GO, "scripts/install.sh cilium
 export const SUITES = {
   lint: { command: "make --no-print-directory lint", weight: 2 },
   unit: {
-    paths: ["src", "test/repo/checks", "test/property/fuzz"],
+    paths: ["src", "test/repo/checks", "test/property/fuzz", "test/property/networks"],
     weight: 2,
     defaults: { FUZZ_SEED: "20261217" },
   },
