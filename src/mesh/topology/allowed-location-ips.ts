@@ -1,5 +1,15 @@
-/** Drops conflicting allowed-location-ips. This must match Kilo exactly, so that all leaders agree. */
-import { type Address, createPrefixIndex, hostPrefix, type Prefix } from "../../ip/index.ts";
+/** Drops conflicting allowed-location-ips, by Kilo's rules in a mixed mesh and otherwise by seniority. */
+import {
+  type Address,
+  createPrefixIndex,
+  hostPrefix,
+  isCatchAll,
+  type Prefix,
+  uniquePrefixes,
+} from "../../ip/index.ts";
+import type { ReadyNode, ReadyPeer } from "../facts/readiness.ts";
+import { compareSeniority, compareTenure, isOlder } from "../facts/seniority.ts";
+import { compareBytes } from "./order.ts";
 
 export interface SegmentLocationIPs {
   readonly name: string;
@@ -17,8 +27,83 @@ export interface DroppedLocationIP {
   readonly other: string;
 }
 
+interface NumberedSegment {
+  readonly name: string;
+  readonly members: readonly ReadyNode[];
+  readonly tunnelAddress: Address;
+}
+
 /**
- * Returns the prefixes that each segment keeps. Segments are processed in order, and a prefix is dropped if:
+ * Returns the prefixes that each segment keeps, sorted by text. Nested prefixes are kept, and the longest
+ * match wins. A prefix is dropped if:
+ * - An incumbent in another segment has the same one. Among equals the last segment wins, as in Kilo.
+ * - A Peer that is not newer has the same one.
+ * - It is a catch-all that contains a prefix of a Peer or of another segment, as in Kilo.
+ * - Its first address is a tunnel address, or is in a pod CIDR or internal IP of a node that is not newer.
+ */
+export function keepNestedLocationIPs(
+  segments: readonly NumberedSegment[],
+  peers: readonly ReadyPeer[],
+): ReturnType<typeof filterLocationIPs> {
+  const nodes = segments.flatMap((segment) => segment.members.map((node) => ({ node, segment })));
+  const ofNodes = createPrefixIndex(
+    nodes.flatMap((entry) =>
+      [...entry.node.podCIDRs, ...entry.node.hosts].map((prefix) => [prefix, entry] as const),
+    ),
+  );
+  const ofPeers = new Map(
+    peers
+      .toSorted((a, b) => compareSeniority(b, a))
+      .flatMap((peer) => peer.allowedIPs.map(({ text }) => [text, peer] as const)),
+  );
+  const tunnelAddresses = new Map(segments.map(({ name, tunnelAddress }) => [tunnelAddress.text, name]));
+  const listed = createPrefixIndex([
+    ...peers
+      .toSorted(compareSeniority)
+      .flatMap((peer) => peer.allowedIPs.map((prefix) => [prefix, `Peer ${peer.name}`] as const)),
+    ...nodes.flatMap(({ node, segment }) =>
+      node.allowedLocationIPs.map((prefix) => [prefix, segment.name] as const),
+    ),
+  ]);
+  const conflictOf = (prefix: Prefix, node: ReadyNode, segment: string): string | undefined => {
+    const inside = isCatchAll(prefix) && listed.within(prefix).find(([, owner]) => owner !== segment);
+    if (inside) return `${inside[0].text} of ${inside[1]}`;
+    const tunnel = tunnelAddresses.get(prefix.base.text);
+    if (tunnel !== undefined) return `the tunnel address of ${tunnel}`;
+    const own = ofNodes.covering(hostPrefix(prefix.base)).find(([, other]) => !isOlder(node, other.node));
+    if (own !== undefined) return `${own[0].text} of ${own[1].segment.name}`;
+    const peer = ofPeers.get(prefix.text);
+    return peer === undefined || isOlder(node, peer) ? undefined : `${prefix.text} of Peer ${peer.name}`;
+  };
+
+  const owners = new Map<string, NumberedSegment>();
+  const dropped: DroppedLocationIP[] = [];
+  const requesting = nodes.filter(({ node }) => node.allowedLocationIPs.length > 0).reverse();
+  for (const { node, segment } of requesting.sort((a, b) => compareTenure(a.node, b.node))) {
+    for (const prefix of node.allowedLocationIPs) {
+      const owner = owners.get(prefix.text);
+      if (owner === segment) continue;
+      const other =
+        owner === undefined ? conflictOf(prefix, node, segment.name) : `${prefix.text} of ${owner.name}`;
+      if (other === undefined) owners.set(prefix.text, segment);
+      else dropped.push({ segment: segment.name, prefix, other });
+    }
+  }
+  const kept = segments.map((segment) =>
+    requestedLocationIPs(segment.members).filter(({ text }) => owners.get(text) === segment),
+  );
+  return { kept, dropped };
+}
+
+/** Sorted by text and without duplicates. */
+export function requestedLocationIPs(members: readonly ReadyNode[]): Prefix[] {
+  const requested = uniquePrefixes(members.flatMap((node) => node.allowedLocationIPs));
+  return requested.sort((a, b) => compareBytes(a.text, b.text));
+}
+
+/**
+ * Returns the prefixes that each segment keeps in a mixed mesh. This must match Kilo exactly, so that all
+ * leaders agree. Segments are processed in order, and a prefix is dropped if:
  * - It overlaps a prefix of another segment that has not been dropped. Of equal prefixes, the last one wins.
  * - Its first address is in any pod CIDR or internal IP, or is the tunnel address of this or an earlier
  * segment.

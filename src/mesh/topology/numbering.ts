@@ -1,10 +1,20 @@
 /**
  * Assigns a tunnel address to each segment. A segment's position is the offset of its address in the subnet.
  */
-import { type Address, addressAt, lastAddress, type Prefix } from "../../ip/index.ts";
+import {
+  type Address,
+  addressAt,
+  containsAddress,
+  familyBits,
+  lastAddress,
+  overlaps,
+  type Prefix,
+} from "../../ip/index.ts";
 import type { NodeFacts } from "../facts/node.ts";
-import type { ReadyNode } from "../facts/readiness.ts";
+import type { ReadyNode, ReadyPeer } from "../facts/readiness.ts";
+import { type Claimant, compareAge, compareTenure, isOlder } from "../facts/seniority.ts";
 import { type Mode, rulesFor } from "../kilo-compatibility.ts";
+import { nodeProblem, type Problem } from "../problems.ts";
 import { compareNames } from "./order.ts";
 import { type SegmentRules, segmentName } from "./segments.ts";
 
@@ -18,6 +28,7 @@ export interface NumberingInput extends SegmentRules {
   readonly subnet: Prefix;
   /** Nodes that are not ready. */
   readonly absent?: readonly NodeFacts[] | undefined;
+  readonly peers?: readonly ReadyPeer[] | undefined;
 }
 
 /** Longer IPv4 prefixes have no broadcast address (RFC 3021). */
@@ -40,9 +51,9 @@ function positionOf(subnet: Prefix, address: Address): number {
  * Maps segment names to addresses, omitting segments for which the subnet has none left.
  *
  * With `keepsTunnelAddresses`, a segment keeps the address that its nodes announce, so the address survives a
- * change of leader or an outage. If two segments announce the same one, the first by name wins. The other
- * segments get the free addresses in order, and addresses announced by absent nodes are reused last. Without
- * announcements the result equals Kilo's numbering.
+ * change of leader or an outage. If two segments announce the same one, the incumbent wins. The other
+ * segments get the free addresses in order. Those that absent nodes announce, or that older objects use for
+ * something else, come last. Without announcements the result equals Kilo's numbering.
  */
 export function assignTunnelAddresses(
   segments: readonly UnnumberedSegment[],
@@ -51,7 +62,7 @@ export function assignTunnelAddresses(
   const { keepsTunnelAddresses } = rulesFor(input.mode);
   const kept = keepsTunnelAddresses ? keptPositions(segments, input) : new Map<string, number>();
   const taken = new Set(kept.values());
-  const reserved = new Set(keepsTunnelAddresses ? announcedPositions(input.absent ?? [], input) : []);
+  const reserved = new Set(keepsTunnelAddresses ? reservedPositions(segments, kept, input) : []);
   const free = freePositions(input, taken, reserved);
   const numbered = new Map<string, Address>();
   for (const { name } of segments) {
@@ -73,8 +84,9 @@ function keptPositions(segments: readonly UnnumberedSegment[], input: NumberingI
     const name = segmentName(node, granularity);
     absentBySegment.set(name, [...(absentBySegment.get(name) ?? []), node]);
   }
+  const bySeniority = segments.toSorted((a, b) => compareTenure(a.leader, b.leader));
   const keep = (nodesOf: (segment: UnnumberedSegment) => readonly NodeFacts[]): void => {
-    for (const segment of segments) {
+    for (const segment of bySeniority) {
       const position = kept.has(segment.name)
         ? undefined
         : announcedPositions(nodesOf(segment), input).find((candidate) => !taken.has(candidate));
@@ -89,11 +101,37 @@ function keptPositions(segments: readonly UnnumberedSegment[], input: NumberingI
   return kept;
 }
 
+/** Only a segment that has no address yet avoids these, and its leader's choice then binds all agents. */
+function reservedPositions(
+  segments: readonly UnnumberedSegment[],
+  kept: ReadonlyMap<string, number>,
+  input: NumberingInput,
+): number[] {
+  const { subnet, absent = [], peers = [] } = input;
+  const newcomers = segments.filter(({ name }) => !kept.has(name)).map(({ leader }) => leader);
+  const newest = newcomers.sort(compareTenure).at(-1);
+  if (newest === undefined) return [];
+  const usedBy = (owner: Claimant, prefixes: readonly Prefix[]) =>
+    isOlder(owner, newest) ? prefixes.filter(({ length, family }) => length === familyBits(family)) : [];
+  const used = [
+    ...segments.flatMap(({ members }) => members.flatMap((node) => usedBy(node, node.hosts))),
+    ...peers.flatMap((peer) => usedBy(peer, peer.allowedIPs)),
+  ];
+  const inSubnet = used.filter(({ base }) => containsAddress(subnet, base));
+  const positions = inSubnet.map(({ base }) => positionOf(subnet, base));
+  return [...announcedPositions(absent, input), ...positions.filter((position) => isValid(position, input))];
+}
+
+function isValid(position: number, { subnet, mode }: NumberingInput): boolean {
+  return position > 0 && tunnelAddress(subnet, position, mode) !== undefined;
+}
+
 /** The valid positions that the nodes announce. */
-function announcedPositions(nodes: readonly NodeFacts[], { subnet, mode }: NumberingInput): number[] {
+function announcedPositions(nodes: readonly NodeFacts[], input: NumberingInput): number[] {
+  const { subnet } = input;
   return nodes
     .map((node) => (node.tunnelAddress === undefined ? 0 : positionOf(subnet, node.tunnelAddress)))
-    .filter((position) => position > 0 && tunnelAddress(subnet, position, mode) !== undefined);
+    .filter((position) => isValid(position, input));
 }
 
 /** Yields positions in ascending order, with the reserved ones last. */
@@ -110,4 +148,37 @@ function* freePositions(
     if (!taken.has(position)) yield position;
   }
   return undefined;
+}
+
+/** A wrong `--subnet` can overlap the addresses of every node. */
+const MAX_NODES_REPORTED = 10;
+
+/**
+ * Reports leaders that announce the tunnel address of another segment, and the newest nodes with addresses in
+ * the subnet. The second is also reported for `--subnet`, but an option cannot have an Event.
+ */
+export function tunnelAddressProblems(topology: {
+  readonly subnet: Prefix;
+  readonly segments: readonly (UnnumberedSegment & { readonly tunnelAddress: Address })[];
+}): Problem[] {
+  const { subnet, segments } = topology;
+  const owners = new Map(segments.map(({ tunnelAddress, leader }) => [tunnelAddress.text, leader]));
+  const problems: Problem[] = [];
+  for (const { leader, tunnelAddress } of segments) {
+    const announced = leader.tunnelAddress?.text ?? "";
+    const owner = owners.get(announced) ?? leader;
+    if (owner !== leader) {
+      const message = `announces tunnel address ${announced} of Node ${owner.name}, and gets ${tunnelAddress.text} instead`;
+      problems.push(nodeProblem(leader.name, "duplicate-tunnel-address", message));
+    }
+  }
+  const isInSubnet = (prefix: Prefix) => overlaps(subnet, prefix);
+  const inSubnet = segments
+    .flatMap(({ members }) => members)
+    .filter(({ hosts, podCIDRs }) => hosts.some(isInSubnet) || podCIDRs.some(isInSubnet));
+  for (const { name, hosts, podCIDRs } of inSubnet.sort(compareAge).slice(-MAX_NODES_REPORTED)) {
+    const message = `${[...hosts, ...podCIDRs].find(isInSubnet)?.text} overlaps the subnet of tunnel addresses, ${subnet.text}`;
+    problems.push(nodeProblem(name, "subnet-overlaps", message));
+  }
+  return problems;
 }

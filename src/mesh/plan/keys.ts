@@ -1,0 +1,130 @@
+/** Gives every public key one owner, and reports the other objects that have it. */
+import type { PublicKey } from "../../wireguard/index.ts";
+import type { MeshFacts } from "../facts/mesh.ts";
+import type { ReadyNode, ReadyPeer } from "../facts/readiness.ts";
+import { compareAge, compareTenure } from "../facts/seniority.ts";
+import { rulesFor } from "../kilo-compatibility.ts";
+import type { PlanInput } from "../options.ts";
+import type { Problem, ProblemObject } from "../problems.ts";
+import { findClones } from "../topology/clones.ts";
+import { electLeader } from "../topology/leader.ts";
+import { compareNames } from "../topology/order.ts";
+import type { ExternalPeer, Segment, Topology } from "../topology/topology.ts";
+
+const EXCLUDED = "is excluded from the mesh";
+const CANNOT_LEAD = "cannot lead its location";
+
+/** From this level on, all agents pass over a clone in the election. Before, its agent has to stay out. */
+const CLONES_FOLLOW_LEVEL = 2;
+
+/** Keeps clones out of the election, and explains the keys that agents withhold. */
+export function withoutClones(facts: MeshFacts, { options, resolve }: PlanInput): MeshFacts {
+  const { mode, level, readyNodes, readyPeers } = facts;
+  const problems = [...facts.problems, ...withheldKeyProblems(facts)];
+  if (!rulesFor(mode).prefersIncumbents) return { ...facts, problems };
+  const rules = { mode, granularity: options.granularity };
+  const clones = findClones(readyNodes, readyPeers, rules, (members) => electLeader(members, mode, resolve));
+  const admitted = readyNodes.flatMap((node) => {
+    const clone = clones.get(node);
+    if (clone === undefined) return node;
+    if (clone.canFollow && level >= CLONES_FOLLOW_LEVEL) return { ...node, cannotLead: true };
+    problems.push(duplicateKey({ kind: "Node", name: node.name }, clone.incumbent, EXCLUDED));
+    return [];
+  });
+  return { ...facts, readyNodes: admitted, problems };
+}
+
+function withheldKeyProblems({ nodes, readyNodes, readyPeers }: MeshFacts): Problem[] {
+  const withholding = nodes.filter(({ withheldKey }) => withheldKey !== undefined);
+  if (withholding.length === 0) return [];
+  const claims = [...claimsOf(readyNodes, "leader"), ...claimsOf(readyPeers, "Peer")];
+  claims.sort((a, b) => compareKeyClaims(a, b) || compareNames(a.facts, b.facts)).reverse();
+  const owners = new Map(claims.map(({ facts, object }) => [facts.publicKey, object]));
+  return withholding.map(({ name, withheldKey }) =>
+    duplicateKey({ kind: "Node", name }, withheldKey && owners.get(withheldKey), EXCLUDED),
+  );
+}
+
+function duplicateKey(object: ProblemObject, owner: ProblemObject | undefined, consequence: string): Problem {
+  const other = owner === undefined ? "an older Node or Peer" : `${owner.kind} ${owner.name}`;
+  return {
+    object,
+    reason: "duplicate-key",
+    message: `has the same public key as ${other} and ${consequence}`,
+  };
+}
+
+export interface KeyOwnership {
+  /** False if the key belongs to another object, or to this host: a device cannot peer with its own key. */
+  hasUsableKey(holder: Segment | ExternalPeer): boolean;
+  readonly problems: readonly Problem[];
+}
+
+/**
+ * Gives each key to the first object that has it. A follower's key is not configured on any device, so it
+ * does not cut off the location of a leader that comes later.
+ */
+export function resolveKeyOwners(topology: Topology): KeyOwnership {
+  const owners = new Map<PublicKey, ProblemObject>();
+  const configured = new Map<PublicKey, ProblemObject>();
+  const losers = new Set<ReadyNode | ReadyPeer>();
+  const problems: Problem[] = [];
+  for (const { facts, object, role } of keyClaims(topology)) {
+    const owner = owners.get(facts.publicKey);
+    const user = configured.get(facts.publicKey);
+    const loses = role === "leader" ? user !== undefined : owner !== undefined;
+    if (owner === undefined) owners.set(facts.publicKey, object);
+    else problems.push(duplicateKey(object, user ?? owner, consequenceOf(role, loses)));
+    if (loses) losers.add(facts);
+    else if (role !== "follower") configured.set(facts.publicKey, object);
+  }
+  const hasUsableKey = (holder: Segment | ExternalPeer) => {
+    const facts = "leader" in holder ? holder.leader : holder.facts;
+    return !losers.has(facts) && facts.publicKey !== topology.ownNode?.publicKey;
+  };
+  return { hasUsableKey, problems };
+}
+
+function consequenceOf(role: KeyClaim["role"], loses: boolean): string {
+  if (role === "follower") return CANNOT_LEAD;
+  if (role === "Peer") return EXCLUDED;
+  return loses
+    ? `${EXCLUDED}, together with the nodes that it leads`
+    : "can lead only while that node does not";
+}
+
+interface KeyClaim {
+  readonly facts: ReadyNode | ReadyPeer;
+  readonly object: ProblemObject;
+  readonly role: "leader" | "follower" | "Peer";
+}
+
+function claimsOf(owners: readonly (ReadyNode | ReadyPeer)[], role: KeyClaim["role"]): KeyClaim[] {
+  const kind = role === "Peer" ? "Peer" : "Node";
+  return owners.map((facts) => ({ facts, object: { kind, name: facts.name }, role }));
+}
+
+function compareKeyClaims(a: KeyClaim, b: KeyClaim): number {
+  const byKind = Number(a.role === "Peer") - Number(b.role === "Peer");
+  return compareAge(a.facts, b.facts) || byKind || compareTenure(a.facts, b.facts);
+}
+
+/**
+ * In order of precedence: incumbents first, and among equals leaders, followers and Peers, each by name. In a
+ * mixed mesh the last segment and the last Peer win, and Peers precede followers.
+ */
+function keyClaims({ segments, peers, mode }: Topology): KeyClaim[] {
+  const leaders = segments.map(({ leader }) => leader);
+  const followers = segments.flatMap(({ members, leader }) => members.filter((node) => node !== leader));
+  const ofFollowers = claimsOf(followers.sort(compareNames), "follower");
+  const ofPeers = claimsOf(
+    peers.map(({ facts }) => facts),
+    "Peer",
+  );
+  if (rulesFor(mode).prefersIncumbents) {
+    const ofLeaders = claimsOf(leaders.sort(compareNames), "leader");
+    return [...ofLeaders, ...ofFollowers, ...ofPeers].sort(compareKeyClaims);
+  }
+  // Kilo would also let a Peer take a leader's key, but one bad Peer must not cut off a location.
+  return [...claimsOf(leaders.reverse(), "leader"), ...ofPeers.reverse(), ...ofFollowers];
+}

@@ -1,0 +1,116 @@
+/**
+ * Resolves and reports prefixes that lie inside a prefix of another object. The longest match wins, unless
+ * that would give a newcomer a part of a pod CIDR, or give a new node an address of a Peer's network.
+ */
+import { createPrefixIndex, familyBits, isCatchAll, type Prefix } from "../../ip/index.ts";
+import type { MeshFacts } from "../facts/mesh.ts";
+import { compareSeniority, compareTenure, isOlder } from "../facts/seniority.ts";
+import type { Problem } from "../problems.ts";
+import { type Claim, describeClaim } from "./claims.ts";
+
+/** One wide prefix may contain thousands of others, and each report can become an Event. */
+const MAX_REPORTS_PER_PREFIX = 10;
+
+export interface Nesting {
+  /** The claims that are ignored. */
+  readonly displaced: ReadonlySet<Claim>;
+  readonly problems: readonly Problem[];
+}
+
+/**
+ * @param claims with distinct prefixes
+ * @param protectsIncumbents if false, all claims are kept and only reported
+ */
+export function resolveNesting(claims: readonly Claim[], protectsIncumbents: boolean): Nesting {
+  const displaced = new Set<Claim>();
+  const problems: Problem[] = [];
+  const nested = [...claimsInside(claims)].sort(([a], [b]) => a.prefix.length - b.prefix.length);
+  for (const [outer, inside] of protectsIncumbents ? nested : []) {
+    if (displaced.has(outer)) continue;
+    for (const inner of intruders(outer, inside)) {
+      if (displaced.has(inner)) continue;
+      displaced.add(inner);
+      const message = `${describeClaim(inner)} is ignored: it lies inside ${describeClaim(outer)}`;
+      problems.push({ object: inner.owner, reason: "duplicate-prefix", message });
+    }
+  }
+  for (const [outer, inside] of nested) {
+    if (displaced.has(outer)) continue;
+    const kept = inside.filter((inner) => !displaced.has(inner) && isWorthReporting(outer, inner));
+    const newest = kept.sort((a, b) => compareSeniority(b.claimant, a.claimant));
+    problems.push(...newest.slice(0, MAX_REPORTS_PER_PREFIX).map((inner) => nestedProblem(outer, inner)));
+  }
+  return { displaced, problems };
+}
+
+/** Maps each claim to the claims of other objects inside it. Default routes are never installed. */
+function claimsInside(claims: readonly Claim[]): Map<Claim, Claim[]> {
+  const wide = claims.filter(({ prefix }) => prefix.length > 0 && prefix.length < familyBits(prefix.family));
+  const index = createPrefixIndex(wide.map((claim) => [claim.prefix, claim] as const));
+  const inside = new Map<Claim, Claim[]>();
+  for (const inner of claims) {
+    for (const [, outer] of index.covering(inner.prefix)) {
+      if (outer.claimant === inner.claimant) continue;
+      const others = inside.get(outer);
+      if (others === undefined) inside.set(outer, [inner]);
+      else others.push(inner);
+    }
+  }
+  return inside;
+}
+
+function intruders(outer: Claim, inside: readonly Claim[]): readonly Claim[] {
+  const isNewer = ({ claimant }: Claim) => isOlder(outer.claimant, claimant);
+  if (outer.kind === "pod CIDR") {
+    return inside.filter((inner) => {
+      if (inner.kind === "internal IP") return compareTenure(outer.claimant, inner.claimant) <= 0;
+      return inner.kind !== "tunnel address" && isNewer(inner);
+    });
+  }
+  if (outer.kind !== "allowed IP" || isCatchAll(outer.prefix)) return [];
+  // A network that contains other addresses of the cluster is a deliberate supernet, such as that of a VPC.
+  // Nodes that are added to it later must work like those before them.
+  const ofNodes = inside.filter(({ kind }) => kind !== "allowed IP" && kind !== "allowed-location-ip");
+  return ofNodes.every((inner) => inner.kind === "internal IP" && isNewer(inner)) ? ofNodes : [];
+}
+
+function isWorthReporting(outer: Claim, inner: Claim): boolean {
+  // `peerOverlaps` and `subnetOverlaps` report the other pairs.
+  if (outer.owner.kind !== inner.owner.kind || inner.kind === "tunnel address") return false;
+  const [a, b] = [outer.claimant, inner.claimant];
+  // The Peers of a joined cluster share its networks: one has the whole range, and each has its own part.
+  if ("allowedIPs" in a && "allowedIPs" in b) return a.cluster === undefined || a.cluster !== b.cluster;
+  const isSameLocation = "location" in a && "location" in b && a.location === b.location;
+  const isOwnNetwork = outer.holder === inner.holder || (isSameLocation && inner.kind === "internal IP");
+  return outer.kind !== "allowed-location-ip" || !isOwnNetwork;
+}
+
+function nestedProblem(outer: Claim, inner: Claim): Problem {
+  const newcomer = compareTenure(inner.claimant, outer.claimant) < 0 ? outer : inner;
+  const message = `${describeClaim(inner)} lies inside ${describeClaim(outer)}; the longer prefix wins`;
+  return { object: newcomer.owner, reason: "prefix-nested", message };
+}
+
+/**
+ * Removes the unrouted prefixes that lie inside another node's pod CIDR. They would otherwise be blocked, like
+ * all addresses of ignored and absent objects, and cut off that node's pods.
+ * @param claims the winning claims
+ */
+export function withoutShadowingPrefixes(facts: MeshFacts, claims: readonly Claim[]): MeshFacts {
+  const routed = new Set(claims.map(({ prefix }) => prefix.text));
+  const pods = claims.filter(({ kind }) => kind === "pod CIDR");
+  const index = createPrefixIndex(pods.map(({ prefix }) => [prefix, true] as const));
+  const shadows = (prefix: Prefix) => !routed.has(prefix.text) && index.covering(prefix).length > 0;
+  const without = (prefixes: readonly Prefix[]) => prefixes.filter((each) => !shadows(each));
+  return {
+    ...facts,
+    nodes: facts.nodes.map((node) =>
+      node.podCIDRs.some(shadows) || node.hosts.some(shadows)
+        ? { ...node, podCIDRs: without(node.podCIDRs), hosts: without(node.hosts) }
+        : node,
+    ),
+    peers: facts.peers.map((peer) =>
+      peer.allowedIPs.some(shadows) ? { ...peer, allowedIPs: without(peer.allowedIPs) } : peer,
+    ),
+  };
+}
