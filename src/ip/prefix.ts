@@ -129,3 +129,8 @@ function checkLength(address: Address, length: number): void {
   if (Number.isInteger(length) && length >= 0 && length <= familyBits(address.family)) return;
   throw new RangeError(`invalid prefix length ${length} for ${address.text}`);
 }
+
+/** Whether the prefix stands for a part of the internet, like 128.0.0.0/1, rather than for a network. */
+export function isCatchAll({ length }: Prefix): boolean {
+  return length < 8;
+}

@@ -73,21 +73,21 @@ function defineRules(enabled: boolean) {
      */
     prefersNodesOverPeers: enabled,
     /**
-     * Of two nodes or two Peers with the same prefix or key, the first by name wins. Kilo configures segments
+     * The older object wins a duplicate prefix or key, and keeps its whole pod CIDR. Kilo configures segments
      * and then Peers in sorted order without checking, so WireGuard keeps the last. It never configures a
      * follower's key, which a Peer can therefore use.
      */
-    prefersFirstName: enabled,
+    prefersIncumbents: enabled,
+    /**
+     * An allowed-location-ip may contain, or lie inside, one of another location or a Peer's prefix. Kilo
+     * drops the allowed-location-ip, even for a Peer's default route.
+     */
+    nestsLocationIPs: enabled,
     /**
      * A Peer that has no tunnel, because its key is a duplicate, takes no prefix from other Peers. Kilo
      * gives an allowed IP to the first Peer by name that has the same text.
      */
     ignoresClaimsOfUnusablePeers: enabled,
-    /**
-     * A Peer's default route, which is never installed, does not conflict with allowed-location-ips. Kilo
-     * drops all of them in that case.
-     */
-    ignoresPeerDefaultRoutes: enabled,
     /**
      * An allowed-location-ip gets no route if it would capture a tunnel endpoint or a local network. Kilo
      * routes them all, so a mixed mesh protects only the API server's address.

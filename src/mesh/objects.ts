@@ -4,6 +4,7 @@ export interface NodeObject {
   readonly metadata: {
     readonly name: string;
     readonly uid?: string | undefined;
+    readonly creationTimestamp?: string | undefined;
     readonly labels?: Readonly<Record<string, string>> | undefined;
     readonly annotations?: Readonly<Record<string, string>> | undefined;
   };
@@ -19,6 +20,7 @@ export interface PeerObject {
   readonly metadata: {
     readonly name: string;
     readonly uid?: string | undefined;
+    readonly creationTimestamp?: string | undefined;
     /** Only `CLUSTERMESH_LABELS` are read. */
     readonly labels?: Readonly<Record<string, string>> | undefined;
   };

@@ -22,8 +22,12 @@ export const PROBLEM_REASONS = {
     "The CNI uses a backend or an IPAM mode that add-on mode does not support. Traffic may be lost or unencrypted.",
   "default-route-refused":
     "A prefix of length 0 gets no route or firewall entry, because it would capture WireGuard's own packets.",
-  "duplicate-key": "Two Nodes or Peers have the same public key. The reported one gets no tunnel.",
-  "duplicate-prefix": "Two Nodes or Peers claim the same prefix. Only one of them gets it.",
+  "duplicate-key":
+    "Two Nodes or Peers have the same public key. The newer one is reported, and gets no tunnel that the older one needs.",
+  "duplicate-prefix":
+    "Two Nodes or Peers claim the same prefix, or a newcomer claims a part of an older one. Only one of them gets it.",
+  "duplicate-tunnel-address":
+    "A leader announces the tunnel address of an older one. It gets another address.",
   "endpoint-hidden":
     "A node behind NAT announces a private endpoint, and no other node has discovered its public one yet.",
   "endpoint-shared": "Two nodes announce the same endpoint, so only one of them can be reached.",
@@ -47,7 +51,7 @@ export const PROBLEM_REASONS = {
   "location-ip-over-underlay":
     "An allowed-location-ip covers a tunnel endpoint, the API server or a local network of this host. It gets no route.",
   "location-ip-left-out":
-    "An allowed-location-ip overlaps addresses of the mesh, another location or a Peer. It is ignored.",
+    "An allowed-location-ip starts at an address of the mesh, or another location or a Peer has it. It is ignored.",
   "name-unresolved":
     "The DNS name of an endpoint does not resolve. The other side has to initiate the handshake.",
   "node-stale": "A node has not checked in for 60 seconds. It is excluded from the mesh.",
@@ -69,6 +73,8 @@ export const PROBLEM_REASONS = {
     "A Peer has no allowed IP in an address family of the pods, so it cannot reach them in that family.",
   "peer-without-key": "A Peer has no usable public key. It is excluded from the mesh.",
   "pod-cidr-invalid": "A node's pod CIDR cannot be parsed. It is ignored.",
+  "prefix-nested":
+    "A prefix lies inside one of another Node or Peer. Both are routed, and the longer prefix wins.",
   "route-to-endpoint": "A route is skipped because it would send a tunnel's own packets into that tunnel.",
   "self-gateway": "A route is skipped because its gateway equals its destination.",
   "subnet-exhausted":

@@ -12,6 +12,7 @@ export const PEER_WARNINGS: ReadonlySet<ProblemReason> = new Set([
   "host-bits-masked",
   "name-unresolved",
   "peer-overlaps-mesh",
+  "prefix-nested",
 ]);
 
 /** Messages per group. The first few are enough to explain a long list of invalid entries. */

@@ -29,12 +29,18 @@ export function projectNode(
     metadata: {
       name: raw.metadata.name,
       uid: raw.metadata.uid,
+      ...creationOf(raw),
       labels: keptLabels(raw, topologyLabel, isNearMiss, intern),
       annotations: keptAnnotations(raw, cniAnnotations, isNearMiss, intern),
     },
     spec: podCidrs(raw.spec),
     status: { addresses: addresses(raw.status, intern) },
   });
+}
+
+/** The older of two conflicting objects wins. */
+export function creationOf({ metadata: { creationTimestamp } }: RawObject): { creationTimestamp?: string } {
+  return typeof creationTimestamp === "string" ? { creationTimestamp } : {};
 }
 
 type KeyFilter = (key: string) => boolean;

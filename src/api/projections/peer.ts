@@ -2,6 +2,7 @@
 
 import { type Fields, fieldsOf, type RawObject } from "../../kube/index.ts";
 import { CLUSTERMESH_LABELS, type PeerObject } from "../../mesh/index.ts";
+import { creationOf } from "./node.ts";
 
 type PeerSpec = NonNullable<PeerObject["spec"]>;
 type PeerEndpoint = NonNullable<PeerSpec["endpoint"]>;
@@ -13,7 +14,7 @@ type PeerEndpoint = NonNullable<PeerSpec["endpoint"]>;
 export function projectPeer(raw: RawObject): PeerObject {
   const { name, uid, labels } = raw.metadata;
   return {
-    metadata: { name, uid, labels: clustermeshLabels(labels) },
+    metadata: { name, uid, ...creationOf(raw), labels: clustermeshLabels(labels) },
     spec: peerSpec(fieldsOf(raw.spec)),
   };
 }

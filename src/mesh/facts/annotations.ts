@@ -6,6 +6,7 @@ import {
   parseAddress,
   parsePrefix,
 } from "../../ip/index.ts";
+import { type PublicKey, parsePublicKey } from "../../wireguard/index.ts";
 import { ANNOTATION_PREFIX } from "../names.ts";
 import type { NodeObject } from "../objects.ts";
 import type { Granularity } from "../options.ts";
@@ -88,4 +89,16 @@ export function readPrefixList(text: string): { prefixes: Prefix[]; invalid: str
     else if (entry !== "") invalid.push(entry);
   }
   return { prefixes, invalid };
+}
+
+/**
+ * Precedes the key in the `key` annotation of a clone. Kilo and older agents cannot parse the result, so they
+ * leave the node out.
+ */
+export const WITHHELD_KEY_PREFIX = "duplicate:";
+
+export function readWithheldKey(text: string): PublicKey | undefined {
+  return text.startsWith(WITHHELD_KEY_PREFIX)
+    ? parsePublicKey(text.slice(WITHHELD_KEY_PREFIX.length))
+    : undefined;
 }

@@ -46,7 +46,8 @@ export function readMesh(input: PlanInput): MeshFacts {
       input.nodes,
       allNodes.map(({ location }) => location),
     ),
-    ...exclusions,
+    // `withoutClones` explains a withheld key.
+    ...exclusions.filter((_problem, index) => allNodes[index]?.withheldKey === undefined),
     ...allPeers.map(whyPeerNotReady),
     ...findClockSkew(allNodes, input.hostname, liveness).map((skew) => clockProblem(skew, input.hostname)),
     ...ready.map((node) => granularityProblem(node, mode, input)),

@@ -34,15 +34,16 @@ import {
   readGranularity,
   readKeepalive,
   readPrefixList,
+  readWithheldKey,
 } from "./annotations.ts";
 import { type DiscoveredEndpoint, readDiscoveredEndpoints } from "./discovered-endpoints.ts";
 import { agentLevel, reportsWireGuardFailure } from "./mode.ts";
 import { externalEndpoints } from "./nat.ts";
 import { guessAnnotationValue, suggestion } from "./near-misses/suggestions.ts";
 import { OWN_ANNOTATIONS } from "./own-annotations.ts";
+import { type Claimant, creationTime } from "./seniority.ts";
 
-export interface NodeFacts {
-  readonly name: string;
+export interface NodeFacts extends Claimant {
   /** See `AGENT_LEVEL`. */
   readonly level: number;
   /** Empty is the default location. */
@@ -60,6 +61,8 @@ export interface NodeFacts {
   /** The internal IPs as host prefixes. */
   readonly hosts: readonly Prefix[];
   readonly publicKey?: PublicKey | undefined;
+  /** Set instead of `publicKey` while the node stays out of the mesh because an incumbent has the key. */
+  readonly withheldKey?: PublicKey | undefined;
   /** Only the first one in a mixed mesh. */
   readonly podCIDRs: readonly Prefix[];
   /** Unix seconds; 0 if unknown. */
@@ -122,8 +125,11 @@ class NodeReader {
     const endpoint = this.#endpoint(internalIP);
     const forced = parseEndpoint(this.#annotations[ANNOTATIONS.forceEndpoint]?.toLowerCase() ?? "");
     const hasForcedEndpoint = endpoint !== undefined && sameEndpoint(forced, endpoint);
+    const withheldKey = readWithheldKey(this.#annotations[ANNOTATIONS.key] ?? "");
     return {
       name: this.#node.metadata.name,
+      createdAt: creationTime(this.#node.metadata),
+      holdsTunnelAddress: (this.#annotations[ANNOTATIONS.wireguardIP] ?? "") !== "",
       level: agentLevel(this.#node),
       location: locationOf(this.#node, this.#context.topologyLabel) ?? "",
       endpoints: endpoint === undefined ? [] : [endpoint],
@@ -132,7 +138,8 @@ class NodeReader {
       declaresNoEndpoint: this.#declaresNoEndpoint(),
       internalIPs: internalIP === undefined ? [] : [internalIP],
       hosts: internalIP === undefined ? [] : [hostPrefix(internalIP.address)],
-      publicKey: this.#publicKey(),
+      publicKey: withheldKey === undefined ? this.#publicKey() : undefined,
+      withheldKey,
       podCIDRs: this.#podCIDRs(),
       lastSeen: lastSeenOf(this.#node),
       leader: this.#leader(),

@@ -23,6 +23,7 @@ import { type Problem, type ProblemReason, peerProblem, quoted } from "../proble
 import type { Acceptance } from "./acceptance.ts";
 import { readBareAddress, readKeepalive } from "./annotations.ts";
 import { guessCidrs, guessHost, suggestion } from "./near-misses/suggestions.ts";
+import { type Claimant, creationTime } from "./seniority.ts";
 
 /**
  * The number of allowed IPs per Peer that are used. Each costs every host two routes, a WireGuard entry and
@@ -32,8 +33,9 @@ import { guessCidrs, guessHost, suggestion } from "./near-misses/suggestions.ts"
  */
 export const MAX_ALLOWED_IPS = 10_000;
 
-export interface PeerFacts {
-  readonly name: string;
+export interface PeerFacts extends Claimant {
+  /** The joined cluster that the Peer represents. */
+  readonly cluster?: string | undefined;
   readonly publicKey?: PublicKey | undefined;
   readonly presharedKey?: SecretKey | undefined;
   /** The Peer is then excluded, because a tunnel without the key would be weaker than requested. */
@@ -58,7 +60,8 @@ export function peerFacts(
   mode: Mode = "kilo",
 ): { readonly facts: PeerFacts; readonly problems: readonly Problem[] } {
   const reader = new PeerReader(peer, accepts, mode);
-  return { facts: reader.facts(), problems: reader.problems };
+  const facts = { ...reader.facts(), createdAt: creationTime(peer.metadata), cluster: sourceCluster(peer) };
+  return { facts, problems: reader.problems };
 }
 
 class PeerReader {

@@ -65,7 +65,7 @@ test("a Peer cannot take a node's internal IP even if internal IPs are not route
 test("an internal IP inside the subnet is reported even if internal IPs are not routed", () => {
   const nodes = twoLocations({ b1: { internalIP: "10.4.7.7/24" } });
   const planned = plan("a1", { nodes, options: { routeInternalIP: false } });
-  assert.deepEqual(problems(planned), ["Option subnet: subnet-overlaps"]);
+  assert.deepEqual(problems(planned), ["Node b1: subnet-overlaps", "Option subnet: subnet-overlaps"]);
 });
 
 test("an internal IP that two locations use refers to the local node", () => {
@@ -90,8 +90,7 @@ test("a remote prefix inside this node's pod CIDR gets no route", () => {
   const peers = [laptopPeer({ allowedIPs: ["10.244.2.6/32"] })];
   const planned = plan("b1", { nodes, peers });
   assert.ok(routes(planned).every((route) => !route.startsWith("10.244.2.")));
-  assert.deepEqual(problems(planned), ["Peer lap: peer-overlaps-mesh"]);
-  assert.ok(planned.nested.some(({ inner }) => inner.text === "10.244.2.5/32"));
+  assert.deepEqual(problems(planned), ["Node a1: duplicate-prefix", "Peer lap: peer-overlaps-mesh"]);
   const blocked = [...unreachable(planned), ...set(planned, "remote_internal")];
   assert.ok(!blocked.includes("10.244.2.6/32"), "the local pod with that address is not blocked");
 });

@@ -63,6 +63,7 @@ const EXCLUSION_REASONS: readonly ProblemReason[] = [
   "node-without-pod-cidr",
   "node-without-endpoint",
   "node-stale",
+  "duplicate-key",
 ];
 
 function excludes(hostname: string): (problem: Problem) => boolean {

@@ -16,6 +16,7 @@ import { rulesFor } from "../kilo-compatibility.ts";
 import type { Granularity, MeshOptions, PlanInput } from "../options.ts";
 import { isAddOn } from "../overlay/index.ts";
 import { type Problem, sortProblems } from "../problems.ts";
+import { tunnelAddressProblems } from "../topology/numbering.ts";
 import { candidateRouting } from "../topology/routes.ts";
 import { buildTopology, nearSegments, remoteSegments, type Topology } from "../topology/topology.ts";
 import { routeCiliumTunnels } from "./cilium-routes.ts";
@@ -36,7 +37,9 @@ import { guardForwarded, planUnreachable } from "./fail-closed.ts";
 import { planFirewall } from "./firewall.ts";
 import { type ForwardedPacket, forwardedPackets } from "./forwarded.ts";
 import { trialSets, withoutInternalEndpoints } from "./internal-endpoints.ts";
+import { withoutClones } from "./keys.ts";
 import { endpointsToPublish } from "./nat.ts";
+import { withoutShadowingPrefixes } from "./nesting.ts";
 import { cniRoutesNeighbours, outrankCniRoutes, planOverlay } from "./overlay.ts";
 import { nodeClaims, type Ownership, resolveOwners } from "./ownership.ts";
 import { hostRouting } from "./routes.ts";
@@ -76,7 +79,8 @@ export interface PublishedByPlan {
 
 /** The result depends only on the input, and not on the order of its objects. */
 export function planHost(input: PlanInput): Plan {
-  const { facts, options, topology, ownership, problems } = resolveMesh(input);
+  const { facts: allFacts, options, topology, ownership, problems } = resolveMesh(input);
+  const facts = withoutShadowingPrefixes(allFacts, ownership.claims);
   const ownAddresses = [
     ...(topology.ownNode?.internalIPs ?? []).map(({ address }) => address),
     ...(input.own.addresses ?? []),
@@ -140,7 +144,7 @@ export function planHost(input: PlanInput): Plan {
       trials: trialSets(topology, underlay, input.own),
       cni: overlay.cni,
     }),
-    cni: cniState(facts, input),
+    cni: cniState(allFacts, input),
   };
   return {
     state,
@@ -175,7 +179,7 @@ export function planHost(input: PlanInput): Plan {
 
 /** The steps that plans for hosts and for external Peers share: facts, topology and ownership. */
 export function resolveMesh(input: PlanInput) {
-  const facts = readMesh(input);
+  const facts = withoutClones(readMesh(input), input);
   const { hostname, now, own, resolve } = input;
   const options = effectiveOptions(input.options, facts.mode);
   const topology = buildTopology({
@@ -200,6 +204,7 @@ export function resolveMesh(input: PlanInput) {
   const problems = [
     ...facts.problems,
     ...topologyProblems(topology),
+    ...tunnelAddressProblems(topology),
     ...ownership.problems,
     ...sharedEndpoints(topology),
     ...peerOverlaps(ownership.claims, options.subnet),

@@ -5,6 +5,7 @@ import type { NodeFacts } from "../facts/node.ts";
 import type { ReadyNode } from "../facts/readiness.ts";
 import { type Mode, rulesFor } from "../kilo-compatibility.ts";
 import type { Resolve } from "../options.ts";
+import { findClones } from "./clones.ts";
 import { groupBySegment, type SegmentRules } from "./segments.ts";
 
 /**
@@ -51,7 +52,7 @@ export interface SegmentWithLeader {
 
 /**
  * Predicts the segments and leaders that a cluster's agents choose, for callers outside that cluster. Nodes
- * without a key are skipped. Stale nodes are members, but lead only if the whole segment is stale. DNS names
+ * without a key and clones that would lead are skipped. Stale nodes are members, but lead only if the whole segment is stale. DNS names
  * are not resolved, so in a mixed mesh the result can differ if an endpoint is a name.
  */
 export function segmentLeaders(
@@ -59,10 +60,17 @@ export function segmentLeaders(
   rules: SegmentRules,
   stale: ReadonlySet<string>,
 ): SegmentWithLeader[] {
-  const groups = groupBySegment(nodes.filter(hasKey), rules);
+  const elect = (members: readonly ReadyNode[]) => electLeader(members, rules.mode, () => undefined);
+  const isFresh = (node: NodeFacts) => !stale.has(node.name);
+  const withKey = nodes.filter(hasKey);
+  const live = rulesFor(rules.mode).prefersIncumbents ? withKey.filter(isFresh) : [];
+  const clones = findClones(live, [], rules, elect);
+  const groups = groupBySegment(
+    withKey.filter((node) => !clones.has(node)),
+    rules,
+  );
   return [...groups].map(([name, members]) => {
-    const fresh = members.filter((node) => !stale.has(node.name));
-    const leader = electLeader(fresh.length > 0 ? fresh : members, rules.mode, () => undefined);
+    const leader = elect(prefer(members, isFresh));
     return {
       location: name.startsWith("location:") ? leader.location : undefined,
       members: members.map((node) => node.name),

@@ -11,7 +11,6 @@ import {
   interfaceAddress,
   networkOf,
   type Prefix,
-  uniquePrefixes,
 } from "../../ip/index.ts";
 import type { PublicKey, SocketEndpoint } from "../../wireguard/index.ts";
 import type { DiscoveredEndpoint } from "../facts/discovered-endpoints.ts";
@@ -19,12 +18,17 @@ import type { NodeFacts } from "../facts/node.ts";
 import type { ReadyNode, ReadyPeer } from "../facts/readiness.ts";
 import { type Mode, rulesFor } from "../kilo-compatibility.ts";
 import type { LearnedEndpoint, OwnHost, Resolve } from "../options.ts";
-import { type DroppedLocationIP, filterLocationIPs } from "./allowed-location-ips.ts";
+import {
+  type DroppedLocationIP,
+  filterLocationIPs,
+  keepNestedLocationIPs,
+  requestedLocationIPs,
+} from "./allowed-location-ips.ts";
 import { type EndpointChoice, endpointChooser, sameChoice } from "./endpoint-candidates.ts";
 import { EndpointSelector } from "./endpoints.ts";
 import { electLeader } from "./leader.ts";
 import { assignTunnelAddresses } from "./numbering.ts";
-import { compareBytes, compareNames } from "./order.ts";
+import { compareNames } from "./order.ts";
 import { groupBySegment, neighbourhood, type SegmentRules } from "./segments.ts";
 
 export interface TopologyInput extends SegmentRules, Pick<OwnHost, "addresses" | "endpointProgress"> {
@@ -169,21 +173,20 @@ function resolveLocationIPs(drafts: readonly Draft[], peers: readonly ExternalPe
     members.every((node) => node.allowedLocationIPs.length === 0),
   );
   if (hasNone) return { kept: [], dropped: [] };
+  if (rulesFor(mode).nestsLocationIPs)
+    return keepNestedLocationIPs(
+      drafts,
+      peers.map(({ facts }) => facts),
+    );
   const segments = drafts.map(({ name, members, tunnelAddress }) => ({
     name,
     tunnelAddress,
     ownPrefixes: members.flatMap(memberPrefixes),
-    requested: uniquePrefixes(members.flatMap((node) => node.allowedLocationIPs)).sort((a, b) =>
-      compareBytes(a.text, b.text),
-    ),
+    requested: requestedLocationIPs(members),
   }));
-  const taken = peers.flatMap(({ name, allowedIPs }) => {
-    const prefixes = allowedIPs.map(networkOf);
-    const routed = rulesFor(mode).ignoresPeerDefaultRoutes
-      ? prefixes.filter(({ length }) => length > 0)
-      : prefixes;
-    return routed.map((prefix) => ({ peer: name, prefix }));
-  });
+  const taken = peers.flatMap(({ name, allowedIPs }) =>
+    allowedIPs.map((each) => ({ peer: name, prefix: networkOf(each) })),
+  );
   return filterLocationIPs(segments, taken);
 }
 

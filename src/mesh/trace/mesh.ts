@@ -14,6 +14,7 @@ import type { MeshOptions, PlanInput } from "../options.ts";
 import { internalIPOf, nextHop, overlayOf } from "../overlay/index.ts";
 import { awaitsDiscovery } from "../plan/device.ts";
 import { planPeer } from "../plan/external-peer.ts";
+import { withoutShadowingPrefixes } from "../plan/nesting.ts";
 import { isSegment } from "../plan/ownership.ts";
 import { planHost, resolveMesh } from "../plan/plan.ts";
 import type { ProblemReason } from "../problems.ts";
@@ -79,7 +80,8 @@ export class TracedMesh {
 
   /** Finds the owner of an address by the longest prefix, also among objects that are not ready. */
   addressTerminal(address: Address): Terminal {
-    const { facts, ownership } = this.#mesh;
+    const { ownership } = this.#mesh;
+    const facts = withoutShadowingPrefixes(this.#mesh.facts, ownership.claims);
     const addresses = [address];
     const owner = facts.nodes.find((node) => this.hasAddress(node, address));
     if (owner !== undefined) return { kind: "node", name: owner.name, addresses };

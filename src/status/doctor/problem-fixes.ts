@@ -40,6 +40,9 @@ export const PROBLEM_FIXES: Readonly<Record<ProblemReason, Advice>> = {
   "duplicate-prefix": error(
     "Remove the prefix from one of them. If two Nodes have the same pod CIDR, delete the obsolete Node.",
   ),
+  "duplicate-tunnel-address": warning(
+    "Nothing, unless it persists. Then check that the reported node's agent runs and can update its Node.",
+  ),
   "endpoint-hidden": warning(
     "Nothing, if the node's location has a leader with a public address. Otherwise set `force-endpoint`.",
   ),
@@ -101,6 +104,9 @@ export const PROBLEM_FIXES: Readonly<Record<ProblemReason, Advice>> = {
   "peer-without-key": error("Set `spec.publicKey` to the output of `wg pubkey`."),
   "pod-cidr-invalid": error(
     "`spec.podCIDRs` cannot be changed, so delete the Node and register it again with a valid prefix.",
+  ),
+  "prefix-nested": warning(
+    "Nothing, if the longer prefix is meant as an exception. Otherwise change one of the two.",
   ),
   "route-to-endpoint": error("Remove the endpoint's address from the prefixes that its tunnel carries."),
   "self-gateway": error("Give each node in the location a unique internal IP, with `force-internal-ip`."),

@@ -22,7 +22,6 @@ const WITHOUT_EVENT = [
   "cni-link-missing",
   "cni-mtu-too-large",
   "cni-unsupported",
-  "subnet-overlaps",
 ];
 
 describe("the list of problems", () => {
