@@ -1,4 +1,4 @@
-/** Chooses the addresses that this host publishes, and the MTU of its WireGuard link. */
+/** Chooses the addresses that this host publishes. */
 import { type Address, parseAddress } from "../../ip/index.ts";
 import type { HostFacts } from "../../linux/index.ts";
 import {
@@ -17,15 +17,6 @@ import type { AgentOptions } from "../options.ts";
  * The hostname is usually in /etc/hosts. It is only a hint, so a dead DNS server must not delay the start.
  */
 const HOSTNAME_TIMEOUT_MS = 1_000;
-
-/** IPv6 (40), UDP (8) and WireGuard (32) bytes. IPv4 needs 20 fewer, so this fits both. */
-const WIREGUARD_OVERHEAD = 80;
-
-/** For an underlay of 1500 bytes. */
-const DEFAULT_MTU = 1420;
-
-/** The minimum for IPv6 (RFC 8200, section 5). */
-const MIN_MTU = 1280;
 
 interface PublishedAddresses {
   readonly endpoint?: Address | undefined;
@@ -143,13 +134,4 @@ export async function hostnameAddresses(
       .finally(cancel);
   });
   return texts.map(parseAddress).filter((address) => address !== undefined);
-}
-
-/**
- * `auto` subtracts the overhead from the MTU of the default route, unless that route uses the mesh itself.
- */
-export function meshMtu({ defaultRoute }: HostFacts, configured: number | "auto", meshLink: string): number {
-  if (configured !== "auto") return configured;
-  if (defaultRoute === undefined || defaultRoute.link === meshLink) return DEFAULT_MTU;
-  return Math.max(MIN_MTU, defaultRoute.mtu - WIREGUARD_OVERHEAD);
 }

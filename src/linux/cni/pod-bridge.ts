@@ -1,11 +1,24 @@
-/** Cleans up the pod bridge. The CNI bridge plugin creates it for the first pod and never removes it. */
+/** The pod bridge. The CNI bridge plugin creates it for the first pod, and never resizes or removes it. */
 import { readdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
-import { findLink, listLinks, removeLinkRequest } from "../links/links.ts";
+import type { CniState } from "../../mesh/index.ts";
+import { findLink, listLinks, mtuRequest, removeLinkRequest } from "../links/links.ts";
 import { NETLINK_ROUTE, NetlinkSocket } from "../netlink/index.ts";
 
 /** The same name as in Kilo, so that pods stay connected when kg replaces Kilo's agent. */
 export const POD_BRIDGE = "kube-bridge";
+
+/** Adds the MTU of the bridge, if there is one, to the state of the CNI file. Throws NetlinkError. */
+export function withBridgeMtu(socket: NetlinkSocket, cni: CniState): CniState {
+  const bridge = findLink(socket, POD_BRIDGE);
+  return bridge?.kind === "bridge" ? { ...cni, bridgeMtu: bridge.mtu } : cni;
+}
+
+/** Throws NetlinkError. */
+export function setBridgeMtu(socket: NetlinkSocket, mtu: number): void {
+  const bridge = findLink(socket, POD_BRIDGE);
+  if (bridge?.kind === "bridge" && bridge.mtu !== mtu) socket.request(mtuRequest(bridge, mtu));
+}
 
 /** The result of `removePodBridge`. */
 export interface PodBridge {

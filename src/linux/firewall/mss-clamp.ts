@@ -1,0 +1,41 @@
+/** The chains that clamp the TCP MSS, so that connections fit their path even where ICMP errors are dropped. */
+import type { LinkRole } from "../../mesh/index.ts";
+import { POD_BRIDGE } from "../cni/pod-bridge.ts";
+import { type FixedChain, MANGLE_PRIORITY, rule } from "./rules.ts";
+
+/** The prefix of the encapsulation links. */
+const OWN_LINKS = "kilo-";
+
+/** `rt mtu` is the MSS for the smaller of the routes to the destination and to the source. It is never raised. */
+const CLAMP = "tcp option maxseg size set rt mtu";
+
+/** An empty marker chain. It replaces the clamp on a kernel that rejects it. */
+export const NO_MSS_CLAMP: readonly FixedChain[] = [{ name: "mss_unsupported", rules: [] }];
+
+/**
+ * The pod bridge is included because a follower may reach its leader without encapsulation, and because
+ * running pods keep the MTU that they started with. The rules apply to both address families.
+ */
+export function mssClampChains(nameOf: (role: LinkRole) => string | undefined): FixedChain[] {
+  const named = [nameOf("mesh"), nameOf("tunnel")].filter((name) => name && !name.startsWith(OWN_LINKS));
+  const links = [...new Set(named), `${OWN_LINKS}*`, POD_BRIDGE];
+  return [
+    {
+      name: "mss_clamp",
+      rules: links.flatMap((link) => [
+        rule(`iifname "${link}" ${CLAMP} return`, "clamp the MSS on input"),
+        rule(`oifname "${link}" ${CLAMP} return`, "clamp the MSS on output"),
+      ]),
+    },
+    {
+      name: "mss_forward",
+      hook: { type: "filter", name: "forward", priority: MANGLE_PRIORITY },
+      rules: [rule("tcp flags & (syn | rst) == syn jump mss_clamp", "TCP handshakes")],
+    },
+  ];
+}
+
+/** Whether nft's errors concern the clamp. nft quotes each line that it or the kernel rejects. */
+export function rejectsMssClamp(stderr: string): boolean {
+  return stderr.includes(CLAMP) || stderr.includes("jump mss_clamp");
+}

@@ -1,0 +1,190 @@
+/** Looks up the MTU of the route to each WireGuard endpoint, and caches it until the host's routing changes. */
+import {
+  type Address,
+  addressToBytes,
+  createPrefixIndex,
+  familyBits,
+  hostPrefix,
+  type Prefix,
+} from "../../ip/index.ts";
+import { type PathMtu, ROUTE_PROTOCOL } from "../../mesh/index.ts";
+import type { Clock } from "../../runtime/index.ts";
+import type { LinkNames } from "../drivers.ts";
+import { parseAddressMessage } from "../links/addresses.ts";
+import { type Link, listLinks, parseLink } from "../links/links.ts";
+import {
+  align,
+  ByteWriter,
+  type NetlinkMessage,
+  type NetlinkRequest,
+  type NetlinkSocket,
+  readAttributes,
+  readU16,
+  readU32,
+} from "../netlink/index.ts";
+import * as rt from "../netlink/rtnetlink.ts";
+import { parseRoute, ROUTE_HEADER, RTA_DST, RTA_MULTIPATH } from "./codec.ts";
+
+/** Returns the configured route. A path MTU learned from ICMP expires, so following it would flap. */
+const RTM_F_FIB_MATCH = 0x2000;
+
+/** struct rtnexthop: a length, flags, a weight and the interface index. */
+const NEXT_HOP_HEADER = 8;
+
+/** Collects a burst of events into one round of lookups. */
+const SETTLE_MS = 500;
+
+/** Some changes cause no route event, such as a next hop that comes back to life. */
+const MAX_AGE_MS = 300_000;
+
+/** With more changed routes than this, all endpoints are looked up again. */
+const MAX_CHANGED_ROUTES = 1_000;
+
+/** Bounds the replies that are in memory at once. */
+const LOOKUPS_PER_BATCH = 128;
+
+export interface PathMtuOptions {
+  readonly socket: NetlinkSocket;
+  readonly names: LinkNames;
+  readonly clock: Clock;
+  /** Called when events have changed the result for an address of the last `lookUp`. */
+  readonly onChange: () => void;
+}
+
+interface Entry {
+  readonly address: Address;
+  /** Undefined if there is no route, or if it leads into the mesh. */
+  path: PathMtu | undefined;
+}
+
+export class PathMtus {
+  readonly #options: PathMtuOptions;
+  #entries = new Map<string, Entry>();
+  /** The destinations of the routes that changed since the last lookups. */
+  #changed: Prefix[] | "all" = [];
+  /** The indexes of the links that a lookup has returned. Events of other links, such as pods', are ignored. */
+  readonly #links = new Set<number>();
+  #refreshedAt = 0;
+  #cancelTimer: (() => void) | undefined;
+
+  constructor(options: PathMtuOptions) {
+    this.#options = options;
+  }
+
+  /** Returns one result per address, and forgets all other addresses. Throws NetlinkError. */
+  lookUp(addresses: readonly Address[]): (PathMtu | undefined)[] {
+    const now = this.#options.clock.elapsed();
+    if (now - this.#refreshedAt > MAX_AGE_MS) this.#changed = "all";
+    if (this.#changed === "all") this.#refreshedAt = now;
+    const entries = new Map<string, Entry>();
+    const isStale = this.#staleness();
+    const stale: Entry[] = [];
+    for (const address of addresses) {
+      if (entries.has(address.text)) continue;
+      const cached = this.#entries.get(address.text);
+      const entry = cached ?? { address, path: undefined };
+      entries.set(address.text, entry);
+      if (cached === undefined || isStale(entry)) stale.push(entry);
+    }
+    this.#refresh(stale);
+    this.#entries = entries;
+    return addresses.map(({ text }) => entries.get(text)?.path);
+  }
+
+  /** Takes an rtnetlink event that kg did not cause. */
+  handle(message: NetlinkMessage): void {
+    if (this.#entries.size === 0) return;
+    const { type } = message;
+    if (type === rt.RTM_NEWROUTE || type === rt.RTM_DELROUTE) {
+      const route = parseRoute(message);
+      if (route !== undefined) this.invalidate(route.destination);
+    } else if (type === rt.RTM_NEWLINK || type === rt.RTM_DELLINK) {
+      if (this.#links.has(parseLink(message)?.index ?? 0)) this.invalidate();
+    } else if (type === rt.RTM_DELADDR) {
+      // The kernel removes the IPv4 routes that depend on an address without an event.
+      if (parseAddressMessage(message)?.linkLocal === false) this.invalidate();
+    } else if (type === rt.RTM_NEWRULE || type === rt.RTM_DELRULE) {
+      this.invalidate();
+    }
+  }
+
+  /** Schedules new lookups for the addresses in `prefix`, or for all. */
+  invalidate(prefix?: Prefix): void {
+    if (prefix && this.#changed !== "all" && this.#changed.length < MAX_CHANGED_ROUTES)
+      this.#changed.push(prefix);
+    else this.#changed = "all";
+    this.#cancelTimer ??= this.#options.clock.after(SETTLE_MS, () => {
+      this.#cancelTimer = undefined;
+      if (this.#hasChanged()) this.#options.onChange();
+    });
+  }
+
+  close(): void {
+    this.#cancelTimer?.();
+  }
+
+  #hasChanged(): boolean {
+    try {
+      return this.#refresh([...this.#entries.values()].filter(this.#staleness()));
+    } catch {
+      // The reconcile repeats the lookups, and reports the error if it lasts.
+      return true;
+    }
+  }
+
+  #staleness(): (entry: Entry) => boolean {
+    const changed = this.#changed;
+    if (changed === "all" || changed.length === 0) return () => changed === "all";
+    const index = createPrefixIndex(changed.map((prefix) => [prefix, true] as const));
+    return ({ address }) => index.covering(hostPrefix(address)).length > 0;
+  }
+
+  /** Returns whether a result changed. */
+  #refresh(entries: readonly Entry[]): boolean {
+    const { socket } = this.#options;
+    const links = new Map(entries.length === 0 ? [] : listLinks(socket).map((link) => [link.index, link]));
+    if (this.#changed === "all") this.#links.clear();
+    let hasChanged = false;
+    for (let at = 0; at < entries.length; at += LOOKUPS_PER_BATCH) {
+      const batch = entries.slice(at, at + LOOKUPS_PER_BATCH);
+      const results = socket.batch(batch.map(({ address }) => lookupRequest(address)));
+      for (const [index, entry] of batch.entries()) {
+        const reply = results[index]?.replies[0];
+        const path = reply && this.#pathOf(reply, links);
+        hasChanged ||= path?.mtu !== entry.path?.mtu || path?.link !== entry.path?.link;
+        entry.path = path;
+      }
+    }
+    this.#changed = [];
+    return hasChanged;
+  }
+
+  /** Of several next hops, the smallest link counts, because any of them may carry the tunnel. */
+  #pathOf(reply: NetlinkMessage, links: ReadonlyMap<number, Link>): PathMtu | undefined {
+    const route = parseRoute(reply);
+    if (route?.kind !== "unicast" || route.protocol === ROUTE_PROTOCOL) return undefined;
+    const indexes = route.link === undefined ? nextHopLinks(reply) : [route.link];
+    for (const index of indexes) this.#links.add(index);
+    const [link] = indexes.flatMap((index) => links.get(index) ?? []).sort((a, b) => a.mtu - b.mtu);
+    if (link === undefined || this.#options.names.roleOf(link.name) === "mesh") return undefined;
+    return { link: link.name, mtu: Math.min(link.mtu, route.mtu ?? link.mtu) };
+  }
+}
+
+function lookupRequest(address: Address): NetlinkRequest {
+  const { family } = address;
+  const header = new ByteWriter().u8(rt.familyNumber(family)).u8(familyBits(family)).u16(0).u32(0);
+  const payload = header.u32(RTM_F_FIB_MATCH).attribute(RTA_DST, addressToBytes(address)).finish();
+  return { type: rt.RTM_GETROUTE, payload, readOnly: true };
+}
+
+function nextHopLinks({ payload }: NetlinkMessage): number[] {
+  const hops = readAttributes(payload.subarray(ROUTE_HEADER)).get(RTA_MULTIPATH);
+  const indexes: number[] = [];
+  for (let at = 0; ; ) {
+    const [length = 0, index] = [readU16(hops, at), readU32(hops, at + 4)];
+    if (index === undefined || length < NEXT_HOP_HEADER) return indexes;
+    indexes.push(index);
+    at += align(length);
+  }
+}

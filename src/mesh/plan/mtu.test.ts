@@ -1,0 +1,103 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import fc from "fast-check";
+import { applyChanges } from "../changes/apply.ts";
+import { diffHost, isEmptyChange } from "../changes/diff.ts";
+import { type InputSketch, KP, laptopPeer, learned, NOW } from "../fixtures.test-kit.ts";
+import { autoMtu, podBridgeMtu } from "./mtu.ts";
+import { plan, problems } from "./plan.test-kit.ts";
+import type { Plan } from "./plan.ts";
+
+const B1 = "203.0.113.1";
+
+/** Plans a1 with these route MTUs by endpoint address. All other routes have 1500. */
+function planWith(mtus: Readonly<Record<string, number>>, sketch: InputSketch = {}): Plan {
+  return plan("a1", {
+    ...sketch,
+    own: {
+      ...sketch.own,
+      pathMtus: (all) => all.map(({ text }) => ({ link: "eth1", mtu: mtus[text] ?? 1500 })),
+    },
+  });
+}
+
+function routeMtus({ state }: Plan): Record<string, number> {
+  return Object.fromEntries(
+    state.routes.flatMap(({ destination, mtu }) => (mtu ? [[destination.text, mtu]] : [])),
+  );
+}
+
+function dualStackLaptop(ip: string): InputSketch {
+  return {
+    peers: [laptopPeer({ allowedIPs: ["10.5.0.1/32", "fd00:5::1/128"], endpoint: { ip, port: 51820 } })],
+  };
+}
+
+test("the link leaves room for either family, and never goes below 1280", () => {
+  assert.deepEqual([undefined, 9001, 1450, 1300, 68, 0].map(autoMtu), [1420, 8921, 1370, 1280, 1280, 1280]);
+});
+
+test("paths that fit the link change nothing", () => {
+  assert.deepEqual(planWith({ [B1]: 1480 }).state, plan("a1").state);
+});
+
+test("a small route to one endpoint lowers the routes to that location, including its tunnel address", () => {
+  const planned = planWith({ [B1]: 1400 }, dualStackLaptop("192.0.2.7"));
+  assert.deepEqual(routeMtus(planned), { "10.244.2.0/24": 1320, "10.0.2.1/32": 1320, "10.4.0.2/32": 1320 });
+  assert.deepEqual([planned.state.mesh?.mtu, planned.state.cni?.mtu, problems(planned)], [1420, 1420, []]);
+});
+
+test("a laptop that roams onto a small path lowers only its own routes", () => {
+  const sketch = { peers: [laptopPeer()], own: { learned: [learned(KP, "192.0.2.7:4000", 5)] } };
+  assert.deepEqual(routeMtus(planWith({ "192.0.2.7": 1380 }, sketch)), { "10.5.0.1/32": 1300 });
+});
+
+test("an underlay too small for 1280 lowers IPv4 routes, keeps IPv6 at 1280, and is reported", () => {
+  const planned = planWith({ "192.0.2.7": 1280 }, dualStackLaptop("192.0.2.7"));
+  assert.deepEqual(routeMtus(planned), { "10.5.0.1/32": 1216, "fd00:5::1/128": 1280 });
+  assert.deepEqual(problems(planned), ["Host a1: underlay-mtu-too-small"]);
+});
+
+test("padded packets fit every path, or the path is reported and the MTU stays valid", () => {
+  const endpoints = fc.constantFrom(["192.0.2.7", 60] as const, ["2001:db8::7", 80] as const);
+  fc.assert(
+    fc.property(fc.integer({ min: 0, max: 1600 }), endpoints, (path, [ip, overhead]) => {
+      const planned = planWith({ [ip]: path }, dualStackLaptop(ip));
+      const { "10.5.0.1/32": ipv4 = 1420, "fd00:5::1/128": ipv6 = 1420 } = routeMtus(planned);
+      const fits = (mtu: number) => Math.min(1420, Math.ceil(mtu / 16) * 16) + overhead <= path;
+      assert.ok(ipv4 >= 576 && ipv6 >= 1280);
+      assert.ok(fits(ipv4) || ipv4 === 576);
+      assert.equal(fits(ipv6), planned.problems.length === 0);
+    }),
+    { numRuns: 300 },
+  );
+});
+
+test("a follower reports a location link below 1280", () => {
+  const location = { address: learned(KP, "10.0.1.2:1", 0).endpoint.address, mtu: 1200 };
+  const planned = plan("a2", { own: { location, pathMtus: () => [] } });
+  assert.deepEqual(problems(planned), ["Host a2: underlay-mtu-too-small"]);
+});
+
+test("a changed path replaces the routes once, in both directions", () => {
+  const [wide, narrow] = [planWith({}).state, planWith({ [B1]: 1400 }).state];
+  for (const [from, to] of [
+    [wide, narrow],
+    [narrow, wide],
+  ] as const) {
+    const changes = diffHost(to, from, { now: NOW });
+    assert.ok(changes.setRoutes.length >= 2);
+    assert.ok(isEmptyChange(diffHost(to, applyChanges(from, changes), { now: NOW })));
+  }
+});
+
+test("the pod bridge follows the MTU, but never exceeds what a running pod accepts", () => {
+  const bridge = (mtu: number, current: number, smallestPort: number) =>
+    podBridgeMtu({ mtu, learned: [], podBridge: { mtu: current, smallestPort } });
+  assert.equal(bridge(1320, 1420, 1420), 1320);
+  assert.equal(bridge(1420, 1320, 1420), 1420);
+  assert.equal(bridge(1420, 1320, 1320), 1320);
+  assert.equal(bridge(1420, 1320, Number.POSITIVE_INFINITY), 1420);
+  assert.equal(bridge(1420, 1420, 1000), 1280, "one odd port must not remove IPv6 from the bridge");
+  assert.equal(podBridgeMtu({ mtu: 1420, learned: [] }), undefined);
+});
