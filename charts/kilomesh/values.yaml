@@ -42,8 +42,8 @@ mesh:
   topologyLabel: topology.kubernetes.io/region
   # UDP port of WireGuard.
   port: 51820
-  # MTU of the WireGuard interface and of pods, in bytes. `auto` is the default route's MTU minus 80. Below
-  # 1280, the mesh cannot carry IPv6.
+  # MTU of the WireGuard interface and of pods, in bytes. `auto` is the default route's MTU minus 80, and
+  # less towards an endpoint with a smaller route. Below 1280, the mesh cannot carry IPv6.
   mtu: auto
   # Service CIDRs. Pod traffic to them is not masqueraded. Set them if Services are reached from outside the cluster.
   serviceCIDRs: []

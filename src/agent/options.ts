@@ -24,7 +24,7 @@ export interface AgentOptions {
   readonly acceptNamespace: string;
   /** The HTTP address for health, metrics and status. */
   readonly listen: string;
-  /** The MTU of the WireGuard link. `auto` derives it from the link of the default route. */
+  /** The MTU of the WireGuard link. `auto` derives it from the default route, and lowers it for peers on a smaller route. */
   readonly mtu: number | "auto";
   /** In seconds; greater than 0. */
   readonly resyncPeriod: number;

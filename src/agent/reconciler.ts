@@ -25,7 +25,8 @@ import {
 import { type AppliedDevice, type DeviceStatus, toAppliedDevice } from "../wireguard/index.ts";
 import { DeletedNodes, PeerGracePeriod } from "./cluster/grace-periods.ts";
 import type { AgentDependencies } from "./dependencies.ts";
-import { AddressSelector, discoveryProblems, meshMtu } from "./host/addresses.ts";
+import { AddressSelector, discoveryProblems } from "./host/addresses.ts";
+import { describeMtus, mssClampProblems } from "./host/mtu.ts";
 import { HostError } from "./host/preconditions.ts";
 import type { AgentOptions } from "./options.ts";
 import { LearnedEndpoints } from "./wireguard/learned-endpoints.ts";
@@ -124,7 +125,10 @@ export class Reconciler {
         own: {
           ...this.#describeHost(observed),
           endpointProgress,
-          problems: discoveryProblems(localNode, discovered, this.#options),
+          problems: [
+            ...discoveryProblems(localNode, discovered, this.#options),
+            ...mssClampProblems(state, hostname),
+          ],
         },
         liveness,
         apiServerLastContact: lastContactSeconds,
@@ -209,7 +213,7 @@ export class Reconciler {
 
   #describeHost({ facts, discovered, device }: ObservedHost): OwnHost {
     const { publicKey, privateKey, apiServer } = this.#deps;
-    const { mtu, interface: meshLink } = this.#options;
+    const { interface: meshLink } = this.#options;
     const otherLinks = facts.links.filter(({ name }) => name !== meshLink && name !== IPIP_LINK);
     const { isCniLink } = overlayOf(this.#options.mesh);
     const privateLink = facts.links.find(({ name }) => name === discovered.privateLink);
@@ -217,7 +221,7 @@ export class Reconciler {
     return {
       publicKey,
       privateKey,
-      mtu: meshMtu(facts, mtu, meshLink),
+      ...describeMtus(facts, this.#options, this.#deps.host),
       learned: this.#learned.list(),
       deviceEndpoints: (device?.peers ?? []).flatMap(({ endpoint }) => (endpoint ? [endpoint.address] : [])),
       addresses: addressesOf(otherLinks),

@@ -1,5 +1,5 @@
 /** The interfaces of the host driver and of the drivers that it is composed of. */
-import type { Family, InterfaceAddress } from "../ip/index.ts";
+import type { Address, Family, InterfaceAddress } from "../ip/index.ts";
 import type {
   CniState,
   Firewall,
@@ -8,6 +8,7 @@ import type {
   HostChanges,
   HostState,
   LinkRole,
+  PathMtu,
 } from "../mesh/index.ts";
 import type { DeviceChange, DeviceStatus } from "../wireguard/index.ts";
 
@@ -85,6 +86,11 @@ export interface HostDriver {
   readDevice(): Promise<DeviceStatus | undefined>;
   /** Reads the inputs for address discovery and MTU selection. */
   facts(): Promise<HostFacts>;
+  /**
+   * The MTU of the route to each address, or undefined if it has none outside the mesh. The results are
+   * cached. `watch` keeps the latest ones current, and reports when one changes.
+   */
+  pathMtus(addresses: readonly Address[]): readonly (PathMtu | undefined)[];
   /** See `FirewallDriver`. This spawns processes, so repeat it only when `watchForwarding` fires. */
   foreignForwardDrops(packets?: readonly ForwardedPacket[]): Promise<readonly string[]>;
   /** Whether the host forwards IPv4 packets (net.ipv4.ip_forward). */
@@ -137,7 +143,7 @@ export interface HostFacts {
   readonly links: readonly LinkFact[];
   /**
    * The best default route of the main table, preferring IPv4. kg's own routes and multipath routes are
-   * ignored.
+   * ignored. `mtu` is the smaller of the link's and the route's own.
    */
   readonly defaultRoute?:
     | { readonly link: string; readonly mtu: number; readonly family: Family }
@@ -152,6 +158,8 @@ export interface LinkFact {
   readonly up: boolean;
   readonly loopback: boolean;
   readonly mtu: number;
+  /** The index of the bridge or bond that this link is attached to. */
+  readonly master?: number | undefined;
   readonly addresses: readonly InterfaceAddress[];
   /** The UDP destination port of a VXLAN or Geneve link. */
   readonly port?: number | undefined;

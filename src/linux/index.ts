@@ -12,7 +12,7 @@
 
 export { adoptKiloCniFile, createCniFile } from "./cni/config-file.ts";
 export { installCniPlugins } from "./cni/plugins.ts";
-export { type PodBridge, removePodBridge } from "./cni/pod-bridge.ts";
+export { POD_BRIDGE, type PodBridge, removePodBridge } from "./cni/pod-bridge.ts";
 export * from "./drivers.ts";
 export { isPortTaken } from "./failures.ts";
 export { createFirewallDriver } from "./firewall/driver.ts";

@@ -59,6 +59,8 @@ export interface Route {
   readonly table: number;
   /** Lower wins. The driver maps 0 to the kernel's default for the family. */
   readonly metric: number;
+  /** Set if the path to the destination's peer is too small for the MTU of the link. */
+  readonly mtu?: number | undefined;
 }
 
 /** A policy routing rule, identified by all of its fields. */
@@ -147,10 +149,14 @@ export interface Firewall {
   readonly remoteInternalLink?: LinkRole | undefined;
   /** Set on an observed table that works but has an older format, so it must be replaced. */
   readonly outdated?: true | undefined;
+  /** Set on an observed table that has no MSS clamp because the kernel rejected it. */
+  readonly lacksMssClamp?: true | undefined;
 }
 
 /** The variable part of the CNI file: the host-local IPAM ranges and the pod MTU. */
 export interface CniState {
   readonly ranges: readonly Prefix[];
   readonly mtu: number;
+  /** The MTU of the pod bridge, which the CNI plugin sets only once. Undefined until it creates the bridge. */
+  readonly bridgeMtu?: number | undefined;
 }

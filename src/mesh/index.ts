@@ -47,6 +47,7 @@ export { awaitsDiscovery } from "./plan/device.ts";
 export type { NestedPrefix, UnresolvedName } from "./plan/diagnostics.ts";
 export * from "./plan/external-peer.ts";
 export type { ForwardedPacket } from "./plan/forwarded.ts";
+export { autoMtu } from "./plan/mtu.ts";
 export { type Plan, planHost, resolveMesh } from "./plan/plan.ts";
 export * from "./problems.ts";
 export type { EndpointCandidate, EndpointChoice } from "./topology/endpoint-candidates.ts";

@@ -41,6 +41,10 @@ export interface OwnHost {
   readonly privateKey?: SecretKey | undefined;
   /** The MTU of the mesh link and of pods. */
   readonly mtu: number;
+  /** The route to each of these endpoints, in order. Without it, all peers get `mtu`. */
+  readonly pathMtus?: ((addresses: readonly Address[]) => readonly (PathMtu | undefined)[]) | undefined;
+  /** The MTUs of the pod bridge and of its smallest port, which is infinite without pods. */
+  readonly podBridge?: { readonly mtu: number; readonly smallestPort: number } | undefined;
   /**
    * The addresses that the device currently sends to, including those that have not completed a handshake.
    */
@@ -67,6 +71,12 @@ export interface OwnHost {
   readonly apiServerBypassesMesh?: boolean | undefined;
   /** Problems that the agent found while it observed this host. */
   readonly problems?: readonly Problem[] | undefined;
+}
+
+export interface PathMtu {
+  readonly link: string;
+  /** The smaller of the link's MTU and the route's own. */
+  readonly mtu: number;
 }
 
 export interface HostLink {

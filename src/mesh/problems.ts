@@ -52,6 +52,8 @@ export const PROBLEM_REASONS = {
     "An allowed-location-ip covers a tunnel endpoint, the API server or a local network of this host. It gets no route.",
   "location-ip-left-out":
     "An allowed-location-ip starts at an address of the mesh, or another location or a Peer has it. It is ignored.",
+  "mss-clamp-unsupported":
+    "This host cannot clamp the TCP MSS. Connections over a small path hang if ICMP errors are dropped.",
   "name-unresolved":
     "The DNS name of an endpoint does not resolve. The other side has to initiate the handshake.",
   "node-stale": "A node has not checked in for 60 seconds. It is excluded from the mesh.",
@@ -80,6 +82,8 @@ export const PROBLEM_REASONS = {
   "subnet-exhausted":
     "The subnet has no tunnel address left for a segment, which is excluded from the mesh. Use a larger --subnet.",
   "subnet-overlaps": "The subnet of tunnel addresses overlaps other addresses of the cluster.",
+  "underlay-mtu-too-small":
+    "The network below the mesh cannot carry 1280-byte packets in one piece. IPv4 uses smaller packets, and IPv6 depends on fragments.",
 } as const;
 
 export type ProblemReason = keyof typeof PROBLEM_REASONS;

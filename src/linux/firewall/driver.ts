@@ -18,6 +18,7 @@ import { FirewallError } from "./errors.ts";
 import { DriftWatcher, ForeignChainWatcher } from "./events.ts";
 import { findForeignDrops } from "./foreign-drops.ts";
 import { parseListing, readFirewall } from "./listing.ts";
+import { rejectsMssClamp } from "./mss-clamp.ts";
 import { firstLine, loadRules, runProgram } from "./nft.ts";
 import { renderElements, renderRemoval, renderTable } from "./render.ts";
 import { guardOf, hasIPv6, TABLE, TABLE_FAMILY } from "./rules.ts";
@@ -138,7 +139,14 @@ class NftablesDriver implements FirewallDriver {
   }
 
   async #replace(firewall: Firewall, signal: AbortSignal): Promise<void> {
-    await this.#write([renderTable(firewall, (role) => this.#links.nameOf(role))], firewall, signal);
+    try {
+      await this.#write([renderTable(firewall, (role) => this.#links.nameOf(role))], firewall, signal);
+    } catch (error) {
+      // The other rules keep traffic encrypted, so they must not depend on the clamp.
+      const stderr = error instanceof FirewallError ? String(error.cause) : "";
+      if (firewall.lacksMssClamp || !rejectsMssClamp(stderr)) throw error;
+      await this.#replace({ ...firewall, lacksMssClamp: true }, signal);
+    }
   }
 
   async #changeElements(changes: readonly SetChange[], signal: AbortSignal): Promise<void> {
@@ -181,6 +189,7 @@ class NftablesDriver implements FirewallDriver {
       throw new FirewallError(
         "FIREWALL_REFUSED",
         `cannot write nftables table ${TABLE}: ${firstLine(stderr)}`,
+        stderr,
       );
     });
   }

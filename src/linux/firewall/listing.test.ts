@@ -5,14 +5,18 @@ import { SET_NAMES } from "../../mesh/index.ts";
 import { firewallWith } from "../testing/firewall-compliance.test-kit.ts";
 import { FirewallError } from "./errors.ts";
 import { parseListing, readFirewall } from "./listing.ts";
-import { fixedChains } from "./rules.ts";
+import { mssClampChains, NO_MSS_CLAMP } from "./mss-clamp.ts";
+import { type FixedChain, fixedChains } from "./rules.ts";
 
 const nameOf = (role: string): string | undefined => (role === "mesh" ? "kilo0" : undefined);
 
 type Entry = Record<string, Record<string, unknown>>;
 
 /** A listing as nft 1.0.6 prints it, with these elements in keep_source4. */
-function listing(elements: readonly unknown[]): Entry[] {
+function listing(
+  elements: readonly unknown[],
+  clamp: readonly FixedChain[] = mssClampChains(nameOf),
+): Entry[] {
   const table = { family: "inet", name: "kilomesh", handle: 1 };
   const sets = SET_NAMES.flatMap((name) =>
     [4, 6].map((family) => ({
@@ -32,7 +36,7 @@ function listing(elements: readonly unknown[]): Entry[] {
     guardsTunnel: false,
     hidesNodes: false,
     seesHalves: false,
-  });
+  }).concat(clamp);
   const heads = chains.map(({ name, hook }) => {
     const attributes =
       hook === undefined ? {} : { type: hook.type, hook: hook.name, prio: hook.priority, policy: "accept" };
@@ -60,6 +64,13 @@ test("parses addresses, prefixes, ranges and elements with a comment", () => {
   ];
   const expected = ["1.2.3.4/32", "10.0.0.0/8", "192.168.0.0/23", "192.168.2.0/24", "172.16.0.0/12"];
   assert.deepEqual(read(listing(elements)), firewallWith({ keep_source: expected }, "mesh"));
+});
+
+test("a table without the MSS clamp is outdated, unless the kernel rejected the clamp", () => {
+  const firewall = firewallWith({}, "mesh");
+  assert.deepEqual(read(listing([], [])), { ...firewall, outdated: true });
+  assert.deepEqual(read(listing([], NO_MSS_CLAMP)), { ...firewall, lacksMssClamp: true });
+  assert.equal(read(listing([], mssClampChains(nameOf).slice(1))), undefined);
 });
 
 test("parses a range over the whole address family as one prefix", () => {

@@ -19,6 +19,7 @@ import {
   TRIAL_SET_NAMES,
 } from "../../mesh/index.ts";
 import { FirewallError } from "./errors.ts";
+import { mssClampChains, NO_MSS_CLAMP } from "./mss-clamp.ts";
 import {
   FAMILIES,
   type FixedChain,
@@ -57,18 +58,23 @@ export function readFirewall(
   const sets = readSets(entriesOfKind(entries, "set"));
   if (table === undefined || sets === undefined || hasFlags(table)) return undefined;
   const comments = commentsByChain(entriesOfKind(entries, "rule"));
-  const seen = JSON.stringify(
-    entriesOfKind(entries, "chain")
-      .map((chain) => listedChainKey(chain, comments.get(chain.name) ?? []))
-      .sort(byText),
+  const listed = entriesOfKind(entries, "chain").map((chain) =>
+    listedChainKey(chain, comments.get(chain.name) ?? []),
   );
+  // Older agents wrote neither the clamp nor its marker.
+  const clamp = [mssClampChains(nameOf), NO_MSS_CLAMP].find((chains) =>
+    chains.every((chain) => listed.includes(expectedChainKey(chain))),
+  );
+  const clampKeys = clamp?.map(expectedChainKey) ?? [];
+  const seen = JSON.stringify(listed.filter((key) => !clampKeys.includes(key)).sort(byText));
   const addOn = sets.via_mesh && { overlayPorts: overlayPortsIn(comments.get("overlay_output")?.[0] ?? "") };
   for (const remoteInternalLink of ROLES) {
     for (const flags of FLAG_COMBINATIONS) {
       const firewall: Firewall = { sets, remoteInternalLink, ...flags, ...addOn };
       const chains = fixedChains(shapeOf(firewall, nameOf));
       if (JSON.stringify(chains.map(expectedChainKey).sort(byText)) !== seen) continue;
-      return hasOutdatedSets(entries) ? { ...firewall, outdated: true } : firewall;
+      if (clamp === undefined || hasOutdatedSets(entries)) return { ...firewall, outdated: true };
+      return clamp === NO_MSS_CLAMP ? { ...firewall, lacksMssClamp: true } : firewall;
     }
   }
   return undefined;

@@ -51,6 +51,16 @@ test("renders the whole table", () => {
     '    ip daddr @remote_internal4 oifname != "kilo0" counter drop comment "kilomesh: never in clear to other locations"',
     '    ip daddr @absent_internal4 counter drop comment "kilomesh: no way through the mesh"',
     "  }",
+    "  chain mss_clamp {",
+    ...["kilo0", "kilo-*", "kube-bridge"].flatMap((link) => [
+      `    iifname "${link}" tcp option maxseg size set rt mtu return comment "kilomesh: clamp the MSS on input"`,
+      `    oifname "${link}" tcp option maxseg size set rt mtu return comment "kilomesh: clamp the MSS on output"`,
+    ]),
+    "  }",
+    "  chain mss_forward {",
+    "    type filter hook forward priority -150; policy accept;",
+    '    tcp flags & (syn | rst) == syn jump mss_clamp comment "kilomesh: TCP handshakes"',
+    "  }",
     "}",
     "",
   ]);

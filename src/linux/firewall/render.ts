@@ -1,15 +1,16 @@
 /** Renders input for `nft -f -`. */
 import { comparePrefixes, type Family, type Prefix } from "../../ip/index.ts";
 import { type Firewall, type LinkRole, type SetChange, setsOf } from "../../mesh/index.ts";
+import { mssClampChains, NO_MSS_CLAMP } from "./mss-clamp.ts";
 import {
   FAMILIES,
+  type FixedChain,
   fixedChains,
   type Hook,
   IP_KEYWORD,
   kernelSetName,
   shapeOf,
   TABLE,
-  type TableShape,
 } from "./rules.ts";
 
 /**
@@ -25,7 +26,8 @@ export function renderTable(firewall: Firewall, nameOf: (role: LinkRole) => stri
     ...setsOf(firewall).flatMap(([name, prefixes]) =>
       FAMILIES.flatMap((family) => renderSet(kernelSetName(name, family), family, prefixes)),
     ),
-    ...renderChains(shape),
+    ...renderChains(fixedChains(shape)),
+    ...renderChains(firewall.lacksMssClamp ? NO_MSS_CLAMP : mssClampChains(nameOf)),
     "}",
     "",
   ].join("\n");
@@ -56,8 +58,8 @@ function renderSet(name: string, family: Family, prefixes: readonly Prefix[]): s
   ];
 }
 
-function renderChains(shape: TableShape): string[] {
-  return fixedChains(shape).flatMap((chain) => [
+function renderChains(chains: readonly FixedChain[]): string[] {
+  return chains.flatMap((chain) => [
     `  chain ${chain.name} {`,
     ...(chain.hook === undefined ? [] : [`    ${hookText(chain.hook)}`]),
     ...chain.rules.map((rule) => `    ${rule.text} comment "${rule.comment}"`),

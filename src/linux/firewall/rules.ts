@@ -76,7 +76,7 @@ export interface FixedRule {
 const SOURCE_NAT_PRIORITY = 100;
 
 /** The standard `mangle` priority: after connection tracking, before filtering. */
-const MANGLE_PRIORITY = -150;
+export const MANGLE_PRIORITY = -150;
 
 /** The standard `filter` priority. A drop in any chain is final, so the order of chains does not matter. */
 const FILTER_PRIORITY = 0;
@@ -306,7 +306,7 @@ function tunnelRule(): FixedRule {
 }
 
 /** Eight hex digits are enough to distinguish versions of a rule. The digest is not a security measure. */
-function rule(text: string, description: string): FixedRule {
+export function rule(text: string, description: string): FixedRule {
   const digest = createHash("sha256").update(text).digest("hex").slice(0, 8);
   return { text, comment: `kilomesh: ${description} [${digest}]` };
 }

@@ -1,4 +1,5 @@
 /** The host driver. It combines rtnetlink with the device, firewall and CNI file drivers. */
+import type { Address } from "../../ip/index.ts";
 import {
   type CniState,
   type Firewall,
@@ -10,10 +11,13 @@ import {
   type LinkChange,
   type LinkState,
   type MeshLink,
+  type PathMtu,
   type Route,
   routeKey,
 } from "../../mesh/index.ts";
+import { systemClock } from "../../runtime/index.ts";
 import { type DeviceChange, type DeviceStatus, isEmptyDeviceChange } from "../../wireguard/index.ts";
+import { setBridgeMtu, withBridgeMtu } from "../cni/pod-bridge.ts";
 import type {
   ApplyFailure,
   CniFile,
@@ -30,6 +34,7 @@ import { createTunnel, findForChange, finishLink, type LinkJob, prepareLink } fr
 import { type Link, listLinks } from "../links/links.ts";
 import { type LinkRoles, LinksByRole } from "../links/roles.ts";
 import { NETLINK_ROUTE, type NetlinkAddon, NetlinkSocket } from "../netlink/index.ts";
+import { PathMtus } from "../routes/path-mtu.ts";
 import { readOwnRoutes, removeRoutes, setRoutes } from "../routes/routes.ts";
 import { addRules, readOwnRules, removeRules } from "../routes/rules.ts";
 import { applyInOrder } from "./apply-order.ts";
@@ -62,6 +67,7 @@ class Host implements HostDriver {
   readonly #cni: CniFile | undefined;
   readonly #addon: NetlinkAddon | undefined;
   readonly #socket: NetlinkSocket;
+  readonly #pathMtus: PathMtus;
   readonly #listeners = new Set<(event: DriftEvent) => void>();
   readonly #forwardingListeners = new Set<() => void>();
   #events: HostEvents | undefined;
@@ -82,6 +88,12 @@ class Host implements HostDriver {
     this.#cni = options.cni;
     this.#addon = options.addon;
     this.#socket = new NetlinkSocket({ protocol: NETLINK_ROUTE, addon: options.addon });
+    this.#pathMtus = new PathMtus({
+      socket: this.#socket,
+      names: this.#links,
+      clock: systemClock,
+      onChange: () => this.#notify("routes"),
+    });
   }
 
   get mutations(): number {
@@ -112,7 +124,7 @@ class Host implements HostDriver {
       routes,
       rules: readOwnRules(this.#socket, this.#links),
       firewall,
-      cni,
+      cni: cni && withBridgeMtu(this.#socket, cni),
     };
   }
 
@@ -122,6 +134,10 @@ class Host implements HostDriver {
 
   async facts(): Promise<HostFacts> {
     return readFacts(this.#socket, this.#links);
+  }
+
+  pathMtus(addresses: readonly Address[]): readonly (PathMtu | undefined)[] {
+    return this.#pathMtus.lookUp(addresses);
   }
 
   foreignForwardDrops(packets?: readonly ForwardedPacket[]): Promise<readonly string[]> {
@@ -194,6 +210,7 @@ class Host implements HostDriver {
     this.#unwatchFirewall = undefined;
     this.#events?.close();
     this.#events = undefined;
+    this.#pathMtus.close();
     this.#firewall.close();
     this.#socket.close();
   }
@@ -285,6 +302,11 @@ class Host implements HostDriver {
     const file = this.#cni;
     if (file === undefined) return;
     await this.#attempt(failures, "cni", "CNI file", signal, () => file.write(state));
+    const { bridgeMtu } = state;
+    if (bridgeMtu === undefined) return;
+    await this.#attempt(failures, "cni", "pod bridge", signal, async () =>
+      setBridgeMtu(this.#socket, bridgeMtu),
+    );
   }
 
   /** Records a failure and resolves to false if `action` throws. Throws only if the signal is aborted. */
@@ -306,10 +328,15 @@ class Host implements HostDriver {
     }
   }
 
+  #notify(kind: DriftEvent["kind"]): void {
+    for (const listener of this.#listeners) listener({ kind });
+  }
+
   #startEvents(): void {
     if (this.#events !== undefined) return;
     const onDrift = (kind: DriftEvent["kind"]): void => {
-      for (const listener of this.#listeners) listener({ kind });
+      if (kind === "overrun") this.#pathMtus.invalidate();
+      this.#notify(kind);
     };
     this.#events = new HostEvents({
       names: this.#links,
@@ -319,6 +346,7 @@ class Host implements HostDriver {
       addon: this.#addon,
       isWatched: (key) => this.#ownRouteKeys.has(key) || this.#pendingRouteKeys.has(key),
       onDrift,
+      onForeign: (message) => this.#pathMtus.handle(message),
       onForwardingChange: () => {
         for (const listener of this.#forwardingListeners) listener();
       },

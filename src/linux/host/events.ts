@@ -49,6 +49,8 @@ export interface EventOptions {
   readonly onDrift: (kind: DriftEvent["kind"]) => void;
   /** Called when IPv4 forwarding was switched on or off, or when events were lost. */
   readonly onForwardingChange: () => void;
+  /** Receives every event that does not come from kg's own socket. */
+  readonly onForeign?: ((message: NetlinkMessage) => void) | undefined;
 }
 
 /** Watches links, addresses, routes and rules until `close`. */
@@ -98,6 +100,7 @@ export class HostEvents {
 
   #handle(message: NetlinkMessage): void {
     const own = message.portId === this.#options.ownPortId;
+    if (!own) this.#options.onForeign?.(message);
     switch (message.type) {
       case rt.RTM_NEWLINK:
       case rt.RTM_DELLINK:

@@ -36,11 +36,12 @@ function findDefaultRoute(
       .filter((route) => route.kind === "unicast" && !route.dead)
       .filter((route) => route.protocol !== ROUTE_PROTOCOL)
       .sort((a, b) => a.metric - b.metric)
-      .map((route) => links.find((link) => link.index === route.link))
-      .filter((link) => link !== undefined)
-      .filter((link) => names.roleOf(link.name) !== "mesh");
-    const best = candidates[0];
-    if (best !== undefined) return { link: best.name, mtu: best.mtu, family };
+      .flatMap((route) => {
+        const link = links.find(({ index }) => index === route.link);
+        return link ? [{ link: link.name, mtu: Math.min(link.mtu, route.mtu ?? link.mtu), family }] : [];
+      });
+    const best = candidates.find(({ link }) => names.roleOf(link) !== "mesh");
+    if (best !== undefined) return best;
   }
   return undefined;
 }

@@ -14,6 +14,7 @@ import {
   type NetlinkMessage,
   type NetlinkRequest,
   type NetlinkSocket,
+  readAttributes,
   readU32,
 } from "../netlink/index.ts";
 import {
@@ -25,16 +26,19 @@ import {
   readAddress,
 } from "../netlink/rtnetlink.ts";
 
-const RTA_DST = 1;
+export const RTA_DST = 1;
 const RTA_OIF = 4;
 const RTA_GATEWAY = 5;
 const RTA_PRIORITY = 6;
 const RTA_PREFSRC = 7;
-const RTA_MULTIPATH = 9;
+const RTA_METRICS = 8;
+export const RTA_MULTIPATH = 9;
 const RTA_CACHEINFO = 12;
 const RTA_TABLE = 15;
 const RTA_VIA = 18;
 const RTA_PREF = 20;
+const RTAX_LOCK = 1;
+const RTAX_MTU = 2;
 const RTN_UNSPEC = 0;
 const RTN_UNICAST = 1;
 const RTN_UNREACHABLE = 7;
@@ -45,7 +49,7 @@ const RT_SCOPE_UNIVERSE = 0;
 const RT_SCOPE_LINK = 253;
 /** Matches any scope in a delete request. */
 const RT_SCOPE_NOWHERE = 255;
-const ROUTE_HEADER = 12;
+export const ROUTE_HEADER = 12;
 
 /** The kernel gives this metric to IPv6 routes with no metric or with metric 0. */
 const V6_DEFAULT_METRIC = 1024;
@@ -63,6 +67,8 @@ export interface KernelRoute {
   readonly link?: number | undefined;
   readonly gateway?: Address | undefined;
   readonly source?: Address | undefined;
+  /** The route's own MTU, which applies instead of the link's. */
+  readonly mtu?: number | undefined;
   readonly onlink: boolean;
   /** The kernel does not use it, e.g. because the link is down. */
   readonly dead: boolean;
@@ -76,7 +82,7 @@ export interface RouteFilter {
   readonly table?: number | undefined;
   /** The prefix length of the destination. 0 selects default routes. */
   readonly length?: number | undefined;
-  /** Selects routes with global scope and no setting that `KernelRoute` lacks, such as an MTU or a TOS. */
+  /** Selects routes with global scope and no further setting, such as an MTU or a TOS. */
   readonly plain?: boolean | undefined;
 }
 
@@ -141,6 +147,7 @@ export function parseRoute(message: NetlinkMessage): KernelRoute | undefined {
     link: kind === "unicast" ? attributes.link : undefined,
     gateway: attributes.gateway,
     source: attributes.source,
+    ...(attributes.mtu ? { mtu: attributes.mtu } : {}),
     onlink: (flags & RTNH_F_ONLINK) !== 0,
     dead: (flags & RTNH_F_DEAD) !== 0,
     complex: attributes.complex,
@@ -155,6 +162,7 @@ interface RouteAttributes {
   link: number | undefined;
   gateway: Address | undefined;
   source: Address | undefined;
+  mtu: number | undefined;
   complex: boolean;
 }
 
@@ -168,6 +176,7 @@ function routeAttributes(payload: Uint8Array, family: Family): RouteAttributes {
     link: undefined,
     gateway: undefined,
     source: undefined,
+    mtu: undefined,
     complex: false,
   };
   eachAttribute(payload, ROUTE_HEADER, (type, start, end) => {
@@ -181,6 +190,8 @@ function routeAttributes(payload: Uint8Array, family: Family): RouteAttributes {
     else if (type === RTA_OIF) found.link = number();
     else if (type === RTA_GATEWAY) found.gateway = address();
     else if (type === RTA_PREFSRC) found.source = address();
+    else if (type === RTA_METRICS)
+      found.mtu = readU32(readAttributes(payload.subarray(start, end)).get(RTAX_MTU));
     else if (type === RTA_MULTIPATH || type === RTA_VIA) found.complex = true;
   });
   return found;
@@ -188,7 +199,7 @@ function routeAttributes(payload: Uint8Array, family: Family): RouteAttributes {
 
 export type RouteSpec = Pick<
   KernelRoute,
-  "table" | "destination" | "metric" | "protocol" | "link" | "gateway" | "source"
+  "table" | "destination" | "metric" | "protocol" | "link" | "gateway" | "source" | "mtu"
 > & { readonly kind: "unicast" | "unreachable" };
 
 /** `flags` selects what happens if the route exists. A route with a gateway is always onlink. */
@@ -197,6 +208,14 @@ export function addRouteRequest(route: RouteSpec, flags: number, what: string): 
   const scope = direct && route.destination.family === 4 ? RT_SCOPE_LINK : RT_SCOPE_UNIVERSE;
   const payload = routePayload(route, scope, typeOf(route));
   if (route.source !== undefined) payload.attribute(RTA_PREFSRC, addressToBytes(route.source));
+  const { mtu } = route;
+  if (mtu !== undefined) {
+    payload.nested(RTA_METRICS, (metrics) => {
+      // IPv6 forwarding may ignore an MTU that is not locked. For IPv4, a lock turns off path MTU discovery.
+      if (route.destination.family === 6) metrics.attributeU32(RTAX_LOCK, 1 << RTAX_MTU);
+      metrics.attributeU32(RTAX_MTU, mtu);
+    });
+  }
   return { type: RTM_NEWROUTE, flags, payload: payload.finish(), what };
 }
 

@@ -93,6 +93,7 @@ export function formatRoute(route: Route, linkName: string | undefined): string 
   if (linkName !== undefined) parts.push("dev", linkName);
   if (route.source !== undefined) parts.push("src", route.source.text);
   if (route.metric !== 0) parts.push("metric", String(route.metric));
+  if (route.mtu !== undefined) parts.push("mtu", String(route.mtu));
   if (route.table !== MAIN_TABLE) parts.push("table", String(route.table));
   return parts.join(" ");
 }
@@ -127,16 +128,27 @@ function fromKernel(route: KernelRoute, links: LinksByRole): Route {
     source,
     table,
     metric,
+    ...(route.mtu !== undefined && { mtu: route.mtu }),
   };
 }
 
 function toJob(links: LinksByRole, route: Route): RouteJob {
   const link = route.link === undefined ? undefined : links.get(route.link);
-  const { kind, destination, table, metric, gateway, source } = route;
+  const { kind, destination, table, metric, gateway, source, mtu } = route;
   return {
     route,
     text: formatRoute(route, link?.name ?? route.link),
-    write: { kind, destination, table, metric, gateway, source, link: link?.index, protocol: ROUTE_PROTOCOL },
+    write: {
+      kind,
+      destination,
+      table,
+      metric,
+      gateway,
+      source,
+      mtu,
+      link: link?.index,
+      protocol: ROUTE_PROTOCOL,
+    },
   };
 }
 

@@ -1,5 +1,5 @@
 /** An in-memory host driver that counts mutating calls and supports fault injection. */
-import { type InterfaceAddress, parseInterfaceAddress } from "../../ip/index.ts";
+import { type Address, type InterfaceAddress, parseInterfaceAddress } from "../../ip/index.ts";
 import {
   type CniState,
   type Firewall,
@@ -9,6 +9,7 @@ import {
   IPIP_LINK,
   type LinkChange,
   type LinkRole,
+  type PathMtu,
   ROUTE_PROTOCOL,
   type Route,
   type Rule,
@@ -67,6 +68,8 @@ export class MemoryHost implements HostDriver {
   cni: CniState | undefined;
   /** Simulates a userspace WireGuard implementation that reports no peers. */
   losePeersOnRead = false;
+  /** Routes that do not use the private link, by the text of the endpoint's address. */
+  readonly paths = new Map<string, PathMtu>();
   readonly #names: LinkRoles;
   readonly #listeners = new Set<(event: DriftEvent) => void>();
   #applies = 0;
@@ -126,6 +129,13 @@ export class MemoryHost implements HostDriver {
     }));
     const uplink = this.kernel.links.get("private");
     return { links, defaultRoute: uplink && { link: uplink.name, mtu: uplink.mtu, family: 4 } };
+  }
+
+  pathMtus(addresses: readonly Address[]): readonly (PathMtu | undefined)[] {
+    const uplink = this.kernel.links.get("private");
+    return addresses.map(
+      ({ text }) => this.paths.get(text) ?? (uplink && { link: uplink.name, mtu: uplink.mtu }),
+    );
   }
 
   async foreignForwardDrops(): Promise<readonly string[]> {

@@ -118,7 +118,9 @@ function diffCni(desired: CniState | undefined, actual: CniState | undefined): C
 
 function sameCni(desired: CniState, actual: CniState | undefined): boolean {
   return (
-    desired.mtu === actual?.mtu && desired.ranges.map(textOf).join() === actual.ranges.map(textOf).join()
+    desired.mtu === actual?.mtu &&
+    (desired.bridgeMtu === undefined || desired.bridgeMtu === actual.bridgeMtu) &&
+    desired.ranges.map(textOf).join() === actual.ranges.map(textOf).join()
   );
 }
 
@@ -165,6 +167,7 @@ function isSameRoute(a: Route, b: Route): boolean {
   return (
     a.kind === b.kind &&
     a.link === b.link &&
+    a.mtu === b.mtu &&
     a.gateway?.text === b.gateway?.text &&
     a.source?.text === b.source?.text
   );

@@ -38,6 +38,7 @@ import { planFirewall } from "./firewall.ts";
 import { type ForwardedPacket, forwardedPackets } from "./forwarded.ts";
 import { trialSets, withoutInternalEndpoints } from "./internal-endpoints.ts";
 import { withoutClones } from "./keys.ts";
+import { fitRoutes, podBridgeMtu } from "./mtu.ts";
 import { endpointsToPublish } from "./nat.ts";
 import { withoutShadowingPrefixes } from "./nesting.ts";
 import { cniRoutesNeighbours, outrankCniRoutes, planOverlay } from "./overlay.ts";
@@ -126,10 +127,12 @@ export function planHost(input: PlanInput): Plan {
   // The firewall is planned as if these routes existed, so that their traffic cannot take the default route.
   const usable = [...routing.routes, ...cilium.routes].filter(({ link }) => !waitingFor || link !== "tunnel");
   const unresolved = unresolvedNames(topology, input.resolve);
+  const mesh = meshLink(topology, ownership, input, cilium.allowedIPs);
+  const fitted = fitRoutes(usable, mesh, input);
   const state: HostState = {
-    mesh: meshLink(topology, ownership, input, cilium.allowedIPs),
+    mesh,
     tunnel,
-    routes: outrankCniRoutes([...usable, ...unreachable.routes, ...guard.routes], overlayInput),
+    routes: outrankCniRoutes([...fitted.routes, ...unreachable.routes, ...guard.routes], overlayInput),
     rules: [...routing.rules, ...cilium.rules, ...guard.rules],
     firewall: planFirewall({
       facts,
@@ -160,6 +163,7 @@ export function planHost(input: PlanInput): Plan {
       ...routing.problems,
       ...overlay.problems,
       ...cilium.problems,
+      ...fitted.problems,
       ...nameProblems(unresolved),
       ...(input.own.problems ?? []),
       ...ownHostProblems(facts, topology, input),
@@ -287,5 +291,7 @@ function meshLink(
 
 function cniState({ nodes }: MeshFacts, { hostname, options, own }: PlanInput): CniState | undefined {
   const ranges = nodes.find(({ name }) => name === hostname)?.podCIDRs ?? [];
-  return options.cni && ranges.length > 0 ? { ranges, mtu: own.mtu } : undefined;
+  if (!options.cni || ranges.length === 0) return undefined;
+  const bridgeMtu = podBridgeMtu(own);
+  return { ranges, mtu: own.mtu, ...(bridgeMtu !== undefined && { bridgeMtu }) };
 }

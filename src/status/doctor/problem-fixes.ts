@@ -70,6 +70,7 @@ export const PROBLEM_FIXES: Readonly<Record<ProblemReason, Advice>> = {
   "location-ip-over-underlay": warning(
     "Use smaller prefixes in `allowed-location-ips` that exclude the address in the message.",
   ),
+  "mss-clamp-unsupported": warning("Upgrade the kernel, or allow ICMP errors to reach the pods."),
   "name-unresolved": warning(
     "Check the name, and DNS on the host that reports it. The agent retries the lookup.",
   ),
@@ -112,4 +113,7 @@ export const PROBLEM_FIXES: Readonly<Record<ProblemReason, Advice>> = {
   "self-gateway": error("Give each node in the location a unique internal IP, with `force-internal-ip`."),
   "subnet-exhausted": error("Start all agents with a larger `--subnet`."),
   "subnet-overlaps": error("Start all agents with a `--subnet` that nothing else uses."),
+  "underlay-mtu-too-small": warning(
+    "Raise the MTU of the link or route in the message. If you cannot, and pods use IPv6, allow IP fragments between the nodes.",
+  ),
 };

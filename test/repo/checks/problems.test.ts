@@ -13,6 +13,7 @@ const WITHOUT_EVENT = [
   "host-left-out",
   "host-unknown",
   "internal-cidr-unmatched",
+  "mss-clamp-unsupported",
   "option-refused",
   "peer-without-family",
   "subnet-exhausted",
@@ -22,6 +23,7 @@ const WITHOUT_EVENT = [
   "cni-link-missing",
   "cni-mtu-too-large",
   "cni-unsupported",
+  "underlay-mtu-too-small",
 ];
 
 describe("the list of problems", () => {

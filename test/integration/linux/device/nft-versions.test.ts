@@ -121,6 +121,25 @@ describe("two versions of nft on one host", () => {
     await assertBothAdoptTheTable();
   });
 
+  test("writes the table without the MSS clamp if the kernel rejects it, and then leaves it alone", async (t) => {
+    // The kernel rejects a route's MSS in the input hook, as it would an expression that it lacks.
+    const script = `[ "$1" = -f ] || exec ${NEW}/nft "$@"\nsed 's/forward priority -150/input priority -150/' | ${NEW}/nft -f -`;
+    writeFileSync(join(folder, "nft"), `#!/bin/sh\n${script}\n`, { mode: 0o755 });
+    assert.deepEqual((await reconcile(folder)).failures, []);
+    await assertBothAdoptTheTable();
+    const driver = createFirewallDriver({ links, path: NEW });
+    t.after(() => driver.close());
+    assert.deepEqual(await driver.read(), { ...FIREWALL, lacksMssClamp: true });
+  });
+
+  test("adds the MSS clamp to the table of an older agent once", async () => {
+    await reconcile(NEW);
+    run(`${NEW}/nft delete chain inet kilomesh mss_forward; delete chain inet kilomesh mss_clamp`);
+    assert.deepEqual(await reconcile(OLD), { found: FIREWALL.sets, change: "replace", failures: [] });
+    await assertBothAdoptTheTable();
+    for (const [, path] of VERSIONS) assert.match(run(`${path}/nft list ruleset`), /maxseg size set rt mtu/);
+  });
+
   test("reports a crash of nft and does not write the CNI file", async () => {
     run(`${NEW}/nft ${FOREIGN_TABLE}`);
     assert.match((await reconcile(OLD)).failures.join(), /nft -f -: it crashed \(SIGSEGV\); it may be older/);
