@@ -1,4 +1,4 @@
-/** Finds the addresses of nodes and links that the overlays are built from. */
+/** Looks up the addresses that overlays use as gateways: a node's internal IP or pod CIDR, or a link's address. */
 import {
   type Address,
   containsAddress,

@@ -1,6 +1,6 @@
 /**
  * Generates the routes and policy rules that Kilo would install. These candidates still contain conflicts and
- * host bits, which `hostRouting` removes. A route never gets a gateway or source of the other address family.
+ * host bits, which `hostRouting` removes. `NextHops` adds routes for the family that Kilo leaves out.
  */
 import {
   type Address,
@@ -15,7 +15,8 @@ import type { LinkRole } from "../host-state.ts";
 import { rulesFor } from "../kilo-compatibility.ts";
 import { memoizeByIdentity } from "../memoize.ts";
 import { MAIN_TABLE, POLICY_TABLE } from "../names.ts";
-import { internalIPOf, isEncapsulated, nextHop, type OverlayOptions } from "../overlay/index.ts";
+import { internalIPOf, nextHop, type OverlayOptions } from "../overlay/index.ts";
+import { type NextHop, NextHops, primaryIP } from "../overlay/next-hops.ts";
 import { nearSegments, remoteSegments, type Segment, type Topology } from "./topology.ts";
 
 interface LocationRules extends OverlayOptions {
@@ -33,6 +34,7 @@ export interface CandidateRoute {
   readonly destination: InterfaceAddress;
   readonly link: LinkRole;
   readonly gateway?: Address | undefined;
+  readonly outerSource?: Address | undefined;
   readonly source?: Address | undefined;
   readonly table: number;
   readonly owner: RouteOwner;
@@ -53,10 +55,14 @@ export interface CandidateRouting {
 }
 
 /** Empty if this host is excluded from the mesh. */
-export function candidateRouting(topology: Topology, rules: LocationRules): CandidateRouting {
+export function candidateRouting(
+  topology: Topology,
+  rules: LocationRules,
+  nextHops = new NextHops(topology, rules),
+): CandidateRouting {
   const { own, ownNode } = topology;
   if (own === undefined || ownNode === undefined) return { routes: [], rules: [] };
-  const router = new Router(topology, own, ownNode, rules);
+  const router = new Router(topology, own, ownNode, rules, nextHops);
   if (topology.leader) router.routeAsLeader();
   else router.routeThroughLeader();
   return router;
@@ -69,12 +75,22 @@ class Router implements CandidateRouting {
   readonly #own: Segment;
   readonly #node: ReadyNode;
   readonly #location: LocationRules;
+  readonly #nextHops: NextHops;
+  readonly #toLeader: Readonly<Record<Family, NextHop | undefined>>;
 
-  constructor(topology: Topology, own: Segment, node: ReadyNode, location: LocationRules) {
+  constructor(
+    topology: Topology,
+    own: Segment,
+    node: ReadyNode,
+    location: LocationRules,
+    nextHops: NextHops,
+  ) {
     this.#topology = topology;
     this.#own = own;
     this.#node = node;
     this.#location = location;
+    this.#nextHops = nextHops;
+    this.#toLeader = { 4: nextHops.to(own.leader, 4), 6: nextHops.to(own.leader, 6) };
   }
 
   /** A follower sends everything outside its segment to its leader. */
@@ -126,11 +142,15 @@ class Router implements CandidateRouting {
   #addNeighbours(): void {
     for (const node of this.#neighbours()) {
       for (const prefix of node.podCIDRs) {
-        this.#addInLocation(toInterfaceAddress(prefix), nodeOwner(node), this.#gateway(node, prefix.family));
+        this.#addInLocation(
+          toInterfaceAddress(prefix),
+          nodeOwner(node),
+          this.#nextHops.to(node, prefix.family),
+        );
       }
       for (const { address } of node.internalIPs) {
-        const encapsulated = isEncapsulated(this.#node, address, this.#location);
-        if (encapsulated) this.#addEncapsulatedNode(node, address);
+        const hop = this.#nextHops.to(node, address.family);
+        if (hop !== undefined && hop.link !== "private") this.#addEncapsulatedNode(node, address, hop);
       }
     }
   }
@@ -140,9 +160,9 @@ class Router implements CandidateRouting {
     if (this.#location.encapsulate === "never") return;
     for (const node of this.#neighbours()) {
       for (const { address } of node.internalIPs) {
-        const gateway = this.#gateway(node, address.family);
+        const gateway = nextHop(node, address.family, this.#location);
         if (gateway === undefined || gateway.text === address.text) continue;
-        this.#addPolicyRoute(node, address, gateway, undefined);
+        this.#addPolicyRoute(node, address, { link: "tunnel", gateway }, undefined);
         this.rules.push({ to: hostPrefix(address), inputLink: "mesh", table: POLICY_TABLE });
       }
     }
@@ -153,29 +173,23 @@ class Router implements CandidateRouting {
     for (const { leader, tunnelAddress } of this.#nearSegments()) {
       if (leader.internalIPs.length === 0) continue;
       const destination = toInterfaceAddress(hostPrefix(tunnelAddress));
-      this.#addInLocation(destination, nodeOwner(leader), this.#gateway(leader, tunnelAddress.family));
+      this.#addInLocation(destination, nodeOwner(leader), this.#nextHops.to(leader, tunnelAddress.family));
     }
   }
 
-  #addEncapsulatedNode(node: ReadyNode, address: Address): void {
+  #addEncapsulatedNode(node: ReadyNode, address: Address, hop: NextHop): void {
     const to = hostPrefix(address);
     const from = this.#node.podCIDRs.find((prefix) => prefix.family === address.family);
-    this.#addPolicyRoute(node, address, this.#gateway(node, address.family), this.#source(address.family));
+    this.#addPolicyRoute(node, address, hop, this.#source(address.family));
     if (from !== undefined) this.rules.push({ from, to, table: POLICY_TABLE });
     if (this.#topology.leader) this.rules.push({ to, inputLink: "mesh", table: POLICY_TABLE });
   }
 
-  #addPolicyRoute(
-    node: ReadyNode,
-    address: Address,
-    gateway: Address | undefined,
-    source: Address | undefined,
-  ): void {
+  #addPolicyRoute(node: ReadyNode, address: Address, hop: NextHop, source: Address | undefined): void {
     const destination = toInterfaceAddress(hostPrefix(address));
     this.routes.push({
       destination,
-      link: "tunnel",
-      gateway,
+      ...hop,
       source,
       table: POLICY_TABLE,
       owner: nodeOwner(node),
@@ -183,22 +197,19 @@ class Router implements CandidateRouting {
   }
 
   #addThroughLeader(destination: InterfaceAddress, owner: RouteOwner, tunnelEndpoint?: Address): void {
-    const gateway = this.#gateway(this.#own.leader, destination.address.family);
-    this.#addInLocation(destination, owner, gateway, tunnelEndpoint);
+    this.#addInLocation(destination, owner, this.#toLeader[destination.address.family], tunnelEndpoint);
   }
 
-  /** Skips a route that has no gateway of its family, because no host on the link would answer for it. */
+  /** Skips a route that has no next hop, because no host on the link would answer for it. */
   #addInLocation(
     destination: InterfaceAddress,
     owner: RouteOwner,
-    gateway: Address | undefined,
+    hop: NextHop | undefined,
     tunnelEndpoint?: Address,
   ): void {
-    if (gateway === undefined) return;
-    const isEncapsulating = isEncapsulated(this.#node, gateway, this.#location);
-    const link = isEncapsulating ? "tunnel" : "private";
-    const source = isEncapsulating ? this.#source(gateway.family) : undefined;
-    this.routes.push({ destination, link, gateway, source, table: MAIN_TABLE, owner, tunnelEndpoint });
+    if (hop === undefined) return;
+    const source = hop.link === "tunnel" ? this.#source(4) : undefined;
+    this.routes.push({ destination, ...hop, source, table: MAIN_TABLE, owner, tunnelEndpoint });
   }
 
   #addWireGuardRoute(
@@ -221,20 +232,13 @@ class Router implements CandidateRouting {
 
   /** The other nodes in this location that have an internal IP. Like Kilo, skips one that has this host's. */
   #neighbours(): ReadyNode[] {
-    const ownIPs = new Set(this.#node.internalIPs.map(({ address }) => address.text));
+    const ownIP = primaryIP(this.#node)?.text;
     const members = nearSegments(this.#topology).flatMap((segment) => segment.members);
-    const withInternalIP = members.filter((node) => node !== this.#node && node.internalIPs.length > 0);
-    return withInternalIP.filter((node) =>
-      node.internalIPs.every(({ address }) => !ownIPs.has(address.text)),
-    );
+    return members.filter((node) => node.internalIPs.length > 0 && primaryIP(node)?.text !== ownIP);
   }
 
   #nearSegments(): Segment[] {
     return nearSegments(this.#topology).filter((segment) => segment !== this.#own);
-  }
-
-  #gateway(node: ReadyNode, family: Family): Address | undefined {
-    return nextHop(node, family, this.#location);
   }
 
   /** The host's own packets use its internal IP as their source, rather than its tunnel address. */

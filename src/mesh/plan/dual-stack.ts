@@ -1,0 +1,212 @@
+/**
+ * Plans what a host needs besides routes to carry pods of both address families: the VXLAN link, a link-local
+ * next hop, source addresses and IPv6 forwarding. None of them is essential to the other family, so one that
+ * the kernel refuses is reported as a problem and the plan does without it.
+ */
+import { type Address, addressAt, type Family, hostPrefix } from "../../ip/index.ts";
+import type { NodeFacts } from "../facts/node.ts";
+import type { HostAddress, HostState, LinkRole, Route, VxlanLink } from "../host-state.ts";
+import { rulesFor } from "../kilo-compatibility.ts";
+import { MAIN_TABLE } from "../names.ts";
+import type { MeshOptions, OwnHost, PlanInput } from "../options.ts";
+import { internalIPOf, isAddOn, overlayOf } from "../overlay/index.ts";
+import { DUAL_STACK_LEVEL, type NextHops, needsEncapsulation, primaryIP } from "../overlay/next-hops.ts";
+import { nodeProblem, type Problem, type ProblemReason } from "../problems.ts";
+import type { Topology } from "../topology/topology.ts";
+
+const FAMILIES = [4, 6] as const;
+
+/** The IP, UDP (8) and VXLAN (8) headers, by outer family. VXLAN-GPE has no Ethernet header. */
+const VXLAN_OVERHEAD = { 4: 36, 6: 56 } as const;
+
+/** Linux disables IPv6 on a link with a smaller MTU (RFC 8200, section 5). */
+const MIN_IPV6_MTU = 1280;
+
+export interface DualStackInput {
+  readonly input: PlanInput;
+  readonly topology: Topology;
+  /** The effective options from `resolveMesh`. */
+  readonly options: MeshOptions;
+  readonly nextHops: NextHops;
+  /** See `RoutingContext`. */
+  readonly reachedDirectly: readonly Address[];
+}
+
+export interface DualStackPlan {
+  /** Has only the fields that this host needs. */
+  readonly state: Pick<HostState, "vxlan" | "addresses">;
+  /** The given routes with their source addresses, without those that the kernel would refuse. */
+  readonly routes: readonly Route[];
+  readonly forwardsIPv6: boolean;
+  readonly problems: readonly Problem[];
+}
+
+export function planDualStack(context: DualStackInput, routes: readonly Route[]): DualStackPlan {
+  const { input, topology, nextHops } = context;
+  const { unavailable = {} } = input.own;
+  const sources = { 4: hostSources(context, 4), 6: hostSources(context, 6) };
+  const sourced = routes.map((route): Route => {
+    const { mesh, location } = sources[route.destination.family];
+    const source = route.link === "mesh" ? mesh : location;
+    return route.source !== undefined || source === undefined ? route : { ...route, source };
+  });
+  const gateways = FAMILIES.flatMap((family) => sources[family].gateway ?? []).filter((gateway) =>
+    sourced.some(({ source }) => source === gateway),
+  );
+  const linkLocal = nextHops.linkLocal();
+  const addresses: HostAddress[] = [
+    ...(linkLocal ? [{ link: "private", address: linkLocal } as const] : []),
+    ...gateways.map((address) => ({ link: "loopback", address }) as const),
+  ];
+  // An address is refused where IPv6 is disabled, and so are the routes.
+  const isRefused = ({ destination: { family }, link, source }: Route) =>
+    family === 6 &&
+    ((link === "mesh" && input.own.mtu < MIN_IPV6_MTU) ||
+      (link === "private" && unavailable.private !== undefined) ||
+      (source === sources[6].gateway && unavailable.loopback !== undefined));
+  return {
+    state: {
+      ...(nextHops.wantsVxlan && { vxlan: vxlanLink(topology.ownNode, input.own) }),
+      ...(addresses.length > 0 && { addresses }),
+    },
+    routes: sourced.filter((route) => !isRefused(route)),
+    forwardsIPv6: hasPods(topology.ownNode, 6) || (topology.leader && nextHops.podFamilies.has(6)),
+    problems: [...unroutedNodes(topology), ...hostProblems(context, routes)],
+  };
+}
+
+function vxlanLink(node: NodeFacts | undefined, { mtu, location }: OwnHost): VxlanLink {
+  const fits = (location?.mtu ?? Number.POSITIVE_INFINITY) - VXLAN_OVERHEAD[primaryIP(node)?.family ?? 6];
+  // At the minimum, the outer packets are fragmented.
+  return { up: true, mtu: Math.max(MIN_IPV6_MTU, Math.min(mtu, fits)) };
+}
+
+interface HostSources {
+  /** For routes over the mesh link, and for the others. Undefined leaves the choice to the kernel. */
+  readonly mesh?: Address | undefined;
+  readonly location?: Address | undefined;
+  /** The pods' gateway. The pod bridge has it only once a pod has run, so the agent adds it to the loopback. */
+  readonly gateway?: Address | undefined;
+}
+
+/**
+ * The source of the host's own packets on routes that have none yet. The kernel might choose an address that
+ * other locations do not accept, such as a temporary or a global IPv6 address.
+ */
+function hostSources(
+  { input, topology, options, reachedDirectly }: DualStackInput,
+  family: Family,
+): HostSources {
+  const { ownNode, subnet, mode } = topology;
+  if (ownNode === undefined || !rulesFor(mode).routesBothFamilies) return {};
+  const pods = options.cni ? ownNode.podCIDRs.find((prefix) => prefix.family === family) : undefined;
+  const gateway = pods && addressAt(pods, 1);
+  const mesh = subnet.family === family ? undefined : gateway;
+  if (family === 4 && primaryIP(ownNode)?.family === 4) return { mesh, gateway };
+  const internalIP = internalIPOf(ownNode, family);
+  const isInternalIP = ({ text }: Address) => text === internalIP?.text;
+  const isRouted = (input.own.addresses?.some(isInternalIP) ?? true) && !reachedDirectly.some(isInternalIP);
+  return { mesh, location: (isRouted && internalIP) || gateway, gateway };
+}
+
+/**
+ * The link through which this host sends packets of one family to other locations. Undefined if the host is
+ * excluded, or is a follower without such routes.
+ */
+export function linkToMesh(
+  { own, leader, segments }: Topology,
+  routes: readonly Route[],
+  family: Family,
+): LinkRole | undefined {
+  if (own === undefined) return undefined;
+  if (leader) return "mesh";
+  const viaLeader =
+    own.tunnelAddress.family === family
+      ? [hostPrefix(own.tunnelAddress)]
+      : segments.flatMap(({ leader }) => leader.podCIDRs).filter((pods) => pods.family === family);
+  const texts = new Set(viaLeader.map(({ text }) => text));
+  return routes.find(({ table, destination }) => table === MAIN_TABLE && texts.has(destination.text))?.link;
+}
+
+/**
+ * Older agents route inside a location only the family of their internal IP. They are reported beside a newer
+ * agent, or if even a newer one would find no next hop.
+ */
+function unroutedNodes({ segments, mode }: Topology): Problem[] {
+  if (!rulesFor(mode).routesBothFamilies) return [];
+  const nodes = segments.flatMap(({ members }) => members);
+  const older = segments.filter(({ members }) => members.some(({ level }) => level < DUAL_STACK_LEVEL));
+  if (older.length === 0) return [];
+  const isUpgrading = nodes.some(({ level }) => level >= DUAL_STACK_LEVEL);
+  const sizes = new Map<string, number>();
+  for (const { neighbourhood, members } of segments)
+    sizes.set(neighbourhood, (sizes.get(neighbourhood) ?? 0) + members.length);
+  return older
+    .flatMap(({ neighbourhood, members }) => (sizes.get(neighbourhood) === 1 ? [] : members))
+    .flatMap((node) => {
+      const pods = node.podCIDRs.find(({ family }) => family !== primaryIP(node)?.family);
+      const isReported = node.level < DUAL_STACK_LEVEL && (isUpgrading || node.otherIP === undefined);
+      if (pods === undefined || !isReported) return [];
+      const message = `pod CIDR ${pods.text} is not routed inside the location, because this node's agent has no IPv${pods.family} next hops; upgrade it`;
+      return [nodeProblem(node.name, "pod-cidr-unrouted", message)];
+    });
+}
+
+function hostProblems(context: DualStackInput, routes: readonly Route[]): Problem[] {
+  const { hostname, own } = context.input;
+  const problem = (reason: ProblemReason) => (message: string) =>
+    ({ object: { kind: "Host", name: hostname }, reason, message }) as const;
+  const unavailable = Object.values(own.unavailable ?? {});
+  if (
+    own.mtu < MIN_IPV6_MTU &&
+    routes.some(({ link, destination }) => link === "mesh" && destination.family === 6)
+  )
+    unavailable.push(`the mesh carries no IPv6, because its MTU is below ${MIN_IPV6_MTU}; raise --mtu`);
+  return [
+    ...unavailable.map(problem("ipv6-unavailable")),
+    ...[...besideKilo(context), ...besideCni(context), ...withoutCommonFamily(context)].map(
+      problem("pod-cidr-unrouted"),
+    ),
+  ];
+}
+
+function besideKilo({ input, topology: { ownNode, mode }, nextHops }: DualStackInput): string[] {
+  const [used] = ownNode?.podCIDRs ?? [];
+  if (used === undefined || rulesFor(mode).routesBothFamilies) return [];
+  const { spec } = input.nodes.find(({ metadata }) => metadata.name === input.hostname) ?? {};
+  const messages = [];
+  if ((spec?.podCIDRs?.length ?? 0) > 1)
+    messages.push(
+      `only the pod CIDR ${used.text} is used while Kilo agents are in the mesh; finish the migration`,
+    );
+  if (nextHops.nodes.length > 1 && used.family !== primaryIP(ownNode)?.family)
+    messages.push(
+      `pod CIDR ${used.text} is not routed inside the location, because Kilo agents need an IPv${used.family} internal IP; finish the migration`,
+    );
+  return messages;
+}
+
+function besideCni({ topology: { own, ownNode, leader }, options }: DualStackInput): string[] {
+  if (leader || own === undefined || ownNode === undefined || !isAddOn(options)) return [];
+  if (!hasPods(ownNode, 6) || !needsEncapsulation(ownNode, own.leader, options)) return [];
+  return [
+    `IPv6 packets go to the leader outside ${overlayOf(options).cni}'s overlay, and are lost unless the network carries pod addresses; if so, use --mesh-granularity=full`,
+  ];
+}
+
+/** Names only the first such neighbour, which bounds the problems of a large location. */
+function withoutCommonFamily({ topology: { ownNode }, nextHops, options }: DualStackInput): string[] {
+  if (ownNode === undefined || isAddOn(options) || options.encapsulate === "never") return [];
+  const isCurrent = ({ level }: NodeFacts) => level >= DUAL_STACK_LEVEL;
+  const sharesFamily = (node: NodeFacts) =>
+    FAMILIES.some((family) => internalIPOf(node, family) && internalIPOf(ownNode, family));
+  const other = nextHops.nodes.find((node) => node !== ownNode && isCurrent(node) && !sharesFamily(node));
+  if (other === undefined) return [];
+  return [
+    `packets to Node ${other.name} cannot be encapsulated, because the two internal IPs are of different families; set force-internal-ip or --internal-cidr`,
+  ];
+}
+
+function hasPods(node: NodeFacts | undefined, family: Family): boolean {
+  return node?.podCIDRs.some((pods) => pods.family === family) ?? false;
+}
