@@ -388,6 +388,7 @@ spec:
           volumeMounts:
             - {name: state, mountPath: /var/lib/kilo}
             - {name: cni-config, mountPath: /etc/cni/net.d}
+            - {name: net-sysctls, mountPath: /host/proc/sys/net}
       volumes:
         # Holds the node's private key.
         - name: state
@@ -396,6 +397,9 @@ spec:
           hostPath: {path: /etc/cni/net.d, type: DirectoryOrCreate}
         - name: cni-plugins
           hostPath: {path: /opt/cni/bin, type: DirectoryOrCreate}
+        # For IPv6 forwarding. The container's own /proc/sys is read-only.
+        - name: net-sysctls
+          hostPath: {path: /proc/sys/net, type: Directory}
 ---
 # Source: kilomesh/templates/node-guard.yaml
 # RBAC cannot limit an agent to its own Node. This policy does, using the node name in the pod's token, so that

@@ -389,6 +389,7 @@ spec:
             - {name: state, mountPath: /var/lib/kilo}
             - {name: wireguard, mountPath: /var/run/wireguard}
             - {name: cni-config, mountPath: /etc/cni/net.d}
+            - {name: net-sysctls, mountPath: /host/proc/sys/net}
             - {name: kubeconfig, mountPath: /etc/kubernetes/kubeconfig, readOnly: true}
       volumes:
         # Holds the node's private key.
@@ -400,6 +401,9 @@ spec:
           hostPath: {path: /etc/cni/net.d, type: DirectoryOrCreate}
         - name: cni-plugins
           hostPath: {path: /opt/cni/bin, type: DirectoryOrCreate}
+        # For IPv6 forwarding. The container's own /proc/sys is read-only.
+        - name: net-sysctls
+          hostPath: {path: /proc/sys/net, type: Directory}
         - name: kubeconfig
           configMap: {name: kubeconfig-in-cluster}
 ---

@@ -20,12 +20,14 @@ import {
   overlayOf,
   type Plan,
   planAgent,
+  VXLAN_LINK,
   withoutRemovals,
 } from "../mesh/index.ts";
 import { type AppliedDevice, type DeviceStatus, toAppliedDevice } from "../wireguard/index.ts";
 import { DeletedNodes, PeerGracePeriod } from "./cluster/grace-periods.ts";
 import type { AgentDependencies } from "./dependencies.ts";
 import { AddressSelector, discoveryProblems } from "./host/addresses.ts";
+import { DualStackSupport, isOptional } from "./host/dual-stack.ts";
 import { describeMtus, mssClampProblems } from "./host/mtu.ts";
 import { HostError } from "./host/preconditions.ts";
 import type { AgentOptions } from "./options.ts";
@@ -70,6 +72,7 @@ export class Reconciler {
   readonly #deps: AgentDependencies;
   readonly #addressSelector: AddressSelector;
   readonly #learned = new LearnedEndpoints();
+  readonly #dualStack = new DualStackSupport();
   readonly #peerGracePeriod = new PeerGracePeriod();
   readonly #deletedNodes = new DeletedNodes();
   /** Lets the diff distinguish an endpoint that the plan changed from one that WireGuard learned. */
@@ -152,6 +155,7 @@ export class Reconciler {
     const { now, state, facts, discovered } = observed;
     const difference = diffHost(plan.state, state, { now, previous: this.#lastApplied });
     const changes = plan.ready ? difference : withoutRemovals(difference, state);
+    this.#dualStack.enableForwarding(host, plan);
     const mutationsBefore = host.mutations;
     const failures = isEmptyChange(changes) ? [] : await host.apply(changes, signal);
     // An operation that keeps failing, such as a route that conflicts with a foreign one, is not a change.
@@ -160,18 +164,19 @@ export class Reconciler {
     if (deviceFailures.every(isPortTaken)) {
       this.#lastApplied = plan.state.mesh && toAppliedDevice(plan.state.mesh.device);
     }
+    const isOutdated = this.#dualStack.record(failures);
     const forwardFailures = await this.#deps.applyForwardRules(plan);
     return {
       changes: changed ? withoutFailedWrites(changes, failures) : undefined,
       failures: [
         ...(plan.waitingFor ? [plan.waitingFor] : []),
-        ...failures.map(({ message }) => message),
+        ...failures.filter((failure) => !isOptional(failure)).map(({ message }) => message),
         ...forwardFailures,
       ],
       wireguardWorks: deviceFailures.length === 0 || (await this.#isLinkUsable(plan)),
       addressChanged: this.#trackExternalAddress(discovered.external),
       lostAddresses: this.#trackAddresses(addressesOf(facts.links)),
-      replanInMs: this.#peerGracePeriod.nextExpiryInMs(clock.elapsed()),
+      replanInMs: isOutdated ? 0 : this.#peerGracePeriod.nextExpiryInMs(clock.elapsed()),
     };
   }
 
@@ -214,7 +219,7 @@ export class Reconciler {
   #describeHost({ facts, discovered, device }: ObservedHost): OwnHost {
     const { publicKey, privateKey, apiServer } = this.#deps;
     const { interface: meshLink } = this.#options;
-    const otherLinks = facts.links.filter(({ name }) => name !== meshLink && name !== IPIP_LINK);
+    const otherLinks = facts.links.filter(({ name }) => ![meshLink, IPIP_LINK, VXLAN_LINK].includes(name));
     const { isCniLink } = overlayOf(this.#options.mesh);
     const privateLink = facts.links.find(({ name }) => name === discovered.privateLink);
     const { internalIP } = discovered;
@@ -232,6 +237,7 @@ export class Reconciler {
       links: facts.links,
       family: facts.defaultRoute?.family,
       apiServer: apiServer(),
+      unavailable: this.#dualStack.unavailable,
     };
   }
 }

@@ -5,6 +5,7 @@ import type {
   Firewall,
   FirewallChange,
   ForwardedPacket,
+  HostAddress,
   HostChanges,
   HostState,
   LinkRole,
@@ -95,6 +96,8 @@ export interface HostDriver {
   foreignForwardDrops(packets?: readonly ForwardedPacket[]): Promise<readonly string[]>;
   /** Whether the host forwards IPv4 packets (net.ipv4.ip_forward). */
   forwardsPackets(): Promise<boolean>;
+  /** Keeps the routes from router advertisements. Returns why it failed, or undefined. */
+  enableIPv6Forwarding(): string | undefined;
   /**
    * Calls `listener` when the result of `foreignForwardDrops` or `forwardsPackets` may have changed. Returns
    * a function that unsubscribes.
@@ -122,7 +125,17 @@ export interface DriftEvent {
 
 /** An operation that failed. */
 export interface ApplyFailure {
-  readonly part: "mesh" | "device" | "tunnel" | "route" | "rule" | "firewall" | "cni";
+  readonly part:
+    | "mesh"
+    | "device"
+    | "tunnel"
+    | "vxlan"
+    | "route"
+    | "rule"
+    | "firewall"
+    | "cni"
+    | "address"
+    | HostAddress["link"];
   /** The object of the operation, such as a formatted route. */
   readonly subject: string;
   /** A stable code: an errno name such as `EEXIST`, or an error code of this module. */

@@ -1,13 +1,14 @@
 import type { Address, InterfaceAddress, Prefix } from "../ip/index.ts";
 import type { DeviceChange } from "../wireguard/index.ts";
-import type { AnySetName, CniState, Firewall, Route, Rule } from "./host-state.ts";
+import type { AnySetName, CniState, Firewall, HostAddress, Route, Rule, VxlanLink } from "./host-state.ts";
 
 /**
  * The changes to apply to a host. Absent parts are left alone.
  *
  * Drivers apply them in this order, so that new paths exist before old ones are removed: mesh link and
  * device, IPIP link, new routes and rules, firewall, removed routes and rules. The CNI file comes last and is
- * skipped if the firewall failed, because it lets pods start and pods need the firewall.
+ * skipped if the firewall failed, because it lets pods start and pods need the firewall. If the VXLAN link has
+ * to be set up, the firewall precedes it, because the link accepts packets from anywhere.
  */
 export interface HostChanges {
   readonly mesh?: LinkChange | undefined;
@@ -15,6 +16,9 @@ export interface HostChanges {
   readonly device?: DeviceChange | undefined;
   /** The IPIP link. */
   readonly tunnel?: LinkChange | undefined;
+  readonly vxlan?: VxlanChange | undefined;
+  /** The complete new list. */
+  readonly addresses?: readonly HostAddress[] | undefined;
   readonly setRoutes: readonly Route[];
   readonly removeRoutes: readonly Route[];
   readonly addRules: readonly Rule[];
@@ -22,6 +26,8 @@ export interface HostChanges {
   readonly firewall?: FirewallChange | undefined;
   readonly cni?: CniState | undefined;
 }
+
+export type VxlanChange = VxlanLink | "remove";
 
 export interface LinkChange {
   /** Only for the IPIP link. See `IpipLink`. */

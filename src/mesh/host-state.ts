@@ -9,9 +9,9 @@ import type { DeviceConfig, DeviceStatus } from "../wireguard/index.ts";
 
 /**
  * `mesh` is the WireGuard link, `private` the link with the internal IP, and `tunnel` the overlay's link, which
- * is the IPIP link or flannel's.
+ * is the IPIP link or flannel's. `vxlan` encapsulates what involves IPv6.
  */
-export type LinkRole = "mesh" | "private" | "tunnel";
+export type LinkRole = "mesh" | "private" | "tunnel" | "vxlan";
 
 /** An observed state contains only the entries that Kilomesh owns, recognised by protocol, table or name. */
 export interface HostState {
@@ -21,6 +21,9 @@ export interface HostState {
   readonly mesh?: MeshLink | undefined;
   /** The IPIP link. Undefined in a plan that uses no IPIP. */
   readonly tunnel?: IpipLink | undefined;
+  readonly vxlan?: VxlanLink | undefined;
+  /** Absent if there are none. */
+  readonly addresses?: readonly HostAddress[] | undefined;
   readonly routes: readonly Route[];
   readonly rules: readonly Rule[];
   /** In an observed state, undefined if the nftables table is missing or its rules were modified. */
@@ -46,14 +49,30 @@ export interface IpipLink extends LinkState {
   readonly local: Address | undefined;
 }
 
+export type VxlanLink = Pick<LinkState, "up" | "mtu">;
+
+/**
+ * An address that Kilomesh adds to one of the host's own links: a link-local next hop on the private link, or a
+ * source address on the loopback.
+ */
+export interface HostAddress {
+  readonly link: "private" | "loopback";
+  readonly address: Address;
+}
+
 /** A route is identified by table, destination and metric. Adding one that exists replaces it. */
 export interface Route {
   /** `unreachable` routes have no link or gateway. Their high metric makes them a fallback. */
   readonly kind: "unicast" | "unreachable";
   readonly destination: Prefix;
   readonly link?: LinkRole | undefined;
-  /** With a gateway the route is always onlink. */
+  /**
+   * With a gateway the route is always onlink. An IPv4 route may have an IPv6 gateway. On the `vxlan` link it is
+   * the outer destination, of either family.
+   */
   readonly gateway?: Address | undefined;
+  /** Only on the `vxlan` link. */
+  readonly outerSource?: Address | undefined;
   /** Preferred source address, of the destination's family. */
   readonly source?: Address | undefined;
   readonly table: number;
@@ -134,6 +153,8 @@ export interface Firewall {
   readonly overlayPorts?: readonly number[] | undefined;
   /** Accept IPIP packets only from `location_nodes`. Otherwise any host could inject packets as a pod. */
   readonly guardsTunnel?: true | undefined;
+  /** The same for the packets of the VXLAN link. */
+  readonly guardsVxlan?: true | undefined;
   /**
    * Masquerade this location's nodes behind the leader's tunnel address. With `--route-internal-ip=false`,
    * other locations have no route back to their internal IPs.
@@ -147,6 +168,8 @@ export interface Firewall {
   readonly seesHalves?: true | undefined;
   /** The only link that may forward packets to `remote_internal`. Undefined if the node is excluded. */
   readonly remoteInternalLink?: LinkRole | undefined;
+  /** The link for IPv6 packets, if it is a different one. */
+  readonly remoteInternalLink6?: LinkRole | undefined;
   /** Set on an observed table that works but has an older format, so it must be replaced. */
   readonly outdated?: true | undefined;
   /** Set on an observed table that has no MSS clamp because the kernel rejected it. */

@@ -32,6 +32,8 @@ function defineRules(enabled: boolean) {
     ignoresCaseOfNames: enabled,
     /** All of `spec.podCIDRs` are used. Kilo knows only the first. */
     usesAllPodCIDRs: enabled,
+    /** Pods of either family are routed inside a location. Kilo routes only the family of the internal IP. */
+    routesBothFamilies: enabled,
     /** A `leader` annotation of "false", "0" or "no" means no. Kilo only checks that it is present. */
     readsLeaderValue: enabled,
 

@@ -25,6 +25,15 @@ export const UNREACHABLE_METRIC = 4_000_000_000;
 /** The IPIP link. Kilo uses `tunl0`, but that link is shared with other software and cannot be deleted. */
 export const IPIP_LINK = "kilo-ipip";
 
+/** The link that encapsulates what IPIP cannot: IPv6 packets, and all packets on an IPv6 network. */
+export const VXLAN_LINK = "kilo-vxlan";
+
+/** The registered port of VXLAN-GPE. */
+export const VXLAN_PORT = 4790;
+
+/** fe80::6b67:0:0/96, with "kg" in ASCII. A node's link-local next hop ends in its IPv4 internal IP. */
+export const LINK_LOCAL_PREFIX = 0xfe80_0000_0000_0000_0000_6b67_0000_0000n;
+
 /** nftables table (family inet). */
 export const NFT_TABLE = "kilomesh";
 

@@ -71,6 +71,7 @@ export interface OwnHost {
   readonly apiServerBypassesMesh?: boolean | undefined;
   /** Problems that the agent found while it observed this host. */
   readonly problems?: readonly Problem[] | undefined;
+  readonly unavailable?: Unavailable | undefined;
 }
 
 export interface PathMtu {
@@ -78,6 +79,11 @@ export interface PathMtu {
   /** The smaller of the link's MTU and the route's own. */
   readonly mtu: number;
 }
+
+/** Why the host refused the VXLAN link, a `HostAddress` on either link, IPv6 routes or IPv6 forwarding. */
+export type Unavailable = Readonly<
+  Partial<Record<"vxlan" | "private" | "loopback" | "routes" | "forwarding", string>>
+>;
 
 export interface HostLink {
   readonly name: string;

@@ -43,6 +43,8 @@ export const PROBLEM_REASONS = {
   "internal-ip-unassigned":
     "This host's internal IP is not assigned to any of its interfaces. Routes are installed without a source address.",
   "host-unknown": "No Node object has this host's name. The host is excluded from the mesh.",
+  "ipv6-unavailable":
+    "This host refuses the VXLAN link, an IPv6 address or IPv6 forwarding. Pod traffic that needs it may be lost.",
   "kilo-running": "A Kilo agent runs on this host beside this agent. They undo each other's changes.",
   "kilo-state-kept":
     "Something that Kilo left on this host could not be removed. Nodes that join later may be cut off or masqueraded.",
@@ -75,6 +77,8 @@ export const PROBLEM_REASONS = {
     "A Peer has no allowed IP in an address family of the pods, so it cannot reach them in that family.",
   "peer-without-key": "A Peer has no usable public key. It is excluded from the mesh.",
   "pod-cidr-invalid": "A node's pod CIDR cannot be parsed. It is ignored.",
+  "pod-cidr-unrouted":
+    "Pods of one address family may not reach other nodes, because of an older agent, add-on mode or internal IPs of different families.",
   "prefix-nested":
     "A prefix lies inside one of another Node or Peer. Both are routed, and the longer prefix wins.",
   "route-to-endpoint": "A route is skipped because it would send a tunnel's own packets into that tunnel.",

@@ -18,7 +18,7 @@ export const PEER_WARNINGS: ReadonlySet<ProblemReason> = new Set([
 /** Messages per group. The first few are enough to explain a long list of invalid entries. */
 const MAX_MESSAGES = 5;
 
-const ACRONYMS: Readonly<Record<string, string>> = { cidr: "CIDR", ip: "IP", ips: "IPs" };
+const ACRONYMS: Readonly<Record<string, string>> = { cidr: "CIDR", ip: "IP", ips: "IPs", ipv6: "IPv6" };
 
 /** Identifies a problem across reconciles. */
 export function problemKey({ object, reason }: ProblemGroup): string {

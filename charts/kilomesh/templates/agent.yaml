@@ -128,6 +128,7 @@ spec:
             {{- end }}
             {{- if $mode.cni }}
             - {name: cni-config, mountPath: /etc/cni/net.d}
+            - {name: net-sysctls, mountPath: /host/proc/sys/net}
             {{- end }}
             {{- if $mode.xtablesLock }}
             - {name: xtables-lock, mountPath: /run/xtables.lock}
@@ -148,6 +149,9 @@ spec:
           hostPath: {path: {{ .Values.cni.configFolder }}, type: DirectoryOrCreate}
         - name: cni-plugins
           hostPath: {path: {{ .Values.cni.pluginFolder }}, type: DirectoryOrCreate}
+        # For IPv6 forwarding. The container's own /proc/sys is read-only.
+        - name: net-sysctls
+          hostPath: {path: /proc/sys/net, type: Directory}
         {{- end }}
         {{- if $mode.xtablesLock }}
         # iptables-legacy replaces whole tables, so all writers must hold this lock.

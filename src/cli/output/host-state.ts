@@ -20,7 +20,11 @@ import { deviceLines, type KeyOwner } from "./wireguard-config.ts";
 export function hostText(state: HostState, ownerOf: KeyOwner): string {
   return [
     section("WireGuard", state.mesh === undefined ? [] : deviceLines(state.mesh.device, ownerOf)),
-    section("Links", [...linkLines("mesh", state.mesh), ...linkLines("tunnel", state.tunnel)]),
+    section("Links", [
+      ...linkLines("mesh", state.mesh),
+      ...linkLines("tunnel", state.tunnel),
+      ...dualStackLines(state),
+    ]),
     section("Routes", state.routes.map(routeText)),
     section("Rules", state.rules.map(ruleText)),
     section(
@@ -38,7 +42,11 @@ export function hostText(state: HostState, ownerOf: KeyOwner): string {
 export function changesText(changes: HostChanges, ownerOf: KeyOwner): string {
   const sections = Object.entries({
     WireGuard: deviceChangeLines(changes.device, ownerOf),
-    Links: [...linkChangeLines("mesh", changes.mesh), ...linkChangeLines("tunnel", changes.tunnel)],
+    Links: [
+      ...linkChangeLines("mesh", changes.mesh),
+      ...linkChangeLines("tunnel", changes.tunnel),
+      ...marked("~", dualStackLines(changes)),
+    ],
     Routes: [
       ...marked("+", changes.setRoutes.map(routeText)),
       ...marked("-", changes.removeRoutes.map(routeText)),
@@ -79,15 +87,26 @@ function linkLines(role: string, link: MeshLink | IpipLink | undefined): string[
   return link ? [joined([role, link.up ? "up" : "down", `mtu ${link.mtu}`, ...texts(link.addresses)])] : [];
 }
 
+function dualStackLines({ vxlan, addresses }: Pick<HostChanges, "vxlan" | "addresses">): string[] {
+  return [
+    ...(vxlan ? [vxlan === "remove" ? "vxlan removed" : `vxlan up mtu ${vxlan.mtu}`] : []),
+    ...(addresses?.length === 0 ? ["added addresses removed"] : []),
+    ...(addresses ?? []).map(({ link, address }) => `${link} ${address.text}`),
+  ];
+}
+
 function setLines(firewall: Firewall | undefined): string[] {
   if (firewall === undefined) return [];
   const sets = setsOf(firewall).map(([name, set]) => `${name}: ${texts(set).join(" ") || "(empty)"}`);
   if (firewall.overlayPorts?.length)
     sets.push(`UDP ${firewall.overlayPorts.join(", ")}: only to overlay_direct or through the mesh`);
-  const link = firewall.remoteInternalLink;
+  const { remoteInternalLink: link, remoteInternalLink6: link6 } = firewall;
   return link === undefined
     ? sets
-    : [...sets, `forwarding: to remote_internal only via ${link}; never to absent_internal`];
+    : [
+        ...sets,
+        `forwarding: to remote_internal only via ${link}${link6 ? ` (IPv6: ${link6})` : ""}; never to absent_internal`,
+      ];
 }
 
 function cniLines(cni: CniState | undefined): string[] {

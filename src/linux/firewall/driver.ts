@@ -21,7 +21,7 @@ import { parseListing, readFirewall } from "./listing.ts";
 import { rejectsMssClamp } from "./mss-clamp.ts";
 import { firstLine, loadRules, runProgram } from "./nft.ts";
 import { renderElements, renderRemoval, renderTable } from "./render.ts";
-import { guardOf, hasIPv6, TABLE, TABLE_FAMILY } from "./rules.ts";
+import { guardOf, hasIPv6, TABLE, TABLE_FAMILY, VXLAN_LOCK_TABLE } from "./rules.ts";
 
 export interface FirewallOptions {
   readonly links: LinkNames;
@@ -89,10 +89,13 @@ class NftablesDriver implements FirewallDriver {
 
   remove(): Promise<readonly string[]> {
     return this.#lock.run(async () => {
-      const listing = await runProgram(this.#nft, LIST_TABLE, "");
-      if (listing.status !== 0) return [];
-      await this.#write([renderRemoval()], undefined);
-      return [`nftables table ${TABLE}`];
+      const removed: string[] = [];
+      for (const table of [TABLE, VXLAN_LOCK_TABLE]) {
+        const { status } = await runProgram(this.#nft, ["-j", "list", "table", ...table.split(" ")], "");
+        if (status === 0) removed.push(`nftables table ${table}`);
+      }
+      if (removed.length > 0) await this.#write([renderRemoval()], undefined);
+      return removed;
     });
   }
 
@@ -205,7 +208,8 @@ class NftablesDriver implements FirewallDriver {
    */
   #guardKey(firewall: Firewall | undefined): string {
     const nameOf = (role: LinkRole) => this.#links.nameOf(role);
-    const roles = firewall === undefined ? LINK_ROLES : [firewall.remoteInternalLink];
+    const roles =
+      firewall === undefined ? LINK_ROLES : [firewall.remoteInternalLink, firewall.remoteInternalLink6];
     return JSON.stringify(roles.map((role) => guardOf(role, nameOf) ?? ""));
   }
 

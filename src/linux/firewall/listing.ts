@@ -28,6 +28,7 @@ import {
   kernelSetName,
   overlayPortsIn,
   shapeOf,
+  VXLAN_INPUT,
 } from "./rules.ts";
 
 /** One entry of a listing: `{table: …}`, `{chain: …}`, `{set: …}`, `{rule: …}`. */
@@ -68,9 +69,10 @@ export function readFirewall(
   const clampKeys = clamp?.map(expectedChainKey) ?? [];
   const seen = JSON.stringify(listed.filter((key) => !clampKeys.includes(key)).sort(byText));
   const addOn = sets.via_mesh && { overlayPorts: overlayPortsIn(comments.get("overlay_output")?.[0] ?? "") };
-  for (const remoteInternalLink of ROLES) {
+  const vxlan = comments.has(VXLAN_INPUT) && ({ guardsVxlan: true } as const);
+  for (const links of GUARD_LINKS) {
     for (const flags of FLAG_COMBINATIONS) {
-      const firewall: Firewall = { sets, remoteInternalLink, ...flags, ...addOn };
+      const firewall: Firewall = { sets, ...links, ...flags, ...vxlan, ...addOn };
       const chains = fixedChains(shapeOf(firewall, nameOf));
       if (JSON.stringify(chains.map(expectedChainKey).sort(byText)) !== seen) continue;
       if (clamp === undefined || hasOutdatedSets(entries)) return { ...firewall, outdated: true };
@@ -80,8 +82,18 @@ export function readFirewall(
   return undefined;
 }
 
-/** The possible values of `remoteInternalLink`. */
-const ROLES: readonly (LinkRole | undefined)[] = [undefined, "mesh", "private", "tunnel"];
+const FOLLOWER_LINKS = ["private", "tunnel", "vxlan"] as const;
+
+/** The possible values of `remoteInternalLink` and `remoteInternalLink6`. */
+const GUARD_LINKS: readonly Partial<Firewall>[] = [
+  ...([undefined, "mesh", ...FOLLOWER_LINKS] as const).map((link) => ({ remoteInternalLink: link })),
+  ...FOLLOWER_LINKS.flatMap((link) =>
+    (["private", "vxlan"] as const).map((link6) => ({
+      remoteInternalLink: link,
+      remoteInternalLink6: link6,
+    })),
+  ),
+];
 
 /** All combinations of the optional flags. */
 const FLAG_COMBINATIONS: readonly Partial<Firewall>[] = [{}, { seesHalves: true } as const].flatMap(

@@ -5,7 +5,7 @@ import { firewallWith, prefixList } from "../testing/firewall-compliance.test-ki
 import { renderElements, renderTable } from "./render.ts";
 
 const nameOf = (role: LinkRole): string | undefined =>
-  ({ mesh: "kilo0", private: "eth0", tunnel: undefined })[role];
+  ({ mesh: "kilo0", private: "eth0", tunnel: undefined, vxlan: undefined })[role];
 
 /** Splits into lines and strips the rule digests. */
 function text(rendered: string): string[] {
@@ -62,6 +62,8 @@ test("renders the whole table", () => {
     '    tcp flags & (syn | rst) == syn jump mss_clamp comment "kilomesh: TCP handshakes"',
     "  }",
     "}",
+    "add table inet kilomesh_vxlan",
+    "delete table inet kilomesh_vxlan",
     "",
   ]);
 });

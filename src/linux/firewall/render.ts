@@ -11,7 +11,11 @@ import {
   kernelSetName,
   shapeOf,
   TABLE,
+  VXLAN_LOCK,
+  VXLAN_LOCK_TABLE,
 } from "./rules.ts";
+
+const REMOVE_VXLAN_LOCK = [`add table ${VXLAN_LOCK_TABLE}`, `delete table ${VXLAN_LOCK_TABLE}`];
 
 /**
  * Replaces the table in one transaction, so it is never absent. Tracked connections keep their NAT mappings.
@@ -29,6 +33,8 @@ export function renderTable(firewall: Firewall, nameOf: (role: LinkRole) => stri
     ...renderChains(fixedChains(shape)),
     ...renderChains(firewall.lacksMssClamp ? NO_MSS_CLAMP : mssClampChains(nameOf)),
     "}",
+    ...REMOVE_VXLAN_LOCK,
+    ...(shape.guardsVxlan ? [`table ${VXLAN_LOCK_TABLE} {`, ...renderChains([VXLAN_LOCK]), "}"] : []),
     "",
   ].join("\n");
 }
@@ -42,7 +48,7 @@ export function renderElements(changes: readonly SetChange[]): string {
 
 /** Removes the table. Succeeds even if it does not exist. */
 export function renderRemoval(): string {
-  return `add table ${TABLE}\ndelete table ${TABLE}\n`;
+  return [`add table ${TABLE}`, `delete table ${TABLE}`, ...REMOVE_VXLAN_LOCK, ""].join("\n");
 }
 
 function renderSet(name: string, family: Family, prefixes: readonly Prefix[]): string[] {

@@ -15,6 +15,7 @@ import {
   NFT_TABLE,
   SET_NAMES,
   type SetName,
+  VXLAN_PORT,
 } from "../../mesh/index.ts";
 
 /** One table for both IPv4 and IPv6. */
@@ -37,6 +38,10 @@ export interface TableShape {
   /** IPv6 rules exist only while a set has an IPv6 prefix, so an IPv4 mesh never affects IPv6 traffic. */
   readonly ipv6: boolean;
   readonly guard: Guard;
+  /** The guard for IPv6, if it is a different one. */
+  readonly guard6?: Guard;
+  /** Drop VXLAN packets that do not come from a node of this location. */
+  readonly guardsVxlan?: boolean;
   /** Drop IPIP packets that do not come from a node of this location. */
   readonly guardsTunnel: boolean;
   /** Masquerade what the nodes of this location send through the guarded link. */
@@ -100,11 +105,15 @@ export function fixedChains(shape: TableShape): FixedChain[] {
   };
   const always = [postrouting, ...(guardsTunnel ? [INPUT] : []), ...(addOn ? overlayChains(addOn) : [])];
   if (shape.hasTrials) always.push(TRIALS);
+  if (shape.guardsVxlan) always.push(...vxlanChains());
   if (guard === undefined) return [...always, UNGUARDED];
   const forward: FixedChain = {
     name: "forward",
     hook: { type: "filter", name: "forward", priority: FILTER_PRIORITY },
-    rules: families.flatMap((family) => [guardRule(family, guard), absentRule(family)]),
+    rules: families.flatMap((family) => [
+      guardRule(family, (family === 6 && shape.guard6) || guard),
+      absentRule(family),
+    ]),
   };
   if (!seesHalves || guard === "nowhere") return [...always, forward];
   const prerouting: FixedChain = {
@@ -145,6 +154,8 @@ export function shapeOf(firewall: Firewall, nameOf: (role: LinkRole) => string |
   return {
     ipv6: hasIPv6(firewall),
     guard: guardOf(remoteInternalLink, nameOf),
+    guard6: guardOf(firewall.remoteInternalLink6, nameOf),
+    guardsVxlan: firewall.guardsVxlan === true,
     guardsTunnel: firewall.guardsTunnel === true,
     hidesNodes: firewall.hidesNodes === true,
     seesHalves: firewall.seesHalves === true,
@@ -304,6 +315,60 @@ function tunnelRule(): FixedRule {
   const text = `ip protocol 4 ip daddr ${nodes} ip saddr != ${nodes} counter drop`;
   return rule(text, "encapsulated packets of strangers");
 }
+
+export const VXLAN_INPUT = "vxlan_input";
+
+/**
+ * Shows `VXLAN_LOCK` that a packet was checked. The priority is used because, unlike the mark, no other program
+ * has reserved bits in it. The class is "kg" in ASCII.
+ */
+const VXLAN_CHECKED = "6b67:0";
+
+/**
+ * The VXLAN link listens on every address, so all packets to its port are checked. Pods may not send to that
+ * port of a node either, because masquerading could give their packets a node's address.
+ */
+function vxlanChains(): FixedChain[] {
+  const isVxlan = `udp dport ${VXLAN_PORT}`;
+  const nodes = (family: Family, side: "saddr" | "daddr") =>
+    `${IP_KEYWORD[family]} ${side} @${kernelSetName("location_nodes", family)}`;
+  const accept = (family: Family) =>
+    rule(
+      `${isVxlan} ${nodes(family, "saddr")} ${nodes(family, "daddr")} meta priority set ${VXLAN_CHECKED} accept`,
+      "VXLAN packets from this location",
+    );
+  const forwarded = (family: Family) =>
+    rule(
+      `${isVxlan} ${nodes(family, "daddr")} ct direction original counter drop`,
+      "forwarded VXLAN packets",
+    );
+  return [
+    {
+      name: VXLAN_INPUT,
+      hook: { type: "filter", name: "input", priority: FILTER_PRIORITY },
+      rules: [...FAMILIES.map(accept), rule(`${isVxlan} counter drop`, "VXLAN packets from elsewhere")],
+    },
+    {
+      name: "vxlan_forward",
+      hook: { type: "filter", name: "forward", priority: FILTER_PRIORITY },
+      rules: FAMILIES.map(forwarded),
+    },
+  ];
+}
+
+export const VXLAN_LOCK_TABLE = `${TABLE}_vxlan`;
+
+/**
+ * The only chain of a second table. After a rollback, an older agent rewrites the main table without the VXLAN
+ * rules and leaves the link up. This chain then drops all of the link's packets.
+ */
+export const VXLAN_LOCK: FixedChain = {
+  name: "input",
+  hook: { type: "filter", name: "input", priority: FILTER_PRIORITY + 1 },
+  rules: [
+    rule(`udp dport ${VXLAN_PORT} meta priority != ${VXLAN_CHECKED} counter drop`, "unchecked VXLAN packets"),
+  ],
+};
 
 /** Eight hex digits are enough to distinguish versions of a rule. The digest is not a security measure. */
 export function rule(text: string, description: string): FixedRule {

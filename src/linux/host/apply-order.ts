@@ -1,11 +1,22 @@
 /** The order in which changes are applied. The real and the in-memory host driver share it. */
-import type { CniState, FirewallChange, HostChanges, LinkChange, Route, Rule } from "../../mesh/index.ts";
+import type {
+  CniState,
+  FirewallChange,
+  HostAddress,
+  HostChanges,
+  LinkChange,
+  Route,
+  Rule,
+  VxlanChange,
+} from "../../mesh/index.ts";
 
 /** A step records its failures instead of throwing, so that later steps still run. */
 export interface ApplySteps {
   /** Changes the mesh link and its device. Resolves to false if the link could not be created. */
   changeMesh(): Promise<boolean> | boolean;
   changeTunnel(change: LinkChange): void;
+  changeVxlan?(change: VxlanChange): void;
+  setAddresses?(addresses: readonly HostAddress[]): void;
   setRoutes(routes: readonly Route[], hasMesh: boolean): void;
   addRules(rules: readonly Rule[]): void;
   /** Resolves to whether the change succeeded. */
@@ -23,10 +34,15 @@ export async function applyInOrder(changes: HostChanges, steps: ApplySteps): Pro
   const routesFirst = keepsRoutes(changes.mesh);
   const hasMesh = routesFirst || (await steps.changeMesh());
   if (tunnel !== undefined) steps.changeTunnel(tunnel);
+  const { vxlan, addresses } = changes;
+  const changeFirewall = async () => firewall === undefined || (await steps.changeFirewall(firewall));
+  const isGuarded = typeof vxlan === "object" ? await changeFirewall() : undefined;
+  if (vxlan !== undefined && isGuarded !== false) steps.changeVxlan?.(vxlan);
+  if (addresses !== undefined) steps.setAddresses?.(addresses);
   if (setRoutes.length > 0) steps.setRoutes(setRoutes, hasMesh);
   if (addRules.length > 0) steps.addRules(addRules);
   if (routesFirst) await steps.changeMesh();
-  const hasFirewall = firewall === undefined || (await steps.changeFirewall(firewall));
+  const hasFirewall = isGuarded ?? (await changeFirewall());
   if (removeRoutes.length > 0) steps.removeRoutes(removeRoutes);
   if (removeRules.length > 0) steps.removeRules(removeRules);
   // The CNI file lets pods start, and their traffic needs the firewall.

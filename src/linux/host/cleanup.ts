@@ -1,10 +1,12 @@
 /** Removes everything that kg created on a host, and nothing else. */
-import { IPIP_LINK, type Route } from "../../mesh/index.ts";
+import { IPIP_LINK, type Route, VXLAN_LINK } from "../../mesh/index.ts";
 import type { ApplyFailure, DeviceDriver, FirewallDriver, LinkNames, Removal } from "../drivers.ts";
 import { failureOf } from "../failures.ts";
 import { listAddresses, removeAddressRequest } from "../links/addresses.ts";
+import { setHostAddresses } from "../links/host-addresses.ts";
 import { removeLinkRequest } from "../links/links.ts";
 import { LinksByRole } from "../links/roles.ts";
+import { removeVxlan } from "../links/vxlan.ts";
 import { isNetlinkError, type NetlinkSocket } from "../netlink/index.ts";
 import { formatRoute, readOwnRoutes, removeRoutes } from "../routes/routes.ts";
 import { formatRule, readOwnRules, removeRules } from "../routes/rules.ts";
@@ -40,9 +42,11 @@ export async function removeEverything(host: CleanupDependencies): Promise<Remov
   const removed = [
     ...(await attempt("mesh", "mesh link", () => host.device.remove())),
     ...(await attempt("tunnel", IPIP_LINK, () => removeTunnel(host))),
+    ...(await attempt("vxlan", VXLAN_LINK, () => removeVxlan(host.socket))),
     ...(await attempt("route", "own routes", () => removeOwnRoutes(host, routes, failures))),
     ...(await attempt("rule", "own rules", () => removeOwnRules(host, failures))),
     ...(await attempt("mesh", "addresses", () => removeMeshAddresses(host, failures))),
+    ...(await attempt("address", "own addresses", () => removeHostAddresses(host, failures))),
     ...(await attempt("firewall", "table", () => host.firewall.remove())),
   ];
   return { removed, failures };
@@ -78,6 +82,12 @@ function removeOwnRoutes(
   failures.push(...removeRoutes(host.socket, links, routes));
   const remaining = new Set(readOwnRoutes(host.socket, links).map((route) => route.destination.text));
   return named.filter(({ route }) => !remaining.has(route.destination.text)).map(({ text }) => text);
+}
+
+function removeHostAddresses({ socket, links }: CleanupDependencies, failures: ApplyFailure[]): string[] {
+  const result = setHostAddresses(socket, [], LinksByRole.read(socket, links).get("private"));
+  failures.push(...result.failures);
+  return result.removed;
 }
 
 function removeOwnRules({ socket, links }: CleanupDependencies, failures: ApplyFailure[]): string[] {

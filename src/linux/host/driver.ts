@@ -31,8 +31,10 @@ import type {
 import { failureOf, isPortTaken } from "../failures.ts";
 import { type LinkAddress, listAddresses } from "../links/addresses.ts";
 import { createTunnel, findForChange, finishLink, type LinkJob, prepareLink } from "../links/change.ts";
+import { readHostAddresses, setHostAddresses } from "../links/host-addresses.ts";
 import { type Link, listLinks } from "../links/links.ts";
 import { type LinkRoles, LinksByRole } from "../links/roles.ts";
+import { changeVxlan } from "../links/vxlan.ts";
 import { NETLINK_ROUTE, type NetlinkAddon, NetlinkSocket } from "../netlink/index.ts";
 import { PathMtus } from "../routes/path-mtu.ts";
 import { readOwnRoutes, removeRoutes, setRoutes } from "../routes/routes.ts";
@@ -41,6 +43,7 @@ import { applyInOrder } from "./apply-order.ts";
 import { removeEverything } from "./cleanup.ts";
 import { HostEvents } from "./events.ts";
 import { forwardsPackets, readFacts } from "./facts.ts";
+import { enableIPv6Forwarding } from "./ipv6-forwarding.ts";
 
 export interface HostOptions {
   /** Pass the same instance to the firewall driver. */
@@ -118,7 +121,11 @@ class Host implements HostDriver {
     this.#events?.resetAddresses(addresses);
     for (const link of links) this.#events?.expectLink(link);
     const tunnel = links.owned("tunnel");
+    const vxlan = links.get("vxlan");
+    const added = readHostAddresses(addresses, links.get("private"));
     return {
+      ...(vxlan && { vxlan: { up: vxlan.up, mtu: vxlan.mtu } }),
+      ...(added.length > 0 && { addresses: added }),
       mesh: readMesh(links.get("mesh"), device, addresses),
       tunnel: tunnel === undefined ? undefined : { ...readLink(tunnel, addresses), local: tunnel.local },
       routes,
@@ -146,6 +153,10 @@ class Host implements HostDriver {
 
   forwardsPackets(): Promise<boolean> {
     return forwardsPackets();
+  }
+
+  enableIPv6Forwarding(): string | undefined {
+    return enableIPv6Forwarding(this.#socket, this.#links.nameOf("private"));
   }
 
   watchForwarding(listener: () => void): () => void {
@@ -177,6 +188,15 @@ class Host implements HostDriver {
     await applyInOrder(changes, {
       changeMesh: () => this.#applyMesh(changes, failures, signal),
       changeTunnel: (change) => this.#applyTunnel(change, failures),
+      changeVxlan: (change) =>
+        failures.push(...changeVxlan(socket, change, (link) => this.#events?.expectLink(link))),
+      setAddresses: (addresses) =>
+        collect(
+          "address",
+          () =>
+            setHostAddresses(socket, addresses, LinksByRole.read(socket, this.#links).get("private"))
+              .failures,
+        ),
       setRoutes: (routes, hasMesh) => collect("route", () => this.#setRoutes(routes, hasMesh)),
       addRules: (rules) => collect("rule", () => addRules(socket, this.#links, rules)),
       changeFirewall: (change) => this.#applyFirewall(change, failures, signal),

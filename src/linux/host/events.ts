@@ -2,6 +2,7 @@
 import { MAIN_TABLE, ROUTE_PROTOCOL, routeKey } from "../../mesh/index.ts";
 import type { DriftEvent, LinkNames } from "../drivers.ts";
 import { type LinkAddress, parseAddressMessage } from "../links/addresses.ts";
+import { isHostAddress } from "../links/host-addresses.ts";
 import { type Link, parseLink } from "../links/links.ts";
 import {
   NETLINK_ROUTE,
@@ -148,7 +149,9 @@ export class HostEvents {
    */
   #handleAddress(message: NetlinkMessage, own: boolean): void {
     const address = parseAddressMessage(message);
-    if (address === undefined || address.linkLocal) return;
+    if (address === undefined) return;
+    if (!own && message.type === rt.RTM_DELADDR && isHostAddress(address)) this.#options.onDrift("links");
+    if (address.linkLocal) return;
     const key = addressKey(address);
     const known = this.#addresses.has(key);
     const exists = message.type === rt.RTM_NEWADDR;

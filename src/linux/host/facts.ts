@@ -3,6 +3,7 @@ import { readFile } from "node:fs/promises";
 import { MAIN_TABLE, ROUTE_PROTOCOL } from "../../mesh/index.ts";
 import type { HostFacts, LinkFact, LinkNames } from "../drivers.ts";
 import { type LinkAddress, listAddresses } from "../links/addresses.ts";
+import { isHostAddress } from "../links/host-addresses.ts";
 import { type Link, listLinks } from "../links/links.ts";
 import { isNetlinkError, type NetlinkSocket } from "../netlink/index.ts";
 import { FAMILIES } from "../netlink/rtnetlink.ts";
@@ -21,7 +22,9 @@ export async function forwardsPackets(): Promise<boolean> {
 }
 
 function toFact(link: Link, addresses: readonly LinkAddress[]): LinkFact {
-  const own = addresses.filter((address) => address.link === link.index && !address.transient);
+  const own = addresses.filter(
+    (address) => address.link === link.index && !address.transient && !isHostAddress(address),
+  );
   return { ...link, addresses: own.map((address) => address.cidr) };
 }
 

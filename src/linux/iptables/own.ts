@@ -1,6 +1,6 @@
 /** Keeps kg's accept rules in chains of their own, with one jump from the built-in chain to each. */
 import type { Prefix } from "../../ip/index.ts";
-import type { AcceptRule } from "../../mesh/index.ts";
+import { type AcceptRule, VXLAN_PORT } from "../../mesh/index.ts";
 import type { Backend } from "./backend.ts";
 import { type Chain, type ChainRule, mayDrop } from "./chain.ts";
 
@@ -15,6 +15,7 @@ const MATCHES = {
   // kube-proxy's default masquerade mark.
   service: "-m conntrack --ctstate DNAT -m mark --mark 0x4000/0x4000",
   ipip: "-p 4",
+  vxlan: `-p udp -m udp --dport ${VXLAN_PORT}`,
 } as const;
 
 export function isOwnJump({ target }: ChainRule): boolean {

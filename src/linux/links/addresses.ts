@@ -21,10 +21,14 @@ import {
 
 const IFA_ADDRESS = 1;
 const IFA_LOCAL = 2;
+const IFA_CACHEINFO = 6;
 const IFA_FLAGS = 8;
+const IFA_RT_PRIORITY = 9;
 const IFA_F_TEMPORARY = 0x1;
 const IFA_F_NODAD = 0x2;
 const IFA_F_DADFAILED = 0x8;
+const IFA_F_NOPREFIXROUTE = 0x200;
+const FOREVER = 0xffffffff;
 const RT_SCOPE_LINK = 253;
 const ADDRESS_HEADER = 8;
 
@@ -36,6 +40,7 @@ export interface LinkAddress {
   readonly linkLocal: boolean;
   /** A temporary IPv6 address (RFC 8981), or one that failed duplicate address detection. */
   readonly transient: boolean;
+  readonly metric?: number;
 }
 
 /** Lists the IPv4 and IPv6 addresses of this network namespace. Throws NetlinkError. */
@@ -57,7 +62,9 @@ export function parseAddressMessage(message: NetlinkMessage): LinkAddress | unde
   const address = readAddress(attributes.get(IFA_LOCAL) ?? attributes.get(IFA_ADDRESS), family);
   if (address === undefined) return undefined;
   const flags = readU32(attributes.get(IFA_FLAGS)) ?? payload[2] ?? 0;
+  const metric = readU32(attributes.get(IFA_RT_PRIORITY));
   return {
+    ...(metric !== undefined && { metric }),
     link,
     cidr: interfaceAddress(address, length),
     linkLocal: payload[3] === RT_SCOPE_LINK,
@@ -81,6 +88,20 @@ export function addAddressRequest(
     payload: payload.finish(),
     what: `add address ${cidr.text} to ${link.name}`,
   };
+}
+
+/** An IPv6 address is added as deprecated, so that the kernel uses it as a source only if a route names it. */
+export function addMarkedAddressRequest(
+  link: { index: number; name: string },
+  cidr: InterfaceAddress,
+  metric: number,
+): NetlinkRequest {
+  const payload = addressPayload(link.index, cidr).attributeU32(IFA_RT_PRIORITY, metric);
+  if (cidr.address.family === 6) {
+    payload.attributeU32(IFA_FLAGS, IFA_F_NODAD | IFA_F_NOPREFIXROUTE);
+    payload.attribute(IFA_CACHEINFO, new ByteWriter().u32(0).u32(FOREVER).u32(0).u32(0).finish());
+  }
+  return { ...addAddressRequest(link, cidr), payload: payload.finish() };
 }
 
 /** Fails with EADDRNOTAVAIL if the link does not have the address. */

@@ -147,6 +147,20 @@ export function createTunnelRequest(name: string, local: Address): NetlinkReques
   return { type: RTM_NEWLINK, flags: NLM_F_CREATE | NLM_F_EXCL, payload, what: `create IPIP link ${name}` };
 }
 
+/** The link starts down. `writeData` adds the attributes of its kind. */
+export function createLinkRequest(
+  name: string,
+  kind: string,
+  writeData: (data: ByteWriter) => void,
+): NetlinkRequest {
+  const payload = linkHeader(0).attributeText(IFLA_IFNAME, name);
+  payload.nested(IFLA_LINKINFO, (info) =>
+    info.attributeText(IFLA_INFO_KIND, kind).nested(IFLA_INFO_DATA, writeData),
+  );
+  const flags = NLM_F_CREATE | NLM_F_EXCL;
+  return { type: RTM_NEWLINK, flags, payload: payload.finish(), what: `create link ${name}` };
+}
+
 /** Changes the outer source address of an IPIP link. */
 export function tunnelLocalRequest(link: { index: number; name: string }, local: Address): NetlinkRequest {
   const payload = withLocal(linkHeader(link.index), local).finish();

@@ -1,5 +1,5 @@
 /** Maps link roles to the names and indexes of this host's links. */
-import { IPIP_LINK, type LinkRole } from "../../mesh/index.ts";
+import { IPIP_LINK, type LinkRole, VXLAN_LINK } from "../../mesh/index.ts";
 import type { LinkNames } from "../drivers.ts";
 import type { NetlinkSocket } from "../netlink/index.ts";
 import { findLink, type Link } from "./links.ts";
@@ -9,7 +9,10 @@ export class LinkRoles implements LinkNames {
   readonly #names: Map<LinkRole, string>;
 
   constructor(names: { mesh: string; private?: string | undefined; tunnel?: string | undefined }) {
-    this.#names = new Map([["mesh", names.mesh]]);
+    this.#names = new Map([
+      ["mesh", names.mesh],
+      ["vxlan", VXLAN_LINK],
+    ]);
     this.set("private", names.private);
     this.set("tunnel", names.tunnel ?? IPIP_LINK);
   }
@@ -30,7 +33,7 @@ export class LinkRoles implements LinkNames {
   }
 }
 
-const ROLES: readonly LinkRole[] = ["mesh", "private", "tunnel"];
+const ROLES: readonly LinkRole[] = ["mesh", "private", "tunnel", "vxlan"];
 
 /** The links that have a role. A recreated link gets a new index, so take a snapshot for each operation. */
 export class LinksByRole {

@@ -25,6 +25,12 @@ import {
   RTM_NEWROUTE,
   readAddress,
 } from "../netlink/rtnetlink.ts";
+import {
+  type OuterAddresses,
+  RTA_ENCAP,
+  readOuterAddresses,
+  writeOuterAddresses,
+} from "./outer-addresses.ts";
 
 export const RTA_DST = 1;
 const RTA_OIF = 4;
@@ -69,10 +75,11 @@ export interface KernelRoute {
   readonly source?: Address | undefined;
   /** The route's own MTU, which applies instead of the link's. */
   readonly mtu?: number | undefined;
+  readonly outer?: OuterAddresses | undefined;
   readonly onlink: boolean;
   /** The kernel does not use it, e.g. because the link is down. */
   readonly dead: boolean;
-  /** Has more than one next hop, or a gateway of the other family. */
+  /** Has more than one next hop. */
   readonly complex: boolean;
 }
 
@@ -148,6 +155,7 @@ export function parseRoute(message: NetlinkMessage): KernelRoute | undefined {
     gateway: attributes.gateway,
     source: attributes.source,
     ...(attributes.mtu ? { mtu: attributes.mtu } : {}),
+    ...(attributes.outer && { outer: attributes.outer }),
     onlink: (flags & RTNH_F_ONLINK) !== 0,
     dead: (flags & RTNH_F_DEAD) !== 0,
     complex: attributes.complex,
@@ -163,6 +171,7 @@ interface RouteAttributes {
   gateway: Address | undefined;
   source: Address | undefined;
   mtu: number | undefined;
+  outer?: OuterAddresses | undefined;
   complex: boolean;
 }
 
@@ -192,14 +201,17 @@ function routeAttributes(payload: Uint8Array, family: Family): RouteAttributes {
     else if (type === RTA_PREFSRC) found.source = address();
     else if (type === RTA_METRICS)
       found.mtu = readU32(readAttributes(payload.subarray(start, end)).get(RTAX_MTU));
-    else if (type === RTA_MULTIPATH || type === RTA_VIA) found.complex = true;
+    // The address follows two bytes for its family.
+    else if (type === RTA_VIA) found.gateway = readAddress(payload.subarray(start + 2, end), 6);
+    else if (type === RTA_ENCAP) found.outer = readOuterAddresses(payload.subarray(start, end));
+    else if (type === RTA_MULTIPATH) found.complex = true;
   });
   return found;
 }
 
 export type RouteSpec = Pick<
   KernelRoute,
-  "table" | "destination" | "metric" | "protocol" | "link" | "gateway" | "source" | "mtu"
+  "table" | "destination" | "metric" | "protocol" | "link" | "gateway" | "source" | "mtu" | "outer"
 > & { readonly kind: "unicast" | "unreachable" };
 
 /** `flags` selects what happens if the route exists. A route with a gateway is always onlink. */
@@ -216,6 +228,7 @@ export function addRouteRequest(route: RouteSpec, flags: number, what: string): 
       metrics.attributeU32(RTAX_MTU, mtu);
     });
   }
+  if (route.outer !== undefined) writeOuterAddresses(payload, route.outer);
   return { type: RTM_NEWROUTE, flags, payload: payload.finish(), what };
 }
 
@@ -244,7 +257,13 @@ function routePayload(route: RouteSpec, scope: number, type: number): ByteWriter
   payload.attribute(RTA_DST, addressToBytes(destination.base));
   payload.attributeU32(RTA_TABLE, route.table);
   payload.attributeU32(RTA_PRIORITY, metricToKernel(destination.family, route.metric));
-  if (route.gateway !== undefined) payload.attribute(RTA_GATEWAY, addressToBytes(route.gateway));
+  const { gateway } = route;
+  if (gateway?.family === destination.family) payload.attribute(RTA_GATEWAY, addressToBytes(gateway));
+  else if (gateway !== undefined)
+    payload.attribute(
+      RTA_VIA,
+      new ByteWriter().u16(familyNumber(gateway.family)).raw(addressToBytes(gateway)).finish(),
+    );
   if (route.link !== undefined) payload.attributeU32(RTA_OIF, route.link);
   return payload;
 }

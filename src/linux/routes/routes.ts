@@ -118,13 +118,14 @@ export function listAllRoutes(socket: NetlinkSocket, filter: Omit<RouteFilter, "
 /** Blackhole and multipath routes become unicast routes without a link, which match no desired route. */
 function fromKernel(route: KernelRoute, links: LinksByRole): Route {
   const isUnsupported = route.kind === "other" || route.complex;
-  const { destination, table, metric, gateway, source } = route;
+  const { destination, table, metric, outer, gateway = outer?.destination, source } = route;
   if (route.kind === "unreachable") return { kind: "unreachable", destination, table, metric };
   return {
     kind: "unicast",
     destination,
     link: isUnsupported ? undefined : links.roleAt(route.link),
     gateway,
+    ...(outer?.source && { outerSource: outer.source }),
     source,
     table,
     metric,
@@ -134,7 +135,11 @@ function fromKernel(route: KernelRoute, links: LinksByRole): Route {
 
 function toJob(links: LinksByRole, route: Route): RouteJob {
   const link = route.link === undefined ? undefined : links.get(route.link);
-  const { kind, destination, table, metric, gateway, source, mtu } = route;
+  const { kind, destination, table, metric, gateway, source, mtu, outerSource } = route;
+  const hop =
+    route.link === "vxlan" && gateway
+      ? { outer: { destination: gateway, source: outerSource } }
+      : { gateway };
   return {
     route,
     text: formatRoute(route, link?.name ?? route.link),
@@ -143,7 +148,7 @@ function toJob(links: LinksByRole, route: Route): RouteJob {
       destination,
       table,
       metric,
-      gateway,
+      ...hop,
       source,
       mtu,
       link: link?.index,
@@ -162,7 +167,7 @@ function validateRoutes(
   for (const route of routes) {
     const job = toJob(links, route);
     const { family } = route.destination;
-    const mixed = [route.gateway, route.source].find(
+    const mixed = [family === 6 ? job.write.gateway : undefined, route.source].find(
       (address) => address !== undefined && address.family !== family,
     );
     if (mixed !== undefined) {

@@ -13,6 +13,8 @@ import {
   ROUTE_PROTOCOL,
   type Route,
   type Rule,
+  VXLAN_LINK,
+  type VxlanChange,
 } from "../../mesh/index.ts";
 import {
   type DeviceChange,
@@ -102,7 +104,11 @@ export class MemoryHost implements HostDriver {
     const mesh = this.kernel.links.get("mesh");
     const device = await this.readDevice();
     const tunnel = this.#names.nameOf("tunnel") === IPIP_LINK ? this.kernel.links.get("tunnel") : undefined;
+    const vxlan = this.kernel.links.get("vxlan");
+    const addresses = this.kernel.hostAddresses;
     return {
+      ...(vxlan && { vxlan: { up: vxlan.up, mtu: vxlan.mtu } }),
+      ...(addresses.length > 0 && { addresses }),
       mesh: mesh === undefined || device === undefined ? undefined : { ...readLink(mesh), device },
       tunnel: tunnel === undefined ? undefined : { ...readLink(tunnel), local: tunnel.local },
       routes: this.#ownRoutes(),
@@ -146,6 +152,10 @@ export class MemoryHost implements HostDriver {
     return this.forwarding.isOn;
   }
 
+  enableIPv6Forwarding(): undefined {
+    return undefined;
+  }
+
   watchForwarding(listener: () => void): () => void {
     return this.forwarding.watch(listener);
   }
@@ -187,6 +197,13 @@ export class MemoryHost implements HostDriver {
     await applyInOrder(changes, {
       changeMesh: () => this.#applyMesh(changes, failures),
       changeTunnel: (change) => this.#changeTunnel(change, failures),
+      changeVxlan: (change) => attempt(failures, "vxlan", VXLAN_LINK, () => this.#changeVxlan(change)),
+      setAddresses: (addresses) =>
+        attempt(failures, "address", "addresses", () =>
+          kernel.mutate("set addresses", () => {
+            kernel.hostAddresses = addresses;
+          }),
+        ),
       setRoutes: (routes) =>
         this.#applyRoutes(routes, failures, (route, text) => kernel.setRoute(route, text)),
       addRules: (rules) => this.#applyRules(rules, failures, (rule, text) => kernel.addRule(rule, text)),
@@ -209,13 +226,14 @@ export class MemoryHost implements HostDriver {
     const routes = this.#ownRoutes();
     const removed = routes.map((route) => `route ${this.#routeText(route)}`);
     removed.push(...this.kernel.rules.map((rule) => `rule ${this.#ruleText(rule)}`));
-    for (const role of ["tunnel", "mesh"] as const) {
+    for (const role of ["vxlan", "tunnel", "mesh"] as const) {
       const link = this.kernel.links.get(role);
       if (link === undefined) continue;
       this.kernel.removeLink(role);
-      removed.unshift(`${role === "mesh" ? "WireGuard" : "IPIP"} link ${link.name}`);
+      removed.unshift(`${{ mesh: "WireGuard", tunnel: "IPIP", vxlan: "VXLAN" }[role]} link ${link.name}`);
     }
     this.device = undefined;
+    this.kernel.hostAddresses = [];
     this.#applyRoutes(routes, failures, (route, text) => this.kernel.removeRoute(route, text));
     this.#applyRules([...this.kernel.rules], failures, (rule, text) => this.kernel.removeRule(rule, text));
     if (this.firewall !== undefined) {
@@ -262,6 +280,16 @@ export class MemoryHost implements HostDriver {
     if (link === undefined) return;
     this.#prepareLink("tunnel", link, change, failures);
     this.#finishLink("tunnel", link, change, failures);
+  }
+
+  #changeVxlan(change: VxlanChange): void {
+    const { kernel } = this;
+    if (change === "remove") kernel.removeLink("vxlan");
+    else if (!kernel.links.has("vxlan")) kernel.createLink("vxlan", VXLAN_LINK, "vxlan");
+    const link = kernel.links.get("vxlan");
+    if (link === undefined || change === "remove") return;
+    kernel.setMtu(link, change.mtu);
+    kernel.setUp("vxlan", link, true);
   }
 
   #findLink(role: "mesh" | "tunnel", failures: ApplyFailure[]): MemoryLink | undefined {

@@ -5,6 +5,7 @@ import {
   applyToFirewall,
   type Firewall,
   type FirewallChange,
+  type HostAddress,
   type LinkChange,
   type LinkRole,
   ROUTE_PROTOCOL,
@@ -46,6 +47,7 @@ export class MemoryKernel {
   /** Routes of all protocols, by `routeKey`. */
   readonly routes = new Map<string, MemoryRoute>();
   rules: Rule[] = [];
+  hostAddresses: readonly HostAddress[] = [];
   /** The number of successful mutating calls. */
   mutations = 0;
   fault: FaultInjector | undefined;
@@ -169,7 +171,7 @@ export class MemoryKernel {
 
   #checkRoute(route: Route, operation: string): void {
     const { family } = route.destination;
-    const mixed = [route.gateway, route.source].some(
+    const mixed = [family === 6 && route.link !== "vxlan" ? route.gateway : undefined, route.source].some(
       (address) => address !== undefined && address.family !== family,
     );
     if (mixed) throwErrno(operation, "EINVAL", "another address family");
@@ -183,6 +185,7 @@ export class MemoryKernel {
   }
 
   #hasAddress(text: string): boolean {
+    if (this.hostAddresses.some(({ address }) => address.text === text)) return true;
     return [...this.links.values()].some((link) => link.addresses.some((cidr) => cidr.address.text === text));
   }
 

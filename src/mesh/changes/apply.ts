@@ -7,7 +7,10 @@ import { addressKey, routeKey, ruleKey, toDeviceStatus } from "./diff.ts";
 
 /** Returns the state that a kernel would have after the changes. */
 export function applyChanges(state: HostState, changes: HostChanges): HostState {
+  const { vxlan = state.vxlan, addresses = state.addresses } = changes;
   return {
+    ...(typeof vxlan === "object" && { vxlan }),
+    ...(addresses !== undefined && addresses.length > 0 && { addresses }),
     mesh: applyMesh(state.mesh, changes),
     tunnel: changes.tunnel === undefined ? state.tunnel : applyIpipLink(state.tunnel, changes.tunnel),
     routes: applyRoutes(state.routes, changes),

@@ -24,8 +24,8 @@ import {
 /**
  * Returns the changes that turn `actual` into `desired`. After they are applied, the next diff is empty.
  *
- * Links are never deleted, even if the host leaves the mesh: that is the job of the cleanup command. An
- * unused IPIP link is set down, because it would accept packets that the firewall no longer filters.
+ * A host that leaves the mesh keeps its links: deleting them is the job of the cleanup command. An unused IPIP
+ * link is set down and an unused VXLAN link deleted, because the firewall no longer filters their packets.
  */
 export function diffHost(desired: HostState, actual: HostState, context: DiffContext): HostChanges {
   const routes = compareLists(desired.routes, actual.routes, routeKey, isSameRoute);
@@ -34,6 +34,7 @@ export function diffHost(desired: HostState, actual: HostState, context: DiffCon
     mesh: desired.mesh && diffLink(desired.mesh, actual.mesh),
     device: diffMeshDevice(desired.mesh, actual.mesh, context),
     tunnel: diffIpipLink(desired, actual.tunnel),
+    ...diffDualStack(desired, actual),
     setRoutes: routes.missing,
     removeRoutes: routes.surplus,
     addRules: rules.missing,
@@ -46,7 +47,7 @@ export function diffHost(desired: HostState, actual: HostState, context: DiffCon
 export function isEmptyChange(changes: HostChanges): boolean {
   const { mesh, device, tunnel, firewall, cni } = changes;
   const lists = [changes.setRoutes, changes.removeRoutes, changes.addRules, changes.removeRules];
-  const parts = [mesh, device, tunnel, firewall, cni];
+  const parts = [mesh, device, tunnel, changes.vxlan, changes.addresses, firewall, cni];
   return lists.every((list) => list.length === 0) && parts.every((part) => part === undefined);
 }
 
@@ -58,6 +59,22 @@ function diffIpipLink({ mesh, tunnel }: HostState, actual: IpipLink | undefined)
   }
   if (mesh === undefined || actual?.up !== true) return undefined;
   return { create: false, up: false, addAddresses: [], removeAddresses: actual.addresses };
+}
+
+/** An excluded host keeps what it has. The result has only the fields that change. */
+function diffDualStack(desired: HostState, actual: HostState): Pick<HostChanges, "vxlan" | "addresses"> {
+  if (desired.mesh === undefined) return {};
+  const { vxlan, addresses = [] } = desired;
+  const sameVxlan = vxlan?.mtu === actual.vxlan?.mtu && vxlan?.up === actual.vxlan?.up;
+  const { missing, surplus } = compareLists(
+    addresses,
+    actual.addresses ?? [],
+    ({ link, address }) => `${link} ${address.text}`,
+  );
+  return {
+    ...(!sameVxlan && { vxlan: vxlan ?? "remove" }),
+    ...(missing.length + surplus.length > 0 && { addresses }),
+  };
 }
 
 function diffLink(desired: LinkState, actual: LinkState | undefined): LinkChange | undefined {
@@ -93,7 +110,9 @@ function diffFirewall(
   if (desired === undefined) return undefined;
   const sameRules =
     actual?.remoteInternalLink === desired.remoteInternalLink &&
+    actual?.remoteInternalLink6 === desired.remoteInternalLink6 &&
     actual?.guardsTunnel === desired.guardsTunnel &&
+    actual?.guardsVxlan === desired.guardsVxlan &&
     actual?.hidesNodes === desired.hidesNodes &&
     actual?.seesHalves === desired.seesHalves &&
     (actual?.sets.trial_new === undefined) === (desired.sets.trial_new === undefined) &&
@@ -169,6 +188,7 @@ function isSameRoute(a: Route, b: Route): boolean {
     a.link === b.link &&
     a.mtu === b.mtu &&
     a.gateway?.text === b.gateway?.text &&
+    a.outerSource?.text === b.outerSource?.text &&
     a.source?.text === b.source?.text
   );
 }

@@ -27,7 +27,8 @@ export interface MeshFacts {
 
 export function readMesh(input: PlanInput): MeshFacts {
   const mode = meshMode(input.nodes);
-  const context = { mode, topologyLabel: input.options.topologyLabel };
+  const level = meshLevel(input.nodes);
+  const context = { mode, level, topologyLabel: input.options.topologyLabel };
   const liveness = input.liveness ?? evaluateLiveness({ now: input.now });
   const timing = checkInTiming(mode);
   const nodes = input.nodes.map((object) => cachedNodeFacts(object, context));
@@ -54,7 +55,7 @@ export function readMesh(input: PlanInput): MeshFacts {
   ];
   return {
     mode,
-    level: meshLevel(input.nodes),
+    level,
     nodes: allNodes,
     readyNodes,
     deletedNodes: (input.deletedNodes ?? []).map((object) => nodeFacts(object, context).facts),
@@ -73,8 +74,15 @@ const nodeFactsCache = new WeakMap<NodeObject, ParsedNode & { readonly context: 
 
 function cachedNodeFacts(node: NodeObject, context: NodeContext): ParsedNode {
   const cached = nodeFactsCache.get(node);
-  const { mode, topologyLabel } = context;
-  if (cached?.context.mode === mode && cached.context.topologyLabel === topologyLabel) return cached;
+  const { mode, level, topologyLabel } = context;
+  const previous = cached?.context;
+  if (
+    cached &&
+    previous?.mode === mode &&
+    previous.level === level &&
+    previous.topologyLabel === topologyLabel
+  )
+    return cached;
   const { facts, problems } = nodeFacts(node, context);
   const read = { facts, problems: problems.concat(nodeNearMisses(node, topologyLabel)), context };
   nodeFactsCache.set(node, read);

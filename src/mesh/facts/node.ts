@@ -1,11 +1,14 @@
 /** Parses the annotations and pod CIDRs of a Node object. */
 import {
   type Address,
+  familyBits,
   hostPrefix,
   type InterfaceAddress,
+  interfaceAddress,
   isLocal,
   isPublic,
   type Prefix,
+  parseAddress,
   parseInterfaceAddress,
   parsePrefix,
   uniquePrefixes,
@@ -56,8 +59,13 @@ export interface NodeFacts extends Claimant {
   readonly externalEndpoints: readonly SocketEndpoint[];
   /** The node declares that it has no endpoint and initiates all handshakes. Never set in a mixed mesh. */
   readonly declaresNoEndpoint: boolean;
-  /** With the prefix length of the network. Has at most one element. */
+  /**
+   * The annotation's address, with the prefix length of its network. Then `otherIP`, if it is private and all
+   * agents route it.
+   */
   readonly internalIPs: readonly InterfaceAddress[];
+  /** The Node's InternalIP of the other family, if the node has an internal IP and pods of that family. */
+  readonly otherIP?: Address | undefined;
   /** The internal IPs as host prefixes. */
   readonly hosts: readonly Prefix[];
   readonly publicKey?: PublicKey | undefined;
@@ -86,6 +94,8 @@ export interface NodeContext {
   readonly mode: Mode;
   /** The label that holds the location if the annotation is absent. */
   readonly topologyLabel: string;
+  /** See `meshLevel`. @default 1 */
+  readonly level?: number | undefined;
 }
 
 /** Invalid values are ignored and reported in `problems`. */
@@ -126,6 +136,12 @@ class NodeReader {
     const forced = parseEndpoint(this.#annotations[ANNOTATIONS.forceEndpoint]?.toLowerCase() ?? "");
     const hasForcedEndpoint = endpoint !== undefined && sameEndpoint(forced, endpoint);
     const withheldKey = readWithheldKey(this.#annotations[ANNOTATIONS.key] ?? "");
+    const publicKey = withheldKey === undefined ? this.#publicKey() : undefined;
+    const podCIDRs = this.#podCIDRs();
+    const otherIP = this.#otherIP(internalIP, podCIDRs);
+    const internalIPs = internalIP === undefined ? [] : [internalIP];
+    if (otherIP !== undefined && !isPublic(otherIP) && (this.#context.level ?? 1) >= 2)
+      internalIPs.push(interfaceAddress(otherIP, familyBits(otherIP.family)));
     return {
       name: this.#node.metadata.name,
       createdAt: creationTime(this.#node.metadata),
@@ -136,11 +152,12 @@ class NodeReader {
       hasForcedEndpoint,
       externalEndpoints: externalEndpoints(this.#node, hasForcedEndpoint ? undefined : endpoint),
       declaresNoEndpoint: this.#declaresNoEndpoint(),
-      internalIPs: internalIP === undefined ? [] : [internalIP],
-      hosts: internalIP === undefined ? [] : [hostPrefix(internalIP.address)],
-      publicKey: withheldKey === undefined ? this.#publicKey() : undefined,
+      internalIPs,
+      ...(otherIP && { otherIP }),
+      hosts: internalIPs.map(({ address }) => hostPrefix(address)),
+      publicKey,
       withheldKey,
-      podCIDRs: this.#podCIDRs(),
+      podCIDRs,
       lastSeen: lastSeenOf(this.#node),
       leader: this.#leader(),
       cannotLead: this.#rules.skipsLeaderWithoutWireGuard && reportsWireGuardFailure(this.#node),
@@ -209,6 +226,14 @@ class NodeReader {
     const forced = this.#annotations[ANNOTATIONS.forceInternalIP];
     if (forced !== undefined && isNoneValue(forced)) return undefined;
     return this.#readInternalIP(ANNOTATIONS.forceInternalIP) ?? this.#readInternalIP(ANNOTATIONS.internalIP);
+  }
+
+  #otherIP(internalIP: InterfaceAddress | undefined, podCIDRs: readonly Prefix[]): Address | undefined {
+    const pods = podCIDRs.find(({ family }) => family !== internalIP?.address.family);
+    if (internalIP === undefined || pods === undefined || !this.#rules.routesBothFamilies) return undefined;
+    return (this.#node.status?.addresses ?? [])
+      .flatMap(({ type, address }) => (type === "InternalIP" && parseAddress(address)) || [])
+      .find((address) => address.family === pods.family && !isLocal(address));
   }
 
   #readInternalIP(annotation: string): InterfaceAddress | undefined {

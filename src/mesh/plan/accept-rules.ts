@@ -16,8 +16,9 @@ export interface AcceptRule {
    * - `service`: connections that kube-proxy redirects and masquerades, such as those to a NodePort. In
    *   nftables mode, kube-proxy does not accept them in iptables.
    * - `ipip`: IP protocol 4.
+   * - `vxlan`: the UDP port of the VXLAN link.
    */
-  readonly only?: "established" | "service" | "ipip";
+  readonly only?: "established" | "service" | "ipip" | "vxlan";
 }
 
 /**
@@ -53,5 +54,7 @@ export function planAcceptRules({ topology, state }: Plan, meshLink: string): Ac
   // kg's nftables table drops IPIP packets to this address unless a node of the location sent them.
   const local = state.firewall?.guardsTunnel && state.tunnel?.local;
   if (local) rules.push({ family: local.family, chain: "INPUT", to: hostPrefix(local), only: "ipip" });
+  for (const { family } of state.firewall?.guardsVxlan ? ownNode.hosts : [])
+    rules.push({ family, chain: "INPUT", only: "vxlan" });
   return rules;
 }

@@ -9,13 +9,14 @@ import {
   subtractPrefixes,
 } from "../../ip/index.ts";
 import type { MeshFacts } from "../facts/mesh.ts";
-import type { Firewall, IpipLink, LinkRole, Route } from "../host-state.ts";
+import type { Firewall, IpipLink, LinkRole, Route, VxlanLink } from "../host-state.ts";
 import { MAIN_TABLE, POLICY_TABLE } from "../names.ts";
 import type { MeshOptions } from "../options.ts";
 import { isEncapsulated, usesIpip } from "../overlay/index.ts";
 import { nearSegments, type Segment, type Topology } from "../topology/topology.ts";
-import { guardLinkOf } from "./fail-closed.ts";
+import { linkToMesh } from "./dual-stack.ts";
 import { type TrialSets, unconfirmedInternalIPs } from "./internal-endpoints.ts";
+
 import { type Claim, isSegment } from "./ownership.ts";
 import type { Underlay } from "./underlay.ts";
 import { internalPrefixes, type Vicinity } from "./vicinity.ts";
@@ -35,6 +36,7 @@ export interface FirewallInput {
   readonly underlay: Underlay;
   readonly tunnel: IpipLink | undefined;
   readonly trials?: TrialSets | undefined;
+  readonly vxlan?: VxlanLink | undefined;
   /** The other CNI's overlay, in add-on mode. */
   readonly cni?: CniOverlay | undefined;
 }
@@ -50,6 +52,7 @@ interface CniOverlay {
 export function planFirewall(input: FirewallInput): Firewall {
   const planner = new FirewallPlanner(input);
   const link = planner.guardLink();
+  const link6 = linkToMesh(input.topology, input.routes, 6) ?? link;
   const { cni, vicinity, options } = input;
   return {
     sets: {
@@ -68,6 +71,8 @@ export function planFirewall(input: FirewallInput): Firewall {
       }),
     },
     remoteInternalLink: link,
+    ...(link6 !== link && { remoteInternalLink6: link6 }),
+    ...(input.vxlan && { guardsVxlan: true }),
     ...(cni && { overlayPorts: [...new Set(cni.ports)].sort((a, b) => a - b) }),
     ...(usesIpip(input.options) && { guardsTunnel: true }),
     ...(!input.options.routeInternalIP && link === "mesh" && { hidesNodes: true }),
@@ -211,7 +216,8 @@ class FirewallPlanner {
   }
 
   guardLink(): LinkRole | undefined {
-    return guardLinkOf(this.#input.topology, this.#input.routes);
+    const { topology, routes } = this.#input;
+    return linkToMesh(topology, routes, 4) ?? linkToMesh(topology, routes, 6) ?? (topology.own && "private");
   }
 
   /**

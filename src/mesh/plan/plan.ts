@@ -15,10 +15,11 @@ import type { Mode } from "../kilo-compatibility.ts";
 import { rulesFor } from "../kilo-compatibility.ts";
 import type { Granularity, MeshOptions, PlanInput } from "../options.ts";
 import { isAddOn } from "../overlay/index.ts";
+import { NextHops } from "../overlay/next-hops.ts";
 import { type Problem, sortProblems } from "../problems.ts";
 import { tunnelAddressProblems } from "../topology/numbering.ts";
 import { candidateRouting } from "../topology/routes.ts";
-import { buildTopology, nearSegments, remoteSegments, type Topology } from "../topology/topology.ts";
+import { buildTopology, remoteSegments, type Topology } from "../topology/topology.ts";
 import { routeCiliumTunnels } from "./cilium-routes.ts";
 import { type DeviceOptions, inboundOnlyPeers, planDevice } from "./device.ts";
 import {
@@ -33,6 +34,7 @@ import {
   type UnresolvedName,
   unresolvedNames,
 } from "./diagnostics.ts";
+import { planDualStack } from "./dual-stack.ts";
 import { guardForwarded, planUnreachable } from "./fail-closed.ts";
 import { planFirewall } from "./firewall.ts";
 import { type ForwardedPacket, forwardedPackets } from "./forwarded.ts";
@@ -56,6 +58,8 @@ export interface Plan {
   /** Peers that have no reachable endpoint, so they must initiate the handshake. */
   readonly inboundOnlyPeers: ReadonlySet<PublicKey>;
   readonly forwarded: readonly ForwardedPacket[];
+  /** Whether this host has to forward IPv6 packets of pods. */
+  readonly forwardsIPv6: boolean;
   /** Whether this host is in the mesh. If not, `problems` gives the reason and `state` only fails closed. */
   readonly ready: boolean;
   /** See `OverlayPlan`. The agent is not ready while it waits. */
@@ -87,19 +91,29 @@ export function planHost(input: PlanInput): Plan {
     ...(input.own.addresses ?? []),
     ...(topology.wireguardIP === undefined ? [] : [topology.wireguardIP.address]),
   ];
-  const nearNodes = nearSegments(topology).flatMap(({ members }) => members);
+  const nextHops = new NextHops(topology, options, input.own);
+  const direct = reachedDirectly(topology, options, ownership);
   const underlay = new Underlay(topology, input.own);
-  const candidates = withoutInternalEndpoints(candidateRouting(topology, options), topology, input.own);
-  const routing = hostRouting(candidates, {
+  const candidates = withoutInternalEndpoints(
+    candidateRouting(topology, options, nextHops),
+    topology,
+    input.own,
+  );
+  const filtered = hostRouting(candidates, {
     ownership,
     ownAddresses,
-    nearAddresses: nearNodes.flatMap(({ internalIPs }) => internalIPs).map(({ address }) => address),
+    nearAddresses: nextHops.nodes.flatMap(({ internalIPs }) => internalIPs).map(({ address }) => address),
     ownPods: topology.ownNode?.podCIDRs ?? [],
     assigned: input.own.addresses,
-    reachedDirectly: reachedDirectly(topology, options, ownership),
+    reachedDirectly: direct,
     tunnelEndpoints: tunnelEndpoints(topology),
     underlay,
   });
+  const dualStack = planDualStack(
+    { input, topology, options, nextHops, reachedDirectly: direct },
+    filtered.routes,
+  );
+  const routing = { ...filtered, routes: dualStack.routes };
 
   const { refused } = routing;
   const vicinity = vicinityOf(facts, topology);
@@ -132,6 +146,7 @@ export function planHost(input: PlanInput): Plan {
   const state: HostState = {
     mesh,
     tunnel,
+    ...dualStack.state,
     routes: outrankCniRoutes([...fitted.routes, ...unreachable.routes, ...guard.routes], overlayInput),
     rules: [...routing.rules, ...cilium.rules, ...guard.rules],
     firewall: planFirewall({
@@ -145,6 +160,7 @@ export function planHost(input: PlanInput): Plan {
       underlay,
       tunnel,
       trials: trialSets(topology, underlay, input.own),
+      vxlan: dualStack.state.vxlan,
       cni: overlay.cni,
     }),
     cni: cniState(allFacts, input),
@@ -156,12 +172,14 @@ export function planHost(input: PlanInput): Plan {
     leader: topology.leader,
     inboundOnlyPeers: inboundOnlyPeers(topology),
     forwarded: forwardedPackets(topology, routing.routes),
+    forwardsIPv6: dualStack.forwardsIPv6,
     ready: topology.own !== undefined,
     waitingFor,
     problems: sortProblems([
       ...problems,
       ...routing.problems,
       ...overlay.problems,
+      ...dualStack.problems,
       ...cilium.problems,
       ...fitted.problems,
       ...nameProblems(unresolved),

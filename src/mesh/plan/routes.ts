@@ -98,7 +98,10 @@ class RouteFilter {
     const source = this.#source(candidate);
     const identity = `${table} ${destination.text}`;
     if (this.routes.has(identity)) return;
-    this.routes.set(identity, { kind: "unicast", destination, link, gateway, source, table, metric: 0 });
+    const route: Route = { kind: "unicast", destination, link, gateway, source, table, metric: 0 };
+    const { outerSource } = candidate;
+    const isAssigned = outerSource !== undefined && (this.#assigned?.has(outerSource.text) ?? true);
+    this.routes.set(identity, isAssigned ? { ...route, outerSource } : route);
   }
 
   #accepts(candidate: CandidateRoute, destination: Prefix): boolean {

@@ -44,7 +44,7 @@ export function topologyOf(sketch: TopologySketch): Topology {
   });
 }
 
-const DEVICES = { mesh: "kilo", private: "priv", tunnel: "tunl" } as const;
+const DEVICES = { mesh: "kilo", private: "priv", tunnel: "tunl", vxlan: "vxlan" } as const;
 
 /** `10.2.2.0/24 via 10.4.0.2 dev kilo onlink src 192.168.0.1`, sorted. */
 export function routeTexts({ routes }: CandidateRouting): string[] {

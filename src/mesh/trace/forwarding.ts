@@ -62,10 +62,8 @@ export function dropsForwarded(
 ): boolean {
   if (firewall?.remoteInternalLink === undefined) return false;
   const { remote_internal, absent_internal } = firewall.sets;
-  return (
-    inSet(absent_internal, destination) ||
-    (link !== firewall.remoteInternalLink && inSet(remote_internal, destination))
-  );
+  const allowed = (destination.family === 6 && firewall.remoteInternalLink6) || firewall.remoteInternalLink;
+  return inSet(absent_internal, destination) || (link !== allowed && inSet(remote_internal, destination));
 }
 
 export interface Departure {

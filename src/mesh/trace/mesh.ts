@@ -12,6 +12,7 @@ import type { NodeFacts } from "../facts/node.ts";
 import type { HostState } from "../host-state.ts";
 import type { MeshOptions, PlanInput } from "../options.ts";
 import { internalIPOf, nextHop, overlayOf } from "../overlay/index.ts";
+import { linkLocalOf } from "../overlay/next-hops.ts";
 import { awaitsDiscovery } from "../plan/device.ts";
 import { planPeer } from "../plan/external-peer.ts";
 import { withoutShadowingPrefixes } from "../plan/nesting.ts";
@@ -62,7 +63,10 @@ export class TracedMesh {
   /** Undefined if no Node has this name. */
   nodeTerminal(name: string): Terminal | undefined {
     const facts = this.#facts(name);
-    return facts && { kind: "node", name, addresses: this.addressesOf(facts), choosesSource: true };
+    if (facts === undefined) return undefined;
+    // A node may have no other address of its pods' family.
+    const addresses = [...this.addressesOf(facts), ...this.#bridgeAddresses(facts)];
+    return { kind: "node", name, addresses, choosesSource: true };
   }
 
   /** Undefined if no Peer has this name. A network behind the Peer is represented by its first host. */
@@ -150,9 +154,12 @@ export class TracedMesh {
   /** The neighbour that has this internal IP, or this address in another CNI's overlay. */
   neighbourAt(node: NodeFacts, address: Address): NodeFacts | undefined {
     return this.neighbours(node).find((other) =>
-      [internalIPOf(other, address.family), nextHop(other, address.family, this.options)].some(
-        (candidate) => candidate?.text === address.text,
-      ),
+      [
+        internalIPOf(other, address.family),
+        other.otherIP,
+        linkLocalOf(other),
+        nextHop(other, address.family, this.options),
+      ].some((candidate) => candidate?.text === address.text),
     );
   }
 
@@ -170,19 +177,20 @@ export class TracedMesh {
     return this.#tunnelAddresses.has(name);
   }
 
-  /** The internal IP, the tunnel address and the endpoint's address. */
+  /** The internal IP, the tunnel address, the endpoint's address and the InternalIP of the other family. */
   addressesOf(node: NodeFacts): Address[] {
     const addresses = [
       node.internalIPs[0]?.address,
       this.#tunnelAddresses.get(node.name),
       this.publicAddress(node),
+      node.otherIP,
     ];
     return addresses.filter((address) => address !== undefined);
   }
 
   /** Also counts the first address of a pod CIDR, which the pod bridge and the IPIP link have, and the CNI's gateway. */
   hasAddress(node: NodeFacts, { text }: Address): boolean {
-    const bridges = this.options.cni ? node.podCIDRs.map((prefix) => addressAt(prefix, 1)) : [];
+    const bridges = this.#bridgeAddresses(node);
     const gateway = overlayOf(this.options).nextHop(node);
     return [...this.addressesOf(node), ...bridges, gateway].some((address) => address?.text === text);
   }
@@ -203,6 +211,10 @@ export class TracedMesh {
         !IGNORED_REASONS.has(each.reason),
     );
     return problem && `${object.kind} ${object.name}: ${problem.message}`;
+  }
+
+  #bridgeAddresses({ podCIDRs }: NodeFacts): Address[] {
+    return this.options.cni ? podCIDRs.flatMap((prefix) => addressAt(prefix, 1) ?? []) : [];
   }
 
   #facts(name: string): NodeFacts | undefined {

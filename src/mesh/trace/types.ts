@@ -13,7 +13,7 @@ export interface Place {
  * - `overlay`: through another CNI.
  * - `uplink`: by a node's default route, outside the mesh.
  */
-export type Transport = "local" | "direct" | "ipip" | "overlay" | "wireguard" | "uplink";
+export type Transport = "local" | "direct" | "ipip" | "vxlan" | "overlay" | "wireguard" | "uplink";
 
 export interface Hop {
   readonly from: Place;

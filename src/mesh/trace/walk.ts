@@ -3,7 +3,7 @@ import { type Address, addressAt, isPublic, networkOf, type Prefix } from "../..
 import type { PeerConfig } from "../../wireguard/index.ts";
 import type { LinkRole, Route } from "../host-state.ts";
 import { MAIN_TABLE } from "../names.ts";
-import { isAddOn, usesIpip } from "../overlay/index.ts";
+import { internalIPOf, isAddOn, usesIpip } from "../overlay/index.ts";
 import { cniMasquerades, dropsForwarded, masquerades, peerFor, selectRoute } from "./forwarding.ts";
 import { localNetworks, type Terminal, type TracedMesh, type TracedNode } from "./mesh.ts";
 import type { Hop, Path, Place, Transport } from "./types.ts";
@@ -198,6 +198,7 @@ export class Walk {
     const neighbour = mesh.neighbourAt(node.facts, gateway ?? destination);
     if (neighbour !== undefined && route?.link === "tunnel")
       return toNode(neighbour.name, usesIpip(mesh.options) ? "ipip" : "overlay", "tunnel");
+    if (neighbour !== undefined && route?.link === "vxlan") return toNode(neighbour.name, "vxlan", "vxlan");
     if (neighbour !== undefined) return toNode(neighbour.name, "direct", "private");
     if (gateway !== undefined) return this.#fail(`no neighbour of ${placeText(place)} has ${gateway.text}`);
 
@@ -266,7 +267,7 @@ export class Walk {
   /** The address of the outgoing link, which the kernel uses as the default source and for masquerading. */
   #linkAddress({ facts, state }: TracedNode, route: SelectedRoute): Address {
     const { family } = this.#destination;
-    const internal = facts.internalIPs[0]?.address;
+    const internal = internalIPOf(facts, family);
     const isToNeighbour =
       route === undefined && this.#mesh.neighbourAt(facts, this.#destination) !== undefined;
     const link = route?.link === "mesh" || route?.link === "tunnel" ? state[route.link] : undefined;

@@ -63,6 +63,7 @@ export const PROBLEM_FIXES: Readonly<Record<ProblemReason, Advice>> = {
     "Add this host's network to `--internal-cidr`. If the node should have no internal IP, set `force-internal-ip` to `-`.",
   ),
   "internal-ip-unassigned": warning("Correct `force-internal-ip`, or assign the address to an interface."),
+  "ipv6-unavailable": error("Change the setting that the message names on the host."),
   "kilo-running": error("Stop one of the two agents."),
   "kilo-state-kept": warning("Do what the message says, or reboot the host."),
   "leader-false-counts": warning("Remove the annotation instead of setting it to `false`."),
@@ -106,6 +107,7 @@ export const PROBLEM_FIXES: Readonly<Record<ProblemReason, Advice>> = {
   "pod-cidr-invalid": error(
     "`spec.podCIDRs` cannot be changed, so delete the Node and register it again with a valid prefix.",
   ),
+  "pod-cidr-unrouted": warning("Do what the message says. The IPv6 page of the manual lists the cases."),
   "prefix-nested": warning(
     "Nothing, if the longer prefix is meant as an exception. Otherwise change one of the two.",
   ),

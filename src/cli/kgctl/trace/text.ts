@@ -7,6 +7,7 @@ const TRANSPORTS: Readonly<Record<Transport, string>> = {
   local: "local",
   direct: "direct",
   ipip: "IPIP",
+  vxlan: "VXLAN",
   overlay: "CNI overlay",
   wireguard: "WireGuard",
   uplink: "uplink",
