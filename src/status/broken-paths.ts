@@ -30,6 +30,11 @@ export interface BrokenPath extends Explanation {
   readonly since: number;
 }
 
+export interface ReportedPath extends BrokenPath {
+  /** The node whose agent reports it. */
+  readonly from: string;
+}
+
 export interface Explanation {
   readonly cause: PathCause;
   readonly message: string;

@@ -18,6 +18,7 @@ function setUp(path: (size: number, count: number) => EchoOutcome, unavailable?:
   const sizes: number[] = [];
   const prober: Prober = {
     whyUnavailable: () => unavailable,
+    gatewayTo: () => undefined,
     echo: ({ size, timeoutMs }, signal) =>
       new Promise((resolve) => {
         const outcome = path(size, sizes.push(size));

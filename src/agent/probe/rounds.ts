@@ -1,11 +1,11 @@
 /** Runs the rounds of `POST /probe`. All paths are probed at once, so a round takes about two seconds. */
-import type { EchoOutcome, Prober } from "../../linux/index.ts";
+import type { EchoOutcome, EchoRequest, Prober } from "../../linux/index.ts";
 import { type Clock, sleep } from "../../runtime/index.ts";
 import type { EchoError, EchoSummary, ProbeReport, ProbeResult } from "../../status/index.ts";
-import type { ProbeTarget, ProbeTargets } from "./targets.ts";
+import type { Probe, ProbeTarget, ProbeTargets } from "./targets.ts";
 
 /** The size of `ping`'s default packet. */
-const SMALL_BYTES = 84;
+export const SMALL_BYTES = 84;
 
 /**
  * The first packet on an idle tunnel waits for a handshake. Full packets can be lost once in each direction
@@ -32,6 +32,8 @@ export interface ProbeRoundsDependencies {
   readonly signal: AbortSignal;
 }
 
+type RoundTargets = Pick<ProbeTargets, "targets" | "omitted">;
+
 export class ProbeRounds {
   readonly #deps: ProbeRoundsDependencies;
   #running: Promise<ProbeReport> | undefined;
@@ -41,14 +43,14 @@ export class ProbeRounds {
   }
 
   /** Joins the round that is running, if there is one. */
-  run(targets: ProbeTargets): Promise<ProbeReport> {
+  run(targets: RoundTargets): Promise<ProbeReport> {
     this.#running ??= this.#round(targets).finally(() => {
       this.#running = undefined;
     });
     return this.#running;
   }
 
-  async #round({ targets, omitted }: ProbeTargets): Promise<ProbeReport> {
+  async #round({ targets, omitted }: RoundTargets): Promise<ProbeReport> {
     const { node, prober, clock } = this.#deps;
     const startedAt = clock.now();
     const start = clock.elapsed();
@@ -69,7 +71,8 @@ export class ProbeRounds {
     const { path, node, via, address, source, mtu } = target;
     if (target.yields) await sleep(this.#deps.clock, YIELD_MS);
     const small = await this.#attempt(target, SMALL_BYTES, SMALL_TIMING);
-    const result = { path, node, via, address: address.text, source: source?.text, small };
+    const router = path === "direct" ? this.#deps.prober.gatewayTo(address)?.text : undefined;
+    const result = { path, node, via, address: address.text, source: source?.text, router, small };
     if (small.rttMs === undefined) return result;
     const waitMs = Math.min(1_000, 200 + 2 * small.rttMs);
     const full = await this.#attempt(target, mtu, { intervalMs: waitMs / 2, waitMs: waitMs + 200 });
@@ -117,9 +120,18 @@ export class ProbeRounds {
     return passes;
   }
 
-  #echo({ address, source }: ProbeTarget, size: number, timeoutMs: number, signal?: AbortSignal) {
-    return this.#deps.prober.echo({ target: address, source, size, dontFragment: true, timeoutMs }, signal);
+  #echo(target: ProbeTarget, size: number, timeoutMs: number, signal?: AbortSignal) {
+    return this.#deps.prober.echo(echoRequest(target, size, timeoutMs), signal);
   }
+}
+
+export function echoRequest(
+  { path, address, source, gateway }: Probe,
+  size: number,
+  timeoutMs: number,
+): EchoRequest {
+  const through = path === "tunnel" ? "mesh" : gateway;
+  return { target: address, source, through, size, dontFragment: true, timeoutMs };
 }
 
 function summarize(size: number, outcomes: readonly EchoOutcome[]): EchoSummary {

@@ -3,19 +3,29 @@ import {
   type Address,
   addressAt,
   containsAddress,
+  createPrefixIndex,
   type Family,
+  familyBits,
   hostPrefix,
+  isLocal,
+  isPublic,
   type Prefix,
 } from "../../ip/index.ts";
 import { MAIN_TABLE, type Plan, type Route, type Topology } from "../../mesh/index.ts";
 import type { ProbePath } from "../../status/index.ts";
+import type { PublicKey } from "../../wireguard/index.ts";
 
-export interface ProbeTarget {
+export interface Probe {
   readonly path: ProbePath;
-  readonly node: string;
-  readonly via?: string | undefined;
   readonly address: Address;
   readonly source?: Address | undefined;
+  /** The planned next hop. The probe is not sent if the host would choose another. */
+  readonly gateway?: Address | undefined;
+}
+
+export interface ProbeTarget extends Probe {
+  readonly node: string;
+  readonly via?: string | undefined;
   /** The largest packet that the path should carry. */
   readonly mtu: number;
   /** Whether to let the other end of the tunnel send first. True at exactly one end. */
@@ -23,9 +33,17 @@ export interface ProbeTarget {
 }
 
 export interface ProbeTargets {
+  /** For a round on request. */
   readonly targets: readonly ProbeTarget[];
   /** The nodes that the samples leave out. */
   readonly omitted: number;
+  /** For the continuous checks: the paths that start in the location's network, in each address family. */
+  readonly local: readonly ProbeTarget[];
+  /** The tunnels that are checked even while they are idle. */
+  readonly sampledTunnels: readonly PublicKey[];
+  readonly sampledPeers: readonly PublicKey[];
+  /** The Peers that have an endpoint, each with an address to probe if there is a suitable one. */
+  readonly peers: ReadonlyMap<PublicKey, Address | undefined>;
 }
 
 export interface ProbingHost {
@@ -39,15 +57,27 @@ export interface ProbingHost {
 const MAX_TUNNELS = 32;
 const MAX_NEIGHBOURS = 8;
 const MAX_FORWARDED = 4;
+const MAX_PEERS = 16;
+
+/** The largest private network is fc00::/7. */
+const MIN_PRIVATE_LENGTH = 7;
+
+export const NO_TARGETS: ProbeTargets = {
+  targets: [],
+  omitted: 0,
+  local: [],
+  sampledTunnels: [],
+  sampledPeers: [],
+  peers: new Map(),
+};
 
 type Segment = Topology["segments"][number];
 type Member = Segment["leader"];
 
-/** Peers are never probed: a laptop may be offline, and its allowed IPs need not answer. */
 export function probeTargets(plan: Plan, host: ProbingHost): ProbeTargets {
   const { own, ownNode, segments, leader } = plan.topology;
   const mtu = plan.state.mesh?.mtu;
-  if (own === undefined || ownNode === undefined || mtu === undefined) return { targets: [], omitted: 0 };
+  if (own === undefined || ownNode === undefined || mtu === undefined) return NO_TARGETS;
   const near = segments.filter(({ neighbourhood }) => neighbourhood === own.neighbourhood);
   const members = near.flatMap((segment) => segment.members);
   const position = members.indexOf(ownNode);
@@ -63,11 +93,28 @@ export function probeTargets(plan: Plan, host: ProbingHost): ProbeTargets {
     segments.indexOf(own) + (leader ? 0 : position),
   );
   const context = { plan, host, ownNode, mtu, localMtu: Math.min(mtu, host.privateMtu ?? mtu) };
+  const outward = sampled.flatMap((segment) =>
+    leader ? tunnel(context, segment) : forwarded(context, segment),
+  );
+  const hops = nextHops.map((node) =>
+    sharedAddresses(ownNode, node).map((to) => inLocation(context, node, to)),
+  );
+  const inLocationTargets = hops.flat(2);
+  const peers = peerAddresses(plan);
   return {
-    targets: [
-      ...sampled.flatMap((segment) => (leader ? tunnel(context, segment) : forwarded(context, segment))),
-      ...nextHops.flatMap((node) => inLocation(context, node)),
+    // A round has one result for each kind of path and node.
+    targets: [...outward, ...hops.flatMap(([first = []]) => first)],
+    local: [
+      // A remote leader may route an internal IP outside the mesh, and would then reply unencrypted.
+      ...outward.filter(
+        ({ path, source }) => path === "forwarded" && source && isPodAddress(ownNode, source),
+      ),
+      ...inLocationTargets,
+      ...toOwnLeader(context, inLocationTargets),
     ],
+    sampledTunnels: leader ? sampled.map((segment) => segment.leader.publicKey) : [],
+    sampledPeers: sample([...peers.keys()], MAX_PEERS, segments.indexOf(own)),
+    peers,
     omitted: remote.length - sampled.length + Math.max(0, neighbours.length - MAX_NEIGHBOURS),
   };
 }
@@ -107,9 +154,33 @@ function configuredSegments({ topology, state }: Plan): Segment[] {
 }
 
 function tunnel({ plan, mtu }: Context, { leader, tunnelAddress }: Segment): ProbeTarget[] {
-  const source = plan.topology.wireguardIP?.address;
   const yields = plan.topology.hostname > leader.name;
-  return [{ path: "tunnel", node: leader.name, address: tunnelAddress, source, mtu, yields }];
+  return [{ ...tunnelProbe(plan.topology, tunnelAddress), node: leader.name, mtu, yields }];
+}
+
+export function tunnelProbe({ wireguardIP }: Topology, address: Address): Probe {
+  const source = wireguardIP?.address.family === address.family ? wireguardIP.address : undefined;
+  return { path: "tunnel", address, source };
+}
+
+/**
+ * The address need not answer, because WireGuard acknowledges any packet with a keepalive. It is one of the
+ * Peer's single addresses, or else the first of a private network, so that no third party is pinged.
+ */
+function peerAddresses({ topology, state }: Plan): Map<PublicKey, Address | undefined> {
+  const fixed = new Set(topology.peers.flatMap(({ facts }) => (facts.endpoint ? facts.publicKey : [])));
+  const all = fixed.size === 0 ? [] : (state.mesh?.device.peers ?? []);
+  const owners = createPrefixIndex(
+    all.flatMap(({ publicKey, allowedIPs }) => allowedIPs.map((prefix) => [prefix, publicKey] as const)),
+  );
+  const addressOf = ({ publicKey, allowedIPs }: (typeof all)[number]) =>
+    allowedIPs.find(({ family, length }) => length === familyBits(family))?.base ??
+    allowedIPs
+      .flatMap((prefix) => (prefix.length >= MIN_PRIVATE_LENGTH && addressAt(prefix, 1)) || [])
+      .find((to) => !isPublic(to) && !isLocal(to) && owners.covering(hostPrefix(to))[0]?.[1] === publicKey);
+  return new Map(
+    all.filter(({ publicKey }) => fixed.has(publicKey)).map((peer) => [peer.publicKey, addressOf(peer)]),
+  );
 }
 
 /**
@@ -130,20 +201,37 @@ function forwarded(context: Context, { leader, tunnelAddress }: Segment): ProbeT
   const mtu = route.link === "tunnel" ? (plan.state.tunnel?.mtu ?? localMtu) : localMtu;
   const via = plan.topology.own?.leader.name;
   const yields = via !== undefined && via > leader.name;
-  return [{ path: "forwarded", node: leader.name, via, address: tunnelAddress, source, mtu, yields }];
+  const { gateway } = route;
+  return [
+    { path: "forwarded", node: leader.name, via, address: tunnelAddress, source, gateway, mtu, yields },
+  ];
 }
 
-/**
- * A direct probe, and one that travels like a pod's packet. IPv4 is preferred, so that both take the same
- * underlay.
- */
-function inLocation(context: Context, node: Member): ProbeTarget[] {
-  const { plan, ownNode, localMtu } = context;
-  const shared = node.internalIPs
+/** A follower without a pod address can still test its leader as a next hop, at the leader's tunnel address. */
+function toOwnLeader({ plan, localMtu }: Context, others: readonly ProbeTarget[]): ProbeTarget[] {
+  const { own } = plan.topology;
+  if (own === undefined) return [];
+  const { leader, tunnelAddress: address } = own;
+  const [direct, carrier] = others.filter(
+    (each) => each.node === leader.name && each.address.family === address.family,
+  );
+  if (direct === undefined || carrier !== undefined) return [];
+  const route = routeTo(plan, hostPrefix(address));
+  if (route?.link !== "private") return [];
+  return [{ path: "pod", node: leader.name, address, gateway: route.gateway, mtu: localMtu }];
+}
+
+/** A neighbour's internal IPs in the families that this node has too, IPv4 first. */
+function sharedAddresses(own: Member, { internalIPs }: Member): Address[] {
+  return internalIPs
     .map(({ address }) => address)
-    .filter(({ family }) => ownNode.internalIPs.some(({ address }) => address.family === family));
-  const address = shared.find(({ family }) => family === 4) ?? shared[0];
-  if (address === undefined) return [];
+    .filter(({ family }) => own.internalIPs.some(({ address }) => address.family === family))
+    .sort((a, b) => a.family - b.family);
+}
+
+/** A direct probe, and one that travels like a pod's packet. */
+function inLocation(context: Context, node: Member, address: Address): ProbeTarget[] {
+  const { plan, localMtu } = context;
   const direct: ProbeTarget = { path: "direct", node: node.name, address, mtu: localMtu };
 
   const podCIDR = node.podCIDRs.find(({ family }) => family === address.family);
@@ -160,14 +248,19 @@ function inLocation(context: Context, node: Member): ProbeTarget[] {
   const source = link?.addresses[0]?.address;
   const remoteLink = addressAt(podCIDR, 1);
   if (link === undefined || source === undefined || remoteLink === undefined) return [direct];
-  return [direct, { path: "ipip", node: node.name, address: remoteLink, source, mtu: link.mtu }];
+  return [
+    direct,
+    { path: "ipip", node: node.name, address: remoteLink, source, gateway: address, mtu: link.mtu },
+  ];
 }
 
 /** The host's own address in its pod CIDR. The bridge gets one with the first pod. */
 function podAddress({ host, ownNode }: Context, family: Family): Address | undefined {
-  return host.addresses.find(
-    (address) => address.family === family && ownNode.podCIDRs.some((pods) => containsAddress(pods, address)),
-  );
+  return host.addresses.find((address) => address.family === family && isPodAddress(ownNode, address));
+}
+
+function isPodAddress({ podCIDRs }: Member, address: Address): boolean {
+  return podCIDRs.some((pods) => containsAddress(pods, address));
 }
 
 function routeTo({ state }: Plan, { text }: Prefix): Route | undefined {

@@ -3,23 +3,48 @@
  * agent at its end is down.
  *
  * Each request has its own connected socket. The kernel then attributes replies and errors to it, and an
- * idle prober holds nothing.
+ * idle prober holds nothing. For hosts that filter ICMP, it can also attempt a TCP connection.
  */
 import { randomInt } from "node:crypto";
+import { connect } from "node:net";
 import { type Address, addressToBytes } from "../../ip/index.ts";
 import { type Clock, sleep } from "../../runtime/index.ts";
-import { errnoName, type IcmpAddon, nativeAddon } from "../netlink/index.ts";
+import { findLink } from "../links/links.ts";
+import {
+  errnoName,
+  type IcmpAddon,
+  NETLINK_ROUTE,
+  NetlinkError,
+  NetlinkSocket,
+  nativeAddon,
+} from "../netlink/index.ts";
 import { type EchoFailure, type EchoIdentity, echoRequest, RECEIVE_BYTES, readResponse } from "./packets.ts";
+import { lookUpRoute } from "./route-lookup.ts";
 
-export interface EchoRequest {
+/** The error code of a probe that was not sent, because the host would not have routed it as required. */
+export const NO_MESH_ROUTE = "NO_MESH_ROUTE";
+
+interface ProbeRequest {
   readonly target: Address;
   /** A local address of the target's family. @default the route's preferred source */
   readonly source?: Address | undefined;
+  /**
+   * The required route: over the WireGuard link, or to this gateway. The firewall guards only forwarded
+   * packets, so a probe whose route has been deleted would otherwise take the default route, unencrypted.
+   */
+  readonly through?: "mesh" | Address | undefined;
+  /** Counted from when the packet is sent. */
+  readonly timeoutMs: number;
+}
+
+export interface ConnectRequest extends ProbeRequest {
+  readonly port: number;
+}
+
+export interface EchoRequest extends ProbeRequest {
   /** Bytes, including the IP header. */
   readonly size: number;
   readonly dontFragment: boolean;
-  /** Counted from when the packet is sent. */
-  readonly timeoutMs: number;
 }
 
 export type EchoOutcome =
@@ -31,12 +56,21 @@ export interface Prober {
   whyUnavailable(): string | undefined;
   /** Sends one request when the packet budget allows it. Never rejects: an aborted request is `lost`. */
   echo(request: EchoRequest, signal?: AbortSignal): Promise<EchoOutcome>;
+  /** The gateway of the host's route to an address, if it has one. */
+  gatewayTo(target: Address): Address | undefined;
+}
+
+export interface PathProber extends Prober {
+  /** Whether a TCP connection is accepted or refused. Either answer proves the path. No data is sent. */
+  connect(request: ConnectRequest, signal?: AbortSignal): Promise<boolean>;
 }
 
 export interface ProberOptions {
   readonly clock: Clock;
   /** The packet budget. Requests beyond it wait in order, so that the limit never looks like loss. */
   readonly packetsPerSecond: number;
+  /** The name of the WireGuard link. */
+  readonly meshLink?: string | undefined;
 }
 
 /** The unused budget of this period may be spent at once. */
@@ -52,15 +86,17 @@ const MAX_READS = 256;
 const LOST = { kind: "lost" } as const;
 
 /** @throws AddonError */
-export function createProber(options: ProberOptions): Prober {
+export function createProber(options: ProberOptions): PathProber {
   return new SocketProber(options, nativeAddon());
 }
 
-class SocketProber implements Prober {
+class SocketProber implements PathProber {
   readonly #options: ProberOptions;
   readonly #addon: IcmpAddon;
   /** When the budget allows the next packet, on the monotonic clock. */
   #nextSlot = Number.NEGATIVE_INFINITY;
+  /** The interface index, which changes when the link is recreated. */
+  #meshIndex: number | undefined;
 
   constructor(options: ProberOptions, addon: IcmpAddon) {
     this.#options = options;
@@ -78,6 +114,7 @@ class SocketProber implements Prober {
   async echo(request: EchoRequest, signal?: AbortSignal): Promise<EchoOutcome> {
     await this.#awaitBudget(signal);
     if (signal?.aborted) return LOST;
+    if (!this.#isRouted(request)) return { kind: "error", code: NO_MESH_ROUTE };
     const { target, source, dontFragment } = request;
     const to = addressToBytes(target);
     const from = source === undefined ? new Uint8Array(to.length) : addressToBytes(source);
@@ -90,6 +127,39 @@ class SocketProber implements Prober {
     } finally {
       this.#addon.close(fd);
     }
+  }
+
+  async connect(request: ConnectRequest, signal?: AbortSignal): Promise<boolean> {
+    await this.#awaitBudget(signal);
+    if (signal?.aborted || !this.#isRouted(request)) return false;
+    const { target, source, port, timeoutMs } = request;
+    return new Promise((resolve) => {
+      const socket = connect({ host: target.text, port, ...(source && { localAddress: source.text }) });
+      const finish = (isAnswered: boolean) => {
+        cancelTimer();
+        socket.destroy();
+        resolve(isAnswered);
+      };
+      // After a long reconcile the timer fires before the socket is polled, although the reply has arrived.
+      const cancelTimer = this.#options.clock.after(timeoutMs, () => setImmediate(finish, false));
+      socket.on("connect", () => finish(true));
+      socket.on("error", (error: NodeJS.ErrnoException) => finish(error.code === "ECONNREFUSED"));
+    });
+  }
+
+  gatewayTo(target: Address): Address | undefined {
+    return withNetlink((socket) => lookUpRoute(socket, target).gateway);
+  }
+
+  #isRouted({ target, source, through }: ProbeRequest): boolean {
+    if (through === undefined) return true;
+    const isRouted = withNetlink((socket) => {
+      const { link, gateway } = lookUpRoute(socket, target, source);
+      if (through !== "mesh") return gateway?.text === through.text;
+      if (link !== this.#meshIndex) this.#meshIndex = findLink(socket, this.#options.meshLink ?? "")?.index;
+      return link !== undefined && link === this.#meshIndex;
+    });
+    return isRouted === true;
   }
 
   /**
@@ -147,6 +217,20 @@ class SocketProber implements Prober {
       if (response !== undefined) return response;
     }
     return undefined;
+  }
+}
+
+/** Returns undefined if the socket fails, for example because the process has too many open files. */
+function withNetlink<T>(action: (socket: NetlinkSocket) => T): T | undefined {
+  let socket: NetlinkSocket | undefined;
+  try {
+    socket = new NetlinkSocket({ protocol: NETLINK_ROUTE });
+    return action(socket);
+  } catch (error) {
+    if (error instanceof NetlinkError) return undefined;
+    throw error;
+  } finally {
+    socket?.close();
   }
 }
 

@@ -6,6 +6,7 @@
 import { isPublic } from "../../ip/index.ts";
 import { ANNOTATIONS, type NodeFacts } from "../../mesh/index.ts";
 import { isSessionAlive, parseEndpoint } from "../../wireguard/index.ts";
+import { hasPrivateEndpoint, isBehindNat, natFix } from "../broken-paths.ts";
 import type { LiveStatus, TunnelStatus } from "../live-status.ts";
 import { liveStatus, liveStatuses, type MeshEvidence } from "./evidence.ts";
 import { type Finding, groupBy, listOf, nodeObjects, uniqueSorted } from "./findings.ts";
@@ -105,17 +106,6 @@ export function tunnelFindings(
   return attribute(failed, suspects).map(tunnelFinding);
 }
 
-function isBehindNat(node: NodeFacts | undefined): boolean {
-  return (
-    node !== undefined &&
-    (node.declaresNoEndpoint || (node.persistentKeepalive > 0 && hasPrivateEndpoint(node)))
-  );
-}
-
-function hasPrivateEndpoint({ endpoints: [endpoint] }: NodeFacts): boolean {
-  return endpoint?.kind === "address" && !isPublic(endpoint.address);
-}
-
 function tunnelFinding({ node, role, failures }: Attribution<FailedTunnel, Loss>): Finding {
   const ends = failures.map(([a, b]) => (a.node === node ? { own: a, other: b } : { own: b, other: a }));
   const names = uniqueSorted(ends.map(({ other }) => other.node));
@@ -157,7 +147,7 @@ function tunnelFinding({ node, role, failures }: Attribution<FailedTunnel, Loss>
     case "nat":
       return finding(
         `no handshake can complete between ${node} and ${others}: both ends are behind NAT`,
-        `Forward a UDP port of the router to WireGuard's port on ${node}, and put the router's address and port in its ${ANNOTATIONS.forceEndpoint} annotation.`,
+        natFix(node),
       );
     case "none":
       return finding(
@@ -205,20 +195,22 @@ export interface ReachablePeer {
 }
 
 /**
- * Peers are not probed, so this relies on the handshakes that agents have tried. A Peer without an endpoint,
- * such as a laptop, may be offline.
+ * A round probes no Peers, so this relies on the agents' continuous checks and on the handshakes that they have
+ * tried. A Peer without an endpoint, such as a laptop, may be offline.
  * @param peers by name
  */
 export function peerFindings(
   agents: MeshEvidence["agents"],
   peers: ReadonlyMap<string, ReachablePeer>,
 ): Finding[] {
-  const silent = liveStatuses(agents).flatMap(([node, { tunnels, now }]) =>
+  const silent = liveStatuses(agents).flatMap(([node, { tunnels, now, paths }]) =>
     tunnels.flatMap(({ owner, unresponsive, latestHandshake, sentBytes, receivedBytes }) => {
       const peer = owner?.kind === "Peer" ? peers.get(owner.name) : undefined;
-      if (owner === undefined || peer === undefined || sentBytes === 0) return [];
+      if (owner === undefined || peer === undefined) return [];
       // The handshake time is newer than the agent's verdict.
-      if (!unresponsive || isSessionAlive(latestHandshake, now / 1_000)) return [];
+      const hasNoSession = sentBytes > 0 && unresponsive && !isSessionAlive(latestHandshake, now / 1_000);
+      const isBroken = paths?.broken.some(({ to }) => to.kind === "Peer" && to.name === owner.name);
+      if (!hasNoSession && !isBroken) return [];
       return [{ ...peer, name: owner.name, node, isHeard: latestHandshake === 0 && receivedBytes > 0 }];
     }),
   );

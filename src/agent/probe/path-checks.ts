@@ -1,0 +1,248 @@
+/** Decides what the continuous checks probe in each round, and which paths are broken. Pure. */
+import { type Counters, counterInterval, PathTracker, ROUND_MS, tunnelTraffic } from "../../health/index.ts";
+import {
+  type BrokenPath,
+  explainForwarding,
+  explainHop,
+  explainTunnel,
+  isBehindNat,
+} from "../../status/index.ts";
+import { type DeviceStatus, formatEndpoint, type PublicKey } from "../../wireguard/index.ts";
+import type { PlanSummary } from "../status/plan-summary.ts";
+import { type Probe, type ProbeTarget, tunnelProbe } from "./targets.ts";
+
+/** Silent tunnels outside the fixed samples that are probed in one round. */
+const MAX_SUSPECTS = 16;
+
+/** Handshake initiations come every 5 s, so a single round may see none. */
+const ONE_WAY_MS = 3 * ROUND_MS;
+
+export type CheckedPlan = Pick<
+  PlanSummary,
+  "port" | "nodes" | "peers" | "inboundOnly" | "probes" | "topology"
+>;
+
+export interface Check {
+  /** A tunnel's public key, or a description of a path that starts in the location's network. */
+  readonly key: string;
+  readonly probe: Probe;
+  /** A Peer runs no agent. */
+  readonly isPeer?: boolean | undefined;
+}
+
+export interface CheckResult {
+  /**
+   * - `blocked`: this host's firewall refused the probe.
+   * - `no-route`: the probe was not sent, because it would have left the mesh.
+   * - `unreachable`: the address or its gateway does not answer ARP or neighbour discovery.
+   */
+  readonly outcome: "answered" | "lost" | "blocked" | "no-route" | "unreachable";
+  /** For a `direct` probe, the gateway of the host's own route. */
+  readonly router?: string | undefined;
+}
+
+/** `since` is on the monotonic clock. */
+export interface KeyedPath extends BrokenPath {
+  readonly key: string;
+}
+
+interface TunnelReading extends Counters {
+  /** Kept only while the tunnel is silent. */
+  readonly endpoint?: string | undefined;
+  readonly oneWayAt?: number | undefined;
+}
+
+/** A round is `setPlan`, `recordDevice` if it is due, `due`, and `record` for each check. */
+export class PathChecks {
+  readonly #tracker = new PathTracker();
+  readonly #results = new Map<string, CheckResult>();
+  #plan: CheckedPlan;
+  #local: readonly ProbeTarget[] = [];
+  #readings: ReadonlyMap<string, TunnelReading> = new Map();
+  #readAt = Number.NEGATIVE_INFINITY;
+  #isDeviceUnreadable = false;
+
+  constructor(plan: CheckedPlan) {
+    this.#plan = plan;
+  }
+
+  /** Without probes, only the counters of tunnels can be checked. */
+  setPlan(plan: CheckedPlan, canProbe: boolean): void {
+    this.#plan = plan;
+    this.#local = canProbe ? plan.probes.local : [];
+    this.#tracker.retain((key) => this.#isPlanned(key));
+    for (const key of this.#results.keys()) if (!canProbe || !this.#isPlanned(key)) this.#results.delete(key);
+  }
+
+  isDeviceDue(now: number): boolean {
+    const interval = counterInterval(this.#readings.size, this.#tracker.hasSuspects);
+    return now - this.#readAt >= interval - ROUND_MS / 2;
+  }
+
+  /**
+   * Paths are declared broken only here, because the counters can prove that a tunnel works although its
+   * probes are dropped.
+   * @param device undefined if it cannot be read
+   * @param unixSeconds the wall clock, for the age of handshakes
+   */
+  recordDevice(device: Pick<DeviceStatus, "peers"> | undefined, now: number, unixSeconds: number): void {
+    const readings = new Map<string, TunnelReading>();
+    for (const peer of device?.peers ?? []) {
+      const { publicKey: key, sentBytes, receivedBytes, endpoint } = peer;
+      const before = this.#readings.get(key);
+      const isChecked = before !== undefined && this.#isTunnel(key);
+      const traffic = isChecked ? tunnelTraffic(before, peer, now - this.#readAt, unixSeconds) : "idle";
+      // Packets that arrive say nothing about a route that diverts those that leave.
+      const isRouted = this.#results.get(key)?.outcome !== "no-route";
+      if (traffic === "answered" && isRouted) this.#tracker.answered(key, this.#readAt);
+      if (traffic === "unanswered" || traffic === "one-way") this.#tracker.missed(key, now - ROUND_MS);
+      readings.set(key, {
+        sentBytes,
+        receivedBytes,
+        endpoint: endpoint && this.#tracker.isSilent(key) ? formatEndpoint(endpoint) : undefined,
+        oneWayAt: traffic === "one-way" ? now : before?.oneWayAt,
+      });
+    }
+    this.#isDeviceUnreadable = device === undefined;
+    this.#readings = readings;
+    this.#readAt = now;
+    this.#tracker.decide(now);
+  }
+
+  /** The fixed samples, and the silent tunnels whose turn it is. Other tunnels stay idle. */
+  due(now: number): Check[] {
+    const { probes } = this.#plan;
+    // Many Peers answer only with WireGuard's keepalives, which would keep a large device under close watch.
+    const samplesPeers = counterInterval(this.#readings.size, false) === ROUND_MS;
+    const sample = new Set<string>([...probes.sampledTunnels, ...(samplesPeers ? probes.sampledPeers : [])]);
+    const suspects = this.#tracker.takeTurns(
+      MAX_SUSPECTS,
+      now,
+      (key) => this.#isTunnel(key) && !sample.has(key),
+    );
+    return [
+      ...this.#local.map((probe) => ({ key: keyOf(probe), probe })),
+      ...[...sample, ...suspects].flatMap((key) => this.#tunnelCheck(key as PublicKey)),
+    ];
+  }
+
+  /** @param sentAt the start of the round */
+  record({ key, isPeer }: Check, result: CheckResult, sentAt: number): void {
+    const { outcome } = result;
+    // A tunnel that this host may not ping is left to the counters, and so is a Peer without a route.
+    const isTunnel = this.#isTunnel(key as PublicKey);
+    if ((isTunnel && outcome === "blocked") || (isPeer && outcome === "no-route")) return;
+    if (isTunnel && outcome !== "no-route") this.#results.delete(key);
+    else this.#results.set(key, result);
+    if (outcome === "answered") this.#tracker.answered(key, sentAt);
+    else this.#tracker.missed(key, sentAt);
+  }
+
+  /** Whether a path is still checked, and answers. */
+  works(key: string): boolean {
+    return this.#isPlanned(key) && !this.#tracker.isSilent(key);
+  }
+
+  /** The paths in the location, which are few, and the keys of the tunnels, which `tunnel` describes. */
+  broken(): { local: KeyedPath[]; tunnels: PublicKey[] } {
+    const hops = this.#local.flatMap((target) => (target.path === "direct" ? this.#brokenHop(target) : []));
+    const tunnels = this.#tracker.silent.filter(
+      (key): key is PublicKey => this.#isTunnel(key) && this.#tracker.brokenSince(key) !== undefined,
+    );
+    return { local: [...hops, ...this.#brokenForwarding(hops)], tunnels };
+  }
+
+  tunnel(key: PublicKey): KeyedPath {
+    const { nodes, peers, port, inboundOnly, topology } = this.#plan;
+    const node = nodes.get(key);
+    const to = { kind: node === undefined ? "Peer" : "Node", name: node ?? peers.get(key) ?? "" } as const;
+    const { endpoint, oneWayAt = Number.NEGATIVE_INFINITY } = this.#readings.get(key) ?? {};
+    const remote = topology.segments.find(({ leader }) => leader.name === node)?.leader;
+    const explanation = explainTunnel({
+      to,
+      endpoint,
+      port,
+      isDeviceUnreadable: this.#isDeviceUnreadable,
+      hasNoRoute: this.#results.get(key)?.outcome === "no-route",
+      isOneWay: this.#readAt - oneWayAt <= ONE_WAY_MS,
+      areBothBehindNat: isBehindNat(topology.ownNode) && isBehindNat(remote),
+      isInboundOnly: inboundOnly.has(key),
+    });
+    const since = this.#tracker.brokenSince(key) ?? this.#readAt;
+    return { key, kind: "tunnel", to, address: endpoint, since, ...explanation };
+  }
+
+  /** A firewall may drop plain probes and still pass the mesh's traffic, so `direct` alone proves little. */
+  #brokenHop(direct: ProbeTarget): KeyedPath[] {
+    const { node, address } = direct;
+    const carrier = this.#local.find(
+      ({ path, ...other }) =>
+        (path === "pod" || path === "ipip") && other.node === node && other.address.family === address.family,
+    );
+    const key = keyOf(carrier ?? direct);
+    const since = this.#tracker.brokenSince(key);
+    const forwarded = this.#local.filter(
+      (each) => each.via === node && each.address.family === address.family,
+    );
+    if (since === undefined || forwarded.some((each) => this.#outcome(each) === "answered")) return [];
+    const outcome = this.#outcome(direct);
+    if (carrier === undefined && forwarded.length === 0 && outcome !== "unreachable") return [];
+    const explanation = explainHop(node, address.text, {
+      isReachable: outcome === "answered",
+      isEncapsulated: carrier?.path === "ipip",
+      router: this.#results.get(keyOf(direct))?.router,
+    });
+    return [
+      {
+        key,
+        kind: "next-hop",
+        to: { kind: "Node", name: node },
+        address: address.text,
+        since,
+        ...explanation,
+      },
+    ];
+  }
+
+  /** If any remote leader answers, the local one forwards, and reports its broken tunnels itself. */
+  #brokenForwarding(hops: readonly KeyedPath[]): KeyedPath[] {
+    const forwarded = this.#local.filter(({ path }) => path === "forwarded");
+    const paths = forwarded.flatMap((target): KeyedPath[] => {
+      const { node, via = "", gateway } = target;
+      const key = keyOf(target);
+      const since = this.#tracker.brokenSince(key);
+      if (since === undefined || hops.some(({ to }) => to.name === via)) return [];
+      const address = gateway?.text ?? "";
+      const to = { kind: "Node", name: node } as const;
+      return [{ key, kind: "forwarded", to, via, address, since, ...explainForwarding(via, address, node) }];
+    });
+    return paths.length === forwarded.length ? paths : [];
+  }
+
+  #outcome(target: ProbeTarget): CheckResult["outcome"] | undefined {
+    return this.#results.get(keyOf(target))?.outcome;
+  }
+
+  #tunnelCheck(key: PublicKey): Check[] {
+    const { nodes, probes, topology } = this.#plan;
+    const isPeer = !nodes.has(key);
+    const address = isPeer
+      ? probes.peers.get(key)
+      : topology.segments.find(({ leader }) => leader.publicKey === key)?.tunnelAddress;
+    return address === undefined ? [] : [{ key, probe: tunnelProbe(topology, address), isPeer }];
+  }
+
+  /** A Peer without an endpoint, such as a laptop, may be offline. */
+  #isTunnel(key: string): boolean {
+    const { nodes, probes } = this.#plan;
+    return nodes.has(key as PublicKey) || probes.peers.has(key as PublicKey);
+  }
+
+  #isPlanned(key: string): boolean {
+    return this.#isTunnel(key) || this.#local.some((target) => keyOf(target) === key);
+  }
+}
+
+function keyOf({ path, node, via = "", address }: ProbeTarget): string {
+  return `${path} ${node} ${via} ${address.text}`;
+}

@@ -1,0 +1,184 @@
+/** Runs the continuous path checks, and reports their result in the log, the metrics and the status. */
+import { ROUND_MS } from "../../health/index.ts";
+import { type HostDriver, NO_MESH_ROUTE, type PathProber } from "../../linux/index.ts";
+import { type Clock, sleep } from "../../runtime/index.ts";
+import { PATH_KINDS, type PathStatus } from "../../status/index.ts";
+import type { Logger } from "../../telemetry/index.ts";
+import type { DeviceStatus } from "../../wireguard/index.ts";
+import type { AgentMetrics } from "../status/metrics.ts";
+import { type Check, type CheckedPlan, type CheckResult, type KeyedPath, PathChecks } from "./path-checks.ts";
+import { echoRequest, SMALL_BYTES } from "./rounds.ts";
+
+/** Linux gives up on a neighbour after 3 s. Both timeouts together fit in one round. */
+const ECHO_TIMEOUT_MS = 3_500;
+
+/** Ends before the first retransmission, whose route would not be checked. */
+const CONNECT_TIMEOUT_MS = 950;
+
+const READ_TIMEOUT_MS = 2_000;
+
+/** Limits the status and the log when a node loses thousands of tunnels. */
+const MAX_LISTED = 100;
+
+export interface PathMonitorDependencies {
+  readonly plan: () => CheckedPlan | undefined;
+  readonly prober: PathProber;
+  readonly host: Pick<HostDriver, "readDevice">;
+  readonly metrics: Pick<AgentMetrics, "brokenPaths">;
+  readonly log: Logger;
+  readonly clock: Clock;
+}
+
+export interface PathMonitorOptions {
+  readonly probePaths: boolean;
+  /** The agents' HTTP port. */
+  readonly port: number;
+}
+
+export class PathMonitor {
+  readonly #options: PathMonitorOptions;
+  readonly #deps: PathMonitorDependencies;
+  readonly #stop = new AbortController();
+  #checks: PathChecks | undefined;
+  #listed: readonly KeyedPath[] = [];
+  #omitted = 0;
+  #probesUnavailable: string | undefined;
+  #reading: Promise<DeviceStatus | undefined> | undefined;
+
+  constructor(options: PathMonitorOptions, deps: PathMonitorDependencies) {
+    this.#options = options;
+    this.#deps = deps;
+  }
+
+  get status(): PathStatus {
+    const { clock } = this.#deps;
+    const offset = clock.now() - clock.elapsed();
+    return {
+      broken: this.#listed.map(({ key: _, ...path }) => ({
+        ...path,
+        since: Math.round(path.since + offset),
+      })),
+      omitted: this.#omitted,
+      probesUnavailable: this.#probesUnavailable,
+    };
+  }
+
+  /** Returns a function that stops the checks. */
+  start(): () => void {
+    for (const kind of PATH_KINDS) this.#deps.metrics.brokenPaths.set(0, { kind });
+    void this.#run();
+    return () => this.#stop.abort();
+  }
+
+  async #run(): Promise<void> {
+    const { clock, log } = this.#deps;
+    const { signal } = this.#stop;
+    // Agents that start together must not initiate their handshakes together, which can cancel both.
+    let pause = ROUND_MS * (0.5 + Math.random() / 2);
+    for (;;) {
+      await sleep(clock, pause, signal).catch(() => {});
+      if (signal.aborted) return;
+      const start = clock.elapsed();
+      await this.#round(start).catch((error) => log.error("internal error while checking paths", { error }));
+      pause = Math.max(0, start + ROUND_MS - clock.elapsed());
+    }
+  }
+
+  async #round(start: number): Promise<void> {
+    const plan = this.#deps.plan();
+    if (plan === undefined) return;
+    this.#checks ??= new PathChecks(plan);
+    const checks = this.#checks;
+    const canProbe = this.#canProbe();
+    checks.setPlan(plan, canProbe);
+    if (checks.isDeviceDue(start)) {
+      const device = plan.topology.leader ? await this.#readDevice() : { peers: [] };
+      checks.recordDevice(device, start, this.#deps.clock.now() / 1_000);
+    }
+    this.#publish(checks);
+    if (!canProbe) return;
+    const due = checks.due(start);
+    await Promise.all(due.map(async (check) => checks.record(check, await this.#probe(check), start)));
+    if (this.#listed.length > 0) this.#publish(checks);
+  }
+
+  #canProbe(): boolean {
+    const { prober, log } = this.#deps;
+    const { probePaths } = this.#options;
+    const reason = probePaths ? prober.whyUnavailable() : "the agent runs with --probe-paths=false";
+    if (reason !== undefined && this.#probesUnavailable === undefined) {
+      const message = "not probing paths; only broken tunnels that have traffic are detected";
+      log[probePaths ? "warn" : "info"](message, { reason });
+    }
+    this.#probesUnavailable = reason;
+    return reason === undefined;
+  }
+
+  /** A hung wireguard-go must not stall the checks, or collect a read for each round. */
+  #readDevice(): Promise<DeviceStatus | undefined> {
+    this.#reading ??= this.#deps.host
+      .readDevice()
+      .catch(() => undefined)
+      .finally(() => {
+        this.#reading = undefined;
+      });
+    const reading = this.#reading;
+    return new Promise((resolve) => {
+      const cancel = this.#deps.clock.after(READ_TIMEOUT_MS, () => resolve(undefined));
+      void reading.then(resolve).finally(cancel);
+    });
+  }
+
+  /** Hosts that filter ICMP are common, so a lost echo request is followed by a TCP connection attempt. */
+  async #probe({ probe, isPeer }: Check): Promise<CheckResult> {
+    const { prober } = this.#deps;
+    const { signal } = this.#stop;
+    const request = echoRequest(probe, SMALL_BYTES, ECHO_TIMEOUT_MS);
+    const router = probe.path === "direct" ? prober.gatewayTo(probe.address)?.text : undefined;
+    const echo = await prober.echo(request, signal);
+    const error = echo.kind === "error" ? echo : undefined;
+    // A host that rejects the probe has still received it.
+    if (echo.kind === "reply" || error?.from?.text === probe.address.text)
+      return { outcome: "answered", router };
+    if (error?.code === NO_MESH_ROUTE) return { outcome: "no-route" };
+    if (error?.code === "EHOSTUNREACH") return { outcome: "unreachable", router };
+    const isBlocked = error?.code === "EPERM";
+    // After a router has rejected the echo request, a refused connection would be that router's answer too.
+    const connects =
+      !isPeer &&
+      (error === undefined || isBlocked) &&
+      (await prober.connect({ ...request, port: this.#options.port, timeoutMs: CONNECT_TIMEOUT_MS }, signal));
+    if (connects) return { outcome: "answered", router };
+    return { outcome: isBlocked ? "blocked" : "lost", router };
+  }
+
+  #publish(checks: PathChecks): void {
+    if (this.#stop.signal.aborted) return;
+    const { metrics, log } = this.#deps;
+    const { local, tunnels } = checks.broken();
+    const listed = [...local, ...tunnels.slice(0, MAX_LISTED).map((key) => checks.tunnel(key))];
+    for (const kind of PATH_KINDS) {
+      const count = kind === "tunnel" ? tunnels.length : local.filter((path) => path.kind === kind).length;
+      metrics.brokenPaths.set(count, { kind });
+    }
+    const before = new Map(this.#listed.map((path) => [path.key, path]));
+    for (const path of listed) {
+      const { key, cause, message, fix } = path;
+      if (before.get(key)?.cause !== cause)
+        log.warn("a path is broken", { ...subjectOf(path), cause, message, fix });
+      before.delete(key);
+    }
+    for (const path of before.values()) {
+      log.info(
+        checks.works(path.key) ? "a path works again" : "a broken path is no longer tracked",
+        subjectOf(path),
+      );
+    }
+    this.#listed = listed;
+    this.#omitted = Math.max(0, tunnels.length - MAX_LISTED);
+  }
+}
+
+function subjectOf({ kind, to, via, address }: KeyedPath) {
+  return { kind, to: `${to.kind}/${to.name}`, via, address };
+}

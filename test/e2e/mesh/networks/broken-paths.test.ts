@@ -1,0 +1,101 @@
+/**
+ * The agents report broken paths by themselves. Each test has its own mesh, and they run at once, because
+ * they mostly wait.
+ */
+import assert from "node:assert/strict";
+import { describe, type TestContext, test } from "node:test";
+import type { ClusterStatus } from "../../../../src/status/cluster/index.ts";
+import type { AgentReport } from "../../../../src/status/index.ts";
+import { onlyFinding, withRule } from "../../kgctl/doctor-support.ts";
+import { kgctlOutput } from "../../kgctl/support.ts";
+import { eventually, Network } from "./support.ts";
+
+const TWO_LOCATIONS = `
+name: broken paths
+places:
+  - name: a
+    lan: 10.1.0.0/24
+    hosts:
+      - { name: a1, public: 203.0.113.11 }
+      - { name: a2, public: 203.0.113.12 }
+  - name: b
+    lan: 10.2.0.0/24
+    hosts:
+      - { name: b1, public: 203.0.113.21 }
+`;
+
+async function start(t: TestContext, scenario = TWO_LOCATIONS): Promise<Network> {
+  const network = await Network.start(scenario);
+  t.after(() => network.stop());
+  await network.lab.publishAgents();
+  await network.assertReachable();
+  return network;
+}
+
+/** Waits until a node reports exactly these paths, such as `tunnel b1 udp-blocked`. It must stay ready. */
+function untilBroken(network: Network, node: string, expected: readonly string[]): Promise<void> {
+  return eventually(async () => {
+    const { live, notReady }: AgentReport = JSON.parse(await network.page(node, "/status"));
+    const broken = live?.paths?.broken.map(({ kind, to, cause }) => `${kind} ${to.name} ${cause}`);
+    assert.deepEqual({ broken, notReady }, { broken: expected, notReady: [] });
+  }, 40_000);
+}
+
+describe("broken paths", { concurrency: true }, () => {
+  // As in Hetzner's private networks: each node has a /32 address, and only the gateway answers ARP.
+  test("a routed private network is named as such, with the fix", async (t) => {
+    const network = await start(t);
+    for (const [node, address] of Object.entries({ a1: "10.1.0.11", a2: "10.1.0.12" })) {
+      await network.sh(
+        node,
+        `ip addr add ${address}/32 dev eth1; ip addr del ${address}/24 dev eth1
+        ip route add 10.1.0.1 dev eth1; ip route add 10.1.0.0/16 via 10.1.0.1
+        sysctl -qw net.ipv4.conf.all.accept_redirects=0 net.ipv4.conf.eth1.accept_redirects=0
+        nft 'add table arp l3; add chain arp l3 i { type filter hook input priority 0; }'
+        nft 'add rule arp l3 i iifname eth1 arp saddr ip != 10.1.0.1 drop'
+        ip neigh flush dev eth1`,
+      );
+    }
+    await untilBroken(network, "a2", ["next-hop a1 not-layer-2"]);
+    await untilBroken(network, "a1", ["next-hop a2 not-layer-2"]);
+    assert.match(
+      network.log("a2"),
+      /"warn".*not a layer-2 network: a1 \(10\.1\.0\.11\).*--encapsulate=always/,
+    );
+    assert.match(await network.page("a2", "/metrics"), /^kilomesh_broken_paths\{kind="next-hop"\} 1$/m);
+    assert.match(
+      await kgctlOutput(network.lab, "status"),
+      /^a2: broken path \(next-hop\): the location is not/m,
+    );
+    const { cause, fix } = await onlyFinding(network.lab, "error pod-traffic-dropped a1 a2");
+    assert.match(`${cause} ${fix}`, /not a layer-2 network.*--encapsulate=always/);
+    assert.deepEqual(await network.leaks(), []);
+  });
+
+  test("blocked UDP breaks an idle tunnel, and its recovery is logged", async (t) => {
+    const network = await start(t);
+    const heal = await withRule(network.lab, "b1", "input", "udp dport 51820 drop")();
+    await untilBroken(network, "b1", ["tunnel a1 udp-blocked"]);
+    assert.match(network.log("b1"), /"warn".*a path is broken.*a1 \(203\.0\.113\.11:51820\)/);
+    await untilBroken(network, "a2", ["forwarded b1 not-forwarded"]);
+    const { brokenPaths = [] }: ClusterStatus = JSON.parse(
+      await kgctlOutput(network.lab, "status", "-o", "json"),
+    );
+    assert.deepEqual([...new Set(brokenPaths.map(({ kind }) => kind))], ["tunnel"]);
+    await heal();
+    await untilBroken(network, "b1", []);
+    assert.match(network.log("b1"), /a path works again.*Node\/a1/);
+    assert.deepEqual(await network.leaks(), []);
+  });
+
+  test("a leader that does not forward is reported, and a host that drops ICMP is not", async (t) => {
+    const follower = "      - { name: b2, public: 203.0.113.22 }\n";
+    const network = await start(t, TWO_LOCATIONS + follower);
+    await withRule(network.lab, "a1", "input", "ip protocol icmp drop")();
+    // The agent's own analysis of firewalls does not cover this hook.
+    const chain = "chain out { type filter hook postrouting priority 0; oifname kilo0 ip saddr 10.244.0.0/16 ip daddr 10.4.0.0/16 drop; }";
+    await network.sh("a1", `nft 'table inet lossy { ${chain}; }'`);
+    await untilBroken(network, "a2", ["forwarded b1 not-forwarded"]);
+    for (const node of ["a1", "b1", "b2"]) assert.doesNotMatch(network.log(node), /a path is broken/, node);
+  });
+});
