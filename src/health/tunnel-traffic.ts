@@ -7,7 +7,7 @@ import { ROUND_MS } from "./path-tracker.ts";
 
 const KEEPALIVE_BYTES = 32;
 
-/** Reading a device takes about 45 microseconds per peer, so these pauses cost 0.2% and 2% of a core. */
+/** Reading a device takes about 50 microseconds per peer, so these pauses cost 0.2% and 2.5% of a core. */
 const IDLE_PAUSE_PER_PEER_MS = 25;
 const SUSPECT_PAUSE_PER_PEER_MS = 2;
 const MAX_PAUSE_MS = 60_000;
