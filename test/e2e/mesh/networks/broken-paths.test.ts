@@ -93,7 +93,8 @@ describe("broken paths", { concurrency: true }, () => {
     const network = await start(t, TWO_LOCATIONS + follower);
     await withRule(network.lab, "a1", "input", "ip protocol icmp drop")();
     // The agent's own analysis of firewalls does not cover this hook.
-    const chain = "chain out { type filter hook postrouting priority 0; oifname kilo0 ip saddr 10.244.0.0/16 ip daddr 10.4.0.0/16 drop; }";
+    const chain =
+      "chain out { type filter hook postrouting priority 0; oifname kilo0 ip saddr 10.244.0.0/16 ip daddr 10.4.0.0/16 drop; }";
     await network.sh("a1", `nft 'table inet lossy { ${chain}; }'`);
     await untilBroken(network, "a2", ["forwarded b1 not-forwarded"]);
     for (const node of ["a1", "b1", "b2"]) assert.doesNotMatch(network.log(node), /a path is broken/, node);
