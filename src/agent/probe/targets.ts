@@ -155,7 +155,8 @@ function configuredSegments({ topology, state }: Plan): Segment[] {
 
 function tunnel({ plan, mtu }: Context, { leader, tunnelAddress }: Segment): ProbeTarget[] {
   const yields = plan.topology.hostname > leader.name;
-  return [{ ...tunnelProbe(plan.topology, tunnelAddress), node: leader.name, mtu, yields }];
+  const routeMtu = routeTo(plan, hostPrefix(tunnelAddress))?.mtu;
+  return [{ ...tunnelProbe(plan.topology, tunnelAddress), node: leader.name, mtu: routeMtu ?? mtu, yields }];
 }
 
 export function tunnelProbe({ wireguardIP }: Topology, address: Address): Probe {
