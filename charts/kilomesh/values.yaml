@@ -102,6 +102,9 @@ agent:
   # Serve that port on all addresses, as Kilo does. If false, listen only on the node IP and loopback, so that
   # other, public addresses expose nothing. The node IP must then be on a local interface; in some clouds it is not.
   listenOnAllAddresses: true
+  # Ping tunnels and next hops every 5 s, so that a broken path is reported within 30 s. If false, idle tunnels
+  # stay idle, and only tunnels that have traffic are checked.
+  probePaths: true
   # Extra flags for `kg`, for example `["--prioritise-private-addresses"]`.
   extraArgs: []
   # Resources of each agent pod.

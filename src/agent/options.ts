@@ -34,6 +34,8 @@ export interface AgentOptions {
   readonly prioritisePrivateAddresses: boolean;
   /** Whether to accept mesh traffic in the host's iptables. */
   readonly iptablesForwardRules: boolean;
+  /** Whether the continuous path checks send probes. */
+  readonly probePaths: boolean;
   readonly cniPath: string;
   /** The directory of the private key. */
   readonly stateFolder: string;

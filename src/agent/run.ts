@@ -14,7 +14,7 @@ import {
 } from "../linux/index.ts";
 import { overlayOf } from "../mesh/index.ts";
 import { every, type Resources, stopSignal, systemClock, withResources } from "../runtime/index.ts";
-import { createLogger, type Logger } from "../telemetry/index.ts";
+import { createLogger, type Logger, parseListen } from "../telemetry/index.ts";
 import { Agent } from "./agent.ts";
 import { connectKubernetes } from "./cluster/kubernetes.ts";
 import { AddOnGuard } from "./host/add-on-guard.ts";
@@ -27,6 +27,7 @@ import { createResolver } from "./host/resolver.ts";
 import { applyBootGuard, awaitFirstContact } from "./host/startup.ts";
 import { Takeover } from "./host/takeover.ts";
 import type { AgentOptions } from "./options.ts";
+import { PathMonitor } from "./probe/path-monitor.ts";
 import { ProbeRounds } from "./probe/rounds.ts";
 import { graphPage } from "./status/graph.ts";
 import { LiveReader } from "./status/live.ts";
@@ -99,6 +100,16 @@ async function start(options: AgentOptions, version: string, log: Logger, resour
   }
   const shutdown = new AbortController();
   resources.push(() => shutdown.abort());
+  const prober = createProber({
+    clock,
+    packetsPerSecond: PROBE_PACKETS_PER_SECOND,
+    meshLink: options.interface,
+  });
+  const paths = new PathMonitor(
+    { probePaths: options.probePaths, port: parseListen(options.listen).port },
+    { plan: () => agent?.planSummary, prober, host, metrics, log: log.component("paths"), clock },
+  );
+  resources.push(paths.start());
   const live = new LiveReader(options, {
     host,
     wireguard: device.kind,
@@ -106,10 +117,10 @@ async function start(options: AgentOptions, version: string, log: Logger, resour
     unresponsive: () => agent?.unresponsivePeers,
     api: () => kubernetes.status(),
     forwarding: () => forwardWatch.status,
+    paths: () => paths.status,
     metrics,
     clock,
   });
-  const prober = createProber({ clock, packetsPerSecond: PROBE_PACKETS_PER_SECOND });
   const rounds = new ProbeRounds({ node: hostname, prober, clock, signal: shutdown.signal });
   const routes = agentRoutes({
     status: () => agent?.status,

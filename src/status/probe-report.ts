@@ -23,12 +23,14 @@ export type ProbePath = "tunnel" | "direct" | "ipip" | "pod" | "forwarded";
 
 export interface ProbeResult {
   readonly path: ProbePath;
-  /** The Node that should answer. Peers are never probed. */
+  /** The Node that should answer. A round probes no Peers. */
   readonly node: string;
   /** For `forwarded`, the local leader. */
   readonly via?: string | undefined;
   readonly address: string;
   readonly source?: string | undefined;
+  /** For `direct`, the gateway of the host's own route to the address. Absent if the address is on the link. */
+  readonly router?: string | undefined;
   readonly small: EchoSummary;
   /** Packets of the planned MTU with don't-fragment set. Absent if no small packet was answered. */
   readonly full?: EchoSummary | undefined;
@@ -52,7 +54,10 @@ export interface EchoSummary {
 }
 
 export interface EchoError {
-  /** An errno name, such as `EMSGSIZE`, `EHOSTUNREACH`, `ENOKEY` or `EPERM` (dropped by a local firewall). */
+  /**
+   * An errno name, such as `EMSGSIZE`, `EHOSTUNREACH`, `ENOKEY` or `EPERM` (dropped by a local firewall). Or
+   * `NO_MESH_ROUTE` for a probe that was not sent, because it would have left the mesh.
+   */
   readonly code: string;
   /** The sender of the ICMP error. Absent if the local kernel refused the packet. */
   readonly from?: string | undefined;

@@ -90,6 +90,9 @@ spec:
             {{- if $mode.forwardRules }}
             - --iptables-forward-rules
             {{- end }}
+            {{- if eq (toString .Values.agent.probePaths) "false" }}
+            - --probe-paths=false
+            {{- end }}
             - --wireguard={{ ternary "tunnel" "kernel" .Values.tunnel.enabled }}
             - --accept-namespace={{ .Release.Namespace }}
             - --listen={{ if not .Values.agent.listenOnAllAddresses }}[$(NODE_IP)]{{ end }}:{{ .Values.agent.port }}

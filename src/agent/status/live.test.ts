@@ -5,6 +5,7 @@ import { planHost } from "../../mesh/index.ts";
 import { createFakeClock } from "../../runtime/fake-clock.test-kit.ts";
 import type { DeviceStatus, PeerStatus, PublicKey, SecretKey } from "../../wireguard/index.ts";
 import type { AgentOptions } from "../options.ts";
+import { NO_TARGETS } from "../probe/targets.ts";
 import { LiveReader } from "./live.ts";
 import { createAgentMetrics } from "./metrics.ts";
 
@@ -39,7 +40,7 @@ function setUp(nodes = new Map([[key(1), "b1"]]), peers = new Map([[key(2), "lap
     device.reads += 1;
     return device.read();
   };
-  const probes = { targets: [], omitted: 0 };
+  const probes = NO_TARGETS;
   const reader = new LiveReader({ mesh: meshOptions(), interface: "kilo0" } as AgentOptions, {
     host: { readDevice },
     wireguard: "kernel",

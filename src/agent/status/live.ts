@@ -2,7 +2,7 @@
 import { type Address, isPublic } from "../../ip/index.ts";
 import type { DeviceDriver, HostDriver } from "../../linux/index.ts";
 import { type Clock, errorMessage } from "../../runtime/index.ts";
-import type { ApiStatus, ForwardingStatus, LiveStatus } from "../../status/index.ts";
+import type { ApiStatus, ForwardingStatus, LiveStatus, PathStatus } from "../../status/index.ts";
 import type { PublicKey } from "../../wireguard/index.ts";
 import type { AgentOptions } from "../options.ts";
 import { type AgentMetrics, setTunnelMetrics, TUNNEL_METRIC_PREFIX } from "./metrics.ts";
@@ -15,6 +15,7 @@ export interface LiveDependencies {
   readonly unresponsive: () => ReadonlySet<PublicKey> | undefined;
   readonly api: () => ApiStatus;
   readonly forwarding: () => ForwardingStatus;
+  readonly paths?: () => PathStatus;
   readonly metrics: AgentMetrics;
   readonly clock: Clock;
 }
@@ -67,6 +68,7 @@ export class LiveReader {
       },
       api: api(),
       forwarding: forwarding(),
+      paths: this.#deps.paths?.(),
       ...tunnels,
       now: clock.now(),
     };

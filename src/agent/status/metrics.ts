@@ -72,6 +72,11 @@ export function createAgentMetrics() {
       name: "kilomesh_silent_peers",
       help: "WireGuard peers that do not respond to this host. Peers without an endpoint, such as laptops, are excluded.",
     }),
+    brokenPaths: registry.gauge({
+      name: "kilomesh_broken_paths",
+      help: "Paths from this node that have not answered for 20 s, by kind: tunnel, next-hop or forwarded.",
+      labels: ["kind"],
+    }),
     receivedBytes: registry.counter({
       name: "wireguard_received_bytes_total",
       help: "Bytes received from a WireGuard peer, including handshakes and keepalives.",

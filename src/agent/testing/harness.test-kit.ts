@@ -289,6 +289,7 @@ export const DEFAULTS: AgentOptions = {
   resyncPeriod: 30,
   internalCIDRs: [],
   iptablesForwardRules: false,
+  probePaths: true,
   prioritisePrivateAddresses: false,
   cniPath: "/dev/null",
   stateFolder: "/dev/null",

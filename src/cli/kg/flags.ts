@@ -193,6 +193,11 @@ export const AGENT_FLAGS = {
     default: false,
     help: "Accept mesh traffic in iptables, for hosts whose FORWARD chain drops packets",
   }),
+  probePaths: booleanFlag({
+    name: "probe-paths",
+    default: true,
+    help: "Ping tunnels and next hops every 5 s. If false, idle tunnels stay idle, and their failures go unnoticed",
+  }),
 } as const;
 
 export function meshOptions(values: FlagValues<typeof TOPOLOGY_FLAGS>): MeshOptions {
@@ -228,6 +233,7 @@ export function agentOptions(values: FlagValues<typeof AGENT_FLAGS>, systemHostn
     internalCIDRs: values.internalCIDRs,
     prioritisePrivateAddresses: values.prioritisePrivateAddresses,
     iptablesForwardRules: values.iptablesForwardRules,
+    probePaths: values.probePaths,
     cniPath: values.cniPath,
     stateFolder: values.stateFolder,
     logLevel: values.logLevel,

@@ -16,6 +16,7 @@ import {
   whyPeerNotReady,
 } from "../../mesh/index.ts";
 import { formatEndpoint } from "../../wireguard/index.ts";
+import type { ReportedPath } from "../broken-paths.ts";
 import type { AgentReport } from "../live-status.ts";
 import { type AgentReply, noAnswer } from "./agent-reply.ts";
 import {
@@ -61,6 +62,7 @@ export class ClusterStatusBuilder {
   readonly #nodes: readonly MeshNode[];
   readonly #tunnels: TunnelTable;
   readonly #agents = new Map<string, { state: AgentState; traffic?: Traffic | undefined }>();
+  #brokenPaths: ReportedPath[] | undefined;
 
   constructor(input: PlanInput, selection: Selection = {}) {
     this.#input = input;
@@ -113,6 +115,11 @@ export class ClusterStatusBuilder {
       reply.ok && reply.value.node !== node
         ? noAnswer("malformed", `the agent reports itself as node ${reply.value.node}`)
         : reply;
+    const paths = checked.ok ? checked.value.live?.paths : undefined;
+    if (paths !== undefined) {
+      this.#brokenPaths ??= [];
+      this.#brokenPaths.push(...paths.broken.map((path) => ({ ...path, from: node })));
+    }
     const live =
       checked.ok && checked.value.live?.tunnelsError === undefined ? checked.value.live : undefined;
     if (live !== undefined) this.#tunnels.add(node, live);
@@ -142,6 +149,7 @@ export class ClusterStatusBuilder {
       nodes,
       peers: peers.sort((a, b) => compareBytes(a.name, b.name)),
       tunnels: this.#tunnels.list(),
+      brokenPaths: this.#brokenPaths && selectPaths(this.#brokenPaths, nodes),
     };
   }
 
@@ -196,6 +204,20 @@ export class ClusterStatusBuilder {
       traffic,
     };
   }
+}
+
+/** Keeps the paths of these nodes and their leaders. A broken tunnel stands for the paths forwarded into it. */
+function selectPaths(paths: readonly ReportedPath[], nodes: readonly NodeSummary[]): ReportedPath[] {
+  const selected = new Set(nodes.flatMap(({ name, leader = name }) => [name, leader]));
+  const tunnels = new Set(
+    paths.flatMap(({ kind, from, to }) =>
+      kind === "tunnel" ? [`${from} ${to.name}`, `${to.name} ${from}`] : [],
+    ),
+  );
+  return paths
+    .filter(({ from, to }) => selected.has(from) || (to.kind === "Node" && selected.has(to.name)))
+    .filter(({ via, to }) => via === undefined || !tunnels.has(`${via} ${to.name}`))
+    .sort((a, b) => compareBytes(a.from, b.from) || compareBytes(a.to.name, b.to.name));
 }
 
 function agentState(reply: AgentReply<AgentReport>): AgentState {

@@ -3,6 +3,7 @@
  * a renderer needs no rules. An absent number is unknown, never zero.
  */
 import type { Granularity, Mode } from "../../mesh/index.ts";
+import type { ReportedPath } from "../broken-paths.ts";
 import type { UnknownReason } from "./agent-reply.ts";
 
 /** Incremented when a field is removed or changes its meaning. Adding a field keeps the version. */
@@ -25,6 +26,8 @@ export interface ClusterStatus {
   readonly peers: readonly PeerSummary[];
   /** The planned tunnels. Absent if there are more than `MAX_LISTED_TUNNELS`; the counts still cover all. */
   readonly tunnels?: readonly Tunnel[] | undefined;
+  /** What the agents' continuous checks report. Absent if no agent that answered has such checks. */
+  readonly brokenPaths?: readonly ReportedPath[] | undefined;
 }
 
 export interface Selection {
@@ -81,7 +84,8 @@ export interface PeerSummary {
 }
 
 /**
- * WireGuard only shakes hands when there is something to send, so no state means "down".
+ * WireGuard only shakes hands when there is something to send, so no state means "down". `brokenPaths`
+ * lists the tunnels that are.
  * - `active`: a session exists, because the latest handshake is at most 180 s old.
  * - `idle`: the session has expired, and there is no keepalive that would renew it.
  * - `stale`: the session has expired, although a keepalive should have renewed it.

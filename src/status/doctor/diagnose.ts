@@ -22,6 +22,7 @@ import { type Evidence, liveStatuses, type MeshEvidence } from "./evidence.ts";
 import { buildReport, CHECKS, type DoctorReport, type Finding, groupBy, type Unchecked } from "./findings.ts";
 import { type Path, Paths } from "./paths.ts";
 import { problemFindings } from "./problems.ts";
+import { reportedFindings, reportedPaths } from "./reported-paths.ts";
 import { settingFindings } from "./settings.ts";
 import { failedTunnels, keepaliveFindings, peerFindings, tunnelFindings } from "./tunnels.ts";
 import {
@@ -129,12 +130,22 @@ function networkFindings(
       : [[name, { endpoint: formatEndpoint(endpoint), cluster: clusters.get(name) }] as const],
   );
   const location = locationFindings(agents, paths, isUnexplained);
+  const named = new Set([...cutOff, ...nodesWithError(location.findings)]);
+  const reported = reportedPaths(agents, paths).filter(
+    ({ from, to }) => !named.has(from) && !named.has(to.name),
+  );
+  const deadHops = new Set(reported.map(({ from, to }) => `${from} ${to.name}`));
   const findings = [
     ...tunnels,
     ...keepaliveFindings(agents, nodes),
     ...peerFindings(new Map([...agents].filter(([node]) => !cutOff.has(node))), new Map(peers)),
     ...location.findings,
-    ...forwardingFindings(agents, paths, isUnexplained),
+    ...reportedFindings(reported),
+    ...forwardingFindings(
+      agents,
+      paths,
+      (path) => isUnexplained(path) && !deadHops.has(`${path.from} ${path.via}`),
+    ),
     ...mtuFindings(paths),
   ];
   return { findings, unchecked: [...location.unchecked, ...uncheckedForwarding(paths, isUnexplained)] };

@@ -1,4 +1,5 @@
 /** Checks of what carries packets besides WireGuard: a location's network, IPIP, forwarding and the MTU. */
+import { HOP_FIXES, hopCause } from "../broken-paths.ts";
 import { liveStatus, liveStatuses, type MeshEvidence } from "./evidence.ts";
 import { type Finding, groupBy, listOf, nodeObjects, type Unchecked, uniqueSorted } from "./findings.ts";
 import { attributeToEnds, isBlackHole, isDown, type Path, type Paths } from "./paths.ts";
@@ -55,19 +56,24 @@ export function locationFindings(agents: Agents, paths: Paths, isUnexplained: Is
       cause: `IPIP packets between ${node} and ${listOf(others)} are lost, although plain pings pass`,
       fix: [node, ...others].some(withoutIpip)
         ? "Start all agents of the location with the same `--encapsulate`."
-        : "Allow IP protocol 4 between the nodes. If the network cannot carry it, set `mesh.granularity=full`, or `mesh.encapsulate=never` on one layer-2 network.",
+        : HOP_FIXES["ipip-blocked"],
       details: { nodes: uniqueSorted(others) },
     }),
   );
   // Usually the whole network is the cause, so all nodes share one finding.
   const blocked = podsBlocked.filter(isUnexplained).flatMap(({ from, node }) => [from, node]);
+  const router = podsBlocked.map(({ from, node }) => paths.find("direct", from, node)?.router).find(Boolean);
+  const podCause = hopCause({ isReachable: true, isEncapsulated: false, router });
   const pods = uniqueSorted(blocked).map(
     (node): Finding => ({
       code: "pod-traffic-dropped",
       severity: "error",
       objects: nodeObjects(node),
-      cause: "packets with pod addresses are lost between nodes of one location, although plain pings pass",
-      fix: "If the network carries only the nodes' own addresses, as cloud and routed networks do, set `mesh.encapsulate=always` or `mesh.granularity=full`. Otherwise allow the pod network in the hosts' firewalls.",
+      cause:
+        podCause === "not-layer-2"
+          ? "the location is not a layer-2 network: its nodes reach each other only through a router, which has no routes to pods"
+          : "packets with pod addresses are lost between nodes of one location, although plain pings pass",
+      fix: HOP_FIXES[podCause],
     }),
   );
   const neighbours = attributeToEnds(unreachable.filter(isUnexplained)).map(
@@ -76,7 +82,7 @@ export function locationFindings(agents: Agents, paths: Paths, isUnexplained: Is
       severity: "error",
       objects: nodeObjects(node),
       cause: `${node} and ${listOf(others)} are in one location, but cannot reach each other at their internal IPs`,
-      fix: "Allow all traffic between the nodes' internal IPs, including IP protocol 4 if IPIP is in use. If they share no network, give them different locations.",
+      fix: HOP_FIXES["neighbour-unreachable"],
       details: { nodes: uniqueSorted(others) },
     }),
   );

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { DEMO, type Lab } from "../../../src/lab/index.ts";
+import { DEMO, DEMO_KG_FLAGS, type Lab } from "../../../src/lab/index.ts";
 import { SESSION_SECONDS } from "../../../src/wireguard/index.ts";
 import { HUB, startJoined } from "../../integration/clustermesh/start-joined.ts";
 import { doctor, untilFinding, untilHealthy } from "../kgctl/doctor-support.ts";
@@ -13,7 +13,7 @@ import { twoLocations } from "../mesh/lab/two-locations.ts";
 // It starts first and is checked last, so that the other tests fill the wait.
 let idle: Lab;
 before(async () => {
-  ({ lab: idle } = await startMesh(twoLocations("idle")));
+  ({ lab: idle } = await startMesh(twoLocations("idle"), [...DEMO_KG_FLAGS, "--probe-paths=false"]));
 });
 after(() => idle?.stop());
 

@@ -1240,6 +1240,14 @@ spec:
           annotations:
             summary: '{{ $labels.node }} has {{ $value }} WireGuard peers that do not respond.'
             runbook: docs/alerts.md#kilomeshpeerssilent
+        - alert: KilomeshPathBroken
+          expr: kilomesh_broken_paths > 0
+          # Longer than a change of leader, which repairs the paths by itself.
+          for: 2m
+          labels: {severity: warning}
+          annotations:
+            summary: '{{ $labels.node }} has {{ $value }} broken {{ $labels.kind }} paths.'
+            runbook: docs/alerts.md#kilomeshpathbroken
         - alert: KilomeshHostNotAsWanted
           expr: sum without (event) (increase(kilo_errors_total{event!="checkin"}[5m])) > 0
           for: 10m

@@ -90,6 +90,15 @@ const CASES: readonly Case[] = [
     fires: { labels: NODE, summary: "a has 2 WireGuard peers that do not respond." },
   },
   {
+    alert: "KilomeshPathBroken",
+    series: {
+      'kilomesh_broken_paths{node="a",kind="tunnel"}': "0x2 2x9",
+      'kilomesh_broken_paths{node="b",kind="next-hop"}': "0x4 1 0x9",
+    },
+    at: 6,
+    fires: { labels: { ...NODE, kind: "tunnel" }, summary: "a has 2 broken tunnel paths." },
+  },
+  {
     alert: "KilomeshHostNotAsWanted",
     series: {
       'kilo_errors_total{node="a",event="apply"}': "0+2x30",

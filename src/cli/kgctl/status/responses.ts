@@ -39,6 +39,23 @@ const LIVE = object({
     }),
   ),
   tunnelsError: optional(text),
+  paths: optional(
+    object({
+      broken: list(
+        object({
+          kind: text,
+          to: named,
+          via: optional(text),
+          address: optional(text),
+          cause: text,
+          message: text,
+          fix: text,
+        }),
+        // Agents list fewer.
+        { maxItems: 1_000 },
+      ),
+    }),
+  ),
 });
 
 const STATUS = object({

@@ -27,6 +27,27 @@ describe("the text of kgctl status", () => {
     assert.match(text, /^n99: unknown \(timeout\): no \?\[2J response$/m);
   });
 
+  it("shows a broken tunnel whose session is still active, with the fix", () => {
+    const input = fullMesh(3);
+    const tunnels = input.nodes.map(({ metadata }) => tunnelTo(metadata.name));
+    const to = { kind: "Node", name: "n0" } as const;
+    const path = {
+      kind: "tunnel",
+      to,
+      since: 0,
+      cause: "udp-blocked",
+      message: "n0 is silent",
+      fix: "Open it.",
+    } as const;
+    const status = statusOf(input, (name) =>
+      answer(report(name, { tunnels, paths: { broken: name === "n0" ? [] : [path], omitted: 0 } })),
+    );
+    const text = statusText(status, { colors, all: false });
+    assert.match(text, /^Paths: +2 broken$/m);
+    assert.match(text, /^n0 +n1 +\S+ +broken .*\nn0 +n2 +\S+ +broken .*\nn1 +n2 +\S+ +active /m);
+    assert.match(text, /^n1, n2: broken path \(tunnel\): n0 is silent\n {2}Fix: Open it\.$/m);
+  });
+
   it("lists everything on request", () => {
     assert.equal(textOf(100, true).match(/ ago /g)?.length, 4_950);
   });

@@ -8,6 +8,7 @@ import type {
   Tunnel,
   TunnelCounts,
 } from "../../../status/cluster/index.ts";
+import { groupBy } from "../../../status/doctor/index.ts";
 import { type Palette, printable } from "../../output/terminal.ts";
 import { count, table, wrap } from "../../output/text.ts";
 
@@ -20,7 +21,7 @@ export interface TextOptions {
 const MAX_ROWS = 20;
 const MAX_NAMES = 3;
 
-type State = keyof AgentCounts | keyof TunnelCounts;
+type State = keyof AgentCounts | keyof TunnelCounts | "broken";
 
 /** A shortened table keeps the rows with the highest `urgency`. */
 const STATES: Readonly<Record<State, { readonly color?: keyof Palette; readonly urgency: number }>> = {
@@ -30,6 +31,7 @@ const STATES: Readonly<Record<State, { readonly color?: keyof Palette; readonly 
   unknown: { color: "yellow", urgency: 1 },
   "no-handshake": { color: "yellow", urgency: 2 },
   stale: { color: "red", urgency: 3 },
+  broken: { color: "red", urgency: 4 },
   missing: { color: "red", urgency: 4 },
   "not-ready": { color: "red", urgency: 5 },
 };
@@ -40,19 +42,22 @@ export function statusText(status: ClusterStatus, options: TextOptions): string 
     locationTable(status, options),
     nodeTable(status.nodes, options),
     peerTable(status.peers, options),
-    tunnelTable(status.tunnels, options),
+    tunnelTable(status, options),
+    brokenPathNotes(status, options),
     notes(status, options),
   ];
   return blocks.flatMap((lines) => (lines.length === 0 ? [] : `${lines.join("\n")}\n`)).join("\n");
 }
 
-function overview({ mesh, nodes, locations, peers, summary }: ClusterStatus, options: TextOptions): string[] {
+function overview(status: ClusterStatus, options: TextOptions): string[] {
+  const { mesh, nodes, locations, peers, summary, brokenPaths = [] } = status;
   const size = `${count(nodes.length, "node")} in ${count(locations.length, "location")}, ${count(peers.length, "Peer")}`;
   const mode = mesh.mode === "kilo" ? ", with Kilo agents" : "";
   return [
     `Mesh:     ${size} (granularity ${mesh.granularity}, subnet ${mesh.subnet}${mode})`,
     `Agents:   ${countsText(summary.agents, options)}`,
     `Tunnels:  ${countsText(summary.tunnels, options)}`,
+    ...(brokenPaths.length > 0 ? [`Paths:    ${brokenPaths.length} ${stateText("broken", options)}`] : []),
   ];
 }
 
@@ -105,13 +110,26 @@ function peerTable(peers: readonly PeerSummary[], options: TextOptions): string[
   });
 }
 
-function tunnelTable(tunnels: readonly Tunnel[] | undefined, options: TextOptions): string[] {
+function tunnelTable({ tunnels, brokenPaths = [] }: ClusterStatus, options: TextOptions): string[] {
   if (tunnels === undefined)
     return ["There are too many tunnels to list. Select some with --node or --location."];
+  const broken = new Set(
+    brokenPaths.flatMap(({ kind, from, to }) => (kind === "tunnel" ? `${from} ${to.kind} ${to.name}` : [])),
+  );
+  // A session outlives its path by up to three minutes.
+  const stateOf = ({ state, ends: [a, b] }: Tunnel): State =>
+    broken.has(`${a.name} ${b.kind} ${b.name}`) ||
+    (b.kind === "Node" && broken.has(`${b.name} Node ${a.name}`))
+      ? "broken"
+      : state;
   return rows(tunnels, options, {
     header: ["FROM", "TO", "ENDPOINT", "TUNNEL", "HANDSHAKE", "RECEIVED", "SENT"],
-    urgency: ({ state }) => STATES[state].urgency,
-    cells({ state, handshakeAgeSeconds, ends: [a, b] }) {
+    urgency: (tunnel) => STATES[stateOf(tunnel)].urgency,
+    cells(tunnel) {
+      const {
+        handshakeAgeSeconds,
+        ends: [a, b],
+      } = tunnel;
       // The row shows the view of its first end, so that should be one that answered.
       const [from, to] = a.state === "unknown" && b.state !== "unknown" ? [b, a] : [a, b];
       const isUnknown = from.state === "unknown";
@@ -119,12 +137,30 @@ function tunnelTable(tunnels: readonly Tunnel[] | undefined, options: TextOption
         printable(from.name),
         printable(to.kind === "Peer" ? `peer/${to.name}` : to.name),
         printable(from.remoteEndpoint ?? (isUnknown ? "?" : "none")),
-        stateText(state, options),
+        stateText(stateOf(tunnel), options),
         ageText(handshakeAgeSeconds, Number(isUnknown)),
         ...trafficCells(from.traffic),
       ];
     },
   });
+}
+
+/** Agents that report the same thing about one node share an entry. */
+function brokenPathNotes({ brokenPaths = [] }: ClusterStatus, { all }: TextOptions): string[] {
+  const groups = groupBy(brokenPaths, ({ message, fix }) => message + fix);
+  const shown = groups.slice(0, all ? undefined : MAX_ROWS);
+  const lines = shown.flatMap((group) => {
+    const [{ kind, message, fix }] = group;
+    return [
+      ...indented(`${names(group.map(({ from }) => from))}: broken path (${kind}): ${message}`, ""),
+      ...indented(`Fix: ${fix}`, "  "),
+    ];
+  });
+  return [...lines, ...moreLine(groups.length - shown.length)];
+}
+
+function indented(text: string, first: string): string[] {
+  return wrap(printable(text), 98).map((line, index) => `${index === 0 ? first : "  "}${line}`);
 }
 
 /** Explains unknown and unready agents and excluded objects, with one entry for each distinct reason. */
@@ -144,9 +180,7 @@ function notes({ nodes, peers }: ClusterStatus, { all }: TextOptions): string[] 
   for (const { name, excludedBecause } of peers) add(`peer/${name}`, "excluded", excludedBecause);
   const shown = [...groups.values()].slice(0, all ? undefined : MAX_ROWS);
   const lines = shown.flatMap(({ state, message, subjects }) =>
-    wrap(printable(`${names(subjects)}: ${state}: ${message}`), 98).map((line, index) =>
-      index === 0 ? line : `  ${line}`,
-    ),
+    indented(`${names(subjects)}: ${state}: ${message}`, ""),
   );
   return [...lines, ...moreLine(groups.size - shown.length)];
 }

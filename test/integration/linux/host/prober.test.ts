@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { existsSync, readdirSync, readlinkSync, writeFileSync } from "node:fs";
 import { after, before, describe, it } from "node:test";
-import { createProber, type EchoRequest } from "../../../../src/linux/index.ts";
+import { createProber, type EchoRequest, NO_MESH_ROUTE } from "../../../../src/linux/index.ts";
 import { address } from "../../../../src/mesh/fixtures.test-kit.ts";
 import { createFakeClock } from "../../../../src/runtime/fake-clock.test-kit.ts";
 import { systemClock } from "../../../../src/runtime/index.ts";
@@ -83,6 +83,21 @@ describe("the prober", () => {
         );
       });
     }
+  }
+
+  for (const { router, far, unrouted } of FAMILIES) {
+    it(`sends nothing to ${far} unless the host routes it as required`, async () => {
+      const refused = { kind: "error", code: NO_MESH_ROUTE };
+      assert.equal(prober.gatewayTo(address(far))?.text, router);
+      assert.equal(prober.gatewayTo(address(router)), undefined);
+      assert.equal((await echo(far, { through: address(router) })).kind, "reply");
+      assert.deepEqual(await echo(far, { through: address(far) }), refused);
+      assert.deepEqual(await echo(far, { through: "mesh" }), refused);
+      assert.deepEqual(await echo(unrouted, { through: "mesh" }), refused);
+      const meshed = createProber({ clock: systemClock, packetsPerSecond: 1_000, meshLink: "near" });
+      const request = { target: address(far), port: 1107, through: "mesh", timeoutMs: 5_000 } as const;
+      assert.deepEqual([await meshed.connect(request), await prober.connect(request)], [true, false]);
+    });
   }
 
   it("delays the packets that exceed its budget, and sends none after an abort", async () => {
