@@ -1,9 +1,9 @@
 /**
- * Remembers the prefixes of removed Peers and Nodes for a while. A prefix that no object claims follows the
+ * Remembers the prefixes of removed ClusterMesh Peers for a while. A prefix that no object claims follows the
  * default route, so traffic that is still sent to it would leave unencrypted. Times are monotonic
  * milliseconds.
  */
-import { CLUSTERMESH_LABELS, type NodeObject, type PeerObject } from "../../mesh/index.ts";
+import { CLUSTERMESH_LABELS, type PeerObject } from "../../mesh/index.ts";
 
 /**
  * A prefix or key may belong to only one Peer, so the ClusterMesh controller removes it from one before
@@ -11,12 +11,6 @@ import { CLUSTERMESH_LABELS, type NodeObject, type PeerObject } from "../../mesh
  * change.
  */
 const PEER_GRACE_MS = 5_000;
-
-/**
- * Kubernetes deletes the pods of a deleted Node within about a minute, and Services send to them until then.
- * Clients with cached DNS answers continue for another 30 s.
- */
-const NODE_GRACE_MS = 2 * 60_000;
 
 interface RemovedPrefix {
   /** The Peer as it was when it had the prefix. */
@@ -90,31 +84,4 @@ function allowedIPsOf({ spec }: PeerObject): readonly string[] {
 
 function isClusterMeshPeer({ metadata }: PeerObject): boolean {
   return metadata.labels?.[CLUSTERMESH_LABELS.mesh] !== undefined;
-}
-
-/** Remembers Nodes that were deleted, or that registered again with another pod CIDR. */
-export class DeletedNodes {
-  #previous: ReadonlyMap<string, NodeObject> = new Map();
-  /** By name. If a name is deleted twice within the grace period, only its last pod CIDR is kept. */
-  readonly #deleted = new Map<string, { readonly node: NodeObject; readonly until: number }>();
-
-  /** Returns the Nodes in their grace period, as they were before the deletion. */
-  update(current: ReadonlyMap<string, NodeObject>, now: number): readonly NodeObject[] {
-    for (const [name, node] of this.#previous) {
-      const successor = current.get(name);
-      // A Node that has just registered has no pod CIDR yet, and must not replace its predecessor's entry.
-      if (successor === node || podCIDRsOf(node) === "") continue;
-      if (successor !== undefined && podCIDRsOf(successor) === podCIDRsOf(node)) continue;
-      this.#deleted.set(name, { node, until: now + NODE_GRACE_MS });
-    }
-    this.#previous = new Map(current);
-    for (const [name, { until }] of this.#deleted) {
-      if (until <= now) this.#deleted.delete(name);
-    }
-    return [...this.#deleted.values()].map(({ node }) => node);
-  }
-}
-
-function podCIDRsOf({ spec }: NodeObject): string {
-  return [spec?.podCIDR, ...(spec?.podCIDRs ?? [])].join();
 }

@@ -45,18 +45,6 @@ test("with --local=false, the pod CIDRs of neighbours get no unreachable route",
   ]);
 });
 
-test("the pod CIDR of a deleted Node stays blocked unless another node overlaps it", () => {
-  const [gone, other] = ["10.244.7.0/24", "10.244.7.0/25"];
-  const deletedNodes = [node({ name: "gone", location: "b", podCIDR: gone })];
-  const isBlocked = (...more: Parameters<typeof plan>) => unreachable(plan(...more)).includes(gone);
-  assert.ok(isBlocked("a1", { deletedNodes }));
-  assert.ok(set(plan("a1", { deletedNodes }), "remote_internal").includes(gone), "forwarding is restricted");
-  const nodes = [...twoLocations(), node({ name: "new", location: "b", podCIDR: other })];
-  assert.ok(!isBlocked("a1", { deletedNodes, nodes }), "another node has part of it");
-  const peers = [laptopPeer({ allowedIPs: ["10.244.0.0/16"] })];
-  assert.ok(isBlocked("a1", { deletedNodes, peers }), "a wider Peer does not unblock it");
-});
-
 test("a Peer with a default route does not displace allowed-location-ips", () => {
   const nodes = twoLocations({ b1: { annotations: { "allowed-location-ips": "192.168.50.0/24" } } });
   const planned = plan("a1", { nodes, peers: [laptopPeer({ allowedIPs: ["0.0.0.0/0"] })] });
@@ -185,4 +173,38 @@ test("a follower restricts forwarding to the link that leads to its leader", () 
     "tunnel",
   );
   assert.deepEqual(internalIPs(plan("a2")), ["10.0.2.1/32"]);
+});
+
+test("a stale follower's internal IP is blocked although it announces it as its endpoint", () => {
+  const sketch = {
+    name: "b2",
+    location: "B",
+    internalIP: "10.0.2.9/24",
+    endpoint: "10.0.2.9:51820",
+    key: K2,
+  };
+  const follower = node({ ...sketch, lastSeen: NOW - 3600 });
+  const absent = (nodes: NodeObject[]) => set(plan("a2", { nodes }), "absent_internal");
+  assert.deepEqual(absent([...twoLocations(), follower]), ["10.0.2.9/32"]);
+  const siteDown = twoLocations({ b1: { lastSeen: NOW - 3600 } });
+  assert.deepEqual(absent([...siteDown, follower]), ["10.0.2.1/32", "10.0.2.9/32"]);
+  const alone = twoLocations({ b1: { endpoint: "10.0.2.1:51820", lastSeen: NOW - 3600 } });
+  assert.deepEqual(absent(alone), [], "a leader is reached at its endpoint");
+});
+
+test("the firewall also restricts Peers' single addresses and joined clusters, but no other network", () => {
+  const labels = { [CLUSTERMESH_LABELS.mesh]: "m" };
+  const joined = {
+    ...peer("p", { publicKey: K2, allowedIPs: ["10.2.1.0/24"] }),
+    metadata: { name: "p", labels },
+  };
+  const nodes = twoLocations().filter(({ metadata }) => metadata.name !== "a2");
+  const peers = [laptopPeer({ allowedIPs: ["10.5.0.1/32", "192.168.9.0/24"] }), joined];
+  assert.deepEqual(set(plan("a1", { nodes, peers }), "remote_internal"), [
+    "10.0.2.1/32",
+    "10.2.1.0/24",
+    "10.4.0.0/16",
+    "10.5.0.1/32",
+    "10.244.2.0/24",
+  ]);
 });

@@ -9,28 +9,43 @@ import {
   comparePrefixes,
   containsPrefix,
   createPrefixIndex,
+  familyBits,
   hostPrefix,
   mergePrefixes,
-  overlaps,
   type Prefix,
   subtractPrefixes,
   uniquePrefixes,
 } from "../../ip/index.ts";
+import {
+  type BlockList,
+  EMPTY_BLOCK_LIST,
+  MAX_BLOCKED_RANGES,
+  subtracter,
+  updateBlockList,
+} from "../blocked/list.ts";
+import { blockedLocationIPs } from "../blocked/location-ips.ts";
 import type { MeshFacts } from "../facts/mesh.ts";
 import type { NodeFacts } from "../facts/node.ts";
 import type { LinkRole, Route, Rule } from "../host-state.ts";
-import { MAIN_TABLE, POLICY_TABLE, RULE_PRIORITY, UNREACHABLE_METRIC } from "../names.ts";
-import type { MeshOptions } from "../options.ts";
+import { BLOCKED_METRIC, MAIN_TABLE, POLICY_TABLE, RULE_PRIORITY, UNREACHABLE_METRIC } from "../names.ts";
+import type { MeshOptions, PlanInput } from "../options.ts";
 import { isAddOn } from "../overlay/index.ts";
+import type { Problem } from "../problems.ts";
 import type { Topology } from "../topology/topology.ts";
+import { type Claim, isSegment } from "./ownership.ts";
 import type { Underlay } from "./underlay.ts";
 import type { Vicinity } from "./vicinity.ts";
 
-export interface UnreachableInput {
+export interface UnreachableInput extends Pick<PlanInput, "blocked" | "now"> {
   readonly facts: MeshFacts;
   readonly vicinity: Vicinity;
+  readonly topology: Topology;
   readonly options: MeshOptions;
   readonly underlay: Underlay;
+  /** The winning claims. */
+  readonly claims: readonly Claim[];
+  /** The host's unicast routes. */
+  readonly routes: readonly Route[];
   /** See `HostRouting`. */
   readonly refused: readonly Prefix[];
   /**
@@ -40,51 +55,50 @@ export interface UnreachableInput {
   readonly blocksNeighbours: boolean;
 }
 
+/** What is blocked although no live node has it. */
+export interface Blocked {
+  /** The input of the next plan. */
+  readonly list: BlockList;
+  /** The allowed-location-ips that no live node serves. */
+  readonly locationIPs: readonly Prefix[];
+}
+
 export interface UnreachablePlan {
   /** Fallback routes that block both the pods and the host itself. */
   readonly routes: readonly Route[];
   /** Prefixes that the host itself must reach. Only forwarded packets are restricted to the mesh. */
   readonly guarded: readonly Prefix[];
   /**
-   * The subnet and pod CIDRs among `routes`, which the firewall restricts as well. systemd-networkd deletes
-   * all foreign routes when it starts, and pods keep sending until the agent restores them. Peers' prefixes
-   * are omitted, because an administrator may have more specific routes inside them.
+   * The prefixes among `routes` that the firewall restricts as well. systemd-networkd deletes all foreign routes
+   * when it starts, and pods keep sending until the agent restores them. The networks behind Peers and routed
+   * allowed-location-ips are omitted, because an administrator may have more specific routes inside them.
    */
   readonly enforcedTwice: readonly Prefix[];
+  readonly blocked: Blocked;
+  readonly problems: readonly Problem[];
 }
 
 /**
- * Plans `unreachable` routes for the subnet, every Peer's allowed IPs, and the pod CIDR of every Node, even
- * one that is not ready or was recently deleted. This node's pod CIDR is included, because no bridge route
- * exists until its first pod runs. Default routes are skipped, and so are the pod CIDRs of neighbours with
- * `--local=false`, which another CNI routes.
+ * Plans `unreachable` routes for the subnet, every Peer's allowed IPs, other locations' allowed-location-ips,
+ * the block list, and the pod CIDR of every Node, even one that is not ready. This node's pod CIDR is included,
+ * because no bridge route exists until its first pod runs. Default routes are skipped, and so are the pod CIDRs
+ * of neighbours with `--local=false`, which another CNI routes.
  *
  * These prefixes are only `guarded`, because the host itself needs them:
  * - A Peer's prefix that contains a node's internal IP or endpoint, a tunnel endpoint, the API server or a
  *   local network. The subnet and pod CIDRs get no exemption for node addresses, or one bad annotation would
  *   unblock them on every host.
  * - The subnet or a pod CIDR that overlaps a local network or the API server, which would lock the host out.
- * - Prefixes that were refused a route.
+ * - Prefixes that were refused a route, or would be if their location were up.
  */
-export function planUnreachable({
-  facts,
-  vicinity,
-  options,
-  underlay,
-  refused,
-  blocksNeighbours,
-}: UnreachableInput): UnreachablePlan {
+export function planUnreachable(input: UnreachableInput): UnreachablePlan {
+  const { facts, vicinity, options, underlay, refused, blocksNeighbours } = input;
   const { own, isNear, isRemote } = vicinity;
   const isRoutedByCni = (node: NodeFacts) =>
     node !== own &&
     (isAddOn(options) ? !blocksNeighbours && !isRemote(node) : !options.local && isNear(node));
-  const podsOf = (nodes: readonly NodeFacts[]) =>
-    nodes.filter((node) => !isRoutedByCni(node)).flatMap((node) => node.podCIDRs);
-  const meshPrefixes = [
-    options.subnet,
-    ...podsOf(facts.nodes),
-    ...notReassigned(podsOf(facts.deletedNodes), facts),
-  ].filter(({ length }) => length > 0);
+  const podCIDRs = facts.nodes.filter((node) => !isRoutedByCni(node)).flatMap((node) => node.podCIDRs);
+  const meshPrefixes = [options.subnet, ...podCIDRs].filter(({ length }) => length > 0);
   // Blocking a prefix inside this node's pod CIDR would cut off local pods, whatever object claims it.
   const isInOwnPods = (prefix: Prefix) => own?.podCIDRs.some((pods) => containsPrefix(pods, prefix)) === true;
   const peerPrefixes = facts.peers
@@ -98,27 +112,76 @@ export function planUnreachable({
   const isNeeded = (prefix: Prefix) =>
     needed.within(prefix).length > 0 || underlay.conflictWith(prefix) !== undefined;
 
+  const locationIPs = blockedLocationIPs(input);
   const candidates = [...meshPrefixes, ...peerPrefixes.filter((prefix) => !isNeeded(prefix))];
-  const blocked = uniquePrefixes(candidates)
-    .filter((prefix) => !underlay.overlapsLocal(prefix))
-    .sort(comparePrefixes);
+  const blocked = uniquePrefixes([
+    ...candidates.filter((prefix) => !underlay.overlapsLocal(prefix)),
+    ...locationIPs.routed,
+    ...locationIPs.down,
+  ]).sort(comparePrefixes);
   const blockedTexts = textsOf(blocked);
-  const meshTexts = textsOf(meshPrefixes);
-  const rest = [...candidates, ...peerPrefixes, ...refused.filter((prefix) => !isInOwnPods(prefix))];
+  const firewallTexts = textsOf([...meshPrefixes, ...locationIPs.down, ...exclusivePeerPrefixes(input)]);
+  const rest = [
+    ...candidates,
+    ...peerPrefixes,
+    ...locationIPs.guarded,
+    ...refused.filter((prefix) => !isInOwnPods(prefix)),
+  ];
+  const { list, routes: listRoutes, problems } = planBlockList(input, podCIDRs);
   return {
-    routes: blocked.map(unreachableRoute),
+    routes: [...blocked.map(unreachableRoute), ...listRoutes],
     guarded: uniquePrefixes(rest.filter(({ text }) => !blockedTexts.has(text))).sort(comparePrefixes),
-    enforcedTwice: blocked.filter(({ text }) => meshTexts.has(text)),
+    enforcedTwice: [
+      ...blocked.filter(({ text }) => firewallTexts.has(text)),
+      // Another CNI may reuse a range. Its route wins over ours, but the firewall would drop its packets.
+      ...(options.local ? listRoutes.map(destinationOf) : []),
+    ],
+    blocked: { list, locationIPs: [...locationIPs.down, ...locationIPs.guarded].sort(comparePrefixes) },
+    problems,
   };
 }
 
-/**
- * Keeps the pod CIDRs that overlap no current node's. Blocking the others could override that node's route.
- */
-function notReassigned(podCIDRs: readonly Prefix[], { nodes }: MeshFacts): readonly Prefix[] {
-  if (podCIDRs.length === 0) return podCIDRs;
-  const taken = nodes.flatMap((node) => node.podCIDRs);
-  return podCIDRs.filter((prefix) => !taken.some((other) => overlaps(prefix, other)));
+/** The block list, and routes that leave out the addresses that this host needs for as long as it needs them. */
+function planBlockList(input: UnreachableInput, podCIDRs: readonly Prefix[]) {
+  const { facts, topology, options, underlay, refused, blocked, now } = input;
+  if (blocked === undefined) return { list: EMPTY_BLOCK_LIST, routes: [], problems: [] };
+  // No route is removed from a host that is excluded from the mesh.
+  const requests = topology.own && blocked.requests;
+  const list = updateBlockList(blocked.list, {
+    facts,
+    subnet: options.subnet,
+    podCIDRs,
+    refused,
+    requests,
+    now,
+  });
+  const ranges = list.ranges.map(({ range }) => range);
+  const withoutNeeded = subtracter([
+    ...underlay.local,
+    ...ranges.flatMap((range) => underlay.protectedWithin(range)),
+    ...(ranges.length === 0 ? [] : facts.nodes).flatMap(underlayAddresses),
+  ]);
+  const full: Problem = {
+    object: { kind: "Host", name: topology.hostname },
+    reason: "block-list-full",
+    message: `the block list has reached ${MAX_BLOCKED_RANGES} ranges, and the oldest are no longer blocked`,
+  };
+  return {
+    list,
+    routes: ranges
+      .flatMap(withoutNeeded)
+      .map((range) => ({ ...unreachableRoute(range), metric: BLOCKED_METRIC })),
+    problems: list.evicted > 0 && ranges.length === MAX_BLOCKED_RANGES ? [full] : [],
+  };
+}
+
+/** Single addresses and the ranges of joined clusters, in which an administrator has no routes of their own. */
+function exclusivePeerPrefixes({ claims }: UnreachableInput): Prefix[] {
+  return claims.flatMap(({ holder, prefix }) =>
+    !isSegment(holder) && (holder.facts.isFromClusterMesh || prefix.length === familyBits(prefix.family))
+      ? [prefix]
+      : [],
+  );
 }
 
 function unreachableRoute(destination: Prefix): Route {
@@ -219,6 +282,7 @@ function exemptPrefixes({ facts, vicinity, options, underlay }: GuardInput): Pre
     ...(own?.podCIDRs ?? []),
     ...facts.nodes.filter(isRoutedByCni).flatMap(({ podCIDRs }) => podCIDRs),
     ...nearIPs,
+    ...facts.nodes.filter(isNear).flatMap(({ allowedLocationIPs }) => allowedLocationIPs),
     ...endpointAddresses.values(),
   ];
 }
