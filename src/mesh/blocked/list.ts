@@ -8,6 +8,7 @@
 import {
   comparePrefixes,
   createPrefixIndex,
+  isCatchAll,
   mergePrefixes,
   type Prefix,
   subtractPrefixes,
@@ -107,8 +108,8 @@ export function isPlausiblePodCIDR({ family, length }: Prefix): boolean {
   return length >= (family === 4 ? 16 : 48);
 }
 
-function isClaim({ length }: Prefix): boolean {
-  return length > 0;
+function isClaim(prefix: Prefix): boolean {
+  return !isCatchAll(prefix);
 }
 
 function without(ranges: readonly BlockedRange[], holes: readonly Prefix[]): BlockedRange[] {

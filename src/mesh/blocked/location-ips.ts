@@ -1,5 +1,11 @@
 /** Decides how the allowed-location-ips of other locations fail closed. */
-import { containsPrefix, createPrefixIndex, type Prefix, uniquePrefixes } from "../../ip/index.ts";
+import {
+  containsPrefix,
+  createPrefixIndex,
+  isCatchAll,
+  type Prefix,
+  uniquePrefixes,
+} from "../../ip/index.ts";
 import type { UnreachableInput } from "../plan/fail-closed.ts";
 import { underlayEndpoints } from "../plan/underlay-endpoints.ts";
 import { neighbourhood } from "../topology/segments.ts";
@@ -37,7 +43,7 @@ export function blockedLocationIPs(input: UnreachableInput): BlockedLocationIPs 
       .flatMap((node) =>
         node.allowedLocationIPs.filter(({ text }) => !live.has(node.name) || winning.has(text)),
       )
-      .filter((prefix) => prefix.length > 0 && !ownNetworks.some((own) => containsPrefix(own, prefix))),
+      .filter((prefix) => !isCatchAll(prefix) && !ownNetworks.some((own) => containsPrefix(own, prefix))),
   );
 
   const hasRoute = new Set(routes.map(({ destination }) => destination.text));
