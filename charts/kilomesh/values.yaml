@@ -50,6 +50,9 @@ mesh:
   # A private address counts as a node's internal IP only if it is in one of these CIDRs. Empty allows all,
   # or with `cni.compatibility` only the node IP.
   internalCIDRs: []
+  # Block a location's `allowed-location-ips` while no live node serves them. If false, traffic to them then
+  # follows the hosts' other routes, unencrypted.
+  blockLocationIPs: true
   # Name of the WireGuard interface.
   interface: kilo0
 

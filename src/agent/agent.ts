@@ -191,7 +191,7 @@ export class Agent {
         failures,
         kernelCalls: host.mutations,
       },
-      meshStatus(plan, takeover?.problems),
+      meshStatus(plan, [...result.problems, ...(takeover?.problems ?? [])]),
     );
     if (failures.length > 0) throw new IncompleteApply();
   }

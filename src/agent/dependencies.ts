@@ -7,6 +7,7 @@ import type { Clock } from "../runtime/index.ts";
 import type { AgentStatus } from "../status/index.ts";
 import type { Logger } from "../telemetry/index.ts";
 import type { PublicKey, SecretKey } from "../wireguard/index.ts";
+import type { StateFiles } from "./host/block-list.ts";
 import type { Takeover } from "./host/takeover.ts";
 import type { AgentMetrics } from "./status/metrics.ts";
 
@@ -30,6 +31,7 @@ export interface AgentDependencies {
   /** The known addresses of the API server. */
   readonly apiServer: () => readonly Address[];
   readonly host: HostDriver;
+  readonly stateFiles: StateFiles;
   readonly device: Pick<Awaited<ReturnType<typeof createDeviceDriver>>, "renew" | "announce">;
   /** Applies `--iptables-forward-rules`. Resolves to one message for each failure. */
   readonly applyForwardRules: (plan: Plan) => Promise<readonly string[]>;

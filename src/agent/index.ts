@@ -4,6 +4,8 @@
  * A reconcile with nothing to do changes nothing. Nothing is removed before the first complete list. An
  * invalid object affects only itself. The data plane keeps working while the API server or the agent is down.
  */
+
+export { readBlockList, requestRelease } from "./host/block-list.ts";
 export { cleanUp, cleanUpAndWait } from "./host/clean-up.ts";
 export type { AgentOptions } from "./options.ts";
 export { runAgent } from "./run.ts";

@@ -19,14 +19,17 @@ import {
   type OwnHost,
   overlayOf,
   type Plan,
+  type PlanInput,
+  type Problem,
   planAgent,
   VXLAN_LINK,
   withoutRemovals,
 } from "../mesh/index.ts";
 import { type AppliedDevice, type DeviceStatus, toAppliedDevice } from "../wireguard/index.ts";
-import { DeletedNodes, PeerGracePeriod } from "./cluster/grace-periods.ts";
+import { PeerGracePeriod } from "./cluster/grace-periods.ts";
 import type { AgentDependencies } from "./dependencies.ts";
 import { AddressSelector, discoveryProblems } from "./host/addresses.ts";
+import { BlockListStore } from "./host/block-list.ts";
 import { DualStackSupport, isOptional } from "./host/dual-stack.ts";
 import { describeMtus, mssClampProblems } from "./host/mtu.ts";
 import { HostError } from "./host/preconditions.ts";
@@ -40,6 +43,7 @@ export interface ObservedHost {
   readonly discovered: DiscoveredAddresses;
   readonly state: HostState;
   readonly device: DeviceStatus | undefined;
+  readonly blocked: PlanInput["blocked"];
 }
 
 /** What the plan needs to know about the cluster besides the cached objects. */
@@ -58,6 +62,8 @@ export interface ApplyResult {
   readonly changes: HostChanges | undefined;
   /** One message per failed operation. */
   readonly failures: readonly string[];
+  /** Problems of the host that do not make it unready. */
+  readonly problems: readonly Problem[];
   readonly wireguardWorks: boolean;
   /** Whether the host's external address changed since the previous apply. */
   readonly addressChanged: boolean;
@@ -74,7 +80,7 @@ export class Reconciler {
   readonly #learned = new LearnedEndpoints();
   readonly #dualStack = new DualStackSupport();
   readonly #peerGracePeriod = new PeerGracePeriod();
-  readonly #deletedNodes = new DeletedNodes();
+  readonly #blockList: BlockListStore;
   /** Lets the diff distinguish an endpoint that the plan changed from one that WireGuard learned. */
   #lastApplied: AppliedDevice | undefined;
   #lastExternalAddress: Address | undefined;
@@ -85,6 +91,7 @@ export class Reconciler {
   constructor(options: AgentOptions, deps: AgentDependencies) {
     this.#options = options;
     this.#deps = deps;
+    this.#blockList = new BlockListStore(options.hostname, deps.stateFiles, deps.log);
     this.#addressSelector = new AddressSelector(options, deps.hostnameAddresses);
   }
 
@@ -99,7 +106,8 @@ export class Reconciler {
     const device = deviceStatusOf(state);
     this.#checkLinkOwner(device);
     this.#learned.observe(device, now);
-    return { now, facts, discovered, state, device };
+    const blocked = await this.#blockList.planInput(localNode, state);
+    return { now, facts, discovered, state, device, blocked };
   }
 
   plan(
@@ -121,7 +129,7 @@ export class Reconciler {
         nodes: [...nodes.items().values()].map((node) =>
           node.metadata.name === hostname ? localNode : node,
         ),
-        deletedNodes: this.#deletedNodes.update(nodes.items(), clock.elapsed()),
+        blocked: observed.blocked,
         peers: this.#peerGracePeriod.update(peers.items(), clock.elapsed()),
         accepts: acceptance.current,
         options: mesh,
@@ -165,6 +173,7 @@ export class Reconciler {
       this.#lastApplied = plan.state.mesh && toAppliedDevice(plan.state.mesh.device);
     }
     const isOutdated = this.#dualStack.record(failures);
+    await this.#blockList.save(plan.blocked.list);
     const forwardFailures = await this.#deps.applyForwardRules(plan);
     return {
       changes: changed ? withoutFailedWrites(changes, failures) : undefined,
@@ -173,6 +182,7 @@ export class Reconciler {
         ...failures.filter((failure) => !isOptional(failure)).map(({ message }) => message),
         ...forwardFailures,
       ],
+      problems: this.#blockList.problems,
       wireguardWorks: deviceFailures.length === 0 || (await this.#isLinkUsable(plan)),
       addressChanged: this.#trackExternalAddress(discovered.external),
       lostAddresses: this.#trackAddresses(addressesOf(facts.links)),

@@ -19,6 +19,7 @@ import { Agent } from "./agent.ts";
 import { connectKubernetes } from "./cluster/kubernetes.ts";
 import { AddOnGuard } from "./host/add-on-guard.ts";
 import { hostnameAddresses } from "./host/addresses.ts";
+import { stateFiles, watchReleaseFile } from "./host/block-list.ts";
 import { ForwardRules } from "./host/forward-rules.ts";
 import { ForwardWatch } from "./host/forward-watch.ts";
 import { KiloLeftovers } from "./host/kilo-leftovers.ts";
@@ -176,6 +177,7 @@ async function start(options: AgentOptions, version: string, log: Logger, resour
     closeConnectionsFrom: kubernetes.closeConnectionsFrom,
     apiServer,
     host,
+    stateFiles: stateFiles(stateFolder),
     device,
     applyForwardRules: (plan) => forwardRules.apply(plan),
     checkForwarding: (packets) => forwardWatch.update(packets),
@@ -202,6 +204,7 @@ async function start(options: AgentOptions, version: string, log: Logger, resour
     metrics,
   });
   log.info("starting", { version, hostname, wireguard: device.kind });
+  resources.push(watchReleaseFile(stateFolder, () => agent?.requestReconcile("release request")));
   kubernetes.start();
   agent.start();
   resources.push(() => agent.stop());

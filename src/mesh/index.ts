@@ -16,6 +16,9 @@
  *   `kilo-compatibility.ts` lists the exceptions for a mesh that has Kilo agents.
  * - After the changes are applied, the next diff is empty.
  */
+export { type BlockList, EMPTY_BLOCK_LIST, MAX_BLOCKED_RANGES } from "./blocked/list.ts";
+export * from "./blocked/recover.ts";
+export * from "./blocked/release-requests.ts";
 export * from "./changes/add-on-startup.ts";
 export * from "./changes/apply.ts";
 export { diffHost, isEmptyChange, routeKey, ruleKey, withoutRemovals } from "./changes/diff.ts";

@@ -2,6 +2,8 @@
 import type { Liveness } from "../health/index.ts";
 import type { Address, Family, InterfaceAddress, Prefix } from "../ip/index.ts";
 import type { PublicKey, SecretKey, SocketEndpoint } from "../wireguard/index.ts";
+import type { BlockList } from "./blocked/list.ts";
+import type { ReleaseRequest } from "./blocked/release-requests.ts";
 import type { Acceptance } from "./facts/acceptance.ts";
 import type { NodeObject, PeerObject } from "./objects.ts";
 import type { Problem } from "./problems.ts";
@@ -33,6 +35,8 @@ export interface MeshOptions {
   readonly cni: boolean;
   /** Whether to route the internal IPs of other locations through the mesh. A mixed mesh always does. */
   readonly routeInternalIP: boolean;
+  /** Whether other locations' allowed-location-ips are blocked while the mesh cannot reach them. @default true */
+  readonly blockLocationIPs?: boolean | undefined;
 }
 
 /** What the agent observes on its host. `kg plan` omits most of it. */
@@ -130,8 +134,8 @@ export interface PlanInput {
   /** Unix seconds. */
   readonly now: number;
   readonly nodes: readonly NodeObject[];
-  /** Recently deleted nodes. Their pod CIDRs stay blocked, because other pods may still send to them. */
-  readonly deletedNodes?: readonly NodeObject[] | undefined;
+  /** The block list after the previous plan, and the current requests to release ranges from it. */
+  readonly blocked?: { readonly list: BlockList; readonly requests: readonly ReleaseRequest[] } | undefined;
   readonly peers: readonly PeerObject[];
   /** The prefixes that this cluster accepts from other clusters. By default it accepts all. */
   readonly accepts?: Acceptance | undefined;

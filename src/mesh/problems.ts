@@ -7,6 +7,10 @@ export const PROBLEM_REASONS = {
   "annotation-suspicious": "A location or leader value is probably mistyped. It is used as written.",
   "annotation-unknown":
     "An annotation or label resembles one that the mesh reads, or has its prefix. It is ignored.",
+  "block-list-file":
+    "The file with the block list cannot be read or written. Ranges of deleted Nodes may be unblocked after a reboot.",
+  "block-list-full":
+    "The block list is full, and its oldest ranges were unblocked. Traffic to them leaves unencrypted.",
   "clock-ahead":
     "A node's clock is at least 60 s ahead of this host's, or this host's clock is that far ahead of most nodes.",
   "clock-behind":

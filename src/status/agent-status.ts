@@ -54,11 +54,23 @@ export interface MeshStatus {
   /** Nodes and Peers that are valid and, for nodes, alive. */
   readonly counts: { readonly nodes: number; readonly peers: number };
   readonly problems: readonly ProblemGroup[];
+  /** Absent if the agent is too old to report it. */
+  readonly blocked?: BlockedStatus | undefined;
+}
+
+/** What the host blocks although no live node has it. */
+export interface BlockedStatus {
+  /** The pod ranges of deleted Nodes. `since` is in Unix seconds. */
+  readonly ranges: readonly { readonly range: string; readonly since: number }[];
+  /** The allowed-location-ips that no live node serves. */
+  readonly locationIPs: readonly string[];
+  /** How many ranges were ever unblocked because the list was full. */
+  readonly evicted: number;
 }
 
 /** @param hostProblems problems that the agent found outside the plan */
 export function meshStatus(
-  { mode, topology, leader, counts, problems }: Plan,
+  { mode, topology, leader, counts, problems, blocked }: Plan,
   hostProblems: readonly Problem[] = [],
 ): MeshStatus {
   const { own, segments } = topology;
@@ -69,6 +81,11 @@ export function meshStatus(
     nodes: segments.flatMap(({ members }) => members.map(({ name }) => name)),
     counts,
     problems: groupProblems([...hostProblems, ...problems]),
+    blocked: {
+      ranges: blocked.list.ranges.map(({ range, since }) => ({ range: range.text, since })),
+      locationIPs: blocked.locationIPs.map(({ text }) => text),
+      evicted: blocked.list.evicted,
+    },
   };
 }
 

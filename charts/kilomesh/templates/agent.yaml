@@ -87,6 +87,9 @@ spec:
             {{- if not $mode.local }}
             - --local=false
             {{- end }}
+            {{- if eq (toString .Values.mesh.blockLocationIPs) "false" }}
+            - --block-location-ips=false
+            {{- end }}
             {{- if $mode.forwardRules }}
             - --iptables-forward-rules
             {{- end }}

@@ -23,6 +23,7 @@ import { healthPage, serveHttp } from "../../telemetry/index.ts";
 import { patchAnnotations } from "../cluster/kubernetes.ts";
 import type { AgentOptions } from "../options.ts";
 import { removeAddOnRecord } from "./add-on-guard.ts";
+import { removeBlockList } from "./block-list.ts";
 import { describeUncertain, KiloLeftovers } from "./kilo-leftovers.ts";
 import { HostError, isLinkLocked, requireRoot } from "./preconditions.ts";
 
@@ -56,7 +57,11 @@ export async function cleanUp(options: CleanUpOptions, print: Print, isListening
   const { host, close } = await connectHost(options);
   try {
     if (options.forKilo) {
-      const isClean = ![await cleanHost(host, print), await cleanForwardRules(print)].includes(false);
+      const isClean = ![
+        await cleanHost(host, print),
+        await cleanForwardRules(print),
+        await attempt(() => removeBlockList(options.stateFolder), print),
+      ].includes(false);
       print(isClean ? "ready for Kilo's agent" : NOT_CLEAN);
       return isClean ? 0 : 1;
     }
@@ -74,6 +79,7 @@ export async function cleanUp(options: CleanUpOptions, print: Print, isListening
       await attempt(() => kilo.adoptCniFile(), print),
       await cleanCni(options, print),
       await attempt(() => removeAddOnRecord(options.stateFolder), print),
+      await attempt(() => removeBlockList(options.stateFolder), print),
     ];
     const isClean = !results.includes(false);
     const isCertain = !leftovers?.uncertain.length;

@@ -46,6 +46,15 @@ export function createAgentMetrics() {
       help: "Problems of Node and Peer objects that have appeared, by reason.",
       labels: ["reason"],
     }),
+    blockedRanges: registry.gauge({
+      name: "kilomesh_blocked_ranges",
+      help: "Ranges that this host blocks although no live node has them. `reason` is `deleted-node` or `location-down`.",
+      labels: ["reason"],
+    }),
+    evictedRanges: registry.gauge({
+      name: "kilomesh_evicted_ranges",
+      help: "Ranges of deleted Nodes that were ever unblocked because the block list was full.",
+    }),
     applies: registry.counter({
       name: "kilomesh_applies_total",
       help: "Reconciles that changed this host.",
@@ -146,6 +155,9 @@ export function statusMetrics(metrics: AgentMetrics): (status: AgentStatus) => v
     metrics.leader.set(mesh.isLeader ? 1 : 0);
     metrics.nodes.set(mesh.counts.nodes);
     metrics.peers.set(mesh.counts.peers);
+    metrics.blockedRanges.set(mesh.blocked?.ranges.length ?? 0, { reason: "deleted-node" });
+    metrics.blockedRanges.set(mesh.blocked?.locationIPs.length ?? 0, { reason: "location-down" });
+    metrics.evictedRanges.set(mesh.blocked?.evicted ?? 0);
 
     const counts = new Map<string, number>();
     for (const problem of mesh.problems) {

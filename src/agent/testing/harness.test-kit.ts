@@ -94,6 +94,8 @@ export class AgentHarness {
     known: true,
     current: undefined,
   };
+  /** The state folder, by file name. */
+  readonly files = new Map<string, string>();
   readonly privateKey = generateKey();
   readonly publicKey = publicKeyOf(this.privateKey);
   /** Whether peers with an endpoint answer. */
@@ -210,6 +212,10 @@ export class AgentHarness {
       peers: cluster.source(cluster.peers),
       acceptance: this.acceptance,
       host: this.host,
+      stateFiles: {
+        read: async (name) => this.files.get(name),
+        write: async (name, content) => void this.files.set(name, content),
+      },
       device: {
         renew: async (keys) => this.#recordRetry(keys),
         announce: async (keys) => this.announced.push([...keys]),

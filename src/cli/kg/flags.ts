@@ -92,6 +92,11 @@ export const TOPOLOGY_FLAGS = {
     default: true,
     help: "Route the internal IPs of nodes in other locations through the mesh",
   }),
+  blockLocationIPs: booleanFlag({
+    name: "block-location-ips",
+    default: true,
+    help: "Block the allowed-location-ips of other locations while the mesh cannot reach them, instead of using the host's other routes",
+  }),
 } as const;
 
 export const AGENT_FLAGS = {
@@ -213,6 +218,7 @@ export function meshOptions(values: FlagValues<typeof TOPOLOGY_FLAGS>): MeshOpti
     serviceCIDRs: values.serviceCIDRs,
     cni: values.cni,
     routeInternalIP: values.routeInternalIP,
+    blockLocationIPs: values.blockLocationIPs,
   };
 }
 

@@ -1,6 +1,7 @@
 /** All commands of `kg`. The daemons' bundles in bin/ contain only the commands of their role. */
 import { version } from "../framework/command.ts";
 import { agent } from "./agent.ts";
+import { blockedList, blockedRelease } from "./blocked.ts";
 import { cleanUp } from "./clean-up.ts";
 import { clustermesh } from "./clustermesh.ts";
 import { clustermeshPlan } from "./clustermesh-plan.ts";
@@ -16,6 +17,8 @@ export const KG_COMMANDS = [
   agent,
   plan,
   cleanUp,
+  blockedList,
+  blockedRelease,
   tunnel,
   installCni,
   stopKilo,

@@ -4,6 +4,7 @@ import type { Action } from "../framework/command.ts";
 export const GROUPS: Readonly<Record<string, string>> = {
   peer: "Add, list and remove laptops, phones and other machines",
   showconf: "Print WireGuard configurations",
+  blocked: "List and release the ranges that stay blocked after a Node is deleted",
   clustermesh: "Join clusters into one network, and show its status",
   meshmesh: "Inspect and operate a Cilium ClusterMesh that `kg meshmesh` configures",
   migrate: "Replace Kilo node by node, or go back to it",
@@ -21,6 +22,8 @@ export const COMMANDS = {
   "peer remove": "Delete Peers",
   "showconf node": "Print the WireGuard configuration of a leader",
   "showconf peer": "Print the WireGuard configuration of a Peer",
+  "blocked list": "List the ranges that are blocked because no live node has them",
+  "blocked release": "Stop blocking pod ranges of deleted Nodes",
   "clustermesh join": "Add clusters to a mesh",
   "clustermesh leave": "Remove clusters from a mesh, and delete what join created",
   "clustermesh status": "Show connections, skipped nodes and credential expiry",

@@ -3,6 +3,7 @@ import { flagValue } from "../hosts/command.ts";
 
 /** The topology flags listed by `kg help plan`. */
 const TOPOLOGY_FLAG_NAMES = [
+  "block-location-ips",
   "cni",
   "compatibility",
   "encapsulate",

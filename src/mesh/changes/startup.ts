@@ -1,5 +1,5 @@
 /** Changes that the agent makes at startup, before it has listed the cluster and can plan. */
-import { type Address, hostPrefix, parsePrefix } from "../../ip/index.ts";
+import { type Address, containsPrefix, hostPrefix, parsePrefix, subtractPrefixes } from "../../ip/index.ts";
 import type { HostChanges } from "../host-changes.ts";
 import type { HostState, Route } from "../host-state.ts";
 import { MAIN_TABLE, POLICY_TABLE, RULE_PRIORITY, UNREACHABLE_METRIC } from "../names.ts";
@@ -40,14 +40,28 @@ function unreachable(destination: Route["destination"]): Route {
  * Other nodes drop a host whose agent has been down for a minute. The routes that this agent left behind then
  * lead into dead tunnels, and a new agent could never reach the API server through them. The first plan
  * restores the routes.
+ *
+ * If the API server has moved into a blocked range meanwhile, its address is cut out of that range.
  */
 export function removeApiServerRoutes(
   host: HostState,
   apiServer: readonly Address[],
 ): HostChanges | undefined {
-  const removeRoutes = apiServerRoutes(host, apiServer);
+  const servers = apiServer.map(hostPrefix);
+  const main = host.routes.filter(({ table }) => table === MAIN_TABLE);
+  const routed = main.filter(({ kind }) => kind === "unicast").map(({ destination }) => destination);
+  const blocks = main.filter(
+    ({ destination }) =>
+      servers.some((server) => containsPrefix(destination, server)) &&
+      !routed.some(({ text }) => text === destination.text),
+  );
+  const removeRoutes = [...apiServerRoutes(host, apiServer), ...blocks];
   if (removeRoutes.length === 0) return undefined;
-  return { setRoutes: [], removeRoutes, addRules: [], removeRules: [] };
+  const setRoutes = blocks.flatMap((route) => {
+    const holes = [...servers, ...routed].filter((hole) => containsPrefix(route.destination, hole));
+    return subtractPrefixes(route.destination, holes).map((destination) => ({ ...route, destination }));
+  });
+  return { setRoutes, removeRoutes, addRules: [], removeRules: [] };
 }
 
 /** The mesh's host routes to the API server. */

@@ -45,6 +45,18 @@ export const ANNOTATION_MEANINGS: readonly AnnotationMeaning[] = [
     meaning: "Additional networks in the node's location, which other locations reach through its leader.",
   },
   {
+    annotation: ANNOTATIONS.blockLocationIPs,
+    example: "false",
+    meaning:
+      "With `false` on any node of a location, other locations may reach its `allowed-location-ips` unencrypted while the mesh cannot.",
+  },
+  {
+    annotation: ANNOTATIONS.releaseBlocked,
+    example: "10.244.7.0/24@1",
+    meaning:
+      "Blocked ranges of deleted Nodes that this node releases, each once. Any text after `@` makes an entry new. `kgctl blocked release` writes it.",
+  },
+  {
     annotation: ANNOTATIONS.endpoint,
     example: "203.0.113.7:51820",
     meaning: "The node's WireGuard endpoint: the forced one, or else the one that the agent detected.",

@@ -26,6 +26,8 @@ export const ANNOTATIONS = {
   allowedLocationIPs: `${ANNOTATION_PREFIX}allowed-location-ips`,
   granularity: `${ANNOTATION_PREFIX}granularity`,
   cniCompatibilityIP: `${ANNOTATION_PREFIX}cni-compatibility-ip`,
+  blockLocationIPs: "kilomesh.io/block-location-ips",
+  releaseBlocked: "kilomesh.io/release-blocked",
 } as const;
 
 /** WireGuard's keepalive is an unsigned 16-bit number of seconds. */
@@ -69,6 +71,11 @@ export function readGranularity(text: string | undefined): Granularity | undefin
 /** Whether a boolean annotation is `false`, `0` or `no`, in any case. */
 export function isFalseValue(text: string): boolean {
   return /^\s*(false|0|no)\s*$/i.test(text);
+}
+
+export function readBoolean(text: string): boolean | undefined {
+  if (isFalseValue(text)) return false;
+  return /^\s*(true|1|yes)\s*$/i.test(text) || undefined;
 }
 
 /** Whether a `force-` annotation declares that the node has no such address. */

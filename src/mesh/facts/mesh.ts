@@ -17,8 +17,6 @@ export interface MeshFacts {
   /** All nodes, ready or not. */
   readonly nodes: readonly NodeFacts[];
   readonly readyNodes: readonly ReadyNode[];
-  /** See `PlanInput`. */
-  readonly deletedNodes: readonly NodeFacts[];
   /** All Peers, ready or not. */
   readonly peers: readonly PeerFacts[];
   readonly readyPeers: readonly ReadyPeer[];
@@ -58,7 +56,6 @@ export function readMesh(input: PlanInput): MeshFacts {
     level,
     nodes: allNodes,
     readyNodes,
-    deletedNodes: (input.deletedNodes ?? []).map((object) => nodeFacts(object, context).facts),
     peers: allPeers,
     readyPeers: allPeers.filter(isReadyPeer),
     problems: problems.filter((problem) => problem !== undefined),

@@ -21,6 +21,7 @@ import {
   type SocketEndpoint,
   sameEndpoint,
 } from "../../wireguard/index.ts";
+import { readReleaseRequests } from "../blocked/release-requests.ts";
 import { type CompatibilityRules, type Mode, rulesFor } from "../kilo-compatibility.ts";
 import type { NodeObject } from "../objects.ts";
 import type { Granularity } from "../options.ts";
@@ -34,6 +35,7 @@ import {
   lastSeenOf,
   locationOf,
   readBareAddress,
+  readBoolean,
   readGranularity,
   readKeepalive,
   readPrefixList,
@@ -84,6 +86,8 @@ export interface NodeFacts extends Claimant {
   readonly hasKeepaliveAnnotation: boolean;
   readonly discoveredEndpoints: readonly DiscoveredEndpoint[];
   readonly allowedLocationIPs: readonly Prefix[];
+  /** False if the node's location opts out of blocking its allowed-location-ips. */
+  readonly blocksLocationIPs: boolean;
   readonly granularity?: Granularity | undefined;
   readonly cniCompatibilityIP?: Address | undefined;
   /** The tunnel address that the node announces as a current or former leader. Never set in a mixed mesh. */
@@ -131,6 +135,8 @@ class NodeReader {
   }
 
   facts(): NodeFacts {
+    for (const entry of readReleaseRequests(this.#annotations[ANNOTATIONS.releaseBlocked]).invalid)
+      this.#invalid(ANNOTATIONS.releaseBlocked, entry);
     const internalIP = this.#internalIP();
     const endpoint = this.#endpoint(internalIP);
     const forced = parseEndpoint(this.#annotations[ANNOTATIONS.forceEndpoint]?.toLowerCase() ?? "");
@@ -166,6 +172,7 @@ class NodeReader {
         readKeepalive(this.#annotations[ANNOTATIONS.persistentKeepalive] ?? "") !== undefined,
       discoveredEndpoints: this.#discoveredEndpoints(),
       allowedLocationIPs: this.#allowedLocationIPs(),
+      blocksLocationIPs: this.#read(ANNOTATIONS.blockLocationIPs, readBoolean) ?? true,
       granularity: this.#read(ANNOTATIONS.granularity, readGranularity),
       cniCompatibilityIP: this.#read(ANNOTATIONS.cniCompatibilityIP, parseInterfaceAddress)?.address,
       tunnelAddress: this.#rules.keepsTunnelAddresses ? this.#tunnelAddress() : undefined,

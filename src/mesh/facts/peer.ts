@@ -47,6 +47,8 @@ export interface PeerFacts extends Claimant {
   readonly allowedIPs: readonly Prefix[];
   /** Seconds, or 0 for none. A keepalive also means that the Peer's endpoint may change. */
   readonly persistentKeepalive: number;
+  /** Whether it represents a node of a joined cluster. */
+  readonly isFromClusterMesh: boolean;
 }
 
 /**
@@ -72,6 +74,7 @@ class PeerReader {
   readonly #isAccepted: (network: Prefix) => boolean;
   /** The cluster that the Peer represents, for messages. */
   readonly #source: string;
+  readonly #isFromClusterMesh: boolean;
   /** Mentions invalid entries in that cluster's accept list, which often explain a rejection. */
   readonly #invalidEntriesHint: string;
 
@@ -80,6 +83,7 @@ class PeerReader {
     this.#name = peer.metadata.name;
     const source = sourceCluster(peer);
     this.#source = source ?? "";
+    this.#isFromClusterMesh = source !== undefined;
     this.#isAccepted =
       source === undefined || accepts === undefined
         ? () => true
@@ -104,6 +108,7 @@ class PeerReader {
       writtenAllowedIPs: written,
       allowedIPs: uniquePrefixes(written.map(networkOf)),
       persistentKeepalive: this.#keepalive(),
+      isFromClusterMesh: this.#isFromClusterMesh,
     };
   }
 

@@ -19,6 +19,7 @@ import { type TrialSets, unconfirmedInternalIPs } from "./internal-endpoints.ts"
 
 import { type Claim, isSegment } from "./ownership.ts";
 import type { Underlay } from "./underlay.ts";
+import { underlayEndpoints } from "./underlay-endpoints.ts";
 import { internalPrefixes, type Vicinity } from "./vicinity.ts";
 
 export interface FirewallInput {
@@ -257,8 +258,11 @@ function absentIPs({ options, topology, facts, vicinity, underlay }: FirewallInp
   const reachable = topology.segments.filter(({ isUndiscovered }) => !isUndiscovered);
   const ready = new Set(reachable.flatMap(({ members }) => members.map(({ name }) => name)));
   const absent = facts.nodes.filter((node) => !ready.has(node.name) && !vicinity.isNear(node));
+  const endpoints = new Set(
+    absent.length === 0 ? [] : underlayEndpoints(facts, topology).map(({ text }) => text),
+  );
   return [
-    ...internalPrefixes(absent).filter(({ base }) => !vicinity.endpointAddresses.has(base.text)),
+    ...internalPrefixes(absent).filter(({ text }) => !endpoints.has(text)),
     ...unconfirmedInternalIPs(topology).filter(({ text }) => !underlay.isApiServer(text)),
   ];
 }

@@ -125,10 +125,8 @@ export function outrankCniRoutes(
   const near = podCIDRTexts(facts.nodes.filter((node) => !vicinity.isRemote(node)));
   const own = podCIDRTexts(vicinity.own ? [vicinity.own] : []);
   const current = podCIDRTexts(facts.nodes.filter(vicinity.isRemote));
-  const deleted = podCIDRTexts(facts.deletedNodes.filter(vicinity.isRemote));
   // If a neighbour has the same pod CIDR as a remote node, the CNI's route may lead to either.
-  const isRemote = (text: string) =>
-    current.has(text) ? !own.has(text) : deleted.has(text) && !near.has(text);
+  const isRemote = (text: string) => current.has(text) && !own.has(text);
   const main = routes.filter(({ table }) => table === MAIN_TABLE);
   const existing = new Set(main.map(({ destination, metric }) => `${destination.text} ${metric}`));
   return routes.flatMap((route) => {

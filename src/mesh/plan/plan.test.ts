@@ -97,7 +97,7 @@ test("the firewall sets of a leader include an external Peer", () => {
     ],
     location_ips: [],
     location_nodes: ["10.0.1.1/32", "10.0.1.2/32"],
-    remote_internal: ["10.0.2.1/32", "10.4.0.0/16", "10.244.2.0/24"],
+    remote_internal: ["10.0.2.1/32", "10.4.0.0/16", "10.5.0.1/32", "10.244.2.0/24"],
     absent_internal: [],
   });
   assert.equal(plan.state.firewall?.remoteInternalLink, "mesh");

@@ -35,7 +35,7 @@ import {
   unresolvedNames,
 } from "./diagnostics.ts";
 import { planDualStack } from "./dual-stack.ts";
-import { guardForwarded, planUnreachable } from "./fail-closed.ts";
+import { type Blocked, guardForwarded, planUnreachable } from "./fail-closed.ts";
 import { planFirewall } from "./firewall.ts";
 import { type ForwardedPacket, forwardedPackets } from "./forwarded.ts";
 import { trialSets, withoutInternalEndpoints } from "./internal-endpoints.ts";
@@ -60,6 +60,7 @@ export interface Plan {
   readonly forwarded: readonly ForwardedPacket[];
   /** Whether this host has to forward IPv6 packets of pods. */
   readonly forwardsIPv6: boolean;
+  readonly blocked: Blocked;
   /** Whether this host is in the mesh. If not, `problems` gives the reason and `state` only fails closed. */
   readonly ready: boolean;
   /** See `OverlayPlan`. The agent is not ready while it waits. */
@@ -120,9 +121,14 @@ export function planHost(input: PlanInput): Plan {
   const unreachable = planUnreachable({
     facts,
     vicinity,
+    topology,
     options,
     underlay,
+    claims: ownership.claims,
+    routes: routing.routes,
     refused,
+    blocked: input.blocked,
+    now: input.now,
     blocksNeighbours: cniRoutesNeighbours(input),
   });
   const guard = guardForwarded({
@@ -173,11 +179,13 @@ export function planHost(input: PlanInput): Plan {
     inboundOnlyPeers: inboundOnlyPeers(topology),
     forwarded: forwardedPackets(topology, routing.routes),
     forwardsIPv6: dualStack.forwardsIPv6,
+    blocked: unreachable.blocked,
     ready: topology.own !== undefined,
     waitingFor,
     problems: sortProblems([
       ...problems,
       ...routing.problems,
+      ...unreachable.problems,
       ...overlay.problems,
       ...dualStack.problems,
       ...cilium.problems,

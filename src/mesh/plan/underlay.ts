@@ -81,6 +81,11 @@ export class Underlay {
     return this.#servers.some(overlapsPrefix) || this.#links.some(overlapsPrefix);
   }
 
+  /** The tunnel endpoints and the API server's addresses inside the prefix. */
+  protectedWithin(prefix: Prefix): Prefix[] {
+    return this.#protected.within(prefix).map(([address]) => address);
+  }
+
   /** This host's local networks and the API server. */
   get local(): readonly Prefix[] {
     return [...this.#links, ...this.#servers];

@@ -18,6 +18,12 @@ export const PROBLEM_FIXES: Readonly<Record<ProblemReason, Advice>> = {
     "Write the value that the message suggests. If two locations really are separate, give them clearly different names.",
   ),
   "annotation-unknown": warning("Set the key that the message suggests, and remove the other."),
+  "block-list-file": warning(
+    "Make the state folder writable, and check its disk. After a read error, restart the agent to clear this.",
+  ),
+  "block-list-full": warning(
+    "Release the ranges that nothing sends to any more, with `kgctl blocked release`.",
+  ),
   "clock-ahead": warning("Synchronize that host's clock with NTP."),
   "clock-behind": warning("Synchronize that host's clock with NTP."),
   "cni-address-unroutable": error(

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import fc from "fast-check";
+import { parseBlockList } from "../../../src/agent/host/block-list.ts";
 import { keyOf, peerOf, prefixOf } from "../../../src/agent/testing/fake-cluster.test-kit.ts";
 import { AgentHarness, mockTimers, restoreTimers } from "../../../src/agent/testing/harness.test-kit.ts";
 import {
@@ -14,7 +15,7 @@ import {
 import { type AgentEvent, agentEvents, heal } from "./generators/agent-events.ts";
 import { runs } from "./runs.ts";
 
-/** Exceeds the sum of the deleted-node grace period, the retry backoff and the resync period. */
+/** Exceeds the sum of the time until a node is stale, the retry backoff and the resync period. */
 const SETTLE_MS = 210_000;
 
 describe("an agent after any sequence of events", () => {
@@ -68,7 +69,7 @@ async function diffFromPlan(harness: AgentHarness): Promise<HostChanges> {
 }
 
 async function inputOf(
-  { cluster, host, publicKey, privateKey }: AgentHarness,
+  { cluster, host, files, publicKey, privateKey }: AgentHarness,
   now: number,
 ): Promise<PlanInput> {
   const { links } = await host.facts();
@@ -83,6 +84,7 @@ async function inputOf(
     now,
     nodes: [...cluster.nodes.values()],
     peers: [...cluster.peers.values()],
+    blocked: { list: parseBlockList(files.get("blocked.json") ?? ""), requests: [] },
     options: OPTIONS,
     own: {
       publicKey,

@@ -9,6 +9,8 @@ const DOCUMENT = "docs/problems.md";
 
 /** These have no Event: they concern no Node or Peer, or only `kg plan --peer` reports them. */
 const WITHOUT_EVENT = [
+  "block-list-file",
+  "block-list-full",
   "endpoint-hidden",
   "host-left-out",
   "host-unknown",

@@ -58,6 +58,11 @@ const LIVE = object({
   ),
 });
 
+const BLOCKED = object({
+  ranges: list(object({ range: text, since: Type.Number({ minimum: 0, maximum: 1e12 }) })),
+  locationIPs: list(text),
+});
+
 const STATUS = object({
   node: text,
   agentVersion: text,
@@ -65,7 +70,11 @@ const STATUS = object({
   notReady: list(text),
   reconcile: object({ result: text }),
   mesh: optional(
-    object({ nodes: list(text), problems: list(object({ object: named, reason: text, message: text })) }),
+    object({
+      nodes: list(text),
+      problems: list(object({ object: named, reason: text, message: text })),
+      blocked: optional(BLOCKED),
+    }),
   ),
   live: optional(LIVE),
 });

@@ -73,8 +73,23 @@ describe("output and exit codes of the last release", () => {
   function compare(args: readonly string[]) {
     const [released, current] = [run(RELEASED, "kg", args), run(CURRENT, "kg", args)];
     assert.equal(current.status, released.status, args.join(" "));
-    if (args.includes("-o=json")) assertExtends(JSON.parse(current.stdout), JSON.parse(released.stdout));
+    if (args.includes("-o=json"))
+      assertExtends(withoutNewBlocks(current.stdout), withoutNewBlocks(released.stdout));
     return current.status;
+  }
+
+  /** The release has no fallback route for the allowed-location-ip, and no firewall entry for the Peers' addresses. */
+  function withoutNewBlocks(json: string): unknown {
+    const isPeer = (text: string) => ["10.5.0.1/32", "10.244.1.5/32", "192.0.2.80/32"].includes(text);
+    type Item = { kind?: string; destination?: string; set?: string; add?: string[] };
+    const isNew = ({ kind, destination, set, add }: Item) =>
+      (kind === "unreachable" && destination === "192.168.178.3/32") ||
+      (set === "remote_internal" && add?.every(isPeer));
+    return JSON.parse(json, (key, value) =>
+      Array.isArray(value)
+        ? value.filter((item) => !(key === "remote_internal" ? isPeer(item) : isNew(item ?? {})))
+        : value,
+    );
   }
 
   for (const example of ["two-places", "behind-nat", "mistakes"]) {
