@@ -19,10 +19,10 @@ describe("the MTU of routes", () => {
     harness = new AgentHarness();
     await harness.converge();
     harness.host.changeExternally("routes", () =>
-      harness.host.paths.set("203.0.113.1", { link: "eth1", mtu: 1400 }),
+      harness.host.paths.set("203.0.113.1", { link: "eth1", mtu: 1300 }),
     );
     await harness.advance(3_000);
-    assert.deepEqual(await routeMtus(), [1320]);
+    assert.deepEqual([(await harness.host.read()).mesh?.mtu, await routeMtus()], [1280, [1232]]);
     const { mutations } = harness.host;
     await harness.advance(90_000);
     assert.equal(harness.host.mutations, mutations);

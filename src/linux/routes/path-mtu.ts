@@ -34,7 +34,7 @@ const NEXT_HOP_HEADER = 8;
 /** Collects a burst of events into one round of lookups. */
 const SETTLE_MS = 500;
 
-/** Some changes cause no route event, such as a next hop that comes back to life. */
+/** Drops former endpoints, and covers changes without a route event, such as a next hop that recovers. */
 const MAX_AGE_MS = 300_000;
 
 /** With more changed routes than this, all endpoints are looked up again. */
@@ -47,48 +47,41 @@ export interface PathMtuOptions {
   readonly socket: NetlinkSocket;
   readonly names: LinkNames;
   readonly clock: Clock;
-  /** Called when events have changed the result for an address of the last `lookUp`. */
+  /** Called when events have changed a cached result. */
   readonly onChange: () => void;
 }
 
 interface Entry {
   readonly address: Address;
   /** Undefined if there is no route, or if it leads into the mesh. */
-  path: PathMtu | undefined;
+  readonly path: PathMtu | undefined;
 }
 
 export class PathMtus {
   readonly #options: PathMtuOptions;
-  #entries = new Map<string, Entry>();
+  readonly #entries = new Map<string, Entry>();
   /** The destinations of the routes that changed since the last lookups. */
   #changed: Prefix[] | "all" = [];
   /** The indexes of the links that a lookup has returned. Events of other links, such as pods', are ignored. */
   readonly #links = new Set<number>();
-  #refreshedAt = 0;
+  #clearedAt = 0;
   #cancelTimer: (() => void) | undefined;
 
   constructor(options: PathMtuOptions) {
     this.#options = options;
   }
 
-  /** Returns one result per address, and forgets all other addresses. Throws NetlinkError. */
+  /** Returns one result per address. Throws NetlinkError. */
   lookUp(addresses: readonly Address[]): (PathMtu | undefined)[] {
     const now = this.#options.clock.elapsed();
-    if (now - this.#refreshedAt > MAX_AGE_MS) this.#changed = "all";
-    if (this.#changed === "all") this.#refreshedAt = now;
-    const entries = new Map<string, Entry>();
-    const isStale = this.#staleness();
-    const stale: Entry[] = [];
-    for (const address of addresses) {
-      if (entries.has(address.text)) continue;
-      const cached = this.#entries.get(address.text);
-      const entry = cached ?? { address, path: undefined };
-      entries.set(address.text, entry);
-      if (cached === undefined || isStale(entry)) stale.push(entry);
+    if (now - this.#clearedAt > MAX_AGE_MS) {
+      this.#entries.clear();
+      this.#links.clear();
+      this.#clearedAt = now;
     }
-    this.#refresh(stale);
-    this.#entries = entries;
-    return addresses.map(({ text }) => entries.get(text)?.path);
+    const missing = addresses.filter(({ text }) => !this.#entries.has(text));
+    this.#refresh([...this.#staleAddresses(), ...missing]);
+    return addresses.map(({ text }) => this.#entries.get(text)?.path);
   }
 
   /** Takes an rtnetlink event that kg did not cause. */
@@ -125,34 +118,36 @@ export class PathMtus {
 
   #hasChanged(): boolean {
     try {
-      return this.#refresh([...this.#entries.values()].filter(this.#staleness()));
+      return this.#refresh(this.#staleAddresses());
     } catch {
       // The reconcile repeats the lookups, and reports the error if it lasts.
       return true;
     }
   }
 
-  #staleness(): (entry: Entry) => boolean {
+  #staleAddresses(): Address[] {
     const changed = this.#changed;
-    if (changed === "all" || changed.length === 0) return () => changed === "all";
+    if (changed !== "all" && changed.length === 0) return [];
+    const addresses = [...this.#entries.values()].map(({ address }) => address);
+    if (changed === "all") return addresses;
     const index = createPrefixIndex(changed.map((prefix) => [prefix, true] as const));
-    return ({ address }) => index.covering(hostPrefix(address)).length > 0;
+    return addresses.filter((address) => index.covering(hostPrefix(address)).length > 0);
   }
 
   /** Returns whether a result changed. */
-  #refresh(entries: readonly Entry[]): boolean {
+  #refresh(addresses: readonly Address[]): boolean {
     const { socket } = this.#options;
-    const links = new Map(entries.length === 0 ? [] : listLinks(socket).map((link) => [link.index, link]));
-    if (this.#changed === "all") this.#links.clear();
+    const links = new Map(addresses.length === 0 ? [] : listLinks(socket).map((link) => [link.index, link]));
     let hasChanged = false;
-    for (let at = 0; at < entries.length; at += LOOKUPS_PER_BATCH) {
-      const batch = entries.slice(at, at + LOOKUPS_PER_BATCH);
-      const results = socket.batch(batch.map(({ address }) => lookupRequest(address)));
-      for (const [index, entry] of batch.entries()) {
+    for (let at = 0; at < addresses.length; at += LOOKUPS_PER_BATCH) {
+      const batch = addresses.slice(at, at + LOOKUPS_PER_BATCH);
+      const results = socket.batch(batch.map(lookupRequest));
+      for (const [index, address] of batch.entries()) {
         const reply = results[index]?.replies[0];
         const path = reply && this.#pathOf(reply, links);
-        hasChanged ||= path?.mtu !== entry.path?.mtu || path?.link !== entry.path?.link;
-        entry.path = path;
+        const before = this.#entries.get(address.text)?.path;
+        hasChanged ||= path?.mtu !== before?.mtu || path?.link !== before?.link;
+        this.#entries.set(address.text, { address, path });
       }
     }
     this.#changed = [];

@@ -3,7 +3,16 @@ import { test } from "node:test";
 import fc from "fast-check";
 import { applyChanges } from "../changes/apply.ts";
 import { diffHost, isEmptyChange } from "../changes/diff.ts";
-import { type InputSketch, KP, laptopPeer, learned, NOW } from "../fixtures.test-kit.ts";
+import {
+  type InputSketch,
+  KP,
+  key,
+  laptopPeer,
+  learned,
+  NOW,
+  node,
+  twoLocations,
+} from "../fixtures.test-kit.ts";
 import { autoMtu, podBridgeMtu } from "./mtu.ts";
 import { plan, problems } from "./plan.test-kit.ts";
 import type { Plan } from "./plan.ts";
@@ -21,7 +30,7 @@ function planWith(mtus: Readonly<Record<string, number>>, sketch: InputSketch = 
   });
 }
 
-function routeMtus({ state }: Plan): Record<string, number> {
+function routeMtus({ state }: Pick<Plan, "state">): Record<string, number> {
   return Object.fromEntries(
     state.routes.flatMap(({ destination, mtu }) => (mtu ? [[destination.text, mtu]] : [])),
   );
@@ -45,6 +54,30 @@ test("a small route to one endpoint lowers the routes to that location, includin
   const planned = planWith({ [B1]: 1400 }, dualStackLaptop("192.0.2.7"));
   assert.deepEqual(routeMtus(planned), { "10.244.2.0/24": 1320, "10.0.2.1/32": 1320, "10.4.0.2/32": 1320 });
   assert.deepEqual([planned.state.mesh?.mtu, planned.state.cni?.mtu, problems(planned)], [1420, 1420, []]);
+});
+
+test("the link and the pods follow a small path that all other locations share, also on a follower", () => {
+  const { state } = planWith({ [B1]: 1400 });
+  assert.deepEqual([state.mesh?.mtu, state.cni?.mtu, routeMtus({ state })], [1320, 1320, {}]);
+  const path = { link: "eth1", mtu: 1400 };
+  assert.equal(plan("a2", { own: { pathMtus: (all) => all.map(() => path) } }).state.cni?.mtu, 1320);
+  const tiny = planWith({ [B1]: 1280 });
+  assert.deepEqual([tiny.state.mesh?.mtu, routeMtus(tiny)["10.244.2.0/24"]], [1280, 1216]);
+});
+
+test("the link keeps its MTU while the only location on a large path is down", () => {
+  const c1 = {
+    name: "c1",
+    location: "C",
+    endpoint: "192.0.2.1:51820",
+    podCIDR: "10.244.3.0/24",
+    key: key(9),
+  };
+  const planned = planWith(
+    { [B1]: 1400 },
+    { nodes: [...twoLocations(), node({ ...c1, lastSeen: NOW - 600 })] },
+  );
+  assert.deepEqual([planned.state.mesh?.device.peers.length, planned.state.mesh?.mtu], [1, 1420]);
 });
 
 test("a laptop that roams onto a small path lowers only its own routes", () => {
@@ -80,7 +113,8 @@ test("a follower reports a location link below 1280", () => {
 });
 
 test("a changed path replaces the routes once, in both directions", () => {
-  const [wide, narrow] = [planWith({}).state, planWith({ [B1]: 1400 }).state];
+  const stateAt = (mtu: number) => planWith({ [B1]: mtu }, dualStackLaptop("192.0.2.7")).state;
+  const [wide, narrow] = [stateAt(1500), stateAt(1400)];
   for (const [from, to] of [
     [wide, narrow],
     [narrow, wide],

@@ -1,14 +1,20 @@
 /**
  * Plans the MTU of the mesh link, of its routes and of the pod bridge.
  *
- * The link and the pods follow the default route. A smaller route to one endpoint lowers only the routes to that
- * peer, so that one laptop or one odd node cannot shrink the MTU of everything else.
+ * The link and the pods follow the default route, unless the routes to all other segments are smaller. A small
+ * route to one endpoint lowers only the routes to that peer, so one laptop or odd node cannot shrink the rest.
  */
-import { type Address, containsPrefix, type Family, networkOf } from "../../ip/index.ts";
+import { type Address, containsPrefix, type Family, isPublic, networkOf } from "../../ip/index.ts";
+import type { Endpoint } from "../../wireguard/index.ts";
+import type { MeshFacts } from "../facts/mesh.ts";
+import type { NodeFacts } from "../facts/node.ts";
 import type { MeshLink, Route } from "../host-state.ts";
 import { MAIN_TABLE } from "../names.ts";
 import type { OwnHost, PathMtu, PlanInput } from "../options.ts";
 import type { Problem } from "../problems.ts";
+import { compareBytes } from "../topology/order.ts";
+import { segmentName } from "../topology/segments.ts";
+import type { Vicinity } from "./vicinity.ts";
 
 /** The outer IP header, UDP (8) and WireGuard (32), by the family of the endpoint. */
 const OVERHEAD = { 4: 60, 6: 80 } as const;
@@ -24,9 +30,56 @@ const MIN_MTU = { 4: 576, 6: 1280 } as const;
 
 const ETHERNET_MTU = 1500;
 
-/** The MTU of the mesh link and of new pods. It leaves room for an endpoint of either family. */
+/** A path that this many segments share is the usual one. A sample keeps followers' lookups few. */
+const MAX_SAMPLED_SEGMENTS = 32;
+
+/** The MTU that the default route allows. It leaves room for an endpoint of either family. */
 export function autoMtu(defaultRouteMtu: number = ETHERNET_MTU): number {
   return Math.max(MIN_MTU[6], defaultRouteMtu - OVERHEAD[6]);
+}
+
+/**
+ * The MTU of the mesh link and of new pods: the largest that a route to another segment or to a Peer with a
+ * fixed endpoint allows. It uses the announcements of all Nodes, ready or not, so that it does not change when
+ * a node fails, a leader changes or an endpoint roams.
+ */
+export function linkMtu(
+  { nodes, peers }: MeshFacts,
+  vicinity: Vicinity,
+  { own, options }: PlanInput,
+): number {
+  if (own.pathMtus === undefined) return own.mtu;
+  const bySegment = new Map<string, NodeFacts>();
+  for (const node of nodes) {
+    if (node.endpoints.length === 0 || !vicinity.isRemote(node)) continue;
+    const name = segmentName(node, options.granularity);
+    const other = bySegment.get(name);
+    if (other === undefined || isLikelierLeader(node, other)) bySegment.set(name, node);
+  }
+  const sample = [...bySegment.keys()].sort().slice(0, MAX_SAMPLED_SEGMENTS);
+  const ofNodes = sample.flatMap((name) => addressOf(bySegment.get(name)?.endpoints[0]) ?? []);
+  if (ofNodes.length === 0 || ofNodes.length < sample.length) return own.mtu;
+  const { pathMtus } = own;
+  const largest = (addresses: readonly Address[]) =>
+    pathMtus(addresses).reduce(
+      (most, path, at) => Math.max(most, limitOf(path, addresses[at]?.family, own.mtu)),
+      0,
+    );
+  const mtu = largest(ofNodes);
+  if (mtu === own.mtu) return mtu;
+  return Math.max(mtu, MIN_MTU[6], largest(peers.flatMap(({ endpoint }) => addressOf(endpoint) ?? [])));
+}
+
+function isLikelierLeader(node: NodeFacts, other: NodeFacts): boolean {
+  const rank = ({ leader, endpoints }: NodeFacts) => {
+    const address = addressOf(endpoints[0]);
+    return (leader ? 2 : 0) + (address === undefined || isPublic(address) ? 1 : 0);
+  };
+  return (rank(other) - rank(node) || compareBytes(node.name, other.name)) < 0;
+}
+
+function addressOf(endpoint: Endpoint | undefined): Address | undefined {
+  return endpoint?.kind === "address" ? endpoint.address : undefined;
 }
 
 /**
@@ -63,8 +116,8 @@ export function fitRoutes(
   const subnets = mesh.addresses.map(networkOf);
   for (const [index, { peer, address }] of tunnels.entries()) {
     const path = paths[index];
-    if (path === undefined || path.mtu - OVERHEAD[address.family] >= mesh.mtu) continue;
-    const limit = innerMtu(path.mtu, address.family);
+    const limit = limitOf(path, address.family, mesh.mtu);
+    if (path === undefined || limit === mesh.mtu) continue;
     if (limit < MIN_MTU[6]) messages.add(tooSmall(path, address.family));
     for (const destination of peer.allowedIPs) {
       limits.set(destination.text, Math.min(limit, limits.get(destination.text) ?? limit));
@@ -100,11 +153,12 @@ function endpointsOf(planned: Address | undefined, learned: Address | undefined)
   return [planned, learned?.text === planned?.text ? undefined : learned].filter((one) => one !== undefined);
 }
 
-/** The largest packet that fits the path after padding. */
-function innerMtu(pathMtu: number, family: Family): number {
-  const padded = Math.floor((pathMtu - OVERHEAD[family]) / PADDING) * PADDING;
+/** The largest packet, up to the link's MTU, that fits the path after padding. */
+function limitOf(path: PathMtu | undefined, family: Family | undefined, mtu: number): number {
+  const room = (path?.mtu ?? Number.POSITIVE_INFINITY) - OVERHEAD[family ?? 6];
+  if (room >= mtu) return mtu;
   // Prefer what `autoMtu` gives a node on such a link, so that both ends of the path use the same value.
-  return Math.min(padded, autoMtu(pathMtu));
+  return Math.min(Math.floor(room / PADDING) * PADDING, autoMtu(path?.mtu));
 }
 
 function tooSmall({ link, mtu }: PathMtu, family: Family): string {

@@ -52,9 +52,13 @@ describe("the MTU", () => {
   });
 
   test("the route's own MTU counts, and the routes recover when it is gone", async () => {
-    await network.sh("a1", "ip route add 203.0.113.9 $(ip route show default | cut -d' ' -f2-) mtu 1380");
-    await eventually(async () => assert.equal(await routeMtu("a1", pod("c1").address), 1300));
-    await assertTransfers("a2", "c1", 1300);
+    await network.sh("a1", "ip route add 203.0.113.9 $(ip route show default | cut -d' ' -f2-) mtu 1360");
+    // Now both paths are small, so the link follows the larger of them.
+    await eventually(async () =>
+      assert.deepEqual(await linkMtus("a1"), { mesh: 1320, bridge: 1320, file: 1320 }),
+    );
+    assert.equal(await routeMtu("a1", pod("c1").address), 1280);
+    await assertTransfers("a2", "c1", 1280);
     await network.sh("a1", "ip route del 203.0.113.9");
     await eventually(async () => assert.equal(await routeMtu("a1", pod("c1").address), undefined));
   });
@@ -66,7 +70,16 @@ describe("the MTU", () => {
     );
     assert.equal(pod("c1").mtu, 1420);
     await assertTransfers("c1", "b1", 1320);
+    const newer = await network.lab.host("c1").addPod("newer");
+    assert.equal(newer.mtu, 1320);
+    await assertTransfer(pod("c1"), newer.address);
+    await assertTransfer(newer, pod("c1").address);
     await network.sh("c1", "ip link set eth0 mtu 1500");
+    await eventually(async () =>
+      assert.deepEqual(await linkMtus("c1"), { mesh: 1420, bridge: 1320, file: 1420 }),
+    );
+    await network.lab.host("c1").removePod("newer");
+    await network.lab.host("c1").restartKg();
     await eventually(async () =>
       assert.deepEqual(await linkMtus("c1"), { mesh: 1420, bridge: 1420, file: 1420 }),
     );
