@@ -89,7 +89,7 @@ export interface HostDriver {
   facts(): Promise<HostFacts>;
   /**
    * The MTU of the route to each address, or undefined if it has none outside the mesh. The results are
-   * cached. `watch` keeps the latest ones current, and reports when one changes.
+   * cached. `watch` keeps them current, and reports when one changes.
    */
   pathMtus(addresses: readonly Address[]): readonly (PathMtu | undefined)[];
   /** See `FirewallDriver`. This spawns processes, so repeat it only when `watchForwarding` fires. */

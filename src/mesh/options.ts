@@ -43,7 +43,7 @@ export interface MeshOptions {
 export interface OwnHost {
   readonly publicKey?: PublicKey | undefined;
   readonly privateKey?: SecretKey | undefined;
-  /** The MTU of the mesh link and of pods. */
+  /** The MTU of the mesh link and of pods, unless `pathMtus` lowers it. */
   readonly mtu: number;
   /** The route to each of these endpoints, in order. Without it, all peers get `mtu`. */
   readonly pathMtus?: ((addresses: readonly Address[]) => readonly (PathMtu | undefined)[]) | undefined;

@@ -40,7 +40,7 @@ import { planFirewall } from "./firewall.ts";
 import { type ForwardedPacket, forwardedPackets } from "./forwarded.ts";
 import { trialSets, withoutInternalEndpoints } from "./internal-endpoints.ts";
 import { withoutClones } from "./keys.ts";
-import { fitRoutes, podBridgeMtu } from "./mtu.ts";
+import { fitRoutes, linkMtu, podBridgeMtu } from "./mtu.ts";
 import { endpointsToPublish } from "./nat.ts";
 import { withoutShadowingPrefixes } from "./nesting.ts";
 import { cniRoutesNeighbours, outrankCniRoutes, planOverlay } from "./overlay.ts";
@@ -140,14 +140,15 @@ export function planHost(input: PlanInput): Plan {
     routes: routing.routes,
     unreachable,
   });
-  const overlayInput = { input, facts, topology, vicinity, options };
+  const sized = { ...input, own: { ...input.own, mtu: linkMtu(facts, vicinity, input) } };
+  const overlayInput = { input: sized, facts, topology, vicinity, options };
   const overlay = planOverlay(overlayInput);
   const { tunnel, waitingFor } = overlay;
   const cilium = routeCiliumTunnels(overlayInput, ownership.claims, routing.routes);
   // The firewall is planned as if these routes existed, so that their traffic cannot take the default route.
   const usable = [...routing.routes, ...cilium.routes].filter(({ link }) => !waitingFor || link !== "tunnel");
   const unresolved = unresolvedNames(topology, input.resolve);
-  const mesh = meshLink(topology, ownership, input, cilium.allowedIPs);
+  const mesh = meshLink(topology, ownership, sized, cilium.allowedIPs);
   const fitted = fitRoutes(usable, mesh, input);
   const state: HostState = {
     mesh,
@@ -169,7 +170,7 @@ export function planHost(input: PlanInput): Plan {
       vxlan: dualStack.state.vxlan,
       cni: overlay.cni,
     }),
-    cni: cniState(allFacts, input),
+    cni: cniState(allFacts, sized),
   };
   return {
     state,
