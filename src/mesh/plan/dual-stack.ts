@@ -50,8 +50,11 @@ export function planDualStack(context: DualStackInput, routes: readonly Route[])
     const source = route.link === "mesh" ? mesh : location;
     return route.source !== undefined || source === undefined ? route : { ...route, source };
   });
-  const gateways = FAMILIES.flatMap((family) => sources[family].gateway ?? []).filter((gateway) =>
-    sourced.some(({ source }) => source === gateway),
+  // Neighbours probe the gateway. For IPv4 on an IPv4 network, they have the IPIP link's address instead.
+  const isProbed = ({ family }: Address) =>
+    nextHops.nodes.length > 1 && (family === 6 || primaryIP(topology.ownNode)?.family === 6);
+  const gateways = FAMILIES.flatMap((family) => sources[family].gateway ?? []).filter(
+    (gateway) => isProbed(gateway) || sourced.some(({ source }) => source === gateway),
   );
   const linkLocal = nextHops.linkLocal();
   const addresses: HostAddress[] = [
