@@ -58,12 +58,13 @@ describe("the plan of any host", () => {
     });
   });
 
-  it("has only unique, single-family routes over usable links, and no default route", () => {
+  it("has only unique routes with usable families and links, and no default route", () => {
     everyPlan(({ state, topology }) => {
       assertUnique(state.routes.map(routeKey));
       for (const { kind, destination, gateway, source, link } of state.routes) {
         assert.ok(destination.length > 0, destination.text);
-        for (const other of [gateway, source]) {
+        // An IPv4 route may have an IPv6 gateway, and the outer address of VXLAN may be of either family.
+        for (const other of [destination.family === 6 && link !== "vxlan" ? gateway : undefined, source]) {
           assert.ok(other === undefined || other.family === destination.family, destination.text);
         }
         assert.equal(link === undefined, kind === "unreachable", destination.text);
