@@ -159,7 +159,7 @@ function publicAddresses({ number, underlay }: SiteDraft, host: number): Partial
 
 function drawSite(dice: Dice, draft: SiteDraft, repeatsLans: boolean): FileSite {
   const { name, number, kind, underlay, size } = draft;
-  const lan = repeatsLans && dice.chance(0.8) ? COMMON_LAN : `10.${number}.0`;
+  const lan = repeatsLans && dice.chance(0.8) ? COMMON_LAN : `10.1${number}.0`;
   // Sites with the same range may also repeat their hosts' addresses.
   const firstAddress = dice.chance(0.5) ? 10 : 10 * (number + 1);
   const router = `198.51.100.${number}`;

@@ -44,6 +44,20 @@ export class NetworkModel {
     });
   }
 
+  /** The nodes that have this address on their LAN. */
+  holdersOf(address: string): string[] {
+    return this.#nodes
+      .filter(({ privateAddress, privateAddress6 }) =>
+        [privateAddress, privateAddress6].some((own) => own?.startsWith(`${address}/`)),
+      )
+      .map(({ name }) => name);
+  }
+
+  /** Whether a packet from another site to a node's address could reach a second node with that address. */
+  isShadowed(from: string, to: string, address: string): boolean {
+    return this.holdersOf(address).length > 1 && this.#node(from).site !== this.#node(to).site;
+  }
+
   #whyTunnel(a: ResolvedHost, b: ResolvedHost): string | undefined {
     const areBoth = (family: 4 | 6) => reachesInternet(a, family) && reachesInternet(b, family);
     const open = [a, b].find(isOpen);
@@ -80,11 +94,8 @@ export class NetworkModel {
     );
   }
 
-  #hasTwin(node: ResolvedHost): boolean {
-    const { privateAddress } = node;
-    return this.#nodes.some(
-      (other) => other !== node && privateAddress && other.privateAddress === privateAddress,
-    );
+  #hasTwin({ privateAddress = "" }: ResolvedHost): boolean {
+    return this.holdersOf(privateAddress.replace(/\/.*/, "")).length > 1;
   }
 
   #node(name: string): ResolvedHost {

@@ -43,11 +43,17 @@ export function judge(
   paths: readonly ProbedPath[],
   reports: readonly AgentReport[],
 ): Verdict {
-  const broken = paths.filter(({ failure }) => failure !== undefined);
+  const broken = paths.flatMap((path) => {
+    // A probe cannot tell which of the two answered.
+    const failure = model.isShadowed(path.from.node, path.to.node, path.to.address)
+      ? "another node has this address too"
+      : path.failure;
+    return failure === undefined ? [] : { ...path, failure };
+  });
   const faults = broken.flatMap((path) => {
     const why = whyRequired(model, path);
     if (why !== undefined) return { path, message: `must work, because ${why}` };
-    return isNamed(path, reports) ? [] : { path, message: "no finding names it" };
+    return isNamed(model, path, reports) ? [] : { path, message: "no finding names it" };
   });
   const falseAlarms = reports.flatMap(({ node, broken: reported }) =>
     reported
@@ -63,11 +69,11 @@ function whyRequired(model: NetworkModel, { from, to }: ProbedPath): string | un
 }
 
 /** A finding names a path if it is about a hop of its route, or about the address of a node at its end. */
-function isNamed({ from, to }: ProbedPath, reports: readonly AgentReport[]): boolean {
+function isNamed(model: NetworkModel, { from, to }: ProbedPath, reports: readonly AgentReport[]): boolean {
   const leaderOf = (node: string) => reports.find((report) => report.node === node)?.leader ?? node;
   const leaders = [leaderOf(from.node), leaderOf(to.node)];
   const route = [from.node, ...(leaders[0] === leaders[1] ? [] : leaders), to.node];
-  const addressed = [from, to].filter(({ isPod }) => !isPod).map(({ node }) => node);
+  const addressed = [from, to].flatMap(({ address }) => model.holdersOf(address));
   return reports.some(
     ({ node, broken, problems }) =>
       (route.includes(node) && broken.some((hop) => route.includes(hop.to))) ||
