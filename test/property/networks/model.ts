@@ -5,7 +5,13 @@
 
 import { containsAddress, parseAddress, parsePrefix } from "../../../src/ip/index.ts";
 import { flagValue } from "../../../src/lab/hosts/command.ts";
-import { type ResolvedHost, reachesInternet, resolveHosts } from "../../../src/lab/scenario/addressing.ts";
+import {
+  internetAccess,
+  internetAddresses6,
+  type ResolvedHost,
+  reachesInternet,
+  resolveHosts,
+} from "../../../src/lab/scenario/addressing.ts";
 import type { RunPlan } from "../../../src/lab/scenario/file/index.ts";
 
 export class NetworkModel {
@@ -42,6 +48,13 @@ export class NetworkModel {
       const lan = parsePrefix(other.site?.lan ?? "");
       return other.site !== site && lan !== undefined && parsed !== undefined && containsAddress(lan, parsed);
     });
+  }
+
+  /** The mesh does not carry traffic to a public address, so the firewall of its site drops it. */
+  isFirewalled(from: string, to: string, address: string): boolean {
+    const node = this.#node(to);
+    const isBehindRouter = internetAccess(node) === "router" && internetAddresses6(node).includes(address);
+    return isBehindRouter && this.#node(from).site !== node.site;
   }
 
   /** The nodes that have this address on their LAN. */

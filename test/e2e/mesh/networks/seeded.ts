@@ -14,7 +14,7 @@ import { parseDuration, pathName } from "../../../../src/lab/scenario/file/index
 import type { ScenarioFile } from "../../../../src/lab/scenario/file/schema.ts";
 import { familyOf } from "../../../../src/lab/scenario/scenario.ts";
 import { Semaphore } from "../../../../src/runtime/index.ts";
-import type { AgentStatus } from "../../../../src/status/index.ts";
+import type { AgentReport as StatusPage } from "../../../../src/status/index.ts";
 import { drawNetwork } from "../../../property/networks/generator.ts";
 import { NetworkModel } from "../../../property/networks/model.ts";
 import {
@@ -98,7 +98,9 @@ async function joinNodes(network: Network): Promise<void> {
 async function settle(network: Network, model: NetworkModel) {
   const deadline = Date.now() + scaledTimeout(DEADLINE_MS);
   const results = new Map<string, ProbedPath>();
-  let open = await network.paths();
+  let open = (await network.paths()).filter(
+    ({ from, to }) => !model.isFirewalled(endpointOf(from).node, endpointOf(to).node, to.address),
+  );
   for (;;) {
     const checked = await checkTransfers(await ping(open, PING_TIMEOUT_MS));
     for (const { from, to, result } of checked) {
@@ -131,9 +133,7 @@ function endpointOf({ name, address }: PathEnd): ProbedPath["from"] {
 }
 
 async function reportOf(network: Network, node: string): Promise<AgentReport> {
-  const { mesh, live } = JSON.parse(await network.page(node, "/status")) as AgentStatus & {
-    live?: { paths?: { broken: { to: { name: string }; cause: string }[] } };
-  };
+  const { mesh, live } = JSON.parse(await network.page(node, "/status")) as StatusPage;
   return {
     node,
     leader: mesh?.segment?.leader,
