@@ -3,15 +3,9 @@
  * the planner. Where it is in doubt, it requires nothing. Pure.
  */
 
-import { containsAddress, parseAddress, parsePrefix } from "../../../src/ip/index.ts";
+import { containsAddress, isPublic, parseAddress, parsePrefix } from "../../../src/ip/index.ts";
 import { flagValue } from "../../../src/lab/hosts/command.ts";
-import {
-  internetAccess,
-  internetAddresses6,
-  type ResolvedHost,
-  reachesInternet,
-  resolveHosts,
-} from "../../../src/lab/scenario/addressing.ts";
+import { type ResolvedHost, reachesInternet, resolveHosts } from "../../../src/lab/scenario/addressing.ts";
 import type { RunPlan } from "../../../src/lab/scenario/file/index.ts";
 
 export class NetworkModel {
@@ -50,11 +44,12 @@ export class NetworkModel {
     });
   }
 
-  /** The mesh does not carry traffic to a public address, so the firewall of its site drops it. */
+  /** The mesh does not carry traffic to a public address, and a site admits none to its IPv6 LAN. */
   isFirewalled(from: string, to: string, address: string): boolean {
-    const node = this.#node(to);
-    const isBehindRouter = internetAccess(node) === "router" && internetAddresses6(node).includes(address);
-    return isBehindRouter && this.#node(from).site !== node.site;
+    const parsed = parseAddress(address);
+    const isPublicLanAddress =
+      parsed !== undefined && isPublic(parsed) && this.holdersOf(address).includes(to);
+    return isPublicLanAddress && this.#node(from).site !== this.#node(to).site;
   }
 
   /** The nodes that have this address on their LAN. */
