@@ -1,6 +1,6 @@
 /** The paths that an agent has found broken, and their likely causes. `kgctl doctor` uses the same rules. */
-import { isPublic } from "../ip/index.ts";
-import { ANNOTATIONS, type NodeFacts } from "../mesh/index.ts";
+import { type Family, isPublic } from "../ip/index.ts";
+import { ANNOTATIONS, type NodeFacts, VXLAN_PORT } from "../mesh/index.ts";
 
 /** The result of an agent's continuous checks. It never affects readiness. */
 export interface PathStatus {
@@ -24,6 +24,8 @@ export interface BrokenPath extends Explanation {
   readonly to: { readonly kind: "Node" | "Peer"; readonly name: string };
   /** For `forwarded`, the local leader. */
   readonly via?: string | undefined;
+  /** The family of the packets that are lost. Absent for a tunnel, which carries both. */
+  readonly family?: Family | undefined;
   /** The tunnel's endpoint, or the next hop. Absent for a tunnel without an endpoint. */
   readonly address?: string | undefined;
   /** When the path first failed to answer, in Unix milliseconds. */
@@ -58,8 +60,7 @@ type TunnelCause =
 const ENCAPSULATE = "set `mesh.encapsulate=always` (`--encapsulate=always`) or `mesh.granularity=full`";
 
 export const HOP_FIXES: Readonly<Record<HopCause, string>> = {
-  "ipip-blocked":
-    "Allow IP protocol 4 between the nodes. If the network cannot carry it, set `mesh.granularity=full`, or `mesh.encapsulate=never` on one layer-2 network.",
+  "ipip-blocked": `Allow IP protocol 4 between the nodes, and UDP port ${VXLAN_PORT} if they or their pods use IPv6. If the network cannot carry it, set \`mesh.granularity=full\`, or \`mesh.encapsulate=never\` on one layer-2 network.`,
   "neighbour-unreachable":
     "Allow all traffic between the nodes' internal IPs, including IP protocol 4 if IPIP is in use. If they share no network, give them different locations.",
   "not-layer-2": `To carry pod traffic across the router, ${ENCAPSULATE}.`,
@@ -94,11 +95,17 @@ export function explainHop(node: string, address: string, symptoms: HopSymptoms)
 }
 
 /** A follower cannot see its leader's tunnels, so it cannot tell these causes apart. */
-export function explainForwarding(leader: string, address: string, remote: string): Explanation {
+export function explainForwarding(
+  leader: string,
+  address: string,
+  remote: string,
+  family: Family,
+): Explanation {
+  const sysctl = family === 4 ? "net.ipv4.ip_forward" : "net.ipv6.conf.all.forwarding";
   return {
     cause: "not-forwarded",
-    message: `the leader ${leader} (${address}) answers, but ${remote} cannot be reached through it`,
-    fix: `If ${leader} reports a broken tunnel, repair that. Otherwise set net.ipv4.ip_forward=1 on it, and accept the mesh's traffic in the firewalls of both leaders (\`--iptables-forward-rules\`).`,
+    message: `the leader ${leader} (${address}) answers, but ${remote} cannot be reached through it over IPv${family}`,
+    fix: `If ${leader} reports a broken tunnel, repair that. Otherwise set ${sysctl}=1 on it, and accept the mesh's traffic in the firewalls of both leaders (\`--iptables-forward-rules\`).`,
   };
 }
 
@@ -107,6 +114,10 @@ export interface TunnelSymptoms {
   readonly to: BrokenPath["to"];
   /** Where the device sends to. */
   readonly endpoint: string | undefined;
+  /** The endpoints that the agent tries in turn. */
+  readonly candidates: readonly string[];
+  /** A follower at either end whose Node has an external address. */
+  readonly betterLeader: string | undefined;
   /** This host's listen port. */
   readonly port: number | undefined;
   readonly isDeviceUnreadable: boolean;
@@ -122,7 +133,8 @@ export interface TunnelSymptoms {
 const FIREWALLS = "in host firewalls, security groups and routers";
 
 export function explainTunnel(symptoms: TunnelSymptoms): Explanation {
-  const { to, endpoint, port } = symptoms;
+  const { to, candidates, betterLeader, port } = symptoms;
+  const endpoint = candidates.length > 1 ? candidates.join(" or ") : symptoms.endpoint;
   const remote = `${to.kind === "Peer" ? "Peer " : ""}${to.name} (${endpoint ?? "no endpoint"})`;
   const allow = `UDP to ${endpoint ?? "its WireGuard port"}`;
   if (symptoms.isDeviceUnreadable) {
@@ -155,10 +167,13 @@ export function explainTunnel(symptoms: TunnelSymptoms): Explanation {
     };
   }
   if (symptoms.areBothBehindNat) {
+    const lead = betterLeader
+      ? ` ${betterLeader} has an external address, and leads if you annotate it with ${ANNOTATIONS.leader}=true.`
+      : "";
     return {
       cause: "both-behind-nat",
       message: `there is no direct path to ${remote}: both ends are behind NAT`,
-      fix: natFix(to.name),
+      fix: `Check that ${to.name} is running. ${natFix(to.name)}${lead}`,
     };
   }
   if (symptoms.isInboundOnly) {
@@ -176,7 +191,27 @@ export function explainTunnel(symptoms: TunnelSymptoms): Explanation {
 }
 
 export function natFix(node: string): string {
-  return `Forward a UDP port of the router to WireGuard's port on ${node}, and put the router's address and port in its ${ANNOTATIONS.forceEndpoint} annotation. Or give one end a public address, or both ends IPv6.`;
+  return `Forward a UDP port of the router to WireGuard's port on ${node}, and put the router's address and port in its ${ANNOTATIONS.forceEndpoint} annotation. Or give one end a public address, or both ends IPv6. In a cloud, or if a private network joins them, allow the port in its firewall.`;
+}
+
+export interface TunnelHistory {
+  /** Whether an end has been seen behind NAT. */
+  readonly isTranslated: boolean | undefined;
+  /** Whether the tunnel has worked between private addresses. */
+  readonly hasWorkedPrivately: boolean;
+}
+
+/** Two private endpoints may also share a network, which is assumed for nodes of one location. */
+export function areBothBehindNat(
+  a: NodeFacts | undefined,
+  b: NodeFacts | undefined,
+  history: TunnelHistory,
+): boolean {
+  if (a === undefined || b === undefined || history.hasWorkedPrivately) return false;
+  const areHidden = [a, b].every((node) => node.declaresNoEndpoint || hasPrivateEndpoint(node));
+  return (
+    areHidden && (a.location !== b.location || history.isTranslated === true || [a, b].some(isBehindNat))
+  );
 }
 
 export function isBehindNat(node: NodeFacts | undefined): boolean {

@@ -1,14 +1,16 @@
 /** Decides what the continuous checks probe in each round, and which paths are broken. Pure. */
 import { type Counters, counterInterval, PathTracker, ROUND_MS, tunnelTraffic } from "../../health/index.ts";
+import { type Family, isPublic } from "../../ip/index.ts";
 import {
+  areBothBehindNat,
   type BrokenPath,
   explainForwarding,
   explainHop,
   explainTunnel,
-  isBehindNat,
 } from "../../status/index.ts";
 import { type DeviceStatus, formatEndpoint, type PublicKey } from "../../wireguard/index.ts";
 import type { PlanSummary } from "../status/plan-summary.ts";
+import type { HopTargets } from "./local-targets.ts";
 import { type Probe, type ProbeTarget, tunnelProbe } from "./targets.ts";
 
 /** Silent tunnels outside the fixed samples that are probed in one round. */
@@ -57,7 +59,8 @@ export class PathChecks {
   readonly #tracker = new PathTracker();
   readonly #results = new Map<string, CheckResult>();
   #plan: CheckedPlan;
-  #local: readonly ProbeTarget[] = [];
+  /** The probes that start in the location's network, by key. */
+  #local: ReadonlyMap<string, ProbeTarget> = new Map();
   #readings: ReadonlyMap<string, TunnelReading> = new Map();
   #readAt = Number.NEGATIVE_INFINITY;
   #isDeviceUnreadable = false;
@@ -69,7 +72,11 @@ export class PathChecks {
   /** Without probes, only the counters of tunnels can be checked. */
   setPlan(plan: CheckedPlan, canProbe: boolean): void {
     this.#plan = plan;
-    this.#local = canProbe ? plan.probes.local : [];
+    const { hops, forwarded } = plan.probes;
+    const local = canProbe
+      ? [...hops.flatMap(({ direct, carrier = direct }) => [direct, carrier]), ...forwarded]
+      : [];
+    this.#local = new Map(local.map((target) => [keyOf(target), target]));
     this.#tracker.retain((key) => this.#isPlanned(key));
     for (const key of this.#results.keys()) if (!canProbe || !this.#isPlanned(key)) this.#results.delete(key);
   }
@@ -121,7 +128,7 @@ export class PathChecks {
       (key) => this.#isTunnel(key) && !sample.has(key),
     );
     return [
-      ...this.#local.map((probe) => ({ key: keyOf(probe), probe })),
+      ...[...this.#local].map(([key, probe]) => ({ key, probe })),
       ...[...sample, ...suspects].flatMap((key) => this.#tunnelCheck(key as PublicKey)),
     ];
   }
@@ -145,11 +152,12 @@ export class PathChecks {
 
   /** The paths in the location, which are few, and the keys of the tunnels, which `tunnel` describes. */
   broken(): { local: KeyedPath[]; tunnels: PublicKey[] } {
-    const hops = this.#local.flatMap((target) => (target.path === "direct" ? this.#brokenHop(target) : []));
+    const hops = this.#plan.probes.hops.flatMap((hop) => this.#brokenHop(hop));
+    const forwarded = ([4, 6] as const).flatMap((family) => this.#brokenForwarding(family, hops));
     const tunnels = this.#tracker.silent.filter(
       (key): key is PublicKey => this.#isTunnel(key) && this.#tracker.brokenSince(key) !== undefined,
     );
-    return { local: [...hops, ...this.#brokenForwarding(hops)], tunnels };
+    return { local: [...hops, ...forwarded], tunnels };
   }
 
   tunnel(key: PublicKey): KeyedPath {
@@ -157,15 +165,26 @@ export class PathChecks {
     const node = nodes.get(key);
     const to = { kind: node === undefined ? "Peer" : "Node", name: node ?? peers.get(key) ?? "" } as const;
     const { endpoint, oneWayAt = Number.NEGATIVE_INFINITY } = this.#readings.get(key) ?? {};
-    const remote = topology.segments.find(({ leader }) => leader.name === node)?.leader;
+    const remote = topology.segments.find(({ leader }) => leader.name === node);
+    const members = [topology.own, remote].flatMap(
+      (segment) => segment?.members.filter((each) => each !== segment.leader) ?? [],
+    );
+    const history = {
+      isTranslated: remote?.candidates.some(
+        ({ source, endpoint }) => source === "discovered" && isPublic(endpoint.address),
+      ),
+      hasWorkedPrivately: remote?.internalEndpoint === "confirmed" || remote?.internalEndpoint === "lost",
+    };
     const explanation = explainTunnel({
       to,
       endpoint,
+      candidates: remote?.candidates.map((each) => formatEndpoint(each.endpoint)) ?? [],
+      betterLeader: members.find(({ externalEndpoints }) => externalEndpoints.length > 0)?.name,
       port,
       isDeviceUnreadable: this.#isDeviceUnreadable,
       hasNoRoute: this.#results.get(key)?.outcome === "no-route",
       isOneWay: this.#readAt - oneWayAt <= ONE_WAY_MS,
-      areBothBehindNat: isBehindNat(topology.ownNode) && isBehindNat(remote),
+      areBothBehindNat: areBothBehindNat(topology.ownNode, remote?.leader, history),
       isInboundOnly: inboundOnly.has(key),
     });
     const since = this.#tracker.brokenSince(key) ?? this.#readAt;
@@ -173,50 +192,53 @@ export class PathChecks {
   }
 
   /** A firewall may drop plain probes and still pass the mesh's traffic, so `direct` alone proves little. */
-  #brokenHop(direct: ProbeTarget): KeyedPath[] {
-    const { node, address } = direct;
-    const carrier = this.#local.find(
-      ({ path, ...other }) =>
-        (path === "pod" || path === "ipip") && other.node === node && other.address.family === address.family,
-    );
+  #brokenHop({ family, gateway, direct, carrier }: HopTargets): KeyedPath[] {
+    const { node } = direct;
     const key = keyOf(carrier ?? direct);
     const since = this.#tracker.brokenSince(key);
-    const forwarded = this.#local.filter(
-      (each) => each.via === node && each.address.family === address.family,
-    );
+    const forwarded = this.#forwarded(family).filter(({ via }) => via === node);
     if (since === undefined || forwarded.some((each) => this.#outcome(each) === "answered")) return [];
     const outcome = this.#outcome(direct);
     if (carrier === undefined && forwarded.length === 0 && outcome !== "unreachable") return [];
-    const explanation = explainHop(node, address.text, {
+    const address = (outcome === "answered" ? gateway : direct.address).text;
+    const explanation = explainHop(node, address, {
       isReachable: outcome === "answered",
       isEncapsulated: carrier?.path === "ipip",
       router: this.#results.get(keyOf(direct))?.router,
     });
     return [
-      {
-        key,
-        kind: "next-hop",
-        to: { kind: "Node", name: node },
-        address: address.text,
-        since,
-        ...explanation,
-      },
+      { key, kind: "next-hop", to: { kind: "Node", name: node }, family, address, since, ...explanation },
     ];
   }
 
   /** If any remote leader answers, the local one forwards, and reports its broken tunnels itself. */
-  #brokenForwarding(hops: readonly KeyedPath[]): KeyedPath[] {
-    const forwarded = this.#local.filter(({ path }) => path === "forwarded");
+  #brokenForwarding(family: Family, hops: readonly KeyedPath[]): KeyedPath[] {
+    const forwarded = this.#forwarded(family);
     const paths = forwarded.flatMap((target): KeyedPath[] => {
-      const { node, via = "", gateway } = target;
+      const { node, via = "" } = target;
       const key = keyOf(target);
       const since = this.#tracker.brokenSince(key);
       if (since === undefined || hops.some(({ to }) => to.name === via)) return [];
-      const address = gateway?.text ?? "";
-      const to = { kind: "Node", name: node } as const;
-      return [{ key, kind: "forwarded", to, via, address, since, ...explainForwarding(via, address, node) }];
+      const address = this.#plan.topology.own?.leader.internalIPs[0]?.address.text ?? "";
+      const explanation = explainForwarding(via, address, node, family);
+      return [
+        {
+          key,
+          kind: "forwarded",
+          to: { kind: "Node", name: node },
+          via,
+          family,
+          address,
+          since,
+          ...explanation,
+        },
+      ];
     });
     return paths.length === forwarded.length ? paths : [];
+  }
+
+  #forwarded(family: Family): ProbeTarget[] {
+    return this.#plan.probes.forwarded.filter(({ address }) => address.family === family);
   }
 
   #outcome(target: ProbeTarget): CheckResult["outcome"] | undefined {
@@ -239,7 +261,7 @@ export class PathChecks {
   }
 
   #isPlanned(key: string): boolean {
-    return this.#isTunnel(key) || this.#local.some((target) => keyOf(target) === key);
+    return this.#isTunnel(key) || this.#local.has(key);
   }
 }
 

@@ -179,6 +179,6 @@ export class PathMonitor {
   }
 }
 
-function subjectOf({ kind, to, via, address }: KeyedPath) {
-  return { kind, to: `${to.kind}/${to.name}`, via, address };
+function subjectOf({ kind, to, via, family, address }: KeyedPath) {
+  return { kind, to: `${to.kind}/${to.name}`, via, family, address };
 }

@@ -126,11 +126,10 @@ export class ProbeRounds {
 }
 
 export function echoRequest(
-  { path, address, source, gateway }: Probe,
+  { address, source, through }: Probe,
   size: number,
   timeoutMs: number,
 ): EchoRequest {
-  const through = path === "tunnel" ? "mesh" : gateway;
   return { target: address, source, through, size, dontFragment: true, timeoutMs };
 }
 

@@ -11,7 +11,7 @@ import {
   prefix,
   twoLocations,
 } from "../../mesh/fixtures.test-kit.ts";
-import { planHost } from "../../mesh/index.ts";
+import { planHost, versionWithLevel } from "../../mesh/index.ts";
 import { probeTargets } from "./targets.ts";
 
 function choose(hostname: string, sketch: InputSketch = {}, addresses = ["10.0.1.2"], privateMtu = 1500) {
@@ -67,6 +67,31 @@ describe("probeTargets", () => {
     ]);
     assert.deepEqual(lines("a2", { options: { local: false } }, addresses).slice(1), [
       "direct a1 any > 10.0.1.1 1420",
+    ]);
+  });
+
+  it("checks the hops and the forwarding of each pod family continuously", () => {
+    const dual = (index: number) => ({
+      version: versionWithLevel("test"),
+      podCIDRs: [`10.244.${index}.0/24`, `fd00:244:${index}::/64`],
+    });
+    const nodes = twoLocations({ a1: dual(0), a2: dual(1), b1: dual(2), b2: dual(3) });
+    const checked = (encapsulate: "never" | "always") => {
+      const { hops, forwarded } = choose("a2", { nodes, options: { encapsulate } }, ["10.244.1.1"]);
+      return [...hops.flatMap(({ carrier }) => carrier ?? []), ...forwarded]
+        .filter(({ address }) => address.family === 6)
+        .map(
+          ({ path, source, address, through }) =>
+            `${path} ${source?.text} > ${address.text} ${typeof through === "object" ? "gateway" : through}`,
+        );
+    };
+    assert.deepEqual(checked("never"), [
+      "pod fd00:244:1::1 > fd00:244::1 gateway",
+      "forwarded fd00:244:1::1 > fd00:244:2::1 gateway",
+    ]);
+    assert.deepEqual(checked("always"), [
+      "ipip fd00:244:1::1 > fd00:244::1 kilo-vxlan",
+      "forwarded fd00:244:1::1 > fd00:244:2::1 kilo-vxlan",
     ]);
   });
 

@@ -4,23 +4,23 @@ import {
   addressAt,
   containsAddress,
   createPrefixIndex,
-  type Family,
   familyBits,
   hostPrefix,
   isLocal,
   isPublic,
-  type Prefix,
 } from "../../ip/index.ts";
-import { MAIN_TABLE, type Plan, type Route, type Topology } from "../../mesh/index.ts";
+import type { EchoRequest } from "../../linux/index.ts";
+import type { Plan, Topology } from "../../mesh/index.ts";
 import type { ProbePath } from "../../status/index.ts";
 import type { PublicKey } from "../../wireguard/index.ts";
+import { forwardedTargets, type HopTargets, hopTargets, isPodAddress, routeTo } from "./local-targets.ts";
 
 export interface Probe {
   readonly path: ProbePath;
   readonly address: Address;
   readonly source?: Address | undefined;
-  /** The planned next hop. The probe is not sent if the host would choose another. */
-  readonly gateway?: Address | undefined;
+  /** The planned link or gateway. The probe is not sent if the host would choose another. */
+  readonly through?: EchoRequest["through"];
 }
 
 export interface ProbeTarget extends Probe {
@@ -37,8 +37,9 @@ export interface ProbeTargets {
   readonly targets: readonly ProbeTarget[];
   /** The nodes that the samples leave out. */
   readonly omitted: number;
-  /** For the continuous checks: the paths that start in the location's network, in each address family. */
-  readonly local: readonly ProbeTarget[];
+  /** The remaining fields are for the continuous checks, which cover each address family. */
+  readonly hops: readonly HopTargets[];
+  readonly forwarded: readonly ProbeTarget[];
   /** The tunnels that are checked even while they are idle. */
   readonly sampledTunnels: readonly PublicKey[];
   readonly sampledPeers: readonly PublicKey[];
@@ -65,7 +66,8 @@ const MIN_PRIVATE_LENGTH = 7;
 export const NO_TARGETS: ProbeTargets = {
   targets: [],
   omitted: 0,
-  local: [],
+  hops: [],
+  forwarded: [],
   sampledTunnels: [],
   sampledPeers: [],
   peers: new Map(),
@@ -92,41 +94,33 @@ export function probeTargets(plan: Plan, host: ProbingHost): ProbeTargets {
     leader ? MAX_TUNNELS : MAX_FORWARDED,
     segments.indexOf(own) + (leader ? 0 : position),
   );
-  const context = { plan, host, ownNode, mtu, localMtu: Math.min(mtu, host.privateMtu ?? mtu) };
-  const outward = sampled.flatMap((segment) =>
-    leader ? tunnel(context, segment) : forwarded(context, segment),
+  const context = {
+    plan,
+    addresses: host.addresses,
+    ownNode,
+    localMtu: Math.min(mtu, host.privateMtu ?? mtu),
+  };
+  const outward = sampled.map((segment) =>
+    leader ? tunnel(plan, mtu, segment) : forwardedTargets(context, segment),
   );
-  const hops = nextHops.map((node) =>
-    sharedAddresses(ownNode, node).map((to) => inLocation(context, node, to)),
-  );
-  const inLocationTargets = hops.flat(2);
+  const hops = nextHops.map((node) => hopTargets(context, node));
   const peers = peerAddresses(plan);
   return {
-    // A round has one result for each kind of path and node.
-    targets: [...outward, ...hops.flatMap(([first = []]) => first)],
-    local: [
-      // A remote leader may route an internal IP outside the mesh, and would then reply unencrypted.
-      ...outward.filter(
-        ({ path, source }) => path === "forwarded" && source && isPodAddress(ownNode, source),
+    // A round has one result for each kind of path and node, and probes only like pods or nodes send.
+    targets: [
+      ...outward.flatMap(([first]) => first ?? []),
+      ...hops.flatMap(([first]) =>
+        first ? [first.direct, ...(first.carrier?.source ? [first.carrier] : [])] : [],
       ),
-      ...inLocationTargets,
-      ...toOwnLeader(context, inLocationTargets),
     ],
+    hops: hops.flat(),
+    // A remote leader may route an internal IP outside the mesh, and would then reply unencrypted.
+    forwarded: leader ? [] : outward.flat().filter(({ source }) => source && isPodAddress(ownNode, source)),
     sampledTunnels: leader ? sampled.map((segment) => segment.leader.publicKey) : [],
     sampledPeers: sample([...peers.keys()], MAX_PEERS, segments.indexOf(own)),
     peers,
     omitted: remote.length - sampled.length + Math.max(0, neighbours.length - MAX_NEIGHBOURS),
   };
-}
-
-interface Context {
-  readonly plan: Plan;
-  readonly host: ProbingHost;
-  readonly ownNode: Member;
-  /** The MTU of the WireGuard link and of pods. */
-  readonly mtu: number;
-  /** The same, but limited by the location's own link. */
-  readonly localMtu: number;
 }
 
 /**
@@ -153,7 +147,7 @@ function configuredSegments({ topology, state }: Plan): Segment[] {
   );
 }
 
-function tunnel({ plan, mtu }: Context, { leader, tunnelAddress }: Segment): ProbeTarget[] {
+function tunnel(plan: Plan, mtu: number, { leader, tunnelAddress }: Segment): ProbeTarget[] {
   const yields = plan.topology.hostname > leader.name;
   const routeMtu = routeTo(plan, hostPrefix(tunnelAddress))?.mtu;
   return [{ ...tunnelProbe(plan.topology, tunnelAddress), node: leader.name, mtu: routeMtu ?? mtu, yields }];
@@ -161,7 +155,7 @@ function tunnel({ plan, mtu }: Context, { leader, tunnelAddress }: Segment): Pro
 
 export function tunnelProbe({ wireguardIP }: Topology, address: Address): Probe {
   const source = wireguardIP?.address.family === address.family ? wireguardIP.address : undefined;
-  return { path: "tunnel", address, source };
+  return { path: "tunnel", address, source, through: "mesh" };
 }
 
 /**
@@ -181,91 +175,5 @@ function peerAddresses({ topology, state }: Plan): Map<PublicKey, Address | unde
       .find((to) => !isPublic(to) && !isLocal(to) && owners.covering(hostPrefix(to))[0]?.[1] === publicKey);
   return new Map(
     all.filter(({ publicKey }) => fixed.has(publicKey)).map((peer) => [peer.publicKey, addressOf(peer)]),
-  );
-}
-
-/**
- * The source must be an address that the remote leader routes back here. One in the pod CIDR, such as the
- * bridge's, is best, because firewalls then treat the probe like a pod's packet. A forced internal IP may
- * belong to a router, so the host may have no such address.
- */
-function forwarded(context: Context, { leader, tunnelAddress }: Segment): ProbeTarget[] {
-  const { plan, host, ownNode, localMtu } = context;
-  const route = routeTo(plan, hostPrefix(tunnelAddress));
-  const source =
-    podAddress(context, tunnelAddress.family) ??
-    host.addresses.find(
-      ({ family, text }) =>
-        family === tunnelAddress.family && ownNode.internalIPs.some(({ address }) => address.text === text),
-    );
-  if (route === undefined || source === undefined) return [];
-  const mtu = route.link === "tunnel" ? (plan.state.tunnel?.mtu ?? localMtu) : localMtu;
-  const via = plan.topology.own?.leader.name;
-  const yields = via !== undefined && via > leader.name;
-  const { gateway } = route;
-  return [
-    { path: "forwarded", node: leader.name, via, address: tunnelAddress, source, gateway, mtu, yields },
-  ];
-}
-
-/** A follower without a pod address can still test its leader as a next hop, at the leader's tunnel address. */
-function toOwnLeader({ plan, localMtu }: Context, others: readonly ProbeTarget[]): ProbeTarget[] {
-  const { own } = plan.topology;
-  if (own === undefined) return [];
-  const { leader, tunnelAddress: address } = own;
-  const [direct, carrier] = others.filter(
-    (each) => each.node === leader.name && each.address.family === address.family,
-  );
-  if (direct === undefined || carrier !== undefined) return [];
-  const route = routeTo(plan, hostPrefix(address));
-  if (route?.link !== "private") return [];
-  return [{ path: "pod", node: leader.name, address, gateway: route.gateway, mtu: localMtu }];
-}
-
-/** A neighbour's internal IPs in the families that this node has too, IPv4 first. */
-function sharedAddresses(own: Member, { internalIPs }: Member): Address[] {
-  return internalIPs
-    .map(({ address }) => address)
-    .filter(({ family }) => own.internalIPs.some(({ address }) => address.family === family))
-    .sort((a, b) => a.family - b.family);
-}
-
-/** A direct probe, and one that travels like a pod's packet. */
-function inLocation(context: Context, node: Member, address: Address): ProbeTarget[] {
-  const { plan, localMtu } = context;
-  const direct: ProbeTarget = { path: "direct", node: node.name, address, mtu: localMtu };
-
-  const podCIDR = node.podCIDRs.find(({ family }) => family === address.family);
-  const route = podCIDR && routeTo(plan, podCIDR);
-  // With another CNI's overlay, there is no such route, or its gateway is not the internal IP.
-  if (podCIDR === undefined || route?.gateway?.text !== address.text) return [direct];
-  if (route.link !== "tunnel") {
-    // The other node may have no pod address yet, but the request and the reply both carry this one.
-    const source = podAddress(context, address.family);
-    return source === undefined ? [direct] : [direct, { ...direct, path: "pod", source }];
-  }
-  // Each IPIP link has the first address of its pod CIDR.
-  const link = plan.state.tunnel;
-  const source = link?.addresses[0]?.address;
-  const remoteLink = addressAt(podCIDR, 1);
-  if (link === undefined || source === undefined || remoteLink === undefined) return [direct];
-  return [
-    direct,
-    { path: "ipip", node: node.name, address: remoteLink, source, gateway: address, mtu: link.mtu },
-  ];
-}
-
-/** The host's own address in its pod CIDR. The bridge gets one with the first pod. */
-function podAddress({ host, ownNode }: Context, family: Family): Address | undefined {
-  return host.addresses.find((address) => address.family === family && isPodAddress(ownNode, address));
-}
-
-function isPodAddress({ podCIDRs }: Member, address: Address): boolean {
-  return podCIDRs.some((pods) => containsAddress(pods, address));
-}
-
-function routeTo({ state }: Plan, { text }: Prefix): Route | undefined {
-  return state.routes.find(
-    ({ kind, table, destination }) => destination.text === text && kind === "unicast" && table === MAIN_TABLE,
   );
 }

@@ -8,6 +8,7 @@
 import { randomInt } from "node:crypto";
 import { connect } from "node:net";
 import { type Address, addressToBytes } from "../../ip/index.ts";
+import type { VXLAN_LINK } from "../../mesh/index.ts";
 import { type Clock, sleep } from "../../runtime/index.ts";
 import { findLink } from "../links/links.ts";
 import {
@@ -29,10 +30,10 @@ interface ProbeRequest {
   /** A local address of the target's family. @default the route's preferred source */
   readonly source?: Address | undefined;
   /**
-   * The required route: over the WireGuard link, or to this gateway. The firewall guards only forwarded
+   * The required route: over the WireGuard or VXLAN link, or to this gateway. The firewall guards only forwarded
    * packets, so a probe whose route has been deleted would otherwise take the default route, unencrypted.
    */
-  readonly through?: "mesh" | Address | undefined;
+  readonly through?: "mesh" | typeof VXLAN_LINK | Address | undefined;
   /** Counted from when the packet is sent. */
   readonly timeoutMs: number;
 }
@@ -95,8 +96,8 @@ class SocketProber implements PathProber {
   readonly #addon: IcmpAddon;
   /** When the budget allows the next packet, on the monotonic clock. */
   #nextSlot = Number.NEGATIVE_INFINITY;
-  /** The interface index, which changes when the link is recreated. */
-  #meshIndex: number | undefined;
+  /** By name. An index changes when the link is recreated. */
+  readonly #linkIndexes = new Map<string, number | undefined>();
 
   constructor(options: ProberOptions, addon: IcmpAddon) {
     this.#options = options;
@@ -155,9 +156,10 @@ class SocketProber implements PathProber {
     if (through === undefined) return true;
     const isRouted = withNetlink((socket) => {
       const { link, gateway } = lookUpRoute(socket, target, source);
-      if (through !== "mesh") return gateway?.text === through.text;
-      if (link !== this.#meshIndex) this.#meshIndex = findLink(socket, this.#options.meshLink ?? "")?.index;
-      return link !== undefined && link === this.#meshIndex;
+      if (typeof through !== "string") return gateway?.text === through.text;
+      const name = through === "mesh" ? (this.#options.meshLink ?? "") : through;
+      if (link !== this.#linkIndexes.get(name)) this.#linkIndexes.set(name, findLink(socket, name)?.index);
+      return link !== undefined && link === this.#linkIndexes.get(name);
     });
     return isRouted === true;
   }

@@ -2,12 +2,12 @@
 import { type Address, addressToBytes, familyBits } from "../../ip/index.ts";
 import { ByteWriter, eachAttribute, type NetlinkSocket, readU32 } from "../netlink/index.ts";
 import { familyNumber, RTM_GETROUTE, readAddress } from "../netlink/rtnetlink.ts";
+import { ROUTE_HEADER, RTA_DST } from "../routes/codec.ts";
 
-const RTA_DST = 1;
 const RTA_SRC = 2;
 const RTA_OIF = 4;
 const RTA_GATEWAY = 5;
-const ROUTE_HEADER = 12;
+const RTA_VIA = 18;
 
 export interface ChosenRoute {
   /** The interface index. */
@@ -29,6 +29,8 @@ export function lookUpRoute(socket: NetlinkSocket, target: Address, source?: Add
     eachAttribute(reply, ROUTE_HEADER, (type, start, end) => {
       if (type === RTA_OIF) route.link = readU32(reply, start);
       if (type === RTA_GATEWAY) route.gateway = readAddress(reply.subarray(start, end), target.family);
+      // The IPv6 gateway of an IPv4 route follows two bytes for its family.
+      if (type === RTA_VIA) route.gateway = readAddress(reply.subarray(start + 2, end), 6);
     });
   }
   return route;

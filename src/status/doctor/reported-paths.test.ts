@@ -30,9 +30,9 @@ describe("paths that agents report as broken", () => {
 
   it("are not hidden by a probe of the other address family", () => {
     const agent = () => ({ probes: [round(result("direct", "n2", true), result("pod", "n2", true))] });
-    const hop = (address: string) => [broken("n2", { kind: "next-hop", cause: "not-layer-2", address })];
-    assert.deepEqual(findings({ n1: hop("192.0.2.1") }, { agent }), []);
-    assert.deepEqual(findings({ n1: hop("fd00::2") }, { agent }), [
+    const hop = (family: 4 | 6) => [broken("n2", { kind: "next-hop", cause: "not-layer-2", family })];
+    assert.deepEqual(findings({ n1: hop(4) }, { agent }), []);
+    assert.deepEqual(findings({ n1: hop(6) }, { agent }), [
       "pod-traffic-dropped n2: n1 reports that n2 is silent",
     ]);
   });

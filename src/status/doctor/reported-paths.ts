@@ -2,6 +2,7 @@
  * Turns the results of the agents' continuous checks into findings. They cover paths that a round of probes
  * does not: tunnels outside its sample, a second address family, and agents that cannot probe.
  */
+import { parseAddress } from "../../ip/index.ts";
 import type { PathCause, ReportedPath } from "../broken-paths.ts";
 import { liveStatuses, type MeshEvidence } from "./evidence.ts";
 import { type Finding, type FindingCode, listOf, nodeObjects, uniqueSorted } from "./findings.ts";
@@ -23,14 +24,15 @@ const CODES: Readonly<Record<PathCause, FindingCode>> = {
 };
 
 /**
- * The broken paths between nodes that the probes did not test. Where they did, their result is newer. They
- * always test `forwarded` paths, and `peerFindings` covers Peers.
+ * The broken paths between nodes that the probes did not test. Where they did, their result is newer.
+ * `peerFindings` covers Peers.
  */
 export function reportedPaths(agents: MeshEvidence["agents"], paths: Paths): ReportedPath[] {
-  const isProbed = ({ kind, from, to: { name }, address, cause }: ReportedPath) => {
+  const isProbed = ({ kind, from, to: { name }, family, cause }: ReportedPath) => {
     if (kind === "tunnel") return paths.find(kind, from, name) ?? paths.find(kind, name, from);
-    if (kind !== "next-hop") return true;
-    if (paths.find("direct", from, name)?.address !== address) return false;
+    const probed = paths.find(kind === "forwarded" ? kind : "direct", from, name);
+    if (probed === undefined || parseAddress(probed.address)?.family !== family) return false;
+    if (kind === "forwarded") return true;
     const carrier = paths.find("pod", from, name) ?? paths.find("ipip", from, name);
     return carrier ?? (cause === "neighbour-unreachable" && paths.works("direct", from, name));
   };
@@ -44,7 +46,7 @@ export function reportedFindings(reported: readonly ReportedPath[]): Finding[] {
   const codeOf = ({ cause, kind }: ReportedPath): FindingCode =>
     Object.hasOwn(CODES, cause) ? CODES[cause] : kind === "tunnel" ? "no-handshake" : "neighbour-unreachable";
   const suspects = (path: ReportedPath) =>
-    [path.to.name, path.from].map((node) => ({ node, role: codeOf(path) }));
+    [path.via ?? path.to.name, path.from].map((node) => ({ node, role: codeOf(path) }));
   return attribute(reported, suspects).map(({ node, role, failures }) => {
     const [{ from, message, fix }] = failures;
     const others = uniqueSorted(failures.map((path) => (path.from === node ? path.to.name : path.from)));

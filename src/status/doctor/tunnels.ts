@@ -6,7 +6,13 @@
 import { isPublic } from "../../ip/index.ts";
 import { ANNOTATIONS, type NodeFacts } from "../../mesh/index.ts";
 import { isSessionAlive, parseEndpoint } from "../../wireguard/index.ts";
-import { hasPrivateEndpoint, isBehindNat, natFix } from "../broken-paths.ts";
+import {
+  areBothBehindNat,
+  hasPrivateEndpoint,
+  isBehindNat,
+  natFix,
+  type TunnelHistory,
+} from "../broken-paths.ts";
 import type { LiveStatus, TunnelStatus } from "../live-status.ts";
 import { liveStatus, liveStatuses, type MeshEvidence } from "./evidence.ts";
 import { type Finding, groupBy, listOf, nodeObjects, uniqueSorted } from "./findings.ts";
@@ -99,11 +105,28 @@ export function tunnelFindings(
     if (unknown.length > 0) return unknown.map(({ node }) => ({ node, role: "unknown" }));
     if (a.received || b.received || a.tunnel === undefined || b.tunnel === undefined) return both("none");
     if (!isReachable(a, b) && !isReachable(b, a)) return both("nat");
+    if (areBothBehindNat(nodes.get(a.node), nodes.get(b.node), historyOf([a.tunnel, b.tunnel])))
+      return both("nat");
     if (tried(a, b) && tried(b, a)) return both("both");
     // Nothing is known about the direction that was not tried.
     return [...(tried(a, b) ? lost(a, b) : lost(b, a)), ...both("both")];
   };
   return attribute(failed, suspects).map(tunnelFinding);
+}
+
+function historyOf(ends: readonly TunnelStatus[]): TunnelHistory {
+  return {
+    isTranslated: ends.some(({ endpoint }) => isPublicEndpoint(endpoint)),
+    hasWorkedPrivately: ends.some(
+      ({ endpoint, latestHandshake }) =>
+        latestHandshake > 0 && endpoint !== undefined && !isPublicEndpoint(endpoint),
+    ),
+  };
+}
+
+function isPublicEndpoint(text = ""): boolean {
+  const endpoint = parseEndpoint(text);
+  return endpoint?.kind === "address" && isPublic(endpoint.address);
 }
 
 function tunnelFinding({ node, role, failures }: Attribution<FailedTunnel, Loss>): Finding {
@@ -170,12 +193,17 @@ export function keepaliveFindings(
   agents: MeshEvidence["agents"],
   nodes: ReadonlyMap<string, NodeFacts>,
 ): Finding[] {
+  // An agent that finds itself behind NAT turns keepalives on, unless an annotation or its version prevents it.
+  const sending = new Set(
+    liveStatuses(agents).flatMap(([node, { tunnels }]) =>
+      tunnels.some((tunnel) => nodeOf(tunnel) !== undefined && tunnel.persistentKeepalive > 0) ? node : [],
+    ),
+  );
   const hidden = [...agents.values()].flatMap(({ status, laterStatus }) =>
     (liveStatus(laterStatus ?? status)?.tunnels ?? []).flatMap((tunnel) => {
       const node = nodes.get(nodeOf(tunnel) ?? "");
       if (node === undefined || node.persistentKeepalive > 0 || tunnel.persistentKeepalive > 0) return [];
-      const seen = parseEndpoint(tunnel.endpoint ?? "");
-      return hasPrivateEndpoint(node) && seen?.kind === "address" && isPublic(seen.address)
+      return hasPrivateEndpoint(node) && isPublicEndpoint(tunnel.endpoint) && !sending.has(node.name)
         ? [node.name]
         : [];
     }),
@@ -183,7 +211,7 @@ export function keepaliveFindings(
   if (hidden.length === 0) return [];
   const cause =
     "the node is behind NAT and sends no keepalives, so other locations cannot reach it once it is idle";
-  const fix = `Run \`kubectl annotate node NAME ${ANNOTATIONS.persistentKeepalive}=10\`.`;
+  const fix = `Run \`kubectl annotate --overwrite node NAME ${ANNOTATIONS.persistentKeepalive}=10\`.`;
   return [{ code: "keepalive-missing", severity: "warning", objects: nodeObjects(...hidden), cause, fix }];
 }
 

@@ -6,7 +6,7 @@ import assert from "node:assert/strict";
 import { describe, type TestContext, test } from "node:test";
 import type { ClusterStatus } from "../../../../src/status/cluster/index.ts";
 import type { AgentReport } from "../../../../src/status/index.ts";
-import { onlyFinding, withRule } from "../../kgctl/doctor-support.ts";
+import { doctor, onlyFinding, withRule } from "../../kgctl/doctor-support.ts";
 import { kgctlOutput } from "../../kgctl/support.ts";
 import { eventually, Network } from "./support.ts";
 
@@ -24,11 +24,20 @@ places:
       - { name: b1, public: 203.0.113.21 }
 `;
 
-async function start(t: TestContext, scenario = TWO_LOCATIONS): Promise<Network> {
+const SYMMETRIC_NAT = `
+name: symmetric NAT
+ends: [pods]
+places:
+  - { name: cloud, lan: 10.1.0.0/24, hosts: [{ name: cloud, public: 203.0.113.11 }] }
+  - { name: home, lan: 192.168.1.0/24, nat: { address: 198.51.100.7, kind: symmetric }, hosts: [{ name: home }] }
+  - { name: cabin, lan: 192.168.2.0/24, nat: { address: 198.51.100.8, kind: symmetric }, hosts: [{ name: cabin }] }
+`;
+
+async function start(t: TestContext, scenario = TWO_LOCATIONS, paths?: string): Promise<Network> {
   const network = await Network.start(scenario);
   t.after(() => network.stop());
   await network.lab.publishAgents();
-  await network.assertReachable();
+  await network.assertReachable(paths);
   return network;
 }
 
@@ -86,6 +95,28 @@ describe("broken paths", { concurrency: true }, () => {
     await untilBroken(network, "b1", []);
     assert.match(network.log("b1"), /a path works again.*Node\/a1/);
     assert.deepEqual(await network.leaks(), []);
+  });
+
+  test("two locations behind symmetric NAT are told how to get a direct path", async (t) => {
+    const network = await start(t, SYMMETRIC_NAT, "pod-cloud -> *");
+    await untilBroken(network, "home", ["tunnel cabin both-behind-nat"]);
+    await untilBroken(network, "cabin", ["tunnel home both-behind-nat"]);
+    const fixes = /Forward a UDP port.*force-endpoint.*public address.*IPv6/;
+    assert.match(network.log("home"), fixes);
+    assert.match((await onlyFinding(network.lab, "error no-handshake home")).fix, fixes);
+    assert.deepEqual(await network.leaks(), []);
+  });
+
+  test("a dead IPv6 next hop is reported while IPv4 works", async (t) => {
+    const network = await start(t, `${TWO_LOCATIONS}podFamilies: [IPv4, IPv6]\n`);
+    await withRule(network.lab, "a1", "prerouting", "iifname eth1 meta nfproto ipv6 drop")();
+    await untilBroken(network, "a2", ["next-hop a1 pod-traffic-dropped"]);
+    assert.match(network.log("a2"), /a path is broken.*a1 \(fe80::.*--encapsulate=always/);
+    const { findings } = await doctor(network.lab);
+    assert.deepEqual(
+      findings.map(({ code }) => code),
+      ["pod-traffic-dropped"],
+    );
   });
 
   test("a leader that does not forward is reported, and a host that drops ICMP is not", async (t) => {
