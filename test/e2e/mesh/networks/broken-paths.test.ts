@@ -28,9 +28,9 @@ const SYMMETRIC_NAT = `
 name: symmetric NAT
 ends: [pods]
 places:
-  - { name: cloud, lan: 10.1.0.0/24, hosts: [{ name: cloud, public: 203.0.113.11 }] }
-  - { name: home, lan: 192.168.1.0/24, nat: { address: 198.51.100.7, kind: symmetric }, hosts: [{ name: home }] }
-  - { name: cabin, lan: 192.168.2.0/24, nat: { address: 198.51.100.8, kind: symmetric }, hosts: [{ name: cabin }] }
+  - { name: c, lan: 10.1.0.0/24, hosts: [{ name: cloud, public: 203.0.113.11 }] }
+  - { name: a, lan: 192.168.1.0/24, nat: { address: 198.51.100.7, kind: symmetric }, hosts: [{ name: home }] }
+  - { name: b, lan: 192.168.2.0/24, nat: { address: 198.51.100.8, kind: symmetric }, hosts: [{ name: cabin }] }
 `;
 
 async function start(t: TestContext, scenario = TWO_LOCATIONS, paths?: string): Promise<Network> {
