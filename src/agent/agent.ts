@@ -174,7 +174,11 @@ export class Agent {
     // Apply.
     const result = await this.#reconciler.apply(plan, observed, signal);
     this.#followUp(plan, result);
-    const retryInMs = await takeover?.release(plan.ready, result.failures);
+    // The conflicting route may be one of Kilo's.
+    const refusals = result.problems.flatMap(({ reason, message }) =>
+      reason === "route-refused" ? message : [],
+    );
+    const retryInMs = await takeover?.release(plan.ready, [...result.failures, ...refusals]);
     if (retryInMs !== undefined) this.#reconcileAfter(retryInMs);
 
     // Publish.

@@ -33,6 +33,7 @@ import { BlockListStore } from "./host/block-list.ts";
 import { DualStackSupport, isOptional } from "./host/dual-stack.ts";
 import { describeMtus, mssClampProblems } from "./host/mtu.ts";
 import { HostError } from "./host/preconditions.ts";
+import { refusedRoutes } from "./host/refused-routes.ts";
 import type { AgentOptions } from "./options.ts";
 import { LearnedEndpoints } from "./wireguard/learned-endpoints.ts";
 
@@ -175,14 +176,17 @@ export class Reconciler {
     const isOutdated = this.#dualStack.record(failures);
     await this.#blockList.save(plan.blocked.list);
     const forwardFailures = await this.#deps.applyForwardRules(plan);
+    const refused = refusedRoutes(failures, plan, facts.links);
     return {
       changes: changed ? withoutFailedWrites(changes, failures) : undefined,
       failures: [
         ...(plan.waitingFor ? [plan.waitingFor] : []),
-        ...failures.filter((failure) => !isOptional(failure)).map(({ message }) => message),
+        ...failures
+          .filter((failure) => !isOptional(failure) && !refused.has(failure))
+          .map(({ message }) => message),
         ...forwardFailures,
       ],
-      problems: this.#blockList.problems,
+      problems: [...this.#blockList.problems, ...refused.values()],
       wireguardWorks: deviceFailures.length === 0 || (await this.#isLinkUsable(plan)),
       addressChanged: this.#trackExternalAddress(discovered.external),
       lostAddresses: this.#trackAddresses(addressesOf(facts.links)),

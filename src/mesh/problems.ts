@@ -85,6 +85,8 @@ export const PROBLEM_REASONS = {
     "Pods of one address family may not reach other nodes, because of an older agent, add-on mode or internal IPs of different families.",
   "prefix-nested":
     "A prefix lies inside one of another Node or Peer. Both are routed, and the longer prefix wins.",
+  "route-refused":
+    "The kernel refuses a route to another Node or a Peer, because its next hop is invalid or this host already routes that prefix.",
   "route-to-endpoint": "A route is skipped because it would send a tunnel's own packets into that tunnel.",
   "self-gateway": "A route is skipped because its gateway equals its destination.",
   "subnet-exhausted":

@@ -132,7 +132,7 @@ function networkFindings(
   const location = locationFindings(agents, paths, isUnexplained);
   const named = new Set([...cutOff, ...nodesWithError(location.findings)]);
   const reported = reportedPaths(agents, paths).filter(
-    ({ from, to }) => !named.has(from) && !named.has(to.name),
+    ({ from, to, via = "" }) => ![from, to.name, via].some((node) => named.has(node)),
   );
   const deadHops = new Set(reported.map(({ from, to }) => `${from} ${to.name}`));
   const findings = [

@@ -156,7 +156,7 @@ describe("kgctl doctor", () => {
 
   test("warns about a node behind NAT without a keepalive", async () => {
     const fault = () =>
-      annotate("home-1", "persistent-keepalive", null).then(
+      annotate("home-1", "persistent-keepalive", "0").then(
         () => () => annotate("home-1", "persistent-keepalive", "10"),
       );
     await whileBroken(lab, fault, () => untilFinding(lab, "warning keepalive-missing home-1"));

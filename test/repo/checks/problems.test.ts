@@ -18,6 +18,7 @@ const WITHOUT_EVENT = [
   "mss-clamp-unsupported",
   "option-refused",
   "peer-without-family",
+  "route-refused",
   "subnet-exhausted",
   "kilo-running",
   "kilo-state-kept",
