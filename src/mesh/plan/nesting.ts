@@ -12,8 +12,8 @@ import { type Claim, describeClaim } from "./claims.ts";
 const MAX_REPORTS_PER_PREFIX = 10;
 
 export interface Nesting {
-  /** The claims that are ignored. */
-  readonly displaced: ReadonlySet<Claim>;
+  /** Maps each claim that is ignored to the one that contains it. */
+  readonly displaced: ReadonlyMap<Claim, Claim>;
   readonly problems: readonly Problem[];
 }
 
@@ -22,14 +22,14 @@ export interface Nesting {
  * @param protectsIncumbents if false, all claims are kept and only reported
  */
 export function resolveNesting(claims: readonly Claim[], protectsIncumbents: boolean): Nesting {
-  const displaced = new Set<Claim>();
+  const displaced = new Map<Claim, Claim>();
   const problems: Problem[] = [];
   const nested = [...claimsInside(claims)].sort(([a], [b]) => a.prefix.length - b.prefix.length);
   for (const [outer, inside] of protectsIncumbents ? nested : []) {
     if (displaced.has(outer)) continue;
     for (const inner of intruders(outer, inside)) {
       if (displaced.has(inner)) continue;
-      displaced.add(inner);
+      displaced.set(inner, outer);
       const message = `${describeClaim(inner)} is ignored: it lies inside ${describeClaim(outer)}`;
       problems.push({ object: inner.owner, reason: "duplicate-prefix", message });
     }

@@ -19,8 +19,8 @@ export interface Ownership {
   isHeldBy(prefix: Prefix, holder: Holder): boolean;
   /** The winning claim for exactly this prefix. */
   claimOf(prefix: Prefix): Claim | undefined;
-  /** Whether the prefix is ignored because it lies inside an incumbent's. */
-  isDisplaced(prefix: Prefix): boolean;
+  /** Whether the prefix is ignored because it lies inside an incumbent's pod CIDR. */
+  isInPodsOfIncumbent(prefix: Prefix): boolean;
   /** See `KeyOwnership`. */
   hasUsableKey(holder: Holder): boolean;
   readonly problems: readonly Problem[];
@@ -61,8 +61,11 @@ export function resolveOwners(
     }
   }
   const nesting = resolveNesting([...owners.values()].filter(isRouted), prefersIncumbents);
-  const displaced = new Set([...nesting.displaced].map(({ prefix }) => prefix.text));
-  for (const text of displaced) owners.delete(text);
+  const inPods = new Set<string>();
+  for (const [{ prefix }, outer] of nesting.displaced) {
+    owners.delete(prefix.text);
+    if (outer.kind === "pod CIDR") inPods.add(prefix.text);
+  }
   const winningClaim = ({ text }: Prefix) => {
     const claim = owners.get(text);
     return claim !== undefined && isRouted(claim) ? claim : undefined;
@@ -72,7 +75,7 @@ export function resolveOwners(
     isOwnedBy: (prefix, owner) => isSameOwner(winningClaim(prefix)?.owner, owner),
     isHeldBy: (prefix, holder) => winningClaim(prefix)?.holder === holder,
     claimOf: winningClaim,
-    isDisplaced: ({ text }) => displaced.has(text),
+    isInPodsOfIncumbent: ({ text }) => inPods.has(text),
     hasUsableKey: keys.hasUsableKey,
     problems: [...problems, ...nesting.problems],
   };

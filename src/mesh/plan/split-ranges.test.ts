@@ -1,0 +1,146 @@
+/** Ranges that contain a tunnel endpoint, the API server or the gateway are routed around it. */
+import assert from "node:assert/strict";
+import test from "node:test";
+import { containsAddress, type Prefix } from "../../ip/index.ts";
+import {
+  address,
+  K1,
+  K3,
+  KP,
+  key,
+  laptopPeer,
+  NOW,
+  node,
+  peer,
+  planInput,
+  prefix,
+  twoLocations,
+} from "../fixtures.test-kit.ts";
+import { MAIN_TABLE } from "../names.ts";
+import { planPeer } from "./external-peer.ts";
+import { allowedIPs, plan, problems, routes, set } from "./plan.test-kit.ts";
+import type { Plan } from "./plan.ts";
+
+const office = (...allowedIPs: string[]) => [
+  laptopPeer({ allowedIPs, endpoint: { ip: "198.51.100.77", port: 51820 } }),
+];
+const nodes = twoLocations({ b1: { endpoint: "172.16.5.9:51820" } });
+
+/** The result of the kernel's longest match among the planned routes. */
+function lookUp({ state }: Plan, text: string): string {
+  const [best] = state.routes
+    .filter(({ table, destination }) => table === MAIN_TABLE && containsAddress(destination, address(text)))
+    .sort((a, b) => b.destination.length - a.destination.length || a.metric - b.metric);
+  if (best === undefined) return "outside";
+  return best.kind === "unreachable" ? "unreachable" : (best.gateway?.text ?? "mesh");
+}
+
+const covers = (prefixes: readonly Prefix[], text: string) =>
+  prefixes.some((each) => containsAddress(each, address(text)));
+
+test("only the endpoint inside a Peer's network goes past the tunnel", () => {
+  for (const [host, nextHop] of [
+    ["a1", "mesh"],
+    ["a2", "10.0.1.1"],
+  ] as const) {
+    const planned = plan(host, { nodes, peers: office("172.16.0.0/16") });
+    assert.equal(lookUp(planned, "172.16.5.9"), "outside");
+    const keepSource = set(planned, "keep_source").map(prefix);
+    assert.ok(!covers(keepSource, "172.16.5.9"));
+    for (const other of ["172.16.0.0", "172.16.5.8", "172.16.5.10", "172.16.255.255"]) {
+      assert.equal(lookUp(planned, other), nextHop);
+      assert.ok(covers(keepSource, other));
+      assert.ok(covers(set(planned, "remote_internal").map(prefix), other), "it fails closed");
+    }
+    assert.ok(
+      !planned.state.routes.some(
+        ({ kind, destination }) => kind === "unreachable" && destination.text.startsWith("172."),
+      ),
+    );
+    assert.deepEqual(
+      planned.problems.map(({ reason, message }) => `${reason}: ${message}`),
+      ["peer-over-underlay: 172.16.0.0/16 is routed except for the endpoint of Node b1 (172.16.5.9)"],
+    );
+  }
+  assert.deepEqual(allowedIPs(plan("a1", { nodes, peers: office("172.16.0.0/16") }))[KP], ["172.16.0.0/16"]);
+});
+
+test("a range is routed around its own endpoint, the API server, the gateway and local networks", () => {
+  const own = {
+    apiServer: [address("198.51.0.1")],
+    gateway: address("198.51.7.1"),
+    connected: [prefix("198.51.128.0/17")],
+  };
+  const asLocationIP = twoLocations({
+    b1: { endpoint: "198.51.100.77:1", annotations: { "allowed-location-ips": "198.51.0.0/16" } },
+  });
+  for (const planned of [
+    plan("a1", { peers: office("198.51.0.0/16"), own }),
+    plan("a1", { nodes: asLocationIP, own }),
+  ]) {
+    for (const kept of ["198.51.0.1", "198.51.7.1", "198.51.100.77", "198.51.200.1"])
+      assert.equal(lookUp(planned, kept), "outside", kept);
+    assert.match(lookUp(planned, "198.51.100.78"), /^(mesh|10\.4\.0\.2)$/);
+  }
+});
+
+test("no part overrides a more specific prefix, routed or not", () => {
+  const stale = twoLocations({
+    b1: { endpoint: "172.16.5.9:51820" },
+    a2: { podCIDR: "172.16.4.0/24", lastSeen: NOW - 3600 },
+  });
+  const inner = peer("inner", { publicKey: key(9), allowedIPs: ["172.16.5.0/24", "172.16.128.0/17"] });
+  const planned = plan("a1", { nodes: stale, peers: [...office("172.16.0.0/16"), inner] });
+  assert.equal(lookUp(planned, "172.16.4.1"), "unreachable");
+  assert.equal(lookUp(planned, "172.16.5.9"), "outside");
+  assert.equal(routes(planned).filter((route) => route.startsWith("172.16.")).length, 15);
+});
+
+test("a range that needs too many routes is refused", () => {
+  const scattered = Array.from({ length: 8 }, (_, i) =>
+    peer(`p${i}`, {
+      publicKey: key(20 + i),
+      allowedIPs: [`10.6.0.${i}/32`],
+      endpoint: { ip: `2001:db8:0:${i}::1`, port: 1 },
+    }),
+  );
+  const count = (peers: typeof scattered) =>
+    routes(plan("a1", { peers: [...office("2001:db8::/48"), ...peers] })).filter((route) =>
+      route.startsWith("2001:"),
+    ).length;
+  assert.deepEqual([count(scattered.slice(0, 1)), count(scattered)], [80, 0]);
+});
+
+test("a pod CIDR gives way to the endpoint of an older node only", () => {
+  const withC1 = (year: number, podCIDR: string, endpoint: string, lastSeen = NOW) => {
+    const c1 = node({ name: "c1", location: "C", key: key(9), endpoint, podCIDR, lastSeen });
+    const creationTimestamp = (each: typeof c1) => `${each === c1 ? year : 2020}-01-01T00:00:00Z`;
+    const all = [...nodes, c1].map((each) => ({
+      ...each,
+      metadata: { ...each.metadata, creationTimestamp: creationTimestamp(each) },
+    }));
+    return plan("a1", { nodes: all });
+  };
+  const covering = withC1(2023, "172.16.5.0/24", "192.0.2.1:1");
+  assert.deepEqual(
+    [lookUp(covering, "172.16.5.9"), lookUp(covering, "172.16.5.10")],
+    ["outside", "10.4.0.3"],
+  );
+  assert.deepEqual(problems(covering), ["Node c1: route-to-endpoint"]);
+  const stale = withC1(2023, "172.16.5.0/24", "192.0.2.1:1", 1);
+  assert.deepEqual([lookUp(stale, "172.16.5.9"), lookUp(stale, "172.16.5.10")], ["outside", "unreachable"]);
+  assert.equal(lookUp(withC1(2023, "10.244.3.0/24", "10.244.2.5:1"), "10.244.2.5"), "10.4.0.2");
+
+  const onInternalIP = withC1(2023, "10.244.3.0/24", "10.0.2.1:1");
+  assert.equal(lookUp(onInternalIP, "10.0.2.1"), "10.4.0.2");
+  assert.deepEqual(problems(onInternalIP), ["Node c1: duplicate-prefix"]);
+});
+
+test("a Peer's file routes no leader's endpoint through another leader", () => {
+  const listing = twoLocations({ b1: { annotations: { "allowed-location-ips": "198.51.100.0/24" } } });
+  const planned = planPeer(planInput("a1", { nodes: listing, peers: [laptopPeer()] }), "lap");
+  const of = (publicKey: string) =>
+    planned?.peers.find((each) => each.publicKey === publicKey)?.allowedIPs ?? [];
+  assert.ok(!covers([...of(K1), ...of(K3)], "198.51.100.1"));
+  assert.ok(covers(of(K3), "198.51.100.0") && covers(of(K3), "198.51.100.2"));
+});
