@@ -1,8 +1,10 @@
 /** Wires up and runs `kg webhook`. */
-import { createKubeClient, loadClusterConfig } from "../kube/index.ts";
+import { ConfigError, createKubeClient, type KubeClient, loadClusterConfig } from "../kube/index.ts";
 import type { KeyPair } from "../pki/index.ts";
 import { type Resources, stopSignal, withResources } from "../runtime/index.ts";
 import { createLogger, healthPage, type Logger, metricsPage, serveHttp } from "../telemetry/index.ts";
+import { KeyOwners } from "./admission/key-owners.ts";
+import { withPeerCheck } from "./admission/peer-reviewer.ts";
 import type { Reviewers } from "./admission/review.ts";
 import { CertificateController } from "./certificate/controller.ts";
 import { CertificateFilesWatch } from "./certificate/files.ts";
@@ -52,7 +54,16 @@ async function start(
     },
   });
   resources.push(() => http.close());
-  const server = await startReviewServer({ listen: settings.listen, reviewers, log, metrics });
+  const cluster = connect(settings, version, log, resources);
+  const keys = cluster && new KeyOwners(cluster.client, log);
+  resources.push(async () => await keys?.stop());
+  keys?.start();
+  const server = await startReviewServer({
+    listen: settings.listen,
+    reviewers: withPeerCheck(reviewers, (peer) => keys?.review(peer) ?? []),
+    log,
+    metrics,
+  });
   resources.push(() => server.close());
   const serve = (pair: KeyPair) => {
     server.serve(pair);
@@ -67,30 +78,34 @@ async function start(
     await files.start();
     resources.push(() => files.stop());
     notReady = () => [];
-    return;
+  } else if (cluster !== undefined) {
+    const controller = new CertificateController({
+      ...cluster,
+      name: settings.name,
+      log,
+      onCertificate: serve,
+    });
+    resources.push(() => controller.stop());
+    controller.start();
+    notReady = () => controller.notReady;
   }
-  const controller = startCertificateController(settings, version, log, serve, resources);
-  notReady = () => controller.notReady;
 }
 
-function startCertificateController(
-  { kubeconfig, master, name, namespace }: WebhookSettings,
+/** With an external certificate the webhook needs no cluster, and undefined is returned if it has none. */
+function connect(
+  { kubeconfig, master, namespace, files }: WebhookSettings,
   version: string,
   log: Logger,
-  onCertificate: (pair: KeyPair) => void,
   resources: Resources,
-): CertificateController {
-  const config = loadClusterConfig({ kubeconfig, master });
-  const client = createKubeClient({ config, userAgent: `kilomesh-webhook/${version}` });
-  resources.push(() => client.close());
-  const controller = new CertificateController({
-    client,
-    name,
-    log,
-    onCertificate,
-    namespace: namespace ?? config.namespace ?? DEFAULT_NAMESPACE,
-  });
-  resources.push(() => controller.stop());
-  controller.start();
-  return controller;
+): { readonly client: KubeClient; readonly namespace: string } | undefined {
+  try {
+    const config = loadClusterConfig({ kubeconfig, master });
+    const client = createKubeClient({ config, userAgent: `kilomesh-webhook/${version}` });
+    resources.push(() => client.close());
+    return { client, namespace: namespace ?? config.namespace ?? DEFAULT_NAMESPACE };
+  } catch (error) {
+    if (files === undefined || !(error instanceof ConfigError)) throw error;
+    log.info("no access to a cluster; duplicate keys get no warning", { error });
+    return undefined;
+  }
 }

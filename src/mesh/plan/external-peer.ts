@@ -1,5 +1,11 @@
 /** Plans the WireGuard configuration of an external Peer, such as a laptop, for `kgctl showconf peer`. */
-import { containsAddress, type InterfaceAddress, type Prefix } from "../../ip/index.ts";
+import {
+  createPrefixIndex,
+  hostPrefix,
+  type InterfaceAddress,
+  isCatchAll,
+  type Prefix,
+} from "../../ip/index.ts";
 import { formatEndpoint, type PeerConfig } from "../../wireguard/index.ts";
 import type { Mode } from "../kilo-compatibility.ts";
 import type { PlanInput } from "../options.ts";
@@ -9,6 +15,7 @@ import { awaitsDiscovery, heldPrefixes, segmentPeer } from "./device.ts";
 import { nameProblems, type UnresolvedName, unresolvedNames } from "./diagnostics.ts";
 import type { Ownership } from "./ownership.ts";
 import { resolveMesh } from "./plan.ts";
+import { describeSplit, splitRanges } from "./split-ranges.ts";
 
 export interface PeerPlan {
   readonly mode: Mode;
@@ -33,9 +40,7 @@ export function planPeer(input: PlanInput, peerName: string): PeerPlan | undefin
   const own = facts.peers.find(({ name }) => name === peerName);
   if (own === undefined) return undefined;
   const unresolved = unresolvedNames(topology, input.resolve);
-  const configured = remotePeers(topology, ownership, peerName).map((peer) =>
-    withoutOwnEndpoint(peer, peerName),
-  );
+  const configured = aroundEndpoints(remotePeers(topology, ownership, peerName), peerName);
   const hidden = topology.segments.filter(awaitsDiscovery).map(({ leader, endpoint }) => {
     const consequence =
       own.endpoint === undefined && endpoint !== undefined
@@ -49,14 +54,14 @@ export function planPeer(input: PlanInput, peerName: string): PeerPlan | undefin
     mode: facts.mode,
     topology,
     addresses: own.writtenAllowedIPs,
-    peers: configured.map(({ peer }) => peer),
+    peers: configured.peers,
     ready: isReady,
     problems: sortProblems([
       ...problems,
       ...nameProblems(unresolved),
       ...hidden,
       ...(isReady ? missingFamilies(topology, peerName, own.allowedIPs) : []),
-      ...configured.flatMap((entry) => entry.problems),
+      ...configured.problems,
     ]),
     unresolved,
   };
@@ -103,17 +108,33 @@ function remotePeers(topology: Topology, ownership: Ownership, peerName: string)
   ];
 }
 
-/** A client routes all allowed IPs into the tunnel, so one that contains the endpoint would cause a loop. */
-function withoutOwnEndpoint(peer: PeerConfig, peerName: string): { peer: PeerConfig; problems: Problem[] } {
-  const { endpoint } = peer;
-  if (endpoint === undefined) return { peer, problems: [] };
-  const covers = (prefix: Prefix) => prefix.length > 0 && containsAddress(prefix, endpoint.address);
-  const problems = peer.allowedIPs.filter(covers).map(({ text }) => {
-    return peerProblem(
-      peerName,
-      "route-to-endpoint",
-      `${text} is omitted because it contains the tunnel endpoint ${formatEndpoint(endpoint)}`,
-    );
+/**
+ * A client routes all allowed IPs into the tunnel, so one that contains an endpoint would loop or nest the
+ * tunnels. It is split around the endpoints, or else omitted. wg-quick handles a default route by itself.
+ */
+function aroundEndpoints(peers: readonly PeerConfig[], peerName: string) {
+  const addresses = peers.flatMap(({ endpoint }) => endpoint?.address ?? []);
+  const endpoints = createPrefixIndex(
+    addresses.map((address) => [hostPrefix(address), { address, description: "a tunnel endpoint" }] as const),
+  );
+  const all = peers.flatMap(({ allowedIPs }) => allowedIPs);
+  const ranges = all
+    .map((prefix) => ({ prefix, holes: endpoints.within(prefix).map(([, hole]) => hole) }))
+    .filter(({ prefix, holes }) => prefix.length > 0 && holes.length > 0);
+  const split = splitRanges(
+    ranges.filter(({ prefix }) => !isCatchAll(prefix)),
+    all,
+  );
+  const parts = new Map(ranges.map((range) => [range.prefix, split.get(range) ?? []]));
+  const problems = ranges.map((range) => {
+    const omitted = `${range.prefix.text} is omitted because it contains the tunnel endpoint ${range.holes[0]?.address.text}`;
+    return peerProblem(peerName, "route-to-endpoint", split.has(range) ? describeSplit(range) : omitted);
   });
-  return { peer: { ...peer, allowedIPs: peer.allowedIPs.filter((prefix) => !covers(prefix)) }, problems };
+  return {
+    peers: peers.map((peer) => ({
+      ...peer,
+      allowedIPs: peer.allowedIPs.flatMap((prefix) => parts.get(prefix) ?? prefix),
+    })),
+    problems,
+  };
 }

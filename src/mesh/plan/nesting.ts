@@ -95,8 +95,13 @@ function nestedProblem(outer: Claim, inner: Claim): Problem {
  * Removes the unrouted prefixes that lie inside another node's pod CIDR. They would otherwise be blocked, like
  * all addresses of ignored and absent objects, and cut off that node's pods.
  * @param claims the winning claims
+ * @param hostname keeps its prefixes, because its own pods use them and must fail closed
  */
-export function withoutShadowingPrefixes(facts: MeshFacts, claims: readonly Claim[]): MeshFacts {
+export function withoutShadowingPrefixes(
+  facts: MeshFacts,
+  claims: readonly Claim[],
+  hostname?: string,
+): MeshFacts {
   const routed = new Set(claims.map(({ prefix }) => prefix.text));
   const pods = claims.filter(({ kind }) => kind === "pod CIDR");
   const index = createPrefixIndex(pods.map(({ prefix }) => [prefix, true] as const));
@@ -105,7 +110,7 @@ export function withoutShadowingPrefixes(facts: MeshFacts, claims: readonly Clai
   return {
     ...facts,
     nodes: facts.nodes.map((node) =>
-      node.podCIDRs.some(shadows) || node.hosts.some(shadows)
+      node.name !== hostname && (node.podCIDRs.some(shadows) || node.hosts.some(shadows))
         ? { ...node, podCIDRs: without(node.podCIDRs), hosts: without(node.hosts) }
         : node,
     ),

@@ -208,6 +208,16 @@ describe("a newer node", () => {
     assert.deepEqual(problems(planned), ["Node a0: duplicate-tunnel-address"]);
   });
 
+  it("is not reported for a tunnel address that it picked at the same moment as another", () => {
+    const announcing = (lastSeen: number) =>
+      problems(
+        onA1(
+          cluster({ annotations: holding("10.4.0.2"), lastSeen }, {}, { version: versionWithLevel("test") }),
+        ),
+      );
+    assert.deepEqual([announcing(NOW), announcing(NOW - 30)], [[], ["Node a0: duplicate-tunnel-address"]]);
+  });
+
   it("is not assigned a tunnel address that an older Peer uses", () => {
     const planned = onA1(cluster({}), [created(2021, laptopPeer({ allowedIPs: ["10.4.0.3/32"] }))]);
     assert.deepEqual(allowedIPs(planned)[KP], ["10.4.0.3/32"]);

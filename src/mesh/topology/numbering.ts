@@ -150,6 +150,16 @@ function* freePositions(
   return undefined;
 }
 
+/**
+ * Agents that start together pick the same free address, and the loser corrects its annotation at once. If it
+ * does not, the next check-in of the winner ends this exemption.
+ */
+function isStartupRace(loser: NodeFacts, winner: NodeFacts): boolean {
+  return loser.level >= 2 && Math.abs(loser.lastSeen - winner.lastSeen) <= STARTUP_RACE_SECONDS;
+}
+
+const STARTUP_RACE_SECONDS = 10;
+
 /** A wrong `--subnet` can overlap the addresses of every node. */
 const MAX_NODES_REPORTED = 10;
 
@@ -167,7 +177,7 @@ export function tunnelAddressProblems(topology: {
   for (const { leader, tunnelAddress } of segments) {
     const announced = leader.tunnelAddress?.text ?? "";
     const owner = owners.get(announced) ?? leader;
-    if (owner !== leader) {
+    if (owner !== leader && !isStartupRace(leader, owner)) {
       const message = `announces tunnel address ${announced} of Node ${owner.name}, and gets ${tunnelAddress.text} instead`;
       problems.push(nodeProblem(leader.name, "duplicate-tunnel-address", message));
     }

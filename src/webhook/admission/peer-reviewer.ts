@@ -3,7 +3,7 @@
 import { projectPeer } from "../../api/index.ts";
 import { PEERS, type RawObject } from "../../kube/index.ts";
 import { type PeerObject, type ProblemReason, peerFacts, whyPeerNotReady } from "../../mesh/index.ts";
-import type { Finding, Reviewers } from "./review.ts";
+import type { Finding, Reviewer, Reviewers } from "./review.ts";
 
 /**
  * Only unparsable fields and a missing key reject a Peer. Missing or excessive allowed IPs and host bits
@@ -11,7 +11,14 @@ import type { Finding, Reviewers } from "./review.ts";
  */
 const REJECTED_REASONS: ReadonlySet<ProblemReason> = new Set(["peer-invalid", "peer-without-key"]);
 
-export const PEER_REVIEWERS: Reviewers = { [`${PEERS.kind}.${PEERS.group}`]: reviewPeer };
+const PEER_KIND = `${PEERS.kind}.${PEERS.group}`;
+
+export const PEER_REVIEWERS: Reviewers = { [PEER_KIND]: reviewPeer };
+
+/** Adds a check of Peers to the reviewers. */
+export function withPeerCheck(reviewers: Reviewers, check: Reviewer): Reviewers {
+  return { ...reviewers, [PEER_KIND]: (raw) => [...(reviewers[PEER_KIND]?.(raw) ?? []), ...check(raw)] };
+}
 
 /** The cluster's accepted networks are not checked. The agents enforce them, and they can change later. */
 function reviewPeer(raw: RawObject): readonly Finding[] {

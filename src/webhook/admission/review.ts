@@ -10,7 +10,7 @@ export interface Finding {
   readonly rejects: boolean;
 }
 
-/** Validates one object in isolation. */
+/** Validates one object. */
 export type Reviewer = (object: RawObject) => readonly Finding[];
 
 /** Keyed by kind and group: `Peer.kilo.squat.ai`. */

@@ -17,6 +17,7 @@ import {
   type NodeObject,
   nodeFacts,
   quoted,
+  readWithheldKey,
 } from "../../../mesh/index.ts";
 import type { PublicKey } from "../../../wireguard/index.ts";
 import type { NodeProblem, Problem } from "../model.ts";
@@ -128,6 +129,8 @@ function podOutOfRange(name: string, prefix: Prefix, member: Member): NodeProble
 function keyProblem(name: string, node: NodeObject): NodeProblem {
   const text = annotationsOf(node)[ANNOTATIONS.key] ?? "";
   if (text === "") return missingAnnotation("NodeNoPublicKey", name, ANNOTATIONS.key);
+  if (readWithheldKey(text) !== undefined)
+    return permanentProblem("DuplicateKey", `node "${name}" has the key of an older Node or Peer`);
   const message = `node "${name}" annotation "${ANNOTATIONS.key}" value ${quoted(text)} is not a WireGuard key`;
   return permanentProblem("NodePublicKeyInvalid", message);
 }
