@@ -27,7 +27,7 @@ metadata:
 type: Opaque
 ---
 # Source: kilomesh/templates/webhook.yaml
-# Lets the webhook set the caBundle of its own configuration.
+# Lets the webhook set the caBundle of its own configuration, and warn of duplicate public keys.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -41,6 +41,8 @@ rules:
     resources: [validatingwebhookconfigurations]
     resourceNames: [kilomesh-webhook]
     verbs: [list, watch, patch]
+  - {apiGroups: [""], resources: [nodes], verbs: [list, watch]}
+  - {apiGroups: [kilo.squat.ai], resources: [peers], verbs: [list, watch]}
 ---
 # Source: kilomesh/templates/webhook.yaml
 apiVersion: rbac.authorization.k8s.io/v1

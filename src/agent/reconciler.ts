@@ -250,6 +250,7 @@ export class Reconciler {
       ),
       links: facts.links,
       family: facts.defaultRoute?.family,
+      gateway: facts.defaultRoute?.gateway,
       apiServer: apiServer(),
       unavailable: this.#dualStack.unavailable,
     };

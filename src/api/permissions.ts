@@ -95,6 +95,9 @@ export const WEBHOOK_ACCESS: readonly Access[] = [
         resourceNames: ["kilomesh-webhook"],
         verbs: ["list", "watch", "patch"],
       },
+      // For the warning about duplicate keys.
+      { apiGroups: [""], resources: ["nodes"], verbs: ["list", "watch"] },
+      { apiGroups: ["kilo.squat.ai"], resources: ["peers"], verbs: ["list", "watch"] },
     ],
   },
 ];

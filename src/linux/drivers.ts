@@ -159,7 +159,12 @@ export interface HostFacts {
    * ignored. `mtu` is the smaller of the link's and the route's own.
    */
   readonly defaultRoute?:
-    | { readonly link: string; readonly mtu: number; readonly family: Family }
+    | {
+        readonly link: string;
+        readonly mtu: number;
+        readonly family: Family;
+        readonly gateway?: Address | undefined;
+      }
     | undefined;
 }
 

@@ -10,7 +10,7 @@
  * It guarantees that:
  * - The same objects give the same plan, in any order.
  * - An invalid object affects only itself and is reported in `problems`.
- * - No two peers of a device share a key or a prefix.
+ * - No two peers of a device share a key or a prefix. The older object keeps it.
  * - Traffic to a mesh address without a mesh route is dropped, never sent unencrypted.
  * - No prefix of a Peer or a location captures a tunnel endpoint, the API server or a local network.
  *   `kilo-compatibility.ts` lists the exceptions for a mesh that has Kilo agents.
@@ -26,13 +26,21 @@ export * from "./changes/startup.ts";
 export * from "./changes/takeover.ts";
 export * from "./facts/acceptance.ts";
 export * from "./facts/annotation-meanings.ts";
-export { ANNOTATIONS, annotationsOf, isNoneValue, lastSeenOf, readGranularity } from "./facts/annotations.ts";
+export {
+  ANNOTATIONS,
+  annotationsOf,
+  isNoneValue,
+  lastSeenOf,
+  readGranularity,
+  readWithheldKey,
+} from "./facts/annotations.ts";
 export * from "./facts/discover-addresses.ts";
 export * from "./facts/mode.ts";
 export * from "./facts/node.ts";
 export * from "./facts/own-annotations.ts";
 export * from "./facts/peer.ts";
 export { type ReadyPeer, whyPeerNotReady } from "./facts/readiness.ts";
+export { type Claimant, compareAge, compareSeniority } from "./facts/seniority.ts";
 export * from "./graph/formats.ts";
 export { defaultLayout, maxLinks, meshGraph } from "./graph/model.ts";
 export * from "./host-changes.ts";

@@ -69,6 +69,8 @@ export interface OwnHost {
   readonly links?: readonly HostLink[] | undefined;
   /** The family of the default route, which is preferred for DNS endpoints. Defaults to 4. */
   readonly family?: Family | undefined;
+  /** The next hop of the default route, which no mesh route may capture. */
+  readonly gateway?: Address | undefined;
   /** The API server's addresses, which no Peer's route may capture. */
   readonly apiServer?: readonly Address[] | undefined;
   /** Whether traffic to the API server currently bypasses the mesh. See `shouldBypassMesh`. */

@@ -54,8 +54,10 @@ export const PROBLEM_REASONS = {
     "Something that Kilo left on this host could not be removed. Nodes that join later may be cut off or masqueraded.",
   "leader-false-counts":
     "The leader annotation is false, but Kilo agents in the mesh treat any value as true. Remove the annotation.",
+  "local-network-overlap":
+    "An address of the mesh lies inside a network of the reported node, which cannot reach both users of that address.",
   "location-ip-over-underlay":
-    "An allowed-location-ip covers a tunnel endpoint, the API server or a local network of this host. It gets no route.",
+    "An allowed-location-ip covers a tunnel endpoint, the API server, the gateway or a local network of this host. That part gets no route.",
   "location-ip-left-out":
     "An allowed-location-ip starts at an address of the mesh, or another location or a Peer has it. It is ignored.",
   "mss-clamp-unsupported":
@@ -73,7 +75,7 @@ export const PROBLEM_REASONS = {
     "A Peer from another cluster has a prefix that this cluster does not accept from that cluster. The prefix is ignored.",
   "peer-overlaps-mesh": "A Peer's allowed IPs overlap addresses of the mesh.",
   "peer-over-underlay":
-    "A Peer's allowed IP covers a tunnel endpoint, the API server or a local network of this host. It gets no route.",
+    "A Peer's allowed IP covers a tunnel endpoint, the API server, the gateway or a local network of this host. That part gets no route.",
   "peer-too-large":
     "A Peer has too many allowed IPs. The excess ones are neither routed nor blocked, so traffic to them leaves unencrypted.",
   "peer-without-allowed-ips": "A Peer has no usable allowed IP. It is excluded from the mesh.",
@@ -87,7 +89,8 @@ export const PROBLEM_REASONS = {
     "A prefix lies inside one of another Node or Peer. Both are routed, and the longer prefix wins.",
   "route-refused":
     "The kernel refuses a route to another Node or a Peer, because its next hop is invalid or this host already routes that prefix.",
-  "route-to-endpoint": "A route is skipped because it would send a tunnel's own packets into that tunnel.",
+  "route-to-endpoint":
+    "A route is skipped or split because it would send a tunnel's own packets into the mesh.",
   "self-gateway": "A route is skipped because its gateway equals its destination.",
   "subnet-exhausted":
     "The subnet has no tunnel address left for a segment, which is excluded from the mesh. Use a larger --subnet.",

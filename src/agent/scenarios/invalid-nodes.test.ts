@@ -173,7 +173,7 @@ describe("a Node with well-formed but unusable values", () => {
     },
     "a location IP that contains the node's own endpoint": {
       node: { annotations: { "allowed-location-ips": "192.0.2.0/24" } },
-      reasons: ["route-to-endpoint"],
+      reasons: ["location-ip-over-underlay"],
     },
     "a location IP that contains all addresses": {
       node: { annotations: { "allowed-location-ips": "0.0.0.0/0" } },

@@ -1,6 +1,6 @@
 /** What the HTTP routes need from the last plan, which is itself too large to keep. Pure. */
 import { type Address, containsAddress } from "../../ip/index.ts";
-import type { Plan, Topology } from "../../mesh/index.ts";
+import { type Claimant, compareSeniority, type Plan, type Topology } from "../../mesh/index.ts";
 import type { TunnelOwner, TunnelStatus } from "../../status/index.ts";
 import { formatEndpoint, type PeerStatus, type PublicKey } from "../../wireguard/index.ts";
 import { type ProbeTargets, probeTargets } from "../probe/targets.ts";
@@ -25,7 +25,7 @@ export function summarizePlan(plan: Plan, { facts, discovered }: ObservedHost): 
     mtu: plan.state.mesh?.mtu,
     port: plan.state.mesh?.device.listenPort,
     nodes: namesByKey(segments.map(({ leader }) => leader)),
-    peers: namesByKey(peers.map(({ name, facts }) => ({ name, publicKey: facts.publicKey }))),
+    peers: namesByKey(peers.map(({ facts }) => facts)),
     inboundOnly: plan.inboundOnlyPeers,
     probes: probeTargets(plan, {
       addresses: facts.links.flatMap((link) => link.addresses.map(({ address }) => address)),
@@ -45,13 +45,10 @@ export function isNodeOrPod(client: Address, plan: PlanSummary | undefined): boo
   );
 }
 
-/** As in the plan, the first by name wins a duplicate key. */
-function namesByKey(owners: readonly { name: string; publicKey: PublicKey }[]): Map<PublicKey, string> {
-  const names = new Map<PublicKey, string>();
-  for (const { name, publicKey } of owners) {
-    if (name <= (names.get(publicKey) ?? name)) names.set(publicKey, name);
-  }
-  return names;
+/** As in the plan, the incumbent wins a duplicate key. */
+function namesByKey(owners: readonly (Claimant & { publicKey: PublicKey })[]): Map<PublicKey, string> {
+  const newestFirst = owners.toSorted((a, b) => compareSeniority(b, a));
+  return new Map(newestFirst.map(({ name, publicKey }) => [publicKey, name]));
 }
 
 /** Copies field by field, because the device's peer also has the preshared key. */

@@ -23,8 +23,9 @@ export const PLAN_REASONS = {
   AddressNotAllowed:
     "A node address outside allowedNetworks is in another cluster's networks, or strictNetworks forbids it.",
   Conflict: "Another owner already has the Peer name or the key, or another mesh joins the two clusters.",
-  DuplicateKey: "Two nodes have the same WireGuard key; one of them is skipped.",
-  DuplicateNetwork: "Two nodes have the same address or pod CIDR; only one of them keeps it.",
+  DuplicateKey: "Two nodes have the same WireGuard key; the newer one is skipped.",
+  DuplicateNetwork:
+    "Two nodes have the same address or pod CIDR, or one lies inside an older pod CIDR; only one of them keeps it.",
   EndpointInNetwork: "A network or address contains an endpoint, so it is not routed through the tunnel.",
   EndpointInTunnel: "An endpoint is reachable only through the tunnel itself, so it is not used.",
   LeaderNotAgreed: "The elected leader of a location has no tunnel address yet, so the previous one is kept.",

@@ -41,7 +41,16 @@ function findDefaultRoute(
       .sort((a, b) => a.metric - b.metric)
       .flatMap((route) => {
         const link = links.find(({ index }) => index === route.link);
-        return link ? [{ link: link.name, mtu: Math.min(link.mtu, route.mtu ?? link.mtu), family }] : [];
+        return link
+          ? [
+              {
+                link: link.name,
+                mtu: Math.min(link.mtu, route.mtu ?? link.mtu),
+                family,
+                gateway: route.gateway,
+              },
+            ]
+          : [];
       });
     const best = candidates.find(({ link }) => names.roleOf(link) !== "mesh");
     if (best !== undefined) return best;

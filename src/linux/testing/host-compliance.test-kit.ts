@@ -295,7 +295,8 @@ export function describeHostDriver(name: string, create: () => Promise<HostSubje
       const facts = await driver.facts();
       const uplink = facts.links.find((link) => link.addresses.some((cidr) => cidr.text === "10.0.0.1/24"));
       assert.equal(uplink?.up, true);
-      assert.deepEqual(facts.defaultRoute, { link: uplink?.name, mtu: uplink?.mtu, family: 4 });
+      const { link, mtu, family } = facts.defaultRoute ?? {};
+      assert.deepEqual({ link, mtu, family }, { link: uplink?.name, mtu: uplink?.mtu, family: 4 });
       assert.ok(facts.links.some((link) => link.name === "kilo0"));
     });
 

@@ -70,7 +70,8 @@ export const ANNOTATION_MEANINGS: readonly AnnotationMeaning[] = [
   {
     annotation: ANNOTATIONS.key,
     example: "wCQ…=",
-    meaning: "The node's WireGuard public key.",
+    meaning:
+      "The node's WireGuard public key. It has the prefix `duplicate:` while the node stays out because an older object has that key.",
   },
   {
     annotation: ANNOTATIONS.lastSeen,

@@ -40,12 +40,14 @@ import { planFirewall } from "./firewall.ts";
 import { type ForwardedPacket, forwardedPackets } from "./forwarded.ts";
 import { trialSets, withoutInternalEndpoints } from "./internal-endpoints.ts";
 import { withoutClones } from "./keys.ts";
+import { LocalNetworks } from "./local-networks.ts";
 import { fitRoutes, linkMtu, podBridgeMtu } from "./mtu.ts";
 import { endpointsToPublish } from "./nat.ts";
 import { withoutShadowingPrefixes } from "./nesting.ts";
 import { cniRoutesNeighbours, outrankCniRoutes, planOverlay } from "./overlay.ts";
 import { nodeClaims, type Ownership, resolveOwners } from "./ownership.ts";
 import { hostRouting } from "./routes.ts";
+import { splitUnreachable } from "./split-ranges.ts";
 import { Underlay } from "./underlay.ts";
 import { vicinityOf } from "./vicinity.ts";
 
@@ -86,7 +88,7 @@ export interface PublishedByPlan {
 /** The result depends only on the input, and not on the order of its objects. */
 export function planHost(input: PlanInput): Plan {
   const { facts: allFacts, options, topology, ownership, problems } = resolveMesh(input);
-  const facts = withoutShadowingPrefixes(allFacts, ownership.claims);
+  const facts = withoutShadowingPrefixes(allFacts, ownership.claims, input.hostname);
   const ownAddresses = [
     ...(topology.ownNode?.internalIPs ?? []).map(({ address }) => address),
     ...(input.own.addresses ?? []),
@@ -100,7 +102,8 @@ export function planHost(input: PlanInput): Plan {
     topology,
     input.own,
   );
-  const filtered = hostRouting(candidates, {
+  const localNetworks = new LocalNetworks(topology, ownership, input.own);
+  const filtered = hostRouting(localNetworks.protect(candidates), {
     ownership,
     ownAddresses,
     nearAddresses: nextHops.nodes.flatMap(({ internalIPs }) => internalIPs).map(({ address }) => address),
@@ -108,6 +111,11 @@ export function planHost(input: PlanInput): Plan {
     assigned: input.own.addresses,
     reachedDirectly: direct,
     tunnelEndpoints: tunnelEndpoints(topology),
+    blockable: () => [
+      options.subnet,
+      ...facts.nodes.flatMap(({ podCIDRs }) => podCIDRs),
+      ...facts.peers.flatMap(({ allowedIPs }) => allowedIPs),
+    ],
     underlay,
   });
   const dualStack = planDualStack(
@@ -154,13 +162,16 @@ export function planHost(input: PlanInput): Plan {
     mesh,
     tunnel,
     ...dualStack.state,
-    routes: outrankCniRoutes([...fitted.routes, ...unreachable.routes, ...guard.routes], overlayInput),
+    routes: outrankCniRoutes(
+      [...fitted.routes, ...splitUnreachable(unreachable.routes, facts, underlay), ...guard.routes],
+      overlayInput,
+    ),
     rules: [...routing.rules, ...cilium.rules, ...guard.rules],
     firewall: planFirewall({
       facts,
       vicinity,
       topology,
-      claims: ownership.claims,
+      claims: routing.claims,
       routes: routing.routes,
       options,
       guarded: guard.prefixes,
@@ -170,7 +181,7 @@ export function planHost(input: PlanInput): Plan {
       vxlan: dualStack.state.vxlan,
       cni: overlay.cni,
     }),
-    cni: cniState(allFacts, sized),
+    cni: cniState(facts, sized),
   };
   return {
     state,
@@ -186,6 +197,7 @@ export function planHost(input: PlanInput): Plan {
     problems: sortProblems([
       ...problems,
       ...routing.problems,
+      ...localNetworks.problems(routing.claims, routing.routes),
       ...unreachable.problems,
       ...overlay.problems,
       ...dualStack.problems,
@@ -262,11 +274,11 @@ function addressToHandOver(
   return isStillNeeded ? interfaceAddress(announced, subnet.length) : undefined;
 }
 
-/** Maps the endpoint address of each remote leader to the leader's name. */
-function tunnelEndpoints(topology: Topology): ReadonlyMap<string, string> {
+/** Maps the endpoint address of each remote leader to that leader. */
+function tunnelEndpoints(topology: Topology): ReadonlyMap<string, NodeFacts> {
   return new Map(
     remoteSegments(topology).flatMap(({ endpoint, leader }) =>
-      endpoint === undefined ? [] : [[endpoint.address.text, leader.name] as const],
+      endpoint === undefined ? [] : [[endpoint.address.text, leader] as const],
     ),
   );
 }

@@ -54,7 +54,8 @@ test("an internal IP on three nodes goes to the first by name, and the others ar
     "no route leads to the host's own address",
   );
   for (const planned of [onA1, onB1]) {
-    assert.deepEqual(problems(planned), ["Node b1: duplicate-prefix", "Node c1: duplicate-prefix"]);
+    const duplicates = problems(planned).filter((problem) => problem.endsWith("duplicate-prefix"));
+    assert.deepEqual(duplicates, ["Node b1: duplicate-prefix", "Node c1: duplicate-prefix"]);
   }
 });
 
@@ -165,9 +166,14 @@ test("a Peer wins a node's prefix only in a mixed mesh, and is reported in both 
 
 test("an external Peer's allowed IPs never contain the tunnel's endpoint", () => {
   const nodes = twoLocations({
-    b1: { internalIP: "203.0.113.1/32", annotations: { "allowed-location-ips": "203.0.113.0/24" } },
+    b1: { internalIP: "203.0.113.1/32", annotations: { "allowed-location-ips": "203.0.113.0/30" } },
   });
-  assert.deepEqual(laptop({ nodes, peers: [laptopPeer()] })[K3], ["10.4.0.2/32", "10.244.2.0/24"]);
+  assert.deepEqual(laptop({ nodes, peers: [laptopPeer()] })[K3], [
+    "10.4.0.2/32",
+    "10.244.2.0/24",
+    "203.0.113.0/32",
+    "203.0.113.2/31",
+  ]);
 });
 
 test("an external Peer waits for an undiscovered node behind NAT only if that node can reach it", () => {
@@ -193,7 +199,7 @@ test("an external Peer waits for an undiscovered node behind NAT only if that no
   ]);
 });
 
-test("an allowed-location-ip that contains its tunnel's endpoint gets no route", () => {
+test("an allowed-location-ip that contains its tunnel's endpoint is not routed as a whole", () => {
   const nodes = twoLocations({ b1: { annotations: { "allowed-location-ips": "203.0.113.0/24" } } });
   for (const host of ["a1", "a2"]) {
     const planned = plan(host, { nodes });
@@ -201,7 +207,7 @@ test("an allowed-location-ip that contains its tunnel's endpoint gets no route",
       routes(planned).every((route) => !route.startsWith("203.0.113.0/24")),
       host,
     );
-    assert.deepEqual(problems(planned), ["Node b1: route-to-endpoint"]);
+    assert.deepEqual(problems(planned), ["Node b1: location-ip-over-underlay"]);
     assert.ok(!set(planned, "keep_source").includes("203.0.113.0/24"));
   }
 });

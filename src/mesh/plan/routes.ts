@@ -1,22 +1,25 @@
 /**
  * Filters the topology's candidate routes down to those that the host installs. It drops routes that lost a
- * conflict, that the kernel would reject, or that would loop or capture the underlay.
+ * conflict or that the kernel would reject, and splits or drops those that would capture the underlay.
  */
 import {
   type Address,
   containsAddress,
   containsPrefix,
   familyBits,
+  isCatchAll,
   networkOf,
   type Prefix,
   uniquePrefixes,
 } from "../../ip/index.ts";
+import { type Claimant, isOlder } from "../facts/seniority.ts";
 import type { Route, Rule } from "../host-state.ts";
 import { MAIN_TABLE, RULE_PRIORITY } from "../names.ts";
-import type { Problem, ProblemReason } from "../problems.ts";
+import { nodeProblem, type Problem, type ProblemReason } from "../problems.ts";
 import type { CandidateRoute, CandidateRouting } from "../topology/routes.ts";
-import type { Claim, Ownership } from "./ownership.ts";
-import type { Underlay } from "./underlay.ts";
+import { type Claim, describeClaim, type Ownership } from "./ownership.ts";
+import { describeSplit, type Range, splitRanges } from "./split-ranges.ts";
+import type { ProtectedAddress, Underlay } from "./underlay.ts";
 
 export interface RoutingContext {
   readonly ownership: Ownership;
@@ -36,15 +39,19 @@ export interface RoutingContext {
    * traffic, because replies would bypass the tunnel, unencrypted or not at all.
    */
   readonly reachedDirectly: readonly Address[];
-  /** Leader names by endpoint address. Routing such an address to another node would nest the two tunnels. */
-  readonly tunnelEndpoints: ReadonlyMap<string, string>;
+  /** Leaders by endpoint address. Routing such an address to another node would nest the two tunnels. */
+  readonly tunnelEndpoints: ReadonlyMap<string, Claimant>;
+  /** Lists the prefixes that are blocked while they have no route. */
+  readonly blockable: () => readonly Prefix[];
   readonly underlay: Underlay;
 }
 
 export interface HostRouting {
   readonly routes: readonly Route[];
   readonly rules: readonly Rule[];
-  /** Mesh destinations that were refused a route. Packets must not be forwarded to them unencrypted. */
+  /** The winning claims, with each split range replaced by its parts. */
+  readonly claims: readonly Claim[];
+  /** Mesh destinations that were refused a route, or a part of one. Packets must not be forwarded to them unencrypted. */
   readonly refused: readonly Prefix[];
   readonly problems: readonly Problem[];
 }
@@ -53,14 +60,27 @@ export interface HostRouting {
 export function hostRouting(candidates: CandidateRouting, rules: RoutingContext): HostRouting {
   const filter = new RouteFilter(rules);
   for (const route of candidates.routes) filter.add(route);
+  const claims = filter.addRanges(rules.blockable);
   const policies = candidates.rules.map((rule): Rule => ({ priority: RULE_PRIORITY, ...rule }));
   return {
     routes: [...filter.routes.values()],
     rules: uniqueRules(policies),
+    claims,
     refused: uniquePrefixes(filter.refused),
     problems: filter.problems,
   };
 }
+
+/** A range that contains protected addresses. `refusal` applies if it cannot be split. */
+interface CapturingRange extends Range {
+  readonly candidate: CandidateRoute;
+  readonly refusal: Refusal;
+}
+
+const SPLIT_REASONS: Partial<Record<Claim["kind"], ProblemReason>> = {
+  "allowed IP": "peer-over-underlay",
+  "allowed-location-ip": "location-ip-over-underlay",
+};
 
 class RouteFilter {
   readonly routes = new Map<string, Route>();
@@ -72,10 +92,9 @@ class RouteFilter {
   readonly #ownPods: readonly Prefix[];
   readonly #assigned: ReadonlySet<string> | undefined;
   readonly #reachedDirectly: ReadonlySet<string>;
-  readonly #tunnelEndpoints: ReadonlyMap<string, string>;
+  readonly #tunnelEndpoints: ReadonlyMap<string, Claimant>;
   readonly #underlay: Underlay;
-  readonly #locationIPs: ReadonlySet<string>;
-  readonly #podCIDRs: ReadonlySet<string>;
+  readonly #ranges = new Map<Claim, CapturingRange>();
 
   constructor(rules: RoutingContext) {
     const { ownership, ownAddresses, nearAddresses, ownPods, assigned, underlay } = rules;
@@ -83,8 +102,6 @@ class RouteFilter {
     this.#underlay = underlay;
     this.#tunnelEndpoints = rules.tunnelEndpoints;
     this.#ownPods = ownPods;
-    this.#locationIPs = textsOf(ownership.claims, "allowed-location-ip");
-    this.#podCIDRs = textsOf(ownership.claims, "pod CIDR");
     this.#ownAddresses = new Set(ownAddresses.map(({ text }) => text));
     this.#nearAddresses = new Set(nearAddresses.map(({ text }) => text));
     this.#assigned = assigned && new Set(assigned.map(({ text }) => text));
@@ -93,7 +110,34 @@ class RouteFilter {
 
   add(candidate: CandidateRoute): void {
     const destination = networkOf(candidate.destination);
-    if (!this.#accepts(candidate, destination)) return;
+    if (this.#accepts(candidate, destination)) this.#install(candidate, destination);
+  }
+
+  /** Routes the parts of the ranges that `add` held back, and returns the claims with those parts. */
+  addRanges(blockable: RoutingContext["blockable"]): readonly Claim[] {
+    const { claims } = this.#ownership;
+    if (this.#ranges.size === 0) return claims;
+    const others = [...claims.map(({ prefix }) => prefix), ...blockable(), ...this.#underlay.local];
+    const split = splitRanges(
+      claims.flatMap((claim) => this.#ranges.get(claim) ?? []),
+      others,
+    );
+    return claims.flatMap((claim) => {
+      const range = this.#ranges.get(claim);
+      if (range === undefined) return claim;
+      const parts = split.get(range);
+      const reason = SPLIT_REASONS[claim.kind] ?? "route-to-endpoint";
+      this.#refuse(
+        range.candidate,
+        claim.prefix,
+        parts ? { reason, message: describeSplit(range) } : range.refusal,
+      );
+      for (const part of parts ?? []) this.#install(range.candidate, part);
+      return parts?.map((prefix) => ({ ...claim, prefix })) ?? claim;
+    });
+  }
+
+  #install(candidate: CandidateRoute, destination: Prefix): void {
     const { link, gateway, table } = candidate;
     const source = this.#source(candidate);
     const identity = `${table} ${destination.text}`;
@@ -108,22 +152,47 @@ class RouteFilter {
     if (candidate.gateway !== undefined && this.#ownAddresses.has(candidate.gateway.text)) {
       return this.#refuse(candidate, destination, gatewayIsOwn(destination, candidate.gateway));
     }
-    // Policy routes only carry traffic between this location's nodes, so they cannot conflict.
-    if (candidate.table !== MAIN_TABLE) return true;
-    if (!this.#ownership.isOwnedBy(destination, candidate.owner)) return false;
+    // Policy routes only carry traffic between this location's nodes, so other locations may reuse addresses.
+    if (candidate.table !== MAIN_TABLE) return !this.#ownership.isInPodsOfIncumbent(destination);
+    const claim = this.#ownership.claimOf(destination);
+    if (claim === undefined || !this.#ownership.isOwnedBy(destination, candidate.owner)) return false;
     const isHost = destination.length === familyBits(destination.family);
     if (isHost && this.#ownAddresses.has(destination.base.text)) return false;
     if (isHost && isNodesOwnEndpoint(candidate, destination)) return false;
     const leader = isHost ? this.#tunnelEndpoints.get(destination.base.text) : undefined;
-    if (leader !== undefined && candidate.owner.kind === "Node" && candidate.owner.name !== leader) {
-      return this.#refuse(candidate, destination, isTunnelEndpoint(destination, leader));
-    }
+    if (leader !== undefined && !this.#acceptsEndpointOf(leader, claim, candidate)) return false;
     if (this.#underlay.bypassesMesh(destination)) return false;
-    const refusal =
-      refusalOf(candidate, destination, isHost) ?? this.#underlayRefusal(candidate, destination);
-    if (refusal !== undefined) return this.#refuse(candidate, destination, refusal);
+    const refusal = refusalOf(candidate, destination, isHost) ?? this.#underlayRefusal(claim);
+    if (refusal !== undefined) {
+      return isHost
+        ? this.#refuse(candidate, destination, refusal)
+        : this.#acceptsWhole(claim, candidate, refusal);
+    }
     if (isHost && this.#nearAddresses.has(destination.base.text)) return false;
-    return this.#podCIDRs.has(destination.text) || !this.#isInOwnPods(destination);
+    return claim.kind === "pod CIDR" || !this.#isInOwnPods(destination);
+  }
+
+  /** Whether to route a node's address although it is a leader's endpoint. Only an incumbent keeps it. */
+  #acceptsEndpointOf(leader: Claimant, claim: Claim, candidate: CandidateRoute): boolean {
+    const { owner, prefix, claimant } = claim;
+    if (owner.kind !== "Node" || owner.name === leader.name) return true;
+    if (!isOlder(claimant, leader) || this.#underlay.isOnLink(prefix.base))
+      return this.#refuse(candidate, prefix, isTunnelEndpoint(prefix, leader.name));
+    const message = `its endpoint is routed through the mesh, as ${describeClaim(claim)}`;
+    this.problems.push(nodeProblem(leader.name, "duplicate-prefix", message));
+    return true;
+  }
+
+  /** Holds a capturing range back for `addRanges`, or refuses it. */
+  #acceptsWhole(claim: Claim, candidate: CandidateRoute, refusal: Refusal): boolean {
+    const { prefix } = claim;
+    // The rest of a catch-all is the host's internet traffic.
+    const holes =
+      isCatchAll(prefix) || this.#isInOwnPods(prefix) ? undefined : this.#holesIn(claim, candidate);
+    if (holes === undefined) return this.#refuse(candidate, prefix, refusal);
+    // Without holes, a more specific local network already keeps the endpoint outside the mesh.
+    if (holes.length > 0) this.#ranges.set(claim, { prefix, holes, candidate, refusal });
+    return holes.length === 0;
   }
 
   #isInOwnPods(destination: Prefix): boolean {
@@ -136,18 +205,30 @@ class RouteFilter {
     return false;
   }
 
-  /** Checks only user-supplied prefixes. Pod CIDRs, internal IPs and tunnel addresses are always routed. */
-  #underlayRefusal({ owner }: CandidateRoute, destination: Prefix): Refusal | undefined {
-    const { text } = destination;
-    if (owner.kind === "Peer") {
-      const conflict = this.#underlay.conflictWith(destination);
-      if (conflict === undefined) return undefined;
-      return { reason: "peer-over-underlay", message: `no route for ${text}: ${conflict}` };
-    }
-    if (!this.#locationIPs.has(text)) return undefined;
-    const conflict = this.#underlay.conflictWithLocationIP(destination);
+  /** Internal IPs and tunnel addresses are not checked here. See `LocalNetworks`. */
+  #underlayRefusal(claim: Claim): Refusal | undefined {
+    const conflict = this.#underlayConflict(claim);
     if (conflict === undefined) return undefined;
-    return { reason: "location-ip-over-underlay", message: `no route for ${text}: ${conflict}` };
+    const reason = SPLIT_REASONS[claim.kind] ?? "route-to-endpoint";
+    return { reason, message: `no route for ${claim.prefix.text}: ${conflict}` };
+  }
+
+  #underlayConflict({ kind, prefix, claimant }: Claim): string | undefined {
+    if (kind === "allowed IP") return this.#underlay.conflictWith(prefix);
+    if (kind === "allowed-location-ip") return this.#underlay.conflictWithLocationIP(prefix);
+    const captures = kind === "pod CIDR" && this.#underlay.holesInPods(prefix, claimant).length > 0;
+    return captures ? this.#underlay.conflictWith(prefix) : undefined;
+  }
+
+  /** Undefined for a local network, and for a pod CIDR that contains the endpoint of its own tunnel. */
+  #holesIn(
+    { kind, prefix, claimant }: Claim,
+    { tunnelEndpoint }: CandidateRoute,
+  ): ProtectedAddress[] | undefined {
+    const holes = this.#underlay.holesIn(prefix);
+    if (holes === undefined || kind !== "pod CIDR") return holes;
+    const loops = tunnelEndpoint !== undefined && containsAddress(prefix, tunnelEndpoint);
+    return loops ? undefined : this.#underlay.holesInPods(prefix, claimant);
   }
 
   /** Without a source, the kernel uses the link's address, which on the mesh link is the tunnel address. */
@@ -159,10 +240,6 @@ class RouteFilter {
   #report({ owner }: CandidateRoute, reason: ProblemReason, message: string): void {
     this.problems.push({ object: owner, reason, message });
   }
-}
-
-function textsOf(claims: readonly Claim[], claimKind: Claim["kind"]): Set<string> {
-  return new Set(claims.filter(({ kind }) => kind === claimKind).map(({ prefix }) => prefix.text));
 }
 
 /** An internal IP that is also its node's endpoint is reached outside the mesh. That is not a problem. */

@@ -10,7 +10,7 @@ const claiming = (...allowedIPs: string[]) => [laptopPeer({ allowedIPs })];
 
 const apiServer = [parseAddress("192.0.2.1")].filter((address) => address !== undefined);
 
-test("a Peer's prefix that contains a tunnel endpoint gets no route", () => {
+test("a Peer's catch-all that contains a tunnel endpoint gets no route", () => {
   const halves = ["0.0.0.0/1", "128.0.0.0/1", "10.5.0.1/32"];
   const planned = plan("a1", { peers: claiming(...halves) });
   assert.ok(!routes(planned).some((route) => route.startsWith("128.0.0.0/1")), "it contains b1's endpoint");
@@ -84,7 +84,7 @@ const site = (endpoint: string) => [
   }),
 ];
 
-test("pods cannot send unencrypted to a Peer that was refused for containing another Peer's endpoint", () => {
+test("pods cannot send unencrypted to a Peer's prefix that contains another Peer's endpoint", () => {
   for (const host of ["a1", "a2", "b1"]) {
     const planned = plan(host, { peers: site("192.0.2.9") });
     assert.deepEqual(routesTo("192.0.2.0/24", planned), [], host);
@@ -95,7 +95,7 @@ test("pods cannot send unencrypted to a Peer that was refused for containing ano
   }
 });
 
-test("a follower blocks a refused prefix with a policy rule, because its uplink also leads to its leader", () => {
+test("a follower blocks the unrouted part of a prefix with a policy rule, because its uplink also leads to its leader", () => {
   const { state } = plan("a2", { peers: site("192.0.2.9") });
   assert.equal(state.firewall?.remoteInternalLink, "private");
   const rules = state.rules.map(({ from, to, table }) => `${from?.text} ${to?.text} ${table}`);
@@ -103,11 +103,11 @@ test("a follower blocks a refused prefix with a policy rule, because its uplink 
   const blocked = state.routes.filter(({ table }) => table === POLICY_TABLE);
   assert.deepEqual(
     blocked.map(({ kind, destination }) => `${kind} ${destination.text}`),
-    ["unreachable 192.0.2.0/24"],
+    ["unreachable 192.0.2.9/32"],
   );
 });
 
-test("a Peer's prefix that contains an address the device sends to gets no route", () => {
+test("a Peer's prefix that contains an address the device sends to is not routed as a whole", () => {
   const peers = [laptopPeer({ allowedIPs: ["198.18.0.0/24"] })];
   assert.equal(routesTo("198.18.0.0/24", plan("a1", { peers })).length, 1);
   const deviceEndpoints = [parsed("198.18.0.9/32").base];
@@ -117,7 +117,7 @@ test("a Peer's prefix that contains an address the device sends to gets no route
   assert.deepEqual(problems(planned), ["Peer lap: peer-over-underlay"]);
 });
 
-test("a Peer's prefix that contains its own endpoint gets no route and is restricted", () => {
+test("a Peer's prefix that contains its own endpoint is not routed as a whole and is restricted", () => {
   const endpoint = { dnsOrIP: { ip: "192.0.2.9" }, port: 1 };
   for (const host of ["a1", "a2"]) {
     const planned = plan(host, { peers: [laptopPeer({ allowedIPs: ["192.0.2.0/24"], endpoint })] });
@@ -126,7 +126,7 @@ test("a Peer's prefix that contains its own endpoint gets no route and is restri
   }
 });
 
-test("restricting a refused Peer exempts the API server, local networks and nodes", () => {
+test("restricting a split Peer exempts the API server, local networks and nodes", () => {
   const lan = [parsePrefix("192.0.2.128/26")].filter((prefix) => prefix !== undefined);
   const nodes = twoLocations({ a2: { internalIP: "192.0.2.64/32" } });
   const peers = [...site("192.0.2.9"), peer("y", { publicKey: key(9), allowedIPs: ["192.0.2.192/26"] })];
@@ -167,14 +167,14 @@ const withLocationIPs = (kilo: boolean, prefixes: string) =>
     }),
   ] as const;
 
-test("an allowed-location-ip that contains another tunnel's endpoint gets no route", () => {
+test("an allowed-location-ip that contains another tunnel's endpoint is not routed as a whole", () => {
   for (const host of ["a1", "a2"]) {
     const planned = plan(host, { nodes: withLocationIPs(false, "198.51.100.0/25") });
     assert.deepEqual(routesTo("198.51.100.0/25", planned), [], host);
     const reported = planned.problems.filter(({ reason }) => reason === "location-ip-over-underlay");
     assert.deepEqual(
       reported.map(({ object, message }) => `${object.kind} ${object.name}: ${message}`),
-      ["Node b1: no route for 198.51.100.0/25: it contains the endpoint of Node c1 (198.51.100.50)"],
+      ["Node b1: 198.51.100.0/25 is routed except for the endpoint of Node c1 (198.51.100.50)"],
       host,
     );
     assert.ok(set(planned, "remote_internal").length > 1, host);
@@ -182,7 +182,7 @@ test("an allowed-location-ip that contains another tunnel's endpoint gets no rou
   }
 });
 
-test("an allowed-location-ip that contains the API server gets no route, even in a mixed mesh", () => {
+test("an allowed-location-ip that contains the API server is not routed as a whole, even in a mixed mesh", () => {
   for (const kilo of [false, true]) {
     const nodes = withLocationIPs(kilo, "192.0.2.0/25,198.51.100.0/25");
     const planned = plan("a1", { nodes, own: { apiServer } });

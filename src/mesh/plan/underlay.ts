@@ -1,6 +1,6 @@
 /**
- * The destinations that this host must reach outside the mesh: tunnel endpoints, the API server and its local
- * networks. A mesh route over one of them would send WireGuard's packets into a tunnel, or stop the agent
+ * The destinations that this host must reach outside the mesh: tunnel endpoints, the API server, its default
+ * gateway and its local networks. A mesh route over one of them would send WireGuard's packets into a tunnel, or stop the agent
  * from learning that the bad prefix was removed. Followers protect their leader's tunnel endpoints too, so
  * that they do not send it traffic that it refuses to route.
  */
@@ -14,20 +14,24 @@ import {
   type Prefix,
   type PrefixIndex,
 } from "../../ip/index.ts";
+import { sameEndpoint } from "../../wireguard/index.ts";
+import { type Claimant, isOlder } from "../facts/seniority.ts";
 import { type Mode, rulesFor } from "../kilo-compatibility.ts";
 import type { OwnHost } from "../options.ts";
 import { remoteSegments, type Topology } from "../topology/topology.ts";
 
-interface ProtectedAddress {
+export interface ProtectedAddress {
   readonly address: Address;
   readonly description: string;
+  /** The Node that announces this endpoint, or `host` for the API server and the gateway. */
+  readonly owner?: Claimant | "host" | undefined;
 }
 
 export class Underlay {
   readonly #mode: Mode;
-  /** Tunnel endpoints and the API server. */
+  /** Tunnel endpoints, the API server and the default gateway. */
   readonly #protected: PrefixIndex<ProtectedAddress>;
-  readonly #apiServer: PrefixIndex<ProtectedAddress>;
+  readonly #essential: PrefixIndex<ProtectedAddress>;
   readonly #servers: readonly Prefix[];
   readonly #links: readonly Prefix[];
   readonly #connected: readonly Prefix[];
@@ -35,13 +39,16 @@ export class Underlay {
 
   constructor(
     topology: Topology,
-    { apiServer = [], connected = [], deviceEndpoints = [], apiServerBypassesMesh = false }: OwnHost,
+    { apiServer = [], connected = [], deviceEndpoints = [], apiServerBypassesMesh = false, gateway }: OwnHost,
   ) {
     this.#mode = topology.mode;
     this.#bypassMesh = apiServerBypassesMesh;
-    const servers = apiServer.map((address) => ({ address, description: "the API server" }));
-    this.#protected = indexOf([...tunnelEndpoints(topology, deviceEndpoints), ...servers]);
-    this.#apiServer = indexOf(servers);
+    const essential = [
+      ...apiServer.map((address) => ({ address, description: "the API server", owner: "host" }) as const),
+      ...(gateway ? [{ address: gateway, description: "the default gateway", owner: "host" } as const] : []),
+    ];
+    this.#protected = indexOf([...tunnelEndpoints(topology, deviceEndpoints), ...essential]);
+    this.#essential = indexOf(essential);
     this.#servers = apiServer.map(hostPrefix);
     this.#links = connected;
     const tunnelAddress = topology.leader ? topology.wireguardIP : undefined;
@@ -60,7 +67,25 @@ export class Underlay {
   /** The same check for an allowed-location-ip. */
   conflictWithLocationIP(prefix: Prefix): string | undefined {
     if (rulesFor(this.#mode).protectsUnderlayFromLocationIPs) return this.conflictWith(prefix);
-    return this.#capturedBy(prefix, this.#apiServer);
+    return this.#capturedBy(prefix, this.#essential);
+  }
+
+  /** The addresses that a route for the prefix would capture. Undefined if it is a local network itself. */
+  holesIn(prefix: Prefix): ProtectedAddress[] | undefined {
+    const isLocal = this.#connected.some(({ text }) => text === prefix.text);
+    return isLocal ? undefined : this.#captured(prefix, this.#protected);
+  }
+
+  /** The same for a node's pod CIDR, which gives way only to the announced endpoints of older nodes. */
+  holesInPods(prefix: Prefix, node: Claimant): ProtectedAddress[] {
+    return this.#captured(prefix, this.#protected).filter(
+      ({ owner }) => owner === "host" || (owner !== undefined && isOlder(owner, node)),
+    );
+  }
+
+  /** Whether the address is on one of this host's links. */
+  isOnLink(address: Address): boolean {
+    return this.#links.some((prefix) => containsAddress(prefix, address));
   }
 
   /** Whether this is the API server's address and the host currently bypasses the mesh to reach it. */
@@ -92,9 +117,13 @@ export class Underlay {
   }
 
   #capturedBy(prefix: Prefix, addresses: PrefixIndex<ProtectedAddress>): string | undefined {
-    const inside = addresses.within(prefix).map(([, value]) => value);
-    const captured = inside.find(({ address }) => !this.#isConnected(address, prefix.length));
+    const [captured] = this.#captured(prefix, addresses);
     return captured && `it contains ${captured.description} (${captured.address.text})`;
+  }
+
+  #captured(prefix: Prefix, addresses: PrefixIndex<ProtectedAddress>): ProtectedAddress[] {
+    const inside = addresses.within(prefix).map(([, value]) => value);
+    return inside.filter(({ address }) => !this.#isConnected(address, prefix.length));
   }
 
   #isConnected(address: Address, length: number): boolean {
@@ -116,12 +145,15 @@ function tunnelEndpoints(topology: Topology, deviceEndpoints: readonly Address[]
 
 function plannedEndpoints(topology: Topology): ProtectedAddress[] {
   const tunnels = [
-    ...remoteSegments(topology).map(({ endpoint, leader }) => ({ endpoint, name: `Node ${leader.name}` })),
-    ...topology.peers.map(({ endpoint, name }) => ({ endpoint, name: `Peer ${name}` })),
+    ...remoteSegments(topology).map(({ endpoint, leader }) => {
+      const owner = sameEndpoint(endpoint, leader.endpoints[0]) ? leader : undefined;
+      return { endpoint, owner, name: `Node ${leader.name}` };
+    }),
+    ...topology.peers.map(({ endpoint, name }) => ({ endpoint, owner: undefined, name: `Peer ${name}` })),
   ];
-  return tunnels.flatMap(({ endpoint, name }) => {
+  return tunnels.flatMap(({ endpoint, name, owner }) => {
     return endpoint === undefined
       ? []
-      : [{ address: endpoint.address, description: `the endpoint of ${name}` }];
+      : [{ address: endpoint.address, description: `the endpoint of ${name}`, owner }];
   });
 }

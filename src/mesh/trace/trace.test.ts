@@ -236,7 +236,7 @@ describe("tracePath with Peers", () => {
   });
 
   it("fails for replies that a node refuses to route", () => {
-    const peers = [laptopPeer({ allowedIPs: ["203.0.113.0/24"] })];
+    const peers = [laptopPeer({ allowedIPs: ["192.0.0.0/2"] })];
     const { request, reply, reachable } = trace("203.0.113.77", POD_A1, { peers });
     assert.deepEqual([request.outcome, reply?.outcome, reachable], ["delivered", "failed", false]);
   });

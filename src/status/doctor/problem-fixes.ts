@@ -73,6 +73,9 @@ export const PROBLEM_FIXES: Readonly<Record<ProblemReason, Advice>> = {
   "kilo-running": error("Stop one of the two agents."),
   "kilo-state-kept": warning("Do what the message says, or reboot the host."),
   "leader-false-counts": warning("Remove the annotation instead of setting it to `false`."),
+  "local-network-overlap": warning(
+    "Nothing, if no machine on that network has the address. Otherwise renumber one of the networks, or start the agents with `--route-internal-ip=false`.",
+  ),
   "location-ip-left-out": warning("Remove the overlapping prefix from `allowed-location-ips`."),
   "location-ip-over-underlay": warning(
     "Use smaller prefixes in `allowed-location-ips` that exclude the address in the message.",

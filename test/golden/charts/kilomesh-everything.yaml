@@ -644,7 +644,7 @@ rules:
   - {apiGroups: [kilo.squat.ai], resources: [peers/status], verbs: [patch]}
 ---
 # Source: kilomesh/templates/webhook.yaml
-# Lets the webhook set the caBundle of its own configuration.
+# Lets the webhook set the caBundle of its own configuration, and warn of duplicate public keys.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -660,6 +660,8 @@ rules:
     resources: [validatingwebhookconfigurations]
     resourceNames: [net-webhook]
     verbs: [list, watch, patch]
+  - {apiGroups: [""], resources: [nodes], verbs: [list, watch]}
+  - {apiGroups: [kilo.squat.ai], resources: [peers], verbs: [list, watch]}
 ---
 # Source: kilomesh/templates/account.yaml
 apiVersion: rbac.authorization.k8s.io/v1

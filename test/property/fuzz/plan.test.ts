@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import fc from "fast-check";
-import { containsAddress, familyBits, hostPrefix, makePrefix, parsePrefix } from "../../../src/ip/index.ts";
-import { type HostState, type Plan, planPeer, routeKey } from "../../../src/mesh/index.ts";
+import { containsAddress, containsPrefix, familyBits, hostPrefix } from "../../../src/ip/index.ts";
+import { type Plan, planPeer, routeKey } from "../../../src/mesh/index.ts";
 import { type FuzzMesh, fuzzMeshes, hostnames, inputOf, planOf } from "./generators/meshes.ts";
 import { runs } from "./runs.ts";
 
@@ -98,20 +98,24 @@ describe("the plan of any host", () => {
   it("routes only allowed IPs into the mesh, and never a peer's endpoint through that peer", () => {
     everyPlan(({ state }) => {
       const peers = state.mesh?.device.peers ?? [];
-      const allowed = new Set(peers.flatMap(({ allowedIPs }) => allowedIPs.map(({ text }) => text)));
-      // In add-on mode a pod CIDR is routed as two halves.
-      const isAddOn = state.firewall?.overlayPorts !== undefined;
-      const whole = (text: string) => {
-        const { base, length } = parsePrefix(text) ?? assert.fail(text);
-        return isAddOn && !allowed.has(text) ? makePrefix(base, length - 1).text : text;
-      };
-      const routed = new Set([...routedIntoMesh(state)].map(whole));
-      for (const text of routed)
-        assert.ok(allowed.has(text), `${text} is routed, but is not an allowed IP of any peer`);
+      const allowed = peers.flatMap(({ allowedIPs }) => allowedIPs);
+      const routed = state.routes.filter(({ link }) => link === "mesh").map(({ destination }) => destination);
+      for (const prefix of routed) {
+        const isAllowed = allowed.some((each) => containsPrefix(each, prefix));
+        assert.ok(isAllowed, `${prefix.text} is routed, but is in no allowed IP of any peer`);
+      }
       for (const { endpoint, allowedIPs } of peers) {
         if (endpoint === undefined) continue;
-        const around = allowedIPs.filter((prefix) => containsAddress(prefix, endpoint.address));
-        for (const { text } of around) assert.ok(!routed.has(text), `${text} contains its tunnel's endpoint`);
+        const around = routed.filter((prefix) => containsAddress(prefix, endpoint.address));
+        for (const prefix of around) {
+          const [longest] = allowed
+            .filter((each) => containsPrefix(each, prefix))
+            .sort((a, b) => b.length - a.length);
+          assert.ok(
+            longest && !allowedIPs.includes(longest),
+            `${prefix.text} contains its tunnel's endpoint`,
+          );
+        }
       }
     });
   });
@@ -172,10 +176,6 @@ function everyPlan(holds: (plan: Plan, mesh: FuzzMesh, hostname: string) => void
     }),
     runs(15),
   );
-}
-
-function routedIntoMesh({ routes }: HostState): Set<string> {
-  return new Set(routes.filter(({ link }) => link === "mesh").map(({ destination }) => destination.text));
 }
 
 function assertUnique(texts: readonly string[]): void {

@@ -1,6 +1,13 @@
 /** Builds the cluster export: everything that a source cluster announces to the other members of a mesh. */
-import { containsAddress, containsPrefix, hostPrefix, overlaps, type Prefix } from "../../../ip/index.ts";
-import { compareBytes, type Mode } from "../../../mesh/index.ts";
+import {
+  containsAddress,
+  containsPrefix,
+  createPrefixIndex,
+  hostPrefix,
+  overlaps,
+  type Prefix,
+} from "../../../ip/index.ts";
+import { compareAge, compareBytes, type Mode, rulesFor } from "../../../mesh/index.ts";
 import type { PublicKey } from "../../../wireguard/index.ts";
 import { reuseIfEqual } from "../memoize.ts";
 import type { ExportSummary, NodeRoles, Problem } from "../model.ts";
@@ -54,7 +61,10 @@ export function buildExport(
   const nodes = [...unsortedNodes].sort((a, b) => compareBytes(a.name, b.name));
   const problems = new ExportProblems();
   const found = findSegments(nodes, mode, stale, recorded, problems);
-  const ordered = liveFirst(found, ({ leader }) => stale.has(leader.name));
+  const byAge = rulesFor(mode).prefersIncumbents
+    ? found.toSorted((a, b) => compareAge(a.leader.facts, b.leader.facts))
+    : found;
+  const ordered = liveFirst(byAge, ({ leader }) => stale.has(leader.name));
   const previousSegments = new Map(previous?.segments.map((segment) => [segment.node, segment]));
   const segments = assignPrefixes(usableSegments(ordered, problems), member, problems)
     .map((segment) => reuseIfEqual(segment, previousSegments.get(segment.node)))
@@ -113,7 +123,21 @@ function assignPrefixes(
 ): ExportedSegment[] {
   // Tunnel addresses are assigned first, because a segment is unreachable without its own.
   const owners = new Map(segments.map(({ tunnel, node }) => [tunnel.text, node]));
-  const claim = ({ text }: Prefix, node: string) => {
+  const podCIDRs = createPrefixIndex(
+    segments.flatMap(({ members }) =>
+      members.flatMap((node) => node.pods.map((pod) => [pod, node] as const)),
+    ),
+  );
+  const claim = (prefix: Prefix, { name: node, facts }: SourceNode) => {
+    const { text } = prefix;
+    const older = podCIDRs
+      .covering(prefix)
+      .find(([pod, other]) => pod.text !== text && compareAge(other.facts, facts) < 0);
+    if (older !== undefined) {
+      const message = `${text} of node "${node}" lies inside ${older[0].text} of node "${older[1].name}" and is ignored`;
+      warnings.push({ reason: "DuplicateNetwork", message });
+      return false;
+    }
     const owner = owners.get(text);
     if (owner === undefined) owners.set(text, node);
     else if (owner !== node) {
@@ -123,9 +147,9 @@ function assignPrefixes(
     return owner === undefined;
   };
   return segments.map(({ node, publicKey, endpoints, tunnel, members }) => {
-    const pods = members.flatMap(({ name, pods }) => pods.filter((pod) => claim(pod, name)));
-    const addresses = members.flatMap(({ name, hosts }) =>
-      hosts.filter((host) => host.text !== tunnel.text && claim(host, name)),
+    const pods = members.flatMap((each) => each.pods.filter((pod) => claim(pod, each)));
+    const addresses = members.flatMap((each) =>
+      each.hosts.filter((host) => host.text !== tunnel.text && claim(host, each)),
     );
     const hosts = addresses.filter((address) => isAllowed(address, member));
     const undeclared = addresses.filter((address) => !isAllowed(address, member));

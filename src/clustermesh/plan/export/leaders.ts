@@ -1,6 +1,13 @@
 /** Groups the nodes of a source cluster into segments, and finds the leader of each. */
 import type { Address } from "../../../ip/index.ts";
-import { compareBytes, type Granularity, type Mode, segmentLeaders } from "../../../mesh/index.ts";
+import {
+  compareBytes,
+  compareSeniority,
+  type Granularity,
+  type Mode,
+  rulesFor,
+  segmentLeaders,
+} from "../../../mesh/index.ts";
 import type { PublicKey } from "../../../wireguard/index.ts";
 import type { ExportSummary, NodeProblem, NodeRoles, Problem } from "../model.ts";
 import { isProblem, permanentProblem, type SourceNode } from "./node.ts";
@@ -56,7 +63,7 @@ export function findSegments(
   problems: ExportProblems,
 ): SourceSegment[] {
   const granularity = majorityGranularity(nodes);
-  const ordered = liveFirst(nodes, ({ name }) => stale.has(name));
+  const ordered = liveFirst(inKeyOrder(nodes, { granularity, mode }, stale), ({ name }) => stale.has(name));
   const eligible = eligibleNodes(ordered, granularity, problems);
   const byName = new Map(eligible.map((node) => [node.name, node]));
   const facts = eligible.map((node) => node.facts);
@@ -87,6 +94,24 @@ export function findSegments(
  */
 export function liveFirst<Item>(items: readonly Item[], isStale: (item: Item) => boolean): readonly Item[] {
   return items.some(isStale) ? [...items.filter((item) => !isStale(item)), ...items.filter(isStale)] : items;
+}
+
+/** As the agents do, gives a duplicate key to a leader before a follower, and then to the incumbent. */
+function inKeyOrder(
+  nodes: readonly SourceNode[],
+  rules: { readonly granularity: Granularity; readonly mode: Mode },
+  stale: ReadonlySet<string>,
+): readonly SourceNode[] {
+  const keys = nodes.flatMap(({ facts }) => facts.publicKey ?? []);
+  if (!rulesFor(rules.mode).prefersIncumbents || new Set(keys).size === keys.length) return nodes;
+  const elected = segmentLeaders(
+    nodes.map(({ facts }) => facts),
+    rules,
+    stale,
+  );
+  const leaders = new Set(elected.map(({ leader }) => leader));
+  const rank = ({ name }: SourceNode) => (leaders.has(name) ? 0 : 1);
+  return nodes.toSorted((a, b) => rank(a) - rank(b) || compareSeniority(a.facts, b.facts));
 }
 
 /** Ties go to `location`, Kilo's default, and then to `cross`. */

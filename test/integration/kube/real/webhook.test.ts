@@ -98,8 +98,22 @@ describe("kube-apiserver: kg webhook", () => {
 
   it("returns warnings to the client", async () => {
     warnings.length = 0;
-    await create("bits", { ...peerSpec(), allowedIPs: ["10.6.0.1/24"] });
+    await create("bits", {
+      ...peerSpec(Buffer.alloc(32, 1).toString("base64")),
+      allowedIPs: ["10.6.0.1/24"],
+    });
     assert.deepEqual(warnings, ["spec.allowedIPs[0]: allowed IP 10.6.0.1/24 is read as 10.6.0.0/24"]);
+  });
+
+  it("warns of a public key that another Peer has", async () => {
+    const spec = peerSpec();
+    await create("original", spec);
+    // The webhook's cache may not have the first Peer yet.
+    for (let attempt = 0; !/has the same public key/.test(warnings.join()); attempt++) {
+      assert.ok(attempt < 50, "no warning");
+      await sleep(100);
+      await create(`copy-${attempt}`, spec);
+    }
   });
 
   it("rejects a ClusterMesh with overlapping networks, which the CRD cannot detect", async () => {

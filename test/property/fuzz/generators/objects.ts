@@ -129,6 +129,12 @@ export function keylessNode(name: string): fc.Arbitrary<RawObject> {
   });
 }
 
+/** Spreads objects over a few ages, so that conflicts have incumbents as well as ties. */
+function creationTimeOf(content: unknown): string | undefined {
+  const times = [undefined, "2020-01-01T00:00:00Z", "2021-01-01T00:00:00Z", "soon"];
+  return times[JSON.stringify(content).length % times.length];
+}
+
 export function rawNode(name: string): fc.Arbitrary<RawObject> {
   const annotations = fc.record(
     {
@@ -166,6 +172,7 @@ export function rawNode(name: string): fc.Arbitrary<RawObject> {
       return {
         metadata: {
           name,
+          creationTimestamp: creationTimeOf(shortNames),
           labels: { "topology.kubernetes.io/region": region },
           annotations: {
             ...byFullName(shortNames),
@@ -219,7 +226,8 @@ export function rawPeer(name: string): fc.Arbitrary<RawObject> {
     { noNullPrototype: true },
   );
   return usuallyWellTyped(spec, fc.jsonValue()).map(
-    (value) => ({ metadata: { name }, spec: value }) as unknown as RawObject,
+    (value) =>
+      ({ metadata: { name, creationTimestamp: creationTimeOf(value) }, spec: value }) as unknown as RawObject,
   );
 }
 
