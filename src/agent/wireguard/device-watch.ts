@@ -173,7 +173,6 @@ export class DeviceWatch {
     const observed = await host.readDevice();
     if (observed === undefined) return false;
     if (this.#observeEndpoints(observed)) this.#onEndpointChange();
-    if (this.#hasAnnouncements) await this.#announce(planned, signal);
     const now = clock.now() / 1000;
     this.#unresponsive = this.#activity.find(planned, observed, this.#roaming, now);
     metrics.silentPeers.set(this.#unresponsive.size);
@@ -182,6 +181,12 @@ export class DeviceWatch {
     this.#endpoints = endpoints;
     const awaited = peersAwaitingHandshake(planned, observed, now);
     const due = this.#retries.next(awaited, this.#inboundOnly);
+    // A retry sends a handshake itself, and WireGuard ignores one that follows another within 20 ms.
+    const retried = new Set(due);
+    for (const { publicKey, latestHandshake } of observed.peers) {
+      if (latestHandshake === 0 && retried.has(publicKey)) this.#announceTo.delete(publicKey);
+    }
+    if (this.#hasAnnouncements) await this.#announce(planned, signal);
     if (due.length > 0) await device.renew(due, signal);
     return awaited.length > 0 || this.#unresponsive.size > 0 || this.#hasAnnouncements;
   }

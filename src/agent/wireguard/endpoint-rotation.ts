@@ -111,8 +111,8 @@ class Tunnel implements EndpointProgress {
     // With a session, the packet is a keepalive and gets no answer. Only real traffic tests the endpoint then.
     const isIdle = this.#hasSession && this.#deadline === undefined;
     if (!isIdle) this.#deadline = now + this.#trialMs();
-    // A new peer is contacted by the handshake retries.
-    return !isFirst && !(isIdle && this.#plannedSource === "annotation");
+    // An announced endpoint needs no confirmation. Traffic and the handshake retries will use it.
+    return this.#plannedSource !== "annotation" || !(isFirst || isIdle);
   }
 
   #recordChoice({ endpoint, candidates, announced }: EndpointChoice, now: number): void {
@@ -123,8 +123,8 @@ class Tunnel implements EndpointProgress {
       this.isSearching = true;
       this.#restart();
     } else if (this.#failed === undefined && candidates.some(isNew)) {
-      this.#failed = new Set();
-      this.#deadline = now + TRIAL_MS;
+      this.#failed = new Set(this.candidates.map((known) => formatEndpoint(known.endpoint)));
+      this.#deadline = now;
     }
     this.announced = announced;
     this.candidates = candidates;

@@ -1,12 +1,6 @@
 /** Computes the annotations that an agent writes to its own Node. */
 import { type InterfaceAddress, isLocal, parseInterfaceAddress } from "../../ip/index.ts";
-import {
-  type Endpoint,
-  formatEndpoint,
-  type PublicKey,
-  parseEndpoint,
-  socketEndpoint,
-} from "../../wireguard/index.ts";
+import { type Endpoint, formatEndpoint, parseEndpoint, socketEndpoint } from "../../wireguard/index.ts";
 import { type Mode, rulesFor } from "../kilo-compatibility.ts";
 import { AGENT_ANNOTATION } from "../names.ts";
 import type { NodeObject } from "../objects.ts";
@@ -21,7 +15,8 @@ export interface OwnAnnotations {
   /** A forced endpoint is copied here. */
   readonly endpoint?: Endpoint | undefined;
   readonly internalIP?: InterfaceAddress | undefined;
-  readonly publicKey: PublicKey;
+  /** The key, or the text with which a clone withholds it. */
+  readonly publicKey: string;
   readonly wireguardIP?: InterfaceAddress | undefined;
   readonly discoveredEndpoints: readonly DiscoveredEndpoint[];
   readonly granularity: Granularity;

@@ -5,7 +5,7 @@ import type { PublicKey } from "../../wireguard/index.ts";
 import { ANNOTATIONS, annotationsOf } from "../facts/annotations.ts";
 import type { DiscoveredAddresses } from "../facts/discover-addresses.ts";
 import { readDiscoveredEndpoints } from "../facts/discovered-endpoints.ts";
-import { meshMode } from "../facts/mode.ts";
+import { meshMode, reportsNat, versionWithNat } from "../facts/mode.ts";
 import {
   type AnnotationPatch,
   checkInPatch,
@@ -18,6 +18,8 @@ import type { Mode } from "../kilo-compatibility.ts";
 import type { NodeObject } from "../objects.ts";
 import type { PlanInput } from "../options.ts";
 import { shouldBypassMesh } from "./api-server-path.ts";
+import { planMember } from "./clone.ts";
+import { detectsNat } from "./nat.ts";
 import { type Plan, planHost } from "./plan.ts";
 
 export interface AgentSelf {
@@ -35,13 +37,16 @@ export interface AgentPlan {
   readonly plan: Plan;
   /** Undefined if the Node is up to date or does not exist. */
   readonly patch: AnnotationPatch | undefined;
+  /** The version to check in with. */
+  readonly version: string;
 }
 
 export function planAgent(input: PlanInput, self: AgentSelf): AgentPlan {
   const own = input.nodes.find(({ metadata }) => metadata.name === input.hostname);
-  if (own === undefined) return { plan: planHost(input), patch: undefined };
+  if (own === undefined) return { plan: planHost(input), patch: undefined, version: self.version };
 
-  const checkIn = { now: input.now, version: self.version };
+  const versionFor = (isBehindNat: boolean) => (isBehindNat ? versionWithNat(self.version) : self.version);
+  const checkIn = { now: input.now, version: versionFor(reportsNat(own)) };
   // The endpoint to announce depends on the mode, which depends on this agent's own annotations.
   const provisional = ownAnnotationPatch(own, announcement(input, self, own, "kilo"), checkIn) ?? {};
   const mode = meshMode(replaceNode(input.nodes, withAnnotations(own, provisional)));
@@ -53,7 +58,7 @@ export function planAgent(input: PlanInput, self: AgentSelf): AgentPlan {
     internalIP: announced.internalIP,
     lastContactBypassedMesh: self.lastContactBypassedMesh ?? false,
   };
-  const plan = planHost({
+  const { plan, keyAnnotation = self.publicKey } = planMember({
     ...input,
     liveness: input.liveness && withNodeAlive(input.liveness, input.hostname),
     nodes: replaceNode(input.nodes, withAnnotations(own, overlay)),
@@ -61,8 +66,9 @@ export function planAgent(input: PlanInput, self: AgentSelf): AgentPlan {
   });
 
   const { wireguardIP, discoveredEndpoints } = plan.published;
-  const desired = { ...announced, wireguardIP, discoveredEndpoints };
-  return { plan, patch: ownAnnotationPatch(own, desired, checkIn) };
+  const desired = { ...announced, publicKey: keyAnnotation, wireguardIP, discoveredEndpoints };
+  const version = plan.ready ? versionFor(detectsNat(plan.topology, input.own)) : checkIn.version;
+  return { plan, patch: ownAnnotationPatch(own, desired, { ...checkIn, version }), version };
 }
 
 /** The desired annotations before planning. Those that depend on the plan keep their current values. */

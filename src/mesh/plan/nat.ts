@@ -9,14 +9,15 @@ import { remoteSegments, type Topology } from "../topology/topology.ts";
 
 /**
  * Returns the keepalive that this host needs towards an endpoint, or 0. It is decided per tunnel, so that nodes
- * on a shared private network stay silent towards each other. An annotation, even 0, turns it off.
+ * on a shared private network stay silent towards each other. An annotation, even 0, sets the interval.
  */
 export function automaticKeepalive(
   topology: Topology,
   own: OwnHost,
 ): (endpoint: SocketEndpoint | undefined) => number {
   const { ownNode } = topology;
-  if (ownNode === undefined || ownNode.level < 2 || ownNode.hasKeepaliveAnnotation) return () => 0;
+  if (ownNode === undefined || ownNode.level < 2) return () => 0;
+  const interval = ownNode.hasKeepaliveAnnotation ? ownNode.persistentKeepalive : AUTOMATIC_KEEPALIVE;
   const addresses = addressesOf(ownNode, own);
   const isShielded = isShieldedFromInternet(addresses);
   // A NAT between two private networks, such as that of a virtual machine, shows only in what others see.
@@ -27,8 +28,26 @@ export function automaticKeepalive(
     if (endpoint === undefined) return 0;
     const crossesNat = isTranslated || (isShielded && isPublic(endpoint.address));
     const isOnLink = () => own.connected?.some((prefix) => containsAddress(prefix, endpoint.address));
-    return crossesNat && !isOnLink() ? AUTOMATIC_KEEPALIVE : 0;
+    return crossesNat && !isOnLink() ? interval : 0;
   };
+}
+
+/**
+ * Whether this host is known to be behind NAT: it has no public IPv4 address, and yet reaches a public API
+ * server or is seen at a foreign address. The result sticks, because reports come and go with their sessions.
+ */
+export function detectsNat({ ownNode, own: segment, publishedEndpoints }: Topology, own: OwnHost): boolean {
+  if (ownNode === undefined) return false;
+  const addresses = addressesOf(ownNode, own);
+  const hasPrivateIPv4 = ownNode.internalIPs.some(({ address }) => address.family === 4);
+  if (!isShieldedFromInternet(addresses) || !hasPrivateIPv4) return false;
+  const seenAs = publishedEndpoints.get(ownNode.publicKey)?.address;
+  return (
+    ownNode.reportsNat ||
+    segment?.leader.reportsNat === true ||
+    own.apiServer?.some((address) => address.family === 4 && isPublic(address)) === true ||
+    (seenAs !== undefined && addresses.every(({ text }) => text !== seenAs.text))
+  );
 }
 
 /** Outside an agent, only the announced addresses are known. */

@@ -47,7 +47,7 @@ export interface EndpointChoice {
 /** A NAT mapping that gets no reply lasts 30 s on Linux. One round over all candidates must be shorter. */
 const MAX_CANDIDATES = 5;
 
-interface CandidateContext extends Pick<OwnHost, "addresses" | "connected" | "family"> {
+interface CandidateContext extends Pick<OwnHost, "addresses" | "connected" | "family" | "prefersPrivate"> {
   readonly selector: EndpointSelector;
   /** The leaders of all segments. */
   readonly leaders: readonly ReadyNode[];
@@ -65,7 +65,7 @@ interface SegmentNodes {
   readonly leader: ReadyNode;
 }
 
-type Host = Pick<OwnHost, "addresses" | "connected" | "family" | "endpointProgress"> & {
+type Host = Pick<OwnHost, "addresses" | "connected" | "family" | "endpointProgress" | "prefersPrivate"> & {
   readonly hostname: string;
 };
 
@@ -73,7 +73,7 @@ type Host = Pick<OwnHost, "addresses" | "connected" | "family" | "endpointProgre
 export function endpointChooser(
   segments: readonly SegmentNodes[],
   selector: EndpointSelector,
-  { hostname, addresses, connected, family, endpointProgress: progress }: Host,
+  { hostname, addresses, connected, family, prefersPrivate, endpointProgress: progress }: Host,
 ): (segment: SegmentNodes) => EndpointChoice {
   const own = segments.find(({ members }) => members.some(({ name }) => name === hostname));
   const ownNode = own?.members.find(({ name }) => name === hostname);
@@ -90,6 +90,7 @@ export function endpointChooser(
     addresses,
     connected,
     family,
+    prefersPrivate,
   });
   const followed = own !== undefined && own.leader !== ownNode ? own.leader : undefined;
   const reported = new Map(followed?.discoveredEndpoints.map((each) => [each.publicKey, each.endpoint]));
@@ -102,13 +103,20 @@ export function endpointChooser(
   };
 }
 
+/** The nodes that have an address, by its text. */
+type Users = Map<string, ReadyNode[]>;
+
+function addUser(users: Users, text: string, node: ReadyNode): void {
+  if (users.get(text)?.push(node) === undefined) users.set(text, [node]);
+}
+
 class EndpointCandidates {
   readonly #context: CandidateContext;
   readonly #connected: readonly Prefix[];
   readonly #ownAddresses: ReadonlySet<string>;
-  /** Locations may reuse addresses. These internal IPs are in use for the nodes given. */
-  readonly #neighbourIPs = new Map<string, ReadyNode>();
-  readonly #routedIPs = new Map<string, ReadyNode>();
+  /** Locations may reuse addresses. These are in use on the local network, and through working tunnels. */
+  readonly #neighbourIPs: Users = new Map();
+  readonly #routedIPs: Users = new Map();
   /** Endpoints that several leaders list, such as the address of the router in front of them. */
   readonly #shared = new Set<string>();
 
@@ -117,7 +125,7 @@ class EndpointCandidates {
     this.#connected = (context.connected ?? []).filter(({ base }) => !isLocal(base));
     this.#ownAddresses = new Set(context.addresses?.map(({ text }) => text));
     for (const node of context.neighbours) {
-      for (const { address } of node.internalIPs) this.#neighbourIPs.set(address.text, node);
+      for (const { address } of node.internalIPs) addUser(this.#neighbourIPs, address.text, node);
     }
     const listed = new Set<string>();
     for (const node of context.leaders) {
@@ -127,7 +135,7 @@ class EndpointCandidates {
       const internal = internalEndpointOf(node)?.address.text;
       const answered = context.progress?.get(node.publicKey)?.answered?.address.text;
       if (internal !== undefined && answered !== undefined && answered !== internal)
-        this.#routedIPs.set(internal, node);
+        addUser(this.#routedIPs, internal, node);
     }
   }
 
@@ -183,7 +191,7 @@ class EndpointCandidates {
       lastWorking.push(selector.published.get(leader.publicKey), answered);
 
     const others = leader.hasForcedEndpoint
-      ? [selector.select(endpointOwner(leader, leader.endpoints[0])), announced]
+      ? this.#forced(leader, announced)
       : this.#automatic(leader, announced, answered);
     const isUsable = (endpoint: SocketEndpoint) =>
       sourceOf(endpoint) === "annotation" && leader.hasForcedEndpoint
@@ -199,19 +207,44 @@ class EndpointCandidates {
       .map((endpoint) => ({ endpoint, source: sourceOf(endpoint) }));
   }
 
+  /**
+   * `force-endpoint` excludes the other addresses, with one exception. A port that is forwarded on the router
+   * in front of both nodes works from inside only with hairpin NAT, so their LAN is the fallback.
+   */
+  #forced(leader: ReadyNode, announced: SocketEndpoint | undefined): (SocketEndpoint | undefined)[] {
+    const { selector, ownNode } = this.#context;
+    const internal = internalEndpointOf(leader);
+    const router = announced?.address.text;
+    const ownAddresses = [
+      selector.resolved(ownNode?.endpoints[0]),
+      ...(ownNode ? selector.allPublished(ownNode.publicKey) : []),
+    ];
+    const sharesLan =
+      internal !== undefined &&
+      this.#isOnLink(internal.address) &&
+      ownAddresses.some((own) => own !== undefined && own.address.text === router);
+    return [
+      selector.select(endpointOwner(leader, leader.endpoints[0])),
+      announced,
+      sharesLan ? internal : undefined,
+    ];
+  }
+
   /** The candidates of a node without `force-endpoint`. */
   #automatic(
     leader: ReadyNode,
     announced: SocketEndpoint | undefined,
     answered: SocketEndpoint | undefined,
   ): (SocketEndpoint | undefined)[] {
-    const { selector, family = 4, progress } = this.#context;
+    const { selector, family = 4, progress, ownNode } = this.#context;
     const owner = endpointOwner(leader, leader.endpoints[0]);
     const internal = internalEndpointOf(leader);
     const external = leader.externalEndpoints.toSorted(
       (a, b) => Number(b.address.family === family) - Number(a.address.family === family),
     );
-    const exclusive = external.filter((endpoint) => !this.#shared.has(formatEndpoint(endpoint)));
+    const exclusive = external.filter(
+      (endpoint) => isPublic(endpoint.address) && !this.#shared.has(formatEndpoint(endpoint)),
+    );
     const published = selector.allPublished(leader.publicKey);
 
     if (!announcesInternalIP(owner)) {
@@ -234,6 +267,8 @@ class EndpointCandidates {
     const discovered = sameEndpoint(selected, internal) ? undefined : selected;
     return [
       this.#isProbablyAdjacent(leader, internal) ? internal : undefined,
+      // A client's configuration takes only the first, and an ExternalIP outlives a NAT mapping.
+      ownNode === undefined && leader.persistentKeepalive === 0 ? exclusive[0] : undefined,
       discovered,
       ...exclusive,
       internal,
@@ -244,7 +279,7 @@ class EndpointCandidates {
 
   /** Whether the leader's internal IP is more likely to answer than its public addresses. */
   #isProbablyAdjacent(leader: ReadyNode, internal: SocketEndpoint | undefined): boolean {
-    const { selector, ownNode, progress } = this.#context;
+    const { selector, ownNode, progress, prefersPrivate } = this.#context;
     const sharesRouter = selector.sharesRouter(leader.publicKey);
     if (internal === undefined || ownNode === undefined || sharesRouter === false) return false;
     if (this.#isOnLink(internal.address)) return true;
@@ -253,16 +288,23 @@ class EndpointCandidates {
     const isOlderAgent = progress !== undefined && leader.level < 2 && leader.persistentKeepalive === 0;
     return (
       sharesRouter === true ||
+      prefersPrivate ||
       isOlderAgent ||
       (leader.location !== "" && leader.location === ownNode.location)
     );
   }
 
   #isUsable({ address }: SocketEndpoint, leader: ReadyNode): boolean {
-    if (this.#context.progress === undefined) return true;
-    const isTaken = (users: ReadonlyMap<string, ReadyNode>) => (users.get(address.text) ?? leader) !== leader;
-    if (this.#ownAddresses.has(address.text) || isTaken(this.#neighbourIPs)) return false;
-    return this.#isOnLink(address) || (!isTaken(this.#routedIPs) && this.#canSendTo(address));
+    const { progress, selector } = this.#context;
+    if (progress === undefined) return true;
+    const isTakenBy = (users: Users) => users.get(address.text)?.some((node) => node !== leader) === true;
+    if (this.#ownAddresses.has(address.text) || isTakenBy(this.#neighbourIPs)) return false;
+    if (!isTakenBy(this.#routedIPs)) return this.#isOnLink(address) || this.#canSendTo(address);
+    // Trying the address would interrupt its route to the other node, which only a likely neighbour is worth.
+    const { publicKey } = leader;
+    return (
+      this.#isOnLink(address) && (selector.sharesRouter(publicKey) ?? !selector.published.has(publicKey))
+    );
   }
 
   #canSendTo(address: Address): boolean {
