@@ -169,7 +169,7 @@ export class Agent {
     const version = wasEligible ? announced : versionWithWireGuardFailure(announced);
     const endpointProgress = this.#deviceWatch.endpointProgress(observed.device);
     const view = { localNode, version, lastContact, liveness };
-    const { plan, patch } = this.#reconciler.plan(observed, view, endpointProgress);
+    const { plan, patch, version: checkInVersion } = this.#reconciler.plan(observed, view, endpointProgress);
 
     // Apply.
     const result = await this.#reconciler.apply(plan, observed, signal);
@@ -186,7 +186,7 @@ export class Agent {
     const { changes, failures, wireguardWorks } = result;
     const now = clock.elapsed();
     const mayPublish = this.#eligibility.record({ wasEligible, wireguardWorks, plan, storedNode }, now);
-    if (mayPublish) this.#publisher.publish(patch, version);
+    if (mayPublish) this.#publisher.publish(patch, checkInVersion);
     if (wasEligible !== this.#eligibility.isEligible(now)) this.#queue.add();
     this.#publishStatus(
       {

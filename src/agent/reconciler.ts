@@ -123,7 +123,7 @@ export class Reconciler {
     if (apiServerAttempt(now - lastContactSeconds) === 0) {
       this.#contactBypassedMesh = apiServerRoutes(state, apiServer()).length === 0;
     }
-    const { plan, patch } = planAgent(
+    const planned = planAgent(
       {
         hostname,
         now,
@@ -137,6 +137,7 @@ export class Reconciler {
         own: {
           ...this.#describeHost(observed),
           endpointProgress,
+          prefersPrivate: this.#options.prioritisePrivateAddresses,
           problems: [
             ...discoveryProblems(localNode, discovered, this.#options),
             ...mssClampProblems(state, hostname),
@@ -154,9 +155,10 @@ export class Reconciler {
         lastContactBypassedMesh: this.#contactBypassedMesh,
       },
     );
+    const { plan } = planned;
     this.#learned.recordReports(plan.topology.publishedEndpoints, now);
     if (plan.state.mesh !== undefined) this.#learned.retain(plan.state.mesh.device, now);
-    return { plan, patch };
+    return planned;
   }
 
   async apply(plan: Plan, observed: ObservedHost, signal: AbortSignal): Promise<ApplyResult> {

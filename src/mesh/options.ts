@@ -54,6 +54,8 @@ export interface OwnHost {
    */
   readonly deviceEndpoints?: readonly Address[] | undefined;
   readonly learned: readonly LearnedEndpoint[];
+  /** `--prioritise-private-addresses`: try the internal IPs of other nodes before their ExternalIPs. */
+  readonly prefersPrivate?: boolean | undefined;
   /** Which endpoints of the remote leaders have answered or failed. Undefined outside an agent. */
   readonly endpointProgress?: ReadonlyMap<PublicKey, EndpointProgress> | undefined;
   /**

@@ -85,6 +85,8 @@ export interface TunnelStatus {
   readonly owner?: TunnelOwner | undefined;
   /** Where the device sends to, as `host:port`. */
   readonly endpoint?: string | undefined;
+  /** The endpoints that this node tries, in order. Absent for a Peer, and if there is only one. */
+  readonly candidates?: readonly string[] | undefined;
   /** Unix seconds, as `wg show` reports it; 0 if there was none. An idle tunnel does not renew it. */
   readonly latestHandshake: number;
   /** The counters include handshake messages, and restart when the agent recreates the peer to retry one. */

@@ -18,6 +18,7 @@ import {
   lastSeenOf,
   meshMode,
   type NodeObject,
+  reportsNat,
   reportsWireGuardFailure,
 } from "../../mesh/index.ts";
 import { type Clock, every } from "../../runtime/index.ts";
@@ -117,7 +118,9 @@ export class NodeWatch {
 
 function differsOnlyInCheckIn(a: NodeObject, b: NodeObject): boolean {
   const isSameAgent =
-    agentLevel(a) === agentLevel(b) && reportsWireGuardFailure(a) === reportsWireGuardFailure(b);
+    agentLevel(a) === agentLevel(b) &&
+    reportsNat(a) === reportsNat(b) &&
+    reportsWireGuardFailure(a) === reportsWireGuardFailure(b);
   return isSameAgent && jsonWithoutCheckIn(a) === jsonWithoutCheckIn(b);
 }
 

@@ -1,6 +1,12 @@
 /** What the HTTP routes need from the last plan, which is itself too large to keep. Pure. */
 import { type Address, containsAddress } from "../../ip/index.ts";
-import { type Claimant, compareSeniority, type Plan, type Topology } from "../../mesh/index.ts";
+import {
+  type Claimant,
+  compareSeniority,
+  type EndpointCandidate,
+  type Plan,
+  type Topology,
+} from "../../mesh/index.ts";
 import type { TunnelOwner, TunnelStatus } from "../../status/index.ts";
 import { formatEndpoint, type PeerStatus, type PublicKey } from "../../wireguard/index.ts";
 import { type ProbeTargets, probeTargets } from "../probe/targets.ts";
@@ -14,6 +20,8 @@ export interface PlanSummary {
   readonly nodes: ReadonlyMap<PublicKey, string>;
   readonly peers: ReadonlyMap<PublicKey, string>;
   readonly inboundOnly: ReadonlySet<PublicKey>;
+  /** Only the tunnels that have more than one. */
+  readonly candidates?: ReadonlyMap<PublicKey, readonly EndpointCandidate[]>;
   readonly probes: ProbeTargets;
   /** Without `publishedEndpoints`. The planner caches the segments and their nodes anyway. */
   readonly topology: Topology;
@@ -27,6 +35,11 @@ export function summarizePlan(plan: Plan, { facts, discovered }: ObservedHost): 
     nodes: namesByKey(segments.map(({ leader }) => leader)),
     peers: namesByKey(peers.map(({ facts }) => facts)),
     inboundOnly: plan.inboundOnlyPeers,
+    candidates: new Map(
+      segments
+        .filter(({ candidates }) => candidates.length > 1)
+        .map((each) => [each.leader.publicKey, each.candidates]),
+    ),
     probes: probeTargets(plan, {
       addresses: facts.links.flatMap((link) => link.addresses.map(({ address }) => address)),
       privateMtu: facts.links.find(({ name }) => name === discovered.privateLink)?.mtu,
@@ -62,6 +75,7 @@ export function tunnelStatus(
     publicKey,
     owner: plan && ownerOf(publicKey, plan),
     endpoint: endpoint && formatEndpoint(endpoint),
+    candidates: plan?.candidates?.get(publicKey)?.map((candidate) => formatEndpoint(candidate.endpoint)),
     latestHandshake,
     receivedBytes,
     sentBytes,

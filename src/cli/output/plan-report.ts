@@ -1,5 +1,12 @@
 /** The text output of `kg plan`: a headline, the configuration, then the problems. */
-import type { HostChanges, PeerPlan, Plan, Problem } from "../../mesh/index.ts";
+import {
+  type HostChanges,
+  type PeerPlan,
+  type Plan,
+  type Problem,
+  remoteSegments,
+} from "../../mesh/index.ts";
+import { formatEndpoint } from "../../wireguard/index.ts";
 import { changesText, hostText } from "./host-state.ts";
 import { type Ignored, problemSections, problemText } from "./plan-problems.ts";
 import { count, section, wrap } from "./text.ts";
@@ -13,8 +20,20 @@ export function hostReport(plan: Plan, { ignored }: Notes): string {
   return [
     headline([`Node ${plan.topology.hostname} ${role(plan)}`, meshSummary(plan)]),
     hostText(plan.state, keyOwners(plan.topology)),
+    ...candidateSections(plan),
     ...problemSections(plan, ignored),
   ].join("\n");
+}
+
+/** Lists only the tunnels that have a choice. */
+function candidateSections({ leader, topology }: Plan): string[] {
+  const lines = (leader ? remoteSegments(topology) : [])
+    .filter(({ candidates }) => candidates.length > 1)
+    .map(({ leader, candidates }) => {
+      const texts = candidates.map(({ endpoint, source }) => `${formatEndpoint(endpoint)} (${source})`);
+      return `Node ${leader.name}: ${texts.join(", ")}`;
+    });
+  return lines.length === 0 ? [] : [section("Endpoint candidates, in order", lines)];
 }
 
 /** @param notes.file where the objects of the `old` plan came from */

@@ -37,7 +37,7 @@ export const ANNOTATION_MEANINGS: readonly AnnotationMeaning[] = [
     annotation: ANNOTATIONS.persistentKeepalive,
     example: "10",
     meaning:
-      "Seconds between keepalive packets, from 0 (off) to 65535. A value above 0 also marks the node as behind NAT, with an endpoint that may change.",
+      "Seconds between keepalive packets, from 0 (off) to 65535. Without it, the agent sends one every 10 s on tunnels that cross NAT. A value above 0 applies to all tunnels to other nodes, and marks the node's endpoint as one that may change.",
   },
   {
     annotation: ANNOTATIONS.allowedLocationIPs,
@@ -104,6 +104,6 @@ export const ANNOTATION_MEANINGS: readonly AnnotationMeaning[] = [
     annotation: AGENT_ANNOTATION,
     example: "0.1.0 1700000000",
     meaning:
-      "The version and last check-in of a Kilomesh agent. Features that Kilo lacks are enabled when every node has it. The suffix `+level2` announces the features that older Kilomesh agents lack. The suffix `+no-tunnel` on the version means that WireGuard does not work on the node, so another node leads its location.",
+      "The version and last check-in of a Kilomesh agent. Features that Kilo lacks are enabled when every node has it. The suffix `+level2` announces the features that older Kilomesh agents lack, and `+nat` that the agent has detected NAT. The suffix `+no-tunnel` on the version means that WireGuard does not work on the node, so another node leads its location.",
   },
 ];

@@ -57,6 +57,18 @@ export function reportsWireGuardFailure(node: NodeObject): boolean {
   return version.endsWith(WIREGUARD_FAILURE_SUFFIX);
 }
 
+const NAT_SUFFIX = "+nat";
+
+/** The version that an agent announces once it has detected NAT. The WireGuard failure must stay last. */
+export function versionWithNat(version: string): string {
+  const failure = version.endsWith(WIREGUARD_FAILURE_SUFFIX) ? WIREGUARD_FAILURE_SUFFIX : "";
+  return `${version.slice(0, version.length - failure.length)}${NAT_SUFFIX}${failure}`;
+}
+
+export function reportsNat(node: NodeObject): boolean {
+  return runsKilomesh(node) && /\+nat[+ ]/.test(annotationsOf(node)[AGENT_ANNOTATION] ?? "");
+}
+
 /** Whether a Kilomesh agent wrote the node's last check-in. */
 export function runsKilomesh(node: NodeObject): boolean {
   const annotations = annotationsOf(node);

@@ -42,7 +42,7 @@ import {
   readWithheldKey,
 } from "./annotations.ts";
 import { type DiscoveredEndpoint, readDiscoveredEndpoints } from "./discovered-endpoints.ts";
-import { agentLevel, reportsWireGuardFailure } from "./mode.ts";
+import { agentLevel, reportsNat, reportsWireGuardFailure } from "./mode.ts";
 import { externalEndpoints } from "./nat.ts";
 import { guessAnnotationValue, suggestion } from "./near-misses/suggestions.ts";
 import { OWN_ANNOTATIONS } from "./own-annotations.ts";
@@ -84,6 +84,8 @@ export interface NodeFacts extends Claimant {
   readonly persistentKeepalive: number;
   /** The administrator has set the keepalive, possibly to 0, so the agent does not choose one. */
   readonly hasKeepaliveAnnotation: boolean;
+  /** The node's agent has detected that it reaches other networks through NAT. */
+  readonly reportsNat: boolean;
   readonly discoveredEndpoints: readonly DiscoveredEndpoint[];
   readonly allowedLocationIPs: readonly Prefix[];
   /** False if the node's location opts out of blocking its allowed-location-ips. */
@@ -170,6 +172,7 @@ class NodeReader {
       persistentKeepalive: this.#keepalive(),
       hasKeepaliveAnnotation:
         readKeepalive(this.#annotations[ANNOTATIONS.persistentKeepalive] ?? "") !== undefined,
+      reportsNat: reportsNat(this.#node),
       discoveredEndpoints: this.#discoveredEndpoints(),
       allowedLocationIPs: this.#allowedLocationIPs(),
       blocksLocationIPs: this.#read(ANNOTATIONS.blockLocationIPs, readBoolean) ?? true,

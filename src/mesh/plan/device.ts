@@ -1,6 +1,12 @@
 /** Plans the WireGuard device of a host, and finds the peers that it has to wait for. */
-import { comparePrefixes, type Prefix, uniquePrefixes } from "../../ip/index.ts";
-import type { DeviceConfig, PeerConfig, PublicKey } from "../../wireguard/index.ts";
+import { comparePrefixes, containsAddress, isPublic, type Prefix, uniquePrefixes } from "../../ip/index.ts";
+import {
+  type DeviceConfig,
+  type PeerConfig,
+  type PublicKey,
+  type SocketEndpoint,
+  sameEndpoint,
+} from "../../wireguard/index.ts";
 import type { OwnHost } from "../options.ts";
 import { announcesInternalIP, endpointOwner, isBehindNat } from "../topology/endpoints.ts";
 import { remoteSegments, type Segment, type Topology } from "../topology/topology.ts";
@@ -55,7 +61,7 @@ function leaderPeers(
       presharedKey: peer.facts.presharedKey,
       endpoint: peer.endpoint,
       allowedIPs: heldPrefixes(peer, peer.facts.allowedIPs, ownership),
-      // Use the Peer's own setting, not this node's annotation. A Peer without an endpoint may be offline.
+      // The Peer's own setting comes first. One without an endpoint may be offline, and is left alone.
       persistentKeepalive: peer.facts.persistentKeepalive || automatic(peer.facts.endpoint && peer.endpoint),
     })),
   ];
@@ -86,14 +92,35 @@ export function heldPrefixes(holder: Holder, prefixes: readonly Prefix[], owners
 
 /**
  * Returns the peers that must initiate the handshake because this host cannot reach them: undiscovered nodes
- * behind NAT, and external Peers without an endpoint.
+ * behind NAT, and external Peers without an endpoint or with a keepalive and a private one.
  *
  * A node that announces its private internal IP but has no keepalive may or may not be behind NAT. It is
  * included if this host announces a better endpoint, which that node can reach either way.
  */
-export function inboundOnlyPeers(topology: Topology): ReadonlySet<PublicKey> {
-  const peers = topology.peers.filter(({ endpoint }) => endpoint === undefined);
-  return new Set([...inboundOnlyLeaders(topology), ...peers.map(({ facts }) => facts.publicKey)]);
+export function inboundOnlyPeers(topology: Topology, { connected = [] }: OwnHost): ReadonlySet<PublicKey> {
+  const { ownNode } = topology;
+  const isPublicHost =
+    ownNode !== undefined &&
+    (ownNode.externalEndpoints.length > 0 ||
+      !announcesInternalIP(endpointOwner(ownNode, ownNode.endpoints[0])));
+  const isHidden = (endpoint: SocketEndpoint | undefined) =>
+    isPublicHost &&
+    endpoint !== undefined &&
+    !isPublic(endpoint.address) &&
+    !connected.some((prefix) => containsAddress(prefix, endpoint.address));
+  const leaders = remoteSegments(topology).filter(
+    (segment) => segment.leader.reportsNat && hasInternalEndpoint(segment) && isHidden(segment.endpoint),
+  );
+  const peers = topology.peers.filter(
+    ({ endpoint, facts }) =>
+      endpoint === undefined ||
+      (facts.persistentKeepalive > 0 && sameEndpoint(endpoint, facts.endpoint) && isHidden(endpoint)),
+  );
+  return new Set([
+    ...inboundOnlyLeaders(topology),
+    ...leaders.map(({ leader }) => leader.publicKey),
+    ...peers.map(({ facts }) => facts.publicKey),
+  ]);
 }
 
 /** Empty if this host is behind NAT too: it is no easier to reach, and both may be on the same network. */

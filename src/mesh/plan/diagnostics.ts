@@ -220,7 +220,11 @@ export function sharedEndpoints({ segments }: Topology): Problem[] {
     const key = `${name} ${endpoint}`;
     if (!shared.has(key)) shared.set(key, nodeProblem(name, "endpoint-shared", message));
   };
-  for (const { name, endpoints } of segments.flatMap(({ members }) => members)) {
+  for (const { name, endpoints, reportsNat, hasForcedEndpoint } of segments.flatMap(
+    ({ members }) => members,
+  )) {
+    // Networks behind NAT may reuse an address, and other locations do not depend on it.
+    if (reportsNat && !hasForcedEndpoint) continue;
     for (const endpoint of endpoints.map(formatEndpoint)) {
       const first = firstByEndpoint.get(endpoint);
       if (first === undefined) {

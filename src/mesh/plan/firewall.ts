@@ -263,6 +263,8 @@ function absentIPs({ options, topology, facts, vicinity, underlay }: FirewallInp
   );
   return [
     ...internalPrefixes(absent).filter(({ text }) => !endpoints.has(text)),
+    // Such a node announces its internal IP as its endpoint, but only its own network can reach it.
+    ...internalPrefixes(absent.filter((node) => node.reportsNat)).filter((ip) => !underlay.overlapsLocal(ip)),
     ...unconfirmedInternalIPs(topology).filter(({ text }) => !underlay.isApiServer(text)),
   ];
 }

@@ -188,7 +188,7 @@ export function planHost(input: PlanInput): Plan {
     mode: facts.mode,
     topology,
     leader: topology.leader,
-    inboundOnlyPeers: inboundOnlyPeers(topology),
+    inboundOnlyPeers: inboundOnlyPeers(topology, input.own),
     forwarded: forwardedPackets(topology, routing.routes),
     forwardsIPv6: dualStack.forwardsIPv6,
     blocked: unreachable.blocked,
@@ -241,6 +241,7 @@ export function resolveMesh(input: PlanInput) {
     family: own.family,
     addresses: own.addresses,
     endpointProgress: own.endpointProgress,
+    prefersPrivate: own.prefersPrivate,
   });
   const claimed = nodeClaims(topology);
   const ownership = resolveOwners(topology, claimed, options);

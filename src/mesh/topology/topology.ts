@@ -31,7 +31,9 @@ import { assignTunnelAddresses } from "./numbering.ts";
 import { compareNames } from "./order.ts";
 import { groupBySegment, neighbourhood, type SegmentRules } from "./segments.ts";
 
-export interface TopologyInput extends SegmentRules, Pick<OwnHost, "addresses" | "endpointProgress"> {
+export interface TopologyInput
+  extends SegmentRules,
+    Pick<OwnHost, "addresses" | "endpointProgress" | "prefersPrivate"> {
   readonly hostname: string;
   readonly subnet: Prefix;
   readonly now: number;
