@@ -129,7 +129,11 @@ function tunnelsOf({ topology, peers }: PeerPlan): Tunnel[] {
 function chooseGateway(tunnels: readonly Tunnel[], { topology }: PeerPlan, via: string | undefined): Tunnel {
   const reachable = tunnels.filter(({ peer }) => peer.endpoint !== undefined);
   if (via === undefined) {
-    const behindNat = topology.segments.filter(({ leader }) => leader.persistentKeepalive > 0);
+    const behindNat = topology.segments.filter(
+      ({ leader, candidates: [first] }) =>
+        leader.persistentKeepalive > 0 ||
+        (leader.reportsNat && (first?.source === "discovered" || first?.source === "internal-ip")),
+    );
     const firstExcept = (segments: typeof behindNat) =>
       reachable.find(({ segment }) => !segments.some(({ name }) => name === segment));
     const gateway = firstExcept(behindNat) ?? firstExcept(behindNat.filter(awaitsDiscovery)) ?? reachable[0];
