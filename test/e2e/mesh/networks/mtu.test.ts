@@ -20,7 +20,7 @@ places:
 describe("the MTU", () => {
   let network: Network;
   const pod = (node: string): Pod => [...network.lab.host(node).pods.values()][0] ?? assert.fail();
-  const ipv6Of = (node: string) => pod(node).addresses.find((text) => text.includes(":")) ?? assert.fail();
+  const ipv6Of = ({ addresses }: Pod) => addresses.find((text) => text.includes(":")) ?? assert.fail();
 
   before(async () => {
     network = await Network.start(SCENARIO);
@@ -32,6 +32,12 @@ describe("the MTU", () => {
     for (const node of ["a1", "a2", "b1", "c1"]) await run(pod(node).target, ["nft", drop]);
   });
   after(() => network?.stop());
+
+  test("paths that fit keep their MSS, also between two pods on one bridge", async () => {
+    const neighbour = await network.lab.host("b1").addPod("neighbour");
+    await assertTransfers(pod("b1"), neighbour, 1420);
+    await assertTransfers(pod("b1"), pod("a2"), 1420);
+  });
 
   test("a small second uplink lowers the routes to one location, and TCP works without ICMP", async () => {
     const [a1, b1] = ["a1", "b1"].map((name) => network.lab.host(name).target.pid);
@@ -47,8 +53,8 @@ describe("the MTU", () => {
     await eventually(async () => assert.equal(await routeMtu("a1", pod("b1").address), 1320));
     assert.equal(await routeMtu("a1", pod("c1").address), undefined);
     assert.deepEqual(await linkMtus("a1"), { mesh: 1420, bridge: 1420, file: 1420 });
-    for (const node of ["a1", "a2"]) await assertTransfers(node, "b1", 1320);
-    await assertTransfers("a1", "b1", 1320, ipv6Of);
+    for (const node of ["a1", "a2"]) await assertTransfers(pod(node), pod("b1"), 1320);
+    await assertTransfers(pod("a1"), pod("b1"), 1320, ipv6Of);
   });
 
   test("the route's own MTU counts, and the routes recover when it is gone", async () => {
@@ -58,7 +64,7 @@ describe("the MTU", () => {
       assert.deepEqual(await linkMtus("a1"), { mesh: 1320, bridge: 1320, file: 1320 }),
     );
     assert.equal(await routeMtu("a1", pod("c1").address), 1280);
-    await assertTransfers("a2", "c1", 1280);
+    await assertTransfers(pod("a2"), pod("c1"), 1280);
     await network.sh("a1", "ip route del 203.0.113.9");
     await eventually(async () => assert.equal(await routeMtu("a1", pod("c1").address), undefined));
   });
@@ -69,7 +75,7 @@ describe("the MTU", () => {
       assert.deepEqual(await linkMtus("c1"), { mesh: 1320, bridge: 1320, file: 1320 }),
     );
     assert.equal(pod("c1").mtu, 1420);
-    await assertTransfers("c1", "b1", 1320);
+    await assertTransfers(pod("c1"), pod("b1"), 1320);
     const newer = await network.lab.host("c1").addPod("newer");
     assert.equal(newer.mtu, 1320);
     await assertTransfer(pod("c1"), newer.address);
@@ -93,25 +99,20 @@ describe("the MTU", () => {
     await eventually(() =>
       assert.match(network.log("c1"), /underlay-mtu-too-small.*eth0 has an MTU of 1200/),
     );
-    await assertTransfers("c1", "b1", 1136);
-    await assertTransfer(pod("c1"), ipv6Of("b1"));
+    await assertTransfers(pod("c1"), pod("b1"), 1136);
+    await assertTransfer(pod("c1"), ipv6Of(pod("b1")));
     assert.deepEqual(await network.leaks(), []);
   });
 
-  /** Sends a megabyte each way. Both pods drop a handshake whose MSS exceeds the MTU. */
-  async function assertTransfers(
-    one: string,
-    other: string,
-    mtu: number,
-    addressOf = (node: string) => pod(node).address,
-  ) {
+  /** Sends a megabyte each way. Both pods drop a handshake unless its MSS is the one for this MTU. */
+  async function assertTransfers(one: Pod, other: Pod, mtu: number, addressOf = (end: Pod) => end.address) {
     const filter = `add table inet mss; add chain inet mss in { type filter hook input priority 0; }
-      add rule inet mss in meta nfproto ipv4 tcp option maxseg size > ${mtu - 40} drop
-      add rule inet mss in meta nfproto ipv6 tcp option maxseg size > ${mtu - 60} drop`;
-    for (const node of [one, other]) await run(pod(node).target, ["nft", filter]);
-    await assertTransfer(pod(one), addressOf(other));
-    await assertTransfer(pod(other), addressOf(one));
-    for (const node of [one, other]) await run(pod(node).target, ["nft", "delete table inet mss"]);
+      add rule inet mss in meta nfproto ipv4 tcp option maxseg size != ${mtu - 40} drop
+      add rule inet mss in meta nfproto ipv6 tcp option maxseg size != ${mtu - 60} drop`;
+    for (const { target } of [one, other]) await run(target, ["nft", filter]);
+    await assertTransfer(one, addressOf(other));
+    await assertTransfer(other, addressOf(one));
+    for (const { target } of [one, other]) await run(target, ["nft", "delete table inet mss"]);
   }
 
   async function assertTransfer(from: Pod, to: string) {
