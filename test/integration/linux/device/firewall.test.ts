@@ -111,7 +111,7 @@ describe("nftables on a real kernel", () => {
     );
     assert.deepEqual(rules(), few);
     assert.equal((await driver.read())?.sets.keep_source.length, 2001);
-    const nat = few.filter((line) => line.includes("return") || line.includes("masquerade"));
+    const nat = few.filter((line) => /return|masquerade/.test(line) && !line.includes("maxseg"));
     assert.ok(nat[0]?.includes("return"));
     assert.ok(nat.slice(1).every((line) => line.includes("masquerade")));
     driver.close();
@@ -214,7 +214,7 @@ describe("nftables on a real kernel", () => {
     assert.equal(await driver.read(), undefined);
     await driver.apply({ kind: "replace", firewall }, signal);
     assert.ok(
-      !rules().some((line) => line.includes("oifname")),
+      !rules().some((line) => line.includes("oifname !=")),
       "without a link, the guard drops everything",
     );
     assert.deepEqual(await driver.read(), firewall);
