@@ -40,7 +40,12 @@ export function planPeer(input: PlanInput, peerName: string): PeerPlan | undefin
   const own = facts.peers.find(({ name }) => name === peerName);
   if (own === undefined) return undefined;
   const unresolved = unresolvedNames(topology, input.resolve);
-  const configured = aroundEndpoints(remotePeers(topology, ownership, peerName), peerName);
+  const configured = aroundEndpoints(
+    remotePeers(topology, ownership, peerName),
+    topology,
+    ownership,
+    peerName,
+  );
   const hidden = topology.segments.filter(awaitsDiscovery).map(({ leader, endpoint }) => {
     const consequence =
       own.endpoint === undefined && endpoint !== undefined
@@ -112,14 +117,33 @@ function remotePeers(topology: Topology, ownership: Ownership, peerName: string)
  * A client routes all allowed IPs into the tunnel, so one that contains an endpoint would loop or nest the
  * tunnels. It is split around the endpoints, or else omitted. wg-quick handles a default route by itself.
  */
-function aroundEndpoints(peers: readonly PeerConfig[], peerName: string) {
-  const addresses = peers.flatMap(({ endpoint }) => endpoint?.address ?? []);
+function aroundEndpoints(
+  peers: readonly PeerConfig[],
+  topology: Topology,
+  ownership: Ownership,
+  peerName: string,
+) {
+  const leaders = new Set(topology.segments.map(({ leader }) => leader.publicKey));
   const endpoints = createPrefixIndex(
-    addresses.map((address) => [hostPrefix(address), { address, description: "a tunnel endpoint" }] as const),
+    peers.flatMap(({ endpoint, publicKey }) => {
+      if (endpoint === undefined) return [];
+      const hole = {
+        address: endpoint.address,
+        description: "a tunnel endpoint",
+        ofLeader: leaders.has(publicKey),
+      };
+      return [[hostPrefix(hole.address), hole] as const];
+    }),
   );
+  // The endpoint of another Peer takes no address from a node or its pods.
+  const holesIn = (prefix: Prefix) => {
+    const kind = ownership.claimOf(prefix)?.kind;
+    const isNetwork = kind === "allowed IP" || kind === "allowed-location-ip";
+    return endpoints.within(prefix).flatMap(([, hole]) => (isNetwork || hole.ofLeader ? hole : []));
+  };
   const all = peers.flatMap(({ allowedIPs }) => allowedIPs);
   const ranges = all
-    .map((prefix) => ({ prefix, holes: endpoints.within(prefix).map(([, hole]) => hole) }))
+    .map((prefix) => ({ prefix, holes: holesIn(prefix) }))
     .filter(({ prefix, holes }) => prefix.length > 0 && holes.length > 0);
   const split = splitRanges(
     ranges.filter(({ prefix }) => !isCatchAll(prefix)),

@@ -8,7 +8,7 @@ import {
   prefix,
   twoLocations,
 } from "../fixtures.test-kit.ts";
-import { plan, routes } from "./plan.test-kit.ts";
+import { plan, routes, set } from "./plan.test-kit.ts";
 
 const OWN = { connected: [prefix("10.0.1.0/24"), prefix("10.244.0.0/24")], gateway: address("10.0.1.254") };
 
@@ -73,4 +73,14 @@ test("in the default location, only a node behind another router is reported", (
     return onA1({}, { nodes, options: { granularity: "full" } }).messages.length;
   };
   assert.deepEqual([inDefault(), inDefault({ "force-endpoint": "203.0.113.1:51820" })], [0, 1]);
+});
+
+test("a stale remote node blocks no address of a local network", () => {
+  const planned = plan("a1", {
+    nodes: twoLocations({ b1: { internalIP: "10.0.1.254/24", lastSeen: 1 } }),
+    own: OWN,
+  });
+  assert.ok(
+    ![...set(planned, "absent_internal"), ...set(planned, "remote_internal")].includes("10.0.1.254/32"),
+  );
 });

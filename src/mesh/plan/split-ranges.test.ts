@@ -144,3 +144,12 @@ test("a Peer's file routes no leader's endpoint through another leader", () => {
   assert.ok(!covers([...of(K1), ...of(K3)], "198.51.100.1"));
   assert.ok(covers(of(K3), "198.51.100.0") && covers(of(K3), "198.51.100.2"));
 });
+
+test("in a Peer's file, another Peer's endpoint takes no address from a node", () => {
+  const other = (ip: string) =>
+    peer("other", { publicKey: key(9), allowedIPs: ["10.6.0.1/32"], endpoint: { ip, port: 1 } });
+  for (const ip of ["10.0.2.1", "10.244.2.5"]) {
+    const planned = planPeer(planInput("a1", { peers: [laptopPeer(), other(ip)] }), "lap");
+    assert.ok(covers(planned?.peers.find(({ publicKey }) => publicKey === K3)?.allowedIPs ?? [], ip), ip);
+  }
+});
