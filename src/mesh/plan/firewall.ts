@@ -262,7 +262,8 @@ function absentIPs({ options, topology, facts, vicinity, underlay }: FirewallInp
     absent.length === 0 ? [] : underlayEndpoints(facts, topology).map(({ text }) => text),
   );
   return [
-    ...internalPrefixes(absent).filter(({ text }) => !endpoints.has(text)),
+    // On a local network the address may belong to another machine, such as the router.
+    ...internalPrefixes(absent).filter(({ text, base }) => !endpoints.has(text) && !underlay.isOnLink(base)),
     // Such a node announces its internal IP as its endpoint, but only its own network can reach it.
     ...internalPrefixes(absent.filter((node) => node.reportsNat)).filter((ip) => !underlay.overlapsLocal(ip)),
     ...unconfirmedInternalIPs(topology).filter(({ text }) => !underlay.isApiServer(text)),
