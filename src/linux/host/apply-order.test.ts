@@ -15,6 +15,8 @@ async function orderWith(mesh: LinkChange | undefined): Promise<string[]> {
       changeMesh: () => order.push("device") > 0,
       setRoutes: () => order.push("routes"),
       changeTunnel: unexpected,
+      changeVxlan: unexpected,
+      setAddresses: unexpected,
       addRules: unexpected,
       changeFirewall: unexpected,
       removeRoutes: unexpected,

@@ -15,6 +15,7 @@ import {
   prefix,
 } from "../fixtures.test-kit.ts";
 import type { NodeObject } from "../objects.ts";
+import { dropsForwarded } from "../trace/forwarding.ts";
 import { TracedMesh, tracePath } from "../trace/index.ts";
 import { planAcceptRules } from "./accept-rules.ts";
 import { allowedIPs, plan, problems, routes, set, unreachable } from "./plan.test-kit.ts";
@@ -162,6 +163,26 @@ describe("encapsulation", () => {
     const older = plan("a2", { nodes: cluster({ older: ["a1"] }), options: ALWAYS });
     for (const a2 of [sameSubnet, older])
       assert.match(routeTo(a2, "fd00:42:0:3::/64") ?? "", /^via fd00:1::1 private/);
+  });
+
+  it("lets the firewall pass packets to a neighbour that is not reached like the leader", () => {
+    const nodes = cluster({ lan: "ipv6", pods: "ipv6" });
+    const sketch = { endpoint: "[fd00:1::3]:51820", internalIP: "fd00:1::3/64", podCIDR: "fd00:42:0:9::/64" };
+    const a2 = plan("a2", {
+      nodes: [...nodes, node({ name: "a3", location: "a", key: key(9), ...sketch })],
+      options: ALWAYS,
+    });
+    assert.match(routeTo(a2, "fd00:42:0:9::/64") ?? "", / private /);
+    const drops = (to: string, link: "private" | "vxlan") =>
+      dropsForwarded(a2.state.firewall, address(to), link);
+    assert.deepEqual(
+      [
+        drops("fd00:42:0:9::5", "private"),
+        drops("fd00:42:0:3::5", "vxlan"),
+        drops("fd00:42:0:3::5", "private"),
+      ],
+      [false, false, true],
+    );
   });
 
   it("converges, and removes the link and the addresses with the IPv6 pod CIDRs", () => {

@@ -26,12 +26,13 @@ import {
 import { blockedLocationIPs } from "../blocked/location-ips.ts";
 import type { MeshFacts } from "../facts/mesh.ts";
 import type { NodeFacts } from "../facts/node.ts";
-import type { LinkRole, Route, Rule } from "../host-state.ts";
+import type { Route, Rule } from "../host-state.ts";
 import { BLOCKED_METRIC, MAIN_TABLE, POLICY_TABLE, RULE_PRIORITY, UNREACHABLE_METRIC } from "../names.ts";
 import type { MeshOptions, PlanInput } from "../options.ts";
 import { isAddOn } from "../overlay/index.ts";
 import type { Problem } from "../problems.ts";
 import type { Topology } from "../topology/topology.ts";
+import { linkToMesh } from "./dual-stack.ts";
 import { type Claim, isSegment } from "./ownership.ts";
 import type { Underlay } from "./underlay.ts";
 import type { Vicinity } from "./vicinity.ts";
@@ -228,10 +229,10 @@ export interface Guard {
  */
 export function guardForwarded(input: GuardInput): Guard {
   const { routes, unreachable } = input;
-  const guardLink = guardLinkOf(input.topology, routes);
+  const guardLinks = { 4: linkToMesh(input.topology, routes, 4), 6: linkToMesh(input.topology, routes, 6) };
   const exempt = exemptPrefixes(input);
   const main = routes.filter(({ table }) => table === MAIN_TABLE);
-  const otherLinks = main.filter(({ link }) => link !== guardLink);
+  const otherLinks = main.filter(({ link, destination }) => link !== guardLinks[destination.family]);
   const prefixes = subtracting([...exempt, ...otherLinks.map(destinationOf)])([
     ...unreachable.enforcedTwice,
     ...unreachable.guarded,
@@ -245,17 +246,6 @@ export function guardForwarded(input: GuardInput): Guard {
     routes: withoutExempt(blocked).map(unreachableForPods),
     rules: podRules(input, blocked),
   };
-}
-
-/** The link through which this host reaches other locations. Undefined if the host is excluded. */
-export function guardLinkOf(topology: Topology, routes: readonly Route[]): LinkRole | undefined {
-  if (topology.own === undefined) return undefined;
-  if (topology.leader) return "mesh";
-  const own = hostPrefix(topology.own.tunnelAddress).text;
-  const toOwnLeader = routes.find(
-    ({ table, destination }) => table === MAIN_TABLE && destination.text === own,
-  );
-  return toOwnLeader?.link ?? "private";
 }
 
 /** Returns a function that subtracts from each prefix the exempt prefixes that equal it or lie inside it. */
