@@ -15,8 +15,8 @@ export interface ApplySteps {
   /** Changes the mesh link and its device. Resolves to false if the link could not be created. */
   changeMesh(): Promise<boolean> | boolean;
   changeTunnel(change: LinkChange): void;
-  changeVxlan?(change: VxlanChange): void;
-  setAddresses?(addresses: readonly HostAddress[]): void;
+  changeVxlan(change: VxlanChange): void;
+  setAddresses(addresses: readonly HostAddress[]): void;
   setRoutes(routes: readonly Route[], hasMesh: boolean): void;
   addRules(rules: readonly Rule[]): void;
   /** Resolves to whether the change succeeded. */
@@ -37,8 +37,8 @@ export async function applyInOrder(changes: HostChanges, steps: ApplySteps): Pro
   const { vxlan, addresses } = changes;
   const changeFirewall = async () => firewall === undefined || (await steps.changeFirewall(firewall));
   const isGuarded = typeof vxlan === "object" ? await changeFirewall() : undefined;
-  if (vxlan !== undefined && isGuarded !== false) steps.changeVxlan?.(vxlan);
-  if (addresses !== undefined) steps.setAddresses?.(addresses);
+  if (vxlan !== undefined && isGuarded !== false) steps.changeVxlan(vxlan);
+  if (addresses !== undefined) steps.setAddresses(addresses);
   if (setRoutes.length > 0) steps.setRoutes(setRoutes, hasMesh);
   if (addRules.length > 0) steps.addRules(addRules);
   if (routesFirst) await steps.changeMesh();
