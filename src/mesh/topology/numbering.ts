@@ -188,7 +188,7 @@ export function tunnelAddressProblems(topology: {
     .filter(({ hosts, podCIDRs }) => hosts.some(isInSubnet) || podCIDRs.some(isInSubnet));
   for (const { name, hosts, podCIDRs } of inSubnet.sort(compareAge).slice(-MAX_NODES_REPORTED)) {
     const message = `${[...hosts, ...podCIDRs].find(isInSubnet)?.text} overlaps the subnet of tunnel addresses, ${subnet.text}`;
-    problems.push(nodeProblem(name, "subnet-overlaps", message));
+    problems.push(nodeProblem(name, "address-in-subnet", message));
   }
   return problems;
 }
