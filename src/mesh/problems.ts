@@ -3,6 +3,7 @@
 /** The meaning and the consequence of each reason. The codes are public: alerts and docs refer to them. */
 export const PROBLEM_REASONS = {
   "address-ignored": "An annotation contains an address that other hosts cannot reach. It is ignored.",
+  "address-in-subnet": "A node's internal IP or pod CIDR overlaps the subnet of tunnel addresses.",
   "annotation-invalid": "An annotation cannot be parsed. It is ignored.",
   "annotation-suspicious": "A location or leader value is probably mistyped. It is used as written.",
   "annotation-unknown":

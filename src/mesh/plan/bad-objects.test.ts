@@ -65,7 +65,7 @@ test("a Peer cannot take a node's internal IP even if internal IPs are not route
 test("an internal IP inside the subnet is reported even if internal IPs are not routed", () => {
   const nodes = twoLocations({ b1: { internalIP: "10.4.7.7/24" } });
   const planned = plan("a1", { nodes, options: { routeInternalIP: false } });
-  assert.deepEqual(problems(planned), ["Node b1: subnet-overlaps", "Option subnet: subnet-overlaps"]);
+  assert.deepEqual(problems(planned), ["Node b1: address-in-subnet", "Option subnet: subnet-overlaps"]);
 });
 
 test("an internal IP that two locations use refers to the local node", () => {

@@ -305,10 +305,10 @@ test("segments that do not fit in the subnet are excluded and reported", () => {
 
 test("a subnet that overlaps pods or Services is reported", () => {
   const planned = plan("a1", { options: { subnet: prefix("10.244.0.0/16") } });
-  assert.deepEqual(
-    problems(planned),
-    ["Node a1", "Node a2", "Node b1", "Option subnet"].map((object) => `${object}: subnet-overlaps`),
-  );
+  assert.deepEqual(problems(planned), [
+    ...["a1", "a2", "b1"].map((name) => `Node ${name}: address-in-subnet`),
+    "Option subnet: subnet-overlaps",
+  ]);
   const services = plan("a1", { options: { serviceCIDRs: [prefix("10.4.128.0/20")] } });
   assert.deepEqual(problems(services), ["Option subnet: subnet-overlaps"]);
 });

@@ -13,6 +13,9 @@ const warning = (fix: string): Advice => ({ severity: "warning", fix });
 /** A problem is an error if it takes a node or Peer out of the mesh, or misroutes traffic. */
 export const PROBLEM_FIXES: Readonly<Record<ProblemReason, Advice>> = {
   "address-ignored": warning("Use an address that other hosts can reach, or remove the annotation."),
+  "address-in-subnet": warning(
+    "Give the node another address, or start all agents with a `--subnet` that nothing else uses.",
+  ),
   "annotation-invalid": warning("Correct or remove the annotation named in the message."),
   "annotation-suspicious": warning(
     "Write the value that the message suggests. If two locations really are separate, give them clearly different names.",

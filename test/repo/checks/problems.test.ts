@@ -20,6 +20,7 @@ const WITHOUT_EVENT = [
   "peer-without-family",
   "route-refused",
   "subnet-exhausted",
+  "subnet-overlaps",
   "kilo-running",
   "kilo-state-kept",
   "cni-compatibility-unset",
