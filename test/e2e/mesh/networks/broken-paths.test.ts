@@ -76,6 +76,9 @@ describe("broken paths", { concurrency: true }, () => {
       await kgctlOutput(network.lab, "status"),
       /^a2: broken path \(next-hop\): the location is not/m,
     );
+    // `crosssubnet` encapsulates by this prefix length. The IPIP link itself needs another kernel.
+    const node = await network.lab.controlPlane.api.expect("GET", "/api/v1/nodes/a2");
+    assert.match(JSON.stringify(node), /internal-ip":"10\.1\.0\.12\/32"/);
     const { cause, fix } = await onlyFinding(network.lab, "error pod-traffic-dropped a1 a2");
     assert.match(`${cause} ${fix}`, /not a layer-2 network.*--encapsulate=always/);
     assert.deepEqual(await network.leaks(), []);
