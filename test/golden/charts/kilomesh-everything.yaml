@@ -210,8 +210,8 @@ data:
         {
           "id": 4,
           "type": "timeseries",
-          "title": "Unresponsive WireGuard peers",
-          "description": "Triggers the KilomeshPeersSilent alert.",
+          "title": "Unresponsive WireGuard peers and broken paths",
+          "description": "Triggers the KilomeshPeersSilent and KilomeshPathBroken alerts.",
           "datasource": {
             "type": "prometheus",
             "uid": "${datasource}"
@@ -234,6 +234,11 @@ data:
               "refId": "A",
               "expr": "kilomesh_silent_peers",
               "legendFormat": "{{node}}"
+            },
+            {
+              "refId": "B",
+              "expr": "kilomesh_broken_paths > 0",
+              "legendFormat": "{{node}}: {{kind}}"
             }
           ]
         },

@@ -87,15 +87,22 @@ describe("the prober", () => {
 
   for (const { router, far, unrouted } of FAMILIES) {
     it(`sends nothing to ${far} unless the host routes it as required`, async () => {
+      const source = address(router.replace(/1$/, "2"));
       const refused = { kind: "error", code: NO_MESH_ROUTE };
       assert.equal(prober.gatewayTo(address(far))?.text, router);
       assert.equal(prober.gatewayTo(address(router)), undefined);
-      assert.equal((await echo(far, { through: address(router) })).kind, "reply");
+      assert.equal((await echo(far, { source, through: address(router) })).kind, "reply");
       assert.deepEqual(await echo(far, { through: address(far) }), refused);
       assert.deepEqual(await echo(far, { through: "mesh" }), refused);
       assert.deepEqual(await echo(unrouted, { through: "mesh" }), refused);
       const meshed = createProber({ clock: systemClock, packetsPerSecond: 1_000, meshLink: "near" });
-      const request = { target: address(far), port: 1107, through: "mesh", timeoutMs: 5_000 } as const;
+      const request = {
+        target: address(far),
+        source,
+        port: 1107,
+        through: "mesh",
+        timeoutMs: 5_000,
+      } as const;
       assert.deepEqual([await meshed.connect(request), await prober.connect(request)], [true, false]);
     });
   }
