@@ -34,7 +34,8 @@ function instructions(lab: Lab): string {
     "",
     textTable(["host", "shell", "pods"], rows).replaceAll(/^/gm, "  "),
     "",
-    `  logs: ${lab.state.path}/hosts/*/*.log`,
+    `  logs: ${lab.state.path}/hosts/*/kg.log`,
+    "  Other programs on a host, such as another agent, log to the same directory.",
     "",
   ].join("\n");
 }
