@@ -44,6 +44,8 @@ function findCommand(commands: readonly Command[], args: readonly string[]) {
   if (command !== undefined) return { command, rest: args.slice(nameParts(command).length) };
   if (first === "agent")
     throw new UsageError('unknown command "agent": run kg without a command to start the agent');
+  const group = commands.map(nameParts).flatMap(([word, second]) => (word === first && second) || []);
+  if (group.length > 0) throw new UsageError(`"${first}" needs a subcommand: ${group.join(" or ")}`);
   const hint = didYouMean(first, [...commands.flatMap((each) => nameParts(each).slice(0, 1)), "help"]);
   throw new UsageError(`unknown command "${first}"${hint}; see \`kg help\``);
 }
