@@ -17,9 +17,12 @@ export class NetworkModel {
     this.#granularity = flagValue(kgFlags, "mesh-granularity") ?? "location";
   }
 
-  /** Whether one location spans several LANs, so that its nodes wrongly count on a direct route. */
-  get isMislabelled(): boolean {
-    return this.#nodes.some((node) => this.#spansSites(node));
+  /**
+   * The LAN addresses of a location that wrongly spans several sites. Traffic inside a location is not encrypted,
+   * and to these addresses it follows the default route.
+   */
+  get exposedAddresses(): string[] {
+    return this.#nodes.filter((node) => this.#isMislabelled(node)).flatMap(lanAddresses);
   }
 
   /** Why the pods of two nodes must reach each other, or undefined if they need not. */
@@ -27,7 +30,7 @@ export class NetworkModel {
     if (from === to) return "they are on one node";
     const [a, b] = [this.#node(from), this.#node(to)];
     const sharesLan = a.site !== undefined && a.site === b.site;
-    if (this.#granularity !== "full" && (this.#spansSites(a) || this.#spansSites(b)))
+    if (this.#isMislabelled(a) || this.#isMislabelled(b))
       return sharesLan && !this.#hasTwin(a) && !this.#hasTwin(b) ? "they share a LAN" : undefined;
     if (sharesLan) return "they share a LAN";
     const pairs = this.#tunnelEnds(a).flatMap((x) => this.#tunnelEnds(b).map((y) => this.#whyTunnel(x, y)));
@@ -54,11 +57,7 @@ export class NetworkModel {
 
   /** The nodes that have this address on their LAN. */
   holdersOf(address: string): string[] {
-    return this.#nodes
-      .filter(({ privateAddress, privateAddress6 }) =>
-        [privateAddress, privateAddress6].some((own) => own?.startsWith(`${address}/`)),
-      )
-      .map(({ name }) => name);
+    return this.#nodes.filter((node) => lanAddresses(node).includes(address)).map(({ name }) => name);
   }
 
   /** Whether a packet from another site to a node's address could reach a second node with that address. */
@@ -95,15 +94,13 @@ export class NetworkModel {
     return this.#nodes.filter(({ site }) => site === node.site);
   }
 
-  #spansSites({ site }: ResolvedHost): boolean {
-    return (
-      site?.location === null &&
-      this.#nodes.some((other) => other.site?.location === null && other.site !== site)
-    );
+  #isMislabelled({ site }: ResolvedHost): boolean {
+    if (this.#granularity === "full" || site?.location !== null) return false;
+    return this.#nodes.some((other) => other.site?.location === null && other.site !== site);
   }
 
-  #hasTwin({ privateAddress = "" }: ResolvedHost): boolean {
-    return this.holdersOf(privateAddress.replace(/\/.*/, "")).length > 1;
+  #hasTwin(node: ResolvedHost): boolean {
+    return lanAddresses(node).some((address) => this.holdersOf(address).length > 1);
   }
 
   #node(name: string): ResolvedHost {
@@ -111,6 +108,10 @@ export class NetworkModel {
     if (node === undefined) throw new RangeError(`the scenario has no node ${name}`);
     return node;
   }
+}
+
+function lanAddresses({ privateAddress, privateAddress6 }: ResolvedHost): string[] {
+  return [privateAddress, privateAddress6].flatMap((address) => address?.split("/")[0] ?? []);
 }
 
 /** Whether anyone can send to the node over IPv4. */

@@ -49,9 +49,13 @@ export async function runSeed(seed: number): Promise<Outcome> {
     await joinNodes(network);
     await sleep(QUIET_MS);
     const model = new NetworkModel(network.plan);
-    // Inside a location, traffic to a node's own address is never encrypted.
-    if (!model.isMislabelled) network.markUp();
-    const outcome = { scenario, ...(await settle(network, model)), leaks: await network.leaks() };
+    network.markUp();
+    const verdict = await settle(network, model);
+    const exposed = model.exposedAddresses.map((address) => new RegExp(` ${address}[ .:]`));
+    const leaks = (await network.leaks()).filter(
+      (packet) => !exposed.some((address) => address.test(packet)),
+    );
+    const outcome = { scenario, ...verdict, leaks };
     if (!isSound(outcome) || outcome.leaks.length > 0) await saveState(network, `.build/seed-${seed}.log`);
     return outcome;
   } finally {
