@@ -39,12 +39,19 @@ export class NetworkModel {
 
   /** Whether a node's address also belongs to the LAN of another site, where it cannot lead to that node. */
   isAmbiguous(node: string, address: string): boolean {
-    const { site } = this.#node(node);
-    const parsed = parseAddress(address);
-    return this.#nodes.some((other) => {
-      const lan = parsePrefix(other.site?.lan ?? "");
-      return other.site !== site && lan !== undefined && parsed !== undefined && containsAddress(lan, parsed);
-    });
+    return this.#nodes.some(({ name }) => this.looksLocal(name, node, address));
+  }
+
+  /** Whether the address of a node in another site lies in the sender's own LAN. */
+  looksLocal(from: string, to: string, address: string): boolean {
+    const { site } = this.#node(from);
+    const [lan, parsed] = [parsePrefix(site?.lan ?? ""), parseAddress(address)];
+    return (
+      site !== this.#node(to).site &&
+      lan !== undefined &&
+      parsed !== undefined &&
+      containsAddress(lan, parsed)
+    );
   }
 
   /** The mesh does not carry traffic to a public address, and a site admits none to its IPv6 LAN. */

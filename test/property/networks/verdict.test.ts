@@ -106,6 +106,34 @@ describe("the verdict", () => {
     assert.match(messages([path("a1", "c1", "lost")], reports(["a1", "c1"])).join(), /^must work/);
   });
 
+  describe("with a repeated LAN", () => {
+    const hosts = [{ name: "b1" }, { name: "b2", private: "10.10.0.99" }];
+    const repeated = modelOf([
+      home("a", "full-cone"),
+      home("b", "full-cone", { lan: "10.10.0.0/24", hosts }),
+      CLOUD,
+    ]);
+    const faultsOf = (from: string, node: string, address: string, reasons: string[]) => {
+      const problems = reasons.map((reason) => ({ node: "a1", reason }));
+      const paths = [{ ...path(from, node), to: { node, address, isPod: false } }];
+      return judge(
+        repeated,
+        paths,
+        reports().map((report) => ({ ...report, problems })),
+      ).faults.length;
+    };
+
+    test("an address of two nodes needs a finding even if it answers", () => {
+      assert.equal(faultsOf("c1", "b1", "10.10.0.11", []), 1);
+      assert.equal(faultsOf("c1", "b1", "10.10.0.11", ["duplicate-prefix"]), 0);
+    });
+
+    test("an address that the mesh takes from the sender's LAN needs a finding", () => {
+      assert.equal(faultsOf("a1", "b2", "10.10.0.99", []), 1);
+      assert.equal(faultsOf("a1", "b2", "10.10.0.99", ["local-network-overlap"]), 0);
+    });
+  });
+
   test("a finding about a working path is a false alarm", () => {
     assert.equal(judge(model, [path("a1", "c1")], reports(["a1", "c1"])).falseAlarms.length, 1);
   });

@@ -43,7 +43,7 @@ export function judge(
   paths: readonly ProbedPath[],
   reports: readonly AgentReport[],
 ): Verdict {
-  const broken = paths.flatMap((path) => {
+  const broken = paths.flatMap((path): ProbedPath | [] => {
     // A probe cannot tell which of the two answered.
     const failure = model.isShadowed(path.from.node, path.to.node, path.to.address)
       ? "another node has this address too"
@@ -55,12 +55,20 @@ export function judge(
     if (why !== undefined) return { path, message: `must work, because ${why}` };
     return isNamed(model, path, reports) ? [] : { path, message: "no finding names it" };
   });
+  const named = broken.length - faults.length;
+  for (const path of paths) {
+    if (!broken.some(({ name }) => name === path.name) && capturesSilently(model, path, reports))
+      faults.push({
+        path,
+        message: "works by taking an address of the sender's LAN, and no finding says so",
+      });
+  }
   const falseAlarms = reports.flatMap(({ node, broken: reported }) =>
     reported
       .filter(({ to }) => !broken.some((path) => isBetweenPods(path, node, to)))
       .map(({ to, cause }) => `${node} reports ${cause} for ${to}, but their pods reach each other`),
   );
-  return { working: paths.length - broken.length, named: broken.length - faults.length, faults, falseAlarms };
+  return { working: paths.length - broken.length, named, faults, falseAlarms };
 }
 
 function whyRequired(model: NetworkModel, { from, to }: ProbedPath): string | undefined {
@@ -78,6 +86,18 @@ function isNamed(model: NetworkModel, { from, to }: ProbedPath, reports: readonl
     ({ node, broken, problems }) =>
       (route.includes(node) && broken.some((hop) => route.includes(hop.to))) ||
       problems.some((problem) => ADDRESS_PROBLEMS.has(problem.reason) && addressed.includes(problem.node)),
+  );
+}
+
+function capturesSilently(
+  model: NetworkModel,
+  { from, to }: ProbedPath,
+  reports: readonly AgentReport[],
+): boolean {
+  const problems = reports.find(({ node }) => node === from.node)?.problems ?? [];
+  return (
+    model.looksLocal(from.node, to.node, to.address) &&
+    !problems.some(({ reason }) => reason === "local-network-overlap")
   );
 }
 
