@@ -4,6 +4,7 @@ import fc from "fast-check";
 import { applyChanges } from "../changes/apply.ts";
 import { diffHost, isEmptyChange } from "../changes/diff.ts";
 import {
+  address,
   type InputSketch,
   KP,
   key,
@@ -107,9 +108,14 @@ test("padded packets fit every path, or the path is reported and the MTU stays v
 });
 
 test("a follower reports a location link below 1280", () => {
-  const location = { address: learned(KP, "10.0.1.2:1", 0).endpoint.address, mtu: 1200 };
+  const location = { address: address("10.0.1.2"), mtu: 1200 };
   const planned = plan("a2", { own: { location, pathMtus: () => [] } });
   assert.deepEqual(problems(planned), ["Host a2: underlay-mtu-too-small"]);
+});
+
+test("the IPIP link keeps a valid MTU on the smallest location link", () => {
+  const own = { location: { address: address("10.0.1.2"), mtu: 68 } };
+  assert.equal(plan("a2", { own, options: { encapsulate: "always" } }).state.tunnel?.mtu, 68);
 });
 
 test("a changed path replaces the routes once, in both directions", () => {

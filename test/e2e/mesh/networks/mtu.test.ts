@@ -24,7 +24,7 @@ describe("the MTU", () => {
 
   before(async () => {
     network = await Network.start(SCENARIO);
-    await network.assertReachable("* -> * over IPv4");
+    await network.assertReachable();
     // From here on, path MTU discovery cannot help.
     const drop = `add table inet pmtu; add chain inet pmtu in { type filter hook input priority 0; }
       add rule inet pmtu in icmp type destination-unreachable drop
@@ -53,8 +53,10 @@ describe("the MTU", () => {
     await eventually(async () => assert.equal(await routeMtu("a1", pod("b1").address), 1320));
     assert.equal(await routeMtu("a1", pod("c1").address), undefined);
     assert.deepEqual(await linkMtus("a1"), { mesh: 1420, bridge: 1420, file: 1420 });
-    for (const node of ["a1", "a2"]) await assertTransfers(pod(node), pod("b1"), 1320);
-    await assertTransfers(pod("a1"), pod("b1"), 1320, ipv6Of);
+    for (const node of ["a1", "a2"]) {
+      await assertTransfers(pod(node), pod("b1"), 1320);
+      await assertTransfers(pod(node), pod("b1"), 1320, ipv6Of);
+    }
   });
 
   test("the route's own MTU counts, and the routes recover when it is gone", async () => {
