@@ -12,6 +12,9 @@ import type { Topology } from "../topology/topology.ts";
 import type { FirewallInput } from "./firewall.ts";
 import type { Vicinity } from "./vicinity.ts";
 
+/** Linux rejects a smaller MTU on an IPv4 link (RFC 791). */
+const MIN_LINK_MTU = 68;
+
 export interface OverlayInput {
   readonly input: PlanInput;
   readonly facts: MeshFacts;
@@ -76,7 +79,7 @@ function planIpipLink(node: NodeFacts | undefined, options: MeshOptions, own: Ow
   const address = isAddOn(options) ? end.local : podAddress;
   return {
     up: true,
-    mtu: Math.min(own.mtu, end.mtu),
+    mtu: Math.max(MIN_LINK_MTU, Math.min(own.mtu, end.mtu)),
     addresses: address === undefined ? [] : [interfaceAddress(address, 32)],
     local: end.local,
   };
