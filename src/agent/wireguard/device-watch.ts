@@ -82,7 +82,9 @@ export class DeviceWatch {
   trackEndpoints(topology: Topology): void {
     const segments = topology.leader ? remoteSegments(topology) : [];
     const choices = segments.map((segment) => [segment.leader.publicKey, segment] as const);
-    this.announceTo(this.#rotation.plan(choices, this.#deps.clock.elapsed()));
+    const toContact = this.#rotation.plan(choices, this.#deps.clock.elapsed());
+    this.#deps.metrics.endpointAttempts.add(toContact.length);
+    this.announceTo(toContact);
   }
 
   /**

@@ -59,7 +59,7 @@ class Tunnel implements EndpointProgress {
   /** Completed rounds over all candidates since the last answer. */
   #rounds = 0;
   /** The candidates that did not answer in this round. Undefined during the pause between two rounds. */
-  #failed: Set<string> | undefined = new Set();
+  #failed: ReadonlySet<string> | undefined = NOTHING;
   #hasSession = false;
   #needsCheck = false;
 
@@ -149,7 +149,7 @@ class Tunnel implements EndpointProgress {
   #restart(): void {
     this.#deadline = undefined;
     this.#rounds = 0;
-    if (this.#failed?.size !== 0) this.#failed = new Set();
+    this.#failed = NOTHING;
     this.skipped = NOTHING;
   }
 
@@ -175,10 +175,10 @@ class Tunnel implements EndpointProgress {
       return;
     }
     const texts = this.candidates.map(({ endpoint }) => formatEndpoint(endpoint));
-    const failed = (this.#failed ?? new Set<string>()).add(formatEndpoint(this.#planned));
+    const failed = new Set(this.#failed).add(formatEndpoint(this.#planned));
     if (texts.some((text) => !failed.has(text))) {
       this.#failed = failed;
-      this.skipped = new Set(failed);
+      this.skipped = failed;
     } else {
       const resting = restingIndex(this.candidates);
       this.#rounds += 1;
