@@ -81,6 +81,10 @@ export function createAgentMetrics() {
       name: "kilomesh_silent_peers",
       help: "WireGuard peers that do not respond to this host. Peers without an endpoint, such as laptops, are excluded.",
     }),
+    endpointAttempts: registry.counter({
+      name: "kilomesh_endpoint_attempts_total",
+      help: "Endpoint candidates that were tried. It keeps growing while a tunnel has no working endpoint.",
+    }),
     brokenPaths: registry.gauge({
       name: "kilomesh_broken_paths",
       help: "Paths from this node that have not answered for 20 s, by kind: tunnel, next-hop or forwarded.",

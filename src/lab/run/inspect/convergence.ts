@@ -9,24 +9,29 @@ const IDLE_PERIOD = 2000;
 
 /**
  * Counts the reconciles that change a host during an idle period, summed over all nodes. Returns undefined if
- * no agent is running.
+ * no agent is running. A node that tries another endpoint meanwhile is not idle, and counts as 0.
  */
 export async function countIdleApplies(
   nodes: readonly LabHost[],
   signal: AbortSignal,
 ): Promise<number | undefined> {
   const running = nodes.filter((node) => node.alive && node.kg?.running === true);
-  const before = await Promise.all(running.map(applies));
+  const before = await Promise.all(running.map(counters));
   await sleep(IDLE_PERIOD, undefined, { signal });
-  const after = await Promise.all(running.map(applies));
-  const counts = after.map((count, index) => (count ?? Number.NaN) - (before[index] ?? Number.NaN));
+  const after = await Promise.all(running.map(counters));
+  const counts = after.map(({ applies, attempts }, index) =>
+    attempts === before[index]?.attempts
+      ? (applies ?? Number.NaN) - (before[index]?.applies ?? Number.NaN)
+      : 0,
+  );
   const known = counts.filter((count) => !Number.isNaN(count));
   return known.length === 0 ? undefined : known.reduce((sum, count) => sum + count, 0);
 }
 
-async function applies(node: LabHost): Promise<number | undefined> {
+async function counters(node: LabHost) {
   const { status, body } = await (await node.prober()).http("http://127.0.0.1:1107/metrics");
-  return status === 200 ? readCounter(body, "kilomesh_applies_total") : undefined;
+  const read = (name: string) => (status === 200 ? readCounter(body, name) : undefined);
+  return { applies: read("kilomesh_applies_total"), attempts: read("kilomesh_endpoint_attempts_total") };
 }
 
 /** Reads an unlabelled counter from the Prometheus text format. */
