@@ -122,7 +122,7 @@ export async function peerRequest(
     persistentKeepalive: values.persistentKeepalive,
     addresses: requested && [interfaceAddress(networkOf(requested).base, requested.length)],
     preferred: DEFAULT_ADDRESS,
-    pools: poolsFor({ addresses: requested ? [requested.address] : [], pools: [], ipv6 }, input),
+    ...poolsFor({ addresses: requested ? [requested.address] : [], pools: [], ipv6 }, input),
     used: [...used, ...usedAs("a network of this machine", local)],
   };
 }

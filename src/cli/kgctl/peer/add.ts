@@ -97,7 +97,7 @@ async function prepare({ name, values, client }: Job) {
     publicKey: values.publicKey ?? publicKeyOf(generated),
     persistentKeepalive: values.keepalive,
     addresses: addresses.map((address) => interfaceAddress(address, familyBits(address.family))),
-    pools: poolsFor({ addresses, pools, ipv6: values.ipv6 && mtu >= MIN_MTU.ipv6 }, input),
+    ...poolsFor({ addresses, pools, ipv6: values.ipv6 && mtu >= MIN_MTU.ipv6 }, input),
     used: [...networks.used, ...usedAs("the Service range", values.serviceCIDRs)],
   };
   const options: ClientOptions = {

@@ -30,22 +30,30 @@ export interface AddressChoice {
   readonly ipv6: boolean;
 }
 
+/** Each pool supplies one address to a new Peer. */
+export interface Pools {
+  readonly pools: readonly Prefix[];
+  /** For a family that the user did not ask for. A full one is skipped, because the other family still works. */
+  readonly optionalPools?: readonly Prefix[] | undefined;
+}
+
 /**
- * The pools that each supply one address to a new Peer. Where pods have IPv6, a Peer needs both families:
- * even without IPv4 pods, the tunnel addresses and often the nodes have IPv4.
+ * Where pods have IPv6, a Peer needs both families: even without IPv4 pods, the tunnel addresses and often the
+ * nodes have IPv4.
  */
 export function poolsFor(
   choice: AddressChoice,
   { nodes, options }: Pick<PlanInput, "nodes" | "options">,
-): Prefix[] {
+): Pools {
   const context = { mode: meshMode(nodes), topologyLabel: options.topologyLabel };
   const isDualStack =
     choice.ipv6 &&
     nodes.some((node) => nodeFacts(node, context).facts.podCIDRs.some(({ family }) => family === 6));
-  const chosen = [...choice.addresses, ...choice.pools].map(({ family }) => family);
-  if (!isDualStack && chosen.length > 0) return [...choice.pools];
-  const defaults = parsePrefixes(isDualStack ? [DEFAULT_POOL, DEFAULT_POOL6] : [DEFAULT_POOL]);
-  return [...choice.pools, ...defaults.filter(({ family }) => !chosen.includes(family))];
+  const isChosen = choice.addresses.length + choice.pools.length > 0;
+  const pools = isChosen ? choice.pools : parsePrefixes([DEFAULT_POOL]);
+  const families = [...choice.addresses, ...pools].map(({ family }) => family);
+  const defaults = parsePrefixes(isDualStack ? [DEFAULT_POOL, DEFAULT_POOL6] : []);
+  return { pools, optionalPools: defaults.filter(({ family }) => !families.includes(family)) };
 }
 
 /** Holds a Peer's future allowed IPs, separated by commas, while `registerPeer` checks that they are free. */

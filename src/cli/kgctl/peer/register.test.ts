@@ -61,8 +61,12 @@ describe("the address families of a new Peer", () => {
     nodes: twoLocations().map((node) => ({ ...node, spec: { podCIDRs } })),
   });
   const [v4, v6] = ["10.244.1.0/24", "fd00:244::/64"];
-  const pools = (pods: string[], choice = {}) =>
-    poolsFor({ addresses: [], pools: [], ipv6: true, ...choice }, withPods(...pods)).map(({ text }) => text);
+  const choose = (pods: string[], choice = {}) =>
+    poolsFor({ addresses: [], pools: [], ipv6: true, ...choice }, withPods(...pods));
+  const pools = (pods: string[], choice = {}) => {
+    const { pools, optionalPools = [] } = choose(pods, choice);
+    return [...pools, ...optionalPools].map(({ text }) => text);
+  };
 
   it("are both if any pod has IPv6, unless the user declines", () => {
     const both = ["10.5.0.0/16", "fd6b:696c:6f00:5::/64"];
@@ -73,6 +77,15 @@ describe("the address families of a new Peer", () => {
   it("are completed from the default pool only where pods have IPv6", () => {
     const given = { addresses: [address("fd00:5::7")] };
     assert.deepEqual([pools([v4, v6], given), pools([v4], given)], [["10.5.0.0/16"], []]);
+  });
+
+  it("leave out a family that the user did not ask for if its default pool is in use", async () => {
+    const { client, allowedIPs } = cluster();
+    const used = usedAs("the pod range", [prefix("fd00::/8")]);
+    await registerPeer(client(), request("a", { ...choose([v4, v6]), used }));
+    assert.deepEqual(allowedIPs(), ["10.5.0.1/32"]);
+    const chosen = choose([v4, v6], { pools: [prefix("fd00:5::/64")] });
+    await assert.rejects(registerPeer(client(), request("b", { ...chosen, used })), /has no free address/);
   });
 
   it("never repeat an address among concurrent adds", async () => {

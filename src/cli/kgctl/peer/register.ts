@@ -36,6 +36,7 @@ import { InputError } from "../../framework/errors.ts";
 import {
   findOverlap,
   freeAddresses,
+  type Pools,
   peerNetworks,
   RESERVATION_ANNOTATION,
   reservationOf,
@@ -44,15 +45,13 @@ import {
 
 export type PeerClient = Pick<KubeClient, "get" | "list" | "create" | "patch" | "delete">;
 
-export interface PeerRequest {
+export interface PeerRequest extends Pools {
   readonly name: string;
   readonly publicKey: PublicKey;
   /** Seconds, or 0 for none. */
   readonly persistentKeepalive: number;
   /** Allowed IPs that must be free. */
   readonly addresses?: readonly InterfaceAddress[] | undefined;
-  /** Each supplies one more allowed IP. See `poolsFor`. */
-  readonly pools: readonly Prefix[];
   /** Taken instead of an address from the pool of its family, if it is free. */
   readonly preferred?: Address | undefined;
   /** What the addresses must not overlap, apart from other Peers. See `readNetworks`. */
@@ -155,7 +154,7 @@ export function chooseAddresses(
   peers: readonly RawObject[],
   { among, random } = { among: 1, random: () => 0 as number },
 ): readonly InterfaceAddress[] {
-  const { name, pools, preferred, addresses = [] } = request;
+  const { name, pools, optionalPools = [], preferred, addresses = [] } = request;
   checkKeyIsUnused(request, peers);
   const used = [...request.used, ...peers.flatMap(peerNetworks)];
   for (const address of addresses) {
@@ -163,12 +162,13 @@ export function chooseAddresses(
     if (taken !== undefined) throw refusal(name, `${address.text} overlaps ${describe(taken)}`);
   }
   const isPreferredFree = preferred !== undefined && findOverlap([hostPrefix(preferred)], used) === undefined;
-  const taken = pools.map((pool) => {
+  const taken = [...pools, ...optionalPools].flatMap((pool) => {
     const free =
       isPreferredFree && preferred.family === pool.family ? [preferred] : freeAddresses(pool, used, among);
     const address = free[Math.floor(random() * free.length)];
-    if (address === undefined) throw poolExhausted(name, pool, used);
-    return interfaceAddress(address, familyBits(address.family));
+    if (address !== undefined) return [interfaceAddress(address, familyBits(address.family))];
+    if (optionalPools.includes(pool)) return [];
+    throw poolExhausted(name, pool, used);
   });
   return [...addresses, ...taken].sort((a, b) => a.address.family - b.address.family);
 }
