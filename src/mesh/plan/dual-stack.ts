@@ -3,7 +3,7 @@
  * next hop, source addresses and IPv6 forwarding. None of them is essential to the other family, so one that
  * the kernel refuses is reported as a problem and the plan does without it.
  */
-import { type Address, addressAt, type Family, hostPrefix } from "../../ip/index.ts";
+import { type Address, addressAt, type Family, hostPrefix, parsePrefix } from "../../ip/index.ts";
 import type { NodeFacts } from "../facts/node.ts";
 import type { HostAddress, HostState, LinkRole, Route, VxlanLink } from "../host-state.ts";
 import { rulesFor } from "../kilo-compatibility.ts";
@@ -178,9 +178,10 @@ function besideKilo({ input, topology: { ownNode, mode }, nextHops }: DualStackI
   if (used === undefined || rulesFor(mode).routesBothFamilies) return [];
   const { spec } = input.nodes.find(({ metadata }) => metadata.name === input.hostname) ?? {};
   const messages = [];
-  if ((spec?.podCIDRs?.length ?? 0) > 1)
+  const unused = parsePrefix(spec?.podCIDRs?.[1] ?? "");
+  if (unused !== undefined)
     messages.push(
-      `only the pod CIDR ${used.text} is used while Kilo agents are in the mesh; finish the migration`,
+      `pod CIDR ${unused.text} is not used while Kilo agents are in the mesh; finish the migration`,
     );
   if (nextHops.nodes.length > 1 && used.family !== primaryIP(ownNode)?.family)
     messages.push(
