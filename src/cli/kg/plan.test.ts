@@ -51,6 +51,18 @@ describe("kg plan", () => {
     });
   }
 
+  it("lists the problems of a host that is in the mesh", async () => {
+    const annotations = {
+      "kilo.squat.ai/endpoint": "198.51.100.1:51820",
+      "kilo.squat.ai/key": Buffer.alloc(32, 1).toString("base64"),
+      "kilo.squat.ai/last-seen": "1700000000",
+    };
+    const spec = { podCIDR: "10.244.0.0/24", podCIDRs: ["10.244.0.0/24", "fd00:42::/64"] };
+    const node = { apiVersion: "v1", kind: "Node", metadata: { name: "a", annotations }, spec };
+    const { stdout } = await kg(["plan", "-f", "-", "--hostname=a"], JSON.stringify(node));
+    assert.match(stdout, /Problems:\n {2}Host a: pod CIDR fd00:42::\/64 is not used/);
+  });
+
   it("the order of objects does not matter", async () => {
     const documents = (await readFile(MISTAKES, "utf8")).split("\n---\n");
     const [comment = "", ...objects] = documents;

@@ -6,6 +6,7 @@ import { count, hanging, section } from "./text.ts";
 export type Ignored = ReadonlyMap<string, number>;
 
 interface Findings {
+  readonly ready: boolean;
   readonly problems: readonly Problem[];
   readonly unresolved: readonly UnresolvedName[];
   readonly nested?: readonly NestedPrefix[] | undefined;
@@ -49,9 +50,11 @@ function marked(mark: string, text: string): string[] {
   return [`${mark} ${first}`, ...more];
 }
 
-/** Unresolved names have their own section, and the headline says why the node is not in the mesh. */
-function listedProblems({ problems }: Findings): Problem[] {
-  return problems.filter(({ object, reason }) => reason !== "name-unresolved" && object.kind !== "Host");
+/** Unresolved names have their own section, and the headline has the problems of a host outside the mesh. */
+function listedProblems({ ready, problems }: Findings): Problem[] {
+  return problems.filter(
+    ({ object, reason }) => reason !== "name-unresolved" && (ready || object.kind !== "Host"),
+  );
 }
 
 /** Ends with the code that logs and metrics use. */
