@@ -18,7 +18,7 @@ import {
 } from "../fixtures.test-kit.ts";
 import { MAIN_TABLE } from "../names.ts";
 import { planPeer } from "./external-peer.ts";
-import { allowedIPs, plan, problems, routes, set } from "./plan.test-kit.ts";
+import { allowedIPs, plan, problems, routes, set, unreachable } from "./plan.test-kit.ts";
 import type { Plan } from "./plan.ts";
 
 const office = (...allowedIPs: string[]) => [
@@ -52,11 +52,8 @@ test("only the endpoint inside a Peer's network goes past the tunnel", () => {
       assert.ok(covers(keepSource, other));
       assert.ok(covers(set(planned, "remote_internal").map(prefix), other), "it fails closed");
     }
-    assert.ok(
-      !planned.state.routes.some(
-        ({ kind, destination }) => kind === "unreachable" && destination.text.startsWith("172."),
-      ),
-    );
+    const fallbacks = unreachable(planned).filter((text) => text.startsWith("172."));
+    assert.equal(fallbacks.length, planned.leader ? 0 : 16);
     assert.deepEqual(
       planned.problems.map(({ reason, message }) => `${reason}: ${message}`),
       ["peer-over-underlay: 172.16.0.0/16 is routed except for the endpoint of Node b1 (172.16.5.9)"],

@@ -5,6 +5,7 @@
 import { createPrefixIndex, hostPrefix, type Prefix, subtractPrefixes } from "../../ip/index.ts";
 import type { MeshFacts } from "../facts/mesh.ts";
 import type { Route } from "../host-state.ts";
+import { MAIN_TABLE, UNREACHABLE_METRIC } from "../names.ts";
 import type { ProtectedAddress, Underlay } from "./underlay.ts";
 
 /** One address costs a route per bit of difference in length: 16 in an IPv4 /16, and 80 in an IPv6 /48. */
@@ -48,11 +49,15 @@ export function describeSplit({ prefix, holes }: Range): string {
   return `${prefix.text} is routed except for ${first?.description} (${first?.address.text})${more}`;
 }
 
-/** The same for the `unreachable` routes of pod CIDRs, which would otherwise block an incumbent's endpoint. */
+/**
+ * Splits the `unreachable` routes of pod CIDRs, which would otherwise block an incumbent's endpoint.
+ * @param fallbacks parts that get such a route too
+ */
 export function splitUnreachable(
   routes: readonly Route[],
   { nodes }: MeshFacts,
   underlay: Underlay,
+  fallbacks: readonly Prefix[],
 ): readonly Route[] {
   const holesByText = new Map<string, readonly ProtectedAddress[]>();
   for (const node of nodes) {
@@ -61,11 +66,13 @@ export function splitUnreachable(
       if (holes.length > 0 && holes.length <= MAX_PARTS_PER_RANGE) holesByText.set(prefix.text, holes);
     }
   }
-  if (holesByText.size === 0) return routes;
+  if (holesByText.size === 0 && fallbacks.length === 0) return routes;
   const parts = routes.flatMap((route) => {
     const holes = holesByText.get(route.destination.text) ?? [];
     return without(route.destination, holes).map((destination) => ({ ...route, destination }));
   });
+  for (const destination of fallbacks)
+    parts.push({ kind: "unreachable", destination, table: MAIN_TABLE, metric: UNREACHABLE_METRIC });
   return [...new Map(parts.map((route) => [route.destination.text, route])).values()];
 }
 
