@@ -158,14 +158,18 @@ export function planHost(input: PlanInput): Plan {
   const unresolved = unresolvedNames(topology, input.resolve);
   const mesh = meshLink(topology, ownership, sized, cilium.allowedIPs);
   const fitted = fitRoutes(usable, mesh, input);
+  // A follower's firewall cannot tell the way to its leader from the default route, so parts need a fallback.
+  const fallbacks = splitUnreachable(
+    unreachable.routes,
+    facts,
+    underlay,
+    topology.leader ? [] : routing.parts,
+  );
   const state: HostState = {
     mesh,
     tunnel,
     ...dualStack.state,
-    routes: outrankCniRoutes(
-      [...fitted.routes, ...splitUnreachable(unreachable.routes, facts, underlay), ...guard.routes],
-      overlayInput,
-    ),
+    routes: outrankCniRoutes([...fitted.routes, ...fallbacks, ...guard.routes], overlayInput),
     rules: [...routing.rules, ...cilium.rules, ...guard.rules],
     firewall: planFirewall({
       facts,

@@ -51,6 +51,8 @@ export interface HostRouting {
   readonly rules: readonly Rule[];
   /** The winning claims, with each split range replaced by its parts. */
   readonly claims: readonly Claim[];
+  /** The routed parts of the split ranges. */
+  readonly parts: readonly Prefix[];
   /** Mesh destinations that were refused a route, or a part of one. Packets must not be forwarded to them unencrypted. */
   readonly refused: readonly Prefix[];
   readonly problems: readonly Problem[];
@@ -66,6 +68,7 @@ export function hostRouting(candidates: CandidateRouting, rules: RoutingContext)
     routes: [...filter.routes.values()],
     rules: uniqueRules(policies),
     claims,
+    parts: filter.parts,
     refused: uniquePrefixes(filter.refused),
     problems: filter.problems,
   };
@@ -84,6 +87,7 @@ const SPLIT_REASONS: Partial<Record<Claim["kind"], ProblemReason>> = {
 
 class RouteFilter {
   readonly routes = new Map<string, Route>();
+  readonly parts: Prefix[] = [];
   readonly refused: Prefix[] = [];
   readonly problems: Problem[] = [];
   readonly #ownership: Ownership;
@@ -133,6 +137,7 @@ class RouteFilter {
         parts ? { reason, message: describeSplit(range) } : range.refusal,
       );
       for (const part of parts ?? []) this.#install(range.candidate, part);
+      this.parts.push(...(parts ?? []));
       return parts?.map((prefix) => ({ ...claim, prefix })) ?? claim;
     });
   }

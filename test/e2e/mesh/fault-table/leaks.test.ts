@@ -57,7 +57,7 @@ const QUIET = 1_500;
 const PING_INTERVAL = 3;
 
 /** Imitates a network manager that deletes routes and rules that it did not create. */
-const DELETE_ROUTES = "ip route flush table main proto 171; ip route flush table 1107";
+const DELETE_ROUTES = "ip route flush table main proto 171; ip route flush table 1107 2>/dev/null || :";
 const DELETE_RULES = "while ip rule del table 1107 2>/dev/null; do :; done";
 
 describe("no pod traffic leaves unencrypted", () => {
@@ -106,10 +106,11 @@ describe("no pod traffic leaves unencrypted", () => {
     assert.deepEqual(await leaksAfter(async () => {}), []);
     const node = mesh.host("s1");
     const seen = await leaksAfter(async () => {
-      await runIp(node.target, ["route add 10.244.99.0/24 via 192.0.2.1 dev eth0 onlink"]);
+      await runIp(node.target, ["route add 203.0.113.99/32 via 192.0.2.1 dev eth0 onlink"]);
       await node.execute(["ping", "-c", "1", "-W", "0.2", "203.0.113.99"]);
+      await runIp(node.target, ["route del 203.0.113.99/32"]);
     });
-    assert.equal(seen.length, 1, "the host's own ping is not tunneled");
+    assert.equal(seen.length, 1, "the host's own ping follows the administrator's route");
   });
 
   test("when the agents are killed and their WireGuard links are then deleted", async () => {
