@@ -16,7 +16,7 @@
  *   `kilo-compatibility.ts` lists the exceptions for a mesh that has Kilo agents.
  * - After the changes are applied, the next diff is empty.
  */
-export { type BlockList, EMPTY_BLOCK_LIST, MAX_BLOCKED_RANGES } from "./blocked/list.ts";
+export { type BlockList, EMPTY_BLOCK_LIST } from "./blocked/list.ts";
 export * from "./blocked/recover.ts";
 export * from "./blocked/release-requests.ts";
 export * from "./changes/add-on-startup.ts";
