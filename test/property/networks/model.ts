@@ -78,7 +78,10 @@ export class NetworkModel {
     if (areBoth(4) && open !== undefined) return `${open.name} has a public or forwarded port`;
     // Without translation, two stateful firewalls open as soon as both ends send.
     if (areBoth(6) && !isForwarded(a) && !isForwarded(b)) return "both have public IPv6";
-    const witness = this.#nodes.find((node) => isOpen(node) && node.site !== a.site && node.site !== b.site);
+    // A tunnel that may run over IPv6 reveals no IPv4 mapping.
+    const sees = (third: ResolvedHost, end: ResolvedHost) =>
+      third.site !== end.site && !(reachesInternet(third, 6) && reachesInternet(end, 6));
+    const witness = this.#nodes.find((node) => isOpen(node) && sees(node, a) && sees(node, b));
     if (!areBoth(4) || witness === undefined) return undefined;
     return this.#canPunch(a, b) ? `${witness.name} sees both, and their NATs allow hole punching` : undefined;
   }

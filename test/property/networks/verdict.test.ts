@@ -66,6 +66,12 @@ describe("the model", () => {
     assert.equal(connects([a, home("b", "symmetric", { lan6: "fd00:b::/64" })]), false);
   });
 
+  test("a third node that shares IPv6 with an end may never see its IPv4 mapping", () => {
+    const cloud = { ...CLOUD, hosts: [{ name: "c1", public: "203.0.113.1", public6: "2001:db8::1" }] };
+    const places = [home("a", "full-cone", { lan6: "2001:db8:a::/64" }), home("b", "full-cone")];
+    assert.deepEqual([connects([...places, CLOUD]), connects([...places, cloud])], [true, false]);
+  });
+
   test("sites without labels connect only in a full mesh", () => {
     const places = [
       home("a", "full-cone", { location: null }),
