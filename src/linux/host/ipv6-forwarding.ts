@@ -13,6 +13,9 @@ import { listAllRoutes } from "../routes/routes.ts";
 const HOST_SETTINGS = "/host/proc/sys/net/ipv6/conf";
 const SETTINGS = "/proc/sys/net/ipv6/conf";
 
+/** linux/rtnetlink.h: a route from a router advertisement. */
+const RTPROT_RA = 9;
+
 /**
  * Returns why it failed, or undefined. Only the private link and links with a default route get `accept_ra=2`,
  * so that a pod cannot advertise itself as the host's router.
@@ -27,8 +30,10 @@ export function enableIPv6Forwarding(
   try {
     isEnabled = read("all/forwarding") !== "0";
     const defaults = listAllRoutes(socket, { table: MAIN_TABLE, length: 0 });
-    // Without a default route, the CNI's bridge plugin may have enabled forwarding first after a reboot.
-    if (isEnabled && defaults.some(({ family }) => family === 6)) return undefined;
+    // If another program, such as the CNI's bridge plugin, has enabled forwarding, an advertised default route is
+    // gone or will expire.
+    const hasStaticRoute = defaults.some(({ family, protocol }) => family === 6 && protocol !== RTPROT_RA);
+    if (isEnabled && hasStaticRoute) return undefined;
     const links = listLinks(socket).filter(
       ({ name, index }) => name === privateLink || defaults.some(({ link }) => link === index),
     );

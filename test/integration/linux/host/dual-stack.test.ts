@@ -127,6 +127,16 @@ describe("a dual-stack host", () => {
     assert.deepEqual(["all/forwarding", "eth0/accept_ra", "default/accept_ra"].map(read), ["1", "2", "1"]);
   });
 
+  it("keeps an advertised default route from expiring on a host that already forwards", () => {
+    const acceptRaWith = (protocol: string) => {
+      writeFileSync(`${SETTINGS}/eth0/accept_ra`, "1");
+      ip(`-6 route replace default via fe80::99 dev eth0 proto ${protocol}`);
+      assert.equal(host.enableIPv6Forwarding(), undefined);
+      return readFileSync(`${SETTINGS}/eth0/accept_ra`, "utf8").trim();
+    };
+    assert.deepEqual([acceptRaWith("static"), acceptRaWith("ra")], ["1", "2"]);
+  });
+
   it("removes all of it", async () => {
     const { removed, failures } = await host.removeEverything();
     assert.deepEqual(failures, []);
