@@ -29,6 +29,8 @@ describe("an agent with dual-stack pods and --encapsulate=always", () => {
 
   const reports = (text: RegExp) => harness.lines.filter((line) => text.test(JSON.stringify(line))).length;
 
+  const announced = () => harness.cluster.nodes.get("a1")?.metadata.annotations?.["kilomesh.io/agent"] ?? "";
+
   it("changes nothing once it has converged", async () => {
     await harness.converge();
     const { mutations } = harness.host;
@@ -37,7 +39,7 @@ describe("an agent with dual-stack pods and --encapsulate=always", () => {
     assert.equal((await harness.host.read()).vxlan?.up, true);
   });
 
-  it("stays ready without the vxlan module, reports it once, and recovers when it is loaded", async () => {
+  it("stays ready without the vxlan module, tells its neighbours, and recovers when it is loaded", async (t) => {
     harness.host.failWhen((operation) =>
       operation === "create link kilo-vxlan"
         ? new NetlinkError(operation, { errno: constants.errno.EOPNOTSUPP })
@@ -46,8 +48,15 @@ describe("an agent with dual-stack pods and --encapsulate=always", () => {
     await harness.converge();
     await harness.advance(60_000);
     assert.equal(reports(/ipv6-unavailable/), 1);
+    assert.match(announced(), /\+no-vxlan/);
+    const patches = t.mock.method(harness.cluster, "patchLocalNode");
+    await harness.restart();
+    await harness.advance(35_000);
+    assert.notEqual(patches.mock.callCount(), 0);
+    for (const call of patches.mock.calls) assert.match(JSON.stringify(call.arguments), /\+no-vxlan/);
     harness.host.failWhen(undefined);
     await harness.advance(35_000);
+    assert.doesNotMatch(announced(), /no-vxlan/);
     assert.equal((await harness.host.read()).vxlan?.up, true);
   });
 

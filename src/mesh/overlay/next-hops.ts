@@ -72,15 +72,13 @@ export class NextHops {
   /** The address to add to the private link, if a neighbour may use it as a next hop. */
   linkLocal(): Address | undefined {
     const isAllVxlan =
-      this.#hasVxlan &&
-      this.#options.encapsulate === "always" &&
-      this.nodes.every(({ level }) => level >= DUAL_STACK_LEVEL);
+      this.#hasVxlan && this.#options.encapsulate === "always" && this.nodes.every(receivesVxlan);
     const isNeeded = this.podFamilies.has(6) && this.nodes.length > 1 && !isAllVxlan;
     return isNeeded && this.#own !== undefined ? linkLocalOf(this.#own) : undefined;
   }
 
   #vxlanTo(own: NodeFacts, node: NodeFacts): NextHop | undefined {
-    if (!this.#hasVxlan || node.level < DUAL_STACK_LEVEL) return undefined;
+    if (!this.#hasVxlan || !receivesVxlan(node)) return undefined;
     if (!needsEncapsulation(own, node, this.#options)) return undefined;
     for (const family of [4, 6] as const) {
       const [outerSource, gateway] = [internalIPOf(own, family), internalIPOf(node, family)];
@@ -99,6 +97,10 @@ export class NextHops {
     const linkLocal = linkLocalOf(node);
     return this.#prefersOtherIP ? (node.otherIP ?? linkLocal) : (linkLocal ?? node.otherIP);
   }
+}
+
+function receivesVxlan({ level, lacksVxlan }: NodeFacts): boolean {
+  return level >= DUAL_STACK_LEVEL && !lacksVxlan;
 }
 
 /** The internal IP from the node's annotation, which is on its private link. */

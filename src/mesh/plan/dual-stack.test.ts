@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { applyChanges } from "../changes/apply.ts";
 import { diffHost, isEmptyChange } from "../changes/diff.ts";
-import { versionWithLevel } from "../facts/mode.ts";
+import { versionWithLevel, versionWithVxlanFailure } from "../facts/mode.ts";
 import {
   address,
   type InputSketch,
@@ -28,12 +28,19 @@ interface Network {
   /** Nodes whose agent is older. */
   readonly older?: readonly string[];
   readonly kilo?: string;
+  readonly withoutVxlan?: string;
 }
 
 const NAMES = ["a1", "a2", "b1", "b2"];
 
 /** Locations A and B with two nodes each, led by a1 and b1. */
-function cluster({ lan = "dual", pods = "dual", older = [], kilo }: Network = {}): NodeObject[] {
+function cluster({
+  lan = "dual",
+  pods = "dual",
+  older = [],
+  kilo,
+  withoutVxlan,
+}: Network = {}): NodeObject[] {
   return NAMES.map((name, i) => {
     const [site, host] = [Math.floor(i / 2) + 1, (i % 2) + 1];
     const v4 = `10.0.${site}.${host}`;
@@ -42,6 +49,7 @@ function cluster({ lan = "dual", pods = "dual", older = [], kilo }: Network = {}
     const podCIDRs = { ipv4: [pods4], dual: [pods4, pods6], ipv6: [pods6] }[pods];
     const addresses = { ipv4: [v4], dual: [v4, v6], global: [v4, v6], ipv6: [v6] }[lan];
     const own = lan === "ipv6" ? `[${v6}]` : v4;
+    const version = older.includes(name) ? "0.1.0" : versionWithLevel("test");
     const object = node({
       name,
       location: name.charAt(0),
@@ -50,7 +58,7 @@ function cluster({ lan = "dual", pods = "dual", older = [], kilo }: Network = {}
       internalIP: lan === "ipv6" ? `${v6}/64` : `${v4}/24`,
       podCIDR: podCIDRs[0],
       podCIDRs,
-      version: older.includes(name) ? "0.1.0" : versionWithLevel("test"),
+      version: name === withoutVxlan ? versionWithVxlanFailure(version) : version,
       kilo: name === kilo,
     });
     return {
@@ -163,6 +171,12 @@ describe("encapsulation", () => {
     const older = plan("a2", { nodes: cluster({ older: ["a1"] }), options: ALWAYS });
     for (const a2 of [sameSubnet, older])
       assert.match(routeTo(a2, "fd00:42:0:3::/64") ?? "", /^via fd00:1::1 private/);
+  });
+
+  it("does not send VXLAN to a neighbour that cannot receive it, and gives that neighbour a next hop", () => {
+    const a2 = plan("a2", { nodes: cluster({ lan: "ipv4", withoutVxlan: "a1" }), options: ALWAYS });
+    assert.match(routeTo(a2, "fd00:42:0:3::/64") ?? "", /^via fe80::6b67:a00:101 private/);
+    assert.ok(addedAddresses(a2).includes("private fe80::6b67:a00:102"));
   });
 
   it("lets the firewall pass packets to a neighbour that is not reached like the leader", () => {
