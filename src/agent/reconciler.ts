@@ -149,7 +149,7 @@ export class Reconciler {
       },
       {
         publicKey,
-        version,
+        version: this.#dualStack.announcedVersion(version, localNode),
         discovered,
         cniCompatibilityIP: overlayOf(mesh).announcedAddress(facts.links),
         lastContactBypassedMesh: this.#contactBypassedMesh,

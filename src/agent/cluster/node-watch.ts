@@ -19,6 +19,7 @@ import {
   meshMode,
   type NodeObject,
   reportsNat,
+  reportsVxlanFailure,
   reportsWireGuardFailure,
 } from "../../mesh/index.ts";
 import { type Clock, every } from "../../runtime/index.ts";
@@ -120,6 +121,7 @@ function differsOnlyInCheckIn(a: NodeObject, b: NodeObject): boolean {
   const isSameAgent =
     agentLevel(a) === agentLevel(b) &&
     reportsNat(a) === reportsNat(b) &&
+    reportsVxlanFailure(a) === reportsVxlanFailure(b) &&
     reportsWireGuardFailure(a) === reportsWireGuardFailure(b);
   return isSameAgent && jsonWithoutCheckIn(a) === jsonWithoutCheckIn(b);
 }

@@ -57,12 +57,24 @@ export function reportsWireGuardFailure(node: NodeObject): boolean {
   return version.endsWith(WIREGUARD_FAILURE_SUFFIX);
 }
 
-const NAT_SUFFIX = "+nat";
+/** The version that an agent announces while it cannot set up the VXLAN link. */
+export function versionWithVxlanFailure(version: string): string {
+  return withSuffix(version, "+no-vxlan");
+}
 
-/** The version that an agent announces once it has detected NAT. The WireGuard failure must stay last. */
+export function reportsVxlanFailure(node: NodeObject): boolean {
+  return /\+no-vxlan[+ ]/.test(annotationsOf(node)[AGENT_ANNOTATION] ?? "");
+}
+
+/** The version that an agent announces once it has detected NAT. */
 export function versionWithNat(version: string): string {
+  return withSuffix(version, "+nat");
+}
+
+/** The WireGuard failure must stay last, where older agents look for it. */
+function withSuffix(version: string, suffix: string): string {
   const failure = version.endsWith(WIREGUARD_FAILURE_SUFFIX) ? WIREGUARD_FAILURE_SUFFIX : "";
-  return `${version.slice(0, version.length - failure.length)}${NAT_SUFFIX}${failure}`;
+  return `${version.slice(0, version.length - failure.length)}${suffix}${failure}`;
 }
 
 export function reportsNat(node: NodeObject): boolean {
