@@ -90,6 +90,8 @@ export class BlockListStore {
   #list: BlockList | undefined;
   /** The content of the file, as far as this agent knows. */
   #stored: string | undefined;
+  /** Outlasts a read error. Requests that seem to vanish would be carried out again when they return. */
+  #releaseFile: string | undefined;
   #readError: string | undefined;
   #writeError: string | undefined;
 
@@ -107,8 +109,8 @@ export class BlockListStore {
   }
 
   async planInput(localNode: NodeObject, host: HostState): Promise<PlanInput["blocked"]> {
-    const file = await this.#files.read(RELEASE_FILE).catch(() => undefined);
-    const requests = [annotationsOf(localNode)[ANNOTATIONS.releaseBlocked], file].flatMap(
+    this.#releaseFile = await this.#files.read(RELEASE_FILE).catch(() => this.#releaseFile);
+    const requests = [annotationsOf(localNode)[ANNOTATIONS.releaseBlocked], this.#releaseFile].flatMap(
       (list) => readReleaseRequests(list).requests,
     );
     // Without a record, the requests may be old. Repeating one could release a range that was blocked later.

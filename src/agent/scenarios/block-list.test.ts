@@ -141,6 +141,19 @@ describe("the pod CIDR of a deleted Node", () => {
     assert.ok(!(await isBlocked()));
   });
 
+  it("is not released by an old request after the request file was unreadable", async () => {
+    await restart(() => harness.files.set("blocked-release", `${B1}@1`));
+    await deleteB1();
+    const read = mock.method(harness.files, "get", () => {
+      throw new Error("too many open files");
+    });
+    await harness.advance(31_000, 1_000);
+    assert.notEqual(read.mock.callCount(), 0);
+    read.mock.restore();
+    await harness.advance(31_000, 1_000);
+    assert.ok(await isBlocked());
+  });
+
   it("is released if the deletion and the request both happened while the agent was down", async () => {
     await restart(async () => {
       await deleteB1();

@@ -87,7 +87,13 @@ test("removed Peers, allowed-location-ips, internal IPs and absurd pod CIDRs are
   assert.deepEqual(after({ nodes, ...withPeer("10.6.0.0/24") }, {}).state, plan("a1").state);
 });
 
-test("a connected network, an endpoint and the API server are cut out while the host needs them", () => {
+test("an absurd pod CIDR suspends the ranges inside it, but does not release them", () => {
+  const steps = [withNodes(GONE), {}, withNodes("10.128.0.0/9")];
+  assert.deepEqual(blockedRoutes(after(...steps)), []);
+  assert.deepEqual(blockedRoutes(after(...steps, {})), [GONE]);
+});
+
+test("a connected network, an endpoint, the API server and Services are cut out while the host needs them", () => {
   const range = "10.244.7.0/30";
   const peers = [laptopPeer({ endpoint: { dnsOrIP: { ip: "10.244.7.1" }, port: 1 } })];
   for (const needs of [
@@ -96,6 +102,7 @@ test("a connected network, an endpoint and the API server are cut out while the 
     { own: { deviceEndpoints: [address("10.244.7.1")] } },
     { nodes: twoLocations({ b1: { endpoint: "10.244.7.1:1", lastSeen: 1 } }) },
     { peers },
+    { options: { serviceCIDRs: [prefix("10.244.7.1/32")] } },
   ]) {
     const planned = after(withNodes(range), needs);
     assert.deepEqual(blockedRoutes(planned), ["10.244.7.0/32", "10.244.7.2/31"]);

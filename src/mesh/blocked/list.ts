@@ -65,18 +65,22 @@ export interface BlockListUpdate {
  */
 export function updateBlockList(previous: BlockList, update: BlockListUpdate): BlockList {
   const { facts, subnet, podCIDRs, refused, requests, now } = update;
-  const assigned = [subnet, ...facts.nodes.flatMap((node) => node.podCIDRs)].filter(isClaim);
+  const allPodCIDRs = facts.nodes.flatMap((node) => node.podCIDRs);
+  const assigned = [subnet, ...allPodCIDRs.filter(isPlausiblePodCIDR)].filter(isClaim);
   const locationIPs = facts.nodes.flatMap((node) => node.allowedLocationIPs).filter(isClaim);
   const peerPrefixes = facts.peers.flatMap((peer) => peer.allowedIPs).filter(isClaim);
   const claims = [...locationIPs, ...peerPrefixes];
 
-  const excluded = new Set([...previous.networks, ...refused].map(({ text }) => text));
-  const newClaims = claims.filter(({ text }) => !excluded.has(text));
+  const known = new Set(previous.networks.map(({ text }) => text));
+  const isNew = ({ text }: Prefix) => !known.has(text);
+  const unrouted = new Set(refused.map(({ text }) => text));
+  const newClaims = claims.filter((claim) => isNew(claim) && !unrouted.has(claim.text));
   const pending = requests?.filter(({ text }) => !previous.handled.includes(text)) ?? [];
   const inUse = mergePrefixes(podCIDRs.filter(isPlausiblePodCIDR));
   const gone = without(
     previous.inUse.map((range) => ({ range, since: now })),
-    inUse,
+    // Without a stored list, the parts of a split allowed-location-ip are recovered like pod CIDRs.
+    [...inUse, ...locationIPs.filter(isNew)],
   );
   const candidates = [...without(previous.ranges, newClaims), ...gone];
   const inside = createPrefixIndex(claims.map((claim) => [claim, claim] as const));

@@ -5,6 +5,9 @@ import { ANNOTATIONS } from "../facts/annotations.ts";
 import { address, type InputSketch, laptopPeer, NOW, prefix, twoLocations } from "../fixtures.test-kit.ts";
 import type { NodeObject } from "../objects.ts";
 import { plan, problems, routes, set, unreachable } from "../plan/plan.test-kit.ts";
+import type { Plan } from "../plan/plan.ts";
+import { EMPTY_BLOCK_LIST } from "./list.ts";
+import { recoverBlockList } from "./recover.ts";
 
 const SITE = "192.168.20.0/24";
 const STALE = NOW - 100;
@@ -20,6 +23,14 @@ function site(lastSeen: number, ranges = SITE, more: Parameters<typeof twoLocati
 function protection(sketch: InputSketch, range = SITE, host = "a1") {
   const planned = plan(host, sketch);
   return [unreachable(planned).includes(range), set(planned, "remote_internal").includes(range)];
+}
+
+/** The addresses of the site that no `unreachable` route of the host covers. */
+function reachable(planned: Plan): string[] {
+  const blocked = unreachable(planned).map(prefix);
+  return Array.from({ length: 256 }, (_, i) => `192.168.20.${i}`).filter(
+    (text) => !blocked.some((range) => containsAddress(range, address(text))),
+  );
 }
 
 test("the allowed-location-ips of a site that is down are blocked like its pod CIDR", () => {
@@ -65,21 +76,49 @@ test("a connected network inside the range stays reachable", () => {
   assert.deepEqual(set(planned, "remote_internal").at(-1), "192.168.20.128/25");
 });
 
-test("with the API server or an endpoint inside, pods are blocked from the rest and the host from nothing", () => {
+test("the API server, an endpoint or a stale node's address is cut out, and the rest is blocked", () => {
   const needed = address("192.168.20.1");
   for (const sketch of [
     { nodes: site(STALE), own: { apiServer: [needed] } },
     { nodes: site(STALE, SITE, { b1: { endpoint: "192.168.20.1:51820" } }) },
+    { nodes: site(STALE, SITE, { b1: { internalIP: "192.168.20.1/24" } }) },
   ]) {
-    const planned = plan("a1", sketch);
-    const { routes: all, firewall } = planned.state;
-    const blocked = [...all.map(({ destination }) => destination), ...(firewall?.sets.remote_internal ?? [])];
-    assert.ok(!blocked.some((range) => containsAddress(range, needed)));
-    assert.ok(set(planned, "remote_internal").includes("192.168.20.128/25"));
-    assert.ok(
-      all.some(({ table, destination }) => table === 1107 && destination.text === "192.168.20.128/25"),
+    for (const host of ["a1", "a2"]) {
+      const planned = plan(host, sketch);
+      assert.deepEqual(reachable(planned), [needed.text], host);
+      assert.ok(set(planned, "remote_internal").some((text) => [SITE, "192.168.20.128/25"].includes(text)));
+      assert.deepEqual(planned.blocked.locationIPs, [prefix(SITE)]);
+    }
+  }
+});
+
+test("pods cannot use the gap for a stale node's address, but keep the API server", () => {
+  const isBlockedForPods = (sketch: InputSketch) =>
+    set(plan("a1", sketch), "remote_internal").some((text) =>
+      containsAddress(prefix(text), address("192.168.20.1")),
     );
-    assert.ok(!unreachable(planned).some((text) => text.startsWith("192.168.20.")));
+  assert.ok(isBlockedForPods({ nodes: site(STALE, SITE, { b1: { internalIP: "192.168.20.1/24" } }) }));
+  assert.ok(!isBlockedForPods({ nodes: site(STALE), own: { apiServer: [address("192.168.20.1")] } }));
+});
+
+test("no part covers the Service range or overrides a connected network", () => {
+  const options = { serviceCIDRs: [prefix("192.168.20.0/31")] };
+  assert.deepEqual(reachable(plan("a1", { nodes: site(STALE), options })), ["192.168.20.0", "192.168.20.1"]);
+  const own = { connected: [prefix("192.168.20.0/25")] };
+  const planned = plan("a1", { nodes: site(STALE, SITE, { b1: { internalIP: "192.168.20.200/32" } }), own });
+  assert.equal(reachable(planned).length, 128 + 1);
+});
+
+test("the parts of a live site's split range have fallback routes too", () => {
+  const own = { apiServer: [address("192.168.20.1")] };
+  assert.deepEqual(reachable(plan("a1", { nodes: site(NOW), own })), ["192.168.20.1"]);
+});
+
+test("an agent without its file does not take those parts for the pod CIDRs of deleted Nodes", () => {
+  const own = { apiServer: [address("192.168.20.1")] };
+  for (const nodes of [site(STALE), site(NOW)]) {
+    const list = recoverBlockList(EMPTY_BLOCK_LIST, plan("a1", { nodes, own }).state);
+    assert.deepEqual(plan("a1", { nodes, own, blocked: { list, requests: [] } }).blocked.list.ranges, []);
   }
 });
 

@@ -2,11 +2,13 @@
 import {
   containsPrefix,
   createPrefixIndex,
+  hostPrefix,
   isCatchAll,
   type Prefix,
   uniquePrefixes,
 } from "../../ip/index.ts";
 import type { UnreachableInput } from "../plan/fail-closed.ts";
+import { splitAround } from "../plan/split-ranges.ts";
 import { underlayEndpoints } from "../plan/underlay-endpoints.ts";
 import { neighbourhood } from "../topology/segments.ts";
 
@@ -15,17 +17,18 @@ export interface BlockedLocationIPs {
   readonly routed: readonly Prefix[];
   /** No live node serves these, and neither the host nor its pods may reach them. */
   readonly down: readonly Prefix[];
-  /**
-   * No live node serves these, but they contain something that the host needs. The host does not use the mesh
-   * for them while their location is up either, so an outage there must not cut it off. Only pods are blocked.
-   */
+  /** No live node serves these, but they contain something that the host needs. Pods are blocked separately. */
   readonly guarded: readonly Prefix[];
+  /** The rest of `guarded`, which the host may not reach either. Omits a range that has too many parts. */
+  readonly parts: readonly Prefix[];
 }
 
+const NONE: BlockedLocationIPs = { routed: [], down: [], guarded: [], parts: [] };
+
 export function blockedLocationIPs(input: UnreachableInput): BlockedLocationIPs {
-  const { facts, vicinity, topology, options, underlay, claims, routes } = input;
+  const { facts, vicinity, topology, options, underlay, claims, routedClaims, routes } = input;
   const remote = facts.nodes.filter((node) => node.allowedLocationIPs.length > 0 && !vicinity.isNear(node));
-  if (options.blockLocationIPs === false || remote.length === 0) return { routed: [], down: [], guarded: [] };
+  if (options.blockLocationIPs === false || remote.length === 0) return NONE;
 
   const optedOut = new Set(
     facts.nodes.filter((node) => !node.blocksLocationIPs).map((node) => neighbourhood(node, topology)),
@@ -47,26 +50,50 @@ export function blockedLocationIPs(input: UnreachableInput): BlockedLocationIPs 
   );
 
   const hasRoute = new Set(routes.map(({ destination }) => destination.text));
-  const isSafe = (prefix: Prefix) => underlay.conflictWith(prefix) === undefined;
-  const routed = wanted.filter((prefix) => hasRoute.has(prefix.text) && isSafe(prefix));
+  const isWanted = indexOf(wanted);
+  const routed = routedClaims
+    .filter(({ kind, prefix }) => kind === "allowed-location-ip" && hasRoute.has(prefix.text))
+    .map(({ prefix }) => prefix)
+    .filter((prefix) => isWanted.covering(prefix).length > 0 && underlay.conflictWith(prefix) === undefined);
   const unserved = wanted.filter(({ text }) => !winning.has(text));
-  if (unserved.length === 0) return { routed, down: [], guarded: [] };
+  if (unserved.length === 0) return { ...NONE, routed };
 
   // A stale node's annotation must not take addresses away from a pod CIDR or a Peer.
+  const podCIDRs = [options.subnet, ...facts.nodes.flatMap((node) => node.podCIDRs)];
   const taken = indexOf([
-    options.subnet,
-    ...facts.nodes.flatMap(({ podCIDRs }) => podCIDRs),
+    ...podCIDRs,
     ...claims.flatMap(({ kind, prefix }) => (kind === "allowed IP" && prefix.length > 0 ? [prefix] : [])),
+    ...options.serviceCIDRs,
   ]);
   const isConnected = (prefix: Prefix) => underlay.local.some((own) => containsPrefix(own, prefix));
   const needed = indexOf(
-    [...underlayEndpoints(facts, topology), ...vicinity.nearIPs, ...ownNetworks].filter(
-      (p) => !isConnected(p),
-    ),
+    [
+      ...underlayEndpoints(facts, topology),
+      // A stale node has to reach the API server in order to return, and either end may be a node's address.
+      ...facts.nodes.flatMap(({ hosts }) => hosts).filter(({ text }) => !hasRoute.has(text)),
+      ...vicinity.nearIPs,
+      ...ownNetworks,
+      // The host's own connections need a route to a Service's address before kube-proxy translates it.
+      ...options.serviceCIDRs,
+    ].filter((prefix) => !isConnected(prefix)),
   );
-  const isNeeded = (prefix: Prefix) => !isSafe(prefix) || needed.within(prefix).length > 0;
-  const free = unserved.filter((prefix) => taken.covering(prefix).length === 0);
-  return { routed, down: free.filter((prefix) => !isNeeded(prefix)), guarded: free.filter(isNeeded) };
+  const free = unserved
+    .filter((prefix) => taken.covering(prefix).length === 0)
+    .map((prefix) => ({
+      prefix,
+      holes: [
+        ...needed.within(prefix).map(([hole]) => hole),
+        ...(underlay.holesIn(prefix) ?? []).map(({ address }) => hostPrefix(address)),
+      ],
+    }));
+  const withHoles = free.filter(({ holes }) => holes.length > 0);
+  const others = [...podCIDRs, ...claims.map(({ prefix }) => prefix), ...underlay.local];
+  return {
+    routed,
+    down: free.filter(({ holes }) => holes.length === 0).map(({ prefix }) => prefix),
+    guarded: withHoles.map(({ prefix }) => prefix),
+    parts: [...splitAround(withHoles, ({ holes }) => holes, others).values()].flat(),
+  };
 }
 
 function indexOf(prefixes: readonly Prefix[]) {

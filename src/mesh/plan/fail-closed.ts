@@ -11,6 +11,7 @@ import {
   createPrefixIndex,
   familyBits,
   hostPrefix,
+  isCatchAll,
   mergePrefixes,
   type Prefix,
   subtractPrefixes,
@@ -19,6 +20,7 @@ import {
 import {
   type BlockList,
   EMPTY_BLOCK_LIST,
+  isPlausiblePodCIDR,
   MAX_BLOCKED_RANGES,
   subtracter,
   updateBlockList,
@@ -45,6 +47,8 @@ export interface UnreachableInput extends Pick<PlanInput, "blocked" | "now"> {
   readonly underlay: Underlay;
   /** The winning claims. */
   readonly claims: readonly Claim[];
+  /** The same, with each split range replaced by its parts. */
+  readonly routedClaims: readonly Claim[];
   /** The host's unicast routes. */
   readonly routes: readonly Route[];
   /** See `HostRouting`. */
@@ -90,7 +94,8 @@ export interface UnreachablePlan {
  *   local network. The subnet and pod CIDRs get no exemption for node addresses, or one bad annotation would
  *   unblock them on every host.
  * - The subnet or a pod CIDR that overlaps a local network or the API server, which would lock the host out.
- * - Prefixes that were refused a route, or would be if their location were up.
+ * - Prefixes that were refused a route.
+ * - An allowed-location-ip that is down and contains something that the host needs. The rest gets routes.
  */
 export function planUnreachable(input: UnreachableInput): UnreachablePlan {
   const { facts, vicinity, options, underlay, refused, blocksNeighbours } = input;
@@ -119,6 +124,7 @@ export function planUnreachable(input: UnreachableInput): UnreachablePlan {
     ...candidates.filter((prefix) => !underlay.overlapsLocal(prefix)),
     ...locationIPs.routed,
     ...locationIPs.down,
+    ...locationIPs.parts,
   ]).sort(comparePrefixes);
   const blockedTexts = textsOf(blocked);
   const firewallTexts = textsOf([...meshPrefixes, ...locationIPs.down, ...exclusivePeerPrefixes(input)]);
@@ -159,6 +165,8 @@ function planBlockList(input: UnreachableInput, podCIDRs: readonly Prefix[]) {
   const ranges = list.ranges.map(({ range }) => range);
   const withoutNeeded = subtracter([
     ...underlay.local,
+    ...options.serviceCIDRs,
+    ...facts.nodes.flatMap((node) => node.podCIDRs).filter((p) => !isPlausiblePodCIDR(p) && !isCatchAll(p)),
     ...ranges.flatMap((range) => underlay.protectedWithin(range)),
     ...(ranges.length === 0 ? [] : facts.nodes).flatMap(underlayAddresses),
   ]);

@@ -26,13 +26,23 @@ export function splitRanges<Split extends Range>(
   ranges: readonly Split[],
   others: readonly Prefix[],
 ): Map<Split, Prefix[]> {
+  return splitAround(ranges, ({ holes }) => holes.map(({ address }) => hostPrefix(address)), others);
+}
+
+/** The same for holes that may be whole networks. */
+export function splitAround<Split extends Pick<Range, "prefix">>(
+  ranges: readonly Split[],
+  holesOf: (range: Split) => readonly Prefix[],
+  others: readonly Prefix[],
+): Map<Split, Prefix[]> {
   const index = createPrefixIndex(others.map((prefix) => [prefix, true] as const));
   const split = new Map<Split, Prefix[]>();
   let total = 0;
   for (const range of ranges) {
-    const { prefix, holes } = range;
+    const { prefix } = range;
+    const holes = holesOf(range);
     if (holes.length > MAX_PARTS_PER_RANGE) continue;
-    const parts = without(prefix, holes).filter(
+    const parts = subtractPrefixes(prefix, holes).filter(
       (part) => (index.covering(part)[0]?.[0].length ?? 0) <= prefix.length,
     );
     if (parts.length === 0 || parts.length > Math.min(MAX_PARTS_PER_RANGE, MAX_PARTS - total)) continue;
