@@ -156,7 +156,7 @@ export class Lab {
   }
 
   /** The host itself as a probe endpoint. */
-  async hostPathEnd(host: LabHost, address = host.address, mtu = MESH_MTU): Promise<PathEnd> {
+  async hostPathEnd(host: LabHost, address = host.address, mtu = meshMtuOf(host)): Promise<PathEnd> {
     const addresses = address === host.address ? host.addresses : [address];
     return { name: host.name, address, addresses, mtu, prober: await host.prober() };
   }
@@ -245,4 +245,9 @@ export class Lab {
       file: (name) => `${this.state.folder("hosts", resolved.name)}/${name}`,
     });
   }
+}
+
+/** On a small uplink, the agent lowers the mesh link and the pods alike. */
+function meshMtuOf({ pods }: LabHost): number {
+  return Math.min(MESH_MTU, pods[0]?.mtu || MESH_MTU);
 }

@@ -133,6 +133,7 @@ export function planHost(input: PlanInput): Plan {
     options,
     underlay,
     claims: ownership.claims,
+    routedClaims: routing.claims,
     routes: routing.routes,
     refused,
     blocked: input.blocked,

@@ -6,6 +6,12 @@ import { type PingsResult, SINK_PORT, TRANSFER_BYTES, type TransferResult } from
 /** Bytes of the IP and ICMP headers, which `ping -s` does not include. */
 const PING_HEADERS = { IPv4: 28, IPv6: 48 };
 
+/**
+ * On a smaller underlay the agent keeps its links at this size and lowers only its routes. An error that names a
+ * lower MTU is therefore expected, and the ping is repeated with that size.
+ */
+const MIN_LINK_MTU = 1280;
+
 const BLOCK = Buffer.alloc(TRANSFER_BYTES, "kilomesh ");
 
 /** Seconds between attempts. */
@@ -19,11 +25,21 @@ const PING_INTERVAL = "0.3";
 export async function probePings(to: string, mtu: number, timeout: number): Promise<PingsResult> {
   const plain = await ping(to, 56, timeout);
   if (plain.rtt === undefined) return { ok: false, lost: plain.lost, reason: `ping: ${plain.reason}` };
-  const full = await ping(to, mtu - PING_HEADERS[isIPv6(to) ? "IPv6" : "IPv4"], timeout);
-  const lost = plain.lost + full.lost;
-  if (full.rtt === undefined)
-    return { ok: false, rtt: plain.rtt, lost, reason: `ping of ${mtu} bytes: ${full.reason}` };
-  return { ok: true, rtt: Math.min(plain.rtt, full.rtt), lost };
+  for (let size = mtu; ; ) {
+    const full = await ping(to, size - PING_HEADERS[isIPv6(to) ? "IPv6" : "IPv4"], timeout);
+    const lost = plain.lost + full.lost;
+    if (full.rtt !== undefined) return { ok: true, rtt: Math.min(plain.rtt, full.rtt), lost };
+    const smaller = reportedMtu(full.reason) ?? size;
+    if (smaller >= Math.min(size, MIN_LINK_MTU))
+      return { ok: false, rtt: plain.rtt, lost, reason: `ping of ${size} bytes: ${full.reason}` };
+    size = smaller;
+  }
+}
+
+/** The MTU in an error such as `Frag needed and DF set (mtu = 1320)` or `Packet too big: mtu=1320`. */
+function reportedMtu(reason = ""): number | undefined {
+  const mtu = /mtu ?[=:] ?(\d+)/.exec(reason)?.[1];
+  return mtu === undefined ? undefined : Number(mtu);
 }
 
 /** Sends a megabyte to the prober at an address. @param timeout milliseconds */
