@@ -208,10 +208,19 @@ export function areBothBehindNat(
   history: TunnelHistory,
 ): boolean {
   if (a === undefined || b === undefined || history.hasWorkedPrivately) return false;
-  const areHidden = [a, b].every((node) => node.declaresNoEndpoint || hasPrivateEndpoint(node));
+  // A global IPv6 endpoint is of no use to an end that announces an IPv4 one.
+  const isHidden = (node: NodeFacts, other: NodeFacts) =>
+    node.declaresNoEndpoint ||
+    hasPrivateEndpoint(node) ||
+    (node.reportsNat && endpointFamily(node) === 6 && endpointFamily(other) === 4);
+  const areHidden = isHidden(a, b) && isHidden(b, a);
   return (
     areHidden && (a.location !== b.location || history.isTranslated === true || [a, b].some(isBehindNat))
   );
+}
+
+function endpointFamily({ endpoints: [endpoint] }: NodeFacts): Family | undefined {
+  return endpoint?.kind === "address" ? endpoint.address.family : undefined;
 }
 
 export function isBehindNat(node: NodeFacts | undefined): boolean {
