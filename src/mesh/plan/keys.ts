@@ -6,7 +6,12 @@ import { compareAge, compareTenure } from "../facts/seniority.ts";
 import { rulesFor } from "../kilo-compatibility.ts";
 import type { PlanInput } from "../options.ts";
 import type { Problem, ProblemObject } from "../problems.ts";
-import { findClones } from "../topology/clones.ts";
+import {
+  contendingPeers,
+  DUPLICATES_FOLLOW_LEVEL,
+  findAddressDuplicates,
+  findClones,
+} from "../topology/clones.ts";
 import { electLeader } from "../topology/leader.ts";
 import { compareNames } from "../topology/order.ts";
 import type { ExternalPeer, Segment, Topology } from "../topology/topology.ts";
@@ -14,20 +19,22 @@ import type { ExternalPeer, Segment, Topology } from "../topology/topology.ts";
 const EXCLUDED = "is excluded from the mesh";
 const CANNOT_LEAD = "cannot lead its location";
 
-/** From this level on, all agents pass over a clone in the election. Before, its agent has to stay out. */
-const CLONES_FOLLOW_LEVEL = 2;
-
-/** Keeps clones out of the election, and explains the keys that agents withhold. */
+/** Keeps clones and nodes with a neighbour's address out of the election, and explains the keys that agents withhold. */
 export function withoutClones(facts: MeshFacts, { options, resolve }: PlanInput): MeshFacts {
-  const { mode, level, readyNodes, readyPeers } = facts;
+  const { mode, level, readyPeers } = facts;
   const problems = [...facts.problems, ...withheldKeyProblems(facts)];
   if (!rulesFor(mode).prefersIncumbents) return { ...facts, problems };
   const rules = { mode, granularity: options.granularity };
+  const demoted =
+    level >= DUPLICATES_FOLLOW_LEVEL ? findAddressDuplicates(facts.readyNodes, rules) : undefined;
+  const readyNodes = facts.readyNodes.map((node) =>
+    demoted?.has(node) ? { ...node, cannotLead: true } : node,
+  );
   const clones = findClones(readyNodes, readyPeers, rules, (members) => electLeader(members, mode, resolve));
   const admitted = readyNodes.flatMap((node) => {
     const clone = clones.get(node);
     if (clone === undefined) return node;
-    if (clone.canFollow && level >= CLONES_FOLLOW_LEVEL) return { ...node, cannotLead: true };
+    if (clone.canFollow && level >= DUPLICATES_FOLLOW_LEVEL) return { ...node, cannotLead: true };
     problems.push(duplicateKey({ kind: "Node", name: node.name }, clone.incumbent, EXCLUDED));
     return [];
   });
@@ -123,7 +130,16 @@ function keyClaims({ segments, peers, mode }: Topology): KeyClaim[] {
   );
   if (rulesFor(mode).prefersIncumbents) {
     const ofLeaders = claimsOf(leaders.sort(compareNames), "leader");
-    return [...ofLeaders, ...ofFollowers, ...ofPeers].sort(compareKeyClaims);
+    const contending = new Set<ReadyNode | ReadyPeer>(
+      contendingPeers(
+        [...leaders, ...followers],
+        peers.map(({ facts }) => facts),
+      ),
+    );
+    const yields = ({ role, facts }: KeyClaim) => Number(role === "Peer" && !contending.has(facts));
+    return [...ofLeaders, ...ofFollowers, ...ofPeers].sort(
+      (a, b) => yields(a) - yields(b) || compareKeyClaims(a, b),
+    );
   }
   // Kilo would also let a Peer take a leader's key, but one bad Peer must not cut off a location.
   return [...claimsOf(leaders.reverse(), "leader"), ...ofPeers.reverse(), ...ofFollowers];

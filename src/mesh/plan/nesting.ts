@@ -2,10 +2,11 @@
  * Resolves and reports prefixes that lie inside a prefix of another object. The longest match wins, unless
  * that would give a newcomer a part of a pod CIDR, or give a new node an address of a Peer's network.
  */
-import { createPrefixIndex, familyBits, isCatchAll, type Prefix } from "../../ip/index.ts";
+import { createPrefixIndex, familyBits, hostPrefix, isCatchAll, type Prefix } from "../../ip/index.ts";
 import type { MeshFacts } from "../facts/mesh.ts";
 import { compareSeniority, compareTenure, isOlder } from "../facts/seniority.ts";
-import type { Problem } from "../problems.ts";
+import { nodeProblem, type Problem } from "../problems.ts";
+import type { Topology } from "../topology/topology.ts";
 import { type Claim, describeClaim } from "./claims.ts";
 
 /** One wide prefix may contain thousands of others, and each report can become an Event. */
@@ -68,10 +69,17 @@ function intruders(outer: Claim, inside: readonly Claim[]): readonly Claim[] {
     });
   }
   if (outer.kind !== "allowed IP" || isCatchAll(outer.prefix)) return [];
-  // A network that contains other addresses of the cluster is a deliberate supernet, such as that of a VPC.
-  // Nodes that are added to it later must work like those before them.
+  // A network that contains other addresses of the cluster, or is wider than the node's own, is a deliberate
+  // supernet, such as that of a VPC. It must keep working after all of its nodes have been replaced.
+  const isWider = ({ claimant, prefix }: Claim) =>
+    "internalIPs" in claimant &&
+    claimant.internalIPs.some(
+      ({ address, length }) => address.text === prefix.base.text && length > outer.prefix.length,
+    );
   const ofNodes = inside.filter(({ kind }) => kind !== "allowed IP" && kind !== "allowed-location-ip");
-  return ofNodes.every((inner) => inner.kind === "internal IP" && isNewer(inner)) ? ofNodes : [];
+  return ofNodes.every((inner) => inner.kind === "internal IP" && isNewer(inner) && !isWider(inner))
+    ? ofNodes
+    : [];
 }
 
 function isWorthReporting(outer: Claim, inner: Claim): boolean {
@@ -89,6 +97,24 @@ function nestedProblem(outer: Claim, inner: Claim): Problem {
   const newcomer = compareTenure(inner.claimant, outer.claimant) < 0 ? outer : inner;
   const message = `${describeClaim(inner)} lies inside ${describeClaim(outer)}; the longer prefix wins`;
   return { object: newcomer.owner, reason: "prefix-nested", message };
+}
+
+/**
+ * Reports the leaders whose endpoint is routed to another node's pods, because they are not older than that node.
+ * @param claims the winning claims
+ */
+export function endpointsInPods({ segments }: Topology, claims: readonly Claim[]): Problem[] {
+  const pods = claims.filter(({ kind }) => kind === "pod CIDR");
+  const index = createPrefixIndex(pods.map((claim) => [claim.prefix, claim] as const));
+  return segments.flatMap(({ leader }) => {
+    const [endpoint] = leader.endpoints;
+    if (endpoint?.kind !== "address") return [];
+    const { address } = endpoint;
+    const claim = index.covering(hostPrefix(address))[0]?.[1];
+    if (claim === undefined || claim.claimant === leader || isOlder(leader, claim.claimant)) return [];
+    const message = `its endpoint ${address.text} cannot be reached: it lies inside ${describeClaim(claim)}`;
+    return nodeProblem(leader.name, "duplicate-prefix", message);
+  });
 }
 
 /**

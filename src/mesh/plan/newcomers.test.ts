@@ -163,6 +163,23 @@ describe("a clone", () => {
   });
 });
 
+describe("an older Peer", () => {
+  it("that is given a running leader's key gets no tunnel, and the leader stays", () => {
+    const peers = [created(2019, laptopPeer({ publicKey: K3 }))];
+    const planned = onA1(cluster(), peers);
+    assert.deepEqual(allowedIPs(planned), { [K3]: OF_B1 });
+    assert.deepEqual(problems(planned), ["Peer lap: duplicate-key"]);
+    const member = planMember(planInput("b1", { nodes: cluster(), peers }));
+    assert.deepEqual([member.keyAnnotation, member.plan.leader], [undefined, true]);
+  });
+
+  it("with a supernet leaves the nodes their internal IPs after all of them have been replaced", () => {
+    const planned = onA1(cluster(), [created(2019, laptopPeer({ allowedIPs: ["10.0.0.0/16"] }))]);
+    assert.deepEqual(allowedIPs(planned)[K3], OF_B1);
+    assert.deepEqual(problems(planned), ["Peer lap: peer-overlaps-mesh"]);
+  });
+});
+
 describe("a newer node", () => {
   const CLAIMS: Record<string, readonly [Partial<NodeSketch>, string]> = {
     "the same internal IP": [{ internalIP: "10.0.2.1/24" }, "10.0.2.1/32"],
@@ -181,6 +198,29 @@ describe("a newer node", () => {
       assert.ok(planned.problems.every(({ object }) => object.kind !== "Node" || object.name === "a0"));
     });
   }
+
+  it("does not lead a location in which it duplicates an address, once all agents agree on that", () => {
+    const elected = (newcomer: Partial<NodeSketch>, version: string) => {
+      const nodes = cluster({ location: "B", ...newcomer }, {}, { version });
+      const facts = nodes.map((object) => nodeFacts(object, { mode: "kilomesh", topologyLabel: "" }).facts);
+      const predicted = segmentLeaders(facts, { mode: "kilomesh", granularity: "location" }, new Set());
+      assert.deepEqual(
+        predicted.map(({ leader }) => leader),
+        leaders(onA1(nodes)),
+      );
+      return predicted[1]?.leader;
+    };
+    const current = versionWithLevel("test");
+    for (const [newcomer, claimed] of Object.values(CLAIMS).slice(0, 4))
+      assert.deepEqual([elected(newcomer, current), elected(newcomer, "test")], ["b1", "a0"], claimed);
+    assert.equal(elected({}, current), "a0");
+  });
+
+  it("is reported if its endpoint lies inside an incumbent's pod CIDR", () => {
+    const planned = onA1(cluster({ endpoint: "10.244.2.5:51820" }));
+    assert.deepEqual(allowedIPs(planned)[K3], OF_B1);
+    assert.deepEqual(problems(planned), ["Node a0: duplicate-prefix"]);
+  });
 
   it("blocks no part of an incumbent's pod CIDR, even while it is not ready", () => {
     for (const lastSeen of [NOW, NOW - 3600]) {

@@ -1,14 +1,19 @@
 /**
  * Keeps clones from becoming leaders. A clone is a node with the key of an incumbent, usually because it was
  * started from a copy of that node's disk. WireGuard sends a key's traffic to whoever used the key last, so
- * a clone that leads would take the incumbent's traffic. As a follower it never uses the key.
+ * a clone that leads would take the incumbent's traffic. As a follower it never uses the key. The same goes for
+ * a node with a neighbour's address.
  */
+import { createPrefixIndex, isLocal } from "../../ip/index.ts";
 import type { PublicKey } from "../../wireguard/index.ts";
 import type { ReadyNode, ReadyPeer } from "../facts/readiness.ts";
-import { compareSeniority, compareTenure, isOlder } from "../facts/seniority.ts";
+import { compareAge, compareSeniority, compareTenure, isOlder } from "../facts/seniority.ts";
 import type { ProblemObject } from "../problems.ts";
 import { compareNames } from "./order.ts";
 import { groupBySegment, type SegmentRules } from "./segments.ts";
+
+/** From this level on, all agents pass over a duplicate in the election. Before, a clone's agent has to stay out. */
+export const DUPLICATES_FOLLOW_LEVEL = 2;
 
 export interface Clone {
   /** The owner of the key. */
@@ -55,7 +60,7 @@ export function findIncumbents(
   nodes: readonly ReadyNode[],
   peers: readonly ReadyPeer[],
 ): Map<ReadyNode, ProblemObject> {
-  const [firstNodes, firstPeers] = [seniorByKey(nodes), seniorByKey(peers)];
+  const [firstNodes, firstPeers] = [seniorByKey(nodes), seniorByKey(contendingPeers(nodes, peers))];
   const incumbents = new Map<ReadyNode, ProblemObject>();
   for (const node of nodes) {
     const first = firstNodes.get(node.publicKey) ?? node;
@@ -64,6 +69,43 @@ export function findIncumbents(
     else if (compareTenure(first, node) < 0) incumbents.set(node, { kind: "Node", name: first.name });
   }
   return incumbents;
+}
+
+/**
+ * The Peers that can be the incumbent of their key. An old Peer may have been edited just now, so it never takes
+ * the key of a node that has a tunnel address.
+ */
+export function contendingPeers(nodes: readonly ReadyNode[], peers: readonly ReadyPeer[]): ReadyPeer[] {
+  if (peers.length === 0) return [];
+  const inUse = new Set(nodes.flatMap((node) => (node.holdsTunnelAddress ? node.publicKey : [])));
+  return peers.filter(({ publicKey }) => !inUse.has(publicKey));
+}
+
+/**
+ * Finds the nodes with an internal IP or a pod CIDR that an older member of their segment has. As a leader, such
+ * a node would deliver that member's packets to itself, or be a next hop that the member cannot use.
+ */
+export function findAddressDuplicates(nodes: readonly ReadyNode[], rules: SegmentRules): Set<ReadyNode> {
+  const duplicates = new Set<ReadyNode>();
+  const prefixesOf = ({ podCIDRs, hosts }: ReadyNode) => [
+    ...podCIDRs,
+    ...hosts.filter(({ base }) => !isLocal(base)),
+  ];
+  for (const members of groupBySegment(nodes, rules).values()) {
+    if (members.length === 1) continue;
+    // Keeps only the oldest owner of each prefix, so that thousands of copies of one address stay cheap.
+    const oldest = new Map(
+      members
+        .toSorted((a, b) => compareAge(b, a))
+        .flatMap((node) => prefixesOf(node).map((prefix) => [prefix.text, [prefix, node] as const] as const)),
+    );
+    const owners = createPrefixIndex([...oldest.values()]);
+    for (const node of members) {
+      const covering = prefixesOf(node).flatMap((prefix) => owners.covering(prefix));
+      if (covering.some(([, owner]) => isOlder(owner, node))) duplicates.add(node);
+    }
+  }
+  return duplicates;
 }
 
 function seniorByKey<Owner extends ReadyNode | ReadyPeer>(owners: readonly Owner[]): Map<PublicKey, Owner> {
