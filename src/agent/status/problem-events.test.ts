@@ -55,6 +55,21 @@ describe("problems as Events", () => {
     );
   });
 
+  it("lets a host write the overlap that only it sees, and the Lease holder leaves that Event alone", async () => {
+    const events = () =>
+      agents.server.events.map(
+        ({ involvedObject, type, count }) => `${involvedObject.name} ${type} ${count}`,
+      );
+    agents.overlapping.add("n4");
+    await agents.advance(10_000);
+    agents.addBadPeer("lap");
+    await agents.advance(90_000);
+    assert.deepEqual(events(), ["n4 Warning 1", "lap Warning 1"]);
+    agents.overlapping.clear();
+    await agents.advance(65_000);
+    assert.match(events().join(), /^n4 Normal \d,lap Warning 1$/);
+  });
+
   it("fails over when the Lease holder is killed, without duplicating or recounting Events", async () => {
     agents.addBadPeer("lap");
     await agents.advance(15_000);

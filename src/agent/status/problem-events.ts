@@ -1,6 +1,7 @@
 /**
  * Reports problems as Events on Nodes and Peers, and as Peer conditions. One agent writes them: the holder of
- * a Lease. The mesh does not depend on any of this, so it works without the permissions.
+ * a Lease. An overlap with a host's own network is the exception, because only that host's agent sees it. The mesh
+ * does not depend on any of this, so it works without the permissions.
  */
 import { randomBytes } from "node:crypto";
 import {
@@ -41,6 +42,9 @@ const MAX_CANDIDATES = 3;
 /** A node outside the mesh is a candidate only if its check-in is this close to the local one. */
 const CANDIDATE_ALIVE_SECONDS = 90;
 
+/** Limits the agents that write their own Event, because one wrong `--subnet` can overlap every host's network. */
+const MAX_OWN_WRITERS = 200;
+
 export interface ProblemEventsOptions {
   readonly client: Pick<KubeClient, "get" | "list" | "create" | "patch" | "patchStatus">;
   readonly nodes: { items(): ReadonlyMap<string, NodeObject> };
@@ -55,6 +59,7 @@ export class ProblemEvents {
   readonly #options: ProblemEventsOptions;
   readonly #elector: Elector;
   readonly #recorder: EventRecorder;
+  readonly #ownRecorder: EventRecorder;
   readonly #statusWriter: PeerStatusWriter;
   readonly #warnings: WarnOnce;
   #isCandidate = false;
@@ -82,18 +87,22 @@ export class ProblemEvents {
         this.#warnings.clear("lease");
       },
     });
-    this.#recorder = createEventRecorder({
-      client,
-      component: EVENTS_COMPONENT,
-      host: hostname,
-      clock,
-      mayWrite: () => this.#elector.leading,
-      onWritten: () => {
-        metrics.writes.add(1, { kind: "event" });
-        this.#warnings.clear("event");
-      },
-      onFailure: (error, retryInMs) => this.#handleFailure("event", error, retryInMs),
-    });
+    const recorder = (component: string, mayWrite?: () => boolean) =>
+      createEventRecorder({
+        client,
+        component,
+        host: hostname,
+        clock,
+        mayWrite,
+        onWritten: () => {
+          metrics.writes.add(1, { kind: "event" });
+          this.#warnings.clear("event");
+        },
+        onFailure: (error, retryInMs) => this.#handleFailure("event", error, retryInMs),
+      });
+    this.#recorder = recorder(EVENTS_COMPONENT, () => this.#elector.leading);
+    // A recorder resolves all Events of its component for which it sees no problem.
+    this.#ownRecorder = recorder(`${EVENTS_COMPONENT}/${hostname}`);
     this.#statusWriter = new PeerStatusWriter({
       client,
       peers,
@@ -120,7 +129,17 @@ export class ProblemEvents {
   update(mesh: Pick<MeshStatus, "problems" | "nodes">): void {
     if (this.#isStopped) return;
     const { hostname, nodes, peers } = this.#options;
-    const events = mesh.problems.flatMap((problem) => this.#eventFor(problem) ?? []);
+    const eventsOf = (isOwn: boolean) =>
+      mesh.problems.flatMap((problem) =>
+        (problem.reason === "local-network-overlap") === isOwn ? (this.#eventFor(problem) ?? []) : [],
+      );
+    const own = eventsOf(true);
+    const writesOwn = own.length > 0 && mesh.nodes.toSorted().indexOf(hostname) < MAX_OWN_WRITERS;
+    this.#ownRecorder.setWarnings(writesOwn ? own : []);
+    if (this.#ownRecorder.dueInMs === undefined) void this.#ownRecorder.stop();
+    else this.#ownRecorder.start();
+
+    const events = eventsOf(false);
     const updates = statusUpdates(mesh.problems, peers.items());
     const hasWork = events.length > 0 || updates.length > 0 || this.#recorder.dueInMs !== undefined;
     // Choosing candidates scans all nodes, so it is skipped when there is nothing to write.
@@ -135,7 +154,7 @@ export class ProblemEvents {
   async stop(): Promise<void> {
     this.#isStopped = true;
     this.#cancelTimer();
-    await Promise.all([this.#recorder.stop(), this.#statusWriter.stop()]);
+    await Promise.all([this.#recorder.stop(), this.#ownRecorder.stop(), this.#statusWriter.stop()]);
     await this.#elector.stop();
     this.#setLeading(false);
   }

@@ -8,7 +8,7 @@ import {
   type RawObject,
   StatusError,
 } from "../../kube/index.ts";
-import { type NodeObject, peerProblem } from "../../mesh/index.ts";
+import { type NodeObject, nodeProblem, peerProblem } from "../../mesh/index.ts";
 import { groupProblems } from "../../status/index.ts";
 import { createLogger } from "../../telemetry/index.ts";
 import { createAgentMetrics } from "../status/metrics.ts";
@@ -51,9 +51,15 @@ export class FakeApiServer {
         await admit(`get ${name}`);
         return this.#get(name) as T;
       },
-      list: async <T extends KubeObject>() => {
+      list: async <T extends KubeObject>(
+        _resource: unknown,
+        options?: { fieldSelector?: string | undefined },
+      ) => {
         await admit("list events");
-        return { items: this.events as readonly KubeObject[] as readonly T[], resourceVersion: "1" };
+        const events = this.events.filter(
+          (event) => options?.fieldSelector === `reportingComponent=${event.reportingComponent}`,
+        );
+        return { items: events as readonly KubeObject[] as readonly T[], resourceVersion: "1" };
       },
       create: async <T extends KubeObject>(_resource: unknown, object: T) => {
         const { name } = object.metadata;
@@ -130,6 +136,8 @@ export class EventWriters {
   readonly good = new Set<string>();
   /** Nodes that are members of the mesh. */
   readonly members = new Set<string>();
+  /** Nodes whose own network overlaps the mesh, which only their agent sees. */
+  readonly overlapping = new Set<string>();
   readonly #writers = new Map<string, ProblemEvents>();
   readonly metrics = new Map<string, ReturnType<typeof createAgentMetrics>>();
 
@@ -193,7 +201,7 @@ export class EventWriters {
   /** Advances time, while each agent reconciles periodically. */
   async advance(milliseconds: number): Promise<void> {
     for (let passed = 0; passed <= milliseconds; passed += RECONCILE_MS) {
-      for (const writer of this.#writers.values()) writer.update(this.#meshStatus());
+      for (const [host, writer] of this.#writers) writer.update(this.#meshStatus(host));
       for (let step = 0; step < RECONCILE_MS; step += 100) {
         mock.timers.tick(100);
         for (let turn = 0; turn < 4; turn++) await new Promise((resolve) => setImmediate(resolve));
@@ -201,9 +209,10 @@ export class EventWriters {
     }
   }
 
-  #meshStatus() {
+  #meshStatus(host: string) {
     const bad = [...this.peers.keys()].filter((name) => !this.good.has(name));
     const problems = bad.map((name) => peerProblem(name, "peer-without-key", "no key"));
+    if (this.overlapping.has(host)) problems.push(nodeProblem(host, "local-network-overlap", "overlap"));
     return { problems: groupProblems(problems), nodes: [...this.members] };
   }
 }

@@ -43,7 +43,7 @@ import { withoutClones } from "./keys.ts";
 import { LocalNetworks } from "./local-networks.ts";
 import { fitRoutes, linkMtu, podBridgeMtu } from "./mtu.ts";
 import { endpointsToPublish } from "./nat.ts";
-import { withoutShadowingPrefixes } from "./nesting.ts";
+import { endpointsInPods, withoutShadowingPrefixes } from "./nesting.ts";
 import { cniRoutesNeighbours, outrankCniRoutes, planOverlay } from "./overlay.ts";
 import { nodeClaims, type Ownership, resolveOwners } from "./ownership.ts";
 import { hostRouting } from "./routes.ts";
@@ -256,6 +256,7 @@ export function resolveMesh(input: PlanInput) {
     ...tunnelAddressProblems(topology),
     ...ownership.problems,
     ...sharedEndpoints(topology),
+    ...endpointsInPods(topology, ownership.claims),
     ...peerOverlaps(ownership.claims, options.subnet),
     ...subnetOverlaps(claimed, options),
   ];

@@ -5,7 +5,7 @@ import type { NodeFacts } from "../facts/node.ts";
 import type { ReadyNode } from "../facts/readiness.ts";
 import { type Mode, rulesFor } from "../kilo-compatibility.ts";
 import type { Resolve } from "../options.ts";
-import { findClones } from "./clones.ts";
+import { DUPLICATES_FOLLOW_LEVEL, findAddressDuplicates, findClones } from "./clones.ts";
 import { groupBySegment, type SegmentRules } from "./segments.ts";
 
 /**
@@ -62,7 +62,10 @@ export function segmentLeaders(
 ): SegmentWithLeader[] {
   const elect = (members: readonly ReadyNode[]) => electLeader(members, rules.mode, () => undefined);
   const isFresh = (node: NodeFacts) => !stale.has(node.name);
-  const withKey = nodes.filter(hasKey);
+  const keyed = nodes.filter(hasKey);
+  const demotes = keyed.every(({ level }) => level >= DUPLICATES_FOLLOW_LEVEL);
+  const demoted = findAddressDuplicates(demotes ? keyed.filter(isFresh) : [], rules);
+  const withKey = keyed.map((node) => (demoted.has(node) ? { ...node, cannotLead: true } : node));
   const live = rulesFor(rules.mode).prefersIncumbents ? withKey.filter(isFresh) : [];
   const clones = findClones(live, [], rules, elect);
   const groups = groupBySegment(
