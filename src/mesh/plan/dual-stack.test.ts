@@ -119,6 +119,11 @@ describe("next hops without encapsulation", () => {
     assert.match(routeTo(plan("a2", { nodes: cluster(), peers }), "fd00:5::1/128") ?? "", /^via fd00:1::1 /);
   });
 
+  it("makes only the leader forward IPv6 for IPv4 pods on an IPv6 network", () => {
+    const nodes = cluster({ pods: "ipv4", lan: "ipv6" });
+    assert.deepEqual([plan("a1", { nodes }).forwardsIPv6, plan("a2", { nodes }).forwardsIPv6], [true, false]);
+  });
+
   it("changes nothing for IPv4 pods on a dual-stack network", () => {
     const dual = plan("a2", { nodes: cluster({ pods: "ipv4" }), options: ALWAYS });
     const single = plan("a2", { nodes: cluster({ pods: "ipv4", lan: "ipv4" }), options: ALWAYS });

@@ -67,13 +67,17 @@ export function planDualStack(context: DualStackInput, routes: readonly Route[])
     ((link === "mesh" && input.own.mtu < MIN_IPV6_MTU) ||
       (link === "private" && unavailable.private !== undefined) ||
       (source === sources[6].gateway && unavailable.loopback !== undefined));
+  // Even with IPv4 pods only, a leader forwards the traffic of its followers' IPv6 internal IPs.
+  const leadsIPv6 =
+    nextHops.podFamilies.has(6) ||
+    nextHops.nodes.some((node) => node.name !== topology.hostname && primaryIP(node)?.family === 6);
   return {
     state: {
       ...(nextHops.wantsVxlan && { vxlan: vxlanLink(topology.ownNode, input.own) }),
       ...(addresses.length > 0 && { addresses }),
     },
     routes: sourced.filter((route) => !isRefused(route)),
-    forwardsIPv6: hasPods(topology.ownNode, 6) || (topology.leader && nextHops.podFamilies.has(6)),
+    forwardsIPv6: hasPods(topology.ownNode, 6) || (topology.leader && leadsIPv6),
     problems: [...unroutedNodes(topology), ...hostProblems(context, routes)],
   };
 }

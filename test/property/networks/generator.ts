@@ -128,13 +128,11 @@ export function drawNetwork(seed: number): ScenarioFile {
   const hosts = drafts.filter(({ kind }) => kind === "server").map((draft) => server(draft, hasLabels));
   const order = dice.shuffle([...places.flatMap((site) => site.hosts), ...hosts]);
   const late = order.slice(dice.chance(0.3) ? order.length : 1 + dice.below(order.length - 1));
-  // Kubernetes expects each node to have an address in a family of its cluster.
-  const needsIPv6 = drafts.some(({ underlay }) => underlay === "IPv6");
   return {
     name: `seed ${seed}`,
     description: drafts.map(({ name, kind, underlay }) => `${name}: ${kind}, ${underlay}`).join("; "),
     kg: ["--encapsulate=never", `--mesh-granularity=${granularity}`],
-    podFamilies: dice.pick(POD_FAMILIES.filter((families) => !needsIPv6 || families.includes("IPv6"))),
+    podFamilies: dice.pick(POD_FAMILIES),
     places,
     hosts,
     faults: late.map(({ name }) => ({ fault: "join", host: name, settle: `${dice.below(3)}s`, streams: [] })),
