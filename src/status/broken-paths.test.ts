@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { it } from "node:test";
 import { nodeFacts } from "../mesh/facts/node.ts";
 import { node } from "../mesh/fixtures.test-kit.ts";
-import { areBothBehindNat } from "./broken-paths.ts";
+import { areBothBehindNat, explainHop } from "./broken-paths.ts";
 
 it("a global IPv6 endpoint behind NAT is a direct path only for an end that has one too", () => {
   const behindNat = (name: string, endpoint: string) =>
@@ -16,4 +16,9 @@ it("a global IPv6 endpoint behind NAT is a direct path only for an end that has 
   assert.equal(areBothBehindNat(ipv4, dualStack, history), true);
   assert.equal(areBothBehindNat(dualStack, ipv4, history), true);
   assert.equal(areBothBehindNat(dualStack, behindNat("d", "[2600::2]:51820"), history), false);
+});
+
+it("a silent neighbour may just be switched off", () => {
+  const { fix } = explainHop("b", "10.0.0.2", { isReachable: false, isEncapsulated: false });
+  assert.match(fix, /^Check that both nodes are running/);
 });

@@ -62,7 +62,7 @@ const ENCAPSULATE = "set `mesh.encapsulate=always` (`--encapsulate=always`) or `
 export const HOP_FIXES: Readonly<Record<HopCause, string>> = {
   "ipip-blocked": `Allow IP protocol 4 between the nodes, and UDP port ${VXLAN_PORT} if they or their pods use IPv6. If the network cannot carry it, set \`mesh.granularity=full\`, or \`mesh.encapsulate=never\` on one layer-2 network.`,
   "neighbour-unreachable":
-    "Allow all traffic between the nodes' internal IPs, including IP protocol 4 if IPIP is in use. If they share no network, give them different locations.",
+    "Check that both nodes are running. Allow all traffic between their internal IPs, including IP protocol 4 if IPIP is in use. If they share no network, give them different locations.",
   "not-layer-2": `To carry pod traffic across the router, ${ENCAPSULATE}.`,
   "pod-traffic-dropped": `If the network carries only the nodes' own addresses, as cloud and routed networks do, ${ENCAPSULATE}. Otherwise allow the pod network in the hosts' firewalls.`,
 };
