@@ -96,7 +96,7 @@ describe("the plan of any host", () => {
   });
 
   it("routes only allowed IPs into the mesh, and never a peer's endpoint through that peer", () => {
-    everyPlan(({ state }) => {
+    everyPlan(({ state }, mesh) => {
       const peers = state.mesh?.device.peers ?? [];
       const allowed = peers.flatMap(({ allowedIPs }) => allowedIPs);
       const routed = state.routes.filter(({ link }) => link === "mesh").map(({ destination }) => destination);
@@ -106,7 +106,14 @@ describe("the plan of any host", () => {
       }
       for (const { endpoint, allowedIPs } of peers) {
         if (endpoint === undefined) continue;
-        const around = routed.filter((prefix) => containsAddress(prefix, endpoint.address));
+        // A more specific local network keeps the endpoint outside the mesh.
+        const local = (mesh.facts.own.connected ?? []).filter((each) =>
+          containsAddress(each, endpoint.address),
+        );
+        const around = routed.filter(
+          (prefix) =>
+            containsAddress(prefix, endpoint.address) && local.every(({ length }) => length <= prefix.length),
+        );
         for (const prefix of around) {
           const [longest] = allowed
             .filter((each) => containsPrefix(each, prefix))
