@@ -136,6 +136,30 @@ describe("EndpointRotation", () => {
     assert.ok(tunnel.history.length < 100, `${tunnel.history.length} changes in an hour`);
   });
 
+  it("pauses on a node's own address that has worked, so that it resumes when an outage ends", () => {
+    for (const own of [LAN, candidate("[2001:db8::2]", "node-address")]) {
+      const tunnel = new Tunnel([own, DISCOVERED]);
+      tunnel.answer(own);
+      tunnel.run(3500, () => 160);
+      const absences = tunnel.history.flatMap(([start, address], i) =>
+        address === "198.51.100.8" ? (tunnel.history[i + 1]?.[0] ?? start) - start : [],
+      );
+      assert.deepEqual([...new Set(absences)], [6]);
+    }
+  });
+
+  it("moves all dead tunnels at the same moments, whenever they failed", () => {
+    const moments = new Set<number>();
+    for (let offset = 0; offset < 100; offset += 1) {
+      const tunnel = new Tunnel([DISCOVERED, EXTERNAL, LAN].slice(0, 2 + (offset % 2)));
+      tunnel.answer(DISCOVERED);
+      tunnel.run(offset);
+      tunnel.run(1200, () => 160);
+      for (const [second] of tunnel.history) if (second >= 600 && second < 1200) moments.add(second);
+    }
+    assert.equal(moments.size, 15, "three changes in each of five rounds");
+  });
+
   it("tries a new candidate within 6 s, during a pause or after the only one has failed", () => {
     for (const before of [[EXTERNAL, LAN], [LAN]]) {
       const tunnel = new Tunnel(before);

@@ -110,7 +110,7 @@ class Tunnel implements EndpointProgress {
     this.isSearching = true;
     // With a session, the packet is a keepalive and gets no answer. Only real traffic tests the endpoint then.
     const isIdle = this.#hasSession && this.#deadline === undefined;
-    if (!isIdle) this.#deadline = now + this.#trialMs();
+    if (!isIdle) this.#deadline = this.#endOfTrial(now);
     // An announced endpoint needs no confirmation. Traffic and the handshake retries will use it.
     return this.#plannedSource !== "annotation" || !(isFirst || isIdle);
   }
@@ -180,27 +180,40 @@ class Tunnel implements EndpointProgress {
       this.#failed = failed;
       this.skipped = failed;
     } else {
-      const resting = restingIndex(this.candidates);
+      const resting = restingIndex(this.candidates, this.answered);
       this.#rounds += 1;
       this.#failed = undefined;
       this.skipped = new Set(texts.filter((_, i) => i !== resting));
     }
     // The next plan sets the deadline again. This one applies if reconciles fail.
-    this.#deadline = now + this.#trialMs();
+    this.#deadline = this.#endOfTrial(now);
   }
 
-  #trialMs(): number {
-    if (this.#failed === undefined) return Math.min(TRIAL_MS * 2 ** this.#rounds, MAX_PAUSE_MS);
+  #endOfTrial(now: number): number {
+    if (this.#failed === undefined) {
+      const pause = TRIAL_MS * 2 ** this.#rounds;
+      // All dead tunnels end their longest pause together, so they share the reconciles of one round.
+      return pause < MAX_PAUSE_MS ? now + pause : Math.ceil((now + TRIAL_MS) / MAX_PAUSE_MS) * MAX_PAUSE_MS;
+    }
     const isAnnounced = this.#plannedSource === "annotation";
-    return isAnnounced && this.#failed.size === 0 ? ANNOUNCED_TRIAL_MS : TRIAL_MS;
+    return now + (isAnnounced && this.#failed.size === 0 ? ANNOUNCED_TRIAL_MS : TRIAL_MS);
   }
 }
 
 /**
- * The candidate to pause on: a discovered one, or else a public one. The other end does the same, so two nodes
- * behind NAT send to each other at the same time, however their rounds are offset.
+ * The candidate to pause on. A node's own address that has worked is the likeliest to work again after an outage.
+ * Otherwise it is a discovered one, or else a public one. The other end does the same, so two nodes behind NAT
+ * send to each other at the same time, however their rounds are offset.
  */
-function restingIndex(candidates: readonly EndpointCandidate[]): number {
+function restingIndex(
+  candidates: readonly EndpointCandidate[],
+  answered: SocketEndpoint | undefined,
+): number {
+  // An IPv4 ExternalIP may be a router's, whose mapping changes.
+  const isOwn = ({ endpoint, source }: EndpointCandidate) =>
+    source === "node-address" ? endpoint.address.family === 6 : source !== "discovered";
+  const proven = candidates.findIndex((each) => isOwn(each) && sameEndpoint(each.endpoint, answered));
+  if (proven >= 0) return proven;
   const discovered = candidates.findIndex(({ source }) => source === "discovered");
   return discovered >= 0
     ? discovered
