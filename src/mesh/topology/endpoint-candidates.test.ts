@@ -121,6 +121,11 @@ describe("the candidates of a leader", () => {
       [a(), b({}, "192.168.1.12"), observer({ [K1]: "198.51.100.7", [K2]: "198.51.100.8" })],
       ["198.51.100.8:4000", "192.168.1.12"],
     ],
+    [
+      "start with the LAN although 1:1 NAT shows the nodes at different addresses",
+      [a(), b(EXTERNAL, "192.168.1.12"), observer({ [K1]: "198.51.100.1", [K2]: "198.51.100.2" })],
+      ["192.168.1.12", "198.51.100.2:4000", "198.51.100.2"],
+    ],
     ["never include this host's own address", [a(), b(EXTERNAL, "192.168.1.11")], ["198.51.100.2"]],
     ["skip a family that this host cannot send to", [a(), b({ externalIPs: ["2001:db8::2"] })], ["10.0.2.1"]],
     [
@@ -138,6 +143,16 @@ describe("the candidates of a leader", () => {
       [a(forced("198.51.100.7:1")), b(forced("198.51.100.7:2"), "192.168.1.12")],
       ["198.51.100.7:2", "192.168.1.12:2"],
     ],
+    [
+      "have no private fallback if its agent is older, and would route the reply into the tunnel",
+      [a({ endpoint: "203.0.113.1:51820" }), b({ endpoint: "203.0.113.2:51820", version: "test" })],
+      ["203.0.113.2"],
+    ],
+    [
+      "have no LAN fallback if it runs Kilo",
+      [a(forced("198.51.100.7:1")), b({ ...forced("198.51.100.7:2"), kilo: true }, "192.168.1.12")],
+      ["198.51.100.7:2"],
+    ],
     ["are empty if it declares no endpoint", [a(), b({ ...EXTERNAL, ...forced("-") })], []],
   ];
   for (const [name, nodes, expected] of table)
@@ -151,13 +166,17 @@ describe("the candidates of a leader", () => {
     assert.deepEqual(candidatesOfB(planned), ["198.51.100.2", "[2001:db8::2]", "10.0.2.1"]);
   });
 
-  it("start with the internal IP inside one location, or with --prioritise-private-addresses", () => {
-    const nodes = [a(), b({ ...EXTERNAL, location: "a" })];
-    assert.equal(endpointOf(plan("a", { nodes, options: { granularity: "full" } }), K2), "10.0.2.1:51820");
-    assert.equal(
-      endpointOf(onA([a(), b(EXTERNAL)], progress(), { prefersPrivate: true }), K2),
-      "10.0.2.1:51820",
-    );
+  it("start with the internal IP in one location, for an older agent, or with --prioritise-private-addresses", () => {
+    const reports = [{}, { [K2]: "198.51.100.2" }, { [K1]: "198.51.100.1", [K2]: "198.51.100.2" }];
+    for (const seen of reports.map(observer)) {
+      const nodes = [a(), b({ ...EXTERNAL, location: "a" }), seen];
+      const plans = [
+        plan("a", { nodes, own: hostOfA(), options: { granularity: "full" } }),
+        onA([a(), b({ ...EXTERNAL, version: "test" }), seen]),
+        onA([a(), b(EXTERNAL), seen], progress(), { prefersPrivate: true }),
+      ];
+      for (const planned of plans) assert.equal(endpointOf(planned, K2), "10.0.2.1:51820");
+    }
   });
 
   it("start with the one that has answered, even if an ExternalIP appears later", () => {

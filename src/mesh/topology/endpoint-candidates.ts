@@ -213,7 +213,7 @@ class EndpointCandidates {
    */
   #forced(leader: ReadyNode, announced: SocketEndpoint | undefined): (SocketEndpoint | undefined)[] {
     const { selector, ownNode } = this.#context;
-    const internal = internalEndpointOf(leader);
+    const internal = internalFallbackOf(leader);
     const router = announced?.address.text;
     const ownAddresses = [
       selector.resolved(ownNode?.endpoints[0]),
@@ -251,7 +251,7 @@ class EndpointCandidates {
       // Traffic to an internal IP that is the endpoint is not encrypted, so a public endpoint that has worked
       // is never exchanged for it.
       const hasWorked = answered !== undefined && isPublic(answered.address);
-      const fallback = progress === undefined || hasWorked ? undefined : internal;
+      const fallback = progress === undefined || hasWorked ? undefined : internalFallbackOf(leader);
       const sameRouter = selector.sharesRouter(leader.publicKey) === true ? fallback : undefined;
       return [
         selector.select(owner),
@@ -266,7 +266,7 @@ class EndpointCandidates {
     const selected = selector.select({ ...owner, persistentKeepalive: keepaliveOf(leader) });
     const discovered = sameEndpoint(selected, internal) ? undefined : selected;
     return [
-      this.#isProbablyAdjacent(leader, internal) ? internal : undefined,
+      this.#isProbablyAdjacent(leader, internal, exclusive) ? internal : undefined,
       // A client's configuration takes only the first, and an ExternalIP outlives a NAT mapping.
       ownNode === undefined && leader.persistentKeepalive === 0 ? exclusive[0] : undefined,
       discovered,
@@ -277,21 +277,26 @@ class EndpointCandidates {
     ];
   }
 
-  /** Whether the leader's internal IP is more likely to answer than its public addresses. */
-  #isProbablyAdjacent(leader: ReadyNode, internal: SocketEndpoint | undefined): boolean {
+  /**
+   * Whether the leader's internal IP is more likely to answer than its public addresses. A wrong yes costs one
+   * trial, but a wrong no can move a tunnel from a private network to the Internet for good.
+   * @param exclusive the public ExternalIPs that only this leader has
+   */
+  #isProbablyAdjacent(
+    leader: ReadyNode,
+    internal: SocketEndpoint | undefined,
+    exclusive: readonly SocketEndpoint[],
+  ): boolean {
     const { selector, ownNode, progress, prefersPrivate } = this.#context;
-    const sharesRouter = selector.sharesRouter(leader.publicKey);
-    if (internal === undefined || ownNode === undefined || sharesRouter === false) return false;
-    if (this.#isOnLink(internal.address)) return true;
-    if (sharesRouter === undefined && selector.published.has(leader.publicKey)) return false;
+    if (internal === undefined || ownNode === undefined) return false;
     // An older agent sends only to this host's internal IP. If that works, both ends should keep using it.
     const isOlderAgent = progress !== undefined && leader.level < 2 && leader.persistentKeepalive === 0;
-    return (
-      sharesRouter === true ||
-      prefersPrivate ||
-      isOlderAgent ||
-      (leader.location !== "" && leader.location === ownNode.location)
-    );
+    const sharesLocation = leader.location !== "" && leader.location === ownNode.location;
+    if (prefersPrivate || isOlderAgent || sharesLocation) return true;
+    const sharesRouter = selector.sharesRouter(leader.publicKey);
+    // With 1:1 NAT, the nodes of one network are seen at different addresses.
+    const isElsewhere = sharesRouter === false && exclusive.length === 0;
+    return sharesRouter === true || (this.#isOnLink(internal.address) && !isElsewhere);
   }
 
   #isUsable({ address }: SocketEndpoint, leader: ReadyNode): boolean {
@@ -348,6 +353,14 @@ export function internalEndpointOf({
 }: ReadyNode): SocketEndpoint | undefined {
   if (internal === undefined || announced === undefined || isPublic(internal.address)) return undefined;
   return socketEndpoint(internal.address, announced.port);
+}
+
+/**
+ * The same, for a node that announces another endpoint. An older agent routes this host's internal IP into the
+ * tunnel, so its replies to a handshake from that address would loop.
+ */
+function internalFallbackOf(leader: ReadyNode): SocketEndpoint | undefined {
+  return leader.level < 2 ? undefined : internalEndpointOf(leader);
 }
 
 export function sameChoice(a: EndpointChoice, b: EndpointChoice): boolean {
