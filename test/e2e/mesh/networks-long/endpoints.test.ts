@@ -58,6 +58,10 @@ places:
 const DROP_IPV4_TUNNEL = `nft 'add table ip cut; add chain ip cut i { type filter hook input priority 0; };
   add rule ip cut i udp dport 51820 drop'`;
 
+const RECORD_PORTS = `nft 'add table ip sent; add set ip sent ports { type inet_service; flags dynamic; };
+  add chain ip sent p { type filter hook postrouting priority 0; };
+  add rule ip sent p ip daddr 192.168.2.11 add @ports { tcp dport }'`;
+
 const endpointsOf = (network: Network, host: string) => network.sh(host, "wg show kilo0 endpoints");
 
 describe("endpoint rotation", () => {
@@ -100,15 +104,25 @@ describe("endpoint rotation", () => {
     assert.match(await endpointsOf(network, "home-1"), /\t192\.168\.1\.12:51822\n/);
   });
 
-  it("sends nothing but handshakes to a private endpoint that does not answer", async (t) => {
+  it("sends only handshakes and control plane traffic to a private endpoint that does not answer", async (t) => {
     const network = await Network.start(NO_PATH);
     t.after(() => network.stop());
     await eventually(() => network.sh("home-1", "nft list set inet kilomesh trial_new4 | grep 192.168.2.11"));
     network.markUp();
     await assert.rejects(network.sh("home-1", "ping -c 3 -i 0.2 -w 2 192.168.2.11"));
+    const vxlan = String.raw`bash -c "printf '\10\0\0\0\0\0\1\0' >/dev/udp/192.168.2.11/8472"`;
+    await assert.rejects(network.sh("home-1", vxlan), /not permitted/);
     await eventually(async () =>
       assert.match(await network.sh("home-1", "wg show kilo0 transfer"), /\t0\t[1-9]/),
     );
     assert.deepEqual(await network.leaks(), []);
+
+    // The control plane's ports stay open. The set shows which packets have passed the firewall.
+    await network.sh("home-1", RECORD_PORTS);
+    await eventually(async () => {
+      for (const port of [22, 2380, 6443])
+        await network.sh("home-1", `timeout 1 bash --norc -c ': >/dev/tcp/192.168.2.11/${port}' || true`);
+      assert.match(await network.sh("home-1", "nft list set ip sent ports"), /elements = \{ 2380, 6443 \}/);
+    });
   });
 });
