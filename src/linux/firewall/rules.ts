@@ -133,19 +133,22 @@ const INPUT: FixedChain = {
   rules: [tunnelRule()],
 };
 
-/** The three bytes after the type of a WireGuard message are zero (white paper, section 5.4). */
+const dropTrials = (set: AnySetName, match: string, comment: string): FixedRule[] =>
+  FAMILIES.map((family) =>
+    rule(`${IP_KEYWORD[family]} daddr @${kernelSetName(set, family)} ${match}counter drop`, comment),
+  );
+
 const TRIALS: FixedChain = {
   name: "trials",
   hook: { type: "filter", name: "output", priority: FILTER_PRIORITY },
   rules: [
-    rule("meta l4proto udp @th,72,24 0 return", "WireGuard packets"),
-    ...FAMILIES.flatMap((family) => {
-      const to = (set: AnySetName) => `${IP_KEYWORD[family]} daddr @${kernelSetName(set, family)}`;
-      return [
-        rule(`${to("trial_new")} ct state != established counter drop`, "endpoint has never answered"),
-        rule(`${to("trial_fallback")} counter drop`, "endpoint is being tried"),
-      ];
-    }),
+    // A type up to 4 and three zero bytes (white paper, section 5.4). A VXLAN header has the same zeros.
+    rule("meta l4proto udp @th,64,8 1-4 @th,72,24 0 return", "WireGuard packets"),
+    ...dropTrials("trial_fallback", "", "endpoint is being tried"),
+    // The agent knows neither etcd's members nor an API server behind a local proxy. If it lost them, it could
+    // never remove this chain.
+    rule("tcp dport { 2379, 2380, 6443 } return", "etcd and the API server"),
+    ...dropTrials("trial_new", "ct state != established ", "endpoint has never answered"),
   ],
 };
 
