@@ -103,6 +103,8 @@ describe("the MTU", () => {
     );
     await assertTransfers(pod("c1"), pod("b1"), 1136);
     await assertTransfer(pod("c1"), ipv6Of(pod("b1")));
+    await run(pod("c1").target, ["nft", "delete table inet pmtu"]);
+    assert.equal((await pod("c1").prober.pings(pod("b1").address, 1280, 10_000)).reason, undefined);
     assert.deepEqual(await network.leaks(), []);
   });
 
