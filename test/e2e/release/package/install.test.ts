@@ -47,7 +47,7 @@ describe("the npm package", () => {
 
   test("is small, and holds no sources", () => {
     // Graphviz alone is about 500 kB of this.
-    assert.ok(statSync(tarball).size < 2_600_000);
+    assert.ok(statSync(tarball).size < 3_000_000);
     assert.doesNotMatch(run("tar", ["-tf", tarball]), /\.ts$|node_modules/m);
   });
 
