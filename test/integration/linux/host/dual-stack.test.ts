@@ -18,7 +18,7 @@ import {
 } from "../../../../src/mesh/index.ts";
 import { EMPTY_DEVICE } from "../../../../src/wireguard/index.ts";
 import { fakeDevice } from "./fake-device.ts";
-import { createUplink, ip, requireFreshNamespace, settle } from "./namespace.ts";
+import { createUplink, emptyNamespace, ip, requireFreshNamespace, settle } from "./namespace.ts";
 
 requireFreshNamespace();
 
@@ -92,6 +92,9 @@ describe("a dual-stack host", () => {
 
   after(() => {
     host.close();
+    // The kernel would delete the uplink with the neighbour's namespace, but only after the next test has begun.
+    emptyNamespace();
+    writeFileSync(`${SETTINGS}/all/forwarding`, "0");
     neighbour.kill();
   });
 
