@@ -67,7 +67,8 @@ export class Network {
     await applyObjects(lab.controlPlane.api, plan.objects);
     await prepare?.(this);
     this.#capture = await lab.captureLeaks(meshPrefixes(plan));
-    await startAgents(lab, plan, { wireguard: "userspace", signal });
+    const wireguard = process.env.KILOMESH_DEVICES === "kernel" ? "kernel" : "userspace";
+    await startAgents(lab, plan, { wireguard, signal });
     this.#peers = await connectPeers(lab, topologyFlagsOf(plan.kgFlags), signal);
   }
 
