@@ -124,6 +124,16 @@ describe("next hops without encapsulation", () => {
     assert.deepEqual([plan("a1", { nodes }).forwardsIPv6, plan("a2", { nodes }).forwardsIPv6], [true, false]);
   });
 
+  it("reports a host that has no routed source for another node's IPv6 internal IP", () => {
+    const [a1, a2] = cluster({ pods: "ipv4", lan: "ipv6" });
+    const [, , b1] = cluster({ pods: "ipv4", lan: "ipv4" });
+    assert.ok(a1 && a2 && b1);
+    const reasons = (name: string, nodes: NodeObject[]) =>
+      plan(name, { nodes }).problems.map(({ reason }) => reason);
+    assert.deepEqual(reasons("b1", [a1, a2, b1]), ["source-address-missing"]);
+    assert.deepEqual(reasons("b1", cluster({ pods: "ipv4", lan: "ipv6" })), []);
+  });
+
   it("changes nothing for IPv4 pods on a dual-stack network", () => {
     const dual = plan("a2", { nodes: cluster({ pods: "ipv4" }), options: ALWAYS });
     const single = plan("a2", { nodes: cluster({ pods: "ipv4", lan: "ipv4" }), options: ALWAYS });

@@ -78,7 +78,11 @@ export function planDualStack(context: DualStackInput, routes: readonly Route[])
     },
     routes: sourced.filter((route) => !isRefused(route)),
     forwardsIPv6: hasPods(topology.ownNode, 6) || (topology.leader && leadsIPv6),
-    problems: [...unroutedNodes(topology), ...hostProblems(context, routes)],
+    problems: [
+      ...unroutedNodes(topology),
+      ...hostProblems(context, routes),
+      ...withoutSource(topology, sourced),
+    ],
   };
 }
 
@@ -175,6 +179,26 @@ function hostProblems(context: DualStackInput, routes: readonly Route[]): Proble
       problem("pod-cidr-unrouted"),
     ),
   ];
+}
+
+/**
+ * Outside the subnet's family, the mesh link has no address of its own. Without pods or a routed internal IP of
+ * that family, the host would send from an address that other locations drop. Names only the first such node.
+ */
+function withoutSource({ hostname, subnet, segments }: Topology, routes: readonly Route[]): Problem[] {
+  const unsourced = new Set(
+    routes.flatMap(({ link, source, destination }) =>
+      link === "mesh" && source === undefined && destination.family !== subnet.family ? destination.text : [],
+    ),
+  );
+  if (unsourced.size === 0) return [];
+  const other = segments
+    .flatMap(({ members }) => members)
+    .find(({ hosts }) => hosts.some(({ text }) => unsourced.has(text)));
+  if (other === undefined) return [];
+  const family = subnet.family === 4 ? "IPv6" : "IPv4";
+  const message = `cannot reach ${family} internal IPs such as that of Node ${other.name}, because this host has no ${family} address that the mesh routes`;
+  return [{ object: { kind: "Host", name: hostname }, reason: "source-address-missing", message }];
 }
 
 function besideKilo({ input, topology: { ownNode, mode }, nextHops }: DualStackInput): string[] {

@@ -126,6 +126,9 @@ export const PROBLEM_FIXES: Readonly<Record<ProblemReason, Advice>> = {
   "route-refused": error("Correct that object's address, or remove the host's conflicting route."),
   "route-to-endpoint": error("Remove the endpoint's address from the prefixes that its tunnel carries."),
   "self-gateway": error("Give each node in the location a unique internal IP, with `force-internal-ip`."),
+  "source-address-missing": warning(
+    "Give the node a private internal IP or a pod CIDR of that family, or use a `--subnet` of that family.",
+  ),
   "subnet-exhausted": error("Start all agents with a larger `--subnet`."),
   "subnet-overlaps": error("Start all agents with a `--subnet` that nothing else uses."),
   "underlay-mtu-too-small": warning(

@@ -7,14 +7,20 @@ import { containsAddress, isPublic, parseAddress, parsePrefix } from "../../../s
 import { flagValue } from "../../../src/lab/hosts/command.ts";
 import { type ResolvedHost, reachesInternet, resolveHosts } from "../../../src/lab/scenario/addressing.ts";
 import type { RunPlan } from "../../../src/lab/scenario/file/index.ts";
+import { familyOf, podCIDRsOf } from "../../../src/lab/scenario/scenario.ts";
 
 export class NetworkModel {
   readonly #nodes: readonly ResolvedHost[];
   readonly #granularity: string;
+  readonly #hasIPv6Pods: boolean;
 
   constructor({ scenario, kgFlags }: RunPlan) {
     this.#nodes = resolveHosts(scenario).filter(({ spec }) => spec.role?.kind === "node");
     this.#granularity = flagValue(kgFlags, "mesh-granularity") ?? "location";
+    this.#hasIPv6Pods = this.#nodes.some(
+      ({ spec: { role } }) =>
+        role?.kind === "node" && podCIDRsOf(role).some((text) => familyOf(text) === "IPv6"),
+    );
   }
 
   /**
@@ -60,6 +66,14 @@ export class NetworkModel {
     const isPublicLanAddress =
       parsed !== undefined && isPublic(parsed) && this.holdersOf(address).includes(to);
     return isPublicLanAddress && this.#node(from).site !== this.#node(to).site;
+  }
+
+  /** Whether a node could send to a private IPv6 address in another site only from a public one. */
+  lacksSource(from: string, to: string, address: string): boolean {
+    const isPrivate6 = (text: string) => /^f[cd]/.test(text);
+    const sender = this.#node(from);
+    if (this.#hasIPv6Pods || !isPrivate6(address) || sender.site === this.#node(to).site) return false;
+    return !lanAddresses(sender).some(isPrivate6);
   }
 
   /** The nodes that have this address on their LAN. */

@@ -72,12 +72,19 @@ export function judge(
 }
 
 function whyRequired(model: NetworkModel, { from, to }: ProbedPath): string | undefined {
+  if (model.lacksSource(from.node, to.node, to.address)) return undefined;
   const isAmbiguous = [from, to].some(({ node, address }) => model.isAmbiguous(node, address));
   return isAmbiguous && from.node !== to.node ? undefined : model.whyConnected(from.node, to.node);
 }
 
 /** A finding names a path if it is about a hop of its route, or about the address of a node at its end. */
 function isNamed(model: NetworkModel, { from, to }: ProbedPath, reports: readonly AgentReport[]): boolean {
+  const own = reports.find(({ node }) => node === from.node)?.problems ?? [];
+  if (
+    model.lacksSource(from.node, to.node, to.address) &&
+    own.some(({ reason }) => reason === "source-address-missing")
+  )
+    return true;
   const leaderOf = (node: string) => reports.find((report) => report.node === node)?.leader ?? node;
   const leaders = [leaderOf(from.node), leaderOf(to.node)];
   const route = [from.node, ...(leaders[0] === leaders[1] ? [] : leaders), to.node];
