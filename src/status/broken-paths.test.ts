@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import { nodeFacts } from "../mesh/facts/node.ts";
 import { node } from "../mesh/fixtures.test-kit.ts";
+import { nodeFacts } from "../mesh/index.ts";
 import { areBothBehindNat, explainHop } from "./broken-paths.ts";
 
 it("a global IPv6 endpoint behind NAT is a direct path only for an end that has one too", () => {
