@@ -43,6 +43,6 @@ export {
   waitUntilClosed,
 } from "./probes/paths.ts";
 export type { StreamResult } from "./probes/stream-result.ts";
-export { findLeaks, type MeshPlan, meshPrefixes } from "./run/inspect/leaks.ts";
+export { findLeaks, isNeighbourCheckReply, type MeshPlan, meshPrefixes } from "./run/inspect/leaks.ts";
 export type { Scenario } from "./scenario/scenario.ts";
 export { scaledTimeout } from "./wait.ts";

@@ -1,8 +1,8 @@
 /** Finds unencrypted mesh traffic in a packet capture taken between sites. Pure. */
-import { containsAddress, parseAddress, parsePrefix } from "../../../ip/index.ts";
+import { addressAt, containsAddress, parseAddress, parsePrefix } from "../../../ip/index.ts";
 import { internetAddresses6, natAddresses, resolveHosts } from "../../scenario/addressing.ts";
 import type { RunPlan } from "../../scenario/file/index.ts";
-import { podCIDRsOf, scenarioHosts } from "../../scenario/scenario.ts";
+import { podCIDRsOf, type Scenario, scenarioHosts } from "../../scenario/scenario.ts";
 import { subnetOf } from "../topology-flags.ts";
 
 /** The parts of a plan that determine the mesh's addresses and ports. */
@@ -11,11 +11,12 @@ export type MeshPlan = Pick<RunPlan, "scenario" | "kgFlags" | "nodeFlags" | "fau
 const DEFAULT_PORT = 51820;
 
 /**
- * Returns the tcpdump lines that are leaks. Two kinds of packets are not:
+ * Returns the tcpdump lines that are leaks. Three kinds of packets are not:
  * - WireGuard's own, even if sent to the unreachable private address of a node behind NAT, as long as the
  *   outer header has no mesh address.
  * - Traffic with a node that has only a public address. The tunnel terminates at that address, so it cannot
  *   be routed through the tunnel.
+ * - In a scenario with a reboot, the replies that `isNeighbourCheckReply` matches.
  *
  * @param starting the number of packets captured before the mesh converged. Of these, only packets with a
  * pod, tunnel or peer address count: until then, a host's traffic to another LAN takes its default route.
@@ -28,7 +29,9 @@ export function findLeaks(packets: readonly string[], plan: MeshPlan, starting =
     return address !== undefined && mesh.some((prefix) => containsAddress(prefix, address));
   };
   const isTunnelEndpointTraffic = tunnelEndpointMatcher(plan);
+  const reboots = plan.faults.some(({ fault }) => fault === "reboot");
   return packets.filter((packet, index) => {
+    if (reboots && isNeighbourCheckReply(packet, plan.scenario)) return false;
     const ends = addressesOf(packet);
     if (index < starting && !ends.some(isMesh)) return false;
     if (isTunnelEndpointTraffic(ends)) return false;
@@ -37,6 +40,26 @@ export function findLeaks(packets: readonly string[], plan: MeshPlan, starting =
     const [, from = "", fromPort, to = "", toPort] = udp;
     return !(ports.has(Number(fromPort)) || ports.has(Number(toPort))) || isMesh(from) || isMesh(to);
   });
+}
+
+/**
+ * Whether a node answers a neighbour's path check, which comes from the first address of that neighbour's pod CIDR.
+ * A rebooted node has no route there until its agent starts, so its kernel sends the reply by the default route.
+ */
+export function isNeighbourCheckReply(packet: string, scenario: Scenario): boolean {
+  if (!/echo reply|\.1107 > \S+: Flags \[[RS]\.\]/.test(packet)) return false;
+  const [from, to] = addressesOf(packet);
+  const hosts = resolveHosts(scenario);
+  const sender = hosts.find(({ privateAddress, privateAddress6 }) =>
+    [privateAddress, privateAddress6].some((address) => address?.split("/")[0] === from),
+  );
+  if (sender === undefined) return false;
+  return hosts
+    .flatMap(({ site, spec: { role } }) =>
+      site === sender.site && role?.kind === "node" ? podCIDRsOf(role) : [],
+    )
+    .flatMap((text) => parsePrefix(text) ?? [])
+    .some((pods) => addressAt(pods, 1)?.text === to);
 }
 
 /** Matches packets between public addresses, one of which is the only address of a node. */

@@ -148,9 +148,13 @@ export class FaultMesh {
     }
   }
 
-  /** Stops the lab. @throws AssertionError if any unencrypted packet was seen between locations */
-  async down(): Promise<void> {
-    const packets = await this.#leaks();
+  /**
+   * Stops the lab.
+   * @param isExpected matches unencrypted packets that the threat model allows for the test's faults
+   * @throws AssertionError if any other unencrypted packet was seen between locations
+   */
+  async down(isExpected = (_packet: string) => false): Promise<void> {
+    const packets = (await this.#leaks()).filter((packet) => !isExpected(packet));
     await this.lab.stop();
     assert.deepEqual(packets.filter((packet) => !WIREGUARD.test(packet)).slice(0, 10), []);
   }

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { applyFault, fingerprint } from "../../../../src/lab/index.ts";
+import { applyFault, fingerprint, isNeighbourCheckReply } from "../../../../src/lab/index.ts";
 import { eventually, FaultMesh, resetPeers, untilReady } from "./mesh.ts";
 import { TABLE } from "./table.ts";
 
@@ -24,7 +24,7 @@ describe("process and host failures", () => {
     mesh = await FaultMesh.up();
   });
 
-  after(() => mesh?.down());
+  after(() => mesh?.down((packet) => isNeighbourCheckReply(packet, mesh.lab.scenario)));
 
   test(TABLE["agent-killed"].fault, async (t) => {
     const n1 = mesh.host("n1");
