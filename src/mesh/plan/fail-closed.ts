@@ -140,7 +140,8 @@ export function planUnreachable(input: UnreachableInput): UnreachablePlan {
     guarded: uniquePrefixes(rest.filter(({ text }) => !blockedTexts.has(text))).sort(comparePrefixes),
     enforcedTwice: [
       ...blocked.filter(({ text }) => firewallTexts.has(text)),
-      // Another CNI may reuse a range. Its route wins over ours, but the firewall would drop its packets.
+      // Another CNI may reassign a deleted Node's range. Its route would override our unreachable route, but not a
+      // firewall entry, so add entries only if Kilomesh routes the location itself.
       ...(options.local ? listRoutes.map(destinationOf) : []),
     ],
     blocked: { list, locationIPs: [...locationIPs.down, ...locationIPs.guarded].sort(comparePrefixes) },

@@ -103,7 +103,7 @@ export function fitRoutes(
   { hostname, own }: Pick<PlanInput, "hostname" | "own">,
 ): FittedRoutes {
   if (mesh === undefined || own.pathMtus === undefined) return { routes, problems: [] };
-  // A peer that roams is not at its planned endpoint. The smaller of the two paths counts.
+  // WireGuard may have learned another endpoint than the planned one. Use the lower MTU of the two routes.
   const learned = new Map(own.learned.map(({ publicKey, endpoint }) => [publicKey, endpoint.address]));
   const tunnels = mesh.device.peers.flatMap((peer) =>
     endpointsOf(peer.endpoint?.address, learned.get(peer.publicKey)).map((address) => ({ peer, address })),

@@ -60,7 +60,7 @@ export interface Plan {
   /** Peers that have no reachable endpoint, so they must initiate the handshake. */
   readonly inboundOnlyPeers: ReadonlySet<PublicKey>;
   readonly forwarded: readonly ForwardedPacket[];
-  /** Whether this host has to forward IPv6 packets of pods. */
+  /** Whether this host has to forward IPv6 packets, for pods or for its followers' internal IPs. */
   readonly forwardsIPv6: boolean;
   readonly blocked: Blocked;
   /** Whether this host is in the mesh. If not, `problems` gives the reason and `state` only fails closed. */

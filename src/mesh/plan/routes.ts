@@ -188,7 +188,10 @@ class RouteFilter {
     return true;
   }
 
-  /** Holds a capturing range back for `addRanges`, or refuses it. */
+  /**
+   * Handles a range that contains an address which must stay outside the mesh, such as a tunnel endpoint. It is
+   * queued for `addRanges`, which routes the rest of it, or refused if it cannot be split.
+   */
   #acceptsWhole(claim: Claim, candidate: CandidateRoute, refusal: Refusal): boolean {
     const { prefix } = claim;
     // The rest of a catch-all is the host's internet traffic.

@@ -230,7 +230,7 @@ class EndpointCandidates {
     ];
   }
 
-  /** The candidates of a node without `force-endpoint`. */
+  /** The endpoints to try, in order, for a leader that has no `force-endpoint` annotation. */
   #automatic(
     leader: ReadyNode,
     announced: SocketEndpoint | undefined,
