@@ -35,6 +35,7 @@ export {
   readWithheldKey,
 } from "./facts/annotations.ts";
 export * from "./facts/discover-addresses.ts";
+export * from "./facts/gateway-claim.ts";
 export * from "./facts/mode.ts";
 export * from "./facts/node.ts";
 export * from "./facts/own-annotations.ts";
@@ -62,6 +63,7 @@ export { autoMtu } from "./plan/mtu.ts";
 export { type Plan, planHost, resolveMesh } from "./plan/plan.ts";
 export * from "./problems.ts";
 export type { EndpointCandidate, EndpointChoice } from "./topology/endpoint-candidates.ts";
+export * from "./topology/gateways.ts";
 export { segmentLeaders } from "./topology/leader.ts";
 export { compareBytes } from "./topology/order.ts";
 export { remoteSegments, type Segment, type Topology } from "./topology/topology.ts";

@@ -9,7 +9,11 @@ export interface NodeObject {
     readonly annotations?: Readonly<Record<string, string>> | undefined;
   };
   readonly spec?:
-    | { readonly podCIDR?: string | undefined; readonly podCIDRs?: readonly string[] | undefined }
+    | {
+        readonly podCIDR?: string | undefined;
+        readonly podCIDRs?: readonly string[] | undefined;
+        readonly unschedulable?: boolean | undefined;
+      }
     | undefined;
   readonly status?:
     | { readonly addresses?: readonly { readonly type: string; readonly address: string }[] | undefined }

@@ -147,6 +147,8 @@ export interface PlanInput {
   readonly own: OwnHost;
   /** Which nodes are alive. @default each node's `last-seen` is compared with `now` */
   readonly liveness?: Liveness | undefined;
+  /** Gateway claims that this agent made or received directly. The Nodes may not show them yet. */
+  readonly claims?: ReadonlyMap<string, number> | undefined;
   /** When the API server last responded, in Unix seconds. Only selects the route to it. @default now */
   readonly apiServerLastContact?: number | undefined;
   readonly resolve: Resolve;

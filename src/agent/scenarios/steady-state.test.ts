@@ -33,7 +33,7 @@ describe("an agent in a steady state", () => {
     assert.equal(cluster.annotationOf("a1", "key"), harness.publicKey);
     assert.match(
       cluster.nodes.get("a1")?.metadata.annotations?.["kilomesh.io/agent"] ?? "",
-      /^1\.0\.0\+level2 \d+$/,
+      /^1\.0\.0\+level3 \d+$/,
     );
   });
 

@@ -33,7 +33,7 @@ export function projectNode(
       labels: keptLabels(raw, topologyLabel, isNearMiss, intern),
       annotations: keptAnnotations(raw, cniAnnotations, isNearMiss, intern),
     },
-    spec: podCidrs(raw.spec),
+    spec: keptSpec(raw.spec),
     status: { addresses: addresses(raw.status, intern) },
   });
 }
@@ -79,11 +79,12 @@ function keptAnnotations(
   return kept;
 }
 
-function podCidrs(spec: unknown): NodeObject["spec"] {
-  const { podCIDR, podCIDRs } = fieldsOf(spec);
+function keptSpec(spec: unknown): NodeObject["spec"] {
+  const { podCIDR, podCIDRs, unschedulable } = fieldsOf(spec);
   return {
     podCIDR: typeof podCIDR === "string" ? podCIDR : undefined,
     podCIDRs: Array.isArray(podCIDRs) ? podCIDRs.filter((cidr) => typeof cidr === "string") : undefined,
+    ...(unschedulable === true && { unschedulable }),
   };
 }
 

@@ -22,15 +22,18 @@ export function agentAnnotation(version: string, lastSeen: number): string {
  * - 0: Kilo.
  * - 1: a Kilomesh agent that announces no level.
  * - 2: endpoint candidates, NAT detection, and IPv6 routes inside a location.
+ * - 3: gateway failover.
  */
-export const AGENT_LEVEL = 2;
+export const AGENT_LEVEL = 3;
+
+export const FAILOVER_LEVEL = 3;
 
 /**
  * The level is a suffix of the version. Older agents ignore it, their node guard allows it, and their first
  * check-in after a rollback removes it.
  */
-export function versionWithLevel(version: string): string {
-  return `${version}+level${AGENT_LEVEL}`;
+export function versionWithLevel(version: string, level = AGENT_LEVEL): string {
+  return `${version}+level${level}`;
 }
 
 export function agentLevel(node: NodeObject): number {
@@ -72,7 +75,7 @@ export function versionWithNat(version: string): string {
 }
 
 /** The WireGuard failure must stay last, where older agents look for it. */
-function withSuffix(version: string, suffix: string): string {
+export function withSuffix(version: string, suffix: string): string {
   const failure = version.endsWith(WIREGUARD_FAILURE_SUFFIX) ? WIREGUARD_FAILURE_SUFFIX : "";
   return `${version.slice(0, version.length - failure.length)}${suffix}${failure}`;
 }

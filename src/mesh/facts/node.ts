@@ -42,6 +42,7 @@ import {
   readWithheldKey,
 } from "./annotations.ts";
 import { type DiscoveredEndpoint, readDiscoveredEndpoints } from "./discovered-endpoints.ts";
+import { claimEpochOf } from "./gateway-claim.ts";
 import { agentLevel, reportsNat, reportsVxlanFailure, reportsWireGuardFailure } from "./mode.ts";
 import { externalEndpoints } from "./nat.ts";
 import { guessAnnotationValue, suggestion } from "./near-misses/suggestions.ts";
@@ -80,6 +81,9 @@ export interface NodeFacts extends Claimant {
   readonly leader: boolean;
   /** The node reports that WireGuard does not work on it. Never set in a mixed mesh. */
   readonly cannotLead: boolean;
+  /** The epoch of the node's claim to lead its location, or 0. */
+  readonly claimEpoch: number;
+  readonly isCordoned: boolean;
   /** Seconds, or 0 for none. A keepalive also means that the node's endpoint may change. */
   readonly persistentKeepalive: number;
   /** The administrator has set the keepalive, possibly to 0, so the agent does not choose one. */
@@ -147,6 +151,7 @@ class NodeReader {
     const hasForcedEndpoint = endpoint !== undefined && sameEndpoint(forced, endpoint);
     const withheldKey = readWithheldKey(this.#annotations[ANNOTATIONS.key] ?? "");
     const publicKey = withheldKey === undefined ? this.#publicKey() : undefined;
+    const location = locationOf(this.#node, this.#context.topologyLabel) ?? "";
     const podCIDRs = this.#podCIDRs();
     const otherIP = this.#otherIP(internalIP, podCIDRs);
     const internalIPs = internalIP === undefined ? [] : [internalIP];
@@ -157,7 +162,7 @@ class NodeReader {
       createdAt: creationTime(this.#node.metadata),
       holdsTunnelAddress: (this.#annotations[ANNOTATIONS.wireguardIP] ?? "") !== "",
       level: agentLevel(this.#node),
-      location: locationOf(this.#node, this.#context.topologyLabel) ?? "",
+      location,
       endpoints: endpoint === undefined ? [] : [endpoint],
       hasForcedEndpoint,
       externalEndpoints: externalEndpoints(this.#node, hasForcedEndpoint ? undefined : endpoint),
@@ -171,6 +176,8 @@ class NodeReader {
       lastSeen: lastSeenOf(this.#node),
       leader: this.#leader(),
       cannotLead: this.#rules.skipsLeaderWithoutWireGuard && reportsWireGuardFailure(this.#node),
+      claimEpoch: claimEpochOf(this.#node, location),
+      isCordoned: this.#node.spec?.unschedulable === true,
       persistentKeepalive: this.#keepalive(),
       hasKeepaliveAnnotation:
         readKeepalive(this.#annotations[ANNOTATIONS.persistentKeepalive] ?? "") !== undefined,

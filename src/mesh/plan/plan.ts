@@ -9,6 +9,7 @@ import {
 import type { PublicKey } from "../../wireguard/index.ts";
 import type { DiscoveredEndpoint } from "../facts/discovered-endpoints.ts";
 import { type MeshFacts, readMesh } from "../facts/mesh.ts";
+import { FAILOVER_LEVEL } from "../facts/mode.ts";
 import type { NodeFacts } from "../facts/node.ts";
 import type { CniState, HostState, MeshLink } from "../host-state.ts";
 import type { Mode } from "../kilo-compatibility.ts";
@@ -235,6 +236,8 @@ export function resolveMesh(input: PlanInput) {
     now,
     resolve,
     mode: facts.mode,
+    hasFailover: facts.level >= FAILOVER_LEVEL,
+    claims: input.claims,
     granularity: options.granularity,
     subnet: options.subnet,
     nodes: facts.readyNodes,

@@ -17,7 +17,7 @@ import type { DiscoveredEndpoint } from "../facts/discovered-endpoints.ts";
 import type { NodeFacts } from "../facts/node.ts";
 import type { ReadyNode, ReadyPeer } from "../facts/readiness.ts";
 import { type Mode, rulesFor } from "../kilo-compatibility.ts";
-import type { LearnedEndpoint, OwnHost, Resolve } from "../options.ts";
+import type { LearnedEndpoint, OwnHost } from "../options.ts";
 import {
   type DroppedLocationIP,
   filterLocationIPs,
@@ -26,13 +26,14 @@ import {
 } from "./allowed-location-ips.ts";
 import { type EndpointChoice, endpointChooser, sameChoice } from "./endpoint-candidates.ts";
 import { EndpointSelector } from "./endpoints.ts";
-import { electLeader } from "./leader.ts";
+import { assignProbeAddresses, type Gateway, type SelectionInput, selectGateways } from "./gateways.ts";
 import { assignTunnelAddresses } from "./numbering.ts";
 import { compareNames } from "./order.ts";
 import { groupBySegment, neighbourhood, type SegmentRules } from "./segments.ts";
 
 export interface TopologyInput
   extends SegmentRules,
+    SelectionInput,
     Pick<OwnHost, "addresses" | "endpointProgress" | "prefersPrivate"> {
   readonly hostname: string;
   readonly subnet: Prefix;
@@ -44,7 +45,6 @@ export interface TopologyInput
   readonly learned: readonly LearnedEndpoint[];
   /** See `OwnHost`. */
   readonly family?: Family | undefined;
-  readonly resolve: Resolve;
   /** See `OwnHost`. */
   readonly ownKey?: PublicKey | undefined;
   readonly connected?: readonly Prefix[] | undefined;
@@ -58,7 +58,12 @@ export interface Segment extends EndpointChoice {
   readonly neighbourhood: string;
   /** Sorted by name. */
   readonly members: readonly ReadyNode[];
+  /** The active gateway. */
   readonly leader: ReadyNode;
+  /** See `GatewaySelection`. */
+  readonly elected: ReadyNode;
+  /** The leader and its standbys, best first. Empty if the segment has no standby. */
+  readonly gateways: readonly Gateway[];
   readonly tunnelAddress: Address;
   /** Each member's pod CIDRs and internal IPs, then the tunnel address. This must match Kilo's list. */
   readonly allowedIPs: readonly Prefix[];
@@ -79,6 +84,8 @@ export interface Topology extends SegmentRules {
   readonly own?: Segment | undefined;
   /** This host's node. Undefined if the host is excluded from the mesh. */
   readonly ownNode?: ReadyNode | undefined;
+  /** Whether all agents support gateway failover. */
+  readonly hasFailover: boolean;
   /** Whether this host leads its segment. */
   readonly leader: boolean;
   /** The address of the WireGuard link, with the subnet's prefix length. Undefined on a follower. */
@@ -119,6 +126,7 @@ export function buildTopology(input: TopologyInput): Topology {
     segments,
     own,
     ownNode,
+    hasFailover: input.hasFailover === true,
     leader,
     wireguardIP: own && leader ? interfaceAddress(own.tunnelAddress, input.subnet.length) : undefined,
     peers: peers.map((peer) => ({ ...peer, endpoint: endpointOf(peer, endpoints) })),
@@ -155,18 +163,38 @@ function publishedEndpoints(
   });
 }
 
-type Draft = Pick<Segment, "name" | "neighbourhood" | "members" | "leader" | "tunnelAddress">;
+type Draft = Pick<
+  Segment,
+  "name" | "neighbourhood" | "members" | "leader" | "elected" | "gateways" | "tunnelAddress"
+>;
 
 /** Elects the leaders and assigns tunnel addresses. Segments that get no address are omitted. */
 function numberSegments(groups: ReadonlyMap<string, ReadyNode[]>, input: TopologyInput): Draft[] {
-  const withLeaders = [...groups].map(([name, members]) => {
-    return { name, members, leader: electLeader(members, input.mode, input.resolve) };
-  });
-  const addresses = assignTunnelAddresses(withLeaders, input);
-  return withLeaders.flatMap(({ name, members, leader }) => {
-    const address = addresses.get(name);
-    if (address === undefined) return [];
-    return [{ name, neighbourhood: neighbourhood(leader, input), members, leader, tunnelAddress: address }];
+  const selected = [...groups].map(([name, members]) => ({
+    name,
+    members,
+    ...selectGateways(members, input),
+  }));
+  // The elected node announces the address, so a failover never renumbers a segment.
+  const addresses = assignTunnelAddresses(
+    selected.map(({ name, members, elected }) => ({ name, members, leader: elected })),
+    input,
+  );
+  const probeAddresses = assignProbeAddresses(
+    selected.flatMap(({ ranked }) => ranked),
+    input.subnet,
+    addresses.values(),
+  );
+  return selected.flatMap(({ name, members, leader, elected, ranked }) => {
+    const tunnelAddress = addresses.get(name);
+    if (tunnelAddress === undefined) return [];
+    const addressed = ranked.flatMap((node) => {
+      const probeAddress = probeAddresses.get(node);
+      return probeAddress === undefined ? [] : { node, probeAddress };
+    });
+    const gateways = addressed.length === ranked.length ? addressed : [];
+    const common = { name, neighbourhood: neighbourhood(leader, input), members, tunnelAddress };
+    return { ...common, leader: gateways.length > 0 ? leader : elected, elected, gateways };
   });
 }
 
@@ -214,6 +242,8 @@ function completeSegment(
     last.neighbourhood === draft.neighbourhood &&
     last.tunnelAddress.text === tunnelAddress.text &&
     last.isUndiscovered === isUndiscovered &&
+    last.elected === draft.elected &&
+    sameGateways(last.gateways, draft.gateways) &&
     sameChoice(last, choice) &&
     sameItems(last.members, members) &&
     sameItems(last.allowedLocationIPs, allowedLocationIPs)
@@ -223,6 +253,12 @@ function completeSegment(
   const segment = { ...draft, allowedIPs, allowedLocationIPs, isUndiscovered, ...choice };
   lastSegmentByLeader.set(leader, segment);
   return segment;
+}
+
+function sameGateways(a: readonly Gateway[], b: readonly Gateway[]): boolean {
+  const isSame = ({ node, probeAddress }: Gateway, i: number) =>
+    node === b[i]?.node && probeAddress.text === b[i].probeAddress.text;
+  return a.length === b.length && a.every(isSame);
 }
 
 function sameItems<T>(a: readonly T[], b: readonly T[]): boolean {

@@ -1,0 +1,108 @@
+/**
+ * Selects the gateways of each segment: the leader, which forwards the segment's traffic, and the standbys that
+ * can replace it. A gateway becomes the leader by a claim. Without claims, the election decides.
+ */
+import { type Address, addressAt, familyBits, type Prefix } from "../../ip/index.ts";
+import type { NodeFacts } from "../facts/node.ts";
+import type { ReadyNode } from "../facts/readiness.ts";
+import { compareAge } from "../facts/seniority.ts";
+import { hashText } from "../hash.ts";
+import type { Mode } from "../kilo-compatibility.ts";
+import type { Resolve } from "../options.ts";
+import { electLeader } from "./leader.ts";
+import { compareNames } from "./order.ts";
+
+/** Three gateways survive two failures. Each one adds a peer to the device of every remote gateway. */
+const GATEWAYS_PER_SEGMENT = 3;
+
+/** The epoch of each node's claim to lead its segment, by node name. */
+export type ClaimEpochs = ReadonlyMap<string, number>;
+
+export interface Gateway {
+  readonly node: ReadyNode;
+  /**
+   * The node's own address in the subnet. Unlike the tunnel address it never moves, so it identifies the tunnels
+   * of this node whether or not it leads.
+   */
+  readonly probeAddress: Address;
+}
+
+export interface GatewaySelection {
+  /** The active gateway. */
+  readonly leader: ReadyNode;
+  /**
+   * The winner of the election, which ignores claims and cordons. Static WireGuard files and older programs
+   * expect this node, so it announces the tunnel address and serves the Peers that name no other gateway.
+   */
+  readonly elected: ReadyNode;
+  /** Best first, including `leader` and `elected`. Empty if the segment has no standby. */
+  readonly ranked: readonly ReadyNode[];
+}
+
+export interface SelectionInput {
+  readonly mode: Mode;
+  readonly resolve: Resolve;
+  /** Whether all agents support failover. */
+  readonly hasFailover?: boolean | undefined;
+  /** Claims that arrived directly. They are merged with those on the Nodes. */
+  readonly claims?: ClaimEpochs | undefined;
+}
+
+/** @param members sorted by name, and not empty */
+export function selectGateways(members: readonly ReadyNode[], input: SelectionInput): GatewaySelection {
+  const { mode, resolve, hasFailover, claims } = input;
+  const elected = electLeader(members, mode, resolve);
+  const eligible = hasFailover && members.length > 1 ? members.filter(canBeGateway) : [];
+  if (eligible.length < 2) return { leader: elected, elected, ranked: [] };
+
+  // The first by name wins a tie, because a rank can differ between agents while a change spreads.
+  const epochOf = (node: ReadyNode) => Math.max(node.claimEpoch, claims?.get(node.name) ?? 0);
+  const claimant = eligible.reduce((best, node) => (epochOf(node) > epochOf(best) ? node : best));
+  const leader = epochOf(claimant) > 0 ? claimant : elected;
+
+  const ranked = new Set<ReadyNode>();
+  while (ranked.size < Math.min(GATEWAYS_PER_SEGMENT, eligible.length)) {
+    const rest = eligible.filter((node) => !ranked.has(node));
+    const schedulable = rest.filter((node) => !node.isCordoned);
+    ranked.add(electLeader(schedulable.length > 0 ? schedulable : rest, mode, resolve));
+  }
+  return { leader, elected, ranked: [...ranked.add(elected).add(leader)] };
+}
+
+export function canBeGateway(node: NodeFacts): boolean {
+  return !node.cannotLead && node.endpoints.length > 0;
+}
+
+/** Bounds the arithmetic in an IPv6 subnet. */
+const MAX_POSITION_BITS = 24;
+
+/**
+ * Gives each node an address in the upper half of the subnet, away from the tunnel addresses, which count up
+ * from the bottom. The position follows from the node's key, so it needs no annotation, and changes only if an
+ * older node collides with it. Nodes for which the subnet has no address left are omitted.
+ * @param taken the tunnel addresses
+ */
+export function assignProbeAddresses(
+  nodes: readonly ReadyNode[],
+  subnet: Prefix,
+  taken: Iterable<Address>,
+): ReadonlyMap<ReadyNode, Address> {
+  const assigned = new Map<ReadyNode, Address>();
+  const bits = Math.min(familyBits(subnet.family) - subnet.length, MAX_POSITION_BITS);
+  if (nodes.length === 0 || bits < 2) return assigned;
+  const first = 2 ** (bits - 1);
+  // The last position may be the broadcast address.
+  const count = first - 1;
+  const used = new Set(Array.from(taken, ({ text }) => text));
+  for (const node of nodes.toSorted((a, b) => compareAge(a, b) || compareNames(a, b))) {
+    const start = hashText(node.publicKey);
+    for (let step = 0; step < count && !assigned.has(node); step++) {
+      const address = addressAt(subnet, first + ((start + step) % count));
+      if (address === undefined || used.has(address.text)) continue;
+      used.add(address.text);
+      assigned.set(node, address);
+    }
+    if (!assigned.has(node)) break;
+  }
+  return assigned;
+}
