@@ -1,9 +1,11 @@
 /** The agent's control loop. Each reconcile observes, plans, applies, and ends by publishing a status. */
 import type { Change } from "../kube/index.ts";
 import {
+  type ClaimEpochs,
   lastSeenOf,
   type NodeObject,
   type Plan,
+  type Topology,
   versionWithLevel,
   versionWithWireGuardFailure,
 } from "../mesh/index.ts";
@@ -47,6 +49,9 @@ export class Agent {
   #planSummary: PlanSummary | undefined;
   #stopHostWatch = () => {};
   #hasReconciled = false;
+  #claims: ClaimEpochs = new Map();
+  readonly #claimWaiters: (() => void)[] = [];
+  readonly #topologyListeners: ((topology: Topology) => void)[] = [];
 
   constructor(options: AgentOptions, deps: AgentDependencies) {
     const { clock, nodes } = deps;
@@ -84,6 +89,29 @@ export class Agent {
   get unresponsivePeers(): ReadonlySet<PublicKey> {
     return this.#deviceWatch.unresponsive;
   }
+
+  /** The topology that the host was last configured for. Undefined until a plan has been applied. */
+  get topology(): Topology | undefined {
+    return this.#planSummary?.topology;
+  }
+
+  /** The listener is called after each reconcile and each switch of a leader. It must not throw or block. */
+  onTopology(listener: (topology: Topology) => void): void {
+    this.#topologyListeners.push(listener);
+  }
+
+  /**
+   * Replaces the claims that this agent made or received directly. Resolves once the host follows them, or the
+   * attempt has failed and is left to the retries of the reconcile. Never rejects.
+   */
+  setClaims(claims: ClaimEpochs): Promise<void> {
+    this.#claims = new Map(claims);
+    this.#queue.addAfter(0);
+    return new Promise((resolve) => this.#claimWaiters.push(resolve));
+  }
+
+  /** Precomputes the switch to a gateway that is about to claim its segment. Changes nothing on the host. */
+  prepareSwitch(_node: string): void {}
 
   /** Reconciles begin once the caches are synced. */
   start(): void {
@@ -129,10 +157,12 @@ export class Agent {
   }
 
   async #run(signal: AbortSignal): Promise<void> {
+    const waiters = this.#claimWaiters.splice(0);
     try {
       // With incomplete caches, the plan would remove everything that has not been listed yet.
       if (this.#isSynced) await this.#reconcile(signal);
     } finally {
+      for (const resolve of waiters) resolve();
       // Every reconcile is a full resync, so the period starts again.
       this.#reconcileAfter(this.#options.resyncPeriod * 1000);
     }
@@ -168,7 +198,7 @@ export class Agent {
     const announced = versionWithLevel(this.#deps.version);
     const version = wasEligible ? announced : versionWithWireGuardFailure(announced);
     const endpointProgress = this.#deviceWatch.endpointProgress(observed.device);
-    const view = { localNode, version, lastContact, liveness };
+    const view = { localNode, version, lastContact, liveness, claims: this.#claims };
     const { plan, patch, version: checkInVersion } = this.#reconciler.plan(observed, view, endpointProgress);
 
     // Apply.
@@ -183,6 +213,7 @@ export class Agent {
 
     // Publish.
     this.#planSummary = summarizePlan(plan, observed);
+    for (const listener of this.#topologyListeners) listener(plan.topology);
     const { changes, failures, wireguardWorks } = result;
     const now = clock.elapsed();
     const mayPublish = this.#eligibility.record({ wasEligible, wireguardWorks, plan, storedNode }, now);
