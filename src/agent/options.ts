@@ -36,6 +36,14 @@ export interface AgentOptions {
   readonly iptablesForwardRules: boolean;
   /** Whether the continuous path checks send probes. */
   readonly probePaths: boolean;
+  /** Whether to announce support for gateway failover. One agent without it turns it off for the mesh. */
+  readonly failover: boolean;
+  /** The UDP port of failover messages. It must be the same on all agents. */
+  readonly failoverPort: number;
+  /** How long the leader must fail to forward before a standby takes over. */
+  readonly failoverTimeoutMs: number;
+  /** How long the preferred gateway must be healthy before it takes back over. */
+  readonly failoverHoldMs: number;
   readonly cniPath: string;
   /** The directory of the private key. */
   readonly stateFolder: string;

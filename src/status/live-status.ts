@@ -2,6 +2,7 @@
 import type { Compatibility, Encapsulation, Granularity } from "../mesh/index.ts";
 import type { AgentStatus } from "./agent-status.ts";
 import type { PathStatus } from "./broken-paths.ts";
+import type { FailoverStatus } from "./failover-status.ts";
 
 /** The response to `GET /status`. */
 export interface AgentReport extends AgentStatus {
@@ -23,6 +24,8 @@ export interface LiveStatus {
   readonly tunnelsError?: string | undefined;
   /** Absent if the agent is too old to check its paths. */
   readonly paths?: PathStatus | undefined;
+  /** Absent if the agent is too old for failover, and while its node is not in the mesh. */
+  readonly failover?: FailoverStatus | undefined;
 }
 
 export interface AgentSettings {
