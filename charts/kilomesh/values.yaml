@@ -56,6 +56,17 @@ mesh:
   # Name of the WireGuard interface.
   interface: kilo0
 
+failover:
+  # Let a standby take over when a location's leader stops forwarding. If false, a leader is replaced only after
+  # it has stopped checking in.
+  enabled: true
+  # UDP port of failover messages, which must be open between the nodes of a location. Null means 1108.
+  port: null
+  # How long the leader must fail to forward before a standby takes over. Empty means `500ms`.
+  timeout: ""
+  # How long the preferred gateway must be healthy before it takes back over. Empty means `30s`.
+  hold: ""
+
 cni:
   # Set up pod networking. If false, another CNI must do so and carry the traffic within each location.
   # Always false with `cni.compatibility`.

@@ -96,6 +96,20 @@ spec:
             {{- if eq (toString .Values.agent.probePaths) "false" }}
             - --probe-paths=false
             {{- end }}
+            {{- with .Values.failover }}
+            {{- if eq (toString .enabled) "false" }}
+            - --failover=false
+            {{- end }}
+            {{- with .port }}
+            - --failover-port={{ . }}
+            {{- end }}
+            {{- with .timeout }}
+            - --failover-timeout={{ . }}
+            {{- end }}
+            {{- with .hold }}
+            - --failover-hold={{ . }}
+            {{- end }}
+            {{- end }}
             - --wireguard={{ ternary "tunnel" "kernel" .Values.tunnel.enabled }}
             - --accept-namespace={{ .Release.Namespace }}
             - --listen={{ if not .Values.agent.listenOnAllAddresses }}[$(NODE_IP)]{{ end }}:{{ .Values.agent.port }}

@@ -203,6 +203,29 @@ export const AGENT_FLAGS = {
     default: true,
     help: "Ping tunnels and next hops every 5 s. If false, idle tunnels stay idle, and their failures go unnoticed",
   }),
+  failover: booleanFlag({
+    name: "failover",
+    default: true,
+    help: "Let a standby take over when a location's leader stops forwarding. If false on any agent, the whole mesh only elects leaders",
+  }),
+  failoverPort: integerFlag({
+    name: "failover-port",
+    value: "PORT",
+    default: 1108,
+    min: 1,
+    max: 65_535,
+    help: "UDP port of failover messages; the same on all agents",
+  }),
+  failoverTimeout: durationFlag({
+    name: "failover-timeout",
+    default: "500ms",
+    help: "How long the leader must fail to forward before a standby takes over",
+  }),
+  failoverHold: durationFlag({
+    name: "failover-hold",
+    default: "30s",
+    help: "How long the preferred gateway must be healthy before it takes back over",
+  }),
 } as const;
 
 export function meshOptions(values: FlagValues<typeof TOPOLOGY_FLAGS>): MeshOptions {
@@ -240,6 +263,10 @@ export function agentOptions(values: FlagValues<typeof AGENT_FLAGS>, systemHostn
     prioritisePrivateAddresses: values.prioritisePrivateAddresses,
     iptablesForwardRules: values.iptablesForwardRules,
     probePaths: values.probePaths,
+    failover: values.failover,
+    failoverPort: values.failoverPort,
+    failoverTimeoutMs: values.failoverTimeout,
+    failoverHoldMs: values.failoverHold,
     cniPath: values.cniPath,
     stateFolder: values.stateFolder,
     logLevel: values.logLevel,

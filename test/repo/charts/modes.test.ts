@@ -85,6 +85,7 @@ describe("the chart's modes", () => {
   it("renders the same without the values that chart 0.1.0 lacks, as under --reuse-values", () => {
     const added = [
       "agent.probePaths",
+      "failover",
       "iptables",
       "migration",
       "mesh.local",
