@@ -1,7 +1,7 @@
 /** Reduces a Peer to the fields that the mesh reads. */
 
 import { type Fields, fieldsOf, type RawObject } from "../../kube/index.ts";
-import { CLUSTERMESH_LABELS, type PeerObject } from "../../mesh/index.ts";
+import { CLUSTERMESH_LABELS, PEER_ANNOTATIONS, type PeerObject } from "../../mesh/index.ts";
 import { creationOf } from "./node.ts";
 
 type PeerSpec = NonNullable<PeerObject["spec"]>;
@@ -13,16 +13,25 @@ type PeerEndpoint = NonNullable<PeerSpec["endpoint"]>;
  */
 export function projectPeer(raw: RawObject): PeerObject {
   const { name, uid, labels } = raw.metadata;
+  const annotations = pick(raw.metadata.annotations, Object.values(PEER_ANNOTATIONS));
   return {
-    metadata: { name, uid, ...creationOf(raw), labels: clustermeshLabels(labels) },
+    metadata: {
+      name,
+      uid,
+      ...creationOf(raw),
+      labels: pick(labels, Object.values(CLUSTERMESH_LABELS)),
+      ...(annotations && { annotations }),
+    },
     spec: peerSpec(fieldsOf(raw.spec)),
   };
 }
 
-/** Other labels are unused, and would take memory for each of thousands of Peers. */
-function clustermeshLabels(labels: RawObject["metadata"]["labels"]): PeerObject["metadata"]["labels"] {
-  const names: readonly string[] = Object.values(CLUSTERMESH_LABELS);
-  const found = Object.entries(labels ?? {}).filter(([name]) => names.includes(name));
+/** Other labels and annotations are unused, and would take memory for each of thousands of Peers. */
+function pick(
+  all: RawObject["metadata"]["labels"],
+  names: readonly string[],
+): PeerObject["metadata"]["labels"] {
+  const found = Object.entries(all ?? {}).filter(([name]) => names.includes(name));
   return found.length === 0 ? undefined : Object.fromEntries(found);
 }
 

@@ -23,6 +23,7 @@ import { type Problem, type ProblemReason, peerProblem, quoted } from "../proble
 import type { Acceptance } from "./acceptance.ts";
 import { readBareAddress, readKeepalive } from "./annotations.ts";
 import { guessCidrs, guessHost, suggestion } from "./near-misses/suggestions.ts";
+import { type PeerGateways, readPeerGateways } from "./peer-gateways.ts";
 import { type Claimant, creationTime } from "./seniority.ts";
 
 /**
@@ -33,7 +34,7 @@ import { type Claimant, creationTime } from "./seniority.ts";
  */
 export const MAX_ALLOWED_IPS = 10_000;
 
-export interface PeerFacts extends Claimant {
+export interface PeerFacts extends Claimant, PeerGateways {
   /** The joined cluster that the Peer represents. */
   readonly cluster?: string | undefined;
   readonly publicKey?: PublicKey | undefined;
@@ -62,7 +63,13 @@ export function peerFacts(
   mode: Mode = "kilo",
 ): { readonly facts: PeerFacts; readonly problems: readonly Problem[] } {
   const reader = new PeerReader(peer, accepts, mode);
-  const facts = { ...reader.facts(), createdAt: creationTime(peer.metadata), cluster: sourceCluster(peer) };
+  const spec = reader.facts();
+  const facts = {
+    ...spec,
+    ...readPeerGateways(peer, spec, reader.problems),
+    createdAt: creationTime(peer.metadata),
+    cluster: sourceCluster(peer),
+  };
   return { facts, problems: reader.problems };
 }
 
@@ -96,7 +103,7 @@ class PeerReader {
     this.#spec = peer.spec ?? {};
   }
 
-  facts(): PeerFacts {
+  facts(): Omit<PeerFacts, keyof PeerGateways> {
     const written = this.#allowedIPs();
     const presharedKey = this.#presharedKey();
     return {
