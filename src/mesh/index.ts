@@ -40,6 +40,7 @@ export * from "./facts/mode.ts";
 export * from "./facts/node.ts";
 export * from "./facts/own-annotations.ts";
 export * from "./facts/peer.ts";
+export * from "./facts/peer-gateways.ts";
 export { type ReadyPeer, whyPeerNotReady } from "./facts/readiness.ts";
 export { type Claimant, compareAge, compareSeniority } from "./facts/seniority.ts";
 export * from "./graph/formats.ts";

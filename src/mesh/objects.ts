@@ -27,6 +27,8 @@ export interface PeerObject {
     readonly creationTimestamp?: string | undefined;
     /** Only `CLUSTERMESH_LABELS` are read. */
     readonly labels?: Readonly<Record<string, string>> | undefined;
+    /** Only `PEER_ANNOTATIONS` are read. */
+    readonly annotations?: Readonly<Record<string, string>> | undefined;
   };
   readonly spec?:
     | {
