@@ -71,6 +71,7 @@ export const SUITES = {
   "fault-table": { ...LAB, paths: ["test/e2e/mesh/fault-table"] },
   lab: { ...LAB, paths: ["test/e2e/mesh/lab"], alone: [LEFTOVERS] },
   networks: { ...LAB, paths: ["test/e2e/mesh/networks"] },
+  failover: { ...LAB, paths: ["test/e2e/mesh/failover"] },
   kgctl: { ...LAB, paths: ["test/e2e/kgctl"] },
   meshmesh: {
     paths: ["test/e2e/meshmesh"],
@@ -112,6 +113,7 @@ export const SUITES = {
 
   "fault-table-long": { ...LAB, full: true, paths: ["test/e2e/mesh/fault-table-long"] },
   "networks-long": { ...LAB, full: true, minutes: 120, paths: ["test/e2e/mesh/networks-long"] },
+  "failover-long": { ...LAB, full: true, paths: ["test/e2e/mesh/failover-long"] },
   "kgctl-long": { ...LAB, full: true, paths: ["test/e2e/kgctl-long"] },
   "meshmesh-long": {
     full: true,

@@ -9,8 +9,6 @@ import type { FaultDefinition, Heal, ParameterSchema, TargetKind } from "./fault
 import {
   DELETE_ROUTE,
   type DeleteRouteFault,
-  DROP_FORWARDING,
-  type DropForwardingFault,
   FLUSH_FIREWALL,
   type FlushFirewallFault,
   FOREIGN_POLICY,
@@ -20,8 +18,25 @@ import {
   type ForeignRouteFault,
   type ForeignRuleFault,
 } from "./foreign.ts";
+import {
+  BLOCK,
+  type BlockFault,
+  DROP_FORWARDING,
+  DROP_INVALID,
+  type DropForwardingFault,
+  type DropInvalidFault,
+} from "./host-filters.ts";
 import { ADDRESS, type AddressFault, KEY, type KeyFault } from "./identity.ts";
-import { CUT, type CutFault, DELETE_LINK, type DeleteLinkFault, FLAP, type FlapFault } from "./links.ts";
+import {
+  CUT,
+  type CutFault,
+  DELETE_LINK,
+  type DeleteLinkFault,
+  FLAP,
+  type FlapFault,
+  ISOLATE,
+  type IsolateFault,
+} from "./links.ts";
 import { MTU, type MtuFault } from "./mtu.ts";
 import {
   NAT_ADDRESS,
@@ -34,6 +49,8 @@ import {
 import {
   ANNOTATE_NODE,
   type AnnotateNodeFault,
+  CORDON,
+  type CordonFault,
   DELETE_NODE,
   type DeleteNodeFault,
   REPLACE_NODE,
@@ -41,10 +58,14 @@ import {
 } from "./node-object.ts";
 import { DROP, type DropFault, LOSS, type LossFault } from "./packets.ts";
 import {
+  BUSY,
+  type BusyFault,
   KILL,
   type KillFault,
   PAUSE,
   type PauseFault,
+  POWER_OFF,
+  type PowerOffFault,
   REBOOT,
   type RebootFault,
   STOP,
@@ -56,9 +77,12 @@ import { JOIN, type JoinFault, REPLACE_AGENT, type ReplaceAgentFault } from "./r
 export type FaultSpec =
   | KillFault
   | PauseFault
+  | BusyFault
   | StopFault
   | RebootFault
+  | PowerOffFault
   | CutFault
+  | IsolateFault
   | FlapFault
   | DeleteLinkFault
   | DropFault
@@ -66,6 +90,8 @@ export type FaultSpec =
   | DelayFault
   | MtuFault
   | DropForwardingFault
+  | DropInvalidFault
+  | BlockFault
   | ForeignRouteFault
   | DeleteRouteFault
   | ForeignRuleFault
@@ -83,6 +109,7 @@ export type FaultSpec =
   | AddressFault
   | DeleteNodeFault
   | AnnotateNodeFault
+  | CordonFault
   | ReplaceNodeFault
   | JoinFault
   | ReplaceAgentFault;
@@ -93,9 +120,12 @@ export const FAULTS: { readonly [Name in FaultName]: FaultDefinition<Extract<Fau
   {
     kill: KILL,
     pause: PAUSE,
+    busy: BUSY,
     stop: STOP,
     reboot: REBOOT,
+    "power-off": POWER_OFF,
     cut: CUT,
+    isolate: ISOLATE,
     flap: FLAP,
     "delete-link": DELETE_LINK,
     drop: DROP,
@@ -103,6 +133,8 @@ export const FAULTS: { readonly [Name in FaultName]: FaultDefinition<Extract<Fau
     delay: DELAY,
     mtu: MTU,
     "drop-forwarding": DROP_FORWARDING,
+    "drop-invalid": DROP_INVALID,
+    block: BLOCK,
     "foreign-route": FOREIGN_ROUTE,
     "delete-route": DELETE_ROUTE,
     "foreign-rule": FOREIGN_RULE,
@@ -120,6 +152,7 @@ export const FAULTS: { readonly [Name in FaultName]: FaultDefinition<Extract<Fau
     address: ADDRESS,
     "delete-node": DELETE_NODE,
     "annotate-node": ANNOTATE_NODE,
+    cordon: CORDON,
     "replace-node": REPLACE_NODE,
     join: JOIN,
     "replace-agent": REPLACE_AGENT,

@@ -24,11 +24,6 @@ export interface ForeignRuleFault {
   readonly rule: string;
 }
 
-export interface DropForwardingFault {
-  readonly fault: "drop-forwarding";
-  readonly host: string;
-}
-
 export interface ForeignPolicyFault {
   readonly fault: "foreign-policy";
   readonly host: string;
@@ -88,19 +83,6 @@ export const FOREIGN_RULE: FaultDefinition<ForeignRuleFault> = {
   },
   required: ["host", "rule"],
   apply: (lab, { host, rule }) => addAndDelete(lab, host, ["rule", "add"], rule),
-};
-
-export const DROP_FORWARDING: FaultDefinition<DropForwardingFault> = {
-  description: "Drops all packets that a host forwards. The host's own traffic is unaffected.",
-  lasting: true,
-  parameters: { host: HOST },
-  required: ["host"],
-  // This priority runs first on the hook, so other chains cannot affect the result.
-  apply: (lab, { host }) =>
-    addTable(() => lab.host(host).target, {
-      family: "inet",
-      chains: [{ hook: "type filter hook forward priority -500; policy drop;", rules: [] }],
-    }),
 };
 
 export const FOREIGN_POLICY: FaultDefinition<ForeignPolicyFault> = {

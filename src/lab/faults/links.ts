@@ -1,4 +1,4 @@
-/** Link faults: lost carrier, flapping and deleted links. */
+/** Link faults: lost carrier, dead switch ports, flapping and deleted links. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { LabError } from "../errors.ts";
 import { runIp } from "../hosts/command.ts";
@@ -14,6 +14,11 @@ export interface CutFault {
   readonly host: string;
   /** @default "all" */
   readonly link?: LinkSelector | undefined;
+}
+
+export interface IsolateFault {
+  readonly fault: "isolate";
+  readonly host: string;
 }
 
 export interface FlapFault {
@@ -58,6 +63,27 @@ export const CUT: FaultDefinition<CutFault> = {
     const cables = cablesOf(lab, host, link);
     await unplug(lab, cables);
     return healOnce(() => plug(lab, cables));
+  },
+};
+
+/** Port states of a Linux bridge, from linux/if_bridge.h. */
+const PORT_STATE = { disabled: 0, forwarding: 3 };
+
+export const ISOLATE: FaultDefinition<IsolateFault> = {
+  description:
+    "Disables a host's port on the LAN switch. The link keeps its carrier, but passes no frame, not even ARP.",
+  lasting: true,
+  parameters: { host: HOST },
+  required: ["host"],
+  apply: async (lab, { host }) => {
+    const setState = async (state: number): Promise<void> => {
+      for (const { near } of cablesOf(lab, host, "lan"))
+        await runIp(lab.underlay.namespace(near.namespace), [
+          `link set dev ${near.link} type bridge_slave state ${state}`,
+        ]);
+    };
+    await setState(PORT_STATE.disabled);
+    return healOnce(() => setState(PORT_STATE.forwarding));
   },
 };
 

@@ -1,4 +1,4 @@
-/** Faults that annotate, delete or replace a Node object. They do not touch the host. */
+/** Faults that annotate, cordon, delete or replace a Node object. They do not touch the host. */
 import { type ApiObject, nodeObject } from "../control-plane/objects.ts";
 import { LabError } from "../errors.ts";
 import type { Lab } from "../lab.ts";
@@ -14,6 +14,11 @@ export interface AnnotateNodeFault {
   readonly host: string;
   /** A null value removes the annotation. */
   readonly annotations: Readonly<Record<string, string | null>>;
+}
+
+export interface CordonFault {
+  readonly fault: "cordon";
+  readonly host: string;
 }
 
 export interface ReplaceNodeFault {
@@ -55,6 +60,17 @@ export const ANNOTATE_NODE: FaultDefinition<AnnotateNodeFault> = {
     const before = Object.fromEntries(Object.keys(annotations).map((key) => [key, present[key] ?? null]));
     await lab.controlPlane.patchNode(host, { metadata: { annotations } });
     return healOnce(() => lab.controlPlane.patchNode(host, { metadata: { annotations: before } }));
+  },
+};
+
+export const CORDON: FaultDefinition<CordonFault> = {
+  description: "Marks a Node as unschedulable, as `kubectl cordon` does. Healing uncordons it.",
+  lasting: true,
+  parameters: { host: NODE },
+  required: ["host"],
+  apply: async (lab, { host }) => {
+    await lab.controlPlane.patchNode(host, { spec: { unschedulable: true } });
+    return healOnce(() => lab.controlPlane.patchNode(host, { spec: { unschedulable: null } }));
   },
 };
 

@@ -1,8 +1,9 @@
-/** Process faults (kill, pause, stop) and host reboots. */
+/** Process faults (kill, pause, busy, stop), reboots and power failures. */
 import { existsSync, readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { LabError } from "../errors.ts";
 import type { LabHost } from "../hosts/host.ts";
+import type { Lab } from "../lab.ts";
 import {
   type FaultDefinition,
   type Heal,
@@ -11,6 +12,7 @@ import {
   NOTHING_TO_HEAL,
   type ParameterSchema,
 } from "./fault.ts";
+import { CUT } from "./links.ts";
 
 export interface KillFault {
   readonly fault: "kill";
@@ -26,6 +28,13 @@ export interface PauseFault {
   readonly process?: string | undefined;
 }
 
+export interface BusyFault {
+  readonly fault: "busy";
+  readonly host: string;
+  /** Milliseconds. @default 1500 */
+  readonly stall?: number | undefined;
+}
+
 export interface StopFault {
   readonly fault: "stop";
   readonly host: string;
@@ -33,6 +42,11 @@ export interface StopFault {
 
 export interface RebootFault {
   readonly fault: "reboot";
+  readonly host: string;
+}
+
+export interface PowerOffFault {
+  readonly fault: "power-off";
   readonly host: string;
 }
 
@@ -79,6 +93,45 @@ export const PAUSE: FaultDefinition<PauseFault> = {
   },
 };
 
+/** Milliseconds for which a busy agent runs between stalls: enough to send a probe, and perhaps to miss its reply. */
+const BUSY_SLICE = 20;
+
+export const BUSY: FaultDefinition<BusyFault> = {
+  description: `Lets kg run for only ${BUSY_SLICE} ms between stalls, like an agent that is short of CPU. Healing lets it run freely.`,
+  lasting: true,
+  parameters: {
+    host: HOST,
+    stall: {
+      type: "integer",
+      description: "Milliseconds of each stall.",
+      default: 1500,
+      minimum: 1,
+      maximum: 600_000,
+    },
+  },
+  required: ["host"],
+  apply: async (lab, { host, stall = 1500 }) => {
+    const kg = runningKg(lab.host(host));
+    const healed = new AbortController();
+    const { signal } = healed;
+    const throttle = async (): Promise<void> => {
+      while (kg.running) {
+        kg.signal("SIGSTOP");
+        await sleep(stall, undefined, { signal, ref: false });
+        kg.signal("SIGCONT");
+        await sleep(BUSY_SLICE, undefined, { signal, ref: false });
+      }
+    };
+    // It rejects when healed, or if the process exits just before a signal.
+    const throttling = throttle().catch(() => undefined);
+    return healOnce(async () => {
+      healed.abort();
+      await throttling;
+      kg.signal("SIGCONT");
+    });
+  },
+};
+
 export const STOP: FaultDefinition<StopFault> = {
   description:
     "Stops kg with SIGTERM, as an upgrade does, and waits for it to exit. Healing restarts it with the same flags.",
@@ -99,17 +152,36 @@ export const REBOOT: FaultDefinition<RebootFault> = {
   lasting: false,
   parameters: { host: HOST },
   required: ["host"],
-  apply: async (lab, { host: name }) => {
-    const host = lab.host(name);
-    if (host.resolved.spec.role?.kind === "control-plane")
-      throw new LabError(
-        "missing",
-        `cannot reboot ${name}: the cluster's state would be lost (use api-away for an API server outage)`,
-      );
-    await host.reboot();
+  apply: async (lab, { host }) => {
+    await rebootableHost(lab, host).reboot();
     return NOTHING_TO_HEAL;
   },
 };
+
+export const POWER_OFF: FaultDefinition<PowerOffFault> = {
+  description:
+    "Cuts a host's power. It goes silent at once, and keeps only its disk. Healing boots it, and restarts kg and the pods.",
+  lasting: true,
+  parameters: { host: HOST },
+  required: ["host"],
+  apply: async (lab, { host: name }, signal) => {
+    const host = rebootableHost(lab, name);
+    // A namespace's kernel state outlives its processes for a moment, and would go on answering.
+    const plugIn = await CUT.apply(lab, { fault: "cut", host: name }, signal);
+    await lab.underlay.namespace(name).destroy();
+    return healOnce(() => host.reboot(plugIn));
+  },
+};
+
+function rebootableHost(lab: Lab, name: string): LabHost {
+  const host = lab.host(name);
+  if (host.resolved.spec.role?.kind === "control-plane")
+    throw new LabError(
+      "missing",
+      `cannot reboot ${name}: the cluster's state would be lost (use api-away for an API server outage)`,
+    );
+  return host;
+}
 
 export function runningKg(host: LabHost): NonNullable<LabHost["kg"]> {
   if (host.kg?.running !== true)

@@ -254,11 +254,13 @@ export class LabHost {
   /**
    * Power-cycles the host, which keeps its links and disk. `kg` restarts unless it was stopped before. Pods
    * are recreated, and may get different addresses.
+   * @param onBoot runs when the links exist, before any program starts
    */
-  async reboot(): Promise<void> {
+  async reboot(onBoot?: () => Promise<void>): Promise<void> {
     const names = this.pods.map((pod) => pod.name);
     this.#pods.clear();
     await this.#context.underlay.reboot(this.name);
+    await onBoot?.();
     if (this.#kgEnabled) {
       await this.#kg?.ended;
       await this.startKg();

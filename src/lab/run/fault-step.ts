@@ -5,6 +5,7 @@ import { applyFault, FAULTS, type Heal } from "../faults/index.ts";
 import type { LabHost } from "../hosts/host.ts";
 import type { Pod } from "../hosts/pod.ts";
 import type { Lab } from "../lab.ts";
+import { CONNECTION_TIMEOUT } from "../probes/disruption.ts";
 import type { PingStream } from "../probes/stream.ts";
 import type { StreamResult } from "../probes/stream-result.ts";
 import { type Ends, type FaultStep, matchingPairs, parseDuration } from "../scenario/file/index.ts";
@@ -90,9 +91,6 @@ async function startStreams(lab: Lab, paths: readonly Ends[], connect = false): 
     })),
   );
 }
-
-/** Milliseconds to connect, or to deliver the rest of the data. TCP backs off for as long as an outage lasted. */
-const CONNECTION_TIMEOUT = 20_000;
 
 async function openConnection(lab: Lab, ends: Ends): Promise<() => Promise<string>> {
   const proberOf = (end: Pod | LabHost) => ("resolved" in end ? end.prober() : end.prober);

@@ -1,0 +1,50 @@
+/** Measures what an action does to the traffic between two pods: pings and a TCP connection in each direction. */
+import type { Pod } from "../hosts/pod.ts";
+import type { Lab } from "../lab.ts";
+
+export interface Disruption {
+  /** Pings lost in both streams together. */
+  readonly lost: number;
+  /** Milliseconds of the longest outage in either stream, or 0 without loss. */
+  readonly outage: number;
+  /** Whether both streams were receiving replies at the end. */
+  readonly recovered: boolean;
+  /** `ok` if both connections delivered all their data, or else the reason why one did not. */
+  readonly connection: string;
+}
+
+/** Milliseconds to connect, or to deliver the rest of the data. TCP backs off for as long as an outage lasted. */
+export const CONNECTION_TIMEOUT = 20_000;
+
+/** @throws MeasurementError if a stream stalled, because an outage could have gone unseen */
+export async function measureDisruption(
+  lab: Lab,
+  [one, two]: readonly [Pod, Pod],
+  action: () => Promise<unknown>,
+): Promise<Disruption> {
+  const directions = [
+    [one, two],
+    [two, one],
+  ] as const;
+  const connections = (kind: "open" | "close") =>
+    Promise.all(directions.map(([from, to]) => from.prober.connection(kind, to.address, CONNECTION_TIMEOUT)));
+  const opened = await connections("open");
+  const streams = await Promise.all(directions.map(([from, to]) => lab.stream(from, to.address)));
+  try {
+    await action();
+  } catch (error) {
+    await Promise.all(streams.map((stream) => stream.discard()));
+    throw error;
+  }
+  const [closed, ...results] = await Promise.all([
+    connections("close"),
+    ...streams.map((stream) => stream.stop()),
+  ]);
+  const outages = results.flatMap((result) => result.outages);
+  return {
+    lost: outages.reduce((sum, { lost }) => sum + lost, 0),
+    outage: Math.max(0, ...outages.map(({ duration }) => duration)),
+    recovered: outages.every(({ until }) => until !== undefined),
+    connection: [...opened, ...closed].find(({ ok }) => !ok)?.reason ?? "ok",
+  };
+}

@@ -1,0 +1,149 @@
+/** The standard mesh of the failover tests: location `a` with nodes a1 to a3, and `b` with b1 to b3. */
+import assert from "node:assert/strict";
+import {
+  applyFault,
+  type Disruption,
+  type FaultSpec,
+  type Heal,
+  type Lab,
+  measureDisruption,
+  observeLeader,
+  type Pod,
+  scaledTimeout,
+} from "../../../../src/lab/index.ts";
+import { eventually, Network } from "../networks/support.ts";
+
+export interface MeshOptions {
+  /** The number of nodes in each location. @default { a: 3, b: 3 } */
+  readonly sizes?: Readonly<Record<string, number>>;
+  /** Locations that are behind a port-restricted NAT. The nodes of the others have public addresses. */
+  readonly nat?: readonly string[];
+  /** Further flags of all agents. */
+  readonly flags?: readonly string[];
+  /** Further scenario fields of single nodes, by name. */
+  readonly nodes?: Readonly<Record<string, object>>;
+  /** Further top-level scenario fields. */
+  readonly scenario?: object;
+  /** Changes the hosts before any agent starts. */
+  readonly prepare?: (network: Network) => Promise<unknown>;
+}
+
+function scenarioOf({ sizes = { a: 3, b: 3 }, nat = [], flags = [], nodes, scenario }: MeshOptions): string {
+  const places = Object.entries(sizes).map(([name, size], index) => ({
+    name,
+    lan: `10.${index + 1}.0.0/24`,
+    ...(nat.includes(name) && { nat: { address: `198.51.100.${index + 1}` } }),
+    hosts: Array.from({ length: size }, (_, position) => ({
+      name: `${name}${position + 1}`,
+      ...(!nat.includes(name) && { public: `203.0.113.${index + 1}${position + 1}` }),
+      ...nodes?.[`${name}${position + 1}`],
+    })),
+  }));
+  const kg = ["--encapsulate=never", ...flags];
+  return JSON.stringify({ name: "failover", ends: ["pods"], kg, places, ...scenario });
+}
+
+export class FailoverMesh {
+  readonly network: Network;
+  readonly lab: Lab;
+  /** The public key of each node, by name. */
+  readonly #keys = new Map<string, string>();
+
+  private constructor(network: Network) {
+    this.network = network;
+    this.lab = network.lab;
+  }
+
+  /** Resolves when the last pods of `a` and `b` reach each other. Every node has a pod. */
+  static async start(options: MeshOptions = {}): Promise<FailoverMesh> {
+    const mesh = new FailoverMesh(await Network.start(scenarioOf(options), options.prepare));
+    try {
+      const [one, two] = mesh.#lastPods();
+      await mesh.network.assertReachable(`${one.name} -> ${two.name}`);
+      await eventually(() => mesh.#readKeys());
+      return mesh;
+    } catch (error) {
+      await mesh.stop();
+      throw error;
+    }
+  }
+
+  nodesOf(location: string): string[] {
+    return this.lab.nodes.filter(({ resolved }) => resolved.site?.name === location).map(({ name }) => name);
+  }
+
+  pod(node: string): Pod {
+    return this.lab.host(node).pods[0] ?? assert.fail(`${node} has no pod`);
+  }
+
+  /**
+   * The active gateway of a location, according to the WireGuard device of a remote gateway.
+   * @param observer by default b1, or a1 for the other locations
+   */
+  leader(location: string, observer = location === "a" ? "b1" : "a1"): Promise<string | undefined> {
+    const { address } = this.pod(this.nodesOf(location).at(-1) ?? "");
+    return observeLeader(this.lab.host(observer), address, this.#keys);
+  }
+
+  /** Waits until one of these nodes leads their location, and returns it. */
+  waitForLeader(candidates: readonly string[], timeout = 20_000): Promise<string> {
+    const location = this.lab.host(candidates[0] ?? "").resolved.site?.name ?? "";
+    return eventually(async () => {
+      const leader = (await this.leader(location)) ?? "nobody";
+      assert.ok(candidates.includes(leader), `${leader} leads ${location}, not ${candidates.join(" or ")}`);
+      return leader;
+    }, timeout);
+  }
+
+  /** Waits until every node of a location has had a handshake with a remote gateway. */
+  async waitForStandbys(location = "a", observer = location === "a" ? "b1" : "a1"): Promise<void> {
+    await eventually(async () => {
+      const handshakes = await this.network.sh(observer, "wg show all latest-handshakes");
+      const isWarm = (node: string) =>
+        handshakes
+          .split("\n")
+          .some((line) => line.includes(`${this.#keys.get(node)}\t`) && !line.endsWith("\t0"));
+      assert.deepEqual(
+        this.nodesOf(location)
+          .slice(0, 3)
+          .filter((node) => !isWarm(node)),
+        [],
+      );
+    });
+  }
+
+  fault(spec: FaultSpec): Promise<Heal> {
+    return applyFault(this.lab, spec);
+  }
+
+  /** Runs an action under pings and TCP connections in both directions, by default between the last pods of `a` and `b`. */
+  measure(action: () => Promise<unknown>, pods = this.#lastPods()): Promise<Disruption> {
+    return measureDisruption(this.lab, pods, action);
+  }
+
+  stop(): Promise<void> {
+    return this.network.stop();
+  }
+
+  #lastPods(): readonly [Pod, Pod] {
+    return [this.pod(this.nodesOf("a").at(-1) ?? ""), this.pod(this.nodesOf("b").at(-1) ?? "")];
+  }
+
+  async #readKeys(): Promise<void> {
+    const { items } = (await this.lab.controlPlane.api.expect("GET", "/api/v1/nodes")) as {
+      items: { metadata: { name: string; annotations?: Record<string, string> } }[];
+    };
+    for (const { name, annotations } of items.map(({ metadata }) => metadata))
+      this.#keys.set(name, annotations?.["kilo.squat.ai/key"] ?? assert.fail(`${name} has no key`));
+  }
+}
+
+/** Asserts that traffic came back well before a missed check-in could have moved the gateway. */
+export function assertRecovered({ outage, recovered, connection }: Disruption): void {
+  assert.deepEqual({ recovered, connection }, { recovered: true, connection: "ok" });
+  assert.ok(outage < Math.min(scaledTimeout(10_000), 25_000), `the outage lasted ${outage} ms`);
+}
+
+export function assertNoLoss(disruption: Disruption): void {
+  assert.deepEqual(disruption, { lost: 0, outage: 0, recovered: true, connection: "ok" });
+}
