@@ -12,6 +12,7 @@ import {
   findAddressDuplicates,
   findClones,
 } from "../topology/clones.ts";
+import type { TunnelEnd } from "../topology/endpoint-candidates.ts";
 import { electLeader } from "../topology/leader.ts";
 import { compareNames } from "../topology/order.ts";
 import type { ExternalPeer, Segment, Topology } from "../topology/topology.ts";
@@ -63,7 +64,7 @@ function duplicateKey(object: ProblemObject, owner: ProblemObject | undefined, c
 
 export interface KeyOwnership {
   /** False if the key belongs to another object, or to this host: a device cannot peer with its own key. */
-  hasUsableKey(holder: Segment | ExternalPeer): boolean;
+  hasUsableKey(holder: Segment | TunnelEnd | ExternalPeer): boolean;
   readonly problems: readonly Problem[];
 }
 
@@ -85,8 +86,8 @@ export function resolveKeyOwners(topology: Topology): KeyOwnership {
     if (loses) losers.add(facts);
     else if (role !== "follower") configured.set(facts.publicKey, object);
   }
-  const hasUsableKey = (holder: Segment | ExternalPeer) => {
-    const facts = "leader" in holder ? holder.leader : holder.facts;
+  const hasUsableKey = (holder: Segment | TunnelEnd | ExternalPeer) => {
+    const facts = "node" in holder ? holder.node : "leader" in holder ? holder.leader : holder.facts;
     return !losers.has(facts) && facts.publicKey !== topology.ownNode?.publicKey;
   };
   return { hasUsableKey, problems };

@@ -5,6 +5,7 @@ import { byKey, type DiscoveredEndpoint, publishableEndpoints } from "../facts/d
 import { AUTOMATIC_KEEPALIVE, keepaliveOf, mayBeBehindNat } from "../facts/nat.ts";
 import type { ReadyNode } from "../facts/readiness.ts";
 import type { OwnHost, PlanInput } from "../options.ts";
+import type { EndpointChoice } from "../topology/endpoint-candidates.ts";
 import { remoteSegments, type Topology } from "../topology/topology.ts";
 
 /**
@@ -30,6 +31,13 @@ export function automaticKeepalive(
     const isOnLink = () => own.connected?.some((prefix) => containsAddress(prefix, endpoint.address));
     return crossesNat && !isOnLink() ? interval : 0;
   };
+}
+
+/** Returns the keepalive of this host's tunnel to a remote leader or standby, or 0. */
+export function tunnelKeepalive(topology: Topology, own: OwnHost): (end: EndpointChoice) => number {
+  const annotated = topology.ownNode?.persistentKeepalive ?? 0;
+  const automatic = automaticKeepalive(topology, own);
+  return ({ endpoint }) => annotated || automatic(endpoint);
 }
 
 /**

@@ -15,6 +15,7 @@ import { keepaliveOf, mayBeBehindNat } from "../facts/nat.ts";
 import type { ReadyNode } from "../facts/readiness.ts";
 import type { EndpointProgress, OwnHost } from "../options.ts";
 import { announcesInternalIP, type EndpointSelector, endpointOwner } from "./endpoints.ts";
+import type { Gateway } from "./gateways.ts";
 
 export interface EndpointCandidate {
   readonly endpoint: SocketEndpoint;
@@ -49,8 +50,8 @@ const MAX_CANDIDATES = 5;
 
 interface CandidateContext extends Pick<OwnHost, "addresses" | "connected" | "family" | "prefersPrivate"> {
   readonly selector: EndpointSelector;
-  /** The leaders of all segments. */
-  readonly leaders: readonly ReadyNode[];
+  /** The leaders and standbys of all segments. */
+  readonly gateways: readonly ReadyNode[];
   /** The nodes that this host reaches without WireGuard. */
   readonly neighbours: readonly ReadyNode[];
   /** Undefined outside the mesh, as for an external Peer. */
@@ -59,31 +60,49 @@ interface CandidateContext extends Pick<OwnHost, "addresses" | "connected" | "fa
   readonly progress: ReadonlyMap<PublicKey, EndpointProgress> | undefined;
 }
 
+/** A remote node to which this host has a tunnel. Nothing in it depends on which end of the tunnel leads. */
+export interface TunnelEnd extends EndpointChoice {
+  readonly node: ReadyNode;
+  /** Undefined if the node's segment has no standby. */
+  readonly probeAddress?: Address | undefined;
+}
+
+/** Its `EndpointChoice` is the leader's, and decides the routes. A standby sees it as a follower does. */
+export interface SegmentEndpoints extends EndpointChoice {
+  /** One for each gateway, or for the only leader. Empty for the own segment, and on a host without tunnels. */
+  readonly ends: readonly TunnelEnd[];
+}
+
 interface SegmentNodes {
   readonly neighbourhood: string;
   readonly members: readonly ReadyNode[];
   readonly leader: ReadyNode;
+  readonly gateways: readonly Gateway[];
 }
 
 type Host = Pick<OwnHost, "addresses" | "connected" | "family" | "endpointProgress" | "prefersPrivate"> & {
   readonly hostname: string;
 };
 
-/** Returns a function that chooses the endpoint of a segment for this host. */
+/** Returns a function that chooses the endpoints of a segment for this host. */
 export function endpointChooser(
   segments: readonly SegmentNodes[],
   selector: EndpointSelector,
   { hostname, addresses, connected, family, prefersPrivate, endpointProgress: progress }: Host,
-): (segment: SegmentNodes) => EndpointChoice {
+): (segment: SegmentNodes) => SegmentEndpoints {
   const own = segments.find(({ members }) => members.some(({ name }) => name === hostname));
   const ownNode = own?.members.find(({ name }) => name === hostname);
-  const leaders = segments.map(({ leader }) => leader);
+  const gatewaysOf = ({
+    leader,
+    gateways,
+  }: SegmentNodes): readonly Pick<TunnelEnd, "node" | "probeAddress">[] =>
+    gateways.length > 0 ? gateways : [{ node: leader }];
   const neighbours = segments.flatMap((each) =>
     each.neighbourhood === own?.neighbourhood ? each.members : [],
   );
   const candidates = new EndpointCandidates({
     selector,
-    leaders,
+    gateways: segments.flatMap(gatewaysOf).map(({ node }) => node),
     neighbours,
     ownNode,
     progress,
@@ -93,13 +112,23 @@ export function endpointChooser(
     prefersPrivate,
   });
   const followed = own !== undefined && own.leader !== ownNode ? own.leader : undefined;
+  const hasTunnels = followed === undefined || own?.gateways.some(({ node }) => node === ownNode);
   const reported = new Map(followed?.discoveredEndpoints.map((each) => [each.publicKey, each.endpoint]));
   return (segment) => {
     const { leader } = segment;
     // This is how older agents see the segment. They have no candidates.
-    if (segment === own || (followed !== undefined && followed.level < 2))
-      return { endpoint: selector.select(endpointOwner(leader, leader.endpoints[0])), candidates: [] };
-    return followed ? candidates.follow(leader, reported.get(leader.publicKey)) : candidates.choose(leader);
+    if (segment === own || (followed !== undefined && followed.level < 2)) {
+      const endpoint = selector.select(endpointOwner(leader, leader.endpoints[0]));
+      return { endpoint, candidates: [], ends: [] };
+    }
+    const ends = (hasTunnels ? gatewaysOf(segment) : []).map((gateway) => ({
+      ...gateway,
+      ...candidates.choose(gateway.node),
+    }));
+    const end = followed ? undefined : ends.find(({ node }) => node === leader);
+    if (end === undefined) return { ...candidates.follow(leader, reported.get(leader.publicKey)), ends };
+    const { endpoint, announced, internalEndpoint } = end;
+    return { endpoint, candidates: end.candidates, announced, internalEndpoint, ends };
   };
 }
 
@@ -128,7 +157,7 @@ class EndpointCandidates {
       for (const { address } of node.internalIPs) addUser(this.#neighbourIPs, address.text, node);
     }
     const listed = new Set<string>();
-    for (const node of context.leaders) {
+    for (const node of context.gateways) {
       for (const text of node.externalEndpoints.map(formatEndpoint)) {
         (listed.has(text) ? this.#shared : listed).add(text);
       }
@@ -363,7 +392,15 @@ function internalFallbackOf(leader: ReadyNode): SocketEndpoint | undefined {
   return leader.level < 2 ? undefined : internalEndpointOf(leader);
 }
 
-export function sameChoice(a: EndpointChoice, b: EndpointChoice): boolean {
+export function sameEndpoints(a: SegmentEndpoints, b: SegmentEndpoints): boolean {
+  const isSame = (end: TunnelEnd, other: TunnelEnd | undefined) =>
+    end.node === other?.node && sameChoice(end, other);
+  return (
+    sameChoice(a, b) && a.ends.length === b.ends.length && a.ends.every((end, i) => isSame(end, b.ends[i]))
+  );
+}
+
+function sameChoice(a: EndpointChoice, b: EndpointChoice): boolean {
   const same = (x: Endpoint | undefined, y: Endpoint | undefined) => x === y || sameEndpoint(x, y);
   return (
     same(a.endpoint, b.endpoint) &&

@@ -24,7 +24,12 @@ import {
   keepNestedLocationIPs,
   requestedLocationIPs,
 } from "./allowed-location-ips.ts";
-import { type EndpointChoice, endpointChooser, sameChoice } from "./endpoint-candidates.ts";
+import {
+  endpointChooser,
+  type SegmentEndpoints,
+  sameEndpoints,
+  type TunnelEnd,
+} from "./endpoint-candidates.ts";
 import { EndpointSelector } from "./endpoints.ts";
 import { assignProbeAddresses, type Gateway, type SelectionInput, selectGateways } from "./gateways.ts";
 import { assignTunnelAddresses } from "./numbering.ts";
@@ -50,7 +55,7 @@ export interface TopologyInput
   readonly connected?: readonly Prefix[] | undefined;
 }
 
-export interface Segment extends EndpointChoice {
+export interface Segment extends SegmentEndpoints {
   readonly name: string;
   /**
    * Segments of one neighbourhood have no WireGuard tunnel between them. Only `cross` puts several in one.
@@ -231,7 +236,7 @@ function completeSegment(
   draft: Draft,
   allowedLocationIPs: readonly Prefix[],
   endpoints: EndpointSelector,
-  choice: EndpointChoice,
+  choice: SegmentEndpoints,
 ): Segment {
   const { leader, members, tunnelAddress } = draft;
   const isUndiscovered = leader.persistentKeepalive > 0 && !endpoints.isDiscovered(leader.publicKey);
@@ -244,7 +249,7 @@ function completeSegment(
     last.isUndiscovered === isUndiscovered &&
     last.elected === draft.elected &&
     sameGateways(last.gateways, draft.gateways) &&
-    sameChoice(last, choice) &&
+    sameEndpoints(last, choice) &&
     sameItems(last.members, members) &&
     sameItems(last.allowedLocationIPs, allowedLocationIPs)
   )
@@ -300,6 +305,29 @@ function deduplicatePeers(peers: readonly ReadyPeer[], mode: Mode): ExternalPeer
 /** The segments to which this host's leader has a WireGuard tunnel. */
 export function remoteSegments(topology: Topology): Segment[] {
   return topology.segments.filter((segment) => needsWireGuard(topology, segment));
+}
+
+export interface RemoteEnd extends TunnelEnd {
+  readonly segment: Segment;
+  /** Whether the node leads `segment`. Otherwise it is a standby. */
+  readonly isLeader: boolean;
+}
+
+/** The leaders and standbys to which this host has a tunnel. Empty unless it is a leader or a standby itself. */
+export function remoteEnds(topology: Topology): RemoteEnd[] {
+  return remoteSegments(topology).flatMap((segment) =>
+    segment.ends.map((end) => ({ ...end, segment, isLeader: end.node === segment.leader })),
+  );
+}
+
+/** This host's entry in its segment's gateways. Undefined on a plain follower, and if there is no standby. */
+export function ownGateway({ own, ownNode }: Topology): Gateway | undefined {
+  return own?.gateways.find(({ node }) => node === ownNode);
+}
+
+/** Whether this host is a leader or a standby. */
+export function hasTunnels(topology: Topology): boolean {
+  return topology.leader || ownGateway(topology) !== undefined;
 }
 
 /** The segments that this host's leader reaches without WireGuard, including its own. */
