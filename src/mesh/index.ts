@@ -67,4 +67,12 @@ export type { EndpointCandidate, EndpointChoice } from "./topology/endpoint-cand
 export * from "./topology/gateways.ts";
 export { segmentLeaders } from "./topology/leader.ts";
 export { compareBytes } from "./topology/order.ts";
-export { remoteSegments, type Segment, type Topology } from "./topology/topology.ts";
+export {
+  hasTunnels,
+  ownGateway,
+  type RemoteEnd,
+  remoteEnds,
+  remoteSegments,
+  type Segment,
+  type Topology,
+} from "./topology/topology.ts";
