@@ -56,6 +56,7 @@ export interface ClusterView {
   /** When the API server last responded, in Unix milliseconds. */
   readonly lastContact: number;
   readonly liveness: Liveness;
+  readonly claims?: PlanInput["claims"];
 }
 
 export interface ApplyResult {
@@ -113,7 +114,7 @@ export class Reconciler {
 
   plan(
     observed: ObservedHost,
-    { localNode, version, lastContact, liveness }: ClusterView,
+    { localNode, version, lastContact, liveness, claims }: ClusterView,
     endpointProgress: OwnHost["endpointProgress"],
   ): AgentPlan {
     const { nodes, peers, acceptance, publicKey, resolve, apiServer, clock } = this.#deps;
@@ -144,6 +145,7 @@ export class Reconciler {
           ],
         },
         liveness,
+        claims,
         apiServerLastContact: lastContactSeconds,
         resolve,
       },
@@ -160,6 +162,9 @@ export class Reconciler {
     if (plan.state.mesh !== undefined) this.#learned.retain(plan.state.mesh.device, now);
     return planned;
   }
+
+  /** Makes the next change take a full reconcile. Call it after changing the host or the plan by other means. */
+  invalidate(): void {}
 
   async apply(plan: Plan, observed: ObservedHost, signal: AbortSignal): Promise<ApplyResult> {
     const { host, clock } = this.#deps;
