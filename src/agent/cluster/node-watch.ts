@@ -15,6 +15,7 @@ import {
   apiServerAttempt,
   checkInTiming,
   type HostState,
+  hasClaim,
   lastSeenOf,
   meshMode,
   type NodeObject,
@@ -32,8 +33,8 @@ export interface NodeWatchOptions {
   readonly nodes: ObjectCache<NodeObject>;
   readonly clock: Clock;
   readonly hostname: string;
-  /** Requests a reconcile. */
-  readonly onChange: () => void;
+  /** Requests a reconcile. The change is given if it is that of a live node. */
+  readonly onChange: (change?: { readonly previous: NodeObject; readonly object: NodeObject }) => void;
 }
 
 export class NodeWatch {
@@ -63,11 +64,9 @@ export class NodeWatch {
   handle(change: Change<NodeObject>): void {
     const state = this.#watchState();
     this.#tracker.recordContact(state);
-    const isRoutine =
-      change.kind === "changed" &&
-      this.#isAlive(change.previous, this.#tracker.peek(state)) &&
-      differsOnlyInCheckIn(change.previous, change.object);
-    if (!isRoutine) this.#options.onChange();
+    const wasAlive = change.kind === "changed" && this.#isAlive(change.previous, this.#tracker.peek(state));
+    if (!wasAlive) this.#options.onChange();
+    else if (!differsOnlyInCheckIn(change.previous, change.object)) this.#options.onChange(change);
     if (change.kind === "removed") this.#tracker.forget(change.name);
     if (change.kind === "changed" && lastSeenOf(change.previous) !== lastSeenOf(change.object)) {
       this.#tracker.recordCheckIn(change.name, state.now);
@@ -117,9 +116,11 @@ export class NodeWatch {
   }
 }
 
+/** A new claim needs no reconcile here: the failover runner applies it, and only if it changes a leader. */
 function differsOnlyInCheckIn(a: NodeObject, b: NodeObject): boolean {
   const isSameAgent =
     agentLevel(a) === agentLevel(b) &&
+    (hasClaim(b) || !hasClaim(a)) &&
     reportsNat(a) === reportsNat(b) &&
     reportsVxlanFailure(a) === reportsVxlanFailure(b) &&
     reportsWireGuardFailure(a) === reportsWireGuardFailure(b);

@@ -19,7 +19,14 @@ export function versionWithClaim(version: string, epoch: number, location: strin
 
 /** 0 if the node has no claim for this location. */
 export function claimEpochOf(node: NodeObject, location: string): number {
-  const text = annotationsOf(node)[AGENT_ANNOTATION] ?? "";
-  const [, epoch, tag] = /\+gateway([1-9]\d{0,9})\.([0-9a-z]+)[+ ]/.exec(text) ?? [];
+  const [, epoch, tag] = matchClaim(node) ?? [];
   return epoch !== undefined && tag === tagOf(location) ? Number(epoch) : 0;
+}
+
+export function hasClaim(node: NodeObject): boolean {
+  return matchClaim(node) !== null;
+}
+
+function matchClaim(node: NodeObject): RegExpExecArray | null {
+  return /\+gateway([1-9]\d{0,9})\.([0-9a-z]+)[+ ]/.exec(annotationsOf(node)[AGENT_ANNOTATION] ?? "");
 }

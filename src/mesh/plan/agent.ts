@@ -2,10 +2,11 @@
 import type { Liveness } from "../../health/index.ts";
 import { type InterfaceAddress, parseInterfaceAddress } from "../../ip/index.ts";
 import type { PublicKey } from "../../wireguard/index.ts";
-import { ANNOTATIONS, annotationsOf } from "../facts/annotations.ts";
+import { ANNOTATIONS, annotationsOf, locationOf } from "../facts/annotations.ts";
 import type { DiscoveredAddresses } from "../facts/discover-addresses.ts";
 import { readDiscoveredEndpoints } from "../facts/discovered-endpoints.ts";
-import { meshMode, reportsNat, versionWithNat } from "../facts/mode.ts";
+import { claimEpochOf, versionWithClaim } from "../facts/gateway-claim.ts";
+import { agentLevel, FAILOVER_LEVEL, meshMode, reportsNat, versionWithNat } from "../facts/mode.ts";
 import {
   type AnnotationPatch,
   checkInPatch,
@@ -41,12 +42,18 @@ export interface AgentPlan {
   readonly version: string;
 }
 
-export function planAgent(input: PlanInput, self: AgentSelf): AgentPlan {
+export function planAgent(input: PlanInput, self: AgentSelf, planner = planMember): AgentPlan {
   const own = input.nodes.find(({ metadata }) => metadata.name === input.hostname);
   if (own === undefined) return { plan: planHost(input), patch: undefined, version: self.version };
 
-  const versionFor = (isBehindNat: boolean) => (isBehindNat ? versionWithNat(self.version) : self.version);
-  const checkIn = { now: input.now, version: versionFor(reportsNat(own)) };
+  const location = locationOf(own, input.options.topologyLabel) ?? "";
+  // A claim on the Node outlives the agent, unless an agent without failover has run since.
+  const recorded = agentLevel(own) >= FAILOVER_LEVEL ? claimEpochOf(own, location) : 0;
+  const versionFor = (isBehindNat: boolean, epoch: number) => {
+    const version = isBehindNat ? versionWithNat(self.version) : self.version;
+    return epoch > 0 ? versionWithClaim(version, epoch, location) : version;
+  };
+  const checkIn = { now: input.now, version: versionFor(reportsNat(own), recorded) };
   // The endpoint to announce depends on the mode, which depends on this agent's own annotations.
   const provisional = ownAnnotationPatch(own, announcement(input, self, own, "kilo"), checkIn) ?? {};
   const mode = meshMode(replaceNode(input.nodes, withAnnotations(own, provisional)));
@@ -58,7 +65,7 @@ export function planAgent(input: PlanInput, self: AgentSelf): AgentPlan {
     internalIP: announced.internalIP,
     lastContactBypassedMesh: self.lastContactBypassedMesh ?? false,
   };
-  const { plan, keyAnnotation = self.publicKey } = planMember({
+  const { plan, keyAnnotation = self.publicKey } = planner({
     ...input,
     liveness: input.liveness && withNodeAlive(input.liveness, input.hostname),
     nodes: replaceNode(input.nodes, withAnnotations(own, overlay)),
@@ -67,7 +74,8 @@ export function planAgent(input: PlanInput, self: AgentSelf): AgentPlan {
 
   const { wireguardIP, discoveredEndpoints } = plan.published;
   const desired = { ...announced, publicKey: keyAnnotation, wireguardIP, discoveredEndpoints };
-  const version = plan.ready ? versionFor(detectsNat(plan.topology, input.own)) : checkIn.version;
+  const epoch = plan.topology.hasFailover ? Math.max(recorded, input.claims?.get(input.hostname) ?? 0) : 0;
+  const version = versionFor(plan.ready ? detectsNat(plan.topology, input.own) : reportsNat(own), epoch);
   return { plan, patch: ownAnnotationPatch(own, desired, { ...checkIn, version }), version };
 }
 
