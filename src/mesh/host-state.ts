@@ -35,7 +35,7 @@ export interface HostState {
 export interface LinkState {
   readonly up: boolean;
   readonly mtu: number;
-  /** At most one per family. The mesh link has none unless the host leads its segment. */
+  /** The mesh link has the segment's tunnel address, a gateway's probe address, both, or none. */
   readonly addresses: readonly InterfaceAddress[];
 }
 
@@ -90,6 +90,8 @@ export interface Rule {
   readonly inputLink?: LinkRole | undefined;
   /** Matches only UDP packets to this port. Such a rule is for IPv4, and needs no prefix. */
   readonly udpPort?: number | undefined;
+  /** Matches only UDP packets that this host sends from this port. */
+  readonly sourcePort?: number | undefined;
   readonly table: number;
 }
 
@@ -120,7 +122,7 @@ export type SetName = (typeof SET_NAMES)[number];
  *
  * - `via_mesh`: addresses reached through WireGuard. The CNI must not masquerade connections to or from them.
  * - `overlay_direct`: addresses that may receive the CNI's overlay packets unencrypted.
- * - `leader_gateways`: on a follower, the next hops that lead into the mesh.
+ * - `leader_gateways`: the next hops that lead into the mesh, through the leader or a standby.
  */
 export const ADD_ON_SET_NAMES = ["via_mesh", "overlay_direct", "leader_gateways"] as const;
 type AddOnSetName = (typeof ADD_ON_SET_NAMES)[number];
@@ -134,12 +136,23 @@ type AddOnSetName = (typeof ADD_ON_SET_NAMES)[number];
  * - `trial_fallback`: addresses that are otherwise routed through the mesh.
  */
 export const TRIAL_SET_NAMES = ["trial_new", "trial_fallback"] as const;
-type OptionalSetName = AddOnSetName | (typeof TRIAL_SET_NAMES)[number];
+
+/**
+ * The sets that exist only where the link into the mesh depends on which gateway leads. With them, forwarded
+ * packets may reach `remote_internal` over the mesh link, the VXLAN link and `remoteInternalLink`, or through
+ * one of `gateway_hops`.
+ *
+ * - `gateway_hops`: the next hops to the other gateways of this segment.
+ * - `transit`: the pods and internal IPs of the segment's other nodes. Their connections move between gateways,
+ *   so conntrack must skip the packets that it finds invalid, which kube-proxy would drop.
+ */
+export const GATEWAY_SET_NAMES = ["gateway_hops", "transit"] as const;
+type OptionalSetName = AddOnSetName | (typeof TRIAL_SET_NAMES | typeof GATEWAY_SET_NAMES)[number];
 export type AnySetName = SetName | OptionalSetName;
 
 /** The sets that a firewall has, in a fixed order. */
 export function setsOf({ sets }: Firewall): (readonly [AnySetName, readonly Prefix[]])[] {
-  return [...SET_NAMES, ...ADD_ON_SET_NAMES, ...TRIAL_SET_NAMES].flatMap((name) =>
+  return [...SET_NAMES, ...ADD_ON_SET_NAMES, ...TRIAL_SET_NAMES, ...GATEWAY_SET_NAMES].flatMap((name) =>
     sets[name] ? [[name, sets[name]] as const] : [],
   );
 }
@@ -166,7 +179,10 @@ export interface Firewall {
    * these packets, because kube-proxy drops packets that belong to no known connection.
    */
   readonly seesHalves?: true | undefined;
-  /** The only link that may forward packets to `remote_internal`. Undefined if the node is excluded. */
+  /**
+   * The only link that may forward packets to `remote_internal`, unless there are `gateway_hops`. Undefined if the
+   * node is excluded.
+   */
   readonly remoteInternalLink?: LinkRole | undefined;
   /** The link for IPv6 packets, if it is a different one. */
   readonly remoteInternalLink6?: LinkRole | undefined;

@@ -14,6 +14,12 @@ export const POLICY_TABLE = 1107;
 /** Routes that apply only to Cilium's tunnel packets, which a rule selects by their UDP port. */
 export const OVERLAY_TABLE = 1108;
 
+/** The one route that sends a gateway's packets from its probe address into its own tunnels. */
+export const PROBE_TABLE = 1109;
+
+/** Routes that apply only to WireGuard's own packets, to and from standbys. */
+export const UNDERLAY_TABLE = 1110;
+
 /** Evaluated before the main table (32766) and after the low numbers that administrators usually choose. */
 export const RULE_PRIORITY = 11070;
 

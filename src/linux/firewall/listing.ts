@@ -14,6 +14,7 @@ import {
   ADD_ON_SET_NAMES,
   type AnySetName,
   type Firewall,
+  GATEWAY_SET_NAMES,
   type LinkRole,
   SET_NAMES,
   TRIAL_SET_NAMES,
@@ -93,6 +94,7 @@ const GUARD_LINKS: readonly Partial<Firewall>[] = [
       remoteInternalLink6: link6,
     })),
   ),
+  { remoteInternalLink: "private", remoteInternalLink6: "mesh" },
 ];
 
 /** All combinations of the optional flags. */
@@ -137,7 +139,7 @@ function scalar(value: unknown): string | number | null {
 /** Returns undefined if a set is missing, unknown, of the wrong type or has an invalid element. */
 function readSets(entries: readonly ListingEntry[]): Firewall["sets"] | undefined {
   const byName = new Map(entries.map((entry) => [entry.name, entry]));
-  const optional = [ADD_ON_SET_NAMES, TRIAL_SET_NAMES].filter(([first]) =>
+  const optional = [ADD_ON_SET_NAMES, TRIAL_SET_NAMES, GATEWAY_SET_NAMES].filter(([first]) =>
     byName.has(kernelSetName(first, 4)),
   );
   const names = [...SET_NAMES, ...optional.flat()];

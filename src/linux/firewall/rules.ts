@@ -15,6 +15,7 @@ import {
   NFT_TABLE,
   SET_NAMES,
   type SetName,
+  VXLAN_LINK,
   VXLAN_PORT,
 } from "../../mesh/index.ts";
 
@@ -53,7 +54,9 @@ export interface TableShape {
   readonly seesHalves: boolean;
   /** Some remote internal IP is being tried as an endpoint. */
   readonly hasTrials?: boolean | undefined;
-  /** Set in add-on mode. `meshLink` is the name of the WireGuard link, on a leader. */
+  /** Set if the firewall has `gateway_hops`. The guard then allows those and the WireGuard link too. */
+  readonly gateways?: { readonly link: string } | undefined;
+  /** Set in add-on mode. `meshLink` is the name of the WireGuard link, on a leader or standby. */
   readonly addOn?: { readonly ports: readonly number[]; readonly meshLink: string | undefined } | undefined;
 }
 
@@ -90,15 +93,16 @@ const FILTER_PRIORITY = 0;
 const MASQUERADE_MARKS = "0x6000";
 
 export function fixedChains(shape: TableShape): FixedChain[] {
-  const { guard, guardsTunnel, hidesNodes, seesHalves, addOn } = shape;
+  const { guard, guardsTunnel, hidesNodes, seesHalves, gateways, addOn } = shape;
   const families: Family[] = shape.ipv6 ? [4, 6] : [4];
-  const masqueradesNodes = hidesNodes && typeof guard === "object";
+  const mesh = gateways ?? guard;
+  const masqueradesNodes = hidesNodes && typeof mesh === "object";
   const postrouting: FixedChain = {
     name: "postrouting",
     // In add-on mode the chain must run before the CNI's, which has the standard priority.
     hook: { type: "nat", name: "postrouting", priority: SOURCE_NAT_PRIORITY - (addOn ? 1 : 0) },
     rules: families.flatMap((family) => [
-      ...(masqueradesNodes ? [masqueradeNodesRule(family, guard)] : []),
+      ...(masqueradesNodes ? [masqueradeNodesRule(family, mesh)] : []),
       ...(addOn ? pinSourceRules(family) : []),
       ...masqueradeRules(family),
     ]),
@@ -111,10 +115,11 @@ export function fixedChains(shape: TableShape): FixedChain[] {
     name: "forward",
     hook: { type: "filter", name: "forward", priority: FILTER_PRIORITY },
     rules: families.flatMap((family) => [
-      guardRule(family, (family === 6 && shape.guard6) || guard),
+      guardRule(family, (family === 6 && shape.guard6) || guard, shape),
       absentRule(family),
     ]),
   };
+  if (gateways) return [...always, forward, transitChain(families, gateways)];
   if (!seesHalves || guard === "nowhere") return [...always, forward];
   const prerouting: FixedChain = {
     name: "prerouting",
@@ -153,7 +158,8 @@ const TRIALS: FixedChain = {
 };
 
 export function shapeOf(firewall: Firewall, nameOf: (role: LinkRole) => string | undefined): TableShape {
-  const { overlayPorts: ports, remoteInternalLink } = firewall;
+  const { overlayPorts: ports, remoteInternalLink, sets } = firewall;
+  const meshLink = remoteInternalLink === "mesh" || sets.gateway_hops ? nameOf("mesh") : undefined;
   return {
     ipv6: hasIPv6(firewall),
     guard: guardOf(remoteInternalLink, nameOf),
@@ -163,7 +169,8 @@ export function shapeOf(firewall: Firewall, nameOf: (role: LinkRole) => string |
     hidesNodes: firewall.hidesNodes === true,
     seesHalves: firewall.seesHalves === true,
     hasTrials: firewall.sets.trial_new !== undefined,
-    addOn: ports && { ports, meshLink: remoteInternalLink === "mesh" ? nameOf("mesh") : undefined },
+    gateways: sets.gateway_hops && meshLink !== undefined ? { link: meshLink } : undefined,
+    addOn: ports && { ports, meshLink },
   };
 }
 
@@ -282,11 +289,44 @@ function masqueradeNodesRule(family: Family, { link }: { readonly link: string }
 }
 
 /** Applies only to forwarded packets. The host must still reach these addresses to send WireGuard packets. */
-function guardRule(family: Family, guard: { readonly link: string } | "nowhere"): FixedRule {
+function guardRule(
+  family: Family,
+  guard: NonNullable<Guard>,
+  { gateways, guardsVxlan }: TableShape,
+): FixedRule {
   const ip = IP_KEYWORD[family];
-  const unless = guard === "nowhere" ? "" : ` oifname != "${guard.link}"`;
-  const text = `${ip} daddr @${kernelSetName("remote_internal", family)}${unless} counter drop`;
+  const links = new Set(guard === "nowhere" ? [] : [guard.link]);
+  if (gateways) links.add(gateways.link);
+  // Routes over the VXLAN link have no next hop. Unlike the private link, it never carries the default route.
+  if (gateways && guardsVxlan) links.add(VXLAN_LINK);
+  const unless = [...links].map((link) => ` oifname != "${link}"`);
+  if (gateways) unless.push(` rt ${ip} nexthop != @${kernelSetName("gateway_hops", family)}`);
+  const text = `${ip} daddr @${kernelSetName("remote_internal", family)}${unless.join("")} counter drop`;
   return rule(text, "never in clear to other locations");
+}
+
+/**
+ * After a failover, conntrack finds the packets of open connections invalid if it does not pick connections up
+ * in mid-stream, or if it still has their entries from an earlier term with outdated TCP windows. Untracked
+ * packets pass kube-proxy's rule against invalid ones. The nodes at both ends still track and filter them.
+ */
+function transitChain(families: readonly Family[], { link }: { readonly link: string }): FixedChain {
+  const rules = families.flatMap((family) => {
+    const ip = IP_KEYWORD[family];
+    const set = (name: AnySetName) => `@${kernelSetName(name, family)}`;
+    const untrack = (match: string, description: string) =>
+      rule(`ct state invalid ${match} notrack`, description);
+    return [
+      untrack(`iifname "${link}" ${ip} daddr ${set("transit")}`, "moved connections from the mesh"),
+      untrack(`oifname "${link}" ${ip} saddr ${set("transit")}`, "moved connections to the mesh"),
+      // A machine with a static route to this gateway gets its replies directly from the leader.
+      untrack(
+        `${ip} saddr ${set("location_ips")} rt ${ip} nexthop ${set("gateway_hops")}`,
+        "allowed-location-ips via another gateway",
+      ),
+    ];
+  });
+  return { name: "transit", hook: { type: "filter", name: "forward", priority: MANGLE_PRIORITY }, rules };
 }
 
 /**

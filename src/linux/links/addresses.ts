@@ -30,6 +30,7 @@ const IFA_F_DADFAILED = 0x8;
 const IFA_F_NOPREFIXROUTE = 0x200;
 const FOREVER = 0xffffffff;
 const RT_SCOPE_LINK = 253;
+const RT_SCOPE_HOST = 254;
 const ADDRESS_HEADER = 8;
 
 export interface LinkAddress {
@@ -90,6 +91,24 @@ export function addAddressRequest(
   };
 }
 
+/**
+ * Adds an address that the kernel never chooses as a source, not even for masquerading. Sockets can still bind to
+ * it, and replies come from it. That takes host scope in IPv4, and a deprecated address in IPv6 (RFC 6724).
+ */
+export function addPassiveAddressRequest(
+  link: { index: number; name: string },
+  cidr: InterfaceAddress,
+): NetlinkRequest {
+  const payload = addressPayload(link.index, cidr, cidr.address.family === 4 ? RT_SCOPE_HOST : 0);
+  if (cidr.address.family === 6) deprecate(payload);
+  return { ...addAddressRequest(link, cidr), payload: payload.finish() };
+}
+
+function deprecate(payload: ByteWriter): void {
+  payload.attributeU32(IFA_FLAGS, IFA_F_NODAD | IFA_F_NOPREFIXROUTE);
+  payload.attribute(IFA_CACHEINFO, new ByteWriter().u32(0).u32(FOREVER).u32(0).u32(0).finish());
+}
+
 /** An IPv6 address is added as deprecated, so that the kernel uses it as a source only if a route names it. */
 export function addMarkedAddressRequest(
   link: { index: number; name: string },
@@ -97,10 +116,7 @@ export function addMarkedAddressRequest(
   metric: number,
 ): NetlinkRequest {
   const payload = addressPayload(link.index, cidr).attributeU32(IFA_RT_PRIORITY, metric);
-  if (cidr.address.family === 6) {
-    payload.attributeU32(IFA_FLAGS, IFA_F_NODAD | IFA_F_NOPREFIXROUTE);
-    payload.attribute(IFA_CACHEINFO, new ByteWriter().u32(0).u32(FOREVER).u32(0).u32(0).finish());
-  }
+  if (cidr.address.family === 6) deprecate(payload);
   return { ...addAddressRequest(link, cidr), payload: payload.finish() };
 }
 
@@ -113,13 +129,13 @@ export function removeAddressRequest(
   return { type: RTM_DELADDR, payload, what: `remove address ${cidr.text} from ${link.name}` };
 }
 
-function addressPayload(index: number, cidr: InterfaceAddress): ByteWriter {
+function addressPayload(index: number, cidr: InterfaceAddress, scope = 0): ByteWriter {
   const bytes = addressToBytes(cidr.address);
-  return addressHeader(familyNumber(cidr.address.family), cidr.length, index)
+  return addressHeader(familyNumber(cidr.address.family), cidr.length, index, scope)
     .attribute(IFA_LOCAL, bytes)
     .attribute(IFA_ADDRESS, bytes);
 }
 
-function addressHeader(family: number, length: number, index: number): ByteWriter {
-  return new ByteWriter().u8(family).u8(length).u8(0).u8(0).u32(index);
+function addressHeader(family: number, length: number, index: number, scope = 0): ByteWriter {
+  return new ByteWriter().u8(family).u8(length).u8(0).u8(scope).u32(index);
 }

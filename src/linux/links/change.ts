@@ -1,9 +1,10 @@
 /** Applies a `LinkChange` (MTU, addresses, state) in an order that loses neither routes nor packets. */
+import { familyBits } from "../../ip/index.ts";
 import type { LinkChange } from "../../mesh/index.ts";
 import type { ApplyFailure, LinkNames } from "../drivers.ts";
 import { createFailure, failureOf } from "../failures.ts";
 import { isNetlinkError, type NetlinkRequest, type NetlinkSocket } from "../netlink/index.ts";
-import { addAddressRequest, removeAddressRequest } from "./addresses.ts";
+import { addAddressRequest, addPassiveAddressRequest, removeAddressRequest } from "./addresses.ts";
 import {
   createTunnelRequest,
   type Link,
@@ -80,7 +81,10 @@ export function prepareLink(job: LinkJob, link: Link): void {
     const replaced = removeAddresses.filter(
       ({ address }) => address.family === 6 && address.text === cidr.address.text,
     );
-    requests.push(...replaced.map((each) => removeAddressRequest(link, each)), addAddressRequest(link, cidr));
+    // Traffic from a probe address bypasses the leader, and remote gateways forward none of it.
+    const isProbeAddress = job.role === "mesh" && cidr.length === familyBits(cidr.address.family);
+    const add = isProbeAddress ? addPassiveAddressRequest : addAddressRequest;
+    requests.push(...replaced.map((each) => removeAddressRequest(link, each)), add(link, cidr));
   }
   send(job, link, requests, "EEXIST");
 }

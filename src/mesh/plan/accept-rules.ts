@@ -1,5 +1,6 @@
 /** Plans what `--iptables-forward-rules` accepts on a host whose firewall drops packets by default. */
 import { type Family, hostPrefix, mergePrefixes, type Prefix } from "../../ip/index.ts";
+import { hasTunnels } from "../topology/topology.ts";
 import type { Plan } from "./plan.ts";
 
 /** Accepts the packets that match all of its fields. */
@@ -22,14 +23,15 @@ export interface AcceptRule {
 }
 
 /**
- * Only a leader's rules grow, and only with its own segment. Returns undefined while the host is excluded
+ * Only a gateway's rules grow, and only with its own segment. Returns undefined while the host is excluded
  * from the mesh: its pods keep running, so the existing rules must stay.
  */
 export function planAcceptRules({ topology, state }: Plan, meshLink: string): AcceptRule[] | undefined {
-  const { own, ownNode, leader } = topology;
+  const { own, ownNode } = topology;
   if (own === undefined || ownNode === undefined) return undefined;
-  const members = mergePrefixes([...ownNode.podCIDRs, ...(leader ? own.allowedIPs : [])]);
-  const locationIPs = leader ? own.allowedLocationIPs : [];
+  const isGateway = hasTunnels(topology);
+  const members = mergePrefixes([...ownNode.podCIDRs, ...(isGateway ? own.allowedIPs : [])]);
+  const locationIPs = isGateway ? own.allowedLocationIPs : [];
   const routed = state.routes.filter(({ link }) => link === "mesh").map(({ destination }) => destination);
   const used = new Set([...members, ...locationIPs, ...routed].map(({ family }) => family));
   const forward = (family: Family, match: Partial<AcceptRule>): AcceptRule => ({

@@ -6,18 +6,19 @@
 import { type Address, hostPrefix, type Prefix, parseAddress } from "../../ip/index.ts";
 import { runsKilomesh } from "../facts/mode.ts";
 import type { NodeFacts } from "../facts/node.ts";
-import type { Route, Rule } from "../host-state.ts";
+import type { Rule } from "../host-state.ts";
 import { MAIN_TABLE, OVERLAY_TABLE, POLICY_TABLE, RULE_PRIORITY } from "../names.ts";
 import type { NodeObject } from "../objects.ts";
 import type { MeshOptions } from "../options.ts";
 import { isEncapsulated, nextHop, overlayOf } from "../overlay/index.ts";
 import { nodeProblem, type Problem } from "../problems.ts";
-import { remoteSegments, type Segment } from "../topology/topology.ts";
+import { hasTunnels, remoteSegments, type Segment, type Topology } from "../topology/topology.ts";
+import type { PlannedRoute } from "./handover.ts";
 import type { OverlayInput } from "./overlay.ts";
 import { type Claim, describeClaim } from "./ownership.ts";
 
 export interface CiliumRouting {
-  readonly routes: Route[];
+  readonly routes: PlannedRoute[];
   readonly rules: Rule[];
   /** What this host's device must send to each segment. The packets' sources are allowed there already. */
   readonly allowedIPs: Map<Segment, Prefix[]>;
@@ -31,7 +32,7 @@ export interface CiliumRouting {
 export function routeCiliumTunnels(
   context: OverlayInput,
   claims: readonly Claim[],
-  routes: readonly Route[],
+  routes: readonly PlannedRoute[],
 ): CiliumRouting {
   const { input, topology, options } = context;
   const { own, ownNode } = topology;
@@ -62,10 +63,7 @@ export function routeCiliumTunnels(
   };
 
   for (const segment of remoteSegments(topology)) {
-    const { tunnelAddress } = segment;
-    const path = topology.leader
-      ? ({ link: "mesh", gateway: tunnelAddress } as const)
-      : main.get(hostPrefix(tunnelAddress).text);
+    const path = pathTo(segment, topology, main);
     const prefixes: Prefix[] = [];
     for (const node of segment.members) {
       const address = addresses.get(node.name);
@@ -87,13 +85,24 @@ export function routeCiliumTunnels(
   for (const udpPort of new Set(ports))
     result.rules.push({ priority: RULE_PRIORITY, udpPort, table: OVERLAY_TABLE });
 
-  if (topology.leader) routeToFollowers(own, addresses, options, result);
+  if (hasTunnels(topology)) routeToNeighbours(ownNode, own, addresses, options, result);
   return result;
 }
 
-/** A leader passes tunnel packets on inside its location, rather than by its default route. */
-function routeToFollowers(
-  { leader, members }: Segment,
+function pathTo(
+  { tunnelAddress }: Segment,
+  { leader }: Topology,
+  main: ReadonlyMap<string, PlannedRoute>,
+): Partial<PlannedRoute> | undefined {
+  const route = main.get(hostPrefix(tunnelAddress).text);
+  if (!leader) return route;
+  return { link: "mesh", gateway: tunnelAddress, ...(route?.towards && { towards: route.towards }) };
+}
+
+/** A gateway passes tunnel packets on inside its location, rather than by its default route. */
+function routeToNeighbours(
+  ownNode: NodeFacts,
+  { members }: Segment,
   addresses: ReadonlyMap<string, Address | undefined>,
   options: MeshOptions,
   { routes, rules }: CiliumRouting,
@@ -101,10 +110,10 @@ function routeToFollowers(
   for (const node of members) {
     const address = addresses.get(node.name);
     const gateway = nextHop(node, 4, options);
-    if (node === leader || address?.family !== 4 || gateway === undefined) continue;
+    if (node === ownNode || address?.family !== 4 || gateway === undefined) continue;
     const to = hostPrefix(address);
     if (node.hosts.some(({ text }) => text === to.text)) continue;
-    const link = isEncapsulated(leader, gateway, options) ? "tunnel" : "private";
+    const link = isEncapsulated(ownNode, gateway, options) ? "tunnel" : "private";
     routes.push({ kind: "unicast", destination: to, link, gateway, table: POLICY_TABLE, metric: 0 });
     rules.push({ priority: RULE_PRIORITY, to, inputLink: "mesh", table: POLICY_TABLE });
   }

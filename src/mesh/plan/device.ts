@@ -1,5 +1,12 @@
 /** Plans the WireGuard device of a host, and finds the peers that it has to wait for. */
-import { comparePrefixes, containsAddress, isPublic, type Prefix, uniquePrefixes } from "../../ip/index.ts";
+import {
+  comparePrefixes,
+  containsAddress,
+  hostPrefix,
+  isPublic,
+  type Prefix,
+  uniquePrefixes,
+} from "../../ip/index.ts";
 import {
   type DeviceConfig,
   type PeerConfig,
@@ -9,8 +16,16 @@ import {
 } from "../../wireguard/index.ts";
 import type { OwnHost } from "../options.ts";
 import { announcesInternalIP, endpointOwner, isBehindNat } from "../topology/endpoints.ts";
-import { remoteSegments, type Segment, type Topology } from "../topology/topology.ts";
-import { automaticKeepalive } from "./nat.ts";
+import { servesPeer } from "../topology/serving.ts";
+import {
+  hasTunnels,
+  type RemoteEnd,
+  remoteEnds,
+  remoteSegments,
+  type Segment,
+  type Topology,
+} from "../topology/topology.ts";
+import { automaticKeepalive, tunnelKeepalive } from "./nat.ts";
 import type { Holder, Ownership } from "./ownership.ts";
 
 export interface DeviceOptions {
@@ -22,8 +37,8 @@ export interface DeviceOptions {
 }
 
 /**
- * A leader gets one peer per remote segment and per external Peer, sorted by key. A follower gets none. The
- * device listens on the port of this node's endpoint, so `force-endpoint` also changes the port.
+ * A leader or standby gets one peer per remote gateway and per external Peer, sorted by key. A follower gets
+ * none. The device listens on the port of this node's endpoint, so `force-endpoint` also changes the port.
  */
 export function planDevice(
   topology: Topology,
@@ -31,7 +46,7 @@ export function planDevice(
   { own, port, extraAllowedIPs }: DeviceOptions,
 ): DeviceConfig {
   const listenPort = topology.ownNode?.endpoints[0]?.port ?? port;
-  const peers = topology.leader ? leaderPeers(topology, ownership, own, extraAllowedIPs) : [];
+  const peers = hasTunnels(topology) ? gatewayPeers(topology, ownership, own, extraAllowedIPs) : [];
   return {
     privateKey: own.privateKey,
     listenPort,
@@ -39,37 +54,52 @@ export function planDevice(
   };
 }
 
-function leaderPeers(
+function gatewayPeers(
   topology: Topology,
   ownership: Ownership,
   own: OwnHost,
   extra: DeviceOptions["extraAllowedIPs"],
 ): PeerConfig[] {
-  const keepalive = topology.ownNode?.persistentKeepalive ?? 0;
+  const keepaliveTo = tunnelKeepalive(topology, own);
   const automatic = automaticKeepalive(topology, own);
-  const segments = remoteSegments(topology).filter(ownership.hasUsableKey);
+  const ends = remoteEnds(topology).filter(ownership.hasUsableKey);
   const peers = topology.peers.filter(ownership.hasUsableKey);
   return [
-    ...segments.map((segment) =>
-      withAllowedIPs(
-        segmentPeer(segment, ownership, keepalive || automatic(segment.endpoint)),
-        extra?.get(segment),
-      ),
-    ),
-    ...peers.map((peer) => ({
-      publicKey: peer.facts.publicKey,
-      presharedKey: peer.facts.presharedKey,
-      endpoint: peer.endpoint,
-      allowedIPs: heldPrefixes(peer, peer.facts.allowedIPs, ownership),
-      // The Peer's own setting comes first. One without an endpoint may be offline, and is left alone.
-      persistentKeepalive: peer.facts.persistentKeepalive || automatic(peer.facts.endpoint && peer.endpoint),
+    ...ends.map((end) => ({
+      publicKey: end.node.publicKey,
+      endpoint: end.endpoint,
+      allowedIPs: allowedIPsOf(end, ownership, extra?.get(end.segment)),
+      persistentKeepalive: keepaliveTo(end),
     })),
+    ...peers.map((peer) => {
+      const { facts, endpoint } = peer;
+      // The Peer's own setting comes first. One without an endpoint may be offline, and is left alone.
+      const keepalive = facts.persistentKeepalive || automatic(facts.endpoint && endpoint);
+      // Only a joined cluster knows the gateways that do not serve it.
+      const isKnown = facts.isFromClusterMesh || servesPeer(topology, facts);
+      return {
+        publicKey: facts.publicKey,
+        presharedKey: facts.presharedKey,
+        endpoint,
+        allowedIPs: heldPrefixes(peer, facts.allowedIPs, ownership),
+        persistentKeepalive: isKnown ? keepalive : 0,
+      };
+    }),
   ];
 }
 
-function withAllowedIPs(peer: PeerConfig, extra: readonly Prefix[] = []): PeerConfig {
-  if (extra.length === 0) return peer;
-  return { ...peer, allowedIPs: uniquePrefixes([...peer.allowedIPs, ...extra]).sort(comparePrefixes) };
+/** Every gateway has its probe address, and the leader has the prefixes of its segment too. */
+function allowedIPsOf(
+  { segment, isLeader, probeAddress }: RemoteEnd,
+  ownership: Ownership,
+  extra: readonly Prefix[] = [],
+): Prefix[] {
+  const claimed = [
+    ...(probeAddress ? [hostPrefix(probeAddress)] : []),
+    ...(isLeader ? [...segment.allowedIPs, ...segment.allowedLocationIPs] : []),
+  ];
+  const held = heldPrefixes(segment, claimed, ownership);
+  return isLeader && extra.length > 0 ? uniquePrefixes([...held, ...extra]).sort(comparePrefixes) : held;
 }
 
 /** The keepalive is that of the local side, whose NAT mapping it keeps open. */

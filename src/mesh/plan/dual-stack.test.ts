@@ -119,9 +119,13 @@ describe("next hops without encapsulation", () => {
     assert.match(routeTo(plan("a2", { nodes: cluster(), peers }), "fd00:5::1/128") ?? "", /^via fd00:1::1 /);
   });
 
-  it("makes only the leader forward IPv6 for IPv4 pods on an IPv6 network", () => {
-    const nodes = cluster({ pods: "ipv4", lan: "ipv6" });
-    assert.deepEqual([plan("a1", { nodes }).forwardsIPv6, plan("a2", { nodes }).forwardsIPv6], [true, false]);
+  it("makes only leaders and standbys forward IPv6 for IPv4 pods on an IPv6 network", () => {
+    const forwards = (older: string[]) =>
+      ["a1", "a2"].map(
+        (name) => plan(name, { nodes: cluster({ pods: "ipv4", lan: "ipv6", older }) }).forwardsIPv6,
+      );
+    assert.deepEqual(forwards(["b2"]), [true, false]);
+    assert.deepEqual(forwards([]), [true, true]);
   });
 
   it("reports a host that has no routed source for another node's IPv6 internal IP", () => {
@@ -164,7 +168,7 @@ describe("the internal IP of the other family", () => {
 
 describe("encapsulation", () => {
   it("keeps IPv4 in IPIP and sends IPv6 in VXLAN, with a guard for each", () => {
-    const a2 = plan("a2", { nodes: cluster({ lan: "ipv4" }), options: ALWAYS });
+    const a2 = plan("a2", { nodes: cluster({ lan: "ipv4", older: ["b2"] }), options: ALWAYS });
     assert.equal(routeTo(a2, "10.244.2.0/24"), "via 10.0.1.1 tunnel src 10.0.1.2");
     assert.equal(routeTo(a2, "fd00:42:0:3::/64"), "via 10.0.1.1 vxlan src fd00:42:0:2::1");
     const { remoteInternalLink, remoteInternalLink6, guardsVxlan } = a2.state.firewall ?? assert.fail();

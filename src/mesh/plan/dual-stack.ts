@@ -12,7 +12,7 @@ import type { MeshOptions, OwnHost, PlanInput } from "../options.ts";
 import { internalIPOf, isAddOn, overlayOf } from "../overlay/index.ts";
 import { DUAL_STACK_LEVEL, type NextHops, needsEncapsulation, primaryIP } from "../overlay/next-hops.ts";
 import { nodeProblem, type Problem, type ProblemReason } from "../problems.ts";
-import type { Topology } from "../topology/topology.ts";
+import { hasTunnels, ownGateway, type Topology } from "../topology/topology.ts";
 
 const FAMILIES = [4, 6] as const;
 
@@ -38,6 +38,7 @@ export interface DualStackPlan {
   /** The given routes with their source addresses, without those that the kernel would refuse. */
   readonly routes: readonly Route[];
   readonly forwardsIPv6: boolean;
+  readonly sources: Readonly<Record<Family, HostSources>>;
   readonly problems: readonly Problem[];
 }
 
@@ -53,8 +54,12 @@ export function planDualStack(context: DualStackInput, routes: readonly Route[])
   // Neighbours probe the gateway. For IPv4 on an IPv4 network, they have the IPIP link's address instead.
   const isProbed = ({ family }: Address) =>
     nextHops.nodes.length > 1 && (family === 6 || primaryIP(topology.ownNode)?.family === 6);
+  // A standby needs the source of a leader's routes before it takes over.
+  const isSource = (gateway: Address) =>
+    (ownGateway(topology) !== undefined && sources[gateway.family].mesh === gateway) ||
+    sourced.some(({ source }) => source === gateway);
   const gateways = FAMILIES.flatMap((family) => sources[family].gateway ?? []).filter(
-    (gateway) => isProbed(gateway) || sourced.some(({ source }) => source === gateway),
+    (gateway) => isProbed(gateway) || isSource(gateway),
   );
   const linkLocal = nextHops.linkLocal();
   const addresses: HostAddress[] = [
@@ -77,7 +82,8 @@ export function planDualStack(context: DualStackInput, routes: readonly Route[])
       ...(addresses.length > 0 && { addresses }),
     },
     routes: sourced.filter((route) => !isRefused(route)),
-    forwardsIPv6: hasPods(topology.ownNode, 6) || (topology.leader && leadsIPv6),
+    forwardsIPv6: hasPods(topology.ownNode, 6) || (hasTunnels(topology) && leadsIPv6),
+    sources,
     problems: [
       ...unroutedNodes(topology),
       ...hostProblems(context, routes),

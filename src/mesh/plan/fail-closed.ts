@@ -35,6 +35,7 @@ import { isAddOn } from "../overlay/index.ts";
 import type { Problem } from "../problems.ts";
 import type { Topology } from "../topology/topology.ts";
 import { linkToMesh } from "./dual-stack.ts";
+import type { PlannedRoute } from "./handover.ts";
 import { type Claim, isSegment } from "./ownership.ts";
 import type { Underlay } from "./underlay.ts";
 import type { Vicinity } from "./vicinity.ts";
@@ -214,8 +215,10 @@ export interface GuardInput {
   readonly options: MeshOptions;
   readonly underlay: Underlay;
   /** The host's unicast routes. */
-  readonly routes: readonly Route[];
+  readonly routes: readonly PlannedRoute[];
   readonly unreachable: UnreachablePlan;
+  /** See `guardsByNextHop`. */
+  readonly byNextHop: boolean;
 }
 
 export interface Guard {
@@ -241,8 +244,10 @@ export function guardForwarded(input: GuardInput): Guard {
   const guardLinks = { 4: linkToMesh(input.topology, routes, 4), 6: linkToMesh(input.topology, routes, 6) };
   const exempt = exemptPrefixes(input);
   const main = routes.filter(({ table }) => table === MAIN_TABLE);
-  const otherLinks = main.filter(({ link, destination }) => link !== guardLinks[destination.family]);
-  const prefixes = subtracting([...exempt, ...otherLinks.map(destinationOf)])([
+  const outsideGuard = input.byNextHop
+    ? routesToNeighbours(main, input.topology)
+    : main.filter(({ link, destination }) => link !== guardLinks[destination.family]);
+  const prefixes = subtracting([...exempt, ...outsideGuard.map(destinationOf)])([
     ...unreachable.enforcedTwice,
     ...unreachable.guarded,
   ]);
@@ -255,6 +260,11 @@ export function guardForwarded(input: GuardInput): Guard {
     routes: withoutExempt(blocked).map(unreachableForPods),
     rules: podRules(input, blocked),
   };
+}
+
+function routesToNeighbours(routes: readonly PlannedRoute[], { own }: Topology): Route[] {
+  const pods = textsOf(own?.members.flatMap(({ podCIDRs }) => podCIDRs) ?? []);
+  return routes.filter(({ destination, towards }) => towards === undefined && pods.has(destination.text));
 }
 
 /** Returns a function that subtracts from each prefix the exempt prefixes that equal it or lie inside it. */

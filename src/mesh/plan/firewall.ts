@@ -13,8 +13,10 @@ import type { Firewall, IpipLink, LinkRole, Route, VxlanLink } from "../host-sta
 import { MAIN_TABLE, POLICY_TABLE } from "../names.ts";
 import type { MeshOptions } from "../options.ts";
 import { isEncapsulated, usesIpip } from "../overlay/index.ts";
-import { nearSegments, type Segment, type Topology } from "../topology/topology.ts";
+import type { NextHop } from "../overlay/next-hops.ts";
+import { hasTunnels, nearSegments, ownGateway, type Segment, type Topology } from "../topology/topology.ts";
 import { linkToMesh } from "./dual-stack.ts";
+import { type ByFamily, guardsByNextHop } from "./handover.ts";
 import { type TrialSets, unconfirmedInternalIPs } from "./internal-endpoints.ts";
 
 import { type Claim, isSegment } from "./ownership.ts";
@@ -36,6 +38,8 @@ export interface FirewallInput {
   readonly guarded: readonly Prefix[];
   readonly underlay: Underlay;
   readonly tunnel: IpipLink | undefined;
+  /** See `gatewayHops`. */
+  readonly gatewayHops: readonly ByFamily<NextHop>[];
   readonly trials?: TrialSets | undefined;
   readonly vxlan?: VxlanLink | undefined;
   /** The other CNI's overlay, in add-on mode. */
@@ -52,9 +56,10 @@ interface CniOverlay {
 /** A host that is excluded from the mesh still gets the sets, but does not restrict forwarding. */
 export function planFirewall(input: FirewallInput): Firewall {
   const planner = new FirewallPlanner(input);
-  const link = planner.guardLink();
-  const link6 = linkToMesh(input.topology, input.routes, 6) ?? link;
-  const { cni, vicinity, options } = input;
+  const { cni, vicinity, options, topology } = input;
+  const byNextHop = guardsByNextHop(topology, input.gatewayHops);
+  const link = byNextHop ? planner.linkBesideNextHops() : planner.guardLink();
+  const link6 = byNextHop ? "mesh" : (linkToMesh(topology, input.routes, 6) ?? link);
   return {
     sets: {
       masquerade_from: mergePrefixes([...planner.ownPods(), ...planner.peerPrefixes()]),
@@ -65,6 +70,10 @@ export function planFirewall(input: FirewallInput): Firewall {
       remote_internal: mergePrefixes(planner.remoteInternalIPs()),
       absent_internal: mergePrefixes(planner.absentInternalIPs()),
       ...input.trials,
+      ...(byNextHop && {
+        gateway_hops: mergePrefixes(planner.gatewayHops()),
+        transit: mergePrefixes(planner.transit()),
+      }),
       ...(cni && {
         via_mesh: mergePrefixes(planner.viaMesh()),
         overlay_direct: mergePrefixes([...cni.direct, ...vicinity.nearIPs, ...(options.overlayAllow ?? [])]),
@@ -76,8 +85,9 @@ export function planFirewall(input: FirewallInput): Firewall {
     ...(input.vxlan && { guardsVxlan: true }),
     ...(cni && { overlayPorts: [...new Set(cni.ports)].sort((a, b) => a - b) }),
     ...(usesIpip(input.options) && { guardsTunnel: true }),
-    ...(!input.options.routeInternalIP && link === "mesh" && { hidesNodes: true }),
-    ...(link === "mesh" && planner.hasAsymmetricPaths() && { seesHalves: true }),
+    ...(!options.routeInternalIP && hasTunnels(topology) && { hidesNodes: true }),
+    // The rules for `transit` cover these replies too.
+    ...(!byNextHop && link === "mesh" && planner.hasAsymmetricPaths() && { seesHalves: true }),
   };
 }
 
@@ -131,11 +141,37 @@ class FirewallPlanner {
     return [this.#input.options.subnet, ...this.#withoutLocalNetworks(routed)];
   }
 
-  /** The next hops through which a follower reaches its leader. */
+  /** The next hops through which this host reaches its leader, or any gateway that may become it. */
   leaderGateways(): Prefix[] {
+    if (this.#input.gatewayHops.length > 0) return this.gatewayHops();
     if (this.#input.topology.leader) return [];
     const remote = this.#claimed((claim) => !this.#isNear(claim));
     return remote.flatMap(({ text }) => this.#routed.get(text)?.gateway ?? []).map(hostPrefix);
+  }
+
+  gatewayHops(): Prefix[] {
+    const hops = this.#input.gatewayHops.flatMap((each) => Object.values(each));
+    return hops.flatMap((hop) => (hop === undefined ? [] : hostPrefix(hop.gateway)));
+  }
+
+  /**
+   * nftables cannot match the IPv6 next hop of an IPv4 packet, so the whole private link is allowed while a route
+   * into the mesh has one.
+   */
+  linkBesideNextHops(): LinkRole {
+    const isUnmatchable = (claim: Claim) => {
+      const route = this.#routed.get(claim.prefix.text);
+      const isMixed = route?.destination.family === 4 && route.gateway?.family === 6;
+      return isMixed && route.link === "private" && !this.#isNear(claim);
+    };
+    return this.#input.claims.some(isUnmatchable) ? "private" : "mesh";
+  }
+
+  /** Omits this node's pods. Their connections may be translated here, and never pass another gateway's conntrack. */
+  transit(): Prefix[] {
+    const { topology } = this.#input;
+    const others = ownGateway(topology) && topology.own?.members.filter((node) => node !== topology.ownNode);
+    return (others ?? []).flatMap(({ podCIDRs, hosts }) => [...podCIDRs, ...hosts]);
   }
 
   /**

@@ -1,18 +1,18 @@
 /** Resolves the conflicts in a topology, so that every prefix and every public key has one owner. */
-import type { Prefix } from "../../ip/index.ts";
+import { hostPrefix, type Prefix } from "../../ip/index.ts";
 import { isOlder } from "../facts/seniority.ts";
 import { rulesFor } from "../kilo-compatibility.ts";
 import type { Problem } from "../problems.ts";
 import type { RouteOwner } from "../topology/routes.ts";
 import type { Topology } from "../topology/topology.ts";
 import { type Claim, describeClaim, type Holder, peerClaims } from "./claims.ts";
-import { resolveKeyOwners } from "./keys.ts";
+import { type KeyOwnership, resolveKeyOwners } from "./keys.ts";
 import { resolveNesting } from "./nesting.ts";
 
 export { type Claim, describeClaim, type Holder, isSegment, nodeClaims } from "./claims.ts";
 
 export interface Ownership {
-  /** The winning claims: one per prefix, and none from a holder without a usable key. */
+  /** The winning claims: one per prefix, and none from a holder without a usable key. Omits probe addresses. */
   readonly claims: readonly Claim[];
   isOwnedBy(prefix: Prefix, owner: RouteOwner): boolean;
   /** Whether the prefix is reached through this holder's tunnel. */
@@ -22,7 +22,7 @@ export interface Ownership {
   /** Whether the prefix is ignored because it lies inside an incumbent's pod CIDR. */
   isInPodsOfIncumbent(prefix: Prefix): boolean;
   /** See `KeyOwnership`. */
-  hasUsableKey(holder: Holder): boolean;
+  readonly hasUsableKey: KeyOwnership["hasUsableKey"];
   readonly problems: readonly Problem[];
 }
 
@@ -66,8 +66,9 @@ export function resolveOwners(
     owners.delete(prefix.text);
     if (outer.kind === "pod CIDR") inPods.add(prefix.text);
   }
+  const probes = probeClaims(topology);
   const winningClaim = ({ text }: Prefix) => {
-    const claim = owners.get(text);
+    const claim = owners.get(text) ?? probes.get(text);
     return claim !== undefined && isRouted(claim) ? claim : undefined;
   };
   return {
@@ -79,6 +80,19 @@ export function resolveOwners(
     hasUsableKey: keys.hasUsableKey,
     problems: [...problems, ...nesting.problems],
   };
+}
+
+/** Probe addresses carry no traffic of users, so they give way to every other claim. */
+function probeClaims({ segments }: Topology): ReadonlyMap<string, Claim> {
+  const claims = new Map<string, Claim>();
+  for (const holder of segments) {
+    for (const { node, probeAddress } of holder.gateways) {
+      const prefix = hostPrefix(probeAddress);
+      const owner = { kind: "Node", name: node.name } as const;
+      claims.set(prefix.text, { prefix, kind: "tunnel address", owner, claimant: node, holder });
+    }
+  }
+  return claims;
 }
 
 /**

@@ -2,6 +2,7 @@
 import {
   type Address,
   containsAddress,
+  type Family,
   hostPrefix,
   type InterfaceAddress,
   interfaceAddress,
@@ -15,12 +16,18 @@ import type { CniState, HostState, MeshLink } from "../host-state.ts";
 import type { Mode } from "../kilo-compatibility.ts";
 import { rulesFor } from "../kilo-compatibility.ts";
 import type { Granularity, MeshOptions, PlanInput } from "../options.ts";
-import { isAddOn } from "../overlay/index.ts";
+import { internalIPOf, isAddOn } from "../overlay/index.ts";
 import { NextHops } from "../overlay/next-hops.ts";
 import { type Problem, sortProblems } from "../problems.ts";
 import { tunnelAddressProblems } from "../topology/numbering.ts";
 import { candidateRouting } from "../topology/routes.ts";
-import { buildTopology, remoteSegments, type Topology } from "../topology/topology.ts";
+import {
+  buildTopology,
+  hasTunnels,
+  ownGateway,
+  remoteSegments,
+  type Topology,
+} from "../topology/topology.ts";
 import { routeCiliumTunnels } from "./cilium-routes.ts";
 import { type DeviceOptions, inboundOnlyPeers, planDevice } from "./device.ts";
 import {
@@ -35,10 +42,19 @@ import {
   type UnresolvedName,
   unresolvedNames,
 } from "./diagnostics.ts";
-import { planDualStack } from "./dual-stack.ts";
+import { type DualStackPlan, planDualStack } from "./dual-stack.ts";
 import { type Blocked, guardForwarded, planUnreachable } from "./fail-closed.ts";
 import { planFirewall } from "./firewall.ts";
 import { type ForwardedPacket, forwardedPackets } from "./forwarded.ts";
+import { meshAddresses, probeRouting } from "./gateway.ts";
+import {
+  gatewayHops,
+  guardsByNextHop,
+  type Handover,
+  type HandoverInput,
+  type Path,
+  planHandover,
+} from "./handover.ts";
 import { trialSets, withoutInternalEndpoints } from "./internal-endpoints.ts";
 import { withoutClones } from "./keys.ts";
 import { LocalNetworks } from "./local-networks.ts";
@@ -47,7 +63,7 @@ import { endpointsToPublish } from "./nat.ts";
 import { endpointsInPods, withoutShadowingPrefixes } from "./nesting.ts";
 import { cniRoutesNeighbours, outrankCniRoutes, planOverlay } from "./overlay.ts";
 import { nodeClaims, type Ownership, resolveOwners } from "./ownership.ts";
-import { hostRouting } from "./routes.ts";
+import { hostRouting, usableSources } from "./routes.ts";
 import { splitUnreachable } from "./split-ranges.ts";
 import { Underlay } from "./underlay.ts";
 import { vicinityOf } from "./vicinity.ts";
@@ -58,6 +74,8 @@ export interface Plan {
   readonly topology: Topology;
   /** Whether this host leads its segment. */
   readonly leader: boolean;
+  /** Undefined unless this host's segment has standbys. */
+  readonly handover?: Handover | undefined;
   /** Peers that have no reachable endpoint, so they must initiate the handshake. */
   readonly inboundOnlyPeers: ReadonlySet<PublicKey>;
   readonly forwarded: readonly ForwardedPacket[];
@@ -80,7 +98,7 @@ export interface Plan {
 
 /** The annotation values that depend on the plan. */
 export interface PublishedByPlan {
-  /** Undefined on a follower, unless it is handing the address over to a new leader. */
+  /** Defined on the elected node, and on one that is handing the address over to it. */
   readonly wireguardIP?: InterfaceAddress | undefined;
   readonly discoveredEndpoints: readonly DiscoveredEndpoint[];
   readonly granularity: Granularity;
@@ -93,7 +111,7 @@ export function planHost(input: PlanInput): Plan {
   const ownAddresses = [
     ...(topology.ownNode?.internalIPs ?? []).map(({ address }) => address),
     ...(input.own.addresses ?? []),
-    ...(topology.wireguardIP === undefined ? [] : [topology.wireguardIP.address]),
+    ...meshAddresses(topology, topology.own?.leader).map(({ address }) => address),
   ];
   const nextHops = new NextHops(topology, options, input.own);
   const direct = reachedDirectly(topology, options, ownership);
@@ -141,6 +159,7 @@ export function planHost(input: PlanInput): Plan {
     now: input.now,
     blocksNeighbours: cniRoutesNeighbours(input),
   });
+  const hops = gatewayHops(topology, nextHops);
   const guard = guardForwarded({
     facts,
     vicinity,
@@ -149,6 +168,7 @@ export function planHost(input: PlanInput): Plan {
     underlay,
     routes: routing.routes,
     unreachable,
+    byNextHop: guardsByNextHop(topology, hops),
   });
   const sized = { ...input, own: { ...input.own, mtu: linkMtu(facts, vicinity, input) } };
   const overlayInput = { input: sized, facts, topology, vicinity, options };
@@ -165,14 +185,23 @@ export function planHost(input: PlanInput): Plan {
     unreachable.routes,
     facts,
     underlay,
-    topology.leader ? [] : routing.parts,
+    topology.leader && !ownGateway(topology) ? [] : routing.parts,
+  );
+  const probe = probeRouting(topology);
+  const { routes, handover } = planHandover(
+    outrankCniRoutes([...fitted.routes, ...fallbacks, ...guard.routes, ...probe.routes], overlayInput),
+    {
+      topology,
+      nextHops,
+      withSources: pathSources(topology, input.own.addresses, direct, dualStack.sources),
+    },
   );
   const state: HostState = {
     mesh,
     tunnel,
     ...dualStack.state,
-    routes: outrankCniRoutes([...fitted.routes, ...fallbacks, ...guard.routes], overlayInput),
-    rules: [...routing.rules, ...cilium.rules, ...guard.rules],
+    routes,
+    rules: [...routing.rules, ...cilium.rules, ...guard.rules, ...probe.rules],
     firewall: planFirewall({
       facts,
       vicinity,
@@ -183,6 +212,7 @@ export function planHost(input: PlanInput): Plan {
       guarded: guard.prefixes,
       underlay,
       tunnel,
+      gatewayHops: hops,
       trials: trialSets(topology, underlay, input.own),
       vxlan: dualStack.state.vxlan,
       cni: overlay.cni,
@@ -194,6 +224,7 @@ export function planHost(input: PlanInput): Plan {
     mode: facts.mode,
     topology,
     leader: topology.leader,
+    ...(handover && { handover }),
     inboundOnlyPeers: inboundOnlyPeers(topology, input.own),
     forwarded: forwardedPackets(topology, routing.routes),
     forwardsIPv6: dualStack.forwardsIPv6,
@@ -219,7 +250,7 @@ export function planHost(input: PlanInput): Plan {
     },
     counts: { nodes: facts.readyNodes.length, peers: facts.readyPeers.length },
     published: {
-      wireguardIP: topology.wireguardIP ?? addressToHandOver(facts, topology, input),
+      wireguardIP: addressToAnnounce(facts, topology, input),
       discoveredEndpoints: endpointsToPublish(topology, input),
       granularity: options.granularity,
     },
@@ -267,21 +298,43 @@ export function resolveMesh(input: PlanInput) {
 }
 
 /**
- * A former leader keeps announcing the tunnel address until the new leader announces it, or while it is
- * itself excluded from the mesh. If no node announced it, other agents would renumber the segment and disturb
- * its tunnels.
+ * The elected node announces the tunnel address, whichever gateway leads. Its predecessor keeps announcing it
+ * until it does, or while the predecessor is itself excluded from the mesh. If no node announced the address,
+ * other agents would renumber the segment and disturb its tunnels.
  */
-function addressToHandOver(
+function addressToAnnounce(
   { nodes }: MeshFacts,
   { own }: Topology,
   { hostname, options: { subnet } }: PlanInput,
 ): InterfaceAddress | undefined {
+  if (own?.elected.name === hostname) return interfaceAddress(own.tunnelAddress, subnet.length);
   const announced = nodes.find(({ name }) => name === hostname)?.tunnelAddress;
   if (announced === undefined || !containsAddress(subnet, announced)) return undefined;
   const isStillNeeded =
     own === undefined ||
-    (own.tunnelAddress.text === announced.text && own.leader.tunnelAddress?.text !== announced.text);
+    (own.tunnelAddress.text === announced.text && own.elected.tunnelAddress?.text !== announced.text);
   return isStillNeeded ? interfaceAddress(announced, subnet.length) : undefined;
+}
+
+/** Repeats the choice of sources that `candidateRouting`, `hostRouting` and `planDualStack` make in turn. */
+function pathSources(
+  { ownNode }: Topology,
+  assigned: readonly Address[] | undefined,
+  reachedDirectly: readonly Address[],
+  sources: DualStackPlan["sources"],
+): HandoverInput["withSources"] {
+  const usable = usableSources({ assigned, reachedDirectly });
+  return (path: Path, family: Family) => {
+    const namesSource = path.link === "mesh" || path.link === "tunnel";
+    const chosen = usable({
+      ...path,
+      source: namesSource ? ownNode && internalIPOf(ownNode, family) : undefined,
+    });
+    return {
+      ...chosen,
+      source: chosen.source ?? sources[family][path.link === "mesh" ? "mesh" : "location"],
+    };
+  };
 }
 
 /** Maps the endpoint address of each remote leader to that leader. */
@@ -331,9 +384,9 @@ function meshLink(
 ): MeshLink | undefined {
   if (topology.own === undefined) return undefined;
   return {
-    up: topology.leader,
+    up: hasTunnels(topology),
     mtu: own.mtu,
-    addresses: topology.wireguardIP === undefined ? [] : [topology.wireguardIP],
+    addresses: meshAddresses(topology, topology.own.leader),
     device: planDevice(topology, ownership, { own, port: options.port, extraAllowedIPs }),
   };
 }

@@ -13,10 +13,11 @@ import {
   uniquePrefixes,
 } from "../../ip/index.ts";
 import { type Claimant, isOlder } from "../facts/seniority.ts";
-import type { Route, Rule } from "../host-state.ts";
+import type { Rule } from "../host-state.ts";
 import { MAIN_TABLE, RULE_PRIORITY } from "../names.ts";
 import { nodeProblem, type Problem, type ProblemReason } from "../problems.ts";
 import type { CandidateRoute, CandidateRouting } from "../topology/routes.ts";
+import type { Path, PlannedRoute } from "./handover.ts";
 import { type Claim, describeClaim, type Ownership } from "./ownership.ts";
 import { describeSplit, type Range, splitRanges } from "./split-ranges.ts";
 import type { ProtectedAddress, Underlay } from "./underlay.ts";
@@ -47,7 +48,7 @@ export interface RoutingContext {
 }
 
 export interface HostRouting {
-  readonly routes: readonly Route[];
+  readonly routes: readonly PlannedRoute[];
   readonly rules: readonly Rule[];
   /** The winning claims, with each split range replaced by its parts. */
   readonly claims: readonly Claim[];
@@ -86,7 +87,7 @@ const SPLIT_REASONS: Partial<Record<Claim["kind"], ProblemReason>> = {
 };
 
 class RouteFilter {
-  readonly routes = new Map<string, Route>();
+  readonly routes = new Map<string, PlannedRoute>();
   readonly parts: Prefix[] = [];
   readonly refused: Prefix[] = [];
   readonly problems: Problem[] = [];
@@ -94,22 +95,20 @@ class RouteFilter {
   readonly #ownAddresses: ReadonlySet<string>;
   readonly #nearAddresses: ReadonlySet<string>;
   readonly #ownPods: readonly Prefix[];
-  readonly #assigned: ReadonlySet<string> | undefined;
-  readonly #reachedDirectly: ReadonlySet<string>;
+  readonly #withUsableSources: (path: Path) => Path;
   readonly #tunnelEndpoints: ReadonlyMap<string, Claimant>;
   readonly #underlay: Underlay;
   readonly #ranges = new Map<Claim, CapturingRange>();
 
   constructor(rules: RoutingContext) {
-    const { ownership, ownAddresses, nearAddresses, ownPods, assigned, underlay } = rules;
+    const { ownership, ownAddresses, nearAddresses, ownPods, underlay } = rules;
     this.#ownership = ownership;
     this.#underlay = underlay;
     this.#tunnelEndpoints = rules.tunnelEndpoints;
     this.#ownPods = ownPods;
     this.#ownAddresses = new Set(ownAddresses.map(({ text }) => text));
     this.#nearAddresses = new Set(nearAddresses.map(({ text }) => text));
-    this.#assigned = assigned && new Set(assigned.map(({ text }) => text));
-    this.#reachedDirectly = new Set(rules.reachedDirectly.map(({ text }) => text));
+    this.#withUsableSources = usableSources(rules);
   }
 
   add(candidate: CandidateRoute): void {
@@ -143,14 +142,13 @@ class RouteFilter {
   }
 
   #install(candidate: CandidateRoute, destination: Prefix): void {
-    const { link, gateway, table } = candidate;
-    const source = this.#source(candidate);
+    const { table, towards } = candidate;
     const identity = `${table} ${destination.text}`;
     if (this.routes.has(identity)) return;
-    const route: Route = { kind: "unicast", destination, link, gateway, source, table, metric: 0 };
-    const { outerSource } = candidate;
-    const isAssigned = outerSource !== undefined && (this.#assigned?.has(outerSource.text) ?? true);
-    this.routes.set(identity, isAssigned ? { ...route, outerSource } : route);
+    const { link, gateway, source, outerSource } = this.#withUsableSources(candidate);
+    const route: PlannedRoute = { kind: "unicast", destination, link, gateway, source, table, metric: 0 };
+    const sourced = outerSource ? { ...route, outerSource } : route;
+    this.routes.set(identity, towards ? { ...sourced, towards } : sourced);
   }
 
   #accepts(candidate: CandidateRoute, destination: Prefix): boolean {
@@ -239,15 +237,29 @@ class RouteFilter {
     return loops ? undefined : this.#underlay.holesInPods(prefix, claimant);
   }
 
-  /** Without a source, the kernel uses the link's address, which on the mesh link is the tunnel address. */
-  #source({ source, link }: CandidateRoute): Address | undefined {
-    if (source === undefined || (link === "mesh" && this.#reachedDirectly.has(source.text))) return undefined;
-    return this.#assigned === undefined || this.#assigned.has(source.text) ? source : undefined;
-  }
-
   #report({ owner }: CandidateRoute, reason: ProblemReason, message: string): void {
     this.problems.push({ object: owner, reason, message });
   }
+}
+
+/**
+ * Returns a function that drops the sources that a path must not have. Without a source, the kernel uses the
+ * link's address, which on the mesh link is the tunnel address.
+ */
+export function usableSources({
+  assigned,
+  reachedDirectly,
+}: Pick<RoutingContext, "assigned" | "reachedDirectly">): (path: Path) => Path {
+  const local = assigned && new Set(assigned.map(({ text }) => text));
+  const direct = new Set(reachedDirectly.map(({ text }) => text));
+  const ifAssigned = (address: Address | undefined) =>
+    address && (local?.has(address.text) ?? true) ? address : undefined;
+  return ({ link, gateway, source, outerSource }) => ({
+    link,
+    gateway,
+    source: source && link === "mesh" && direct.has(source.text) ? undefined : ifAssigned(source),
+    outerSource: ifAssigned(outerSource),
+  });
 }
 
 /** An internal IP that is also its node's endpoint is reached outside the mesh. That is not a problem. */

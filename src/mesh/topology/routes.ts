@@ -17,7 +17,15 @@ import { memoizeByIdentity } from "../memoize.ts";
 import { MAIN_TABLE, POLICY_TABLE } from "../names.ts";
 import { internalIPOf, nextHop, type OverlayOptions } from "../overlay/index.ts";
 import { type NextHop, NextHops, primaryIP } from "../overlay/next-hops.ts";
-import { nearSegments, remoteSegments, type Segment, type Topology } from "./topology.ts";
+import { servingGateway } from "./serving.ts";
+import {
+  hasTunnels,
+  nearSegments,
+  ownGateway,
+  remoteSegments,
+  type Segment,
+  type Topology,
+} from "./topology.ts";
 
 interface LocationRules extends OverlayOptions {
   /** Whether Kilomesh manages routes inside the location. */
@@ -40,7 +48,11 @@ export interface CandidateRoute {
   readonly owner: RouteOwner;
   /** The endpoint of the WireGuard tunnel that carries this route's traffic, if known. */
   readonly tunnelEndpoint?: Address | undefined;
+  /** See `PlannedRoute`. Set only if this host's segment has standbys. */
+  readonly towards?: Address | undefined;
 }
+
+type TunnelDetails = Pick<CandidateRoute, "tunnelEndpoint" | "towards">;
 
 export interface CandidateRule {
   readonly from?: Prefix | undefined;
@@ -77,6 +89,8 @@ class Router implements CandidateRouting {
   readonly #location: LocationRules;
   readonly #nextHops: NextHops;
   readonly #toLeader: Readonly<Record<Family, NextHop | undefined>>;
+  readonly #isGateway: boolean;
+  readonly #hasTunnels: boolean;
 
   constructor(
     topology: Topology,
@@ -91,51 +105,73 @@ class Router implements CandidateRouting {
     this.#location = location;
     this.#nextHops = nextHops;
     this.#toLeader = { 4: nextHops.to(own.leader, 4), 6: nextHops.to(own.leader, 6) };
+    this.#isGateway = ownGateway(topology) !== undefined;
+    this.#hasTunnels = hasTunnels(topology);
   }
 
-  /** A follower sends everything outside its segment to its leader. */
+  /** A follower or standby sends everything outside its segment to its leader. */
   routeThroughLeader(): void {
-    const { segments, peers } = this.#topology;
-    for (const segment of segments) {
-      const endpoint = segment.endpoint?.address;
-      this.#addThroughLeader(
-        toInterfaceAddress(hostPrefix(segment.tunnelAddress)),
-        nodeOwner(segment.leader),
-        endpoint,
-      );
+    for (const segment of this.#topology.segments) {
+      for (const { prefix, owner } of this.#subnetPrefixes(segment)) {
+        this.#addThroughLeader(toInterfaceAddress(prefix), owner, segment);
+      }
       if (segment === this.#own) continue;
       for (const { prefix, owner } of segmentPrefixes(segment)) {
-        this.#addThroughLeader(toInterfaceAddress(prefix), owner, endpoint);
+        this.#addThroughLeader(toInterfaceAddress(prefix), owner, segment);
       }
     }
-    for (const peer of peers) {
-      for (const allowedIP of peer.allowedIPs) {
-        this.#addThroughLeader(allowedIP, peerOwner(peer.name), peer.endpoint?.address);
-      }
-    }
+    this.#addPeers();
     if (this.#location.local) this.#addNeighbours();
+    else if (this.#hasTunnels) this.#addOverlayNeighbours();
   }
 
-  /**
-   * A leader routes remote segments via their tunnel addresses, and external Peers directly to the mesh link.
-   */
+  /** A leader routes remote segments via their tunnel addresses. */
   routeAsLeader(): void {
     for (const segment of remoteSegments(this.#topology)) {
+      const tunnelEndpoint = segment.endpoint?.address;
+      const common = { tunnelEndpoint, ...this.#towards(segment) };
+      // The link's connected route covers these. With routes of their own, a handover only replaces routes.
+      for (const { prefix, owner } of this.#isGateway ? this.#subnetPrefixes(segment) : []) {
+        const destination = toInterfaceAddress(prefix);
+        this.routes.push({ destination, link: "mesh", table: MAIN_TABLE, owner, ...common });
+      }
       for (const { prefix, owner, isInternalIP } of segmentPrefixes(segment)) {
-        const endpoint = segment.endpoint?.address;
-        if (isInternalIP && endpoint !== undefined && containsAddress(prefix, endpoint)) continue;
-        this.#addWireGuardRoute(toInterfaceAddress(prefix), owner, segment.tunnelAddress, endpoint);
+        if (isInternalIP && tunnelEndpoint !== undefined && containsAddress(prefix, tunnelEndpoint)) continue;
+        this.#addWireGuardRoute(toInterfaceAddress(prefix), owner, segment.tunnelAddress, common);
       }
     }
-    for (const peer of this.#topology.peers) {
-      for (const allowedIP of peer.allowedIPs) {
-        this.#addWireGuardRoute(allowedIP, peerOwner(peer.name), undefined, peer.endpoint?.address);
-      }
-    }
+    this.#addPeers();
     if (this.#node.internalIPs.length === 0) return;
     if (this.#location.local) this.#addNeighbours();
     else this.#addOverlayNeighbours();
     if (rulesFor(this.#topology.mode).routesLocalTunnelAddresses) this.#addNearTunnelAddresses();
+  }
+
+  /** A segment's tunnel address. Gateways also probe the gateways of other segments through their leader. */
+  #subnetPrefixes(segment: Segment): Omit<OwnedPrefix, "isInternalIP">[] {
+    const probed = this.#isGateway && segment !== this.#own ? segment.gateways : [];
+    return [
+      { prefix: hostPrefix(segment.tunnelAddress), owner: nodeOwner(segment.leader) },
+      ...probed.map(({ node, probeAddress }) => ({
+        prefix: hostPrefix(probeAddress),
+        owner: nodeOwner(node),
+      })),
+    ];
+  }
+
+  /** External Peers are routed directly to the mesh link of the gateway that serves them. */
+  #addPeers(): void {
+    for (const { name, facts, allowedIPs, endpoint } of this.#topology.peers) {
+      const gateway = servingGateway(this.#own, facts);
+      const common = { tunnelEndpoint: endpoint?.address };
+      for (const allowedIP of allowedIPs) {
+        if (gateway === this.#node) this.#addWireGuardRoute(allowedIP, peerOwner(name), undefined, common);
+        else {
+          const hop = this.#nextHops.to(gateway, allowedIP.address.family);
+          this.#addInLocation(allowedIP, peerOwner(name), hop, common);
+        }
+      }
+    }
   }
 
   /** Routes the pod CIDRs of neighbours, and also their internal IPs if packets to them are encapsulated. */
@@ -155,7 +191,7 @@ class Router implements CandidateRouting {
     }
   }
 
-  /** With `--local=false`, a leader only steers traffic from WireGuard into the other CNI's overlay. */
+  /** With `--local=false`, a gateway only steers traffic from WireGuard into the other CNI's overlay. */
   #addOverlayNeighbours(): void {
     if (this.#location.encapsulate === "never") return;
     for (const node of this.#neighbours()) {
@@ -182,7 +218,7 @@ class Router implements CandidateRouting {
     const from = this.#node.podCIDRs.find((prefix) => prefix.family === address.family);
     this.#addPolicyRoute(node, address, hop, this.#source(address.family));
     if (from !== undefined) this.rules.push({ from, to, table: POLICY_TABLE });
-    if (this.#topology.leader) this.rules.push({ to, inputLink: "mesh", table: POLICY_TABLE });
+    if (this.#hasTunnels) this.rules.push({ to, inputLink: "mesh", table: POLICY_TABLE });
   }
 
   #addPolicyRoute(node: ReadyNode, address: Address, hop: NextHop, source: Address | undefined): void {
@@ -196,8 +232,13 @@ class Router implements CandidateRouting {
     });
   }
 
-  #addThroughLeader(destination: InterfaceAddress, owner: RouteOwner, tunnelEndpoint?: Address): void {
-    this.#addInLocation(destination, owner, this.#toLeader[destination.address.family], tunnelEndpoint);
+  #addThroughLeader(destination: InterfaceAddress, owner: RouteOwner, segment: Segment): void {
+    const details = { tunnelEndpoint: segment.endpoint?.address, ...this.#towards(segment) };
+    this.#addInLocation(destination, owner, this.#toLeader[destination.address.family], details);
+  }
+
+  #towards({ tunnelAddress }: Segment): TunnelDetails | undefined {
+    return this.#own.gateways.length > 0 ? { towards: tunnelAddress } : undefined;
   }
 
   /** Skips a route that has no next hop, because no host on the link would answer for it. */
@@ -205,18 +246,18 @@ class Router implements CandidateRouting {
     destination: InterfaceAddress,
     owner: RouteOwner,
     hop: NextHop | undefined,
-    tunnelEndpoint?: Address,
+    details: TunnelDetails = { tunnelEndpoint: undefined },
   ): void {
     if (hop === undefined) return;
     const source = hop.link === "tunnel" ? this.#source(4) : undefined;
-    this.routes.push({ destination, ...hop, source, table: MAIN_TABLE, owner, tunnelEndpoint });
+    this.routes.push({ destination, ...hop, source, table: MAIN_TABLE, owner, ...details });
   }
 
   #addWireGuardRoute(
     destination: InterfaceAddress,
     owner: RouteOwner,
     gateway: Address | undefined,
-    tunnelEndpoint: Address | undefined,
+    details: TunnelDetails,
   ): void {
     const { family } = destination.address;
     this.routes.push({
@@ -226,7 +267,7 @@ class Router implements CandidateRouting {
       source: this.#source(family),
       table: MAIN_TABLE,
       owner,
-      tunnelEndpoint,
+      ...details,
     });
   }
 

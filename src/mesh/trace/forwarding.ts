@@ -30,6 +30,7 @@ export function selectRoute<Foreign extends AnyRoute>(
   for (const rule of rules.toSorted((a, b) => a.priority - b.priority)) {
     const matches =
       rule.udpPort === undefined &&
+      rule.sourcePort === undefined &&
       (rule.from === undefined || (source !== undefined && containsAddress(rule.from, source))) &&
       (rule.to === undefined || containsAddress(rule.to, destination)) &&
       (rule.inputLink === undefined || rule.inputLink === inputLink);
@@ -59,11 +60,19 @@ export function dropsForwarded(
   firewall: Firewall | undefined,
   destination: Address,
   link: LinkRole | undefined,
+  gateway?: Address,
 ): boolean {
   if (firewall?.remoteInternalLink === undefined) return false;
-  const { remote_internal, absent_internal } = firewall.sets;
+  const { remote_internal, absent_internal, gateway_hops } = firewall.sets;
   const allowed = (destination.family === 6 && firewall.remoteInternalLink6) || firewall.remoteInternalLink;
-  return inSet(absent_internal, destination) || (link !== allowed && inSet(remote_internal, destination));
+  const isViaGateway =
+    gateway_hops !== undefined &&
+    (link === "mesh" ||
+      link === "vxlan" ||
+      ((gateway ?? destination).family === destination.family &&
+        inSet(gateway_hops, gateway ?? destination)));
+  const entersMesh = link === allowed || isViaGateway;
+  return inSet(absent_internal, destination) || (!entersMesh && inSet(remote_internal, destination));
 }
 
 export interface Departure {
@@ -78,9 +87,9 @@ export function masquerades(
   { source, destination, link }: Departure,
 ): boolean {
   if (firewall === undefined) return false;
-  const { sets, hidesNodes, remoteInternalLink } = firewall;
+  const { sets, hidesNodes } = firewall;
   const isFromNode = inSet(sets.location_nodes, source);
-  if (hidesNodes && isFromNode && link === remoteInternalLink) return true;
+  if (hidesNodes && isFromNode && link === "mesh") return true;
   if (inSet(sets.keep_source, destination)) return false;
   if (inSet(sets.masquerade_from, source)) return true;
   return inSet(sets.location_ips, destination) && !isFromNode;

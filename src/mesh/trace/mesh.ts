@@ -9,6 +9,7 @@ import {
 } from "../../ip/index.ts";
 import type { PeerConfig, PublicKey } from "../../wireguard/index.ts";
 import type { NodeFacts } from "../facts/node.ts";
+import type { ReadyNode } from "../facts/readiness.ts";
 import type { HostState } from "../host-state.ts";
 import type { MeshOptions, PlanInput } from "../options.ts";
 import { internalIPOf, nextHop, overlayOf } from "../overlay/index.ts";
@@ -19,6 +20,7 @@ import { withoutShadowingPrefixes } from "../plan/nesting.ts";
 import { isSegment } from "../plan/ownership.ts";
 import { planHost, resolveMesh } from "../plan/plan.ts";
 import type { ProblemReason } from "../problems.ts";
+import type { Segment } from "../topology/topology.ts";
 import type { Place } from "./types.ts";
 
 /** One end of a trace. */
@@ -48,6 +50,8 @@ export class TracedMesh {
   readonly #mesh: ReturnType<typeof resolveMesh>;
   /** By the name of the leader. */
   readonly #tunnelAddresses: ReadonlyMap<string, Address>;
+  /** By the name of the gateway. */
+  readonly #probeAddresses: ReadonlyMap<string, Address>;
   readonly #nodes = new Map<string, TracedNode>();
 
   constructor(input: PlanInput) {
@@ -57,6 +61,9 @@ export class TracedMesh {
     const { segments } = this.#mesh.topology;
     this.#tunnelAddresses = new Map(
       segments.map(({ leader, tunnelAddress }) => [leader.name, tunnelAddress]),
+    );
+    this.#probeAddresses = new Map(
+      segments.flatMap(({ gateways }) => gateways.map(({ node, probeAddress }) => [node.name, probeAddress])),
     );
   }
 
@@ -116,11 +123,15 @@ export class TracedMesh {
     return node;
   }
 
-  /** A Peer's tunnels to the leaders. The cluster does not know whether it has any to other Peers. */
+  /** A Peer's tunnels to the gateways that serve it. The cluster does not know whether it has any to other Peers. */
   peerTunnels(name: string): readonly PeerConfig[] {
     const plan = planPeer(this.#input, name);
     if (!plan?.ready) return [];
-    const segments = new Map(plan.topology.segments.map((segment) => [segment.leader.publicKey, segment]));
+    const segments = new Map(
+      plan.topology.segments.flatMap((segment) =>
+        tunnelNodes(segment).map((node) => [node.publicKey, segment] as const),
+      ),
+    );
     return plan.peers.flatMap((peer) => {
       const segment = segments.get(peer.publicKey);
       if (segment === undefined) return [];
@@ -136,10 +147,11 @@ export class TracedMesh {
 
   ownerOf(key: PublicKey): Place | undefined {
     const { topology, ownership } = this.#mesh;
-    const leader = topology.segments.find(
-      (segment) => segment.leader.publicKey === key && ownership.hasUsableKey(segment),
-    )?.leader;
-    if (leader !== undefined) return { kind: "node", name: leader.name };
+    const gateway = topology.segments
+      .filter(ownership.hasUsableKey)
+      .flatMap(tunnelNodes)
+      .find(({ publicKey }) => publicKey === key);
+    if (gateway !== undefined) return { kind: "node", name: gateway.name };
     const peer = topology.peers.find(({ facts }) => facts.publicKey === key);
     return peer && { kind: "peer", name: peer.name };
   }
@@ -177,6 +189,17 @@ export class TracedMesh {
     return this.#tunnelAddresses.has(name);
   }
 
+  probeAddressOf({ name }: NodeFacts): Address | undefined {
+    return this.#probeAddresses.get(name);
+  }
+
+  /** Whether this is the tunnel address of the segment whose elected node is at this place. */
+  sharesTunnelAddress({ kind, name }: Place, { text }: Address): boolean {
+    return this.#mesh.topology.segments.some(
+      ({ elected, tunnelAddress }) => kind === "node" && elected.name === name && tunnelAddress.text === text,
+    );
+  }
+
   /** The internal IP, the tunnel address, the endpoint's address and the InternalIP of the other family. */
   addressesOf(node: NodeFacts): Address[] {
     const addresses = [
@@ -192,7 +215,9 @@ export class TracedMesh {
   hasAddress(node: NodeFacts, { text }: Address): boolean {
     const bridges = this.#bridgeAddresses(node);
     const gateway = overlayOf(this.options).nextHop(node);
-    return [...this.addressesOf(node), ...bridges, gateway].some((address) => address?.text === text);
+    return [...this.addressesOf(node), ...bridges, gateway, this.probeAddressOf(node)].some(
+      (address) => address?.text === text,
+    );
   }
 
   /** Undefined behind NAT. */
@@ -228,6 +253,10 @@ export class TracedMesh {
     const reason = problems.find((problem) => problem.reason === "host-left-out")?.message;
     return { facts, state, exclusion: ready ? undefined : (reason ?? "it is not ready") };
   }
+}
+
+function tunnelNodes({ leader, gateways }: Segment): ReadyNode[] {
+  return gateways.length > 0 ? gateways.map(({ node }) => node) : [leader];
 }
 
 export function localNetworks({ internalIPs }: NodeFacts): Prefix[] {

@@ -149,7 +149,8 @@ export class Walk {
     // As in most clouds, a node's default route is assumed to use the link that has its internal IP.
     const link = route === undefined ? "private" : route.link;
     const { firewall } = node.state;
-    if (input !== "origin" && dropsForwarded(firewall, destination, link))
+    const gateway = route?.kind === "unicast" ? route.gateway : undefined;
+    if (input !== "origin" && dropsForwarded(firewall, destination, link, gateway))
       return this.#fail(`the firewall of ${placeText(place)} drops packets to ${destination.text}`, to);
 
     const linkAddress = this.#linkAddress(node, route);
@@ -272,7 +273,7 @@ export class Walk {
       route === undefined && this.#mesh.neighbourAt(facts, this.#destination) !== undefined;
     const link = route?.link === "mesh" || route?.link === "tunnel" ? state[route.link] : undefined;
     const candidates = [
-      link?.addresses[0]?.address,
+      link?.addresses.find(({ address }) => address.text !== this.#mesh.probeAddressOf(facts)?.text)?.address,
       route?.kind === "pods" ? addressAt(route.destination, 1) : undefined,
       route === undefined && !isToNeighbour ? this.#mesh.publicAddress(facts) : undefined,
       internal,
@@ -281,8 +282,10 @@ export class Walk {
     return candidates.find((address) => address?.family === family) ?? this.#source;
   }
 
-  #isFor({ facts }: TracedNode): boolean {
-    return this.#mesh.hasAddress(facts, this.#destination);
+  /** The elected node has the tunnel address even while another gateway leads. */
+  #isFor({ facts, state }: TracedNode): boolean {
+    const isOnLink = state.mesh?.addresses.some(({ address }) => address.text === this.#destination.text);
+    return isOnLink || this.#mesh.hasAddress(facts, this.#destination);
   }
 
   #addHop(from: Place, to: Place, transport: Transport, details: Partial<Hop> = {}): void {
@@ -303,7 +306,8 @@ export class Walk {
 
   #arrive(place: Place): Path {
     const { to } = this.#journey;
-    if (isSamePlace(place, to)) return { hops: this.#hops, outcome: "delivered", reason: null };
+    const isShared = to.kind === "node" && this.#mesh.sharesTunnelAddress(place, this.#destination);
+    if (isSamePlace(place, to) || isShared) return { hops: this.#hops, outcome: "delivered", reason: null };
     return this.#fail(`the packet reaches ${placeText(place)}, which also has ${this.#destination.text}`, to);
   }
 

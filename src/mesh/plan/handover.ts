@@ -1,0 +1,120 @@
+/**
+ * Derives this host's routes and addresses under another leader from a finished plan, without planning the mesh
+ * again. The rest of the state is the same under every leader, so a failover never waits for nftables.
+ */
+import {
+  type Address,
+  containsPrefix,
+  type Family,
+  hostPrefix,
+  type InterfaceAddress,
+} from "../../ip/index.ts";
+import type { ReadyNode } from "../facts/readiness.ts";
+import type { Route } from "../host-state.ts";
+import { MAIN_TABLE } from "../names.ts";
+import type { NextHop, NextHops } from "../overlay/next-hops.ts";
+import { ownGateway, type Topology } from "../topology/topology.ts";
+import { meshAddresses } from "./gateway.ts";
+
+export interface Handover {
+  /**
+   * All routes of the host if this member of its segment led. The next plan may refine them by what only a leader
+   * knows: route MTUs, and the internal IPs that it uses as endpoints.
+   */
+  routesFor(leader: ReadyNode): readonly Route[];
+  /** The addresses of the mesh link. */
+  addressesFor(leader: ReadyNode): readonly InterfaceAddress[];
+}
+
+export interface PlannedRoute extends Route {
+  /** Set on a route that moves with the leader: the tunnel address of the segment that it leads to. */
+  readonly towards?: Address | undefined;
+}
+
+export type ByFamily<Value> = Readonly<Record<Family, Value | undefined>>;
+
+/** The next hops to each gateway of this host's segment, other than the host itself. */
+export function gatewayHops({ own, ownNode }: Topology, nextHops: NextHops): ByFamily<NextHop>[] {
+  const others = own?.gateways.filter(({ node }) => node !== ownNode) ?? [];
+  return others.map(({ node }) => hopsTo(node, nextHops));
+}
+
+function hopsTo(node: ReadyNode, nextHops: NextHops): ByFamily<NextHop> {
+  return { 4: nextHops.to(node, 4), 6: nextHops.to(node, 6) };
+}
+
+/**
+ * Whether the firewall recognises the way into the mesh by the next hop instead of by one link. It must if that
+ * link changes with the leader: on a gateway, and on a follower that reaches the gateways over different links.
+ */
+export function guardsByNextHop(topology: Topology, hops: readonly ByFamily<NextHop>[]): boolean {
+  const [first] = hops;
+  const differs = (other: ByFamily<NextHop>) =>
+    other[4]?.link !== first?.[4]?.link || other[6]?.link !== first?.[6]?.link;
+  return ownGateway(topology) !== undefined || hops.some(differs);
+}
+
+export interface HandoverInput {
+  readonly topology: Topology;
+  readonly nextHops: NextHops;
+  /** Completes a path with the source addresses that a route of this family has on it. */
+  readonly withSources: (path: Path, family: Family) => Path;
+}
+
+export type Path = Pick<Route, "link" | "gateway" | "source" | "outerSource">;
+
+/** Returns the routes without their marks, and a `Handover` if this host's segment has standbys. */
+export function planHandover(
+  planned: readonly PlannedRoute[],
+  input: HandoverInput,
+): { readonly routes: readonly Route[]; readonly handover?: Handover } {
+  const { topology } = input;
+  if ((topology.own?.gateways.length ?? 0) === 0) return { routes: planned };
+  const targets = planned.map(({ towards }) => towards);
+  const routes = planned.map(({ towards: _, ...route }) => route);
+  return { routes, handover: createHandover(routes, targets, input) };
+}
+
+/** A function of its own, so that the result does not keep the marked routes in memory. */
+function createHandover(
+  routes: readonly Route[],
+  targets: readonly (Address | undefined)[],
+  input: HandoverInput,
+): Handover {
+  const { topology } = input;
+  return {
+    routesFor: (leader) =>
+      leader.name === topology.own?.leader.name ? routes : reroute(routes, targets, leader, input),
+    addressesFor: (leader) => meshAddresses(topology, leader),
+  };
+}
+
+function reroute(
+  routes: readonly Route[],
+  targets: readonly (Address | undefined)[],
+  leader: ReadyNode,
+  { topology, nextHops, withSources }: HandoverInput,
+): Route[] {
+  const { own, hostname, subnet } = topology;
+  const leads = leader.name === hostname;
+  const hops = leads ? { 4: MESH, 6: MESH } : hopsTo(leader, nextHops);
+  const paths = { 4: hops[4] && withSources(hops[4], 4), 6: hops[6] && withSources(hops[6], 6) };
+  const moved = routes.flatMap((route, index): Route | [] => {
+    const target = targets[index];
+    if (target === undefined) return route;
+    const { kind, destination, table, metric } = route;
+    const path = paths[destination.family];
+    if (path === undefined || target.text === own?.tunnelAddress.text) return [];
+    if (!leads) return { kind, destination, table, metric, ...path };
+    if (containsPrefix(subnet, destination)) return { kind, destination, table, metric, ...MESH };
+    const gateway = target.family === destination.family ? target : undefined;
+    return { kind, destination, table, metric, ...path, gateway };
+  });
+  // A node that holds the segment's own tunnel address has no route to it.
+  const toLeader = paths[subnet.family];
+  if (own === undefined || toLeader === undefined || leads || own.elected.name === hostname) return moved;
+  const destination = hostPrefix(own.tunnelAddress);
+  return [...moved, { kind: "unicast", destination, table: MAIN_TABLE, metric: 0, ...toLeader }];
+}
+
+const MESH: Path = { link: "mesh" };
