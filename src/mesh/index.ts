@@ -67,6 +67,7 @@ export type { EndpointCandidate, EndpointChoice } from "./topology/endpoint-cand
 export * from "./topology/gateways.ts";
 export { segmentLeaders } from "./topology/leader.ts";
 export { compareBytes } from "./topology/order.ts";
+export { servesPeer, servingGateway } from "./topology/serving.ts";
 export {
   hasTunnels,
   ownGateway,
