@@ -20,6 +20,11 @@ export interface HostChanges {
   /** The complete new list. */
   readonly addresses?: readonly HostAddress[] | undefined;
   readonly setRoutes: readonly Route[];
+  /**
+   * Each of `setRoutes` replaces a route that kg is known to own. The driver then skips the search for foreign
+   * routes, which takes longer than the writes.
+   */
+  readonly replacesOwnRoutes?: boolean | undefined;
   readonly removeRoutes: readonly Route[];
   readonly addRules: readonly Rule[];
   readonly removeRules: readonly Rule[];

@@ -111,6 +111,34 @@ export class NetlinkSocket {
   }
 
   /**
+   * Sends a mutating request for each item, and returns the items that have none or that the kernel refused. It
+   * asks for no ACKs, which would cost a system call each: the kernel reports errors anyway. A request is copied
+   * at once, so its payload can be reused. Throws NetlinkError only if the socket fails.
+   */
+  sendEach<Item>(items: readonly Item[], requestFor: (item: Item) => NetlinkRequest | undefined): Item[] {
+    const refused: Item[] = [];
+    for (let at = 0; at < items.length; at += BATCH_SIZE) {
+      const batch = items.slice(at, at + BATCH_SIZE);
+      const first = this.#reserve(batch.length);
+      const writer = new ByteWriter();
+      batch.forEach((item, index) => {
+        const request = requestFor(item);
+        if (request === undefined) return void refused.push(item);
+        const { type, flags = 0, payload } = request;
+        writeMessage(writer, { type, flags: NLM_F_REQUEST | flags, sequence: first + index }, payload);
+      });
+      if (writer.length > 0) this.#send(writer.finish());
+      const onMessage = (message: NetlinkMessage): void => {
+        const item = batch[message.sequence - first];
+        if (item !== undefined && readAck(message)?.errno) refused.push(item);
+      };
+      this.#receive(onMessage, () => false);
+    }
+    this.#mutations += items.length - refused.length;
+    return refused;
+  }
+
+  /**
    * Returns all messages of a dump, restarting it if a concurrent change interrupts it. Throws NetlinkError.
    */
   dump(request: NetlinkRequest): NetlinkMessage[] {

@@ -232,6 +232,13 @@ export function addRouteRequest(route: RouteSpec, flags: number, what: string): 
   return { type: RTM_NEWROUTE, flags, payload: payload.finish(), what };
 }
 
+/** Changes a route request in place, to another destination of the same family. */
+export function setDestination({ payload }: NetlinkRequest, { base, length }: Prefix): void {
+  payload[1] = length;
+  // RTA_DST is the first attribute, and its data follows a header of four bytes.
+  payload.set(addressToBytes(base), ROUTE_HEADER + 4);
+}
+
 /**
  * Removes only a route with the same protocol, kind, link and gateway, and fails with ESRCH if there is none.
  * A unicast route without a link represents a type that this driver never writes (blackhole, multipath), so

@@ -1,4 +1,5 @@
 /** Reads, sets and removes kg's routes, without ever replacing a foreign route. */
+import type { Address } from "../../ip/index.ts";
 import {
   MAIN_TABLE,
   OVERLAY_TABLE,
@@ -12,6 +13,7 @@ import { createFailure, failureOf } from "../failures.ts";
 import type { LinksByRole } from "../links/roles.ts";
 import {
   isNetlinkError,
+  type NetlinkRequest,
   type NetlinkSocket,
   NLM_F_CREATE,
   NLM_F_EXCL,
@@ -25,6 +27,7 @@ import {
   type RouteFilter,
   type RouteSpec,
   removeRouteRequest,
+  setDestination,
 } from "./codec.ts";
 
 const TABLES: readonly number[] = [MAIN_TABLE, POLICY_TABLE, OVERLAY_TABLE];
@@ -64,6 +67,43 @@ export function setRoutes(
   }
   if (conflicts.length > 0) failures.push(...replaceOwn(socket, conflicts));
   return failures;
+}
+
+/**
+ * Replaces routes that kg is known to own, without listing any. Those that the kernel refuses go through
+ * `setRoutes`, which repairs or describes them. Throws NetlinkError only if the socket fails.
+ */
+export function replaceRoutes(
+  socket: NetlinkSocket,
+  links: LinksByRole,
+  routes: readonly Route[],
+): ApplyFailure[] {
+  let last: { readonly route: Route; readonly request: NetlinkRequest } | undefined;
+  const refused = socket.sendEach(routes, (route) => {
+    // Thousands of routes in a row differ only in their destination, and encoding is most of the cost.
+    if (last !== undefined && differsOnlyInDestination(route, last.route)) {
+      setDestination(last.request, route.destination);
+    } else if (foreignFamily(route) === undefined && hasLink(links, route)) {
+      last = { route, request: addRouteRequest(toSpec(links, route), NLM_F_REPLACE, "replace a route") };
+    } else return undefined;
+    return last.request;
+  });
+  return setRoutes(socket, links, refused);
+}
+
+/** May miss equal routes, because it compares addresses by identity. */
+function differsOnlyInDestination(a: Route, b: Route): boolean {
+  return (
+    a.gateway === b.gateway &&
+    a.source === b.source &&
+    a.outerSource === b.outerSource &&
+    a.link === b.link &&
+    a.mtu === b.mtu &&
+    a.table === b.table &&
+    a.metric === b.metric &&
+    a.kind === b.kind &&
+    a.destination.family === b.destination.family
+  );
 }
 
 /**
@@ -134,27 +174,35 @@ function fromKernel(route: KernelRoute, links: LinksByRole): Route {
 }
 
 function toJob(links: LinksByRole, route: Route): RouteJob {
-  const link = route.link === undefined ? undefined : links.get(route.link);
+  const linkName = route.link && (links.get(route.link)?.name ?? route.link);
+  return { route, text: formatRoute(route, linkName), write: toSpec(links, route) };
+}
+
+function toSpec(links: LinksByRole, route: Route): RouteSpec {
   const { kind, destination, table, metric, gateway, source, mtu, outerSource } = route;
-  const hop =
-    route.link === "vxlan" && gateway
-      ? { outer: { destination: gateway, source: outerSource } }
-      : { gateway };
+  const outer = route.link === "vxlan" && gateway ? { destination: gateway, source: outerSource } : undefined;
   return {
-    route,
-    text: formatRoute(route, link?.name ?? route.link),
-    write: {
-      kind,
-      destination,
-      table,
-      metric,
-      ...hop,
-      source,
-      mtu,
-      link: link?.index,
-      protocol: ROUTE_PROTOCOL,
-    },
+    kind,
+    destination,
+    table,
+    metric,
+    gateway: outer ? undefined : gateway,
+    outer,
+    source,
+    mtu,
+    link: route.link && links.get(route.link)?.index,
+    protocol: ROUTE_PROTOCOL,
   };
+}
+
+/** An address of the route that cannot be used with its destination's family. */
+function foreignFamily({ destination: { family }, link, gateway, source }: Route): Address | undefined {
+  if (family === 6 && link !== "vxlan" && gateway?.family === 4) return gateway;
+  return source?.family === family ? undefined : source;
+}
+
+function hasLink(links: LinksByRole, { kind, link }: Route): boolean {
+  return kind !== "unicast" || (link !== undefined && links.get(link) !== undefined);
 }
 
 /** Rejects routes that the kernel would misinterpret: mixed address families, or a missing link. */
@@ -166,14 +214,11 @@ function validateRoutes(
   const failures: ApplyFailure[] = [];
   for (const route of routes) {
     const job = toJob(links, route);
-    const { family } = route.destination;
-    const mixed = [family === 6 ? job.write.gateway : undefined, route.source].find(
-      (address) => address !== undefined && address.family !== family,
-    );
+    const mixed = foreignFamily(route);
     if (mixed !== undefined) {
       const message = `cannot add route ${job.text}: ${mixed.text} has a different address family`;
       failures.push(createFailure("route", job.text, "FAMILY", message));
-    } else if (route.kind === "unicast" && job.write.link === undefined) {
+    } else if (!hasLink(links, route)) {
       const message = `cannot add route ${job.text}: this host has no ${route.link ?? "such"} link`;
       failures.push(createFailure("route", job.text, "ENODEV", message));
     } else {
