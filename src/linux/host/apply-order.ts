@@ -26,8 +26,11 @@ export interface ApplySteps {
   writeCni(state: CniState): Promise<void>;
 }
 
-/** Adds new routes and rules before removing old ones, so that traffic always has a path. */
-export async function applyInOrder(changes: HostChanges, steps: ApplySteps): Promise<void> {
+/**
+ * Adds new routes and rules before removing old ones, so that traffic always has a path.
+ * @param signal checked before routes are touched: a leader may have changed while a step was waiting
+ */
+export async function applyInOrder(changes: HostChanges, steps: ApplySteps, signal?: AbortSignal): Promise<void> {
   const { tunnel, setRoutes, addRules, firewall, removeRoutes, removeRules, cni } = changes;
   // Once the device accepts a source, replies to it need their route, or they take the default one unencrypted.
   // Only a link that is still being set up must come first, because routes cannot use it before.
@@ -39,10 +42,12 @@ export async function applyInOrder(changes: HostChanges, steps: ApplySteps): Pro
   const isGuarded = typeof vxlan === "object" ? await changeFirewall() : undefined;
   if (vxlan !== undefined && isGuarded !== false) steps.changeVxlan(vxlan);
   if (addresses !== undefined) steps.setAddresses(addresses);
+  signal?.throwIfAborted();
   if (setRoutes.length > 0) steps.setRoutes(setRoutes, hasMesh);
   if (addRules.length > 0) steps.addRules(addRules);
   if (routesFirst) await steps.changeMesh();
   const hasFirewall = isGuarded ?? (await changeFirewall());
+  signal?.throwIfAborted();
   if (removeRoutes.length > 0) steps.removeRoutes(removeRoutes);
   if (removeRules.length > 0) steps.removeRules(removeRules);
   // The CNI file lets pods start, and their traffic needs the firewall.
