@@ -2,6 +2,7 @@
 import type { Change } from "../kube/index.ts";
 import {
   type ClaimEpochs,
+  FAILOVER_LEVEL,
   lastSeenOf,
   type NodeObject,
   type Plan,
@@ -49,6 +50,7 @@ export class Agent {
   #planSummary: PlanSummary | undefined;
   #stopHostWatch = () => {};
   #hasReconciled = false;
+  #wireguardWorks = false;
   #claims: ClaimEpochs = new Map();
   readonly #claimWaiters: (() => void)[] = [];
   readonly #topologyListeners: ((topology: Topology) => void)[] = [];
@@ -88,6 +90,11 @@ export class Agent {
   /** The WireGuard peers that did not answer at the last poll of the device. */
   get unresponsivePeers(): ReadonlySet<PublicKey> {
     return this.#deviceWatch.unresponsive;
+  }
+
+  /** Whether the last reconcile could configure the WireGuard device. */
+  get wireguardWorks(): boolean {
+    return this.#wireguardWorks;
   }
 
   /** The topology that the host was last configured for. Undefined until a plan has been applied. */
@@ -195,7 +202,8 @@ export class Agent {
 
     // Plan.
     const wasEligible = this.#eligibility.isEligible(clock.elapsed());
-    const announced = versionWithLevel(this.#deps.version);
+    const level = this.#options.failover ? undefined : FAILOVER_LEVEL - 1;
+    const announced = versionWithLevel(this.#deps.version, level);
     const version = wasEligible ? announced : versionWithWireGuardFailure(announced);
     const endpointProgress = this.#deviceWatch.endpointProgress(observed.device);
     const view = { localNode, version, lastContact, liveness, claims: this.#claims };
@@ -212,6 +220,7 @@ export class Agent {
     if (retryInMs !== undefined) this.#reconcileAfter(retryInMs);
 
     // Publish.
+    this.#wireguardWorks = result.wireguardWorks;
     this.#planSummary = summarizePlan(plan, observed);
     for (const listener of this.#topologyListeners) listener(plan.topology);
     const { changes, failures, wireguardWorks } = result;
