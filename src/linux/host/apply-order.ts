@@ -30,7 +30,11 @@ export interface ApplySteps {
  * Adds new routes and rules before removing old ones, so that traffic always has a path.
  * @param signal checked before routes are touched: a leader may have changed while a step was waiting
  */
-export async function applyInOrder(changes: HostChanges, steps: ApplySteps, signal?: AbortSignal): Promise<void> {
+export async function applyInOrder(
+  changes: HostChanges,
+  steps: ApplySteps,
+  signal?: AbortSignal,
+): Promise<void> {
   const { tunnel, setRoutes, addRules, firewall, removeRoutes, removeRules, cni } = changes;
   // Once the device accepts a source, replies to it need their route, or they take the default one unencrypted.
   // Only a link that is still being set up must come first, because routes cannot use it before.

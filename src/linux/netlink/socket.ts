@@ -121,12 +121,17 @@ export class NetlinkSocket {
       const batch = items.slice(at, at + BATCH_SIZE);
       const first = this.#reserve(batch.length);
       const writer = new ByteWriter();
-      batch.forEach((item, index) => {
+      let sequence = first - 1;
+      for (const item of batch) {
         const request = requestFor(item);
-        if (request === undefined) return void refused.push(item);
+        sequence++;
+        if (request === undefined) {
+          refused.push(item);
+          continue;
+        }
         const { type, flags = 0, payload } = request;
-        writeMessage(writer, { type, flags: NLM_F_REQUEST | flags, sequence: first + index }, payload);
-      });
+        writeMessage(writer, { type, flags: NLM_F_REQUEST | flags, sequence }, payload);
+      }
       if (writer.length > 0) this.#send(writer.finish());
       const onMessage = (message: NetlinkMessage): void => {
         const item = batch[message.sequence - first];
