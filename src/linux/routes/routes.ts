@@ -4,9 +4,11 @@ import {
   MAIN_TABLE,
   OVERLAY_TABLE,
   POLICY_TABLE,
+  PROBE_TABLE,
   ROUTE_PROTOCOL,
   type Route,
   routeKey,
+  UNDERLAY_TABLE,
 } from "../../mesh/index.ts";
 import type { ApplyFailure } from "../drivers.ts";
 import { createFailure, failureOf } from "../failures.ts";
@@ -30,7 +32,7 @@ import {
   setDestination,
 } from "./codec.ts";
 
-const TABLES: readonly number[] = [MAIN_TABLE, POLICY_TABLE, OVERLAY_TABLE];
+const TABLES: readonly number[] = [MAIN_TABLE, POLICY_TABLE, OVERLAY_TABLE, PROBE_TABLE, UNDERLAY_TABLE];
 
 /** A route, its kernel form, and its text for error messages. */
 interface RouteJob {
