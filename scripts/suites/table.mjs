@@ -208,7 +208,7 @@ export const SUITES = {
   demos: {
     full: true,
     command:
-      "bin/lab demo --once && bin/lab demo --clusters --once --api=real && bin/lab demo --meshmesh --once",
+      "bin/lab demo --failover --once && bin/lab demo --clusters --once --api=real && bin/lab demo --meshmesh --once",
     needs: [BUILD, API_SERVER],
     weight: 3,
     defaults: { KILOMESH_LAB_PATIENCE: "3" },

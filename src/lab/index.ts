@@ -29,8 +29,8 @@ export { Lab, type LabOptions } from "./lab.ts";
 export { detectWireguard } from "./preflight.ts";
 export type { Capture } from "./probes/capture.ts";
 export { fingerprint, waitUntilConverged } from "./probes/convergence.ts";
-export { type Disruption, measureDisruption } from "./probes/disruption.ts";
-export { observeLeader } from "./probes/leader.ts";
+export { type Disruption, measureDisruption, waitForTraffic } from "./probes/disruption.ts";
+export { observeLeader, readFailoverStatus, waitForStandby } from "./probes/failover.ts";
 export {
   allPairs,
   type CheckedPath,

@@ -11,6 +11,7 @@ import {
   pathsBetween,
   waitForPaths,
 } from "../probes/paths.ts";
+import { showFailover } from "./failover.ts";
 import { findKubectl } from "./kubectl.ts";
 import { type DemoOptions, runDemoLab, type Verdict } from "./lifecycle.ts";
 import { DEMO, DEMO_KG_FLAGS, DEMO_SUBNET } from "./scenario.ts";
@@ -26,7 +27,10 @@ const PATH_TIMEOUT = 30_000;
 export function runDemo(options: DemoOptions): Promise<boolean> {
   const show = async (lab: Lab, showOptions: DemoOptions): Promise<Verdict> => {
     const checked = await startAndCheck(lab, showOptions);
-    return { ok: checked.every((path) => path.result.ok), summary: pathSummary(checked) };
+    const paths = { ok: checked.every((path) => path.result.ok), summary: pathSummary(checked) };
+    if (!paths.ok || !options.failover) return paths;
+    const { ok, summary } = await showFailover(lab, showOptions);
+    return { ok, summary: `${paths.summary}, ${summary}` };
   };
   const introduction = demoIntroduction(DEMO);
   return runDemoLab({ scenario: DEMO, introduction, show, supervise }, options);

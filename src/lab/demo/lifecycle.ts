@@ -7,6 +7,8 @@ import { type Steps, stepsUntil, unlessAborted } from "./terminal/steps.ts";
 export interface DemoOptions extends LabOptions {
   /** Exit after the checks instead of staying up. */
   readonly once: boolean;
+  /** Also unplug a gateway and print the outage. Only the demo of one mesh does this. */
+  readonly failover?: boolean | undefined;
   readonly steps: Steps;
   /** Prints a line to standard output. */
   readonly print: (text: string) => void;

@@ -66,7 +66,7 @@ export const BLOCK: FaultDefinition<BlockFault> = {
     host: HOST,
     match: {
       type: "string",
-      description: "An nftables expression, e.g. `icmp type echo-request` or `udp dport 1107`.",
+      description: "An nftables expression, e.g. `icmp type echo-request` or `udp dport 1108`.",
     },
   },
   required: ["host", "match"],

@@ -1,6 +1,7 @@
 /** Measures what an action does to the traffic between two pods: pings and a TCP connection in each direction. */
 import type { Pod } from "../hosts/pod.ts";
 import type { Lab } from "../lab.ts";
+import { pollUntil } from "../wait.ts";
 
 export interface Disruption {
   /** Pings lost in both streams together. */
@@ -47,4 +48,10 @@ export async function measureDisruption(
     recovered: outages.every(({ until }) => until !== undefined),
     connection: [...opened, ...closed].find(({ ok }) => !ok)?.reason ?? "ok",
   };
+}
+
+/** Waits until one pod gets an answer from the other. Returns false after the timeout, in milliseconds. */
+export function waitForTraffic([from, to]: readonly [Pod, Pod], timeoutMs: number): Promise<boolean> {
+  const isAnswered = async () => (await from.prober.pings(to.address, from.mtu, 1000)).ok;
+  return pollUntil(isAnswered, { timeoutMs, intervalMs: 100 });
 }

@@ -72,6 +72,12 @@ const HOST = strictObject({
       publicKey: text("Base64."),
       port: count("UDP port."),
       peers: Type.Array(WIREGUARD_PEER),
+      standbyPeers: optional(
+        Type.Array(WIREGUARD_PEER, {
+          description:
+            "Peers that exist only for failover, and are not in peers: remote standbys, and all peers of a gateway that is not the elected leader.",
+        }),
+      ),
     }),
   ),
   routes: Type.Array(ROUTE, {

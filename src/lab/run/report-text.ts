@@ -85,6 +85,7 @@ function hostsText(hosts: readonly HostReport[]): string {
     .map((host) => {
       const peers = host.wireguard.flatMap((device) => device.peers);
       const names = peers.map(({ name, publicKey }) => name ?? publicKey);
+      const standbys = host.wireguard.flatMap((device) => device.standbyPeers ?? []).length;
       const { routes, rules, sets } = host;
       return [
         host.name,
@@ -92,7 +93,7 @@ function hostsText(hosts: readonly HostReport[]): string {
         String(routes.length),
         String(rules.length),
         String(sets.length),
-        `${peers.length}${names.length > 0 ? `: ${names.join(", ")}` : ""}`,
+        `${peers.length}${names.length > 0 ? `: ${names.join(", ")}` : ""}${standbys > 0 ? ` (and ${standbys} for failover)` : ""}`,
       ];
     });
   if (rows.length === 0) return "";

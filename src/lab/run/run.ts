@@ -20,6 +20,7 @@ import { findLeaks, meshPrefixes } from "./inspect/leaks.ts";
 import { keyOwners } from "./inspect/parse.ts";
 import { endsOf, reportPaths, waitForExpected } from "./inspect/paths.ts";
 import { collectPlanProblems, collectWarnings } from "./inspect/problems.ts";
+import { separateStandbyPeers } from "./inspect/standby-peers.ts";
 import { REPORT_VERSION, type Report } from "./report-schema.ts";
 import { applyObjects, startAgents } from "./setup.ts";
 import { topologyFlagsOf } from "./topology-flags.ts";
@@ -217,7 +218,8 @@ class ScenarioRun {
     if (applies !== undefined) this.#results.applies = applies;
     const { items } = await lab.controlPlane.objects();
     const owners = keyOwners(items);
-    this.#results.hosts = await Promise.all(lab.hosts.map((host) => inspectHost(host, owners)));
+    const hosts = await Promise.all(lab.hosts.map((host) => inspectHost(host, owners)));
+    this.#results.hosts = hosts.map((host) => separateStandbyPeers(host, items));
     this.#results.problems = await collectPlanProblems(lab, items, this.#topologyFlags, signal);
     this.#results.warnings = collectWarnings(lab);
     const captured = (await this.#capture?.stop()) ?? [];

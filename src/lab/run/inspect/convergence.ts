@@ -3,6 +3,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { LabError } from "../../errors.ts";
 import type { LabHost } from "../../hosts/host.ts";
 import { waitUntilConverged } from "../../probes/convergence.ts";
+import { hasNewLeader } from "../../probes/failover.ts";
+import { scaledTimeout } from "../../wait.ts";
 
 /** Milliseconds. Longer than the agent's 500 ms debounce and the 1 s delay before it publishes endpoints. */
 const IDLE_PERIOD = 2000;
@@ -16,6 +18,18 @@ export async function countIdleApplies(
   signal: AbortSignal,
 ): Promise<number | undefined> {
   const running = nodes.filter((node) => node.alive && node.kg?.running === true);
+  const count = await countApplies(running, signal);
+  if (!count) return count;
+  // A gateway's hold time can end at any moment after a fault. Its handover is a change that was due.
+  const handovers = await Promise.all(
+    running.map((node) => hasNewLeader(node, scaledTimeout(2 * IDLE_PERIOD))),
+  );
+  if (!handovers.includes(true)) return count;
+  await timeToConverge(running, signal);
+  return countApplies(running, signal);
+}
+
+async function countApplies(running: readonly LabHost[], signal: AbortSignal): Promise<number | undefined> {
   const before = await Promise.all(running.map(counters));
   await sleep(IDLE_PERIOD, undefined, { signal });
   const after = await Promise.all(running.map(counters));

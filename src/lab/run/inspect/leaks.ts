@@ -29,7 +29,7 @@ export function findLeaks(packets: readonly string[], plan: MeshPlan, starting =
     return address !== undefined && mesh.some((prefix) => containsAddress(prefix, address));
   };
   const isTunnelEndpointTraffic = tunnelEndpointMatcher(plan);
-  const reboots = plan.faults.some(({ fault }) => fault === "reboot");
+  const reboots = plan.faults.some(({ fault }) => fault === "reboot" || fault === "power-off");
   return packets.filter((packet, index) => {
     if (reboots && isNeighbourCheckReply(packet, plan.scenario)) return false;
     const ends = addressesOf(packet);

@@ -238,7 +238,10 @@ const PATHS = {
 
 const HOST_EXPECT = strictObject({
   wireguardPeers: Type.Optional(
-    Type.Integer({ minimum: 0, description: "Number of WireGuard peers of the host." }),
+    Type.Integer({
+      minimum: 0,
+      description: "Number of WireGuard peers of the host, without those that exist only for failover.",
+    }),
   ),
 });
 
