@@ -1,5 +1,7 @@
 /** The standard mesh of the failover tests: location `a` with nodes a1 to a3, and `b` with b1 to b3. */
 import assert from "node:assert/strict";
+import { setTimeout as sleep } from "node:timers/promises";
+import { metricOf } from "../../../../bench/mesh/demo-mesh.ts";
 import {
   applyFault,
   type Disruption,
@@ -9,9 +11,32 @@ import {
   measureDisruption,
   observeLeader,
   type Pod,
+  readFailoverStatus,
   scaledTimeout,
+  waitForStandby,
+  waitForTraffic,
 } from "../../../../src/lab/index.ts";
 import { eventually, Network } from "../networks/support.ts";
+
+/** The number of gateways in a location. Further nodes are plain followers. */
+const GATEWAYS = 3;
+
+/** Flags with which a failed gateway stays a standby for the rest of a test, or takes back over soon. */
+export const NO_FAILBACK = "--failover-hold=1h";
+export const QUICK_FAILBACK = "--failover-hold=3s";
+
+/** The faults that a standby must repair, for a given gateway of `a`. */
+export const GATEWAY_FAULTS = {
+  "dead machine": (host) => ({ fault: "power-off", host }),
+  "cut uplink": (host) => ({ fault: "cut", host, link: "internet" }),
+  "cut LAN link": (host) => ({ fault: "cut", host, link: "lan" }),
+  "dead LAN port with carrier": (host) => ({ fault: "isolate", host }),
+  "hung wireguard-go": (host) => ({ fault: "pause", host, process: "wireguard-go" }),
+  "firewall that drops forwarding": (host) => ({ fault: "drop-forwarding", host }),
+  "forwarding sysctl turned off": (host) => ({ fault: "drop-forwarding", host, how: "sysctl" }),
+  "outbound black hole": (host) => ({ fault: "drop", from: host, protocol: "udp", both: false }),
+  "inbound black hole": (host) => ({ fault: "drop", from: "b1", to: host, both: false }),
+} as const satisfies Record<string, (host: string) => FaultSpec>;
 
 export interface MeshOptions {
   /** The number of nodes in each location. @default { a: 3, b: 3 } */
@@ -95,21 +120,46 @@ export class FailoverMesh {
     }, timeout);
   }
 
-  /** Waits until every node of a location has had a handshake with a remote gateway. */
-  async waitForStandbys(location = "a", observer = location === "a" ? "b1" : "a1"): Promise<void> {
-    await eventually(async () => {
-      const handshakes = await this.network.sh(observer, "wg show all latest-handshakes");
-      const isWarm = (node: string) =>
-        handshakes
-          .split("\n")
-          .some((line) => line.includes(`${this.#keys.get(node)}\t`) && !line.endsWith("\t0"));
-      assert.deepEqual(
-        this.nodesOf(location)
-          .slice(0, 3)
-          .filter((node) => !isWarm(node)),
-        [],
-      );
+  /** Waits until the gateways of a location that do not lead are ready to take over. */
+  async waitForStandbys(location = "a"): Promise<void> {
+    const leader = await this.leader(location);
+    const standbys = this.nodesOf(location)
+      .slice(0, GATEWAYS)
+      .filter((node) => node !== leader);
+    await Promise.all(standbys.map((node) => waitForStandby(this.lab.host(node))));
+  }
+
+  /** Waits until a leader has confirmed its role with a claim, which a new node cannot displace at once. */
+  waitForClaim(node: string): Promise<void> {
+    return eventually(async () => assert.ok((await this.status(node))?.epoch, `${node} has no claim`));
+  }
+
+  status(node: string) {
+    return readFailoverStatus(this.lab.host(node));
+  }
+
+  /** How often the running agents have taken over, planned or not. */
+  async takeovers(): Promise<number> {
+    const running = this.lab.nodes.filter(({ kg }) => kg?.running);
+    const counts = await Promise.all(running.map((node) => metricOf(node, "kilomesh_failovers_total")));
+    return counts.reduce((sum, count) => sum + count, 0);
+  }
+
+  /** Gives every node kube-proxy's rule that drops invalid packets. */
+  async dropInvalidPackets(): Promise<void> {
+    await Promise.all(this.lab.nodes.map(({ name }) => this.fault({ fault: "drop-invalid", host: name })));
+  }
+
+  /** Injects a fault under traffic, and measures until the traffic is back. The fault stays until `heal`. */
+  async disrupt(spec: FaultSpec): Promise<Disruption & { readonly heal: Heal }> {
+    let heal: Heal = async () => undefined;
+    const disruption = await this.measure(async () => {
+      heal = await this.fault(spec);
+      await waitForTraffic(this.#lastPods(), 20_000);
+      // Also covers the reconcile that follows a switch.
+      await sleep(1000);
     });
+    return { ...disruption, heal };
   }
 
   fault(spec: FaultSpec): Promise<Heal> {
@@ -144,6 +194,26 @@ export function assertRecovered({ outage, recovered, connection }: Disruption): 
   assert.ok(outage < Math.min(scaledTimeout(10_000), 25_000), `the outage lasted ${outage} ms`);
 }
 
-export function assertNoLoss(disruption: Disruption): void {
-  assert.deepEqual(disruption, { lost: 0, outage: 0, recovered: true, connection: "ok" });
+export function assertNoLoss({ lost, outage, recovered, connection }: Disruption): void {
+  assert.deepEqual(
+    { lost, outage, recovered, connection },
+    { lost: 0, outage: 0, recovered: true, connection: "ok" },
+  );
+}
+
+/** Breaks the active gateway of `a`, and asserts that another one takes over. Returns the repair. */
+export async function assertFailover(mesh: FailoverMesh, fault: (host: string) => FaultSpec): Promise<Heal> {
+  await mesh.waitForStandbys();
+  const leader = (await mesh.leader("a")) ?? assert.fail("nobody leads");
+  const { heal, ...disruption } = await mesh.disrupt(fault(leader));
+  try {
+    assertRecovered(disruption);
+    assert.notEqual(disruption.lost, 0, "the fault had no effect");
+    assert.notEqual(await mesh.leader("a"), leader);
+    assert.equal(await mesh.leader("b", await mesh.leader("a")), "b1", "the healthy location failed over");
+  } catch (error) {
+    await heal();
+    throw error;
+  }
+  return heal;
 }
