@@ -3,6 +3,7 @@
 ## Variables:
 ##   SUITES="a b"        test, test-full: run only these suites
 ##   ONCE=1              demos: run the checks, then exit
+##   FAILOVER=1          demo: unplug a gateway and print the outage
 ##   WIREGUARD=userspace demos: use wireguard-go even if the kernel has WireGuard
 ##   API=real            demos, bench: use kube-apiserver and etcd
 ##   WHAT="a b"          bench: run these benchmarks, or a group (mesh, holds, clustermesh, meshmesh, cluster, all)
@@ -67,7 +68,7 @@ test-kernel: install build ## Test the drivers and the demo on kernel WireGuard 
 .PHONY: demo
 demo: install build ## Run a mesh on this machine (root)
 	$(if $(filter real,$(API)),scripts/kubernetes.sh >/dev/null)
-	bin/lab demo $(if $(ONCE),--once) $(if $(WIREGUARD),--wireguard=$(WIREGUARD)) $(if $(API),--api=$(API))
+	bin/lab demo $(if $(ONCE),--once) $(if $(FAILOVER),--failover) $(if $(WIREGUARD),--wireguard=$(WIREGUARD)) $(if $(API),--api=$(API))
 
 .PHONY: demo-clusters
 demo-clusters: install build ## Join three clusters with a ClusterMesh, then remove one (root)

@@ -32,6 +32,7 @@ interface LabFlags {
 interface DemoFlags extends LabFlags {
   readonly clusters?: boolean;
   readonly meshmesh?: boolean;
+  readonly failover?: boolean;
   readonly once?: boolean;
 }
 
@@ -52,6 +53,7 @@ export function demo(flags: DemoFlags, io: Io): Promise<number> {
     const ok = await show({
       ...labOptions(flags.wireguard ?? "auto", process.stdout),
       api: flags.api,
+      failover: flags.failover,
       once: flags.once ?? false,
       print: (text) => io.stdout(`${text}\n`),
       width: process.stdout.columns ?? 100,

@@ -58,6 +58,12 @@ function addDemo(program: Command, io: Io): void {
         "Build three Cilium-like clusters instead, which kg meshmesh connects",
       ).conflicts(["clusters", "wireguard", "api"]),
     )
+    .addOption(
+      new Option("--failover", "After the checks, unplug a gateway and print the outage").conflicts([
+        "clusters",
+        "meshmesh",
+      ]),
+    )
     .option("--once", 'Exit after the checks, printing a summary such as "demo: N/N paths ok"')
     .addOption(wireguardOption("auto"))
     .addOption(apiOption("$LAB_API, or embedded"))
