@@ -29,9 +29,9 @@ export function nameOf(index: number): string {
   return `p${Math.floor(index / NODES_PER_LOCATION)}-${index % NODES_PER_LOCATION}`;
 }
 
-/** The annotations of a check-in. @param now Unix seconds */
+/** The check-in of an agent that supports failover. @param now Unix seconds */
 export function checkIn(now: number): Readonly<Record<string, string>> {
-  return { "kilo.squat.ai/last-seen": String(now), "kilomesh.io/agent": `0.1.0 ${now}` };
+  return { "kilo.squat.ai/last-seen": String(now), "kilomesh.io/agent": `0.1.0+level3 ${now}` };
 }
 
 /** An endpoint in the benchmarking range of RFC 2544. */

@@ -37,7 +37,7 @@ import { type LinkRoles, LinksByRole } from "../links/roles.ts";
 import { changeVxlan } from "../links/vxlan.ts";
 import { NETLINK_ROUTE, type NetlinkAddon, NetlinkSocket } from "../netlink/index.ts";
 import { PathMtus } from "../routes/path-mtu.ts";
-import { readOwnRoutes, removeRoutes, setRoutes } from "../routes/routes.ts";
+import { readOwnRoutes, removeRoutes, replaceRoutes, setRoutes } from "../routes/routes.ts";
 import { addRules, readOwnRules, removeRules } from "../routes/rules.ts";
 import { applyInOrder } from "./apply-order.ts";
 import { removeEverything } from "./cleanup.ts";
@@ -185,26 +185,35 @@ class Host implements HostDriver {
         failures.push(failureOf(part, "netlink", error));
       }
     };
-    await applyInOrder(changes, {
-      changeMesh: () => this.#applyMesh(changes, failures, signal),
-      changeTunnel: (change) => this.#applyTunnel(change, failures),
-      changeVxlan: (change) =>
-        failures.push(...changeVxlan(socket, change, (link) => this.#events?.expectLink(link))),
-      setAddresses: (addresses) =>
-        collect(
-          "address",
-          () =>
-            setHostAddresses(socket, addresses, LinksByRole.read(socket, this.#links).get("private"))
-              .failures,
-        ),
-      setRoutes: (routes, hasMesh) => collect("route", () => this.#setRoutes(routes, hasMesh)),
-      addRules: (rules) => collect("rule", () => addRules(socket, this.#links, rules)),
-      changeFirewall: (change) => this.#applyFirewall(change, failures, signal),
-      removeRoutes: (routes) =>
-        collect("route", () => removeRoutes(socket, LinksByRole.read(socket, this.#links), routes)),
-      removeRules: (rules) => collect("rule", () => removeRules(socket, this.#links, rules)),
-      writeCni: (state) => this.#writeCni(state, failures, signal),
-    });
+    await applyInOrder(
+      changes,
+      {
+        changeMesh: () => this.#applyMesh(changes, failures, signal),
+        changeTunnel: (change) => this.#applyTunnel(change, failures),
+        changeVxlan: (change) =>
+          failures.push(...changeVxlan(socket, change, (link) => this.#events?.expectLink(link))),
+        setAddresses: (addresses) =>
+          collect(
+            "address",
+            () =>
+              setHostAddresses(socket, addresses, LinksByRole.read(socket, this.#links).get("private"))
+                .failures,
+          ),
+        setRoutes: (routes, hasMesh) =>
+          collect("route", () =>
+            changes.replacesOwnRoutes
+              ? replaceRoutes(socket, LinksByRole.read(socket, this.#links), routes)
+              : this.#setRoutes(routes, hasMesh),
+          ),
+        addRules: (rules) => collect("rule", () => addRules(socket, this.#links, rules)),
+        changeFirewall: (change) => this.#applyFirewall(change, failures, signal),
+        removeRoutes: (routes) =>
+          collect("route", () => removeRoutes(socket, LinksByRole.read(socket, this.#links), routes)),
+        removeRules: (rules) => collect("rule", () => removeRules(socket, this.#links, rules)),
+        writeCni: (state) => this.#writeCni(state, failures, signal),
+      },
+      signal,
+    );
     return failures;
   }
 

@@ -116,6 +116,7 @@ function diffFirewall(
     actual?.hidesNodes === desired.hidesNodes &&
     actual?.seesHalves === desired.seesHalves &&
     (actual?.sets.trial_new === undefined) === (desired.sets.trial_new === undefined) &&
+    (actual?.sets.gateway_hops === undefined) === (desired.sets.gateway_hops === undefined) &&
     actual?.overlayPorts?.join() === desired.overlayPorts?.join();
   if (actual === undefined || actual.outdated || !sameRules) {
     return { kind: "replace", firewall: desired };
@@ -193,8 +194,8 @@ function isSameRoute(a: Route, b: Route): boolean {
   );
 }
 
-export function ruleKey({ priority, from, to, inputLink, udpPort, table }: Rule): string {
-  return `${priority} ${from?.text} ${to?.text} ${inputLink} ${udpPort} ${table}`;
+export function ruleKey({ priority, from, to, inputLink, udpPort, sourcePort, table }: Rule): string {
+  return `${priority} ${from?.text} ${to?.text} ${inputLink} ${udpPort} ${sourcePort} ${table}`;
 }
 
 /** Includes the prefix length: the kernel treats another length as another address. */
