@@ -17,6 +17,8 @@ import { every, type Resources, stopSignal, systemClock, withResources } from ".
 import { createLogger, type Logger, parseListen } from "../telemetry/index.ts";
 import { Agent } from "./agent.ts";
 import { connectKubernetes } from "./cluster/kubernetes.ts";
+import type { FailoverRunner } from "./failover/runner.ts";
+import { startFailover } from "./failover/start.ts";
 import { AddOnGuard } from "./host/add-on-guard.ts";
 import { hostnameAddresses } from "./host/addresses.ts";
 import { stateFiles, watchReleaseFile } from "./host/block-list.ts";
@@ -74,8 +76,12 @@ async function start(options: AgentOptions, version: string, log: Logger, resour
   resources.push(await lockLink(options.interface));
   const metrics = createAgentMetrics();
   let agent: Agent | undefined;
+  let failover: FailoverRunner | undefined;
   const kubernetes = connectKubernetes(options, log.component("kube"), {
-    onNode: (change) => agent?.handleNodeEvent(change),
+    onNode: (change) => {
+      failover?.handleNodeEvent(change);
+      agent?.handleNodeEvent(change);
+    },
     onChange: (reason) => agent?.requestReconcile(reason),
     onConnected: () => agent?.handleWatchConnected(),
     onFailed: () => agent?.handleWatchFailed(),
@@ -119,6 +125,7 @@ async function start(options: AgentOptions, version: string, log: Logger, resour
     api: () => kubernetes.status(),
     forwarding: () => forwardWatch.status,
     paths: () => paths.status,
+    failover: () => failover?.status,
     metrics,
     clock,
   });
@@ -203,6 +210,21 @@ async function start(options: AgentOptions, version: string, log: Logger, resour
     log,
     metrics,
   });
+  failover = await startFailover(
+    options,
+    {
+      agent,
+      nodes,
+      client,
+      prober,
+      self: { name: hostname, privateKey, publicKey },
+      forwarding: () => forwardWatch.status,
+      metrics,
+      clock,
+      log: log.component("failover"),
+    },
+    resources,
+  );
   log.info("starting", { version, hostname, wireguard: device.kind });
   resources.push(watchReleaseFile(stateFolder, () => agent?.requestReconcile("release request")));
   kubernetes.start();

@@ -44,7 +44,16 @@ function setUp(nodes = new Map([[key(1), "b1"]]), peers = new Map([[key(2), "lap
   const reader = new LiveReader({ mesh: meshOptions(), interface: "kilo0" } as AgentOptions, {
     host: { readDevice },
     wireguard: "kernel",
-    plan: () => ({ mtu: 1420, port: 1, nodes, peers, inboundOnly: new Set([key(2)]), probes, topology }),
+    plan: () => ({
+      mtu: 1420,
+      port: 1,
+      nodes,
+      peers,
+      inboundOnly: new Set([key(2)]),
+      probes,
+      host: { addresses: [], privateLink: undefined, router: undefined, hasPodGateways: false },
+      topology,
+    }),
     unresponsive: () => new Set([key(1)]),
     api: () => ({ denials: [] }),
     forwarding: () => ({ foreignDrops: [] }),

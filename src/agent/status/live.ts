@@ -2,7 +2,13 @@
 import { type Address, isPublic } from "../../ip/index.ts";
 import type { DeviceDriver, HostDriver } from "../../linux/index.ts";
 import { type Clock, errorMessage } from "../../runtime/index.ts";
-import type { ApiStatus, ForwardingStatus, LiveStatus, PathStatus } from "../../status/index.ts";
+import type {
+  ApiStatus,
+  FailoverStatus,
+  ForwardingStatus,
+  LiveStatus,
+  PathStatus,
+} from "../../status/index.ts";
 import type { PublicKey } from "../../wireguard/index.ts";
 import type { AgentOptions } from "../options.ts";
 import { type AgentMetrics, setTunnelMetrics, TUNNEL_METRIC_PREFIX } from "./metrics.ts";
@@ -16,6 +22,7 @@ export interface LiveDependencies {
   readonly api: () => ApiStatus;
   readonly forwarding: () => ForwardingStatus;
   readonly paths?: () => PathStatus;
+  readonly failover?: () => FailoverStatus | undefined;
   readonly metrics: AgentMetrics;
   readonly clock: Clock;
 }
@@ -69,6 +76,7 @@ export class LiveReader {
       api: api(),
       forwarding: forwarding(),
       paths: this.#deps.paths?.(),
+      failover: this.#deps.failover?.(),
       ...tunnels,
       now: clock.now(),
     };

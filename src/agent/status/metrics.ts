@@ -90,6 +90,25 @@ export function createAgentMetrics() {
       help: "Paths from this node that have not answered for 20 s, by kind: tunnel, next-hop or forwarded.",
       labels: ["kind"],
     }),
+    failovers: registry.counter({
+      name: "kilomesh_failovers_total",
+      help: "Times that this node took over as its location's leader, by reason: leader-failed, cordoned or preferred.",
+      labels: ["reason"],
+    }),
+    standbyReady: registry.gauge({
+      name: "kilomesh_failover_standby_ready",
+      help: "1 if this standby would take over from a failed leader, otherwise 0. Only standbys have the series.",
+    }),
+    failoverProblems: registry.gauge({
+      name: "kilomesh_failover_problems",
+      help: "1 for each fault that keeps failover from working on this node, by reason.",
+      labels: ["reason"],
+    }),
+    rejectedMessages: registry.counter({
+      name: "kilomesh_failover_messages_rejected_total",
+      help: "Failover messages that were dropped, by reason: malformed, unknown-sender, bad-mac or replayed.",
+      labels: ["reason"],
+    }),
     receivedBytes: registry.counter({
       name: "wireguard_received_bytes_total",
       help: "Bytes received from a WireGuard peer, including handshakes and keepalives.",

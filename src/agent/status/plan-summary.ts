@@ -23,11 +23,35 @@ export interface PlanSummary {
   /** Only the tunnels that have more than one. */
   readonly candidates?: ReadonlyMap<PublicKey, readonly EndpointCandidate[]>;
   readonly probes: ProbeTargets;
+  readonly host: HostSummary;
   /** Without `publishedEndpoints`. The planner caches the segments and their nodes anyway. */
   readonly topology: Topology;
 }
 
-export function summarizePlan(plan: Plan, { facts, discovered }: ObservedHost): PlanSummary {
+/** What failover probes need to know about the host. */
+export interface HostSummary {
+  /** The addresses on all links, including those that the plan adds. */
+  readonly addresses: readonly Address[];
+  /** The link with the internal IP. */
+  readonly privateLink: string | undefined;
+  /** The default gateway, if it is on that link. */
+  readonly router: Address | undefined;
+  /** Whether the agents set up pod networking, and so hold the first address of each IPv6 pod CIDR. */
+  readonly hasPodGateways: boolean;
+}
+
+function summarizeHost({ state }: Plan, { facts, discovered: { privateLink } }: ObservedHost): HostSummary {
+  const addresses = [...facts.links.flatMap((link) => link.addresses), ...(state.addresses ?? [])];
+  return {
+    addresses: addresses.map(({ address }) => address),
+    privateLink,
+    router: facts.defaultRoute?.link === privateLink ? facts.defaultRoute?.gateway : undefined,
+    hasPodGateways: state.cni !== undefined,
+  };
+}
+
+export function summarizePlan(plan: Plan, observed: ObservedHost): PlanSummary {
+  const { facts, discovered } = observed;
   const { segments, peers } = plan.leader ? plan.topology : { segments: [], peers: [] };
   return {
     mtu: plan.state.mesh?.mtu,
@@ -44,6 +68,7 @@ export function summarizePlan(plan: Plan, { facts, discovered }: ObservedHost): 
       addresses: facts.links.flatMap((link) => link.addresses.map(({ address }) => address)),
       privateMtu: facts.links.find(({ name }) => name === discovered.privateLink)?.mtu,
     }),
+    host: summarizeHost(plan, observed),
     topology: { ...plan.topology, publishedEndpoints: new Map() },
   };
 }

@@ -62,6 +62,17 @@ export function readResponse(bytes: Buffer, identity: EchoIdentity): "reply" | E
   return { kind: "error", code, from, mtu };
 }
 
+/** The sequence number if the output of `recvIcmp` is a reply to this socket. */
+export function readReplySequence(
+  bytes: Buffer,
+  { family, isRaw, identifier }: Omit<EchoIdentity, "token"> & { readonly identifier: number },
+): number | undefined {
+  const at = ERROR_HEADER + (isRaw && family === 4 ? ((bytes[ERROR_HEADER] ?? 0) & 0x0f) * 4 : 0);
+  if (readU32(bytes) !== 0 || bytes.length < at + ECHO_HEADER || bytes[at] !== ICMP[family].reply)
+    return undefined;
+  return !isRaw || bytes.readUInt16BE(at + 4) === identifier ? bytes.readUInt16BE(at + 6) : undefined;
+}
+
 function isEcho(packet: Buffer, type: number, { isRaw, token }: EchoIdentity): boolean {
   if (packet.length < ECHO_HEADER || packet[0] !== type) return false;
   return isRaw ? packet.readUInt32BE(4) === token : packet.readUInt16BE(6) === (token & 0xffff);

@@ -1,0 +1,74 @@
+/** Sends the probes that the failover logic asks for, and collects their answers. */
+import type { Probe } from "../../health/index.ts";
+import type { EchoSockets, PathProber, RouteChecker } from "../../linux/index.ts";
+import { VXLAN_LINK } from "../../mesh/index.ts";
+import type { HostSummary } from "../status/plan-summary.ts";
+import { isNextHopTo, type ProbePath, probePath } from "./probe-paths.ts";
+import type { MeshView } from "./view.ts";
+
+/** Shorter than the kernel's first retransmission, so that a probe is one packet. */
+const CONNECT_TIMEOUT_MS = 900;
+
+export interface ProbeSenderOptions {
+  readonly echoes: Pick<EchoSockets, "send" | "collect" | "close">;
+  readonly routes: Pick<RouteChecker, "route" | "usesLink">;
+  readonly prober: Pick<PathProber, "connect">;
+  readonly meshLink: string;
+  /** Nothing listens on this TCP port, so the remote kernel answers with a reset. */
+  readonly port: number;
+}
+
+export class ProbeSender {
+  readonly #options: ProbeSenderOptions;
+  readonly #connected: number[] = [];
+  #connecting = 0;
+
+  constructor(options: ProbeSenderOptions) {
+    this.#options = options;
+  }
+
+  /** Returns whether the probe left this host. Without permission for ICMP sockets, all probes use TCP. */
+  send(probe: Probe, mesh: MeshView, host: HostSummary): boolean {
+    const { echoes, prober, port } = this.#options;
+    const path = probePath(probe, mesh, host);
+    if (path === undefined || !this.#isRouted(path, mesh, host)) return false;
+    const { target, source } = path;
+    if (probe.path !== "leader-tcp") {
+      const result = echoes.send(probe.id, target, source);
+      if (result !== "not-permitted") return result === "sent";
+    }
+    this.#connecting += 1;
+    void prober.connect({ target, source, port, timeoutMs: CONNECT_TIMEOUT_MS }).then((isAnswered) => {
+      this.#connecting -= 1;
+      if (isAnswered) this.#connected.push(probe.id);
+    });
+    return true;
+  }
+
+  /** Reports the answers since the last call. Returns whether a recent probe is still unanswered. */
+  collect(onAnswer: (id: number) => void): boolean {
+    for (const id of this.#connected.splice(0)) onAnswer(id);
+    return this.#options.echoes.collect(onAnswer) || this.#connecting > 0;
+  }
+
+  close(): void {
+    this.#options.echoes.close();
+  }
+
+  /**
+   * Asked before every probe. With its route missing, a probe would follow the default route, unencrypted, and
+   * its loss would be blamed on the leader.
+   */
+  #isRouted(
+    { target, source, through }: ProbePath,
+    { own }: MeshView,
+    { privateLink }: HostSummary,
+  ): boolean {
+    const { routes, meshLink } = this.#options;
+    const route = routes.route(target, source);
+    if (through === "mesh") return routes.usesLink(route, meshLink);
+    if (through === "private") return routes.usesLink(route, privateLink ?? "");
+    // The kernel does not report the outer destination of a VXLAN route as its gateway.
+    return (route.gateway && isNextHopTo(own.leader, route.gateway)) || routes.usesLink(route, VXLAN_LINK);
+  }
+}
