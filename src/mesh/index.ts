@@ -31,6 +31,7 @@ export {
   annotationsOf,
   isNoneValue,
   lastSeenOf,
+  locationOf,
   readGranularity,
   readWithheldKey,
 } from "./facts/annotations.ts";
@@ -53,6 +54,7 @@ export * from "./names.ts";
 export * from "./objects.ts";
 export * from "./options.ts";
 export { isAddOn, overlayOf } from "./overlay/index.ts";
+export { linkLocalOf } from "./overlay/next-hops.ts";
 export * from "./plan/accept-rules.ts";
 export * from "./plan/agent.ts";
 export { apiServerAttempt } from "./plan/api-server-path.ts";

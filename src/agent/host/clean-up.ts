@@ -21,6 +21,7 @@ import { type KiloEvidence, type KiloState, OWN_ANNOTATIONS } from "../../mesh/i
 import { errorMessage, sleep, stopSignal, systemClock, withTimeout } from "../../runtime/index.ts";
 import { healthPage, serveHttp } from "../../telemetry/index.ts";
 import { patchAnnotations } from "../cluster/kubernetes.ts";
+import { removeClaims } from "../failover/claim-store.ts";
 import type { AgentOptions } from "../options.ts";
 import { removeAddOnRecord } from "./add-on-guard.ts";
 import { removeBlockList } from "./block-list.ts";
@@ -61,6 +62,7 @@ export async function cleanUp(options: CleanUpOptions, print: Print, isListening
         await cleanHost(host, print),
         await cleanForwardRules(print),
         await attempt(() => removeBlockList(options.stateFolder), print),
+        await attempt(() => removeClaims(options.stateFolder), print),
       ].includes(false);
       print(isClean ? "ready for Kilo's agent" : NOT_CLEAN);
       return isClean ? 0 : 1;
@@ -80,6 +82,7 @@ export async function cleanUp(options: CleanUpOptions, print: Print, isListening
       await cleanCni(options, print),
       await attempt(() => removeAddOnRecord(options.stateFolder), print),
       await attempt(() => removeBlockList(options.stateFolder), print),
+      await attempt(() => removeClaims(options.stateFolder), print),
     ];
     const isClean = !results.includes(false);
     const isCertain = !leftovers?.uncertain.length;
