@@ -33,11 +33,15 @@ const FRA_SUPPRESS_PREFIXLEN = 14;
 const FRA_TABLE = 15;
 const FRA_PROTOCOL = 21;
 const FRA_IP_PROTO = 22;
+const FRA_SPORT_RANGE = 23;
 const FRA_DPORT_RANGE = 24;
 const IPPROTO_UDP = 17;
 const FR_ACT_TO_TBL = 1;
 const FIB_RULE_INVERT = 0x2;
 const RULE_HEADER = 12;
+
+/** As the input link of a rule, it selects the packets that this host sends. */
+const LOOPBACK = "lo";
 
 export interface KernelRule {
   readonly family: Family;
@@ -47,6 +51,7 @@ export interface KernelRule {
   /** A link name. The link need not exist. */
   readonly inputLink?: string | undefined;
   readonly udpPort?: number | undefined;
+  readonly sourcePort?: number | undefined;
   readonly table: number;
   /** 0 if the kernel reports none. */
   readonly protocol: number;
@@ -54,9 +59,9 @@ export interface KernelRule {
 
 /** Reads kg's rules. `inputLink` is undefined if the rule's link has no role. Throws NetlinkError. */
 export function readOwnRules(socket: NetlinkSocket, names: LinkNames): Rule[] {
-  return listOwnRules(socket).map(({ priority, from, to, inputLink, udpPort, table }) => {
+  return listOwnRules(socket).map(({ priority, from, to, inputLink, udpPort, sourcePort, table }) => {
     const role = inputLink === undefined ? undefined : names.roleOf(inputLink);
-    return { priority, from, to, inputLink: role, ...(udpPort && { udpPort }), table };
+    return { priority, from, to, inputLink: role, ...(udpPort && { udpPort }), ...(sourcePort && { sourcePort }), table };
   });
 }
 
@@ -91,6 +96,7 @@ export function formatRule(rule: Rule, linkName: (role: LinkRole) => string | un
   if (rule.to !== undefined) parts.push("to", rule.to.text);
   if (rule.inputLink !== undefined) parts.push("iif", linkName(rule.inputLink) ?? rule.inputLink);
   if (rule.udpPort !== undefined) parts.push("ipproto udp dport", String(rule.udpPort));
+  if (rule.sourcePort !== undefined) parts.push("iif lo ipproto udp sport", String(rule.sourcePort));
   parts.push("lookup", String(rule.table));
   return parts.join(" ");
 }
@@ -103,6 +109,7 @@ export function parseRule(message: NetlinkMessage): KernelRule | undefined {
   const attributes = readAttributes(payload.subarray(RULE_HEADER));
   // The range is two 16-bit ports, which are equal in kg's rules.
   const ports = readU32(attributes.get(FRA_DPORT_RANGE));
+  const sourcePorts = readU32(attributes.get(FRA_SPORT_RANGE));
   return {
     family,
     priority: readU32(attributes.get(FRA_PRIORITY)) ?? 0,
@@ -110,6 +117,7 @@ export function parseRule(message: NetlinkMessage): KernelRule | undefined {
     to: readPrefix(attributes.get(FRA_DST), payload[1], family),
     inputLink: readText(attributes.get(FRA_IIFNAME)),
     ...(ports && { udpPort: ports & 0xffff }),
+    ...(sourcePorts && { sourcePort: sourcePorts & 0xffff }),
     table: readU32(attributes.get(FRA_TABLE)) ?? payload[4] ?? 0,
     protocol: attributes.get(FRA_PROTOCOL)?.[0] ?? 0,
   };
@@ -126,6 +134,7 @@ function equalsIgnoringLink(a: KernelRule, b: Rule): boolean {
     a.priority === b.priority &&
     a.table === b.table &&
     a.udpPort === b.udpPort &&
+    a.sourcePort === b.sourcePort &&
     a.from?.text === b.from?.text &&
     a.to?.text === b.to?.text
   );
@@ -216,7 +225,8 @@ function rulePayload(rule: Rule, names: LinkNames, findPreviousLink?: string): U
     return "its prefixes have different address families";
   const link = rule.inputLink === undefined ? findPreviousLink : names.nameOf(rule.inputLink);
   if (rule.inputLink !== undefined && link === undefined) return `this host has no ${rule.inputLink} link`;
-  return encodeRule({ ...rule, family, inputLink: link, protocol: ROUTE_PROTOCOL });
+  const inputLink = rule.sourcePort === undefined ? link : LOOPBACK;
+  return encodeRule({ ...rule, family, inputLink, protocol: ROUTE_PROTOCOL });
 }
 
 /**
@@ -242,8 +252,9 @@ function encodeRule(rule: KernelRule): Uint8Array {
   if (rule.to !== undefined) payload.attribute(FRA_DST, addressToBytes(rule.to.base));
   if (rule.from !== undefined) payload.attribute(FRA_SRC, addressToBytes(rule.from.base));
   if (link !== undefined) payload.attributeText(FRA_IIFNAME, link);
-  if (rule.udpPort !== undefined)
-    payload.attributeU8(FRA_IP_PROTO, IPPROTO_UDP).attributeU32(FRA_DPORT_RANGE, rule.udpPort * 0x10001);
+  if ((rule.udpPort ?? rule.sourcePort) !== undefined) payload.attributeU8(FRA_IP_PROTO, IPPROTO_UDP);
+  if (rule.udpPort !== undefined) payload.attributeU32(FRA_DPORT_RANGE, rule.udpPort * 0x10001);
+  if (rule.sourcePort !== undefined) payload.attributeU32(FRA_SPORT_RANGE, rule.sourcePort * 0x10001);
   payload.attributeU32(FRA_PRIORITY, rule.priority);
   payload.attributeU32(FRA_TABLE, rule.table);
   return payload.attributeU8(FRA_PROTOCOL, rule.protocol).finish();

@@ -1,0 +1,81 @@
+/**
+ * Keeps the WireGuard packets of standbys on the underlay. A standby's endpoint is often its internal IP, which
+ * is routed through the mesh, and a standby reaches remote nodes through its leader. Packets that followed those
+ * routes would travel inside the leader's tunnel, and stop with it.
+ *
+ * A policy rule therefore sends WireGuard's own packets to a table that routes these endpoints as the host would
+ * without Kilomesh. No other traffic is affected. The kernel applies the rule to reverse path checks too.
+ */
+import {
+  type Address,
+  createPrefixIndex,
+  hostPrefix,
+  makePrefix,
+  type Prefix,
+  uniquePrefixes,
+} from "../../ip/index.ts";
+import type { Route, Rule } from "../host-state.ts";
+import { MAIN_TABLE, RULE_PRIORITY, UNDERLAY_TABLE } from "../names.ts";
+import type { OwnHost } from "../options.ts";
+import type { TunnelEnd } from "../topology/endpoint-candidates.ts";
+import { ownGateway, remoteSegments, type Topology } from "../topology/topology.ts";
+import type { Claim } from "./ownership.ts";
+
+/**
+ * The result does not depend on which gateways lead, so a failover changes nothing here.
+ * @param planned the host's other routes
+ * @param port the device's listen port
+ */
+export function underlayRouting(
+  topology: Topology,
+  own: OwnHost,
+  claims: readonly Claim[],
+  planned: readonly Route[],
+  port: number | undefined,
+): { readonly routes: readonly Route[]; readonly rules: readonly Rule[] } {
+  const hasStandbys = ownGateway(topology) !== undefined;
+  const endpoints = remoteSegments(topology)
+    .flatMap(({ ends, gateways }) => (hasStandbys || gateways.length > 0 ? ends : []))
+    .flatMap((end) => possibleAddresses(end, own));
+  if (port === undefined || endpoints.length === 0) return { routes: [], rules: [] };
+
+  const captured = createPrefixIndex([
+    ...claims.map(({ prefix }) => [prefix, true] as const),
+    ...planned.flatMap(({ table, destination }) => (table === MAIN_TABLE ? [[destination, true] as const] : [])),
+  ]);
+  const destinations = uniquePrefixes(endpoints.map(hostPrefix)).filter((host) =>
+    captured.covering(host).some(([{ length }]) => length > 0),
+  );
+  return {
+    routes: destinations.map((destination) => ({
+      kind: "underlay",
+      destination,
+      table: UNDERLAY_TABLE,
+      metric: 0,
+    })),
+    rules: uniquePrefixes(destinations.map(halfOf)).map((to) => ({
+      priority: RULE_PRIORITY,
+      to,
+      sourcePort: port,
+      table: UNDERLAY_TABLE,
+    })),
+  };
+}
+
+/**
+ * Where the node's packets may come from or go to. The internal IPs always count, because the node may initiate
+ * from one that is not a candidate here.
+ */
+export function possibleAddresses({ node, candidates }: TunnelEnd, { endpointProgress }: OwnHost): Address[] {
+  const answered = endpointProgress?.get(node.publicKey)?.answered;
+  return [
+    ...node.internalIPs.map(({ address }) => address),
+    ...candidates.map(({ endpoint }) => endpoint.address),
+    ...(answered === undefined ? [] : [answered.address]),
+  ];
+}
+
+/** A rule needs a prefix that is not empty, or an older agent could not remove it after a rollback. */
+function halfOf({ base }: Prefix): Prefix {
+  return makePrefix(base, 1);
+}
