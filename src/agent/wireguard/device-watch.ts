@@ -1,9 +1,10 @@
-import { type EndpointProgress, remoteSegments, type Topology } from "../../mesh/index.ts";
+import { type EndpointChoice, type EndpointProgress, remoteEnds, type Topology } from "../../mesh/index.ts";
 import { WorkQueue } from "../../runtime/index.ts";
 import {
   type AppliedDevice,
   type DeviceConfig,
   type DeviceStatus,
+  type PeerConfig,
   type PublicKey,
   toAppliedDevice,
 } from "../../wireguard/index.ts";
@@ -17,6 +18,7 @@ import {
   snapshotEndpoints,
   UnresponsivePeers,
 } from "./handshakes.ts";
+import { type StandbyPeers, standbyPeers } from "./standby-peers.ts";
 
 /** Also bounds the delay until a learned endpoint is published, unless polls are expensive. */
 const POLL_MS = 1_000;
@@ -31,6 +33,22 @@ const PAUSE_PER_CPU_TIME = 20;
 const IDLE_POLL_MS = 2_000;
 const IDLE_PAUSE_PER_CPU_TIME = 200;
 
+/** While only standby tunnels need watching. Limited to 0.1% of a core. */
+const STANDBY_POLL_MS = 6_000;
+const STANDBY_PAUSE_PER_CPU_TIME = 1_000;
+
+/** A standby may stay unreachable for good, for example if a firewall admits only the leader. */
+const STANDBY_HANDSHAKE_POLLS = 15;
+
+/** One peer that was planned again without the rest of the device. */
+export interface TunnelPatch {
+  readonly peer: PeerConfig;
+  /** Undefined for a Peer. */
+  readonly choice?: EndpointChoice | undefined;
+  readonly isInboundOnly: boolean;
+  readonly hasMoved: boolean;
+}
+
 type Dependencies = Pick<AgentDependencies, "host" | "device" | "clock" | "log" | "metrics">;
 
 /**
@@ -40,7 +58,7 @@ type Dependencies = Pick<AgentDependencies, "host" | "device" | "clock" | "log" 
  */
 export class DeviceWatch {
   readonly #deps: Dependencies;
-  readonly #onEndpointChange: () => void;
+  readonly #onEndpointChange: (publicKeys?: readonly PublicKey[]) => void;
   readonly #queue: WorkQueue;
   readonly #retries = new HandshakeRetries();
   readonly #activity = new UnresponsivePeers();
@@ -49,14 +67,18 @@ export class DeviceWatch {
   #planned: AppliedDevice | undefined;
   #inboundOnly: ReadonlySet<PublicKey> = new Set();
   #roaming: ReadonlySet<PublicKey> = new Set();
+  #standby: StandbyPeers = { all: new Set(), unknowing: new Set() };
   #endpoints: EndpointSnapshot = new Map();
   #isPolling = false;
   #requestedDuringPoll = false;
   #announceToAll = false;
   #announceTo = new Set<PublicKey>();
 
-  /** @param onEndpointChange called when an endpoint was learned, moved or lost, or the next one is due */
-  constructor(deps: Dependencies, onEndpointChange: () => void) {
+  /**
+   * @param onEndpointChange called when an endpoint was learned, moved or lost, or the next one is due. If it
+   * gets keys, only the progress of those tunnels has changed.
+   */
+  constructor(deps: Dependencies, onEndpointChange: (publicKeys?: readonly PublicKey[]) => void) {
     this.#deps = deps;
     this.#onEndpointChange = onEndpointChange;
     this.#queue = new WorkQueue({
@@ -72,6 +94,11 @@ export class DeviceWatch {
     return this.#unresponsive;
   }
 
+  /** Which endpoints have answered or failed, as of the last read of the device. */
+  get progress(): ReadonlyMap<PublicKey, EndpointProgress> {
+    return this.#rotation.progress;
+  }
+
   /** Which endpoints have answered or failed, including what a reconcile has just read from the device. */
   endpointProgress(device: DeviceStatus | undefined): ReadonlyMap<PublicKey, EndpointProgress> {
     this.#observeEndpoints(device);
@@ -80,11 +107,44 @@ export class DeviceWatch {
 
   /** Records the endpoints that a reconcile has configured. Call it before `update`. */
   trackEndpoints(topology: Topology): void {
-    const segments = topology.leader ? remoteSegments(topology) : [];
-    const choices = segments.map((segment) => [segment.leader.publicKey, segment] as const);
+    this.trackLeaders(topology);
+    const choices = remoteEnds(topology).map((end) => [end.node.publicKey, end] as const);
     const toContact = this.#rotation.plan(choices, this.#deps.clock.elapsed());
-    this.#deps.metrics.endpointAttempts.add(toContact.length);
-    this.announceTo(toContact);
+    this.#contact(toContact);
+  }
+
+  /** Records which tunnels carry traffic. Enough after a change of leaders, which moves no endpoint. */
+  trackLeaders(topology: Topology): void {
+    const standby = standbyPeers(topology);
+    this.#standby = standby;
+    this.#unresponsive = new Set([...this.#unresponsive].filter((key) => !standby.all.has(key)));
+  }
+
+  /** Like `trackEndpoints` and `update` for a few peers. It polls only if one of them needs it. */
+  patch(tunnels: readonly TunnelPatch[]): void {
+    if (this.#planned === undefined) return;
+    const peers = [...this.#planned.peers];
+    let needsPoll = false;
+    for (const { peer, choice, isInboundOnly, hasMoved } of tunnels) {
+      const { publicKey } = peer;
+      const index = peers.findIndex((each) => each.publicKey === publicKey);
+      const [applied] = toAppliedDevice({ listenPort: 0, peers: [peer] }).peers;
+      if (index < 0 || applied === undefined) continue;
+      peers[index] = applied;
+      if (isInboundOnly !== this.#inboundOnly.has(publicKey))
+        this.#inboundOnly = new Set(isInboundOnly ? [...this.#inboundOnly, publicKey] : [...this.#inboundOnly].filter((key) => key !== publicKey));
+      const trial = choice && this.#rotation.planOne(publicKey, choice, this.#deps.clock.elapsed());
+      if (trial?.needsContact) this.#contact([publicKey]);
+      if (hasMoved && peer.persistentKeepalive > 0) this.announceTo([publicKey]);
+      needsPoll ||= trial === undefined || trial.isWaiting;
+    }
+    this.#planned = { ...this.#planned, peers };
+    if (needsPoll || this.#hasAnnouncements) this.#requestPoll(0);
+  }
+
+  #contact(publicKeys: readonly PublicKey[]): void {
+    this.#deps.metrics.endpointAttempts.add(publicKeys.filter((key) => !this.#standby.all.has(key)).length);
+    this.announceTo(publicKeys);
   }
 
   /**
@@ -152,13 +212,14 @@ export class DeviceWatch {
     const { user, system } = process.cpuUsage(cpuBefore);
     if (this.#requestedDuringPoll) this.#queue.addAfter(POLL_MS);
     const cpuMs = (user + system) / 1_000;
-    if (pollAgain || this.#rotation.isWaiting)
-      this.#queue.addAfter(Math.max(POLL_MS, cpuMs * PAUSE_PER_CPU_TIME));
-    else if (this.#rotation.hasAlternatives)
-      this.#queue.addAfter(Math.max(IDLE_POLL_MS, cpuMs * IDLE_PAUSE_PER_CPU_TIME));
+    const urgency = pollAgain ? "waiting" : this.#rotation.urgency(this.#standby.all);
+    if (urgency === "waiting") this.#queue.addAfter(Math.max(POLL_MS, cpuMs * PAUSE_PER_CPU_TIME));
+    if (urgency === "idle") this.#queue.addAfter(Math.max(IDLE_POLL_MS, cpuMs * IDLE_PAUSE_PER_CPU_TIME));
+    if (urgency === "standby")
+      this.#queue.addAfter(Math.max(STANDBY_POLL_MS, cpuMs * STANDBY_PAUSE_PER_CPU_TIME));
   }
 
-  #observeEndpoints(device: DeviceStatus | undefined): boolean {
+  #observeEndpoints(device: DeviceStatus | undefined): PublicKey[] {
     const { clock } = this.#deps;
     return this.#rotation.observe(device, clock.elapsed(), clock.now() / 1000);
   }
@@ -174,14 +235,16 @@ export class DeviceWatch {
     }
     const observed = await host.readDevice();
     if (observed === undefined) return false;
-    if (this.#observeEndpoints(observed)) this.#onEndpointChange();
+    const progressed = this.#observeEndpoints(observed);
+    if (progressed.length > 0) this.#onEndpointChange(progressed);
+    const { all: standby, unknowing } = this.#standby;
     const now = clock.now() / 1000;
-    this.#unresponsive = this.#activity.find(planned, observed, this.#roaming, now);
+    this.#unresponsive = this.#activity.find(planned, observed, new Set([...this.#roaming, ...standby]), now);
     metrics.silentPeers.set(this.#unresponsive.size);
     const endpoints = snapshotEndpoints(planned, observed, now);
     if (endpointsChanged(this.#endpoints, endpoints)) this.#onEndpointChange();
     this.#endpoints = endpoints;
-    const awaited = peersAwaitingHandshake(planned, observed, now);
+    const awaited = peersAwaitingHandshake(planned, observed, now).filter((key) => !unknowing.has(key));
     const due = this.#retries.next(awaited, this.#inboundOnly);
     // A retry sends a handshake itself, and WireGuard ignores one that follows another within 20 ms.
     const retried = new Set(due);
@@ -190,7 +253,8 @@ export class DeviceWatch {
     }
     if (this.#hasAnnouncements) await this.#announce(planned, signal);
     if (due.length > 0) await device.renew(due, signal);
-    return awaited.length > 0 || this.#unresponsive.size > 0 || this.#hasAnnouncements;
+    const isUrgent = (key: PublicKey) => !standby.has(key) || this.#retries.polls(key) < STANDBY_HANDSHAKE_POLLS;
+    return awaited.some(isUrgent) || this.#unresponsive.size > 0 || this.#hasAnnouncements;
   }
 
   /** The requests are cleared first, so that those made meanwhile are kept, and restored on failure. */
@@ -201,7 +265,7 @@ export class DeviceWatch {
     this.#announceTo = new Set();
     try {
       await this.#deps.device.announce(
-        toAll ? planned.peers.map(({ publicKey }) => publicKey) : keys,
+        toAll ? planned.peers.map(({ publicKey }) => publicKey).filter((key) => !this.#standby.unknowing.has(key)) : keys,
         signal,
       );
     } catch (error) {

@@ -1,5 +1,5 @@
 /**
- * Finds out which endpoint of each remote leader works. The planner orders the candidates and configures the
+ * Finds out which endpoint of each remote gateway works. The planner orders the candidates and configures the
  * first that is not skipped. This state machine watches the device's counters, and skips a candidate that does
  * not answer in time. It has no I/O. Times are monotonic milliseconds.
  */
@@ -139,6 +139,11 @@ class Tunnel implements EndpointProgress {
     return this.#deadline !== undefined;
   }
 
+  /** Whether every candidate has failed at least once since the last answer. */
+  get isDead(): boolean {
+    return this.#rounds > 0;
+  }
+
   #recordAnswer(endpoint: SocketEndpoint, at: number): void {
     if (!sameEndpoint(endpoint, this.answered)) this.answered = endpoint;
     this.#answeredAt = at;
@@ -236,27 +241,34 @@ export class EndpointRotation {
     return this.#tunnels;
   }
 
-  /** Whether some tunnel has another candidate to move to. Only then must the device be watched. */
-  get hasAlternatives(): boolean {
-    return this.#some(({ candidates }) => candidates.length > 1);
-  }
-
-  /** Whether such a tunnel is waiting for an answer. */
-  get isWaiting(): boolean {
-    return this.#some(({ candidates, isWaiting }) => isWaiting && candidates.length > 1);
+  /**
+   * How closely the device must be watched. Only tunnels with another candidate to move to count.
+   * - `waiting`: one of them is waiting for an answer.
+   * - `idle`: one of them carries traffic, and could stop working.
+   * - `standby`: all of them are standby tunnels that work or have been dead for a round.
+   */
+  urgency(standby: ReadonlySet<PublicKey>): "waiting" | "idle" | "standby" | undefined {
+    let urgency: "idle" | "standby" | undefined;
+    for (const [publicKey, { candidates, isWaiting, isDead }] of this.#tunnels) {
+      if (candidates.length < 2) continue;
+      const isStandby = standby.has(publicKey);
+      if (isWaiting && !(isStandby && isDead)) return "waiting";
+      urgency = isStandby ? (urgency ?? "standby") : "idle";
+    }
+    return urgency;
   }
 
   /**
-   * Returns whether the plan may change.
+   * Returns the tunnels whose plan may change.
    * @param unixSeconds for the handshake times
    */
-  observe(device: DeviceStatus | undefined, now: number, unixSeconds: number): boolean {
-    let changed = false;
+  observe(device: DeviceStatus | undefined, now: number, unixSeconds: number): PublicKey[] {
+    const changed: PublicKey[] = [];
     for (const peer of device?.peers ?? []) {
       const tunnel = this.#tunnels.get(peer.publicKey);
       const isAlive = isSessionAlive(peer.latestHandshake, unixSeconds);
-      if (tunnel !== undefined) changed = tunnel.observe(peer, isAlive, now) || changed;
-      else if (!this.#hasPlan) {
+      if (tunnel?.observe(peer, isAlive, now)) changed.push(peer.publicKey);
+      if (tunnel === undefined && !this.#hasPlan) {
         const adopted = new Tunnel();
         adopted.adopt(peer, isAlive, now);
         this.#tunnels.set(peer.publicKey, adopted);
@@ -279,8 +291,10 @@ export class EndpointRotation {
     return toContact;
   }
 
-  #some(matches: (tunnel: Tunnel) => boolean): boolean {
-    for (const tunnel of this.#tunnels.values()) if (matches(tunnel)) return true;
-    return false;
+  /** Records a new choice for one tunnel of the applied plan. */
+  planOne(publicKey: PublicKey, choice: EndpointChoice, now: number) {
+    const tunnel = this.#tunnels.get(publicKey);
+    const needsContact = tunnel?.plan(choice, now) === true;
+    return { needsContact, isWaiting: tunnel?.isWaiting === true };
   }
 }

@@ -37,6 +37,7 @@ export function peersAwaitingHandshake(
  */
 export class HandshakeRetries {
   #attempts = new Map<PublicKey, number>();
+  #polls = new Map<PublicKey, number>();
 
   /**
    * Returns the peers to retry now. Peers that are no longer awaited are forgotten.
@@ -45,10 +46,17 @@ export class HandshakeRetries {
   next(awaited: readonly PublicKey[], paused: ReadonlySet<PublicKey> = new Set()): PublicKey[] {
     const count = (key: PublicKey) => this.#attempts.get(key) ?? 0;
     this.#attempts = new Map(awaited.map((key) => [key, count(key) + (paused.has(key) ? 0 : 1)]));
+    this.#polls = new Map(awaited.map((key) => [key, this.polls(key) + 1]));
     return awaited.filter((key) => !paused.has(key) && count(key) <= MAX_RETRIES);
   }
 
+  /** The number of polls for which the peer has been awaited. */
+  polls(publicKey: PublicKey): number {
+    return this.#polls.get(publicKey) ?? 0;
+  }
+
   reset(): void {
+    this.#polls.clear();
     this.#attempts.clear();
   }
 }

@@ -122,8 +122,11 @@ function compareKeyClaims(a: KeyClaim, b: KeyClaim): number {
  * mixed mesh the last segment and the last Peer win, and Peers precede followers.
  */
 function keyClaims({ segments, peers, mode }: Topology): KeyClaim[] {
-  const leaders = segments.map(({ leader }) => leader);
-  const followers = segments.flatMap(({ members, leader }) => members.filter((node) => node !== leader));
+  // Other standbys never share a key with an object that precedes them, or with a leader.
+  const leaders = segments.flatMap(({ leader, elected }) => (leader === elected ? leader : [leader, elected]));
+  const followers = segments.flatMap(({ members, leader, elected }) =>
+    members.filter((node) => node !== leader && node !== elected),
+  );
   const ofFollowers = claimsOf(followers.sort(compareNames), "follower");
   const ofPeers = claimsOf(
     peers.map(({ facts }) => facts),

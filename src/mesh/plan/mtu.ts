@@ -101,6 +101,7 @@ export function fitRoutes(
   routes: readonly Route[],
   mesh: MeshLink | undefined,
   { hostname, own }: Pick<PlanInput, "hostname" | "own">,
+  isLeader = mesh?.up,
 ): FittedRoutes {
   if (mesh === undefined || own.pathMtus === undefined) return { routes, problems: [] };
   // WireGuard may have learned another endpoint than the planned one. Use the lower MTU of the two routes.
@@ -112,7 +113,7 @@ export function fitRoutes(
 
   const limits = new Map<string, number>();
   const tunnelRoutes = new Map<string, Route>();
-  const messages = new Set(mesh.up ? [] : smallLocation(own));
+  const messages = new Set(isLeader ? [] : smallLocation(own));
   const subnets = mesh.addresses.map(networkOf);
   for (const [index, { peer, address }] of tunnels.entries()) {
     const path = paths[index];
@@ -166,7 +167,7 @@ function tooSmall({ link, mtu }: PathMtu, family: Family): string {
   return `a route to an endpoint over ${link} has an MTU of ${mtu}, but ${MIN_MTU[6]}-byte packets in WireGuard need ${needed}`;
 }
 
-/** A follower has no tunnel of its own. Its packets cross the location's network. */
+/** The packets of a follower or standby cross the location's network. */
 function smallLocation({ location }: OwnHost): string[] {
   if (location === undefined || location.mtu >= MIN_MTU[6]) return [];
   return [`the link to this host's location has an MTU of ${location.mtu}, which is below ${MIN_MTU[6]}`];

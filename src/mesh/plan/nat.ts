@@ -6,7 +6,7 @@ import { AUTOMATIC_KEEPALIVE, keepaliveOf, mayBeBehindNat } from "../facts/nat.t
 import type { ReadyNode } from "../facts/readiness.ts";
 import type { OwnHost, PlanInput } from "../options.ts";
 import type { EndpointChoice } from "../topology/endpoint-candidates.ts";
-import { remoteSegments, type Topology } from "../topology/topology.ts";
+import { hasTunnels, remoteSegments, standbyTunnels, type Topology } from "../topology/topology.ts";
 
 /**
  * Returns the keepalive that this host needs towards an endpoint, or 0. It is decided per tunnel, so that nodes
@@ -84,10 +84,13 @@ const MAX_DETECTED_ENDPOINTS = 1_000;
 /** The `discovered-endpoints` of this host, sorted by key. */
 export function endpointsToPublish(topology: Topology, { own, now }: PlanInput): DiscoveredEndpoint[] {
   const nodes = topology.segments.flatMap(({ members }) => members);
-  const annotated = [...nodes, ...topology.peers.map(({ facts }) => facts)].filter(
-    ({ persistentKeepalive }) => persistentKeepalive > 0,
-  );
-  const roaming = [...annotated, ...translatedLeaders(topology, nodes, own)];
+  // Only between leaders does every node publish, which Kilo relies on. Standbys would multiply that by nine.
+  const standbys = standbyTunnels(topology);
+  const annotated = [
+    ...nodes.filter(({ publicKey }) => !standbys.has(publicKey)),
+    ...topology.peers.map(({ facts }) => facts),
+  ].filter(({ persistentKeepalive }) => persistentKeepalive > 0);
+  const roaming = [...annotated, ...translatedGateways(topology, nodes, own)];
   const keepalives = new Map(roaming.map((owner) => [owner.publicKey, keepaliveOf(owner)]));
   const all = [
     ...publishableEndpoints(own.learned, keepalives, now),
@@ -96,9 +99,9 @@ export function endpointsToPublish(topology: Topology, { own, now }: PlanInput):
   return [...new Map(all.map((entry) => [entry.publicKey, entry])).values()].sort(byKey);
 }
 
-/** The remote leaders that this host sees behind NAT, unless enough other nodes already report them. */
-function translatedLeaders(topology: Topology, nodes: readonly ReadyNode[], own: OwnHost): ReadyNode[] {
-  if (!topology.leader || own.endpointProgress === undefined) return [];
+/** The remote gateways that this host sees behind NAT, unless enough other nodes already report them. */
+function translatedGateways(topology: Topology, nodes: readonly ReadyNode[], own: OwnHost): ReadyNode[] {
+  if (!hasTunnels(topology) || own.endpointProgress === undefined) return [];
   const reporters = new Map<PublicKey, number>();
   for (const node of nodes.filter(({ name }) => name < topology.hostname)) {
     for (const { publicKey, endpoint } of node.discoveredEndpoints) {
@@ -106,8 +109,12 @@ function translatedLeaders(topology: Topology, nodes: readonly ReadyNode[], own:
     }
   }
   const learned = new Map(own.learned.map(({ publicKey, endpoint }) => [publicKey, endpoint]));
-  return remoteSegments(topology)
-    .map(({ leader }) => leader)
+  const segments = remoteSegments(topology);
+  // The limit drops standbys before the nodes that usually lead.
+  return [
+    ...segments.map(({ elected }) => elected),
+    ...segments.flatMap(({ ends, elected }) => ends.flatMap(({ node }) => (node === elected ? [] : node))),
+  ]
     .filter((node) => isTranslated(node, learned.get(node.publicKey)))
     .filter(({ publicKey }) => (reporters.get(publicKey) ?? 0) < MAX_REPORTERS)
     .slice(0, MAX_DETECTED_ENDPOINTS);

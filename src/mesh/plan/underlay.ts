@@ -9,7 +9,6 @@ import {
   containsAddress,
   createPrefixIndex,
   hostPrefix,
-  networkOf,
   overlaps,
   type Prefix,
   type PrefixIndex,
@@ -18,7 +17,8 @@ import { sameEndpoint } from "../../wireguard/index.ts";
 import { type Claimant, isOlder } from "../facts/seniority.ts";
 import { type Mode, rulesFor } from "../kilo-compatibility.ts";
 import type { OwnHost } from "../options.ts";
-import { remoteSegments, type Topology } from "../topology/topology.ts";
+import { hasTunnels, remoteSegments, type Topology } from "../topology/topology.ts";
+import { possibleAddresses } from "./underlay-routes.ts";
 
 export interface ProtectedAddress {
   readonly address: Address;
@@ -37,22 +37,19 @@ export class Underlay {
   readonly #connected: readonly Prefix[];
   readonly #bypassMesh: boolean;
 
-  constructor(
-    topology: Topology,
-    { apiServer = [], connected = [], deviceEndpoints = [], apiServerBypassesMesh = false, gateway }: OwnHost,
-  ) {
+  constructor(topology: Topology, own: OwnHost) {
+    const { apiServer = [], connected = [], apiServerBypassesMesh = false, gateway } = own;
     this.#mode = topology.mode;
     this.#bypassMesh = apiServerBypassesMesh;
     const essential = [
       ...apiServer.map((address) => ({ address, description: "the API server", owner: "host" }) as const),
       ...(gateway ? [{ address: gateway, description: "the default gateway", owner: "host" } as const] : []),
     ];
-    this.#protected = indexOf([...tunnelEndpoints(topology, deviceEndpoints), ...essential]);
+    this.#protected = indexOf([...tunnelEndpoints(topology, own), ...essential]);
     this.#essential = indexOf(essential);
     this.#servers = apiServer.map(hostPrefix);
     this.#links = connected;
-    const tunnelAddress = topology.leader ? topology.wireguardIP : undefined;
-    this.#connected = tunnelAddress === undefined ? connected : [...connected, networkOf(tunnelAddress)];
+    this.#connected = hasTunnels(topology) ? [...connected, topology.subnet] : connected;
   }
 
   /**
@@ -135,11 +132,18 @@ function indexOf(addresses: readonly ProtectedAddress[]): PrefixIndex<ProtectedA
   return createPrefixIndex(addresses.map((entry) => [hostPrefix(entry.address), entry] as const));
 }
 
-/** The planned endpoints, plus any other address that the device sends to because a peer has roamed there. */
-function tunnelEndpoints(topology: Topology, deviceEndpoints: readonly Address[]): ProtectedAddress[] {
+/**
+ * The planned endpoints, plus any other address that the device sends to because a peer has roamed there. The
+ * tunnels of standbys need no protection, because `underlayRouting` takes them around the mesh routes.
+ */
+function tunnelEndpoints(topology: Topology, own: OwnHost): ProtectedAddress[] {
   const known = plannedEndpoints(topology);
   const texts = new Set(known.map(({ address }) => address.text));
-  const others = deviceEndpoints.filter(({ text }) => !texts.has(text));
+  for (const { ends, leader } of remoteSegments(topology)) {
+    for (const end of ends.filter(({ node }) => !topology.leader || node !== leader))
+      for (const { text } of possibleAddresses(end, own)) texts.add(text);
+  }
+  const others = (own.deviceEndpoints ?? []).filter(({ text }) => !texts.has(text));
   return [...known, ...others.map((address) => ({ address, description: "a tunnel endpoint" }))];
 }
 

@@ -72,6 +72,21 @@ export function findIncumbents(
 }
 
 /**
+ * The nodes that must not be standbys, because another object may use their key. A tie excludes both nodes,
+ * since either may win an election.
+ */
+export function findKeyDuplicates(nodes: readonly ReadyNode[], peers: readonly ReadyPeer[]): Set<ReadyNode> {
+  const duplicates = new Set(findIncumbents(nodes, peers).keys());
+  const seniors = seniorByKey(nodes);
+  for (const node of nodes) {
+    const senior = seniors.get(node.publicKey) ?? node;
+    if (senior !== node && (node.holdsTunnelAddress || compareTenure(senior, node) === 0))
+      duplicates.add(senior).add(node);
+  }
+  return duplicates;
+}
+
+/**
  * The Peers that can be the incumbent of their key. An old Peer may have been edited just now, so it never takes
  * the key of a node that has a tunnel address.
  */

@@ -1,5 +1,5 @@
 /**
- * Lists the endpoints at which a remote leader may answer, best first, and picks the first that has not failed.
+ * Lists the endpoints at which a remote gateway may answer, best first, and picks the first that has not failed.
  * The agent reports which one answered and which ones failed (`EndpointProgress`).
  */
 import { type Address, containsAddress, isLocal, isPublic, type Prefix } from "../../ip/index.ts";
@@ -52,6 +52,8 @@ interface CandidateContext extends Pick<OwnHost, "addresses" | "connected" | "fa
   readonly selector: EndpointSelector;
   /** The leaders and standbys of all segments. */
   readonly gateways: readonly ReadyNode[];
+  /** The elected node of each segment. */
+  readonly elected: ReadonlySet<ReadyNode>;
   /** The nodes that this host reaches without WireGuard. */
   readonly neighbours: readonly ReadyNode[];
   /** Undefined outside the mesh, as for an external Peer. */
@@ -77,6 +79,7 @@ interface SegmentNodes {
   readonly neighbourhood: string;
   readonly members: readonly ReadyNode[];
   readonly leader: ReadyNode;
+  readonly elected: ReadyNode;
   readonly gateways: readonly Gateway[];
 }
 
@@ -103,6 +106,7 @@ export function endpointChooser(
   const candidates = new EndpointCandidates({
     selector,
     gateways: segments.flatMap(gatewaysOf).map(({ node }) => node),
+    elected: new Set(segments.map(({ elected }) => elected)),
     neighbours,
     ownNode,
     progress,
@@ -113,7 +117,15 @@ export function endpointChooser(
   });
   const followed = own !== undefined && own.leader !== ownNode ? own.leader : undefined;
   const hasTunnels = followed === undefined || own?.gateways.some(({ node }) => node === ownNode);
-  const reported = new Map(followed?.discoveredEndpoints.map((each) => [each.publicKey, each.endpoint]));
+  // A former leader's report counts until it is withdrawn, so that a failover does not move these routes twice.
+  const reporters = followed ? [...(own?.gateways ?? []).map(({ node }) => node), followed] : [];
+  const reported = new Map(
+    reporters.flatMap((node) =>
+      node.discoveredEndpoints
+        .filter(({ endpoint }) => node === followed || !isPublic(endpoint.address))
+        .map((each) => [each.publicKey, each.endpoint] as const),
+    ),
+  );
   return (segment) => {
     const { leader } = segment;
     // This is how older agents see the segment. They have no candidates.
@@ -146,8 +158,8 @@ class EndpointCandidates {
   /** Locations may reuse addresses. These are in use on the local network, and through working tunnels. */
   readonly #neighbourIPs: Users = new Map();
   readonly #routedIPs: Users = new Map();
-  /** Endpoints that several leaders list, such as the address of the router in front of them. */
-  readonly #shared = new Set<string>();
+  /** The gateways that list each external endpoint. Several may list the router in front of them. */
+  readonly #listedBy: Users = new Map();
 
   constructor(context: CandidateContext) {
     this.#context = context;
@@ -156,11 +168,8 @@ class EndpointCandidates {
     for (const node of context.neighbours) {
       for (const { address } of node.internalIPs) addUser(this.#neighbourIPs, address.text, node);
     }
-    const listed = new Set<string>();
     for (const node of context.gateways) {
-      for (const text of node.externalEndpoints.map(formatEndpoint)) {
-        (listed.has(text) ? this.#shared : listed).add(text);
-      }
+      for (const text of node.externalEndpoints.map(formatEndpoint)) addUser(this.#listedBy, text, node);
       const internal = internalEndpointOf(node)?.address.text;
       const answered = context.progress?.get(node.publicKey)?.answered?.address.text;
       if (internal !== undefined && answered !== undefined && answered !== internal)
@@ -272,7 +281,7 @@ class EndpointCandidates {
       (a, b) => Number(b.address.family === family) - Number(a.address.family === family),
     );
     const exclusive = external.filter(
-      (endpoint) => isPublic(endpoint.address) && !this.#shared.has(formatEndpoint(endpoint)),
+      (endpoint) => isPublic(endpoint.address) && !this.#isShared(endpoint, leader),
     );
     const published = selector.allPublished(leader.publicKey);
 
@@ -326,6 +335,13 @@ class EndpointCandidates {
     // With 1:1 NAT, the nodes of one network are seen at different addresses.
     const isElsewhere = sharesRouter === false && exclusive.length === 0;
     return sharesRouter === true || (this.#isOnLink(internal.address) && !isElsewhere);
+  }
+
+  /** A router's port is forwarded to the elected node, if to any, so standbys do not take it from that node. */
+  #isShared(endpoint: SocketEndpoint, node: ReadyNode): boolean {
+    const { elected } = this.#context;
+    const users = this.#listedBy.get(formatEndpoint(endpoint)) ?? [];
+    return users.some((other) => other !== node && (elected.has(other) || !elected.has(node)));
   }
 
   #isUsable({ address }: SocketEndpoint, leader: ReadyNode): boolean {

@@ -2,7 +2,7 @@
  * Selects the gateways of each segment: the leader, which forwards the segment's traffic, and the standbys that
  * can replace it. A gateway becomes the leader by a claim. Without claims, the election decides.
  */
-import { type Address, addressAt, familyBits, type Prefix } from "../../ip/index.ts";
+import { type Address, addressAt, containsPrefix, createPrefixIndex, familyBits, hostPrefix, type Prefix } from "../../ip/index.ts";
 import type { NodeFacts } from "../facts/node.ts";
 import type { ReadyNode } from "../facts/readiness.ts";
 import { compareAge } from "../facts/seniority.ts";
@@ -48,11 +48,19 @@ export interface SelectionInput {
   readonly claims?: ClaimEpochs | undefined;
 }
 
-/** @param members sorted by name, and not empty */
-export function selectGateways(members: readonly ReadyNode[], input: SelectionInput): GatewaySelection {
+/**
+ * @param members sorted by name, and not empty
+ * @param duplicates see `findKeyDuplicates`
+ */
+export function selectGateways(
+  members: readonly ReadyNode[],
+  input: SelectionInput,
+  duplicates?: ReadonlySet<ReadyNode>,
+): GatewaySelection {
   const { mode, resolve, hasFailover, claims } = input;
   const elected = electLeader(members, mode, resolve);
-  const eligible = hasFailover && members.length > 1 ? members.filter(canBeGateway) : [];
+  const isEligible = (node: ReadyNode) => canBeGateway(node) && (node === elected || !duplicates?.has(node));
+  const eligible = hasFailover && members.length > 1 ? members.filter(isEligible) : [];
   if (eligible.length < 2) return { leader: elected, elected, ranked: [] };
 
   // The first by name wins a tie, because a rank can differ between agents while a change spreads.
@@ -76,16 +84,21 @@ export function canBeGateway(node: NodeFacts): boolean {
 /** Bounds the arithmetic in an IPv6 subnet. */
 const MAX_POSITION_BITS = 24;
 
+/** Bounds the search if other objects have most of the subnet. */
+const MAX_STEPS = 2 ** 15;
+
 /**
  * Gives each node an address in the upper half of the subnet, away from the tunnel addresses, which count up
  * from the bottom. The position follows from the node's key, so it needs no annotation, and changes only if an
  * older node collides with it. Nodes for which the subnet has no address left are omitted.
  * @param taken the tunnel addresses
+ * @param reserved the prefixes of nodes and Peers. Those that lie inside the subnet keep their addresses.
  */
 export function assignProbeAddresses(
   nodes: readonly ReadyNode[],
   subnet: Prefix,
   taken: Iterable<Address>,
+  reserved: readonly Prefix[] = [],
 ): ReadonlyMap<ReadyNode, Address> {
   const assigned = new Map<ReadyNode, Address>();
   const bits = Math.min(familyBits(subnet.family) - subnet.length, MAX_POSITION_BITS);
@@ -94,11 +107,14 @@ export function assignProbeAddresses(
   // The last position may be the broadcast address.
   const count = first - 1;
   const used = new Set(Array.from(taken, ({ text }) => text));
+  const inside = reserved.filter((prefix) => prefix.length > subnet.length && containsPrefix(subnet, prefix));
+  const others = createPrefixIndex(inside.map((prefix) => [prefix, true] as const));
   for (const node of nodes.toSorted((a, b) => compareAge(a, b) || compareNames(a, b))) {
     const start = hashText(node.publicKey);
-    for (let step = 0; step < count && !assigned.has(node); step++) {
+    for (let step = 0; step < Math.min(count, MAX_STEPS) && !assigned.has(node); step++) {
       const address = addressAt(subnet, first + ((start + step) % count));
       if (address === undefined || used.has(address.text)) continue;
+      if (inside.length > 0 && others.covering(hostPrefix(address)).length > 0) continue;
       used.add(address.text);
       assigned.set(node, address);
     }

@@ -30,6 +30,7 @@ import {
   sameEndpoints,
   type TunnelEnd,
 } from "./endpoint-candidates.ts";
+import { findKeyDuplicates } from "./clones.ts";
 import { EndpointSelector } from "./endpoints.ts";
 import { assignProbeAddresses, type Gateway, type SelectionInput, selectGateways } from "./gateways.ts";
 import { assignTunnelAddresses } from "./numbering.ts";
@@ -175,10 +176,12 @@ type Draft = Pick<
 
 /** Elects the leaders and assigns tunnel addresses. Segments that get no address are omitted. */
 function numberSegments(groups: ReadonlyMap<string, ReadyNode[]>, input: TopologyInput): Draft[] {
+  const needsStandbys = input.hasFailover && groups.size < input.nodes.length;
+  const duplicates = needsStandbys ? findKeyDuplicates(input.nodes, input.peers) : undefined;
   const selected = [...groups].map(([name, members]) => ({
     name,
     members,
-    ...selectGateways(members, input),
+    ...selectGateways(members, input, duplicates),
   }));
   // The elected node announces the address, so a failover never renumbers a segment.
   const addresses = assignTunnelAddresses(
@@ -189,6 +192,7 @@ function numberSegments(groups: ReadonlyMap<string, ReadyNode[]>, input: Topolog
     selected.flatMap(({ ranked }) => ranked),
     input.subnet,
     addresses.values(),
+    needsStandbys ? reservedPrefixes(input) : [],
   );
   return selected.flatMap(({ name, members, leader, elected, ranked }) => {
     const tunnelAddress = addresses.get(name);
@@ -201,6 +205,13 @@ function numberSegments(groups: ReadonlyMap<string, ReadyNode[]>, input: Topolog
     const common = { name, neighbourhood: neighbourhood(leader, input), members, tunnelAddress };
     return { ...common, leader: gateways.length > 0 ? leader : elected, elected, gateways };
   });
+}
+
+function reservedPrefixes({ nodes, peers }: TopologyInput): Prefix[] {
+  return [
+    ...nodes.flatMap((node) => [...memberPrefixes(node), ...node.allowedLocationIPs]),
+    ...peers.flatMap(({ allowedIPs }) => allowedIPs),
+  ];
 }
 
 function resolveLocationIPs(drafts: readonly Draft[], peers: readonly ExternalPeer[], mode: Mode) {
@@ -258,6 +269,16 @@ function completeSegment(
   const segment = { ...draft, allowedIPs, allowedLocationIPs, isUndiscovered, ...choice };
   lastSegmentByLeader.set(leader, segment);
   return segment;
+}
+
+/**
+ * The segment after one of its gateways has taken over, without a new plan. A host that does not lead keeps its
+ * view of the endpoint, which only the next plan can derive.
+ */
+export function withLeader(segment: Segment, leader: ReadyNode, topology: Topology): Segment {
+  const end = topology.leader ? segment.ends.find(({ node }) => node === leader) : undefined;
+  const { endpoint, candidates, announced, internalEndpoint } = end ?? segment;
+  return { ...segment, leader, endpoint, candidates, announced, internalEndpoint };
 }
 
 function sameGateways(a: readonly Gateway[], b: readonly Gateway[]): boolean {
@@ -318,6 +339,15 @@ export function remoteEnds(topology: Topology): RemoteEnd[] {
   return remoteSegments(topology).flatMap((segment) =>
     segment.ends.map((end) => ({ ...end, segment, isLeader: end.node === segment.leader })),
   );
+}
+
+/** The keys of the remote gateways whose tunnel carries no traffic, because one of its ends is a standby. */
+export function standbyTunnels(topology: Topology): Set<PublicKey> {
+  const keys = new Set<PublicKey>();
+  for (const { ends, leader } of remoteSegments(topology)) {
+    for (const { node } of ends) if (!topology.leader || node !== leader) keys.add(node.publicKey);
+  }
+  return keys;
 }
 
 /** This host's entry in its segment's gateways. Undefined on a plain follower, and if there is no standby. */
