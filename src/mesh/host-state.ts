@@ -62,8 +62,11 @@ export interface HostAddress {
 
 /** A route is identified by table, destination and metric. Adding one that exists replaces it. */
 export interface Route {
-  /** `unreachable` routes have no link or gateway. Their high metric makes them a fallback. */
-  readonly kind: "unicast" | "unreachable";
+  /**
+   * Only `unicast` routes have a link or gateway. The high metric of `unreachable` routes makes them a fallback.
+   * For an `underlay` route, the driver copies the next hop from the best route that Kilomesh does not own.
+   */
+  readonly kind: "unicast" | "unreachable" | "underlay";
   readonly destination: Prefix;
   readonly link?: LinkRole | undefined;
   /**

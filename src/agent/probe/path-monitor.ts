@@ -92,7 +92,9 @@ export class PathMonitor {
     const canProbe = this.#canProbe();
     checks.setPlan(plan, canProbe);
     if (checks.isDeviceDue(start)) {
-      const device = plan.topology.leader ? await this.#readDevice() : { peers: [] };
+      // A standby may still serve Peers.
+      const carriesTraffic = plan.topology.leader || plan.probes.peers.size > 0;
+      const device = carriesTraffic ? await this.#readDevice() : { peers: [] };
       checks.recordDevice(device, start, this.#deps.clock.now() / 1_000);
     }
     this.#publish(checks);

@@ -13,6 +13,7 @@ import type { EchoRequest } from "../../linux/index.ts";
 import type { Plan, Topology } from "../../mesh/index.ts";
 import type { ProbePath } from "../../status/index.ts";
 import type { PublicKey } from "../../wireguard/index.ts";
+import { standbyPeers } from "../wireguard/standby-peers.ts";
 import { forwardedTargets, type HopTargets, hopTargets, isPodAddress, routeTo } from "./local-targets.ts";
 
 export interface Probe {
@@ -43,7 +44,7 @@ export interface ProbeTargets {
   /** The tunnels that are checked even while they are idle. */
   readonly sampledTunnels: readonly PublicKey[];
   readonly sampledPeers: readonly PublicKey[];
-  /** The Peers that have an endpoint, each with an address to probe if there is a suitable one. */
+  /** The Peers that have an endpoint and use this host, each with an address to probe if there is a suitable one. */
   readonly peers: ReadonlyMap<PublicKey, Address | undefined>;
 }
 
@@ -163,7 +164,12 @@ export function tunnelProbe({ wireguardIP }: Topology, address: Address): Probe 
  * Peer's single addresses, or else the first of a private network, so that no third party is pinged.
  */
 function peerAddresses({ topology, state }: Plan): Map<PublicKey, Address | undefined> {
-  const fixed = new Set(topology.peers.flatMap(({ facts }) => (facts.endpoint ? facts.publicKey : [])));
+  const standby = standbyPeers(topology).all;
+  const fixed = new Set(
+    topology.peers.flatMap(({ facts }) =>
+      facts.endpoint && !standby.has(facts.publicKey) ? facts.publicKey : [],
+    ),
+  );
   const all = fixed.size === 0 ? [] : (state.mesh?.device.peers ?? []);
   const owners = createPrefixIndex(
     all.flatMap(({ publicKey, allowedIPs }) => allowedIPs.map((prefix) => [prefix, publicKey] as const)),

@@ -132,7 +132,11 @@ export class DeviceWatch {
       if (index < 0 || applied === undefined) continue;
       peers[index] = applied;
       if (isInboundOnly !== this.#inboundOnly.has(publicKey))
-        this.#inboundOnly = new Set(isInboundOnly ? [...this.#inboundOnly, publicKey] : [...this.#inboundOnly].filter((key) => key !== publicKey));
+        this.#inboundOnly = new Set(
+          isInboundOnly
+            ? [...this.#inboundOnly, publicKey]
+            : [...this.#inboundOnly].filter((key) => key !== publicKey),
+        );
       const trial = choice && this.#rotation.planOne(publicKey, choice, this.#deps.clock.elapsed());
       if (trial?.needsContact) this.#contact([publicKey]);
       if (hasMoved && peer.persistentKeepalive > 0) this.announceTo([publicKey]);
@@ -253,7 +257,8 @@ export class DeviceWatch {
     }
     if (this.#hasAnnouncements) await this.#announce(planned, signal);
     if (due.length > 0) await device.renew(due, signal);
-    const isUrgent = (key: PublicKey) => !standby.has(key) || this.#retries.polls(key) < STANDBY_HANDSHAKE_POLLS;
+    const isUrgent = (key: PublicKey) =>
+      !standby.has(key) || this.#retries.polls(key) < STANDBY_HANDSHAKE_POLLS;
     return awaited.some(isUrgent) || this.#unresponsive.size > 0 || this.#hasAnnouncements;
   }
 
@@ -265,7 +270,9 @@ export class DeviceWatch {
     this.#announceTo = new Set();
     try {
       await this.#deps.device.announce(
-        toAll ? planned.peers.map(({ publicKey }) => publicKey).filter((key) => !this.#standby.unknowing.has(key)) : keys,
+        toAll
+          ? planned.peers.map(({ publicKey }) => publicKey).filter((key) => !this.#standby.unknowing.has(key))
+          : keys,
         signal,
       );
     } catch (error) {

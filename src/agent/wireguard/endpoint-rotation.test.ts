@@ -67,10 +67,12 @@ class Tunnel {
   }
 
   #observe(): boolean {
-    return this.rotation.observe(
-      { listenPort: 0, peers: [this.device] },
-      this.seconds * 1000,
-      START + this.seconds,
+    return (
+      this.rotation.observe(
+        { listenPort: 0, peers: [this.device] },
+        this.seconds * 1000,
+        START + this.seconds,
+      ).length > 0
     );
   }
 }
@@ -86,7 +88,7 @@ describe("EndpointRotation", () => {
       [6, "198.51.100.2"],
     ]);
     assert.equal(tunnel.contacts, 2);
-    assert.equal(tunnel.rotation.isWaiting, false);
+    assert.equal(tunnel.rotation.urgency(new Set()), "idle");
   });
 
   it("follows the other end to the endpoint that it sends from", () => {

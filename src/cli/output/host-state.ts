@@ -79,6 +79,7 @@ function ruleText(rule: Rule): string {
     rule.to && `to ${rule.to.text}`,
     rule.inputLink && `iif ${rule.inputLink}`,
     rule.udpPort !== undefined && `ipproto udp dport ${rule.udpPort}`,
+    rule.sourcePort !== undefined && `iif lo ipproto udp sport ${rule.sourcePort}`,
     `lookup ${rule.table}`,
   ]);
 }

@@ -9,12 +9,14 @@ import {
   type Prefix,
 } from "../../ip/index.ts";
 import {
+  align,
   ByteWriter,
   eachAttribute,
   type NetlinkMessage,
   type NetlinkRequest,
   type NetlinkSocket,
   readAttributes,
+  readU16,
   readU32,
 } from "../netlink/index.ts";
 import {
@@ -81,11 +83,14 @@ export interface KernelRoute {
   readonly dead: boolean;
   /** Has more than one next hop. */
   readonly complex: boolean;
+  /** The first of several next hops that is not dead. */
+  readonly firstHop?: Pick<KernelRoute, "link" | "gateway"> | undefined;
 }
 
 export interface RouteFilter {
   readonly family: Family;
   readonly protocol?: number | undefined;
+  readonly exceptProtocol?: number | undefined;
   readonly table?: number | undefined;
   /** The prefix length of the destination. 0 selects default routes. */
   readonly length?: number | undefined;
@@ -103,6 +108,7 @@ export function listRoutes(socket: NetlinkSocket, filter: RouteFilter): KernelRo
     // Check the header first, so that finding the default route does not parse thousands of others.
     if (length !== undefined && message.payload[1] !== length) return undefined;
     if (protocol !== 0 && message.payload[5] !== protocol) return undefined;
+    if (message.payload[5] === filter.exceptProtocol) return undefined;
     if (filter.plain && !isPlain(message.payload)) return undefined;
     const route = parseRoute(message);
     if (route === undefined || route.family !== family) return undefined;
@@ -159,6 +165,7 @@ export function parseRoute(message: NetlinkMessage): KernelRoute | undefined {
     onlink: (flags & RTNH_F_ONLINK) !== 0,
     dead: (flags & RTNH_F_DEAD) !== 0,
     complex: attributes.complex,
+    ...(attributes.firstHop && { firstHop: attributes.firstHop }),
   };
 }
 
@@ -173,6 +180,7 @@ interface RouteAttributes {
   mtu: number | undefined;
   outer?: OuterAddresses | undefined;
   complex: boolean;
+  firstHop?: KernelRoute["firstHop"];
 }
 
 /** If an attribute is repeated, the last one wins, as in the kernel. */
@@ -204,9 +212,30 @@ function routeAttributes(payload: Uint8Array, family: Family): RouteAttributes {
     // The address follows two bytes for its family.
     else if (type === RTA_VIA) found.gateway = readAddress(payload.subarray(start + 2, end), 6);
     else if (type === RTA_ENCAP) found.outer = readOuterAddresses(payload.subarray(start, end));
-    else if (type === RTA_MULTIPATH) found.complex = true;
+    else if (type === RTA_MULTIPATH) {
+      found.complex = true;
+      found.firstHop = nextHops(payload.subarray(start, end), family).find(({ dead }) => !dead);
+    }
   });
   return found;
+}
+
+/** struct rtnexthop: a length, flags, a weight and the interface index. */
+const NEXT_HOP_HEADER = 8;
+
+/** Parses the value of `RTA_MULTIPATH`. */
+export function nextHops(hops: Uint8Array, family: Family) {
+  const found: { link: number; gateway: Address | undefined; dead: boolean }[] = [];
+  for (let at = 0; ; ) {
+    const [length = 0, link] = [readU16(hops, at), readU32(hops, at + 4)];
+    if (link === undefined || length < NEXT_HOP_HEADER) return found;
+    const attributes = readAttributes(hops.subarray(at + NEXT_HOP_HEADER, at + length));
+    const gateway =
+      readAddress(attributes.get(RTA_GATEWAY), family) ??
+      readAddress(attributes.get(RTA_VIA)?.subarray(2), 6);
+    found.push({ link, gateway, dead: ((hops[at + 2] ?? 0) & RTNH_F_DEAD) !== 0 });
+    at += align(length);
+  }
 }
 
 export type RouteSpec = Pick<

@@ -31,6 +31,7 @@ import {
   removeRouteRequest,
   setDestination,
 } from "./codec.ts";
+import { underlayHops, usesHop } from "./underlay.ts";
 
 const TABLES: readonly number[] = [MAIN_TABLE, POLICY_TABLE, OVERLAY_TABLE, PROBE_TABLE, UNDERLAY_TABLE];
 
@@ -43,7 +44,12 @@ interface RouteJob {
 
 /** Reads the routes with kg's protocol number in the tables that kg uses. Throws NetlinkError. */
 export function readOwnRoutes(socket: NetlinkSocket, links: LinksByRole): Route[] {
-  return listOwn(socket).map((route) => fromKernel(route, links));
+  const underlayHop = underlayHops(socket, links.get("mesh")?.index);
+  return listOwn(socket).map((route) => {
+    const { destination, table, metric } = route;
+    const isUnderlay = table === UNDERLAY_TABLE && usesHop(route, underlayHop(destination));
+    return isUnderlay ? { kind: "underlay", destination, table, metric } : fromKernel(route, links);
+  });
 }
 
 /**
@@ -56,7 +62,7 @@ export function setRoutes(
   links: LinksByRole,
   routes: readonly Route[],
 ): ApplyFailure[] {
-  const { jobs, failures } = validateRoutes(links, routes);
+  const { jobs, failures } = validateRoutes(socket, links, routes);
   const requests = jobs.map((job) =>
     addRouteRequest(job.write, NLM_F_CREATE | NLM_F_EXCL, `add route ${job.text}`),
   );
@@ -130,7 +136,7 @@ export function removeRoutes(
 /** Formats a route like `ip route`. */
 export function formatRoute(route: Route, linkName: string | undefined): string {
   const parts = [route.destination.text];
-  if (route.kind === "unreachable") parts.unshift("unreachable");
+  if (route.kind !== "unicast") parts.unshift(route.kind);
   if (route.gateway !== undefined) parts.push("via", route.gateway.text);
   if (linkName !== undefined) parts.push("dev", linkName);
   if (route.source !== undefined) parts.push("src", route.source.text);
@@ -184,7 +190,7 @@ function toSpec(links: LinksByRole, route: Route): RouteSpec {
   const { kind, destination, table, metric, gateway, source, mtu, outerSource } = route;
   const outer = route.link === "vxlan" && gateway ? { destination: gateway, source: outerSource } : undefined;
   return {
-    kind,
+    kind: kind === "underlay" ? "unicast" : kind,
     destination,
     table,
     metric,
@@ -209,11 +215,13 @@ function hasLink(links: LinksByRole, { kind, link }: Route): boolean {
 
 /** Rejects routes that the kernel would misinterpret: mixed address families, or a missing link. */
 function validateRoutes(
+  socket: NetlinkSocket,
   links: LinksByRole,
   routes: readonly Route[],
 ): { jobs: RouteJob[]; failures: ApplyFailure[] } {
   const jobs: RouteJob[] = [];
   const failures: ApplyFailure[] = [];
+  const underlayHop = underlayHops(socket, links.get("mesh")?.index);
   for (const route of routes) {
     const job = toJob(links, route);
     const mixed = foreignFamily(route);
@@ -223,6 +231,8 @@ function validateRoutes(
     } else if (!hasLink(links, route)) {
       const message = `cannot add route ${job.text}: this host has no ${route.link ?? "such"} link`;
       failures.push(createFailure("route", job.text, "ENODEV", message));
+    } else if (route.kind === "underlay") {
+      jobs.push({ ...job, write: { ...job.write, ...underlayHop(route.destination) } });
     } else {
       jobs.push(job);
     }

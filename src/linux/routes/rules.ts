@@ -61,7 +61,15 @@ export interface KernelRule {
 export function readOwnRules(socket: NetlinkSocket, names: LinkNames): Rule[] {
   return listOwnRules(socket).map(({ priority, from, to, inputLink, udpPort, sourcePort, table }) => {
     const role = inputLink === undefined ? undefined : names.roleOf(inputLink);
-    return { priority, from, to, inputLink: role, ...(udpPort && { udpPort }), ...(sourcePort && { sourcePort }), table };
+    return {
+      priority,
+      from,
+      to,
+      inputLink: role,
+      ...(udpPort && { udpPort }),
+      ...(sourcePort && { sourcePort }),
+      table,
+    };
   });
 }
 

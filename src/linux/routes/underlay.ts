@@ -32,7 +32,9 @@ export function underlayHops(
       .sort((a, b) => b.destination.length - a.destination.length || a.metric - b.metric);
     if (best?.kind !== "unicast") return NO_ROUTE;
     const { link, gateway } = best.firstHop ?? best;
-    return link === undefined ? NO_ROUTE : { kind: "unicast", link, gateway, source: best.source, mtu: best.mtu };
+    return link === undefined
+      ? NO_ROUTE
+      : { kind: "unicast", link, gateway, source: best.source, mtu: best.mtu };
   };
 }
 

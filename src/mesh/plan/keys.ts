@@ -123,7 +123,9 @@ function compareKeyClaims(a: KeyClaim, b: KeyClaim): number {
  */
 function keyClaims({ segments, peers, mode }: Topology): KeyClaim[] {
   // Other standbys never share a key with an object that precedes them, or with a leader.
-  const leaders = segments.flatMap(({ leader, elected }) => (leader === elected ? leader : [leader, elected]));
+  const leaders = segments.flatMap(({ leader, elected }) =>
+    leader === elected ? leader : [leader, elected],
+  );
   const followers = segments.flatMap(({ members, leader, elected }) =>
     members.filter((node) => node !== leader && node !== elected),
   );

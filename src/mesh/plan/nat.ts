@@ -76,7 +76,7 @@ function isShieldedFromInternet(addresses: readonly Address[]): boolean {
  * The number of nodes that publish the endpoint of a node without a keepalive annotation. If all did, the
  * annotations would grow with the square of the mesh.
  */
-const MAX_REPORTERS = 3;
+export const MAX_REPORTERS = 3;
 
 /** About 90 kB. Kubernetes limits all annotations of an object to 256 kB. */
 const MAX_DETECTED_ENDPOINTS = 1_000;

@@ -41,7 +41,9 @@ export function underlayRouting(
 
   const captured = createPrefixIndex([
     ...claims.map(({ prefix }) => [prefix, true] as const),
-    ...planned.flatMap(({ table, destination }) => (table === MAIN_TABLE ? [[destination, true] as const] : [])),
+    ...planned.flatMap(({ table, destination }) =>
+      table === MAIN_TABLE ? [[destination, true] as const] : [],
+    ),
   ]);
   const destinations = uniquePrefixes(endpoints.map(hostPrefix)).filter((host) =>
     captured.covering(host).some(([{ length }]) => length > 0),

@@ -2,7 +2,15 @@
  * Selects the gateways of each segment: the leader, which forwards the segment's traffic, and the standbys that
  * can replace it. A gateway becomes the leader by a claim. Without claims, the election decides.
  */
-import { type Address, addressAt, containsPrefix, createPrefixIndex, familyBits, hostPrefix, type Prefix } from "../../ip/index.ts";
+import {
+  type Address,
+  addressAt,
+  containsPrefix,
+  createPrefixIndex,
+  familyBits,
+  hostPrefix,
+  type Prefix,
+} from "../../ip/index.ts";
 import type { NodeFacts } from "../facts/node.ts";
 import type { ReadyNode } from "../facts/readiness.ts";
 import { compareAge } from "../facts/seniority.ts";

@@ -24,13 +24,13 @@ import {
   keepNestedLocationIPs,
   requestedLocationIPs,
 } from "./allowed-location-ips.ts";
+import { findKeyDuplicates } from "./clones.ts";
 import {
   endpointChooser,
   type SegmentEndpoints,
   sameEndpoints,
   type TunnelEnd,
 } from "./endpoint-candidates.ts";
-import { findKeyDuplicates } from "./clones.ts";
 import { EndpointSelector } from "./endpoints.ts";
 import { assignProbeAddresses, type Gateway, type SelectionInput, selectGateways } from "./gateways.ts";
 import { assignTunnelAddresses } from "./numbering.ts";
@@ -269,16 +269,6 @@ function completeSegment(
   const segment = { ...draft, allowedIPs, allowedLocationIPs, isUndiscovered, ...choice };
   lastSegmentByLeader.set(leader, segment);
   return segment;
-}
-
-/**
- * The segment after one of its gateways has taken over, without a new plan. A host that does not lead keeps its
- * view of the endpoint, which only the next plan can derive.
- */
-export function withLeader(segment: Segment, leader: ReadyNode, topology: Topology): Segment {
-  const end = topology.leader ? segment.ends.find(({ node }) => node === leader) : undefined;
-  const { endpoint, candidates, announced, internalEndpoint } = end ?? segment;
-  return { ...segment, leader, endpoint, candidates, announced, internalEndpoint };
 }
 
 function sameGateways(a: readonly Gateway[], b: readonly Gateway[]): boolean {
