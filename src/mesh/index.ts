@@ -77,5 +77,6 @@ export {
   remoteEnds,
   remoteSegments,
   type Segment,
+  standbyTunnels,
   type Topology,
 } from "./topology/topology.ts";

@@ -139,7 +139,12 @@ export class ClientLink {
     if (job !== undefined) prepareLink(job, link);
     if (changes.device !== undefined) await this.device.apply(changes.device, signal);
     if (job !== undefined) finishLink(job, link);
-    const spec = (route: Route) => ({ ...route, link: link.index, protocol: PROTOCOL });
+    const spec = (route: Route) => ({
+      ...route,
+      kind: "unicast" as const,
+      link: link.index,
+      protocol: PROTOCOL,
+    });
     const results = socket.batch([
       ...changes.setRoutes.map((route) =>
         addRouteRequest(spec(route), NLM_F_CREATE | NLM_F_EXCL, `add route ${route.destination.text}`),

@@ -3,6 +3,7 @@ import {
   type Address,
   addressToBytes,
   createPrefixIndex,
+  type Family,
   familyBits,
   hostPrefix,
   type Prefix,
@@ -13,23 +14,17 @@ import type { LinkNames } from "../drivers.ts";
 import { parseAddressMessage } from "../links/addresses.ts";
 import { type Link, listLinks, parseLink } from "../links/links.ts";
 import {
-  align,
   ByteWriter,
   type NetlinkMessage,
   type NetlinkRequest,
   type NetlinkSocket,
   readAttributes,
-  readU16,
-  readU32,
 } from "../netlink/index.ts";
 import * as rt from "../netlink/rtnetlink.ts";
-import { parseRoute, ROUTE_HEADER, RTA_DST, RTA_MULTIPATH } from "./codec.ts";
+import { nextHops, parseRoute, ROUTE_HEADER, RTA_DST, RTA_MULTIPATH } from "./codec.ts";
 
 /** Returns the configured route. A path MTU learned from ICMP expires, so following it would flap. */
 const RTM_F_FIB_MATCH = 0x2000;
-
-/** struct rtnexthop: a length, flags, a weight and the interface index. */
-const NEXT_HOP_HEADER = 8;
 
 /** Collects a burst of events into one round of lookups. */
 const SETTLE_MS = 500;
@@ -158,7 +153,7 @@ export class PathMtus {
   #pathOf(reply: NetlinkMessage, links: ReadonlyMap<number, Link>): PathMtu | undefined {
     const route = parseRoute(reply);
     if (route?.kind !== "unicast" || route.protocol === ROUTE_PROTOCOL) return undefined;
-    const indexes = route.link === undefined ? nextHopLinks(reply) : [route.link];
+    const indexes = route.link === undefined ? nextHopLinks(reply, route.family) : [route.link];
     for (const index of indexes) this.#links.add(index);
     const [link] = indexes.flatMap((index) => links.get(index) ?? []).sort((a, b) => a.mtu - b.mtu);
     if (link === undefined || this.#options.names.roleOf(link.name) === "mesh") return undefined;
@@ -173,13 +168,7 @@ function lookupRequest(address: Address): NetlinkRequest {
   return { type: rt.RTM_GETROUTE, payload, readOnly: true };
 }
 
-function nextHopLinks({ payload }: NetlinkMessage): number[] {
+function nextHopLinks({ payload }: NetlinkMessage, family: Family): number[] {
   const hops = readAttributes(payload.subarray(ROUTE_HEADER)).get(RTA_MULTIPATH);
-  const indexes: number[] = [];
-  for (let at = 0; ; ) {
-    const [length = 0, index] = [readU16(hops, at), readU32(hops, at + 4)];
-    if (index === undefined || length < NEXT_HOP_HEADER) return indexes;
-    indexes.push(index);
-    at += align(length);
-  }
+  return hops === undefined ? [] : nextHops(hops, family).map(({ link }) => link);
 }
