@@ -4,8 +4,10 @@ import {
   type ClaimEpochs,
   FAILOVER_LEVEL,
   lastSeenOf,
+  meshLevel,
   type NodeObject,
   type Plan,
+  type Problem,
   type Topology,
   versionWithLevel,
   versionWithWireGuardFailure,
@@ -23,8 +25,9 @@ import type { PublicKey } from "../wireguard/index.ts";
 import { NodeWatch } from "./cluster/node-watch.ts";
 import { NodePublisher } from "./cluster/publisher.ts";
 import type { AgentDependencies } from "./dependencies.ts";
+import { LeaderSwitcher } from "./leader-switcher.ts";
 import type { AgentOptions } from "./options.ts";
-import { type ApplyResult, Reconciler } from "./reconciler.ts";
+import { type ApplyResult, type ObservedHost, Reconciler } from "./reconciler.ts";
 import { type PlanSummary, summarizePlan } from "./status/plan-summary.ts";
 import { DeviceWatch } from "./wireguard/device-watch.ts";
 import { LeaderEligibility } from "./wireguard/leader-eligibility.ts";
@@ -34,6 +37,9 @@ const DEBOUNCE = { quietMs: 100, maxMs: 500 };
 
 const RETRY = { initialMs: 1_000, maxMs: 30_000, random: Math.random };
 
+/** Reporting a switch takes time in a large mesh, so the claim's messages go first. */
+const REPORT_SWITCH_AFTER_MS = 50;
+
 /** Makes the queue retry a reconcile whose failures are already in the status. */
 class IncompleteApply extends Error {}
 
@@ -42,6 +48,7 @@ export class Agent {
   readonly #deps: AgentDependencies;
   readonly #queue: WorkQueue;
   readonly #reconciler: Reconciler;
+  readonly #switcher: LeaderSwitcher;
   readonly #publisher: NodePublisher;
   readonly #deviceWatch: DeviceWatch;
   readonly #nodeWatch: NodeWatch;
@@ -51,8 +58,9 @@ export class Agent {
   #stopHostWatch = () => {};
   #hasReconciled = false;
   #wireguardWorks = false;
-  #claims: ClaimEpochs = new Map();
-  readonly #claimWaiters: (() => void)[] = [];
+  /** What the last reconcile reported besides the plan, for reporting a switch. */
+  #lastReport: { readonly host: ObservedHost; readonly problems: readonly Problem[] } | undefined;
+  #cancelReport = () => {};
   readonly #topologyListeners: ((topology: Topology) => void)[] = [];
 
   constructor(options: AgentOptions, deps: AgentDependencies) {
@@ -63,11 +71,19 @@ export class Agent {
     this.#queue = new WorkQueue({
       clock,
       debounce: DEBOUNCE,
-      reconcile: (_key, signal) => this.#run(signal),
+      reconcile: (_key, signal) => this.#switcher.unlessPaused(() => this.#run(signal)),
       retryPolicy: () => exponentialBackoff(RETRY),
       onFailure: (error, retryInMs) => this.#handleFailure(error, retryInMs),
     });
     this.#reconciler = new Reconciler(options, deps);
+    this.#switcher = new LeaderSwitcher(
+      {
+        hostname: options.hostname,
+        reconcileAfter: (milliseconds) => this.#queue.addAfter(milliseconds),
+        onSwitch: () => this.#handleSwitch(),
+      },
+      deps,
+    );
     this.#nodeWatch = new NodeWatch({ nodes, clock, hostname: options.hostname, onChange: enqueue });
     this.#deviceWatch = new DeviceWatch(deps, enqueue);
     this.#publisher = new NodePublisher(deps, {
@@ -97,12 +113,12 @@ export class Agent {
     return this.#wireguardWorks;
   }
 
-  /** The topology that the host was last configured for. Undefined until a plan has been applied. */
+  /** The topology of the last plan, with all switches since. Undefined until a plan has been applied. */
   get topology(): Topology | undefined {
-    return this.#planSummary?.topology;
+    return this.#planSummary && this.#switcher.plan?.topology;
   }
 
-  /** The listener is called after each reconcile and each switch of a leader. It must not throw or block. */
+  /** The listener is called after each reconcile and soon after a switch of leader. It must not throw or block. */
   onTopology(listener: (topology: Topology) => void): void {
     this.#topologyListeners.push(listener);
   }
@@ -112,17 +128,20 @@ export class Agent {
    * attempt has failed and is left to the retries of the reconcile. Never rejects.
    */
   setClaims(claims: ClaimEpochs): Promise<void> {
-    this.#claims = new Map(claims);
-    this.#queue.addAfter(0);
-    return new Promise((resolve) => this.#claimWaiters.push(resolve));
+    return this.#switcher.setClaims(claims);
   }
 
   /** Precomputes the switch to a gateway that is about to claim its segment. Changes nothing on the host. */
-  prepareSwitch(_node: string): void {}
+  prepareSwitch(node: string): void {
+    this.#switcher.prepare(node);
+  }
 
   /** Reconciles begin once the caches are synced. */
   start(): void {
-    this.#stopHostWatch = this.#deps.host.watch(() => this.#queue.add());
+    this.#stopHostWatch = this.#deps.host.watch((event) => {
+      this.#switcher.handleDrift(event);
+      this.#queue.add();
+    });
     this.#nodeWatch.start();
     this.#queue.start();
     this.#queue.add();
@@ -132,7 +151,8 @@ export class Agent {
   async stop(): Promise<void> {
     this.#nodeWatch.stop();
     this.#stopHostWatch();
-    await this.#queue.stop();
+    this.#cancelReport();
+    await Promise.all([this.#switcher.stop(), this.#queue.stop()]);
     await this.#deviceWatch.stop();
     await this.#publisher.stop();
   }
@@ -146,6 +166,7 @@ export class Agent {
 
   handleNodeEvent(change: Change<NodeObject>): void {
     this.#nodeWatch.handle(change);
+    if (change.kind !== "removed" && meshLevel([change.object]) < FAILOVER_LEVEL) this.#switcher.closeGate();
   }
 
   handleWatchConnected(): void {
@@ -164,12 +185,10 @@ export class Agent {
   }
 
   async #run(signal: AbortSignal): Promise<void> {
-    const waiters = this.#claimWaiters.splice(0);
     try {
       // With incomplete caches, the plan would remove everything that has not been listed yet.
       if (this.#isSynced) await this.#reconcile(signal);
     } finally {
-      for (const resolve of waiters) resolve();
       // Every reconcile is a full resync, so the period starts again.
       this.#reconcileAfter(this.#options.resyncPeriod * 1000);
     }
@@ -206,11 +225,15 @@ export class Agent {
     const announced = versionWithLevel(this.#deps.version, level);
     const version = wasEligible ? announced : versionWithWireGuardFailure(announced);
     const endpointProgress = this.#deviceWatch.endpointProgress(observed.device);
-    const view = { localNode, version, lastContact, liveness, claims: this.#claims };
+    const view = { localNode, version, lastContact, liveness, claims: this.#switcher.claims };
     const { plan, patch, version: checkInVersion } = this.#reconciler.plan(observed, view, endpointProgress);
 
     // Apply.
-    const result = await this.#reconciler.apply(plan, observed, signal);
+    const result = await this.#switcher.guard(plan, signal, (guarded) =>
+      this.#reconciler.apply(plan, observed, guarded),
+    );
+    // The switch that cancelled it has requested another reconcile.
+    if (result === undefined) return;
     this.#followUp(plan, result);
     // The conflicting route may be one of Kilo's.
     const refusals = result.problems.flatMap(({ reason, message }) =>
@@ -220,24 +243,41 @@ export class Agent {
     if (retryInMs !== undefined) this.#reconcileAfter(retryInMs);
 
     // Publish.
-    this.#wireguardWorks = result.wireguardWorks;
-    this.#planSummary = summarizePlan(plan, observed);
-    for (const listener of this.#topologyListeners) listener(plan.topology);
     const { changes, failures, wireguardWorks } = result;
+    this.#wireguardWorks = wireguardWorks;
+    this.#lastReport = {
+      // The routes and peers are large, and the summary does not use them.
+      host: { ...observed, state: { routes: [], rules: [] }, device: undefined },
+      problems: [...result.problems, ...(takeover?.problems ?? [])],
+    };
     const now = clock.elapsed();
     const mayPublish = this.#eligibility.record({ wasEligible, wireguardWorks, plan, storedNode }, now);
     if (mayPublish) this.#publisher.publish(patch, checkInVersion);
     if (wasEligible !== this.#eligibility.isEligible(now)) this.#queue.add();
-    this.#publishStatus(
-      {
-        result: "applied",
-        changes: changes && summarizeChanges(changes),
-        failures,
-        kernelCalls: host.mutations,
-      },
-      meshStatus(plan, [...result.problems, ...(takeover?.problems ?? [])]),
-    );
+    this.#report({
+      result: "applied",
+      changes: changes && summarizeChanges(changes),
+      failures,
+      kernelCalls: host.mutations,
+    });
     if (failures.length > 0) throw new IncompleteApply();
+  }
+
+  #handleSwitch(): void {
+    this.#reconciler.invalidate();
+    this.#cancelReport();
+    this.#cancelReport = this.#deps.clock.after(REPORT_SWITCH_AFTER_MS, () => this.#report());
+  }
+
+  /** Publishes the current plan. The subscribers count reconciles, so they are not told of a mere switch. */
+  #report(reconcile?: ReconcileStatus): void {
+    const { plan } = this.#switcher;
+    if (plan === undefined || this.#lastReport === undefined) return;
+    this.#planSummary = summarizePlan(plan, this.#lastReport.host);
+    for (const listener of this.#topologyListeners) listener(plan.topology);
+    const mesh = meshStatus(plan, this.#lastReport.problems);
+    if (reconcile === undefined) this.#status = this.#buildStatus(this.#status.reconcile, mesh);
+    else this.#publishStatus(reconcile, mesh);
   }
 
   /** Starts the background work that an apply makes necessary. */
