@@ -22,6 +22,7 @@ export * from "./blocked/release-requests.ts";
 export * from "./changes/add-on-startup.ts";
 export * from "./changes/apply.ts";
 export { diffHost, isEmptyChange, routeKey, ruleKey, withoutRemovals } from "./changes/diff.ts";
+export * from "./changes/leader-switch.ts";
 export * from "./changes/startup.ts";
 export * from "./changes/takeover.ts";
 export * from "./facts/acceptance.ts";
