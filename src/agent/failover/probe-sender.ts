@@ -2,6 +2,7 @@
 import type { Probe } from "../../health/index.ts";
 import type { EchoSockets, PathProber, RouteChecker } from "../../linux/index.ts";
 import { VXLAN_LINK } from "../../mesh/index.ts";
+import type { Clock } from "../../runtime/index.ts";
 import type { HostSummary } from "../status/plan-summary.ts";
 import { isNextHopTo, type ProbePath, probePath } from "./probe-paths.ts";
 import type { MeshView } from "./view.ts";
@@ -13,6 +14,7 @@ export interface ProbeSenderOptions {
   readonly echoes: Pick<EchoSockets, "send" | "collect" | "close">;
   readonly routes: Pick<RouteChecker, "route" | "usesLink">;
   readonly prober: Pick<PathProber, "connect">;
+  readonly clock: Clock;
   readonly meshLink: string;
   /** Nothing listens on this TCP port, so the remote kernel answers with a reset. */
   readonly port: number;
@@ -20,7 +22,8 @@ export interface ProbeSenderOptions {
 
 export class ProbeSender {
   readonly #options: ProbeSenderOptions;
-  readonly #connected: number[] = [];
+  readonly #connected: { readonly id: number; readonly at: number }[] = [];
+  #collectedAt = 0;
   #connecting = 0;
 
   constructor(options: ProbeSenderOptions) {
@@ -29,7 +32,7 @@ export class ProbeSender {
 
   /** Returns whether the probe left this host. Without permission for ICMP sockets, all probes use TCP. */
   send(probe: Probe, mesh: MeshView, host: HostSummary): boolean {
-    const { echoes, prober, port } = this.#options;
+    const { echoes, prober, port, clock } = this.#options;
     const path = probePath(probe, mesh, host);
     if (path === undefined || !this.#isRouted(path, mesh, host)) return false;
     const { target, source } = path;
@@ -40,15 +43,18 @@ export class ProbeSender {
     this.#connecting += 1;
     void prober.connect({ target, source, port, timeoutMs: CONNECT_TIMEOUT_MS }).then((isAnswered) => {
       this.#connecting -= 1;
-      if (isAnswered) this.#connected.push(probe.id);
+      if (isAnswered) this.#connected.push({ id: probe.id, at: clock.elapsed() });
     });
     return true;
   }
 
   /** Reports the answers since the last call. Returns whether a recent probe is still unanswered. */
-  collect(onAnswer: (id: number) => void): boolean {
-    for (const id of this.#connected.splice(0)) onAnswer(id);
-    return this.#options.echoes.collect(onAnswer) || this.#connecting > 0;
+  collect(now: number, onAnswer: (id: number, arrivedAt: number) => void): boolean {
+    const since = this.#collectedAt;
+    this.#collectedAt = now;
+    for (const { id, at } of this.#connected.splice(0)) onAnswer(id, at);
+    const isWaiting = this.#options.echoes.collect((id, ageMs) => onAnswer(id, Math.max(since, now - ageMs)));
+    return isWaiting || this.#connecting > 0;
   }
 
   close(): void {

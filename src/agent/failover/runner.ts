@@ -174,7 +174,7 @@ export class FailoverRunner {
     const logic = this.#isViewOutdated ? this.#updateView(now) : this.#logic;
     const host = agent.planSummary?.host;
     if (logic === undefined || host === undefined) return Number.POSITIVE_INFINITY;
-    const isMissingAnswer = probes.collect((id) => logic.probeAnswered(id, now));
+    const isMissingAnswer = probes.collect(now, (id, arrivedAt) => logic.probeAnswered(id, arrivedAt));
     const isRefreshDue = now >= this.#refreshAt;
     if (isMissingAnswer || isRefreshDue) this.#readHost(logic, host.privateLink);
 

@@ -28,7 +28,7 @@ export async function startFailover(
   const { self, prober, metrics, clock, log } = deps;
   const routes = new RouteChecker();
   const common = { routes, meshLink: options.interface, port: options.failoverPort };
-  const probes = new ProbeSender({ ...common, echoes: new EchoSockets(), prober });
+  const probes = new ProbeSender({ ...common, echoes: new EchoSockets(), prober, clock });
   const transport = new Transport({
     ...common,
     self,

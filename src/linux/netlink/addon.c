@@ -9,6 +9,7 @@
  *   close(fd)                       -> 0; also stops polling
  *   openIcmp(flags, addresses)      -> fd of a connected socket; addresses holds the source, then the target
  *   recvIcmp(fd, bytes)             -> the length of an error header and one packet; -EAGAIN if none
+ *   receivedAgo(fd)                 -> microseconds since the packet that was last read arrived
  *
  * Every call returns a negative errno on failure. Messages are encoded and parsed in TypeScript.
  * All symbols resolve against the node process, so one binary works with Node.js 20 and later.
@@ -17,12 +18,15 @@
 #define _GNU_SOURCE
 #include <errno.h>
 #include <linux/netlink.h>
+#include <linux/sockios.h>
 #include <netinet/in.h>
 #include <node_api.h>
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <sys/socket.h>
+#include <sys/time.h>
 #include <unistd.h>
 #include <uv.h>
 
@@ -218,6 +222,17 @@ static napi_value receive_icmp(napi_env env, napi_callback_info info) {
   return number(env, ERROR_HEADER + got);
 }
 
+/* The first call makes the kernel stamp arriving packets. See SIOCGSTAMP in socket(7). */
+static napi_value received_ago(napi_env env, napi_callback_info info) {
+  uint32_t in[3];
+  read_numbers(env, info, 1, in);
+  struct timeval arrival, now;
+  if (ioctl((int)in[0], SIOCGSTAMP, &arrival) < 0) return number(env, -errno);
+  gettimeofday(&now, NULL);
+  int64_t ago = ((int64_t)now.tv_sec - arrival.tv_sec) * 1000000 + (now.tv_usec - arrival.tv_usec);
+  return number(env, ago < 0 ? 0 : ago);
+}
+
 static void on_ready(uv_poll_t *handle, int status, int events) {
   (void)events;
   struct watch *watch = handle->data;
@@ -312,5 +327,6 @@ NAPI_MODULE_INIT() {
   export_function(env, exports, "close", close_socket);
   export_function(env, exports, "openIcmp", open_icmp);
   export_function(env, exports, "recvIcmp", receive_icmp);
+  export_function(env, exports, "receivedAgo", received_ago);
   return exports;
 }

@@ -27,6 +27,8 @@ export interface IcmpAddon extends Pick<NetlinkAddon, "send" | "poll" | "close">
   openIcmp(flags: number, addresses: Uint8Array): number;
   /** Reads an error header and one packet, and returns their length, or -EAGAIN if there is none. */
   recvIcmp(fd: number, into: Uint8Array): number;
+  /** Microseconds since the packet that was last read arrived. Call it once before, to start the timestamps. */
+  receivedAgo(fd: number): number;
 }
 
 type Addon = NetlinkAddon & IcmpAddon;
@@ -90,7 +92,7 @@ function addonPath(): string {
 
 function isAddon(value: unknown): value is Addon {
   if (typeof value !== "object" || value === null) return false;
-  return ["open", "port", "send", "recv", "poll", "close", "openIcmp", "recvIcmp"].every(
+  return ["open", "port", "send", "recv", "poll", "close", "openIcmp", "recvIcmp", "receivedAgo"].every(
     (name) => typeof Reflect.get(value, name) === "function",
   );
 }

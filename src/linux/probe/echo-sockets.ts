@@ -1,6 +1,7 @@
 /**
  * Sends frequent echo requests to a few targets. Each path keeps one connected socket. The sockets are not
- * polled: the caller collects the replies when it next runs, so a reply never wakes the process.
+ * polled: the caller collects the replies when it next runs, so a reply never wakes the process. The kernel's
+ * timestamps still show when each one arrived.
  */
 import { randomInt } from "node:crypto";
 import { type Address, addressToBytes, type Family } from "../../ip/index.ts";
@@ -65,8 +66,11 @@ export class EchoSockets {
     return "sent";
   }
 
-  /** Reports the requests that were answered since the last call. Returns whether a path's latest is unanswered. */
-  collect(onReply: (id: number) => void): boolean {
+  /**
+   * Reports the requests that were answered since the last call. Returns whether a path's latest is unanswered.
+   * The age of a reply comes from the wall clock, so it is wrong if that has jumped.
+   */
+  collect(onReply: (id: number, ageMs: number) => void): boolean {
     let isWaiting = false;
     for (const socket of this.#sockets.values()) {
       const { fd, pending } = socket;
@@ -76,7 +80,7 @@ export class EchoSockets {
         const sequence = readReplySequence(this.#buffer.subarray(0, length), socket) ?? -1;
         const id = pending.get(sequence);
         pending.delete(sequence);
-        if (id !== undefined) onReply(id);
+        if (id !== undefined) onReply(id, Math.max(0, this.#addon.receivedAgo(fd)) / 1_000);
       }
       isWaiting ||= pending.has(socket.sequence);
     }
@@ -102,6 +106,7 @@ export class EchoSockets {
         this.#addon.close(oldest.fd);
         this.#sockets.delete(key);
       }
+      this.#addon.receivedAgo(fd);
       const identifier = randomInt(0x1_0000);
       return { fd, family: target.family, isRaw: kind === RAW, identifier, sequence: 0, pending: new Map() };
     }
