@@ -20,6 +20,8 @@ import {
   planClusters,
   type RawPeer,
   REMOVE_ALL_PEERS,
+  usedGateways,
+  withGateways,
 } from "./plan/index.ts";
 import { ClaimIndex, type ForeignKeys, foreignKeys, Owners } from "./sync/ownership.ts";
 
@@ -94,8 +96,11 @@ function pairsOf(
 ): PairPreview[] {
   const idOf = new Map(members.map((member) => [member.name, member.cluster]));
   return members.flatMap((member) =>
-    [...member.targets].map(([target, plan]): PairPreview => {
+    [...member.targets].map(([target, planned]): PairPreview => {
       const id = idOf.get(target) ?? "";
+      const gateways = members.find(({ name }) => name === target)?.gateways ?? [];
+      const used = usedGateways(gateways, peersByCluster.get(member.cluster) ?? new Map());
+      const plan = { ...planned, peers: withGateways(planned.peers, used) };
       const observed = peersByCluster.get(id) ?? new Map<string, ObservedPeer>();
       const changes = changesOf(mesh, member.name, desiredPairState(member, plan), { id, observed, owners });
       return { source: member.name, target, plan, changes, observed };

@@ -14,6 +14,7 @@ import {
 import { type Clock, errorMessage, exponentialBackoff, WorkQueue } from "../runtime/index.ts";
 import { type AppliedDevice, type PublicKey, type SecretKey, toAppliedDevice } from "../wireguard/index.ts";
 import type { ApiServerAddresses } from "./api-server.ts";
+import type { GatewayAnnotation } from "./gateways.ts";
 import { HandshakeTracker } from "./handshakes.ts";
 import { ownAddresses } from "./identity.ts";
 import { endpointsOf, type Leader, planTunnel, type TunnelPlan } from "./plan.ts";
@@ -35,6 +36,8 @@ export interface TunnelOptions {
   readonly apiServer: ApiServerAddresses;
   /** Connections from these addresses are dead, which TCP would take long to notice. */
   readonly onAddressesLost: (addresses: readonly string[]) => void;
+  /** Names the gateways on the Peer. The tunnel follows when the watch delivers the change, as the nodes do. */
+  readonly gateways: Pick<GatewayAnnotation, "write">;
   readonly clock: Clock;
   readonly report: Report;
 }
@@ -45,7 +48,7 @@ const POLL_MS = { waiting: 200, settled: 5_000 };
 /** Problems that `planTunnel` reports in its own words. */
 const OMISSIONS = ["route-to-endpoint", "peer-without-family"];
 
-type Job = "link" | "handshakes" | "api-server";
+type Job = "link" | "handshakes" | "api-server" | "gateways";
 
 export class Tunnel {
   readonly #options: TunnelOptions;
@@ -70,6 +73,7 @@ export class Tunnel {
       retryPolicy: () => exponentialBackoff({ initialMs: 500, maxMs: 5_000, random: Math.random }),
       reconcile: (job, signal) => {
         if (job === "link") return this.#reconcile(signal);
+        if (job === "gateways") return this.#nameGateways(signal);
         return job === "handshakes" ? this.#checkHandshakes(signal) : this.#resolveApiServer();
       },
       onFailure: (error, _retryInMs, job) => {
@@ -141,6 +145,7 @@ export class Tunnel {
       object && peerFacts(object).facts.publicKey === publicKey && planPeer({ ...input, own }, name);
     if (!plan) return [`Peer ${name} was deleted or has another key now, so the nodes reject this machine`];
     if (plan.ready) this.#mesh = plan;
+    this.#queue.addAfter(0, "gateways");
     return plan.problems
       .filter(
         ({ object, reason }) => object.kind === "Peer" && object.name === name && !OMISSIONS.includes(reason),
@@ -179,6 +184,16 @@ export class Tunnel {
     for (const warning of found.warnings) report("warn", warning);
     if (found.retry.length > 0) await link.device.renew(found.retry, signal);
     this.#queue.addAfter(found.isWaiting ? POLL_MS.waiting : POLL_MS.settled, "handshakes");
+  }
+
+  async #nameGateways(signal: AbortSignal): Promise<void> {
+    const { peer, publicKey, gateways } = this.#options;
+    const object = this.#input?.peers.find(({ metadata }) => metadata.name === peer);
+    if (object === undefined || this.#mesh === undefined) return;
+    const { facts } = peerFacts(object);
+    const wanted = this.#mesh.wantedGateways;
+    if (facts.publicKey === publicKey && facts.gateways.join() !== wanted.join())
+      await gateways.write(wanted, signal);
   }
 
   async #resolveApiServer(): Promise<void> {

@@ -26,7 +26,13 @@ import { buildExport, type ClusterExport } from "./export/cluster-export.ts";
 import { parseSourceNode } from "./export/node.ts";
 import { haveSameArgs, isEqual, memoize, memoizeEach, neverReuse, reuseEqualFields } from "./memoize.ts";
 import type { ClusterId, ClusterView, MemberPlan, MeshId, NodeRoles, PairPlan } from "./model.ts";
-import { type Baseline, buildBaseline, type ChangedDrafts, changedDrafts } from "./peers/baseline.ts";
+import {
+  type Audience,
+  type Baseline,
+  buildBaseline,
+  type ChangedDrafts,
+  changedDrafts,
+} from "./peers/baseline.ts";
 import { planCededPair, planPair } from "./peers/pair.ts";
 import { isIdentityMismatch, meshIdOf } from "./spec/identity.ts";
 import { findBlockedMeshes } from "./spec/overlap.ts";
@@ -150,7 +156,7 @@ export class SourceCache {
   readonly #isMismatched = memoize(isIdentityMismatch);
   readonly #uncontestedPlan = memoize(this.#plan.bind(this), neverReuse);
   #export: { inputs: readonly unknown[]; roles: NodeRoles; readonly result: ClusterExport } | undefined;
-  /** By the address families of the targets. */
+  /** By `audienceKey`. */
   #baselines = new Map<string, Baseline>();
   #pairs = new Map<Member, PairCache>();
 
@@ -205,12 +211,13 @@ export class SourceCache {
     for (const [i, member] of members.entries()) {
       const target = summaries[i];
       if (exported === undefined || target === undefined || member === source) continue;
-      const families = target.families.join();
-      const update = updates.get(families) ?? this.#updateBaseline(exported, target);
-      updates.set(families, update);
+      const audience = audienceOf(exported, target);
+      const key = audienceKey(audience);
+      const update = updates.get(key) ?? this.#updateBaseline(exported, audience);
+      updates.set(key, update);
       pairs.set(member, this.#planPair(update, member, target, writers[i], contest));
     }
-    this.#baselines = new Map([...updates].map(([families, { baseline }]) => [families, baseline]));
+    this.#baselines = new Map([...updates].map(([key, { baseline }]) => [key, baseline]));
     this.#pairs = contest === undefined ? pairs : new Map();
     return {
       name: source.name,
@@ -218,15 +225,16 @@ export class SourceCache {
       exported: exported?.summary,
       targets: new Map([...pairs].map(([{ name }, { plan }]) => [name, plan])),
       warnings: exported?.warnings ?? source.warnings,
+      ...(exported?.gateways.length ? { gateways: exported.gateways } : {}),
       ...(isMismatched ? { mismatchedNetworks: source.networks } : {}),
       ...(isConfirmed ? { isConfirmed } : {}),
     };
   }
 
-  #updateBaseline(exported: ClusterExport, { families }: TargetSummary): BaselineUpdate {
-    const previous = this.#baselines.get(families.join());
+  #updateBaseline(exported: ClusterExport, audience: Audience): BaselineUpdate {
+    const previous = this.#baselines.get(audienceKey(audience));
     if (previous?.exported === exported) return { baseline: previous };
-    const baseline = buildBaseline(this.#member, exported, families, previous);
+    const baseline = buildBaseline(this.#member, exported, audience, previous);
     return { baseline, previous, changed: previous && changedDrafts(baseline, previous) };
   }
 
@@ -252,4 +260,17 @@ export class SourceCache {
 
 function haveSameRoles(a: NodeRoles, b: NodeRoles): boolean {
   return a.anchor === b.anchor && isEqual(a.leaders, b.leaders);
+}
+
+function audienceOf(exported: ClusterExport, target: TargetSummary): Audience {
+  return {
+    families: target.families,
+    takesStandbys: target.hasFailover && exported.standbys.length > 0,
+    // Only a source with failover gets the Peers of the target's standbys, and so can answer them.
+    takesWitnesses: target.needsWitnesses && exported.hasFailover,
+  };
+}
+
+function audienceKey({ families, takesStandbys, takesWitnesses }: Audience): string {
+  return `${families} ${takesStandbys} ${takesWitnesses}`;
 }

@@ -11,7 +11,14 @@
 export { truncateNode } from "./export/node-limits.ts";
 export * from "./model.ts";
 export * from "./peers/diff.ts";
-export { createPeerInterner, endpointPatch, parseObservedPeer, type RawPeer } from "./peers/manifest.ts";
+export * from "./peers/failover.ts";
+export {
+  createPeerInterner,
+  haveSameClaims,
+  parseObservedPeer,
+  type RawPeer,
+  repairPatch,
+} from "./peers/manifest.ts";
 export { createOrphanCheck, type ShrinkGuard } from "./peers/removal.ts";
 export * from "./plan.ts";
 export { clusterIdOf, mayMatchEntry, meshIdOf, namespaceOf } from "./spec/identity.ts";

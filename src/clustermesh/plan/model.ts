@@ -72,6 +72,8 @@ export interface MemberPlan {
   readonly cluster: ClusterId;
   /** Undefined until the cluster has been listed. */
   readonly exported?: ExportSummary | undefined;
+  /** Omitted if no segment has several nodes, or the cluster has no failover. */
+  readonly gateways?: readonly SegmentGateways[] | undefined;
   /** This member's Peers in each other member, by entry name. Omits unlisted and mismatched clusters. */
   readonly targets: ReadonlyMap<string, PairPlan>;
   /**
@@ -84,6 +86,15 @@ export interface MemberPlan {
   readonly isConfirmed?: true | undefined;
   /** Problems that do not exclude a node, such as host bits in a network. */
   readonly warnings: readonly Problem[];
+}
+
+/** The nodes through which other clusters may reach one segment. */
+export interface SegmentGateways {
+  readonly leader: string;
+  /** The node that serves a Peer that names no gateway. Undefined while the agents may disagree about it. */
+  readonly implied: string | undefined;
+  /** The leader and its standbys, with the names of their Peers. */
+  readonly peers: readonly { readonly node: string; readonly peer: string }[];
 }
 
 /** Choices that are recorded in the status, so that a restarted controller makes the same ones. */
@@ -130,6 +141,8 @@ export interface DesiredPeer {
   readonly text: string;
   /** Those of its allowed IPs that belong to no single node. Only the anchor has any. */
   readonly shared?: readonly string[] | undefined;
+  /** It carries no traffic, so the status and the metrics do not count it. */
+  readonly isStandby?: true | undefined;
 }
 
 /** A Peer that exists in a target cluster. */
@@ -140,6 +153,7 @@ export interface ObservedPeer {
   readonly mesh?: string | undefined;
   readonly source?: string | undefined;
   readonly owner?: string | undefined;
+  readonly isStandby?: true | undefined;
   /** The fields that the controller manages, in the format of `DesiredPeer.text`. */
   readonly text: string;
 }

@@ -28,9 +28,13 @@ export interface Assignment extends DesiredPairState {
   readonly adopts: boolean;
   /** The list of nodes that the Peers were planned from. Undefined if the entry is gone. */
   readonly nodeList: NodeList | undefined;
+  /** The gateways of the source. */
+  readonly gateways?: MemberPlan["gateways"];
+  /** Identifies the pair that writes the target's Peers to the source. Undefined for a cleanup. */
+  readonly reverse?: { readonly source: string; readonly target: ClusterId } | undefined;
 }
 
-type NodeList = Pick<ClusterSource, "listedAt" | "relist">;
+type NodeList = Pick<ClusterSource, "listedAt" | "relist"> & { readonly isLive: () => boolean };
 
 /** The assignments of one member, or the cleanups of one mesh. An unchanged group keeps its identity. */
 export type AssignmentGroup = readonly Assignment[];
@@ -86,13 +90,17 @@ export class Assigner {
     if (cached?.owners === owners && cached.listedAt === listedAt && cached.group.every(hasCurrentSink)) {
       return cached.group;
     }
-    const nodeList = source && { listedAt: source.listedAt, relist: () => source.relist() };
+    const nodeList = source && {
+      listedAt: source.listedAt,
+      relist: () => source.relist(),
+      isLive: () => source.isLive,
+    };
     const pair = { mesh: referenceTo(mesh), source: member.name, nodeList };
     const group = [...member.targets].flatMap(([name, plan]) => {
       const target = clusters.get(ids.get(name) ?? "")?.sink;
-      return target === undefined
-        ? []
-        : assignment(owners, { ...pair, target }, desiredPairState(member, plan));
+      if (target === undefined) return [];
+      const failover = { gateways: member.gateways, reverse: { source: name, target: member.cluster } };
+      return { ...assignment(owners, { ...pair, target }, desiredPairState(member, plan)), ...failover };
     });
     this.#cache.set(member, { owners, listedAt, group });
     return group;

@@ -1,21 +1,24 @@
-import { isForbidden, isNotFound, StatusError } from "../../kube/index.ts";
 import { type Clock, errorMessage } from "../../runtime/index.ts";
 import {
-  type DesiredPeer,
   diffPeers,
   type ObservedPeer,
   type PeerDiff,
   type ShrinkGuard,
+  usedGateways,
+  withGateways,
+  withoutFailover,
+  withoutMoves,
 } from "../plan/index.ts";
 import type { PairSyncStatus } from "../status/index.ts";
 import type { Assignment } from "./assignments.ts";
 import type { ObservedPeers } from "./sink.ts";
+import { writePeers } from "./write.ts";
 
 /** A mass removal needs a second list at least 60 s later. The extra second allows for an early timer. */
 const RELIST_MS = 61_000;
 
-/** So many 403s in one reconcile indicate a missing permission, and not single Peers that were rejected. */
-const MAX_FORBIDDEN = 5;
+/** How often a pair that holds back a change of leader checks whether the source is back. */
+const HOLD_POLL_MS = 500;
 
 export interface PairOptions {
   readonly clock: Clock;
@@ -23,6 +26,9 @@ export interface PairOptions {
   readonly mayWrite: () => boolean;
   /** Called when the status of a pair of this mesh may have changed. */
   readonly onSynced: (meshUid: string) => void;
+  /** Finds the pair that `Assignment.reverse` identifies. */
+  readonly reverseOf: (assignment: Assignment) => Pair | undefined;
+  readonly queue: (pair: Pair, delayMs: number) => void;
 }
 
 /** Syncs the Peers that one target cluster holds for one member of one mesh. */
@@ -37,6 +43,10 @@ export class Pair {
   #hasConflicts = false;
   /** Handed-over Peers were skipped, so the next assignment needs a reconcile even if it is unchanged. */
   #awaitsPlan = false;
+  /** The target's gateways that the source uses, as of the last reconcile. */
+  #gateways = "";
+  /** The target accepted a Peer only without its annotations. It is asked again after a restart. */
+  #deniesAnnotations = false;
   #cancelRelist = () => {};
 
   constructor(assignment: Assignment, options: PairOptions) {
@@ -57,7 +67,7 @@ export class Pair {
       const upToDate = this.#lastSync?.status.upToDate ?? 0;
       return {
         upToDate,
-        desired: peers.size,
+        desired: carriers(peers).length,
         heldBack: 0,
         error: errorMessage(error),
         conflicts: [],
@@ -83,6 +93,7 @@ export class Pair {
     const isRelisted = this.#guard !== undefined && assignment.nodeList?.listedAt !== this.#guard.listedAt;
     const isSame =
       assignment.peers === previous.peers &&
+      assignment.gateways === previous.gateways &&
       assignment.adopts === previous.adopts &&
       assignment.removeAtOnce === previous.removeAtOnce &&
       assignment.mismatchedNetworks === previous.mismatchedNetworks;
@@ -96,6 +107,13 @@ export class Pair {
     return this.#hasConflicts || (mesh === own.mesh.name && source === own.source) || own.peers.has(name);
   }
 
+  /** Queues the reverse pair if its Peers name other gateways than the target now uses. */
+  updateReverse(): void {
+    const reverse = this.#options.reverseOf(this.#assignment);
+    if (reverse === undefined) return;
+    if ((this.#usedGateways() ?? reverse.#gateways) !== reverse.#gateways) this.#options.queue(reverse, 0);
+  }
+
   /** Resolves to the first write error, if any. Rejects only with internal errors. */
   async reconcile(signal: AbortSignal): Promise<unknown> {
     const { clock, mayWrite, onSynced } = this.#options;
@@ -103,20 +121,32 @@ export class Pair {
     const observed = assignment.target.peers;
     if (!mayWrite()) this.#behindSince = undefined;
     if (observed === undefined || !this.#canWrite(signal)) return undefined;
-    const changes = this.#diff(observed);
-    const error = await this.#write(changes, observed, signal);
+    this.updateReverse();
+    const peers = this.#desiredPeers(observed);
+    const changes = this.#diff(peers, observed);
+    const error = await writePeers(changes, {
+      target: assignment.target,
+      observed,
+      signal,
+      canWrite: () => this.#canWrite(signal),
+      // The other end starts to move as soon as the previous leader's Peer has released its prefixes.
+      onMoved: () => this.updateReverse(),
+      onAnnotationsDenied: () => {
+        this.#deniesAnnotations = true;
+        this.#options.queue(this, 0);
+      },
+    });
     if (!this.#canWrite(signal)) return undefined;
+    this.updateReverse();
 
-    const desired = assignment.peers;
-    const upToDate = [...desired.values()].filter(
-      ({ name, text }) => observed.get(name)?.text === text,
-    ).length;
-    const isComplete = upToDate + changes.conflicts.length >= desired.size;
+    const desired = carriers(peers);
+    const upToDate = desired.filter(({ name, text }) => observed.get(name)?.text === text).length;
+    const isComplete = upToDate + changes.conflicts.length >= desired.length;
     const isSynced = error === undefined && changes.heldBack.length === 0 && isComplete;
     const hasWritten = changes.apply.length + changes.remove.length > 0;
     const status: PairSyncStatus = {
       upToDate,
-      desired: desired.size,
+      desired: desired.length,
       heldBack: changes.heldBack.length,
       syncedAt: isSynced && hasWritten ? Math.floor(clock.now() / 1000) : this.#lastSync?.status.syncedAt,
       error: error === undefined ? undefined : errorMessage(error),
@@ -136,9 +166,27 @@ export class Pair {
     return !signal.aborted && this.#options.mayWrite() && this.#assignment.target.isWritable;
   }
 
-  #diff(observed: ObservedPeers): PeerDiff {
-    const { mesh, source, target, adopts, peers, removeAtOnce, mismatchedNetworks, nodeList } =
-      this.#assignment;
+  /** Undefined while the target's Peers are unknown. */
+  #usedGateways(): string | undefined {
+    const { gateways = [], target } = this.#assignment;
+    return target.peers && usedGateways(gateways, target.peers);
+  }
+
+  /** Adapts the planned Peers to the state of the reverse pair. */
+  #desiredPeers(observed: ObservedPeers): Assignment["peers"] {
+    const { peers, gateways = [], nodeList } = this.#assignment;
+    const reverse = this.#options.reverseOf(this.#assignment);
+    if (reverse === undefined) return peers;
+    this.#gateways = reverse.#usedGateways() ?? this.#gateways;
+    const annotated = this.#deniesAnnotations ? withoutFailover(peers) : withGateways(peers, this.#gateways);
+    if (nodeList?.isLive() && !reverse.#deniesAnnotations) return annotated;
+    const held = withoutMoves(annotated, gateways, observed);
+    if (held !== annotated && !reverse.#deniesAnnotations) this.#options.queue(this, HOLD_POLL_MS);
+    return held;
+  }
+
+  #diff(peers: Assignment["peers"], observed: ObservedPeers): PeerDiff {
+    const { mesh, source, target, adopts, removeAtOnce, mismatchedNetworks, nodeList } = this.#assignment;
     const listedAt = nodeList?.listedAt ?? 0;
     // The plan omits a Peer that was foreign when it was made. Do not delete it: the next plan adopts it.
     const isHandedOver = (peer: ObservedPeer) =>
@@ -169,48 +217,9 @@ export class Pair {
     this.#hasConflicts = changes.conflicts.length > 0;
     return changes;
   }
-
-  /**
-   * A key or prefix that moves between Peers must never be on both. Deletions therefore come first, then
-   * updates one by one in the planned order, then creations. Resolves to the first error, if any.
-   */
-  async #write(changes: PeerDiff, observed: ObservedPeers, signal: AbortSignal): Promise<unknown> {
-    const { target } = this.#assignment;
-    const failures = new WriteFailures();
-    const attempt = async (write: () => Promise<void>) => {
-      if (failures.shouldStop || !this.#canWrite(signal)) return;
-      await write().catch((error: unknown) => failures.add(error));
-    };
-    const apply = (peer: DesiredPeer) => attempt(() => target.apply(peer, signal));
-
-    await target.writeLimit.runAll(changes.remove, (peer) => attempt(() => target.remove(peer, signal)));
-    // A Peer that could not be deleted still holds its key.
-    const keysInUse = new Set(changes.remove.flatMap(({ name }) => observed.get(name)?.publicKey ?? []));
-    const updates = changes.apply.filter(({ name }) => observed.get(name) !== undefined);
-    const creations = changes.apply.filter(
-      ({ name, publicKey }) => observed.get(name) === undefined && !keysInUse.has(publicKey),
-    );
-    for (const peer of updates) await target.writeLimit.run(() => apply(peer));
-    await target.writeLimit.runAll(creations, apply);
-    return failures.first;
-  }
 }
 
-/** The failed writes of one reconcile. */
-class WriteFailures {
-  first: unknown;
-  /** Whether further writes would fail too. */
-  shouldStop = false;
-  #forbidden = 0;
-
-  add(error: unknown): void {
-    this.first ??= error;
-    if (isForbidden(error)) this.#forbidden += 1;
-    if (!isRejectionOfOnePeer(error) || this.#forbidden >= MAX_FORBIDDEN) this.shouldStop = true;
-  }
-}
-
-function isRejectionOfOnePeer(error: unknown): boolean {
-  if (!(error instanceof StatusError) || isNotFound(error)) return false;
-  return error.status >= 400 && error.status < 500 && ![401, 429].includes(error.status);
+/** The Peers that carry traffic. Only these are counted. */
+function carriers(peers: Assignment["peers"]) {
+  return [...peers.values()].filter(({ isStandby }) => !isStandby);
 }

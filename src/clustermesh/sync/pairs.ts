@@ -6,14 +6,14 @@ import type { AssignmentGroup } from "./assignments.ts";
 import { Pair, type PairOptions } from "./pair.ts";
 import type { PeerSink } from "./sink.ts";
 
-export interface PairsOptions extends PairOptions {
+export interface PairsOptions extends Omit<PairOptions, "reverseOf" | "queue"> {
   readonly random: () => number;
   readonly log: Logger;
 }
 
 /** Runs all pairs. Each has its own backoff, so a failing cluster does not delay the others. */
 export class Pairs {
-  readonly #options: PairsOptions;
+  readonly #options: PairsOptions & PairOptions;
   readonly #queue: WorkQueue<Pair>;
   readonly #byKey = new Map<string, Pair>();
   #byTarget: ReadonlyMap<PeerSink, readonly Pair[]> = new Map();
@@ -22,7 +22,11 @@ export class Pairs {
   #groups: ReadonlySet<AssignmentGroup> = new Set();
 
   constructor(options: PairsOptions) {
-    this.#options = options;
+    this.#options = {
+      ...options,
+      reverseOf: ({ mesh, reverse }) => reverse && this.get(mesh.uid, reverse.source, reverse.target),
+      queue: (pair, delayMs) => this.#queue.addAfter(delayMs, pair),
+    };
     this.#queue = new WorkQueue<Pair>({
       clock: options.clock,
       reconcile: (pair, signal) => this.#reconcile(pair, signal),
@@ -58,6 +62,7 @@ export class Pairs {
       this.#queue.add(pair);
     }
     if (needsReindex) this.#reindex();
+    for (const key of freshByKey.keys()) this.#byKey.get(key)?.updateReverse();
   }
 
   /** Queues the pairs that these Peers affect, or all pairs of the target if `peers` is undefined. */

@@ -8,7 +8,7 @@ export const PEER_ANNOTATIONS = {
   gateways: "kilomesh.io/gateways",
   /** On a ClusterMesh Peer: the tunnel address of the segment of which it is a gateway. */
   segment: "kilomesh.io/segment",
-  /** On a ClusterMesh Peer: the gateway's probe address. */
+  /** On the ClusterMesh Peer of a standby: its probe address. */
   probeAddress: "kilomesh.io/probe-address",
 } as const;
 
@@ -26,7 +26,7 @@ export interface PeerGateways {
    * cluster also has tunnels to this cluster's standbys.
    */
   readonly segment?: Address | undefined;
-  /** The own address of that gateway, which is one of the allowed IPs. Undefined if it has no standby. */
+  /** Set if that gateway is a standby. It is one of the allowed IPs. */
   readonly probeAddress?: Address | undefined;
 }
 

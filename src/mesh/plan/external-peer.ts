@@ -7,9 +7,11 @@ import {
   type Prefix,
 } from "../../ip/index.ts";
 import { formatEndpoint, type PeerConfig } from "../../wireguard/index.ts";
+import { isStandbyPeer, MAX_PEER_GATEWAYS } from "../facts/peer-gateways.ts";
 import type { Mode } from "../kilo-compatibility.ts";
 import type { PlanInput } from "../options.ts";
 import { nodeProblem, type Problem, peerProblem, sortProblems } from "../problems.ts";
+import { servingGateway } from "../topology/serving.ts";
 import type { Topology } from "../topology/topology.ts";
 import { awaitsDiscovery, heldPrefixes, segmentPeer } from "./device.ts";
 import { nameProblems, type UnresolvedName, unresolvedNames } from "./diagnostics.ts";
@@ -19,7 +21,10 @@ import { describeSplit, splitRanges } from "./split-ranges.ts";
 
 export interface PeerPlan {
   readonly mode: Mode;
+  /** As the Peer sees it: the leader of each segment is the gateway that serves the Peer. */
   readonly topology: Topology;
+  /** The nodes that the Peer has to name in order to use the active leaders. */
+  readonly wantedGateways: readonly string[];
   /** The Peer's allowed IPs, with host bits. */
   readonly addresses: readonly InterfaceAddress[];
   /** The segments in order, then the other external Peers by name. */
@@ -34,11 +39,28 @@ export interface PeerPlan {
 /** Matches no Node, so that every segment is remote. */
 const NO_HOST = "";
 
+/**
+ * Resolves the mesh as if the gateways that serve a Peer led their segments.
+ * @param gateways the nodes that the Peer names
+ */
+export function resolveAsServed(
+  input: PlanInput,
+  gateways: readonly string[],
+  actual = resolveMesh({ ...input, hostname: NO_HOST }),
+): ReturnType<typeof resolveMesh> {
+  const claims = actual.topology.segments.flatMap((segment) => {
+    const serving = servingGateway(segment, { gateways });
+    return serving === segment.leader ? [] : [[serving.name, Number.POSITIVE_INFINITY] as const];
+  });
+  return claims.length === 0 ? actual : resolveMesh({ ...input, hostname: NO_HOST, claims: new Map(claims) });
+}
+
 /** Returns undefined if no Peer has this name. */
 export function planPeer(input: PlanInput, peerName: string): PeerPlan | undefined {
-  const { facts, topology, ownership, problems } = resolveMesh({ ...input, hostname: NO_HOST });
-  const own = facts.peers.find(({ name }) => name === peerName);
+  const actual = resolveMesh({ ...input, hostname: NO_HOST });
+  const own = actual.facts.peers.find(({ name }) => name === peerName);
   if (own === undefined) return undefined;
+  const { facts, topology, ownership, problems } = resolveAsServed(input, own.gateways, actual);
   const unresolved = unresolvedNames(topology, input.resolve);
   const configured = aroundEndpoints(
     remotePeers(topology, ownership, peerName),
@@ -58,6 +80,7 @@ export function planPeer(input: PlanInput, peerName: string): PeerPlan | undefin
   return {
     mode: facts.mode,
     topology,
+    wantedGateways: wantedGateways(actual.topology, own.gateways),
     addresses: own.writtenAllowedIPs,
     peers: configured.peers,
     ready: isReady,
@@ -70,6 +93,17 @@ export function planPeer(input: PlanInput, peerName: string): PeerPlan | undefin
     ]),
     unresolved,
   };
+}
+
+/**
+ * A leader stays named after it wins the election. It may have won only because the previous winner went stale, and
+ * the agents notice that node's absence and return at other moments than the Peer.
+ */
+function wantedGateways({ segments }: Topology, named: readonly string[]): string[] {
+  return segments
+    .filter(({ leader, elected }) => leader !== elected || named.includes(leader.name))
+    .map(({ leader }) => leader.name)
+    .slice(0, MAX_PEER_GATEWAYS);
 }
 
 /** The leaders drop packets whose source is not among the Peer's allowed IPs. */
@@ -101,7 +135,9 @@ function remotePeers(topology: Topology, ownership: Ownership, peerName: string)
     const endpoint = awaitsDiscovery(segment) && own?.endpoint !== undefined ? undefined : peer.endpoint;
     return { ...peer, endpoint, presharedKey: own?.presharedKey };
   });
-  const peers = topology.peers.filter((peer) => peer.name !== peerName && ownership.hasUsableKey(peer));
+  const peers = topology.peers.filter(
+    (peer) => peer.name !== peerName && ownership.hasUsableKey(peer) && !isStandbyPeer(peer.facts),
+  );
   return [
     ...segments,
     ...peers.map((peer) => ({

@@ -47,7 +47,12 @@ export interface SegmentWithLeader {
   readonly location?: string | undefined;
   /** Sorted. */
   readonly members: readonly string[];
+  /** The winner of the election. */
   readonly leader: string;
+  /** The winner if the stale members returned. */
+  readonly leaderOfAll: string;
+  /** The members that the agents choose gateways from. */
+  readonly candidates: readonly ReadyNode[];
 }
 
 /**
@@ -73,11 +78,14 @@ export function segmentLeaders(
     rules,
   );
   return [...groups].map(([name, members]) => {
-    const leader = elect(prefer(members, isFresh));
+    const candidates = prefer(members, isFresh);
+    const leader = elect(candidates);
     return {
       location: name.startsWith("location:") ? leader.location : undefined,
       members: members.map((node) => node.name),
       leader: leader.name,
+      leaderOfAll: elect(members).name,
+      candidates,
     };
   });
 }

@@ -4,6 +4,7 @@ import { systemClock as clock, errorMessage, withTimeout } from "../../../runtim
 import {
   choosePort,
   claimLink,
+  GatewayAnnotation,
   RUNS_FOLDER,
   Run,
   requirePrivileges,
@@ -112,6 +113,9 @@ async function start(session: Session, client: KubeClient, undo: Undo, signal: A
     report("info", `created Peer ${name} with address ${addresses.map(({ text }) => text).join(", ")}`);
   }
 
+  const gateways = new GatewayAnnotation({ client, clock, peer: name, report });
+  // A static file for the same Peer expects the elected nodes. A kept tunnel still uses the named ones.
+  undo.push(() => (isNew || isKept ? undefined : gateways.withdraw()));
   const tunnel = new Tunnel({
     ...session,
     peer: name,
@@ -120,6 +124,7 @@ async function start(session: Session, client: KubeClient, undo: Undo, signal: A
     mtu: values.mtu,
     resyncMs: values.resyncPeriod,
     link,
+    gateways,
     apiServer: apiServerOf(client),
     onAddressesLost: (addresses) => client.closeConnectionsFrom(addresses),
     clock,

@@ -39,10 +39,10 @@ export interface Conflicts {
   readonly networks: Claimants | undefined;
 }
 
-export function claimsOf(member: Member, { segments, shared }: ClusterExport): Claims {
+export function claimsOf(member: Member, { segments, standbys, shared }: ClusterExport): Claims {
   return {
     member,
-    keys: segments.map(({ publicKey }) => publicKey),
+    keys: [...segments, ...standbys].map(({ publicKey }) => publicKey),
     undeclared: segments.flatMap(({ undeclared }) => undeclared),
     lans: shared.filter(({ isLan }) => isLan).map(({ prefix }) => prefix),
     endpoints: segments.flatMap(({ endpoints }) => endpointAddresses(endpoints).map(hostPrefix)),

@@ -12,7 +12,13 @@ import {
   parseAddress,
   parseInterfaceAddress,
 } from "../../../ip/index.ts";
-import { ANNOTATIONS, annotationsOf, type NodeObject } from "../../../mesh/index.ts";
+import {
+  ANNOTATIONS,
+  agentLevel,
+  annotationsOf,
+  FAILOVER_LEVEL,
+  type NodeObject,
+} from "../../../mesh/index.ts";
 import {
   formatEndpoint,
   type PublicKey,
@@ -32,6 +38,10 @@ export type TargetRestrictions = Omit<ClusterView, "nodes" | "stale">;
 export interface TargetSummary extends TargetRestrictions {
   /** The address families with which its nodes reach other clusters, in order of preference. */
   readonly families: readonly Family[];
+  /** Whether all of its agents know the Peers of standbys. Older ones would report their idle tunnels. */
+  readonly hasFailover: boolean;
+  /** Whether it may have standbys, which probe the segments of other clusters. */
+  readonly needsWitnesses: boolean;
   /** Host prefixes of its nodes and its API server. */
   readonly hosts: ReadonlySet<string>;
   /** The pod CIDRs of its nodes, merged. */
@@ -53,6 +63,8 @@ interface TargetNode {
   readonly key: string;
   readonly families: readonly Family[];
   readonly hasEndpoint: boolean;
+  readonly hasFailover: boolean;
+  readonly sharesLeader: boolean;
 }
 
 export function parseTargetNode(node: NodeObject): TargetNode {
@@ -71,6 +83,8 @@ export function parseTargetNode(node: NodeObject): TargetNode {
     families: [...new Set(outbound.map(({ family }) => family))],
     hasEndpoint:
       typeof endpoints !== "string" && (!isRoaming(endpoints) || endpoints.announced !== undefined),
+    hasFailover: agentLevel(node) >= FAILOVER_LEVEL,
+    sharesLeader: annotations[ANNOTATIONS.granularity] === "location",
   };
 }
 
@@ -82,8 +96,12 @@ export function summarizeTarget(
   const addresses = [...nodes.flatMap((node) => node.hosts), ...restrictions.apiServer.map(hostPrefix)];
   const hosts = new Map(addresses.map((host) => [host.text, host]));
   const pods = mergePrefixes(nodes.flatMap((node) => node.pods));
+  const agents = nodes.filter(({ key }) => key !== "");
+  const hasFailover = agents.length > 0 && agents.every((node) => node.hasFailover);
   return {
     ...restrictions,
+    hasFailover,
+    needsWitnesses: hasFailover && agents.filter(({ sharesLeader }) => sharesLeader).length > 1,
     families: preferredFamilies(nodes),
     hosts: new Set(hosts.keys()),
     pods,

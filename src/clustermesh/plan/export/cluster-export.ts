@@ -7,14 +7,15 @@ import {
   overlaps,
   type Prefix,
 } from "../../../ip/index.ts";
-import { compareAge, compareBytes, type Mode, rulesFor } from "../../../mesh/index.ts";
+import { compareAge, compareBytes, FAILOVER_LEVEL, type Mode, rulesFor } from "../../../mesh/index.ts";
 import type { PublicKey } from "../../../wireguard/index.ts";
 import { reuseIfEqual } from "../memoize.ts";
-import type { ExportSummary, NodeRoles, Problem } from "../model.ts";
+import type { ExportSummary, NodeRoles, Problem, SegmentGateways } from "../model.ts";
 import type { Member } from "../spec/parse.ts";
 import { isRoaming, type NodeEndpoints } from "./endpoint.ts";
 import { ExportProblems, findSegments, liveFirst, type SourceSegment } from "./leaders.ts";
 import { isAllowed, isProblem, permanentProblem, type SourceNode } from "./node.ts";
+import { type ExportedStandby, exportStandbys, segmentGateways } from "./standbys.ts";
 
 /**
  * Plain data that does not depend on any target and does not refer to Node objects or to the spec. It
@@ -23,6 +24,10 @@ import { isAllowed, isProblem, permanentProblem, type SourceNode } from "./node.
 export interface ClusterExport {
   /** Sorted by node name. Each becomes one Peer, and no prefix is in two of them. */
   readonly segments: readonly ExportedSegment[];
+  /** Whether all of the cluster's agents support gateway failover. */
+  readonly hasFailover: boolean;
+  readonly standbys: readonly ExportedStandby[];
+  readonly gateways: readonly SegmentGateways[];
   /** Networks that belong to no single node, such as the service CIDR. The anchor's Peer carries them. */
   readonly shared: readonly SharedNetwork[];
   readonly roamingKeys: readonly PublicKey[];
@@ -41,6 +46,8 @@ export interface ExportedSegment {
   readonly hosts: readonly Prefix[];
   /** Node addresses outside `allowedNetworks`. Each is checked for conflicts with other clusters. */
   readonly undeclared: readonly Prefix[];
+  /** See `ExportedStandby`. */
+  readonly standbyOf?: ExportedStandby["standbyOf"] | undefined;
 }
 
 interface SharedNetwork {
@@ -60,7 +67,10 @@ export function buildExport(
 ): ClusterExport {
   const nodes = [...unsortedNodes].sort((a, b) => compareBytes(a.name, b.name));
   const problems = new ExportProblems();
-  const found = findSegments(nodes, mode, stale, recorded, problems);
+  const hasFailover = nodes.every(
+    ({ key, facts }) => facts.level >= FAILOVER_LEVEL || (isProblem(key) && key.reason === "NodeNoPublicKey"),
+  );
+  const found = findSegments(nodes, { mode, hasFailover }, stale, recorded, problems);
   const byAge = rulesFor(mode).prefersIncumbents
     ? found.toSorted((a, b) => compareAge(a.leader.facts, b.leader.facts))
     : found;
@@ -69,12 +79,23 @@ export function buildExport(
   const segments = assignPrefixes(usableSegments(ordered, problems), member, problems)
     .map((segment) => reuseIfEqual(segment, previousSegments.get(segment.node)))
     .sort((a, b) => compareBytes(a.node, b.node));
+  const previousStandbys = new Map(previous?.standbys.map((standby) => [standby.node, standby]));
+  const standbys = exportStandbys(found, new Set(segments.map(({ node }) => node)), member).map((standby) =>
+    reuseIfEqual(standby, previousStandbys.get(standby.node)),
+  );
+  // The shared networks stay in their segment when its leader changes.
+  const anchor = found.find(({ gateways }) => gateways.some(({ name }) => name === recorded.anchor));
   const exported: ClusterExport = {
     segments,
+    hasFailover,
+    standbys,
+    gateways: reuseIfEqual(segmentGateways(found, member), previous?.gateways),
     shared: sharedNetworks(member, nodes),
-    roamingKeys: segments.filter(({ endpoints }) => isRoaming(endpoints)).map(({ publicKey }) => publicKey),
+    roamingKeys: [...segments, ...standbys]
+      .filter(({ endpoints }) => isRoaming(endpoints))
+      .map(({ publicKey }) => publicKey),
     summary: {
-      anchor: chooseAnchor(segments, stale, recorded.anchor),
+      anchor: chooseAnchor(segments, stale, anchor?.leader.name ?? recorded.anchor),
       leaders: found.flatMap(({ location, leader }) =>
         location === undefined ? [] : { location, node: leader.name },
       ),
@@ -98,21 +119,23 @@ interface UsableSegment extends Pick<ExportedSegment, "node" | "publicKey" | "en
 /** Drops segments whose leader has an invalid endpoint, or a tunnel address that an earlier one has. */
 function usableSegments(segments: readonly SourceSegment[], problems: ExportProblems): UsableSegment[] {
   const tunnels = new Set<string>();
-  return segments.flatMap(({ leader: { name, key, endpoints: own }, members: all, tunnel }) => {
-    if (isProblem(key)) return [];
-    // The message is that of kilo-clustermesh-operator.
-    const endpoints = tunnels.has(tunnel.text)
-      ? permanentProblem("WGIPDuplicate", `node ${name} has duplicate WireGuard IP`)
-      : own;
-    if (isProblem(endpoints)) {
-      problems.skipSegment(name, all, endpoints);
-      return [];
-    }
-    const members = all.filter(({ name, podProblem }) => !podProblem || problems.skip(name, podProblem));
-    if (members.length === 0) return [];
-    tunnels.add(tunnel.text);
-    return { node: name, publicKey: key, endpoints, tunnel: hostPrefix(tunnel), members };
-  });
+  return segments.flatMap(
+    ({ leader: { name, key, endpoints: own }, members: all, tunnel: { address: tunnel } }) => {
+      if (isProblem(key)) return [];
+      // The message is that of kilo-clustermesh-operator.
+      const endpoints = tunnels.has(tunnel.text)
+        ? permanentProblem("WGIPDuplicate", `node ${name} has duplicate WireGuard IP`)
+        : own;
+      if (isProblem(endpoints)) {
+        problems.skipSegment(name, all, endpoints);
+        return [];
+      }
+      const members = all.filter(({ name, podProblem }) => !podProblem || problems.skip(name, podProblem));
+      if (members.length === 0) return [];
+      tunnels.add(tunnel.text);
+      return { node: name, publicKey: key, endpoints, tunnel: hostPrefix(tunnel), members };
+    },
+  );
 }
 
 /** WireGuard routes a prefix to only one peer, so the first node that claims a prefix keeps it. */
@@ -170,7 +193,7 @@ function sharedNetworks({ networks, tunnelPool }: Member, nodes: readonly Source
   return networks.flatMap((prefix) => {
     const contains = (inner: Prefix) => containsPrefix(prefix, inner);
     if (tunnelPool !== undefined && overlaps(prefix, tunnelPool)) return [];
-    if (nodes.some(({ tunnel }) => !isProblem(tunnel) && containsAddress(prefix, tunnel))) return [];
+    if (nodes.some(({ tunnel }) => !isProblem(tunnel) && containsAddress(prefix, tunnel.address))) return [];
     if (nodes.some(({ pods }) => pods.some(contains))) return [];
     return { prefix, isLan: nodes.some(({ hosts }) => hosts.some(contains)) };
   });

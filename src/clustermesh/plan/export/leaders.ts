@@ -1,15 +1,18 @@
 /** Groups the nodes of a source cluster into segments, and finds the leader of each. */
-import type { Address } from "../../../ip/index.ts";
+import type { InterfaceAddress } from "../../../ip/index.ts";
 import {
   compareBytes,
   compareSeniority,
   type Granularity,
   type Mode,
   rulesFor,
+  type SegmentWithLeader,
   segmentLeaders,
+  selectGateways,
 } from "../../../mesh/index.ts";
 import type { PublicKey } from "../../../wireguard/index.ts";
 import type { ExportSummary, NodeProblem, NodeRoles, Problem } from "../model.ts";
+import { isRoaming } from "./endpoint.ts";
 import { isProblem, permanentProblem, type SourceNode } from "./node.ts";
 
 export interface SourceSegment {
@@ -17,8 +20,13 @@ export interface SourceSegment {
   readonly members: readonly SourceNode[];
   /** The node whose Peer represents the segment. */
   readonly leader: SourceNode;
-  readonly tunnel: Address;
-  /** Set if `leader` is not the elected one. */
+  /** With the prefix length of the subnet. */
+  readonly tunnel: InterfaceAddress;
+  /** The leader and its standbys. Empty for a single node, and in a cluster without failover. */
+  readonly gateways: readonly SourceNode[];
+  /** See `SegmentGateways`. */
+  readonly implied?: string | undefined;
+  /** Set if the agents have not confirmed the election yet. */
   readonly warning?: Problem | undefined;
 }
 
@@ -51,13 +59,13 @@ export class ExportProblems {
 /**
  * Runs the same election as the cluster's agents, which confirm the result by publishing the leader's tunnel
  * address. Until they do, the tunnel of the previous leader is still up. So the recorded leader is kept, or
- * else any member that has a tunnel address.
+ * else any member that has a tunnel address. With failover, a claim takes precedence over all of that.
  * @param nodes Sorted by name.
  * @returns The segments that have a usable leader, sorted by its name.
  */
 export function findSegments(
   nodes: readonly SourceNode[],
-  mode: Mode,
+  { mode, hasFailover }: { readonly mode: Mode; readonly hasFailover: boolean },
   stale: ReadonlySet<string>,
   recorded: NodeRoles,
   problems: ExportProblems,
@@ -72,20 +80,59 @@ export function findSegments(
     const members = segment.members.flatMap((name) => byName.get(name) ?? []);
     const elected = byName.get(segment.leader);
     if (elected === undefined) throw new RangeError(`cannot find the elected leader ${segment.leader}`);
-    if (!isProblem(elected.tunnel)) return { location, members, leader: elected, tunnel: elected.tunnel };
-
-    const previous = recorded.leaders.findLast((each) => each.location === (location ?? ""))?.node;
-    const rank = ({ name }: SourceNode) => (name === previous ? 0 : stale.has(name) ? 2 : 1);
-    const [leader] = members.filter(({ tunnel }) => !isProblem(tunnel)).sort((a, b) => rank(a) - rank(b));
-    if (leader === undefined || isProblem(leader.tunnel)) {
-      problems.skipSegment(elected.name, members, elected.tunnel);
+    const previous = () => recorded.leaders.findLast((each) => each.location === (location ?? ""))?.node;
+    const holder = (isProblem(elected.tunnel) && fallbackHolder(members, previous(), stale)) || elected;
+    if (isProblem(holder.tunnel)) {
+      problems.skipSegment(elected.name, members, holder.tunnel);
       return [];
     }
-    const message = `location "${location ?? ""}": elected leader "${elected.name}" has no tunnel address yet; keeping node "${leader.name}"`;
-    const warning: Problem = { reason: "LeaderNotAgreed", message };
-    return { location, members, leader, tunnel: leader.tunnel, warning };
+    const message = `location "${location ?? ""}": elected leader "${elected.name}" has no tunnel address yet; keeping node "${holder.name}"`;
+    const warning: Problem | undefined =
+      holder === elected ? undefined : { reason: "LeaderNotAgreed", message };
+    const found = { location, members, leader: holder, tunnel: holder.tunnel, gateways: [], warning };
+    return hasFailover && members.length > 1 ? withGateways(found, segment, mode, byName) : found;
   });
   return segments.sort((a, b) => compareBytes(a.leader.name, b.leader.name));
+}
+
+function fallbackHolder(
+  members: readonly SourceNode[],
+  previous: string | undefined,
+  stale: ReadonlySet<string>,
+): SourceNode | undefined {
+  const rank = ({ name }: SourceNode) => (name === previous ? 0 : stale.has(name) ? 2 : 1);
+  return members.filter(({ tunnel }) => !isProblem(tunnel)).sort((a, b) => rank(a) - rank(b))[0];
+}
+
+/** Replaces the segment's leader, which announces the tunnel address, with the gateway that has the top claim. */
+function withGateways(
+  segment: SourceSegment,
+  { candidates, leaderOfAll }: SegmentWithLeader,
+  mode: Mode,
+  byName: ReadonlyMap<string, SourceNode>,
+): SourceSegment {
+  const holder = segment.leader;
+  const selection = selectGateways(candidates, { mode, resolve: () => undefined, hasFailover: true });
+  const claimant = selection.leader.claimEpoch > 0 ? byName.get(selection.leader.name) : undefined;
+  const isHolderGone = !candidates.some(({ name }) => name === holder.name);
+  const leader = claimant && (isHolderGone || isWorthFollowing(claimant, holder)) ? claimant : holder;
+  const ranked = selection.ranked.flatMap(({ name }) => byName.get(name) ?? []);
+  // The agents notice at other moments than the controller that a node went stale or returned.
+  const isUndisputed = [selection.elected.name, leaderOfAll].every((name) => name === holder.name);
+  return {
+    ...segment,
+    leader,
+    gateways: ranked.includes(leader) ? ranked : [...ranked, leader],
+    implied: isUndisputed ? holder.name : undefined,
+    warning: leader === claimant ? undefined : segment.warning,
+  };
+}
+
+/** A cordoned node keeps serving its Peers. That is better than a leader that other clusters cannot dial. */
+function isWorthFollowing(claimant: SourceNode, holder: SourceNode): boolean {
+  if (isProblem(claimant.endpoints)) return false;
+  const hasEndpoint = ({ endpoints }: SourceNode) => !isProblem(endpoints) && !isRoaming(endpoints);
+  return hasEndpoint(claimant) || !(holder.facts.isCordoned && hasEndpoint(holder));
 }
 
 /**

@@ -4,6 +4,7 @@ import {
   containsAddress,
   containsPrefix,
   hostPrefix,
+  type InterfaceAddress,
   isLocal,
   type Prefix,
   parseInterfaceAddress,
@@ -39,7 +40,7 @@ export interface SourceNode {
   /** The node's internal addresses, as host prefixes. */
   readonly hosts: readonly Prefix[];
   /** Only leaders need a tunnel address and valid endpoints. */
-  readonly tunnel: Address | NodeProblem;
+  readonly tunnel: InterfaceAddress | NodeProblem;
   readonly endpoints: NodeEndpoints | NodeProblem;
   readonly warnings: readonly Problem[];
 }
@@ -136,19 +137,22 @@ function keyProblem(name: string, node: NodeObject): NodeProblem {
 }
 
 /** Accepts any prefix length: Kilo writes that of its subnet, and some of its forks write /32. */
-function tunnelAddress(name: string, node: NodeObject, member: Member): Address | NodeProblem {
+function tunnelAddress(name: string, node: NodeObject, member: Member): InterfaceAddress | NodeProblem {
   const text = annotationsOf(node)[ANNOTATIONS.wireguardIP] ?? "";
   if (text === "") return missingAnnotation("NodeNoWireguardIP", name, ANNOTATIONS.wireguardIP);
-  const address = parseInterfaceAddress(text)?.address;
-  if (address === undefined) {
+  const tunnel = parseInterfaceAddress(text);
+  if (tunnel === undefined) {
     const message = `node "${name}" annotation "${ANNOTATIONS.wireguardIP}" value ${quoted(text)} is not a valid CIDR`;
     return permanentProblem("WGIPInvalid", message);
   }
-  const { networks, tunnelPool } = member;
-  const pools = tunnelPool === undefined ? networks : [...networks, tunnelPool];
-  if (pools.some((pool) => containsAddress(pool, address))) return address;
+  if (isTunnelAllowed(tunnel.address, member)) return tunnel;
   const message = `node "${name}" WireGuard IP "${text}" is not within any cluster AllowedNetworks ${formatNetworks(member)}`;
   return permanentProblem("WGIPOutOfRange", message);
+}
+
+export function isTunnelAllowed(address: Address, { networks, tunnelPool }: Member): boolean {
+  const pools = tunnelPool === undefined ? networks : [...networks, tunnelPool];
+  return pools.some((pool) => containsAddress(pool, address));
 }
 
 function missingAnnotation(reason: Problem["reason"], name: string, annotation: string): NodeProblem {

@@ -1,6 +1,6 @@
 /**
- * Builds the baseline Peers of a source: those for a target that rejects nothing. Targets with the same
- * address families share one baseline, and most of them use it unchanged.
+ * Builds the baseline Peers of a source: those for a target that rejects nothing. Targets of the same
+ * `Audience` share one baseline, and most of them use it unchanged.
  *
  * A Peer must never carry an endpoint of its own cluster, or WireGuard's packets would be routed into the
  * tunnel. Most of the rules here prevent that loop.
@@ -15,7 +15,7 @@ import {
   type Prefix,
   type PrefixIndex,
 } from "../../../ip/index.ts";
-import { compareBytes } from "../../../mesh/index.ts";
+import { compareBytes, PEER_ANNOTATIONS } from "../../../mesh/index.ts";
 import { type Endpoint, formatEndpoint, type SocketEndpoint } from "../../../wireguard/index.ts";
 import type { ClusterExport, ExportedSegment } from "../export/cluster-export.ts";
 import { isRoaming, selectEndpoint } from "../export/endpoint.ts";
@@ -43,7 +43,16 @@ export interface Baseline extends BaselineInput {
   readonly carries: (endpoint: SocketEndpoint) => boolean;
 }
 
+/** The properties of a target that a baseline depends on. */
+export interface Audience {
+  readonly families: readonly Family[];
+  readonly takesStandbys: boolean;
+  /** Whether Peers name their segment's tunnel address, for the target's standbys to probe. */
+  readonly takesWitnesses: boolean;
+}
+
 interface BaselineInput {
+  readonly audience: Audience;
   readonly member: Member;
   readonly exported: ClusterExport;
   /** The addresses of the selected endpoints, by host prefix. */
@@ -67,14 +76,15 @@ export interface PeerDraft {
 }
 
 /**
- * @param previous The member's last baseline for the same families. Unchanged drafts and Peers are reused.
+ * @param previous The member's last baseline for the same audience. Unchanged drafts and Peers are reused.
  */
 export function buildBaseline(
   member: Member,
   exported: ClusterExport,
-  families: readonly Family[],
+  audience: Audience,
   previous?: Baseline,
 ): Baseline {
+  const { families } = audience;
   const problems: Problem[] = [];
   const endpoints = exported.segments.map((each) =>
     usableEndpoint(each, member, exported, families, problems),
@@ -84,22 +94,29 @@ export function buildBaseline(
       endpoint?.kind === "address" ? [[hostPrefix(endpoint.address).text, endpoint.address] as const] : [],
     ),
   );
-  const input = { member, exported, endpointAddresses };
+  const input = { audience, member, exported, endpointAddresses };
   const carries = lazyRouteCheck(input);
   const previousDrafts = draftsByNode(previous);
   const canReuse = previous !== undefined && haveSameSharedInputs(input, previous);
-  const drafts = exported.segments.map((segment, i) => {
+  const draftOf = (segment: ExportedSegment, selected: Endpoint | undefined) => {
     const last = previousDrafts.get(segment.node);
-    const selected = endpoints[i];
     const endpoint = selected ?? announcedEndpoint(segment, families, carries);
     const isUnchanged = last?.segment === segment && last.selected === selected && last.endpoint === endpoint;
     return canReuse && isUnchanged ? last : buildDraft(input, segment, selected, endpoint, last);
+  };
+  const standbys = (audience.takesStandbys ? exported.standbys : []).flatMap((standby) => {
+    const { endpoint } = selectEndpoint(standby.endpoints, families);
+    // Traffic to the node's address matters more than its standby tunnel, which would be routed into the leader's.
+    const isCarried =
+      endpoint?.kind === "address" ? carries(endpoint) : possibleEndpoints(standby).length > 0;
+    return isCarried ? [] : draftOf(standby, endpoint);
   });
+  const drafts = [...exported.segments.map((segment, i) => draftOf(segment, endpoints[i])), ...standbys];
   const plan = {
     peers: peersByName(drafts.map(({ peer }) => peer)),
     problems: limitProblems([...problems, ...drafts.flatMap((draft) => draft.problems)]),
   };
-  return { member, exported, endpointAddresses, drafts, plan, carries };
+  return { ...input, drafts, plan, carries };
 }
 
 /** The drafts that a target has to check again, even if it accepted the whole previous baseline. */
@@ -257,6 +274,7 @@ function loopFreePrefixes(
   problems: Problem[],
 ): readonly Prefix[] {
   const { node, endpoints, pods, tunnel, hosts, undeclared } = segment;
+  if (segment.standbyOf !== undefined) return [tunnel];
   const possible = possibleEndpoints(segment);
   const shared = node === exported.summary.anchor ? exported.shared.map(({ prefix }) => prefix) : [];
   // Host prefixes are found by lookup. Only shared networks need a scan of all endpoints.
@@ -282,8 +300,8 @@ function loopFreePrefixes(
 }
 
 function buildPeer(
-  { member, exported }: BaselineInput,
-  { node, publicKey, endpoints }: ExportedSegment,
+  { audience, member, exported }: BaselineInput,
+  { node, publicKey, endpoints, tunnel, standbyOf }: ExportedSegment,
   prefixes: readonly Prefix[],
   endpoint: Endpoint | undefined,
 ): DesiredPeer {
@@ -296,11 +314,18 @@ function buildPeer(
     mesh: mesh.name,
     source: member.name,
     owner: mesh.uid,
+    annotations: {
+      [PEER_ANNOTATIONS.segment]: audience.takesWitnesses
+        ? (standbyOf?.tunnel ?? tunnel).base.text
+        : undefined,
+      [PEER_ANNOTATIONS.probeAddress]: standbyOf && tunnel.base.text,
+    },
     allowedIPs,
     endpoint: endpoint && endpointFields(endpoint),
     persistentKeepalive: needsKeepalive ? Math.max(mesh.keepalive, ROAMING_KEEPALIVE) : mesh.keepalive,
     publicKey,
   });
+  if (standbyOf !== undefined) return { name, publicKey, text, isStandby: true };
   const isShared = (allowed: string) => exported.shared.some(({ prefix }) => prefix.text === allowed);
   const shared = node === exported.summary.anchor ? allowedIPs.filter(isShared) : [];
   return shared.length === 0 ? { name, publicKey, text } : { name, publicKey, text, shared };

@@ -91,11 +91,14 @@ export function diffPeers(input: PeerDiffInput): PeerDiff {
   }
 
   const keys = new Set([...desired.values()].map(({ publicKey }) => publicKey));
-  const isRenamed = ({ publicKey }: ObservedPeer) => publicKey !== undefined && keys.has(publicKey);
-  const missing = obsolete.filter((peer) => !isRenamed(peer));
+  // Removing a standby or the old name of a key interrupts no traffic.
+  const isDispensable = ({ publicKey, isStandby }: ObservedPeer) =>
+    isStandby === true || (publicKey !== undefined && keys.has(publicKey));
+  const missing = obsolete.filter((peer) => !isDispensable(peer));
   const protectedPeers = missing.filter((peer) => carriesAnyOf(peer, protectedNetworks));
   const unprotected = missing.filter((peer) => !protectedPeers.includes(peer));
-  const { removable, postponed, guard } = applyShrinkGuard(unprotected, owned.size, input);
+  const total = [...owned.values()].filter(({ isStandby }) => !isStandby).length;
+  const { removable, postponed, guard } = applyShrinkGuard(unprotected, total, input);
   const trimmed = releaseClaimedPrefixes([...protectedPeers, ...postponed], desired, input.mesh.uid);
   const rewritten = trimmed.flatMap(({ after, isChanged }) =>
     isChanged && after !== undefined ? after : [],
@@ -103,7 +106,7 @@ export function diffPeers(input: PeerDiffInput): PeerDiff {
   const emptied = trimmed.flatMap(({ before, after }) => (after === undefined ? before : []));
   return {
     apply: [...rewritten, ...apply],
-    remove: [...obsolete.filter(isRenamed), ...recreated, ...removable, ...emptied],
+    remove: [...obsolete.filter(isDispensable), ...recreated, ...removable, ...emptied],
     heldBack: trimmed.flatMap(({ after }) => after ?? []),
     conflicts,
     guard,

@@ -3,6 +3,7 @@
  * form in which desired and observed Peers are compared.
  */
 import { createHash } from "node:crypto";
+import { PEER_ANNOTATIONS } from "../../../mesh/index.ts";
 import { parsePublicKey } from "../../../wireguard/index.ts";
 import { CLUSTER_MESH_GROUP, CLUSTER_MESH_VERSION, PEER_LABELS } from "../../api/names.ts";
 import type { ObservedPeer } from "../model.ts";
@@ -34,12 +35,18 @@ export function peerName(mesh: string, source: string, node: string): string {
   return `${head}-${digest.slice(0, DIGEST_LENGTH)}`;
 }
 
+type Annotations = Readonly<Record<string, string | undefined>>;
+
+const ANNOTATION_NAMES = Object.values(PEER_ANNOTATIONS);
+
 /** The fields of a Peer that the controller manages. A preshared key added by a user is left alone. */
 export interface PeerFields {
   readonly name: string;
   readonly mesh?: string | undefined;
   readonly source?: string | undefined;
   readonly owner?: string | undefined;
+  /** Only `PEER_ANNOTATIONS` are used. */
+  readonly annotations?: Annotations | undefined;
   /** In any order. */
   readonly allowedIPs: readonly string[];
   readonly endpoint?:
@@ -52,7 +59,11 @@ export interface PeerFields {
 
 /** The structure of a Peer's text. */
 interface PeerManifest {
-  readonly metadata: { readonly name: string; readonly labels: Readonly<Record<string, string | undefined>> };
+  readonly metadata: {
+    readonly name: string;
+    readonly labels: Annotations;
+    readonly annotations?: Annotations;
+  };
   readonly spec: {
     readonly allowedIPs: readonly string[];
     readonly endpoint?: {
@@ -67,6 +78,9 @@ interface PeerManifest {
 /** Equal fields give equal texts. Undefined fields are omitted. */
 export function peerText(fields: PeerFields): string {
   const { dns, ip, port } = fields.endpoint ?? {};
+  const annotations = ANNOTATION_NAMES.map((name) => [name, fields.annotations?.[name]]).filter(
+    ([, value]) => value !== undefined,
+  );
   return JSON.stringify({
     apiVersion: `${CLUSTER_MESH_GROUP}/${CLUSTER_MESH_VERSION}`,
     kind: "Peer",
@@ -77,6 +91,7 @@ export function peerText(fields: PeerFields): string {
         [PEER_LABELS.source]: fields.source,
         [PEER_LABELS.owner]: fields.owner,
       },
+      annotations: annotations.length === 0 ? undefined : Object.fromEntries(annotations),
     },
     spec: {
       allowedIPs: [...fields.allowedIPs].sort(),
@@ -91,11 +106,40 @@ export function allowedIPsOf(text: string): readonly string[] {
   return (JSON.parse(text) as PeerManifest).spec.allowedIPs;
 }
 
-/** Returns a merge patch that replaces a Peer's whole endpoint with the one in `text`. */
-export function endpointPatch(text: string): unknown {
-  const { endpoint = null } = (JSON.parse(text) as PeerManifest).spec;
+/** Whether two texts have the same key and allowed IPs, so that no other write has to wait for the change. */
+export function haveSameClaims(a: string, b: string): boolean {
+  const claims = (text: string) => {
+    const { publicKey, allowedIPs } = (JSON.parse(text) as PeerManifest).spec;
+    return [publicKey, ...new Set(allowedIPs)].join();
+  };
+  return claims(a) === claims(b);
+}
+
+/** Returns a merge patch that replaces a Peer's whole endpoint and its managed annotations with those in `text`. */
+export function repairPatch(text: string): unknown {
+  const { metadata, spec } = JSON.parse(text) as PeerManifest;
+  const { endpoint = null } = spec;
+  const annotations = ANNOTATION_NAMES.map((name) => [name, metadata.annotations?.[name] ?? null]);
   const dnsOrIP = { dns: null, ip: null, ...endpoint?.dnsOrIP };
-  return { spec: { endpoint: endpoint && { ...endpoint, dnsOrIP } } };
+  return {
+    metadata: { annotations: Object.fromEntries(annotations) },
+    spec: { endpoint: endpoint && { ...endpoint, dnsOrIP } },
+  };
+}
+
+/**
+ * A Peer that names gateways lists its first allowed IP twice, which agents ignore. Older controllers compare only
+ * labels and the spec. The repetition makes them apply the Peer again after a rollback, which removes the annotation.
+ */
+export function withAnnotations(
+  text: string,
+  change: (annotations: Annotations | undefined) => Annotations,
+): string {
+  const fields = managedFields(JSON.parse(text) as PeerManifest);
+  const annotations = change(fields.annotations);
+  const unique = [...new Set(fields.allowedIPs)];
+  const repeated = annotations[PEER_ANNOTATIONS.gateways] === undefined ? [] : unique.slice(0, 1);
+  return peerText({ ...fields, annotations, allowedIPs: [...repeated, ...unique] });
 }
 
 /** Replaces the allowed IPs and the owner label in a Peer's text. */
@@ -107,7 +151,8 @@ export function withAllowedIPs(text: string, allowedIPs: readonly string[], owne
 export interface RawPeer {
   readonly metadata: {
     readonly name: string;
-    readonly labels?: Readonly<Record<string, string | undefined>> | undefined;
+    readonly labels?: Annotations | undefined;
+    readonly annotations?: Annotations | undefined;
   };
   readonly spec?: unknown;
 }
@@ -115,7 +160,18 @@ export interface RawPeer {
 export function parseObservedPeer(raw: RawPeer): ObservedPeer {
   const fields = managedFields(raw);
   const { name, mesh, source, owner } = fields;
-  return { name, publicKey: parsePublicKey(fields.publicKey), mesh, source, owner, text: peerText(fields) };
+  const peer = {
+    name,
+    publicKey: parsePublicKey(fields.publicKey),
+    mesh,
+    source,
+    owner,
+    text: peerText(fields),
+  };
+  const probeAddress = fields.annotations?.[PEER_ANNOTATIONS.probeAddress];
+  const isStandby =
+    probeAddress !== undefined && fields.allowedIPs.every((each) => each.startsWith(`${probeAddress}/`));
+  return isStandby ? { ...peer, isStandby } : peer;
 }
 
 /** Returns a Peer parser that yields one object for equal Peers. Share it between clusters to save memory. */
@@ -139,6 +195,7 @@ function managedFields(raw: RawPeer): PeerFields {
     mesh: labels[PEER_LABELS.mesh],
     source: labels[PEER_LABELS.source],
     owner: labels[PEER_LABELS.owner],
+    annotations: raw.metadata.annotations,
     allowedIPs: Array.isArray(allowedIPs) ? allowedIPs.map(asString) : [],
     endpoint: endpointFields(endpoint),
     persistentKeepalive: typeof persistentKeepalive === "number" ? persistentKeepalive : 0,

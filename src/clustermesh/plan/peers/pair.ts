@@ -36,10 +36,20 @@ export function planPair(
   const isAccepted = ({ segment, prefixes }: PeerDraft) => filter.acceptsUnchanged(segment, prefixes);
   if (mayBeUnchanged && changed.claims.every(isAccepted)) return baseline.plan;
 
-  const peers = drafts.flatMap((draft) => {
-    if (keepsEndpoint(draft) && isAccepted(draft)) return draft.peer;
-    return adaptPeer(draft, baseline, target, filter) ?? [];
-  });
+  const adapt = (draft: PeerDraft, by: PeerFilter) =>
+    keepsEndpoint(draft) && isAccepted(draft) ? draft.peer : adaptPeer(draft, baseline, target, by);
+  const leaders = new Map<string, DesiredPeer>();
+  const standbys: DesiredPeer[] = [];
+  // No traffic depends on a standby, so one that the target cannot have is no problem.
+  const silent = new PeerFilter(source, target, contest);
+  for (const draft of drafts) {
+    const { node, standbyOf } = draft.segment;
+    const peer = adapt(draft, standbyOf === undefined ? filter : silent);
+    if (peer === undefined) continue;
+    if (standbyOf === undefined) leaders.set(node, peer);
+    else if (leaders.has(standbyOf.node)) standbys.push(peer);
+  }
+  const peers = [...leaders.values(), ...standbys];
   const hasSamePeers = peers.length === drafts.length && peers.every((peer, i) => peer === drafts[i]?.peer);
   if (hasSamePeers && filter.problems.length + acceptErrors.length === 0) return baseline.plan;
 
@@ -51,7 +61,7 @@ export function planPair(
     // Errors in the accept list come first, because they may be the cause of the other problems.
     problems: limitProblems([...acceptErrors, ...baseline.plan.problems, ...filter.problems]),
     ...(isUnlisted ? { removeAtOnce: true } : {}),
-    ...(peers.length > 0 && unreachable === peers.length ? { hasNoEndpoints: true } : {}),
+    ...(peers.length > 0 && unreachable === leaders.size ? { hasNoEndpoints: true } : {}),
   };
 }
 

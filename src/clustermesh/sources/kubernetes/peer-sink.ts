@@ -12,9 +12,9 @@ import { FIELD_MANAGER } from "../../api/names.ts";
 import {
   type ClusterId,
   type DesiredPeer,
-  endpointPatch,
   type ObservedPeer,
   type RawPeer,
+  repairPatch,
 } from "../../plan/index.ts";
 import { type ForeignKeys, foreignKeys, type Owners } from "../../sync/ownership.ts";
 import type { ObservedPeers, PeerSink } from "../../sync/sink.ts";
@@ -166,8 +166,8 @@ export async function applyPeer(
   }
   const peer = read((await apply()) as RawPeer);
   if (peer.text === text) return peer;
-  // Apply does not remove endpoint fields that another manager added, but we own the whole endpoint.
-  return read((await client.patch(PEERS, name, endpointPatch(text), { kind: "merge", signal })) as RawPeer);
+  // Apply does not remove fields that another manager added, but we own the whole endpoint and our annotations.
+  return read((await client.patch(PEERS, name, repairPatch(text), { kind: "merge", signal })) as RawPeer);
 }
 
 /**
