@@ -43,7 +43,7 @@ export * from "./facts/node.ts";
 export * from "./facts/own-annotations.ts";
 export * from "./facts/peer.ts";
 export * from "./facts/peer-gateways.ts";
-export { type ReadyPeer, whyPeerNotReady } from "./facts/readiness.ts";
+export { type ReadyNode, type ReadyPeer, whyPeerNotReady } from "./facts/readiness.ts";
 export { type Claimant, compareAge, compareSeniority } from "./facts/seniority.ts";
 export * from "./graph/formats.ts";
 export { defaultLayout, maxLinks, meshGraph } from "./graph/model.ts";
@@ -68,7 +68,7 @@ export { type Plan, planHost, resolveMesh } from "./plan/plan.ts";
 export * from "./problems.ts";
 export type { EndpointCandidate, EndpointChoice } from "./topology/endpoint-candidates.ts";
 export * from "./topology/gateways.ts";
-export { segmentLeaders } from "./topology/leader.ts";
+export { type SegmentWithLeader, segmentLeaders } from "./topology/leader.ts";
 export { compareBytes } from "./topology/order.ts";
 export { servesPeer, servingGateway } from "./topology/serving.ts";
 export {

@@ -7,6 +7,7 @@ import {
   planHost,
   planPeer,
   type ReadyPeer,
+  resolveAsServed,
   resolveMesh,
   type Segment,
   sortProblems,
@@ -54,8 +55,8 @@ export function nodeConfig(input: PlanInput, name: string): InterfaceConfig {
 
 /** @throws InputError unless the Peer is in the mesh */
 export function peerConfig(input: PlanInput, name: string): InterfaceConfig {
-  const mesh = meshFromOutside(input);
-  findPeer(mesh, name);
+  const { gateways } = findPeer(meshFromOutside(input), name);
+  const mesh = meshAsServed(input, gateways);
   if (mesh.topology.segments.length === 0) throw new InputError(NO_NODES);
   const plan = planPeer(input, name);
   if (plan === undefined) throw new TypeError(`no plan for Peer ${name}`);
@@ -68,7 +69,7 @@ export function peerConfig(input: PlanInput, name: string): InterfaceConfig {
  * @throws InputError unless the node is a leader
  */
 export function exportNode(input: PlanInput, name: string): ExportedPeer {
-  const mesh = meshFromOutside(input);
+  const mesh = meshAsServed(input, []);
   const segment = findLeader(mesh, name);
   const { publicKey, persistentKeepalive, endpoints } = segment.leader;
   const allowedIPs = uniquePrefixes(segment.allowedIPs).filter((prefix) =>
@@ -100,10 +101,15 @@ function meshFromOutside(input: PlanInput): Mesh {
   return { ...resolveMesh({ ...input, hostname: "" }), resolve: input.resolve };
 }
 
+/** A file cannot follow a failover, so it uses the gateways that keep serving it. */
+function meshAsServed(input: PlanInput, gateways: readonly string[]): Mesh {
+  return { ...resolveAsServed(input, gateways), resolve: input.resolve };
+}
+
 function findLeader(mesh: Mesh, name: string): Segment {
   requireKnown("Node", name, mesh.facts.nodes, mesh.facts.peers);
   const segment = mesh.topology.segments.find(({ members }) => members.some((node) => node.name === name));
-  if (segment !== undefined && segment.leader.name !== name) {
+  if (segment !== undefined && segment.leader.name !== name && segment.elected.name !== name) {
     throw new InputError(
       `Node ${name} is not a leader, so it has no tunnels; the leader of ${printable(segment.name)} is ${segment.leader.name}`,
     );
