@@ -18,8 +18,10 @@ export interface LiveStatus {
   readonly settings: AgentSettings;
   readonly api: ApiStatus;
   readonly forwarding: ForwardingStatus;
-  /** The peers of the WireGuard device. Empty on a follower, and if `tunnelsError` is set. */
+  /** The peers of the WireGuard device that carry traffic. Empty on a follower, and if `tunnelsError` is set. */
   readonly tunnels: readonly TunnelStatus[];
+  /** Its other peers, which wait for a failover at either end, and may be down. Absent if there are none. */
+  readonly standbyTunnels?: readonly TunnelStatus[] | undefined;
   /** Why the device could not be read. */
   readonly tunnelsError?: string | undefined;
   /** Absent if the agent is too old to check its paths. */

@@ -38,7 +38,7 @@ const REUSE_MS = 1_000;
 const REUSE_PER_CPU_TIME = 50;
 const MAX_REUSE_MS = 15_000;
 
-type Tunnels = Pick<LiveStatus, "tunnels" | "tunnelsError">;
+type Tunnels = Pick<LiveStatus, "tunnels" | "standbyTunnels" | "tunnelsError">;
 
 export class LiveReader {
   readonly #options: AgentOptions;
@@ -101,7 +101,8 @@ export class LiveReader {
     this.#refreshDueAt = Number.POSITIVE_INFINITY;
     const start = clock.elapsed();
     const cpuBefore = process.cpuUsage();
-    setTunnelMetrics(metrics, this.#options.interface, (await this.#tunnels()).tunnels);
+    const { tunnels, standbyTunnels } = await this.#tunnels();
+    setTunnelMetrics(metrics, this.#options.interface, tunnels, standbyTunnels);
     const { user, system } = process.cpuUsage(cpuBefore);
     // The process's CPU time includes any reconcile that ran meanwhile, so the pause needs an upper bound.
     const pause = Math.min(MAX_REUSE_MS, ((user + system) / 1_000) * REUSE_PER_CPU_TIME);
@@ -126,8 +127,14 @@ export class LiveReader {
       const device = await this.#deps.host.readDevice();
       const plan = this.#deps.plan();
       const unresponsive = this.#deps.unresponsive();
-      if (device !== undefined)
-        return { tunnels: device.peers.map((peer) => tunnelStatus(peer, plan, unresponsive)) };
+      if (device !== undefined) {
+        const select = (isStandby: boolean) =>
+          device.peers
+            .filter(({ publicKey }) => (plan?.standby?.has(publicKey) === true) === isStandby)
+            .map((peer) => tunnelStatus(peer, plan, unresponsive));
+        const standbyTunnels = select(true);
+        return { tunnels: select(false), ...(standbyTunnels.length > 0 && { standbyTunnels }) };
+      }
       const isPlanned = plan?.mtu !== undefined;
       return {
         tunnels: [],

@@ -127,6 +127,11 @@ export function createAgentMetrics() {
       labels: TUNNEL_LABELS,
       maxSeries: 2 * MAX_TUNNELS_PER_KIND,
     }),
+    standbyTunnels: registry.gauge({
+      name: "kilomesh_standby_tunnels",
+      help: "Tunnels to Nodes that wait for a failover, by state: answered (a handshake has completed) or unanswered.",
+      labels: ["state"],
+    }),
     omittedTunnels: registry.gauge({
       name: "kilomesh_peers_without_metrics",
       help: `WireGuard peers that have no wireguard_ series, because only ${MAX_TUNNELS_PER_KIND} Nodes and ${MAX_TUNNELS_PER_KIND} Peers get them.`,
@@ -141,6 +146,7 @@ export function setTunnelMetrics(
   metrics: AgentMetrics,
   link: string,
   tunnels: readonly TunnelStatus[],
+  standbyTunnels: readonly TunnelStatus[] = [],
 ): void {
   const { receivedBytes, sentBytes, latestHandshake, omittedTunnels } = metrics;
   for (const metric of [receivedBytes, sentBytes, latestHandshake]) metric.clear();
@@ -157,6 +163,10 @@ export function setTunnelMetrics(
     latestHandshake.set(tunnel.latestHandshake, labels);
   }
   omittedTunnels.set(tunnels.length - exported.length);
+  const toNodes = standbyTunnels.filter(({ owner }) => owner?.kind === "Node");
+  const answered = toNodes.filter(({ latestHandshake }) => latestHandshake > 0).length;
+  metrics.standbyTunnels.set(answered, { state: "answered" });
+  metrics.standbyTunnels.set(toNodes.length - answered, { state: "unanswered" });
 }
 
 /** Returns the subscriber that updates the metrics from each status. */

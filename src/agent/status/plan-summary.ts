@@ -4,21 +4,26 @@ import {
   type Claimant,
   compareSeniority,
   type EndpointCandidate,
+  hasTunnels,
   type Plan,
+  remoteSegments,
   type Topology,
 } from "../../mesh/index.ts";
 import type { TunnelOwner, TunnelStatus } from "../../status/index.ts";
 import { formatEndpoint, type PeerStatus, type PublicKey } from "../../wireguard/index.ts";
 import { type ProbeTargets, probeTargets } from "../probe/targets.ts";
 import type { ObservedHost } from "../reconciler.ts";
+import { standbyPeers } from "../wireguard/standby-peers.ts";
 
 export interface PlanSummary {
   /** Both are undefined while the node is excluded from the mesh. */
   readonly mtu: number | undefined;
   readonly port: number | undefined;
-  /** The names of the Nodes and Peers that this host may have tunnels to. */
+  /** The names of the Nodes and Peers whose tunnels may carry traffic. */
   readonly nodes: ReadonlyMap<PublicKey, string>;
   readonly peers: ReadonlyMap<PublicKey, string>;
+  /** The owners of the other tunnels, which wait for a failover. */
+  readonly standby?: ReadonlyMap<PublicKey, TunnelOwner>;
   readonly inboundOnly: ReadonlySet<PublicKey>;
   /** Only the tunnels that have more than one. */
   readonly candidates?: ReadonlyMap<PublicKey, readonly EndpointCandidate[]>;
@@ -52,17 +57,31 @@ function summarizeHost({ state }: Plan, { facts, discovered: { privateLink } }: 
 
 export function summarizePlan(plan: Plan, observed: ObservedHost): PlanSummary {
   const { facts, discovered } = observed;
-  const { segments, peers } = plan.leader ? plan.topology : { segments: [], peers: [] };
+  const { topology } = plan;
+  const ends = remoteSegments(topology).flatMap((segment) => segment.ends);
+  const peers = hasTunnels(topology) ? topology.peers.map(({ facts }) => facts) : [];
+  const isStandby = standbyPeers(topology).all;
+  const waiting = (kind: TunnelOwner["kind"], owners: readonly KeyOwner[]) =>
+    [...namesByKey(owners.filter(({ publicKey }) => isStandby.has(publicKey)))].map(
+      ([publicKey, name]) => [publicKey, { kind, name }] as const,
+    );
   return {
     mtu: plan.state.mesh?.mtu,
     port: plan.state.mesh?.device.listenPort,
-    nodes: namesByKey(segments.map(({ leader }) => leader)),
-    peers: namesByKey(peers.map(({ facts }) => facts)),
+    nodes: namesByKey(plan.leader ? topology.segments.map(({ leader }) => leader) : []),
+    peers: namesByKey(peers.filter(({ publicKey }) => !isStandby.has(publicKey))),
+    standby: new Map([
+      ...waiting("Peer", peers),
+      ...waiting(
+        "Node",
+        ends.map(({ node }) => node),
+      ),
+    ]),
     inboundOnly: plan.inboundOnlyPeers,
     candidates: new Map(
-      segments
+      ends
         .filter(({ candidates }) => candidates.length > 1)
-        .map((each) => [each.leader.publicKey, each.candidates]),
+        .map((each) => [each.node.publicKey, each.candidates]),
     ),
     probes: probeTargets(plan, {
       addresses: facts.links.flatMap((link) => link.addresses.map(({ address }) => address)),
@@ -83,8 +102,10 @@ export function isNodeOrPod(client: Address, plan: PlanSummary | undefined): boo
   );
 }
 
+type KeyOwner = Claimant & { readonly publicKey: PublicKey };
+
 /** As in the plan, the incumbent wins a duplicate key. */
-function namesByKey(owners: readonly (Claimant & { publicKey: PublicKey })[]): Map<PublicKey, string> {
+function namesByKey(owners: readonly KeyOwner[]): Map<PublicKey, string> {
   const newestFirst = owners.toSorted((a, b) => compareSeniority(b, a));
   return new Map(newestFirst.map(({ name, publicKey }) => [publicKey, name]));
 }
@@ -110,9 +131,9 @@ export function tunnelStatus(
   };
 }
 
-function ownerOf(publicKey: PublicKey, { nodes, peers }: PlanSummary): TunnelOwner | undefined {
+function ownerOf(publicKey: PublicKey, { nodes, peers, standby }: PlanSummary): TunnelOwner | undefined {
   const node = nodes.get(publicKey);
   if (node !== undefined) return { kind: "Node", name: node };
   const peer = peers.get(publicKey);
-  return peer === undefined ? undefined : { kind: "Peer", name: peer };
+  return peer === undefined ? standby?.get(publicKey) : { kind: "Peer", name: peer };
 }

@@ -6,6 +6,7 @@ import {
   reportsWireGuardFailure,
   rulesFor,
 } from "../../mesh/index.ts";
+import { isSpareStandby } from "./standby-failures.ts";
 
 /** wireguard-go restarts within seconds, which is no reason to move all tunnels of a location and back. */
 const FAILURE_TIMEOUT_MS = 30_000;
@@ -26,8 +27,8 @@ export interface ReconcileOutcome {
 }
 
 /**
- * Decides whether this node offers to lead its segment. A leader without working WireGuard would disconnect
- * the whole segment. Times are monotonic milliseconds.
+ * Decides whether this node offers to lead its segment or be a standby. A leader without working WireGuard would
+ * disconnect the whole segment. Times are monotonic milliseconds.
  */
 export class LeaderEligibility {
   #failingSince: number | undefined;
@@ -48,9 +49,10 @@ export class LeaderEligibility {
       reportsWireGuardFailure(storedNode) || now - this.#failingSince >= FAILURE_TIMEOUT_MS;
     if (isPersistent || !wasEligible) this.#cooldownUntil = now + COOLDOWN_MS;
     if (!wasEligible) return !isElectedDespiteFailure(plan);
-    // An existing member keeps checking in. A new node waits until it is clear whether it can lead.
+    // An existing member keeps checking in. A new node waits until it is clear whether it can lead, unless it
+    // would only be a standby, on which no traffic depends.
     const isMember = (annotationsOf(storedNode)[ANNOTATIONS.key] ?? "") !== "";
-    return isMember && !isPersistent;
+    return (isMember || isSpareStandby(plan)) && !isPersistent;
   }
 }
 
