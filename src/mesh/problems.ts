@@ -95,6 +95,8 @@ export const PROBLEM_REASONS = {
   "self-gateway": "A route is skipped because its gateway equals its destination.",
   "source-address-missing":
     "This host has no address in the family of another node's internal IP that the mesh routes, so it cannot reach that IP. Pods are not affected.",
+  "standby-failed":
+    "This host cannot set up a tunnel or route that only a gateway failover needs, so that failover would not work.",
   "subnet-exhausted":
     "The subnet has no tunnel address left for a segment, which is excluded from the mesh. Use a larger --subnet.",
   "subnet-overlaps": "The subnet of tunnel addresses overlaps other addresses of the cluster.",

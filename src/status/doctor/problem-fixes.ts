@@ -123,6 +123,7 @@ export const PROBLEM_FIXES: Readonly<Record<ProblemReason, Advice>> = {
   "prefix-nested": warning(
     "Nothing, if the longer prefix is meant as an exception. Otherwise change one of the two.",
   ),
+  "standby-failed": warning("Free WireGuard's port on this host, or correct what the message names."),
   "route-refused": error("Correct that object's address, or remove the host's conflicting route."),
   "route-to-endpoint": error("Remove the endpoint's address from the prefixes that its tunnel carries."),
   "self-gateway": error("Give each node in the location a unique internal IP, with `force-internal-ip`."),
