@@ -99,6 +99,30 @@ const CASES: readonly Case[] = [
     fires: { labels: { ...NODE, kind: "tunnel" }, summary: "a has 2 broken tunnel paths." },
   },
   {
+    alert: "KilomeshGatewayFailed",
+    series: {
+      'kilomesh_failovers_total{node="a",reason="leader-failed"}': "0x4 1x9",
+      'kilomesh_failovers_total{node="b",reason="cordoned"}': "0x4 1x9",
+    },
+    at: 6,
+    fires: {
+      labels: { severity: "info", node: "a", reason: "leader-failed" },
+      summary: "a replaced a leader that stopped forwarding.",
+    },
+  },
+  {
+    alert: "KilomeshFailoverBlocked",
+    series: {
+      'kilomesh_failover_problems{node="a",reason="failover-probes-blocked"}': "1x20",
+      'kilomesh_failover_problems{node="b",reason="failover-probes-blocked"}': "1x4 0x15",
+    },
+    at: 11,
+    fires: {
+      labels: { ...NODE, reason: "failover-probes-blocked" },
+      summary: "Gateway failover does not work on a: failover-probes-blocked.",
+    },
+  },
+  {
     alert: "KilomeshHostNotAsWanted",
     series: {
       'kilo_errors_total{node="a",event="apply"}': "0+2x30",
