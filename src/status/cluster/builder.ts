@@ -2,6 +2,7 @@
 import {
   CLUSTERMESH_LABELS,
   compareBytes,
+  FAILOVER_LEVEL,
   type NodeFacts,
   type NodeObject,
   nodeFacts,
@@ -17,6 +18,7 @@ import {
 } from "../../mesh/index.ts";
 import { formatEndpoint } from "../../wireguard/index.ts";
 import type { ReportedPath } from "../broken-paths.ts";
+import type { FailoverStatus } from "../failover-status.ts";
 import type { AgentReport } from "../live-status.ts";
 import { type AgentReply, noAnswer } from "./agent-reply.ts";
 import {
@@ -28,6 +30,7 @@ import {
   type NodeSummary,
   type PeerSummary,
   type Selection,
+  type StandbyState,
   type Traffic,
 } from "./model.ts";
 import { TunnelTable } from "./tunnel-table.ts";
@@ -38,6 +41,12 @@ interface MeshNode {
   readonly object: NodeObject;
   readonly facts: NodeFacts;
   readonly segment: Segment | undefined;
+}
+
+interface AgentSummary {
+  readonly state: AgentState;
+  readonly traffic: Traffic | undefined;
+  readonly failover: FailoverStatus | undefined;
 }
 
 type TunnelSummary = ReturnType<TunnelTable["summarize"]>;
@@ -60,8 +69,9 @@ export class ClusterStatusBuilder {
   readonly #plan: Plan;
   readonly #selection: Selection | undefined;
   readonly #nodes: readonly MeshNode[];
+  readonly #failoverBlockedBy: readonly string[];
   readonly #tunnels: TunnelTable;
-  readonly #agents = new Map<string, { state: AgentState; traffic?: Traffic | undefined }>();
+  readonly #agents = new Map<string, AgentSummary>();
   #brokenPaths: ReportedPath[] | undefined;
 
   constructor(input: PlanInput, selection: Selection = {}) {
@@ -79,6 +89,9 @@ export class ClusterStatusBuilder {
         segment: segments.get(object.metadata.name),
       }))
       .sort((a, b) => compareBytes(a.facts.name, b.facts.name));
+    const blockers = all.filter(({ facts }) => facts.publicKey !== undefined && facts.level < FAILOVER_LEVEL);
+    const canHaveStandbys = topology.segments.some(({ members }) => members.length > 1);
+    this.#failoverBlockedBy = canHaveStandbys ? blockers.map(({ facts }) => facts.name) : [];
     this.choices = {
       node: all.map(({ facts }) => facts.name),
       location: [...new Set(all.map(({ facts }) => facts.location))],
@@ -125,7 +138,8 @@ export class ClusterStatusBuilder {
     if (live !== undefined) this.#tunnels.add(node, live);
     const sum = (field: keyof Traffic) => live?.tunnels.reduce((total, each) => total + each[field], 0) ?? 0;
     const traffic = live && { receivedBytes: sum("receivedBytes"), sentBytes: sum("sentBytes") };
-    this.#agents.set(node, { state: agentState(checked), traffic });
+    const failover = checked.ok ? checked.value.live?.failover : undefined;
+    this.#agents.set(node, { state: agentState(checked), traffic, failover });
   }
 
   /** @param now Unix milliseconds */
@@ -144,8 +158,9 @@ export class ClusterStatusBuilder {
       generatedAt: new Date(now).toISOString(),
       mesh: { granularity, subnet: subnet.text, mode },
       selection: this.#selection,
+      ...(this.#failoverBlockedBy.length > 0 && { failoverBlockedBy: this.#failoverBlockedBy }),
       summary: { agents: countAgents(nodes), tunnels: tunnels.total },
-      locations: locationsOf(nodes),
+      locations: locationsOf(nodes, this.#plan.topology.segments),
       nodes,
       peers: peers.sort((a, b) => compareBytes(a.name, b.name)),
       tunnels: this.#tunnels.list(),
@@ -166,12 +181,14 @@ export class ClusterStatusBuilder {
     // Kilo's pods belong to another DaemonSet during a migration.
     const runsKilo = facts.publicKey !== undefined && segment !== undefined && !runsKilomesh(object);
     const isKilos = runsKilo && agent.state.state === "unknown" && agent.state.reason === "no-pod";
+    const { failover } = agent;
     const common = {
       name,
       location,
       endpoint: endpoint && formatEndpoint(endpoint),
       podCIDRs: facts.podCIDRs.map(({ text }) => text),
       agent: isKilos ? agentState(noAnswer("unsupported", "the node runs Kilo's agent")) : agent.state,
+      ...(failover !== undefined && failover.problems.length > 0 && { failoverProblems: failover.problems }),
     };
     if (segment === undefined)
       return {
@@ -179,7 +196,12 @@ export class ClusterStatusBuilder {
         role: "excluded",
         excludedBecause: exclusion ?? "the subnet has no address left for it",
       };
-    if (segment.leader.name !== name) return { ...common, role: "follower", leader: segment.leader.name };
+    if (segment.leader.name !== name) {
+      const follower = { ...common, role: "follower", leader: segment.leader.name } as const;
+      const isStandby = segment.gateways.some(({ node }) => node.name === name);
+      return isStandby ? { ...follower, standby: standbyState(failover) } : follower;
+    }
+    const change = failover?.lastChange;
     return {
       ...common,
       role: "leader",
@@ -187,6 +209,7 @@ export class ClusterStatusBuilder {
       tunnelIP: segment.tunnelAddress.text,
       tunnels: tunnels.of({ kind: "Node", name }).counts,
       traffic: agent.traffic,
+      ...(change?.to === name && { tookOver: { at: change.at, from: change.from, reason: change.reason } }),
     };
   }
 
@@ -232,13 +255,25 @@ function agentState(reply: AgentReply<AgentReport>): AgentState {
     : { state: "not-ready", version, message: reasons.join("; ") };
 }
 
+function standbyState(failover: FailoverStatus | undefined): StandbyState {
+  if (failover?.standby === undefined) return { state: "unknown" };
+  const { ready, message } = failover.standby;
+  return ready ? { state: "ready" } : { state: "not-ready", message };
+}
+
 function countAgents(nodes: readonly NodeSummary[]): AgentCounts {
   const counts = { ready: 0, "not-ready": 0, unknown: 0 };
   for (const { agent } of nodes) counts[agent.state] += 1;
   return counts;
 }
 
-function locationsOf(nodes: readonly NodeSummary[]): LocationSummary[] {
+function locationsOf(nodes: readonly NodeSummary[], segments: readonly Segment[]): LocationSummary[] {
+  const standbys = new Map(
+    segments.flatMap(({ leader, gateways }) => {
+      const names = gateways.flatMap(({ node }) => (node === leader ? [] : node.name));
+      return names.length === 0 ? [] : [[leader.location, names] as const];
+    }),
+  );
   const members = new Map<string, NodeSummary[]>();
   for (const node of nodes) members.get(node.location)?.push(node) ?? members.set(node.location, [node]);
   return [...members]
@@ -246,6 +281,7 @@ function locationsOf(nodes: readonly NodeSummary[]): LocationSummary[] {
     .map(([name, located]) => ({
       name,
       leaders: [...new Set(located.flatMap(({ leader }) => leader ?? []))].sort(compareBytes),
+      ...(standbys.has(name) && { standbys: standbys.get(name) }),
       agents: countAgents(located),
     }));
 }

@@ -4,6 +4,7 @@
  */
 import type { Granularity, Mode } from "../../mesh/index.ts";
 import type { ReportedPath } from "../broken-paths.ts";
+import type { FailoverProblem, LeaderChange } from "../failover-status.ts";
 import type { UnknownReason } from "./agent-reply.ts";
 
 /** Incremented when a field is removed or changes its meaning. Adding a field keeps the version. */
@@ -19,6 +20,8 @@ export interface ClusterStatus {
   readonly mesh: { readonly granularity: Granularity; readonly subnet: string; readonly mode: Mode };
   /** If present, all other fields describe only these nodes and the tunnels of their leaders. */
   readonly selection?: Selection | undefined;
+  /** The nodes whose agents keep failover off in the whole mesh. Absent if there are none. */
+  readonly failoverBlockedBy?: readonly string[] | undefined;
   readonly summary: { readonly agents: AgentCounts; readonly tunnels: TunnelCounts };
   /** All lists are sorted by name. */
   readonly locations: readonly LocationSummary[];
@@ -40,6 +43,8 @@ export interface LocationSummary {
   readonly name: string;
   /** With granularity `full` or `cross`, every node is a leader. */
   readonly leaders: readonly string[];
+  /** Best first. Absent if there are none. */
+  readonly standbys?: readonly string[] | undefined;
   readonly agents: AgentCounts;
 }
 
@@ -59,6 +64,17 @@ export interface NodeSummary {
   readonly tunnels?: TunnelCounts | undefined;
   /** The sum over a leader's tunnels, as its agent reports them. */
   readonly traffic?: Traffic | undefined;
+  /** Only for a follower that can replace its leader. */
+  readonly standby?: StandbyState | undefined;
+  /** How a leader got its role, if its agent saw the change. */
+  readonly tookOver?: Omit<LeaderChange, "to"> | undefined;
+  /** Absent if the agent reports none. */
+  readonly failoverProblems?: readonly FailoverProblem[] | undefined;
+}
+
+export interface StandbyState {
+  readonly state: "ready" | "not-ready" | "unknown";
+  readonly message?: string | undefined;
 }
 
 export type AgentState =

@@ -19,6 +19,7 @@ import { agentFindings, uncheckedAgents } from "./agents.ts";
 import { ciliumFindings } from "./cilium.ts";
 import { clockFindings } from "./clocks.ts";
 import { type Evidence, liveStatuses, type MeshEvidence } from "./evidence.ts";
+import { failoverFindings } from "./failover.ts";
 import { buildReport, CHECKS, type DoctorReport, type Finding, groupBy, type Unchecked } from "./findings.ts";
 import { type Path, Paths } from "./paths.ts";
 import { problemFindings } from "./problems.ts";
@@ -76,6 +77,7 @@ export function diagnose(evidence: Evidence, ignoredCodes: readonly string[] = [
   // An ignored finding must not hide a broken path.
   const explained = nodesWithError(causes.filter(({ code }) => !ignoredCodes.includes(code)));
   const network = networkFindings(mesh, plan, paths, new Set(explained));
+  const failover = failoverFindings(mesh, new Set([...explained, ...nodesWithError(network.findings)]));
 
   const unchecked: Unchecked[] = [
     ...evidence.failedRequests.map(({ check, subject, message }) => ({
@@ -101,7 +103,7 @@ export function diagnose(evidence: Evidence, ignoredCodes: readonly string[] = [
     paths: paths.all.filter(({ path }) => path !== "pod").length,
     sampled: [...agents.values()].some(({ probes: [first] }) => first?.ok && first.value.omitted > 0),
   };
-  return buildReport([...causes, ...network.findings], unchecked, counts, ignoredCodes);
+  return buildReport([...causes, ...network.findings, ...failover], unchecked, counts, ignoredCodes);
 }
 
 /** @param explained nodes that already have an error, which is likely to break their paths too */

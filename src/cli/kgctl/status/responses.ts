@@ -39,6 +39,14 @@ const LIVE = object({
     }),
   ),
   tunnelsError: optional(text),
+  failover: optional(
+    object({
+      leader: text,
+      standby: optional(object({ ready: Type.Boolean(), message: optional(text) })),
+      lastChange: optional(object({ at: number, from: text, to: text, reason: optional(text) })),
+      problems: list(object({ reason: text, message: text }), { maxItems: 100 }),
+    }),
+  ),
   paths: optional(
     object({
       broken: list(

@@ -50,7 +50,7 @@ export function statusText(status: ClusterStatus, options: TextOptions): string 
 }
 
 function overview(status: ClusterStatus, options: TextOptions): string[] {
-  const { mesh, nodes, locations, peers, summary, brokenPaths = [] } = status;
+  const { mesh, nodes, locations, peers, summary, brokenPaths = [], failoverBlockedBy } = status;
   const size = `${count(nodes.length, "node")} in ${count(locations.length, "location")}, ${count(peers.length, "Peer")}`;
   const mode = mesh.mode === "kilo" ? ", with Kilo agents" : "";
   return [
@@ -58,6 +58,7 @@ function overview(status: ClusterStatus, options: TextOptions): string[] {
     `Agents:   ${countsText(summary.agents, options)}`,
     `Tunnels:  ${countsText(summary.tunnels, options)}`,
     ...(brokenPaths.length > 0 ? [`Paths:    ${brokenPaths.length} ${stateText("broken", options)}`] : []),
+    ...(failoverBlockedBy ? [`Failover: off, because of the agents on ${names(failoverBlockedBy)}`] : []),
   ];
 }
 
@@ -79,10 +80,10 @@ function nodeTable(nodes: readonly NodeSummary[], options: TextOptions): string[
         Math.min(0.5, urgencyOf(tunnels ?? {})),
         role === "leader" ? 0.25 : 0,
       ),
-    cells: ({ name, location, role, agent, tunnelIP, tunnels, traffic }) => [
+    cells: ({ name, location, role, standby, agent, tunnelIP, tunnels, traffic }) => [
       printable(name),
       locationText(location),
-      role === "excluded" ? options.colors.red(role) : role,
+      role === "excluded" ? options.colors.red(role) : standby ? "standby" : role,
       stateText(agent.state, options),
       ...(tunnels === undefined
         ? []
@@ -163,8 +164,8 @@ function indented(text: string, first: string): string[] {
   return wrap(printable(text), 98).map((line, index) => `${index === 0 ? first : "  "}${line}`);
 }
 
-/** Explains unknown and unready agents and excluded objects, with one entry for each distinct reason. */
-function notes({ nodes, peers }: ClusterStatus, { all }: TextOptions): string[] {
+/** Explains unknown and unready agents, excluded objects and failovers, with one entry for each distinct reason. */
+function notes({ nodes, peers, generatedAt }: ClusterStatus, { all }: TextOptions): string[] {
   const groups = new Map<string, { state: string; message: string; subjects: string[] }>();
   const add = (name: string, state: string, message: string | undefined) => {
     if (message === undefined) return;
@@ -172,10 +173,16 @@ function notes({ nodes, peers }: ClusterStatus, { all }: TextOptions): string[] 
     groups.set(state + message, group);
     group.subjects.push(name);
   };
-  for (const { name, agent, excludedBecause } of nodes) {
+  for (const { name, agent, excludedBecause, standby, failoverProblems = [], tookOver } of nodes) {
     if (agent.state === "not-ready") add(name, "not ready", agent.message);
     if (agent.state === "unknown") add(name, `unknown (${agent.reason})`, agent.message);
     add(name, "excluded", excludedBecause);
+    for (const { reason, message } of failoverProblems) add(name, reason, message);
+    if (failoverProblems.length === 0) add(name, "standby not ready", standby?.message);
+    if (tookOver !== undefined) {
+      const age = ageText(Math.max(0, Date.parse(generatedAt) - tookOver.at) / 1000, 0);
+      add(name, `took over from ${tookOver.from} ${age}`, tookOver.reason ?? "reason unknown");
+    }
   }
   for (const { name, excludedBecause } of peers) add(`peer/${name}`, "excluded", excludedBecause);
   const shown = [...groups.values()].slice(0, all ? undefined : MAX_ROWS);

@@ -1,0 +1,56 @@
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+import { planInput, twoLocations } from "../../../mesh/fixtures.test-kit.ts";
+import { versionWithClaim, versionWithLevel } from "../../../mesh/index.ts";
+import { answer, report, statusOf } from "../../../status/cluster/fixtures.test-kit.ts";
+import type { FailoverStatus } from "../../../status/index.ts";
+import { palette } from "../../output/terminal.ts";
+import { statusText } from "./text.ts";
+
+const version = versionWithLevel("test");
+const BASE = { role: "follower", leader: "", epoch: 0, preferred: "", gateways: [], problems: [] } as const;
+
+function show(versions: Record<string, string>, failover: Record<string, Partial<FailoverStatus>> = {}) {
+  const sketches = ["a1", "a2", "b1"].map((name) => [name, { version: versions[name] ?? version }]);
+  const input = planInput("", { nodes: twoLocations(Object.fromEntries(sketches)) });
+  const status = statusOf(input, (name) =>
+    answer(report(name, { failover: { ...BASE, ...failover[name] } })),
+  );
+  return { status, text: statusText(status, { colors: palette({ isTerminal: () => false }), all: false }) };
+}
+
+describe("failover in kgctl status", () => {
+  it("shows a standby, which stays a follower in JSON", () => {
+    const { status, text } = show({}, { a2: { standby: { ready: true } } });
+    assert.deepEqual([status.nodes[1]?.role, status.nodes[1]?.standby], ["follower", { state: "ready" }]);
+    assert.deepEqual(status.locations[0]?.standbys, ["a2"]);
+    assert.match(text, /^a2 +A +standby +ready$/m);
+    assert.doesNotMatch(text, /Failover:|not ready/);
+  });
+
+  it("shows who took over, and why the former leader cannot take back over", () => {
+    const { text } = show(
+      { a2: versionWithClaim(version, 2, "A") },
+      {
+        a1: { standby: { ready: false, message: "its tunnels do not work" } },
+        a2: { lastChange: { at: -300_000, from: "a1", to: "a2", reason: "leader-failed" } },
+      },
+    );
+    assert.match(text, /^a1 +A +standby .*\na2 +A +leader /m);
+    assert.match(text, /^a1: standby not ready: its tunnels do not work$/m);
+    assert.match(text, /^a2: took over from a1 5m ago: leader-failed$/m);
+  });
+
+  it("shows blocked probes once", () => {
+    const problems = [{ reason: "failover-probes-blocked", message: "no answer" }] as const;
+    const { text } = show({}, { a2: { problems, standby: { ready: false, message: "no answer" } } });
+    assert.deepEqual(text.match(/^a2: .*/gm), ["a2: failover-probes-blocked: no answer"]);
+  });
+
+  it("names the agents that keep failover off", () => {
+    const { status, text } = show({ b1: "0.1.0" });
+    assert.deepEqual(status.failoverBlockedBy, ["b1"]);
+    assert.match(text, /^Failover: off, because of the agents on b1$/m);
+    assert.match(text, /^a2 +A +follower /m);
+  });
+});

@@ -1,0 +1,34 @@
+import assert from "node:assert/strict";
+import { it } from "node:test";
+import { diagnose } from "./diagnose.ts";
+import { simulate } from "./evidence.test-kit.ts";
+
+function findingsWith(drops = (_from: string, _to: string) => false) {
+  const problems = [{ reason: "failover-probes-blocked", message: "no echo is answered" }] as const;
+  const failover = {
+    role: "standby",
+    leader: "n3",
+    epoch: 1,
+    preferred: "n3",
+    gateways: [],
+    problems,
+  } as const;
+  return diagnose(simulate({ size: 4, drops, live: (node) => (node < "n3" ? { failover } : {}) })).findings;
+}
+
+it("warns once about the standbys whose probes are blocked", () => {
+  const [finding, ...others] = findingsWith();
+  assert.deepEqual(others, []);
+  assert.deepEqual(
+    [finding?.code, finding?.severity, finding?.objects.map(({ name }) => name), finding?.cause],
+    ["failover-probes-blocked", "warning", ["n1", "n2"], "no echo is answered"],
+  );
+});
+
+it("leaves out blocked probes that a broken leader explains", () => {
+  const findings = findingsWith((from, to) => from === "n3" || to === "n3");
+  assert.deepEqual(
+    findings.map(({ code }) => code),
+    ["no-handshake"],
+  );
+});

@@ -1,0 +1,32 @@
+/** Reports what keeps a location from failing over. The mesh still works, so these are warnings. */
+import type { FailoverProblem } from "../failover-status.ts";
+import { liveStatuses, type MeshEvidence } from "./evidence.ts";
+import { type Finding, groupBy, nodeObjects } from "./findings.ts";
+
+const FIXES: Readonly<Record<FailoverProblem["reason"], string>> = {
+  "failover-messages-blocked":
+    "Allow the failover port (UDP, `failover.port`) between the nodes of a location and on the WireGuard link.",
+  "failover-port-unavailable":
+    "Stop the program that uses the port, or change `failover.port` for all agents.",
+  "failover-probes-blocked":
+    "Allow ICMP echo between the nodes of a location, through the leader, and on the WireGuard link.",
+};
+
+/** @param explained nodes that already have an error, which is likely to stop their probes too */
+export function failoverFindings({ agents }: MeshEvidence, explained: ReadonlySet<string>): Finding[] {
+  const reported = liveStatuses(agents).flatMap(([node, { failover }]) =>
+    failover === undefined || explained.has(node) || explained.has(failover.leader)
+      ? []
+      : failover.problems.map((problem) => ({ ...problem, node })),
+  );
+  return groupBy(reported, ({ reason }) => reason).map((group) => {
+    const [{ reason, message, node }] = group;
+    return {
+      code: reason,
+      severity: "warning",
+      objects: nodeObjects(...group.map((each) => each.node)),
+      cause: group.every((each) => each.message === message) ? message : `for example on ${node}: ${message}`,
+      fix: Object.hasOwn(FIXES, reason) ? FIXES[reason] : "Upgrade kgctl, which does not know this code.",
+    };
+  });
+}
