@@ -47,6 +47,10 @@ function summary({ plan, now }: TimedPlan) {
     name: own.name,
     leader: own.leader.name,
     members: own.members.map(({ name }) => name),
+    ...(own.gateways.length > 0 && {
+      elected: own.elected.name,
+      gateways: own.gateways.map(({ node, probeAddress }) => ({ name: node.name, probeAddress })),
+    }),
   };
   return { hostname, now, mode, leader, ready, segment, counts };
 }

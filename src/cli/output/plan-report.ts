@@ -1,10 +1,11 @@
 /** The text output of `kg plan`: a headline, the configuration, then the problems. */
 import {
   type HostChanges,
+  ownGateway,
   type PeerPlan,
   type Plan,
   type Problem,
-  remoteSegments,
+  remoteEnds,
 } from "../../mesh/index.ts";
 import { formatEndpoint } from "../../wireguard/index.ts";
 import { changesText, hostText } from "./host-state.ts";
@@ -20,18 +21,32 @@ export function hostReport(plan: Plan, { ignored }: Notes): string {
   return [
     headline([`Node ${plan.topology.hostname} ${role(plan)}`, meshSummary(plan)]),
     hostText(plan.state, keyOwners(plan.topology)),
+    ...gatewaySections(plan),
     ...candidateSections(plan),
     ...problemSections(plan, ignored),
   ].join("\n");
 }
 
+function gatewaySections({ topology: { own } }: Plan): string[] {
+  const lines = (own?.gateways ?? []).map(({ node, probeAddress }) => {
+    const notes = [
+      node === own?.leader ? "leader" : "standby",
+      node === own?.elected && "elected",
+      node.isCordoned && "cordoned",
+      `probe address ${probeAddress.text}`,
+    ];
+    return `Node ${node.name}: ${notes.filter(Boolean).join(", ")}`;
+  });
+  return lines.length === 0 ? [] : [section("Gateways, best first", lines)];
+}
+
 /** Lists only the tunnels that have a choice. */
-function candidateSections({ leader, topology }: Plan): string[] {
-  const lines = (leader ? remoteSegments(topology) : [])
+function candidateSections({ topology }: Plan): string[] {
+  const lines = remoteEnds(topology)
     .filter(({ candidates }) => candidates.length > 1)
-    .map(({ leader, candidates }) => {
+    .map(({ node, candidates }) => {
       const texts = candidates.map(({ endpoint, source }) => `${formatEndpoint(endpoint)} (${source})`);
-      return `Node ${leader.name}: ${texts.join(", ")}`;
+      return `Node ${node.name}: ${texts.join(", ")}`;
     });
   return lines.length === 0 ? [] : [section("Endpoint candidates, in order", lines)];
 }
@@ -88,7 +103,8 @@ function role({ topology, leader, problems }: Plan): string {
   if (!leader) {
     const [address] = own.leader.internalIPs;
     const through = address === undefined ? "" : ` (${address.address.text})`;
-    return `is in ${own.name}, and reaches other locations through its leader ${own.leader.name}${through}`;
+    const kind = ownGateway(topology) ? "is a standby in" : "is in";
+    return `${kind} ${own.name}, and reaches other locations through its leader ${own.leader.name}${through}`;
   }
   const [first, second, ...more] = own.members.filter((node) => node !== ownNode).map(({ name }) => name);
   if (first === undefined) return `is the leader and only node of ${own.name}`;

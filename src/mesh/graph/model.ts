@@ -3,6 +3,7 @@ import { type Endpoint, formatEndpoint } from "../../wireguard/index.ts";
 import type { Granularity } from "../options.ts";
 import { resolveOwners } from "../plan/ownership.ts";
 import { compareNames } from "../topology/order.ts";
+import { servingGateway } from "../topology/serving.ts";
 import { remoteSegments, type Segment, type Topology } from "../topology/topology.ts";
 
 export interface MeshGraph {
@@ -26,6 +27,8 @@ export interface GraphNode {
   readonly name: string;
   readonly segment: string;
   readonly leader: boolean;
+  /** Set on a gateway that can replace the leader. Its tunnels are idle, so they have no links. */
+  readonly standby?: true | undefined;
   readonly podCIDRs: readonly string[];
   readonly internalIPs: readonly string[];
   /** Only on a leader. */
@@ -40,7 +43,7 @@ export interface GraphPeer {
   readonly endpoint?: string | undefined;
 }
 
-/** `from` is a leader. `to` is a follower (`local`), another leader (`tunnel`) or a Peer (`peer`). */
+/** From a leader to a follower (`local`) or another leader (`tunnel`), or to a Peer from its gateway (`peer`). */
 export interface GraphLink {
   readonly type: "local" | "tunnel" | "peer";
   readonly from: string;
@@ -85,17 +88,18 @@ export function defaultLayout({ groups, peers, links }: MeshGraph): "circo" | "f
 
 /** The lines of a node's label, in Kilo's order. */
 export function nodeLabel(node: GraphNode): string[] {
-  const { segment, name, podCIDRs, internalIPs, tunnelAddress, endpoint } = node;
-  return [segment, name, ...podCIDRs, ...internalIPs, tunnelAddress, endpoint].filter(
+  const { segment, name, podCIDRs, internalIPs, tunnelAddress, endpoint, standby } = node;
+  return [segment, name, ...podCIDRs, ...internalIPs, tunnelAddress, endpoint, standby && "standby"].filter(
     (line) => line !== undefined,
   );
 }
 
-function graphNodes({ name, members, leader, tunnelAddress }: Segment): GraphNode[] {
+function graphNodes({ name, members, leader, gateways, tunnelAddress }: Segment): GraphNode[] {
   return members.map((node) => ({
     name: node.name,
     segment: name,
     leader: node === leader,
+    ...(node !== leader && gateways.some((gateway) => gateway.node === node) && { standby: true }),
     podCIDRs: node.podCIDRs.map(({ text }) => text),
     internalIPs: node.internalIPs.map(({ address }) => address.text),
     tunnelAddress: node === leader ? tunnelAddress.text : undefined,
@@ -123,6 +127,14 @@ function links(topology: Topology): GraphLink[] {
       const view = { ...topology, own, ownNode: own.leader, segments: segments.slice(index + 1) };
       return remoteSegments(view).map(({ leader }) => link("tunnel", own, leader));
     }),
-    ...segments.flatMap((segment) => peers.map((peer) => link("peer", segment, peer))),
+    ...segments.flatMap((segment) =>
+      peers.map(
+        ({ name, facts }): GraphLink => ({
+          type: "peer",
+          from: servingGateway(segment, facts).name,
+          to: name,
+        }),
+      ),
+    ),
   ];
 }

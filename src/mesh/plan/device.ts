@@ -17,14 +17,7 @@ import {
 import type { OwnHost } from "../options.ts";
 import { announcesInternalIP, endpointOwner, isBehindNat } from "../topology/endpoints.ts";
 import { servesPeer } from "../topology/serving.ts";
-import {
-  hasTunnels,
-  type RemoteEnd,
-  remoteEnds,
-  remoteSegments,
-  type Segment,
-  type Topology,
-} from "../topology/topology.ts";
+import { hasTunnels, type RemoteEnd, remoteEnds, type Segment, type Topology } from "../topology/topology.ts";
 import { automaticKeepalive, tunnelKeepalive } from "./nat.ts";
 import type { Holder, Ownership } from "./ownership.ts";
 
@@ -138,8 +131,8 @@ export function inboundOnlyPeers(topology: Topology, { connected = [] }: OwnHost
     endpoint !== undefined &&
     !isPublic(endpoint.address) &&
     !connected.some((prefix) => containsAddress(prefix, endpoint.address));
-  const leaders = remoteSegments(topology).filter(
-    (segment) => segment.leader.reportsNat && hasInternalEndpoint(segment) && isHidden(segment.endpoint),
+  const gateways = remoteEnds(topology).filter(
+    (end) => end.node.reportsNat && hasInternalEndpoint(end) && isHidden(end.endpoint),
   );
   const peers = topology.peers.filter(
     ({ endpoint, facts }) =>
@@ -147,26 +140,26 @@ export function inboundOnlyPeers(topology: Topology, { connected = [] }: OwnHost
       (facts.persistentKeepalive > 0 && sameEndpoint(endpoint, facts.endpoint) && isHidden(endpoint)),
   );
   return new Set([
-    ...inboundOnlyLeaders(topology),
-    ...leaders.map(({ leader }) => leader.publicKey),
+    ...inboundOnlyGateways(topology),
+    ...gateways.map(({ node }) => node.publicKey),
     ...peers.map(({ facts }) => facts.publicKey),
   ]);
 }
 
 /** Empty if this host is behind NAT too: it is no easier to reach, and both may be on the same network. */
-function inboundOnlyLeaders(topology: Topology): PublicKey[] {
+function inboundOnlyGateways(topology: Topology): PublicKey[] {
   const { ownNode } = topology;
   if (ownNode === undefined) return [];
   const own = endpointOwner(ownNode, ownNode.endpoints[0]);
   if (isBehindNat(own)) return [];
-  const isInboundOnly = announcesInternalIP(own) ? awaitsDiscovery : hasInternalEndpoint;
-  return remoteSegments(topology)
-    .filter(isInboundOnly)
-    .map(({ leader }) => leader.publicKey);
+  const isInboundOnly = announcesInternalIP(own) ? isBehindNat : announcesInternalIP;
+  return remoteEnds(topology)
+    .filter(({ node, endpoint }) => isInboundOnly(endpointOwner(node, endpoint)))
+    .map(({ node }) => node.publicKey);
 }
 
-function hasInternalEndpoint({ leader, endpoint }: Segment): boolean {
-  return announcesInternalIP(endpointOwner(leader, endpoint));
+function hasInternalEndpoint({ node, endpoint }: RemoteEnd): boolean {
+  return announcesInternalIP(endpointOwner(node, endpoint));
 }
 
 /**

@@ -3,16 +3,17 @@
  * next hop, source addresses and IPv6 forwarding. None of them is essential to the other family, so one that
  * the kernel refuses is reported as a problem and the plan does without it.
  */
-import { type Address, addressAt, type Family, hostPrefix, parsePrefix } from "../../ip/index.ts";
+import { type Address, type Family, hostPrefix, parsePrefix } from "../../ip/index.ts";
 import type { NodeFacts } from "../facts/node.ts";
 import type { HostAddress, HostState, LinkRole, Route, VxlanLink } from "../host-state.ts";
 import { rulesFor } from "../kilo-compatibility.ts";
 import { MAIN_TABLE } from "../names.ts";
-import type { MeshOptions, OwnHost, PlanInput } from "../options.ts";
+import type { OwnHost, PlanInput } from "../options.ts";
 import { internalIPOf, isAddOn, overlayOf } from "../overlay/index.ts";
 import { DUAL_STACK_LEVEL, type NextHops, needsEncapsulation, primaryIP } from "../overlay/next-hops.ts";
 import { nodeProblem, type Problem, type ProblemReason } from "../problems.ts";
 import { hasTunnels, ownGateway, type Topology } from "../topology/topology.ts";
+import { fallbackSources, type SourceContext } from "./sources.ts";
 
 const FAMILIES = [4, 6] as const;
 
@@ -22,14 +23,9 @@ const VXLAN_OVERHEAD = { 4: 36, 6: 56 } as const;
 /** Linux disables IPv6 on a link with a smaller MTU (RFC 8200, section 5). */
 const MIN_IPV6_MTU = 1280;
 
-export interface DualStackInput {
+export interface DualStackInput extends SourceContext {
   readonly input: PlanInput;
-  readonly topology: Topology;
-  /** The effective options from `resolveMesh`. */
-  readonly options: MeshOptions;
   readonly nextHops: NextHops;
-  /** See `RoutingContext`. */
-  readonly reachedDirectly: readonly Address[];
 }
 
 export interface DualStackPlan {
@@ -38,14 +34,13 @@ export interface DualStackPlan {
   /** The given routes with their source addresses, without those that the kernel would refuse. */
   readonly routes: readonly Route[];
   readonly forwardsIPv6: boolean;
-  readonly sources: Readonly<Record<Family, HostSources>>;
   readonly problems: readonly Problem[];
 }
 
 export function planDualStack(context: DualStackInput, routes: readonly Route[]): DualStackPlan {
   const { input, topology, nextHops } = context;
   const { unavailable = {} } = input.own;
-  const sources = { 4: hostSources(context, 4), 6: hostSources(context, 6) };
+  const sources = { 4: fallbackSources(context, 4), 6: fallbackSources(context, 6) };
   const sourced = routes.map((route): Route => {
     const { mesh, location } = sources[route.destination.family];
     const source = route.link === "mesh" ? mesh : location;
@@ -83,7 +78,6 @@ export function planDualStack(context: DualStackInput, routes: readonly Route[])
     },
     routes: sourced.filter((route) => !isRefused(route)),
     forwardsIPv6: hasPods(topology.ownNode, 6) || (hasTunnels(topology) && leadsIPv6),
-    sources,
     problems: [
       ...unroutedNodes(topology),
       ...hostProblems(context, routes),
@@ -96,34 +90,6 @@ function vxlanLink(node: NodeFacts | undefined, { mtu, location }: OwnHost): Vxl
   const fits = (location?.mtu ?? Number.POSITIVE_INFINITY) - VXLAN_OVERHEAD[primaryIP(node)?.family ?? 6];
   // At the minimum, the outer packets are fragmented.
   return { up: true, mtu: Math.max(MIN_IPV6_MTU, Math.min(mtu, fits)) };
-}
-
-interface HostSources {
-  /** For routes over the mesh link, and for the others. Undefined leaves the choice to the kernel. */
-  readonly mesh?: Address | undefined;
-  readonly location?: Address | undefined;
-  /** The pods' gateway. The pod bridge has it only once a pod has run, so the agent adds it to the loopback. */
-  readonly gateway?: Address | undefined;
-}
-
-/**
- * The source of the host's own packets on routes that have none yet. The kernel might choose an address that
- * other locations do not accept, such as a temporary or a global IPv6 address.
- */
-function hostSources(
-  { input, topology, options, reachedDirectly }: DualStackInput,
-  family: Family,
-): HostSources {
-  const { ownNode, subnet, mode } = topology;
-  if (ownNode === undefined || !rulesFor(mode).routesBothFamilies) return {};
-  const pods = options.cni ? ownNode.podCIDRs.find((prefix) => prefix.family === family) : undefined;
-  const gateway = pods && addressAt(pods, 1);
-  const mesh = subnet.family === family ? undefined : gateway;
-  if (family === 4 && primaryIP(ownNode)?.family === 4) return { mesh, gateway };
-  const internalIP = internalIPOf(ownNode, family);
-  const isInternalIP = ({ text }: Address) => text === internalIP?.text;
-  const isRouted = (input.own.addresses?.some(isInternalIP) ?? true) && !reachedDirectly.some(isInternalIP);
-  return { mesh, location: (isRouted && internalIP) || gateway, gateway };
 }
 
 /**

@@ -4,10 +4,12 @@
  */
 import {
   type Address,
-  containsPrefix,
+  containsAddress,
   type Family,
+  familyBits,
   hostPrefix,
   type InterfaceAddress,
+  type Prefix,
 } from "../../ip/index.ts";
 import type { ReadyNode } from "../facts/readiness.ts";
 import type { Route } from "../host-state.ts";
@@ -15,6 +17,7 @@ import { MAIN_TABLE } from "../names.ts";
 import type { NextHop, NextHops } from "../overlay/next-hops.ts";
 import { ownGateway, type Topology } from "../topology/topology.ts";
 import { meshAddresses } from "./gateway.ts";
+import { type Path, type SourceContext, withSources } from "./sources.ts";
 
 export interface Handover {
   /**
@@ -54,21 +57,18 @@ export function guardsByNextHop(topology: Topology, hops: readonly ByFamily<Next
   return ownGateway(topology) !== undefined || hops.some(differs);
 }
 
-export interface HandoverInput {
-  readonly topology: Topology;
+interface HandoverInput {
   readonly nextHops: NextHops;
-  /** Completes a path with the source addresses that a route of this family has on it. */
-  readonly withSources: (path: Path, family: Family) => Path;
+  readonly asLeader: SourceContext;
+  readonly asFollower: SourceContext;
 }
-
-export type Path = Pick<Route, "link" | "gateway" | "source" | "outerSource">;
 
 /** Returns the routes without their marks, and a `Handover` if this host's segment has standbys. */
 export function planHandover(
   planned: readonly PlannedRoute[],
   input: HandoverInput,
 ): { readonly routes: readonly Route[]; readonly handover?: Handover } {
-  const { topology } = input;
+  const { topology } = input.asLeader;
   if ((topology.own?.gateways.length ?? 0) === 0) return { routes: planned };
   const targets = planned.map(({ towards }) => towards);
   const routes = planned.map(({ towards: _, ...route }) => route);
@@ -81,7 +81,7 @@ function createHandover(
   targets: readonly (Address | undefined)[],
   input: HandoverInput,
 ): Handover {
-  const { topology } = input;
+  const { topology } = input.asLeader;
   return {
     routesFor: (leader) =>
       leader.name === topology.own?.leader.name ? routes : reroute(routes, targets, leader, input),
@@ -93,28 +93,49 @@ function reroute(
   routes: readonly Route[],
   targets: readonly (Address | undefined)[],
   leader: ReadyNode,
-  { topology, nextHops, withSources }: HandoverInput,
+  { nextHops, asLeader, asFollower }: HandoverInput,
 ): Route[] {
-  const { own, hostname, subnet } = topology;
+  const { own, hostname, subnet } = asLeader.topology;
   const leads = leader.name === hostname;
+  const sources = leads ? asLeader : asFollower;
   const hops = leads ? { 4: MESH, 6: MESH } : hopsTo(leader, nextHops);
-  const paths = { 4: hops[4] && withSources(hops[4], 4), 6: hops[6] && withSources(hops[6], 6) };
-  const moved = routes.flatMap((route, index): Route | [] => {
+  const paths = {
+    4: hops[4] && withSources(sources, hops[4], 4),
+    6: hops[6] && withSources(sources, hops[6], 6),
+  };
+  // Traffic waits for this loop, and the agent runs without the optimizing compiler, so it avoids spreads.
+  const moved: Route[] = [];
+  for (const [index, route] of routes.entries()) {
     const target = targets[index];
-    if (target === undefined) return route;
     const { kind, destination, table, metric } = route;
     const path = paths[destination.family];
-    if (path === undefined || target.text === own?.tunnelAddress.text) return [];
-    if (!leads) return { kind, destination, table, metric, ...path };
-    if (containsPrefix(subnet, destination)) return { kind, destination, table, metric, ...MESH };
-    const gateway = target.family === destination.family ? target : undefined;
-    return { kind, destination, table, metric, ...path, gateway };
-  });
+    if (target === undefined) moved.push(route);
+    else if (path === undefined || target.text === own?.tunnelAddress.text) continue;
+    else if (leads) moved.push(intoTunnel(route, target, path.source, subnet));
+    else {
+      const { link, gateway, source, outerSource } = path;
+      moved.push({ kind, destination, link, gateway, source, outerSource, table, metric });
+    }
+  }
   // A node that holds the segment's own tunnel address has no route to it.
   const toLeader = paths[subnet.family];
   if (own === undefined || toLeader === undefined || leads || own.elected.name === hostname) return moved;
   const destination = hostPrefix(own.tunnelAddress);
   return [...moved, { kind: "unicast", destination, table: MAIN_TABLE, metric: 0, ...toLeader }];
+}
+
+function intoTunnel(
+  { kind, destination, table, metric }: Route,
+  target: Address,
+  preferred: Address | undefined,
+  subnet: Prefix,
+): Route {
+  const isOnLink =
+    destination.length === familyBits(subnet.family) && containsAddress(subnet, destination.base);
+  const gateway = isOnLink || target.family !== destination.family ? undefined : target;
+  // Cilium chooses the source of its tunnel packets itself.
+  const source = isOnLink || table !== MAIN_TABLE ? undefined : preferred;
+  return { kind, destination, link: "mesh", gateway, source, table, metric };
 }
 
 const MESH: Path = { link: "mesh" };

@@ -1,12 +1,5 @@
 /** Plans one host: its desired state, the annotations to publish, and the problems to report. */
-import {
-  type Address,
-  containsAddress,
-  type Family,
-  hostPrefix,
-  type InterfaceAddress,
-  interfaceAddress,
-} from "../../ip/index.ts";
+import { type Address, containsAddress, type InterfaceAddress, interfaceAddress } from "../../ip/index.ts";
 import type { PublicKey } from "../../wireguard/index.ts";
 import type { DiscoveredEndpoint } from "../facts/discovered-endpoints.ts";
 import { type MeshFacts, readMesh } from "../facts/mesh.ts";
@@ -16,7 +9,7 @@ import type { CniState, HostState, MeshLink } from "../host-state.ts";
 import type { Mode } from "../kilo-compatibility.ts";
 import { rulesFor } from "../kilo-compatibility.ts";
 import type { Granularity, MeshOptions, PlanInput } from "../options.ts";
-import { internalIPOf, isAddOn } from "../overlay/index.ts";
+import { isAddOn } from "../overlay/index.ts";
 import { NextHops } from "../overlay/next-hops.ts";
 import { type Problem, sortProblems } from "../problems.ts";
 import { tunnelAddressProblems } from "../topology/numbering.ts";
@@ -42,19 +35,12 @@ import {
   type UnresolvedName,
   unresolvedNames,
 } from "./diagnostics.ts";
-import { type DualStackPlan, planDualStack } from "./dual-stack.ts";
+import { planDualStack } from "./dual-stack.ts";
 import { type Blocked, guardForwarded, planUnreachable } from "./fail-closed.ts";
 import { planFirewall } from "./firewall.ts";
 import { type ForwardedPacket, forwardedPackets } from "./forwarded.ts";
 import { meshAddresses, probeRouting } from "./gateway.ts";
-import {
-  gatewayHops,
-  guardsByNextHop,
-  type Handover,
-  type HandoverInput,
-  type Path,
-  planHandover,
-} from "./handover.ts";
+import { gatewayHops, guardsByNextHop, type Handover, planHandover } from "./handover.ts";
 import { trialSets, withoutInternalEndpoints } from "./internal-endpoints.ts";
 import { withoutClones } from "./keys.ts";
 import { LocalNetworks } from "./local-networks.ts";
@@ -63,9 +49,11 @@ import { endpointsToPublish } from "./nat.ts";
 import { endpointsInPods, withoutShadowingPrefixes } from "./nesting.ts";
 import { cniRoutesNeighbours, outrankCniRoutes, planOverlay } from "./overlay.ts";
 import { nodeClaims, type Ownership, resolveOwners } from "./ownership.ts";
-import { hostRouting, usableSources } from "./routes.ts";
+import { hostRouting } from "./routes.ts";
+import { endpointAsLeader, reachedDirectly, type SourceContext } from "./sources.ts";
 import { splitUnreachable } from "./split-ranges.ts";
 import { Underlay } from "./underlay.ts";
+import { underlayRouting } from "./underlay-routes.ts";
 import { vicinityOf } from "./vicinity.ts";
 
 export interface Plan {
@@ -114,7 +102,14 @@ export function planHost(input: PlanInput): Plan {
     ...meshAddresses(topology, topology.own?.leader).map(({ address }) => address),
   ];
   const nextHops = new NextHops(topology, options, input.own);
-  const direct = reachedDirectly(topology, options, ownership);
+  const sourcesIf = (segmentEndpoint: Address | undefined): SourceContext => ({
+    topology,
+    options,
+    assigned: input.own.addresses,
+    reachedDirectly: reachedDirectly(topology, options, ownership, segmentEndpoint),
+  });
+  const asLeader = sourcesIf(endpointAsLeader(topology));
+  const asFollower = sourcesIf(undefined);
   const underlay = new Underlay(topology, input.own);
   const candidates = withoutInternalEndpoints(
     candidateRouting(topology, options, nextHops),
@@ -127,8 +122,8 @@ export function planHost(input: PlanInput): Plan {
     ownAddresses,
     nearAddresses: nextHops.nodes.flatMap(({ internalIPs }) => internalIPs).map(({ address }) => address),
     ownPods: topology.ownNode?.podCIDRs ?? [],
-    assigned: input.own.addresses,
-    reachedDirectly: direct,
+    // This decides only the sources on the mesh link. To the Peers that it serves, a standby is a leader.
+    ...asLeader,
     tunnelEndpoints: tunnelEndpoints(topology),
     blockable: () => [
       options.subnet,
@@ -138,7 +133,7 @@ export function planHost(input: PlanInput): Plan {
     underlay,
   });
   const dualStack = planDualStack(
-    { input, topology, options, nextHops, reachedDirectly: direct },
+    { ...(topology.leader ? asLeader : asFollower), input, nextHops },
     filtered.routes,
   );
   const routing = { ...filtered, routes: dualStack.routes };
@@ -179,7 +174,7 @@ export function planHost(input: PlanInput): Plan {
   const usable = [...routing.routes, ...cilium.routes].filter(({ link }) => !waitingFor || link !== "tunnel");
   const unresolved = unresolvedNames(topology, input.resolve);
   const mesh = meshLink(topology, ownership, sized, cilium.allowedIPs);
-  const fitted = fitRoutes(usable, mesh, input);
+  const fitted = fitRoutes(usable, mesh, input, topology.leader);
   // A follower's firewall cannot tell the way to its leader from the default route, so parts need a fallback.
   const fallbacks = splitUnreachable(
     unreachable.routes,
@@ -188,20 +183,19 @@ export function planHost(input: PlanInput): Plan {
     topology.leader && !ownGateway(topology) ? [] : routing.parts,
   );
   const probe = probeRouting(topology);
-  const { routes, handover } = planHandover(
-    outrankCniRoutes([...fitted.routes, ...fallbacks, ...guard.routes, ...probe.routes], overlayInput),
-    {
-      topology,
-      nextHops,
-      withSources: pathSources(topology, input.own.addresses, direct, dualStack.sources),
-    },
-  );
+  const planned = outrankCniRoutes([...fitted.routes, ...fallbacks, ...guard.routes], overlayInput);
+  const outer = underlayRouting(topology, input.own, ownership.claims, planned, mesh?.device.listenPort);
+  const { routes, handover } = planHandover([...planned, ...probe.routes, ...outer.routes], {
+    nextHops,
+    asLeader,
+    asFollower,
+  });
   const state: HostState = {
     mesh,
     tunnel,
     ...dualStack.state,
     routes,
-    rules: [...routing.rules, ...cilium.rules, ...guard.rules, ...probe.rules],
+    rules: [...routing.rules, ...cilium.rules, ...guard.rules, ...probe.rules, ...outer.rules],
     firewall: planFirewall({
       facts,
       vicinity,
@@ -316,27 +310,6 @@ function addressToAnnounce(
   return isStillNeeded ? interfaceAddress(announced, subnet.length) : undefined;
 }
 
-/** Repeats the choice of sources that `candidateRouting`, `hostRouting` and `planDualStack` make in turn. */
-function pathSources(
-  { ownNode }: Topology,
-  assigned: readonly Address[] | undefined,
-  reachedDirectly: readonly Address[],
-  sources: DualStackPlan["sources"],
-): HandoverInput["withSources"] {
-  const usable = usableSources({ assigned, reachedDirectly });
-  return (path: Path, family: Family) => {
-    const namesSource = path.link === "mesh" || path.link === "tunnel";
-    const chosen = usable({
-      ...path,
-      source: namesSource ? ownNode && internalIPOf(ownNode, family) : undefined,
-    });
-    return {
-      ...chosen,
-      source: chosen.source ?? sources[family][path.link === "mesh" ? "mesh" : "location"],
-    };
-  };
-}
-
 /** Maps the endpoint address of each remote leader to that leader. */
 function tunnelEndpoints(topology: Topology): ReadonlyMap<string, NodeFacts> {
   return new Map(
@@ -344,22 +317,6 @@ function tunnelEndpoints(topology: Topology): ReadonlyMap<string, NodeFacts> {
       endpoint === undefined ? [] : [[endpoint.address.text, leader] as const],
     ),
   );
-}
-
-/**
- * This node's internal IPs that other locations do not route through the mesh. That happens if the address is
- * the segment's endpoint, if internal IPs are not routed at all, or if another object won the address.
- */
-function reachedDirectly(
-  { own, ownNode }: Topology,
-  { routeInternalIP }: MeshOptions,
-  { isHeldBy }: Ownership,
-): Address[] {
-  const internalIPs = (ownNode?.internalIPs ?? []).map(({ address }) => address);
-  return internalIPs.filter((address) => {
-    const isOwn = own !== undefined && isHeldBy(hostPrefix(address), own);
-    return !routeInternalIP || !isOwn || own.endpoint?.address.text === address.text;
-  });
 }
 
 function absentNodes({ nodes, readyNodes }: MeshFacts): NodeFacts[] {

@@ -17,12 +17,13 @@ import type { Rule } from "../host-state.ts";
 import { MAIN_TABLE, RULE_PRIORITY } from "../names.ts";
 import { nodeProblem, type Problem, type ProblemReason } from "../problems.ts";
 import type { CandidateRoute, CandidateRouting } from "../topology/routes.ts";
-import type { Path, PlannedRoute } from "./handover.ts";
+import type { PlannedRoute } from "./handover.ts";
 import { type Claim, describeClaim, type Ownership } from "./ownership.ts";
+import { type Path, type SourceContext, usableSources } from "./sources.ts";
 import { describeSplit, type Range, splitRanges } from "./split-ranges.ts";
 import type { ProtectedAddress, Underlay } from "./underlay.ts";
 
-export interface RoutingContext {
+export interface RoutingContext extends Pick<SourceContext, "assigned" | "reachedDirectly"> {
   readonly ownership: Ownership;
   /** This host's addresses, which get no route. */
   readonly ownAddresses: readonly Address[];
@@ -33,13 +34,6 @@ export interface RoutingContext {
   readonly nearAddresses: readonly Address[];
   /** This node's pod CIDRs. A more specific route inside them would take traffic away from local pods. */
   readonly ownPods: readonly Prefix[];
-  /** The addresses that the kernel accepts as a route's source. If undefined, any address is used. */
-  readonly assigned?: readonly Address[] | undefined;
-  /**
-   * This host's addresses that other nodes reach outside the mesh. They must not be the source of WireGuard
-   * traffic, because replies would bypass the tunnel, unencrypted or not at all.
-   */
-  readonly reachedDirectly: readonly Address[];
   /** Leaders by endpoint address. Routing such an address to another node would nest the two tunnels. */
   readonly tunnelEndpoints: ReadonlyMap<string, Claimant>;
   /** Lists the prefixes that are blocked while they have no route. */
@@ -240,26 +234,6 @@ class RouteFilter {
   #report({ owner }: CandidateRoute, reason: ProblemReason, message: string): void {
     this.problems.push({ object: owner, reason, message });
   }
-}
-
-/**
- * Returns a function that drops the sources that a path must not have. Without a source, the kernel uses the
- * link's address, which on the mesh link is the tunnel address.
- */
-export function usableSources({
-  assigned,
-  reachedDirectly,
-}: Pick<RoutingContext, "assigned" | "reachedDirectly">): (path: Path) => Path {
-  const local = assigned && new Set(assigned.map(({ text }) => text));
-  const direct = new Set(reachedDirectly.map(({ text }) => text));
-  const ifAssigned = (address: Address | undefined) =>
-    address && (local?.has(address.text) ?? true) ? address : undefined;
-  return ({ link, gateway, source, outerSource }) => ({
-    link,
-    gateway,
-    source: source && link === "mesh" && direct.has(source.text) ? undefined : ifAssigned(source),
-    outerSource: ifAssigned(outerSource),
-  });
 }
 
 /** An internal IP that is also its node's endpoint is reached outside the mesh. That is not a problem. */

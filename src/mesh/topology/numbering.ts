@@ -17,6 +17,7 @@ import { type Mode, rulesFor } from "../kilo-compatibility.ts";
 import { nodeProblem, type Problem } from "../problems.ts";
 import { compareNames } from "./order.ts";
 import { type SegmentRules, segmentName } from "./segments.ts";
+import type { Segment } from "./topology.ts";
 
 interface UnnumberedSegment {
   readonly name: string;
@@ -164,22 +165,22 @@ const STARTUP_RACE_SECONDS = 10;
 const MAX_NODES_REPORTED = 10;
 
 /**
- * Reports leaders that announce the tunnel address of another segment, and the newest nodes with addresses in
+ * Reports elected nodes that announce the tunnel address of another segment, and the newest nodes with addresses in
  * the subnet. The second is also reported for `--subnet`, but an option cannot have an Event.
  */
 export function tunnelAddressProblems(topology: {
   readonly subnet: Prefix;
-  readonly segments: readonly (UnnumberedSegment & { readonly tunnelAddress: Address })[];
+  readonly segments: readonly Pick<Segment, "members" | "elected" | "tunnelAddress">[];
 }): Problem[] {
   const { subnet, segments } = topology;
-  const owners = new Map(segments.map(({ tunnelAddress, leader }) => [tunnelAddress.text, leader]));
+  const owners = new Map(segments.map(({ tunnelAddress, elected }) => [tunnelAddress.text, elected]));
   const problems: Problem[] = [];
-  for (const { leader, tunnelAddress } of segments) {
-    const announced = leader.tunnelAddress?.text ?? "";
-    const owner = owners.get(announced) ?? leader;
-    if (owner !== leader && !isStartupRace(leader, owner)) {
+  for (const { elected, tunnelAddress } of segments) {
+    const announced = elected.tunnelAddress?.text ?? "";
+    const owner = owners.get(announced) ?? elected;
+    if (owner !== elected && !isStartupRace(elected, owner)) {
       const message = `announces tunnel address ${announced} of Node ${owner.name}, and gets ${tunnelAddress.text} instead`;
-      problems.push(nodeProblem(leader.name, "duplicate-tunnel-address", message));
+      problems.push(nodeProblem(elected.name, "duplicate-tunnel-address", message));
     }
   }
   const isInSubnet = (prefix: Prefix) => overlaps(subnet, prefix);

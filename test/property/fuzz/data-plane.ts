@@ -47,14 +47,19 @@ export class DataPlane {
   readonly routedByCni: readonly SimulatedHost[];
   readonly #cluster: Cluster;
 
-  constructor(cluster: Cluster, objects: Objects) {
+  /** @param planOf replaces the plans, for hosts that have different views of the cluster */
+  constructor(
+    cluster: Cluster,
+    objects: Objects,
+    planOf = (host: SimulatedHost) => planAt(host, cluster, objects),
+  ) {
     this.#cluster = cluster;
-    this.plans = new Map(cluster.hosts.map((host) => [host.name, planAt(host, cluster, objects)]));
+    this.plans = new Map(cluster.hosts.map((host) => [host.name, planOf(host)]));
     this.routedByCni = cluster.hosts.filter(({ name }) => this.hasPods(name, objects));
   }
 
-  /** Sends a packet from a pod, or from the host itself. */
-  send(from: SimulatedHost, source: Address, destination: Address, input: "pod" | "none" = "pod"): Trace {
+  /** Sends a packet that comes from a pod, from a tunnel, or from the host itself. */
+  send(from: SimulatedHost, source: Address, destination: Address, input: Input = "pod"): Trace {
     return new Packet(this, this.#cluster, source, destination).travel(from, input);
   }
 
@@ -73,7 +78,7 @@ export class DataPlane {
   }
 }
 
-/** More hops than any valid path has: source, local leader, remote leader, destination. */
+/** More hops than any valid path has, even while nodes disagree about their leaders. */
 const MAX_HOPS = 8;
 
 class Packet {
@@ -110,10 +115,8 @@ class Packet {
     if (entry.to === "pods") return this.#finish("delivered", "to a pod");
     if (entry.route?.kind === "unreachable")
       return this.#finish("blocked", `unreachable ${entry.destination.text}`);
-    if (
-      input !== "none" &&
-      dropsForwarded(this.#plane.state(host).firewall, destination, linkOf(entry, host))
-    )
+    const { firewall } = this.#plane.state(host);
+    if (input !== "none" && dropsForwarded(firewall, destination, linkOf(entry, host), entry.route?.gateway))
       return this.#finish("blocked", "the firewall");
     if (entry.to === "uplink") return this.#viaDefaultRoute(host, destination);
     if (entry.to === "overlay" && entry.host !== undefined) return { host: entry.host, input: "tunnel" };

@@ -9,11 +9,14 @@ import {
 } from "../../../../src/ip/index.ts";
 import { address, key, meshOptions, NOW, node, prefix } from "../../../../src/mesh/fixtures.test-kit.ts";
 import {
+  type ClaimEpochs,
   type MeshOptions,
   type NodeObject,
   type PeerObject,
   type Plan,
   planHost,
+  versionWithClaim,
+  versionWithLevel,
 } from "../../../../src/mesh/index.ts";
 import type { PublicKey } from "../../../../src/wireguard/index.ts";
 
@@ -29,6 +32,9 @@ export interface SimulatedHost {
   readonly kilo: boolean;
   readonly leader: boolean;
   readonly keepalive: number;
+  /** The epoch of its claim to lead, or 0. */
+  readonly claim: number;
+  readonly cordoned: boolean;
   /** A network that only this host's site can reach directly. */
   readonly locationIP?: Prefix | undefined;
 }
@@ -36,6 +42,8 @@ export interface SimulatedHost {
 export interface Cluster {
   readonly hosts: readonly SimulatedHost[];
   readonly options: MeshOptions;
+  /** 1 is the released agent, and 3 has failover. */
+  readonly level: 1 | 2 | 3;
 }
 
 export interface Objects {
@@ -43,8 +51,11 @@ export interface Objects {
   readonly peers: readonly PeerObject[];
 }
 
-/** Generates healthy clusters of one to eight hosts in one to three sites. */
-export function clusters(): fc.Arbitrary<Cluster> {
+/**
+ * Generates healthy clusters of one to eight hosts in one to three sites.
+ * @param failover only clusters in which locations can have standbys
+ */
+export function clusters({ failover = false } = {}): fc.Arbitrary<Cluster> {
   return fc
     .record({
       family: fc.constantFrom<4 | 6>(4, 4, 4, 6),
@@ -67,16 +78,21 @@ export function clusters(): fc.Arbitrary<Cluster> {
       routeInternalIP: fc.boolean(),
       mixed: fc.boolean(),
       overlapping: fc.boolean(),
+      level: fc.constantFrom<1 | 3>(1, 3, 3),
       hosts: fc.array(hostDraft(), { minLength: 1, maxLength: 8 }),
     })
-    .map(makeCluster);
+    .map((draft) =>
+      makeCluster(failover ? { ...draft, granularity: "location", mixed: false, level: 3 } : draft),
+    );
 }
 
 /** Returns the cluster's objects just after every agent has checked in. */
-export function objectsOf({ hosts, options }: Cluster): Objects {
+export function objectsOf({ hosts, options, level }: Cluster): Objects {
   const nodes = hosts.map((host) => {
     const endpointIP = host.publicIP ?? host.internalIP?.address;
-    return node({
+    const announced = level === 1 ? "test" : versionWithLevel("test", level);
+    const object = node({
+      version: level === 3 && host.claim > 0 ? versionWithClaim(announced, host.claim, host.site) : announced,
       name: host.name,
       endpoint: endpointIP?.family === 6 ? `[${endpointIP.text}]:51820` : `${endpointIP?.text}:51820`,
       internalIP: host.internalIP?.text ?? "",
@@ -93,12 +109,18 @@ export function objectsOf({ hosts, options }: Cluster): Objects {
           : {}),
       },
     });
+    return host.cordoned ? { ...object, spec: { ...object.spec, unschedulable: true } } : object;
   });
   return { nodes, peers: [] };
 }
 
 /** Returns one host's plan, before any endpoint has been learned from a handshake. */
-export function planAt(host: SimulatedHost, { options }: Cluster, { nodes, peers }: Objects): Plan {
+export function planAt(
+  host: SimulatedHost,
+  { options }: Cluster,
+  { nodes, peers }: Objects,
+  claims?: ClaimEpochs,
+): Plan {
   const addresses = [host.publicIP, host.internalIP?.address].filter((own) => own !== undefined);
   const connected = host.internalIP === undefined ? [] : [networkOf(host.internalIP)];
   return planHost({
@@ -107,6 +129,7 @@ export function planAt(host: SimulatedHost, { options }: Cluster, { nodes, peers
     nodes,
     peers,
     options,
+    claims,
     own: { mtu: 1420, learned: [], addresses, connected },
     resolve: () => undefined,
   });
@@ -139,6 +162,8 @@ interface HostDraft {
   readonly keepalive: number;
   readonly kilo: boolean;
   readonly hasLocationIP: boolean;
+  readonly claim: number;
+  readonly cordoned: boolean;
 }
 
 function hostDraft(): fc.Arbitrary<HostDraft> {
@@ -151,6 +176,8 @@ function hostDraft(): fc.Arbitrary<HostDraft> {
     keepalive: fc.constantFrom(0, 10),
     kilo: fc.boolean(),
     hasLocationIP: fc.constantFrom(false, false, true),
+    claim: fc.constantFrom(0, 0, 1, 2),
+    cordoned: fc.constantFrom(false, false, true),
   });
 }
 
@@ -163,6 +190,7 @@ interface ClusterDraft {
   readonly mixed: boolean;
   /** Whether all sites use the same internal subnets. */
   readonly overlapping: boolean;
+  readonly level: Cluster["level"];
   readonly hosts: readonly HostDraft[];
 }
 
@@ -184,6 +212,7 @@ function makeCluster(draft: ClusterDraft): Cluster {
     hosts: hosts.map((host, i) =>
       makeHost(reachable(host, i, hosts), { i, nth: nthOfSite(host, i, hosts) }, draft, kind),
     ),
+    level: draft.level,
     options: meshOptions({
       granularity,
       routeInternalIP,
@@ -196,11 +225,11 @@ function makeCluster(draft: ClusterDraft): Cluster {
   };
 }
 
-/** Gives every site at least one public host, and allows the leader annotation only on public hosts. */
+/** Gives every site at least one public host, and allows the leader annotation and claims only on public hosts. */
 function reachable(host: HostDraft, i: number, hosts: readonly HostDraft[]): HostDraft {
   const isFirst = hosts.findIndex(({ site, hasInternalIP }) => site === host.site && hasInternalIP) === i;
   const isPublic = host.isPublic || isFirst;
-  return { ...host, isPublic, leader: host.leader && isPublic };
+  return { ...host, isPublic, leader: host.leader && isPublic, claim: isPublic ? host.claim : 0 };
 }
 
 /** Returns the host's index within its site, so that overlapping sites reuse internal IPs. */
@@ -237,6 +266,8 @@ function makeHost(
     kilo: host.kilo,
     leader: host.leader,
     keepalive: host.keepalive,
+    claim: host.claim,
+    cordoned: host.cordoned,
     locationIP: host.hasLocationIP
       ? prefix(family === 4 ? `192.168.${i}.0/24` : `fd00:192:${i}::/64`)
       : undefined,
