@@ -95,6 +95,8 @@ export const PROBLEM_REASONS = {
   "self-gateway": "A route is skipped because its gateway equals its destination.",
   "source-address-missing":
     "This host has no address in the family of another node's internal IP that the mesh routes, so it cannot reach that IP. Pods are not affected.",
+  "standby-address-missing":
+    "The upper half of the subnet has too few free addresses for the gateways of a location, so that location has no standby and no fast failover.",
   "standby-failed":
     "This host cannot set up a tunnel or route that only a gateway failover needs, so that failover would not work.",
   "subnet-exhausted":

@@ -20,6 +20,8 @@ export function keyOwners(...topologies: readonly Topology[]): KeyOwner {
   };
   for (const { segments, peers } of topologies) {
     for (const { leader, name } of segments) add(leader.publicKey, `Node ${leader.name}, leader of ${name}`);
+    for (const { gateways, name } of segments)
+      for (const { node } of gateways) add(node.publicKey, `Node ${node.name}, standby of ${name}`);
     for (const { facts, name } of peers) add(facts.publicKey, `Peer ${name}`);
   }
   return (key) => owners.get(key);

@@ -130,6 +130,9 @@ export const PROBLEM_FIXES: Readonly<Record<ProblemReason, Advice>> = {
   "source-address-missing": warning(
     "Give the node a private internal IP or a pod CIDR of that family, or use a `--subnet` of that family.",
   ),
+  "standby-address-missing": warning(
+    "Start all agents with a larger `--subnet`, or move Peers out of its upper half.",
+  ),
   "subnet-exhausted": error("Start all agents with a larger `--subnet`."),
   "subnet-overlaps": error("Start all agents with a `--subnet` that nothing else uses."),
   "underlay-mtu-too-small": warning(
