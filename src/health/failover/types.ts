@@ -1,5 +1,8 @@
 /** What the failover logic reads and what it asks its driver to do. Times are milliseconds on a monotonic clock. */
 
+/** Higher epochs on a Node are ignored, so that a direct claim can always exceed a recorded one. */
+export const MAX_RECORDED_EPOCH = 2 ** 31 - 1;
+
 export interface Member {
   readonly name: string;
   /** The WireGuard public key. A claim is dropped when it changes. */
@@ -83,9 +86,10 @@ export interface Probe {
 }
 
 /**
- * - `hello` announces the sender's claim, and is answered by `ack`.
+ * - `hello` announces the sender's claim, and is answered by `ack`. A leader answers `changing` instead if one of
+ *   its witnesses has just changed, and any node answers `no-carrier` if its LAN link is down.
  * - `prepare` announces a planned handover to the sender, and is answered by `prepared`.
- * - `ask` asks a remote gateway to probe the sender's leader, and is answered by `reachable` or `unreachable`.
+ * - `ask` asks the recipient to probe the sender's leader, and is answered by `reachable` or `unreachable`.
  */
 export const MESSAGE_TYPES = [
   "hello",
@@ -95,6 +99,8 @@ export const MESSAGE_TYPES = [
   "ask",
   "reachable",
   "unreachable",
+  "changing",
+  "no-carrier",
 ] as const;
 
 /** Every message carries the same state, so any of them repairs a missed claim. Epochs fit in 32 bits. */

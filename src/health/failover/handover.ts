@@ -1,0 +1,175 @@
+/** Plans the takeover from a leader that still works: at once if it is cordoned, or else after the hold time. */
+import { audienceOf, type Context, isLocal } from "./context.ts";
+import { NEVER, ProbeHistory } from "./probes.ts";
+import { Repeater } from "./repeater.ts";
+import type { ClaimReason, FailoverStatus } from "./types.ts";
+
+/** Each loss of the lead after the first doubles the hold time, up to 64 times. */
+const MAX_FLAPS = 7;
+
+/** Leading for this many hold times forgives one loss. */
+const HOLDS_PER_FLAP = 20;
+
+/** Each standby gives the better ones this long to start a handover from a cordoned leader. */
+const TURN_MS = 2_000;
+
+/** An attempt starts afresh after this time, because an old acknowledgement says little about an agent. */
+const ATTEMPT_MS = 4_000;
+const ATTEMPT_MS_PER_NODE = 5;
+
+/** The pause after a failed attempt. It is long enough for the next standby to take its turn. */
+const RETRY_MS = 10_000;
+
+/** A cordoned leader is about to go away, so agents that do not answer delay the handover only this long. */
+const CORDON_WAIT_MS = 10_000;
+
+/** Probes start with the second repeat. A node that has answered nothing by this one is dead. */
+const FIRST_PROBED_ATTEMPT = 2;
+const DEAD_ATTEMPTS = 5;
+const PROBES_PER_ATTEMPT = 3;
+
+interface Attempt {
+  readonly endsAt: number;
+  readonly repeater: Repeater;
+  /** The nodes whose acknowledgement is needed, and the echoes that show whether they are alive. */
+  readonly awaited: Map<
+    string,
+    { readonly direct: ProbeHistory; readonly through: ProbeHistory } | undefined
+  >;
+  isSelfPrepared: boolean;
+}
+
+export class Handover {
+  readonly #context: Context;
+  readonly #prepareSelf: () => void;
+  #attempt: Attempt | undefined;
+  #healthySince: number | undefined;
+  #cordonedSince: number | undefined;
+  #firstAttemptAt: number | undefined;
+  #notBefore = NEVER;
+  #flaps = 0;
+
+  constructor(context: Context, prepareSelf: () => void) {
+    this.#context = context;
+    this.#prepareSelf = prepareSelf;
+  }
+
+  /** A standby polls on every tick anyway, so only the repeats need a timer. */
+  get wakeAt(): number {
+    return this.#attempt?.repeater.wakeAt ?? Number.POSITIVE_INFINITY;
+  }
+
+  get status(): FailoverStatus["handover"] {
+    if (this.#attempt !== undefined) return "preparing";
+    return this.#healthySince !== undefined && this.#isPreferred ? "holding" : undefined;
+  }
+
+  reset(): void {
+    this.#attempt = undefined;
+    this.#healthySince = undefined;
+    this.#cordonedSince = undefined;
+    this.#firstAttemptAt = undefined;
+  }
+
+  lostLead(ledMs: number): void {
+    const forgiven = Math.floor(ledMs / Math.max(1, HOLDS_PER_FLAP * this.#context.options.holdMs));
+    const isPlanned = this.#isCordoned(this.#context.view.self) || !this.#isPreferred;
+    this.#flaps = Math.min(MAX_FLAPS, Math.max(0, this.#flaps - forgiven) + (isPlanned ? 0 : 1));
+  }
+
+  /** Yields to a better standby that is preparing a handover. */
+  otherIsPreparing(node: string, now: number): void {
+    const { self, local } = this.#context.view;
+    const position = local.gateways.indexOf(node);
+    if (position < 0 || position > local.gateways.indexOf(self)) return;
+    this.#attempt = undefined;
+    this.#notBefore = Math.max(this.#notBefore, now + ATTEMPT_MS + TURN_MS);
+  }
+
+  acknowledged(node: string): void {
+    if (this.#attempt === undefined) return;
+    if (node === this.#context.view.self) this.#attempt.isSelfPrepared = true;
+    this.#attempt.awaited.delete(node);
+    this.#attempt.repeater.delete(node);
+  }
+
+  /** @returns the reason to claim now, if there is one */
+  poll(isHealthy: boolean, rank: number, now: number): ClaimReason | undefined {
+    const reason = this.#reason(isHealthy, rank, now);
+    if (reason === undefined) {
+      this.#attempt = undefined;
+      this.#firstAttemptAt = undefined;
+      return undefined;
+    }
+    if (now < this.#notBefore) return undefined;
+    this.#firstAttemptAt ??= now;
+    this.#attempt ??= this.#start(now);
+    const attempt = this.#attempt;
+    attempt.repeater.poll(now, (node, attempts) => this.#repeat(attempt, node, attempts, now));
+    if (attempt.isSelfPrepared && attempt.awaited.size === 0) return reason;
+    if (now < attempt.endsAt) return undefined;
+
+    this.#attempt = undefined;
+    const losesPath = [...attempt.awaited.values()].some(
+      (echoes) => echoes?.through.hasWorked && !echoes.direct.hasWorked,
+    );
+    if (reason !== "cordon" || losesPath) this.#notBefore = now + RETRY_MS;
+    else if (now - this.#firstAttemptAt >= CORDON_WAIT_MS) return reason;
+    return undefined;
+  }
+
+  get #isPreferred(): boolean {
+    const { self, local } = this.#context.view;
+    return local.gateways[0] === self;
+  }
+
+  #isCordoned(node: string): boolean {
+    return this.#context.claims.find(node)?.member.isCordoned ?? false;
+  }
+
+  #reason(isHealthy: boolean, rank: number, now: number): ClaimReason | undefined {
+    const { leader, view, options } = this.#context;
+    this.#healthySince = isHealthy && !this.#isCordoned(view.self) ? (this.#healthySince ?? now) : undefined;
+    this.#cordonedSince = this.#isCordoned(leader) ? (this.#cordonedSince ?? now) : undefined;
+    if (this.#healthySince === undefined) return undefined;
+    const holdMs = options.holdMs * 2 ** Math.max(0, this.#flaps - 1);
+    if (this.#cordonedSince !== undefined && now - this.#cordonedSince >= rank * TURN_MS) return "cordon";
+    return this.#isPreferred && now - this.#healthySince >= holdMs ? "preferred" : undefined;
+  }
+
+  #start(now: number): Attempt {
+    const { forwarding, standbys } = audienceOf(this.#context);
+    const repeater = new Repeater();
+    for (const node of [...forwarding, ...standbys]) repeater.add(node, now);
+    this.#prepareSelf();
+    const endsAt = now + ATTEMPT_MS + repeater.size * ATTEMPT_MS_PER_NODE;
+    return {
+      endsAt,
+      repeater,
+      awaited: new Map(forwarding.map((node) => [node, undefined])),
+      isSelfPrepared: false,
+    };
+  }
+
+  /** A node whose kernel answers would keep using the old leader and lose traffic, so it must acknowledge. */
+  #repeat({ awaited, repeater }: Attempt, node: string, attempts: number, now: number): void {
+    const { prober, send, leader } = this.#context;
+    send(node, "prepare");
+    if (!awaited.has(node) || attempts < FIRST_PROBED_ATTEMPT) return;
+    const echoes = awaited.get(node) ?? { direct: new ProbeHistory(), through: new ProbeHistory() };
+    awaited.set(node, echoes);
+    const { direct, through } = echoes;
+    if (direct.hasWorked) return;
+    // The leader is forwarding, so it is alive even if it filters echoes.
+    if (attempts >= DEAD_ATTEMPTS && !through.hasWorked && node !== leader) {
+      awaited.delete(node);
+      repeater.delete(node);
+      return;
+    }
+    const isOnLan = isLocal(this.#context, node);
+    for (let count = 0; count < PROBES_PER_ATTEMPT; count++) {
+      prober.send({ path: isOnLan ? "lan" : "tunnel", kind: "node", target: node }, direct, now);
+      if (!isOnLan) prober.send({ path: "leader", kind: "node", target: node }, through, now);
+    }
+  }
+}
