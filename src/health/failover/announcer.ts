@@ -15,7 +15,7 @@ const REMOTE_SILENCE_MS = 30_000;
 
 /** A node that starts asks this many remote gateways for their claims. The Nodes record the others. */
 const GREETED_REMOTES = 16;
-const GREETING_ATTEMPTS = 6;
+const GREETING_ATTEMPTS = 20;
 
 const REPLIES: ReadonlySet<Message["type"]> = new Set([
   "ack",

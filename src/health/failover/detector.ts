@@ -34,6 +34,9 @@ const DRAIN_MS = 50;
 /** How long the leader's `changing` excuses one silent witness. */
 const CHANGING_MS = 1_000;
 
+/** How long a reply from its agent shows that a leader that ignores echoes is alive. */
+const REPLY_MS = 3_000;
+
 export class Detector {
   wakeAt: number;
   readonly #context: Context;
@@ -244,7 +247,8 @@ export class Detector {
   /** Needs no verified witness, so it also covers a location that has none. */
   #isDeadOnLan(stagger: number, now: number): boolean {
     const { leader, leaderRepliedAt } = this.#lan;
-    if (!leader.hasWorked || !leader.isOverdue(now) || now - leaderRepliedAt < CHANGING_MS) return false;
+    const filtersEchoes = leaderRepliedAt > leader.silentSince && now - leaderRepliedAt < REPLY_MS;
+    if (!leader.hasWorked || !leader.isOverdue(now) || filtersEchoes) return false;
     const { all } = this.#witnesses;
     const isSilent = all.every(({ through }) => through.answeredAt < now - this.#context.options.timeoutMs);
     const isBetter = all.length === 0 || all.some((witness) => witness.onlyOwnWorks(now));
