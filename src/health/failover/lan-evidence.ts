@@ -70,6 +70,7 @@ export class LanEvidence {
    */
   gather(remote: string | undefined, now: number): void {
     this.#startedAt ??= now;
+    this.#extendPeriod(now);
     if (!this.leader.isOverdue(now)) return;
     for (const name of this.#nodes.keys()) if (name !== this.#context.leader) this.probe(name, now);
     this.probeRouter(now);
@@ -96,16 +97,20 @@ export class LanEvidence {
 
   /** @param remoteTimeoutMs how long an answer from a remote location may take */
   period(remoteTimeoutMs: number, now: number): Period | undefined {
+    this.#extendPeriod(now);
+    return this.#period ?? this.#remotePeriod(remoteTimeoutMs, now);
+  }
+
+  #extendPeriod(now: number): void {
     const startedAt = this.#startedAt;
-    if (startedAt === undefined) return undefined;
+    if (startedAt === undefined) return;
     const provenAt = this.#provenAt();
     if (provenAt < startedAt || now - provenAt > GAP_MS || !this.#context.host.hasCarrier) {
       this.#period = undefined;
-      return this.#remotePeriod(remoteTimeoutMs, now);
+      return;
     }
     const from = this.#period?.from ?? (provenAt - startedAt > GAP_MS ? provenAt + RETURN_MS : provenAt);
     this.#period = { from, until: provenAt };
-    return this.#period;
   }
 
   #provenAt(): number {

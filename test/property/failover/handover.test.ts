@@ -1,0 +1,90 @@
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+import { type Faults, type Simulation, settled } from "./simulation.ts";
+
+/** Cordons a1, and returns the time until the next takeover. */
+function cordon(mesh: Simulation, limitMs = 60_000): number {
+  mesh.node("a1").isCordoned = true;
+  return mesh.runUntil(() => mesh.takeovers.length > 0, limitMs);
+}
+
+/** Fails a1 until a2 leads, and returns the time from its recovery until it leads again. */
+function failAndReturn(mesh: Simulation, then: () => void = () => {}): number {
+  mesh.set("a1", { noTunnels: true });
+  mesh.run(5_000);
+  assert.equal(mesh.status("a1")?.leader, "a2");
+  mesh.set("a1", {});
+  then();
+  const waited = mesh.runUntil(() => mesh.status("a1")?.role === "leader", 300_000);
+  mesh.run(3_000);
+  return waited;
+}
+
+describe("a cordoned leader", () => {
+  it("hands over at once, with an outage of one message", () => {
+    const mesh = settled({ sizes: [4, 2, 1] });
+    assert.ok(cordon(mesh) < 700);
+    assert.ok(mesh.runUntil(() => mesh.connects("a4", "b2"), 1_000) <= 10);
+    mesh.run(60_000);
+    assert.deepEqual(mesh.takeovers, ["a2 cordon"]);
+  });
+
+  it("hands over without any witness", () => {
+    assert.ok(cordon(settled({ sizes: [2] })) < 700);
+  });
+
+  const unhealthy: Faults[] = [{ isOff: true }, { noTunnels: true }, { blackHole: ["c"] }, { lan: "silent" }];
+  for (const faults of unhealthy) {
+    it(`hands over to the second standby if the first has ${JSON.stringify(faults)}`, () => {
+      const mesh = settled({ sizes: [4, 2, 1] });
+      mesh.set("a2", faults);
+      assert.ok(cordon(mesh) < 12_000);
+      mesh.run(60_000);
+      assert.deepEqual(mesh.takeovers, ["a3 cordon"]);
+    });
+  }
+
+  it("waits briefly for a dead node, and for a bounded time for a paused agent", () => {
+    for (const [faults, least, most] of [
+      [{ isOff: true }, 1_000, 2_500],
+      [{ isPaused: true }, 10_000, 14_000],
+    ] as const) {
+      const mesh = settled({ sizes: [4, 2, 1] });
+      for (const node of ["a4", "c1"]) mesh.set(node, faults);
+      const waited = cordon(mesh);
+      assert.ok(waited > least && waited < most, `${waited} ms`);
+      assert.deepEqual(mesh.takeovers, ["a2 cordon"]);
+    }
+  });
+});
+
+describe("the preferred gateway", () => {
+  it("takes back over after a hold time that grows when it flaps, and shrinks while it leads", () => {
+    const mesh = settled({ sizes: [3, 2], options: { holdMs: 10_000 } });
+    const holds = () => Math.floor((failAndReturn(mesh) + 1_000) / 10_000);
+    assert.deepEqual([holds(), holds(), holds()], [1, 2, 4]);
+    mesh.run(620_000);
+    assert.equal(holds(), 1);
+  });
+
+  it("waits for a paused agent", () => {
+    const mesh = settled({ sizes: [3, 2] });
+    const waited = failAndReturn(mesh, () => {
+      mesh.set("b1", { isPaused: true });
+      mesh.after(100_000, () => mesh.set("b1", {}));
+    });
+    assert.ok(waited > 100_000 && waited < 115_000, `${waited} ms`);
+    assert.deepEqual(mesh.takeovers, ["a2 failure", "a1 preferred"]);
+  });
+
+  it("stays a standby while it misses any location that the leader reaches", () => {
+    for (const location of ["b", "c", "d", "e", "f"]) {
+      const mesh = settled({ sizes: [2, 1, 1, 1, 1, 1], options: { holdMs: 3_000 } });
+      mesh.set("a1", { noTunnels: true });
+      mesh.run(3_000);
+      mesh.set("a1", { blackHole: [location] });
+      mesh.run(60_000);
+      assert.deepEqual(mesh.takeovers, ["a2 failure"]);
+    }
+  });
+});
