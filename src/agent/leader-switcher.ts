@@ -38,6 +38,15 @@ export interface SwitcherOptions {
 
 type Dependencies = Pick<AgentDependencies, "host" | "clock" | "log">;
 
+class Paused extends Error {
+  readonly remainingMs: number;
+
+  constructor(remainingMs: number) {
+    super("reconciles are paused");
+    this.remainingMs = remainingMs;
+  }
+}
+
 export class LeaderSwitcher {
   readonly #options: SwitcherOptions;
   readonly #deps: Dependencies;
@@ -116,17 +125,30 @@ export class LeaderSwitcher {
 
   /** Runs a reconcile, or requests it again for when the current pause ends. */
   async unlessPaused(reconcile: () => Promise<void>): Promise<void> {
-    const now = this.#deps.clock.elapsed();
-    this.#waitingSince ??= now;
-    const remainingMs = Math.min(this.#pausedUntil, this.#waitingSince + MAX_PAUSE_MS) - now;
-    if (remainingMs > 0) return this.#options.reconcileAfter(remainingMs);
-    this.#waitingSince = undefined;
-    const waiters = this.#waiters.splice(0);
+    const waiting = this.#waiters.length;
     try {
+      this.throwIfPaused();
       await reconcile();
-    } finally {
-      for (const resolve of waiters) resolve();
+    } catch (error) {
+      if (error instanceof Paused) return this.#options.reconcileAfter(error.remainingMs);
+      this.#finishReconcile(waiting);
+      throw error;
     }
+    this.#finishReconcile(waiting);
+  }
+
+  /** Ends a reconcile inside `unlessPaused` if a pause has begun while it was reading the host. */
+  throwIfPaused(): void {
+    const now = this.#deps.clock.elapsed();
+    const remainingMs = Math.min(this.#pausedUntil, (this.#waitingSince ?? now) + MAX_PAUSE_MS) - now;
+    if (remainingMs <= 0) return;
+    this.#waitingSince ??= now;
+    throw new Paused(remainingMs);
+  }
+
+  #finishReconcile(waiting: number): void {
+    this.#waitingSince = undefined;
+    for (const resolve of this.#waiters.splice(0, waiting)) resolve();
   }
 
   /**

@@ -4,9 +4,6 @@ import { AGENT_ANNOTATION, agentAnnotation, type NodeObject } from "../../mesh/i
 import { keyOf, nodeOf } from "../testing/fake-cluster.test-kit.ts";
 import { AgentHarness, mockTimers, restoreTimers } from "../testing/harness.test-kit.ts";
 
-beforeEach(mockTimers);
-afterEach(restoreTimers);
-
 const announcing = (version: string) => ({
   [AGENT_ANNOTATION]: agentAnnotation(version, Math.floor(Date.now() / 1000)),
 });
@@ -55,6 +52,9 @@ function leaderOfB(harness: AgentHarness): string {
 }
 
 describe("a claim", () => {
+  beforeEach(mockTimers);
+  afterEach(restoreTimers);
+
   it("is applied without a timer or a read, and the later reconcile changes nothing", async () => {
     const harness = await converged();
     const { reads } = harness.host.counters;
@@ -167,6 +167,9 @@ describe("a claim", () => {
 });
 
 describe("a prepared switch", () => {
+  beforeEach(mockTimers);
+  afterEach(restoreTimers);
+
   it("changes nothing until the claim, and only delays reconciles for a while", async () => {
     const harness = await converged();
     const { reads, mutations } = harness.host.counters;
@@ -184,6 +187,9 @@ describe("a prepared switch", () => {
 });
 
 describe("an agent without failover", () => {
+  beforeEach(mockTimers);
+  afterEach(restoreTimers);
+
   it("returns every location to its elected leader as soon as it appears", async () => {
     const harness = await converged();
     await harness.agent.setClaims(claims({ a2: 1, b2: 1 }));
