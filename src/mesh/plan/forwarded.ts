@@ -2,7 +2,8 @@
 import type { Address } from "../../ip/index.ts";
 import type { LinkRole, Route } from "../host-state.ts";
 import { MAIN_TABLE } from "../names.ts";
-import type { Topology } from "../topology/topology.ts";
+import { hasTunnels, type Topology } from "../topology/topology.ts";
+import type { PlannedRoute } from "./handover.ts";
 
 /** An undefined link is unknown, such as a pod's own interface. */
 export interface ForwardedPacket {
@@ -13,7 +14,10 @@ export interface ForwardedPacket {
 }
 
 /** Empty if the host is excluded from the mesh. */
-export function forwardedPackets(topology: Topology, routes: readonly Route[]): readonly ForwardedPacket[] {
+export function forwardedPackets(
+  topology: Topology,
+  routes: readonly PlannedRoute[],
+): readonly ForwardedPacket[] {
   const main = routes.filter(({ table }) => table === MAIN_TABLE);
   return [...podPackets(topology, main), ...followerPackets(topology, main)];
 }
@@ -38,17 +42,23 @@ function podPackets({ ownNode, segments }: Topology, routes: readonly Route[]): 
   });
 }
 
-/** One packet in each direction between a follower and a remote node. Rules for pods do not cover these. */
-function followerPackets({ leader, own, segments }: Topology, routes: readonly Route[]): ForwardedPacket[] {
-  const follower = leader ? own?.members.find((member) => member !== own.leader) : undefined;
+/**
+ * One packet in each direction between a follower and a remote node. Rules for pods do not cover these. A standby
+ * samples the packets that it would forward as the leader.
+ */
+function followerPackets(topology: Topology, routes: readonly PlannedRoute[]): ForwardedPacket[] {
+  const { own, ownNode, segments } = topology;
+  const follower = hasTunnels(topology) ? own?.members.find((member) => member !== ownNode) : undefined;
   const near = follower?.hosts[0]?.base;
   if (near === undefined) return [];
   const hosts = new Set(
     segments.flatMap(({ members }) => members.flatMap(({ hosts }) => hosts.map(({ text }) => text))),
   );
   const remote = routes.find(
-    ({ link, destination }) =>
-      link === "mesh" && destination.family === near.family && hosts.has(destination.text),
+    ({ link, destination, towards }) =>
+      (link === "mesh" || towards !== undefined) &&
+      destination.family === near.family &&
+      hosts.has(destination.text),
   )?.destination.base;
   if (remote === undefined) return [];
   const link = routes.find(({ destination }) => destination.text === follower?.podCIDRs[0]?.text)?.link;

@@ -10,7 +10,21 @@ import {
 import type { ReadyNode } from "../facts/readiness.ts";
 import type { HostState } from "../host-state.ts";
 import { PROBE_TABLE, RULE_PRIORITY } from "../names.ts";
+import type { Problem } from "../problems.ts";
+import { canBeGateway } from "../topology/gateways.ts";
 import { ownGateway, type Topology } from "../topology/topology.ts";
+
+/** One problem for all segments that could have a standby, but got no probe addresses. */
+export function probeAddressProblems({ hasFailover, segments, subnet }: Topology): Problem[] {
+  const [first, ...others] = segments.filter(
+    ({ gateways, members }) =>
+      hasFailover && gateways.length === 0 && members.filter(canBeGateway).length > 1,
+  );
+  if (first === undefined) return [];
+  const more = others.length === 0 ? "" : ` and ${others.length} more`;
+  const message = `subnet ${subnet.text} has no probe addresses left for the gateways of ${first.name}${more}`;
+  return [{ object: { kind: "Option", name: "subnet" }, reason: "standby-address-missing", message }];
+}
 
 /**
  * The addresses of the mesh link while `leader` leads this host's segment. The elected node keeps the tunnel

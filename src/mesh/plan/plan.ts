@@ -39,7 +39,7 @@ import { planDualStack } from "./dual-stack.ts";
 import { type Blocked, guardForwarded, planUnreachable } from "./fail-closed.ts";
 import { planFirewall } from "./firewall.ts";
 import { type ForwardedPacket, forwardedPackets } from "./forwarded.ts";
-import { meshAddresses, probeRouting } from "./gateway.ts";
+import { meshAddresses, probeAddressProblems, probeRouting } from "./gateway.ts";
 import { gatewayHops, guardsByNextHop, type Handover, planHandover } from "./handover.ts";
 import { trialSets, withoutInternalEndpoints } from "./internal-endpoints.ts";
 import { withoutClones } from "./keys.ts";
@@ -282,6 +282,7 @@ export function resolveMesh(input: PlanInput) {
     ...facts.problems,
     ...topologyProblems(topology),
     ...tunnelAddressProblems(topology),
+    ...probeAddressProblems(topology),
     ...ownership.problems,
     ...sharedEndpoints(topology),
     ...endpointsInPods(topology, ownership.claims),
