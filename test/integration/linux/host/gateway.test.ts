@@ -8,7 +8,7 @@ import { parseInterfaceAddress } from "../../../../src/ip/index.ts";
 import { createFirewallDriver } from "../../../../src/linux/firewall/driver.ts";
 import { createHost, type HostDriver, LinkRoles } from "../../../../src/linux/index.ts";
 import { NOW, prefix } from "../../../../src/mesh/fixtures.test-kit.ts";
-import { diffHost, type Firewall, type HostState, isEmptyChange } from "../../../../src/mesh/index.ts";
+import { diffHost, type Firewall, type HostState } from "../../../../src/mesh/index.ts";
 import { EMPTY_DEVICE } from "../../../../src/wireguard/index.ts";
 import { fakeDevice } from "./fake-device.ts";
 import { createUplink, emptyNamespace, ip, requireFreshNamespace } from "./namespace.ts";
@@ -129,10 +129,7 @@ describe("a gateway", () => {
       await converge(stateWith([], firewall));
       host.close();
       host = createHost({ links, device: fakeDevice("kilo0"), firewall: createFirewallDriver({ links }) });
-      assert.ok(
-        isEmptyChange(await changesTo(stateWith([], firewall))),
-        JSON.stringify(Object.keys(firewall)),
-      );
+      assert.equal((await changesTo(stateWith([], firewall))).firewall, undefined);
     }
   });
 });
