@@ -2,14 +2,22 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import fc from "fast-check";
-import { address, key, node, peer, planInput, prefix } from "../fixtures.test-kit.ts";
-import type { HostState } from "../host-state.ts";
-import { OVERLAY_TABLE } from "../names.ts";
-import type { MeshOptions, PlanInput } from "../options.ts";
-import { type Plan, planHost } from "../plan/plan.ts";
-import { applyChanges } from "./apply.ts";
-import { diffHost, isEmptyChange } from "./diff.ts";
-import { type LeaderSwitch, newLeaders, switchLeaders } from "./leader-switch.ts";
+import { address, key, node, peer, planInput, prefix } from "../../../src/mesh/fixtures.test-kit.ts";
+import {
+  applyChanges,
+  diffHost,
+  type HostState,
+  isEmptyChange,
+  type LeaderSwitch,
+  type MeshOptions,
+  newLeaders,
+  OVERLAY_TABLE,
+  type Plan,
+  type PlanInput,
+  planHost,
+  switchLeaders,
+} from "../../../src/mesh/index.ts";
+import { runs } from "./runs.ts";
 
 interface Mesh {
   /** The number of nodes in each location. */
@@ -184,7 +192,7 @@ describe("a switch of leaders", () => {
           }
         }
       }),
-      { numRuns: 50 },
+      runs(50),
     );
   });
 
