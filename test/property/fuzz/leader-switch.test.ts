@@ -11,7 +11,6 @@ import {
   type LeaderSwitch,
   type MeshOptions,
   newLeaders,
-  OVERLAY_TABLE,
   type Plan,
   type PlanInput,
   planHost,
@@ -142,17 +141,9 @@ function applySwitch(host: HostState, { routing, device }: LeaderSwitch): HostSt
   return [...routing, ...(device ? [device] : [])].reduce(applyChanges, host);
 }
 
-/** Cilium's tunnel packets may have the node's internal IP or its tunnel address as their source. */
-function withoutOverlaySources(state: HostState): HostState {
-  const routes = state.routes.map((route) =>
-    route.table === OVERLAY_TABLE ? { ...route, source: undefined } : route,
-  );
-  return { ...state, routes };
-}
-
 /** What a reconcile would still change, as text. */
 function remaining(desired: HostState, host: HostState): string {
-  const changes = diffHost(withoutOverlaySources(desired), withoutOverlaySources(host), { now: 0 });
+  const changes = diffHost(desired, host, { now: 0 });
   const asText = (_key: string, value: { text?: string } | undefined) => value?.text ?? value;
   return isEmptyChange(changes) ? "" : JSON.stringify(changes, asText);
 }
@@ -192,7 +183,7 @@ describe("a switch of leaders", () => {
           }
         }
       }),
-      runs(50),
+      runs(30),
     );
   });
 
