@@ -22,6 +22,10 @@ export interface FailoverStatus {
   readonly gateways: readonly string[];
   /** Only on a standby. */
   readonly standby?: StandbyStatus | undefined;
+  /** On a leader, the number of nodes that have not acknowledged its claim. They learn it from its Node. */
+  readonly unacknowledged?: number | undefined;
+  /** A planned handover to this standby: `holding` during the hold time, then `preparing`. */
+  readonly handover?: "holding" | "preparing" | undefined;
   /** The last change of this location's leader since the agent started. */
   readonly lastChange?: LeaderChange | undefined;
   /** Faults that keep failover from working, such as a firewall that blocks its packets. */

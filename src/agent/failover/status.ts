@@ -35,6 +35,8 @@ export function failoverStatus(input: StatusInput, options: StatusOptions): Fail
     preferred: gateways[0] ?? own.elected.name,
     gateways,
     standby: role === "standby" ? standbyStatus(logic, options) : undefined,
+    unacknowledged: role === "leader" ? logic.unacknowledged : undefined,
+    handover: logic.handover,
     lastChange,
     problems: problemsOf(input, options),
   };

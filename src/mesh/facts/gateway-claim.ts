@@ -2,6 +2,7 @@
  * A node's claim to lead its location, as its Node records it. The claim is a suffix of the agent's version, like
  * the level: older node guards allow it, and the first check-in after a rollback withdraws it.
  */
+import { MAX_RECORDED_EPOCH } from "../../health/index.ts";
 import { hashText } from "../hash.ts";
 import { AGENT_ANNOTATION } from "../names.ts";
 import type { NodeObject } from "../objects.ts";
@@ -20,7 +21,7 @@ export function versionWithClaim(version: string, epoch: number, location: strin
 /** 0 if the node has no claim for this location. */
 export function claimEpochOf(node: NodeObject, location: string): number {
   const [, epoch, tag] = matchClaim(node) ?? [];
-  return epoch !== undefined && tag === tagOf(location) ? Number(epoch) : 0;
+  return Number(epoch) <= MAX_RECORDED_EPOCH && tag === tagOf(location) ? Number(epoch) : 0;
 }
 
 export function hasClaim(node: NodeObject): boolean {
