@@ -58,7 +58,13 @@ const CILIUM = [BUILD, KUBECTL, HELM, API_SERVER, GO, "scripts/install.sh cilium
 export const SUITES = {
   lint: { command: "make --no-print-directory lint", weight: 2 },
   unit: {
-    paths: ["src", "test/repo/checks", "test/property/fuzz", "test/property/networks"],
+    paths: [
+      "src",
+      "test/repo/checks",
+      "test/property/failover",
+      "test/property/fuzz",
+      "test/property/networks",
+    ],
     weight: 2,
     defaults: { FUZZ_SEED: "20261217" },
   },
@@ -204,7 +210,12 @@ export const SUITES = {
     paths: ["test/integration/kube/real/contract.test.ts", "test/integration/kube/real/watch-list.test.ts"],
   },
   faults: { ...LAB, full: true, paths: ["test/integration/lab/faults"] },
-  fuzz: { full: true, paths: ["test/property/fuzz"], weight: 2, defaults: { FUZZ: "30" } },
+  fuzz: {
+    full: true,
+    paths: ["test/property/failover", "test/property/fuzz"],
+    weight: 2,
+    defaults: { FUZZ: "30", FAILOVER_SEEDS: "10" },
+  },
   demos: {
     full: true,
     command:

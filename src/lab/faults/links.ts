@@ -66,9 +66,6 @@ export const CUT: FaultDefinition<CutFault> = {
   },
 };
 
-/** Port states of a Linux bridge, from linux/if_bridge.h. */
-const PORT_STATE = { disabled: 0, forwarding: 3 };
-
 export const ISOLATE: FaultDefinition<IsolateFault> = {
   description:
     "Disables a host's port on the LAN switch. The link keeps its carrier, but passes no frame, not even ARP.",
@@ -76,14 +73,13 @@ export const ISOLATE: FaultDefinition<IsolateFault> = {
   parameters: { host: HOST },
   required: ["host"],
   apply: async (lab, { host }) => {
-    const setState = async (state: number): Promise<void> => {
+    const configurePort = async (settings: string): Promise<void> => {
       for (const { near } of cablesOf(lab, host, "lan"))
-        await runIp(lab.underlay.namespace(near.namespace), [
-          `link set dev ${near.link} type bridge_slave state ${state}`,
-        ]);
+        await runIp(lab.underlay.namespace(near.namespace), [`link set dev ${near.link} ${settings}`]);
     };
-    await setState(PORT_STATE.disabled);
-    return healOnce(() => setState(PORT_STATE.forwarding));
+    // Outside the bridge, the port would still answer ARP for the router's address.
+    await configurePort("arp off nomaster");
+    return healOnce(() => configurePort("arp on master lan"));
   },
 };
 

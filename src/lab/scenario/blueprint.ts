@@ -137,7 +137,8 @@ function routerNamespace(site: SiteSpec, hosts: readonly ResolvedHost[]): Namesp
     sysctls: routerSysctls(behind !== undefined || site.lan6 !== undefined),
     commands: [
       "link set dev lo up",
-      "link add lan type bridge",
+      // By default a bridge borrows the address of a port, and changes it when that port goes.
+      "link add lan address 02:00:00:00:00:01 type bridge",
       ...lansOf(site).map((lan) => addressCommand(`${routerAddress(lan)}/${lan.length}`, "lan")),
       "link set dev lan up",
       ...(behind === undefined ? [] : upstreamIpv6Commands("lan", { ...behind, at: "far" })),
