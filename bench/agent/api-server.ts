@@ -37,6 +37,8 @@ export async function serveFleet(settings: FleetServerSettings): Promise<void> {
     const { node, name = "", text = "", seconds } = Object.fromEntries(searchParams);
     if (pathname === "/check-ins") checkIns.every(Number(seconds));
     if (pathname === "/check-in-all") checkIns.all();
+    if (pathname === "/check-in")
+      annotate(server, Number(node), checkIn(Math.floor(Date.now() / 1000), text));
     if (pathname === "/annotate") annotate(server, Number(node), { [name]: text });
     response.end();
   });

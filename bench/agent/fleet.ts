@@ -220,6 +220,11 @@ export class Fleet {
     await this.#command("/check-in-all");
   }
 
+  /** Makes one node check in with this agent version. */
+  async checkIn(node: number, version: string): Promise<void> {
+    await this.#command(`/check-in?${new URLSearchParams({ node: String(node), text: version })}`);
+  }
+
   async annotate(node: number, name: string, text: string): Promise<void> {
     const fields = new URLSearchParams({ node: String(node), name, text });
     await this.#command(`/annotate?${fields}`);

@@ -30,8 +30,8 @@ export function nameOf(index: number): string {
 }
 
 /** The check-in of an agent that supports failover. @param now Unix seconds */
-export function checkIn(now: number): Readonly<Record<string, string>> {
-  return { "kilo.squat.ai/last-seen": String(now), "kilomesh.io/agent": `0.1.0+level3 ${now}` };
+export function checkIn(now: number, version = "0.1.0+level3"): Readonly<Record<string, string>> {
+  return { "kilo.squat.ai/last-seen": String(now), "kilomesh.io/agent": `${version} ${now}` };
 }
 
 /** An endpoint in the benchmarking range of RFC 2544. */

@@ -6,6 +6,7 @@ import {
   lastSeenOf,
   meshLevel,
   type NodeObject,
+  type PeerObject,
   type Plan,
   type Problem,
   type Topology,
@@ -25,6 +26,7 @@ import type { PublicKey } from "../wireguard/index.ts";
 import { NodeWatch } from "./cluster/node-watch.ts";
 import { NodePublisher } from "./cluster/publisher.ts";
 import type { AgentDependencies } from "./dependencies.ts";
+import { IncrementalUpdates, updateSummary } from "./incremental-updates.ts";
 import { LeaderSwitcher } from "./leader-switcher.ts";
 import type { AgentOptions } from "./options.ts";
 import { type ApplyResult, type ObservedHost, Reconciler } from "./reconciler.ts";
@@ -49,6 +51,7 @@ export class Agent {
   readonly #queue: WorkQueue;
   readonly #reconciler: Reconciler;
   readonly #switcher: LeaderSwitcher;
+  readonly #updates: IncrementalUpdates;
   readonly #publisher: NodePublisher;
   readonly #deviceWatch: DeviceWatch;
   readonly #nodeWatch: NodeWatch;
@@ -71,7 +74,8 @@ export class Agent {
     this.#queue = new WorkQueue({
       clock,
       debounce: DEBOUNCE,
-      reconcile: (_key, signal) => this.#switcher.unlessPaused(() => this.#run(signal)),
+      reconcile: (_key, signal) =>
+        this.#switcher.unlessPaused(() => this.#updates.supersede(() => this.#run(signal))),
       retryPolicy: () => exponentialBackoff(RETRY),
       onFailure: (error, retryInMs) => this.#handleFailure(error, retryInMs),
     });
@@ -84,8 +88,34 @@ export class Agent {
       },
       deps,
     );
-    this.#nodeWatch = new NodeWatch({ nodes, clock, hostname: options.hostname, onChange: enqueue });
-    this.#deviceWatch = new DeviceWatch(deps, enqueue);
+    this.#nodeWatch = new NodeWatch({
+      nodes,
+      clock,
+      hostname: options.hostname,
+      onChange: (change) => this.#updates.nodeChanged(change),
+    });
+    this.#deviceWatch = new DeviceWatch(deps, (keys) => this.#updates.tunnelsChanged(keys));
+    this.#updates = new IncrementalUpdates(
+      {
+        debounce: DEBOUNCE,
+        reconciler: this.#reconciler,
+        deviceWatch: this.#deviceWatch,
+        requestReconcile: enqueue,
+        reconcileNow: () => this.#queue.addAfter(0),
+        onUpdate: (update) => {
+          this.#switcher.plan = update.plan;
+          this.#planSummary &&= updateSummary(this.#planSummary, update);
+        },
+        onApplied: (changes) =>
+          this.#publishStatus({
+            result: "applied",
+            changes: changes && summarizeChanges(changes),
+            failures: [],
+            kernelCalls: deps.host.mutations,
+          }),
+      },
+      deps,
+    );
     this.#publisher = new NodePublisher(deps, {
       onDue: enqueue,
       // Other nodes ignored our handshakes until they knew our key.
@@ -152,7 +182,7 @@ export class Agent {
     this.#nodeWatch.stop();
     this.#stopHostWatch();
     this.#cancelReport();
-    await Promise.all([this.#switcher.stop(), this.#queue.stop()]);
+    await Promise.all([this.#switcher.stop(), this.#queue.stop(), this.#updates.stop()]);
     await this.#deviceWatch.stop();
     await this.#publisher.stop();
   }
@@ -167,6 +197,10 @@ export class Agent {
   handleNodeEvent(change: Change<NodeObject>): void {
     this.#nodeWatch.handle(change);
     if (change.kind !== "removed" && meshLevel([change.object]) < FAILOVER_LEVEL) this.#switcher.closeGate();
+  }
+
+  handlePeerChange(change: { readonly previous: PeerObject; readonly object: PeerObject }): void {
+    this.#updates.peerChanged(change);
   }
 
   handleWatchConnected(): void {
@@ -217,6 +251,7 @@ export class Agent {
     const lastContact = nodes.lastContactAt ?? clock.now();
     const localNode = this.#publisher.withPendingWrites(storedNode, lastContact);
     const observed = await this.#reconciler.observe(localNode);
+    this.#switcher.throwIfPaused();
     const liveness = this.#nodeWatch.liveness(observed.state);
 
     // Plan.
@@ -274,6 +309,7 @@ export class Agent {
     const { plan } = this.#switcher;
     if (plan === undefined || this.#lastReport === undefined) return;
     this.#planSummary = summarizePlan(plan, this.#lastReport.host);
+    if (reconcile === undefined) this.#deviceWatch.trackLeaders(plan.topology);
     for (const listener of this.#topologyListeners) listener(plan.topology);
     const mesh = meshStatus(plan, this.#lastReport.problems);
     if (reconcile === undefined) this.#status = this.#buildStatus(this.#status.reconcile, mesh);

@@ -1,6 +1,7 @@
 /**
  * The observe, plan and apply steps of a reconcile. Each reconcile reads the whole host again, so the next
- * one repairs whatever a failed one left behind.
+ * one repairs whatever a failed one left behind. Between reconciles, a plan that was applied without a failure
+ * can be updated without reading the host.
  */
 import type { Liveness } from "../health/index.ts";
 import { type Address, networkOf } from "../ip/index.ts";
@@ -13,19 +14,23 @@ import {
   diffHost,
   type HostChanges,
   type HostState,
+  hasTunnels,
+  IncrementalPlanner,
   IPIP_LINK,
   isEmptyChange,
+  type MeshChange,
   type NodeObject,
   type OwnHost,
   overlayOf,
   type Plan,
   type PlanInput,
+  type PlanUpdate,
   type Problem,
   planAgent,
   VXLAN_LINK,
   withoutRemovals,
 } from "../mesh/index.ts";
-import { type AppliedDevice, type DeviceStatus, toAppliedDevice } from "../wireguard/index.ts";
+import type { AppliedDevice, DeviceStatus } from "../wireguard/index.ts";
 import { PeerGracePeriod } from "./cluster/grace-periods.ts";
 import type { AgentDependencies } from "./dependencies.ts";
 import { AddressSelector, discoveryProblems } from "./host/addresses.ts";
@@ -36,6 +41,7 @@ import { HostError } from "./host/preconditions.ts";
 import { refusedRoutes } from "./host/refused-routes.ts";
 import type { AgentOptions } from "./options.ts";
 import { LearnedEndpoints } from "./wireguard/learned-endpoints.ts";
+import { standbyFailures } from "./wireguard/standby-failures.ts";
 
 export interface ObservedHost {
   /** Unix seconds. */
@@ -83,6 +89,9 @@ export class Reconciler {
   readonly #dualStack = new DualStackSupport();
   readonly #peerGracePeriod = new PeerGracePeriod();
   readonly #blockList: BlockListStore;
+  readonly #planner = new IncrementalPlanner();
+  /** The planner's last plan, unless something else has changed the host since. */
+  #current: { readonly plan: Plan; isApplied: boolean } | undefined;
   /** Lets the diff distinguish an endpoint that the plan changed from one that WireGuard learned. */
   #lastApplied: AppliedDevice | undefined;
   #lastExternalAddress: Address | undefined;
@@ -100,6 +109,7 @@ export class Reconciler {
   /** @throws HostError if the WireGuard link belongs to something else */
   async observe(localNode: NodeObject): Promise<ObservedHost> {
     const { host, clock } = this.#deps;
+    this.invalidate();
     const now = Math.floor(clock.now() / 1000);
     const facts = await host.facts();
     const discovered = this.#addressSelector.select(localNode, facts);
@@ -156,15 +166,46 @@ export class Reconciler {
         cniCompatibilityIP: overlayOf(mesh).announcedAddress(facts.links),
         lastContactBypassedMesh: this.#contactBypassedMesh,
       },
+      (input) => this.#planner.plan(input),
     );
     const { plan } = planned;
+    this.#current = { plan, isApplied: false };
     this.#learned.recordReports(plan.topology.publishedEndpoints, now);
     if (plan.state.mesh !== undefined) this.#learned.retain(plan.state.mesh.device, now);
     return planned;
   }
 
   /** Makes the next change take a full reconcile. Call it after changing the host or the plan by other means. */
-  invalidate(): void {}
+  invalidate(): void {
+    this.#current = undefined;
+  }
+
+  /** Updates the applied plan for one change. Returns undefined if the change needs a reconcile. */
+  update(change: MeshChange, endpointProgress: OwnHost["endpointProgress"]): PlanUpdate | undefined {
+    const before = this.#current;
+    this.invalidate();
+    const update = before?.isApplied ? this.#planner.update(change, endpointProgress) : undefined;
+    if (update === undefined) return undefined;
+    const { plan } = update;
+    this.#current = { plan, isApplied: false };
+    const { publishedEndpoints } = plan.topology;
+    if (publishedEndpoints !== before?.plan.topology.publishedEndpoints)
+      this.#learned.recordReports(publishedEndpoints, Math.floor(this.#deps.clock.now() / 1000));
+    return update;
+  }
+
+  /** Resolves to false if anything failed. A reconcile then repeats the operation and reports the failure. */
+  async applyUpdate({ plan, changes }: PlanUpdate, signal: AbortSignal): Promise<boolean> {
+    const failures = isEmptyChange(changes) ? [] : await this.#deps.host.apply(changes, signal);
+    if (failures.length > 0) return false;
+    this.#lastApplied = plan.state.mesh?.device;
+    this.#markApplied(plan);
+    return true;
+  }
+
+  #markApplied(plan: Plan): void {
+    if (this.#current?.plan === plan) this.#current.isApplied = true;
+  }
 
   async apply(plan: Plan, observed: ObservedHost, signal: AbortSignal): Promise<ApplyResult> {
     const { host, clock } = this.#deps;
@@ -177,23 +218,24 @@ export class Reconciler {
     // An operation that keeps failing, such as a route that conflicts with a foreign one, is not a change.
     const changed = !isEmptyChange(changes) && (failures.length === 0 || host.mutations > mutationsBefore);
     const deviceFailures = failures.filter(({ part }) => part === "mesh" || part === "device");
-    if (deviceFailures.every(isPortTaken)) {
-      this.#lastApplied = plan.state.mesh && toAppliedDevice(plan.state.mesh.device);
-    }
+    if (deviceFailures.every(isPortTaken)) this.#lastApplied = plan.state.mesh?.device;
     const isOutdated = this.#dualStack.record(failures);
     await this.#blockList.save(plan.blocked.list);
     const forwardFailures = await this.#deps.applyForwardRules(plan);
     const refused = refusedRoutes(failures, plan, facts.links);
+    const spare = standbyFailures(failures, plan, state.mesh !== undefined);
+    const messages = [
+      ...(plan.waitingFor ? [plan.waitingFor] : []),
+      ...failures
+        .filter((failure) => !isOptional(failure) && !refused.has(failure) && !spare.failures.has(failure))
+        .map(({ message }) => message),
+      ...forwardFailures,
+    ];
+    if (messages.length + spare.failures.size === 0) this.#markApplied(plan);
     return {
       changes: changed ? withoutFailedWrites(changes, failures) : undefined,
-      failures: [
-        ...(plan.waitingFor ? [plan.waitingFor] : []),
-        ...failures
-          .filter((failure) => !isOptional(failure) && !refused.has(failure))
-          .map(({ message }) => message),
-        ...forwardFailures,
-      ],
-      problems: [...this.#blockList.problems, ...refused.values()],
+      failures: messages,
+      problems: [...this.#blockList.problems, ...refused.values(), ...spare.problems],
       wireguardWorks: deviceFailures.length === 0 || (await this.#isLinkUsable(plan)),
       addressChanged: this.#trackExternalAddress(discovered.external),
       lostAddresses: this.#trackAddresses(addressesOf(facts.links)),
@@ -216,9 +258,9 @@ export class Reconciler {
   }
 
   /** A device can work although one peer could not be configured. A follower's link is down by design. */
-  async #isLinkUsable({ leader }: Plan): Promise<boolean> {
+  async #isLinkUsable({ topology }: Plan): Promise<boolean> {
     const { mesh } = await this.#deps.host.read();
-    return mesh !== undefined && (mesh.up || !leader);
+    return mesh !== undefined && (mesh.up || !hasTunnels(topology));
   }
 
   /** Returns whether it changed. Losing the address and getting the same one back is not a change. */
