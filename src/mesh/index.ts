@@ -49,6 +49,8 @@ export * from "./graph/formats.ts";
 export { defaultLayout, maxLinks, meshGraph } from "./graph/model.ts";
 export * from "./host-changes.ts";
 export * from "./host-state.ts";
+export { IncrementalPlanner, type MeshChange } from "./incremental/planner.ts";
+export type { PlanUpdate } from "./incremental/update.ts";
 export * from "./kilo-compatibility.ts";
 export { memoizeByIdentity } from "./memoize.ts";
 export * from "./names.ts";

@@ -5,6 +5,7 @@ import type { PublicKey, SecretKey, SocketEndpoint } from "../wireguard/index.ts
 import type { BlockList } from "./blocked/list.ts";
 import type { ReleaseRequest } from "./blocked/release-requests.ts";
 import type { Acceptance } from "./facts/acceptance.ts";
+import type { MeshFacts } from "./facts/mesh.ts";
 import type { NodeObject, PeerObject } from "./objects.ts";
 import type { Problem } from "./problems.ts";
 
@@ -95,6 +96,8 @@ export type Unavailable = Readonly<
 
 export interface HostLink {
   readonly name: string;
+  /** Such as `veth`. */
+  readonly kind?: string | undefined;
   readonly up: boolean;
   readonly mtu: number;
   readonly addresses: readonly InterfaceAddress[];
@@ -141,6 +144,8 @@ export interface PlanInput {
   /** The block list after the previous plan, and the current requests to release ranges from it. */
   readonly blocked?: { readonly list: BlockList; readonly requests: readonly ReleaseRequest[] } | undefined;
   readonly peers: readonly PeerObject[];
+  /** Used instead of parsing `nodes` and `peers`, to plan an excerpt of the mesh. */
+  readonly facts?: MeshFacts | undefined;
   /** The prefixes that this cluster accepts from other clusters. By default it accepts all. */
   readonly accepts?: Acceptance | undefined;
   readonly options: MeshOptions;

@@ -41,8 +41,8 @@ export interface Kubernetes {
 
 export interface KubernetesHandlers {
   readonly onNode: (change: Change<NodeObject>) => void;
-  /** A Peer or the accepted prefixes changed, or a list completed. */
-  readonly onChange: (reason: string) => void;
+  /** A Peer or the accepted prefixes changed, or a list completed. `peer` is given if an existing Peer changed. */
+  readonly onChange: (reason: string, peer?: Extract<Change<WatchedPeer>, { kind: "changed" }>) => void;
   /** A watch connected or reconnected. */
   readonly onConnected: () => void;
   /** A list or watch failed. */
@@ -90,7 +90,8 @@ export function connectKubernetes(
     watchList: true,
     project: watchedPeer,
     onChange: (change) => {
-      if (!isStatusOnly(change)) handlers.onChange(`peer ${change.name}`);
+      if (!isStatusOnly(change))
+        handlers.onChange(`peer ${change.name}`, change.kind === "changed" ? change : undefined);
     },
     onSynced: () => handlers.onChange("peers"),
     onStatus: (status) => handleStatus("peers", status),

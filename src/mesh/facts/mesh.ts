@@ -24,12 +24,13 @@ export interface MeshFacts {
 }
 
 export function readMesh(input: PlanInput): MeshFacts {
+  if (input.facts !== undefined) return input.facts;
   const mode = meshMode(input.nodes);
   const level = meshLevel(input.nodes);
   const context = { mode, level, topologyLabel: input.options.topologyLabel };
   const liveness = input.liveness ?? evaluateLiveness({ now: input.now });
   const timing = checkInTiming(mode);
-  const nodes = input.nodes.map((object) => cachedNodeFacts(object, context));
+  const nodes = input.nodes.map((object) => parseNode(object, context));
   const peers = input.peers.map((object) => peerFacts(object, input.accepts, mode));
 
   const allNodes = nodes.map(({ facts }) => facts);
@@ -69,7 +70,7 @@ type ParsedNode = ReturnType<typeof nodeFacts>;
  */
 const nodeFactsCache = new WeakMap<NodeObject, ParsedNode & { readonly context: NodeContext }>();
 
-function cachedNodeFacts(node: NodeObject, context: NodeContext): ParsedNode {
+export function parseNode(node: NodeObject, context: NodeContext): ParsedNode {
   const cached = nodeFactsCache.get(node);
   const { mode, level, topologyLabel } = context;
   const previous = cached?.context;
