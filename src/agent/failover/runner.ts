@@ -5,7 +5,7 @@
 import { Failover, type FailoverOutput, type Message, type StoredClaim } from "../../health/index.ts";
 import type { Change } from "../../kube/index.ts";
 import type { RouteChecker } from "../../linux/index.ts";
-import { agentLevel, FAILOVER_LEVEL, hasTunnels, type NodeObject, type Topology } from "../../mesh/index.ts";
+import { agentLevel, FAILOVER_LEVEL, type NodeObject, type Topology } from "../../mesh/index.ts";
 import type { Clock } from "../../runtime/index.ts";
 import type { FailoverStatus, ForwardingStatus } from "../../status/index.ts";
 import type { Logger } from "../../telemetry/index.ts";
@@ -120,7 +120,8 @@ export class FailoverRunner {
     if (name === undefined || topology === undefined) return;
     const segment = topology.segments.find((each) => each.name === name);
     if (segment !== topology.own && segment?.leader.name === change.name) return;
-    if (segment === topology.own || hasTunnels(topology)) this.#refreshView();
+    const isInView = this.#mesh?.contacts.has(change.name) || change.name === topology.hostname;
+    if (isInView) this.#refreshView();
     else this.#deps.agent.requestReconcile("gateway claim");
   }
 
