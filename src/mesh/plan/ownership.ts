@@ -4,7 +4,7 @@ import { isOlder } from "../facts/seniority.ts";
 import { rulesFor } from "../kilo-compatibility.ts";
 import type { Problem } from "../problems.ts";
 import type { RouteOwner } from "../topology/routes.ts";
-import type { Topology } from "../topology/topology.ts";
+import { hasTunnels, type Topology } from "../topology/topology.ts";
 import { type Claim, describeClaim, type Holder, peerClaims } from "./claims.ts";
 import { type KeyOwnership, resolveKeyOwners } from "./keys.ts";
 import { resolveNesting } from "./nesting.ts";
@@ -82,10 +82,10 @@ export function resolveOwners(
   };
 }
 
-/** Probe addresses carry no traffic of users, so they give way to every other claim. */
-function probeClaims({ segments }: Topology): ReadonlyMap<string, Claim> {
+/** Probe addresses carry no traffic of users, so they give way to every other claim. Followers ignore them. */
+function probeClaims(topology: Topology): ReadonlyMap<string, Claim> {
   const claims = new Map<string, Claim>();
-  for (const holder of segments) {
+  for (const holder of hasTunnels(topology) ? topology.segments : []) {
     for (const { node, probeAddress } of holder.gateways) {
       const prefix = hostPrefix(probeAddress);
       const owner = { kind: "Node", name: node.name } as const;

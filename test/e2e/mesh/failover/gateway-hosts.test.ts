@@ -3,32 +3,27 @@ import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { eventually } from "../networks/support.ts";
+import { limitWindows, makeConntrackStrict, untrackedPackets, WINDOWS_PASSED_MS } from "./conntrack.ts";
 import { assertRecovered, FailoverMesh, QUICK_FAILBACK } from "./support.ts";
 
-const STRICT = `
-  for filter in /proc/sys/net/ipv4/conf/*/rp_filter; do echo 1 > "$filter"; done
-  nft 'add table inet count; add chain inet count forward { type filter hook forward priority 10; }'
-  nft 'add rule inet count forward meta l4proto tcp ct state untracked counter'
-  echo 0 > /proc/sys/net/netfilter/nf_conntrack_tcp_loose`;
-
-/** The test's connections must advance by more than a TCP window, so that conntrack's old entries reject them. */
-const WINDOW_PASSED_MS = 8000;
+const STRICT_FILTER = 'for filter in /proc/sys/net/ipv4/conf/*/rp_filter; do echo 1 > "$filter"; done';
 
 describe("gateways with strict reverse path filtering and conntrack", () => {
   let mesh: FailoverMesh;
   const sh = (host: string, script: string) => mesh.network.sh(host, script);
   const address = async (host: string, scope: "host" | "global") =>
     /inet ([\d.]+)/.exec(await sh(host, `ip -4 address show kilo0 scope ${scope}`))?.[1];
-  const untracked = async (host: string) =>
-    Number(/packets (\d+)/.exec(await sh(host, "nft list table inet count"))?.[1]);
+  const untracked = (host: string) => untrackedPackets(mesh.lab.host(host));
   const firewall = (host: string) => sh(host, "nft --handle --stateless list table inet kilomesh");
 
   before(async () => {
     mesh = await FailoverMesh.start({
       sizes: { a: 3, b: 2 },
       flags: [QUICK_FAILBACK],
-      prepare: (network) => Promise.all(network.lab.nodes.map(({ name }) => network.sh(name, STRICT))),
+      prepare: (network) => Promise.all(network.lab.nodes.map(({ name }) => network.sh(name, STRICT_FILTER))),
     });
+    await Promise.all(mesh.lab.nodes.map(makeConntrackStrict));
+    await limitWindows([mesh.pod("a3"), mesh.pod("b2")]);
     await mesh.dropInvalidPackets();
     await mesh.waitForStandbys();
   });
@@ -49,7 +44,7 @@ describe("gateways with strict reverse path filtering and conntrack", () => {
     const disruption = await mesh.measure(async () => {
       const heal = await mesh.fault({ fault: "cordon", host: "a1" });
       await mesh.waitForLeader(["a2"]);
-      await sleep(WINDOW_PASSED_MS);
+      await sleep(WINDOWS_PASSED_MS);
       // The probe address was on the link first, which would make it the default source.
       const source = await sh("a2", `ip route get ${await address("b1", "global")}`);
       assert.match(source, new RegExp(` dev kilo0 src ${await address("a1", "global")} `));
