@@ -24,8 +24,7 @@ const NETWORKS = {
   },
   "dual-stack pods with IPv6 next hops": { scenario: scenario(6, ["IPv4", "IPv6"]) },
   "IPv6 only, in VXLAN": {
-    scenario: scenario(6, ["IPv6"]),
-    flags: ["--encapsulate=always", "--subnet=fd00:4::/64"],
+    scenario: { ...scenario(6, ["IPv6"]), kg: ["--encapsulate=always", "--subnet=fd00:4::/64"] },
   },
 };
 
