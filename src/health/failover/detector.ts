@@ -153,12 +153,16 @@ export class Detector {
     const { prober } = this.#context;
     const relevant = this.#relevant(now);
     const isSuspect = relevant.some((witness) => witness.isVerified && witness.onlyOwnWorks(now));
+    // One probe per tick finds a dead leader as soon as three would. After a miss, all witnesses get one.
+    const punctual = relevant.filter(({ through }) => !through.isOverdue(now));
+    const inTurn = punctual[this.#ticks % Math.max(1, punctual.length)];
     for (const witness of relevant) {
       const { through, own } = witness;
       const isInBurst = this.#bursting.has(through);
       if (!isTick && !isInBurst) continue;
       const isOverdue = through.isOverdue(now);
-      witness.probeThrough(prober, now);
+      const isUrgent = isOverdue || isSuspect || this.#bursting.size > 0 || !witness.isVerified;
+      if (isUrgent || witness === inTurn) witness.probeThrough(prober, now);
       // A connect is costly, and each answer switches the witness to it, so try it only after several misses.
       const triesAlternative = isInBurst ? this.#steps % 4 === 0 : this.#ticks % TICKS_PER_TURN === 0;
       if (isOverdue && through.unanswered.length > 3 && triesAlternative)

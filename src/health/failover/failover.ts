@@ -228,8 +228,9 @@ export class Failover {
     }
     if (previous.role === "off" || (previous.role === "follower" && this.#role !== "follower"))
       announcer.greet(now);
+    const isContestable = this.#role === "leader" || (this.#role === "single" && local.canGrow === true);
     this.#needsConfirmation =
-      this.#role === "leader" && this.#claims.epochOf(self) <= this.#claims.highest(local, self);
+      isContestable && this.#claims.epochOf(self) <= this.#claims.highest(local, self);
     announcer.update(now);
   }
 

@@ -83,7 +83,7 @@ export class Handover {
     const position = local.gateways.indexOf(node);
     if (position < 0 || position > local.gateways.indexOf(self)) return;
     this.#attempt = undefined;
-    this.#notBefore = Math.max(this.#notBefore, now + ATTEMPT_MS + TURN_MS);
+    this.#notBefore = Math.max(this.#notBefore, now + ATTEMPT_MS + local.gateways.indexOf(self) * TURN_MS);
   }
 
   acknowledged(node: string): void {

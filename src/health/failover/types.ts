@@ -22,6 +22,8 @@ export interface SegmentView {
   readonly gateways: readonly string[];
   /** The leader while there is no claim. */
   readonly elected: string;
+  /** Whether other nodes can join it. If so, even a single node claims, so that a newcomer must wait its hold time. */
+  readonly canGrow?: boolean | undefined;
 }
 
 /** The tunnel address of a remote location or of a joined cluster's location. */

@@ -145,7 +145,7 @@ describe("the packet budget", () => {
         mesh.run(30_000);
       };
       measure();
-      assert.ok(perSecond("a2", "packets") < 19 && perSecond("a2", "wakeups") < 7);
+      assert.ok(perSecond("a2", "packets") < 9 && perSecond("a2", "wakeups") < 7);
       assert.ok(perSecond("a1", "packets") < 2 && perSecond("a1", "wakeups") < 2);
       assert.ok(perSecond("a4", "packets") < 0.7 && perSecond("a4", "wakeups") < 0.7);
       mesh.set("a2", { lan: "silent" });

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { type Faults, type Simulation, settled } from "./simulation.ts";
+import { type Faults, Simulation, settled } from "./simulation.ts";
 
 /** Cordons a1, and returns the time until the next takeover. */
 function cordon(mesh: Simulation, limitMs = 60_000): number {
@@ -65,6 +65,19 @@ describe("the preferred gateway", () => {
     assert.deepEqual([holds(), holds(), holds()], [1, 2, 4]);
     mesh.run(620_000);
     assert.equal(holds(), 1);
+  });
+
+  it("waits for the hold time when it joins a location that had one node", () => {
+    const mesh = new Simulation({ sizes: [2, 2] });
+    mesh.node("a1").isListed = false;
+    mesh.set("a1", { isOff: true });
+    mesh.run(15_000);
+    mesh.node("a1").isListed = true;
+    mesh.set("a1", {});
+    mesh.run(29_000);
+    assert.equal(mesh.status("a1")?.leader, "a2");
+    mesh.run(5_000);
+    assert.deepEqual(mesh.takeovers, ["a1 preferred"]);
   });
 
   it("waits for a paused agent", () => {

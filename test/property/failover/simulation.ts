@@ -355,6 +355,7 @@ function segmentOf(id: string, nodes: readonly SimulatedNode[]): SegmentView {
   return {
     id,
     elected,
+    canGrow: true,
     gateways: nodes.length < 2 ? [] : [...new Set([...ranked.map(({ name }) => name), elected, leader.name])],
     members: nodes.map(({ name, isCordoned, recordedEpoch }) => ({
       name,
