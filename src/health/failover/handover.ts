@@ -81,9 +81,11 @@ export class Handover {
   otherIsPreparing(node: string, now: number): void {
     const { self, local } = this.#context.view;
     const position = local.gateways.indexOf(node);
-    if (position < 0 || position > local.gateways.indexOf(self)) return;
+    // The cordon that makes this node a standby may not have arrived yet.
+const own = local.gateways.includes(self) ? local.gateways.indexOf(self) : local.gateways.length;
+if (position < 0 || position > own) return;
     this.#attempt = undefined;
-    this.#notBefore = Math.max(this.#notBefore, now + ATTEMPT_MS + local.gateways.indexOf(self) * TURN_MS);
+    this.#notBefore = Math.max(this.#notBefore, now + ATTEMPT_MS + own * TURN_MS);
   }
 
   acknowledged(node: string): void {
