@@ -82,8 +82,8 @@ export class Handover {
     const { self, local } = this.#context.view;
     const position = local.gateways.indexOf(node);
     // The cordon that makes this node a standby may not have arrived yet.
-const own = local.gateways.includes(self) ? local.gateways.indexOf(self) : local.gateways.length;
-if (position < 0 || position > own) return;
+    const own = local.gateways.includes(self) ? local.gateways.indexOf(self) : local.gateways.length;
+    if (position < 0 || position > own) return;
     this.#attempt = undefined;
     this.#notBefore = Math.max(this.#notBefore, now + ATTEMPT_MS + own * TURN_MS);
   }
