@@ -45,6 +45,7 @@ export * from "./facts/peer.ts";
 export * from "./facts/peer-gateways.ts";
 export { type ReadyNode, type ReadyPeer, whyPeerNotReady } from "./facts/readiness.ts";
 export { type Claimant, compareAge, compareSeniority } from "./facts/seniority.ts";
+export * from "./facts/vouching.ts";
 export * from "./graph/formats.ts";
 export { defaultLayout, maxLinks, meshGraph } from "./graph/model.ts";
 export * from "./host-changes.ts";

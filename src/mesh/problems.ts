@@ -65,6 +65,8 @@ export const PROBLEM_REASONS = {
     "This host cannot clamp the TCP MSS. Connections over a small path hang if ICMP errors are dropped.",
   "name-unresolved":
     "The DNS name of an endpoint does not resolve. The other side has to initiate the handshake.",
+  "node-late":
+    "A node has not checked in for 60 seconds, but answers probes. It stays in the mesh for up to 10 minutes, and follows no changes.",
   "node-stale": "A node has not checked in for 60 seconds. It is excluded from the mesh.",
   "node-without-endpoint": "A node has no usable endpoint. It is excluded from the mesh.",
   "node-without-key": "A node has no usable WireGuard key. It is excluded from the mesh.",

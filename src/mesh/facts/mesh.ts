@@ -8,7 +8,15 @@ import { meshLevel, meshMode } from "./mode.ts";
 import { locationNearMisses, nodeNearMisses } from "./near-misses/index.ts";
 import { type NodeContext, type NodeFacts, nodeFacts } from "./node.ts";
 import { type PeerFacts, peerFacts } from "./peer.ts";
-import { isReadyPeer, type ReadyNode, type ReadyPeer, whyNotReady, whyPeerNotReady } from "./readiness.ts";
+import {
+  isReadyPeer,
+  lateProblem,
+  type ReadyNode,
+  type ReadyPeer,
+  whyNotReady,
+  whyPeerNotReady,
+} from "./readiness.ts";
+import { withoutVouched } from "./vouching.ts";
 
 export interface MeshFacts {
   readonly mode: Mode;
@@ -35,7 +43,9 @@ export function readMesh(input: PlanInput): MeshFacts {
 
   const allNodes = nodes.map(({ facts }) => facts);
   const allPeers = peers.map(({ facts }) => facts);
-  const exclusions = allNodes.map((node) => whyNotReady(node, liveness.isAlive(node, timing)));
+  const stale = new Set(allNodes.filter((node) => !liveness.isAlive(node, timing)).map(({ name }) => name));
+  const excluded = withoutVouched(stale, input.nodes);
+  const exclusions = allNodes.map((node) => whyNotReady(node, !excluded.has(node.name)));
   const ready = allNodes.filter((_node, index): _node is ReadyNode => exclusions[index] === undefined);
   const readyNodes = ready.filter(
     (node) => node.name === input.hostname || !announcesLocationInCross(node, mode, input),
@@ -48,6 +58,7 @@ export function readMesh(input: PlanInput): MeshFacts {
     ),
     // `withoutClones` explains a withheld key.
     ...exclusions.filter((_problem, index) => allNodes[index]?.withheldKey === undefined),
+    ...ready.filter(({ name }) => stale.has(name)).map(lateProblem),
     ...allPeers.map(whyPeerNotReady),
     ...findClockSkew(allNodes, input.hostname, liveness).map((skew) => clockProblem(skew, input.hostname)),
     ...ready.map((node) => granularityProblem(node, mode, input)),

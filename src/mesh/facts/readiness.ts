@@ -1,5 +1,5 @@
 /** Decides which nodes and Peers are ready to be in the mesh, and explains why the others are not. */
-import { STALE_AFTER_SECONDS } from "../../health/index.ts";
+import { MAX_LATE_MINUTES, STALE_AFTER_SECONDS } from "../../health/index.ts";
 import { nodeProblem, type Problem, peerProblem } from "../problems.ts";
 import { ANNOTATIONS } from "./annotations.ts";
 import type { NodeFacts } from "./node.ts";
@@ -38,6 +38,12 @@ export function whyNotReady(node: NodeFacts, isAlive: boolean): Problem | undefi
     );
   }
   return undefined;
+}
+
+/** For a stale node that a neighbour vouches for. */
+export function lateProblem({ name, lastSeen }: NodeFacts): Problem {
+  const message = `last check-in (${ANNOTATIONS.lastSeen}): ${formatTime(lastSeen)}; the node answers probes, so it stays in the mesh for up to ${MAX_LATE_MINUTES} minutes`;
+  return nodeProblem(name, "node-late", message);
 }
 
 /** Returns the first reason to exclude the Peer, or undefined if it is ready. */

@@ -87,6 +87,7 @@ export const PROBLEM_FIXES: Readonly<Record<ProblemReason, Advice>> = {
   "name-unresolved": warning(
     "Check the name, and DNS on the host that reports it. The agent retries the lookup.",
   ),
+  "node-late": warning("Check that the agent runs on that node and reaches the API server."),
   "node-stale": error(
     "Check that the agent runs on that node and reaches the API server. If the machine is gone, delete the Node.",
   ),

@@ -22,6 +22,7 @@ const RELATIVE: readonly ProblemReason[] = [
 const AGENT_SYMPTOMS: readonly ProblemReason[] = [
   "cni-link-missing",
   "host-left-out",
+  "node-late",
   "node-stale",
   "node-without-endpoint",
   "node-without-key",
