@@ -178,7 +178,7 @@ export class MemoryKernel {
     if (route.source !== undefined && !this.#hasAddress(route.source.text)) {
       throwErrno(operation, "EINVAL", "Invalid prefsrc address");
     }
-    if (route.kind === "unreachable") return;
+    if (route.kind !== "unicast") return;
     const link = route.link === undefined ? undefined : this.links.get(route.link);
     if (link === undefined) throwErrno(operation, "ENODEV");
     else if (!link.up) throwErrno(operation, "ENETDOWN");
