@@ -82,7 +82,7 @@ async function start(options: AgentOptions, version: string, log: Logger, resour
       failover?.handleNodeEvent(change);
       agent?.handleNodeEvent(change);
     },
-    onChange: (reason) => agent?.requestReconcile(reason),
+    onChange: (reason, peer) => (peer ? agent?.handlePeerChange(peer) : agent?.requestReconcile(reason)),
     onConnected: () => agent?.handleWatchConnected(),
     onFailed: () => agent?.handleWatchFailed(),
   });

@@ -72,7 +72,7 @@ export function buildMeshView(
   return {
     view: {
       self: ownNode.name,
-      local: withNewEpochs(segmentView(own, own.members)),
+      local: { ...withNewEpochs(segmentView(own, own.members)), canGrow: own.name.startsWith("location:") },
       remote: remote.map((segment) => withNewEpochs(remoteView(segment))),
       witnesses,
     },
