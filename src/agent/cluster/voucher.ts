@@ -1,0 +1,121 @@
+/** Probes the neighbours whose agents are late, and vouches for those whose kernels answer. */
+import { LateAgents } from "../../health/index.ts";
+import type { Address } from "../../ip/index.ts";
+import type { PathProber } from "../../linux/index.ts";
+import {
+  ANNOTATIONS,
+  annotationsOf,
+  lastSeenOf,
+  MAX_VOUCHES,
+  memoizeByIdentity,
+  type NodeObject,
+  type ReadyNode,
+  type Topology,
+  vouchesOf,
+  vouchTag,
+} from "../../mesh/index.ts";
+import { type Clock, every } from "../../runtime/index.ts";
+import type { ObjectCache } from "../dependencies.ts";
+
+const POLL_MS = 2_000;
+const PROBE_TIMEOUT_MS = 1_500;
+
+/** If this agent's own check-in is older, those of its neighbours probably cannot arrive either. */
+const OWN_CHECK_IN_MS = 38_000;
+
+export interface VoucherOptions {
+  readonly hostname: string;
+  /** A TCP port that answers with a reset, for hosts that forbid ICMP sockets. */
+  readonly port: number;
+  readonly nodes: Pick<ObjectCache<NodeObject>, "items">;
+  readonly prober: Pick<PathProber, "echo" | "connect" | "whyUnavailable">;
+  readonly clock: Clock;
+  readonly topology: () => Topology | undefined;
+  /** Receives the tags to announce, whenever they change. */
+  readonly onChange: (tags: readonly string[]) => void;
+}
+
+interface Predecessor {
+  readonly node: ReadyNode;
+  readonly target: Address | undefined;
+  readonly through?: "mesh" | undefined;
+}
+
+/** @returns a function that stops it */
+export function startVoucher(options: VoucherOptions): () => void {
+  const { hostname, nodes, prober, clock, port } = options;
+  const agents = new LateAgents();
+  let announced: string | undefined;
+
+  const probe = async ({ target, through }: Predecessor) => {
+    if (target === undefined) return false;
+    const request = { target, through, timeoutMs: PROBE_TIMEOUT_MS };
+    if (prober.whyUnavailable() !== undefined) return prober.connect({ ...request, port });
+    return (await prober.echo({ ...request, size: 64, dontFragment: false })).kind === "reply";
+  };
+
+  return every(clock, POLL_MS, () => {
+    const topology = options.topology();
+    const own = nodes.items().get(hostname);
+    if (topology === undefined || own === undefined) return;
+    if (clock.now() - lastSeenOf(own) * 1000 > OWN_CHECK_IN_MS) return agents.recordOutage(clock.elapsed());
+
+    const rings = predecessorsOf(topology).map((ring) =>
+      ring.flatMap((each) => {
+        const object = nodes.items().get(each.node.name);
+        return object
+          ? { ...each, object, name: each.node.name, lastSeen: lastSeenOf(object), tag: vouchTag(object) }
+          : [];
+      }),
+    );
+    const late = agents.update(rings, clock.elapsed(), clock.now(), ({ tag }) =>
+      vouchesOf(own).includes(tag),
+    );
+    for (const each of late) void probe(each).then((isAnswered) => agents.recordProbe(each.name, isAnswered));
+
+    // A machine that has joined again under another name answers for its old Node, which must make way.
+    const tags = late
+      .filter(
+        ({ name, object }) => agents.answers(name) && !isSuperseded(object, [...nodes.items().values()]),
+      )
+      .slice(0, MAX_VOUCHES)
+      .map(({ tag }) => tag);
+    if (tags.join() !== (announced ?? vouchesOf(own).join())) options.onChange(tags);
+    announced = tags.join();
+  });
+}
+
+/**
+ * Two rings: the members of the own segment, and the leaders of all segments. The second covers segments in which
+ * no agent is punctual, such as single nodes.
+ */
+const predecessorsOf = memoizeByIdentity((topology: Topology): Predecessor[][] => {
+  const { own, ownNode, segments, hasFailover, leader } = topology;
+  if (!hasFailover || own === undefined || ownNode === undefined) return [];
+  const onLan = (node: ReadyNode) => ({ node, target: node.internalIPs[0]?.address });
+  const leaders = (leader ? before(segments, own) : []).map((segment) =>
+    segment.neighbourhood === own.neighbourhood
+      ? onLan(segment.leader)
+      : { node: segment.leader, target: segment.tunnelAddress, through: "mesh" as const },
+  );
+  return [before(own.members, ownNode).map(onLan), leaders];
+});
+
+/** The items before one in a ring, nearest first. */
+function before<Item>(ring: readonly Item[], item: Item): Item[] {
+  const position = ring.indexOf(item);
+  const length = Math.min(MAX_VOUCHES, ring.length - 1);
+  return Array.from({ length }, (_, step) => ring.at(position - step - 1) ?? item);
+}
+
+function isSuperseded(object: NodeObject, all: readonly NodeObject[]): boolean {
+  const { key, endpoint, internalIP } = ANNOTATIONS;
+  const addressesOf = (each: NodeObject) =>
+    `${annotationsOf(each)[endpoint]} ${annotationsOf(each)[internalIP]}`;
+  const [ownKey, addresses, lastSeen] = [annotationsOf(object)[key], addressesOf(object), lastSeenOf(object)];
+  return all.some(
+    (other) =>
+      lastSeenOf(other) > lastSeen &&
+      (annotationsOf(other)[key] === ownKey || addressesOf(other) === addresses),
+  );
+}
