@@ -1,7 +1,7 @@
 /** Breaks gateways under traffic, and measures the outage of their locations. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { type Disruption, type FaultSpec, waitForStandby } from "../../src/lab/index.ts";
-import { FailoverMesh, GATEWAY_FAULTS, NO_FAILBACK } from "../../test/e2e/mesh/failover/support.ts";
+import { type Disruption, type FaultSpec, waitForStandby } from "../../../src/lab/index.ts";
+import { FailoverMesh, GATEWAY_FAULTS, NO_FAILBACK } from "../../../test/e2e/mesh/failover/support.ts";
 import {
   type Benchmark,
   count,
@@ -13,7 +13,7 @@ import {
   seconds,
   sum,
   using,
-} from "../harness.ts";
+} from "../../harness.ts";
 
 /** Lower it for a quick look. The lossy period shrinks with it. */
 const RUNS = Number(process.env.FAILOVER_RUNS ?? 20);
@@ -35,9 +35,6 @@ const SETTINGS = [
 
 type Setting = (typeof SETTINGS)[number];
 
-/** Each setting's faults are divided among this many meshes, which mostly wait and so run side by side. */
-const MESHES_PER_SETTING = 2;
-
 interface Series {
   readonly setting: Setting;
   readonly fault: FaultName;
@@ -48,14 +45,8 @@ export const failover: Benchmark = {
   name: "failover",
   title: "Gateway failover",
   method:
-    "A location with three gateways and a follower is connected to a location of two nodes. The active gateway is broken 20 times with each fault, and repaired after each. 100 pings a second and a TCP connection run in each direction between two followers' pods, and every node has kube-proxy's rule that drops invalid packets. The outage is the time between the last reply before the fault and the first one after it. The agents have the default timeout, and a long hold time, so that each run breaks the gateway that took over in the run before. Seven such meshes share the machine; the handovers, which cordon the active gateway, run last. In the lossy mesh, every node of the first location loses 5 % of its packets on the internet in each direction, and the others are delayed by 0 to 200 ms.",
+    "A location with three gateways and a follower is connected to a location of two nodes. The active gateway is broken 20 times with each fault, and repaired after each. 100 pings a second and a TCP connection run in each direction between two followers' pods, and every node has kube-proxy's rule that drops invalid packets. The outage is the time between the last reply before the fault and the first one after it. The agents have the default timeout, and a long hold time, so that each run breaks the gateway that took over in the run before. One mesh for each column and a lossy one share the machine; the handovers, which cordon the active gateway, run last. In the lossy mesh, every node of the first location loses 5 % of its packets on the internet in each direction, and the others are delayed by 0 to 200 ms.",
   async run() {
-    const lanes = SETTINGS.flatMap((setting) =>
-      Array.from({ length: MESHES_PER_SETTING }, (_, lane) => ({
-        setting,
-        faults: faultsOf(setting).filter((_, index) => index % MESHES_PER_SETTING === lane),
-      })),
-    );
     const meshes: FailoverMesh[] = [];
     const start = async (isBehindNat = false): Promise<FailoverMesh> => {
       const mesh = await FailoverMesh.start({
@@ -72,18 +63,12 @@ export const failover: Benchmark = {
       // Awaited below. Until then, its failure must not end the process.
       falseAlarms.catch(() => undefined);
       // All meshes start before the first measurement, because starting agents take both cores.
-      const started = await each(lanes, async (lane) => ({
-        ...lane,
-        mesh: await start(lane.setting.isBehindNat),
+      const started = await each(SETTINGS, async (setting) => ({
+        setting,
+        mesh: await start(setting.isBehindNat),
       }));
       const series = await Promise.all(
-        started.map(({ mesh, setting, faults }) =>
-          each(faults, async (fault) => ({
-            setting,
-            fault,
-            runs: await repeatFault(mesh, setting, fault),
-          })).finally(() => mesh.stop()),
-        ),
+        started.map(({ mesh, setting }) => repeatFaults(mesh, setting).finally(() => mesh.stop())),
       );
       const handovers = await using(start(), repeatHandover);
       return report(series.flat(), handovers, await falseAlarms);
@@ -93,9 +78,10 @@ export const failover: Benchmark = {
   },
 };
 
-/** A node behind NAT has no uplink of its own. */
-function faultsOf({ isBehindNat }: Setting): FaultName[] {
-  return FAULTS.filter((fault) => !(isBehindNat && fault === "cut uplink"));
+function repeatFaults(mesh: FailoverMesh, setting: Setting): Promise<Series[]> {
+  // A node behind NAT has no uplink of its own.
+  const faults = FAULTS.filter((fault) => !(setting.isBehindNat && fault === "cut uplink"));
+  return each(faults, async (fault) => ({ setting, fault, runs: await repeatFault(mesh, setting, fault) }));
 }
 
 async function repeatFault(
@@ -113,6 +99,7 @@ async function repeatFault(
     const resumeForBoot = needsApi ? await stopApi() : undefined;
     const { heal, ...disruption } = await mesh.disrupt(spec);
     await resumeForBoot?.();
+    if (disruption.lost === 0) throw new Error(`the fault had no effect: ${fault}`);
     await heal();
     return disruption;
   });
