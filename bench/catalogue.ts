@@ -12,6 +12,7 @@ import { apiRestart } from "./mesh/api-restart.ts";
 import { convergence } from "./mesh/convergence.ts";
 import { clustersDemo, demo } from "./mesh/demos.ts";
 import { disruptions } from "./mesh/disruptions.ts";
+import { failover } from "./mesh/failover/failover.ts";
 import { repairs } from "./mesh/repairs.ts";
 import { processes } from "./meshmesh/processes.ts";
 import { simulation } from "./meshmesh/simulation.ts";
@@ -44,6 +45,7 @@ const MESHMESH: readonly Benchmark[] = [simulation, processes];
 /** The groups that are recorded separately, because a complete run takes most of an hour. */
 export const RECORDINGS = [
   { group: "network", file: "bench/results.json", benchmarks: NETWORK },
+  { group: "failover", file: "bench/mesh/failover/results.json", benchmarks: [failover] },
   { group: "meshmesh", file: "bench/meshmesh/results.json", benchmarks: MESHMESH },
 ] as const;
 
@@ -59,5 +61,6 @@ export const GROUPS: Readonly<Record<string, readonly Benchmark[]>> = {
   cluster: [realCluster],
   tools: [help, doctor, manifests],
   network: NETWORK,
+  failover: [failover],
   meshmesh: MESHMESH,
 };

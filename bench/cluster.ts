@@ -29,12 +29,11 @@ export const realCluster: Benchmark = {
       figures: [
         count("Chart upgrade from the last release: pings lost", figure("lostInUpgrade")),
         count("Rolling update of the agents: pings lost", figure("lostInRollingUpdate")),
-        count("Leader's node drained: pings lost by the remaining pods", figure("lostInDrain")),
+        count("Leader's node drained: pings lost by the remaining pods", figure("lostInDrain"), 40),
         count("Agents deleted and reinstalled: pings lost", figure("lostInReinstallation")),
         seconds("Tunnel pod replaced: outage of its node", [figure("tunnelSilence")], 7),
         count("Tunnel pod replaced: pings lost between other nodes", figure("lostElsewhere")),
         count("Tunnel pod replaced: unencrypted packets between locations", figure("packetsInClear")),
-        seconds("Leader's machine killed: outage of its location", [figure("leaderSilence")], 90),
         count("Chart uninstalled: leftovers on hosts and Nodes", figure("tracesLeft")),
         seconds(
           "Joining two clusters: from the first command until pods connect",

@@ -31,7 +31,7 @@ export function pageText(readRun: (file: string) => Run): string {
     .map(([name, members]) => [`\`${name}\``, members.map((member) => member.name).join(", ")]);
   const parts = [
     "# Benchmarks",
-    `<!-- Generated from ${RECORDINGS.map(({ file }) => file).join(" and ")} by \`make bench WHAT=tables\`. The text is in bench/. -->`,
+    `<!-- Generated from ${RECORDINGS.map(({ file }) => file).join(", ")} by \`make bench WHAT=tables\`. The text is in bench/. -->`,
     SOURCES,
     markdownTable([["Run", "Machine", "Minutes", "Missed goals"], ...summaries]),
     LIMITS,
@@ -64,10 +64,10 @@ export function markdownTable([header = [], ...rows]: readonly (readonly string[
   return [line(header), `|${"---|".repeat(header.length)}`, ...rows.map(line)].join("\n");
 }
 
-const SOURCES = `Every Kilomesh figure on this page comes from one of two runs. The sections on meshmesh come from the run \`meshmesh\`, and all
-others from the run \`network\`. \`make bench WHAT=RUN RECORD=1\` records one of them, and \`WHAT=all\` both. Missed goals are marked below.`;
+const SOURCES = `Every Kilomesh figure on this page comes from one of three runs. The sections on failover and on meshmesh come from the runs of those
+names, and all others from the run \`network\`. \`make bench WHAT=RUN RECORD=1\` records one of them, and \`WHAT=all\` all three. Missed goals are marked below.`;
 
-const LIMITS = `The sections on meshmesh describe their own setup. In the run \`network\`:
+const LIMITS = `The sections on meshmesh describe their own setup. In the other runs:
 
 - The programs are the built \`kg\` and \`kgctl\`, started by \`bin/kg\` with the options that the image uses. They run in network namespaces,
   with the kernel's own routes, rules and nftables. The image has Node.js 24; Node.js 20 needs less memory.
@@ -79,7 +79,7 @@ const LIMITS = `The sections on meshmesh describe their own setup. In the run \`
 
 const KILO = `## Kilo, for comparison
 
-These figures are not part of either run. Kilo (commit 944dff5) was measured separately, on another, heavily loaded machine, with
+These figures are not part of these runs. Kilo (commit 944dff5) was measured separately, on another, heavily loaded machine, with
 kube-apiserver 1.34 and wireguard-go. CPU and memory are for 200 Nodes in 40 locations. Compare orders of magnitude only.
 
 | Figure | Kilo |
@@ -90,7 +90,7 @@ kube-apiserver 1.34 and wireguard-go. CPU and memory are for 200 Nodes in 40 loc
 | Resident memory | 47 to 60 MB |
 | Outage after a leader is cut off, three runs | 58 to 69 s |
 
-Neither Kilo nor Kilomesh recovers from a leader that keeps checking in but stops forwarding.`;
+Kilo does not recover from a leader that keeps checking in but stops forwarding.`;
 
 const RUNNING = `## Running the benchmarks
 

@@ -10,7 +10,6 @@ export interface Figures {
   readonly tunnelSilence: number;
   readonly lostElsewhere: number;
   readonly packetsInClear: number;
-  readonly leaderSilence: number;
   readonly tracesLeft: number;
   readonly secondsToJoin: number;
 }

@@ -183,7 +183,7 @@ describe("the mesh in a real cluster", () => {
       await cluster.kubectl([...IN_NAMESPACE, "rollout", "status", AGENTS, "--timeout=5m"]);
     }));
 
-  it("draining a leader's node loses no packet of the remaining pods", async () => {
+  it("draining a leader's node hands its location over, and barely interrupts the remaining pods", async () => {
     const { leader } = await northRoles();
     const guest = { name: "guest", image: BUSYBOX, imagePullPolicy: "Never" };
     const spec = { nodeName: leader, terminationGracePeriodSeconds: 1, containers: [guest] };
@@ -194,11 +194,20 @@ describe("the mesh in a real cluster", () => {
       spec,
     });
     await cluster.kubectl(["wait", "pod/guest", "--for=condition=Ready", "--timeout=60s"]);
-    await assertNoLoss("lostInDrain", async () => {
+    const lost = await traffic.lostDuring(async () => {
       await cluster.kubectl(["drain", leader, "--ignore-daemonsets", "--force", "--timeout=60s"]);
       assert.equal(await cluster.kubectl(["get", "pod", "guest", "--ignore-not-found"]), "");
+      await until("the standby leads", async () => (await northRoles()).leader !== leader);
     });
+    recordFigure("lostInDrain", totalLost(lost));
+    // The nodes switch within milliseconds of each other, and drop what arrives in between.
+    assert.deepEqual(
+      lost.filter(({ longestGap }) => longestGap > 3000),
+      [],
+    );
     await cluster.kubectl(["uncordon", leader]);
+    // The next tests allow no loss, so the handover back must not fall into them.
+    await until("the preferred gateway leads again", async () => (await northRoles()).leader === leader);
   });
 
   it("deleting the agents and installing them again loses no packet", () =>
@@ -238,17 +247,16 @@ describe("the mesh in a real cluster", () => {
     assert.deepEqual([elsewhere, leaks], [[], []]);
   });
 
-  it("a follower becomes reachable again after its leader loses power", async () => {
+  it("a follower becomes reachable again after its leader loses power", async (t) => {
     const { leader, other } = await northRoles();
     const [from, to] = [traffic.on("home-1"), traffic.on(other).address];
     const stream = await lab.stream(from, to);
     const elsewhere = await lab.stream(from, traffic.on("api").address);
     await cluster.kill(lab.host(leader));
-    await until("the follower is unreachable", async () => !(await pings(from, to)));
     await until("the follower is reachable again", () => pings(from, to));
     const outage = (await stream.stop()).longestGap / 1000;
-    recordFigure("leaderSilence", outage);
-    assert.ok(outage < KILO_FAILOVER, `outage of ${outage} s`);
+    t.diagnostic(`outage of ${outage} s`);
+    assert.ok(outage < MISSED_CHECK_IN, `outage of ${outage} s`);
     assert.equal((await elsewhere.stop()).lost, 0, "the leader's failure affected another location");
 
     const meanwhile = await lab.stream(from, traffic.on("api").address);
@@ -328,8 +336,9 @@ describe("the mesh in a real cluster", () => {
 
   /** Finds the leader of "north" from the endpoint that a node in another location uses. */
   async function northRoles(): Promise<{ readonly leader: string; readonly other: string }> {
-    const endpoints = await lab.host("home-1").run(["wg", "show", "kilo0", "endpoints"]);
-    const isFirst = endpoints.includes("203.0.113.11");
+    const peers = await lab.host("home-1").run(["wg", "show", "kilo0", "dump"]);
+    // A standby's peer has a single allowed IP.
+    const isFirst = /\t203\.0\.113\.11:\d+\t\S+,/.test(peers);
     return isFirst ? { leader: "north-1", other: "north-2" } : { leader: "north-2", other: "north-1" };
   }
 
@@ -339,8 +348,8 @@ describe("the mesh in a real cluster", () => {
   }
 });
 
-/** Kilo's worst case in seconds: 60 until the node is considered dead, plus a resync period of 30. */
-const KILO_FAILOVER = 90;
+/** Seconds. Without failover, a dead leader is replaced no sooner: it is stale 60 s after a check-in, one every 30 s. */
+const MISSED_CHECK_IN = 30;
 
 /** kubectl flags. */
 const TUNNELS = ["--selector=app.kubernetes.io/component=tunnel", "--wait"];

@@ -20,6 +20,7 @@ const EXAMPLES = [
   "careless-neighbours",
   "demo",
   "from-kilo",
+  "gateway-fails",
   "home-router",
   "leader-dies",
   "small-mtu",
@@ -42,6 +43,12 @@ describe("the example", () => {
         ["after", true],
       ],
     );
+  });
+
+  test("gateway-fails: standbys take over long before each fault ends", async () => {
+    const { faults } = await report("gateway-fails");
+    for (const { streams, lasted = 0 } of faults.slice(1))
+      assert.ok((streams[0]?.recoveredAfter ?? lasted) < lasted, JSON.stringify(streams));
   });
 
   test("api-away: no traffic is lost during the outage, and the leader can change afterwards", async () => {
