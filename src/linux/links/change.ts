@@ -18,6 +18,8 @@ import { LinksByRole } from "./roles.ts";
 export interface LinkJob {
   readonly socket: NetlinkSocket;
   readonly role: "mesh" | "tunnel";
+  /** The link of `kgctl connect`, whose full-length addresses are ordinary sources. */
+  readonly isClient?: boolean;
   readonly change: LinkChange;
   readonly failures: ApplyFailure[];
   /** Called with each state that the link is about to enter, so that its event is not reported as drift. */
@@ -82,7 +84,8 @@ export function prepareLink(job: LinkJob, link: Link): void {
       ({ address }) => address.family === 6 && address.text === cidr.address.text,
     );
     // Traffic from a probe address bypasses the leader, and remote gateways forward none of it.
-    const isProbeAddress = job.role === "mesh" && cidr.length === familyBits(cidr.address.family);
+    const isProbeAddress =
+      job.role === "mesh" && !job.isClient && cidr.length === familyBits(cidr.address.family);
     const add = isProbeAddress ? addPassiveAddressRequest : addAddressRequest;
     requests.push(...replaced.map((each) => removeAddressRequest(link, each)), add(link, cidr));
   }
