@@ -132,6 +132,7 @@ export class ClientLink {
     const job = changes.mesh && {
       socket,
       role: "mesh" as const,
+      isClient: true,
       change: changes.mesh,
       failures,
       expect() {},
