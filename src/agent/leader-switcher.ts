@@ -207,8 +207,13 @@ export class LeaderSwitcher {
     this.#applying?.abort(new Error("a leader has changed"));
     this.plan = result.plan;
     this.#options.onSwitch();
-    this.#reconcileAfter(followUpInMs);
-    this.#lastSwitch = this.#apply(result).then((failures) => this.#report(leaders, failures, startedAt));
+    // The pause starts when the switch ends, unless the device hangs.
+    this.#reconcileAfter(MAX_PAUSE_MS);
+    this.#lastSwitch = this.#apply(result).then((failures) => {
+      this.#report(leaders, failures, startedAt);
+      if (failures.length > 0) this.#ownsRoutes = false;
+      this.#reconcileAfter(failures.length > 0 ? 0 : followUpInMs);
+    });
     return this.#lastSwitch;
   }
 
@@ -243,13 +248,8 @@ export class LeaderSwitcher {
       leaders: [...leaders.values()].slice(0, 10).map(({ name }) => name),
       milliseconds: Math.round((clock.elapsed() - startedAt) * 10) / 10,
     };
-    if (failures.length === 0) {
-      log.info("switched to a new leader", fields);
-      return;
-    }
-    log.warn("cannot switch to a new leader at once; reconciling", { ...fields, error: failures[0] });
-    this.#ownsRoutes = false;
-    this.#reconcileAfter(0);
+    if (failures.length === 0) log.info("switched to a new leader", fields);
+    else log.warn("cannot switch to a new leader at once; reconciling", { ...fields, error: failures[0] });
   }
 
   /** No other reconcile starts earlier. */
