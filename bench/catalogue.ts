@@ -1,4 +1,5 @@
 import { reconcile, rest, start, userspace } from "./agent/costs.ts";
+import { leaderSwitch } from "./agent/leader-switch.ts";
 import { realCluster } from "./cluster.ts";
 import { controller } from "./clustermesh/controller.ts";
 import { joined } from "./clustermesh/joined.ts";
@@ -20,6 +21,7 @@ import { traffic } from "./traffic/traffic.ts";
 
 const NETWORK: readonly Benchmark[] = [
   reconcile,
+  leaderSwitch,
   rest,
   start,
   userspace,

@@ -140,6 +140,24 @@ export function describeHostDriver(name: string, create: () => Promise<HostSubje
       assert.deepEqual(routeTexts((await driver.read()).routes), routeTexts([...untouched, ...changed]));
     });
 
+    it("replaces hundreds of known routes at once, and restores one that has gone", async () => {
+      await apply({ mesh: CREATE_LINK, device: DEVICE_CHANGE });
+      const via = (ipv4: string, ipv6: string): Route[] => {
+        const first = [unicast("10.8.0.0/24", { gateway: ipv4 }), unicast("fd08::/64", { gateway: ipv6 })];
+        return first.flatMap((route) =>
+          Array.from({ length: 200 }, (_, i) => {
+            const text = route.destination.family === 4 ? `10.8.${i}.0/${24 + (i % 9)}` : `fd08:${i}::/64`;
+            return { ...route, destination: prefix(text) };
+          }),
+        );
+      };
+      await apply({ setRoutes: via("10.46.0.2", "fd04::2") });
+      await subject.removeOwnRoute("10.8.9.0/24");
+      const setRoutes = via("10.46.0.3", "fd04::3");
+      assert.deepEqual(await apply({ setRoutes, replacesOwnRoutes: true }), []);
+      assert.deepEqual(routeTexts((await driver.read()).routes), routeTexts(setRoutes));
+    });
+
     it("keeps and reports a conflicting foreign route, and sets the other routes", async () => {
       await apply({ mesh: CREATE_LINK });
       await subject.addForeignRoute("10.42.1.0/24");
