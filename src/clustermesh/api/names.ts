@@ -1,4 +1,5 @@
 /** Names stored in clusters. Those shared with kilo-clustermesh-operator must match it, for upgrades. */
+import { PEER_ANNOTATIONS } from "../../mesh/index.ts";
 
 export const CLUSTER_MESH_GROUP = "kilo.squat.ai";
 export const CLUSTER_MESH_VERSION = "v1alpha1";
@@ -60,5 +61,27 @@ export const CLUSTERMESH_ANNOTATIONS = [
     writer: "controller",
     example: "local cluster-b-kubeconfig/kubeconfig",
     meaning: "Clusters that may contain Peers of this mesh, including clusters whose entries were removed.",
+  },
+  {
+    annotation: PEER_ANNOTATIONS.gateways,
+    on: "Peer",
+    writer: "controller",
+    example: "node-2,node-7",
+    meaning:
+      "The gateways that serve this Peer instead of their locations' elected nodes; at most 1,000. `kgctl connect` sets it too, and you can set it for [a static file](../vpn.md#the-configuration-file).",
+  },
+  {
+    annotation: PEER_ANNOTATIONS.segment,
+    on: "Peer",
+    writer: "controller",
+    example: "10.200.1.1",
+    meaning: "The tunnel address of the location that the Peer belongs to. This cluster's standbys probe it.",
+  },
+  {
+    annotation: PEER_ANNOTATIONS.probeAddress,
+    on: "Peer",
+    writer: "controller",
+    example: "10.200.1.187",
+    meaning: "Marks the Peer of a standby, and gives its only allowed IP.",
   },
 ] as const;
