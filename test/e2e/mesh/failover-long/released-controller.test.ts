@@ -51,13 +51,14 @@ describe("a cordoned gateway of a joined cluster", () => {
 
   test("keeps serving the released controller's Peers through further handovers", async () => {
     const leader = async () => (await readFailoverStatus(pair.lab.host("one-4")))?.leader;
-    const handOver = async (to: string, cordoned: readonly string[]) => {
-      for (const node of ["one-1", "one-2", "one-3"]) await cordon(node, cordoned.includes(node));
+    const handOver = async (to: string) => {
+      await cordon(to, false);
+      for (const node of ["one-1", "one-2", "one-3"]) if (node !== to) await cordon(node, true);
       await eventually(async () => assert.equal(await leader(), to));
       await sleep(1000);
     };
-    await handOver("one-1", ["one-2", "one-3"]);
-    assertNoLoss(await pair.measure(() => handOver("one-2", ["one-1"])));
+    await handOver("one-1");
+    assertNoLoss(await pair.measure(() => handOver("one-2")));
     assert.equal(await pair.leader(), "one-1");
   });
 });

@@ -106,7 +106,8 @@ export class JoinedPair {
     const leader = await this.leader();
     let heal: Heal = async () => undefined;
     const disruption = await this.measure(async () => {
-      heal = await applyFault(this.lab, fault(leader));
+      const spec = fault(leader);
+      heal = await (spec.fault === "cordon" ? this.#cordon(leader) : applyFault(this.lab, spec));
       await this.waitForLeader((next) => next !== leader);
       await waitForTraffic(this.#pods(), 20_000);
       await sleep(1000);
@@ -121,6 +122,13 @@ export class JoinedPair {
 
   stop(): Promise<void> {
     return this.lab.stop();
+  }
+
+  /** The lab's own fault needs a scenario with one cluster. */
+  async #cordon(node: string): Promise<Heal> {
+    const { controlPlane } = this.lab.cluster("one");
+    await controlPlane.patchNode(node, { spec: { unschedulable: true } });
+    return async () => void (await controlPlane.patchNode(node, { spec: { unschedulable: null } }));
   }
 
   #pods(): readonly [Pod, Pod] {
