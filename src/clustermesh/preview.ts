@@ -1,6 +1,6 @@
 /** A dry run of the controller: plans and diffs meshes from objects alone, without contacting a cluster. */
 import { STALE_AFTER_SECONDS } from "../health/index.ts";
-import { type Acceptance, lastSeenOf, type NodeObject } from "../mesh/index.ts";
+import { type Acceptance, lastSeenOf, type NodeObject, withoutVouched } from "../mesh/index.ts";
 import type { ClusterMeshObject } from "./api/types.ts";
 import {
   type ClusterId,
@@ -185,7 +185,7 @@ function withUid(
 }
 
 function viewOf({ nodes, accepts }: ClusterObjects, keys: ForeignKeys): ClusterView {
-  return { nodes, stale: staleNodes(nodes), ...keys, apiServer: [], accepts };
+  return { nodes, stale: withoutVouched(staleNodes(nodes), nodes), ...keys, apiServer: [], accepts };
 }
 
 /** Measures from the cluster's newest check-in, so that the age of the input files does not matter. */

@@ -16,6 +16,7 @@ import {
   lastSeenOf,
   type NodeObject,
   runsKilomesh,
+  withoutVouched,
 } from "../../../mesh/index.ts";
 import type { Clock } from "../../../runtime/index.ts";
 import { truncateNode } from "../../plan/index.ts";
@@ -51,6 +52,9 @@ export class NodeSource implements ClusterSource {
   /** `listedAt` of a list that was projected without a label that is now needed. */
   #incompleteListAt: number | undefined;
   #nodes: readonly NodeObject[] | undefined;
+  #exclusion:
+    | { nodes: readonly NodeObject[]; late: ReadonlySet<string>; stale: ReadonlySet<string> }
+    | undefined;
 
   constructor({ client, address, topologyLabels, dependencies, onChange, onStatus }: NodeSourceOptions) {
     const { clock, random, log, acceptNamespace } = dependencies;
@@ -101,7 +105,7 @@ export class NodeSource implements ClusterSource {
     // Without their topology label, all nodes would appear to be in one location.
     const lacksLabels = this.#incompleteListAt === this.listedAt;
     if (nodes === undefined || !acceptance.known || lacksLabels) return undefined;
-    const stale = this.#liveness.staleNodes(this.#clock.elapsed());
+    const stale = this.#excluded(nodes);
     return { nodes, stale, apiServer, accepts: acceptance.current };
   }
 
@@ -115,6 +119,14 @@ export class NodeSource implements ClusterSource {
     if (!hasNewLabel) return;
     this.#incompleteListAt = this.reflector.listedAt;
     this.relist();
+  }
+
+  /** The stale nodes that nobody vouches for. Callers compare the result by identity. */
+  #excluded(nodes: readonly NodeObject[]): ReadonlySet<string> {
+    const late = this.#liveness.staleNodes(this.#clock.elapsed());
+    if (this.#exclusion?.nodes !== nodes || this.#exclusion.late !== late)
+      this.#exclusion = { nodes, late, stale: withoutVouched(late, nodes) };
+    return this.#exclusion.stale;
   }
 
   #project(raw: RawObject): NodeObject {
