@@ -11,7 +11,9 @@ import {
   type Problem,
   type Topology,
   versionWithLevel,
+  versionWithVouches,
   versionWithWireGuardFailure,
+  vouchesOf,
 } from "../mesh/index.ts";
 import { errorMessage, exponentialBackoff, WorkQueue } from "../runtime/index.ts";
 import {
@@ -60,6 +62,8 @@ export class Agent {
   #planSummary: PlanSummary | undefined;
   #stopHostWatch = () => {};
   #hasReconciled = false;
+  /** Until they are set, those of the previous agent stay. */
+  #vouches: readonly string[] | undefined;
   #wireguardWorks = false;
   /** What the last reconcile reported besides the plan, for reporting a switch. */
   #lastReport: { readonly host: ObservedHost; readonly problems: readonly Problem[] } | undefined;
@@ -166,6 +170,12 @@ export class Agent {
     this.#switcher.prepare(node);
   }
 
+  /** Announces the late neighbours whose data plane works. */
+  setVouches(tags: readonly string[]): void {
+    this.#vouches = tags;
+    this.requestReconcile("late neighbour");
+  }
+
   /** Reconciles begin once the caches are synced. */
   start(): void {
     this.#stopHostWatch = this.#deps.host.watch((event) => {
@@ -257,7 +267,8 @@ export class Agent {
     // Plan.
     const wasEligible = this.#eligibility.isEligible(clock.elapsed());
     const level = this.#options.failover ? undefined : FAILOVER_LEVEL - 1;
-    const announced = versionWithLevel(this.#deps.version, level);
+    const vouches = this.#vouches ?? vouchesOf(localNode);
+    const announced = versionWithVouches(versionWithLevel(this.#deps.version, level), vouches);
     const version = wasEligible ? announced : versionWithWireGuardFailure(announced);
     const endpointProgress = this.#deviceWatch.endpointProgress(observed.device);
     const view = { localNode, version, lastContact, liveness, claims: this.#switcher.claims };
