@@ -50,6 +50,19 @@ describe("buildMeshView", () => {
     assert.equal(viewAt("a1", { nodes }).contacts.size, 0);
   });
 
+  it("ignores the claims of other nodes if two have the leader annotation, like the planner", () => {
+    const outcome = (...annotated: string[]) => {
+      const nodes = meshNodes(
+        Object.fromEntries(annotated.map((name) => [name, { annotations: { leader: "true" } }])),
+      );
+      const { own, view } = viewAt("a2", { nodes, claims: new Map([["a4", 9]]) });
+      const eligible = view.local.members.filter(({ isEligible }) => isEligible).map(({ name }) => name);
+      return [own.leader.name, view.local.gateways.join(), eligible.join()];
+    };
+    assert.deepEqual(outcome("a2"), ["a4", "a2,a1,a3,a4", "a1,a2,a3,a4"]);
+    assert.deepEqual(outcome("a2", "a3"), ["a2", "a2,a3", "a2,a3"]);
+  });
+
   it("counts a joined cluster as a witness only while the leader serves its Peer", () => {
     const isWitness = (gateways: string, claims = new Map<string, number>()) =>
       viewAt("a3", { peers: [joinedPeer(gateways)], claims }).witnesses.has("peer:10.5.0.1");

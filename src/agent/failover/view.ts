@@ -2,7 +2,7 @@
 import type { FailoverView, Member, SegmentView, Witness } from "../../health/index.ts";
 import type { Address } from "../../ip/index.ts";
 import {
-  canBeGateway,
+  eligibleNodes,
   hasTunnels,
   memoizeByIdentity,
   remoteSegments,
@@ -88,13 +88,15 @@ function withEpoch(member: Member, epoch = 0): Member {
   return { ...member, recordedEpoch: Math.max(member.recordedEpoch, epoch) };
 }
 
-function segmentView({ name, gateways, elected }: Segment, members: readonly Node[]): SegmentView {
+function segmentView(segment: Segment, members: readonly Node[]): SegmentView {
+  const { name, gateways, elected } = segment;
+  const eligible = new Set(eligibleNodes(segment.members));
   return {
     id: name,
     members: members.map((node) => ({
       name: node.name,
       key: node.publicKey,
-      isEligible: canBeGateway(node),
+      isEligible: eligible.has(node),
       isCordoned: node.isCordoned,
       recordedEpoch: node.claimEpoch,
     })),

@@ -9,7 +9,7 @@ import type { ReadyNode } from "../facts/readiness.ts";
 import type { HostChanges } from "../host-changes.ts";
 import type { HostState, LinkState, Route } from "../host-state.ts";
 import type { Plan } from "../plan/plan.ts";
-import { type ClaimEpochs, canBeGateway } from "../topology/gateways.ts";
+import { type ClaimEpochs, eligibleNodes } from "../topology/gateways.ts";
 import type { Segment, Topology } from "../topology/topology.ts";
 import { addressKey, diffHost, isEmptyChange } from "./diff.ts";
 
@@ -42,9 +42,9 @@ export function newLeaders({ segments }: Topology, claims: ClaimEpochs | undefin
 function topClaimant(members: readonly ReadyNode[], claims: ClaimEpochs): ReadyNode | undefined {
   let best: ReadyNode | undefined;
   let bestEpoch = 0;
-  for (const node of members) {
+  for (const node of eligibleNodes(members)) {
     const epoch = Math.max(node.claimEpoch, claims.get(node.name) ?? 0);
-    if (epoch <= bestEpoch || !canBeGateway(node)) continue;
+    if (epoch <= bestEpoch) continue;
     best = node;
     bestEpoch = epoch;
   }

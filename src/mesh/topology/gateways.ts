@@ -67,8 +67,8 @@ export function selectGateways(
 ): GatewaySelection {
   const { mode, resolve, hasFailover, claims } = input;
   const elected = electLeader(members, mode, resolve);
-  const isEligible = (node: ReadyNode) => canBeGateway(node) && (node === elected || !duplicates?.has(node));
-  const eligible = hasFailover && members.length > 1 ? members.filter(isEligible) : [];
+  const hasOwnKey = (node: ReadyNode) => node === elected || !duplicates?.has(node);
+  const eligible = hasFailover && members.length > 1 ? eligibleNodes(members).filter(hasOwnKey) : [];
   if (eligible.length < 2) return { leader: elected, elected, ranked: [] };
 
   // The first by name wins a tie, because a rank can differ between agents while a change spreads.
@@ -83,6 +83,16 @@ export function selectGateways(
     ranked.add(electLeader(schedulable.length > 0 ? schedulable : rest, mode, resolve));
   }
   return { leader, elected, ranked: [...ranked.add(elected).add(leader)] };
+}
+
+/**
+ * The members whose claims count. A compromised node can claim, but cannot annotate itself, so the `leader`
+ * annotation restricts them. A single annotation does not, because the location would have no standby.
+ */
+export function eligibleNodes(members: readonly ReadyNode[]): readonly ReadyNode[] {
+  const able = members.filter(canBeGateway);
+  const annotated = able.filter((node) => node.leader);
+  return annotated.length > 1 ? annotated : able;
 }
 
 export function canBeGateway(node: NodeFacts): boolean {
