@@ -30,6 +30,7 @@ const WITHOUT_EVENT = [
   "cni-mtu-too-large",
   "cni-unsupported",
   "underlay-mtu-too-small",
+  "standby-address-missing",
 ];
 
 describe("the list of problems", () => {
