@@ -6,8 +6,8 @@
 ##   FAILOVER=1          demo: unplug a gateway and print the outage
 ##   WIREGUARD=userspace demos: use wireguard-go even if the kernel has WireGuard
 ##   API=real            demos, bench: use kube-apiserver and etcd
-##   WHAT="a b"          bench: run these benchmarks, or a group (mesh, holds, failover, clustermesh, meshmesh, cluster, all)
-##   RECORD=1            bench, with WHAT=all, network, failover or meshmesh: regenerate docs/benchmarks.md
+##   WHAT="a b"          bench: run these benchmarks, or a group (mesh, holds, agent, gateways, clustermesh, meshmesh, cluster, all)
+##   RECORD=1            bench, with WHAT=all, agent, gateways, network or meshmesh: regenerate docs/benchmarks.md
 ##   REGISTRY=HOST/PATH  release, publish: the registry for images and charts
 
 SHELL := /bin/sh

@@ -2,6 +2,7 @@ import { reconcile, rest, start, userspace } from "./agent/costs.ts";
 import { leaderSwitch } from "./agent/leader-switch.ts";
 import { realCluster } from "./cluster.ts";
 import { controller } from "./clustermesh/controller.ts";
+import { joinedFailover } from "./clustermesh/failover.ts";
 import { joined } from "./clustermesh/joined.ts";
 import { peerWrites } from "./clustermesh/peer-writes.ts";
 import type { Benchmark } from "./harness.ts";
@@ -19,10 +20,11 @@ import { processes } from "./meshmesh/processes.ts";
 import { simulation } from "./meshmesh/simulation.ts";
 import { traffic } from "./traffic/traffic.ts";
 
+const AGENT: readonly Benchmark[] = [reconcile, leaderSwitch, rest];
+
+const FAILOVER: readonly Benchmark[] = [failover, joinedFailover];
+
 const NETWORK: readonly Benchmark[] = [
-  reconcile,
-  leaderSwitch,
-  rest,
   start,
   userspace,
   traffic,
@@ -46,8 +48,9 @@ const MESHMESH: readonly Benchmark[] = [simulation, processes];
 
 /** The groups that are recorded separately, because a complete run takes most of an hour. */
 export const RECORDINGS = [
+  { group: "agent", file: "bench/agent/results.json", benchmarks: AGENT },
+  { group: "gateways", file: "bench/mesh/failover/results.json", benchmarks: FAILOVER },
   { group: "network", file: "bench/results.json", benchmarks: NETWORK },
-  { group: "failover", file: "bench/mesh/failover/results.json", benchmarks: [failover] },
   { group: "meshmesh", file: "bench/meshmesh/results.json", benchmarks: MESHMESH },
 ] as const;
 
@@ -62,7 +65,8 @@ export const GROUPS: Readonly<Record<string, readonly Benchmark[]>> = {
   clustermesh: [joined, controller, peerWrites, clustersDemo],
   cluster: [realCluster],
   tools: [help, doctor, manifests],
+  agent: AGENT,
+  gateways: FAILOVER,
   network: NETWORK,
-  failover: [failover],
   meshmesh: MESHMESH,
 };

@@ -19,7 +19,6 @@ const WITHOUT_EVENT = [
   "option-refused",
   "peer-without-family",
   "route-refused",
-  "standby-address-missing",
   "standby-failed",
   "subnet-exhausted",
   "subnet-overlaps",
