@@ -17,6 +17,7 @@ import { every, type Resources, stopSignal, systemClock, withResources } from ".
 import { createLogger, type Logger, parseListen } from "../telemetry/index.ts";
 import { Agent } from "./agent.ts";
 import { connectKubernetes } from "./cluster/kubernetes.ts";
+import { startVoucher } from "./cluster/voucher.ts";
 import type { FailoverRunner } from "./failover/runner.ts";
 import { startFailover } from "./failover/start.ts";
 import { AddOnGuard } from "./host/add-on-guard.ts";
@@ -224,6 +225,17 @@ async function start(options: AgentOptions, version: string, log: Logger, resour
       log: log.component("failover"),
     },
     resources,
+  );
+  resources.push(
+    startVoucher({
+      hostname,
+      port: options.failoverPort,
+      nodes,
+      prober,
+      clock,
+      topology: () => agent.topology,
+      onChange: (tags) => agent.setVouches(tags),
+    }),
   );
   log.info("starting", { version, hostname, wireguard: device.kind });
   resources.push(watchReleaseFile(stateFolder, () => agent?.requestReconcile("release request")));

@@ -22,6 +22,7 @@ import {
   reportsNat,
   reportsVxlanFailure,
   reportsWireGuardFailure,
+  vouchedNodes,
 } from "../../mesh/index.ts";
 import { type Clock, every } from "../../runtime/index.ts";
 import type { ObjectCache } from "../dependencies.ts";
@@ -43,6 +44,7 @@ export class NodeWatch {
   /** As of the last reconcile. An event that can change it triggers the next one. */
   #timing: CheckInTiming = "timestamp";
   #aliveCount = 0;
+  #vouched = "";
   /** Which route to the API server is being tried. */
   #routeAttempt = 0;
   #hasAdopted = false;
@@ -82,6 +84,7 @@ export class NodeWatch {
     this.#hasAdopted = true;
     this.#timing = checkInTiming(meshMode(nodes));
     this.#aliveCount = this.#countAlive(state);
+    this.#vouched = this.#listVouched(this.#aliveCount, state);
     return this.#tracker.evaluate(state);
   }
 
@@ -89,7 +92,10 @@ export class NodeWatch {
     const state = this.#watchState();
     const aliveCount = this.#countAlive(state);
     const routeAttempt = apiServerAttempt(state.now - state.lastContact);
-    if (aliveCount < this.#aliveCount || routeAttempt !== this.#routeAttempt) this.#options.onChange();
+    const vouched = this.#listVouched(aliveCount, state);
+    const hasMembersChanged = aliveCount < this.#aliveCount || vouched !== this.#vouched;
+    if (hasMembersChanged || routeAttempt !== this.#routeAttempt) this.#options.onChange();
+    this.#vouched = vouched;
     this.#aliveCount = aliveCount;
     this.#routeAttempt = routeAttempt;
   }
@@ -99,6 +105,13 @@ export class NodeWatch {
     let count = 0;
     for (const node of this.#options.nodes.items().values()) if (this.#isAlive(node, liveness)) count += 1;
     return count;
+  }
+
+  #listVouched(aliveCount: number, state: WatchState): string {
+    const nodes = this.#options.nodes.items();
+    if (aliveCount === nodes.size) return "";
+    const liveness = this.#tracker.peek(state);
+    return [...vouchedNodes([...nodes.values()], (node) => !this.#isAlive(node, liveness))].join();
   }
 
   #isAlive(node: NodeObject, liveness: Liveness): boolean {
