@@ -14,6 +14,7 @@ import {
   startClusterEnds,
   waitUntilConverged,
 } from "../../../../src/lab/index.ts";
+import { PEER_ANNOTATIONS } from "../../../../src/mesh/index.ts";
 import { eventually, PEERS, TIMEOUT_MS } from "../../mesh/fault-table/mesh.ts";
 import {
   assertExtends,
@@ -156,7 +157,11 @@ describe("a ClusterMesh created by the last release", () => {
     const { items } = (await api(cluster).expect("GET", path)) as {
       items: { metadata: Record<string, unknown>; spec: unknown; data: unknown }[];
     };
-    return items.map(({ metadata: { name, uid, labels }, spec, data }) => ({
+    // The current controller adds a Peer for each standby, and the released one removes it.
+    const isStandby = ({ annotations }: Record<string, unknown>) =>
+      PEER_ANNOTATIONS.probeAddress in Object(annotations);
+    const others = items.filter(({ metadata }) => !isStandby(metadata));
+    return others.map(({ metadata: { name, uid, labels }, spec, data }) => ({
       name,
       uid,
       labels,
