@@ -104,7 +104,8 @@ export function formatRule(rule: Rule, linkName: (role: LinkRole) => string | un
   if (rule.to !== undefined) parts.push("to", rule.to.text);
   if (rule.inputLink !== undefined) parts.push("iif", linkName(rule.inputLink) ?? rule.inputLink);
   if (rule.udpPort !== undefined) parts.push("ipproto udp dport", String(rule.udpPort));
-  if (rule.sourcePort !== undefined) parts.push("iif lo ipproto udp sport", String(rule.sourcePort));
+  if (needsLoopback(rule)) parts.push("iif", LOOPBACK);
+  if (rule.sourcePort !== undefined) parts.push("ipproto udp sport", String(rule.sourcePort));
   parts.push("lookup", String(rule.table));
   return parts.join(" ");
 }
@@ -225,6 +226,11 @@ function sendRules(
   return failures;
 }
 
+/** A source port must not match forwarded packets. A source prefix, which is this host's, excludes them too. */
+function needsLoopback({ sourcePort, from }: Rule): boolean {
+  return sourcePort !== undefined && from === undefined;
+}
+
 /** Returns the encoded rule, or the reason why it is invalid. */
 function rulePayload(rule: Rule, names: LinkNames, findPreviousLink?: string): Uint8Array | string {
   const family = rule.from?.family ?? rule.to?.family ?? (rule.udpPort === undefined ? undefined : 4);
@@ -233,7 +239,7 @@ function rulePayload(rule: Rule, names: LinkNames, findPreviousLink?: string): U
     return "its prefixes have different address families";
   const link = rule.inputLink === undefined ? findPreviousLink : names.nameOf(rule.inputLink);
   if (rule.inputLink !== undefined && link === undefined) return `this host has no ${rule.inputLink} link`;
-  const inputLink = rule.sourcePort === undefined ? link : LOOPBACK;
+  const inputLink = needsLoopback(rule) ? LOOPBACK : link;
   return encodeRule({ ...rule, family, inputLink, protocol: ROUTE_PROTOCOL });
 }
 

@@ -53,7 +53,9 @@ function agentPlan(host: string, answering: readonly string[], sketch: InputSket
 function underlay({ state }: Plan): string[] {
   return [
     ...state.routes.filter(({ kind }) => kind === "underlay").map(({ destination }) => destination.text),
-    ...state.rules.flatMap(({ to, sourcePort }) => (sourcePort ? `to ${to?.text} sport ${sourcePort}` : [])),
+    ...state.rules.flatMap(({ to, sourcePort }) =>
+      sourcePort && to ? `to ${to.text} sport ${sourcePort}` : [],
+    ),
   ];
 }
 
@@ -71,6 +73,10 @@ describe("the endpoints of standbys", () => {
       for (const host of ["a1", "a2"]) {
         const planned = agentPlan(host, B, { claims: new Map([[claimant, 1]]) });
         assert.deepEqual(underlay(planned), expected);
+        const sources = planned.state.rules.flatMap(
+          ({ from, sourcePort }) => (sourcePort && from?.text) || [],
+        );
+        assert.deepEqual(sources, [`${ipOf(host)}/32`]);
         for (const name of B) assert.equal(endpointOf(planned, keyOf(name)), `${ipOf(name)}:51820`);
       }
     }

@@ -4,7 +4,7 @@
  * routes would travel inside the leader's tunnel, and stop with it.
  *
  * A policy rule therefore sends WireGuard's own packets to a table that routes these endpoints as the host would
- * without Kilomesh. No other traffic is affected. The kernel applies the rule to reverse path checks too.
+ * without Kilomesh. No other traffic is affected.
  */
 import {
   type Address,
@@ -48,6 +48,8 @@ export function underlayRouting(
   const destinations = uniquePrefixes(endpoints.map(hostPrefix)).filter((host) =>
     captured.covering(host).some(([{ length }]) => length > 0),
   );
+  const rule = { priority: RULE_PRIORITY, sourcePort: port, table: UNDERLAY_TABLE };
+  const ownIPs = (topology.ownNode?.hosts ?? []).filter(({ family }) => family === 4);
   return {
     routes: destinations.map((destination) => ({
       kind: "underlay",
@@ -55,12 +57,11 @@ export function underlayRouting(
       table: UNDERLAY_TABLE,
       metric: 0,
     })),
-    rules: uniquePrefixes(destinations.map(halfOf)).map((to) => ({
-      priority: RULE_PRIORITY,
-      to,
-      sourcePort: port,
-      table: UNDERLAY_TABLE,
-    })),
+    rules: [
+      ...uniquePrefixes(destinations.map(halfOf)).map((to) => ({ ...rule, to })),
+      // A strict rp_filter looks up the reply to each IPv4 packet, and that lookup matches only a source address.
+      ...(destinations.some(({ family }) => family === 4) ? ownIPs : []).map((from) => ({ ...rule, from })),
+    ],
   };
 }
 
