@@ -29,13 +29,13 @@ const POLL_MS = 1_000;
  */
 const PAUSE_PER_CPU_TIME = 20;
 
-/** While all tunnels work, but some could move to another endpoint. Limited to 0.5% of a core. */
+/** While all tunnels work, but some could move to another endpoint. Limited to 0.1% of a core. */
 const IDLE_POLL_MS = 2_000;
-const IDLE_PAUSE_PER_CPU_TIME = 200;
+const IDLE_PAUSE_PER_CPU_TIME = 1_000;
 
-/** While only standby tunnels need watching. Limited to 0.1% of a core. */
+/** While only standby tunnels need watching. Limited to 0.05% of a core. */
 const STANDBY_POLL_MS = 6_000;
-const STANDBY_PAUSE_PER_CPU_TIME = 1_000;
+const STANDBY_PAUSE_PER_CPU_TIME = 2_000;
 
 /** A standby may stay unreachable for good, for example if a firewall admits only the leader. */
 const STANDBY_HANDSHAKE_POLLS = 15;
@@ -69,6 +69,7 @@ export class DeviceWatch {
   #roaming: ReadonlySet<PublicKey> = new Set();
   #standby: StandbyPeers = { all: new Set(), unknowing: new Set() };
   #endpoints: EndpointSnapshot = new Map();
+  #previousCpuMs = 0;
   #isPolling = false;
   #requestedDuringPoll = false;
   #announceToAll = false;
@@ -216,11 +217,14 @@ export class DeviceWatch {
     const { user, system } = process.cpuUsage(cpuBefore);
     if (this.#requestedDuringPoll) this.#queue.addAfter(POLL_MS);
     const cpuMs = (user + system) / 1_000;
+    // The CPU time includes whatever ran meanwhile, and one slow poll must not cause a long idle pause.
+    const usualMs = Math.min(cpuMs, this.#previousCpuMs);
+    this.#previousCpuMs = cpuMs;
     const urgency = pollAgain ? "waiting" : this.#rotation.urgency(this.#standby.all);
     if (urgency === "waiting") this.#queue.addAfter(Math.max(POLL_MS, cpuMs * PAUSE_PER_CPU_TIME));
-    if (urgency === "idle") this.#queue.addAfter(Math.max(IDLE_POLL_MS, cpuMs * IDLE_PAUSE_PER_CPU_TIME));
+    if (urgency === "idle") this.#queue.addAfter(Math.max(IDLE_POLL_MS, usualMs * IDLE_PAUSE_PER_CPU_TIME));
     if (urgency === "standby")
-      this.#queue.addAfter(Math.max(STANDBY_POLL_MS, cpuMs * STANDBY_PAUSE_PER_CPU_TIME));
+      this.#queue.addAfter(Math.max(STANDBY_POLL_MS, usualMs * STANDBY_PAUSE_PER_CPU_TIME));
   }
 
   #observeEndpoints(device: DeviceStatus | undefined): PublicKey[] {
