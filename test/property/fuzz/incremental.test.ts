@@ -1,0 +1,104 @@
+/** The full plan is the oracle for incremental updates and for reusing a plan. */
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+import fc from "fast-check";
+import { key } from "../../../src/mesh/fixtures.test-kit.ts";
+import {
+  applyChanges,
+  diffHost,
+  IncrementalPlanner,
+  isEmptyChange,
+  type Plan,
+  type PlanInput,
+} from "../../../src/mesh/index.ts";
+import {
+  agentMeshes,
+  annotate,
+  moveNode,
+  movePeer,
+  ordinaryEndpoint,
+  report,
+  resync,
+  type Step,
+  steps,
+} from "./generators/endpoint-changes.ts";
+import { runs } from "./runs.ts";
+
+/** Applies steps as the agent does, and compares the result of each with a plan from scratch. */
+class Subject {
+  readonly #planner = new IncrementalPlanner();
+  #input: PlanInput;
+  #plan: Plan;
+
+  constructor(input: PlanInput) {
+    this.#input = input;
+    this.#plan = this.#planner.plan(input).plan;
+  }
+
+  /** Returns whether the step did without a full plan. */
+  run(step: Step): boolean {
+    const before = this.#plan;
+    const { input, change } = step(this.#input);
+    const update = change && this.#planner.update(change, input.own.endpointProgress);
+    const plan = update?.plan ?? this.#planner.plan(input).plan;
+    const expected = new IncrementalPlanner().plan(input).plan;
+    assert.deepEqual(comparable(plan), comparable(expected));
+    if (update !== undefined) {
+      const host = applyChanges(before.state, update.changes);
+      assert.ok(isEmptyChange(diffHost(expected.state, host, { now: input.now })), "the host is outdated");
+      const needed = diffHost(expected.state, before.state, { now: input.now });
+      assert.equal(update.changes.device?.peers.length, needed.device?.peers.length);
+    }
+    [this.#input, this.#plan] = [input, plan];
+    return plan.state.routes === before.state.routes;
+  }
+}
+
+/** A reused plan has the times of earlier check-ins. */
+function comparable({ handover, ...plan }: Plan): unknown {
+  const handovers = plan.topology.own?.gateways.map(({ node }) => handover?.routesFor(node));
+  const text = JSON.stringify({ ...plan, handovers }, (name, value) => {
+    if (name === "lastSeen") return undefined;
+    if (value instanceof Map) return Object.fromEntries(value);
+    if (value instanceof Set) return [...value].sort();
+    return typeof value === "bigint" ? String(value) : value;
+  });
+  return JSON.parse(text);
+}
+
+describe("incremental planning", () => {
+  it("gives the same plan as planning from scratch, after any sequence of changes", () => {
+    let [incremental, total] = [0, 0];
+    const sequences = fc.array(steps(), { minLength: 1, maxLength: 20, size: "max" });
+    fc.assert(
+      fc.property(agentMeshes(false), sequences, (input, sequence) => {
+        const subject = new Subject(input);
+        for (const { run } of sequence) incremental += Number(subject.run(run));
+        total += sequence.length;
+      }),
+      runs(60),
+    );
+    assert.ok(incremental > total / 5, `only ${incremental} of ${total} steps were incremental`);
+  });
+
+  it("needs no full plan for the common changes", () => {
+    fc.assert(
+      fc.property(agentMeshes(true), fc.nat(1_000), fc.nat(1_000), (input, a, b) => {
+        const common = {
+          "a node's endpoint": moveNode(a, ordinaryEndpoint(1)),
+          "another node's endpoint": moveNode(b, ordinaryEndpoint(2)),
+          "a Peer's endpoint": movePeer(a, ordinaryEndpoint(3), 0),
+          "a Peer's keepalive": movePeer(a, undefined, 25),
+          "a first report": report(a, key(100 + (a % input.peers.length)), ordinaryEndpoint(4)),
+          "a second report": report(b, key(100 + (a % input.peers.length)), ordinaryEndpoint(5)),
+          "a withdrawn report": report(a, key(100 + (a % input.peers.length)), undefined),
+          "an annotation that has no effect": annotate(a, "kilo.squat.ai/wireguard-ip", ""),
+          "a resync": resync(0, undefined, 30),
+        };
+        const subject = new Subject(input);
+        for (const [name, step] of Object.entries(common)) assert.ok(subject.run(step), name);
+      }),
+      runs(40),
+    );
+  });
+});
