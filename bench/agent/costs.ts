@@ -7,7 +7,6 @@ import {
   each,
   type Figure,
   median,
-  megabytes,
   quantity,
   repeat,
   seconds,
@@ -15,18 +14,17 @@ import {
 } from "../harness.ts";
 import { memoryOf, preciseCpuOf } from "../process.ts";
 import { Fleet } from "./fleet.ts";
-import { endpointOf, NODES_PER_LOCATION } from "./nodes.ts";
 
 const GRANULARITIES = ["location", "full", "cross"] as const;
 
-/** Seconds between two check-ins of a node, and between two resyncs. */
+/** Seconds between two check-ins of a node. */
 const PERIOD = 30;
 
 export const reconcile: Benchmark = {
   name: "reconcile",
   title: "Agent: start and changes",
   method:
-    "One agent, the leader of its location, watches Node objects of 12 kB each over TLS, five per location. The other nodes exist only as objects, and WireGuard is a stand-in whose peers all complete their handshakes. A cold start runs from process start until the agent is idle. In an endpoint change, another leader announces a new port. A no-op reconcile is caused by an annotation that the planner ignores. Both are the median of three.",
+    "One agent, the leader of its location, watches Node objects of 12 kB each over TLS, five per location, of which three are gateways. The other nodes exist only as objects, and WireGuard is a stand-in whose peers all complete their handshakes. A cold start runs from process start until the agent is idle. In an endpoint change, another leader announces a new port. A no-op is an annotation that the planner ignores. Both are the median of three, and count all CPU time from the change until the agent is idle.",
   async run() {
     const settings = GRANULARITIES.flatMap((granularity) =>
       (granularity === "location" ? [10, 100, 200, 1_000, 5_000] : [200, 1_000, 5_000]).map((nodes) => ({
@@ -59,7 +57,7 @@ export const reconcile: Benchmark = {
           "Cold start, CPU s",
           "Cold start, s",
           "Endpoint change, CPU ms",
-          "No-op reconcile, CPU ms",
+          "No-op, CPU ms",
         ],
         ...rows.map((each) => [
           each.granularity,
@@ -76,11 +74,17 @@ export const reconcile: Benchmark = {
           value: change.cpuMs,
           unit: "ms",
           goal: 20,
-          kind: "unmet",
-          note: "every change rereads the host and replans the whole mesh",
+          kind: "time",
+        },
+        {
+          name: "Endpoint change: CPU with 5,000 nodes relative to 100",
+          value: row(5_000, "location").change.cpuMs / row(100, "location").change.cpuMs,
+          unit: "times",
+          goal: 3,
+          kind: "size",
         },
         count("200 nodes, endpoint change: kernel calls", change.kernelCalls, 1),
-        count("200 nodes, no-op reconcile: kernel calls", noOp.kernelCalls),
+        count("200 nodes, no-op: kernel calls", noOp.kernelCalls),
         ...growth,
       ],
     };
@@ -90,7 +94,7 @@ export const reconcile: Benchmark = {
 async function measureReconcile(fleet: Fleet) {
   const first = await fleet.start();
   const { applies } = await fleet.counts();
-  const change = await measureEvent(fleet, (round) => moveLeader(fleet, round));
+  const change = await measureEvent(fleet, (round) => fleet.moveLeader(round));
   const noOp = await measureEvent(fleet, (round) => fleet.annotate(1, "kilomesh.io/bench", String(round)));
   return { ...fleet.setting, first, applies, change, noOp };
 }
@@ -110,60 +114,6 @@ async function measureEvent(fleet: Fleet, cause: (round: number) => Promise<void
   });
   const after = await fleet.counts();
   return { cpuMs: median(cpu) * 1000, kernelCalls: (after.kernelCalls - before.kernelCalls) / ROUNDS };
-}
-
-/** The first node of the last location is a leader in every granularity. */
-function moveLeader(fleet: Fleet, round: number): Promise<void> {
-  const leader = fleet.setting.nodes - NODES_PER_LOCATION;
-  return fleet.annotate(leader, "kilo.squat.ai/endpoint", endpointOf(leader, 40_000 + round));
-}
-
-export const rest: Benchmark = {
-  name: "rest",
-  title: "Agent: idle CPU and memory",
-  method:
-    "The same setup, with every node checking in once in 30 s. Idle CPU is measured over 30 s, which includes one resync. Memory is then sampled every second for 15 s, while an endpoint changes every 5 s. Private memory leaves out pages that other processes can share, mostly the Node.js binary.",
-  async run() {
-    const settings = [
-      { nodes: 100, granularity: "location", goal: 70 } as const,
-      { nodes: 200, granularity: "location", goal: undefined } as const,
-      ...GRANULARITIES.map((granularity) => ({ nodes: 5_000, granularity, goal: 120 })),
-    ];
-    const rows = await each(settings, async (setting) => ({
-      ...setting,
-      ...(await using(Fleet.build(setting), measureIdle)),
-    }));
-    return {
-      table: [
-        ["Granularity", "Nodes", "Idle, % of a core", "Resident MB", "Private MB", "Peak MB"],
-        ...rows.map((row) => [
-          row.granularity,
-          ...[row.nodes, row.cpuPercent, row.resident, row.private, row.peak].map((value) => quantity(value)),
-        ]),
-      ],
-      figures: rows.flatMap(({ nodes, granularity, resident, goal }) =>
-        goal === undefined
-          ? []
-          : [megabytes(`${quantity(nodes)} nodes, \`${granularity}\`: resident memory`, resident, goal)],
-      ),
-    };
-  },
-};
-
-async function measureIdle(fleet: Fleet) {
-  await fleet.start();
-  await fleet.checkInAll();
-  await fleet.untilIdle();
-  await fleet.checkIns(PERIOD);
-  const cpu = fleet.cpu;
-  await sleep(PERIOD * 1000);
-  const cpuPercent = ((fleet.cpu - cpu) / PERIOD) * 100;
-  const samples = await repeat(15, async (second) => {
-    if (second % 5 === 0) await moveLeader(fleet, second);
-    await sleep(1_000);
-    return fleet.memory.resident;
-  });
-  return { ...fleet.memory, resident: median(samples), cpuPercent };
 }
 
 export const start: Benchmark = {

@@ -1,6 +1,6 @@
 /**
  * A fake userspace WireGuard device in which every peer with an endpoint completes its handshake at once. It
- * speaks the UAPI (wireguard.com/xplatform) and moves no packets. Its link must already exist.
+ * speaks the UAPI (wireguard.com/xplatform) and moves no packets itself. Its link must already exist.
  */
 
 import { mkdirSync } from "node:fs";

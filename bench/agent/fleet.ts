@@ -8,13 +8,18 @@ import { Lab, type LabHost, type Scenario } from "../../src/lab/index.ts";
 import type { Granularity } from "../../src/mesh/index.ts";
 import { type Memory, memoryOf, preciseCpuOf } from "../process.ts";
 import type { FleetServerSettings } from "./api-server.ts";
-import { OWN_NODE } from "./nodes.ts";
+import { endpointOf, NODES_PER_LOCATION, OWN_NODE } from "./nodes.ts";
+import { answerForNeighbours, createAnsweringLink, routeRepliesBack } from "./responders.ts";
 
 export interface FleetSetting {
   readonly nodes: number;
   readonly granularity: Granularity;
   /** By default a fake device, whose peers all respond. With wireguard-go, none does. */
   readonly device?: "wireguard-go";
+  /** Of the measured node, with granularity `location`. @default "leader" */
+  readonly role?: "leader" | "standby";
+  /** The built checkout whose agent is measured. @default this one */
+  readonly checkout?: string;
 }
 
 /** The agent's counters. */
@@ -34,14 +39,19 @@ const API = { address: "203.0.113.2", port: 6443 };
 const LINK = "kilo0";
 const SOCKET = `/run/wireguard/${LINK}.sock`;
 
-/** The measured node and the API server. All other nodes exist only as objects. */
+const NEIGHBOURS = "neighbours";
+
+/** The measured node, the API server and a host that answers probes. All other nodes exist only as objects. */
 const SCENARIO: Scenario = {
   name: "fleet",
   places: [
     {
       name: "p0",
       lan: "172.16.0.0/24",
-      hosts: [{ name: OWN_NODE, private: "172.16.0.11", public: "203.0.113.11" }],
+      hosts: [
+        { name: OWN_NODE, private: "172.16.0.11", public: "203.0.113.11" },
+        { name: NEIGHBOURS, private: "172.16.0.2" },
+      ],
     },
   ],
   hosts: [{ name: "api", public: API.address }],
@@ -93,6 +103,8 @@ export class Fleet {
       const kubeconfig = lab.state.write("fleet.kubeconfig", kubeconfigText(ca, client));
       const fleet = new Fleet(setting, lab, control, kubeconfig);
       await fleet.#waitForServer();
+      await answerForNeighbours(lab.host(NEIGHBOURS));
+      if (setting.role === "standby") await fleet.annotate(1, "kilo.squat.ai/leader", "true");
       if (setting.device !== "wireguard-go") await fleet.#startDevice();
       return fleet;
     } catch (error) {
@@ -115,15 +127,16 @@ export class Fleet {
       if (Date.now() > deadline) throw new Error(`kg did not configure the host: ${kg.tail(3)}`);
       await sleep(20);
     }
+    if (this.setting.device === undefined) await routeRepliesBack(this.host, LINK);
     return this.#secondsToLastChange();
   }
 
   /** Starts the agent without waiting for it. */
   async launch(): Promise<Kg> {
-    const { granularity } = this.setting;
+    const { granularity, checkout = process.cwd() } = this.setting;
     const flags = [`--kubeconfig=${this.#kubeconfig}`, `--hostname=${OWN_NODE}`, "--wireguard=userspace"];
     const mesh = ["--encapsulate=never", `--mesh-granularity=${granularity}`];
-    const command = [join(process.cwd(), "bin/kg"), ...flags, ...mesh];
+    const command = [join(checkout, "bin/kg"), ...flags, ...mesh];
     this.#kg = await this.host.startDaemon("kg", command);
     return this.#kg;
   }
@@ -196,9 +209,14 @@ export class Fleet {
     }
   }
 
-  async counts(): Promise<Counts> {
+  async metrics(): Promise<string> {
     const { status, body } = await (await this.host.prober()).http("http://127.0.0.1:1107/metrics", 10_000);
     if (status !== 200) throw new Error(`cannot read the metrics: ${status ?? body}`);
+    return body;
+  }
+
+  async counts(): Promise<Counts> {
+    const body = await this.metrics();
     const of = (name: string) => {
       const lines = body.split("\n").filter((line) => line.startsWith(name));
       return lines.reduce((sum, line) => sum + Number(line.slice(line.lastIndexOf(" ") + 1)), 0);
@@ -230,12 +248,18 @@ export class Fleet {
     await this.#command(`/annotate?${fields}`);
   }
 
+  /** Gives the first node of the last location, which is a leader in every granularity, another port. */
+  moveLeader(round: number): Promise<void> {
+    const leader = this.setting.nodes - NODES_PER_LOCATION;
+    return this.annotate(leader, "kilo.squat.ai/endpoint", endpointOf(leader, 40_000 + round));
+  }
+
   stop(): Promise<void> {
     return this.#lab.stop();
   }
 
   async #startDevice(): Promise<void> {
-    await this.host.run(["ip", "tuntap", "add", "dev", LINK, "mode", "tun"]);
+    await createAnsweringLink(this.host, LINK);
     await this.host.startDaemon("device", [...benchProgram(FLEET_DEVICE), SOCKET]);
     for (let tries = 0; tries < 500; tries++) {
       if ((await this.host.execute(["test", "-S", SOCKET])).status === 0) return;

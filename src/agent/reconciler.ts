@@ -3,6 +3,8 @@
  * one repairs whatever a failed one left behind. Between reconciles, a plan that was applied without a failure
  * can be updated without reading the host.
  */
+import { createHash } from "node:crypto";
+import { setImmediate } from "node:timers/promises";
 import type { Liveness } from "../health/index.ts";
 import { type Address, networkOf } from "../ip/index.ts";
 import { type ApplyFailure, type HostFacts, isPortTaken } from "../linux/index.ts";
@@ -42,6 +44,9 @@ import { refusedRoutes } from "./host/refused-routes.ts";
 import type { AgentOptions } from "./options.ts";
 import { LearnedEndpoints } from "./wireguard/learned-endpoints.ts";
 import { standbyFailures } from "./wireguard/standby-failures.ts";
+
+/** In a smaller mesh, a whole reconcile takes less time than one step takes in the largest. */
+const LARGE_MESH_NODES = 500;
 
 export interface ObservedHost {
   /** Unix seconds. */
@@ -89,7 +94,7 @@ export class Reconciler {
   readonly #dualStack = new DualStackSupport();
   readonly #peerGracePeriod = new PeerGracePeriod();
   readonly #blockList: BlockListStore;
-  readonly #planner = new IncrementalPlanner();
+  readonly #planner = new IncrementalPlanner((text) => createHash("sha256").update(text).digest("base64"));
   /** The planner's last plan, unless something else has changed the host since. */
   #current: { readonly plan: Plan; isApplied: boolean } | undefined;
   /** Lets the diff distinguish an endpoint that the plan changed from one that WireGuard learned. */
@@ -115,10 +120,12 @@ export class Reconciler {
     const discovered = this.#addressSelector.select(localNode, facts);
     host.setPrivateLink(discovered.privateLink);
     const state = await host.read();
+    await this.#yieldIfLarge();
     const device = deviceStatusOf(state);
     this.#checkLinkOwner(device);
     this.#learned.observe(device, now);
     const blocked = await this.#blockList.planInput(localNode, state);
+    await this.#yieldIfLarge();
     return { now, facts, discovered, state, device, blocked };
   }
 
@@ -210,8 +217,10 @@ export class Reconciler {
   async apply(plan: Plan, observed: ObservedHost, signal: AbortSignal): Promise<ApplyResult> {
     const { host, clock } = this.#deps;
     const { now, state, facts, discovered } = observed;
+    await this.#yieldIfLarge();
     const difference = diffHost(plan.state, state, { now, previous: this.#lastApplied });
     const changes = plan.ready ? difference : withoutRemovals(difference, state);
+    await this.#yieldIfLarge();
     this.#dualStack.enableForwarding(host, plan);
     const mutationsBefore = host.mutations;
     const failures = isEmptyChange(changes) ? [] : await host.apply(changes, signal);
@@ -241,6 +250,11 @@ export class Reconciler {
       lostAddresses: this.#trackAddresses(addressesOf(facts.links)),
       replanInMs: isOutdated ? 0 : this.#peerGracePeriod.nextExpiryInMs(clock.elapsed()),
     };
+  }
+
+  /** Lets failover probes and claims be handled between two long steps. */
+  async #yieldIfLarge(): Promise<void> {
+    if (this.#deps.nodes.items().size >= LARGE_MESH_NODES) await setImmediate();
   }
 
   /**

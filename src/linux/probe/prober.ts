@@ -3,24 +3,16 @@
  * agent at its end is down.
  *
  * Each request has its own connected socket. The kernel then attributes replies and errors to it, and an
- * idle prober holds nothing. For hosts that filter ICMP, it can also attempt a TCP connection.
+ * idle prober receives no packets. For hosts that filter ICMP, it can also attempt a TCP connection.
  */
 import { randomInt } from "node:crypto";
 import { connect } from "node:net";
 import { type Address, addressToBytes } from "../../ip/index.ts";
 import type { VXLAN_LINK } from "../../mesh/index.ts";
 import { type Clock, sleep } from "../../runtime/index.ts";
-import { findLink } from "../links/links.ts";
-import {
-  errnoName,
-  type IcmpAddon,
-  NETLINK_ROUTE,
-  NetlinkError,
-  NetlinkSocket,
-  nativeAddon,
-} from "../netlink/index.ts";
+import { errnoName, type IcmpAddon, nativeAddon } from "../netlink/index.ts";
 import { type EchoFailure, type EchoIdentity, echoRequest, RECEIVE_BYTES, readResponse } from "./packets.ts";
-import { lookUpRoute } from "./route-lookup.ts";
+import { RouteChecker } from "./route-checker.ts";
 
 /** The error code of a probe that was not sent, because the host would not have routed it as required. */
 export const NO_MESH_ROUTE = "NO_MESH_ROUTE";
@@ -96,8 +88,10 @@ class SocketProber implements PathProber {
   readonly #addon: IcmpAddon;
   /** When the budget allows the next packet, on the monotonic clock. */
   #nextSlot = Number.NEGATIVE_INFINITY;
-  /** By name. An index changes when the link is recreated. */
-  readonly #linkIndexes = new Map<string, number | undefined>();
+  readonly #routes = new RouteChecker();
+  /** The kind of socket that was last permitted. */
+  #kind: number | undefined;
+  readonly #buffer = Buffer.alloc(RECEIVE_BYTES);
 
   constructor(options: ProberOptions, addon: IcmpAddon) {
     this.#options = options;
@@ -119,11 +113,13 @@ class SocketProber implements PathProber {
     const { target, source, dontFragment } = request;
     const to = addressToBytes(target);
     const from = source === undefined ? new Uint8Array(to.length) : addressToBytes(source);
-    const kind = this.#socketKind() ?? RAW;
-    const fd = this.#addon.openIcmp(kind | (dontFragment ? DONT_FRAGMENT : 0), Buffer.concat([from, to]));
+    const open = (kind = RAW) =>
+      this.#addon.openIcmp(kind | (dontFragment ? DONT_FRAGMENT : 0), Buffer.concat([from, to]));
+    let fd = open(this.#kind ?? this.#socketKind());
+    if (fd < 0) fd = open(this.#socketKind());
     if (fd < 0) return localError(fd);
     try {
-      const identity = { family: target.family, isRaw: kind === RAW, token: randomInt(2 ** 32) };
+      const identity = { family: target.family, isRaw: this.#kind !== 0, token: randomInt(2 ** 32) };
       return await this.#exchange(fd, identity, request, signal);
     } finally {
       this.#addon.close(fd);
@@ -149,19 +145,14 @@ class SocketProber implements PathProber {
   }
 
   gatewayTo(target: Address): Address | undefined {
-    return withNetlink((socket) => lookUpRoute(socket, target).gateway);
+    return this.#routes.route(target, undefined).gateway;
   }
 
   #isRouted({ target, source, through }: ProbeRequest): boolean {
     if (through === undefined) return true;
-    const isRouted = withNetlink((socket) => {
-      const { link, gateway } = lookUpRoute(socket, target, source);
-      if (typeof through !== "string") return gateway?.text === through.text;
-      const name = through === "mesh" ? (this.#options.meshLink ?? "") : through;
-      if (link !== this.#linkIndexes.get(name)) this.#linkIndexes.set(name, findLink(socket, name)?.index);
-      return link !== undefined && link === this.#linkIndexes.get(name);
-    });
-    return isRouted === true;
+    const route = this.#routes.route(target, source);
+    if (typeof through !== "string") return route.gateway?.text === through.text;
+    return this.#routes.usesLink(route, through === "mesh" ? (this.#options.meshLink ?? "") : through);
   }
 
   /**
@@ -170,11 +161,12 @@ class SocketProber implements PathProber {
    * permissions, so other errors, such as a loopback link that is down, do not count.
    */
   #socketKind(): number | undefined {
-    return [0, RAW].find((kind) => {
+    this.#kind = [0, RAW].find((kind) => {
       const fd = this.#addon.openIcmp(kind, new Uint8Array(8));
       if (fd >= 0) this.#addon.close(fd);
       return fd >= 0 || !["EACCES", "EPERM", "EPROTONOSUPPORT"].includes(errnoName(-fd));
     });
+    return this.#kind;
   }
 
   async #awaitBudget(signal: AbortSignal | undefined): Promise<void> {
@@ -210,7 +202,7 @@ class SocketProber implements PathProber {
   }
 
   #receive(fd: number, identity: EchoIdentity, sentAt: number): EchoOutcome | undefined {
-    const buffer = Buffer.alloc(RECEIVE_BYTES);
+    const buffer = this.#buffer;
     for (let reads = 0; reads < MAX_READS; reads++) {
       const length = this.#addon.recvIcmp(fd, buffer);
       if (length < 0) break;
@@ -219,20 +211,6 @@ class SocketProber implements PathProber {
       if (response !== undefined) return response;
     }
     return undefined;
-  }
-}
-
-/** Returns undefined if the socket fails, for example because the process has too many open files. */
-function withNetlink<T>(action: (socket: NetlinkSocket) => T): T | undefined {
-  let socket: NetlinkSocket | undefined;
-  try {
-    socket = new NetlinkSocket({ protocol: NETLINK_ROUTE });
-    return action(socket);
-  } catch (error) {
-    if (error instanceof NetlinkError) return undefined;
-    throw error;
-  } finally {
-    socket?.close();
   }
 }
 

@@ -3,24 +3,23 @@ import { evaluateLiveness, findClockSkew } from "../../health/index.ts";
 import { isLocal } from "../../ip/index.ts";
 import { ANNOTATIONS, annotationsOf, lastSeenOf } from "../facts/annotations.ts";
 import { runsKilomesh } from "../facts/mode.ts";
-import { hashText } from "../hash.ts";
 import { checkInTiming, type Mode } from "../kilo-compatibility.ts";
 import { AGENT_ANNOTATION } from "../names.ts";
 import type { NodeObject, PeerObject } from "../objects.ts";
 import type { PlanInput } from "../options.ts";
 import type { MeshIndex } from "./mesh-index.ts";
 
-/** A hash that does not change when the node checks in. Keeping the objects would take megabytes. */
-export function nodeHash(node: NodeObject): number {
+/** Does not change when the node checks in. */
+export function nodeText(node: NodeObject): string {
   const annotations = annotationsOf(node);
   const [version] = runsKilomesh(node) ? (annotations[AGENT_ANNOTATION] ?? "").split(" ") : [];
   const stable = { ...annotations, [ANNOTATIONS.lastSeen]: undefined, [AGENT_ANNOTATION]: version };
-  return hashText(JSON.stringify({ ...node, metadata: { ...node.metadata, annotations: stable } }));
+  return JSON.stringify({ ...node, metadata: { ...node.metadata, annotations: stable } });
 }
 
 /** Leaves out what a write to the Peer's status changes. */
-export function peerHash({ metadata: { creationTimestamp, labels, annotations }, spec }: PeerObject): number {
-  return hashText(JSON.stringify([creationTimestamp, labels, annotations, spec]));
+export function peerText({ metadata: { creationTimestamp, labels, annotations }, spec }: PeerObject): string {
+  return JSON.stringify([creationTimestamp, labels, annotations, spec]);
 }
 
 /** Everything but the objects, the observed tunnels and the lookups. A new field of the input is included. */

@@ -12,14 +12,14 @@ import type { EndpointProgress, LearnedEndpoint, PathMtu, PlanInput } from "../o
 import { type MemberPlan, planMember } from "../plan/clone.ts";
 import type { Plan } from "../plan/plan.ts";
 import { gatewaysOf, type Tunnels } from "./excerpt.ts";
-import { hostFingerprint, nodeHash, peerHash } from "./fingerprint.ts";
+import { hostFingerprint, nodeText, peerText } from "./fingerprint.ts";
 import { MeshIndex } from "./mesh-index.ts";
 import { changedReports, type ObjectChange, readNodeChange, readPeerChange } from "./object-changes.ts";
 import { findByName } from "./patch.ts";
 import { isSame } from "./same.ts";
 import { type EndpointChange, NO_CHANGES, type PlanBasis, type PlanUpdate, updatePlan } from "./update.ts";
 
-/** Bounds the effect of an input that the comparison overlooks, such as the order of two check-ins. */
+/** A plan that was updated for a changed object is replaced after this time, so that no mistake can last. */
 const MAX_AGE_SECONDS = 600;
 
 /** With more changed tunnels than this, planning the whole mesh is about as fast. */
@@ -32,9 +32,16 @@ export type MeshChange =
   | { readonly kind: "tunnel"; readonly publicKey: PublicKey };
 
 type Progress = Tunnels["progress"];
+type Digest = (text: string) => string;
 
 export class IncrementalPlanner {
+  readonly #digest: Digest;
   #last: LastPlan | undefined;
+
+  /** @param digest shortens the text of each object, which is kept to recognize changes */
+  constructor(digest: Digest = (text) => text) {
+    this.#digest = digest;
+  }
 
   /** Plans like `planMember`, but returns the last plan, or an update of it, if the input is about the same. */
   plan(input: PlanInput): MemberPlan {
@@ -48,7 +55,8 @@ export class IncrementalPlanner {
     const lookups = new Lookups();
     const result = planMember(lookups.recording(input));
     const { ready, topology } = result.plan;
-    if (ready && topology.unnumbered.length === 0) this.#last = new LastPlan(result.plan, input, lookups);
+    if (ready && topology.unnumbered.length === 0)
+      this.#last = new LastPlan(result.plan, input, lookups, this.#digest);
     return result;
   }
 
@@ -68,10 +76,12 @@ class LastPlan implements PlanBasis {
   readonly input: PlanBasis["input"];
   readonly pathMtus: PlanBasis["pathMtus"];
   readonly #lookups: Lookups;
+  readonly #digest: Digest;
   readonly #host: unknown;
-  readonly #hashes: Readonly<Record<"node" | "peer", Map<string, number>>>;
+  #firstUpdatedAt: number | undefined;
+  readonly #hashes: Readonly<Record<"node" | "peer", Map<string, string>>>;
 
-  constructor(plan: Plan, input: PlanInput, lookups: Lookups) {
+  constructor(plan: Plan, input: PlanInput, lookups: Lookups, digest: Digest) {
     const { nodes, peers, own, hostname, accepts, options } = input;
     const { mode } = plan;
     const context = { mode, level: meshLevel(nodes), topologyLabel: options.topologyLabel };
@@ -92,10 +102,11 @@ class LastPlan implements PlanBasis {
     };
     this.pathMtus = own.pathMtus;
     this.#lookups = lookups;
+    this.#digest = digest;
     this.#host = hostFingerprint(input, mode, this.index);
     this.#hashes = {
-      node: new Map(nodes.map((node) => [node.metadata.name, nodeHash(node)])),
-      peer: new Map(peers.map((peer) => [peer.metadata.name, peerHash(peer)])),
+      node: new Map(nodes.map((node) => [node.metadata.name, this.#digest(nodeText(node))])),
+      peer: new Map(peers.map((peer) => [peer.metadata.name, this.#digest(peerText(peer))])),
     };
   }
 
@@ -103,11 +114,11 @@ class LastPlan implements PlanBasis {
   catchUp(input: PlanInput): boolean {
     const { node, peer } = this.#hashes;
     const isUnchanged =
-      Math.abs(input.now - this.input.now) < MAX_AGE_SECONDS &&
+      Math.abs(input.now - (this.#firstUpdatedAt ?? input.now)) < MAX_AGE_SECONDS &&
       input.nodes.length === node.size &&
       input.peers.length === peer.size &&
-      input.nodes.every((each) => node.get(each.metadata.name) === nodeHash(each)) &&
-      input.peers.every((each) => peer.get(each.metadata.name) === peerHash(each)) &&
+      input.nodes.every((each) => node.get(each.metadata.name) === this.#digest(nodeText(each))) &&
+      input.peers.every((each) => peer.get(each.metadata.name) === this.#digest(peerText(each))) &&
       isSame(this.#host, hostFingerprint(input, this.plan.mode, this.index)) &&
       this.#lookups.areUnchanged(input);
     if (!isUnchanged) return false;
@@ -139,15 +150,17 @@ class LastPlan implements PlanBasis {
     const hashes = this.#hashes[change.kind];
     const [before, after] =
       change.kind === "node"
-        ? [nodeHash(change.previous), nodeHash(change.object)]
-        : [peerHash(change.previous), peerHash(change.object)];
+        ? [this.#digest(nodeText(change.previous)), this.#digest(nodeText(change.object))]
+        : [this.#digest(peerText(change.previous)), this.#digest(peerText(change.object))];
     // This host's Node also decides which annotations the agent writes.
     if (change.kind === "node" && name === this.input.hostname) return undefined;
     if (hashes.get(name) === after) return this.#unchanged;
     if (hashes.get(name) !== before) return undefined;
     const update =
       change.kind === "node" ? this.#updateNode(change, tunnels) : this.#updatePeer(change, tunnels);
-    if (update !== undefined) hashes.set(name, after);
+    if (update === undefined) return undefined;
+    hashes.set(name, after);
+    this.#firstUpdatedAt ??= tunnels.now;
     return update;
   }
 

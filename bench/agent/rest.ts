@@ -1,0 +1,141 @@
+/** What an idle agent costs: CPU, memory and pauses, also in comparison with the last release. */
+import { execFileSync } from "node:child_process";
+import { setTimeout as sleep } from "node:timers/promises";
+import { type Benchmark, each, type Figure, median, megabytes, quantity, repeat, using } from "../harness.ts";
+import { Fleet, type FleetSetting } from "./fleet.ts";
+import { echoCounts } from "./responders.ts";
+
+/** Seconds between two check-ins of a node, and between two resyncs. */
+const PERIOD = 30;
+
+/** A new leader claims its location after 10 s, and the device is polled closely at first. */
+const WARM_UP_MS = 20_000;
+
+const ROLES = ["leader", "standby"] as const;
+
+export const rest: Benchmark = {
+  name: "rest",
+  title: "Agent: idle CPU and memory",
+  method:
+    "The same setup, with every node checking in once in 30 s. Kernels in other namespaces answer the agent's probes. Idle CPU is measured over 60 s, which includes two resyncs. Memory is then sampled every second for 15 s, while an endpoint changes every 5 s. Private memory leaves out pages that other processes can share, mostly the Node.js binary. With 200 nodes, the last release runs at the same time in an identical lab, on the same Node.js; it has no standbys, so it is a plain follower there. A stall is the slowest answer to requests for `/health` 10 ms apart: for 30 s of an idle agent, and while a node's new allowed-location-ip makes it plan the whole mesh.",
+  async run() {
+    const release = execFileSync("scripts/last-release.sh", { encoding: "utf8" }).trim();
+    const pairs = await each(ROLES, (role) =>
+      compare({ nodes: 200, granularity: "location", role }, release),
+    );
+    const settings = [
+      { nodes: 100, granularity: "location", goal: 70 } as const,
+      ...(["location", "full", "cross"] as const).map((granularity) => ({
+        nodes: 5_000,
+        granularity,
+        goal: 120,
+      })),
+    ];
+    const rows = await each(settings, (setting) =>
+      using(Fleet.build(setting), async (fleet) => ({
+        ...setting,
+        ...(await measureIdle(fleet)),
+        stalls: await measureStalls(fleet),
+      })),
+    );
+    return {
+      table: [
+        [
+          ...["Agent", "Granularity", "Nodes", "Idle, % of a core", "Echo replies per s"],
+          ...["Resident MB", "Private MB", "Peak MB", "Idle stall, ms", "Replanning stall, ms"],
+        ],
+        ...pairs.flatMap(({ released, current }) => [
+          tableRow(`Last release, ${released.role === "leader" ? "leader" : "follower"}`, released),
+          tableRow(current.role === "leader" ? "Leader" : "Standby", current),
+        ]),
+        ...rows.map((row) => tableRow("Leader", row, row.stalls)),
+      ],
+      figures: [
+        ...pairs.flatMap(differences),
+        ...rows.map(({ nodes, granularity, resident, goal }) =>
+          megabytes(`${quantity(nodes)} nodes, \`${granularity}\`: resident memory`, resident, goal),
+        ),
+        {
+          name: "5,000 nodes: longest stall of an idle agent",
+          value: Math.max(...rows.map(({ stalls }) => stalls.idle)),
+          unit: "ms",
+          // One tick of a standby's probes.
+          goal: 200,
+          kind: "time",
+        },
+      ],
+    };
+  },
+};
+
+type Idle = Awaited<ReturnType<typeof measureIdle>>;
+type Stalls = Awaited<ReturnType<typeof measureStalls>>;
+
+function tableRow(name: string, idle: Idle, stalls?: Stalls): string[] {
+  const values = [idle.nodes, idle.cpuPercent, idle.repliesPerSecond, idle.resident, idle.private, idle.peak];
+  const pauses = [stalls?.idle, stalls?.replanning].map((ms) => (ms === undefined ? "" : quantity(ms)));
+  return [name, idle.granularity, ...values.map((value) => quantity(value)), ...pauses];
+}
+
+function differences({ released, current }: Awaited<ReturnType<typeof compare>>): Figure[] {
+  const subject = `200 nodes, ${current.role}`;
+  return [
+    {
+      name: `${subject}: idle CPU above the last release`,
+      value: current.cpuPercent - released.cpuPercent,
+      unit: "% of a core",
+      goal: 0.5,
+      kind: "size",
+    },
+    megabytes(`${subject}: resident memory above the last release`, current.resident - released.resident, 10),
+  ];
+}
+
+function compare(setting: FleetSetting, release: string) {
+  return using(Fleet.build({ ...setting, checkout: release }), (old) =>
+    using(Fleet.build(setting), async (fleet) => {
+      const [released, current] = await Promise.all([measureIdle(old), measureIdle(fleet)]);
+      const isReady = (await fleet.metrics()).includes("kilomesh_failover_standby_ready 1");
+      if (setting.role === "standby" && !isReady) throw new Error("the standby's probes are not answered");
+      return { released, current };
+    }),
+  );
+}
+
+async function measureIdle(fleet: Fleet) {
+  await fleet.start();
+  await fleet.checkInAll();
+  await fleet.checkIns(PERIOD);
+  await sleep(WARM_UP_MS);
+  const seconds = 2 * PERIOD;
+  const [before, cpu] = [await echoCounts(fleet.host), fleet.cpu];
+  await sleep(seconds * 1000);
+  const cpuPercent = ((fleet.cpu - cpu) / seconds) * 100;
+  const after = await echoCounts(fleet.host);
+  const [sent, answered] = [after.sent - before.sent, after.answered - before.answered];
+  if (answered < 0.9 * sent) throw new Error(`only ${answered} of ${sent} probes were answered`);
+  const samples = await repeat(15, async (second) => {
+    if (second % 5 === 0) await fleet.moveLeader(second);
+    await sleep(1_000);
+    return fleet.memory.resident;
+  });
+  const repliesPerSecond = answered / seconds;
+  return { ...fleet.setting, ...fleet.memory, resident: median(samples), cpuPercent, repliesPerSecond };
+}
+
+async function measureStalls(fleet: Fleet) {
+  const idle = await longestStall(fleet, PERIOD + 1);
+  await fleet.annotate(fleet.setting.nodes - 1, "kilo.squat.ai/allowed-location-ips", "192.168.0.0/24");
+  return { idle, replanning: await longestStall(fleet, 5) };
+}
+
+async function longestStall(fleet: Fleet, seconds: number): Promise<number> {
+  const prober = await fleet.host.prober();
+  let longest = 0;
+  for (const end = performance.now() + seconds * 1000; performance.now() < end; await sleep(10)) {
+    const begin = performance.now();
+    await prober.http("http://127.0.0.1:1107/health", 30_000);
+    longest = Math.max(longest, performance.now() - begin);
+  }
+  return longest;
+}
