@@ -12,7 +12,7 @@ import type { PlanSummary } from "./status/plan-summary.ts";
 import type { DeviceWatch } from "./wireguard/device-watch.ts";
 
 /** One reconcile is cheaper than more updates than this. */
-const MAX_PENDING = 256;
+const MAX_PENDING = 128;
 
 export interface IncrementalOptions extends Pick<WorkQueueOptions<void>, "debounce"> {
   readonly reconciler: Pick<Reconciler, "update" | "applyUpdate">;
@@ -36,6 +36,8 @@ export class IncrementalUpdates {
   readonly #queue: WorkQueue;
   readonly #lock = new Semaphore(1);
   readonly #pending = new Map<string, MeshChange>();
+  /** Until the requested reconcile starts, further changes are left to it too. */
+  #hasOverflowed = false;
 
   constructor(options: IncrementalOptions, { clock, log }: Pick<AgentDependencies, "clock" | "log">) {
     const { debounce, requestReconcile } = options;
@@ -74,6 +76,7 @@ export class IncrementalUpdates {
   supersede(reconcile: () => Promise<void>): Promise<void> {
     return this.#lock.run(() => {
       this.#pending.clear();
+      this.#hasOverflowed = false;
       return reconcile();
     });
   }
@@ -83,9 +86,11 @@ export class IncrementalUpdates {
   }
 
   #add(id: string, change: MeshChange): void {
+    if (this.#hasOverflowed) return;
     const earlier = this.#pending.get(id);
     if (earlier === undefined && this.#pending.size >= MAX_PENDING) {
       this.#pending.clear();
+      this.#hasOverflowed = true;
       this.#options.requestReconcile();
       return;
     }
