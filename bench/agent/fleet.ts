@@ -6,10 +6,12 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { makeCertificates } from "../../src/lab/control-plane/fake/index.ts";
 import { Lab, type LabHost, type Scenario } from "../../src/lab/index.ts";
 import type { Granularity } from "../../src/mesh/index.ts";
+import type { PublicKey } from "../../src/wireguard/index.ts";
 import { type Memory, memoryOf, preciseCpuOf } from "../process.ts";
 import type { FleetServerSettings } from "./api-server.ts";
-import { endpointOf, NODES_PER_LOCATION, OWN_NODE } from "./nodes.ts";
-import { answerForNeighbours, createAnsweringLink, routeRepliesBack } from "./responders.ts";
+import type { FakeAgentSettings } from "./fake-agents.ts";
+import { endpointOf, internalAddress, keysOf, NODES_PER_LOCATION, OWN_NODE } from "./nodes.ts";
+import { answerForNeighbours, createAnsweringLink, IN_FAR_END, routeRepliesBack } from "./responders.ts";
 
 export interface FleetSetting {
   readonly nodes: number;
@@ -32,6 +34,10 @@ export interface Counts {
 /** Arguments that make the benchmark program run as a daemon inside the lab. */
 export const FLEET_SERVER = "--fleet-server";
 export const FLEET_DEVICE = "--fleet-device";
+export const FLEET_AGENTS = "--fleet-agents";
+
+/** The default of `--failover-port`. */
+const FAILOVER_PORT = 1108;
 
 type Kg = Awaited<ReturnType<LabHost["startDaemon"]>>;
 
@@ -127,8 +133,11 @@ export class Fleet {
       if (Date.now() > deadline) throw new Error(`kg did not configure the host: ${kg.tail(3)}`);
       await sleep(20);
     }
-    if (this.setting.device === undefined) await routeRepliesBack(this.host, LINK);
-    return this.#secondsToLastChange();
+    const seconds = this.#secondsToLastChange();
+    if (this.setting.device !== undefined) return seconds;
+    await routeRepliesBack(this.host, LINK);
+    if (this.setting.granularity === "location") await this.#startAgents();
+    return seconds;
   }
 
   /** Starts the agent without waiting for it. */
@@ -266,6 +275,27 @@ export class Fleet {
       await sleep(20);
     }
     throw new Error("the device did not start");
+  }
+
+  /** Remote gateways listen on their probe addresses, which are in the upper half of the subnet. */
+  async #startAgents(): Promise<void> {
+    const indexes = Array.from({ length: this.setting.nodes }, (_, index) => index);
+    const byKey = new Map<string, number>(indexes.map((index) => [keysOf(index).publicKey, index]));
+    const peers = await this.host.run(["wg", "show", LINK, "allowed-ips"]);
+    const remote = Array.from(
+      peers.matchAll(/^(\S+)\s.*?\b(10\.4\.(?:12[89]|1[3-9]\d|2\d\d)\.\d+)\/32/gm),
+      ([, key = "", address = ""]) => [byKey.get(key) ?? 0, address] as const,
+    );
+    const local = indexes
+      .slice(1, NODES_PER_LOCATION)
+      .map((index) => [index, internalAddress(index)] as const);
+    const publicKey = this.logged("generated a private key")[0]?.publicKey as PublicKey;
+    const program = (name: string, nodes: FakeAgentSettings["nodes"]) => {
+      const settings: FakeAgentSettings = { publicKey, port: FAILOVER_PORT, nodes };
+      return [...benchProgram(FLEET_AGENTS), this.#lab.state.write(`${name}.json`, JSON.stringify(settings))];
+    };
+    await this.host.startDaemon("gateways", [...IN_FAR_END, ...program("gateways", remote)]);
+    await this.#lab.host(NEIGHBOURS).startDaemon("agents", program("neighbours", local));
   }
 
   async #waitForServer(): Promise<void> {

@@ -1,6 +1,8 @@
 /** Node objects of realistic size. The agent uses only a tenth of their content. */
 import type { JsonMap } from "../../src/lab/control-plane/fake/index.ts";
+import { publicKeyOf } from "../../src/linux/index.ts";
 import type { Granularity } from "../../src/mesh/index.ts";
+import { SecretKey } from "../../src/wireguard/index.ts";
 
 export const NODES_PER_LOCATION = 5;
 
@@ -76,7 +78,7 @@ function fleetNode(index: number, options: FleetOptions): JsonMap {
 }
 
 /** Each location has a /24 of 172.16.0.0/12. */
-function internalAddress(index: number): string {
+export function internalAddress(index: number): string {
   const location = Math.floor(index / NODES_PER_LOCATION);
   return `172.${16 + (location >> 8)}.${location & 255}.${11 + (index % NODES_PER_LOCATION)}`;
 }
@@ -108,7 +110,7 @@ function annotations(index: number, internal: string, { granularity, now }: Flee
     ...kubelets,
     "kilo.squat.ai/endpoint": endpointOf(index),
     "kilo.squat.ai/internal-ip": `${internal}/24`,
-    "kilo.squat.ai/key": keyOf(index),
+    "kilo.squat.ai/key": keysOf(index).publicKey,
     "kilo.squat.ai/wireguard-ip": "",
     "kilo.squat.ai/discovered-endpoints": "{}",
     "kilo.squat.ai/granularity": granularity,
@@ -116,10 +118,11 @@ function annotations(index: number, internal: string, { granularity, now }: Flee
   };
 }
 
-function keyOf(index: number): string {
+export function keysOf(index: number) {
   const bytes = Buffer.alloc(32, 7);
   bytes.writeUInt32LE(index, 1);
-  return bytes.toString("base64");
+  const privateKey = SecretKey.fromBytes(bytes) as SecretKey;
+  return { privateKey, publicKey: publicKeyOf(privateKey) };
 }
 
 /** About 6 kB. */

@@ -8,6 +8,9 @@ import { NODES_PER_LOCATION } from "./nodes.ts";
 /** The default subnet of tunnel addresses. */
 const SUBNET = "10.4.0.0/16";
 
+/** Runs a command at the other end of the fake device's link. */
+export const IN_FAR_END = ["ip", "netns", "exec", "far"];
+
 /** Creates the link of the fake device. Its other end answers for every remote gateway. */
 export async function createAnsweringLink(host: LabHost, link: string): Promise<void> {
   await ip(host, [

@@ -17,7 +17,7 @@ export const rest: Benchmark = {
   name: "rest",
   title: "Agent: idle CPU and memory",
   method:
-    "The same setup, with every node checking in once in 30 s. Kernels in other namespaces answer the agent's probes. Idle CPU is measured over 60 s, which includes two resyncs. Memory is then sampled every second for 15 s, while an endpoint changes every 5 s. Private memory leaves out pages that other processes can share, mostly the Node.js binary. With 200 nodes, the last release runs at the same time in an identical lab, on the same Node.js; it has no standbys, so it is a plain follower there. A stall is the slowest answer to requests for `/health` 10 ms apart: for 30 s of an idle agent, and while a node's new allowed-location-ip makes it plan the whole mesh.",
+    "The same setup, with every node checking in once in 30 s. Kernels in other namespaces answer the agent's probes, and stand-ins acknowledge its failover messages. Idle CPU is measured over 60 s, which includes two resyncs. Memory is then sampled every second for 15 s, while an endpoint changes every 5 s. Private memory leaves out pages that other processes can share, mostly the Node.js binary. With 200 nodes, the last release runs at the same time in an identical lab, on the same Node.js; it has no standbys, so it is a plain follower there. A stall is the slowest answer to requests for `/health` 10 ms apart: for 30 s of an idle agent, and while a node's new allowed-location-ip makes it plan the whole mesh.",
   async run() {
     const release = execFileSync("scripts/last-release.sh", { encoding: "utf8" }).trim();
     const pairs = await each(ROLES, (role) =>
