@@ -1,5 +1,6 @@
-import { reconcile, rest, start, userspace } from "./agent/costs.ts";
+import { reconcile, start, userspace } from "./agent/costs.ts";
 import { leaderSwitch } from "./agent/leader-switch.ts";
+import { rest } from "./agent/rest.ts";
 import { realCluster } from "./cluster.ts";
 import { controller } from "./clustermesh/controller.ts";
 import { joinedFailover } from "./clustermesh/failover.ts";

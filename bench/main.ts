@@ -9,8 +9,9 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { errorMessage } from "../src/runtime/index.ts";
 import { serveFleet } from "./agent/api-server.ts";
+import { serveAgents } from "./agent/fake-agents.ts";
 import { serveDevice } from "./agent/fake-device.ts";
-import { FLEET_DEVICE, FLEET_SERVER } from "./agent/fleet.ts";
+import { FLEET_AGENTS, FLEET_DEVICE, FLEET_SERVER } from "./agent/fleet.ts";
 import { BENCHMARKS, GROUPS, RECORDINGS } from "./catalogue.ts";
 import { figureLine, judge, type Result, sum } from "./harness.ts";
 import { describeMachine, markdownTable, PAGE, pageText, type Run } from "./page.ts";
@@ -84,6 +85,7 @@ function writePage(): void {
 // The agent benchmarks start this program again, as the daemons inside their lab.
 const [first, file = ""] = process.argv.slice(2);
 if (first === FLEET_DEVICE) serveDevice(file);
+else if (first === FLEET_AGENTS) serveAgents(JSON.parse(readFileSync(file, "utf8")));
 else if (first === FLEET_SERVER) serveFleet(JSON.parse(readFileSync(file, "utf8")));
 else
   main(process.argv.slice(2)).then((exitCode) => {

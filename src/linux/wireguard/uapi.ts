@@ -18,6 +18,9 @@ import {
 } from "../../wireguard/index.ts";
 import { DeviceError } from "./errors.ts";
 
+/** Enough for a few hundred nodes, where the device is polled every few seconds. Larger ones are polled rarely. */
+const MAX_CACHED_VALUES = 1_024;
+
 export const GET_REQUEST = "get=1\n\n";
 
 const NO_KEY = "0".repeat(64);
@@ -46,7 +49,7 @@ export function decodeGet(reply: string): DeviceStatus {
   const device: DeviceDraft = { privateKey: undefined, listenPort: 0 };
   const peers: PeerDraft[] = [];
   for (const [key, value] of fieldsOf(reply)) {
-    if (key === "public_key") peers.push(emptyPeer(readPublicKey(value)));
+    if (key === "public_key") peers.push(emptyPeer(cachedPublicKey(value)));
     else readField(key, value, device, peers.at(-1));
   }
   return { ...device, peers: peers.map(finishPeer) };
@@ -123,12 +126,32 @@ function readField(key: string, value: string, device: DeviceDraft, peer: PeerDr
 
 function readPeerField(key: string, value: string, peer: PeerDraft): void {
   if (key === "preshared_key") peer.presharedKey = value === NO_KEY ? undefined : readSecretKey(value);
-  else if (key === "endpoint") peer.endpoint = readEndpoint(value);
+  else if (key === "endpoint") peer.endpoint = cachedEndpoint(value);
   else if (key === "persistent_keepalive_interval") peer.persistentKeepalive = readNumber(key, value);
   else if (key === "last_handshake_time_sec") peer.latestHandshake = readNumber(key, value);
   else if (key === "rx_bytes") peer.receivedBytes = readNumber(key, value);
   else if (key === "tx_bytes") peer.sentBytes = readNumber(key, value);
-  else if (key === "allowed_ip") peer.allowedIPs.push(readPrefix(value));
+  else if (key === "allowed_ip") peer.allowedIPs.push(cachedPrefix(value));
+}
+
+const cachedPublicKey = cached(readPublicKey);
+const cachedEndpoint = cached(readEndpoint);
+const cachedPrefix = cached(readPrefix);
+
+/** Each poll repeats the same values, and parsing them is most of its cost. */
+function cached<Value>(read: (text: string) => Value): (text: string) => Value {
+  const values = new Map<string, Value>();
+  let misses = 0;
+  return (text) => {
+    const known = values.get(text);
+    if (known !== undefined) return known;
+    const value = read(text);
+    // Clearing a full cache at once would make a large device pay for entries that it never finds again.
+    if (++misses % (64 * MAX_CACHED_VALUES) === 0) values.clear();
+    // The key is copied, because a substring keeps the whole reply in memory, with its secret keys.
+    if (values.size < MAX_CACHED_VALUES) values.set(Buffer.from(text, "latin1").toString("latin1"), value);
+    return value;
+  };
 }
 
 /** Ignores an endpoint with a zone (`[fe80::1%eth0]:51820`), which only this host can use. */
