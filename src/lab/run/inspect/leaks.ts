@@ -2,7 +2,7 @@
 import { addressAt, containsAddress, parseAddress, parsePrefix } from "../../../ip/index.ts";
 import { internetAddresses6, natAddresses, resolveHosts } from "../../scenario/addressing.ts";
 import type { RunPlan } from "../../scenario/file/index.ts";
-import { podCIDRsOf, type Scenario, scenarioHosts } from "../../scenario/scenario.ts";
+import { type HostSpec, podCIDRsOf, type Scenario, scenarioHosts } from "../../scenario/scenario.ts";
 import { subnetOf } from "../topology-flags.ts";
 
 /** The parts of a plan that determine the mesh's addresses and ports. */
@@ -16,7 +16,7 @@ const DEFAULT_PORT = 51820;
  *   outer header has no mesh address.
  * - Traffic with a node that has only a public address. The tunnel terminates at that address, so it cannot
  *   be routed through the tunnel.
- * - In a scenario with a reboot, the replies that `isNeighbourCheckReply` matches.
+ * - In a scenario with a reboot, the packets that `isNeighbourCheckReply` and `isStandbyProbe` match.
  *
  * @param starting the number of packets captured before the mesh converged. Of these, only packets with a
  * pod, tunnel or peer address count: until then, a host's traffic to another LAN takes its default route.
@@ -29,9 +29,12 @@ export function findLeaks(packets: readonly string[], plan: MeshPlan, starting =
     return address !== undefined && mesh.some((prefix) => containsAddress(prefix, address));
   };
   const isTunnelEndpointTraffic = tunnelEndpointMatcher(plan);
-  const reboots = plan.faults.some(({ fault }) => fault === "reboot" || fault === "power-off");
+  const rebooted = plan.faults.flatMap((step) =>
+    step.fault === "reboot" || step.fault === "power-off" ? step.host : [],
+  );
   return packets.filter((packet, index) => {
-    if (reboots && isNeighbourCheckReply(packet, plan.scenario)) return false;
+    if (rebooted.length > 0 && isNeighbourCheckReply(packet, plan.scenario)) return false;
+    if (rebooted.some((host) => isStandbyProbe(packet, host, plan))) return false;
     const ends = addressesOf(packet);
     if (index < starting && !ends.some(isMesh)) return false;
     if (isTunnelEndpointTraffic(ends)) return false;
@@ -54,12 +57,31 @@ export function isNeighbourCheckReply(packet: string, scenario: Scenario): boole
     [privateAddress, privateAddress6].some((address) => address?.split("/")[0] === from),
   );
   if (sender === undefined) return false;
+  return podBridgesOf(hosts.filter(({ site }) => site === sender.site).map(({ spec }) => spec)).includes(
+    to ?? "",
+  );
+}
+
+/**
+ * Whether a standby probes a tunnel address through a rebooted gateway, which forwards by its default route until its
+ * agent starts. Probes have no payload, and come from the first address of a pod CIDR unless a NAT replaces it.
+ */
+function isStandbyProbe(packet: string, gateway: string, { scenario, kgFlags }: MeshPlan): boolean {
+  if (!/echo request, .*length 8$|\.1108: Flags \[S\],/.test(packet)) return false;
+  const [from = "", to = ""] = addressesOf(packet);
+  const [subnet, target] = [parsePrefix(subnetOf(kgFlags)), parseAddress(to)];
+  if (subnet === undefined || target === undefined || !containsAddress(subnet, target)) return false;
+  const site = scenario.places?.find(({ hosts }) => hosts.some(({ name }) => name === gateway));
+  if (site === undefined) return false;
+  return [...podBridgesOf(site.hosts), ...natAddresses(site)].includes(from);
+}
+
+/** The first address of each pod CIDR of these hosts. */
+function podBridgesOf(hosts: readonly HostSpec[]): string[] {
   return hosts
-    .flatMap(({ site, spec: { role } }) =>
-      site === sender.site && role?.kind === "node" ? podCIDRsOf(role) : [],
-    )
+    .flatMap(({ role }) => (role?.kind === "node" ? podCIDRsOf(role) : []))
     .flatMap((text) => parsePrefix(text) ?? [])
-    .some((pods) => addressAt(pods, 1)?.text === to);
+    .flatMap((pods) => addressAt(pods, 1)?.text ?? []);
 }
 
 /** Matches packets between public addresses, one of which is the only address of a node. */

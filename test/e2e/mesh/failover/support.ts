@@ -71,8 +71,6 @@ function scenarioOf({ sizes = { a: 3, b: 3 }, nat = [], flags = [], nodes, scena
 export class FailoverMesh {
   readonly network: Network;
   readonly lab: Lab;
-  /** The public key of each node, by name. */
-  readonly #keys = new Map<string, string>();
 
   private constructor(network: Network) {
     this.network = network;
@@ -85,7 +83,6 @@ export class FailoverMesh {
     try {
       const [one, two] = mesh.#lastPods();
       await mesh.network.assertReachable(`${one.name} -> ${two.name}`);
-      await eventually(() => mesh.#readKeys());
       return mesh;
     } catch (error) {
       await mesh.stop();
@@ -105,9 +102,9 @@ export class FailoverMesh {
    * The active gateway of a location, according to the WireGuard device of a remote gateway.
    * @param observer by default b1, or a1 for the other locations
    */
-  leader(location: string, observer = location === "a" ? "b1" : "a1"): Promise<string | undefined> {
+  async leader(location: string, observer = location === "a" ? "b1" : "a1"): Promise<string | undefined> {
     const { address } = this.pod(this.nodesOf(location).at(-1) ?? "");
-    return observeLeader(this.lab.host(observer), address, this.#keys);
+    return observeLeader(this.lab.host(observer), address, await this.#keys());
   }
 
   /** Waits until one of these nodes leads their location, and returns it. */
@@ -179,12 +176,14 @@ export class FailoverMesh {
     return [this.pod(this.nodesOf("a").at(-1) ?? ""), this.pod(this.nodesOf("b").at(-1) ?? "")];
   }
 
-  async #readKeys(): Promise<void> {
+  /** The public key of each node, by name. The lab reaches the API server also while the nodes do not. */
+  async #keys(): Promise<Map<string, string>> {
     const { items } = (await this.lab.controlPlane.api.expect("GET", "/api/v1/nodes")) as {
       items: { metadata: { name: string; annotations?: Record<string, string> } }[];
     };
-    for (const { name, annotations } of items.map(({ metadata }) => metadata))
-      this.#keys.set(name, annotations?.["kilo.squat.ai/key"] ?? assert.fail(`${name} has no key`));
+    return new Map(
+      items.map(({ metadata }) => [metadata.name, metadata.annotations?.["kilo.squat.ai/key"] ?? ""]),
+    );
   }
 }
 
