@@ -44,7 +44,7 @@ async function measure(fleet: Fleet): Promise<number[]> {
   const version = versionWithLevel("0.1.0");
   const claim = (node: number, epoch: number) =>
     timeSwitch(fleet, node, versionWithClaim(version, epoch, `p${Math.floor(node / NODES_PER_LOCATION)}`));
-  await fleet.start();
+  await fleet.startWithoutSettling();
   const rounds = await repeat(3, async (round) => {
     // Withdraws the claims of the previous round, and turns failover on again.
     await fleet.checkInAll();
@@ -69,7 +69,8 @@ async function timeSwitch(fleet: Fleet, node: number, version: string): Promise<
     if (tries === 200) throw new Error("no reconcile followed the change of leader");
     await sleep(500);
   }
-  await fleet.untilIdle();
+  // Lets the poll of the device end. Waiting until the agent is idle could let the other nodes go stale.
+  await sleep(1_000);
   const line = fleet.logged(SWITCHED)[length];
   if (line === undefined) throw new Error(`the agent did not switch at once to follow "${version}"`);
   return Number(line.milliseconds);
