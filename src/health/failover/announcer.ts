@@ -36,11 +36,12 @@ export class Announcer {
   #audience = new Map<string, string | undefined>();
   #helloAt: number;
   #turn: number;
-  #hasLocalReply = false;
+  #hasLocalReply: boolean;
   #remoteReplyAt = NEVER;
 
   constructor(context: Context, now: number) {
     this.#context = context;
+    this.#hasLocalReply = context.restored.size > 0;
     this.#turn = offsetOf(context.view.self);
     this.#helloAt = now + SEARCH_HELLO_MS;
   }
@@ -95,6 +96,10 @@ export class Announcer {
     if (!this.#audience.has(from)) return;
     if (message.youLead && message.topEpoch >= this.#epoch) this.#announcements.delete(from);
     else this.#announcements.add(from, now);
+  }
+
+  get hasLocalReply(): boolean {
+    return this.#hasLocalReply;
   }
 
   /** A local answer does not expire, because the only other local node may be the failed leader. */

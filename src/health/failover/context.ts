@@ -7,6 +7,8 @@ export interface Context {
   readonly options: FailoverOptions;
   readonly claims: Claims;
   readonly prober: Prober;
+  /** The witnesses that the previous agent had verified. Emptied when this node leads. */
+  readonly restored: Set<string>;
   view: FailoverView;
   host: HostCondition;
   /** The leader of the local segment. */

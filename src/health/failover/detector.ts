@@ -65,8 +65,22 @@ export class Detector {
     this.#lan.update();
   }
 
-  leaderChanged(now: number): void {
-    for (const witness of this.#witnesses.all) witness.leaderChanged(now);
+  /** The sampled witnesses whose silence would count against the leader. */
+  get verified(): string[] {
+    return this.#witnesses.sampled.filter(({ isVerified }) => isVerified).map(({ target }) => target);
+  }
+
+  /** Call it when this node has handed over. Its successor's probes through it worked, so its own should too. */
+  presumeVerified(): void {
+    for (const witness of this.#witnesses.sampled) witness.isPresumed = witness.segment !== undefined;
+  }
+
+  leaderChanged(isPlanned: boolean, now: number): void {
+    const { leader, view } = this.#context;
+    for (const witness of this.#witnesses.all) {
+      witness.leaderChanged(isPlanned, now);
+      if (leader === view.self) witness.isPresumed = false;
+    }
     this.#lan.stop();
     this.#lan.leader.unanswered = [];
     this.#lan.leaderRepliedAt = NEVER;
@@ -111,9 +125,14 @@ export class Detector {
     const { sampled } = this.#witnesses;
     if (this.#lacksEvidence) return "lan";
     if (sampled.length === 0) return this.#lan.leader.hasWorked ? undefined : "probes";
-    if (!sampled.some(({ isVerified }) => isVerified)) return "probes";
+    if (!sampled.some(({ hasPassed }) => hasPassed)) return "probes";
     const onlyLeaderWorks = sampled.some(({ through }) => works(through, now));
     return onlyLeaderWorks && !sampled.some(({ own }) => works(own, now)) ? "tunnels" : undefined;
+  }
+
+  /** Whether some witness answers through the leader. */
+  leaderForwards(now: number): boolean {
+    return this.#witnesses.sampled.some(({ through }) => works(through, now));
   }
 
   /** Whether this node is on the LAN, and reaches every witness that the leader reaches. */

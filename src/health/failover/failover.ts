@@ -33,6 +33,9 @@ const CHANGING_MS = 5_000;
 /** Longer than a tunnel takes to recover by itself. */
 const OBSTACLE_MS = 25_000;
 
+/** A claim that follows its node's `prepare` within this time is a planned handover. */
+const PLANNED_MS = 15_000;
+
 /** The state that exists while the mesh has failover. */
 interface Parts {
   readonly context: Context;
@@ -59,10 +62,18 @@ export class Failover {
   #claimedAt = NEVER;
   #witnessChangedAt = NEVER;
   #obstructedSince: number | undefined;
+  #wereProbesBlocked = false;
+  #preparing = { node: "", at: NEVER };
+  readonly #restored: Set<string>;
 
-  /** @param stored the claims that the previous agent kept */
-  constructor(options: FailoverOptions, stored: readonly StoredClaim[] = []) {
+  /** `stored` and `verified` are those of the previous agent. */
+  constructor(
+    options: FailoverOptions,
+    stored: readonly StoredClaim[] = [],
+    verified: readonly string[] = [],
+  ) {
     this.#options = options;
+    this.#restored = new Set(verified);
     this.#claims = new Claims(stored);
   }
 
@@ -74,6 +85,7 @@ export class Failover {
       this.#parts = undefined;
       this.#role = "off";
     }
+    if (view === undefined || (previous && this.#parts === undefined)) this.#restored.clear();
     if (view === undefined) return;
     this.#parts ??= this.#start(view, now);
     this.#parts.context.view = view;
@@ -114,6 +126,7 @@ export class Failover {
     if (type === "prepared") handover.acknowledged(from);
     if (type === "prepare" && sender.member.isEligible) {
       this.#toPrepare.add(from);
+      if (isLocal(context, from)) this.#preparing = { node: from, at: now };
       handover.otherIsPreparing(from, now);
     }
     if (type === "hello") {
@@ -170,6 +183,20 @@ export class Failover {
     return this.#claims.stored;
   }
 
+  /**
+   * The witnesses to keep on disk. With them, a standby that restarts while its leader is broken can tell that
+   * from a firewall.
+   */
+  get verified(): readonly string[] {
+    const parts = this.#parts;
+    return this.#role === "standby" && parts?.announcer.hasLocalReply ? parts.detector.verified : [];
+  }
+
+  /** Whether this node is a standby whose probes through the leader are answered. */
+  leaderForwards(now: number): boolean {
+    return this.#role === "standby" && this.#parts?.detector.leaderForwards(now) === true;
+  }
+
   status(now: number): FailoverStatus {
     const parts = this.#parts;
     const isStandby = parts !== undefined && this.#role === "standby";
@@ -190,6 +217,7 @@ export class Failover {
       options: this.#options,
       claims: this.#claims,
       prober: this.#prober,
+      restored: this.#restored,
       view,
       host: this.#host,
       leader: "",
@@ -206,7 +234,8 @@ export class Failover {
   }
 
   /** @param isLocalChange false if only a remote claim has changed, which needs less work */
-  #update({ context, announcer, detector, handover }: Parts, isLocalChange: boolean, now: number): void {
+  #update(parts: Parts, isLocalChange: boolean, now: number): void {
+    const { context, announcer, detector, handover } = parts;
     const { self, local } = context.view;
     const previous = { leader: context.leader, role: this.#role };
     context.leader = this.#claims.winner(local).leader;
@@ -224,7 +253,7 @@ export class Failover {
       this.#leaderSince = now;
       this.#obstructedSince = undefined;
       handover.reset();
-      if (previous.role !== "off") detector.leaderChanged(now);
+      if (previous.role !== "off") this.#resetDetector(parts, previous.leader, now);
     }
     if (previous.role === "off" || (previous.role === "follower" && this.#role !== "follower"))
       announcer.greet(now);
@@ -232,6 +261,13 @@ export class Failover {
     this.#needsConfirmation =
       isContestable && this.#claims.epochOf(self) <= this.#claims.highest(local, self);
     announcer.update(now);
+  }
+
+  #resetDetector({ context: { leader, view }, detector }: Parts, previous: string, now: number): void {
+    const isPlanned = this.#preparing.node === leader && now - this.#preparing.at < PLANNED_MS;
+    detector.leaderChanged(isPlanned, now);
+    if (isPlanned && previous === view.self && !this.#wereProbesBlocked) detector.presumeVerified();
+    if (leader === view.self) this.#restored.clear();
   }
 
   #decide(parts: Parts, now: number): ClaimReason | undefined {
@@ -244,6 +280,8 @@ export class Failover {
       const hasFailed = detector.hasLeaderFailed(rank, now);
       const obstacle = this.#obstacle(parts, now);
       this.#obstructedSince = obstacle === undefined ? undefined : (this.#obstructedSince ?? now);
+      if (now - (this.#obstructedSince ?? now) >= OBSTACLE_MS || obstacle === undefined)
+        this.#wereProbesBlocked = obstacle === "probes";
       const mayClaim = isAble && announcer.messagesPass(now) && !disputes.expectsClaim(now);
       if (hasFailed && mayClaim) return "failure";
       const planned = handover.poll(
@@ -255,7 +293,12 @@ export class Failover {
     }
     if (!isAble) return undefined;
     const isSettled = now - this.#leaderSince >= CONFIRM_MS && disputes.reportedEpoch(now) === 0;
-    return (this.#needsConfirmation && isSettled) || disputes.mustClaim(now) ? "confirm" : undefined;
+    // With messages blocked, no standby could ever outbid the first claim, and the election would have no effect.
+    const { local } = context.view;
+    const isSafe = this.#role === "single" || announcer.messagesPass(now) || this.#claims.highest(local) > 0;
+    return (this.#needsConfirmation && isSettled && isSafe) || disputes.mustClaim(now)
+      ? "confirm"
+      : undefined;
   }
 
   #obstacle({ announcer, detector }: Parts, now: number): Obstacle | undefined {

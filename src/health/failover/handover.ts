@@ -48,6 +48,8 @@ export class Handover {
   #firstAttemptAt: number | undefined;
   #notBefore = NEVER;
   #flaps = 0;
+  /** A cordoned node takes over only from a leader that has failed. */
+  #hasLostToCordoned = false;
 
   constructor(context: Context, prepareSelf: () => void) {
     this.#context = context;
@@ -73,7 +75,9 @@ export class Handover {
 
   lostLead(ledMs: number): void {
     const forgiven = Math.floor(ledMs / Math.max(1, HOLDS_PER_FLAP * this.#context.options.holdMs));
-    const isPlanned = this.#isCordoned(this.#context.view.self) || !this.#isPreferred;
+    const { leader, view } = this.#context;
+    this.#hasLostToCordoned = this.#isCordoned(leader);
+    const isPlanned = this.#isCordoned(view.self) || !(this.#isPreferred || this.#hasLostToCordoned);
     this.#flaps = Math.min(MAX_FLAPS, Math.max(0, this.#flaps - forgiven) + (isPlanned ? 0 : 1));
   }
 
@@ -135,8 +139,10 @@ export class Handover {
     this.#cordonedSince = this.#isCordoned(leader) ? (this.#cordonedSince ?? now) : undefined;
     if (this.#healthySince === undefined) return undefined;
     const holdMs = options.holdMs * 2 ** Math.max(0, this.#flaps - 1);
-    if (this.#cordonedSince !== undefined && now - this.#cordonedSince >= rank * TURN_MS) return "cordon";
-    return this.#isPreferred && now - this.#healthySince >= holdMs ? "preferred" : undefined;
+    const hasHeld = now - this.#healthySince >= holdMs;
+    const isTurn = this.#cordonedSince !== undefined && now - this.#cordonedSince >= rank * TURN_MS;
+    if (isTurn && (hasHeld || !this.#hasLostToCordoned)) return "cordon";
+    return this.#isPreferred && hasHeld ? "preferred" : undefined;
   }
 
   #start(now: number): Attempt {

@@ -35,7 +35,9 @@ export class Comparison {
   /** Undefined for a joined cluster. */
   segment: SegmentView | undefined;
   /** Whether a probe through the leader has worked. Otherwise a firewall may explain the silence. */
-  isVerified = false;
+  hasPassed = false;
+  /** Other evidence says that probes pass. It justifies one takeover, so a firewall cannot cause flapping. */
+  isPresumed = false;
   /** A failure does not count before `until`, unless a probe sent after `from` has worked. */
   #excuse = { from: NEVER, until: NEVER };
   #leaderChanges = 0;
@@ -59,7 +61,7 @@ export class Comparison {
       if (!isTcp) this.#echoAnsweredAt = answeredAt;
       this.#usesTcp = answeredAt - this.#echoAnsweredAt > 2 * SPREAD_MS;
       if (sentAt < this.#excuse.from) return;
-      this.isVerified = true;
+      this.hasPassed = true;
       this.#leaderChanges = 0;
       this.#excuse = { from: NEVER, until: NEVER };
     });
@@ -76,6 +78,11 @@ export class Comparison {
         if (bothFailed) this.#excuseUntil(sentAt, answeredAt + RECOVERY_MS);
       },
     );
+  }
+
+  /** Whether silence counts against the leader. */
+  get isVerified(): boolean {
+    return this.hasPassed || this.isPresumed;
   }
 
   get usesTcp(): boolean {
@@ -104,13 +111,24 @@ export class Comparison {
     this.#excuseUntil(now + SPREAD_MS, now + RECOVERY_MS);
   }
 
-  leaderChanged(now: number): void {
+  /** The whole location may be starting, and then the leader's tunnels can come up later than this node's. */
+  restore(now: number): void {
+    this.isPresumed = true;
+    this.#excuseUntil(now, now + RECOVERY_MS);
+  }
+
+  /** @param isPlanned the previous leader worked, so earlier changes did help */
+  leaderChanged(isPlanned: boolean, now: number): void {
+    if (isPlanned) {
+      this.#leaderChanges = 0;
+      this.#excuse = { from: NEVER, until: NEVER };
+    }
     this.through.unanswered = [];
     this.own.unanswered = [];
     const delay = Math.min(MAX_NEW_LEADER_MS, NEW_LEADER_MS * 2 ** this.#leaderChanges++);
     this.#excuseUntil(now + ROUTE_SWITCH_MS, now + delay);
     // A joined cluster follows through its API server, which may take any time.
-    if (this.segment === undefined) this.isVerified = false;
+    if (this.segment === undefined) this.hasPassed = this.isPresumed = false;
   }
 
   #excuseUntil(from: number, until: number): void {
@@ -149,7 +167,10 @@ export class Witnesses {
     for (const { id } of sample(view.witnesses, this.#cursor, 2 * SAMPLE_SIZE)) {
       if (this.sampled.length === SAMPLE_SIZE) break;
       this.#cursor += 1;
-      if (!this.sampled.some(({ target }) => target === id)) this.sampled.push(new Comparison("witness", id));
+      if (this.sampled.some(({ target }) => target === id)) continue;
+      const witness = new Comparison("witness", id);
+      if (this.#context.restored.has(id)) witness.restore(now);
+      this.sampled.push(witness);
     }
     for (const witness of this.sampled) {
       witness.segment = view.remote.find(({ id }) => id === witness.target);

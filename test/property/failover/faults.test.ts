@@ -101,11 +101,36 @@ describe("a failed leader", () => {
     assert.ok(mesh.connects("a4", "b2"));
   });
 
+  for (const [faultName, faults] of Object.entries(LEADER_FAULTS)) {
+    it(`is replaced if it ${faultName} while its only standby restarts`, () => {
+      const mesh = settled({ sizes: [2, 1], hasRouter: true });
+      mesh.stop("a2");
+      mesh.set("a1", faults);
+      mesh.start("a2");
+      mesh.run(3_000);
+      mesh.start("a2");
+      assert.ok(mesh.runUntil(() => mesh.connects("a2", "b1"), 25_000) < 25_000);
+      assert.deepEqual(mesh.takeovers, ["a2 failure"]);
+    });
+  }
+
   it("is replaced after the timeout that the options set", () => {
     const mesh = settled({ sizes: [3, 2], options: { timeoutMs: 3_000 } });
     mesh.set("a1", { isOff: true });
     const outage = mesh.runUntil(() => mesh.connects("a3", "b2"), 9_000);
     assert.ok(outage > 2_900 && outage < 3_600, `${outage} ms`);
+  });
+});
+
+describe("a firewall that starts to block probes while all agents restart", () => {
+  it("causes at most one takeover by each standby", () => {
+    const mesh = settled({ sizes: [3, 1] });
+    for (const name of ["a1", "a2", "a3"]) mesh.set(name, { dropsForwardedProbes: true });
+    for (let round = 0; round < 3; round++) {
+      for (const { name } of mesh.nodes) mesh.start(name);
+      mesh.run(200_000);
+    }
+    assert.deepEqual(mesh.takeovers, ["a2 failure", "a3 failure"]);
   });
 });
 

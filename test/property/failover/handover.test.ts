@@ -101,3 +101,44 @@ describe("the preferred gateway", () => {
     }
   });
 });
+
+describe("a gateway that takes over as planned and forwards nothing", () => {
+  /** The length of each outage between location a and b2. */
+  function outages(mesh: Simulation, durationMs: number): number[] {
+    const lengths: number[] = [];
+    const isUp = () => mesh.connects("a2", "b2") && mesh.connects("a1", "b2");
+    for (const end = mesh.now + durationMs; Number.isFinite(mesh.runUntil(() => !isUp(), end - mesh.now)); )
+      lengths.push(mesh.runUntil(isUp, 130_000));
+    return lengths;
+  }
+
+  it("is replaced as quickly on every return, also by a leader that has never been a standby", () => {
+    const mesh = settled({ sizes: [2, 2], hasRouter: true, options: { holdMs: 5_000 } });
+    mesh.set("a1", { noForwarding: true });
+    mesh.run(2_000);
+    mesh.node("a2").verified = [];
+    mesh.start("a2");
+    const lengths = outages(mesh, 100_000).filter((length) => length > 100);
+    assert.ok(lengths.length >= 3 && lengths.every((length) => length < 3_000), `${lengths}`);
+  });
+
+  it("waits for its hold time before it relieves a cordoned leader again", () => {
+    const mesh = settled({ sizes: [2, 2], hasRouter: true });
+    mesh.set("a2", { noForwarding: true });
+    mesh.node("a1").isCordoned = true;
+    const lengths = outages(mesh, 120_000).filter((length) => length > 100);
+    assert.ok(lengths.length === 3 && lengths.every((length) => length < 3_000), `${lengths}`);
+  });
+});
+
+describe("with messages blocked", () => {
+  it("the election moves the leader, and moves it back", () => {
+    const mesh = new Simulation({ sizes: [3, 2] });
+    for (const { name } of mesh.nodes) mesh.set(name, { blocks: ["udp"] });
+    for (const isListed of [true, false, true]) {
+      mesh.node("a1").isListed = isListed;
+      mesh.run(20_000);
+      assert.equal(mesh.status("a3")?.leader, isListed ? "a1" : "a2");
+    }
+  });
+});

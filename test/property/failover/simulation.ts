@@ -27,6 +27,7 @@ export interface Faults {
   blackHole?: readonly string[];
   /** Nodes on different sides of a LAN cannot reach each other. */
   side?: number;
+  dropsForwardedProbes?: boolean;
   blocks?: readonly Protocol[];
   isPaused?: boolean;
   noApi?: boolean;
@@ -44,6 +45,8 @@ export class SimulatedNode {
   recordedEpoch = 0;
   agent: Failover | undefined;
   disk: readonly StoredClaim[] = [];
+  /** Also on its disk. */
+  verified: readonly string[] = [];
   /** By location, the leader that its kernel is configured for. */
   readonly leaders = new Map<string, string>();
   view: FailoverView | undefined;
@@ -155,7 +158,8 @@ export class Simulation {
   start(name: string): void {
     const node = this.node(name);
     if (node.faults.isOff) return;
-    node.agent = new Failover({ ...DEFAULT_FAILOVER_OPTIONS, ...this.#settings.options }, node.disk);
+    const options = { ...DEFAULT_FAILOVER_OPTIONS, ...this.#settings.options };
+    node.agent = new Failover(options, node.disk, node.verified);
     node.clock = { offset: this.random() * 1e9, rate: 0.98 + this.random() * 0.04 };
     node.view = undefined;
     node.answers = [];
@@ -264,6 +268,7 @@ export class Simulation {
     for (const { id, at } of node.answers.splice(0)) agent.probeAnswered(id, at);
     const { probes, messages, prepare, claimsChanged, claimed, wakeAt } = agent.poll(now);
     if (claimsChanged) this.#configure(node);
+    node.verified = agent.verified;
     if (claimed) this.claims.push({ ...claimed, node: node.name, at: this.now });
     node.packets += probes.length + messages.length;
     for (const probe of probes) this.#probe(node, agent, probe);
@@ -305,6 +310,7 @@ export class Simulation {
     if (kind === "witness" && !gateway.leaders.has(target)) return;
     const remote = kind === "node" ? this.node(target) : this.#leaderOf(gateway, target);
     if (isBlocked(path === "leader-tcp" ? "tcp" : "icmp", node, gateway, remote)) return;
+    if (path !== "tunnel" && gateway.faults.dropsForwardedProbes) return;
     if (!this.#tunnel(gateway, remote) || !this.#tunnel(remote, gateway)) return;
     if (kind === "witness" && this.#leaderOf(remote, target) !== remote) return;
     if (path === "tunnel") this.#cross(4, 2, answer);
