@@ -125,7 +125,7 @@ describe("broken paths", { concurrency: true }, () => {
   test("a leader that does not forward is reported, and a host that drops ICMP is not", async (t) => {
     const follower = "      - { name: b2, public: 203.0.113.22 }\n";
     // With failover, a2 would replace the leader instead of reporting it.
-    const network = await start(t, `kg: [--failover=false]${TWO_LOCATIONS}${follower}`);
+    const network = await start(t, `kg: [--encapsulate=never, --failover=false]${TWO_LOCATIONS}${follower}`);
     await withRule(network.lab, "a1", "input", "ip protocol icmp drop")();
     // The agent's own analysis of firewalls does not cover this hook.
     const chain =
