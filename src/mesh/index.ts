@@ -77,7 +77,6 @@ export { servesPeer, servingGateway } from "./topology/serving.ts";
 export {
   hasTunnels,
   ownGateway,
-  type RemoteEnd,
   remoteEnds,
   remoteSegments,
   type Segment,
