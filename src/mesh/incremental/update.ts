@@ -18,6 +18,7 @@ import type { HostChanges } from "../host-changes.ts";
 import type { OwnHost } from "../options.ts";
 import { autoMtu } from "../plan/mtu.ts";
 import type { Plan } from "../plan/plan.ts";
+import { possibleAddresses } from "../plan/underlay-routes.ts";
 import type { EndpointChoice } from "../topology/endpoint-candidates.ts";
 import type { Segment } from "../topology/topology.ts";
 import {
@@ -107,6 +108,14 @@ export function updatePlan(basis: PlanBasis, change: EndpointChange): PlanUpdate
   if (!isSame(old.fixed, next.fixed)) return undefined;
   if (!isSame(withoutTunnels(before, subjects), withoutTunnels(after, subjects))) return undefined;
 
+  // The excerpt lacks most ranges, so it cannot tell which of these addresses need an underlay route.
+  const [was, is] = [
+    reachableAt(before, subjects, input.own, basis.tunnels),
+    reachableAt(after, subjects, input.own, change.tunnels),
+  ];
+  const differing = [...was, ...is].filter(([id]) => was.has(id) !== is.has(id));
+  if (!differing.every(([, address]) => basis.index.isOrdinary(address))) return undefined;
+
   const learned = ({ learned }: Tunnels) => subjects.keys.map((key) => learned.get(key)?.endpoint);
   const addresses = [
     ...movedAddresses(old.endpoints, next.endpoints),
@@ -165,6 +174,25 @@ function excerptOf(
 
 function ownKeys({ topology: { own, ownNode } }: Plan): PublicKey[] {
   return [own?.leader, ownNode].flatMap((node) => node?.publicKey ?? []);
+}
+
+/** The addresses that the subjects' tunnels may use, by key and address. */
+function reachableAt(
+  { topology }: Plan,
+  { keys }: Subjects,
+  own: OwnHost,
+  { progress }: Tunnels,
+): Map<string, Address> {
+  const ends = topology.segments
+    .flatMap(({ ends }) => ends)
+    .filter(({ node }) => keys.includes(node.publicKey));
+  return new Map(
+    ends.flatMap((end) =>
+      possibleAddresses(end, { ...own, endpointProgress: progress }).map(
+        (address) => [`${end.node.publicKey} ${address.text}`, address] as const,
+      ),
+    ),
+  );
 }
 
 function announcedBy({ nodes, peers }: Excerpt): (Endpoint | undefined)[] {
