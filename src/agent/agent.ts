@@ -41,8 +41,11 @@ const DEBOUNCE = { quietMs: 100, maxMs: 500 };
 
 const RETRY = { initialMs: 1_000, maxMs: 30_000, random: Math.random };
 
-/** Reporting a switch takes time in a large mesh, so the claim's messages go first. */
-const REPORT_SWITCH_AFTER_MS = 50;
+/**
+ * Reporting a switch blocks the event loop in a large mesh, so the device's change and the claim's messages go
+ * first. The delay from the start of the switch applies if the device hangs.
+ */
+const REPORT_SWITCH = { afterEndMs: 50, afterStartMs: 500 };
 
 /** Makes the queue retry a reconcile whose failures are already in the status. */
 class IncompleteApply extends Error {}
@@ -88,7 +91,11 @@ export class Agent {
       {
         hostname: options.hostname,
         reconcileAfter: (milliseconds) => this.#queue.addAfter(milliseconds),
-        onSwitch: () => this.#handleSwitch(),
+        onSwitch: () => {
+          this.#reconciler.invalidate();
+          this.#reportAfter(REPORT_SWITCH.afterStartMs);
+        },
+        onSwitched: () => this.#reportAfter(REPORT_SWITCH.afterEndMs),
       },
       deps,
     );
@@ -165,9 +172,12 @@ export class Agent {
     return this.#switcher.setClaims(claims);
   }
 
-  /** Precomputes the switch to a gateway that is about to claim its segment. Changes nothing on the host. */
-  prepareSwitch(node: string): void {
-    this.#switcher.prepare(node);
+  /**
+   * Precomputes the switch to a gateway that is about to claim its segment. Changes nothing on the host.
+   * @param onReady called, possibly at once, when the claim would be applied without delay
+   */
+  prepareSwitch(node: string, onReady = () => {}): void {
+    this.#switcher.prepare(node, onReady);
   }
 
   /** Announces the late neighbours whose data plane works. */
@@ -191,8 +201,8 @@ export class Agent {
   async stop(): Promise<void> {
     this.#nodeWatch.stop();
     this.#stopHostWatch();
-    this.#cancelReport();
     await Promise.all([this.#switcher.stop(), this.#queue.stop(), this.#updates.stop()]);
+    this.#cancelReport();
     await this.#deviceWatch.stop();
     await this.#publisher.stop();
   }
@@ -309,10 +319,9 @@ export class Agent {
     if (failures.length > 0) throw new IncompleteApply();
   }
 
-  #handleSwitch(): void {
-    this.#reconciler.invalidate();
+  #reportAfter(milliseconds: number): void {
     this.#cancelReport();
-    this.#cancelReport = this.#deps.clock.after(REPORT_SWITCH_AFTER_MS, () => this.#report());
+    this.#cancelReport = this.#deps.clock.after(milliseconds, () => this.#report());
   }
 
   /** Publishes the current plan. The subscribers count reconciles, so they are not told of a mere switch. */

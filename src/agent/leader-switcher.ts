@@ -13,6 +13,7 @@ import {
   type Plan,
   switchLeaders,
 } from "../mesh/index.ts";
+import { errorMessage } from "../runtime/index.ts";
 import type { AgentDependencies } from "./dependencies.ts";
 import type { ApplyResult } from "./reconciler.ts";
 
@@ -34,6 +35,8 @@ export interface SwitcherOptions {
   readonly reconcileAfter: (milliseconds: number) => void;
   /** Called when a switch has replaced `plan`, before the host is changed. It must not block. */
   readonly onSwitch: () => void;
+  /** Called when the host has been changed, or the attempt has failed. */
+  readonly onSwitched: () => void;
 }
 
 type Dependencies = Pick<AgentDependencies, "host" | "clock" | "log">;
@@ -58,8 +61,12 @@ export class LeaderSwitcher {
   #prepared: { readonly leaders: NewLeaders; readonly result: LeaderSwitch | undefined } | undefined;
   /** Cancels the apply of the running reconcile. */
   #applying: AbortController | undefined;
-  /** Whether every planned route was written, and no other program has touched routes since. */
+  /** Whether every planned route was written, and no other program has touched routes since they were read. */
   #ownsRoutes = false;
+  /** Whether another program has touched routes since the last reconcile began. */
+  #hasRouteDrift = false;
+  /** Callbacks for the end of the running reconcile. Undefined while none runs. */
+  #afterReconcile: Set<() => void> | undefined;
   /** Orders the route changes of successive switches. It never waits for the device. */
   #routing: Promise<unknown> = Promise.resolve();
   #lastSwitch: Promise<void> = Promise.resolve();
@@ -109,30 +116,61 @@ export class LeaderSwitcher {
     void this.#follow(OWN_CLAIM_PAUSE_MS);
   }
 
-  /** Computes the switch that a claim of this node will cause. */
-  prepare(node: string): void {
+  /**
+   * Computes the switch that a claim of this node will cause. A cordon starts both a handover and a reconcile on
+   * every agent, and a claim that arrives during that reconcile is applied late, so `onReady` waits for its end.
+   */
+  prepare(node: string, onReady: () => void): void {
+    const callbacks = this.#precompute(node) ? this.#afterReconcile : undefined;
+    const finish = () => {
+      cancelTimer();
+      callbacks?.delete(finish);
+      if (this.#stopped.signal.aborted) return;
+      this.#precompute(node);
+      onReady();
+    };
+    if (callbacks === undefined) {
+      onReady();
+      return;
+    }
+    // A hung device must not hold up the handover.
+    const cancelTimer = this.#deps.clock.after(MAX_PAUSE_MS, finish);
+    callbacks.add(finish);
+  }
+
+  /** Returns whether a claim of this node would change a leader. */
+  #precompute(node: string): boolean {
     const plan = this.#plan;
-    if (plan === undefined) return;
+    if (plan === undefined) return false;
     const leaders = newLeaders(plan.topology, new Map(this.#claims).set(node, Number.MAX_SAFE_INTEGER));
-    if (leaders.size === 0) return;
+    if (leaders.size === 0) return false;
     this.#prepared = { leaders, result: this.#compute(plan, leaders) };
     this.#pausedUntil = this.#deps.clock.elapsed() + PREPARE_PAUSE_MS;
+    return true;
   }
 
   handleDrift({ kind }: DriftEvent): void {
-    if (kind === "routes" || kind === "overrun") this.#ownsRoutes = false;
+    if (kind !== "routes" && kind !== "overrun") return;
+    this.#ownsRoutes = false;
+    this.#hasRouteDrift = true;
   }
 
   /** Runs a reconcile, or requests it again for when the current pause ends. */
   async unlessPaused(reconcile: () => Promise<void>): Promise<void> {
     const waiting = this.#waiters.length;
+    const callbacks = new Set<() => void>();
+    this.#afterReconcile = callbacks;
     try {
       this.throwIfPaused();
+      this.#hasRouteDrift = false;
       await reconcile();
     } catch (error) {
       if (error instanceof Paused) return this.#options.reconcileAfter(error.remainingMs);
       this.#finishReconcile(waiting);
       throw error;
+    } finally {
+      this.#afterReconcile = undefined;
+      for (const callback of callbacks) callback();
     }
     this.#finishReconcile(waiting);
   }
@@ -171,7 +209,8 @@ export class LeaderSwitcher {
     try {
       const result = await apply(applying.signal);
       const isRefused = result.problems.some(({ reason }) => reason === "route-refused");
-      this.#ownsRoutes = result.failures.length === 0 && !isRefused && !applying.signal.aborted;
+      const isComplete = result.failures.length === 0 && !isRefused && !applying.signal.aborted;
+      this.#ownsRoutes = isComplete && !this.#hasRouteDrift;
       return result;
     } catch (error) {
       if (signal.aborted || !applying.signal.aborted) throw error;
@@ -210,9 +249,11 @@ export class LeaderSwitcher {
     // The pause starts when the switch ends, unless the device hangs.
     this.#reconcileAfter(MAX_PAUSE_MS);
     this.#lastSwitch = this.#apply(result).then((failures) => {
+      if (this.#stopped.signal.aborted) return;
       this.#report(leaders, failures, startedAt);
       if (failures.length > 0) this.#ownsRoutes = false;
       this.#reconcileAfter(failures.length > 0 ? 0 : followUpInMs);
+      this.#options.onSwitched();
     });
     return this.#lastSwitch;
   }
@@ -229,8 +270,11 @@ export class LeaderSwitcher {
   async #apply({ routing, device }: LeaderSwitch): Promise<string[]> {
     const write = async (changes: HostChanges) => {
       const checked = this.#ownsRoutes ? changes : { ...changes, replacesOwnRoutes: false };
-      const failures = await this.#deps.host.apply(checked, this.#stopped.signal).catch(() => []);
-      return failures.map(({ message }) => message);
+      try {
+        return (await this.#deps.host.apply(checked, this.#stopped.signal)).map(({ message }) => message);
+      } catch (error) {
+        return [errorMessage(error)];
+      }
     };
     const rerouted = this.#routing.then(async () => {
       const failures: string[] = [];

@@ -36,6 +36,20 @@ async function converged(): Promise<AgentHarness> {
 
 const claims = (epochs: Record<string, number>) => new Map(Object.entries(epochs));
 
+/** Makes the next apply wait until the returned function is called. */
+function holdNextApply({ host }: AgentHarness): () => void {
+  const apply = host.apply.bind(host);
+  let resume = () => {};
+  host.apply = async (changes, signal) => {
+    host.apply = apply;
+    await new Promise<void>((resolve) => {
+      resume = resolve;
+    });
+    return apply(changes, signal);
+  };
+  return () => resume();
+}
+
 /** `mesh`, or the next hop in the location. */
 function wayToB({ host }: AgentHarness, pods = "10.244.21.0/24"): string | undefined {
   const { route } =
@@ -132,16 +146,7 @@ describe("a claim", () => {
 
   it("is not undone by a reconcile that planned earlier", async () => {
     const harness = await converged();
-    const { host } = harness;
-    const apply = host.apply.bind(host);
-    let resume = () => {};
-    host.apply = async (changes, signal) => {
-      host.apply = apply;
-      await new Promise<void>((resolve) => {
-        resume = resolve;
-      });
-      return apply(changes, signal);
-    };
+    const resume = holdNextApply(harness);
     harness.cluster.setNode(member("B", 5));
     await harness.advance(200);
     await harness.agent.setClaims(claims({ a2: 1, b2: 1 }));
@@ -163,6 +168,39 @@ describe("a claim", () => {
     assert.equal(await skipsCheck({ a2: 1 }), true);
     harness.host.changeExternally("routes");
     assert.equal(await skipsCheck({ a3: 2 }), false);
+
+    const resume = holdNextApply(harness);
+    harness.cluster.setNode(member("B", 5));
+    await harness.advance(2_000);
+    harness.host.changeExternally("routes");
+    resume();
+    await harness.advance(1);
+    assert.equal(await skipsCheck({ a2: 3 }), false, "the reconcile read the routes before that change");
+  });
+
+  it("is reported and repaired at once if the driver throws", async () => {
+    const harness = await converged();
+    const { host } = harness;
+    const apply = host.apply.bind(host);
+    host.apply = () => Promise.reject(new Error("no buffer space"));
+    await harness.agent.setClaims(claims({ b2: 1 }));
+    host.apply = apply;
+    await harness.advance(50);
+    assert.equal(leaderOfB(harness), "b2");
+    assert.match(JSON.stringify(harness.warnings()), /cannot switch to a new leader at once/);
+  });
+
+  it("is reported to listeners only after the device has changed", async () => {
+    const harness = await converged();
+    const leaders: string[] = [];
+    harness.agent.onTopology(() => leaders.push(leaderOfB(harness)));
+    const resume = holdNextApply(harness);
+    void harness.agent.setClaims(claims({ b2: 1 }));
+    await harness.advance(200);
+    resume();
+    await harness.advance(1);
+    await harness.advance(100);
+    assert.deepEqual(leaders, ["b2"]);
   });
 });
 
@@ -184,6 +222,27 @@ describe("a prepared switch", () => {
     await harness.agent.setClaims(claims({ a3: 1 }));
     assert.equal(wayToB(harness), "10.0.1.3");
   });
+
+  for (const hangs of [false, true]) {
+    it(`is ready once the running reconcile ${hangs ? "has hung for a while" : "ends"}`, async () => {
+      const harness = await converged();
+      let ready = 0;
+      harness.agent.prepareSwitch("b2", () => ready++);
+      assert.equal(ready, 1);
+      const resume = holdNextApply(harness);
+      harness.cluster.setNode(member("B", 5));
+      await harness.advance(1_500);
+      harness.agent.prepareSwitch("a2", () => ready++);
+      await harness.advance(500);
+      assert.equal(ready, 1);
+      if (!hangs) resume();
+      await harness.advance(hangs ? 3_000 : 1);
+      assert.equal(ready, 2);
+      resume();
+      await harness.advance(5_000);
+      assert.equal(ready, 2);
+    });
+  }
 });
 
 describe("an agent without failover", () => {
