@@ -7,13 +7,14 @@ import { NODES_PER_LOCATION } from "./nodes.ts";
 
 const SWITCHED = "switched to a new leader";
 const ROLES = ["Remote gateway", "Former leader", "Follower", "New leader"];
-const SIZES = [100, 1_000, 5_000];
+const SIZES = [100, 5_000];
+const TIMEOUT_MS = 60_000;
 
 export const leaderSwitch: Benchmark = {
   name: "switch",
   title: "Agent: change of leader",
   method:
-    "The same setup. The agent logs the time from learning of a new leader until the kernel and the device have the change, without a prepared handover. Claims on Nodes make it follow a remote location's standby, hand its own location over, and follow a third gateway. It leads again when an agent without failover appears. Each figure is the median of three.",
+    "The same setup. The agent logs the time from learning of a new leader until the kernel and the device have the change, without a prepared handover. Claims on Nodes make it follow a remote location's standby, hand its own location over, follow a third gateway, and lead again. Each figure is the median of three.",
   async run() {
     const rows = await each(SIZES, (nodes) =>
       using(Fleet.build({ nodes, granularity: "location" }), measure),
@@ -46,32 +47,37 @@ async function measure(fleet: Fleet): Promise<number[]> {
     timeSwitch(fleet, node, versionWithClaim(version, epoch, `p${Math.floor(node / NODES_PER_LOCATION)}`));
   await fleet.startWithoutSettling();
   const rounds = await repeat(3, async (round) => {
-    // Withdraws the claims of the previous round, and turns failover on again.
+    // Keeps the other nodes from going stale. The agent remembers the claims that this removes from the Nodes.
     await fleet.checkInAll();
     await fleet.untilIdle();
     // The measured agent may have claimed its location, with the next epoch.
     const epoch = 10 * (round + 1);
     return [
-      await claim(NODES_PER_LOCATION + 1, epoch),
+      await claim(NODES_PER_LOCATION + 1 + (round % 2), epoch),
       await claim(1, epoch),
-      await claim(2, epoch + 5),
-      await timeSwitch(fleet, 3, versionWithLevel("0.1.0", 2)),
+      await claim(2, epoch + 2),
+      await claim(0, epoch + 4),
     ];
   });
   return ROLES.map((_, role) => median(rounds.map((round) => round[role] ?? Number.NaN)));
 }
 
+/** Returns after the reconcile that follows the switch, which would otherwise overlap the next one. */
 async function timeSwitch(fleet: Fleet, node: number, version: string): Promise<number> {
   const { length } = fleet.logged(SWITCHED);
   const { reconciles } = await fleet.counts();
   await fleet.checkIn(node, version);
-  for (let tries = 0; (await fleet.counts()).reconciles === reconciles; tries++) {
-    if (tries === 200) throw new Error("no reconcile followed the change of leader");
-    await sleep(500);
+  await until(() => fleet.logged(SWITCHED).length > length, `the agent did not follow "${version}" at once`);
+  await until(async () => (await fleet.counts()).reconciles > reconciles, "no reconcile followed the switch");
+  // Lets the poll of the device end.
+  await sleep(500);
+  return Number(fleet.logged(SWITCHED)[length]?.milliseconds);
+}
+
+async function until(isDone: () => boolean | Promise<boolean>, failure: string): Promise<void> {
+  const deadline = Date.now() + TIMEOUT_MS;
+  while (!(await isDone())) {
+    if (Date.now() > deadline) throw new Error(failure);
+    await sleep(100);
   }
-  // Lets the poll of the device end. Waiting until the agent is idle could let the other nodes go stale.
-  await sleep(1_000);
-  const line = fleet.logged(SWITCHED)[length];
-  if (line === undefined) throw new Error(`the agent did not switch at once to follow "${version}"`);
-  return Number(line.milliseconds);
 }
