@@ -75,6 +75,8 @@ export interface PeerSetting {
    * which drops packets. Set only if the peer's other prefixes all move to other peers in the same change.
    */
   readonly onlyAdds?: boolean | undefined;
+  /** The prefixes that replacing the list takes out of the device. See `withoutReplacedLists`. */
+  readonly obsoleteIPs?: readonly Prefix[] | undefined;
   /** Seconds; 0 is off. */
   readonly persistentKeepalive?: number | undefined;
 }

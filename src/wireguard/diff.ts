@@ -51,6 +51,27 @@ export function diffDevice(
   return change;
 }
 
+/** The text "kilomesh: obsolete allowed IPs..", so nobody has its private key. */
+const DISCARD_KEY = "a2lsb21lc2g6IG9ic29sZXRlIGFsbG93ZWQgSVBzLi4=" as PublicKey;
+
+/**
+ * Rewrites a change so that the prefixes which a peer keeps are never absent. Replacing a list clears it first,
+ * which drops packets, and most WireGuard versions cannot remove a single prefix. So a temporary peer takes the
+ * obsolete prefixes, and is removed with them. If the change is interrupted, the next diff removes that peer.
+ */
+export function withoutReplacedLists(change: DeviceChange): DeviceChange {
+  const allowedIPs = change.peers.flatMap((peer) => (peer.kind === "update" && peer.obsoleteIPs) || []);
+  if (allowedIPs.length === 0) return change;
+  const peers = change.peers.map((peer) =>
+    peer.kind === "update" && peer.obsoleteIPs ? { ...peer, onlyAdds: true } : peer,
+  );
+  const publicKey = DISCARD_KEY;
+  return {
+    ...change,
+    peers: [...peers, { kind: "add", publicKey, allowedIPs }, { kind: "remove", publicKey }],
+  };
+}
+
 type Writable<T> = { -readonly [Key in keyof T]: T[Key] };
 
 function diffPeers(desired: DeviceConfig, device: DeviceStatus, context: DiffContext): PeerChange[] {
@@ -99,9 +120,10 @@ function update(
   const endpoint = endpointToWrite(desired, status, previous, now);
   if (!sameSecret(presharedKey, nonZeroKey(status.presharedKey))) setting.presharedKey = presharedKey ?? null;
   if (endpoint !== undefined) setting.endpoint = endpoint;
-  const hasObsoletePrefix = status.allowedIPs.some((prefix) => !owners.has(prefix.text));
-  if (hasObsoletePrefix || lacksAny(desired, status)) setting.allowedIPs = desired.allowedIPs;
-  if (setting.allowedIPs !== undefined && !hasObsoletePrefix) setting.onlyAdds = true;
+  const obsoleteIPs = status.allowedIPs.filter((prefix) => !owners.has(prefix.text));
+  if (obsoleteIPs.length > 0 || lacksAny(desired, status)) setting.allowedIPs = desired.allowedIPs;
+  if (obsoleteIPs.length > 0) setting.obsoleteIPs = obsoleteIPs;
+  else if (setting.allowedIPs !== undefined) setting.onlyAdds = true;
   if (desired.persistentKeepalive !== status.persistentKeepalive) {
     setting.persistentKeepalive = desired.persistentKeepalive;
   }

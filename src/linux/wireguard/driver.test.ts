@@ -5,6 +5,7 @@ import {
   applyDeviceChange,
   type DeviceChange,
   type DeviceStatus,
+  diffDevice,
   EMPTY_DEVICE,
 } from "../../wireguard/index.ts";
 import type { DeviceBackend } from "./backend.ts";
@@ -83,6 +84,26 @@ test("does not send an empty change", async () => {
   const backend = new FakeBackend();
   await createDriverWithBackend({ name: "kilo0" }, backend).apply({ peers: [] }, signal);
   assert.deepEqual(backend.changes, []);
+});
+
+test("removes a prefix from a peer without clearing its other prefixes", async () => {
+  const backend = new FakeBackend();
+  const driver = createDriverWithBackend({ name: "kilo0" }, backend);
+  const configure = async (...texts: string[]) => {
+    const peer = { publicKey: publicKey(2), allowedIPs: prefixes(...texts), persistentKeepalive: 0 };
+    await driver.apply(diffDevice({ listenPort: 0, peers: [peer] }, backend.device, { now: 0 }), signal);
+  };
+  await configure("10.4.0.2/32", "10.4.200.1/32");
+  await configure("10.4.0.2/32", "10.5.0.0/24");
+  assert.deepEqual(
+    backend.device?.peers.map(({ allowedIPs }) => allowedIPs),
+    [prefixes("10.4.0.2/32", "10.5.0.0/24")],
+  );
+  const updates = backend.changes.flatMap(({ peers }) => peers.filter((peer) => peer.kind === "update"));
+  assert.deepEqual(
+    updates.map((peer) => "onlyAdds" in peer && peer.onlyAdds),
+    [true],
+  );
 });
 
 test("warns once and uses the applied configuration if the device reports no peers", async () => {

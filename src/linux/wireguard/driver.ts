@@ -9,6 +9,7 @@ import {
   isEmptyDeviceChange,
   type PublicKey,
   SecretKey,
+  withoutReplacedLists,
 } from "../../wireguard/index.ts";
 import type { DeviceDriver } from "../drivers.ts";
 import { requireTools } from "../tools.ts";
@@ -212,7 +213,7 @@ class WireguardDevice implements WireguardDriver {
     if (isEmptyDeviceChange(change)) return;
     if (change.privateKey !== undefined) await this.#removeStale(change.privateKey);
     if (change.listenPort !== undefined) await this.#checkPort(change.listenPort);
-    await this.#backend.set(change, signal);
+    await this.#backend.set(withoutReplacedLists(change), signal);
     if (this.#readback === "usable") return;
     this.#applied = applyDeviceChange(this.#applied, change);
     if (this.#readback === "unknown") await this.#checkReadback(change);
