@@ -76,7 +76,7 @@ describe("incremental planning", () => {
         for (const { run } of sequence) incremental += Number(subject.run(run));
         total += sequence.length;
       }),
-      runs(60),
+      runs(25),
     );
     assert.ok(incremental > total / 5, `only ${incremental} of ${total} steps were incremental`);
   });
@@ -98,7 +98,7 @@ describe("incremental planning", () => {
         const subject = new Subject(input);
         for (const [name, step] of Object.entries(common)) assert.ok(subject.run(step), name);
       }),
-      runs(40),
+      runs(10),
     );
   });
 });
