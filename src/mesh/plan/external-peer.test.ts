@@ -4,7 +4,7 @@ import test from "node:test";
 import { versionWithClaim } from "../facts/gateway-claim.ts";
 import { versionWithLevel } from "../facts/mode.ts";
 import { PEER_ANNOTATIONS } from "../facts/peer-gateways.ts";
-import { key, laptopPeer, node, planInput } from "../fixtures.test-kit.ts";
+import { key, laptopPeer, node, planInput, twoLocations } from "../fixtures.test-kit.ts";
 import { planPeer } from "./external-peer.ts";
 
 /** One location whose elected node is a1. */
@@ -42,4 +42,14 @@ test("a Peer uses the gateway that it names until it names another", () => {
 test("a name that is no gateway is ignored and withdrawn", () => {
   const { uses, wantedGateways } = plan("a1", "gone");
   assert.deepEqual([uses, wantedGateways], [["203.0.113.1"], []]);
+});
+
+test("a Peer does not leave a public endpoint for a private one", () => {
+  const version = versionWithLevel("test");
+  const wanted = (a1: { readonly endpoint?: string }) => {
+    const a2 = { version: versionWithClaim(version, 1, "A") };
+    const nodes = twoLocations({ a1: { version, ...a1 }, a2, b1: { version } });
+    return planPeer(planInput("", { nodes, peers: [laptopPeer()] }), "lap")?.wantedGateways;
+  };
+  assert.deepEqual([wanted({}), wanted({ endpoint: "10.0.1.1:51820" })], [[], ["a2"]]);
 });

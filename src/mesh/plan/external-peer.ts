@@ -8,9 +8,11 @@ import {
 } from "../../ip/index.ts";
 import { formatEndpoint, type PeerConfig } from "../../wireguard/index.ts";
 import { isStandbyPeer, MAX_PEER_GATEWAYS } from "../facts/peer-gateways.ts";
+import type { ReadyNode } from "../facts/readiness.ts";
 import type { Mode } from "../kilo-compatibility.ts";
-import type { PlanInput } from "../options.ts";
+import type { PlanInput, Resolve } from "../options.ts";
 import { nodeProblem, type Problem, peerProblem, sortProblems } from "../problems.ts";
+import { hasPublicEndpoint } from "../topology/leader.ts";
 import { servingGateway } from "../topology/serving.ts";
 import type { Topology } from "../topology/topology.ts";
 import { awaitsDiscovery, heldPrefixes, segmentPeer } from "./device.ts";
@@ -80,7 +82,7 @@ export function planPeer(input: PlanInput, peerName: string): PeerPlan | undefin
   return {
     mode: facts.mode,
     topology,
-    wantedGateways: wantedGateways(actual.topology, own.gateways),
+    wantedGateways: wantedGateways(actual.topology, own.gateways, input.resolve),
     addresses: own.writtenAllowedIPs,
     peers: configured.peers,
     ready: isReady,
@@ -98,9 +100,14 @@ export function planPeer(input: PlanInput, peerName: string): PeerPlan | undefin
 /**
  * A leader stays named after it wins the election. It may have won only because the previous winner went stale, and
  * the agents notice that node's absence and return at other moments than the Peer.
+ *
+ * The Peer initiates its tunnels, so it does not leave a public endpoint for a private one. The elected node may
+ * only be cordoned, and then keeps serving it.
  */
-function wantedGateways({ segments }: Topology, named: readonly string[]): string[] {
+function wantedGateways({ segments, mode }: Topology, named: readonly string[], resolve: Resolve): string[] {
+  const isPublicNode = ({ endpoints }: ReadyNode) => hasPublicEndpoint(endpoints, mode, resolve);
   return segments
+    .filter(({ leader, elected }) => isPublicNode(leader) || !isPublicNode(elected))
     .filter(({ leader, elected }) => leader !== elected || named.includes(leader.name))
     .map(({ leader }) => leader.name)
     .slice(0, MAX_PEER_GATEWAYS);

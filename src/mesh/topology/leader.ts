@@ -30,7 +30,7 @@ function prefer(nodes: readonly ReadyNode[], matches: (node: ReadyNode) => boole
   return matching.length > 0 ? matching : nodes;
 }
 
-function hasPublicEndpoint(endpoints: readonly Endpoint[], mode: Mode, resolve: Resolve): boolean {
+export function hasPublicEndpoint(endpoints: readonly Endpoint[], mode: Mode, resolve: Resolve): boolean {
   const { knowsAllPrivateRanges, treatsNamesAsPublic } = rulesFor(mode);
   const isPublicAddress = knowsAllPrivateRanges ? isPublic : isPublicForKilo;
   return endpoints.some((endpoint) => {
