@@ -1,15 +1,18 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import { containsPrefix } from "../../ip/index.ts";
 import { versionWithLevel } from "../facts/mode.ts";
 import {
   address,
   type InputSketch,
+  K3,
   KP,
   key,
   laptopPeer,
   node,
   planInput,
   prefix,
+  twoLocations,
 } from "../fixtures.test-kit.ts";
 import { meshGraph } from "../graph/model.ts";
 import { CLUSTERMESH_LABELS } from "../names.ts";
@@ -77,6 +80,11 @@ describe("after a failover from a1 to a2", () => {
     };
     assert.deepEqual(passed("10.244.5.5"), ["a4", "a2", "b1", "b2"]);
     assert.deepEqual(passed("10.5.0.1"), ["a4", "a1"]);
+  });
+
+  it("a trace may route a Peer through a1, but not through a follower", () => {
+    const traced = new TracedMesh(planInput("", sketch));
+    assert.deepEqual([traced.hasTunnels("a1"), traced.hasTunnels("a4")], [true, false]);
   });
 
   it("the graph marks the standbys, and links a Peer to its gateways", () => {
@@ -159,4 +167,24 @@ it("reports a subnet that is too small for standbys, and keeps the elected leade
   const a2 = plan("a2", mesh({ options: { subnet: prefix("10.4.0.0/30") } }, "a2"));
   assert.deepEqual(problems(a2), ["Option subnet: standby-address-missing"]);
   assert.deepEqual([a2.topology.own?.leader.name, a2.state.mesh?.up], ["a1", false]);
+});
+
+it("does not blame the subnet if a duplicate key leaves a location without a standby", () => {
+  const version = versionWithLevel("test");
+  const nodes = twoLocations({ a1: { version }, a2: { version, key: K3 }, b1: { version } });
+  const a1 = plan("a1", { nodes });
+  assert.deepEqual([a1.topology.own?.gateways, problems(a1)], [[], ["Node a2: duplicate-key"]]);
+});
+
+it("keeps the probe addresses of the others when a gateway leaves, also beside a Peer's network", () => {
+  const peers = [laptopPeer({ allowedIPs: ["10.4.128.0/18", "10.4.192.0/19"] })];
+  const all = mesh({ peers });
+  const withoutFirst = { ...all, nodes: (all.nodes ?? []).slice(1) };
+  const others = ["a2", "a3", "b1", "b2"];
+  const before = others.map((name) => probeAddressOf(name, all));
+  for (const text of before) assert.ok(containsPrefix(prefix("10.4.224.0/19"), prefix(text)), text);
+  assert.deepEqual(
+    others.map((name) => probeAddressOf(name, withoutFirst)),
+    before,
+  );
 });

@@ -11,14 +11,20 @@ import type { ReadyNode } from "../facts/readiness.ts";
 import type { HostState } from "../host-state.ts";
 import { PROBE_TABLE, RULE_PRIORITY } from "../names.ts";
 import type { Problem } from "../problems.ts";
-import { canBeGateway } from "../topology/gateways.ts";
+import { findKeyDuplicates } from "../topology/clones.ts";
+import { gatewayCandidates } from "../topology/gateways.ts";
 import { ownGateway, type Topology } from "../topology/topology.ts";
 
 /** One problem for all segments that could have a standby, but got no probe addresses. */
-export function probeAddressProblems({ hasFailover, segments, subnet }: Topology): Problem[] {
-  const [first, ...others] = segments.filter(
-    ({ gateways, members }) =>
-      hasFailover && gateways.length === 0 && members.filter(canBeGateway).length > 1,
+export function probeAddressProblems({ hasFailover, segments, peers, subnet }: Topology): Problem[] {
+  const without = segments.filter(({ gateways, members }) => gateways.length === 0 && members.length > 1);
+  if (!hasFailover || without.length === 0) return [];
+  const duplicates = findKeyDuplicates(
+    segments.flatMap(({ members }) => members),
+    peers.map(({ facts }) => facts),
+  );
+  const [first, ...others] = without.filter(
+    ({ members, elected }) => gatewayCandidates(members, elected, duplicates).length > 1,
   );
   if (first === undefined) return [];
   const more = others.length === 0 ? "" : ` and ${others.length} more`;

@@ -67,8 +67,7 @@ export function selectGateways(
 ): GatewaySelection {
   const { mode, resolve, hasFailover, claims } = input;
   const elected = electLeader(members, mode, resolve);
-  const hasOwnKey = (node: ReadyNode) => node === elected || !duplicates?.has(node);
-  const eligible = hasFailover && members.length > 1 ? eligibleNodes(members).filter(hasOwnKey) : [];
+  const eligible = hasFailover && members.length > 1 ? gatewayCandidates(members, elected, duplicates) : [];
   if (eligible.length < 2) return { leader: elected, elected, ranked: [] };
 
   // The first by name wins a tie, because a rank can differ between agents while a change spreads.
@@ -85,6 +84,15 @@ export function selectGateways(
   return { leader, elected, ranked: [...ranked.add(elected).add(leader)] };
 }
 
+/** The eligible members whose key no other object may use. A segment has standbys only if there are two. */
+export function gatewayCandidates(
+  members: readonly ReadyNode[],
+  elected: ReadyNode,
+  duplicates: ReadonlySet<ReadyNode> | undefined,
+): ReadyNode[] {
+  return eligibleNodes(members).filter((node) => node === elected || !duplicates?.has(node));
+}
+
 /**
  * The members whose claims count. A compromised node can claim, but cannot annotate itself, so the `leader`
  * annotation restricts them. A single annotation does not, because the location would have no standby.
@@ -95,7 +103,7 @@ export function eligibleNodes(members: readonly ReadyNode[]): readonly ReadyNode
   return annotated.length > 1 ? annotated : able;
 }
 
-export function canBeGateway(node: NodeFacts): boolean {
+function canBeGateway(node: NodeFacts): boolean {
   return !node.cannotLead && node.endpoints.length > 0;
 }
 
@@ -127,10 +135,14 @@ export function assignProbeAddresses(
   const used = new Set(Array.from(taken, ({ text }) => text));
   const inside = reserved.filter((prefix) => prefix.length > subnet.length && containsPrefix(subnet, prefix));
   const others = createPrefixIndex(inside.map((prefix) => [prefix, true] as const));
+  // Steps of one would walk through a reserved prefix, and queue the nodes up behind it in order of age. An odd
+  // step visits every position, and the golden ratio spreads the visits evenly.
+  const stride = Math.floor(first * 0.618) | 1;
   for (const node of nodes.toSorted((a, b) => compareAge(a, b) || compareNames(a, b))) {
-    const start = hashText(node.publicKey);
-    for (let step = 0; step < Math.min(count, MAX_STEPS) && !assigned.has(node); step++) {
-      const address = addressAt(subnet, first + ((start + step) % count));
+    const start = hashText(node.publicKey) % count;
+    for (let step = 0; step < Math.min(first, MAX_STEPS) && !assigned.has(node); step++) {
+      const position = (start + step * stride) % first;
+      const address = position < count ? addressAt(subnet, first + position) : undefined;
       if (address === undefined || used.has(address.text)) continue;
       if (inside.length > 0 && others.covering(hostPrefix(address)).length > 0) continue;
       used.add(address.text);

@@ -189,6 +189,11 @@ export class TracedMesh {
     return this.#tunnelAddresses.has(name);
   }
 
+  /** Whether the node is a leader or a standby, either of which may serve a Peer. */
+  hasTunnels(name: string): boolean {
+    return this.isLeader(name) || this.#probeAddresses.has(name);
+  }
+
   probeAddressOf({ name }: NodeFacts): Address | undefined {
     return this.#probeAddresses.get(name);
   }
