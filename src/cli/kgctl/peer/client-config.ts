@@ -144,14 +144,17 @@ function chooseGateway(tunnels: readonly Tunnel[], { topology }: PeerPlan, via: 
   }
   const gateway = reachable.find(({ leader }) => leader === via);
   if (gateway !== undefined) return gateway;
-  const leader = topology.segments.find(({ members }) => members.some(({ name }) => name === via))?.leader;
+  const segment = topology.segments.find(({ members }) => members.some(({ name }) => name === via));
+  const leader = segment?.leader;
   const names = reachable.map((tunnel) => tunnel.leader);
   const reason =
     leader === undefined
       ? `no ready node has this name${didYouMean(via, names)}`
       : leader.name === via
         ? "it has no endpoint that a client can reach"
-        : `it is not a leader; its location is led by ${leader.name}`;
+        : segment?.gateways.length
+          ? `it is not a leader for static files; the elected leader of its location is ${leader.name}`
+          : `it is not a leader; its location is led by ${leader.name}`;
   throw new InputError(`cannot route through ${via}: ${reason}`);
 }
 
