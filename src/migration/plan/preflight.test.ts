@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { key, NOW, type NodeSketch, node, planInput } from "../../mesh/fixtures.test-kit.ts";
+import { versionWithClaim, versionWithLevel } from "../../mesh/index.ts";
 import { INSTALLED, kiloContainer, kiloDaemonSet, ownDaemonSet, SIDECAR } from "./fixtures.test-kit.ts";
 import { type DaemonSet, findInstallations } from "./objects.ts";
 import { type PreflightInput, preflight } from "./preflight.ts";
@@ -163,6 +164,13 @@ describe("the preflight check", () => {
     assert.equal(found("gateway.example.com:51820")[0], "error endpoint-changes");
     assert.equal(found("203.0.113.1:9", "203.0.113.1")[0], "error endpoint-changes");
     assert.deepEqual(found("203.0.113.1:9", "203.0.113.1:9"), []);
+  });
+
+  it("does not take a gateway failover for a change that migrating causes", () => {
+    const version = versionWithLevel("test");
+    const migrated = [version, versionWithClaim(version, 1, "north"), version];
+    const mesh = meshOf(...migrated.map((version) => ({ kilo: false, version })));
+    assert.ok(!codes([kilo], { mesh }).includes("warning meaning-changes"));
   });
 
   it('predicts the leader change that `leader: "false"` causes', () => {

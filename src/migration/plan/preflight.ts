@@ -202,7 +202,7 @@ function* meshFindings(mesh: PlanInput): Generator<PreflightFinding> {
     const now = nodeFacts(node, { mode: before.facts.mode, topologyLabel }).facts;
     const later = nodeFacts(node, { mode: "kilomesh", topologyLabel }).facts;
     const leads = ({ topology }: typeof before) =>
-      topology.segments.some(({ leader }) => leader.name === now.name);
+      topology.segments.some(({ elected }) => elected.name === now.name);
     const changes = [
       ...Object.entries(MEANINGS).map(([what, read]) => [what, read(now), read(later)]),
       ["is a leader", leads(before), leads(after)],

@@ -3,6 +3,7 @@ import {
   CLUSTERMESH_LABELS,
   compareBytes,
   FAILOVER_LEVEL,
+  isStandbyPeer,
   type NodeFacts,
   type NodeObject,
   nodeFacts,
@@ -13,6 +14,7 @@ import {
   peerFacts,
   planHost,
   runsKilomesh,
+  servingGateway,
   type Topology,
   whyPeerNotReady,
 } from "../../mesh/index.ts";
@@ -33,7 +35,7 @@ import {
   type StandbyState,
   type Traffic,
 } from "./model.ts";
-import { TunnelTable } from "./tunnel-table.ts";
+import { type PlannedEnd, TunnelTable } from "./tunnel-table.ts";
 
 type Segment = Topology["segments"][number];
 
@@ -61,7 +63,7 @@ const EXCLUSION_REASONS: ReadonlySet<ProblemReason> = new Set([
 
 /** Takes the replies one at a time and keeps little of each, because together they can be gigabytes. */
 export class ClusterStatusBuilder {
-  /** The nodes whose replies matter: the selected ones, and the leaders at the ends of their tunnels. */
+  /** The nodes whose replies matter: the selected ones, and the nodes at the ends of their tunnels. */
   readonly nodesToAsk: readonly string[];
   /** What a selection can name. */
   readonly choices: Readonly<Record<keyof Selection, readonly string[]>>;
@@ -101,24 +103,19 @@ export class ClusterStatusBuilder {
         (selection.node ?? name) === name && (selection.location ?? location) === location,
     );
     const selected = new Set(this.#nodes.flatMap(({ segment }) => segment ?? []));
-    const leaders = topology.segments
-      .map((segment) => ({
-        kind: "Node" as const,
-        name: segment.leader.name,
-        publicKey: segment.leader.publicKey,
-        group: segment.neighbourhood,
-        isSelected: selected.has(segment),
-      }))
+    const carriers = topology.peers.filter(({ facts }) => !isStandbyPeer(facts));
+    const gateways = topology.segments
+      .flatMap((segment) => endsOf(segment, carriers, selected.has(segment)))
       .sort((a, b) => compareBytes(a.name, b.name));
-    const peers = topology.peers.map(({ name, facts }) => ({
+    const peers = carriers.map(({ name, facts }) => ({
       kind: "Peer" as const,
       name,
       publicKey: facts.publicKey,
       group: "",
       isSelected: false,
     }));
-    this.#tunnels = new TunnelTable([...leaders, ...peers]);
-    const asked = [...this.#nodes.map(({ facts }) => facts), ...(selected.size > 0 ? leaders : [])];
+    this.#tunnels = new TunnelTable([...gateways, ...peers]);
+    const asked = [...this.#nodes.map(({ facts }) => facts), ...(selected.size > 0 ? gateways : [])];
     this.nodesToAsk = [...new Set(asked.map(({ name }) => name))];
   }
 
@@ -152,7 +149,7 @@ export class ClusterStatusBuilder {
       ),
     );
     const nodes = this.#nodes.map((node) => this.#node(node, tunnels, exclusions.get(node.facts.name)));
-    const peers = this.#input.peers.map((peer) => this.#peer(peer, tunnels));
+    const peers = this.#input.peers.flatMap((peer) => this.#peer(peer, tunnels) ?? []);
     return {
       version: CLUSTER_STATUS_VERSION,
       generatedAt: new Date(now).toISOString(),
@@ -213,8 +210,10 @@ export class ClusterStatusBuilder {
     };
   }
 
-  #peer(object: PeerObject, tunnels: TunnelSummary): PeerSummary {
+  /** Undefined for a joined cluster's standby, which carries no traffic. */
+  #peer(object: PeerObject, tunnels: TunnelSummary): PeerSummary | undefined {
     const { facts } = peerFacts(object, this.#input.accepts);
+    if (isStandbyPeer(facts)) return undefined;
     const { counts, endpoint, handshakeAgeSeconds, traffic } = tunnels.of({ kind: "Peer", name: facts.name });
     return {
       name: facts.name,
@@ -227,6 +226,19 @@ export class ClusterStatusBuilder {
       traffic,
     };
   }
+}
+
+/** The leader of a segment, and the standbys that serve one of the Peers. */
+function endsOf(segment: Segment, peers: Topology["peers"], isSelected: boolean): PlannedEnd[] {
+  const { leader, gateways, neighbourhood: group } = segment;
+  const end = ({ name, publicKey }: Segment["leader"]) =>
+    ({ kind: "Node", name, publicKey, group, isSelected }) as const;
+  if (gateways.length === 0) return [end(leader)];
+  return gateways.flatMap(({ node }) => {
+    const served = peers.flatMap(({ name, facts }) => (servingGateway(segment, facts) === node ? name : []));
+    const isStandby = node !== leader;
+    return isStandby && served.length === 0 ? [] : { ...end(node), isStandby, served: new Set(served) };
+  });
 }
 
 /** Keeps the paths of these nodes and their leaders. A broken tunnel stands for the paths forwarded into it. */

@@ -19,6 +19,10 @@ export interface PlannedEnd extends TunnelOwner {
   readonly group: string;
   /** Only tunnels with a selected end are considered. */
   readonly isSelected: boolean;
+  /** A standby's only tunnels that carry traffic are those to the Peers that it serves. */
+  readonly isStandby?: boolean | undefined;
+  /** The names of the Peers that a node serves. All of them, if undefined. */
+  readonly served?: ReadonlySet<string> | undefined;
 }
 
 /** What the other ends of its tunnels have reported about one end. */
@@ -48,13 +52,15 @@ export class TunnelTable {
   constructor(ends: readonly PlannedEnd[]) {
     this.#ends = ends
       .toSorted((a, b) => Number(b.isSelected) - Number(a.isSelected))
-      .map(({ kind, name, publicKey, group, isSelected }, index) => {
+      .map(({ kind, name, publicKey, group, isSelected, isStandby, served }, index) => {
         return {
           kind,
           name,
           publicKey,
           group,
           isSelected,
+          isStandby,
+          served,
           index,
           seen: { reports: 0, receivedBytes: 0, sentBytes: 0 },
         };
@@ -65,7 +71,7 @@ export class TunnelTable {
     this.#isListed = total <= MAX_LISTED_TUNNELS;
   }
 
-  /** Records a leader's device. Other nodes are ignored. */
+  /** Records a node's device. Nodes that are not planned ends are ignored. */
   add(node: string, { tunnels, now }: Pick<LiveStatus, "tunnels" | "now">): void {
     const end = this.#byKey.get(keyOf({ kind: "Node", name: node }));
     if (end === undefined) return;
@@ -147,7 +153,9 @@ export class TunnelTable {
 }
 
 function isTunnel(a: End, b: End): boolean {
-  return a.group !== b.group && (a.isSelected || b.isSelected);
+  if (a.group === b.group || !(a.isSelected || b.isSelected)) return false;
+  if (a.kind === b.kind) return !a.isStandby && !b.isStandby;
+  return (a.kind === "Node" ? a.served?.has(b.name) : b.served?.has(a.name)) ?? true;
 }
 
 function stateIndex(a: End, b: End): number {

@@ -7,7 +7,14 @@ import { parseFlags } from "../../../src/cli/framework/flags.ts";
 import { processIo } from "../../../src/cli/framework/io.ts";
 import { connectOn } from "../../../src/cli/kgctl/connect/index.ts";
 import { Daemon } from "../../../src/lab/hosts/daemon.ts";
-import { applyFault, type Lab, type Pod, type Scenario } from "../../../src/lab/index.ts";
+import {
+  applyFault,
+  DEMO_KG_FLAGS,
+  type Lab,
+  type Pod,
+  readFailoverStatus,
+  type Scenario,
+} from "../../../src/lab/index.ts";
 import { eventually, Laptop } from "./laptop.ts";
 import { startMesh } from "./support.ts";
 
@@ -54,7 +61,7 @@ describe("kgctl connect", () => {
   const footprints = () => Promise.all([laptop.footprint(), desktop.footprint()]);
 
   before(async () => {
-    ({ lab, pods } = await startMesh(SCENARIO));
+    ({ lab, pods } = await startMesh(SCENARIO, [...DEMO_KG_FLAGS, "--failover-hold=1s"]));
     laptop = new Laptop(lab, "laptop");
     desktop = new Laptop(lab, "desktop");
     untouched = await footprints();
@@ -101,9 +108,19 @@ describe("kgctl connect", () => {
       metadata: { annotations: { "kilo.squat.ai/leader": "true" } },
     });
     await run.says(/handshake with north-2/);
+    // If north-1 has claimed the location, the tunnel returns to it until the hold time is over.
+    await eventually(run.output, async () => {
+      const endpoints = await laptop.host.run(["wg", "show", "kilo0", "endpoints"]);
+      const { leader } = (await readFailoverStatus(lab.host("north-2"))) ?? {};
+      return (
+        leader === "north-2" &&
+        endpoints
+          .match(/203[\d.]+/g)
+          ?.sort()
+          .join() === "203.0.113.2,203.0.113.3"
+      );
+    });
     await echoes();
-    const endpoints = await laptop.host.run(["wg", "show", "kilo0", "endpoints"]);
-    assert.deepEqual(endpoints.match(/203[\d.]+/g)?.sort(), ["203.0.113.2", "203.0.113.3"]);
 
     const annotations = { "kilo.squat.ai/force-endpoint": "203.0.113.2:51999" };
     await lab.controlPlane.patchNode("north-2", { metadata: { annotations } });

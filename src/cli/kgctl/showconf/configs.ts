@@ -110,8 +110,11 @@ function findLeader(mesh: Mesh, name: string): Segment {
   requireKnown("Node", name, mesh.facts.nodes, mesh.facts.peers);
   const segment = mesh.topology.segments.find(({ members }) => members.some((node) => node.name === name));
   if (segment !== undefined && segment.leader.name !== name && segment.elected.name !== name) {
+    const location = printable(segment.name);
     throw new InputError(
-      `Node ${name} is not a leader, so it has no tunnels; the leader of ${printable(segment.name)} is ${segment.leader.name}`,
+      segment.gateways.length > 0
+        ? `Node ${name} is not a leader for static files; the elected leader of ${location} is ${segment.elected.name}`
+        : `Node ${name} is not a leader, so it has no tunnels; the leader of ${location} is ${segment.leader.name}`,
     );
   }
   if (segment === undefined || !mesh.ownership.hasUsableKey(segment)) throw excluded(mesh, "Node", name);

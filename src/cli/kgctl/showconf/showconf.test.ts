@@ -15,7 +15,7 @@ import {
   twoLocations,
   twoLocationsWithNat,
 } from "../../../mesh/fixtures.test-kit.ts";
-import { type PlanInput, planHost } from "../../../mesh/index.ts";
+import { type PlanInput, planHost, versionWithClaim, versionWithLevel } from "../../../mesh/index.ts";
 import { warningsText } from "../../output/warnings.ts";
 import { exportNode, exportPeer, nodeConfig, peerConfig } from "./configs.ts";
 import { exportedText, interfaceText } from "./formats.ts";
@@ -135,6 +135,14 @@ describe("showconf for a leader behind NAT", () => {
 });
 
 describe("showconf errors", () => {
+  it("exports only the elected node after a failover", () => {
+    const version = versionWithLevel("test");
+    const a2 = { version: versionWithClaim(version, 1, "A") };
+    const input = inputOf({ nodes: twoLocations({ a1: { version }, a2, b1: { version } }) });
+    assert.equal(exportNode(input, "a1").publicKey, K1);
+    assert.throws(() => exportNode(input, "a2"), /for static files; the elected leader of location:A is a1$/);
+  });
+
   const peers = [laptopPeer(), peer("keyless", { allowedIPs: ["10.5.0.2/32"] })];
   const copy = peer("copy", { publicKey: K1, allowedIPs: ["10.5.0.3/32"] });
   const cases: readonly [kind: "node" | "peer", name: string, sketch: InputSketch, message: RegExp][] = [

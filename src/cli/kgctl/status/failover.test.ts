@@ -1,8 +1,13 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { planInput, twoLocations } from "../../../mesh/fixtures.test-kit.ts";
-import { versionWithClaim, versionWithLevel } from "../../../mesh/index.ts";
-import { answer, report, statusOf } from "../../../status/cluster/fixtures.test-kit.ts";
+import { key, laptopPeer, planInput, twoLocations } from "../../../mesh/fixtures.test-kit.ts";
+import {
+  CLUSTERMESH_LABELS,
+  PEER_ANNOTATIONS,
+  versionWithClaim,
+  versionWithLevel,
+} from "../../../mesh/index.ts";
+import { answer, report, statusOf, tunnelTo } from "../../../status/cluster/fixtures.test-kit.ts";
 import type { FailoverStatus } from "../../../status/index.ts";
 import { palette } from "../../output/terminal.ts";
 import { statusText } from "./text.ts";
@@ -39,6 +44,33 @@ describe("failover in kgctl status", () => {
     assert.match(text, /^a1 +A +standby .*\na2 +A +leader /m);
     assert.match(text, /^a1: standby not ready: its tunnels do not work$/m);
     assert.match(text, /^a2: took over from a1 5m ago: leader-failed$/m);
+  });
+
+  it("shows a Peer's tunnel at the gateway that serves it, and none to a joined cluster's standby", () => {
+    const a2 = { version: versionWithClaim(version, 2, "A") };
+    const nodes = twoLocations({ a1: { version }, a2, b1: { version } });
+    const standby = {
+      metadata: {
+        name: "standby",
+        labels: { [CLUSTERMESH_LABELS.mesh]: "m" },
+        annotations: { [PEER_ANNOTATIONS.probeAddress]: "10.6.128.1" },
+      },
+      spec: { publicKey: key(9), allowedIPs: ["10.6.128.1/32"] },
+    };
+    const devices: Record<string, string[]> = { a1: ["lap"], a2: ["b1"], b1: ["a2", "lap"] };
+    const input = planInput("", { nodes, peers: [laptopPeer(), standby] });
+    const reply = (name: string) =>
+      answer(report(name, { tunnels: devices[name]?.map((to) => tunnelTo(to)) ?? [] }));
+    const tunnelsOf = (selection = {}) =>
+      statusOf(input, reply, selection).tunnels?.map(
+        ({ ends: [a, b], state }) => `${a.name} ${b.name} ${state}`,
+      );
+    assert.deepEqual(tunnelsOf(), ["a1 lap active", "a2 b1 active", "b1 lap active"]);
+    assert.deepEqual(tunnelsOf({ node: "a2" }), ["a1 lap active", "a2 b1 active"]);
+    assert.deepEqual(
+      statusOf(input, reply).peers.map(({ name, tunnels }) => [name, tunnels.active]),
+      [["lap", 2]],
+    );
   });
 
   it("shows blocked probes once", () => {

@@ -61,7 +61,8 @@ async function traceBetween(
     );
   if (via !== undefined && source.kind !== "peer" && target.kind !== "peer")
     throw refusal("--via applies only to a Peer");
-  if (via !== undefined && !mesh.isLeader(via)) throw refusal(`--via must name a leader, and ${via} is none`);
+  if (via !== undefined && !mesh.hasTunnels(via))
+    throw refusal(`--via must name a leader, and ${via} is none`);
   const result = tracePath(mesh, source, target, { via });
   if (result === undefined) throw refusal(`${from} and ${to} have no addresses of the same IP family`);
   return result;
