@@ -24,7 +24,7 @@ export const reconcile: Benchmark = {
   name: "reconcile",
   title: "Agent: start and changes",
   method:
-    "One agent, the leader of its location, watches Node objects of 12 kB each over TLS, five per location, of which three are gateways. The other nodes exist only as objects, and WireGuard is a stand-in whose peers all complete their handshakes. A cold start runs from process start until the agent is idle. In an endpoint change, another leader announces a new port. A no-op is an annotation that the planner ignores. Both are the median of three, and count all CPU time from the change until the agent is idle.",
+    "One agent, the leader of its location, watches Node objects of 12 kB each over TLS, five per location, of which three are gateways. The other nodes exist only as objects, and WireGuard is a stand-in whose peers all complete their handshakes. A cold start runs from process start until the agent is idle. In an endpoint change, another leader announces a new port. A no-op is an annotation that the planner ignores. Both are the median of five, begin 15 s after the start, and count all CPU time from the change until the agent is idle.",
   async run() {
     const settings = GRANULARITIES.flatMap((granularity) =>
       (granularity === "location" ? [10, 100, 200, 1_000, 5_000] : [200, 1_000, 5_000]).map((nodes) => ({
@@ -94,13 +94,16 @@ export const reconcile: Benchmark = {
 async function measureReconcile(fleet: Fleet) {
   const first = await fleet.start();
   const { applies } = await fleet.counts();
+  // A new leader claims its location after 10 s, which belongs to its start and not to the change.
+  await fleet.checkInAll();
+  await sleep(15_000);
   const change = await measureEvent(fleet, (round) => fleet.moveLeader(round));
   const noOp = await measureEvent(fleet, (round) => fleet.annotate(1, "kilomesh.io/bench", String(round)));
   return { ...fleet.setting, first, applies, change, noOp };
 }
 
 async function measureEvent(fleet: Fleet, cause: (round: number) => Promise<void>) {
-  const ROUNDS = 3;
+  const ROUNDS = 5;
   const before = await fleet.counts();
   let checkedInAt = Number.NEGATIVE_INFINITY;
   const cpu = await repeat(ROUNDS, async (round) => {

@@ -1,4 +1,5 @@
 /** Runs the continuous path checks, and reports their result in the log, the metrics and the status. */
+import { setMaxListeners } from "node:events";
 import { ROUND_MS } from "../../health/index.ts";
 import { type HostDriver, NO_MESH_ROUTE, type PathProber } from "../../linux/index.ts";
 import { type Clock, sleep } from "../../runtime/index.ts";
@@ -66,6 +67,8 @@ export class PathMonitor {
   /** Returns a function that stops the checks. */
   start(): () => void {
     for (const kind of PATH_KINDS) this.#deps.metrics.brokenPaths.set(0, { kind });
+    // Every probe of a round listens to this signal.
+    setMaxListeners(0, this.#stop.signal);
     void this.#run();
     return () => this.#stop.abort();
   }
