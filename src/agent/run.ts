@@ -234,6 +234,7 @@ async function start(options: AgentOptions, version: string, log: Logger, resour
       prober,
       clock,
       topology: () => agent.topology,
+      leaderForwards: () => failover?.leaderForwards ?? false,
       onChange: (tags) => agent.setVouches(tags),
     }),
   );

@@ -9,7 +9,10 @@ import {
   MAX_VOUCHES,
   memoizeByIdentity,
   type NodeObject,
+  ownGateway,
   type ReadyNode,
+  type Segment,
+  servingGateway,
   type Topology,
   vouchesOf,
   vouchTag,
@@ -31,13 +34,16 @@ export interface VoucherOptions {
   readonly prober: Pick<PathProber, "echo" | "connect" | "whyUnavailable">;
   readonly clock: Clock;
   readonly topology: () => Topology | undefined;
+  /** Whether this node is a standby whose probes through the leader are answered. */
+  readonly leaderForwards: () => boolean;
   /** Receives the tags to announce, whenever they change. */
   readonly onChange: (tags: readonly string[]) => void;
 }
 
 interface Predecessor {
   readonly node: ReadyNode;
-  readonly target: Address | undefined;
+  /** The address that must answer. `forwarding` uses the standby's probes, and undefined rules out a vouch. */
+  readonly target: Address | "forwarding" | undefined;
   readonly through?: "mesh" | undefined;
 }
 
@@ -49,6 +55,7 @@ export function startVoucher(options: VoucherOptions): () => void {
 
   const probe = async ({ target, through }: Predecessor) => {
     if (target === undefined) return false;
+    if (target === "forwarding") return options.leaderForwards();
     const request = { target, through, timeoutMs: PROBE_TIMEOUT_MS };
     if (prober.whyUnavailable() !== undefined) return prober.connect({ ...request, port });
     return (await prober.echo({ ...request, size: 64, dontFragment: false })).kind === "reply";
@@ -68,9 +75,9 @@ export function startVoucher(options: VoucherOptions): () => void {
           : [];
       }),
     );
-    const late = agents.update(rings, clock.elapsed(), clock.now(), ({ tag }) =>
-      vouchesOf(own).includes(tag),
-    );
+    const wasVouched = ({ tag }: { tag: string }) => vouchesOf(own).includes(tag);
+    const found = agents.update(rings, clock.elapsed(), clock.now(), wasVouched);
+    const late = found.filter(({ name }, index) => found.findIndex((each) => each.name === name) === index);
     for (const each of late) void probe(each).then((isAnswered) => agents.recordProbe(each.name, isAnswered));
 
     // A machine that has joined again under another name answers for its old Node, which must make way.
@@ -87,19 +94,37 @@ export function startVoucher(options: VoucherOptions): () => void {
 
 /**
  * Two rings: the members of the own segment, and the leaders of all segments. The second covers segments in which
- * no agent is punctual, such as single nodes.
+ * no agent is punctual, such as single nodes. A standby also watches its leader.
+ *
+ * A leader that has standbys must be seen to forward. One with a cut uplink or LAN link still answers on the other
+ * link, and if no standby can take over, only its going stale ends the outage.
  */
 const predecessorsOf = memoizeByIdentity((topology: Topology): Predecessor[][] => {
   const { own, ownNode, segments, hasFailover, leader } = topology;
   if (!hasFailover || own === undefined || ownNode === undefined) return [];
   const onLan = (node: ReadyNode) => ({ node, target: node.internalIPs[0]?.address });
+  const hasOutside = segments.length > 1 || topology.peers.length > 0;
+  const member = (node: ReadyNode): Predecessor => {
+    if (own.gateways.length === 0 || !hasOutside) return onLan(node);
+    if (node === own.leader) return { node, target: "forwarding" };
+    // The lead may have moved because its uplink is cut. Peers that follow only the election wait for it to go.
+    const isAwaited = ({ facts }: Topology["peers"][number]) =>
+      facts.segment === undefined && servingGateway(own, facts) === node;
+    return node === own.elected && topology.peers.some(isAwaited) ? { node, target: undefined } : onLan(node);
+  };
   const leaders = (leader ? before(segments, own) : []).map((segment) =>
     segment.neighbourhood === own.neighbourhood
       ? onLan(segment.leader)
-      : { node: segment.leader, target: segment.tunnelAddress, through: "mesh" as const },
+      : { node: segment.leader, target: behindLeader(segment), through: "mesh" as const },
   );
-  return [before(own.members, ownNode).map(onLan), leaders];
+  const ownLeader = !leader && ownGateway(topology) ? [member(own.leader)] : [];
+  return [before(own.members, ownNode).map(member), leaders, ownLeader];
 });
+
+function behindLeader({ gateways, leader, tunnelAddress }: Segment): Address | undefined {
+  const standby = gateways.find(({ node }) => node !== leader)?.node;
+  return standby ? standby.internalIPs[0]?.address : tunnelAddress;
+}
 
 /** The items before one in a ring, nearest first. */
 function before<Item>(ring: readonly Item[], item: Item): Item[] {

@@ -1,6 +1,7 @@
 /**
  * Keeps the known claims in the state folder. A claimant that cannot reach the API server has not recorded its
- * claim on its Node, and a restarted agent must not return to the previous leader meanwhile.
+ * claim on its Node, and a restarted agent must not return to the previous leader meanwhile. The
+ * file also lists the witnesses that this node has verified as a standby.
  */
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
@@ -19,6 +20,13 @@ const RETRY = { initialMs: 1_000, maxMs: 60_000, random: Math.random };
 /** Every location claims once when failover starts, and each write syncs the disk. */
 const RATE_LIMIT = { burst: 5, intervalMs: 1_000 };
 
+export interface StoredState {
+  readonly claims: readonly StoredClaim[];
+  readonly verified: readonly string[];
+}
+
+export const EMPTY_STATE: StoredState = { claims: [], verified: [] };
+
 export async function removeClaims(folder: string): Promise<void> {
   await rm(join(folder, CLAIMS_FILE), { force: true });
 }
@@ -28,7 +36,7 @@ export class ClaimStore {
   readonly #files: StateFiles;
   readonly #log: Logger;
   readonly #queue: WorkQueue;
-  #desired = format([]);
+  #desired = format(EMPTY_STATE);
   #written = this.#desired;
 
   constructor(files: StateFiles, clock: Clock, log: Logger) {
@@ -47,22 +55,25 @@ export class ClaimStore {
   }
 
   /** An unusable file counts as empty, because the Nodes and the other agents have the claims too. */
-  async load(): Promise<StoredClaim[]> {
+  async load(): Promise<StoredState> {
     try {
       const text = await this.#files.read(CLAIMS_FILE);
-      if (text === undefined) return [];
+      if (text === undefined) return EMPTY_STATE;
       this.#desired = this.#written = text;
-      const { version, claims } = fieldsOf(JSON.parse(text));
+      const { version, claims, verified } = fieldsOf(JSON.parse(text));
       if (version !== FORMAT_VERSION || !Array.isArray(claims)) throw new Error("unknown format");
-      return claims.filter(isClaim);
+      return {
+        claims: claims.filter(isClaim),
+        verified: Array.isArray(verified) ? verified.filter((id) => typeof id === "string") : [],
+      };
     } catch (error) {
       this.#log.warn("ignoring the stored gateway claims", { file: CLAIMS_FILE, error });
-      return [];
+      return EMPTY_STATE;
     }
   }
 
-  save(claims: readonly StoredClaim[]): void {
-    this.#desired = format(claims);
+  save(state: StoredState): void {
+    this.#desired = format(state);
     if (this.#desired !== this.#written) this.#queue.add();
   }
 
@@ -80,8 +91,8 @@ export class ClaimStore {
   }
 }
 
-function format(claims: readonly StoredClaim[]): string {
-  return `${JSON.stringify({ version: FORMAT_VERSION, claims })}\n`;
+function format({ claims, verified }: StoredState): string {
+  return `${JSON.stringify({ version: FORMAT_VERSION, claims, verified })}\n`;
 }
 
 function isClaim(value: unknown): value is StoredClaim {

@@ -194,6 +194,18 @@ describe("FailoverRunner", () => {
     });
   }
 
+  it("takes over from a leader that broke while this agent was restarting", async () => {
+    const before = await new Fixture("a2").start();
+    await before.advance(3_000);
+    const after = new Fixture("a2");
+    after.file = before.file;
+    after.isAnswered = ({ path }) => !path.startsWith("leader");
+    await after.start();
+    await after.advance(24_000);
+    assert.equal(after.runner.status?.leader, "a2");
+    assert.deepEqual(JSON.parse(after.file ?? "").verified, []);
+  });
+
   it("drops the stored claims if an agent without failover has run since", async () => {
     const fixture = new Fixture("a4");
     fixture.file = STORED;

@@ -2,7 +2,7 @@
  * Drives the failover logic: feeds it the topology, probe answers and messages, and carries out what it asks for.
  * It runs beside the reconcile loop, and needs no API server once the agent has its first topology.
  */
-import { Failover, type FailoverOutput, type Message, type StoredClaim } from "../../health/index.ts";
+import { Failover, type FailoverOutput, type Message } from "../../health/index.ts";
 import type { Change } from "../../kube/index.ts";
 import type { RouteChecker } from "../../linux/index.ts";
 import { agentLevel, FAILOVER_LEVEL, type NodeObject, type Topology } from "../../mesh/index.ts";
@@ -12,7 +12,7 @@ import type { Logger } from "../../telemetry/index.ts";
 import type { Agent } from "../agent.ts";
 import type { ObjectCache } from "../dependencies.ts";
 import type { AgentOptions } from "../options.ts";
-import type { ClaimStore } from "./claim-store.ts";
+import { type ClaimStore, EMPTY_STATE } from "./claim-store.ts";
 import { NodeClaims } from "./node-claims.ts";
 import type { ProbeSender } from "./probe-sender.ts";
 import type { FailoverReporter } from "./reporter.ts";
@@ -53,7 +53,8 @@ export class FailoverRunner {
   readonly #nodeClaims: NodeClaims;
   /** Created with the first topology. Until then, `#loaded` holds the claims. */
   #logic: Failover | undefined;
-  #loaded: readonly StoredClaim[] = [];
+  #loaded = EMPTY_STATE;
+  #savedVerified = "";
   #topology: Topology | undefined;
   #mesh: MeshView | undefined;
   #isViewOutdated = false;
@@ -104,6 +105,11 @@ export class FailoverRunner {
     return failoverStatus(input, this.#options);
   }
 
+  /** Whether this node is a standby whose probes through the leader are answered. */
+  get leaderForwards(): boolean {
+    return this.#logic?.leaderForwards(this.#deps.clock.elapsed()) ?? false;
+  }
+
   handleMessage(from: string, message: Message): void {
     this.#logic?.receive(from, message, this.#deps.clock.elapsed());
     this.#stepSoon();
@@ -126,16 +132,18 @@ export class FailoverRunner {
   }
 
   #checkLoaded(change: Change<NodeObject>): void {
-    if (this.#loaded.length === 0) return;
+    if (this.#loaded === EMPTY_STATE) return;
     // While an agent without failover ran here, the mesh dropped all claims, but nothing updated the file.
     const isOwn = change.kind === "added" && change.name === this.#options.hostname;
-    if (isOwn && agentLevel(change.object) < FAILOVER_LEVEL) this.#loaded = [];
-    else if (!this.#loaded.some(({ node }) => node === change.name)) return;
+    if (isOwn && agentLevel(change.object) < FAILOVER_LEVEL) this.#loaded = EMPTY_STATE;
+    else if (!this.#loaded.claims.some(({ node }) => node === change.name)) return;
     void this.#setClaims();
   }
 
   #setClaims(): Promise<void> {
-    const claims = (this.#logic?.stored ?? this.#loaded).filter((claim) => this.#nodeClaims.isValid(claim));
+    const claims = (this.#logic?.stored ?? this.#loaded.claims).filter((claim) =>
+      this.#nodeClaims.isValid(claim),
+    );
     return this.#deps.agent.setClaims(new Map(claims.map(({ node, epoch }) => [node, epoch])));
   }
 
@@ -197,18 +205,19 @@ export class FailoverRunner {
     if (isRefreshDue) {
       this.#refreshAt = now + REFRESH_MS;
       reporter.update(this.status);
+      if (logic.verified.join() !== this.#savedVerified) this.#save(logic);
     }
     return output.wakeAt;
   }
 
   #updateView(now: number): Failover | undefined {
-    const { transport, probes, store, reporter } = this.#deps;
+    const { transport, probes, reporter } = this.#deps;
     const { failoverTimeoutMs: timeoutMs, failoverHoldMs: holdMs, hostname } = this.#options;
     const topology = this.#topology;
     if (topology === undefined) return undefined;
     const isFirst = this.#logic === undefined;
-    this.#logic ??= new Failover({ timeoutMs, holdMs }, this.#loaded);
-    this.#loaded = [];
+    this.#logic ??= new Failover({ timeoutMs, holdMs }, this.#loaded.claims, this.#loaded.verified);
+    this.#loaded = EMPTY_STATE;
     const logic = this.#logic;
     this.#isViewOutdated = false;
     this.#refreshAt = now;
@@ -223,7 +232,7 @@ export class FailoverRunner {
     if (mesh?.controlAddress?.text !== this.#mesh?.controlAddress?.text) probes.close();
     this.#mesh = mesh;
     transport.update(mesh);
-    if (isFirst) store.save(logic.stored);
+    if (isFirst) this.#save(logic);
     const { own } = topology;
     if (own) reporter.observeLeader(own, hostname, logic.epochs.has(own.leader.name));
     return logic;
@@ -246,7 +255,7 @@ export class FailoverRunner {
    * would briefly route to each other.
    */
   #applyClaims(logic: Failover): void {
-    const { store, clock } = this.#deps;
+    const { clock } = this.#deps;
     const finish = () => {
       if (this.#applying !== applying) return;
       applying.cancelTimer();
@@ -257,8 +266,13 @@ export class FailoverRunner {
     this.#applying = applying;
     void this.#setClaims().then(() => {
       finish();
-      store.save(logic.stored);
+      this.#save(logic);
     });
+  }
+
+  #save({ stored: claims, verified }: Failover): void {
+    this.#savedVerified = verified.join();
+    this.#deps.store.save({ claims, verified });
   }
 
   #flush(): void {
