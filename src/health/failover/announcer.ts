@@ -35,6 +35,7 @@ export class Announcer {
   /** The key of each node that has been sent the announcement. */
   #audience = new Map<string, string | undefined>();
   #helloAt: number;
+  #lastHelloAt: number;
   #turn: number;
   #hasLocalReply: boolean;
   #remoteReplyAt = NEVER;
@@ -44,6 +45,7 @@ export class Announcer {
     this.#hasLocalReply = context.restored.size > 0;
     this.#turn = offsetOf(context.view.self);
     this.#helloAt = now + SEARCH_HELLO_MS;
+    this.#lastHelloAt = now;
   }
 
   get wakeAt(): number {
@@ -115,6 +117,8 @@ export class Announcer {
       send(node, "hello");
       if (attempts + 1 >= GREETING_ATTEMPTS) this.#greetings.delete(node);
     });
+    // The role or the mesh may have changed since the hello was scheduled.
+    this.#helloAt = Math.min(this.#helloAt, this.#lastHelloAt + this.#helloInterval(isStandby, now));
     if (now < this.#helloAt) return;
 
     const { self, local, remote } = view;
@@ -128,8 +132,13 @@ export class Announcer {
     const target = gateway ?? (local.gateways.length > 0 ? segment?.elected : undefined);
     if (target !== undefined) send(target, "hello");
 
-    const isSearching = isStandby && !this.messagesPass(now + REMOTE_SILENCE_MS / 2);
-    const interval = isGateway && local.gateways.length > 0 ? GATEWAY_HELLO_MS : FOLLOWER_HELLO_MS;
-    this.#helloAt = now + (isSearching ? SEARCH_HELLO_MS : interval);
+    this.#lastHelloAt = now;
+    this.#helloAt = now + this.#helloInterval(isStandby, now);
+  }
+
+  #helloInterval(isStandby: boolean, now: number): number {
+    const { leader, view } = this.#context;
+    if (isStandby) return this.messagesPass(now + REMOTE_SILENCE_MS / 2) ? GATEWAY_HELLO_MS : SEARCH_HELLO_MS;
+    return leader === view.self && view.local.gateways.length > 0 ? GATEWAY_HELLO_MS : FOLLOWER_HELLO_MS;
   }
 }

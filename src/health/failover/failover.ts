@@ -255,8 +255,8 @@ export class Failover {
       handover.reset();
       if (previous.role !== "off") this.#resetDetector(parts, previous.leader, now);
     }
-    if (previous.role === "off" || (previous.role === "follower" && this.#role !== "follower"))
-      announcer.greet(now);
+    const wasGateway = previous.role === "leader" || previous.role === "standby";
+    if (!wasGateway && this.#role !== previous.role) announcer.greet(now);
     const isContestable = this.#role === "leader" || (this.#role === "single" && local.canGrow === true);
     this.#needsConfirmation =
       isContestable && this.#claims.epochOf(self) <= this.#claims.highest(local, self);

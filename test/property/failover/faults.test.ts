@@ -122,6 +122,19 @@ describe("a failed leader", () => {
   });
 });
 
+describe("a node that started alone", () => {
+  it("is ready soon after it becomes a standby", () => {
+    const mesh = new Simulation({ sizes: [2, 1] });
+    for (const name of ["a1", "b1"]) mesh.node(name).isListed = false;
+    for (const name of ["a1", "b1"]) {
+      mesh.run(3_000);
+      mesh.node(name).isListed = true;
+    }
+    mesh.run(2_500);
+    assert.equal(mesh.status("a2")?.isReady, true);
+  });
+});
+
 describe("a firewall that starts to block probes while all agents restart", () => {
   it("causes at most one takeover by each standby", () => {
     const mesh = settled({ sizes: [3, 1] });
