@@ -48,20 +48,14 @@ function throughLeader(
 
 /**
  * The remote side must route the source back through the mesh. An address in the pod CIDR always is, and
- * firewalls treat it like a pod's, but the host has none before its first pod. An internal IP is routed back, or
- * masqueraded by the leader, unless it is also the node's endpoint: then the reply would be unencrypted.
+ * firewalls treat it like a pod's, but the host has none before its first pod. A standby's internal IP is routed
+ * back, even if it is also its endpoint, or is masqueraded by the leader.
  */
 function sourceOf(family: Family, { ownNode }: MeshView, host: HostSummary): Address | undefined {
   const addresses = host.addresses.filter((address) => address.family === family);
   const isInternalIP = ({ text }: Address) =>
     ownNode.internalIPs.some(({ address }) => address.text === text);
-  const isEndpoint = ({ text }: Address) =>
-    !ownNode.reportsNat &&
-    ownNode.endpoints.some((each) => each.kind === "address" && each.address.text === text);
-  return (
-    addresses.find((address) => isPodAddress(ownNode, address)) ??
-    addresses.find((address) => isInternalIP(address) && !isEndpoint(address))
-  );
+  return addresses.find((address) => isPodAddress(ownNode, address)) ?? addresses.find(isInternalIP);
 }
 
 /** Whether a route with this gateway leads to the node, directly or through an overlay. */

@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { Probe } from "../../health/index.ts";
-import { address } from "../../mesh/fixtures.test-kit.ts";
+import { address, planInput } from "../../mesh/fixtures.test-kit.ts";
+import { planHost } from "../../mesh/index.ts";
 import { createFakeClock } from "../../runtime/fake-clock.test-kit.ts";
 import { meshNodes, viewAt } from "./fixtures.test-kit.ts";
 import { ProbeSender } from "./probe-sender.ts";
@@ -54,14 +55,16 @@ describe("ProbeSender", () => {
     }
   });
 
-  it("does not probe from an internal IP that is the endpoint, because the reply would be unencrypted", () => {
-    const mesh = viewAt("a2", {
-      nodes: meshNodes({
-        a1: { annotations: { leader: "true" } },
-        a2: { endpoint: "10.1.0.2:51820", annotations: { leader: "true" } },
-      }),
+  it("probes from an internal IP that is the endpoint, which the remote leader routes into the mesh", () => {
+    const nodes = meshNodes({
+      a1: { annotations: { leader: "true" } },
+      a2: { endpoint: "10.1.0.2:51820", annotations: { leader: "true" } },
     });
-    assert.equal(setUp({ mesh }).send(THROUGH), false);
+    const { send, sent } = setUp({ mesh: viewAt("a2", { nodes }) });
+    send(THROUGH);
+    assert.deepEqual(sent, ["echo 10.1.0.2 > 10.4.0.2"]);
+    const { routes } = planHost(planInput("b1", { nodes })).state;
+    assert.ok(routes.some(({ destination, link }) => destination.text === "10.1.0.2/32" && link === "mesh"));
   });
 
   it("probes the remote pod gateway if the host has no address of the subnet's family", () => {

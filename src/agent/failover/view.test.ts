@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { key } from "../../mesh/fixtures.test-kit.ts";
-import { CLUSTERMESH_LABELS, PEER_ANNOTATIONS, type PeerObject } from "../../mesh/index.ts";
-import { meshNodes, topologyAt, viewAt } from "./fixtures.test-kit.ts";
+import { CLUSTERMESH_LABELS, PEER_ANNOTATIONS, type PeerObject, versionWithClaim } from "../../mesh/index.ts";
+import { meshNodes, topologyAt, VERSION, viewAt } from "./fixtures.test-kit.ts";
 import { buildMeshView } from "./view.ts";
 
 function joinedPeer(gateways = ""): PeerObject {
@@ -35,6 +35,13 @@ describe("buildMeshView", () => {
       view.witnesses.map(({ id }) => id),
       ["location:b", "location:c"],
     );
+  });
+
+  it("ignores the claim of a node that has the key of another, as the planner does", () => {
+    const nodes = meshNodes({ a4: { key: key(13), version: versionWithClaim(VERSION, 7, "a") } });
+    const { own, view } = viewAt("a2", { nodes });
+    assert.equal(own.leader.name, "a1");
+    assert.equal(view.local.members.find(({ name }) => name === "a4")?.isEligible, false);
   });
 
   it("gives a follower only its own location", () => {

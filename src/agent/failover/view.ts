@@ -89,8 +89,11 @@ function withEpoch(member: Member, epoch = 0): Member {
 }
 
 function segmentView(segment: Segment, members: readonly Node[]): SegmentView {
-  const { name, gateways, elected } = segment;
-  const eligible = new Set(eligibleNodes(segment.members));
+  const { name, gateways, elected, leader } = segment;
+  // The planner has passed over a higher claim if its node may not lead, for example because its key is a duplicate.
+  const wasPassedOver = (node: Node) =>
+    node.claimEpoch > leader.claimEpoch && !gateways.some((gateway) => gateway.node === node);
+  const eligible = new Set(eligibleNodes(segment.members).filter((node) => !wasPassedOver(node)));
   return {
     id: name,
     members: members.map((node) => ({
