@@ -8,13 +8,15 @@ import { NODES_PER_LOCATION } from "./nodes.ts";
 const SWITCHED = "switched to a new leader";
 const ROLES = ["Remote gateway", "Former leader", "Follower", "New leader"];
 const SIZES = [100, 5_000];
+const VERSION = versionWithLevel("0.1.0");
+const CHECK_IN_SECONDS = 30;
 const TIMEOUT_MS = 60_000;
 
 export const leaderSwitch: Benchmark = {
   name: "switch",
   title: "Agent: change of leader",
   method:
-    "The same setup. The agent logs the time from learning of a new leader until the kernel and the device have the change, without a prepared handover. Claims on Nodes make it follow a remote location's standby, hand its own location over, follow a third gateway, and lead again. Each figure is the median of three.",
+    "The same setup, with the other nodes checking in. The agent logs the time from learning of a new leader until the kernel and the device have the change, without a prepared handover. Claims on Nodes make it follow a remote location's standby, hand its own location over, follow a third gateway, and lead again. Each figure is the median of three.",
   async run() {
     const rows = await each(SIZES, (nodes) =>
       using(Fleet.build({ nodes, granularity: "location" }), measure),
@@ -42,14 +44,13 @@ export const leaderSwitch: Benchmark = {
 
 /** Milliseconds, in the order of `ROLES`. */
 async function measure(fleet: Fleet): Promise<number[]> {
-  const version = versionWithLevel("0.1.0");
   const claim = (node: number, epoch: number) =>
-    timeSwitch(fleet, node, versionWithClaim(version, epoch, `p${Math.floor(node / NODES_PER_LOCATION)}`));
+    timeSwitch(fleet, node, versionWithClaim(VERSION, epoch, `p${Math.floor(node / NODES_PER_LOCATION)}`));
+  // Building a large fleet can take as long as its nodes need to go stale.
+  await fleet.checkInAll();
+  await fleet.checkIns(CHECK_IN_SECONDS);
   await fleet.startWithoutSettling();
   const rounds = await repeat(3, async (round) => {
-    // Keeps the other nodes from going stale. The agent remembers the claims that this removes from the Nodes.
-    await fleet.checkInAll();
-    await fleet.untilIdle();
     // The measured agent may have claimed its location, with the next epoch.
     const epoch = 10 * (round + 1);
     return [
@@ -68,6 +69,8 @@ async function timeSwitch(fleet: Fleet, node: number, version: string): Promise<
   const { reconciles } = await fleet.counts();
   await fleet.checkIn(node, version);
   await until(() => fleet.logged(SWITCHED).length > length, `the agent did not follow "${version}" at once`);
+  // The agent remembers the claim. Left to the next check-in, its removal would cause a reconcile at any time.
+  if (node !== 0) await fleet.checkIn(node, VERSION);
   await until(async () => (await fleet.counts()).reconciles > reconciles, "no reconcile followed the switch");
   // Lets the poll of the device end.
   await sleep(500);
