@@ -85,7 +85,14 @@ describe("process and host failures", () => {
     });
     assert.deepEqual(resetPeers(before, await mesh.devices()), []);
     const elsewhere = await mesh.stream(AVOIDING_S1[0]);
+    // A node stays in the mesh while it answers its neighbours' probes.
+    const unblock = await applyFault(mesh.lab, {
+      fault: "block",
+      host: "s1",
+      match: "icmp type echo-request",
+    });
     await eventually("s1 is removed from the mesh", async () => !(await hasPeer()), 90_000);
+    await unblock();
     await resume();
     await mesh.assertLoss(t, "agent-paused-long", { through: THROUGH_S1, elsewhere: [] }, async () => {});
     assert.equal((await elsewhere.stop()).lost, 0);

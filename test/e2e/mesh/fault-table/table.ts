@@ -40,7 +40,7 @@ export const TABLE = {
   "agent-paused-long": {
     fault: "an agent is paused until its node is removed from the mesh",
     through: API_PROPAGATION,
-    why: "a node is removed after 60 s without a check-in; loss counts from the resume until the next check-in propagates",
+    why: "a node that answers no probe is removed after 60 s without a check-in; loss counts from the resume until the next check-in propagates",
   },
   "tunnel-killed": {
     fault: "wireguard-go is killed with SIGKILL",
