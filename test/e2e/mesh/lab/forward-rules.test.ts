@@ -6,7 +6,8 @@ import { DEMO_KG_FLAGS, type Lab, type Path, waitUntilClosed } from "../../../..
 import { pollUntil } from "../../../../src/lab/wait.ts";
 import { assertPaths, IPTABLES, startAgents, startDroppingHosts } from "./dropping-hosts.ts";
 
-const FLAGS = [...DEMO_KG_FLAGS, "--resync-period=4s"];
+/** These tests break the leaders' forwarding and expect it to be repaired, so no standby may take over first. */
+const FLAGS = [...DEMO_KG_FLAGS, "--resync-period=4s", "--failover-timeout=10m"];
 
 describe("hosts that drop forwarded packets", () => {
   let lab: Lab;
