@@ -145,7 +145,7 @@ export const TRIAL_SET_NAMES = ["trial_new", "trial_fallback"] as const;
  * packets may reach `remote_internal` over the mesh link, the VXLAN link and `remoteInternalLink`, or through
  * one of `gateway_hops`.
  *
- * - `gateway_hops`: the next hops to the other gateways of this segment.
+ * - `gateway_hops`: the next hops to the other gateways of this segment, and to the pods of its other nodes.
  * - `transit`: the pods and internal IPs of the segment's other nodes. Their connections move between gateways,
  *   so conntrack must skip the packets that it finds invalid, which kube-proxy would drop.
  */

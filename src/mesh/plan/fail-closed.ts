@@ -6,6 +6,7 @@
  * leaks nothing. Where the host itself needs a destination, only forwarded packets are restricted.
  */
 import {
+  type Address,
   comparePrefixes,
   containsPrefix,
   createPrefixIndex,
@@ -219,11 +220,14 @@ export interface GuardInput {
   readonly unreachable: UnreachablePlan;
   /** See `guardsByNextHop`. */
   readonly byNextHop: boolean;
+  readonly defaultGateway: Address | undefined;
 }
 
 export interface Guard {
   /** The firewall forwards packets to these only through the mesh. */
   readonly prefixes: readonly Prefix[];
+  /** With `byNextHop`, the next hops to the neighbours' pods, which the firewall must allow too. */
+  readonly neighbourHops: readonly Address[];
   /** With `rules`, blocks local pods from the prefixes that have no `unreachable` route in the main table. */
   readonly routes: readonly Route[];
   readonly rules: readonly Rule[];
@@ -244,19 +248,23 @@ export function guardForwarded(input: GuardInput): Guard {
   const guardLinks = { 4: linkToMesh(input.topology, routes, 4), 6: linkToMesh(input.topology, routes, 6) };
   const exempt = exemptPrefixes(input);
   const main = routes.filter(({ table }) => table === MAIN_TABLE);
+  const toNeighbours = input.byNextHop ? routesToNeighbours(main, input.topology) : [];
+  const hopOf = (route: Route) => matchableHop(route, input.defaultGateway);
+  const neighbourHops = toNeighbours.flatMap((route) => hopOf(route) ?? []);
   const outsideGuard = input.byNextHop
-    ? routesToNeighbours(main, input.topology)
+    ? toNeighbours.filter((route) => route.link !== "vxlan" && hopOf(route) === undefined)
     : main.filter(({ link, destination }) => link !== guardLinks[destination.family]);
   const prefixes = subtracting([...exempt, ...outsideGuard.map(destinationOf)])([
     ...unreachable.enforcedTwice,
     ...unreachable.guarded,
   ]);
-  if (unreachable.guarded.length === 0) return { prefixes, routes: [], rules: [] };
+  if (unreachable.guarded.length === 0) return { prefixes, neighbourHops, routes: [], rules: [] };
 
   const withoutExempt = subtracting([...exempt, ...main.map(destinationOf)]);
   const blocked = unreachable.guarded.filter((prefix) => withoutExempt([prefix]).length > 0);
   return {
     prefixes,
+    neighbourHops,
     routes: withoutExempt(blocked).map(unreachableForPods),
     rules: podRules(input, blocked),
   };
@@ -265,6 +273,15 @@ export function guardForwarded(input: GuardInput): Guard {
 function routesToNeighbours(routes: readonly PlannedRoute[], { own }: Topology): Route[] {
   const pods = textsOf(own?.members.flatMap(({ podCIDRs }) => podCIDRs) ?? []);
   return routes.filter(({ destination, towards }) => towards === undefined && pods.has(destination.text));
+}
+
+/**
+ * The next hop by which the firewall can recognise a route. It recognises the VXLAN link by name, and cannot match a
+ * next hop of the other family. Allowing the default gateway would let everything pass that has lost its route.
+ */
+function matchableHop({ destination, link, gateway }: Route, defaultGateway: Address | undefined) {
+  const isMatchable = link !== "vxlan" && gateway?.family === destination.family;
+  return isMatchable && gateway.text !== defaultGateway?.text ? gateway : undefined;
 }
 
 /** Returns a function that subtracts from each prefix the exempt prefixes that equal it or lie inside it. */

@@ -40,6 +40,8 @@ export interface FirewallInput {
   readonly tunnel: IpipLink | undefined;
   /** See `gatewayHops`. */
   readonly gatewayHops: readonly ByFamily<NextHop>[];
+  /** See `Guard`. */
+  readonly neighbourHops: readonly Address[];
   readonly trials?: TrialSets | undefined;
   readonly vxlan?: VxlanLink | undefined;
   /** The other CNI's overlay, in add-on mode. */
@@ -71,7 +73,7 @@ export function planFirewall(input: FirewallInput): Firewall {
       absent_internal: mergePrefixes(planner.absentInternalIPs()),
       ...input.trials,
       ...(byNextHop && {
-        gateway_hops: mergePrefixes(planner.gatewayHops()),
+        gateway_hops: mergePrefixes([...planner.gatewayHops(), ...input.neighbourHops.map(hostPrefix)]),
         transit: mergePrefixes(planner.transit()),
       }),
       ...(cni && {

@@ -132,7 +132,7 @@ describe("a Peer", () => {
 });
 
 describe("a gateway's firewall", () => {
-  it("forwards to another location over the mesh link or a gateway, and through no other next hop", () => {
+  it("forwards to another location over the mesh link or a neighbour, and through no other next hop", () => {
     const { firewall } = plan("a2", mesh()).state;
     const remote = address("10.0.2.2");
     const passes = (hop: string) => !dropsForwarded(firewall, remote, "private", address(hop));
@@ -140,7 +140,22 @@ describe("a gateway's firewall", () => {
     assert.deepEqual(["10.0.1.1", "10.0.1.3", "10.0.1.4", "10.0.1.254"].filter(passes), [
       "10.0.1.1",
       "10.0.1.3",
+      "10.0.1.4",
     ]);
+  });
+
+  it("keeps traffic to the pods of its own location off the default route", () => {
+    for (const name of ["a1", "a2"]) {
+      const { firewall } = plan(name, mesh()).state;
+      const drops = (hop: string) => dropsForwarded(firewall, address("10.244.3.5"), "private", address(hop));
+      assert.deepEqual([drops("10.0.1.4"), drops("10.0.1.254")], [false, true]);
+    }
+  });
+
+  it("does not allow a neighbour that is the default gateway as a way to other locations", () => {
+    const { firewall } = plan("a1", mesh({ own: { gateway: address("10.0.1.4") } })).state;
+    const drops = (to: string) => dropsForwarded(firewall, address(to), "private", address("10.0.1.4"));
+    assert.deepEqual([drops("10.244.3.5"), drops("10.244.5.5")], [false, true]);
   });
 
   it("tracks the connections of the gateway's own pods in full", () => {

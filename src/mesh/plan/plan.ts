@@ -164,6 +164,7 @@ export function planHost(input: PlanInput): Plan {
     routes: routing.routes,
     unreachable,
     byNextHop: guardsByNextHop(topology, hops),
+    defaultGateway: input.own.gateway,
   });
   const sized = { ...input, own: { ...input.own, mtu: linkMtu(facts, vicinity, input) } };
   const overlayInput = { input: sized, facts, topology, vicinity, options };
@@ -207,6 +208,7 @@ export function planHost(input: PlanInput): Plan {
       underlay,
       tunnel,
       gatewayHops: hops,
+      neighbourHops: guard.neighbourHops,
       trials: trialSets(topology, underlay, input.own),
       vxlan: dualStack.state.vxlan,
       cni: overlay.cni,
