@@ -38,16 +38,16 @@ it("allows a reply to a neighbour's path check only with a reboot, and no reply 
   );
 });
 
-it("allows a standby's probes only if its own site has a reboot, and nothing else to a tunnel address", () => {
+it("allows the agents' probes only if its own site has a reboot, and nothing else to a tunnel address", () => {
   const echo = (from: string, to: string, length = 8) =>
     `09:00:00.0 a1 In IP ${from} > ${to}: ICMP echo request, id 7, seq 1, length ${length}`;
   const syn = (port: number) =>
     `09:00:00.0 a1 In IP 10.244.2.1.43233 > 10.4.0.2.${port}: Flags [S], length 0`;
-  const probes = [echo("10.244.2.1", "10.4.0.2"), syn(1108)];
+  const probes = [echo("10.244.2.1", "10.4.0.2"), echo("10.244.2.1", "10.4.0.2", 64), syn(1108)];
   const others = [
     echo("10.244.2.2", "10.4.0.2"),
     echo("10.244.2.1", "10.244.3.2"),
-    echo("10.244.2.1", "10.4.0.2", 64),
+    echo("10.244.2.1", "10.4.0.2", 1_000),
     syn(443),
   ];
   const leaksWithReboot = (host: string) =>

@@ -16,7 +16,7 @@ const DEFAULT_PORT = 51820;
  *   outer header has no mesh address.
  * - Traffic with a node that has only a public address. The tunnel terminates at that address, so it cannot
  *   be routed through the tunnel.
- * - In a scenario with a reboot, the packets that `isNeighbourCheckReply` and `isStandbyProbe` match.
+ * - In a scenario with a reboot, the packets that `isNeighbourCheckReply` and `isForwardedProbe` match.
  *
  * @param starting the number of packets captured before the mesh converged. Of these, only packets with a
  * pod, tunnel or peer address count: until then, a host's traffic to another LAN takes its default route.
@@ -34,7 +34,7 @@ export function findLeaks(packets: readonly string[], plan: MeshPlan, starting =
   );
   return packets.filter((packet, index) => {
     if (rebooted.length > 0 && isNeighbourCheckReply(packet, plan.scenario)) return false;
-    if (rebooted.some((host) => isStandbyProbe(packet, host, plan))) return false;
+    if (rebooted.some((host) => isForwardedProbe(packet, host, plan))) return false;
     const ends = addressesOf(packet);
     if (index < starting && !ends.some(isMesh)) return false;
     if (isTunnelEndpointTraffic(ends)) return false;
@@ -63,11 +63,11 @@ export function isNeighbourCheckReply(packet: string, scenario: Scenario): boole
 }
 
 /**
- * Whether a standby probes a tunnel address through a rebooted gateway, which forwards by its default route until its
- * agent starts. Probes have no payload, and come from the first address of a pod CIDR unless a NAT replaces it.
+ * Whether an agent probes a tunnel address through a rebooted gateway, which forwards by its default route until its
+ * own agent starts. Failover probes and path checks come from the first address of a pod CIDR, unless a NAT replaces it.
  */
-function isStandbyProbe(packet: string, gateway: string, { scenario, kgFlags }: MeshPlan): boolean {
-  if (!/echo request, .*length 8$|\.1108: Flags \[S\],/.test(packet)) return false;
+function isForwardedProbe(packet: string, gateway: string, { scenario, kgFlags }: MeshPlan): boolean {
+  if (!/echo request, .*length (8|64)$|\.110[78]: Flags \[S\],/.test(packet)) return false;
   const [from = "", to = ""] = addressesOf(packet);
   const [subnet, target] = [parsePrefix(subnetOf(kgFlags)), parseAddress(to)];
   if (subnet === undefined || target === undefined || !containsAddress(subnet, target)) return false;
