@@ -9,14 +9,14 @@ const SWITCHED = "switched to a new leader";
 const ROLES = ["Remote gateway", "Former leader", "Follower", "New leader"];
 const SIZES = [100, 5_000];
 const VERSION = versionWithLevel("0.1.0");
-const CHECK_IN_SECONDS = 30;
+const CHECK_IN_MS = 20_000;
 const TIMEOUT_MS = 60_000;
 
 export const leaderSwitch: Benchmark = {
   name: "switch",
   title: "Agent: change of leader",
   method:
-    "The same setup, with the other nodes checking in. The agent logs the time from learning of a new leader until the kernel and the device have the change, without a prepared handover. Claims on Nodes make it follow a remote location's standby, hand its own location over, follow a third gateway, and lead again. Each figure is the median of three.",
+    "The same setup. The agent logs the time from learning of a new leader until the kernel and the device have the change, without a prepared handover. Claims on Nodes make it follow a remote location's standby, hand its own location over, follow a third gateway, and lead again. Each figure is the median of three.",
   async run() {
     const rows = await each(SIZES, (nodes) =>
       using(Fleet.build({ nodes, granularity: "location" }), measure),
@@ -44,11 +44,19 @@ export const leaderSwitch: Benchmark = {
 
 /** Milliseconds, in the order of `ROLES`. */
 async function measure(fleet: Fleet): Promise<number[]> {
-  const claim = (node: number, epoch: number) =>
-    timeSwitch(fleet, node, versionWithClaim(VERSION, epoch, `p${Math.floor(node / NODES_PER_LOCATION)}`));
-  // Building a large fleet can take as long as its nodes need to go stale.
-  await fleet.checkInAll();
-  await fleet.checkIns(CHECK_IN_SECONDS);
+  // Continuous check-ins would overlap the switches. A batch reaches the agent before the next claim does.
+  let checkedInAt = 0;
+  const keepAlive = async () => {
+    if (Date.now() - checkedInAt < CHECK_IN_MS) return;
+    checkedInAt = Date.now();
+    await fleet.checkInAll();
+  };
+  const claim = async (node: number, epoch: number) => {
+    await keepAlive();
+    const location = `p${Math.floor(node / NODES_PER_LOCATION)}`;
+    return timeSwitch(fleet, node, versionWithClaim(VERSION, epoch, location));
+  };
+  await keepAlive();
   await fleet.startWithoutSettling();
   const rounds = await repeat(3, async (round) => {
     // The measured agent may have claimed its location, with the next epoch.
