@@ -76,7 +76,8 @@ describe("incremental planning", () => {
         for (const { run } of sequence) incremental += Number(subject.run(run));
         total += sequence.length;
       }),
-      runs(25),
+      // Shrinking a mesh and its steps can take many minutes.
+      { ...runs(25), endOnFailure: true },
     );
     assert.ok(incremental > total / 5, `only ${incremental} of ${total} steps were incremental`);
   });
@@ -98,7 +99,7 @@ describe("incremental planning", () => {
         const subject = new Subject(input);
         for (const [name, step] of Object.entries(common)) assert.ok(subject.run(step), name);
       }),
-      runs(10),
+      { ...runs(10), endOnFailure: true },
     );
   });
 });
