@@ -219,7 +219,10 @@ export class Fleet {
   }
 
   async metrics(): Promise<string> {
-    const { status, body } = await (await this.host.prober()).http("http://127.0.0.1:1107/metrics", 10_000);
+    const { status, body } = await (await this.host.prober()).http(
+      "http://127.0.0.1:1107/metrics",
+      TIMEOUT_MS,
+    );
     if (status !== 200) throw new Error(`cannot read the metrics: ${status ?? body}`);
     return body;
   }
