@@ -71,7 +71,10 @@ class Fixture {
             this.calls.push(`apply ${[...claims]}`);
             if (this.topology) this.reconcile();
           },
-          prepareSwitch: (node) => this.calls.push(`prepare ${node}`),
+          prepareSwitch: (node, onReady) => {
+            this.calls.push(`prepare ${node}`);
+            onReady?.();
+          },
           requestReconcile: () => this.calls.push("reconcile"),
         },
         nodes: { items: () => this.nodes },

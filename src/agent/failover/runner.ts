@@ -195,9 +195,10 @@ export class FailoverRunner {
     this.#outbox = this.#outbox.concat(output.messages);
     this.#flush();
     for (const node of output.prepare) {
-      agent.prepareSwitch(node);
-      logic.prepared(node);
-      this.#stepSoon();
+      agent.prepareSwitch(node, () => {
+        logic.prepared(node);
+        this.#stepSoon();
+      });
     }
 
     const { hostname: name } = this.#options;
