@@ -90,6 +90,7 @@ export class Detector {
 
   receive(from: string, type: Message["type"], now: number): void {
     this.#lan.receive(type, now);
+    for (const witness of this.#witnesses.all) if (this.#agentOf(witness) === from) witness.agentHeard(now);
     if (from !== this.#context.leader || (type !== "ack" && type !== "changing")) return;
     this.#lan.leaderRepliedAt = now;
     if (type === "changing") this.#changingAt = now;
@@ -192,7 +193,7 @@ export class Detector {
   }
 
   #probeLan(isTick: boolean, isBursting: boolean, now: number): void {
-    const { leader, send, claims } = this.#context;
+    const { leader, send } = this.#context;
     const lan = this.#lan;
     const isAlone = this.#witnesses.sampled.length === 0;
     const reached = this.#relevant(now).filter((witness) => witness.onlyOwnWorks(now));
@@ -208,15 +209,18 @@ export class Detector {
     }
     if (isBursting && this.#steps % 2 === 1) return;
     // Rotating among them gets past a remote agent that is not running.
-    const remotes = reached.flatMap(({ kind, target, segment }) =>
-      segment === undefined ? [] : [kind === "node" ? target : claims.winner(segment).leader],
-    );
+    const remotes = reached.flatMap((witness) => this.#agentOf(witness) ?? []);
     const remote = remotes[(this.#steps >> 1) % Math.max(1, remotes.length)];
     lan.gather(remote, now);
     // The answers show that messages pass, and reveal a claim or a change that this node has missed.
     if (!isAlone && reached.length === 0) return;
     send(leader, "hello");
-    if (remote !== undefined && (!isBursting || this.#steps % 4 === 0)) send(remote, "hello");
+    if (!isBursting || this.#steps % 4 === 0) for (const name of remotes) send(name, "hello");
+  }
+
+  /** Undefined for a joined cluster. */
+  #agentOf({ kind, target, segment }: Comparison): string | undefined {
+    return segment && (kind === "node" ? target : this.#context.claims.winner(segment).leader);
   }
 
   #probeInTurn(now: number): void {
@@ -260,7 +264,7 @@ export class Detector {
     if (now - this.#changingAt < CHANGING_MS && sampled.length - working.length <= 1) return false;
     return failed.some((witness) => {
       const { through, own, timeoutMs } = witness;
-      if (now < witness.excusedUntil + stagger) return false;
+      if (now < witness.excusedUntil + stagger || !witness.canFollow(now)) return false;
       // A probe is lost only if a later one over the own tunnel has been answered.
       const until = Math.min(own.provenAt, own.answeredAt - timeoutMs);
       return this.#provesFailure(through, until, timeoutMs, stagger, now);

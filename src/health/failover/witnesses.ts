@@ -22,6 +22,10 @@ const NEW_LEADER_MS = 2_000;
 const MAX_NEW_LEADER_MS = 120_000;
 const ROUTE_SWITCH_MS = 100;
 
+/** A remote agent that has not answered for this long is not running. When it is back, it first repairs its host. */
+const AGENT_SILENCE_MS = 1_500;
+const AGENT_REPAIR_MS = 3_000;
+
 /** This many misses in a row are an outage, not packet loss. */
 export const OUTAGE_MISSES = 12;
 
@@ -41,6 +45,7 @@ export class Comparison {
   /** A failure does not count before `until`, unless a probe sent after `from` has worked. */
   #excuse = { from: NEVER, until: NEVER };
   #leaderChanges = 0;
+  #agentHeardAt = NEVER;
   #echoAnsweredAt = NEVER;
   #usesTcp = false;
   #ownDelays: number[] = [];
@@ -105,6 +110,22 @@ export class Comparison {
   onlyOwnWorks(now: number): boolean {
     const { own, through } = this;
     return through.isOverdue(now) && own.provenAt >= through.silentSince && now - own.answeredAt < SPREAD_MS;
+  }
+
+  /** Call it for each message from the agent behind this address. */
+  agentHeard(now: number): void {
+    const silence = now - Math.max(this.#agentHeardAt, this.through.silentSince);
+    if (silence > AGENT_SILENCE_MS) this.#excuseUntil(now, now + AGENT_REPAIR_MS);
+    this.#agentHeardAt = now;
+  }
+
+  /**
+   * Without its agent, the remote gateway would not follow a claim. It may also be at fault itself: a host that has
+   * lost its routes still answers probe addresses, which are on the subnet of its link.
+   */
+  canFollow(now: number): boolean {
+    const since = Math.max(this.through.silentSince, now - AGENT_SILENCE_MS);
+    return this.segment === undefined || this.#agentHeardAt >= since;
   }
 
   remoteChanged(now: number): void {

@@ -212,6 +212,21 @@ describe("no failover happens", () => {
     });
   });
 
+  it("when a remote leader loses its routes while its agent is paused", () => {
+    for (const sizes of [
+      [3, 1],
+      [2, 1, 1],
+    ]) {
+      check({ sizes }, 2, (mesh) => {
+        mesh.set("b1", { isPaused: true, noRoutes: true });
+        mesh.run(8_000);
+        mesh.set("b1", { noRoutes: true });
+        mesh.run(2_000);
+        mesh.set("b1", {});
+      });
+    }
+  });
+
   it("when the leader learns of a removed witness first", () => {
     check({ sizes: [3, 1] }, 3, (mesh) => {
       for (const node of ["a2", "a3"]) mesh.set(node, { noApi: true });

@@ -27,6 +27,8 @@ export interface Faults {
   blackHole?: readonly string[];
   /** Nodes on different sides of a LAN cannot reach each other. */
   side?: number;
+  /** It answers only probe addresses. */
+  noRoutes?: boolean;
   dropsForwardedProbes?: boolean;
   blocks?: readonly Protocol[];
   isPaused?: boolean;
@@ -309,8 +311,7 @@ export class Simulation {
     const gateway = path === "tunnel" ? node : this.#leaderOf(node, node.location);
     if (kind === "witness" && !gateway.leaders.has(target)) return;
     const remote = kind === "node" ? this.node(target) : this.#leaderOf(gateway, target);
-    if (isBlocked(path === "leader-tcp" ? "tcp" : "icmp", node, gateway, remote)) return;
-    if (path !== "tunnel" && gateway.faults.dropsForwardedProbes) return;
+    if (dropsProbe(path, node, gateway, remote)) return;
     if (!this.#tunnel(gateway, remote) || !this.#tunnel(remote, gateway)) return;
     if (kind === "witness" && this.#leaderOf(remote, target) !== remote) return;
     if (path === "tunnel") this.#cross(4, 2, answer);
@@ -352,6 +353,11 @@ export class Simulation {
 
 function isBlocked(protocol: Protocol, ...nodes: SimulatedNode[]): boolean {
   return nodes.some(({ faults }) => faults.blocks?.includes(protocol));
+}
+
+function dropsProbe(path: Probe["path"], node: SimulatedNode, gateway: SimulatedNode, remote: SimulatedNode) {
+  if (path !== "tunnel" && (gateway.faults.dropsForwardedProbes || remote.faults.noRoutes)) return true;
+  return isBlocked(path === "leader-tcp" ? "tcp" : "icmp", node, gateway, remote);
 }
 
 function segmentOf(id: string, nodes: readonly SimulatedNode[]): SegmentView {
