@@ -2,9 +2,9 @@
 import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { applyFault, DEMO, DEMO_KG_FLAGS, type Lab, scaledTimeout } from "../../../src/lab/index.ts";
+import { applyFault, DEMO, type Lab, scaledTimeout } from "../../../src/lab/index.ts";
 import type { LiveStatus, ProbeReport } from "../../../src/status/index.ts";
-import { startLab } from "./support.ts";
+import { KEEP_LEADERS, startLab } from "./support.ts";
 
 const HEALTHY = {
   "north-1": ["tunnel home-1 ok", "tunnel south-1 ok", "direct north-2 ok"],
@@ -65,7 +65,7 @@ describe("the agent's HTTP routes in a mesh", () => {
 
   before(async () => {
     lab = await startLab(DEMO);
-    await lab.startKg(DEMO_KG_FLAGS);
+    await lab.startKg(KEEP_LEADERS);
     await eventually(async () => void (await assertHealthy()));
   });
 
@@ -192,7 +192,7 @@ describe("the agent's HTTP routes in a mesh", () => {
     await host.stopKg();
     await host.startKg({
       command: ["setpriv", "--bounding-set=-net_raw", "--inh-caps=-all", ...host.kgCommand],
-      flags: [...DEMO_KG_FLAGS, `--listen=${host.address}:1107`],
+      flags: [...KEEP_LEADERS, `--listen=${host.address}:1107`],
     });
     await eventually(async () => assert.match((await probe("south-2")).unavailable ?? "", /NET_RAW/));
     assert.equal((await request("south-1", "/readyz", host.address)).status, 200);

@@ -15,6 +15,9 @@ import {
 
 export const KGCTL = join(process.cwd(), "bin/kgctl");
 
+/** A fault on a leader must stay visible for the tools to diagnose it, so no standby may take over. */
+export const KEEP_LEADERS = [...DEMO_KG_FLAGS, "--failover-timeout=10m"];
+
 /** Builds a lab that uses the built programs. It starts no agent. */
 export function startLab(scenario: Scenario, options: Partial<LabOptions> = {}): Promise<Lab> {
   const programs = { program: join(process.cwd(), "dist/lab.cjs"), kg: [join(process.cwd(), "bin/kg")] };
@@ -24,7 +27,7 @@ export function startLab(scenario: Scenario, options: Partial<LabOptions> = {}):
 /** Starts the agents of one cluster and a pod on each node, and waits until all pods reach each other. */
 export async function startMesh(
   scenario: Scenario,
-  flags: readonly string[] = DEMO_KG_FLAGS,
+  flags: readonly string[] = KEEP_LEADERS,
   options: Partial<LabOptions> = {},
 ): Promise<{ lab: Lab; pods: Pod[] }> {
   const lab = await startLab(scenario, options);
