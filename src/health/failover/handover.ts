@@ -71,6 +71,7 @@ export class Handover {
     this.#healthySince = undefined;
     this.#cordonedSince = undefined;
     this.#firstAttemptAt = undefined;
+    this.#notBefore = NEVER;
   }
 
   lostLead(ledMs: number): void {

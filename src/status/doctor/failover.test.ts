@@ -32,3 +32,27 @@ it("leaves out blocked probes that a broken leader explains", () => {
     ["no-handshake"],
   );
 });
+
+it("warns about a preferred gateway that was replaced and is still broken, but not about other standbys", () => {
+  const standby = { ready: false, message: "its tunnels do not work" };
+  const failover = {
+    role: "standby",
+    leader: "n3",
+    epoch: 2,
+    preferred: "n1",
+    gateways: [],
+    problems: [],
+    standby,
+  } as const;
+  const { findings } = diagnose(simulate({ size: 3, live: (node) => (node < "n3" ? { failover } : {}) }));
+  assert.deepEqual(
+    findings.map(({ code, objects, cause }) => [code, objects[0]?.name, cause]),
+    [
+      [
+        "gateway-replaced",
+        "n1",
+        "n3 leads instead of this preferred gateway, which is not ready: its tunnels do not work",
+      ],
+    ],
+  );
+});

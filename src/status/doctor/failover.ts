@@ -1,5 +1,5 @@
 /** Reports what keeps a location from failing over. The mesh still works, so these are warnings. */
-import type { FailoverProblem } from "../failover-status.ts";
+import type { FailoverProblem, FailoverStatus } from "../failover-status.ts";
 import { liveStatuses, type MeshEvidence } from "./evidence.ts";
 import { type Finding, groupBy, nodeObjects } from "./findings.ts";
 
@@ -14,10 +14,34 @@ const FIXES: Readonly<Record<FailoverProblem["reason"], string>> = {
 
 /** @param explained nodes that already have an error, which is likely to stop their probes too */
 export function failoverFindings({ agents }: MeshEvidence, explained: ReadonlySet<string>): Finding[] {
-  const reported = liveStatuses(agents).flatMap(([node, { failover }]) =>
-    failover === undefined || explained.has(node) || explained.has(failover.leader)
-      ? []
-      : failover.problems.map((problem) => ({ ...problem, node })),
+  const reports = liveStatuses(agents).flatMap(([node, { failover }]) =>
+    failover === undefined || explained.has(node) || explained.has(failover.leader) ? [] : { node, failover },
+  );
+  return [...problemFindings(reports), ...reports.flatMap(replacedGateway)];
+}
+
+interface Report {
+  readonly node: string;
+  readonly failover: FailoverStatus;
+}
+
+/** After a failover every path works, so no other check would show that the former leader is still broken. */
+function replacedGateway({ node, failover: { preferred, leader, standby, problems } }: Report): Finding[] {
+  if (node !== preferred || standby === undefined || standby.ready || problems.length > 0) return [];
+  return [
+    {
+      code: "gateway-replaced",
+      severity: "warning",
+      objects: nodeObjects(node),
+      cause: `${leader} leads instead of this preferred gateway, which is not ready: ${standby.message}`,
+      fix: "Check the node's uplink, LAN link, WireGuard port and forwarding. It takes back over once it is healthy.",
+    },
+  ];
+}
+
+function problemFindings(reports: readonly Report[]): Finding[] {
+  const reported = reports.flatMap(({ node, failover }) =>
+    failover.problems.map((problem) => ({ ...problem, node })),
   );
   return groupBy(reported, ({ reason }) => reason).map((group) => {
     const [{ reason, message, node }] = group;

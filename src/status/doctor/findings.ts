@@ -24,6 +24,7 @@ export const FINDING_CODES = [
   "failover-probes-blocked",
   "forwarding-disabled",
   "forwarding-dropped",
+  "gateway-replaced",
   "granularity-mixed",
   "ipip-blocked",
   "keepalive-missing",

@@ -29,6 +29,16 @@ describe("a cordoned leader", () => {
     assert.deepEqual(mesh.takeovers, ["a2 cordon"]);
   });
 
+  it("hands straight back if the cordon moves to its successor", () => {
+    const mesh = settled({ sizes: [4, 2, 1] });
+    cordon(mesh);
+    mesh.run(3_000);
+    mesh.node("a1").isCordoned = false;
+    mesh.node("a2").isCordoned = true;
+    mesh.run(5_000);
+    assert.deepEqual(mesh.takeovers, ["a2 cordon", "a1 cordon"]);
+  });
+
   it("hands over without any witness", () => {
     assert.ok(cordon(settled({ sizes: [2] })) < 700);
   });

@@ -24,19 +24,17 @@ import {
 } from "./released.ts";
 
 const PORT = 1107;
+const FLAGS = [...DEMO_KG_FLAGS, "--wireguard=userspace"];
 
 describe("released and current agents", () => {
   let lab: Lab;
   let paths: Path[];
-  let stored: unknown;
+  let stored: Awaited<ReturnType<typeof storedState>>;
   let metrics: string[];
 
   before(async () => {
     lab = await Lab.start(DEMO, { program: `${CURRENT}/dist/lab.cjs`, kg: [`${RELEASED}/bin/kg`] });
-    const [pods] = await Promise.all([
-      lab.addPodOnEveryNode(TIMEOUT_MS),
-      lab.startKg([...DEMO_KG_FLAGS, "--wireguard=userspace"]),
-    ]);
+    const [pods] = await Promise.all([lab.addPodOnEveryNode(TIMEOUT_MS), lab.startKg(FLAGS)]);
     await assertPaths(allPairs(pods));
     paths = allPairs([...pods, ...(await connectPeers(lab, DEMO_KG_FLAGS))]);
     await assertPaths(paths);
@@ -49,10 +47,25 @@ describe("released and current agents", () => {
   test("upgrading a leader in one location and a follower in another loses no packet", () =>
     rollOut(CURRENT, "north-1", "south-2"));
 
-  test("upgrading the rest loses no packet", () => rollOut(CURRENT, "north-2", "south-1", "home-1"));
+  test("upgrading the rest, with failover still off, loses no packet", async () => {
+    await rollOut(CURRENT, "north-2", "south-1");
+    await assertNoLoss(lab, () => replaceAgent(lab.host("home-1"), CURRENT, ["--failover=false"]));
+    await waitUntilConverged(lab.nodes);
+  });
 
   test("keys, CNI files, links, routes, annotations and Peers are unchanged", async () => {
     assertExtends(await storedState(), stored);
+  });
+
+  test("turning failover on loses no packet, and only adds to the hosts", async () => {
+    await rollOut(CURRENT, "home-1");
+    assert.notEqual(await lab.host("north-2").run(["wg", "show", "kilo0", "peers"]), "");
+    const { hosts, objects } = await storedState();
+    assertExtends(objects, stored.objects);
+    // The allowed IPs of a remote leader gain its probe address.
+    const entries = (text = "") =>
+      text.split("\n").flatMap((line) => (line.includes("\t") ? line.split(/\s/) : line));
+    for (const [index, host] of hosts.entries()) assertIncludes(entries(host), entries(stored.hosts[index]));
   });
 
   test("metrics and HTTP routes are still served", async () => {
@@ -96,9 +109,13 @@ describe("released and current agents", () => {
     await assertPaths(paths);
   }
 
-  async function replaceAgent(node: LabHost, version: string) {
+  async function replaceAgent(node: LabHost, version: string, extraFlags: readonly string[] = []) {
     await node.stopKg();
-    await node.startKg({ ...node.kgOptions, command: [`${version}/bin/kg`] });
+    await node.startKg({
+      ...node.kgOptions,
+      flags: [...FLAGS, ...extraFlags],
+      command: [`${version}/bin/kg`],
+    });
     await eventually(
       `${node.name} is ready`,
       async () => (await httpGet(node, PORT, "/readyz")) !== undefined,
