@@ -71,10 +71,11 @@ export class Handover {
     this.#healthySince = undefined;
     this.#cordonedSince = undefined;
     this.#firstAttemptAt = undefined;
-    this.#notBefore = NEVER;
   }
 
   lostLead(ledMs: number): void {
+    // The handover that this node yielded to is over.
+    this.#notBefore = NEVER;
     const forgiven = Math.floor(ledMs / Math.max(1, HOLDS_PER_FLAP * this.#context.options.holdMs));
     const { leader, view } = this.#context;
     this.#hasLostToCordoned = this.#isCordoned(leader);
