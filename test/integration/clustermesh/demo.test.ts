@@ -27,14 +27,16 @@ describe("the running multi-cluster demo", () => {
     return execFileSync("sh", ["-c", [...settings, command].join("\n")], { encoding: "utf8" });
   }
 
+  /** The rows of `kubectl get peers`, without the header. */
+  const countPeers = () =>
+    runSuggested(/get peers/)
+      .trim()
+      .split("\n").length - 1;
+
   test("reports the reachable paths, and that one cluster has left", () => {
     assert.match(demo.output, /(\d+)\/\1 paths ok, (\d+)\/\2 closed after removing cluster three/);
-    assert.equal(
-      runSuggested(/get peers/)
-        .trim()
-        .split("\n").length,
-      2,
-    );
+    // One for the other cluster's leader, and one for its standby.
+    assert.equal(countPeers(), 2);
   });
 
   test("prints a command that joins that cluster again", async () => {
@@ -45,12 +47,7 @@ describe("the running multi-cluster demo", () => {
       assert.ok(Date.now() < deadline, runSuggested(/get clustermeshes -o yaml/));
       await sleep(200);
     }
-    assert.equal(
-      runSuggested(/get peers/)
-        .trim()
-        .split("\n").length,
-      5,
-    );
+    assert.equal(countPeers(), 5);
   });
 
   test("restarts a killed controller, which removes all Peers when the mesh is deleted", async () => {
