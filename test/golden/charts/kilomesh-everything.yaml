@@ -1255,6 +1255,20 @@ spec:
           annotations:
             summary: '{{ $labels.node }} has {{ $value }} broken {{ $labels.kind }} paths.'
             runbook: docs/alerts.md#kilomeshpathbroken
+        - alert: KilomeshGatewayFailed
+          # Traffic has recovered, so nobody needs to be paged.
+          expr: increase(kilomesh_failovers_total{reason="leader-failed"}[15m]) > 0
+          labels: {severity: info}
+          annotations:
+            summary: '{{ $labels.node }} replaced a leader that stopped forwarding.'
+            runbook: docs/alerts.md#kilomeshgatewayfailed
+        - alert: KilomeshFailoverBlocked
+          expr: kilomesh_failover_problems > 0
+          for: 10m
+          labels: {severity: warning}
+          annotations:
+            summary: 'Gateway failover does not work on {{ $labels.node }}: {{ $labels.reason }}.'
+            runbook: docs/alerts.md#kilomeshfailoverblocked
         - alert: KilomeshHostNotAsWanted
           expr: sum without (event) (increase(kilo_errors_total{event!="checkin"}[5m])) > 0
           for: 10m
