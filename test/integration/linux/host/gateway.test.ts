@@ -91,6 +91,8 @@ describe("a gateway", () => {
   });
   after(() => {
     host?.close();
+    for (const table of ["kilomesh", "kilomesh_vxlan"])
+      execFileSync("nft", [`add table inet ${table}; delete table inet ${table}`]);
     emptyNamespace();
     for (const setting of FORWARDING) writeFileSync(setting, "0");
     follower?.kill();
