@@ -1,6 +1,6 @@
 import { reconcile, start, userspace } from "./agent/costs.ts";
-import { leaderSwitch } from "./agent/leader-switch.ts";
 import { rest } from "./agent/rest.ts";
+import { leaderSwitch } from "./agent/switch/leader-switch.ts";
 import { realCluster } from "./cluster.ts";
 import { controller } from "./clustermesh/controller.ts";
 import { joinedFailover } from "./clustermesh/failover.ts";
@@ -21,7 +21,7 @@ import { processes } from "./meshmesh/processes.ts";
 import { simulation } from "./meshmesh/simulation.ts";
 import { traffic } from "./traffic/traffic.ts";
 
-const AGENT: readonly Benchmark[] = [reconcile, leaderSwitch, rest];
+const AGENT: readonly Benchmark[] = [reconcile, rest];
 
 const FAILOVER: readonly Benchmark[] = [failover, joinedFailover];
 
@@ -50,6 +50,7 @@ const MESHMESH: readonly Benchmark[] = [simulation, processes];
 /** The groups that are recorded separately, because a complete run takes most of an hour. */
 export const RECORDINGS = [
   { group: "agent", file: "bench/agent/results.json", benchmarks: AGENT },
+  { group: "switch", file: "bench/agent/switch/results.json", benchmarks: [leaderSwitch] },
   { group: "gateways", file: "bench/mesh/failover/results.json", benchmarks: FAILOVER },
   { group: "network", file: "bench/results.json", benchmarks: NETWORK },
   { group: "meshmesh", file: "bench/meshmesh/results.json", benchmarks: MESHMESH },

@@ -64,8 +64,8 @@ export function markdownTable([header = [], ...rows]: readonly (readonly string[
   return [line(header), `|${"---|".repeat(header.length)}`, ...rows.map(line)].join("\n");
 }
 
-const SOURCES = `Every Kilomesh figure on this page comes from one of these runs, each of which covers one [group](#running-the-benchmarks) of
-benchmarks. \`make bench WHAT=RUN RECORD=1\` records one of them, and \`WHAT=all\` all. Missed goals are marked below.`;
+const SOURCES = `Every Kilomesh figure on this page comes from one of these runs, each of which covers one benchmark or
+[group](#running-the-benchmarks). \`make bench WHAT=RUN RECORD=1\` records one of them, and \`WHAT=all\` all. Missed goals are marked below.`;
 
 const LIMITS = `The sections on meshmesh describe their own setup. In the other runs:
 

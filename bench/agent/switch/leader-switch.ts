@@ -1,9 +1,9 @@
 /** How long one agent takes to follow a change of leader, in meshes of up to 5,000 nodes. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { versionWithClaim, versionWithLevel } from "../../src/mesh/index.ts";
-import { type Benchmark, each, type Figure, median, quantity, repeat, using } from "../harness.ts";
-import { Fleet } from "./fleet.ts";
-import { NODES_PER_LOCATION } from "./nodes.ts";
+import { versionWithClaim, versionWithLevel } from "../../../src/mesh/index.ts";
+import { type Benchmark, each, type Figure, median, quantity, repeat, using } from "../../harness.ts";
+import { Fleet } from "../fleet.ts";
+import { NODES_PER_LOCATION } from "../nodes.ts";
 
 const SWITCHED = "switched to a new leader";
 const ROLES = ["Remote gateway", "Former leader", "Follower", "New leader"];
@@ -76,19 +76,25 @@ async function timeSwitch(fleet: Fleet, node: number, version: string): Promise<
   const { length } = fleet.logged(SWITCHED);
   const { reconciles } = await fleet.counts();
   await fleet.checkIn(node, version);
-  await until(() => fleet.logged(SWITCHED).length > length, `the agent did not follow "${version}" at once`);
+  await until(
+    () => fleet.logged(SWITCHED).length > length,
+    () => `the agent did not follow "${version}" at once: ${JSON.stringify(fleet.logged('"msg"').slice(-6))}`,
+  );
   // The agent remembers the claim. Left to the next check-in, its removal would cause a reconcile at any time.
   if (node !== 0) await fleet.checkIn(node, VERSION);
-  await until(async () => (await fleet.counts()).reconciles > reconciles, "no reconcile followed the switch");
+  await until(
+    async () => (await fleet.counts()).reconciles > reconciles,
+    () => "no reconcile followed the switch",
+  );
   // Lets the poll of the device end.
   await sleep(500);
   return Number(fleet.logged(SWITCHED)[length]?.milliseconds);
 }
 
-async function until(isDone: () => boolean | Promise<boolean>, failure: string): Promise<void> {
+async function until(isDone: () => boolean | Promise<boolean>, failure: () => string): Promise<void> {
   const deadline = Date.now() + TIMEOUT_MS;
   while (!(await isDone())) {
-    if (Date.now() > deadline) throw new Error(failure);
+    if (Date.now() > deadline) throw new Error(failure());
     await sleep(100);
   }
 }
