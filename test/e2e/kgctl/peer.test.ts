@@ -187,7 +187,7 @@ describe("kgctl peer and kgctl trace in a mesh", () => {
       'set -o pipefail; "$0" peer add x2 | true': /cannot write to standard output/,
       [`"$0" peer add x3 --qr -f ${pathOf("x3.conf")} >/dev/full`]: /cannot write to standard output/,
       [`"$0" peer add x4 -f ${existing}`]: /existing.conf: it already exists/,
-      [`"$0" peer add x5 -f ${pathOf("x5.conf")} --via a2 --all-traffic`]: /led by a1/,
+      [`"$0" peer add x5 -f ${pathOf("x5.conf")} --via a2 --all-traffic`]: /its location is a1/,
       '"$0" peer add x6 --services': /pass it with --service-cidr/,
     };
     for (const [script, message] of Object.entries(failures)) {
