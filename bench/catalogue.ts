@@ -1,5 +1,5 @@
 import { reconcile, start, userspace } from "./agent/costs.ts";
-import { rest } from "./agent/rest.ts";
+import { overhead, rest } from "./agent/rest.ts";
 import { leaderSwitch } from "./agent/switch/leader-switch.ts";
 import { realCluster } from "./cluster.ts";
 import { controller } from "./clustermesh/controller.ts";
@@ -50,6 +50,7 @@ const MESHMESH: readonly Benchmark[] = [simulation, processes];
 /** The groups that are recorded separately, because a complete run takes most of an hour. */
 export const RECORDINGS = [
   { group: "agent", file: "bench/agent/results.json", benchmarks: AGENT },
+  { group: "overhead", file: "bench/agent/overhead/results.json", benchmarks: [overhead] },
   { group: "switch", file: "bench/agent/switch/results.json", benchmarks: [leaderSwitch] },
   { group: "gateways", file: "bench/mesh/failover/results.json", benchmarks: FAILOVER },
   { group: "network", file: "bench/results.json", benchmarks: NETWORK },

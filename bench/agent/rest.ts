@@ -13,16 +13,23 @@ const WARM_UP_MS = 20_000;
 
 const ROLES = ["leader", "standby"] as const;
 
+const COLUMNS = [
+  "Agent",
+  "Granularity",
+  "Nodes",
+  "Idle, % of a core",
+  "Echo replies per s",
+  "Resident MB",
+  "Private MB",
+  "Peak MB",
+];
+
 export const rest: Benchmark = {
   name: "rest",
   title: "Agent: idle CPU and memory",
   method:
-    "The same setup, with every node checking in once in 30 s. Kernels in other namespaces answer the agent's probes, and stand-ins acknowledge its failover messages. Idle CPU is measured over 60 s, which includes two resyncs. Memory is then sampled every second for 15 s, while an endpoint changes every 5 s. Private memory leaves out pages that other processes can share, mostly the Node.js binary. With 200 nodes, the last release runs at the same time in an identical lab, on the same Node.js; it has no standbys, so it is a plain follower there. A stall is the slowest answer to requests for `/health` 10 ms apart: for 30 s of an idle agent, and while a node's new allowed-location-ip makes it plan the whole mesh.",
+    "The same setup, with every node checking in once in 30 s. Kernels in other namespaces answer the agent's probes, and stand-ins acknowledge its failover messages. Idle CPU is measured over 60 s, which includes two resyncs. Memory is then sampled every second for 15 s, while an endpoint changes every 5 s. Private memory leaves out pages that other processes can share, mostly the Node.js binary. A stall is the slowest answer to requests for `/health` 10 ms apart: for 30 s of an idle agent, and while a node's new allowed-location-ip makes it plan the whole mesh.",
   async run() {
-    const release = execFileSync("scripts/last-release.sh", { encoding: "utf8" }).trim();
-    const pairs = await each(ROLES, (role) =>
-      compare({ nodes: 200, granularity: "location", role }, release),
-    );
     const settings = [
       { nodes: 100, granularity: "location", goal: 70 } as const,
       ...(["location", "full", "cross"] as const).map((granularity) => ({
@@ -40,18 +47,10 @@ export const rest: Benchmark = {
     );
     return {
       table: [
-        [
-          ...["Agent", "Granularity", "Nodes", "Idle, % of a core", "Echo replies per s"],
-          ...["Resident MB", "Private MB", "Peak MB", "Idle stall, ms", "Replanning stall, ms"],
-        ],
-        ...pairs.flatMap(({ released, current }) => [
-          tableRow(`Last release, ${released.role === "leader" ? "leader" : "follower"}`, released),
-          tableRow(current.role === "leader" ? "Leader" : "Standby", current),
-        ]),
+        [...COLUMNS, "Idle stall, ms", "Replanning stall, ms"],
         ...rows.map((row) => tableRow("Leader", row, row.stalls)),
       ],
       figures: [
-        ...pairs.flatMap(differences),
         ...rows.map(({ nodes, granularity, resident, goal }) =>
           megabytes(`${quantity(nodes)} nodes, \`${granularity}\`: resident memory`, resident, goal),
         ),
@@ -68,13 +67,31 @@ export const rest: Benchmark = {
   },
 };
 
+export const overhead: Benchmark = {
+  name: "overhead",
+  title: "Agent: idle cost compared with the last release",
+  method:
+    "As for `rest`, with 200 nodes. The last release runs at the same time in an identical lab, on the same Node.js. It has neither path checks nor standbys, so the standby is a plain follower there.",
+  async run() {
+    const release = execFileSync("scripts/last-release.sh", { encoding: "utf8" }).trim();
+    const pairs = await each(ROLES, (role) =>
+      compare({ nodes: 200, granularity: "location", role }, release),
+    );
+    const rows = pairs.flatMap(({ released, current }) => [
+      tableRow(`Last release, ${released.role === "leader" ? "leader" : "follower"}`, released),
+      tableRow(current.role === "leader" ? "Leader" : "Standby", current),
+    ]);
+    return { table: [COLUMNS, ...rows], figures: pairs.flatMap(differences) };
+  },
+};
+
 type Idle = Awaited<ReturnType<typeof measureIdle>>;
 type Stalls = Awaited<ReturnType<typeof measureStalls>>;
 
 function tableRow(name: string, idle: Idle, stalls?: Stalls): string[] {
   const values = [idle.nodes, idle.cpuPercent, idle.repliesPerSecond, idle.resident, idle.private, idle.peak];
-  const pauses = [stalls?.idle, stalls?.replanning].map((ms) => (ms === undefined ? "" : quantity(ms)));
-  return [name, idle.granularity, ...values.map((value) => quantity(value)), ...pauses];
+  const pauses = stalls === undefined ? [] : [stalls.idle, stalls.replanning];
+  return [name, idle.granularity, ...[...values, ...pauses].map((value) => quantity(value))];
 }
 
 function differences({ released, current }: Awaited<ReturnType<typeof compare>>): Figure[] {
