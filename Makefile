@@ -7,7 +7,7 @@
 ##   WIREGUARD=userspace demos: use wireguard-go even if the kernel has WireGuard
 ##   API=real            demos, bench: use kube-apiserver and etcd
 ##   WHAT="a b"          bench: run these benchmarks, or a group (mesh, holds, agent, gateways, clustermesh, meshmesh, cluster, all)
-##   RECORD=1            bench, with WHAT=all, agent, overhead, switch, gateways, network or meshmesh: regenerate docs/benchmarks.md
+##   RECORD=1            bench, with WHAT=all or a run that docs/benchmarks.md lists: regenerate that page
 ##   REGISTRY=HOST/PATH  release, publish: the registry for images and charts
 
 SHELL := /bin/sh

@@ -52,7 +52,8 @@ export const RECORDINGS = [
   { group: "agent", file: "bench/agent/results.json", benchmarks: AGENT },
   { group: "overhead", file: "bench/agent/overhead/results.json", benchmarks: [overhead] },
   { group: "switch", file: "bench/agent/switch/results.json", benchmarks: [leaderSwitch] },
-  { group: "gateways", file: "bench/mesh/failover/results.json", benchmarks: FAILOVER },
+  { group: "failover", file: "bench/mesh/failover/results.json", benchmarks: [failover] },
+  { group: "joined-failover", file: "bench/clustermesh/failover/results.json", benchmarks: [joinedFailover] },
   { group: "network", file: "bench/results.json", benchmarks: NETWORK },
   { group: "meshmesh", file: "bench/meshmesh/results.json", benchmarks: MESHMESH },
 ] as const;

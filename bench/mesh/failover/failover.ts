@@ -1,6 +1,6 @@
 /** Breaks gateways under traffic, and measures the outage of their locations. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { type Disruption, type FaultSpec, waitForStandby } from "../../../src/lab/index.ts";
+import type { Disruption, FaultSpec } from "../../../src/lab/index.ts";
 import { FailoverMesh, GATEWAY_FAULTS, NO_FAILBACK } from "../../../test/e2e/mesh/failover/support.ts";
 import {
   type Benchmark,
@@ -117,13 +117,14 @@ async function againstLeader(mesh: FailoverMesh, fault: (host: string) => FaultS
 }
 
 function repeatHandover(mesh: FailoverMesh): Promise<Disruption[]> {
-  return repeat(RUNS, async (round) => {
-    const [from, to] = round % 2 === 0 ? ["a1", "a2"] : ["a2", "a1"];
-    await waitForStandby(mesh.lab.host(to));
+  return repeat(RUNS, async () => {
+    await mesh.waitForStandbys();
+    const from = (await mesh.leader("a")) ?? "";
+    const others = mesh.nodesOf("a").filter((node) => node !== from);
     let uncordon = async () => {};
     const disruption = await mesh.measure(async () => {
       uncordon = await mesh.fault({ fault: "cordon", host: from });
-      await mesh.waitForLeader([to]);
+      await mesh.waitForLeader(others);
       await sleep(1000);
     });
     await uncordon();
