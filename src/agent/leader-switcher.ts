@@ -79,7 +79,7 @@ export class LeaderSwitcher {
     this.#deps = deps;
   }
 
-  /** Keeps its identity while its content is the same. */
+  /** The same object until a claim changes, so callers can compare it by reference. */
   get claims(): ClaimEpochs {
     return this.#claims;
   }

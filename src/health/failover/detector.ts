@@ -265,7 +265,7 @@ export class Detector {
     return failed.some((witness) => {
       const { through, own, timeoutMs } = witness;
       if (now < witness.excusedUntil + stagger || !witness.canFollow(now)) return false;
-      // A probe is lost only if a later one over the own tunnel has been answered.
+      // A probe through the leader counts as lost only once a later one over this standby's tunnel is answered.
       const until = Math.min(own.provenAt, own.answeredAt - timeoutMs);
       return this.#provesFailure(through, until, timeoutMs, stagger, now);
     });

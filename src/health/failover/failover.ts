@@ -293,7 +293,7 @@ export class Failover {
     }
     if (!isAble) return undefined;
     const isSettled = now - this.#leaderSince >= CONFIRM_MS && disputes.reportedEpoch(now) === 0;
-    // With messages blocked, no standby could ever outbid the first claim, and the election would have no effect.
+    // Do not claim while failover messages are blocked: the claim overrides the election, and no standby could replace it.
     const { local } = context.view;
     const isSafe = this.#role === "single" || announcer.messagesPass(now) || this.#claims.highest(local) > 0;
     return (this.#needsConfirmation && isSettled && isSafe) || disputes.mustClaim(now)

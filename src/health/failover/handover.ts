@@ -13,7 +13,7 @@ const HOLDS_PER_FLAP = 20;
 /** Each standby gives the better ones this long to start a handover from a cordoned leader. */
 const TURN_MS = 2_000;
 
-/** An attempt starts afresh after this time, because an old acknowledgement says little about an agent. */
+/** A handover attempt restarts after this time, because an agent may have stopped since it acknowledged. */
 const ATTEMPT_MS = 4_000;
 const ATTEMPT_MS_PER_NODE = 5;
 
