@@ -2,17 +2,29 @@ import assert from "node:assert/strict";
 import test from "node:test";
 import { parsePrefix } from "../../ip/index.ts";
 import { type LinkChange, MAIN_TABLE } from "../../mesh/index.ts";
-import { applyInOrder } from "./apply-order.ts";
+import type { PublicKey } from "../../wireguard/index.ts";
+import { applyInOrder, type MeshResult } from "./apply-order.ts";
 
-async function orderWith(mesh: LinkChange | undefined): Promise<string[]> {
+async function orderWith(mesh: LinkChange | undefined, result: MeshResult = "configured"): Promise<string[]> {
   const order: string[] = [];
   const unexpected = () => assert.fail("the change has no such part");
   const destination = parsePrefix("10.2.0.11/32") ?? assert.fail();
   const route = { kind: "unicast", destination, link: "mesh", table: MAIN_TABLE, metric: 0 } as const;
   await applyInOrder(
-    { mesh, setRoutes: [route], removeRoutes: [], addRules: [], removeRules: [] },
     {
-      changeMesh: () => order.push("device") > 0,
+      mesh,
+      device: { listenPort: 51820, peers: [{ kind: "remove", publicKey: "key" as PublicKey }] },
+      setRoutes: [route],
+      removeRoutes: [],
+      addRules: [],
+      removeRules: [],
+    },
+    {
+      changeMesh: ({ device }) => {
+        if (device?.listenPort) order.push("port");
+        if (device?.peers.length) order.push("peers");
+        return result;
+      },
       setRoutes: () => order.push("routes"),
       changeTunnel: unexpected,
       changeVxlan: unexpected,
@@ -30,11 +42,16 @@ async function orderWith(mesh: LinkChange | undefined): Promise<string[]> {
 const UNCHANGED = { create: false, addAddresses: [], removeAddresses: [] };
 
 test("the route back to a new node exists before the device accepts its packets", async () => {
-  assert.deepEqual(await orderWith(undefined), ["routes", "device"]);
-  assert.deepEqual(await orderWith({ ...UNCHANGED, mtu: 1380 }), ["routes", "device"]);
+  assert.deepEqual(await orderWith(undefined), ["routes", "port", "peers"]);
+  assert.deepEqual(await orderWith({ ...UNCHANGED, mtu: 1380 }), ["routes", "port", "peers"]);
 });
 
-test("a link is created or set up before the routes that use it", async () => {
-  assert.deepEqual(await orderWith({ ...UNCHANGED, create: true }), ["device", "routes"]);
-  assert.deepEqual(await orderWith({ ...UNCHANGED, up: true }), ["device", "routes"]);
+test("a link is created or set up before the routes that use it, and gets its peers after them", async () => {
+  assert.deepEqual(await orderWith({ ...UNCHANGED, create: true }), ["port", "routes", "peers"]);
+  assert.deepEqual(await orderWith({ ...UNCHANGED, up: true }), ["port", "routes", "peers"]);
+});
+
+test("a device that could not be created or configured gets no peers", async () => {
+  for (const result of ["missing", "unconfigured"] as const)
+    assert.deepEqual(await orderWith({ ...UNCHANGED, create: true }, result), ["port", "routes"]);
 });

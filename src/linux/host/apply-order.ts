@@ -10,10 +10,15 @@ import type {
   VxlanChange,
 } from "../../mesh/index.ts";
 
+export type MeshChanges = Pick<HostChanges, "mesh" | "device">;
+
+/** `unconfigured`: the link exists, but its device did not take the change. A port that is in use does not count. */
+export type MeshResult = "missing" | "unconfigured" | "configured";
+
 /** A step records its failures instead of throwing, so that later steps still run. */
 export interface ApplySteps {
-  /** Changes the mesh link and its device. Resolves to false if the link could not be created. */
-  changeMesh(): Promise<boolean> | boolean;
+  /** Changes the mesh link and its device. */
+  changeMesh(changes: MeshChanges): Promise<MeshResult> | MeshResult;
   changeTunnel(change: LinkChange): void;
   changeVxlan(change: VxlanChange): void;
   setAddresses(addresses: readonly HostAddress[]): void;
@@ -37,9 +42,9 @@ export async function applyInOrder(
 ): Promise<void> {
   const { tunnel, setRoutes, addRules, firewall, removeRoutes, removeRules, cni } = changes;
   // Once the device accepts a source, replies to it need their route, or they take the default one unencrypted.
-  // Only a link that is still being set up must come first, because routes cannot use it before.
-  const routesFirst = keepsRoutes(changes.mesh);
-  const hasMesh = routesFirst || (await steps.changeMesh());
+  // Routes cannot use a link that is still being set up, so it comes first, but without its peers.
+  const [beforeRoutes, afterRoutes] = splitMeshChanges(changes);
+  const link = beforeRoutes === undefined ? "configured" : await steps.changeMesh(beforeRoutes);
   if (tunnel !== undefined) steps.changeTunnel(tunnel);
   const { vxlan, addresses } = changes;
   const changeFirewall = async () => firewall === undefined || (await steps.changeFirewall(firewall));
@@ -47,15 +52,23 @@ export async function applyInOrder(
   if (vxlan !== undefined && isGuarded !== false) steps.changeVxlan(vxlan);
   if (addresses !== undefined) steps.setAddresses(addresses);
   signal?.throwIfAborted();
-  if (setRoutes.length > 0) steps.setRoutes(setRoutes, hasMesh);
+  if (setRoutes.length > 0) steps.setRoutes(setRoutes, link !== "missing");
   if (addRules.length > 0) steps.addRules(addRules);
-  if (routesFirst) await steps.changeMesh();
+  if (link === "configured") await steps.changeMesh(afterRoutes);
   const hasFirewall = isGuarded ?? (await changeFirewall());
   signal?.throwIfAborted();
   if (removeRoutes.length > 0) steps.removeRoutes(removeRoutes);
   if (removeRules.length > 0) steps.removeRules(removeRules);
   // The CNI file lets pods start, and their traffic needs the firewall.
   if (cni !== undefined && hasFirewall) await steps.writeCni(cni);
+}
+
+function splitMeshChanges({ mesh, device }: HostChanges): [MeshChanges | undefined, MeshChanges] {
+  if (keepsRoutes(mesh)) return [undefined, { mesh, device }];
+  return [
+    { mesh, device: device && { ...device, peers: [] } },
+    { device: device && { peers: device.peers } },
+  ];
 }
 
 /** Whether the change neither enables routes over the link nor makes the kernel delete them. */

@@ -39,7 +39,7 @@ import { NETLINK_ROUTE, type NetlinkAddon, NetlinkSocket } from "../netlink/inde
 import { PathMtus } from "../routes/path-mtu.ts";
 import { readOwnRoutes, removeRoutes, replaceRoutes, setRoutes } from "../routes/routes.ts";
 import { addRules, readOwnRules, removeRules } from "../routes/rules.ts";
-import { applyInOrder } from "./apply-order.ts";
+import { applyInOrder, type MeshChanges, type MeshResult } from "./apply-order.ts";
 import { removeEverything } from "./cleanup.ts";
 import { HostEvents } from "./events.ts";
 import { forwardsPackets, readFacts } from "./facts.ts";
@@ -188,7 +188,7 @@ class Host implements HostDriver {
     await applyInOrder(
       changes,
       {
-        changeMesh: () => this.#applyMesh(changes, failures, signal),
+        changeMesh: (part) => this.#applyMesh(part, failures, signal),
         changeTunnel: (change) => this.#applyTunnel(change, failures),
         changeVxlan: (change) =>
           failures.push(...changeVxlan(socket, change, (link) => this.#events?.expectLink(link))),
@@ -246,15 +246,14 @@ class Host implements HostDriver {
 
   /**
    * Creates the link, configures the device, and only then sets the link up, so that nothing is sent through
-   * a device without keys. If configuration fails, the link keeps its current state. Resolves to false if the
-   * link could not be created.
+   * a device without keys. If configuration fails, the link keeps its current state.
    */
-  async #applyMesh(changes: HostChanges, failures: ApplyFailure[], signal: AbortSignal): Promise<boolean> {
+  async #applyMesh(changes: MeshChanges, failures: ApplyFailure[], signal: AbortSignal): Promise<MeshResult> {
     const { mesh, device } = changes;
     const name = this.#links.nameOf("mesh") ?? "mesh";
     if (mesh?.create === true) {
       const created = await this.#attempt(failures, "mesh", name, signal, () => this.#device.ensure(signal));
-      if (!created) return false;
+      if (!created) return "missing";
       this.#driverCalls++;
     }
     const job = mesh === undefined ? undefined : this.#linkJob("mesh", mesh, failures);
@@ -264,8 +263,9 @@ class Host implements HostDriver {
       prepareLink(job, link);
     }
     const configured = device === undefined || (await this.#configure(device, name, failures, signal));
+    const result = configured || isPortTaken(failures.at(-1)) ? "configured" : "unconfigured";
     if (job !== undefined && link !== undefined) finishLink(configured ? job : withoutUp(job), link);
-    return true;
+    return result;
   }
 
   /** Resolves to whether the whole change was applied. If the listen port is taken, still sets the peers. */

@@ -24,7 +24,7 @@ import {
 } from "../../wireguard/index.ts";
 import type { ApplyFailure, DriftEvent, HostDriver, HostFacts, Removal } from "../drivers.ts";
 import { createFailure, isPortTaken } from "../failures.ts";
-import { applyInOrder } from "../host/apply-order.ts";
+import { applyInOrder, type MeshChanges, type MeshResult } from "../host/apply-order.ts";
 import { LinkRoles } from "../links/roles.ts";
 import { formatRoute } from "../routes/routes.ts";
 import { formatRule } from "../routes/rules.ts";
@@ -195,7 +195,7 @@ export class MemoryHost implements HostDriver {
     const before = this.kernel.mutations;
     const { kernel } = this;
     await applyInOrder(changes, {
-      changeMesh: () => this.#applyMesh(changes, failures),
+      changeMesh: (part) => this.#applyMesh(part, failures),
       changeTunnel: (change) => this.#changeTunnel(change, failures),
       changeVxlan: (change) => attempt(failures, "vxlan", VXLAN_LINK, () => this.#changeVxlan(change)),
       setAddresses: (addresses) =>
@@ -245,22 +245,23 @@ export class MemoryHost implements HostDriver {
     return { removed, failures };
   }
 
-  #applyMesh(changes: HostChanges, failures: ApplyFailure[]): boolean {
+  #applyMesh(changes: MeshChanges, failures: ApplyFailure[]): MeshResult {
     const { mesh, device } = changes;
     const name = this.#names.nameOf("mesh") ?? "mesh";
     if (mesh?.create === true) {
       const created = attempt(failures, "mesh", name, () =>
         this.kernel.createLink("mesh", name, "wireguard"),
       );
-      if (!created) return false;
+      if (!created) return "missing";
       this.device = EMPTY_DEVICE;
     }
     const link = mesh === undefined ? undefined : this.#findLink("mesh", failures);
     if (mesh !== undefined && link !== undefined) this.#prepareLink("mesh", link, mesh, failures);
     const configured = device === undefined || this.#configure(device, name, failures);
+    const result = configured || isPortTaken(failures.at(-1)) ? "configured" : "unconfigured";
     if (mesh !== undefined && link !== undefined)
       this.#finishLink("mesh", link, configured ? mesh : { ...mesh, up: undefined }, failures);
-    return true;
+    return result;
   }
 
   #configure(change: DeviceChange, name: string, failures: ApplyFailure[]): boolean {
