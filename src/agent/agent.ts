@@ -68,6 +68,8 @@ export class Agent {
   /** Until they are set, those of the previous agent stay. */
   #vouches: readonly string[] | undefined;
   #wireguardWorks = false;
+  /** Counts the times that another program changed the routes or rules, and how many of them were repaired. */
+  readonly #routeDrifts = { seen: 0, repaired: 0 };
   /** What the last reconcile reported besides the plan, for reporting a switch. */
   #lastReport: { readonly host: ObservedHost; readonly problems: readonly Problem[] } | undefined;
   #cancelReport = () => {};
@@ -154,6 +156,11 @@ export class Agent {
     return this.#wireguardWorks;
   }
 
+  /** Whether another program may have removed routes or rules that no reconcile has restored yet. */
+  get isRepairing(): boolean {
+    return this.#routeDrifts.seen > this.#routeDrifts.repaired;
+  }
+
   /** The topology of the last plan, with all switches since. Undefined until a plan has been applied. */
   get topology(): Topology | undefined {
     return this.#planSummary && this.#switcher.plan?.topology;
@@ -190,6 +197,7 @@ export class Agent {
   start(): void {
     this.#stopHostWatch = this.#deps.host.watch((event) => {
       this.#switcher.handleDrift(event);
+      if (event.kind !== "links" && event.kind !== "firewall") this.#routeDrifts.seen += 1;
       this.#queue.add();
     });
     this.#nodeWatch.start();
@@ -270,6 +278,7 @@ export class Agent {
     this.#publisher.resume(lastSeenOf(storedNode));
     const lastContact = nodes.lastContactAt ?? clock.now();
     const localNode = this.#publisher.withPendingWrites(storedNode, lastContact);
+    const drifts = this.#routeDrifts.seen;
     const observed = await this.#reconciler.observe(localNode);
     this.#switcher.throwIfPaused();
     const liveness = this.#nodeWatch.liveness(observed.state);
@@ -290,6 +299,7 @@ export class Agent {
     );
     // The switch that cancelled it has requested another reconcile.
     if (result === undefined) return;
+    this.#routeDrifts.repaired = drifts;
     this.#followUp(plan, result);
     // The conflicting route may be one of Kilo's.
     const refusals = result.problems.flatMap(({ reason, message }) =>

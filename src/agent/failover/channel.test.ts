@@ -7,7 +7,7 @@ import { publicKeyFromBytes } from "../../wireguard/index.ts";
 import { Channel, type Received } from "./channel.ts";
 import type { Contact } from "./view.ts";
 
-const HELLO: Message = { type: "hello", epoch: 7, topEpoch: 2 ** 32 - 1, youLead: true };
+const HELLO: Message = { type: "hello", epoch: 7, topEpoch: 2 ** 32 - 1, youLead: true, isRepairing: true };
 
 let now = 0;
 

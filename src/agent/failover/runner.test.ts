@@ -62,6 +62,7 @@ class Fixture {
         agent: {
           planSummary: { host, probes: NO_TARGETS } as unknown as PlanSummary,
           wireguardWorks: true,
+          isRepairing: false,
           onTopology: (listener) => {
             this.#listener = listener;
           },

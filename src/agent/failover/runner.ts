@@ -34,7 +34,13 @@ const ERROR_RETRY_MS = 1_000;
 export interface RunnerDependencies {
   readonly agent: Pick<
     Agent,
-    "planSummary" | "wireguardWorks" | "onTopology" | "setClaims" | "prepareSwitch" | "requestReconcile"
+    | "planSummary"
+    | "wireguardWorks"
+    | "isRepairing"
+    | "onTopology"
+    | "setClaims"
+    | "prepareSwitch"
+    | "requestReconcile"
   >;
   readonly nodes: Pick<ObjectCache<NodeObject>, "items">;
   readonly transport: Pick<Transport, "update" | "send" | "listenError">;
@@ -186,6 +192,7 @@ export class FailoverRunner {
     const isMissingAnswer = probes.collect(now, (id, arrivedAt) => logic.probeAnswered(id, arrivedAt));
     const isRefreshDue = now >= this.#refreshAt;
     if (isMissingAnswer || isRefreshDue) this.#readHost(logic, host.privateLink);
+    logic.setRepairing(agent.isRepairing);
 
     const output = logic.poll(now);
     if (output.claimsChanged) this.#applyClaims(logic);

@@ -55,6 +55,15 @@ describe("drift", () => {
     assert.equal(harness.host.mutations - before, 1);
   });
 
+  it("reports a repair from the loss of a route until it is restored, but not for a changed address", async () => {
+    harness.host.changeExternally("links", () => {});
+    assert.equal(harness.agent.isRepairing, false);
+    harness.host.changeExternally("routes", () => harness.host.kernel.routes.clear());
+    assert.equal(harness.agent.isRepairing, true);
+    await harness.advance(1_000);
+    assert.equal(harness.agent.isRepairing, false);
+  });
+
   it("rewrites a flushed firewall table at once, and touches nothing else", async () => {
     const { firewall } = harness.host;
     const before = harness.host.mutations;

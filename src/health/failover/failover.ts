@@ -53,6 +53,7 @@ export class Failover {
   readonly #prober = new Prober();
   #parts: Parts | undefined;
   #host: HostCondition = { hasCarrier: true, canForward: true };
+  #isRepairing = false;
   #role: FailoverStatus["role"] = "off";
   readonly #outbox: { readonly to: string; readonly type: Message["type"] }[] = [];
   readonly #toPrepare = new Set<string>();
@@ -98,6 +99,11 @@ export class Failover {
     if (this.#parts) this.#parts.context.host = host;
   }
 
+  /** Reports whether another program has changed this host's routes, and they have not been restored yet. */
+  setRepairing(isRepairing: boolean): void {
+    this.#isRepairing = isRepairing;
+  }
+
   /** Answers may wait until just before the next poll, so that they cause no wakeup of their own. */
   probeAnswered(id: number, arrivedAt: number): void {
     this.#prober.answered(id, arrivedAt);
@@ -120,7 +126,7 @@ export class Failover {
       this.#update(parts, isLocal(context, from), now);
     }
     announcer.receive(from, message, now);
-    detector.receive(from, type, now);
+    detector.receive(from, message, now);
     disputes.receive(from, message, now);
     inquiries.receive(from, type, now);
     if (type === "prepared") handover.acknowledged(from);
@@ -325,7 +331,8 @@ export class Failover {
       const segment = this.#claims.find(to)?.segment;
       if (segment === undefined) return [];
       const top = this.#claims.winner(segment);
-      return [{ to, message: { type, epoch, topEpoch: top.epoch, youLead: top.leader === to } }];
+      const youLead = top.leader === to;
+      return [{ to, message: { type, epoch, topEpoch: top.epoch, youLead, isRepairing: this.#isRepairing } }];
     });
   }
 }

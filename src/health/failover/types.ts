@@ -114,6 +114,8 @@ export interface Message {
   readonly topEpoch: number;
   /** Whether the sender takes the recipient for the leader of the recipient's segment. */
   readonly youLead: boolean;
+  /** Whether the sender's routes may be missing, so that it is itself the cause of lost probes. */
+  readonly isRepairing?: boolean | undefined;
 }
 
 /**

@@ -24,6 +24,8 @@ const ROUTE_SWITCH_MS = 100;
 
 /** A remote agent that has not answered for this long is not running. When it is back, it first repairs its host. */
 const AGENT_SILENCE_MS = 1_500;
+
+/** How long a remote agent gets to repair its host. */
 const AGENT_REPAIR_MS = 3_000;
 
 /** This many misses in a row are an outage, not packet loss. */
@@ -113,9 +115,9 @@ export class Comparison {
   }
 
   /** Call it for each message from the agent behind this address. */
-  agentHeard(now: number): void {
+  agentHeard(isRepairing: boolean, now: number): void {
     const silence = now - Math.max(this.#agentHeardAt, this.through.silentSince);
-    if (silence > AGENT_SILENCE_MS) this.#excuseUntil(now, now + AGENT_REPAIR_MS);
+    if (isRepairing || silence > AGENT_SILENCE_MS) this.#excuseUntil(now, now + AGENT_REPAIR_MS);
     this.#agentHeardAt = now;
   }
 

@@ -227,6 +227,18 @@ describe("no failover happens", () => {
     }
   });
 
+  it("when a remote agent is slow to restore the routes that another program deleted", () => {
+    for (const pausedMs of [0, 1_000]) {
+      check({ sizes: [2, 1, 1] }, 2, (mesh) => {
+        mesh.set("b1", { isPaused: true, noRoutes: true });
+        mesh.run(pausedMs);
+        mesh.set("b1", { noRoutes: true, isRepairing: true });
+        mesh.run(5_000);
+        mesh.set("b1", {});
+      });
+    }
+  });
+
   it("when the leader learns of a removed witness first", () => {
     check({ sizes: [3, 1] }, 3, (mesh) => {
       for (const node of ["a2", "a3"]) mesh.set(node, { noApi: true });

@@ -29,6 +29,8 @@ export interface Faults {
   side?: number;
   /** It answers only probe addresses. */
   noRoutes?: boolean;
+  /** Its agent has seen the loss of the routes. */
+  isRepairing?: boolean;
   dropsForwardedProbes?: boolean;
   blocks?: readonly Protocol[];
   isPaused?: boolean;
@@ -266,6 +268,7 @@ export class Simulation {
     const now = this.#clockOf(node);
     node.wakeups += 1;
     agent.setHost({ hasCarrier: faults.lan !== "carrier", canForward: true });
+    agent.setRepairing(faults.isRepairing === true);
     for (const { from, message } of node.inbox.splice(0)) agent.receive(from, message, now);
     for (const { id, at } of node.answers.splice(0)) agent.probeAnswered(id, at);
     const { probes, messages, prepare, claimsChanged, claimed, wakeAt } = agent.poll(now);
