@@ -177,11 +177,14 @@ describe("the mesh in a real cluster", () => {
 
   it("a misconfigured Peer is reported in an Event", () => assertBadPeerReported("10.9.0.7/24"));
 
-  it("a rolling restart of the agents loses no packet", () =>
-    assertNoLoss("lostInRollingUpdate", async () => {
+  it("a rolling restart of the agents loses no packet", async () => {
+    // The standby may have taken over while the leader's tunnel pod was replaced.
+    await untilPreferredLeads();
+    await assertNoLoss("lostInRollingUpdate", async () => {
       await cluster.kubectl([...IN_NAMESPACE, "rollout", "restart", AGENTS]);
       await cluster.kubectl([...IN_NAMESPACE, "rollout", "status", AGENTS, "--timeout=5m"]);
-    }));
+    });
+  });
 
   it("draining a leader's node hands its location over, and barely interrupts the remaining pods", async () => {
     const { leader } = await northRoles();
@@ -206,8 +209,7 @@ describe("the mesh in a real cluster", () => {
       [],
     );
     await cluster.kubectl(["uncordon", leader]);
-    // The next tests allow no loss, so the handover back must not fall into them.
-    await until("the preferred gateway leads again", async () => (await northRoles()).leader === leader);
+    await untilPreferredLeads();
   });
 
   it("deleting the agents and installing them again loses no packet", () =>
@@ -340,6 +342,15 @@ describe("the mesh in a real cluster", () => {
     // A standby's peer has a single allowed IP.
     const isFirst = /\t203\.0\.113\.11:\d+\t\S+,/.test(peers);
     return isFirst ? { leader: "north-1", other: "north-2" } : { leader: "north-2", other: "north-1" };
+  }
+
+  /** A handover can lose packets, so it must not fall into a test that allows no loss. */
+  async function untilPreferredLeads(): Promise<void> {
+    try {
+      await until("the preferred gateway leads", async () => (await northRoles()).leader === "north-1");
+    } catch (error) {
+      assert.fail(`${error}\n${await cluster.run(KGCTL, ["status"])}`);
+    }
   }
 
   async function serviceUrl(): Promise<string> {

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { execute } from "../../../../src/lab/hosts/command.ts";
+import { applyFault } from "../../../../src/lab/index.ts";
 import { eventually, Network } from "../networks/support.ts";
 
 const SCENARIO = `
@@ -39,6 +40,12 @@ test("neither pods nor hosts send to a location's networks unencrypted, unless i
 
   const closed = await lab.captureLeaks(["192.168.20.0/24"]);
   await lab.host("b1").stopKg();
+  // A node stays in the mesh while it answers probes.
+  await applyFault(lab, {
+    fault: "block",
+    host: "b1",
+    match: `ip daddr != ${PRINTER} icmp type echo-request`,
+  });
   await waitUntilBlocked(1);
   assert.deepEqual(await ping(), [false, false, false, false]);
   const toPrinter = (packets: readonly string[]) => packets.filter((packet) => packet.includes(PRINTER));
