@@ -22,6 +22,7 @@ import {
   reportsNat,
   reportsVxlanFailure,
   reportsWireGuardFailure,
+  runsKilomesh,
   vouchedNodes,
 } from "../../mesh/index.ts";
 import { type Clock, every } from "../../runtime/index.ts";
@@ -131,19 +132,33 @@ export class NodeWatch {
 
 /** A new claim needs no reconcile here: the failover runner applies it, and only if it changes a leader. */
 function differsOnlyInCheckIn(a: NodeObject, b: NodeObject): boolean {
-  const isSameAgent =
+  const isSameAgent = versionOf(a) === versionOf(b) || announcesSame(a, b);
+  return isSameAgent && jsonWithoutCheckIn(a) === jsonWithoutCheckIn(b);
+}
+
+/** The version with its suffixes. A check-in by Kilo leaves the annotation behind, which must compare as different. */
+function versionOf(node: NodeObject): string {
+  const text = annotationsOf(node)[AGENT_ANNOTATION] ?? "";
+  return runsKilomesh(node) ? text.slice(0, text.indexOf(" ")) : `stale ${text}`;
+}
+
+function announcesSame(a: NodeObject, b: NodeObject): boolean {
+  return (
     agentLevel(a) === agentLevel(b) &&
     (hasClaim(b) || !hasClaim(a)) &&
     reportsNat(a) === reportsNat(b) &&
     reportsVxlanFailure(a) === reportsVxlanFailure(b) &&
-    reportsWireGuardFailure(a) === reportsWireGuardFailure(b);
-  return isSameAgent && jsonWithoutCheckIn(a) === jsonWithoutCheckIn(b);
+    reportsWireGuardFailure(a) === reportsWireGuardFailure(b)
+  );
 }
 
 function jsonWithoutCheckIn(node: NodeObject): string {
-  const annotations = { ...node.metadata.annotations };
-  delete annotations[ANNOTATIONS.lastSeen];
-  delete annotations[AGENT_ANNOTATION];
+  // JSON omits undefined values. Deleting the keys would take twice as long.
+  const annotations = {
+    ...node.metadata.annotations,
+    [ANNOTATIONS.lastSeen]: undefined,
+    [AGENT_ANNOTATION]: undefined,
+  };
   return JSON.stringify({ ...node, metadata: { ...node.metadata, annotations } });
 }
 

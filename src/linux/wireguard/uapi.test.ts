@@ -88,6 +88,13 @@ test("decodes peers with learned state, sorts allowed IPs and ignores a zero pre
   assert.equal(second?.latestHandshake, 0);
 });
 
+test("a repeated reply gives the same peers, and a changed counter is read again", () => {
+  const before = decodeGet(REPLY).peers;
+  const after = decodeGet(REPLY.replace("rx_bytes=12", "rx_bytes=13")).peers;
+  assert.deepEqual(after, [{ ...before[0], receivedBytes: 13 }, before[1]]);
+  assert.equal(after[1], before[1]);
+});
+
 test("a new device has no key and no peers", () => {
   assert.deepEqual(decodeGet(`private_key=${ZERO}\nerrno=0\n\n`), {
     privateKey: undefined,

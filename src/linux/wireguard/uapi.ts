@@ -46,23 +46,42 @@ export function decodeGet(reply: string): DeviceStatus {
   const errno = decodeSetReply(reply);
   if (errno !== 0)
     throw new DeviceError("DEVICE_REFUSED", `cannot read the device (errno ${errno})`, { errno });
+  const [header = "", ...sections] = reply.split(/^public_key=/m);
   const device: DeviceDraft = { privateKey: undefined, listenPort: 0 };
-  const peers: PeerDraft[] = [];
-  for (const [key, value] of fieldsOf(reply)) {
-    if (key === "public_key") peers.push(emptyPeer(cachedPublicKey(value)));
-    else readField(key, value, device, peers.at(-1));
-  }
-  return { ...device, peers: peers.map(finishPeer) };
+  forEachField(header, (key, value) => {
+    if (key === "private_key") device.privateKey = readSecretKey(value);
+    else if (key === "listen_port") device.listenPort = readNumber(key, value);
+  });
+  return { ...device, peers: readPeers(sections) };
 }
 
-/** Yields each `key=value` line without splitting the whole reply, which is 2 MB for 5,000 peers. */
-function* fieldsOf(reply: string): Generator<readonly [key: string, value: string]> {
-  for (let start = 0; start < reply.length; ) {
-    const next = reply.indexOf("\n", start);
-    const end = next < 0 ? reply.length : next;
-    const split = reply.indexOf("=", start);
-    if (split >= start && split < end) yield [reply.slice(start, split), reply.slice(split + 1, end)];
-    start = end + 1;
+/** The peers of the last reply, by their text. */
+let lastPeers: ReadonlyMap<string, PeerStatus> = new Map();
+
+/** Most tunnels are idle, so most of a reply repeats the last one. */
+function readPeers(sections: readonly string[]): PeerStatus[] {
+  const previous = lastPeers;
+  const current = new Map<string, PeerStatus>();
+  const peers = sections.map((section) => {
+    const peer = previous.get(section) ?? readPeer(section);
+    if (sections.length <= MAX_CACHED_VALUES) current.set(section, peer);
+    return peer;
+  });
+  lastPeers = current;
+  return peers;
+}
+
+/** @param section starts with the value of `public_key` */
+function readPeer(section: string): PeerStatus {
+  const peer = emptyPeer(cachedPublicKey(section.split("\n", 1)[0] ?? ""));
+  forEachField(section, (key, value) => readPeerField(key, value, peer));
+  return { ...peer, allowedIPs: uniquePrefixes(peer.allowedIPs).sort(comparePrefixes) };
+}
+
+function forEachField(text: string, read: (key: string, value: string) => void): void {
+  for (const line of text.split("\n")) {
+    const split = line.indexOf("=");
+    if (split >= 0) read(line.slice(0, split), line.slice(split + 1));
   }
 }
 
@@ -113,17 +132,6 @@ function emptyPeer(publicKey: PublicKey): PeerDraft {
   };
 }
 
-function finishPeer(peer: PeerDraft): PeerStatus {
-  return { ...peer, allowedIPs: uniquePrefixes(peer.allowedIPs).sort(comparePrefixes) };
-}
-
-/** Fields before the first `public_key` belong to the device, and later ones to the most recent peer. */
-function readField(key: string, value: string, device: DeviceDraft, peer: PeerDraft | undefined): void {
-  if (peer !== undefined) readPeerField(key, value, peer);
-  else if (key === "private_key") device.privateKey = readSecretKey(value);
-  else if (key === "listen_port") device.listenPort = readNumber(key, value);
-}
-
 function readPeerField(key: string, value: string, peer: PeerDraft): void {
   if (key === "preshared_key") peer.presharedKey = value === NO_KEY ? undefined : readSecretKey(value);
   else if (key === "endpoint") peer.endpoint = cachedEndpoint(value);
@@ -148,7 +156,7 @@ function cached<Value>(read: (text: string) => Value): (text: string) => Value {
     const value = read(text);
     // Clearing a full cache at once would make a large device pay for entries that it never finds again.
     if (++misses % (64 * MAX_CACHED_VALUES) === 0) values.clear();
-    // The key is copied, because a substring keeps the whole reply in memory, with its secret keys.
+    // The key is copied, because each substring would keep its whole reply in memory.
     if (values.size < MAX_CACHED_VALUES) values.set(Buffer.from(text, "latin1").toString("latin1"), value);
     return value;
   };
