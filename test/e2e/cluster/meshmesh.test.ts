@@ -90,8 +90,9 @@ describe("kg meshmesh in real clusters", () => {
   it("never restarts a container", async () => {
     const restarts = "-o=jsonpath={.items[*].status.containerStatuses[*].restartCount}";
     const selector = "--selector=app.kubernetes.io/name=meshmesh";
+    // The replaced pod may still be listed.
     for (const cluster of [east, west])
-      assert.equal(await cluster.kubectl(["get", "pods", selector, restarts, ...IN_NAMESPACE]), "0");
+      assert.match(await cluster.kubectl(["get", "pods", selector, restarts, ...IN_NAMESPACE]), /^0( 0)*$/);
   });
 });
 

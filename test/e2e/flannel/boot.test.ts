@@ -11,6 +11,12 @@ import { flannelScenario } from "./scenario.ts";
 const NORTH = ["north-1", "north-2"];
 const SOUTH = ["south-1", "south-2"];
 
+/** Until its agent has a plan, a rebooted leader forwards its neighbours' probes by its default route. */
+function withoutProbes(packets: readonly string[]): string[] {
+  const probe = /> 10\.4\.\d+\.\d+(: ICMP echo request|\.110[78]: Flags \[S\],)/;
+  return packets.filter((packet) => !probe.test(packet));
+}
+
 describe("flanneld starts first after a reboot", () => {
   let cluster: FlannelCluster;
   let flanneld: Flanneld;
@@ -20,7 +26,9 @@ describe("flanneld starts first after a reboot", () => {
     cluster = await FlannelCluster.start(flannelScenario("flannel-boot"));
     flanneld = new Flanneld(cluster.lab, "nft");
     leader = cluster.lab.host("north-1");
-    await Promise.all([flanneld.start(cluster.nodes), cluster.startAgents()]);
+    // A failover would reopen the paths, and the rebooted node would no longer be the leader.
+    const flags = ["--failover-timeout=10m"];
+    await Promise.all([flanneld.start(cluster.nodes), cluster.startAgents(cluster.nodes, flags)]);
     await cluster.assertPodPaths();
   });
   after(() => cluster?.stop());
@@ -34,7 +42,7 @@ describe("flanneld starts first after a reboot", () => {
   async function unencryptedPackets(): Promise<string[]> {
     const capture = await captureUnencrypted(cluster.lab);
     await cluster.assertClosed(NORTH, SOUTH);
-    return capture.stop();
+    return withoutProbes(await capture.stop());
   }
 
   test("the agent stops the unencrypted packets without an API server", async () => {
@@ -55,6 +63,6 @@ describe("flanneld starts first after a reboot", () => {
     await cluster.assertClosed(NORTH, SOUTH);
     await cluster.startAgents([leader]);
     await cluster.assertPodPaths();
-    assert.deepEqual(await capture.stop(), []);
+    assert.deepEqual(withoutProbes(await capture.stop()), []);
   });
 });

@@ -71,7 +71,8 @@ describe("changes beside flanneld", () => {
     await cluster.assertClosed(["north-1", "north-2"], ["south-1", "south-2"]);
     for (const node of north()) await node.run(["ip", "route", "flush", "protocol", `${ROUTE_PROTOCOL}`]);
     await cluster.assertClosed(["north-1", "north-2"], ["south-1", "south-2"]);
-    assert.notEqual(await overlayDrops(host("north-2")), 0);
+    // A standby drops the pods' packets before flannel can encapsulate them.
+    assert.notEqual(await drops(host("north-2"), "forward"), 0);
     await cluster.startAgents(north());
     // Only routes protect the traffic to Peers, so none may be sent before they are back.
     for (const node of north()) await waitForMetric(node, "kilomesh_applies_total", 1);
@@ -98,14 +99,14 @@ describe("changes beside flanneld", () => {
 
   test("a node joins while the agents of the other location are down", async () => {
     await Promise.all(north().map((node) => node.stopKg()));
-    const earlier = await Promise.all(north().map(overlayDrops));
+    const earlier = await Promise.all(north().map((node) => drops(node, "overlay")));
     await register(cluster.lab, "south-3");
     await flanneld.start([host("south-3")]);
     for (const [at, node] of north().entries()) {
       const hasRoute = async () => (await node.run(["ip", "route"])).includes("10.244.23.0/24");
       assert.ok(await pollUntil(hasRoute, { timeoutMs: 30_000, intervalMs: 200 }));
       await cluster.assertClosed([node.name], ["south-3"]);
-      assert.notEqual(await overlayDrops(node), earlier[at]);
+      assert.notEqual(await drops(node, "overlay"), earlier[at]);
     }
     cluster.nodes = cluster.lab.nodes;
     await cluster.startAgents([...north(), host("south-3")]);
@@ -140,7 +141,7 @@ async function waitForMetric(node: LabHost, name: string, minimum: number): Prom
   assert.ok(await pollUntil(isReached, { timeoutMs: 60_000, intervalMs: 300 }), `${name} on ${node.name}`);
 }
 
-async function overlayDrops(node: LabHost): Promise<number> {
-  const chain = await node.run(["nft", "list chain inet kilomesh overlay"]);
+async function drops(node: LabHost, name: "overlay" | "forward"): Promise<number> {
+  const chain = await node.run(["nft", `list chain inet kilomesh ${name}`]);
   return Number(/counter packets (\d+)/.exec(chain)?.[1] ?? assert.fail(chain));
 }

@@ -73,7 +73,7 @@ for (const { granularity, iptables, first, encapsulate } of CASES) {
       await assertTraffic(crossPairs([cluster.pod("north-1"), cluster.pod("north-2")], [service]));
       const leader = cluster.lab.host("north-1");
       const [, tunnelAddress = "none"] =
-        /inet ([\d.]+)/.exec(await leader.run(["ip", "addr", "show", "kilo0"])) ?? [];
+        /inet ([\d.]+)/.exec(await leader.run(["ip", "addr", "show", "kilo0", "scope", "global"])) ?? [];
       await assertTraffic(
         [{ from: await cluster.lab.hostPathEnd(leader), to: service }],
         () => tunnelAddress,
