@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import fc from "fast-check";
+import { containsAddress, containsPrefix } from "../../../src/ip/index.ts";
 import type { RawObject } from "../../../src/kube/objects.ts";
 import { NOW } from "../../../src/mesh/fixtures.test-kit.ts";
 import {
@@ -61,7 +62,13 @@ describe("changing one object", () => {
       fc.property(fuzzMeshes({ nodes: 5 }), keylessNode("zz"), (mesh, bad) => {
         comparePlans(mesh, { ...mesh, nodes: [...mesh.nodes, bad] }, (before, after) => {
           assert.deepEqual(after.state.mesh, before.state.mesh);
-          assert.deepEqual(unicast(after.state), unicast(before.state));
+          // In add-on mode, a Peer's network is routed in halves once it is also a pod CIDR.
+          const isPeerNetwork = before.topology.peers.some(({ facts }) =>
+            facts.allowedIPs.some(({ text }) =>
+              [Object(bad.spec).podCIDR, Object(bad.spec).podCIDRs].flat().includes(text),
+            ),
+          );
+          if (!isPeerNetwork) assert.deepEqual(unicast(after, mesh), unicast(before, mesh));
           assert.deepEqual(othersProblems(after, "zz"), othersProblems(before, "zz"));
         });
       }),
@@ -75,7 +82,7 @@ describe("changing one object", () => {
         const bad = { ...peer, spec: { ...Object(peer.spec), publicKey: "not a key" } } as RawObject;
         comparePlans(mesh, { ...mesh, peers: [...mesh.peers, bad] }, (before, after) => {
           assert.deepEqual(after.state.mesh, before.state.mesh);
-          assert.deepEqual(unicast(after.state), unicast(before.state));
+          assert.deepEqual(unicast(after, mesh), unicast(before, mesh));
           assert.deepEqual(othersProblems(after, "zz"), othersProblems(before, "zz"));
         });
       }),
@@ -88,6 +95,9 @@ describe("changing one object", () => {
       fc.property(fuzzMeshes({ peers: 2 }), rawPeer("zz"), (mesh, peer) => {
         comparePlans(mesh, { ...mesh, peers: [...mesh.peers, peer] }, (before, after, hostname) => {
           const own = after.topology.peers.find(({ name }) => name === "zz")?.facts.publicKey;
+          // A node yields its key to an older Peer until it has a tunnel address.
+          const rivals = before.topology.segments.filter(({ leader }) => leader.publicKey === own);
+          if (rivals.length > 0 && rivals.every(({ leader }) => !leader.holdsTunnelAddress)) return;
           const change = deviceChange(before, after);
           const sessions = change.peers.filter(
             (other) => other.publicKey !== own && (other.kind !== "update" || other.endpoint !== undefined),
@@ -165,8 +175,16 @@ function ofNodes({ state, topology }: Plan): string[] {
   return peers.flatMap(({ publicKey, allowedIPs }) => allowedIPs.map(({ text }) => `${publicKey} ${text}`));
 }
 
-function unicast({ routes }: HostState): HostState["routes"] {
-  return routes.filter(({ kind }) => kind === "unicast");
+/** Omits the parts of a network that is split around the API server, because a blocked range replaces some of them. */
+function unicast({ state: { routes }, topology }: Plan, { facts }: FuzzMesh): HostState["routes"] {
+  const networks = topology.peers.flatMap((peer) => peer.facts.allowedIPs);
+  const split = networks.filter((network) =>
+    facts.own?.apiServer?.some((server) => containsAddress(network, server)),
+  );
+  return routes.filter(
+    ({ kind, destination }) =>
+      kind === "unicast" && !split.some((network) => containsPrefix(network, destination)),
+  );
 }
 
 /** Returns the problems that do not involve this object. Skips clock problems, which depend on a majority. */

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import fc from "fast-check";
-import { type Address, addressAt, parsePrefix } from "../../../src/ip/index.ts";
+import { type Address, addressAt, containsAddress, parsePrefix } from "../../../src/ip/index.ts";
 import { NOW } from "../../../src/mesh/fixtures.test-kit.ts";
 import { ANNOTATIONS } from "../../../src/mesh/index.ts";
 import { DataPlane, type Trace } from "./data-plane.ts";
@@ -119,7 +119,7 @@ describe("the plans of a cluster with faults", () => {
           for (const destination of internal.filter(({ family }) => family === source.family)) {
             const trace = plane.send(from, source, destination);
             const message = `${from.name} to ${destination.text}: ${JSON.stringify(trace)}`;
-            assert.notEqual(trace.end, "out", message);
+            if (!isLeftToCni(plane, trace, destination, cluster)) assert.notEqual(trace.end, "out", message);
             assert.notEqual(trace.end, "loop", message);
           }
         }
@@ -158,6 +158,15 @@ function meshAddresses(plane: DataPlane, { hosts, options }: Cluster, objects: O
   return [...pods, ...tunnels, ...inside.map((prefix) => prefix && addressAt(prefix, 66))].filter(
     (found) => found !== undefined,
   );
+}
+
+/** With `--local=false`, the mesh does not route a neighbour's pod CIDR, even if that covers a stale node's. */
+function isLeftToCni(plane: DataPlane, { hops }: Trace, to: Address, { options, hosts }: Cluster): boolean {
+  const neighbours = options.local ? [] : (plane.plans.get(hops.at(-1) ?? "")?.topology.own?.members ?? []);
+  return neighbours.some(({ name, podCIDRs }) => {
+    const actual = hosts.find((host) => host.name === name)?.podCIDR;
+    return podCIDRs.some((pods) => pods.text !== actual?.text && containsAddress(pods, to));
+  });
 }
 
 function textsOf(prefixes: readonly { readonly text: string }[]): string {
