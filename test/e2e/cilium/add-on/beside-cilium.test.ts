@@ -18,7 +18,7 @@ import { AddOnCluster } from "./cluster.ts";
 import { AddOnMesh, POD_MTU, waitForAgent } from "./mesh.ts";
 import { twoLocations } from "./scenario.ts";
 
-const NEVER = ["--encapsulate=never"];
+const FLAGS = ["--encapsulate=never", "--failover-hold=3s"];
 
 /** Cilium's own traffic inside "south", once those nodes have public InternalIPs. */
 const INSIDE_SOUTH = /IP 203\.0\.113\.2\d\.\d+ > 203\.0\.113\.2\d\.8472:/;
@@ -54,13 +54,17 @@ describe("beside cilium-agent", () => {
   });
 
   async function restartKg(granularity?: string): Promise<void> {
-    await mesh.startKg(lab.nodes, NEVER, granularity);
+    await mesh.startKg(lab.nodes, FLAGS, granularity);
     await untilSettled();
   }
 
   async function untilSettled(): Promise<void> {
     for (const node of lab.nodes) await waitForAgent(node, "readyz", /^ok/);
     await waitUntilConverged(lab.nodes, { timeout: 120_000 });
+  }
+
+  async function untilLeading(nodes: readonly LabHost[]): Promise<void> {
+    for (const node of nodes) await waitForAgent(node, "metrics", /^kilo_leader 1/m);
   }
 
   async function annotate(nodes: readonly LabHost[], name: string, value: string | null): Promise<void> {
@@ -87,15 +91,16 @@ describe("beside cilium-agent", () => {
     const ends = (await mesh.paths()).filter((path) => mesh.isRemote(path));
     // The host itself may send to other locations' internal IPs by its default route, so it only sends to pods.
     const paths = ends.filter(({ from, to }) => pods.includes(to) && from.name !== "laptop");
-    await leader.stopKg();
+    // The standby's agent would take over.
+    await Promise.all(north.map((node) => node.stopKg()));
     await leader.run(["ip", "link", "delete", "kilo0"]);
     assert.deepEqual(await waitUntilClosed(paths, { deadline: 30_000 }), []);
-    await leader.startKg();
+    await Promise.all(north.map((node) => node.startKg()));
     await mesh.assertTraffic(allPairs(pods));
   }
 
   it("sends no plain VXLAN if the agent starts first, unlike Cilium alone", async () => {
-    await mesh.startKg(north, NEVER);
+    await mesh.startKg(north, FLAGS);
     for (const node of north) await waitForAgent(node, "status", /cni-link-missing/);
     await takeUnencrypted();
     await cluster.startCilium(lab.nodes);
@@ -109,7 +114,7 @@ describe("beside cilium-agent", () => {
   });
 
   it("carries all paths with Cilium's default MTU, whichever program started first", async () => {
-    await mesh.startKg(south, NEVER);
+    await mesh.startKg(south, FLAGS);
     await untilSettled();
     await mesh.assertTraffic(await mesh.paths());
     // The followers' pods were created with Cilium's MTU at 1500, so their VXLAN packets get fragmented.
@@ -122,10 +127,22 @@ describe("beside cilium-agent", () => {
     await mesh.assertTraffic(allPairs(pods));
     const leaders = [lab.host("north-2"), lab.host("south-2")];
     await annotate(leaders, "leader", "true");
-    for (const node of leaders)
-      assert.match(await node.run(["ip", "address", "show", "kilo0"]), /inet 10\.4\./);
+    await untilLeading(leaders);
     await mesh.assertTraffic(await mesh.paths());
     await annotate(leaders, "leader", null);
+    await untilLeading([lab.host("north-1"), lab.host("south-1")]);
+  });
+
+  it("fails over when the leader's WireGuard link is gone, and hands back", async () => {
+    const [leader, standby] = [lab.host("north-1"), lab.host("north-2")];
+    await waitForAgent(standby, "metrics", /^kilomesh_failover_standby_ready 1/m);
+    await leader.stopKg();
+    await leader.run(["ip", "link", "delete", "kilo0"]);
+    await untilLeading([standby]);
+    await mesh.assertTraffic(allPairs(pods.slice(1)));
+    await leader.startKg();
+    await untilLeading([leader]);
+    await mesh.assertTraffic(allPairs(pods));
   });
 
   it("drops traffic while the WireGuard link is gone", () => assertDeadLinkLeaksNothing(lab.host("north-1")));
@@ -202,7 +219,7 @@ describe("beside cilium-agent", () => {
 
   it("names cluster-pool IPAM as unsupported", async () => {
     const node = lab.host("south-2");
-    await mesh.startKg([node], NEVER);
+    await mesh.startKg([node], FLAGS);
     await cluster.configureCilium({ "ipam.mode": "cluster-pool" });
     // The operator would assign this.
     const patch = JSON.stringify({ spec: { ipam: { podCIDRs: ["10.0.7.0/24"] } } });

@@ -56,7 +56,11 @@ export class AddOnMesh {
 }
 
 /** Waits until the agent's `/readyz` or `/status` matches. */
-export async function waitForAgent(node: LabHost, page: "readyz" | "status", pattern: RegExp): Promise<void> {
+export async function waitForAgent(
+  node: LabHost,
+  page: "readyz" | "status" | "metrics",
+  pattern: RegExp,
+): Promise<void> {
   const read = async () => (await (await node.prober()).http(`http://127.0.0.1:1107/${page}`)).body;
   await pollUntil(async () => pattern.test(await read()), { timeoutMs: 120_000, intervalMs: 500 });
   assert.match(await read(), pattern);
