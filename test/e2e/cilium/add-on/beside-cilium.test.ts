@@ -20,6 +20,9 @@ import { twoLocations } from "./scenario.ts";
 
 const FLAGS = ["--encapsulate=never", "--failover-hold=3s"];
 
+/** Cilium adopts the MTU of a standby's WireGuard link, so only a plain follower keeps the default. */
+const NO_STANDBYS = [...FLAGS, "--failover=false"];
+
 /** Cilium's own traffic inside "south", once those nodes have public InternalIPs. */
 const INSIDE_SOUTH = /IP 203\.0\.113\.2\d\.\d+ > 203\.0\.113\.2\d\.8472:/;
 
@@ -100,7 +103,7 @@ describe("beside cilium-agent", () => {
   }
 
   it("sends no plain VXLAN if the agent starts first, unlike Cilium alone", async () => {
-    await mesh.startKg(north, FLAGS);
+    await mesh.startKg(north, NO_STANDBYS);
     for (const node of north) await waitForAgent(node, "status", /cni-link-missing/);
     await takeUnencrypted();
     await cluster.startCilium(lab.nodes);
@@ -114,7 +117,7 @@ describe("beside cilium-agent", () => {
   });
 
   it("carries all paths with Cilium's default MTU, whichever program started first", async () => {
-    await mesh.startKg(south, FLAGS);
+    await mesh.startKg(south, NO_STANDBYS);
     await untilSettled();
     await mesh.assertTraffic(await mesh.paths());
     // The followers' pods were created with Cilium's MTU at 1500, so their VXLAN packets get fragmented.
