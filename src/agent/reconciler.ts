@@ -272,9 +272,11 @@ export class Reconciler {
   }
 
   /** A device can work although one peer could not be configured. A follower's link is down by design. */
-  async #isLinkUsable({ topology }: Plan): Promise<boolean> {
+  async #isLinkUsable({ topology, state }: Plan): Promise<boolean> {
     const { mesh } = await this.#deps.host.read();
-    return mesh !== undefined && (mesh.up || !hasTunnels(topology));
+    if (mesh === undefined) return false;
+    const hasPeers = mesh.device.peers.length > 0 || state.mesh?.device.peers.length === 0;
+    return (mesh.up && hasPeers) || !hasTunnels(topology);
   }
 
   /** Returns whether it changed. Losing the address and getting the same one back is not a change. */

@@ -327,3 +327,22 @@ describe("the local node", () => {
     await harness.agent.stop();
   });
 });
+
+it("a new device that takes its key but no peer does not count as working", async (t) => {
+  mockTimers();
+  const harness = new AgentHarness();
+  t.after(async () => {
+    await harness.agent.stop();
+    restoreTimers();
+  });
+  const { kernel } = harness.host;
+  const changeDevice = kernel.changeDevice.bind(kernel);
+  kernel.changeDevice = (name, device, change) => {
+    if (change.peers.length > 0) throw new Error("cannot add peers");
+    return changeDevice(name, device, change);
+  };
+  harness.agent.start();
+  await harness.advance(2_000);
+  assert.equal((await harness.host.read()).mesh?.up, true);
+  assert.equal(harness.agent.wireguardWorks, false);
+});

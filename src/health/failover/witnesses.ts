@@ -28,6 +28,9 @@ const AGENT_SILENCE_MS = 1_500;
 /** How long a remote agent gets to repair its host. */
 const AGENT_REPAIR_MS = 3_000;
 
+/** An agent that reports a repair for longer may be stuck, and must not keep a failed leader in place. */
+const MAX_REPAIR_MS = 10_000;
+
 /** This many misses in a row are an outage, not packet loss. */
 export const OUTAGE_MISSES = 12;
 
@@ -117,7 +120,8 @@ export class Comparison {
   /** Call it for each message from the agent behind this address. */
   agentHeard(isRepairing: boolean, now: number): void {
     const silence = now - Math.max(this.#agentHeardAt, this.through.silentSince);
-    if (isRepairing || silence > AGENT_SILENCE_MS) this.#excuseUntil(now, now + AGENT_REPAIR_MS);
+    const isExcused = isRepairing && now - this.through.silentSince < MAX_REPAIR_MS;
+    if (isExcused || silence > AGENT_SILENCE_MS) this.#excuseUntil(now, now + AGENT_REPAIR_MS);
     this.#agentHeardAt = now;
   }
 

@@ -42,7 +42,7 @@ export async function applyInOrder(
 ): Promise<void> {
   const { tunnel, setRoutes, addRules, firewall, removeRoutes, removeRules, cni } = changes;
   // Once the device accepts a source, replies to it need their route, or they take the default one unencrypted.
-  // Routes cannot use a link that is still being set up, so it comes first, but without its peers.
+  // Routes cannot use a link that is still being set up, so it comes first, normally without its peers.
   const [beforeRoutes, afterRoutes] = splitMeshChanges(changes);
   const link = beforeRoutes === undefined ? "configured" : await steps.changeMesh(beforeRoutes);
   if (tunnel !== undefined) steps.changeTunnel(tunnel);
@@ -65,6 +65,8 @@ export async function applyInOrder(
 
 function splitMeshChanges({ mesh, device }: HostChanges): [MeshChanges | undefined, MeshChanges] {
   if (keepsRoutes(mesh)) return [undefined, { mesh, device }];
+  // A follower that becomes a gateway has the routes for replies, and would move its traffic to an empty device.
+  if (mesh?.up && !mesh.create && device?.privateKey === undefined) return [{ mesh, device }, {}];
   return [
     { mesh, device: device && { ...device, peers: [] } },
     { device: device && { peers: device.peers } },

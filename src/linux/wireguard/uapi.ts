@@ -56,19 +56,19 @@ export function decodeGet(reply: string): DeviceStatus {
 }
 
 /** The peers of the last reply, by their text. */
-let lastPeers: ReadonlyMap<string, PeerStatus> = new Map();
+let lastPeers: ReadonlyMap<string, readonly [text: string, peer: PeerStatus]> = new Map();
 
 /** Most tunnels are idle, so most of a reply repeats the last one. */
 function readPeers(sections: readonly string[]): PeerStatus[] {
-  const previous = lastPeers;
-  const current = new Map<string, PeerStatus>();
-  const peers = sections.map((section) => {
-    const peer = previous.get(section) ?? readPeer(section);
-    if (sections.length <= MAX_CACHED_VALUES) current.set(section, peer);
-    return peer;
-  });
-  lastPeers = current;
-  return peers;
+  if (sections.length > MAX_CACHED_VALUES) return sections.map(readPeer);
+  const entries = sections.map((text) => lastPeers.get(text) ?? ([copyOf(text), readPeer(text)] as const));
+  lastPeers = new Map(entries.map((entry) => [entry[0], entry]));
+  return entries.map(([, peer]) => peer);
+}
+
+/** A substring would keep the whole reply in memory, with the private key. */
+function copyOf(text: string): string {
+  return Buffer.from(text, "latin1").toString("latin1");
 }
 
 /** @param section starts with the value of `public_key` */
@@ -156,8 +156,7 @@ function cached<Value>(read: (text: string) => Value): (text: string) => Value {
     const value = read(text);
     // Clearing a full cache at once would make a large device pay for entries that it never finds again.
     if (++misses % (64 * MAX_CACHED_VALUES) === 0) values.clear();
-    // The key is copied, because each substring would keep its whole reply in memory.
-    if (values.size < MAX_CACHED_VALUES) values.set(Buffer.from(text, "latin1").toString("latin1"), value);
+    if (values.size < MAX_CACHED_VALUES) values.set(copyOf(text), value);
     return value;
   };
 }

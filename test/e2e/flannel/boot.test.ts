@@ -64,5 +64,8 @@ describe("flanneld starts first after a reboot", () => {
     await cluster.startAgents([leader]);
     await cluster.assertPodPaths();
     assert.deepEqual(withoutProbes(await capture.stop()), []);
+    const afterwards = await captureUnencrypted(cluster.lab);
+    await cluster.assertPodPaths();
+    assert.deepEqual(await afterwards.stop(), []);
   });
 });

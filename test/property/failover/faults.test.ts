@@ -239,6 +239,16 @@ describe("no failover happens", () => {
     }
   });
 
+  it("until a remote agent has reported a repair for too long", () => {
+    const mesh = settled({ sizes: [2, 1] });
+    mesh.set("b1", { isRepairing: true });
+    mesh.set("a1", { noTunnels: true });
+    mesh.run(9_000);
+    assert.deepEqual(mesh.takeovers, []);
+    mesh.run(5_000);
+    assert.deepEqual(mesh.takeovers, ["a2 failure"]);
+  });
+
   it("when the leader learns of a removed witness first", () => {
     check({ sizes: [3, 1] }, 3, (mesh) => {
       for (const node of ["a2", "a3"]) mesh.set(node, { noApi: true });
