@@ -57,8 +57,9 @@ describe("broken paths", { concurrency: true }, () => {
     for (const [node, address] of Object.entries({ a1: "10.1.0.11", a2: "10.1.0.12" })) {
       await network.sh(
         node,
-        `ip addr add ${address}/32 dev eth1; ip addr del ${address}/24 dev eth1
-        ip route add 10.1.0.1 dev eth1; ip route add 10.1.0.0/16 via 10.1.0.1
+        // The new routes come first, or a reply to a probe would take the default route.
+        `ip route add 10.1.0.1 dev eth1; ip route add 10.1.0.0/16 via 10.1.0.1
+        ip addr add ${address}/32 dev eth1; ip addr del ${address}/24 dev eth1
         sysctl -qw net.ipv4.conf.all.accept_redirects=0 net.ipv4.conf.eth1.accept_redirects=0
         nft 'add table arp l3; add chain arp l3 i { type filter hook input priority 0; }'
         nft 'add rule arp l3 i iifname eth1 arp saddr ip != 10.1.0.1 drop'

@@ -156,12 +156,14 @@ describe("a WireGuard device", () => {
       });
       return `${peers.join("\n")}\nerrno=0\n\n`;
     };
-    assertLinearTime(replyOf, decodeGet, 500);
+    // The peers of the previous reply are cached, so an empty one comes in between.
+    const decode = (reply: string) => [decodeGet("errno=0\n\n"), decodeGet(reply)];
+    assertLinearTime(replyOf, decode, 500);
     const allowedOf = (size: number): string => {
       const lines = Array.from({ length: size }, (_, i) => `allowed_ip=10.${(i >> 8) & 255}.${i & 255}.0/24`);
       return `public_key=${"a".repeat(64)}\n${lines.join("\n")}\nerrno=0\n\n`;
     };
-    assertLinearTime(allowedOf, decodeGet, 1_000);
+    assertLinearTime(allowedOf, decode, 1_000);
   });
 });
 
