@@ -136,7 +136,10 @@ function differsOnlyInCheckIn(a: NodeObject, b: NodeObject): boolean {
   return isSameAgent && jsonWithoutCheckIn(a) === jsonWithoutCheckIn(b);
 }
 
-/** The version with its suffixes. A check-in by Kilo leaves the annotation behind, which must compare as different. */
+/**
+ * The agent's version with its suffixes. After a rollback to Kilo the annotation remains, so it is marked as stale
+ * to make the rollback count as a change.
+ */
 function versionOf(node: NodeObject): string {
   const text = annotationsOf(node)[AGENT_ANNOTATION] ?? "";
   return runsKilomesh(node) ? text.slice(0, text.indexOf(" ")) : `stale ${text}`;

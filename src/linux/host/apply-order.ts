@@ -12,7 +12,11 @@ import type {
 
 export type MeshChanges = Pick<HostChanges, "mesh" | "device">;
 
-/** `unconfigured`: the link exists, but its device did not take the change. A port that is in use does not count. */
+/**
+ * - `missing`: the link could not be created.
+ * - `unconfigured`: the link exists, but the WireGuard device rejected the change.
+ * - `configured`: peers can be added, even if the listen port was in use.
+ */
 export type MeshResult = "missing" | "unconfigured" | "configured";
 
 /** A step records its failures instead of throwing, so that later steps still run. */
@@ -65,7 +69,8 @@ export async function applyInOrder(
 
 function splitMeshChanges({ mesh, device }: HostChanges): [MeshChanges | undefined, MeshChanges] {
   if (keepsRoutes(mesh)) return [undefined, { mesh, device }];
-  // A follower that becomes a gateway has the routes for replies, and would move its traffic to an empty device.
+  // When a follower becomes a gateway, add the peers first. Its routes for replies already exist, and the new
+  // routes would otherwise send its traffic into a device without peers.
   if (mesh?.up && !mesh.create && device?.privateKey === undefined) return [{ mesh, device }, {}];
   return [
     { mesh, device: device && { ...device, peers: [] } },
