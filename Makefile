@@ -27,6 +27,7 @@ check: lint unit ## Run lint and unit
 lint: node_modules/.package-lock.json ## Check formatting, lint rules, types and dead code
 	$(BIN)/biome check --error-on-warnings
 	$(BIN)/tsc -p .
+	$(BIN)/tsc -p src/dashboard/page
 	$(BIN)/knip
 
 .PHONY: unit

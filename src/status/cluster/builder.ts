@@ -133,7 +133,8 @@ export class ClusterStatusBuilder {
     const live =
       checked.ok && checked.value.live?.tunnelsError === undefined ? checked.value.live : undefined;
     if (live !== undefined) this.#tunnels.add(node, live);
-    const sum = (field: keyof Traffic) => live?.tunnels.reduce((total, each) => total + each[field], 0) ?? 0;
+    const sum = (field: "receivedBytes" | "sentBytes") =>
+      live?.tunnels.reduce((total, each) => total + each[field], 0) ?? 0;
     const traffic = live && { receivedBytes: sum("receivedBytes"), sentBytes: sum("sentBytes") };
     const failover = checked.ok ? checked.value.live?.failover : undefined;
     this.#agents.set(node, { state: agentState(checked), traffic, failover });

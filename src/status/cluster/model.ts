@@ -60,6 +60,8 @@ export interface NodeSummary {
   readonly tunnelIP?: string | undefined;
   readonly podCIDRs: readonly string[];
   readonly agent: AgentState;
+  /** Set if the agent's latest answer is overdue, and the other fields come from one that is this old. */
+  readonly staleSeconds?: number | undefined;
   /** Only for a leader. */
   readonly tunnels?: TunnelCounts | undefined;
   /** The sum over a leader's tunnels, as its agent reports them. */
@@ -133,10 +135,15 @@ export interface TunnelEnd {
   /** The address that this end sends to. */
   readonly remoteEndpoint?: string | undefined;
   readonly traffic?: Traffic | undefined;
+  /** From this end's latest probe, if one was requested and answered. */
+  readonly rttMs?: number | undefined;
 }
 
 /** WireGuard's counters, which start when a peer is configured. */
 export interface Traffic {
   readonly receivedBytes: number;
   readonly sentBytes: number;
+  /** Between the last two answers. Absent after only one, and after a counter has restarted. */
+  readonly receivedBytesPerSecond?: number | undefined;
+  readonly sentBytesPerSecond?: number | undefined;
 }

@@ -6,7 +6,7 @@ import { filesBelow, importsOf, read, resolveImport, withoutComments } from "./s
 /** A module may import only modules of later rows. */
 const LAYERS = [
   ["cli"],
-  ["agent", "clustermesh", "meshmesh", "webhook", "vpn", "migration", "lab"],
+  ["agent", "clustermesh", "meshmesh", "webhook", "vpn", "migration", "dashboard", "lab"],
   ["api"],
   ["linux", "kube"],
   ["pki"],
