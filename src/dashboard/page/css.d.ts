@@ -1,0 +1,2 @@
+/** The bundler turns imported stylesheets into one file. */
+declare module "*.css";
