@@ -1,11 +1,12 @@
 #!/bin/sh
 # Installs the missing Debian packages that the build, the tests and the demo need. Node.js must already be
 # installed; its version is checked.
-# usage: scripts/install.sh [guest] [image] [go] [cilium]
+# usage: scripts/install.sh [guest] [image] [go] [cilium] [browser]
 #   guest   also QEMU, for make test-kernel
 #   image   also the tools to build images for the other architecture
 #   go      also Go, unless it is installed
 #   cilium  also the programs with which cilium-agent builds and loads its datapath
+#   browser also Chromium and a font for the dashboard's tests, unless a browser is installed
 set -eu
 
 OLDEST_NODE=20.19
@@ -36,23 +37,35 @@ case $(uname -m) in
   *) PACKAGES_image="gcc-aarch64-linux-gnu libc6-dev-arm64-cross qemu-user-static" ;;
 esac
 
+fail() {
+  echo "cannot install: $1" >&2
+  exit 1
+}
+
+# test/e2e/dashboard/browser.ts looks in the same places.
+has_browser() {
+  [ -n "${KILOMESH_BROWSER:-}" ] || command -v google-chrome >/dev/null || command -v chromium >/dev/null
+}
+
 for part in "$@"; do
   case $part in
     guest) PACKAGES="$PACKAGES $PACKAGES_guest" ;;
     go) command -v go >/dev/null || [ -x /usr/local/go/bin/go ] || PACKAGES="$PACKAGES golang-go" ;;
     cilium) PACKAGES="$PACKAGES $PACKAGES_cilium" ;;
+    browser)
+      PACKAGES="$PACKAGES fonts-liberation"
+      if ! has_browser; then
+        ! grep -qs '^ID=ubuntu' /etc/os-release || fail "Ubuntu has Chromium only as a snap; install Google Chrome, or set KILOMESH_BROWSER"
+        PACKAGES="$PACKAGES chromium"
+      fi
+      ;;
     image) PACKAGES="$PACKAGES $PACKAGES_image" ;;
     *)
-      echo "usage: scripts/install.sh [guest] [image] [go] [cilium]" >&2
+      echo "usage: scripts/install.sh [guest] [image] [go] [cilium] [browser]" >&2
       exit 2
       ;;
   esac
 done
-
-fail() {
-  echo "cannot install: $1" >&2
-  exit 1
-}
 
 node_is_new_enough() {
   node -e 'const [a, b] = process.versions.node.split(".").map(Number);
