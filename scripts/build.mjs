@@ -1,4 +1,4 @@
-// Bundles the programs and compiles the netlink addon.
+// Bundles the programs and the dashboard's page, and compiles the netlink addon.
 // usage: node scripts/build.mjs [--package] [FOLDER]
 //   FOLDER     the output directory. Default: dist/
 //   --package  for the npm package: build an addon for each architecture that has a compiler, possibly none
@@ -44,7 +44,7 @@ const folder = resolve(positionals[0] ?? join(root, "dist"));
 const hostCompiler = process.env.CC ?? "cc";
 mkdirSync(folder, { recursive: true });
 
-await bundlePrograms();
+await Promise.all([bundlePrograms(), bundlePage()]);
 if (process.platform !== "linux")
   console.error("skipped the netlink addon: only the agent and the lab use it, on Linux");
 else if (values.package) buildPackageAddons();
@@ -82,6 +82,31 @@ async function bundlePrograms() {
   }
   for (const { entryPoint, inputs } of Object.values(metafile.outputs))
     copyNotices(/([\w-]+)\.ts$/.exec(entryPoint)[1], Object.keys(inputs));
+}
+
+/** The page has its own files, so that only `kgctl dashboard` reads them. */
+async function bundlePage() {
+  const { outputFiles, metafile } = await build({
+    write: false,
+    metafile: true,
+    absWorkingDir: root,
+    entryPoints: {
+      page: "./src/dashboard/page/main.tsx",
+      index: "./src/dashboard/server/static/index.html",
+      icon: "./src/dashboard/server/static/icon.svg",
+    },
+    loader: { ".html": "copy", ".svg": "copy" },
+    outdir: join(folder, "dashboard"),
+    bundle: true,
+    minify: true,
+    format: "esm",
+    target: "es2023",
+    logLevel: "warning",
+  });
+  mkdirSync(join(folder, "dashboard"), { recursive: true });
+  for (const { path, contents } of outputFiles) writeAtomically(path, contents);
+  console.log(`built ${join(folder, "dashboard")}`);
+  copyNotices("kgctl-dashboard", Object.keys(metafile.inputs));
 }
 
 /** Copies the license of each bundled library, with its name and version for SBOM tools. */
