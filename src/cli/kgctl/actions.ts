@@ -7,6 +7,7 @@ export const ACTIONS: Actions = {
   doctor: async () => (await import("./doctor/index.ts")).doctor,
   trace: async () => (await import("./trace/index.ts")).trace,
   graph: async () => (await import("./graph/index.ts")).graph,
+  dashboard: async () => (await import("./dashboard/index.ts")).dashboard,
   connect: async () => (await import("./connect/index.ts")).connect,
   "peer add": async () => (await import("./peer/index.ts")).add,
   "peer list": async () => (await import("./peer/index.ts")).list,

@@ -17,6 +17,7 @@ export const COMMANDS = {
   doctor: "Find what is wrong with the mesh, and how to fix it",
   trace: "Show the planned hops between two pods, nodes or addresses",
   graph: "Draw the topology",
+  dashboard: "Serve a live map of the mesh to a browser on this machine",
   connect: "Connect this machine to the mesh",
   "peer add": "Create a Peer, and print its WireGuard configuration",
   "peer list": "List the Peers",
