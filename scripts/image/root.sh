@@ -153,4 +153,5 @@ done
 for bundle in kg-agent kg-clustermesh kg-meshmesh kg-webhook kg-tools kgctl-commands kubeconfig graphviz; do
   install -m 644 "$work/dist/$bundle.cjs" "$TARGET/opt/kilomesh/dist"
 done
+install -D -m 644 -t "$TARGET/opt/kilomesh/dist/dashboard" "$work"/dist/dashboard/*
 install -m 755 "$work/dist/netlink.node" "$TARGET/opt/kilomesh/dist/netlink.node"

@@ -30,6 +30,7 @@ const PURE_FOLDERS = [
   "meshmesh/records",
   "meshmesh/cilium/plan",
   "migration/plan",
+  "dashboard/forecast",
 ];
 
 /** The libraries that pure code may use, for hashes, signatures and encodings. */
@@ -42,16 +43,21 @@ const PURE_LIBRARIES: Readonly<Record<string, readonly string[]>> = {
 /** Pure code may use the Kubernetes client's types and its comparison of JSON values. */
 const PURE_KUBE_IMPORT = /^import (type \{.*\}|\{ sameValue \}) from "[./]+kube\/index\.ts";$/gm;
 
+/** Only this form leaves nothing in a bundle: `import { type A }` still loads the module. */
+const TYPE_IMPORT = /^(import|export) type [^;]*? from "[^"]+";$/gm;
+
+const PAGE_LIBRARY = /^(preact|cytoscape)(\/|$)/;
+
 /** I/O, clocks, timers, randomness and the environment. */
 const IMPURE =
   /\b(process|globalThis|setTimeout|setInterval|setImmediate|queueMicrotask|performance|fetch|crypto|console|require)\b\s*[.([]|\bDate\s*\.\s*now\b|\bnew\s+Date\s*\(\s*\)|\bMath\s*\.\s*random\b|\bimport\s*\.\s*meta\b/;
 
-const TEST_CODE = /\.test(-kit)?\.ts$/;
+const TEST_CODE = /\.test(-kit)?\.tsx?$/;
 
 const moduleOf = (path: string) => /^src\/([^/]+)\//.exec(path)?.[1] ?? "";
 const layerOf = (path: string) => LAYERS.findIndex((layer) => layer.includes(moduleOf(path)));
 const importsIn = (folder: string) =>
-  filesBelow(folder, [".ts"]).flatMap((file) =>
+  filesBelow(folder, [".ts", ".tsx"]).flatMap((file) =>
     importsOf(read(file)).flatMap((specifier) => {
       const path = resolveImport(file, specifier);
       return path === undefined ? [] : [{ file, path }];
@@ -89,6 +95,19 @@ describe("imports", () => {
       imports.filter(({ file, path }) => TEST_CODE.test(path) && !TEST_CODE.test(file)),
       [],
     );
+  });
+
+  it("of the dashboard's page bring in no other module's code, so that the page has no rules of its own", () => {
+    const isBundled = (path = "") => /^src\/dashboard\/(page|api)\//.test(path);
+    const files = filesBelow("src/dashboard", [".ts", ".tsx"]).filter(
+      (file) => isBundled(file) && !TEST_CODE.test(file),
+    );
+    assert.ok(files.length > 1, "the scan is broken");
+    for (const file of files)
+      for (const specifier of importsOf(read(file).replaceAll(TYPE_IMPORT, ""))) {
+        const allowed = PAGE_LIBRARY.test(specifier) || isBundled(resolveImport(file, specifier));
+        assert.ok(allowed, `${file} imports ${specifier}`);
+      }
   });
 
   it("keep pure code free of I/O, time and randomness", () => {
