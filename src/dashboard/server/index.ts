@@ -54,7 +54,7 @@ const PARAMETERS: { [Name in keyof Queries]: Record<keyof Parameters<Queries[Nam
 const HEADERS = new Map([
   [
     "Content-Security-Policy",
-    "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; " +
+    "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; connect-src 'self'; " +
       "base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'",
   ],
   ["Cache-Control", "no-store"],
