@@ -4,7 +4,7 @@
  *
  * With RECORD=1, each of the `RECORDINGS` that ran completely rewrites its results and docs/benchmarks.md.
  * Partial results are saved only in .build, so that a group never mixes runs. The name `tables` regenerates the
- * page without measuring.
+ * page without measuring. `simulate SHAPE` serves one of the dashboard's simulated clusters until it is interrupted.
  */
 import { readFileSync, writeFileSync } from "node:fs";
 import { errorMessage } from "../src/runtime/index.ts";
@@ -13,6 +13,7 @@ import { serveAgents } from "./agent/fake-agents.ts";
 import { serveDevice } from "./agent/fake-device.ts";
 import { FLEET_AGENTS, FLEET_DEVICE, FLEET_SERVER } from "./agent/fleet.ts";
 import { BENCHMARKS, GROUPS, RECORDINGS } from "./catalogue.ts";
+import { serveSimulatedCluster } from "./dashboard/cluster.ts";
 import { figureLine, judge, type Result, sum } from "./harness.ts";
 import { describeMachine, markdownTable, PAGE, pageText, type Run } from "./page.ts";
 
@@ -87,6 +88,7 @@ const [first, file = ""] = process.argv.slice(2);
 if (first === FLEET_DEVICE) serveDevice(file);
 else if (first === FLEET_AGENTS) serveAgents(JSON.parse(readFileSync(file, "utf8")));
 else if (first === FLEET_SERVER) serveFleet(JSON.parse(readFileSync(file, "utf8")));
+else if (first === "simulate") serveSimulatedCluster(file);
 else
   main(process.argv.slice(2)).then((exitCode) => {
     process.exitCode = exitCode;

@@ -14,7 +14,7 @@ export interface FleetServerSettings extends FleetOptions {
 }
 
 /** Holds two minutes of check-ins by 5,000 nodes, so that no watch expires. */
-const HISTORY = 20_000;
+export const HISTORY = 20_000;
 
 /** Check-ins are sent in small batches, so that timers stay cheap. */
 const STEP_MS = 20;
@@ -31,55 +31,62 @@ export async function serveFleet(settings: FleetServerSettings): Promise<void> {
     objects: [crd, ...fleetNodes(settings)],
     historyLength: HISTORY,
   });
-  const checkIns = new CheckIns(server, settings.nodes);
+  // The first node is the measured one, whose agent checks in by itself.
+  const checkIns = new CheckIns(settings.nodes - 1, (index) =>
+    annotate(server, nameOf(index + 1), checkIn(Math.floor(Date.now() / 1000))),
+  );
   const control = createServer((request, response) => {
     const { pathname, searchParams } = new URL(request.url ?? "", "http://control");
     const { node, name = "", text = "", seconds } = Object.fromEntries(searchParams);
     if (pathname === "/check-ins") checkIns.every(Number(seconds));
     if (pathname === "/check-in-all") checkIns.all();
     if (pathname === "/check-in")
-      annotate(server, Number(node), checkIn(Math.floor(Date.now() / 1000), text));
-    if (pathname === "/annotate") annotate(server, Number(node), { [name]: text });
+      annotate(server, nameOf(Number(node)), checkIn(Math.floor(Date.now() / 1000), text));
+    if (pathname === "/annotate") annotate(server, nameOf(Number(node)), { [name]: text });
     response.end();
   });
   control.listen(settings.control);
 }
 
-/** Makes all nodes except the measured one check in, evenly spread. */
-class CheckIns {
-  readonly #server: ApiServer;
+/** Makes nodes check in, evenly spread. */
+export class CheckIns {
   readonly #nodes: number;
+  readonly #checkIn: (index: number) => void;
   #timer: NodeJS.Timeout | undefined;
-  #next = 1;
+  #next = 0;
 
-  constructor(server: ApiServer, nodes: number) {
-    this.#server = server;
+  constructor(nodes: number, checkIn: (index: number) => void) {
     this.#nodes = nodes;
+    this.#checkIn = checkIn;
   }
 
   every(seconds: number): void {
-    clearInterval(this.#timer);
+    this.stop();
     const begin = performance.now();
     let done = 0;
     this.#timer = setInterval(() => {
-      const due = ((performance.now() - begin) / 1000 / seconds) * (this.#nodes - 1);
+      const due = ((performance.now() - begin) / 1000 / seconds) * this.#nodes;
       for (; done < due; done++) this.#one();
     }, STEP_MS);
   }
 
   all(): void {
-    for (let done = 1; done < this.#nodes; done++) this.#one();
+    for (let done = 0; done < this.#nodes; done++) this.#one();
+  }
+
+  stop(): void {
+    clearInterval(this.#timer);
   }
 
   #one(): void {
-    annotate(this.#server, this.#next, checkIn(Math.floor(Date.now() / 1000)));
-    this.#next = this.#next + 1 < this.#nodes ? this.#next + 1 : 1;
+    this.#checkIn(this.#next);
+    this.#next = (this.#next + 1) % this.#nodes;
   }
 }
 
-function annotate(server: ApiServer, index: number, more: Readonly<Record<string, string>>): void {
-  const node = server.get({ apiVersion: "v1", kind: "Node", name: nameOf(index) });
-  if (node === undefined) throw new Error(`there is no node ${nameOf(index)}`);
+export function annotate(server: ApiServer, name: string, more: Readonly<Record<string, string>>): void {
+  const node = server.get({ apiVersion: "v1", kind: "Node", name });
+  if (node === undefined) throw new Error(`there is no node ${name}`);
   const metadata = node.metadata as JsonMap;
   const annotations = { ...(metadata.annotations as JsonMap), ...more };
   server.put({ ...node, apiVersion: "v1", kind: "Node", metadata: { ...metadata, annotations } });

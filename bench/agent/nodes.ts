@@ -24,15 +24,21 @@ export interface FleetOptions {
 
 /** The first node is the measured one, and has no agent annotations yet. */
 export function fleetNodes(options: FleetOptions): JsonMap[] {
-  return Array.from({ length: options.nodes }, (_, index) => fleetNode(index, options));
+  return Array.from({ length: options.nodes }, (_, index) => {
+    const location = `p${Math.floor(index / NODES_PER_LOCATION)}`;
+    return fleetNode({ index, name: nameOf(index), location, internal: internalAddress(index) }, options);
+  });
 }
 
 export function nameOf(index: number): string {
   return `p${Math.floor(index / NODES_PER_LOCATION)}-${index % NODES_PER_LOCATION}`;
 }
 
-/** The check-in of an agent that supports failover. @param now Unix seconds */
-export function checkIn(now: number, version = "0.1.0+level3"): Readonly<Record<string, string>> {
+/** That of an agent that supports failover. */
+export const AGENT_VERSION = "0.1.0+level3";
+
+/** @param now Unix seconds */
+export function checkIn(now: number, version = AGENT_VERSION): Readonly<Record<string, string>> {
   return { "kilo.squat.ai/last-seen": String(now), "kilomesh.io/agent": `${version} ${now}` };
 }
 
@@ -41,14 +47,20 @@ export function endpointOf(index: number, port = 51_820): string {
   return `198.18.${index >> 8}.${index & 255}:${port}`;
 }
 
-function fleetNode(index: number, options: FleetOptions): JsonMap {
-  const name = nameOf(index);
-  const internal = internalAddress(index);
+export interface NodeIdentity {
+  /** Determines the key, the endpoint and the pod CIDR. Node 0 has no agent annotations. */
+  readonly index: number;
+  readonly name: string;
+  readonly location: string;
+  readonly internal: string;
+}
+
+export function fleetNode({ index, name, location, internal }: NodeIdentity, options: FleetOptions): JsonMap {
   const podCIDR = `10.${64 + (index >> 8)}.${index & 255}.0/24`;
   return {
     apiVersion: "v1",
     kind: "Node",
-    metadata: { name, labels: labels(name, index), annotations: annotations(index, internal, options) },
+    metadata: { name, labels: labels(name, location), annotations: annotations(index, internal, options) },
     spec: { podCIDR, podCIDRs: [podCIDR], providerID: `aws:///eu-west-1a/i-${hex(index, 17)}` },
     status: {
       addresses: [
@@ -83,7 +95,7 @@ export function internalAddress(index: number): string {
   return `172.${16 + (location >> 8)}.${location & 255}.${11 + (index % NODES_PER_LOCATION)}`;
 }
 
-function labels(name: string, index: number): Record<string, string> {
+function labels(name: string, location: string): Record<string, string> {
   return {
     "beta.kubernetes.io/arch": "amd64",
     "beta.kubernetes.io/instance-type": "m6i.4xlarge",
@@ -92,8 +104,8 @@ function labels(name: string, index: number): Record<string, string> {
     "kubernetes.io/hostname": name,
     "kubernetes.io/os": "linux",
     "node.kubernetes.io/instance-type": "m6i.4xlarge",
-    "topology.kubernetes.io/region": `p${Math.floor(index / NODES_PER_LOCATION)}`,
-    "topology.kubernetes.io/zone": `p${Math.floor(index / NODES_PER_LOCATION)}-a`,
+    "topology.kubernetes.io/region": location,
+    "topology.kubernetes.io/zone": `${location}-a`,
   };
 }
 
