@@ -20,7 +20,7 @@ import { withoutShadowingPrefixes } from "../plan/nesting.ts";
 import { isSegment } from "../plan/ownership.ts";
 import { planHost, resolveMesh } from "../plan/plan.ts";
 import type { ProblemReason } from "../problems.ts";
-import type { Segment } from "../topology/topology.ts";
+import type { Segment, Topology } from "../topology/topology.ts";
 import type { Place } from "./types.ts";
 
 /** One end of a trace. */
@@ -46,6 +46,8 @@ const IGNORED_REASONS: ReadonlySet<ProblemReason> = new Set(["host-bits-masked",
 /** Plans a host only when a packet reaches it. */
 export class TracedMesh {
   readonly options: MeshOptions;
+  /** As a host outside the mesh sees it. */
+  readonly topology: Topology;
   readonly #input: PlanInput;
   readonly #mesh: ReturnType<typeof resolveMesh>;
   /** By the name of the leader. */
@@ -53,12 +55,14 @@ export class TracedMesh {
   /** By the name of the gateway. */
   readonly #probeAddresses: ReadonlyMap<string, Address>;
   readonly #nodes = new Map<string, TracedNode>();
+  readonly #peerTunnels = new Map<string, readonly PeerConfig[]>();
 
   constructor(input: PlanInput) {
     this.#input = input;
     this.#mesh = resolveMesh({ ...input, hostname: "" });
     this.options = this.#mesh.options;
-    const { segments } = this.#mesh.topology;
+    this.topology = this.#mesh.topology;
+    const { segments } = this.topology;
     this.#tunnelAddresses = new Map(
       segments.map(({ leader, tunnelAddress }) => [leader.name, tunnelAddress]),
     );
@@ -74,6 +78,13 @@ export class TracedMesh {
     // A node may have no other address of its pods' family.
     const addresses = [...this.addressesOf(facts), ...this.#bridgeAddresses(facts)];
     return { kind: "node", name, addresses, choosesSource: true };
+  }
+
+  /** Stands for any pod of the node. Undefined if no Node has this name. */
+  podTerminal(node: string): Terminal | undefined {
+    // The first address is the bridge's.
+    const addresses = this.#facts(node)?.podCIDRs.flatMap((prefix) => addressAt(prefix, 2) ?? []);
+    return addresses && { kind: "pod", name: `on ${node}`, addresses, node };
   }
 
   /** Undefined if no Peer has this name. A network behind the Peer is represented by its first host. */
@@ -125,6 +136,12 @@ export class TracedMesh {
 
   /** A Peer's tunnels to the gateways that serve it. The cluster does not know whether it has any to other Peers. */
   peerTunnels(name: string): readonly PeerConfig[] {
+    const tunnels = this.#peerTunnels.get(name) ?? this.#planPeer(name);
+    this.#peerTunnels.set(name, tunnels);
+    return tunnels;
+  }
+
+  #planPeer(name: string): readonly PeerConfig[] {
     const plan = planPeer(this.#input, name);
     if (!plan?.ready) return [];
     const segments = new Map(

@@ -1,0 +1,45 @@
+/** The dashboard's queries that only need the planner. */
+import type { Queries } from "../../../dashboard/api/index.ts";
+import { failNode, forecastFailure } from "../../../dashboard/forecast/index.ts";
+import { type PlanInput, quoted } from "../../../mesh/index.ts";
+import { type Terminal, type Trace, TracedMesh, tracePath } from "../../../mesh/trace/index.ts";
+import { InputError } from "../../framework/errors.ts";
+import { namedTerminal, refusal } from "../trace/terminals.ts";
+
+/** @param input the latest mesh, or undefined before the first read */
+export function planQueries(input: () => PlanInput | undefined): Pick<Queries, "trace" | "forecast"> {
+  const read = (node: string | undefined): PlanInput => {
+    const current = input();
+    if (current === undefined) throw new InputError("the Nodes and Peers have not been read yet");
+    if (node !== undefined && !current.nodes.some(({ metadata }) => metadata.name === node))
+      throw new InputError(`no Node is named ${quoted(node)}`);
+    return current;
+  };
+  return {
+    forecast: async ({ node }) => forecastFailure(read(node), node),
+    trace: async ({ from, to, without }) => traceEnds(read(without), from, to, without),
+  };
+}
+
+function traceEnds(input: PlanInput, from: string, to: string, failed: string | undefined): Trace {
+  const mesh = failed === undefined ? new TracedMesh(input) : failNode(input, failed).after;
+  const terminal = (end: string) => {
+    const [, kind, name] = /^(node|peer)\/([^/]+)$/.exec(end) ?? [];
+    if (name === undefined) throw refusal(`${quoted(end)} is neither node/NAME nor peer/NAME`);
+    return namedTerminal(kind, name, { input, mesh });
+  };
+  const [source, target] = [terminal(from), terminal(to)];
+  const direct = tracePath(mesh, source, target);
+  // The planner has no notion of a dead machine, and would deliver to one on the same LAN.
+  const isDown = [source, target].some(({ kind, name }) => kind === "node" && name === failed);
+  if (direct?.reachable && !isDown) return direct;
+
+  // Internal IPs may be unrouted or in use in several locations, although the pods reach each other.
+  const pods = (end: Terminal) => (end.kind === "node" && mesh.podTerminal(end.name)) || end;
+  const ofPods = isDown && direct ? undefined : tracePath(mesh, pods(source), pods(target));
+  const trace = ofPods?.reachable ? ofPods : (direct ?? ofPods);
+  if (trace === undefined) throw refusal(`${from} and ${to} have no addresses of the same IP family`);
+  if (!isDown) return trace;
+  const request = { hops: [], outcome: "failed", reason: `Node ${failed} has failed` } as const;
+  return { ...trace, reachable: false, symmetric: false, request, reply: null };
+}
