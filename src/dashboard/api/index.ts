@@ -56,7 +56,7 @@ export interface End {
   readonly name: string;
 }
 
-/** What the planner does without one node. */
+/** What the planner does once one node has failed and its check-in is stale. Long lists are cut. */
 export interface FailureForecast {
   readonly node: string;
   /** The location that gets another leader, if any. */
@@ -69,9 +69,16 @@ export interface FailureForecast {
       }
     | undefined;
   /** Peers that another gateway serves afterwards. */
-  readonly movedPeers: readonly { readonly name: string; readonly gateway: string }[];
-  /** Paths that work now and then do not. The first entry is the failed node itself. */
+  readonly movedPeers: readonly {
+    readonly name: string;
+    readonly gateway: string;
+    /** Whether it is known to move by itself. A static WireGuard file keeps sending to the failed node. */
+    readonly follows: boolean;
+  }[];
+  /** Paths that work now and then do not. The first entry is the failed node, unless it is excluded already. */
   readonly lostPaths: readonly LostPaths[];
+  /** Sentences for the user: other consequences, what the planner cannot know, and what was cut. */
+  readonly notes: readonly string[];
 }
 
 export interface LostPaths {

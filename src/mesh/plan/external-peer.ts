@@ -54,7 +54,8 @@ export function resolveAsServed(
     const serving = servingGateway(segment, { gateways });
     return serving === segment.leader ? [] : [[serving.name, Number.POSITIVE_INFINITY] as const];
   });
-  return claims.length === 0 ? actual : resolveMesh({ ...input, hostname: NO_HOST, claims: new Map(claims) });
+  if (claims.length === 0) return actual;
+  return resolveMesh({ ...input, hostname: NO_HOST, claims: new Map([...(input.claims ?? []), ...claims]) });
 }
 
 /** Returns undefined if no Peer has this name. */
@@ -104,7 +105,11 @@ export function planPeer(input: PlanInput, peerName: string): PeerPlan | undefin
  * The Peer initiates its tunnels, so it does not leave a public endpoint for a private one. The elected node may
  * only be cordoned, and then keeps serving it.
  */
-function wantedGateways({ segments, mode }: Topology, named: readonly string[], resolve: Resolve): string[] {
+export function wantedGateways(
+  { segments, mode }: Topology,
+  named: readonly string[],
+  resolve: Resolve,
+): string[] {
   const isPublicNode = ({ endpoints }: ReadyNode) => hasPublicEndpoint(endpoints, mode, resolve);
   return segments
     .filter(({ leader, elected }) => isPublicNode(leader) || !isPublicNode(elected))

@@ -26,6 +26,7 @@ const PURE_FOLDERS = [
   "clustermesh/plan",
   "clustermesh/services/plan",
   "clustermesh/status",
+  "dashboard/forecast",
   "meshmesh/model",
   "meshmesh/records",
   "meshmesh/cilium/plan",

@@ -32,7 +32,11 @@ export async function resolveTerminal(text: string, cluster: Cluster): Promise<T
   );
 }
 
-function namedTerminal(kind: string | undefined, name: string, { input, mesh }: Cluster): Terminal {
+export function namedTerminal(
+  kind: string | undefined,
+  name: string,
+  { input, mesh }: Omit<Cluster, "client">,
+): Terminal {
   const node = kind === "peer" ? undefined : mesh.nodeTerminal(name);
   const peer = kind === "node" ? undefined : mesh.peerTerminal(name);
   if (node !== undefined && peer !== undefined)
