@@ -13,11 +13,13 @@ import {
 import {
   createReflector,
   fieldsOf,
+  isExpired,
   isNotFound,
   type KubeClient,
   NODES,
   PEERS,
   type RawObject,
+  sameValue,
 } from "../../kube/index.ts";
 import {
   ANNOTATIONS,
@@ -93,6 +95,8 @@ export interface MeshHandlers {
   readonly onSnapshot: (snapshot: MeshSnapshot) => Promise<void> | void;
   /** A watch or `onSnapshot` failed. Both are retried, and the last known objects stay in use. */
   readonly onError: (error: unknown) => void;
+  /** Both watches work, for the first time or again. */
+  readonly onConnected?: () => void;
   /** @default 10 s, which bounds the delay until a silent node is dropped */
   readonly resyncMs?: number;
 }
@@ -126,9 +130,17 @@ export async function watchMesh(
       resource,
       pageSize: PAGE_SIZE,
       project: (object) => object,
-      onChange: () => queue.add(),
+      onChange(change) {
+        // At 5,000 nodes, there are 170 check-ins a second. They can wait for the next resync.
+        const isRoutine =
+          resource === NODES && change.kind === "changed" && reader.isRoutine(change.previous, change.object);
+        if (!isRoutine) queue.add();
+      },
       onSynced: () => queue.add(),
-      onStatus: (status) => status.kind === "failed" && handlers.onError(status.error),
+      onStatus(status) {
+        if (status.kind === "failed" && !isExpired(status.error)) handlers.onError(status.error);
+        if (status.kind === "live" && nodes.live && peers.live) handlers.onConnected?.();
+      },
     });
   const nodes = watch(NODES);
   const peers = watch(PEERS);
@@ -154,24 +166,42 @@ class MeshReader {
   readonly #liveness = new ClusterLivenessTracker();
   readonly #projections = new WeakMap<RawObject, NodeObject>();
   readonly #answers = new Map<string, { addresses: readonly Address[]; at: number }>();
+  readonly #topologyLabel: string;
+  readonly #projectNode: (raw: RawObject) => NodeObject;
   #known: readonly string[] = [];
+  #alive: ReadonlySet<string> = new Set();
 
   constructor(client: KubeClient, values: MeshValues, installation: Installation) {
     this.#client = client;
     this.#values = values;
     this.#installation = installation;
+    this.#topologyLabel = values.topologyLabel ?? installation.agentFlags.topologyLabel;
+    this.#projectNode = projectNode(this.#topologyLabel);
+  }
+
+  /** Whether an update is only a live node's check-in, or changes nothing that the mesh reads. */
+  isRoutine(before: RawObject, after: RawObject): boolean {
+    const withoutCheckIn = (raw: RawObject) => {
+      const node = this.#project(raw);
+      const annotations = { ...annotationsOf(node), [ANNOTATIONS.lastSeen]: "" };
+      return { ...node, metadata: { ...node.metadata, annotations } };
+    };
+    const advance = lastSeenOf(this.#project(after)) - lastSeenOf(this.#project(before));
+    const isAlive = this.#alive.has(after.metadata.name) && advance >= 0;
+    return isAlive && sameValue(withoutCheckIn(before), withoutCheckIn(after));
+  }
+
+  #project(raw: RawObject): NodeObject {
+    const node = this.#projections.get(raw) ?? this.#projectNode(raw);
+    this.#projections.set(raw, node);
+    return node;
   }
 
   async snapshot(rawNodes: readonly RawObject[], rawPeers: readonly RawObject[]): Promise<MeshSnapshot> {
     const values = this.#values;
     const { agentFlags, daemonSet, accepts } = this.#installation;
-    const topologyLabel = values.topologyLabel ?? agentFlags.topologyLabel;
-    const project = projectNode(topologyLabel);
-    const nodes = rawNodes.map((raw) => {
-      const node = this.#projections.get(raw) ?? project(raw);
-      this.#projections.set(raw, node);
-      return node;
-    });
+    const topologyLabel = this.#topologyLabel;
+    const nodes = rawNodes.map((raw) => this.#project(raw));
     const peers = rawPeers.map(projectPeer);
     // Check-ins are compared with the API server's clock, because the local one may be wrong.
     const now = Math.floor((this.#client.serverTime() ?? clock.now()) / 1_000);
@@ -179,6 +209,7 @@ class MeshReader {
     const alive = nodes.filter((node) =>
       liveness.isAlive({ name: node.metadata.name, lastSeen: lastSeenOf(node) }, "receipt"),
     );
+    this.#alive = new Set(alive.map(({ metadata }) => metadata.name));
     const announced = (name: string) => alive.map((node) => annotationsOf(node)[name] ?? "");
     const subnets = announced(ANNOTATIONS.wireguardIP)
       .flatMap((text) => parseInterfaceAddress(text) ?? [])

@@ -10,6 +10,7 @@
  * - `starting`: the agent is running, but has no status yet.
  * - `unsupported`: the agent is Kilo's, or has a different version without this route or format.
  * - `malformed`: the response is not what an agent sends.
+ * - `not-asked`: the dashboard has not asked this agent yet, or still waits for its first answer.
  */
 export type UnknownReason =
   | "no-pod"
@@ -19,7 +20,8 @@ export type UnknownReason =
   | "timeout"
   | "starting"
   | "unsupported"
-  | "malformed";
+  | "malformed"
+  | "not-asked";
 
 export interface NoAnswer {
   readonly ok: false;

@@ -21,7 +21,8 @@ import {
 import { formatEndpoint } from "../../wireguard/index.ts";
 import type { ReportedPath } from "../broken-paths.ts";
 import type { FailoverStatus } from "../failover-status.ts";
-import type { AgentReport } from "../live-status.ts";
+import type { AgentReport, TunnelOwner } from "../live-status.ts";
+import type { ProbeReport } from "../probe-report.ts";
 import { type AgentReply, noAnswer } from "./agent-reply.ts";
 import {
   type AgentCounts,
@@ -33,7 +34,7 @@ import {
   type PeerSummary,
   type Selection,
   type StandbyState,
-  type Traffic,
+  type Tunnel,
 } from "./model.ts";
 import { type PlannedEnd, TunnelTable } from "./tunnel-table.ts";
 
@@ -47,9 +48,16 @@ interface MeshNode {
 
 interface AgentSummary {
   readonly state: AgentState;
-  readonly traffic: Traffic | undefined;
-  readonly failover: FailoverStatus | undefined;
+  readonly failover?: FailoverStatus | undefined;
+  readonly brokenPaths?: readonly ReportedPath[] | undefined;
+  /** Unix milliseconds. Absent without an answer. */
+  readonly receivedAt?: number | undefined;
+  readonly isStale?: boolean | undefined;
 }
+
+const NOT_ASKED: AgentSummary = {
+  state: { state: "unknown", reason: "not-asked", message: "waiting for the agent's first answer" },
+};
 
 type TunnelSummary = ReturnType<TunnelTable["summarize"]>;
 
@@ -74,9 +82,9 @@ export class ClusterStatusBuilder {
   readonly #failoverBlockedBy: readonly string[];
   readonly #tunnels: TunnelTable;
   readonly #agents = new Map<string, AgentSummary>();
-  #brokenPaths: ReportedPath[] | undefined;
 
-  constructor(input: PlanInput, selection: Selection = {}) {
+  /** @param previous the builder of an earlier topology, whose replies are kept */
+  constructor(input: PlanInput, selection: Selection = {}, previous?: ClusterStatusBuilder) {
     this.#input = input;
     this.#plan = planHost({ ...input, hostname: "" });
     this.#selection = (selection.node ?? selection.location) === undefined ? undefined : selection;
@@ -114,30 +122,54 @@ export class ClusterStatusBuilder {
       group: "",
       isSelected: false,
     }));
-    this.#tunnels = new TunnelTable([...gateways, ...peers]);
+    this.#tunnels = new TunnelTable([...gateways, ...peers], previous ? previous.#tunnels : undefined);
     const asked = [...this.#nodes.map(({ facts }) => facts), ...(selected.size > 0 ? gateways : [])];
     this.nodesToAsk = [...new Set(asked.map(({ name }) => name))];
+    for (const name of this.nodesToAsk)
+      this.#agents.set(name, (previous ? previous.#agents.get(name) : undefined) ?? NOT_ASKED);
   }
 
-  /** Call it once for each of `nodesToAsk`. */
-  add(node: string, reply: AgentReply<AgentReport>): void {
+  /**
+   * Replaces the node's earlier reply. Traffic rates come from the difference between the two.
+   * @param keepDetails for `tunnelsOf`, which otherwise has only states in a mesh that is too large to list
+   */
+  add(node: string, reply: AgentReply<AgentReport>, keepDetails = false): void {
     const checked =
       reply.ok && reply.value.node !== node
         ? noAnswer("malformed", `the agent reports itself as node ${reply.value.node}`)
         : reply;
-    const paths = checked.ok ? checked.value.live?.paths : undefined;
-    if (paths !== undefined) {
-      this.#brokenPaths ??= [];
-      this.#brokenPaths.push(...paths.broken.map((path) => ({ ...path, from: node })));
-    }
-    const live =
-      checked.ok && checked.value.live?.tunnelsError === undefined ? checked.value.live : undefined;
-    if (live !== undefined) this.#tunnels.add(node, live);
-    const sum = (field: "receivedBytes" | "sentBytes") =>
-      live?.tunnels.reduce((total, each) => total + each[field], 0) ?? 0;
-    const traffic = live && { receivedBytes: sum("receivedBytes"), sentBytes: sum("sentBytes") };
-    const failover = checked.ok ? checked.value.live?.failover : undefined;
-    this.#agents.set(node, { state: agentState(checked), traffic, failover });
+    const live = checked.ok ? checked.value.live : undefined;
+    this.#tunnels.add(node, live?.tunnelsError === undefined ? live : undefined, keepDetails);
+    this.#agents.set(node, {
+      state: agentState(checked),
+      failover: live?.failover,
+      brokenPaths: live?.paths?.broken.map((path) => ({ ...path, from: node })),
+      receivedAt: checked.ok ? checked.receivedAt : undefined,
+    });
+  }
+
+  /** Replaces the round-trip times of the node's tunnels. */
+  addProbe(node: string, reply: AgentReply<ProbeReport>): void {
+    const times = (reply.ok ? reply.value.results : []).flatMap(({ path, node: to, small, full }) =>
+      // The small packet comes first, so it may have waited for a handshake.
+      path === "tunnel" && small.rttMs !== undefined
+        ? [[to, Math.min(small.rttMs, full?.rttMs ?? small.rttMs)] as const]
+        : [],
+    );
+    this.#tunnels.setRoundTrips(node, new Map(times));
+  }
+
+  /** Notes that the node's next answer is overdue. Its rates and its views of tunnels become unknown. */
+  markStale(node: string): void {
+    const agent = this.#agents.get(node);
+    if (agent?.receivedAt === undefined) return;
+    this.#agents.set(node, { ...agent, isStale: true });
+    this.#tunnels.markStale(node);
+  }
+
+  /** The tunnels of a leader, a standby or a Peer, also if `build` does not list them. */
+  tunnelsOf(owner: TunnelOwner): Tunnel[] {
+    return this.#tunnels.listOf(owner);
   }
 
   /** @param now Unix milliseconds */
@@ -149,7 +181,10 @@ export class ClusterStatusBuilder {
         EXCLUSION_REASONS.has(reason) ? [[object.name, message] as const] : [],
       ),
     );
-    const nodes = this.#nodes.map((node) => this.#node(node, tunnels, exclusions.get(node.facts.name)));
+    const nodes = this.#nodes.map((node) => this.#node(node, tunnels, exclusions.get(node.facts.name), now));
+    const reported = [...this.#agents.values()].flatMap(({ brokenPaths }) =>
+      brokenPaths ? [brokenPaths] : [],
+    );
     const peers = this.#input.peers.flatMap((peer) => this.#peer(peer, tunnels) ?? []);
     return {
       version: CLUSTER_STATUS_VERSION,
@@ -162,7 +197,7 @@ export class ClusterStatusBuilder {
       nodes,
       peers: peers.sort((a, b) => compareBytes(a.name, b.name)),
       tunnels: this.#tunnels.list(),
-      brokenPaths: this.#brokenPaths && selectPaths(this.#brokenPaths, nodes),
+      brokenPaths: reported.length > 0 ? selectPaths(reported.flat(), nodes) : undefined,
     };
   }
 
@@ -170,22 +205,23 @@ export class ClusterStatusBuilder {
     { object, facts, segment }: MeshNode,
     tunnels: TunnelSummary,
     exclusion: string | undefined,
+    now: number,
   ): NodeSummary {
     const { name, location } = facts;
-    const agent = this.#agents.get(name);
-    if (agent === undefined) throw new Error(`no reply was added for ${name}`);
+    const agent = this.#agents.get(name) ?? NOT_ASKED;
     const endpoint =
       segment?.leader.name === name ? (segment.endpoint ?? facts.endpoints[0]) : facts.endpoints[0];
     // Kilo's pods belong to another DaemonSet during a migration.
     const runsKilo = facts.publicKey !== undefined && segment !== undefined && !runsKilomesh(object);
     const isKilos = runsKilo && agent.state.state === "unknown" && agent.state.reason === "no-pod";
-    const { failover } = agent;
+    const { failover, isStale, receivedAt = now } = agent;
     const common = {
       name,
       location,
       endpoint: endpoint && formatEndpoint(endpoint),
       podCIDRs: facts.podCIDRs.map(({ text }) => text),
       agent: isKilos ? agentState(noAnswer("unsupported", "the node runs Kilo's agent")) : agent.state,
+      ...(isStale && { staleSeconds: Math.max(1, Math.round((now - receivedAt) / 1_000)) }),
       ...(failover !== undefined && failover.problems.length > 0 && { failoverProblems: failover.problems }),
     };
     if (segment === undefined)
@@ -200,13 +236,14 @@ export class ClusterStatusBuilder {
       return isStandby ? { ...follower, standby: standbyState(failover) } : follower;
     }
     const change = failover?.lastChange;
+    const { counts, traffic } = tunnels.of({ kind: "Node", name });
     return {
       ...common,
       role: "leader",
       leader: name,
       tunnelIP: segment.tunnelAddress.text,
-      tunnels: tunnels.of({ kind: "Node", name }).counts,
-      traffic: agent.traffic,
+      tunnels: counts,
+      traffic,
       ...(change?.to === name && { tookOver: { at: change.at, from: change.from, reason: change.reason } }),
     };
   }

@@ -1,6 +1,6 @@
 /**
  * The planned tunnels of a mesh, filled in as the agents answer. A full mesh of 5,000 nodes has 12.5 million,
- * so each takes one byte, and details are kept only if there are few enough to list.
+ * so each end takes one byte, and details are kept only if there are few enough to list.
  */
 import type { LiveStatus, TunnelOwner } from "../live-status.ts";
 import {
@@ -9,8 +9,10 @@ import {
   TUNNEL_STATES,
   type Tunnel,
   type TunnelCounts,
+  type TunnelEnd,
   type TunnelState,
 } from "./model.ts";
+import { sumTraffic, withoutRates, withRates } from "./traffic.ts";
 import { type EndView, endView, STATE_PRECEDENCE } from "./tunnel-state.ts";
 
 export interface PlannedEnd extends TunnelOwner {
@@ -25,85 +27,133 @@ export interface PlannedEnd extends TunnelOwner {
   readonly served?: ReadonlySet<string> | undefined;
 }
 
-/** What the other ends of its tunnels have reported about one end. */
-export interface RemoteView {
+export interface EndSummary {
+  readonly counts: TunnelCounts;
+  /** A node's own sum. For a Peer, the sum that the nodes report, if all of them have. */
+  readonly traffic?: Traffic | undefined;
+  /** These two are those of a Peer's latest handshake. */
   readonly handshakeAgeSeconds?: number | undefined;
   readonly endpoint?: string | undefined;
-  /** Absent unless all of them have reported. */
-  readonly traffic?: Traffic | undefined;
 }
 
-interface End extends PlannedEnd {
-  readonly index: number;
-  /** The indexes in `STATE_PRECEDENCE` of this end's views, by the index of the other end. */
-  states?: Uint8Array;
-  views?: Map<End, EndView>;
-  readonly seen: { reports: number; receivedBytes: number; sentBytes: number; latest?: EndView };
+/** What is kept of one answer. It refers to the other ends by their IDs. */
+interface Device {
+  /** Unix milliseconds on the agent's clock. */
+  readonly readAt: number;
+  readonly traffic: Traffic;
+  /** Indexes in `STATE_PRECEDENCE`. An end that was planned after the answer has 0, which is `unknown`. */
+  readonly states: Uint8Array;
+  readonly views: ReadonlyMap<number, EndView>;
 }
 
-const UNKNOWN: EndView = { state: "unknown" };
+interface End extends Omit<PlannedEnd, "group"> {
+  /** Stays the same when the topology changes. */
+  readonly id: number;
+  readonly group: number;
+  device: Device | undefined;
+  isStale: boolean;
+  /** By the other node's name. */
+  roundTrips: ReadonlyMap<string, number> | undefined;
+}
+
+const NO_STATES = new Uint8Array();
 
 export class TunnelTable {
   /** Selected ends come first, so that every tunnel is found from the earlier of its ends. */
   readonly #ends: readonly End[];
   readonly #byKey: ReadonlyMap<string, End>;
+  readonly #ids: Map<string, number>;
   readonly #isListed: boolean;
 
-  constructor(ends: readonly PlannedEnd[]) {
+  /** @param previous the table of an earlier topology, whose answers are kept for the ends that remain */
+  constructor(ends: readonly PlannedEnd[], previous?: TunnelTable) {
+    this.#ids = previous === undefined ? new Map() : previous.#ids;
+    const groups = new Map<string, number>();
     this.#ends = ends
       .toSorted((a, b) => Number(b.isSelected) - Number(a.isSelected))
-      .map(({ kind, name, publicKey, group, isSelected, isStandby, served }, index) => {
+      .map(({ kind, name, publicKey, group, isSelected, isStandby, served }) => {
+        const key = keyOf({ kind, name });
+        const earlier = previous === undefined ? undefined : previous.#byKey.get(key);
         return {
           kind,
           name,
           publicKey,
-          group,
+          group: numberOf(groups, group),
           isSelected,
           isStandby,
           served,
-          index,
-          seen: { reports: 0, receivedBytes: 0, sentBytes: 0 },
+          id: numberOf(this.#ids, key),
+          device: earlier?.device,
+          isStale: earlier?.isStale ?? false,
+          roundTrips: earlier?.roundTrips,
         };
       });
     this.#byKey = new Map(this.#ends.map((end) => [keyOf(end), end]));
     let total = 0;
-    this.#forEachTunnel(() => total++);
+    this.#forEachTunnel(
+      () => total++,
+      () => total > MAX_LISTED_TUNNELS,
+    );
     this.#isListed = total <= MAX_LISTED_TUNNELS;
   }
 
-  /** Records a node's device. Nodes that are not planned ends are ignored. */
-  add(node: string, { tunnels, now }: Pick<LiveStatus, "tunnels" | "now">): void {
-    const end = this.#byKey.get(keyOf({ kind: "Node", name: node }));
+  /**
+   * Replaces a node's device. Nodes that are not planned ends are ignored.
+   * @param live undefined if the device is unknown
+   * @param keepDetails also in a mesh whose tunnels are not listed
+   */
+  add(node: string, live: Pick<LiveStatus, "tunnels" | "now"> | undefined, keepDetails = false): void {
+    const end = this.#node(node);
     if (end === undefined) return;
+    const earlier = end.device;
+    end.device = undefined;
+    end.isStale = false;
+    if (live === undefined) {
+      end.roundTrips = undefined;
+      return;
+    }
+    const { tunnels, now } = live;
+    const elapsedMs = now - (earlier?.readAt ?? now);
     // An agent that has just started has no plan yet, and so cannot name the owners of its working tunnels.
     const reported = new Map(tunnels.map((each) => [each.owner ? keyOf(each.owner) : each.publicKey, each]));
-    end.states = new Uint8Array(this.#ends.length);
-    if (this.#isListed) end.views = new Map();
+    const states = new Uint8Array(this.#ids.size);
+    const views = new Map<number, EndView>();
     for (const [key, other] of this.#byKey) {
       if (!isTunnel(end, other)) continue;
       const view = endView(reported.get(key) ?? reported.get(other.publicKey), now);
-      end.states[other.index] = STATE_PRECEDENCE.indexOf(view.state);
-      end.views?.set(other, view);
-      const { seen } = other;
-      seen.reports += 1;
-      seen.receivedBytes += view.traffic?.receivedBytes ?? 0;
-      seen.sentBytes += view.traffic?.sentBytes ?? 0;
-      if (ageOf(view) < ageOf(seen.latest)) seen.latest = view;
+      states[other.id] = STATE_PRECEDENCE.indexOf(view.state);
+      if (!(this.#isListed || keepDetails || other.kind === "Peer")) continue;
+      const traffic =
+        view.traffic && withRates(view.traffic, earlier?.views.get(other.id)?.traffic, elapsedMs);
+      views.set(other.id, traffic === view.traffic ? view : { ...view, traffic });
     }
+    const total = sumTraffic(tunnels.map(withoutRates));
+    end.device = { readAt: now, traffic: withRates(total, earlier?.traffic, elapsedMs), states, views };
+  }
+
+  /** The node's views of its tunnels count as unknown until its next answer. */
+  markStale(node: string): void {
+    const end = this.#node(node);
+    if (end !== undefined) end.isStale = true;
+  }
+
+  setRoundTrips(node: string, roundTrips: ReadonlyMap<string, number>): void {
+    const end = this.#node(node);
+    if (end !== undefined) end.roundTrips = roundTrips;
   }
 
   /** Counts the tunnels by state, in total and for each end. */
-  summarize(): { total: TunnelCounts; of: (owner: TunnelOwner) => { counts: TunnelCounts } & RemoteView } {
+  summarize(): { total: TunnelCounts; of: (owner: TunnelOwner) => EndSummary } {
     const width = STATE_PRECEDENCE.length;
-    const totalRow = this.#ends.length;
+    const totalRow = this.#ids.size;
     const cells = new Uint32Array((totalRow + 1) * width);
     const increment = (row: number, state: number) => {
       cells[row * width + state] = (cells[row * width + state] ?? 0) + 1;
     };
     this.#forEachTunnel((a, b) => {
-      const state = stateIndex(a, b);
-      increment(a.index, state);
-      increment(b.index, state);
+      const state = Math.max(stateIndex(a, b), stateIndex(b, a));
+      increment(a.id, state);
+      increment(b.id, state);
       increment(totalRow, state);
     });
     const countsAt = (row: number | undefined) => {
@@ -113,15 +163,10 @@ export class TunnelTable {
     };
     const of = (owner: TunnelOwner) => {
       const end = this.#byKey.get(keyOf(owner));
-      const counts = countsAt(end?.index);
-      if (end === undefined || end.seen.reports === 0) return { counts };
-      const { reports, latest, ...traffic } = end.seen;
-      return {
-        counts,
-        handshakeAgeSeconds: latest?.handshakeAgeSeconds,
-        endpoint: latest?.remoteEndpoint,
-        traffic: reports === Object.values(counts).reduce((a, b) => a + b) ? traffic : undefined,
-      };
+      const counts = countsAt(end?.id);
+      if (end?.kind === "Peer") return { counts, ...this.#peerSummary(end) };
+      const traffic = end?.device?.traffic;
+      return { counts, traffic: traffic && end.isStale ? withoutRates(traffic) : traffic };
     };
     return { total: countsAt(totalRow), of };
   }
@@ -130,24 +175,42 @@ export class TunnelTable {
   list(): Tunnel[] | undefined {
     if (!this.#isListed) return undefined;
     const tunnels: Tunnel[] = [];
-    const endOf = ({ kind, name, views }: End, other: End) => ({
-      kind,
-      name,
-      ...(views?.get(other) ?? UNKNOWN),
-    });
-    this.#forEachTunnel((a, b) => {
-      const ends = [endOf(a, b), endOf(b, a)] as const;
-      const age = Math.min(...ends.map(ageOf));
-      const state = STATE_PRECEDENCE[stateIndex(a, b)] ?? "unknown";
-      tunnels.push({ state, handshakeAgeSeconds: Number.isFinite(age) ? age : undefined, ends });
-    });
+    this.#forEachTunnel((a, b) => tunnels.push(tunnelBetween(a, b)));
     return tunnels;
   }
 
-  #forEachTunnel(visit: (a: End, b: End) => void): void {
-    for (const a of this.#ends) {
-      if (!a.isSelected) return;
-      for (const b of this.#ends.slice(a.index + 1)) if (isTunnel(a, b)) visit(a, b);
+  /** The tunnels of one end, in a mesh of any size. */
+  listOf(owner: TunnelOwner): Tunnel[] {
+    const end = this.#byKey.get(keyOf(owner));
+    if (end === undefined) return [];
+    return this.#ends
+      .filter((other) => isTunnel(end, other))
+      .map((other) => (end.kind === "Node" ? tunnelBetween(end, other) : tunnelBetween(other, end)));
+  }
+
+  #node(name: string): End | undefined {
+    return this.#byKey.get(keyOf({ kind: "Node", name }));
+  }
+
+  #peerSummary(peer: End): Omit<EndSummary, "counts"> {
+    const views = this.#ends.filter((node) => isTunnel(node, peer)).map((node) => viewOf(node, peer));
+    const latest = views.reduce<EndView | undefined>((a, b) => (ageOf(b) < ageOf(a) ? b : a), undefined);
+    const isComplete = views.length > 0 && views.every(({ state }) => state !== "unknown");
+    return {
+      handshakeAgeSeconds: latest?.handshakeAgeSeconds,
+      endpoint: latest?.remoteEndpoint,
+      traffic: isComplete ? sumTraffic(views.flatMap(({ traffic }) => traffic ?? [])) : undefined,
+    };
+  }
+
+  #forEachTunnel(visit: (a: End, b: End) => void, isDone = () => false): void {
+    const ends = this.#ends;
+    for (const [index, a] of ends.entries()) {
+      if (!a.isSelected || isDone()) return;
+      for (let later = index + 1; later < ends.length; later++) {
+        const b = ends[later] as End;
+        if (isTunnel(a, b)) visit(a, b);
+      }
     }
   }
 }
@@ -158,8 +221,28 @@ function isTunnel(a: End, b: End): boolean {
   return (a.kind === "Node" ? a.served?.has(b.name) : b.served?.has(a.name)) ?? true;
 }
 
-function stateIndex(a: End, b: End): number {
-  return Math.max(a.states?.[b.index] ?? 0, b.states?.[a.index] ?? 0);
+function tunnelBetween(a: End, b: End): Tunnel {
+  const ends = [tunnelEnd(a, b), tunnelEnd(b, a)] as const;
+  const age = Math.min(...ends.map(ageOf));
+  const state = STATE_PRECEDENCE[Math.max(stateIndex(a, b), stateIndex(b, a))] ?? "unknown";
+  return { state, handshakeAgeSeconds: Number.isFinite(age) ? age : undefined, ends };
+}
+
+function tunnelEnd(end: End, other: End): TunnelEnd {
+  const view = viewOf(end, other);
+  const isMeasured = other.kind === "Node" && view.state !== "unknown";
+  const rttMs = isMeasured ? end.roundTrips?.get(other.name) : undefined;
+  return { kind: end.kind, name: end.name, ...view, ...(rttMs !== undefined && { rttMs }) };
+}
+
+function viewOf(end: End, other: End): EndView {
+  const details = end.isStale ? undefined : end.device?.views.get(other.id);
+  return details ?? { state: STATE_PRECEDENCE[stateIndex(end, other)] ?? "unknown" };
+}
+
+function stateIndex({ device, isStale }: End, other: End): number {
+  const states = device === undefined || isStale ? NO_STATES : device.states;
+  return other.id < states.length ? (states[other.id] ?? 0) : 0;
 }
 
 function ageOf(view: EndView | undefined): number {
@@ -168,4 +251,11 @@ function ageOf(view: EndView | undefined): number {
 
 function keyOf({ kind, name }: TunnelOwner): string {
   return `${kind}/${name}`;
+}
+
+/** Numbers keys in the order of their first use. */
+function numberOf(numbers: Map<string, number>, key: string): number {
+  const number = numbers.get(key) ?? numbers.size;
+  numbers.set(key, number);
+  return number;
 }

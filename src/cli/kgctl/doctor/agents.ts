@@ -18,7 +18,7 @@ const HANDSHAKE_RETRY_MS = 5_600;
 /** A round ends at once if the kernel refuses its packets. */
 const MIN_ROUND_MS = 500;
 
-type AgentClient = Pick<Agents, "status" | "probe" | "readiness">;
+export type AgentClient = Pick<Agents, "status" | "probe" | "readiness">;
 
 export async function askAgents(
   agents: AgentClient,

@@ -1,6 +1,5 @@
 /** `kgctl doctor`: gathers evidence and prints its diagnosis. */
 import { ConfigError, isForbidden, type KubeClient, KubeError, StatusError } from "../../../kube/index.ts";
-import { systemClock as clock } from "../../../runtime/index.ts";
 import {
   type DoctorReport,
   diagnose,
@@ -16,11 +15,10 @@ import { choiceFlag, repeatedFlag } from "../../framework/flag-types.ts";
 import { flagError } from "../../framework/flags.ts";
 import { palette, withProgress } from "../../output/terminal.ts";
 import { withInstallation } from "../clients.ts";
-import { MESH_FLAGS, type MeshSnapshot, type MeshValues, NoPeerCrdError, readMesh } from "../cluster.ts";
+import { MESH_FLAGS, type MeshValues, NoPeerCrdError, readMesh } from "../cluster.ts";
 import { Agents } from "../status/agents.ts";
-import { askAgents } from "./agents.ts";
-import { ApiEvidence, userCredentials } from "./api.ts";
-import { readServicesEvidence } from "./services.ts";
+import { userCredentials } from "./api.ts";
+import { AGENT_TIMEOUT_MS, gatherEvidence, readClocks } from "./gather.ts";
 import { reportText } from "./text.ts";
 
 export const REPORT_FLAGS = {
@@ -47,9 +45,6 @@ export const REPORT_FLAGS = {
 const FLAGS = { ...REPORT_FLAGS, ...MESH_FLAGS } as const;
 
 export const EXIT_INCOMPLETE = 3;
-
-/** A probe round takes 2 s, and a dead node must not push the whole run past 10 s. */
-const AGENT_TIMEOUT_MS = 7_000;
 
 export const doctor = defineAction({
   usage: "[FLAGS]",
@@ -83,49 +78,13 @@ async function gather(
   values: MeshValues,
   showProgress: (text: string) => void,
 ): Promise<Evidence> {
-  const api = new ApiEvidence(client);
   const snapshot = await readMesh(client, values).catch(explainFailure);
   if ("failure" in snapshot) {
     const nothing = { failedRequests: [], deniedToAgents: [], members: [] };
     return { ...readClocks(client), ...nothing, credentials: userCredentials(client), mesh: snapshot };
   }
-  const { daemonSet, agentFlags } = snapshot;
-  const input = withLinuxNodes(snapshot);
-  const agents = await Agents.find(client, daemonSet, values, { timeoutMs: AGENT_TIMEOUT_MS });
-  // Read after a small response and before the probes, while no backlog delays the Date header.
-  const clocks = readClocks(client);
-  const nodes = input.nodes.map(({ metadata }) => metadata.name);
-  const [replies, deniedToAgents, webhooks, members, services, ciliumConfig] = await Promise.all([
-    askAgents(agents, nodes, clock, showProgress),
-    api.deniedToAgents(daemonSet, agentFlags.acceptNamespace),
-    api.webhookCredentials(),
-    api.memberClusters(),
-    readServicesEvidence(client, api.failures),
-    input.options.compatibility === "cilium" ? api.ciliumConfig() : undefined,
-  ]);
-  return {
-    ...clocks,
-    credentials: [...userCredentials(client), ...webhooks],
-    failedRequests: api.failures.toSorted((a, b) => (a.subject < b.subject ? -1 : 1)),
-    deniedToAgents,
-    members,
-    services,
-    mesh: { input, agents: replies, ciliumConfig, podsUnavailable: agents.unavailable },
-  };
-}
-
-/** The agent runs only on Linux, so it is no fault that other nodes have none. */
-function withLinuxNodes({ nodes, input }: MeshSnapshot): MeshSnapshot["input"] {
-  const others = nodes.filter(
-    ({ metadata }) => (metadata.labels?.["kubernetes.io/os"] ?? "linux") !== "linux",
-  );
-  const names = new Set(others.map(({ metadata }) => metadata.name));
-  return { ...input, nodes: input.nodes.filter(({ metadata }) => !names.has(metadata.name)) };
-}
-
-function readClocks(client: KubeClient): Pick<Evidence, "localTime" | "serverOffset"> {
-  const [localTime, serverTime] = [clock.now(), client.serverTime()];
-  return { localTime, serverOffset: serverTime === undefined ? undefined : serverTime - localTime };
+  const agents = await Agents.find(client, snapshot.daemonSet, values, { timeoutMs: AGENT_TIMEOUT_MS });
+  return gatherEvidence(client, snapshot, agents, showProgress);
 }
 
 /** A cluster that cannot be read is a finding, so that `-o json` has a report then too. */

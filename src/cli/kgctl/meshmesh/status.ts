@@ -74,8 +74,12 @@ function clusterRow(cluster: ClusterStatus, colours: Palette): string[] {
     isGone ? "-" : reachable ? "reachable" : colours.yellow(unreachable),
     isGone ? "-" : endpointText(record),
     printable(`${entry}`),
-    !link ? "-" : link.ok ? colours.green("up") : colours.red(printable(`fails at ${link.failedAt}`)),
+    !link ? "-" : (link.ok ? colours.green : colours.red)(linkText(link)),
   ];
+}
+
+export function linkText(link: NonNullable<ClusterStatus["link"]>): string {
+  return link.ok ? "up" : printable(`fails at ${link.failedAt}`);
 }
 
 function admissionCell(admission: string, colours: Palette): string {

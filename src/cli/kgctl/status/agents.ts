@@ -5,20 +5,17 @@
 import { once, setMaxListeners } from "node:events";
 import { type IncomingMessage, request } from "node:http";
 import {
-  DAEMON_SETS,
   type DaemonSetObject,
   fieldsOf,
   isForbidden,
   isNotFound,
   type KubeClient,
-  KubeError,
-  PODS,
-  type PodObject,
 } from "../../../kube/index.ts";
-import { type PodPort, portForward } from "../../../kube/port-forward/index.ts";
+import { portForward } from "../../../kube/port-forward/index.ts";
 import { errorMessage, Semaphore, systemClock, withTimeout } from "../../../runtime/index.ts";
 import { type AgentReply, type NoAnswer, noAnswer } from "../../../status/cluster/index.ts";
 import type { AgentReport, ProbeReport } from "../../../status/index.ts";
+import { type AgentPod, type AgentPods, type DaemonSetName, listAgentPods } from "./pods.ts";
 import { type AgentResponse, type Parsed, parseProbe, parseReadiness, parseStatus } from "./responses.ts";
 
 /** A probe round mostly waits, so 100 nodes should probe at once. macOS allows 256 open files by default. */
@@ -28,16 +25,6 @@ const DEFAULT_TIMEOUT_MS = 10_000;
 
 /** The status of a leader with 5,000 tunnels takes about 1.5 MB. */
 const MAX_RESPONSE_BYTES = 16 * 1024 * 1024;
-
-const DEFAULT_PORT = 1107;
-
-const PAGE_SIZE = 500;
-
-export interface AgentPod extends PodPort {
-  readonly node: string;
-  readonly phase: string;
-  readonly serviceAccountName: string | undefined;
-}
 
 export interface AgentsOptions {
   /** For each request, from when it leaves the queue. @default 10 s */
@@ -58,7 +45,9 @@ export class Agents {
   readonly #options: AgentsOptions;
   readonly #queue = new Semaphore(CONCURRENT_REQUESTS);
 
-  private constructor(client: Client, pods: Map<string, AgentPod> | NoAnswer, options: AgentsOptions) {
+  constructor(client: Client, pods: AgentPods, options: AgentsOptions) {
+    // Each request in progress listens to it.
+    if (options.signal !== undefined) setMaxListeners(0, options.signal);
     this.pods = pods instanceof Map ? pods : new Map();
     this.unavailable = pods instanceof Map ? undefined : pods;
     this.#client = client;
@@ -72,23 +61,10 @@ export class Agents {
   static async find(
     client: Client,
     daemonSet: DaemonSetObject | undefined,
-    flags: { readonly namespace: string; readonly daemonSet: string },
+    flags: DaemonSetName,
     options: AgentsOptions = {},
   ): Promise<Agents> {
-    const { signal } = options;
-    // Each request in progress listens to it.
-    if (signal !== undefined) setMaxListeners(0, signal);
-    try {
-      daemonSet ??= await client.get(DAEMON_SETS, flags.daemonSet, { namespace: flags.namespace, signal });
-      return new Agents(client, await listPods(client, daemonSet, signal), options);
-    } catch (error) {
-      if (!(error instanceof KubeError)) throw error;
-      const missing = `there is no DaemonSet ${flags.namespace}/${flags.daemonSet}; set --namespace and --daemonset`;
-      const failure = isNotFound(error)
-        ? noAnswer("no-pod", missing)
-        : noAnswer(isForbidden(error) ? "forbidden" : "unreachable", error.message);
-      return new Agents(client, failure, options);
-    }
+    return new Agents(client, await listAgentPods(client, daemonSet, flags, options.signal), options);
   }
 
   status(node: string): Promise<AgentReply<AgentReport>> {
@@ -105,15 +81,26 @@ export class Agents {
     return this.#ask(node, "GET", "/readyz", parseReadiness);
   }
 
+  /** The reply of a node that has no running pod to ask. */
+  withoutRequest(node: string): NoAnswer | undefined {
+    const pod = this.#runningPod(node);
+    return "ok" in pod ? pod : undefined;
+  }
+
+  #runningPod(node: string): AgentPod | NoAnswer {
+    const pod = this.pods.get(node);
+    if (pod === undefined) return this.unavailable ?? noAnswer("no-pod", "the node has no agent pod");
+    return pod.phase === "Running" ? pod : noAnswer("pod-not-running", `the agent's pod is ${pod.phase}`);
+  }
+
   async #ask<T>(
     node: string,
     method: string,
     path: string,
     parse: (response: AgentResponse) => Parsed<T>,
   ): Promise<AgentReply<T>> {
-    const pod = this.pods.get(node);
-    if (pod === undefined) return this.unavailable ?? noAnswer("no-pod", "the node has no agent pod");
-    if (pod.phase !== "Running") return noAnswer("pod-not-running", `the agent's pod is ${pod.phase}`);
+    const pod = this.#runningPod(node);
+    if ("ok" in pod) return pod;
     const { timeoutMs: milliseconds = DEFAULT_TIMEOUT_MS, signal } = this.#options;
     const reason = new Error(`no response within ${milliseconds / 1_000} s`);
     try {
@@ -174,51 +161,4 @@ function requestFailure(error: unknown, { namespace, name }: AgentPod): NoAnswer
   if (error instanceof ResponseTooLarge || String(fieldsOf(error).code).startsWith("HPE_"))
     return noAnswer("malformed", `cannot read the response: ${errorMessage(error)}`);
   return noAnswer("unreachable", errorMessage(error).replace(`Pod ${namespace}/${name}`, "the agent's pod"));
-}
-
-async function listPods(
-  client: Client,
-  { metadata, spec }: DaemonSetObject,
-  signal: AbortSignal | undefined,
-) {
-  const { namespace = "" } = metadata;
-  const labels = Object.entries(spec?.selector?.matchLabels ?? {}).map(([key, value]) => `${key}=${value}`);
-  const { items } = await client.list(PODS, {
-    namespace,
-    labelSelector: labels.join(","),
-    limit: PAGE_SIZE,
-    signal,
-  });
-  // A node can have two pods during a rollout. The better one comes last, and replaces the other.
-  const rank = (pod: PodObject) =>
-    (fieldsOf(pod.status).phase === "Running" ? 2 : 0) + (pod.metadata.deletionTimestamp ? 0 : 1);
-  const pods = items.toSorted((a, b) => rank(a) - rank(b)).flatMap((pod) => agentPod(pod, namespace));
-  return new Map(pods.map((pod) => [pod.node, pod]));
-}
-
-/** Empty for a pod that is not scheduled yet. */
-function agentPod({ metadata, spec, status }: PodObject, namespace: string): AgentPod[] {
-  if (spec?.nodeName === undefined) return [];
-  const { serviceAccountName } = fieldsOf(spec);
-  return [
-    {
-      node: spec.nodeName,
-      namespace,
-      name: metadata.name,
-      port: listenPort(spec.containers ?? []),
-      phase: String(fieldsOf(status).phase ?? "Pending"),
-      serviceAccountName: typeof serviceAccountName === "string" ? serviceAccountName : undefined,
-    },
-  ];
-}
-
-/** The port of `--listen`. If that refers to a variable, the container port named `metrics`. */
-function listenPort(containers: readonly unknown[]): number {
-  const all = (field: string) => containers.flatMap((container) => fieldsOf(container)[field] ?? []);
-  const commandLine = [...all("command"), ...all("args")].join(" ");
-  const [, listen] = /(?:^| )--?listen[= ]\S*:(\d+)(?: |$)/.exec(commandLine) ?? [];
-  const declared = all("ports")
-    .map(fieldsOf)
-    .find(({ name }) => name === "metrics")?.containerPort;
-  return Number(listen ?? declared ?? DEFAULT_PORT);
 }

@@ -91,6 +91,7 @@ const echo = object({
   size: number,
   sent: number,
   received: number,
+  rttMs: optional(number),
   error: optional(object({ code: text })),
 });
 

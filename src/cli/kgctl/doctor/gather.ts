@@ -1,0 +1,57 @@
+/** Gathers the evidence about a mesh whose Nodes and Peers have been read. */
+import type { KubeClient } from "../../../kube/index.ts";
+import { systemClock as clock } from "../../../runtime/index.ts";
+import type { Evidence } from "../../../status/doctor/index.ts";
+import type { MeshSnapshot } from "../cluster.ts";
+import type { Agents } from "../status/agents.ts";
+import { type AgentClient, askAgents } from "./agents.ts";
+import { ApiEvidence, userCredentials } from "./api.ts";
+import { readServicesEvidence } from "./services.ts";
+
+/** A probe round takes 2 s, and a dead node must not push the whole run past 10 s. */
+export const AGENT_TIMEOUT_MS = 7_000;
+
+export async function gatherEvidence(
+  client: KubeClient,
+  snapshot: MeshSnapshot,
+  agents: AgentClient & Pick<Agents, "unavailable">,
+  showProgress: (text: string) => void,
+): Promise<Evidence> {
+  const api = new ApiEvidence(client);
+  const { daemonSet, agentFlags } = snapshot;
+  const input = withLinuxNodes(snapshot);
+  // Read after a small response and before the probes, while no backlog delays the Date header.
+  const clocks = readClocks(client);
+  const nodes = input.nodes.map(({ metadata }) => metadata.name);
+  const [replies, deniedToAgents, webhooks, members, services, ciliumConfig] = await Promise.all([
+    askAgents(agents, nodes, clock, showProgress),
+    api.deniedToAgents(daemonSet, agentFlags.acceptNamespace),
+    api.webhookCredentials(),
+    api.memberClusters(),
+    readServicesEvidence(client, api.failures),
+    input.options.compatibility === "cilium" ? api.ciliumConfig() : undefined,
+  ]);
+  return {
+    ...clocks,
+    credentials: [...userCredentials(client), ...webhooks],
+    failedRequests: api.failures.toSorted((a, b) => (a.subject < b.subject ? -1 : 1)),
+    deniedToAgents,
+    members,
+    services,
+    mesh: { input, agents: replies, ciliumConfig, podsUnavailable: agents.unavailable },
+  };
+}
+
+/** The agent runs only on Linux, so it is no fault that other nodes have none. */
+function withLinuxNodes({ nodes, input }: MeshSnapshot): MeshSnapshot["input"] {
+  const others = nodes.filter(
+    ({ metadata }) => (metadata.labels?.["kubernetes.io/os"] ?? "linux") !== "linux",
+  );
+  const names = new Set(others.map(({ metadata }) => metadata.name));
+  return { ...input, nodes: input.nodes.filter(({ metadata }) => !names.has(metadata.name)) };
+}
+
+export function readClocks(client: KubeClient): Pick<Evidence, "localTime" | "serverOffset"> {
+  const [localTime, serverTime] = [clock.now(), client.serverTime()];
+  return { localTime, serverOffset: serverTime === undefined ? undefined : serverTime - localTime };
+}
