@@ -64,7 +64,7 @@ function runningAgent(
 }
 
 function silentAgent(node: string, { reason, message }: NoAnswer, context: AgentContext): Finding[] {
-  if (reason === "forbidden") return [];
+  if (reason === "forbidden" || reason === "not-asked") return [];
   const probers = context.unanswered.get(node) ?? [];
   const symptoms = [
     ...(context.alive.has(node) ? [] : ["the node does not check in, so it is excluded from the mesh"]),
