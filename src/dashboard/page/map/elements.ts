@@ -1,16 +1,9 @@
 /** Turns the layout into Cytoscape's elements. Their data and classes are all that the style needs. */
 import type { ElementDefinition } from "cytoscape";
 import { printable } from "../format.ts";
-import {
-  LABEL,
-  type Layout,
-  type Placed,
-  type Point,
-  placeLabels,
-  type Route,
-  routeOf,
-  TITLE_HEIGHT,
-} from "./layout.ts";
+import type { Item } from "./groups.ts";
+import { type Layout, type Placed, type Point, TITLE_HEIGHT } from "./layout.ts";
+import { LABEL, placeLabels, type Route, routeOf } from "./routes.ts";
 import { BUNDLE, type Link, labelOf, rateOf } from "./links.ts";
 
 /** Where the text starts, beside the icon. */
@@ -19,9 +12,9 @@ export const TEXT_INSET = { pill: 36, row: 28, box: 28 };
 const CHARACTER_WIDTH = { name: 7, caption: 5.8 };
 
 export function elementsOf(cluster: string, layout: Layout, links: readonly Link[]): ElementDefinition[] {
-  const { frame, placed } = layout;
+  const { frame, centre, placed } = layout;
   const routes = new Map(links.map((link) => [link, routeOf(link, layout)]));
-  const labels = placeLabels(routes);
+  const labels = placeLabels(routes, layout);
   const hasHighlight = links.some(({ marks }) => marks.size > 0);
   const isCrowded = links.filter(({ kind }) => kind !== "local").length > 20;
   const node = (id: string, { x, y }: Point, classes: string, data: object = {}): ElementDefinition => ({
@@ -32,12 +25,12 @@ export function elementsOf(cluster: string, layout: Layout, links: readonly Link
   const size = { width: frame.width, height: frame.height };
   return [
     node("Frame", frame, "frame", { ...size, label: `Cluster ${shorten(printable(cluster), 100)}` }),
-    ...(links.some(({ target }) => target === BUNDLE) ? [node(BUNDLE, frame, "hub")] : []),
+    ...(links.some(({ target }) => target === BUNDLE) ? [node(BUNDLE, centre, "hub")] : []),
     ...[...placed.values()].flatMap((each) => {
       const { item, shape, side, width, height } = each;
       const { id, name, icon, tone, marks, members } = item;
       const { label, caption, position, align, captionWidth } = textOf(each);
-      const isOutside = side === 0 ? "outside" : "";
+      const isOutside = side === "below" ? "outside" : "";
       const looks = [shape, isOutside, tone, ...marks].join(" ");
       const data = { name, label, caption, icon, width, height, members: members.length };
       return [
@@ -53,10 +46,10 @@ export function elementsOf(cluster: string, layout: Layout, links: readonly Link
       const isFaded = hasHighlight && marks.size === 0;
       // From 1.5 px at 1 kB/s to 4.5 px at 1 GB/s.
       const width = 1.5 + Math.min(3, Math.max(0, Math.log10(rateOf(link) || 1) - 3) / 2);
-      const curve = curveOf(route, placed.get(source) ?? frame, placed.get(target) ?? frame);
+      const curve = curveOf(route, placed.get(source) ?? centre, placed.get(target) ?? centre);
       return {
         data: { id, source, target, state: state ?? "", label: labelOf(link), width, ...curve },
-        classes: [kind, ...marks, isFaded ? "faded" : "", isCrowded ? "crowded" : ""].join(" "),
+        classes: [kind, ...marks, link.isExternal ? "external" : "", isFaded ? "faded" : "", isCrowded ? "crowded" : ""].join(" "),
       };
     }),
     ...[...labels].flatMap(([link, point]) => {
@@ -77,7 +70,7 @@ function textOf({ item, shape, side, x, y, width, height }: Placed) {
       if ((caption.length + next.length + 3) * CHARACTER_WIDTH.caption <= captionWidth)
         caption += ` · ${next}`;
     return {
-      label: shorten(item.name, nameWidth / CHARACTER_WIDTH.name),
+      label: shortenName(item, nameWidth / CHARACTER_WIDTH.name),
       caption,
       captionWidth,
       position,
@@ -87,10 +80,19 @@ function textOf({ item, shape, side, x, y, width, height }: Placed) {
   if (shape === "tile") return text(width - 6, width - 6, { x, y: y + 21 }, "centre");
   const room = width - TEXT_INSET[shape] - (shape === "pill" ? 4 : 10);
   if (shape === "pill") return text(room, room, { x: x - width / 2 + TEXT_INSET.pill, y: y + 8 }, "start");
-  const nameWidth = Math.min(item.name.length * CHARACTER_WIDTH.name, side === 0 ? room : room * 0.6);
-  const offset = shape === "row" ? 0 : ((side === 0 ? 1 : -1) * (height - TITLE_HEIGHT)) / 2;
+  const nameWidth = Math.min(item.name.length * CHARACTER_WIDTH.name, side === "below" ? room : room * 0.6);
+  const offset = shape === "row" ? 0 : ((side === "below" ? 1 : -1) * (height - TITLE_HEIGHT)) / 2;
   const result = text(nameWidth, room - nameWidth - 8, { x: x + width / 2 - 10, y: y + offset }, "end");
   return result.captionWidth < 45 ? { ...result, caption: "", captionWidth: 1 } : result;
+}
+
+/** First drops what the names in a box have in common: the name of the location or cluster, or a domain. */
+function shortenName({ id, name, members: [member] }: Item, length: number): string {
+  if (name.length <= length || !member || !(id === member.id || id.startsWith(`${member.parent}/`))) return shorten(name, length);
+  const parent = member.parent.slice(member.parent.indexOf("/") + 1);
+  const rest = parent === "" ? "" : name.slice(name.indexOf(parent) + parent.length);
+  if (name.includes(parent) && /^-+[^-]/.test(rest)) return shorten(rest.replace(/^-+/, "…"), length);
+  return shorten(name.replace(/\.[a-z][^ ]*$/, "…"), length);
 }
 
 /** Cuts the middle, because generated names differ at their end. */

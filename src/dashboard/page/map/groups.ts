@@ -145,7 +145,7 @@ function contextOf(input: MapInput, members: Groups["members"], expansions: Expa
 
 function groupLocations(locations: readonly Parent[], context: Context): Item[] {
   const hasBoxes = locations.length <= MAX_LOCATION_BOXES;
-  const lines = Math.max(1, Math.floor(LINES / Math.ceil(locations.length / 2)) - 1);
+  const lines = Math.max(1, Math.floor(LINES / Math.max(2, Math.ceil(locations.length / 2))) - 1);
   const draw = (location: Parent): Item => {
     const { id, members } = location;
     const isExpanded = context.expansions.get(id);
@@ -251,13 +251,20 @@ function fold(
     const rest = range.filter((entry) => !isPinned(entry));
     if (rest.length <= 1) return range.flatMap((entry) => draw(entry));
     const members = rest.flatMap((entry) => entry.members);
-    const group = groupItem(id, `${rest[0]?.name} – ${rest.at(-1)?.name}`, members, context, rest);
+    const group = groupItem(id, rangeName(rest[0]?.name ?? "", rest.at(-1)?.name ?? ""), members, context, rest);
     const sizes = [countText(rest.length, noun), ...(noun === "location" ? [sizeText(members)] : [])];
     return [
       ...range.filter(isPinned).flatMap((entry) => draw(entry)),
       { ...group, captions: [...group.captions, ...sizes] },
     ];
   });
+}
+
+/** Leaves out the words that both start with, as in `eu-west-1 – 20`. */
+function rangeName(first: string, last: string): string {
+  const words = last.split("-");
+  const common = first.split("-").findIndex((word, index) => word !== words[index]);
+  return `${first} – ${words.slice(Math.max(0, common)).join("-")}`;
 }
 
 /** These replace a member's role or condition. The first that applies is shown. */

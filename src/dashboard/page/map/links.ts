@@ -19,6 +19,8 @@ export interface Link {
   /** The ids of items. */
   readonly source: string;
   readonly target: string;
+  /** Whether it leads to a Peer. */
+  readonly isExternal: boolean;
   state: LinkState | undefined;
   readonly marks: Set<LinkMark>;
   readonly tunnels: Tunnel[];
@@ -33,7 +35,7 @@ export interface Links {
 export const BUNDLE = "Bundle";
 
 /** With more lines for tunnels, the healthy ones are bundled. */
-const MAX_LINES = 100;
+const MAX_LINES = 130;
 /** The limit for bundled maps, which draw the faulty tunnels and those of the selection. */
 const MAX_BUNDLED_LINES = 200;
 
@@ -42,6 +44,8 @@ export const isFaulty = (state: LinkState | undefined) =>
 
 const worse = (a: LinkState | undefined, b: LinkState | undefined) =>
   STATES.find((state) => state === a || state === b);
+
+const isOutside = ({ members }: Item) => members[0]?.kind === "Peer";
 
 class LinkTable {
   readonly links = new Map<string, Link>();
@@ -63,7 +67,8 @@ class LinkTable {
     }
     const [source, target] = a.id < b.id ? [a.id, b.id] : [b.id, a.id];
     const id = `${source} ${target}`;
-    const link = this.links.get(id) ?? { id, kind, source, target, state, marks: new Set(), tunnels: [] };
+    const isExternal = isOutside(a) || isOutside(b);
+    const link = this.links.get(id) ?? { id, kind, source, target, isExternal, state, marks: new Set(), tunnels: [] };
     link.state = worse(link.state, state);
     this.links.set(id, link);
     return link;
@@ -135,7 +140,7 @@ function bundles({ status }: MapInput, { itemOf }: Groups, table: LinkTable): Li
       STATES.find((each) => has(each) && (status.tunnels === undefined || !isFaulty(each))),
     );
     const id = `${item.id} ${BUNDLE}`;
-    return { id, kind: "bundle", source: item.id, target: BUNDLE, state, marks: new Set(), tunnels: [] };
+    return { id, kind: "bundle", source: item.id, target: BUNDLE, isExternal: isOutside(item), state, marks: new Set(), tunnels: [] };
   });
 }
 

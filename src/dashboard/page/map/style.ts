@@ -216,7 +216,10 @@ function edgeRules(variable: Variable): Rule[] {
     ["edge[state = 'active']", { ...line("ok"), opacity: 0.85 }],
     ["edge[state = 'no-handshake'], edge[state = 'unknown']", line("border-strong", [1, 5])],
     ["edge[state = 'idle']", line("border-strong", [7, 5])],
-    ["edge.crowded", { width: 1.25, opacity: 0.5 }],
+    ["edge.crowded", { width: 1.25, opacity: 0.55 }],
+    // The cluster's own tunnels stand out from those to Peers.
+    ["edge.external[state = 'active']", { width: 1.25, opacity: 0.45 }],
+    ["edge.external.crowded", { width: 1, opacity: 0.25 }],
     ["edge.bundle", { width: 1.5, opacity: 0.4, events: "no" }],
     ["edge.faded", { opacity: 0.16 }],
     ["edge.selected", { width: "data(width)", opacity: 1, "z-index": 3 }],
