@@ -3,8 +3,8 @@ import type { ElementDefinition } from "cytoscape";
 import { printable } from "../format.ts";
 import type { Item } from "./groups.ts";
 import { type Layout, type Placed, type Point, TITLE_HEIGHT } from "./layout.ts";
-import { LABEL, placeLabels, type Route, routeOf } from "./routes.ts";
 import { BUNDLE, type Link, labelOf, rateOf } from "./links.ts";
+import { LABEL, placeLabels, type Route, routeOf } from "./routes.ts";
 
 /** Where the text starts, beside the icon. */
 export const TEXT_INSET = { pill: 36, row: 28, box: 28 };
@@ -49,7 +49,13 @@ export function elementsOf(cluster: string, layout: Layout, links: readonly Link
       const curve = curveOf(route, placed.get(source) ?? centre, placed.get(target) ?? centre);
       return {
         data: { id, source, target, state: state ?? "", label: labelOf(link), width, ...curve },
-        classes: [kind, ...marks, link.isExternal ? "external" : "", isFaded ? "faded" : "", isCrowded ? "crowded" : ""].join(" "),
+        classes: [
+          kind,
+          ...marks,
+          link.isExternal ? "external" : "",
+          isFaded ? "faded" : "",
+          isCrowded ? "crowded" : "",
+        ].join(" "),
       };
     }),
     ...[...labels].flatMap(([link, point]) => {
@@ -88,7 +94,8 @@ function textOf({ item, shape, side, x, y, width, height }: Placed) {
 
 /** First drops what the names in a box have in common: the name of the location or cluster, or a domain. */
 function shortenName({ id, name, members: [member] }: Item, length: number): string {
-  if (name.length <= length || !member || !(id === member.id || id.startsWith(`${member.parent}/`))) return shorten(name, length);
+  if (name.length <= length || !member || !(id === member.id || id.startsWith(`${member.parent}/`)))
+    return shorten(name, length);
   const parent = member.parent.slice(member.parent.indexOf("/") + 1);
   const rest = parent === "" ? "" : name.slice(name.indexOf(parent) + parent.length);
   if (name.includes(parent) && /^-+[^-]/.test(rest)) return shorten(rest.replace(/^-+/, "…"), length);

@@ -251,7 +251,13 @@ function fold(
     const rest = range.filter((entry) => !isPinned(entry));
     if (rest.length <= 1) return range.flatMap((entry) => draw(entry));
     const members = rest.flatMap((entry) => entry.members);
-    const group = groupItem(id, rangeName(rest[0]?.name ?? "", rest.at(-1)?.name ?? ""), members, context, rest);
+    const group = groupItem(
+      id,
+      rangeName(rest[0]?.name ?? "", rest.at(-1)?.name ?? ""),
+      members,
+      context,
+      rest,
+    );
     const sizes = [countText(rest.length, noun), ...(noun === "location" ? [sizeText(members)] : [])];
     return [
       ...range.filter(isPinned).flatMap((entry) => draw(entry)),

@@ -68,7 +68,16 @@ class LinkTable {
     const [source, target] = a.id < b.id ? [a.id, b.id] : [b.id, a.id];
     const id = `${source} ${target}`;
     const isExternal = isOutside(a) || isOutside(b);
-    const link = this.links.get(id) ?? { id, kind, source, target, isExternal, state, marks: new Set(), tunnels: [] };
+    const link = this.links.get(id) ?? {
+      id,
+      kind,
+      source,
+      target,
+      isExternal,
+      state,
+      marks: new Set(),
+      tunnels: [],
+    };
     link.state = worse(link.state, state);
     this.links.set(id, link);
     return link;
@@ -140,7 +149,16 @@ function bundles({ status }: MapInput, { itemOf }: Groups, table: LinkTable): Li
       STATES.find((each) => has(each) && (status.tunnels === undefined || !isFaulty(each))),
     );
     const id = `${item.id} ${BUNDLE}`;
-    return { id, kind: "bundle", source: item.id, target: BUNDLE, isExternal: isOutside(item), state, marks: new Set(), tunnels: [] };
+    return {
+      id,
+      kind: "bundle",
+      source: item.id,
+      target: BUNDLE,
+      isExternal: isOutside(item),
+      state,
+      marks: new Set(),
+      tunnels: [],
+    };
   });
 }
 

@@ -1,5 +1,14 @@
 /** The curves of the lines, and the positions of their labels. */
-import { bottomOf, CHANNEL, GUTTER, type Layout, MIDDLE, type Placed, type Point, type Rect } from "./layout.ts";
+import {
+  bottomOf,
+  CHANNEL,
+  GUTTER,
+  type Layout,
+  MIDDLE,
+  type Placed,
+  type Point,
+  type Rect,
+} from "./layout.ts";
 import { isFaulty, type Link } from "./links.ts";
 
 /** The start, the control points and the end of a quadratic B-spline, which is how Cytoscape draws it. */
@@ -53,15 +62,22 @@ function exit(from: Placed, to: Point & Partial<Placed>, { frame }: Layout): Poi
   const direction = TOWARDS_MIDDLE[from.side];
   const [dx, dy] = [Math.abs(to.x - from.x), Math.abs(to.y - from.y)];
   // Lines within one side reach further out the longer they are, so that they nest.
-  if (from.side === to.side) return [port, move(port, direction, Math.min(MIDDLE * 0.8, 30 + (dx + dy) * 0.2))];
+  if (from.side === to.side)
+    return [port, move(port, direction, Math.min(MIDDLE * 0.8, 30 + (dx + dy) * 0.2))];
   if (direction.y === 0) {
-    const reach = to.side === "above" || to.side === "below" ? Math.abs(entryOf(to.x) - port.x) * 0.6 : MIDDLE * 0.55;
+    const reach =
+      to.side === "above" || to.side === "below" ? Math.abs(entryOf(to.x) - port.x) * 0.6 : MIDDLE * 0.55;
     return [port, move(port, direction, Math.max(30, reach))];
   }
   if (from.side === "above" || entryOf(from.x) === from.x) return [port, move(port, direction, dy * 0.45)];
   // It is below a column, so the line first runs along the channel.
   const y = bottomOf(frame) + CHANNEL / 2;
-  return [port, { x: from.x, y }, { x: entryOf(from.x), y }, { x: entryOf(from.x), y: y - Math.min(dy / 2, 110) }];
+  return [
+    port,
+    { x: from.x, y },
+    { x: entryOf(from.x), y },
+    { x: entryOf(from.x), y: y - Math.min(dy / 2, 110) },
+  ];
 }
 
 /** Where a line from below enters the middle. */
@@ -90,14 +106,21 @@ export const contains = ({ x, y, width, height }: Rect, point: Point) =>
  */
 export function placeLabels(routes: ReadonlyMap<Link, Route>, { placed }: Layout): Map<Link, Point> {
   const all = [...routes.keys()].filter(({ kind }) => kind !== "local");
-  const isNotable = ({ kind, marks, state }: Link) => kind === "tunnel" && (marks.size > 0 || isFaulty(state));
+  const isNotable = ({ kind, marks, state }: Link) =>
+    kind === "tunnel" && (marks.size > 0 || isFaulty(state));
   // The other lines fade while some are highlighted.
   const lines = all.some(({ marks }) => marks.size > 0) ? all.filter(isNotable) : all;
-  const labelled = lines.length > MAX_LABELS ? lines.filter(isNotable) : lines.filter(({ kind }) => kind === "tunnel");
+  const labelled =
+    lines.length > MAX_LABELS ? lines.filter(isNotable) : lines.filter(({ kind }) => kind === "tunnel");
   const labels = new Map<Link, Point>();
   if (labelled.length > MAX_LABELS) return labels;
   const points = new Map(lines.map((link) => [link, pointsOf(routes.get(link) ?? [])]));
-  const padded = ({ x, y, width, height }: Rect) => ({ x, y, width: width + LABEL.width + 4, height: height + LABEL.height + 4 });
+  const padded = ({ x, y, width, height }: Rect) => ({
+    x,
+    y,
+    width: width + LABEL.width + 4,
+    height: height + LABEL.height + 4,
+  });
   const taken = [...placed.values()].map(padded);
   const mayCover = (link: Link) => isNotable(link) || !link.isExternal;
   for (const link of labelled.sort((a, b) => Number(mayCover(b)) - Number(mayCover(a)))) {
