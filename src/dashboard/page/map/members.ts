@@ -25,8 +25,8 @@ export interface MapInput {
   readonly matches?: readonly Selection[] | undefined;
 }
 
-/** Worst first. */
-export const TONES = ["fault", "warning", "excluded", "unknown", "stale", "ok"] as const;
+/** A group has the first tone that one of its members has. `pending` lasts minutes in a large cluster. */
+export const TONES = ["fault", "warning", "excluded", "unknown", "stale", "ok", "pending"] as const;
 export type Tone = (typeof TONES)[number];
 
 export type Icon = "gateway" | "standby" | "node" | "peer" | "cluster" | "location" | "group";
@@ -94,7 +94,8 @@ function conditionOf(node: NodeSummary, isBroken: boolean): [Tone, string?] {
   if (isBroken) return ["fault", "broken path"];
   if (node.staleSeconds !== undefined) return ["stale", "stale data"];
   if (node.agent.state === "not-ready") return ["fault", "not ready"];
-  if (node.agent.state === "unknown") return ["unknown", "agent unknown"];
+  if (node.agent.state === "unknown")
+    return node.agent.reason === "not-asked" ? ["pending", "not asked yet"] : ["unknown", "agent unknown"];
   if (node.standby?.state === "not-ready") return ["warning", "standby not ready"];
   return node.failoverProblems === undefined ? ["ok"] : ["warning", "failover problem"];
 }
@@ -123,7 +124,7 @@ function peerMember({ name, cluster, excludedBecause, tunnels }: PeerSummary, is
 export function summarize(members: readonly Member[]): { tone: Tone; counts: string[] } {
   const count = (test: (member: Member) => boolean) => members.filter(test).length;
   const faults = count(isFault);
-  const counts = (["unknown", "stale"] as const).flatMap((tone) => {
+  const counts = (["unknown", "stale", "pending"] as const).flatMap((tone) => {
     const number = count((member) => member.tone === tone);
     return number === 0 ? [] : `${numberText(number)} ${tone}`;
   });

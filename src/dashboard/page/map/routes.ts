@@ -66,10 +66,10 @@ function exit(from: Placed, to: Point & Partial<Placed>, { frame }: Layout): Poi
     return [port, move(port, direction, Math.min(MIDDLE * 0.8, 30 + (dx + dy) * 0.2))];
   if (direction.y === 0) {
     const reach =
-      to.side === "above" || to.side === "below" ? Math.abs(entryOf(to.x) - port.x) * 0.6 : MIDDLE * 0.55;
-    return [port, move(port, direction, Math.max(30, reach))];
+      to.side === "above" || to.side === "below" ? Math.abs(entryOf(to.x) - port.x) * 0.3 : MIDDLE * 0.55;
+    return [port, move(port, direction, Math.max(24, reach))];
   }
-  if (from.side === "above" || entryOf(from.x) === from.x) return [port, move(port, direction, dy * 0.45)];
+  if (from.side === "above" || entryOf(from.x) === from.x) return [port, move(port, direction, dy * 0.2)];
   // It is below a column, so the line first runs along the channel.
   const y = bottomOf(frame) + CHANNEL / 2;
   return [
@@ -118,7 +118,7 @@ export function placeLabels(routes: ReadonlyMap<Link, Route>, { placed }: Layout
   const padded = ({ x, y, width, height }: Rect) => ({
     x,
     y,
-    width: width + LABEL.width + 4,
+    width: width + LABEL.width + 12,
     height: height + LABEL.height + 4,
   });
   const taken = [...placed.values()].map(padded);

@@ -25,6 +25,7 @@ const STATES: readonly (readonly [className: string, colour: string, badge?: Ico
   ["excluded", "warning", "excluded"],
   ["unknown", "unknown", "unknown"],
   ["stale", "unknown", "stale"],
+  ["pending", "unknown", "unknown"],
 ];
 
 function iconImage(node: NodeSingular, variable: Variable): string {
@@ -163,8 +164,8 @@ function stateRules(variable: Variable): Rule[] {
       [`.item.${name}`, { "border-color": variable(colour), "background-color": variable(`${colour}-soft`) }],
       [`.text.${name}`, { color: variable(colour) }],
     ]),
-    [".item.unknown, .item.stale, .item.excluded, .item.failed", { "border-style": "dashed" }],
-    [".item.unknown, .item.stale", { "border-color": variable("border-strong") }],
+    [".item.unknown, .item.stale, .item.pending, .item.excluded, .item.failed", { "border-style": "dashed" }],
+    [".item.unknown, .item.stale, .item.pending", { "border-color": variable("border-strong") }],
     [
       ".item.match",
       { "underlay-color": variable("warning"), "underlay-opacity": 0.45, "underlay-padding": 4 },
@@ -228,7 +229,7 @@ function edgeRules(variable: Variable): Rule[] {
       "edge[state = 'broken'], edge[state = 'missing'], edge.lost",
       { ...line("error", [4, 5]), width: 2, opacity: 1, "z-index": 3 },
     ],
-    ["edge.crowded[state = 'broken'], edge.crowded.lost", { width: 1.25 }],
+
     ["edge.planned", { ...line("accent"), width: 2, opacity: 1, "z-index": 3 }],
     ["edge.encrypted", { ...line("accent"), width: 4, opacity: 1, "z-index": 3, "underlay-opacity": 0.18 }],
     ["edge.unencrypted", { ...line("accent", [2, 4]), width: 2.5, opacity: 1, "z-index": 3 }],
