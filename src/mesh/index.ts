@@ -38,6 +38,7 @@ export {
 } from "./facts/annotations.ts";
 export * from "./facts/discover-addresses.ts";
 export * from "./facts/gateway-claim.ts";
+export { parseNode } from "./facts/mesh.ts";
 export * from "./facts/mode.ts";
 export * from "./facts/node.ts";
 export * from "./facts/own-annotations.ts";
