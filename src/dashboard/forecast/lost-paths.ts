@@ -1,5 +1,5 @@
 /** Finds the paths that a failure breaks. */
-import { containsPrefix } from "../../ip/index.ts";
+import { containsPrefix, type Prefix } from "../../ip/index.ts";
 import { awaitsDiscovery, isStandbyPeer, type Segment, servingGateway } from "../../mesh/index.ts";
 import { type Trace, type TracedMesh, tracePath } from "../../mesh/trace/index.ts";
 import type { LostPaths, PathGroup } from "../api/index.ts";
@@ -36,64 +36,58 @@ function lostRanges({ after, segment, survivor }: Failure): LostPaths[] {
     }));
 }
 
-/** Locations or Peers whose tunnels to the failed node's segment share their fate. */
-interface Cohort {
-  readonly members: PathGroup[];
-  /** Traces between the first member and the pods of the segment's surviving leader. */
-  readonly trace: (mesh: TracedMesh) => Trace | undefined;
+/** Another segment, which its leader represents, or a Peer. */
+interface Remote {
+  readonly group: PathGroup;
+  readonly name: string;
+  /** Remotes with equal traits keep or lose their paths together. */
+  readonly traits: readonly unknown[];
 }
 
-/** A trace plans the whole mesh for each host on its way, so one member of each cohort is traced for all. */
-function lostTunnels(failure: Failure): LostPaths[] {
-  const { before, after, survivor } = failure;
-  if (survivor === undefined) return [];
-  return cohortsOf(failure).flatMap(({ members, trace }) => {
+/**
+ * Traces the segment's pods to one remote of each kind, because a large mesh has thousands. A tunnel that keeps
+ * both ends is not traced: its devices remember their endpoints, even those that only the failed node published.
+ */
+function lostTunnels({ before, after, segment, survivor }: Failure): LostPaths[] {
+  if (segment === undefined || survivor === undefined) return [];
+  const earlierSegments = new Map(before.topology.segments.map((each) => [each.name, reachOf(each)]));
+  const earlierPeers = new Map(before.topology.peers.map((peer) => [peer.name, peer]));
+  const families = (prefixes: readonly Prefix[]) => [...new Set(prefixes.map(({ family }) => family))];
+  const segments = after.topology.segments
+    .filter((each) => each !== survivor && survivor.leader.name !== segment.leader.name)
+    .map((each) => ({
+      group: groupOf(each),
+      name: each.leader.name,
+      traits: [earlierSegments.get(each.name), reachOf(each), families(each.leader.podCIDRs)],
+    }));
+  const peers = after.topology.peers.flatMap(({ name, facts, endpoint }): Remote | [] => {
+    const old = earlierPeers.get(name);
+    if (old === undefined || isStandbyPeer(facts)) return [];
+    const gateways = [servingGateway(segment, old.facts).name, servingGateway(survivor, facts).name];
+    if (gateways[0] === gateways[1]) return [];
+    const endpoints = [old.endpoint, endpoint].map(Boolean);
+    return { group: { kind: "Peer", name }, name, traits: [gateways, endpoints, families(facts.allowedIPs)] };
+  });
+
+  const kinds = new Map<string, [Remote, ...Remote[]]>();
+  for (const remote of [...segments, ...peers]) {
+    const key = JSON.stringify(remote.traits);
+    if (kinds.get(key)?.push(remote) === undefined) kinds.set(key, [remote]);
+  }
+  return [...kinds.values()].flatMap((remotes) => {
+    const trace = (mesh: TracedMesh) => traceTo(remotes[0], survivor.leader.name, mesh);
     const broken = trace(after);
     if (broken === undefined || broken.reachable || !trace(before)?.reachable) return [];
-    return {
-      from: groupOf(survivor),
-      to: members,
-      reason: broken.request.reason ?? broken.reply?.reason ?? "",
-    };
+    const reason = broken.request.reason ?? broken.reply?.reason ?? "";
+    return { from: groupOf(survivor), to: remotes.map(({ group }) => group), reason };
   });
 }
 
-/** Leaves out the tunnels whose local end is as easy to reach as before. */
-function cohortsOf({ before, after, segment, survivor }: Failure): Cohort[] {
-  if (segment === undefined || survivor === undefined) return [];
-  const cohorts = new Map<string, Cohort>();
-  const add = (member: PathGroup, end: string, traits: readonly unknown[]) => {
-    const key = JSON.stringify([member.kind === "Peer", traits]);
-    const trace = (mesh: TracedMesh) => {
-      const from = mesh.podTerminal(survivor.leader.name);
-      const to = member.kind === "Peer" ? mesh.peerTerminal(end) : mesh.podTerminal(end);
-      return from && to && tracePath(mesh, from, to);
-    };
-    const cohort = cohorts.get(key) ?? { members: [], trace };
-    cohorts.set(key, cohort);
-    cohort.members.push(member);
-  };
-
-  if (segment.leader.name !== survivor.leader.name && reachOf(segment) !== reachOf(survivor)) {
-    const earlier = new Map(before.topology.segments.map((each) => [each.name, reachOf(each)]));
-    for (const each of after.topology.segments.filter((other) => other !== survivor)) {
-      const families = each.leader.podCIDRs.map(({ family }) => family);
-      add(groupOf(each), each.leader.name, [earlier.get(each.name), reachOf(each), families]);
-    }
-  }
-  const earlier = new Map(before.topology.peers.map((peer) => [peer.name, peer]));
-  for (const { name, facts, endpoint } of after.topology.peers) {
-    const old = earlier.get(name);
-    if (old === undefined || isStandbyPeer(facts)) continue;
-    const [from, to] = [servingGateway(segment, old.facts), servingGateway(survivor, facts)];
-    const isKnown = from === segment.leader && to === survivor.leader;
-    if (from.name === to.name || (isKnown && reachOf(segment) === reachOf(survivor))) continue;
-    const families = new Set(facts.allowedIPs.map(({ family }) => family));
-    const hasProblem = before.problemWith({ kind: "peer", name }) !== undefined;
-    const endpoints = [old.endpoint, endpoint].map(Boolean);
-    add({ kind: "Peer", name }, name, [from.name, to.name, endpoints, [...families], hasProblem]);
-  }
-  return [...cohorts.values()];
+function traceTo({ group, name }: Remote, node: string, whole: TracedMesh): Trace | undefined {
+  const isPeer = group.kind === "Peer";
+  const mesh = isPeer ? whole.excerpt([node], [name]) : whole.excerpt([node, name], []);
+  const [from, to] = [mesh.podTerminal(node), isPeer ? mesh.peerTerminal(name) : mesh.podTerminal(name)];
+  return from && to && tracePath(mesh, from, to);
 }
 
 /** All that a trace asks about the endpoint of a segment's leader. */

@@ -71,6 +71,25 @@ export class TracedMesh {
     );
   }
 
+  /**
+   * A mesh of only these nodes, their gateways and these Peers, which is quick to plan. It has the same leaders
+   * and endpoints, but not the conflicts with other objects, and it may have other tunnel addresses.
+   */
+  excerpt(nodes: readonly string[], peers: readonly string[]): TracedMesh {
+    const isNamed = ({ name }: NodeFacts) => nodes.includes(name);
+    const kept = this.topology.segments
+      .filter(({ members }) => members.some(isNamed))
+      .flatMap((segment) => [...new Set([...tunnelNodes(segment), ...segment.members.filter(isNamed)])]);
+    const readyPeers = this.#mesh.facts.readyPeers.filter(({ name }) => peers.includes(name));
+    const discoveredEndpoints = [...kept, ...readyPeers].flatMap(({ publicKey }) => {
+      const endpoint = this.topology.publishedEndpoints.get(publicKey);
+      return endpoint === undefined ? [] : { publicKey, endpoint };
+    });
+    const readyNodes = kept.map((node) => ({ ...node, discoveredEndpoints }));
+    const objects = { nodes: readyNodes, readyNodes, peers: readyPeers, readyPeers, problems: [] };
+    return new TracedMesh({ ...this.#input, facts: { ...this.#mesh.facts, ...objects } });
+  }
+
   /** Undefined if no Node has this name. */
   nodeTerminal(name: string): Terminal | undefined {
     const facts = this.#facts(name);
