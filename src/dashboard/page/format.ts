@@ -2,12 +2,18 @@
 
 export const UNKNOWN = "unknown";
 
-/** Control characters other than a line break, and the controls that reorder bidirectional text. */
-const CONTROLS = /[^\P{Cc}\n]|\p{Bidi_Control}/gu;
-
-/** Makes controls visible, so that text from the cluster cannot reorder itself or the text around it. */
+/** Shows the controls that reorder bidirectional text, with which one name could pass for another. */
 export function printable(text: string): string {
-  return text.replace(CONTROLS, (control) => `\\u${control.charCodeAt(0).toString(16).padStart(4, "0")}`);
+  return text.replace(/\p{Bidi_Control}/gu, escaped);
+}
+
+/** Parses JSON, and makes every string in it printable. `JSON.stringify` leaves these controls unescaped. */
+export function parsePrintable(json: string): unknown {
+  return JSON.parse(json.replace(/\p{Bidi_Control}/gu, (control) => `\\${escaped(control)}`));
+}
+
+function escaped(control: string): string {
+  return `\\u${control.charCodeAt(0).toString(16).padStart(4, "0")}`;
 }
 
 export function locationText(name: string): string {
@@ -58,4 +64,9 @@ export function durationText(seconds: number | undefined): string {
 
 export function agoText(seconds: number | undefined): string {
   return seconds === undefined ? UNKNOWN : `${durationText(seconds)} ago`;
+}
+
+/** @param isUnknown whether an end did not report, and so may have had a handshake */
+export function handshakeText(ageSeconds: number | undefined, isUnknown: boolean): string {
+  return ageSeconds === undefined && !isUnknown ? "never" : agoText(ageSeconds);
 }

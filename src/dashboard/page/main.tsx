@@ -1,5 +1,6 @@
 import { render } from "preact";
 import "./style.css";
+import { App } from "./app.tsx";
 
 const root = document.getElementById("root");
-if (root !== null) render(<h1>Kilomesh</h1>, root);
+if (root !== null) render(<App />, root);

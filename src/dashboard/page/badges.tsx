@@ -1,0 +1,64 @@
+/** The states of nodes, Peers and tunnels as badges. */
+import type { NodeSummary, PeerSummary, Tunnel } from "../../status/cluster/index.ts";
+import { agoText, numberText } from "./format.ts";
+import type { MeshIndex } from "./mesh-index.ts";
+import { agentStateOf, presentStates, roleOf, toneOf } from "./states.ts";
+import { Badge, Muted } from "./widgets.tsx";
+
+/** @param staleSeconds the age of the state, if a newer one is overdue */
+export function State({ state, staleSeconds }: { state: string; staleSeconds?: number | undefined }) {
+  const tone = toneOf(state);
+  if (staleSeconds === undefined) return <Badge tone={tone}>{state}</Badge>;
+  return (
+    <Badge tone={tone === "error" ? tone : "outdated"} icon="outdated">
+      {state} {agoText(staleSeconds)}
+    </Badge>
+  );
+}
+
+export function Counts({ counts }: { counts: Readonly<Record<string, number>> }) {
+  const present = presentStates(counts);
+  if (present.length === 0) return <Muted>none</Muted>;
+  return (
+    <span class="badges">
+      {present.map(([state, count]) => (
+        <Badge key={state} tone={toneOf(state)}>
+          {numberText(count)} {state}
+        </Badge>
+      ))}
+    </span>
+  );
+}
+
+export function AgentState({ node }: { node: NodeSummary }) {
+  return <State state={agentStateOf(node)} staleSeconds={node.staleSeconds} />;
+}
+
+export function PeerState({ peer, index }: { peer: PeerSummary; index: MeshIndex }) {
+  if (peer.excludedBecause !== undefined) return <State state="excluded" />;
+  return (
+    <TunnelCounts counts={peer.tunnels} broken={index.brokenTunnelCount({ kind: "Peer", name: peer.name })} />
+  );
+}
+
+/** A broken tunnel is still counted under the state of its session, which may be `active`. */
+export function TunnelCounts({ counts, broken }: { counts: PeerSummary["tunnels"]; broken: number }) {
+  return (
+    <span class="badges">
+      <Counts counts={counts} />
+      {broken > 0 && <Badge tone="error">{numberText(broken)} of them broken</Badge>}
+    </span>
+  );
+}
+
+export function TunnelState({ tunnel, index }: { tunnel: Tunnel; index: MeshIndex }) {
+  return <State state={index.tunnelState(tunnel)} />;
+}
+
+export function Role({ node }: { node: NodeSummary }) {
+  if (node.role === "excluded") return <State state="excluded" />;
+  if (node.standby?.state === "not-ready") return <Badge tone="warning">standby, not ready</Badge>;
+  if (node.failoverProblems !== undefined)
+    return <Badge tone="warning">{roleOf(node)}, failover problem</Badge>;
+  return <span class={roleOf(node) === "follower" ? "muted" : undefined}>{roleOf(node)}</span>;
+}
