@@ -180,7 +180,13 @@ function locationBox(location: Parent, lines: number, context: Context): Box {
   const others = members.filter((each) => !isFront(each));
   const back = column("node", others, lines);
   const isComplete = isExpanded || front.length + back.length === members.length;
-  return { ...parentItem(location, "location", context), front, back, toggle: [id, !isComplete] };
+  const hasToggle = isExpanded || !isComplete || others.length > 1;
+  return {
+    ...parentItem(location, "location", context),
+    front,
+    back,
+    toggle: hasToggle ? [id, !isComplete] : undefined,
+  };
 }
 
 function groupOutside(peers: Parent, clusters: readonly Parent[], context: Context): Item[] {

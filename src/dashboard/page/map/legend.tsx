@@ -15,7 +15,7 @@ const TUNNEL_LINES: readonly Line[] = [
   ["ok", "", "Active"],
   ["border-strong", "7 5", "Idle"],
   ["border-strong", "1 5", "No handshake or unknown"],
-  ["warning", "9 4 1 4", "Stale"],
+  ["error", "9 4 1 4", "Stale"],
   ["error", "4 5", "Broken or missing"],
 ];
 

@@ -187,7 +187,7 @@ function addForecast(
     if (successor !== undefined && other.kind === "Node")
       table.add("tunnel", successor, idOf(other))?.marks.add("planned");
   }
-  for (const { name, gateway } of movedPeers)
+  for (const { name, gateway } of movedPeers.filter(({ follows }) => follows))
     table.add("tunnel", nodeId(gateway), idOf({ kind: "Peer", name }))?.marks.add("planned");
 
   // A lost path is drawn between the gateways of its ends.

@@ -40,6 +40,7 @@ export function meshOf({
       internalIP: `10.1.${low(index)}/16`,
       podCIDR: `11.${low(index)}.0/24`,
       key: keyOf(1, index),
+      version: "test+level3",
     });
   });
   const all = Array.from({ length: peers + 2 * clusters }, (_, index) => {

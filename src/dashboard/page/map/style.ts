@@ -176,9 +176,9 @@ function stateRules(variable: Variable): Rule[] {
     [".item.selected, .box.selected", { "border-color": variable("accent"), "border-width": 2.5 }],
     [".focused", { ...ring("text", 2, "dotted"), "outline-offset": 4 }],
     [".label[state != 'active']", { color: variable("text-muted") }],
-    [".label[state = 'stale']", { color: variable("warning"), "border-color": variable("warning") }],
+
     [
-      ".label[state = 'broken'], .label[state = 'missing'], .label.lost",
+      ".label[state = 'broken'], .label[state = 'stale'], .label[state = 'missing'], .label.lost",
       { color: variable("error"), "border-color": variable("error"), "font-weight": 600 },
     ],
   ];
@@ -224,7 +224,7 @@ function edgeRules(variable: Variable): Rule[] {
     ["edge.bundle", { width: 1.5, opacity: 0.4, events: "no" }],
     ["edge.faded", { opacity: 0.16 }],
     ["edge.selected", { width: "data(width)", opacity: 1, "z-index": 3 }],
-    ["edge[state = 'stale']", { ...line("warning", [9, 4, 1, 4]), width: 2, opacity: 1, "z-index": 3 }],
+    ["edge[state = 'stale']", { ...line("error", [9, 4, 1, 4]), width: 2, opacity: 1, "z-index": 3 }],
     [
       "edge[state = 'broken'], edge[state = 'missing'], edge.lost",
       { ...line("error", [4, 5]), width: 2, opacity: 1, "z-index": 3 },
