@@ -1,5 +1,4 @@
 /** `lab demo --clusters`: joins three clusters with a ClusterMesh, checks all paths, then removes one. */
-import { dirname, join } from "node:path";
 import { type JoinedClusters, joinClusters } from "../control-plane/join-clusters.ts";
 import type { ClusterRanges } from "../control-plane/objects.ts";
 import type { Lab } from "../lab.ts";
@@ -12,7 +11,6 @@ import {
 } from "../probes/paths.ts";
 import { type ClusterEnds, crossesClusterBoundary, pathsAmong, startClusterEnds } from "./cluster-ends.ts";
 import { CLUSTER_RANGES, CLUSTERS } from "./clusters-scenario.ts";
-import { findKubectl } from "./kubectl.ts";
 import { type DemoOptions, runDemoLab, type Verdict } from "./lifecycle.ts";
 import { restartFailed } from "./supervise.ts";
 import { agentLogs, withAgentLogs } from "./terminal/agent-logs.ts";
@@ -22,6 +20,7 @@ import {
   closedText,
   clustersIntroduction,
   clustersSuggestions,
+  type DemoTools,
   SERVICES_TEXT,
   TUNNELS_TEXT,
 } from "./text.ts";
@@ -43,7 +42,7 @@ interface Result extends Verdict {
 
 export function runClustersDemo(options: DemoOptions): Promise<boolean> {
   return runDemoLab<Result>(
-    { scenario: CLUSTERS, introduction: clustersIntroduction(), show, supervise },
+    { scenario: CLUSTERS, introduction: clustersIntroduction(), show, publish, suggestions, supervise },
     options,
   );
 }
@@ -118,14 +117,17 @@ function printFailures(
   print(`${failures}\n\n${agentLogs(lab.nodes)}\n--- kg clustermesh\n${controller.tail(5)}\n`);
 }
 
-async function supervise(lab: Lab, options: DemoOptions, { joined }: Result): Promise<string | undefined> {
-  const fullManifest = lab.state.write("all-clusters.json", joined.manifest(MEMBERS));
-  const kubectlScript = join(dirname(options.program), "../scripts/kubectl.sh");
-  const kubectl = await findKubectl(kubectlScript);
-  const controller = joined.controller.pid;
-  const kgctl = join(dirname(options.program), "../bin/kgctl");
-  const suggestions = { controller, fullManifest, removed: REMOVED, kubectl, kubectlScript, kgctl };
+async function publish(lab: Lab): Promise<string> {
   await lab.publishAgents();
-  options.print(clustersSuggestions(lab, suggestions));
+  return lab.cluster(HUB).controlPlane.kubeconfig;
+}
+
+function suggestions(lab: Lab, tools: DemoTools, { joined }: Result): string {
+  const fullManifest = lab.state.write("all-clusters.json", joined.manifest(MEMBERS));
+  const controller = joined.controller.pid;
+  return clustersSuggestions(lab, { ...tools, controller, fullManifest, removed: REMOVED });
+}
+
+function supervise(lab: Lab, options: DemoOptions, { joined }: Result): Promise<string | undefined> {
   return restartFailed(lab, options, (signal) => joined.supervise(options.print, signal));
 }

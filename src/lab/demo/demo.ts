@@ -1,5 +1,4 @@
 /** `lab demo`: builds a mesh, checks all paths, and keeps it running for experiments. */
-import { dirname, join } from "node:path";
 import { type ApiObject, peerObject } from "../control-plane/objects.ts";
 import { generateKeyPair } from "../hosts/peers/configuration.ts";
 import { connectPeers } from "../hosts/peers/connect.ts";
@@ -12,14 +11,13 @@ import {
   waitForPaths,
 } from "../probes/paths.ts";
 import { showFailover } from "./failover.ts";
-import { findKubectl } from "./kubectl.ts";
 import { type DemoOptions, runDemoLab, type Verdict } from "./lifecycle.ts";
 import { DEMO, DEMO_KG_FLAGS, DEMO_SUBNET } from "./scenario.ts";
 import { superviseMesh } from "./supervise.ts";
 import { agentLogs, withAgentLogs } from "./terminal/agent-logs.ts";
 import { diagramOf, drawDiagram } from "./terminal/diagram.ts";
 import { pathSummary, pathTable } from "./terminal/tables.ts";
-import { demoIntroduction, demoSuggestions } from "./text.ts";
+import { type DemoTools, demoIntroduction, demoSuggestions } from "./text.ts";
 
 /** Milliseconds to wait for paths. */
 const PATH_TIMEOUT = 30_000;
@@ -33,17 +31,20 @@ export function runDemo(options: DemoOptions): Promise<boolean> {
     return { ok, summary: `${paths.summary}, ${summary}` };
   };
   const introduction = demoIntroduction(DEMO);
-  return runDemoLab({ scenario: DEMO, introduction, show, supervise }, options);
+  return runDemoLab({ scenario: DEMO, introduction, show, publish, suggestions, supervise }, options);
 }
 
-async function supervise(lab: Lab, options: DemoOptions): Promise<string | undefined> {
-  const file = lab.state.write("phone.json", JSON.stringify(secondPeer(), undefined, 2));
-  // The bundle is in dist/.
-  const kubectlScript = join(dirname(options.program), "../scripts/kubectl.sh");
-  const kubectl = await findKubectl(kubectlScript);
-  const kgctl = join(dirname(options.program), "../bin/kgctl");
+async function publish(lab: Lab): Promise<string> {
   await lab.publishAgents();
-  options.print(demoSuggestions(lab, { secondPeer: file, kubectl, kubectlScript, kgctl }));
+  return lab.controlPlane.kubeconfig;
+}
+
+function suggestions(lab: Lab, tools: DemoTools): string {
+  const file = lab.state.write("phone.json", JSON.stringify(secondPeer(), undefined, 2));
+  return demoSuggestions(lab, tools, file);
+}
+
+function supervise(lab: Lab, options: DemoOptions): Promise<string | undefined> {
   return superviseMesh(lab, { ...options, topologyFlags: DEMO_KG_FLAGS, subnet: DEMO_SUBNET });
 }
 

@@ -1,8 +1,12 @@
 /** The lifecycle that all demos share: build a lab, show it, keep it running, and remove it. */
+import { dirname, join } from "node:path";
 import { LabError } from "../errors.ts";
 import { Lab, type LabOptions } from "../lab.ts";
 import type { Scenario } from "../scenario/scenario.ts";
+import { startDashboard } from "./dashboard.ts";
+import { findKubectl } from "./kubectl.ts";
 import { type Steps, stepsUntil, unlessAborted } from "./terminal/steps.ts";
+import type { DemoTools } from "./text.ts";
 
 export interface DemoOptions extends LabOptions {
   /** Exit after the checks instead of staying up. */
@@ -25,6 +29,10 @@ export interface Demo<Result extends Verdict> {
   readonly usesWireguard?: boolean;
   /** Starts the mesh in a new lab, checks it and prints the results. */
   readonly show: (lab: Lab, options: DemoOptions) => Promise<Result>;
+  /** Prepares the lab for kgctl. Resolves to the kubeconfig of the cluster that the dashboard shows. */
+  readonly publish: (lab: Lab, result: Result) => Promise<string>;
+  /** The commands to try while the demo is running. */
+  readonly suggestions: (lab: Lab, tools: DemoTools, result: Result) => string;
   /** Runs until the signal aborts. Resolves early, with a message, if the lab cannot continue. */
   readonly supervise: (lab: Lab, options: DemoOptions, result: Result) => Promise<string | undefined>;
 }
@@ -61,19 +69,33 @@ export async function runDemoLab<Result extends Verdict>(
   try {
     lab = await Lab.start(demo.scenario, { ...options, report: (step) => steps.begin(step) });
     const result = await unlessAborted(signal, demo.show(lab, { ...options, steps }));
+    steps.begin("starting kgctl dashboard");
+    const kubeconfig = await unlessAborted(signal, demo.publish(lab, result));
+    const dashboard = await startDashboard(lab, kubeconfig, options);
+    steps.end();
+    // The address comes last, because the suggestions fill a screen.
+    const suggestions = options.once ? [] : [demo.suggestions(lab, await findTools(options.program), result)];
+    print(["", ...suggestions, dashboard.text].join("\n"));
     const failure = options.once ? undefined : await demo.supervise(lab, options, result);
     if (failure !== undefined) print(failure);
     steps.begin("removing the lab");
     await lab.stop();
     options.steps.end();
-    if (options.once) print(`demo: ${result.summary}`);
-    return result.ok && failure === undefined;
+    if (options.once) print(`demo: ${result.summary}${dashboard.ok ? "" : ", but the dashboard failed"}`);
+    return result.ok && dashboard.ok && failure === undefined;
   } catch (error) {
     throw signal.aborted ? error : blameDeadHosts(lab, error);
   } finally {
     await lab?.stop();
     options.steps.end();
   }
+}
+
+/** @param program the lab's bundle, which is in dist/ */
+async function findTools(program: string): Promise<DemoTools> {
+  const kubectlScript = join(dirname(program), "../scripts/kubectl.sh");
+  const kgctl = join(dirname(program), "../bin/kgctl");
+  return { kubectl: await findKubectl(kubectlScript), kubectlScript, kgctl };
 }
 
 /** If a host died during startup, reports that as the cause of the error. */

@@ -1,7 +1,7 @@
 /** The text that the meshmesh demo prints. */
 import type { CheckedLink, MeshCluster, MeshClusterSpec } from "../meshmesh/index.ts";
 import { textTable } from "./terminal/tables.ts";
-import { alignComments, type DemoSuggestions, kgctlLine, kubectlLines } from "./text.ts";
+import { alignComments, type DemoTools, kgctlLine, kubectlLines } from "./text.ts";
 
 export function meshmeshIntroduction(clusters: readonly MeshClusterSpec[]): string {
   return [
@@ -30,7 +30,7 @@ export function linkTable(links: readonly CheckedLink[]): string {
 export function meshmeshSuggestions(
   clusters: readonly MeshCluster[],
   stateFolder: string,
-  { kubectl, kubectlScript, kgctl }: Omit<DemoSuggestions, "secondPeer">,
+  { kubectl, kubectlScript, kgctl }: DemoTools,
 ): string {
   const [own, other] = clusters;
   if (own === undefined || other === undefined) return "";

@@ -1,5 +1,4 @@
 /** `lab demo --meshmesh`: three Cilium-like clusters join, move, leave and are evicted. */
-import { dirname, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { errorMessage } from "../../runtime/index.ts";
 import type { Lab } from "../lab.ts";
@@ -12,7 +11,6 @@ import {
   waitForMesh,
 } from "../meshmesh/index.ts";
 import { pollUntil } from "../wait.ts";
-import { findKubectl } from "./kubectl.ts";
 import { type DemoOptions, runDemoLab, type Verdict } from "./lifecycle.ts";
 import { linkTable, meshmeshIntroduction, meshmeshSuggestions, PROOF_TEXT } from "./meshmesh-text.ts";
 import { restartFailed } from "./supervise.ts";
@@ -39,9 +37,18 @@ interface Result extends Verdict {
 }
 
 export function runMeshmeshDemo(options: DemoOptions): Promise<boolean> {
-  const introduction = meshmeshIntroduction(CLUSTERS);
-  const demo = { scenario: meshScenario(CLUSTERS), introduction, usesWireguard: false, show, supervise };
-  return runDemoLab<Result>(demo, options);
+  return runDemoLab<Result>(
+    {
+      scenario: meshScenario(CLUSTERS),
+      introduction: meshmeshIntroduction(CLUSTERS),
+      usesWireguard: false,
+      show,
+      publish: async (_lab, { mesh }) => mesh.cluster("south").kubeconfig,
+      suggestions: (lab, tools, { mesh }) => meshmeshSuggestions(running(mesh), lab.state.path, tools),
+      supervise,
+    },
+    options,
+  );
 }
 
 async function show(lab: Lab, options: DemoOptions): Promise<Result> {
@@ -172,19 +179,15 @@ class Checks {
   }
 }
 
-async function supervise(lab: Lab, options: DemoOptions, { mesh }: Result): Promise<string | undefined> {
-  const kubectlScript = join(dirname(options.program), "../scripts/kubectl.sh");
-  const tools = {
-    kubectl: await findKubectl(kubectlScript),
-    kubectlScript,
-    kgctl: join(dirname(options.program), "../bin/kgctl"),
-  };
-  const running = () => mesh.clusters.filter(({ host }) => host.alive);
-  options.print(meshmeshSuggestions(running(), lab.state.path, tools));
+function running({ clusters }: MeshLab): MeshCluster[] {
+  return clusters.filter(({ host }) => host.alive);
+}
+
+function supervise(lab: Lab, options: DemoOptions, { mesh }: Result): Promise<string | undefined> {
   return restartFailed(lab, options, async (signal) => {
     for (;;) {
       await sleep(RESTART_DELAY_MS, undefined, { signal });
-      for (const cluster of running()) {
+      for (const cluster of running(mesh)) {
         await restartExited(cluster, options.print, signal).catch((error: unknown) => {
           if (!signal.aborted) options.print(`cannot restart ${cluster.name}: ${errorMessage(error)}`);
         });

@@ -17,9 +17,7 @@ export function demoIntroduction(scenario: Scenario): string {
   return ["Building a mesh from:", ...sites, ...outside, ""].join("\n");
 }
 
-export interface DemoSuggestions {
-  /** Path of a manifest with a Peer named `phone`. */
-  readonly secondPeer: string;
+export interface DemoTools {
   /** Path of a recent enough kubectl, if one was found. */
   readonly kubectl: string | undefined;
   /** Path of the script that downloads kubectl. */
@@ -28,9 +26,12 @@ export interface DemoSuggestions {
   readonly kgctl: string;
 }
 
-/** Commands to try while the demo is running. */
-export function demoSuggestions(lab: Lab, suggestions: DemoSuggestions): string {
-  const { secondPeer, kubectl, kubectlScript, kgctl } = suggestions;
+/**
+ * Commands to try while the demo is running.
+ * @param secondPeer path of a manifest with a Peer named `phone`
+ */
+export function demoSuggestions(lab: Lab, tools: DemoTools, secondPeer: string): string {
+  const { kubectl, kubectlScript, kgctl } = tools;
   return [
     "The mesh keeps running until Ctrl-C. In another terminal:",
     "",
@@ -183,18 +184,13 @@ export function closedText(removed: string): string {
   return `The dots between cluster ${removed} and the others are paths that were checked and are now closed.`;
 }
 
-export interface ClustersSuggestions {
+export interface ClustersSuggestions extends DemoTools {
   /** Process id of the controller. */
   readonly controller: number;
   /** Path of the ClusterMesh manifest that lists all clusters. */
   readonly fullManifest: string;
   /** Name of the cluster that was removed. */
   readonly removed: string;
-  /** See `DemoSuggestions`. */
-  readonly kubectl: string | undefined;
-  readonly kubectlScript: string;
-  /** Path of the program. */
-  readonly kgctl: string;
 }
 
 /** Commands to try while the demo is running. */
