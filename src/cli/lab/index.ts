@@ -8,7 +8,8 @@ import { EXIT } from "../framework/errors.ts";
 import type { Io } from "../framework/io.ts";
 
 const DEMO_HELP = `
-The demo suggests commands to try and runs until Ctrl-C. It always removes what it created.
+The demo prints the address of its dashboard, suggests commands to try, and runs until Ctrl-C.
+It always removes what it created.
 
 Exit codes: 0 if all checks passed, 1 if not, 2 for invalid flags, 130 if interrupted during startup.`;
 

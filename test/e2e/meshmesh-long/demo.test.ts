@@ -63,8 +63,10 @@ describe("the running meshmesh demo", () => {
   });
 
   it("exits with status 0 on Ctrl-C and leaves nothing behind", async () => {
+    await demo.assertDashboardAnswers();
     demo.process.kill("SIGINT");
     assert.equal(await demo.end(), 0, demo.output);
+    await assert.rejects(demo.assertDashboardAnswers(), /fetch failed/);
     assert.deepEqual(demo.leftovers, []);
   });
 });

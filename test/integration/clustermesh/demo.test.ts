@@ -58,8 +58,10 @@ describe("the running multi-cluster demo", () => {
   });
 
   test("exits with status 0 on Ctrl-C and leaves nothing behind", async () => {
+    await demo.assertDashboardAnswers();
     demo.process.kill("SIGINT");
     assert.equal(await demo.end(), 0, demo.output);
+    await assert.rejects(demo.assertDashboardAnswers(), /fetch failed/);
     assert.deepEqual(demo.leftovers, []);
   });
 });

@@ -111,6 +111,19 @@ describe("imports", () => {
       }
   });
 
+  it("reach every stylesheet, which knip does not check", () => {
+    const sheets = filesBelow("src", [".css"]);
+    const nested = sheets.flatMap((file) =>
+      [...read(file).matchAll(/@import "([^"]+)"/g)].map(([, name = ""]) => resolveImport(file, name)),
+    );
+    const used = [...imports.map(({ path }) => path), ...nested];
+    assert.ok(sheets.length > 0, "the scan is broken");
+    assert.deepEqual(
+      sheets.filter((file) => !used.includes(file)),
+      [],
+    );
+  });
+
   it("keep pure code free of I/O, time and randomness", () => {
     const files = filesBelow("src", [".ts"]).filter(
       (file) =>

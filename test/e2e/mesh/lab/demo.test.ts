@@ -62,6 +62,13 @@ describe("a running demo", () => {
     assert.match(suggested("kgctl doctor"), /The mesh is healthy/);
   });
 
+  test("prints the address of a dashboard, and goes on if that exits", async () => {
+    await demo.assertDashboardAnswers();
+    const pid = execFileSync("pgrep", ["-P", String(demo.process.pid), "-f", "kgctl.cjs dashboard"]);
+    process.kill(Number(pid.toString()), "SIGINT");
+    await demo.prints(/kgctl dashboard exited with status 0/);
+  });
+
   test("restarts a killed agent but not a stopped one", async () => {
     process.kill(demo.pid("kill -9", /# kill kg on north-1/), "SIGKILL");
     await demo.prints(/kg on north-1 was killed; restarting it/);

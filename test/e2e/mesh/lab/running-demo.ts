@@ -32,6 +32,12 @@ export class RunningDemo {
     }
   }
 
+  async assertDashboardAnswers(): Promise<void> {
+    const [, origin, token] = await this.prints(/^Open the dashboard: (http:\S+)\/#token=(\S+)$/m);
+    const headers = { Authorization: `Bearer ${token}` };
+    assert.equal((await fetch(`${origin}/api/events`, { method: "HEAD", headers })).status, 200);
+  }
+
   async end(): Promise<number | null> {
     if (this.process.exitCode === null) await once(this.process, "exit");
     return this.process.exitCode;

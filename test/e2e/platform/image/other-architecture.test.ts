@@ -40,6 +40,10 @@ describe(`the image for ${OTHER.name}`, () => {
     assert.equal(config.architecture, OTHER.name);
   });
 
+  test("has the page of kgctl dashboard", () => {
+    assert.ok(readFileSync(join(root, "opt/kilomesh/dist/dashboard/page.js")).length > 0);
+  });
+
   test("runs kg and kgctl, and loads the netlink addon", () => {
     const { version } = JSON.parse(readFileSync("package.json", "utf8")) as { readonly version: string };
     for (const program of ["kg", "kgctl"]) {

@@ -66,6 +66,16 @@ describe("the npm package", () => {
       run(`${bin}/lab`, ["check", `${examples}/lab/demo.yaml`], onlyNode);
     });
 
+    test(`${kind}: has the dashboard's page, and the licenses of its libraries`, () => {
+      const dist = join(work, kind, "lib/node_modules/kilomesh/dist");
+      assert.match(readFileSync(join(dist, "dashboard/index.html"), "utf8"), /page\.js/);
+      for (const library of ["preact", "cytoscape"])
+        assert.match(
+          readFileSync(join(dist, "notices/kgctl-dashboard", library, "LICENSE"), "utf8"),
+          /Copyright/,
+        );
+    });
+
     test(`${kind}: kubectl finds the plugin`, () => {
       assert.equal(
         run("kubectl", ["kilo", "version"], { PATH: `${bin}:${process.env.PATH}` }),
@@ -75,7 +85,7 @@ describe("the npm package", () => {
   }
 
   for (const kind of ["tarball", "git"]) {
-    test(`${kind}: the demo passes all paths`, () => {
+    test(`${kind}: the demo passes all paths, and its dashboard answers`, () => {
       assert.match(run(join(work, kind, "bin/lab"), ["demo", "--once"]), /^demo: 110\/110 paths ok$/m);
     });
   }
