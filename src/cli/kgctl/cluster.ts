@@ -22,16 +22,19 @@ import {
   sameValue,
 } from "../../kube/index.ts";
 import {
+  AGENT_ANNOTATION,
   ANNOTATIONS,
   annotationsOf,
   lastSeenOf,
+  meshLevel,
   meshMode,
   type NodeObject,
-  nodeFacts,
   type PeerObject,
   type PlanInput,
+  parseNode,
   peerFacts,
   readGranularity,
+  runsKilomesh,
 } from "../../mesh/index.ts";
 import { systemClock as clock, exponentialBackoff, WorkQueue } from "../../runtime/index.ts";
 import { InputError } from "../framework/errors.ts";
@@ -67,7 +70,7 @@ function override<T>(flag: Flag<T>, help: string): Flag<T | undefined> {
 }
 
 export interface MeshSnapshot extends Pick<Installation, "daemonSet" | "agentFlags"> {
-  /** Whole objects. `input` has their projections. */
+  /** `input` has their projections. They are whole, except that `watchMesh` trims the Nodes. */
   readonly nodes: readonly RawObject[];
   readonly peers: readonly RawObject[];
   /** For no host: set `hostname` to plan one. Its `now` is the API server's time. */
@@ -129,7 +132,7 @@ export async function watchMesh(
       client,
       resource,
       pageSize: PAGE_SIZE,
-      project: (object) => object,
+      project: (object) => (resource === NODES ? trimNode(object) : object),
       onChange(change) {
         // At 5,000 nodes, there are 170 check-ins a second. They can wait for the next resync.
         const isRoutine =
@@ -183,7 +186,8 @@ class MeshReader {
   isRoutine(before: RawObject, after: RawObject): boolean {
     const withoutCheckIn = (raw: RawObject) => {
       const node = this.#project(raw);
-      const annotations = { ...annotationsOf(node), [ANNOTATIONS.lastSeen]: "" };
+      const [version] = runsKilomesh(node) ? (annotationsOf(node)[AGENT_ANNOTATION] ?? "").split(" ") : [];
+      const annotations = { ...annotationsOf(node), [ANNOTATIONS.lastSeen]: "", [AGENT_ANNOTATION]: version };
       return { ...node, metadata: { ...node.metadata, annotations } };
     };
     const advance = lastSeenOf(this.#project(after)) - lastSeenOf(this.#project(before));
@@ -279,22 +283,34 @@ function endpointNames(
   peers: readonly PeerObject[],
   topologyLabel: string,
 ): string[] {
-  const context = { mode: meshMode(nodes), topologyLabel };
+  const context = { mode: meshMode(nodes), level: meshLevel(nodes), topologyLabel };
   const endpoints = [
-    ...nodes.flatMap((node) => nodeFacts(node, context).facts.endpoints),
+    ...nodes.flatMap((node) => parseNode(node, context).facts.endpoints),
     ...peers.flatMap((peer) => peerFacts(peer, undefined, context.mode).facts.endpoint ?? []),
   ];
   return [...new Set(endpoints.flatMap((endpoint) => (endpoint.kind === "name" ? endpoint.name : [])))];
 }
 
 /** When the API server stored the node's last check-in, in Unix seconds, according to `managedFields`. */
-function checkInTime({ metadata }: RawObject): number | undefined {
+function checkInTime(node: RawObject): number | undefined {
+  return Date.parse(String(checkInEntry(node)?.time)) / 1_000 || undefined;
+}
+
+function checkInEntry({ metadata }: RawObject) {
   const { managedFields } = fieldsOf(metadata);
-  const entry = (Array.isArray(managedFields) ? managedFields : []).map(fieldsOf).find(({ fieldsV1 }) => {
+  return (Array.isArray(managedFields) ? managedFields : []).map(fieldsOf).find(({ fieldsV1 }) => {
     const annotations = fieldsOf(fieldsOf(fieldsV1)["f:metadata"])["f:annotations"];
     return `f:${ANNOTATIONS.lastSeen}` in fieldsOf(annotations);
   });
-  return Date.parse(String(entry?.time)) / 1_000 || undefined;
+}
+
+const CHECK_IN_FIELDS = { "f:metadata": { "f:annotations": { [`f:${ANNOTATIONS.lastSeen}`]: {} } } };
+
+/** Most of a Node is its list of images, its conditions and `managedFields`. */
+function trimNode(node: RawObject): RawObject {
+  const managedFields = [{ time: checkInEntry(node)?.time, fieldsV1: CHECK_IN_FIELDS }];
+  const metadata = { ...node.metadata, managedFields };
+  return { ...node, metadata, status: { addresses: fieldsOf(node.status).addresses } };
 }
 
 /** Of equally common values, `fallback` wins, and then the first in the order of their keys. */

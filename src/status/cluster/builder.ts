@@ -6,15 +6,15 @@ import {
   isStandbyPeer,
   type NodeFacts,
   type NodeObject,
-  nodeFacts,
   type PeerObject,
-  type Plan,
   type PlanInput,
   type ProblemReason,
+  parseNode,
   peerFacts,
-  planHost,
+  resolveMesh,
   runsKilomesh,
   servingGateway,
+  sortProblems,
   type Topology,
   whyPeerNotReady,
 } from "../../mesh/index.ts";
@@ -76,7 +76,9 @@ export class ClusterStatusBuilder {
   /** What a selection can name. */
   readonly choices: Readonly<Record<keyof Selection, readonly string[]>>;
   readonly #input: PlanInput;
-  readonly #plan: Plan;
+  readonly #topology: Topology;
+  /** Why a node is excluded, by its name. */
+  readonly #exclusions: ReadonlyMap<string, string>;
   readonly #selection: Selection | undefined;
   readonly #nodes: readonly MeshNode[];
   readonly #failoverBlockedBy: readonly string[];
@@ -86,16 +88,19 @@ export class ClusterStatusBuilder {
   /** @param previous the builder of an earlier topology, whose replies are kept */
   constructor(input: PlanInput, selection: Selection = {}, previous?: ClusterStatusBuilder) {
     this.#input = input;
-    this.#plan = planHost({ ...input, hostname: "" });
+    const { facts: mesh, topology, problems } = resolveMesh({ ...input, hostname: "" });
+    const exclusions = sortProblems(problems.filter(({ reason }) => EXCLUSION_REASONS.has(reason)));
+    this.#topology = topology;
+    this.#exclusions = new Map(exclusions.map(({ object, message }) => [object.name, message]));
     this.#selection = (selection.node ?? selection.location) === undefined ? undefined : selection;
-    const { mode, topology } = this.#plan;
+    const context = { mode: mesh.mode, level: mesh.level, topologyLabel: input.options.topologyLabel };
     const segments = new Map(
       topology.segments.flatMap((segment) => segment.members.map(({ name }) => [name, segment] as const)),
     );
     const all = input.nodes
       .map((object) => ({
         object,
-        facts: nodeFacts(object, { mode, topologyLabel: input.options.topologyLabel }).facts,
+        facts: parseNode(object, context).facts,
         segment: segments.get(object.metadata.name),
       }))
       .sort((a, b) => compareBytes(a.facts.name, b.facts.name));
@@ -174,14 +179,9 @@ export class ClusterStatusBuilder {
 
   /** @param now Unix milliseconds */
   build(now: number): ClusterStatus {
-    const { mode, granularity, subnet } = this.#plan.topology;
+    const { mode, granularity, subnet } = this.#topology;
     const tunnels = this.#tunnels.summarize();
-    const exclusions = new Map(
-      this.#plan.problems.flatMap(({ object, reason, message }) =>
-        EXCLUSION_REASONS.has(reason) ? [[object.name, message] as const] : [],
-      ),
-    );
-    const nodes = this.#nodes.map((node) => this.#node(node, tunnels, exclusions.get(node.facts.name), now));
+    const nodes = this.#nodes.map((node) => this.#node(node, tunnels, now));
     const reported = [...this.#agents.values()].flatMap(({ brokenPaths }) =>
       brokenPaths ? [brokenPaths] : [],
     );
@@ -193,7 +193,7 @@ export class ClusterStatusBuilder {
       selection: this.#selection,
       ...(this.#failoverBlockedBy.length > 0 && { failoverBlockedBy: this.#failoverBlockedBy }),
       summary: { agents: countAgents(nodes), tunnels: tunnels.total },
-      locations: locationsOf(nodes, this.#plan.topology.segments),
+      locations: locationsOf(nodes, this.#topology.segments),
       nodes,
       peers: peers.sort((a, b) => compareBytes(a.name, b.name)),
       tunnels: this.#tunnels.list(),
@@ -201,12 +201,7 @@ export class ClusterStatusBuilder {
     };
   }
 
-  #node(
-    { object, facts, segment }: MeshNode,
-    tunnels: TunnelSummary,
-    exclusion: string | undefined,
-    now: number,
-  ): NodeSummary {
+  #node({ object, facts, segment }: MeshNode, tunnels: TunnelSummary, now: number): NodeSummary {
     const { name, location } = facts;
     const agent = this.#agents.get(name) ?? NOT_ASKED;
     const endpoint =
@@ -228,7 +223,7 @@ export class ClusterStatusBuilder {
       return {
         ...common,
         role: "excluded",
-        excludedBecause: exclusion ?? "the subnet has no address left for it",
+        excludedBecause: this.#exclusions.get(name) ?? "the subnet has no address left for it",
       };
     if (segment.leader.name !== name) {
       const follower = { ...common, role: "follower", leader: segment.leader.name } as const;

@@ -15,14 +15,16 @@ const BASE64_RUN = new RegExp(`[A-Za-z0-9+/]{${MIN_LENGTH},}={0,2}`, "g");
 export function redact<T>(value: T): T {
   if (typeof value === "string") return (value.length < MIN_LENGTH ? value : redactText(value)) as T;
   if (typeof value !== "object" || value === null) return value;
-  let copy: T | undefined;
+  if (Array.isArray(value)) {
+    const items = value.map(redact);
+    return items.every((item, index) => item === value[index]) ? value : (items as T);
+  }
+  let copy = value;
   for (const field in value) {
     const redacted = redact(value[field]);
-    if (Object.is(redacted, value[field])) continue;
-    copy ??= (Array.isArray(value) ? [...value] : { ...value }) as T;
-    copy[field] = redacted;
+    if (redacted !== value[field]) copy = { ...copy, [field]: redacted };
   }
-  return copy ?? value;
+  return copy;
 }
 
 function redactText(text: string): string {
