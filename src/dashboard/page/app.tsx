@@ -56,7 +56,7 @@ export function App() {
   const hasDetails = index !== undefined || stream.sections.doctor?.value !== undefined;
   return (
     <PageContext.Provider value={page}>
-      <div class="page" data-connection={stream.connection} data-stale={isStale && index ? "" : undefined}>
+      <div class="page" data-stale={isStale && index ? "" : undefined}>
         <Header index={index} view={view} results={results ?? []} theme={theme} onTheme={setTheme} />
         <main>
           {hasDetails && (

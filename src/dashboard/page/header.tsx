@@ -78,7 +78,7 @@ function Search({ results }: { results: readonly Result[] }) {
   return (
     <Combobox
       label="Search"
-      placeholder="Search names and addresses"
+      placeholder="Name or address"
       shortcut="/"
       inputRef={input}
       value={state.search}

@@ -119,18 +119,27 @@ export function Link({ to, children }: { to: Selection; children?: ComponentChil
   );
 }
 
-/** A few items on a line, and the number of the others. */
+const FIRST_ITEMS = 10;
+const MORE_ITEMS = 50;
+
+/** A few items in running text, and more on request. */
 export function Inline<T>(props: {
   items: readonly T[];
   limit?: number;
   children: (item: T) => ComponentChildren;
 }) {
-  const { items, limit = 3, children } = props;
+  const { items, children } = props;
+  const [extra, setExtra] = useState(0);
+  const limit = (props.limit ?? 3) + extra;
   if (items.length === 0) return <Muted>none</Muted>;
   return (
-    <span class="inline">
-      {items.slice(0, limit).map((item, index) => [index > 0 && ", ", children(item)])}
-      {items.length > limit && <Muted> and {numberText(items.length - limit)} more</Muted>}
+    <span class={extra > 0 ? "expanded" : undefined}>
+      {items.slice(0, limit).map((item, index) => [index > 0 && ", ", children(item)])}{" "}
+      {items.length > limit && (
+        <button type="button" class="link muted" onClick={() => setExtra(extra + MORE_ITEMS)}>
+          and {numberText(items.length - limit)} more
+        </button>
+      )}
     </span>
   );
 }
@@ -146,9 +155,6 @@ export function Addresses({ items, limit = 2 }: { items: readonly (string | unde
     </Inline>
   );
 }
-
-const FIRST_ITEMS = 10;
-const MORE_ITEMS = 50;
 
 /** A list that grows on request. Items are keyed, so that an update does not move the focus to another. */
 export function CappedList<T>(props: {

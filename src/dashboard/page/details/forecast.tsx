@@ -2,7 +2,7 @@
 import type { FailureForecast, PathGroup } from "../../api/index.ts";
 import type { Answer } from "../client.ts";
 import { usePage } from "../hooks.ts";
-import { nodeEnd } from "../mesh-index.ts";
+import { groupBy, nodeEnd } from "../mesh-index.ts";
 import {
   Addresses,
   AnswerNotice,
@@ -50,22 +50,6 @@ function Outcome({ forecast: { newLeader, movedPeers, lostPaths, notes } }: { fo
       ) : (
         <p>None.</p>
       )}
-      {movedPeers.length > 0 && <h4>Peers that move</h4>}
-      <CappedList class="rows" items={movedPeers} keyOf={({ name }) => name}>
-        {({ name, gateway, follows }) => (
-          <>
-            <Link to={{ kind: "Peer", name }} /> moves to <Link to={nodeEnd(gateway)} />{" "}
-            {!follows && (
-              <>
-                <Badge tone="warning">at risk</Badge>
-                <p class="remark">
-                  With a static WireGuard configuration, it keeps sending to the failed node.
-                </p>
-              </>
-            )}
-          </>
-        )}
-      </CappedList>
       <h4>Lost paths</h4>
       {lostPaths.length === 0 && <p>None.</p>}
       <CappedList
@@ -89,6 +73,21 @@ function Outcome({ forecast: { newLeader, movedPeers, lostPaths, notes } }: { fo
           </>
         )}
       </CappedList>
+      {movedPeers.length > 0 && <h4>Peers that move</h4>}
+      {[...groupBy(movedPeers, ({ gateway, follows }) => `${gateway} ${follows}`)].map(([key, group]) => (
+        <div key={key}>
+          <Inline items={group} limit={5}>
+            {({ name }) => <Link to={{ kind: "Peer", name }} />}
+          </Inline>{" "}
+          to <Link to={nodeEnd(group[0].gateway)} />
+          {!group[0].follows && (
+            <p class="remark">
+              <Badge tone="warning">at risk</Badge> A Peer with a static WireGuard configuration keeps sending
+              to the failed node.
+            </p>
+          )}
+        </div>
+      ))}
       {notes.length > 0 && <h4>Notes</h4>}
       {notes.map((note) => (
         <p>
