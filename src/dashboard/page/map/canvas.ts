@@ -1,5 +1,6 @@
 /** Applies elements to Cytoscape, and keeps the viewport. */
 import cytoscape, { type Core, type ElementDefinition, type EventObject } from "cytoscape";
+import type { Point } from "./layout.ts";
 import { styleOf } from "./style.ts";
 
 export interface CanvasEvents {
@@ -12,6 +13,7 @@ export interface CanvasEvents {
 const FIT_PADDING = 14;
 /** A small mesh is not enlarged beyond this. */
 const MAX_FIT_ZOOM = 1.25;
+const MIN_LEGIBLE_ZOOM = 0.7;
 const GLOW_MS = 2_000;
 
 export class MapCanvas {
@@ -111,10 +113,17 @@ export class MapCanvas {
     if (cy.zoom() > MAX_FIT_ZOOM) cy.zoom(MAX_FIT_ZOOM).center(cy.nodes());
   }
 
-  /** Fits the map unless the user has moved it. */
-  refit(): void {
-    if (this.#isFitted) this.fit();
-  }
+  /** After expanding or collapsing. If the whole map would be illegible, shows the part around the point. */
+refit(point: Point | undefined): void {
+const cy = this.#cy;
+if (!this.#isFitted) return;
+// In a narrow window, the width still has to fit.
+const zoom = Math.min(MIN_LEGIBLE_ZOOM, cy.width() / cy.nodes().boundingBox().w);
+this.fit();
+if (point === undefined || cy.zoom() >= zoom) return;
+this.#isFitted = false;
+cy.viewport({ zoom, pan: { x: cy.width() / 2, y: cy.height() / 2 - point.y * zoom } });
+}
 
   zoomBy(factor: number): void {
     const cy = this.#cy;

@@ -1,7 +1,7 @@
 /** Turns the layout into Cytoscape's elements. Their data and classes are all that the style needs. */
 import type { ElementDefinition } from "cytoscape";
 import { printable } from "../format.ts";
-import type { Item } from "./groups.ts";
+import {  type Item, withoutPrefix } from "./groups.ts";
 import { type Layout, type Placed, type Point, TITLE_HEIGHT } from "./layout.ts";
 import { BUNDLE, type Link, labelOf, rateOf } from "./links.ts";
 import { LABEL, placeLabels, type Route, routeOf } from "./routes.ts";
@@ -60,8 +60,8 @@ export function elementsOf(cluster: string, layout: Layout, links: readonly Link
     }),
     ...[...labels].flatMap(([link, point]) => {
       const label = labelOf(link);
-      const height = label.includes("\n") ? LABEL.height : 18;
-      const data = { label, link: link.id, state: link.state ?? "", width: LABEL.width, height };
+      const [width, height] = label.includes("\n") ? [LABEL.width, LABEL.height] : [label.length * 6 + 18, 18];
+      const data = { label, link: link.id, state: link.state ?? "", width, height };
       return label === "" ? [] : node(`Label ${link.id}`, point, `label ${[...link.marks].join(" ")}`, data);
     }),
   ];
@@ -97,9 +97,7 @@ function shortenName({ id, name, members: [member] }: Item, length: number): str
   if (name.length <= length || !member || !(id === member.id || id.startsWith(`${member.parent}/`)))
     return shorten(name, length);
   const parent = member.parent.slice(member.parent.indexOf("/") + 1);
-  const rest = parent === "" ? "" : name.slice(name.indexOf(parent) + parent.length);
-  if (name.includes(parent) && /^-+[^-]/.test(rest)) return shorten(rest.replace(/^-+/, "…"), length);
-  return shorten(name.replace(/\.[a-z][^ ]*$/, "…"), length);
+  return shorten(withoutPrefix(name, parent).replace(/\.[a-z][^ ]*$/, "…"), length);
 }
 
 /** Cuts the middle, because generated names differ at their end. */

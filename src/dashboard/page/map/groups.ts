@@ -5,7 +5,8 @@
 import { countText, locationText, numberText, printable } from "../format.ts";
 import type { Selection } from "../selection.ts";
 import {
-  type Icon,
+  compareNames,
+type Icon,
   idOf,
   isFault,
   type MapInput,
@@ -63,7 +64,7 @@ const LINES = 13;
 /** How many Peers and joined clusters fit beside each other. */
 const SLOTS = 8;
 /** An expanded group shows at most this many items or ranges. */
-const MAX_EXPANDED = 12;
+const MAX_EXPANDED = 10;
 /** Of faults and of matches, this many each are taken out of their groups. The groups count the rest. */
 const MAX_PINNED = 6;
 
@@ -98,10 +99,10 @@ export function groupMesh(input: MapInput, expansions: Expansions): Groups {
     return { id, name: locationText(name), selects: { kind, name }, members: children.get(id) ?? [] };
   };
   const context = contextOf(input, members, expansions);
-  const clusters = [...new Set(peers.flatMap(({ cluster }) => cluster ?? []))].sort();
+  const clusters = [...new Set(peers.flatMap(({ cluster }) => cluster ?? []))].sort(compareNames);
   const groups = {
     locations: groupLocations(
-      locations.map(({ name }) => parentOf("Location", name)),
+      locations.map(({ name }) => name).sort(compareNames).map((name) => parentOf("Location", name)),
       context,
     ),
     outside: groupOutside(
@@ -154,8 +155,8 @@ function groupLocations(locations: readonly Parent[], context: Context): Item[] 
     const leaders = members.filter(({ icon }) => icon === "gateway");
     const row = parentItem(location, "location", context);
     const [leader] = leaders;
-    const gateway = leader && leaders.length === 1 ? [`via ${printable(leader.name)}`] : [];
-    return { ...row, captions: [...row.captions, ...gateway] };
+    const gateway = leader && leaders.length === 1 ? [`via ${withoutPrefix(printable(leader.name), location.name)}`] : [];
+    return { ...row, captions: row.captions.toSpliced(row.captions.indexOf(sizeText(members)) + 1, 0, ...gateway) };
   };
   const limit = locations.length <= MAX_LOCATION_ROWS ? MAX_LOCATION_ROWS : LOCATION_RANGES;
   return fold("Locations", "location", locations, limit, draw, context);
@@ -222,7 +223,7 @@ function collapse(parent: string, noun: string, members: readonly Member[], cont
     ...members.filter(({ id }) => context.pinned.has(id)).map((each) => memberItem(each, context)),
     {
       ...group,
-      captions: group.captions.length > 0 ? group.captions : ["collapsed"],
+      captions: [[...group.captions, ...pendingText(rest)].join(" · ") || "collapsed"],
       toggle: [parent, true],
     },
   ];
@@ -267,9 +268,15 @@ function fold(
     const sizes = [countText(rest.length, noun), ...(noun === "location" ? [sizeText(members)] : [])];
     return [
       ...range.filter(isPinned).flatMap((entry) => draw(entry)),
-      { ...group, captions: [...group.captions, ...sizes] },
+      { ...group, captions: [...group.captions, ...sizes, ...pendingText(members)] },
     ];
   });
+}
+
+/** Drops the name of its location or cluster from a member's name, with all that precedes it. */
+export function withoutPrefix(name: string, parent: string): string {
+  const index = parent === "" ? -1 : name.indexOf(`${parent}-`);
+  return index < 0 ? name : name.slice(index + parent.length).replace(/^-+/, "…");
 }
 
 /** Leaves out the words that both start with, as in `eu-west-1 – 20`. */
@@ -291,12 +298,10 @@ function memberItem(member: Member, context: Context): Item {
   const { id, kind, name, icon, tone } = member;
   const marks = context.marks.get(id) ?? [];
   const caption = MARK_CAPTIONS.find(([mark]) => marks.includes(mark))?.[1] ?? member.caption;
-  const captions = caption === "" ? [] : [caption];
+  
   return {
     id,
-    name: printable(name),
-    captions,
-    icon,
+    name: printable(name), captions: [caption], icon,
     tone,
     marks,
     members: [member],
@@ -307,7 +312,7 @@ function memberItem(member: Member, context: Context): Item {
 function parentItem({ id, name, members, selects }: Parent, icon: Icon, context: Context): Item {
   const group = groupItem(id, name, members, context);
   const own = context.marks.get(id) ?? [];
-  const captions = [...(own.includes("lost") ? ["loses paths"] : []), ...group.captions, sizeText(members)];
+  const captions = [...(own.includes("lost") ? ["loses paths"] : []), ...group.captions, sizeText(members), ...pendingText(members)];
   return { ...group, icon, selects, captions, marks: [...group.marks, ...own] };
 }
 
@@ -333,6 +338,11 @@ function groupItem(
   const captions = [...counts.slice(0, 1), ...counted.map(({ caption }) => caption), ...counts.slice(1)];
   const marks = counted.map(({ mark }) => mark);
   return { id, name, captions, icon: "group", tone, marks, members, toggle: [id, true] };
+}
+
+function pendingText(members: readonly Member[]): string[] {
+  const count = members.filter(({ tone }) => tone === "pending").length;
+  return count === 0 ? [] : [`${numberText(count)} not asked`];
 }
 
 function sizeText(members: readonly Member[]): string {

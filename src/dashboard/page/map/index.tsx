@@ -40,6 +40,7 @@ export function MeshMap(props: MeshMapProps) {
   const [announcement, announce] = useState("");
   const container = useRef<HTMLDivElement>(null);
   const canvas = useRef<MapCanvas>(null);
+const toggledAt = useRef<Point | undefined>(undefined);
 
   const { layout, links, note, elements } = useMemo(() => {
     const input = { cluster, status, tunnels, selection, pathEnds, trace, forecast, matches };
@@ -54,11 +55,17 @@ export function MeshMap(props: MeshMapProps) {
   const toggle = (item: Item | undefined) => {
     if (item?.toggle === undefined) return;
     const [id, isExpanded] = item.toggle;
+toggledAt.current = layout.placed.get(item.id);
     // The ranges inside start collapsed again.
     setExpansions(new Map([...expansions].filter(([key]) => !key.startsWith(`${id}/`))).set(id, isExpanded));
     announce(`${item.name} ${isExpanded ? "expanded" : "collapsed"}`);
   };
-  const activate = (item: Item, isShiftHeld: boolean) => {
+  const reset = () => {
+toggledAt.current = undefined;
+setExpansions(new Map());
+canvas.current?.fit();
+};
+const activate = (item: Item, isShiftHeld: boolean) => {
     if (item.selects === undefined) return toggle(item);
     const isSecondEnd = isShiftHeld && (item.selects.kind === "Node" || item.selects.kind === "Peer");
     onSelect(item.selects, isSecondEnd);
@@ -97,7 +104,7 @@ export function MeshMap(props: MeshMapProps) {
   }, []);
   useEffect(() => canvas.current?.readTheme(), [theme]);
   useEffect(() => canvas.current?.draw(elements), [elements]);
-  useEffect(() => canvas.current?.refit(), [expansions]);
+  useEffect(() => canvas.current?.refit(toggledAt.current), [expansions]);
   useEffect(() => canvas.current?.focus(focused), [elements, focused]);
 
   const selectedId = selection === undefined || selection.kind === "Tunnel" ? undefined : idOf(selection);
@@ -136,7 +143,7 @@ export function MeshMap(props: MeshMapProps) {
           </button>
         )}
         {expansions.size > 0 && (
-          <button type="button" onClick={() => setExpansions(new Map())}>
+          <button type="button" onClick={reset}>
             Reset groups
           </button>
         )}

@@ -28,7 +28,9 @@ export interface Layout {
   readonly frame: Rect;
   /** Of the empty middle. */
   readonly centre: Point;
-  /** By id. A box comes before its contents. */
+  /** Where the columns end. */
+readonly floor: number;
+/** By id. A box comes before its contents. */
   readonly placed: ReadonlyMap<string, Placed>;
 }
 
@@ -39,13 +41,13 @@ const PADDING = 10;
 export const GUTTER = 24;
 export const TITLE_HEIGHT = 30;
 const PILL = { width: (COLUMN_WIDTH - 2 * PADDING - GUTTER) / 2, height: 38, gap: 6 };
-const ROW_HEIGHT = 22;
+const ROW_HEIGHT = 20;
 const TILE = { width: 108, height: 62, gap: 6 };
 const FRAME_PADDING = 16;
 /** The space between the cluster and the row below it. */
 export const CHANNEL = 44;
 /** Few locations are spread over this height, which leaves room for the labels of their tunnels. */
-const MIN_HEIGHT = 420;
+const MIN_HEIGHT = 470;
 /** The most items that a location above the middle has side by side. */
 const MAX_ABOVE = 6;
 
@@ -63,16 +65,17 @@ export function layOut({ locations, outside }: Groups): Layout {
   const above = isAbove ? placeAbove(first) : [];
   const top = above[0] === undefined ? 0 : bottomOf(above[0]) + 12;
   const rest = locations.slice(isAbove ? 1 : 0);
-  const half = Math.ceil(rest.length / 2);
+  const half = splitOf(rest);
   const columns = [rest.slice(0, half), rest.slice(half)];
-  const gap = rest.every(isBox) ? 12 : 3;
+  const gap = rest.every(isBox) ? 12 : 2;
   const needed = columns.map((column) => sum(column.map((item) => heightOf(item) + gap)));
   const height = Math.max(...needed, (locations.length > 2 ? MIN_HEIGHT : MIN_HEIGHT / 2) - top, 100);
   const placed = columns.flatMap((column, index) => {
     const spare = height - (needed[index] ?? 0);
     // Boxes are spread out, and rows stay together.
     const margin = column.every(isBox) ? spare / column.length : 0;
-    let y = top + (gap + spare - margin * (column.length - 1)) / 2;
+    // Below a location, the spare height goes to the tunnels that come down from it.
+let y = top + (gap + spare - margin * (column.length - 1)) * (isAbove ? 0.75 : 0.5);
     return column.flatMap((item) => {
       const contents = placeInColumn(item, index === 0 ? "left" : "right", y);
       y += heightOf(item) + gap + margin;
@@ -87,7 +90,15 @@ export function layOut({ locations, outside }: Groups): Layout {
   };
   const all = [...above, ...placed, ...placeBelow(outside, bottomOf(frame) + CHANNEL)];
   const centre = { x: 0, y: top + height / 2 };
-  return { frame, centre, placed: new Map(all.map((each) => [each.item.id, each])) };
+  return { frame, centre, floor: Math.max(0, ...placed.map(bottomOf)), placed: new Map(all.map((each) => [each.item.id, each])) };
+}
+
+/** How many locations the left column gets. Boxes keep their side, and rows move to even out the columns. */
+function splitOf(locations: readonly Item[]): number {
+  if (locations.every(isBox)) return Math.ceil(locations.length / 2);
+  const heights = locations.map(heightOf);
+  const index = heights.findIndex((height, each) => sum(heights.slice(0, each)) + height / 2 > sum(heights) / 2);
+  return index < 0 ? locations.length : index;
 }
 
 export const bottomOf = ({ y, height }: Rect) => y + height / 2;
@@ -101,7 +112,7 @@ const linesOf = ({ front, back }: Box) => Math.max(front.length, back.length);
 
 function placeAbove(box: Box): Placed[] {
   const pitch = PILL.width + PILL.gap;
-  const offset = box.back.length === 0 ? 0 : PILL.height + GUTTER;
+  const offset = box.back.length === 0 ? GUTTER / 2 : PILL.height + GUTTER;
   const pills = (items: readonly Item[], isBack: boolean) =>
     items.map((item, index): Placed => {
       const x = (index - (items.length - 1) / 2) * pitch;
@@ -129,12 +140,13 @@ function placeInColumn(item: Item, side: "left" | "right", top: number): Placed[
     height,
   };
   if (!isBox(item)) return [{ ...outline, shape: "row" }];
-  const pills = (items: readonly Item[], isBack: boolean) =>
-    items.map((each, index): Placed => {
+  // Without a back column, only the lines between gateways need the gutter.
+const width = item.back.length > 0 ? PILL.width : 2 * PILL.width + (item.front.length > 1 ? GUTTER / 2 : GUTTER);
+const pills = (items: readonly Item[], isBack: boolean) => items.map((each, index): Placed => {
       const line = index + (linesOf(item) - items.length) / 2;
-      const x = sign * (MIDDLE + PADDING + PILL.width / 2 + (isBack ? PILL.width + GUTTER : 0));
+      const x = sign * (MIDDLE + PADDING + width / 2 + (isBack ? PILL.width + GUTTER : 0));
       const y = top + TITLE_HEIGHT + PILL.height / 2 + line * (PILL.height + PILL.gap);
-      return { item: each, shape: "pill", side, isBack, x, y, width: PILL.width, height: PILL.height };
+      return { item: each, shape: "pill", side, isBack, x, y, width, height: PILL.height };
     });
   return [{ ...outline, shape: "box" }, ...pills(item.front, false), ...pills(item.back, true)];
 }

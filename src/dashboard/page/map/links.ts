@@ -10,7 +10,7 @@ import { idOf, type MapInput, nodeId, tracedPath } from "./members.ts";
 const STATES = ["broken", "missing", "stale", "active", "idle", "no-handshake", "unknown"] as const;
 export type LinkState = TunnelState | "broken";
 
-export type LinkMark = "selected" | "encrypted" | "unencrypted" | "reverse" | "forward" | "lost" | "planned";
+export type LinkMark = "selected" | "encrypted" | "unencrypted" | "reverse" | "forward" | "lost" | "at-risk" | "planned";
 
 export interface Link {
   readonly id: string;
@@ -180,15 +180,15 @@ function addForecast(
   const { node, newLeader, movedPeers, lostPaths } = forecast;
   const failed = nodeId(node);
   const successor = newLeader && nodeId(newLeader.name);
+  const moved = new Map(movedPeers.map((peer) => [peer.name, peer]));
   for (const { ends } of tunnels) {
     const other = ends.find((end) => idOf(end) !== failed);
     if (other === undefined || !ends.some((end) => idOf(end) === failed)) continue;
-    table.add("tunnel", failed, idOf(other))?.marks.add("lost");
-    if (successor !== undefined && other.kind === "Node")
-      table.add("tunnel", successor, idOf(other))?.marks.add("planned");
+    const peer = other.kind === "Peer" ? moved.get(other.name) : undefined;
+    const gateway = other.kind === "Node" ? successor : peer?.follows ? nodeId(peer.gateway) : undefined;
+    const mark = gateway !== undefined ? "planned" : peer === undefined ? "lost" : "at-risk";
+    table.add("tunnel", gateway ?? failed, idOf(other))?.marks.add(mark);
   }
-  for (const { name, gateway } of movedPeers.filter(({ follows }) => follows))
-    table.add("tunnel", nodeId(gateway), idOf({ kind: "Peer", name }))?.marks.add("planned");
 
   // A lost path is drawn between the gateways of its ends.
   const leaders = new Map(
@@ -231,6 +231,7 @@ export function labelOf(link: Link): string {
   const { kind, state, tunnels, marks } = link;
   if (kind !== "tunnel" || marks.has("planned")) return "";
   if (marks.has("lost")) return "lost";
+if (marks.has("at-risk")) return "at risk";
   const count = tunnels.length > 1 ? [countText(tunnels.length, "tunnel")] : [];
   if (state !== "active") return state === undefined ? "" : state.replace("-", " ");
   const rtt = tunnels[0]?.ends.find(({ rttMs }) => rttMs !== undefined)?.rttMs;

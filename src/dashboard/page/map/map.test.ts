@@ -136,7 +136,7 @@ describe("the map's groups", () => {
     );
     const row = draw(status).item("Location/l0007");
     assert.equal(row?.tone, "fault");
-    assert.deepEqual(row?.captions, ["1 fault", "1 unknown", "4 nodes", "via l0007-n0000"]);
+    assert.deepEqual(row?.captions, ["1 fault", "1 unknown", "4 nodes", "via …n0000"]);
   });
 
   it("does not take an agent that was not asked yet for a fault, or stale data for fresh", () => {
@@ -147,7 +147,7 @@ describe("the map's groups", () => {
       ),
     );
     assert.deepEqual(
-      [item("Location/l0000")?.tone, item("Location/l0000")?.captions.includes("3 pending")],
+      [item("Location/l0000")?.tone, item("Location/l0000")?.captions.includes("3 not asked")],
       ["ok", true],
     );
     assert.equal(item("Location/l0001")?.tone, "stale");
@@ -172,12 +172,12 @@ describe("the map's groups", () => {
     const status = withNodes(ONE_LOCATION, () => NOT_READY);
     const { layout, item } = draw(status, { matches: status.nodes.map(({ name }) => node(name)) });
     assert.ok(layout.placed.size < 20);
-    assert.deepEqual(item("Location/l0000/more-nodes")?.captions, ["594 faults", "594 found"]);
+    assert.deepEqual(item("Location/l0000/more-nodes")?.captions, ["594 faults · 594 found"]);
   });
 
   it("expands a large location in bounded steps, down to any node", () => {
     const expansions = new Map<string, boolean>();
-    for (const maximum of [10, 22, 34, 46]) {
+    for (const maximum of [10, 20, 30, 40]) {
       const { groups, layout } = draw(ONE_LOCATION, {}, expansions);
       assert.ok(layout.placed.size <= maximum);
       const toggle = groups.itemOf.get("Node/l0000-n0432")?.toggle;
@@ -291,5 +291,6 @@ describe("the map's lines", () => {
       ...(link("Node/l0000-n0003", end)?.marks ?? []),
     ]);
     assert.deepEqual(marks, [["planned"], ["lost"], [], ["planned"]]);
+assert.deepEqual([...(link("Node/l0000-n0000", "Peer/p0000")?.marks ?? [])], ["at-risk"]);
   });
 });

@@ -55,6 +55,9 @@ export function idOf({ kind, name }: { readonly kind: string; readonly name: str
 
 export const nodeId = (name: string) => idOf({ kind: "Node", name });
 
+/** Puts `node-2` before `node-10`, so that the name of a range tells what is in it. */
+export const compareNames = new Intl.Collator("en", { numeric: true }).compare;
+
 export function isFault({ tone }: { readonly tone: Tone }): boolean {
   return tone === "fault" || tone === "warning" || tone === "excluded";
 }
@@ -66,9 +69,9 @@ export function membersOf({ nodes, peers, brokenPaths = [] }: ClusterStatus): Me
     brokenPaths.map(({ kind, from, to }) => (kind === "forwarded" ? nodeId(from) : idOf(to))),
   );
   return [
-    ...nodes.map((node) => nodeMember(node, broken.has(nodeId(node.name)))),
+...nodes.map((node) => nodeMember(node, broken.has(nodeId(node.name)))),
     ...peers.map((peer) => peerMember(peer, broken.has(idOf({ kind: "Peer", name: peer.name })))),
-  ];
+].sort((a, b) => compareNames(a.name, b.name));
 }
 
 function nodeMember(node: NodeSummary, isBroken: boolean): Member {
@@ -100,13 +103,17 @@ function conditionOf(node: NodeSummary, isBroken: boolean): [Tone, string?] {
   return node.failoverProblems === undefined ? ["ok"] : ["warning", "failover problem"];
 }
 
+/** A Peer's caption is the first of these that one of its tunnels has. Its lines show the others. */
+const PEER_STATES = ["active", "idle", "stale", "missing", "no-handshake", "unknown"] as const;
+
 function peerMember({ name, cluster, excludedBecause, tunnels }: PeerSummary, isBroken: boolean): Member {
-  const [tone, caption]: [Tone, string] =
+  const state = PEER_STATES.find((each) => tunnels[each] > 0);
+const [tone, caption]: [Tone, string] =
     excludedBecause !== undefined
       ? ["excluded", "excluded"]
       : isBroken
         ? ["fault", "broken path"]
-        : ["ok", ""];
+        : ["ok", state?.replace("-", " ") ?? "no tunnels"];
   return {
     kind: "Peer",
     name,
@@ -124,7 +131,7 @@ function peerMember({ name, cluster, excludedBecause, tunnels }: PeerSummary, is
 export function summarize(members: readonly Member[]): { tone: Tone; counts: string[] } {
   const count = (test: (member: Member) => boolean) => members.filter(test).length;
   const faults = count(isFault);
-  const counts = (["unknown", "stale", "pending"] as const).flatMap((tone) => {
+  const counts = (["unknown", "stale"] as const).flatMap((tone) => {
     const number = count((member) => member.tone === tone);
     return number === 0 ? [] : `${numberText(number)} ${tone}`;
   });
@@ -179,6 +186,6 @@ export function marksOf({ selection, pathEnds, trace, forecast, matches }: MapIn
     forecast.movedPeers.map(({ gateway }) => gateway),
   ].flat())
     add("promoted", nodeId(name));
-  for (const { from } of forecast.lostPaths) add("lost", idOf(from));
+  for (const { from } of forecast.lostPaths) if (idOf(from) !== nodeId(forecast.node)) add("lost", idOf(from));
   return marks;
 }
