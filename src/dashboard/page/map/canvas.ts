@@ -114,16 +114,16 @@ export class MapCanvas {
   }
 
   /** After expanding or collapsing. If the whole map would be illegible, shows the part around the point. */
-refit(point: Point | undefined): void {
-const cy = this.#cy;
-if (!this.#isFitted) return;
-// In a narrow window, the width still has to fit.
-const zoom = Math.min(MIN_LEGIBLE_ZOOM, cy.width() / cy.nodes().boundingBox().w);
-this.fit();
-if (point === undefined || cy.zoom() >= zoom) return;
-this.#isFitted = false;
-cy.viewport({ zoom, pan: { x: cy.width() / 2, y: cy.height() / 2 - point.y * zoom } });
-}
+  refit(point: Point | undefined): void {
+    const cy = this.#cy;
+    if (!this.#isFitted) return;
+    // In a narrow window, the width still has to fit.
+    const zoom = Math.min(MIN_LEGIBLE_ZOOM, cy.width() / cy.nodes().boundingBox().w);
+    this.fit();
+    if (point === undefined || cy.zoom() >= zoom) return;
+    this.#isFitted = false;
+    cy.viewport({ zoom, pan: { x: cy.width() / 2, y: cy.height() / 2 - point.y * zoom } });
+  }
 
   zoomBy(factor: number): void {
     const cy = this.#cy;

@@ -1,7 +1,7 @@
 /** Turns the layout into Cytoscape's elements. Their data and classes are all that the style needs. */
 import type { ElementDefinition } from "cytoscape";
 import { printable } from "../format.ts";
-import {  type Item, withoutPrefix } from "./groups.ts";
+import { type Item, withoutPrefix } from "./groups.ts";
 import { type Layout, type Placed, type Point, TITLE_HEIGHT } from "./layout.ts";
 import { BUNDLE, type Link, labelOf, rateOf } from "./links.ts";
 import { LABEL, placeLabels, type Route, routeOf } from "./routes.ts";
@@ -60,7 +60,9 @@ export function elementsOf(cluster: string, layout: Layout, links: readonly Link
     }),
     ...[...labels].flatMap(([link, point]) => {
       const label = labelOf(link);
-      const [width, height] = label.includes("\n") ? [LABEL.width, LABEL.height] : [label.length * 6 + 18, 18];
+      const [width, height] = label.includes("\n")
+        ? [LABEL.width, LABEL.height]
+        : [label.length * 6 + 18, 18];
       const data = { label, link: link.id, state: link.state ?? "", width, height };
       return label === "" ? [] : node(`Label ${link.id}`, point, `label ${[...link.marks].join(" ")}`, data);
     }),

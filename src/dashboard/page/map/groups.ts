@@ -6,7 +6,7 @@ import { countText, locationText, numberText, printable } from "../format.ts";
 import type { Selection } from "../selection.ts";
 import {
   compareNames,
-type Icon,
+  type Icon,
   idOf,
   isFault,
   type MapInput,
@@ -102,7 +102,10 @@ export function groupMesh(input: MapInput, expansions: Expansions): Groups {
   const clusters = [...new Set(peers.flatMap(({ cluster }) => cluster ?? []))].sort(compareNames);
   const groups = {
     locations: groupLocations(
-      locations.map(({ name }) => name).sort(compareNames).map((name) => parentOf("Location", name)),
+      locations
+        .map(({ name }) => name)
+        .sort(compareNames)
+        .map((name) => parentOf("Location", name)),
       context,
     ),
     outside: groupOutside(
@@ -155,8 +158,12 @@ function groupLocations(locations: readonly Parent[], context: Context): Item[] 
     const leaders = members.filter(({ icon }) => icon === "gateway");
     const row = parentItem(location, "location", context);
     const [leader] = leaders;
-    const gateway = leader && leaders.length === 1 ? [`via ${withoutPrefix(printable(leader.name), location.name)}`] : [];
-    return { ...row, captions: row.captions.toSpliced(row.captions.indexOf(sizeText(members)) + 1, 0, ...gateway) };
+    const gateway =
+      leader && leaders.length === 1 ? [`via ${withoutPrefix(printable(leader.name), location.name)}`] : [];
+    return {
+      ...row,
+      captions: row.captions.toSpliced(row.captions.indexOf(sizeText(members)) + 1, 0, ...gateway),
+    };
   };
   const limit = locations.length <= MAX_LOCATION_ROWS ? MAX_LOCATION_ROWS : LOCATION_RANGES;
   return fold("Locations", "location", locations, limit, draw, context);
@@ -298,10 +305,12 @@ function memberItem(member: Member, context: Context): Item {
   const { id, kind, name, icon, tone } = member;
   const marks = context.marks.get(id) ?? [];
   const caption = MARK_CAPTIONS.find(([mark]) => marks.includes(mark))?.[1] ?? member.caption;
-  
+
   return {
     id,
-    name: printable(name), captions: [caption], icon,
+    name: printable(name),
+    captions: [caption],
+    icon,
     tone,
     marks,
     members: [member],
@@ -312,7 +321,12 @@ function memberItem(member: Member, context: Context): Item {
 function parentItem({ id, name, members, selects }: Parent, icon: Icon, context: Context): Item {
   const group = groupItem(id, name, members, context);
   const own = context.marks.get(id) ?? [];
-  const captions = [...(own.includes("lost") ? ["loses paths"] : []), ...group.captions, sizeText(members), ...pendingText(members)];
+  const captions = [
+    ...(own.includes("lost") ? ["loses paths"] : []),
+    ...group.captions,
+    sizeText(members),
+    ...pendingText(members),
+  ];
   return { ...group, icon, selects, captions, marks: [...group.marks, ...own] };
 }
 

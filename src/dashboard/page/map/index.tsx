@@ -40,7 +40,7 @@ export function MeshMap(props: MeshMapProps) {
   const [announcement, announce] = useState("");
   const container = useRef<HTMLDivElement>(null);
   const canvas = useRef<MapCanvas>(null);
-const toggledAt = useRef<Point | undefined>(undefined);
+  const toggledAt = useRef<Point | undefined>(undefined);
 
   const { layout, links, note, elements } = useMemo(() => {
     const input = { cluster, status, tunnels, selection, pathEnds, trace, forecast, matches };
@@ -55,17 +55,17 @@ const toggledAt = useRef<Point | undefined>(undefined);
   const toggle = (item: Item | undefined) => {
     if (item?.toggle === undefined) return;
     const [id, isExpanded] = item.toggle;
-toggledAt.current = layout.placed.get(item.id);
+    toggledAt.current = layout.placed.get(item.id);
     // The ranges inside start collapsed again.
     setExpansions(new Map([...expansions].filter(([key]) => !key.startsWith(`${id}/`))).set(id, isExpanded));
     announce(`${item.name} ${isExpanded ? "expanded" : "collapsed"}`);
   };
   const reset = () => {
-toggledAt.current = undefined;
-setExpansions(new Map());
-canvas.current?.fit();
-};
-const activate = (item: Item, isShiftHeld: boolean) => {
+    toggledAt.current = undefined;
+    setExpansions(new Map());
+    canvas.current?.fit();
+  };
+  const activate = (item: Item, isShiftHeld: boolean) => {
     if (item.selects === undefined) return toggle(item);
     const isSecondEnd = isShiftHeld && (item.selects.kind === "Node" || item.selects.kind === "Peer");
     onSelect(item.selects, isSecondEnd);

@@ -29,8 +29,8 @@ export interface Layout {
   /** Of the empty middle. */
   readonly centre: Point;
   /** Where the columns end. */
-readonly floor: number;
-/** By id. A box comes before its contents. */
+  readonly floor: number;
+  /** By id. A box comes before its contents. */
   readonly placed: ReadonlyMap<string, Placed>;
 }
 
@@ -75,7 +75,7 @@ export function layOut({ locations, outside }: Groups): Layout {
     // Boxes are spread out, and rows stay together.
     const margin = column.every(isBox) ? spare / column.length : 0;
     // Below a location, the spare height goes to the tunnels that come down from it.
-let y = top + (gap + spare - margin * (column.length - 1)) * (isAbove ? 0.75 : 0.5);
+    let y = top + (gap + spare - margin * (column.length - 1)) * (isAbove ? 0.75 : 0.5);
     return column.flatMap((item) => {
       const contents = placeInColumn(item, index === 0 ? "left" : "right", y);
       y += heightOf(item) + gap + margin;
@@ -90,14 +90,21 @@ let y = top + (gap + spare - margin * (column.length - 1)) * (isAbove ? 0.75 : 0
   };
   const all = [...above, ...placed, ...placeBelow(outside, bottomOf(frame) + CHANNEL)];
   const centre = { x: 0, y: top + height / 2 };
-  return { frame, centre, floor: Math.max(0, ...placed.map(bottomOf)), placed: new Map(all.map((each) => [each.item.id, each])) };
+  return {
+    frame,
+    centre,
+    floor: Math.max(0, ...placed.map(bottomOf)),
+    placed: new Map(all.map((each) => [each.item.id, each])),
+  };
 }
 
 /** How many locations the left column gets. Boxes keep their side, and rows move to even out the columns. */
 function splitOf(locations: readonly Item[]): number {
   if (locations.every(isBox)) return Math.ceil(locations.length / 2);
   const heights = locations.map(heightOf);
-  const index = heights.findIndex((height, each) => sum(heights.slice(0, each)) + height / 2 > sum(heights) / 2);
+  const index = heights.findIndex(
+    (height, each) => sum(heights.slice(0, each)) + height / 2 > sum(heights) / 2,
+  );
   return index < 0 ? locations.length : index;
 }
 
@@ -141,8 +148,10 @@ function placeInColumn(item: Item, side: "left" | "right", top: number): Placed[
   };
   if (!isBox(item)) return [{ ...outline, shape: "row" }];
   // Without a back column, only the lines between gateways need the gutter.
-const width = item.back.length > 0 ? PILL.width : 2 * PILL.width + (item.front.length > 1 ? GUTTER / 2 : GUTTER);
-const pills = (items: readonly Item[], isBack: boolean) => items.map((each, index): Placed => {
+  const width =
+    item.back.length > 0 ? PILL.width : 2 * PILL.width + (item.front.length > 1 ? GUTTER / 2 : GUTTER);
+  const pills = (items: readonly Item[], isBack: boolean) =>
+    items.map((each, index): Placed => {
       const line = index + (linesOf(item) - items.length) / 2;
       const x = sign * (MIDDLE + PADDING + width / 2 + (isBack ? PILL.width + GUTTER : 0));
       const y = top + TITLE_HEIGHT + PILL.height / 2 + line * (PILL.height + PILL.gap);

@@ -27,7 +27,7 @@ const PATH_LINES: readonly Line[] = [
 
 const FORECAST_LINES: readonly Line[] = [
   ["accent", "", "After the failure"],
-["warning", "9 5", "At risk"],
+  ["warning", "9 5", "At risk"],
   ["error", "4 5", "Lost or broken"],
 ];
 

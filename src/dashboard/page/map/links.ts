@@ -10,7 +10,15 @@ import { idOf, type MapInput, nodeId, tracedPath } from "./members.ts";
 const STATES = ["broken", "missing", "stale", "active", "idle", "no-handshake", "unknown"] as const;
 export type LinkState = TunnelState | "broken";
 
-export type LinkMark = "selected" | "encrypted" | "unencrypted" | "reverse" | "forward" | "lost" | "at-risk" | "planned";
+export type LinkMark =
+  | "selected"
+  | "encrypted"
+  | "unencrypted"
+  | "reverse"
+  | "forward"
+  | "lost"
+  | "at-risk"
+  | "planned";
 
 export interface Link {
   readonly id: string;
@@ -231,7 +239,7 @@ export function labelOf(link: Link): string {
   const { kind, state, tunnels, marks } = link;
   if (kind !== "tunnel" || marks.has("planned")) return "";
   if (marks.has("lost")) return "lost";
-if (marks.has("at-risk")) return "at risk";
+  if (marks.has("at-risk")) return "at risk";
   const count = tunnels.length > 1 ? [countText(tunnels.length, "tunnel")] : [];
   if (state !== "active") return state === undefined ? "" : state.replace("-", " ");
   const rtt = tunnels[0]?.ends.find(({ rttMs }) => rttMs !== undefined)?.rttMs;

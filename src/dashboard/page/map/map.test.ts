@@ -291,6 +291,6 @@ describe("the map's lines", () => {
       ...(link("Node/l0000-n0003", end)?.marks ?? []),
     ]);
     assert.deepEqual(marks, [["planned"], ["lost"], [], ["planned"]]);
-assert.deepEqual([...(link("Node/l0000-n0000", "Peer/p0000")?.marks ?? [])], ["at-risk"]);
+    assert.deepEqual([...(link("Node/l0000-n0000", "Peer/p0000")?.marks ?? [])], ["at-risk"]);
   });
 });

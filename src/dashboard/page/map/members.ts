@@ -69,9 +69,9 @@ export function membersOf({ nodes, peers, brokenPaths = [] }: ClusterStatus): Me
     brokenPaths.map(({ kind, from, to }) => (kind === "forwarded" ? nodeId(from) : idOf(to))),
   );
   return [
-...nodes.map((node) => nodeMember(node, broken.has(nodeId(node.name)))),
+    ...nodes.map((node) => nodeMember(node, broken.has(nodeId(node.name)))),
     ...peers.map((peer) => peerMember(peer, broken.has(idOf({ kind: "Peer", name: peer.name })))),
-].sort((a, b) => compareNames(a.name, b.name));
+  ].sort((a, b) => compareNames(a.name, b.name));
 }
 
 function nodeMember(node: NodeSummary, isBroken: boolean): Member {
@@ -108,7 +108,7 @@ const PEER_STATES = ["active", "idle", "stale", "missing", "no-handshake", "unkn
 
 function peerMember({ name, cluster, excludedBecause, tunnels }: PeerSummary, isBroken: boolean): Member {
   const state = PEER_STATES.find((each) => tunnels[each] > 0);
-const [tone, caption]: [Tone, string] =
+  const [tone, caption]: [Tone, string] =
     excludedBecause !== undefined
       ? ["excluded", "excluded"]
       : isBroken
@@ -186,6 +186,7 @@ export function marksOf({ selection, pathEnds, trace, forecast, matches }: MapIn
     forecast.movedPeers.map(({ gateway }) => gateway),
   ].flat())
     add("promoted", nodeId(name));
-  for (const { from } of forecast.lostPaths) if (idOf(from) !== nodeId(forecast.node)) add("lost", idOf(from));
+  for (const { from } of forecast.lostPaths)
+    if (idOf(from) !== nodeId(forecast.node)) add("lost", idOf(from));
   return marks;
 }

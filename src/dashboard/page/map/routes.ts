@@ -39,7 +39,8 @@ function portOf(placed: Placed, sign = 1): Point {
 export function routeOf(link: Link, layout: Layout): Route {
   const [a, b] = [layout.placed.get(link.source), layout.placed.get(link.target)];
   if (a === undefined) return [];
-  if (link.kind === "local" && a.shape === "pill" && a.side === b?.side) return [...intoGutter(a), ...intoGutter(b).reverse()];
+  if (link.kind === "local" && a.shape === "pill" && a.side === b?.side)
+    return [...intoGutter(a), ...intoGutter(b).reverse()];
   const route = (channel?: number) => {
     if (b !== undefined) return [...exit(a, b, channel), ...exit(b, a, channel).reverse()];
     const { centre } = layout;
@@ -55,7 +56,9 @@ export function routeOf(link: Link, layout: Layout): Route {
   // The line must come close to the column that it ends in.
   const end = [a, b].find((each) => each?.side === "left" || each?.side === "right");
   const isAtEnd = ({ x, y }: Point) => end !== undefined && x * end.x > 0 && Math.abs(y - end.y) < 6;
-  return points.some((point) => isBlocked(point) && !isAtEnd(point)) ? route(bottomOf(layout.frame) + CHANNEL / 2) : direct;
+  return points.some((point) => isBlocked(point) && !isAtEnd(point))
+    ? route(bottomOf(layout.frame) + CHANNEL / 2)
+    : direct;
 }
 
 /** From an item's edge into the space between the front and the back of its box. */
@@ -71,7 +74,8 @@ function exit(from: Placed, to: Point & Partial<Placed>, channel: number | undef
   const direction = TOWARDS_MIDDLE[from.side];
   const [dx, dy] = [Math.abs(to.x - from.x), Math.abs(to.y - from.y)];
   // Lines within one side reach further out the longer they are, so that they nest.
-  if (from.side === to.side) return [port, move(port, direction, Math.min(MIDDLE * 0.8, 30 + (dx + dy) * 0.2))];
+  if (from.side === to.side)
+    return [port, move(port, direction, Math.min(MIDDLE * 0.8, 30 + (dx + dy) * 0.2))];
   if (direction.y === 0) {
     const isVertical = to.side === "above" || to.side === "below";
     const reach = isVertical ? Math.abs(entryOf(to.x) - port.x) * 0.3 : MIDDLE * 0.55;
@@ -79,7 +83,7 @@ function exit(from: Placed, to: Point & Partial<Placed>, channel: number | undef
   }
   if (from.side === "above" || channel === undefined) return [port, move(port, direction, dy * 0.2)];
   const x = entryOf(from.x);
-  return [port, { x: from.x, y: channel }, { x, y: channel }, { x, y: channel - Math.min(dy / 2, 110) }];
+  return [port, { x: from.x, y: channel }, { x, y: channel }, { x, y: channel - Math.min(dy / 4, 110) }];
 }
 
 /** Where a line from below enters the middle. */
@@ -124,7 +128,8 @@ export function placeLabels(routes: ReadonlyMap<Link, Route>, { placed }: Layout
     height: height + LABEL.height + 4,
   });
   const taken = [...placed.values()].map(padded);
-  const rank = ({ kind, marks, state, isExternal }: Link) => isFaulty(state) || marks.has("encrypted") ? 2 : kind === "tunnel" && !isExternal ? 1 : 0;
+  const rank = ({ kind, marks, state, isExternal }: Link) =>
+    isFaulty(state) || marks.has("encrypted") ? 2 : kind === "tunnel" && !isExternal ? 1 : 0;
   for (const link of labelled.sort((a, b) => rank(b) - rank(a))) {
     const own = points.get(link) ?? [];
     const others = [...points].filter(([other]) => other !== link);
@@ -133,7 +138,7 @@ export function placeLabels(routes: ReadonlyMap<Link, Route>, { placed }: Layout
         if (taken.some((rect) => contains(rect, point))) return [];
         const area = { ...point, width: LABEL.width + 6, height: LABEL.height + 6 };
         const covered = others.filter(([, line]) => line.some((each) => contains(area, each)));
-if (rank(link) < 2 && covered.some(([other]) => rank(other) >= rank(link))) return [];
+        if (rank(link) < 2 && covered.some(([other]) => rank(other) >= rank(link))) return [];
         return { point, cost: covered.length + Math.abs(index / own.length - 0.5) };
       })
       .sort((a, b) => a.cost - b.cost);

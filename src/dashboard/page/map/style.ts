@@ -127,9 +127,9 @@ function nodeRules(variable: Variable): Rule[] {
     ],
     [".pill", { ...icon(24, 7, "50%"), "text-margin-x": inset(TEXT_INSET.pill), "text-margin-y": -7 }],
     [".item[icon = 'group']", { "font-weight": 400 }],
-[".row", { ...icon(14, 8, "50%"), "corner-radius": "6", "text-margin-x": inset(TEXT_INSET.row) }],
+    [".row", { ...icon(14, 8, "50%"), "corner-radius": "6", "text-margin-x": inset(TEXT_INSET.row) }],
     [".tile", { ...icon(24, "50%", 6), "text-halign": "center", "text-margin-y": 8 }],
-    
+
     [
       ".text",
       {
@@ -167,17 +167,17 @@ function stateRules(variable: Variable): Rule[] {
     ]),
     [".item.unknown, .item.stale, .item.pending, .item.excluded, .item.failed", { "border-style": "dashed" }],
     [".item.unknown, .item.stale, .item.pending", { "border-color": variable("border-strong") }],
-    [
-      ".item.match",
-      { "underlay-color": variable("accent"), "underlay-opacity": 0.4, "underlay-padding": 4 },
-    ],
+    [".item.match", { "underlay-color": variable("accent"), "underlay-opacity": 0.4, "underlay-padding": 4 }],
     [".box.match", { "border-color": variable("accent") }],
     [".item.path, .item.promoted", { "border-width": 2 }],
     [".item.path.ok", { "border-color": variable("accent") }],
-    [".item.selected, .box.selected", { "border-color": variable("accent"), "border-style": "solid", "border-width": 2.5 }],
+    [
+      ".item.selected, .box.selected",
+      { "border-color": variable("accent"), "border-style": "solid", "border-width": 2.5 },
+    ],
     [".focused", { ...ring("text", 2, "dotted"), "outline-offset": 4 }],
     [".label[state != 'active']", { color: variable("text-muted") }],
-[".label.at-risk", { color: variable("warning"), "border-color": variable("warning") }],
+    [".label.at-risk", { color: variable("warning"), "border-color": variable("warning") }],
 
     [
       ".label[state = 'broken'], .label[state = 'stale'], .label[state = 'missing'], .label.lost",
@@ -225,8 +225,8 @@ function edgeRules(variable: Variable): Rule[] {
     ["edge.external.crowded", { width: 1, opacity: 0.25 }],
     ["edge.bundle", { width: 1.5, opacity: 0.4, events: "no" }],
     ["edge.faded", { opacity: 0.2 }],
-["edge.faded.crowded", { opacity: 0.09 }],
-["edge.faded.local", { opacity: 0.5 }],
+    ["edge.faded.crowded", { opacity: 0.09 }],
+    ["edge.faded.local", { opacity: 0.5 }],
     ["edge.selected", { opacity: 1, "z-index": 3 }],
     ["edge[state = 'stale']", { ...line("error", [9, 4, 1, 4]), width: 2, opacity: 1, "z-index": 3 }],
     [
@@ -235,7 +235,7 @@ function edgeRules(variable: Variable): Rule[] {
     ],
 
     ["edge.at-risk", { ...line("warning", [9, 5]), width: 2, opacity: 1, "z-index": 3 }],
-["edge.planned", { ...line("accent"), width: 2, opacity: 1, "z-index": 3 }],
+    ["edge.planned", { ...line("accent"), width: 2, opacity: 1, "z-index": 3 }],
     ["edge.encrypted", { ...line("accent"), width: 4, opacity: 1, "z-index": 3, "underlay-opacity": 0.18 }],
     ["edge.unencrypted", { ...line("accent", [2, 4]), width: 2.5, opacity: 1, "z-index": 3 }],
     // The planner does not know that a path is broken, so the trace must not hide it.
