@@ -25,6 +25,7 @@ const PROGRAMS = [
   "kg-meshmesh",
   "kg-webhook",
   "kg-tools",
+  "kg-pki",
   "kg-launcher",
   "kgctl",
   "kgctl-commands",
@@ -73,6 +74,9 @@ async function bundlePrograms() {
     platform: "node",
     format: "cjs",
     target: "node20",
+    plugins: [{ name: "share-pki", setup: sharePki }],
+    // import() of another bundle would start Node.js's ES module loader.
+    supported: { "dynamic-import": false },
     define: { KILOMESH_VERSION: JSON.stringify(version) },
     logLevel: "warning",
   });
@@ -82,6 +86,13 @@ async function bundlePrograms() {
   }
   for (const { entryPoint, inputs } of Object.values(metafile.outputs))
     copyNotices(/([\w-]+)\.ts$/.exec(entryPoint)[1], Object.keys(inputs));
+}
+
+/** Each copy of the X.509 library would add about 80 kB to the npm package. */
+function sharePki({ onResolve }) {
+  onResolve({ filter: /\/pki\/index\.ts$/ }, ({ importer }) =>
+    importer.endsWith("kg-pki.ts") ? undefined : { path: "./kg-pki.cjs", external: true },
+  );
 }
 
 /** The page has its own files, so that only `kgctl dashboard` reads them. */
