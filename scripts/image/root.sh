@@ -150,7 +150,7 @@ for program in kg kgctl; do
   # The path that Kilo's image and manifests use.
   ln -s "../kilomesh/bin/$program" "$TARGET/opt/bin/$program"
 done
-for bundle in kg-agent kg-clustermesh kg-meshmesh kg-webhook kg-tools kgctl-commands kubeconfig graphviz; do
+for bundle in kg-agent kg-clustermesh kg-meshmesh kg-webhook kg-tools kg-pki kgctl-commands kubeconfig graphviz; do
   install -m 644 "$work/dist/$bundle.cjs" "$TARGET/opt/kilomesh/dist"
 done
 install -D -m 644 -t "$TARGET/opt/kilomesh/dist/dashboard" "$work"/dist/dashboard/*
