@@ -1,5 +1,5 @@
 /** The states of nodes, Peers and tunnels as badges. */
-import type { NodeSummary, PeerSummary, Tunnel } from "../../status/cluster/index.ts";
+import type { LocationSummary, NodeSummary, PeerSummary, Tunnel } from "../../status/cluster/index.ts";
 import { agoText, numberText } from "./format.ts";
 import type { MeshIndex } from "./mesh-index.ts";
 import { agentStateOf, presentStates, roleOf, toneOf } from "./states.ts";
@@ -26,6 +26,17 @@ export function Counts({ counts }: { counts: Readonly<Record<string, number>> })
           {numberText(count)} {state}
         </Badge>
       ))}
+    </span>
+  );
+}
+
+/** An overdue agent is still counted under its last state. */
+export function AgentCounts({ index, location }: { index: MeshIndex; location?: LocationSummary }) {
+  const stale = index.staleNodes.filter((node) => node.location === (location?.name ?? node.location)).length;
+  return (
+    <span class="badges">
+      <Counts counts={(location ?? index.status.summary).agents} />
+      {stale > 0 && <Badge tone="outdated">{numberText(stale)} of them overdue</Badge>}
     </span>
   );
 }

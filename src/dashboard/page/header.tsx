@@ -1,6 +1,6 @@
 /** The bar at the top: the cluster, the state of the connection, the controls and the summary. */
 import { useRef } from "preact/hooks";
-import { Counts } from "./badges.tsx";
+import { AgentCounts, Counts } from "./badges.tsx";
 import type { StreamState } from "./client.ts";
 import { Combobox } from "./combobox.tsx";
 import { countText } from "./format.ts";
@@ -102,7 +102,7 @@ function Summary({ index }: { index: MeshIndex }) {
     <div class="summary">
       <span>{sizes.join(", ")}</span>
       <span class="badges">
-        <Muted>Agents</Muted> <Counts counts={summary.agents} />
+        <Muted>Agents</Muted> <AgentCounts index={index} />
       </span>
       <span class="badges">
         <Muted>Tunnels</Muted> <Counts counts={summary.tunnels} />

@@ -20,6 +20,7 @@ export class MeshIndex {
   readonly locations: ReadonlyMap<string, LocationSummary>;
   /** The Peers of each joined cluster. */
   readonly clusters: ReadonlyMap<string, readonly PeerSummary[]>;
+  readonly staleNodes: readonly NodeSummary[];
   readonly #brokenTunnels: ReadonlySet<string>;
   readonly #brokenEnds: ReadonlyMap<string, readonly string[]>;
 
@@ -29,6 +30,7 @@ export class MeshIndex {
     this.peers = new Map(status.peers.map((peer) => [peer.name, peer]));
     this.locations = new Map(status.locations.map((location) => [location.name, location]));
     this.clusters = groupBy(status.peers, ({ cluster }) => cluster);
+    this.staleNodes = status.nodes.filter(({ staleSeconds }) => staleSeconds !== undefined);
     this.#brokenTunnels = new Set(
       status.brokenPaths?.flatMap(({ kind, from, to }) =>
         kind === "tunnel" ? pairKey(nodeEnd(from), to) : [],

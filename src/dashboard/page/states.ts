@@ -15,6 +15,7 @@ const STATES: readonly (readonly [Tone, readonly string[]])[] = [
 
 /** Any state that is not listed is a warning. */
 export function toneOf(state: string): Tone {
+  if (state.startsWith("fails at ")) return "error";
   return STATES.find(([, states]) => states.includes(state))?.[0] ?? "warning";
 }
 

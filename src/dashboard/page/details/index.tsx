@@ -44,7 +44,7 @@ export function Details(props: Props) {
           {selection && (
             <p class="kind">{selection.kind === "Cluster" ? "Joined cluster" : selection.kind}</p>
           )}
-          <h2 id="subject" ref={heading} tabIndex={-1}>
+          <h2 id="subject" ref={heading} tabIndex={-1} title={selection && selectionText(selection)}>
             {selection ? selectionText(selection) : "Overview"}
           </h2>
         </div>

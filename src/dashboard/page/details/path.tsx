@@ -5,7 +5,7 @@ import type { End } from "../../api/index.ts";
 import type { Answer } from "../client.ts";
 import { Combobox } from "../combobox.tsx";
 import { usePage } from "../hooks.ts";
-import type { MeshIndex } from "../mesh-index.ts";
+import { type MeshIndex, nodeEnd } from "../mesh-index.ts";
 import { searchAll } from "../search.ts";
 import { isEnd, isSameSelection } from "../selection.ts";
 import { select } from "../view-state.ts";
@@ -65,8 +65,14 @@ export function Path({
       aside={<IconButton icon="close" label="Clear the path" onClick={() => navigate({ to: undefined })} />}
     >
       <p class="muted" aria-live="polite">
-        The planned path from <bdi>{from.name}</bdi> to <bdi>{to.name}</bdi>
-        {state.without && <strong> after {state.without} has failed</strong>}. No packet was sent.
+        The planned path from <Link to={from} /> to <Link to={to} />
+        {state.without && (
+          <strong>
+            {" "}
+            after <Link to={nodeEnd(state.without)} /> has failed
+          </strong>
+        )}
+        . No packet was sent.
       </p>
       <AnswerNotice answer={answer} pending="Tracing…" />
       {broken.length > 0 && (

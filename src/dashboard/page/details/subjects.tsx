@@ -1,6 +1,6 @@
 /** The fields of the mesh, a node, a Peer, a location and a joined cluster, and the lists of their members. */
 import type { NodeSummary, PeerSummary, Traffic } from "../../../status/cluster/index.ts";
-import { AgentState, Counts, PeerState, Role, State, TunnelCounts } from "../badges.tsx";
+import { AgentCounts, AgentState, PeerState, Role, State, TunnelCounts } from "../badges.tsx";
 import { bytesText, handshakeText, numberText, rateText, UNKNOWN } from "../format.ts";
 import { type MeshIndex, nodeEnd } from "../mesh-index.ts";
 import type { Selection } from "../selection.ts";
@@ -58,7 +58,7 @@ export function SubjectFields({
         fields={{
           [location.leaders.length > 1 ? "Leaders" : "Leader"]: <NodeLinks names={location.leaders} />,
           Standbys: <NodeLinks names={location.standbys ?? []} />,
-          Agents: <Counts counts={location.agents} />,
+          Agents: <AgentCounts index={index} location={location} />,
         }}
       />
     );
@@ -79,7 +79,12 @@ function NodeFields({ index, node }: { index: MeshIndex; node: NodeSummary }) {
       ))}
       <Fields
         fields={{
-          Role: roleOf(node),
+          Role: (
+            <>
+              {roleOf(node)}
+              {node.role === "leader" && <Muted> (active gateway)</Muted>}
+            </>
+          ),
           Location: <Link to={{ kind: "Location", name: node.location }} />,
           Leader: leader !== undefined && leader !== name && <Link to={nodeEnd(leader)} />,
           Agent: (
@@ -139,8 +144,8 @@ export function trafficFields(traffic: Traffic | undefined, received: string, se
       <Muted>{UNKNOWN}</Muted>
     ) : (
       <>
-        {rate === undefined ? <Muted>rate {UNKNOWN}</Muted> : rateText(rate)}
-        <Muted> · {bytesText(bytes)} in total</Muted>
+        {rate === undefined ? <Muted>rate {UNKNOWN}</Muted> : rateText(rate)}{" "}
+        <span class="muted total">({bytesText(bytes)} in total)</span>
       </>
     );
   return {

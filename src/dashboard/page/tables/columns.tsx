@@ -1,7 +1,7 @@
 /** The columns of each table. */
 import type { LocationSummary, NodeSummary, PeerSummary, Tunnel } from "../../../status/cluster/index.ts";
 import type { MemberRow, ServiceRow } from "../../api/index.ts";
-import { AgentState, Counts, PeerState, Role, State, TunnelCounts, TunnelState } from "../badges.tsx";
+import { AgentCounts, AgentState, PeerState, Role, State, TunnelCounts, TunnelState } from "../badges.tsx";
 import { handshakeText, numberText, rateText, rttText, UNKNOWN } from "../format.ts";
 import { type MeshIndex, nodeEnd, tunnelFigures, tunnelSelection } from "../mesh-index.ts";
 import { nodeUrgency, roleOf, urgencyOf, worstUrgency } from "../states.ts";
@@ -31,33 +31,35 @@ function state<T>(title: string, stateOf: (row: T) => string | undefined): Colum
   return { title, value: ifPresent(urgencyOf), cell: ifPresent((present) => <State state={present} />) };
 }
 
-export const LOCATION_COLUMNS: readonly Column<LocationSummary>[] = [
-  {
-    title: "Location",
-    value: ({ name }) => name,
-    cell: ({ name }) => <Link to={{ kind: "Location", name }} />,
-  },
-  figure(
-    "Nodes",
-    ({ agents }) => agents.ready + agents["not-ready"] + agents.unknown,
-    (count = 0) => numberText(count),
-  ),
-  {
-    title: "Leaders",
-    value: ({ leaders }) => leaders[0],
-    cell: ({ leaders }) => <NodeLinks names={leaders} />,
-  },
-  {
-    title: "Standbys",
-    value: ({ standbys }) => standbys?.[0],
-    cell: ({ standbys = [] }) => <NodeLinks names={standbys} />,
-  },
-  {
-    title: "Agents",
-    value: ({ agents }) => worstUrgency(agents),
-    cell: ({ agents }) => <Counts counts={agents} />,
-  },
-];
+export function locationColumns(index: MeshIndex): Column<LocationSummary>[] {
+  return [
+    {
+      title: "Location",
+      value: ({ name }) => name,
+      cell: ({ name }) => <Link to={{ kind: "Location", name }} />,
+    },
+    figure(
+      "Nodes",
+      ({ agents }) => agents.ready + agents["not-ready"] + agents.unknown,
+      (count = 0) => numberText(count),
+    ),
+    {
+      title: "Leaders",
+      value: ({ leaders }) => leaders[0],
+      cell: ({ leaders }) => <NodeLinks names={leaders} />,
+    },
+    {
+      title: "Standbys",
+      value: ({ standbys }) => standbys?.[0],
+      cell: ({ standbys = [] }) => <NodeLinks names={standbys} />,
+    },
+    {
+      title: "Agents",
+      value: ({ agents }) => worstUrgency(agents),
+      cell: (location) => <AgentCounts index={index} location={location} />,
+    },
+  ];
+}
 
 export function nodeColumns(index: MeshIndex): Column<NodeSummary>[] {
   const broken = ({ name }: NodeSummary) => index.brokenTunnelCount(nodeEnd(name));

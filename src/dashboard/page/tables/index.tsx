@@ -11,7 +11,7 @@ import { selectionKey } from "../selection.ts";
 import { TABLES, type TableName } from "../view-state.ts";
 import { AnswerNotice, Notice, ReadingNotice } from "../widgets.tsx";
 import {
-  LOCATION_COLUMNS,
+  locationColumns,
   MEMBER_COLUMNS,
   nodeColumns,
   peerColumns,
@@ -50,7 +50,7 @@ export function Tables({ table, index, tunnels }: Props) {
     }
     const nameOf = ({ name }: { name: string }) => name;
     return {
-      locations: build(index?.status.locations, LOCATION_COLUMNS, TERMS.location, nameOf),
+      locations: index && build(index.status.locations, locationColumns(index), TERMS.location, nameOf),
       nodes: index && build(index.status.nodes, nodeColumns(index), TERMS.node, nameOf),
       peers: index && build(index.status.peers, peerColumns(index), TERMS.peer, nameOf),
       tunnels:
