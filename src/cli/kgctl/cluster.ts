@@ -94,8 +94,11 @@ export async function readMesh(client: KubeClient, values: MeshValues): Promise<
 }
 
 export interface MeshHandlers {
-  /** Called with the first snapshot, after changes, and every `resyncMs`. Calls never overlap. */
-  readonly onSnapshot: (snapshot: MeshSnapshot) => Promise<void> | void;
+  /**
+   * Called with the first snapshot, after changes, and every `resyncMs`. Calls never overlap.
+   * @param changes counts the changes of Nodes and Peers so far, apart from routine check-ins
+   */
+  readonly onSnapshot: (snapshot: MeshSnapshot, changes: number) => Promise<void> | void;
   /** A watch or `onSnapshot` failed. Both are retried, and the last known objects stay in use. */
   readonly onError: (error: unknown) => void;
   /** Both watches work, for the first time or again. */
@@ -114,6 +117,7 @@ export async function watchMesh(
   handlers: MeshHandlers,
 ): Promise<() => Promise<void>> {
   const reader = new MeshReader(client, values, await readInstallation(client, values));
+  let changes = 0;
   const queue: WorkQueue = new WorkQueue({
     clock,
     debounce: { quietMs: 50, maxMs: 500 },
@@ -121,9 +125,9 @@ export async function watchMesh(
     onFailure: (error) => handlers.onError(error),
     async reconcile() {
       if (!nodes.synced || !peers.synced) return;
-      await handlers.onSnapshot(
-        await reader.snapshot([...nodes.items().values()], [...peers.items().values()]),
-      );
+      const included = changes;
+      const snapshot = await reader.snapshot([...nodes.items().values()], [...peers.items().values()]);
+      await handlers.onSnapshot(snapshot, included);
       queue.addAfter(handlers.resyncMs ?? 10_000);
     },
   });
@@ -137,7 +141,9 @@ export async function watchMesh(
         // At 5,000 nodes, there are 170 check-ins a second. They can wait for the next resync.
         const isRoutine =
           resource === NODES && change.kind === "changed" && reader.isRoutine(change.previous, change.object);
-        if (!isRoutine) queue.add();
+        if (isRoutine) return;
+        changes += 1;
+        queue.add();
       },
       onSynced: () => queue.add(),
       onStatus(status) {
@@ -191,8 +197,8 @@ class MeshReader {
       return { ...node, metadata: { ...node.metadata, annotations } };
     };
     const advance = lastSeenOf(this.#project(after)) - lastSeenOf(this.#project(before));
-    const isAlive = this.#alive.has(after.metadata.name) && advance >= 0;
-    return isAlive && sameValue(withoutCheckIn(before), withoutCheckIn(after));
+    const keepsLiveness = advance === 0 || (advance > 0 && this.#alive.has(after.metadata.name));
+    return keepsLiveness && sameValue(withoutCheckIn(before), withoutCheckIn(after));
   }
 
   #project(raw: RawObject): NodeObject {

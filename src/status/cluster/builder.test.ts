@@ -3,6 +3,7 @@ import { describe, it } from "node:test";
 import { K1, laptopPeer, NOW, peer, planInput, twoLocations } from "../../mesh/fixtures.test-kit.ts";
 import type { LiveStatus, TunnelStatus } from "../live-status.ts";
 import { noAnswer } from "./agent-reply.ts";
+import { ClusterStatusBuilder } from "./builder.ts";
 import { answer, fullMesh, report, statusOf, tunnelTo } from "./fixtures.test-kit.ts";
 
 const TIMEOUT = noAnswer("timeout", "no response");
@@ -129,5 +130,71 @@ describe("the cluster status", () => {
     );
     const one = statusOf(input, reply, { node: "n7" });
     assert.deepEqual([one.nodes.length, one.tunnels?.length, one.summary.tunnels.unknown], [1, 4_999, 0]);
+  });
+});
+
+describe("a cluster status that is kept up to date", () => {
+  const a1 = (seconds: number, sentBytes: number, to = "b1") =>
+    answer(report("a1", { now: (NOW + seconds) * 1_000, tunnels: [tunnelTo(to, { sentBytes })] }));
+  const ownEnd = (builder: ClusterStatusBuilder) =>
+    builder.tunnelsOf({ kind: "Node", name: "a1" })[0]?.ends[0];
+
+  it("shows agents as unknown until they are asked", () => {
+    const { nodes, brokenPaths } = new ClusterStatusBuilder(INPUT).build(0);
+    assert.deepEqual(
+      nodes.map(({ agent }) => agent.state === "unknown" && agent.reason),
+      ["not-asked", "not-asked", "not-asked"],
+    );
+    assert.deepEqual([brokenPaths, nodes[0]?.traffic], [undefined, undefined]);
+  });
+
+  it("has rates from the second answer on, but not after a counter has restarted", () => {
+    const builder = new ClusterStatusBuilder(INPUT);
+    const rates = [a1(0, 1_000), a1(2, 5_000), a1(4, 10), a1(6, 10)].map((reply) => {
+      builder.add("a1", reply);
+      return [ownEnd(builder), builder.build(0).nodes[0]].map((each) => each?.traffic?.sentBytesPerSecond);
+    });
+    assert.deepEqual(rates.flat(), [undefined, undefined, 2_000, 2_000, undefined, undefined, 0, 0]);
+  });
+
+  it("shows no view, rate or round-trip time of a stale node, until it answers again", () => {
+    const builder = new ClusterStatusBuilder(INPUT);
+    const echo = (rttMs: number) => ({ size: 84, sent: 1, received: 1, rttMs });
+    const results = [{ path: "tunnel", node: "b1", address: "", small: echo(90), full: echo(30) } as const];
+    const value = { node: "a1", startedAt: 0, durationMs: 0, omitted: 0, results };
+    builder.addProbe("a1", { ok: true, value, sentAt: 0, receivedAt: 0 });
+    for (const reply of [a1(0, 0), a1(2, 8)]) builder.add("a1", reply);
+    builder.markStale("a1");
+    const { nodes, summary } = builder.build(3_000);
+    assert.deepEqual([nodes[0]?.staleSeconds, nodes[0]?.traffic], [3, { receivedBytes: 100, sentBytes: 8 }]);
+    assert.deepEqual(
+      [summary.tunnels.active, ownEnd(builder)],
+      [0, { kind: "Node", name: "a1", state: "unknown" }],
+    );
+    builder.add("a1", a1(4, 8));
+    assert.deepEqual([builder.build(5_000).nodes[0]?.staleSeconds, ownEnd(builder)?.rttMs], [undefined, 30]);
+  });
+
+  it("keeps its answers for a new topology, where a new tunnel is unknown rather than missing", () => {
+    const earlier = new ClusterStatusBuilder(planInput("", {}));
+    earlier.add("a1", a1(0, 0));
+    const { nodes, tunnels = [] } = new ClusterStatusBuilder(INPUT, {}, earlier).build(0);
+    assert.equal(nodes[0]?.agent.state, "ready");
+    assert.deepEqual(
+      tunnels.map(({ ends, state }) => `${ends[0].name} ${ends[1].name} ${state}`),
+      ["a1 b1 active", "a1 lap unknown", "b1 lap unknown"],
+    );
+  });
+
+  it("keeps the details of a mesh that is too large to list only on request", () => {
+    const builder = new ClusterStatusBuilder(fullMesh(210));
+    builder.add("n0", answer(report("n0", { tunnels: [tunnelTo("n1")] })), true);
+    builder.add("n1", answer(report("n1", { tunnels: [tunnelTo("n0")] })));
+    const tunnels = builder.tunnelsOf({ kind: "Node", name: "n0" });
+    assert.deepEqual([builder.build(0).tunnels, tunnels.length], [undefined, 209]);
+    assert.deepEqual(
+      tunnels[0]?.ends.map(({ name, state, traffic }) => `${name} ${state} ${traffic?.sentBytes}`),
+      ["n0 active 2048", "n1 active undefined"],
+    );
   });
 });

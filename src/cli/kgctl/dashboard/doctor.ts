@@ -1,6 +1,7 @@
 /** Repeats `kgctl doctor` for the dashboard. */
 import type { Reading } from "../../../dashboard/api/index.ts";
 import type { KubeClient } from "../../../kube/index.ts";
+import { Semaphore } from "../../../runtime/index.ts";
 import { type ClusterStatus, type NodeSummary, noAnswer } from "../../../status/cluster/index.ts";
 import { type DoctorReport, diagnose } from "../../../status/doctor/index.ts";
 import type { MeshSnapshot } from "../cluster.ts";
@@ -11,6 +12,9 @@ import { requestCost, weightOf } from "./poll-schedule.ts";
 
 /** In units of `requestCost`. A diagnosis holds all its answers at once, and these take up to 100 MB. */
 const SAMPLE_BUDGET = 300;
+
+/** Also in those units. Large answers would time out if they shared a slow link. */
+const CONCURRENT_COST = 32;
 
 const NOT_ASKED = noAnswer(
   "not-asked",
@@ -34,7 +38,7 @@ export class LiveDoctor {
 
   /** Starts a run if one is due. */
   tick(): void {
-    const { snapshot, reading } = this.#mesh;
+    const { snapshot, changes, reading } = this.#mesh;
     const { value: status, error, absent } = reading;
     if (error !== undefined || absent !== undefined) {
       const read = async () => (absent === undefined ? Promise.reject(new Error(error)) : { absent });
@@ -44,14 +48,16 @@ export class LiveDoctor {
     if (status === undefined || snapshot === undefined || !this.#mesh.hasPods) return;
     if (status !== this.#status) this.#symptoms = symptomsOf(status);
     this.#status = status;
-    void this.#runIfDue(this.#symptoms, status.nodes.length, () => this.#run(snapshot, status));
+    void this.#runIfDue(`${changes} ${this.#symptoms}`, status.nodes.length, () =>
+      this.#run(snapshot, status),
+    );
   }
 
   #runIfDue(symptoms: string, nodes: number, read: () => Promise<Reading<DoctorReport>>): Promise<void> {
     const pause =
       symptoms === this.#diagnosed
         ? { minMs: Math.max(30_000, 50 * nodes), factor: 10 }
-        : { minMs: Math.max(2_000, 5 * nodes), factor: 0.5 };
+        : { minMs: Math.max(2_000, this.#reader.hasFailed ? 0 : 5 * nodes), factor: 0.5 };
     return this.#reader.readIfDue(pause, () => {
       this.#diagnosed = symptoms;
       return read();
@@ -60,14 +66,23 @@ export class LiveDoctor {
 
   async #run(snapshot: MeshSnapshot, status: ClusterStatus): Promise<Reading<DoctorReport>> {
     const agents = this.#mesh.newAgents(AGENT_TIMEOUT_MS);
-    const sample = sampleOf(status);
+    // A node without a running pod is diagnosed without a request.
+    const sample = sampleOf({
+      ...status,
+      nodes: status.nodes.filter(({ name }) => !agents.withoutRequest(name)),
+    });
+    const queue = new Semaphore(Math.ceil(CONCURRENT_COST / Math.max(1, ...status.nodes.map(requestCost))));
     const evidence = await gatherEvidence(
       this.#client,
       snapshot,
       {
         unavailable: agents.unavailable,
-        status: async (node) =>
-          sample.has(node) ? agents.status(node) : (agents.withoutRequest(node) ?? NOT_ASKED),
+        status: async (node) => {
+          if (sample.has(node)) return queue.run(() => agents.status(node));
+          // Drops the round-trip times of an earlier sample.
+          this.#mesh.addProbe(node, NOT_ASKED);
+          return agents.withoutRequest(node) ?? NOT_ASKED;
+        },
         readiness: (node) => agents.readiness(node),
         probe: async (node) => {
           const reply = await agents.probe(node);
@@ -77,14 +92,16 @@ export class LiveDoctor {
       },
       () => {},
     );
-    // Without the API server, every agent seems to be down.
-    if (this.#mesh.reading.error !== undefined) throw new Error(this.#mesh.reading.error);
-    return { value: diagnose(evidence) };
+    // Without the API server, every agent seems to be down, so such a run is repeated.
+    const { error } = this.#mesh.reading;
+    if (error === undefined) return { value: diagnose(evidence) };
+    this.#diagnosed = undefined;
+    throw new Error(error);
   }
 }
 
 /** Changes when the last diagnosis may no longer hold. */
-export function symptomsOf({ nodes, brokenPaths = [] }: ClusterStatus): string {
+function symptomsOf({ nodes, brokenPaths = [] }: ClusterStatus): string {
   return [
     ...nodes.flatMap((node) => (node.role === "leader" ? node.name : [])),
     ...nodes.flatMap((node) => (isSuspect(node) ? `${node.name}:${node.agent.state}` : [])),

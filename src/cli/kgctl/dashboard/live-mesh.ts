@@ -32,6 +32,8 @@ const MAX_QUERIED = 8;
 
 export class LiveMesh {
   snapshot: MeshSnapshot | undefined;
+  /** Counts the changes of Nodes and Peers that `snapshot` includes. */
+  changes = 0;
   reading: Reading<ClusterStatus> = {};
   readonly #client: KubeClient;
   readonly #values: MeshValues;
@@ -67,9 +69,10 @@ export class LiveMesh {
   /** Starts the watches. Abort the signal before calling the returned function, which ends them. */
   async watch(): Promise<() => Promise<void>> {
     const stop = await watchMesh(this.#client, this.#values, {
-      onSnapshot: (snapshot) => {
+      onSnapshot: (snapshot, changes) => {
         const isFirst = this.snapshot === undefined;
         this.snapshot = snapshot;
+        this.changes = changes;
         this.#buildAfter(this.#buildMs);
         if (!isFirst) return;
         this.#build();

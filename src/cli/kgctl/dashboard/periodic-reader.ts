@@ -13,6 +13,10 @@ export class PeriodicReader<T> {
     this.#publish = publish;
   }
 
+  get hasFailed(): boolean {
+    return this.#reading.error !== undefined;
+  }
+
   /** Reads unless a read is running, or ended less than `minMs`, or `factor` times its duration, ago. */
   async readIfDue(pause: { minMs: number; factor: number }, read: () => Promise<Reading<T>>): Promise<void> {
     const startedAt = clock.elapsed();

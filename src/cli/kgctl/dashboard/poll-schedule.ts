@@ -7,8 +7,11 @@ const INTERVAL_MS = 2_000;
 /** In units of `requestCost`. Each request is a new TLS connection through the API server and a kubelet. */
 const BUDGET_PER_SECOND = 40;
 
-/** Also in units of `requestCost`. In a mesh of up to this many nodes, dead agents delay no other. */
+/** In a mesh of up to this many nodes, dead agents delay no other. */
 const MAX_IN_PROGRESS = 128;
+
+/** Limits the answers in progress to about 6 MB, because they would all time out on a slow link. */
+const MAX_EXTRA_COST = 40;
 
 /** When the budget is short, a leader is asked this much more often than a follower. */
 const WEIGHTS = { leader: 50, standby: 10, follower: 1 } as const;
@@ -37,8 +40,8 @@ interface Entry {
   cost: number;
   askedAt: number;
   latencyMs: number;
-  /** Absent unless the node's status comes from an answer. */
-  answeredAt?: number | undefined;
+  /** Undefined unless the node's status comes from an answer. */
+  answeredAt: number | undefined;
 }
 
 export class PollSchedule {
@@ -51,12 +54,13 @@ export class PollSchedule {
   setNodes(nodes: readonly Pick<NodeSummary, "name" | "role" | "standby" | "tunnels">[], now: number): void {
     const entries = nodes.map((node): Entry => {
       const { name } = node;
-      const known = this.#entries.get(name) ?? { name, weight: 0, askedAt: 0, latencyMs: 0 };
+      const known = this.#entries.get(name) ?? { weight: 0, askedAt: 0, latencyMs: 0, answeredAt: undefined };
       const weight = weightOf(node);
       // A node with a new role goes ahead of the others.
       const isNew = weight !== known.weight && !this.#inProgress.has(name);
       const askedAt = isNew ? now - (known.weight === 0 ? INTERVAL_MS : 3_600_000) : known.askedAt;
-      return { ...known, weight, cost: requestCost(node), askedAt };
+      const { latencyMs, answeredAt } = known;
+      return { name, weight, cost: requestCost(node), askedAt, latencyMs, answeredAt };
     });
     this.#entries = new Map(entries.map((entry) => [entry.name, entry]));
   }
@@ -90,8 +94,9 @@ export class PollSchedule {
   /** Starts a request out of turn, which delays later ones. False if it cannot start now. */
   start(name: string, now: number): boolean {
     const entry = this.#entries.get(name);
-    const load = [...this.#inProgress.values()].reduce((sum, { cost }) => sum + cost, 0);
-    const isExhausted = load >= MAX_IN_PROGRESS || this.#budget < -BUDGET_PER_SECOND;
+    const extraCost = [...this.#inProgress.values()].reduce((sum, { cost }) => sum + cost - 1, 0);
+    const isFull = this.#inProgress.size >= MAX_IN_PROGRESS || extraCost >= MAX_EXTRA_COST;
+    const isExhausted = isFull || this.#budget < -BUDGET_PER_SECOND;
     if (entry === undefined || this.#inProgress.has(name) || isExhausted) return false;
     entry.askedAt = now;
     this.#budget -= entry.cost;
