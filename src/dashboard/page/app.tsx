@@ -2,7 +2,7 @@
 import { useEffect, useMemo } from "preact/hooks";
 import type { End } from "../api/index.ts";
 import type { Get } from "./client.ts";
-import { Details } from "./details/index.tsx";
+import { Details, focusDetails } from "./details/index.tsx";
 import { Header } from "./header.tsx";
 import { type Page, PageContext, useKeyDown, useLocation, useQuery, useStream, useTheme } from "./hooks.ts";
 import { MeshMap } from "./map/index.tsx";
@@ -60,7 +60,7 @@ export function App() {
         <Header index={index} view={view} results={results ?? []} theme={theme} onTheme={setTheme} />
         <main>
           {hasDetails && (
-            <button type="button" class="skip" onClick={() => document.getElementById("subject")?.focus()}>
+            <button type="button" class="skip" onClick={focusDetails}>
               Skip to the details
             </button>
           )}

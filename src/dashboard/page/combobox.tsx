@@ -1,4 +1,4 @@
-/** A text field with suggestions, after https://www.w3.org/WAI/ARIA/apg/patterns/combobox/. */
+/** A text field with suggestions. The focus stays in the field while the arrow keys move through them. */
 import type { Ref } from "preact";
 import { useId, useState } from "preact/hooks";
 import { numberText } from "./format.ts";

@@ -3,6 +3,7 @@ import { useRef } from "preact/hooks";
 import { AgentCounts, Counts } from "./badges.tsx";
 import type { StreamState } from "./client.ts";
 import { Combobox } from "./combobox.tsx";
+import { focusDetails } from "./details/index.tsx";
 import { countText } from "./format.ts";
 import { type Theme, useKeyDown, usePage } from "./hooks.ts";
 import type { MeshIndex } from "./mesh-index.ts";
@@ -71,8 +72,7 @@ function Search({ results }: { results: readonly Result[] }) {
   });
   const pick = ({ target, label }: Result) => {
     if (typeof target === "string") return navigate({ view: "table", table: target, search: label });
-    // The details then take the focus.
-    input.current?.blur();
+    focusDetails();
     navigate((before) => ({ ...select(before, target), search: "" }));
   };
   return (

@@ -16,7 +16,7 @@ import {
 } from "../widgets.tsx";
 
 const TAKEOVERS = {
-  failover: "It is a standby, and takes over at once.",
+  failover: "It takes over as a standby, without an election.",
   election: "It is elected only after the failed node's check-in has become stale.",
 } as const;
 
@@ -79,18 +79,13 @@ function Outcome({ forecast: { newLeader, movedPeers, lostPaths, notes } }: { fo
           <Inline items={group} limit={5}>
             {({ name }) => <Link to={{ kind: "Peer", name }} />}
           </Inline>{" "}
-          to <Link to={nodeEnd(group[0].gateway)} />
-          {!group[0].follows && (
-            <p class="remark">
-              <Badge tone="warning">at risk</Badge> A Peer with a static WireGuard configuration keeps sending
-              to the failed node.
-            </p>
-          )}
+          to <Link to={nodeEnd(group[0].gateway)} />{" "}
+          {!group[0].follows && <Badge tone="warning">at risk</Badge>}
         </div>
       ))}
       {notes.length > 0 && <h4>Notes</h4>}
       {notes.map((note) => (
-        <p>
+        <p class="remark">
           <Message text={note} />
         </p>
       ))}

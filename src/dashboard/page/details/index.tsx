@@ -24,17 +24,22 @@ interface Props {
   readonly forecast: Answer<FailureForecast> | undefined;
 }
 
+export function focusDetails(): void {
+  document.getElementById("subject")?.focus();
+}
+
 export function Details(props: Props) {
   const { index, forecast } = props;
   const { state, navigate } = usePage();
   const selection = index && state.selection;
   const key = selection ? selectionKey(selection) : "";
-  const heading = useRef<HTMLHeadingElement>(null);
+  const panel = useRef<HTMLDivElement>(null);
   const isOpened = useRef(false);
   // A control in the panel often removes itself, and the keyboard would then start again at the header.
   useLayoutEffect(() => {
-    if (isOpened.current && document.activeElement === document.body) heading.current?.focus();
+    if (isOpened.current && document.activeElement === document.body) focusDetails();
     isOpened.current = true;
+    panel.current?.scrollTo({ top: 0 });
   }, [key, state.to, state.without]);
   const forecastSection = forecast && state.without && <Forecast node={state.without} answer={forecast} />;
   return (
@@ -44,7 +49,7 @@ export function Details(props: Props) {
           {selection && (
             <p class="kind">{selection.kind === "Cluster" ? "Joined cluster" : selection.kind}</p>
           )}
-          <h2 id="subject" ref={heading} tabIndex={-1} title={selection && selectionText(selection)}>
+          <h2 id="subject" tabIndex={-1} title={selection && selectionText(selection)}>
             {selection ? selectionText(selection) : "Overview"}
           </h2>
         </div>
@@ -57,7 +62,7 @@ export function Details(props: Props) {
         )}
       </div>
       {/* biome-ignore lint/a11y/noNoninteractiveTabindex: it scrolls, and may contain no control */}
-      <div key={key} class="panel" tabIndex={0}>
+      <div key={key} class="panel" ref={panel} tabIndex={0}>
         {selection ? (
           <Subject {...props} index={index} selection={selection}>
             {forecastSection}
