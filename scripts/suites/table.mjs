@@ -25,6 +25,7 @@ const NFT = "scripts/nft.sh bookworm && scripts/nft.sh trixie";
 const GUEST = "scripts/install.sh guest && scripts/guest/image.sh";
 /** The image build would install Go itself, but could then collide with another apt process. */
 const GO = "scripts/install.sh go";
+const BROWSER = "scripts/install.sh browser";
 const API_SERVER = "scripts/kubernetes.sh";
 const NODES = "scripts/kubernetes.sh nodes";
 const LAST_RELEASE = "scripts/last-release.sh";
@@ -47,6 +48,9 @@ const LAB = { split: true, needs: [BUILD, KUBECTL] };
 
 /** This test identifies namespaces by inode number, and a concurrent lab would reuse those numbers. */
 const LEFTOVERS = "test/e2e/mesh/lab/leftovers.test.ts";
+
+/** This test has a limit of 3 s for agents, kgctl and a browser together. */
+const MAP_FAILOVER = "test/e2e/dashboard/failover.test.ts";
 
 /** Suites of their own, because `cluster` checks that its tests use every permission of the charts they install. */
 const MESHMESH_PODS = "test/e2e/cluster/meshmesh.test.ts";
@@ -79,6 +83,13 @@ export const SUITES = {
   networks: { ...LAB, paths: ["test/e2e/mesh/networks"] },
   failover: { ...LAB, paths: ["test/e2e/mesh/failover"] },
   kgctl: { ...LAB, paths: ["test/e2e/kgctl"] },
+  dashboard: {
+    paths: ["test/e2e/dashboard"],
+    alone: [MAP_FAILOVER],
+    split: true,
+    weight: 2,
+    needs: [BUILD, BROWSER],
+  },
   meshmesh: {
     paths: ["test/e2e/meshmesh"],
     split: true,
@@ -121,6 +132,7 @@ export const SUITES = {
   "networks-long": { ...LAB, full: true, minutes: 120, paths: ["test/e2e/mesh/networks-long"] },
   "failover-long": { ...LAB, full: true, paths: ["test/e2e/mesh/failover-long"] },
   "kgctl-long": { ...LAB, full: true, paths: ["test/e2e/kgctl-long"] },
+  "dashboard-scale": { full: true, paths: ["test/e2e/dashboard-scale"], weight: 3, needs: [BUILD, BROWSER] },
   "meshmesh-long": {
     full: true,
     paths: ["test/e2e/meshmesh-long"],
