@@ -86,6 +86,12 @@ bench: install build ## Run benchmarks (root)
 	$(if $(filter real,$(API))$(filter all holds meshmesh clustermesh api-restart peer-writes,$(WHAT)),scripts/kubernetes.sh >/dev/null)
 	$(if $(API),LAB_API=$(API)) node scripts/bench.mjs $(WHAT)
 
+.PHONY: screenshot
+screenshot: install build ## Retake docs/dashboard.png from a mesh in the lab (root)
+	@scripts/install.sh browser
+	$(BIN)/esbuild test/e2e/dashboard/screenshot.ts --bundle --platform=node --format=esm --packages=external --outfile=.build/screenshot.mjs
+	node .build/screenshot.mjs
+
 .PHONY: prove
 prove: bench ## Alias of bench
 

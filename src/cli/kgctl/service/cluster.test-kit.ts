@@ -54,6 +54,7 @@ export async function startCluster(test: TestContext, { crds = true } = {}) {
   const ports = [{ name: "http", protocol: "TCP", port: 80 }];
   return {
     api,
+    kubeconfig,
     hooks,
     put,
     exports: () => api.list(MCS, "ServiceExport").map(({ metadata }) => metadata.name),
