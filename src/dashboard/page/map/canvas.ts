@@ -22,8 +22,8 @@ export class MapCanvas {
   readonly #resizeObserver: ResizeObserver;
   /** The definitions that are drawn, as JSON by id. */
   #drawn = new Map<string, string>();
-  /** Until the user pans or zooms, the viewport follows the size of the map. */
-  #isFitted = true;
+  /** Until the user pans or zooms, the viewport shows the whole map, or the part that was expanded. */
+  #viewport: "whole" | "part" | "manual" = "whole";
 
   constructor(container: HTMLElement, events: CanvasEvents) {
     this.#container = container;
@@ -44,11 +44,11 @@ export class MapCanvas {
     cy.on("mouseover", "*", (event) => events.onHover(idOf(event)));
     cy.on("mouseout", "*", () => events.onHover(undefined));
     cy.on("dragpan scrollzoom pinchzoom", () => {
-      this.#isFitted = false;
+      this.#viewport = "manual";
     });
     this.#resizeObserver = new ResizeObserver(() => {
       cy.resize();
-      if (this.#isFitted) this.fit();
+      if (this.#viewport === "whole") this.fit();
     });
     this.#resizeObserver.observe(container);
   }
@@ -77,7 +77,7 @@ export class MapCanvas {
     });
     const successors = cy.nodes(".pill[icon = 'gateway']").difference(gateways);
     if (gateways.nonempty()) this.#glow(successors.connectedEdges(".tunnel, .bundle"));
-    if (this.#isFitted && (previous.size === 0 || !this.#isInView(cy.nodes()))) this.fit();
+    if (this.#viewport === "whole" && (previous.size === 0 || !this.#isInView(cy.nodes()))) this.fit();
   }
 
   /** Draws the eye to the tunnels of a gateway that has just appeared. */
@@ -108,7 +108,7 @@ export class MapCanvas {
 
   fit(): void {
     const cy = this.#cy;
-    this.#isFitted = true;
+    this.#viewport = "whole";
     cy.fit(cy.nodes(), FIT_PADDING);
     if (cy.zoom() > MAX_FIT_ZOOM) cy.zoom(MAX_FIT_ZOOM).center(cy.nodes());
   }
@@ -116,18 +116,18 @@ export class MapCanvas {
   /** After expanding or collapsing. If the whole map would be illegible, shows the part around the point. */
   refit(point: Point | undefined): void {
     const cy = this.#cy;
-    if (!this.#isFitted) return;
+    if (this.#viewport === "manual") return;
     // In a narrow window, the width still has to fit.
     const zoom = Math.min(MIN_LEGIBLE_ZOOM, cy.width() / cy.nodes().boundingBox().w);
     this.fit();
     if (point === undefined || cy.zoom() >= zoom) return;
-    this.#isFitted = false;
+    this.#viewport = "part";
     cy.viewport({ zoom, pan: { x: cy.width() / 2, y: cy.height() / 2 - point.y * zoom } });
   }
 
   zoomBy(factor: number): void {
     const cy = this.#cy;
-    this.#isFitted = false;
+    this.#viewport = "manual";
     cy.zoom({ level: cy.zoom() * factor, renderedPosition: { x: cy.width() / 2, y: cy.height() / 2 } });
   }
 

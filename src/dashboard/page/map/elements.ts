@@ -9,7 +9,7 @@ import { LABEL, placeLabels, type Route, routeOf } from "./routes.ts";
 /** Where the text starts, beside the icon. */
 export const TEXT_INSET = { pill: 36, row: 28, box: 28 };
 /** Averages, in pixels. The style cuts off what is still too wide. */
-const CHARACTER_WIDTH = { name: 7, caption: 5.8 };
+const CHARACTER_WIDTH = { name: 7, caption: 6 };
 
 export function elementsOf(cluster: string, layout: Layout, links: readonly Link[]): ElementDefinition[] {
   const { frame, centre, placed } = layout;

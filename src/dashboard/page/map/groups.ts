@@ -63,7 +63,7 @@ const LOCATION_RANGES = 32;
 const LINES = 13;
 /** How many Peers and joined clusters fit beside each other. */
 const SLOTS = 8;
-/** An expanded group shows at most this many items or ranges. */
+/** An expanded group of nodes or Peers shows at most this many items or ranges. */
 const MAX_EXPANDED = 10;
 /** Of faults and of matches, this many each are taken out of their groups. The groups count the rest. */
 const MAX_PINNED = 6;
@@ -261,7 +261,8 @@ function fold(
   return Array.from({ length: Math.ceil(entries.length / size) }).flatMap((_, index) => {
     const id = `${parent}/range-${index}`;
     const range = entries.slice(index * size, (index + 1) * size);
-    if (context.expansions.get(id)) return fold(id, noun, range, MAX_EXPANDED, draw, context);
+    if (context.expansions.get(id))
+      return fold(id, noun, range, Math.max(limit, MAX_EXPANDED), draw, context);
     const rest = range.filter((entry) => !isPinned(entry));
     if (rest.length <= 1) return range.flatMap((entry) => draw(entry));
     const members = rest.flatMap((entry) => entry.members);

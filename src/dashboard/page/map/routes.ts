@@ -45,7 +45,7 @@ export function routeOf(link: Link, layout: Layout): Route {
     if (b !== undefined) return [...exit(a, b, channel), ...exit(b, a, channel).reverse()];
     const { centre } = layout;
     const direction = TOWARDS_MIDDLE[a.side];
-    const distance = direction.x === 0 ? Math.abs(a.y - centre.y) / 3 : MIDDLE / 2;
+    const distance = direction.x === 0 ? Math.abs(a.y - centre.y) / 3 : MIDDLE * 0.3;
     return [...exit(a, centre, channel), move(centre, direction, -distance), centre];
   };
   // A line from below a column runs along the channel if it would otherwise touch the column.
