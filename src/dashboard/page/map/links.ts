@@ -98,10 +98,12 @@ export function linkMesh(input: MapInput, groups: Groups): Links {
   const tunnels = status.tunnels ?? input.tunnels ?? [];
   // A path or a forecast is easier to follow without the selection's other tunnels.
   const isSelected = selector(input.pathEnds || forecast ? undefined : selection, groups);
+  const ownEnd = selection?.kind === "Node" ? groups.members.get(idOf(selection))?.leader : undefined;
   for (const tunnel of tunnels) {
     const [a, b] = [idOf(tunnel.ends[0]), idOf(tunnel.ends[1])];
     const link = table.add("tunnel", a, b, tunnel.state);
-    link?.tunnels.push(tunnel);
+    // The label shows the view of the first end, which should be the one that the details show.
+    link?.tunnels.push(b === ownEnd ? { ...tunnel, ends: [tunnel.ends[1], tunnel.ends[0]] } : tunnel);
     if (isSelected(a, b)) link?.marks.add("selected");
   }
   const isBundled = status.tunnels === undefined || table.links.size > MAX_LINES || table.inner.size > 0;

@@ -215,6 +215,18 @@ describe("the map's lines", () => {
     assert.deepEqual(lines.map(selectionOf)[0], { kind: "Tunnel", ends: [node(a.name), node(b.name)] });
   });
 
+  it("labels a tunnel with the round-trip time of its selected end", () => {
+    const ends = [
+      { ...node("l0000-n0000"), state: "active", rttMs: 34 },
+      { ...node("l0001-n0000"), state: "active", rttMs: 31 },
+    ] as const;
+    const { tunnels } = draw(
+      { ...SMALL, tunnels: [{ state: "active", ends }] },
+      { selection: node("l0001-n0000") },
+    );
+    assert.deepEqual(tunnels.map(labelOf), ["31 ms"]);
+  });
+
   it("bundles many tunnels, except for broken ones and those of the selection", () => {
     const status = { ...ROWS, brokenPaths: [broken("l0003-n0000", "l0040-n0000")] };
     const { tunnels, note } = draw(status);

@@ -227,7 +227,7 @@ function edgeRules(variable: Variable): Rule[] {
     ["edge.faded", { opacity: 0.2 }],
     ["edge.faded.crowded", { opacity: 0.09 }],
     ["edge.faded.local", { opacity: 0.5 }],
-    ["edge.selected", { opacity: 1, "z-index": 3 }],
+    ["edge.selected", { opacity: 1 }],
     ["edge[state = 'stale']", { ...line("error", [9, 4, 1, 4]), width: 2, opacity: 1, "z-index": 3 }],
     [
       "edge[state = 'broken'], edge[state = 'missing'], edge.lost",
