@@ -13,7 +13,7 @@ import { requestCost, weightOf } from "./poll-schedule.ts";
 /** In units of `requestCost`. A diagnosis holds all its answers at once, and these take up to 100 MB. */
 const SAMPLE_BUDGET = 300;
 
-/** Also in those units. Large answers would time out if they shared a slow link. */
+/** Also in those units. More at once would compete with the polls, and time out on a slow link. */
 const CONCURRENT_COST = 32;
 
 const NOT_ASKED = noAnswer(
@@ -85,7 +85,7 @@ export class LiveDoctor {
         },
         readiness: (node) => agents.readiness(node),
         probe: async (node) => {
-          const reply = await agents.probe(node);
+          const reply = await queue.run(() => agents.probe(node));
           this.#mesh.addProbe(node, reply);
           return reply;
         },

@@ -16,7 +16,8 @@ import { Agents } from "../status/agents.ts";
 import { type AgentPods, watchAgentPods } from "../status/pods.ts";
 import { PollSchedule } from "./poll-schedule.ts";
 
-const POLL_TIMEOUT_MS = 5_000;
+/** As in `kgctl status`. A late answer is marked as stale long before this. */
+const POLL_TIMEOUT_MS = 10_000;
 
 /** Answers are published in batches, at most this often. */
 const BATCH_MS = 500;

@@ -60,6 +60,11 @@ describe("the schedule of polls", () => {
     assert.equal(poll(nodesOf(100, 100, 5_000), 10, () => true).asked.length, 4);
   });
 
+  it("asks few at once until an agent answers quickly, and then many although some are dead", () => {
+    assert.equal(poll(nodesOf(100, 0), 10, () => true).asked.length, 16);
+    assert.equal(poll(nodesOf(100, 0), 10, (node) => node !== "n0").timesAsked("n0"), 5);
+  });
+
   it("asks a new leader next", () => {
     const { schedule } = poll(nodesOf(1_000, 20), 5);
     schedule.setNodes(nodesOf(1_000, 21), 5_000);

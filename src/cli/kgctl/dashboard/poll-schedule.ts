@@ -10,6 +10,10 @@ const BUDGET_PER_SECOND = 40;
 /** In a mesh of up to this many nodes, dead agents delay no other. */
 const MAX_IN_PROGRESS = 128;
 
+/** While answers are slow, the API server or the link is the limit, and more requests would only time out. */
+const MAX_IN_PROGRESS_IF_SLOW = 16;
+const SLOW_MS = 1_000;
+
 /** Limits the answers in progress to about 6 MB, because they would all time out on a slow link. */
 const MAX_EXTRA_COST = 40;
 
@@ -50,6 +54,8 @@ export class PollSchedule {
   readonly #inProgress = new Map<string, { readonly cost: number; overdueAt: number }>();
   #budget = BUDGET_PER_SECOND;
   #advancedAt: number | undefined;
+  /** Whether the latest answer of any agent was slow, or there has been none. */
+  #isSlow = true;
 
   setNodes(nodes: readonly Pick<NodeSummary, "name" | "role" | "standby" | "tunnels">[], now: number): void {
     const entries = nodes.map((node): Entry => {
@@ -79,7 +85,7 @@ export class PollSchedule {
       overdue.push(name);
     }
     const ask: string[] = [];
-    while (this.#budget > 0) {
+    while (this.#budget > 0 && !this.#isFull()) {
       const name = this.#next(now);
       if (name === undefined || !this.start(name, now)) break;
       ask.push(name);
@@ -94,9 +100,7 @@ export class PollSchedule {
   /** Starts a request out of turn, which delays later ones. False if it cannot start now. */
   start(name: string, now: number): boolean {
     const entry = this.#entries.get(name);
-    const extraCost = [...this.#inProgress.values()].reduce((sum, { cost }) => sum + cost - 1, 0);
-    const isFull = this.#inProgress.size >= MAX_IN_PROGRESS || extraCost >= MAX_EXTRA_COST;
-    const isExhausted = isFull || this.#budget < -BUDGET_PER_SECOND;
+    const isExhausted = this.#isFull() || this.#budget < -BUDGET_PER_SECOND;
     if (entry === undefined || this.#inProgress.has(name) || isExhausted) return false;
     entry.askedAt = now;
     this.#budget -= entry.cost;
@@ -110,11 +114,20 @@ export class PollSchedule {
     this.#inProgress.delete(name);
     const entry = this.#entries.get(name);
     if (entry === undefined) return false;
-    if (reply.ok) entry.latencyMs = now - entry.askedAt;
+    if (reply.ok) {
+      entry.latencyMs = now - entry.askedAt;
+      this.#isSlow = entry.latencyMs > SLOW_MS;
+    }
     const isSilent = !reply.ok && (reply.reason === "timeout" || reply.reason === "unreachable");
     if (isSilent && entry.answeredAt !== undefined && now - entry.answeredAt < STALE_LIMIT_MS) return false;
     entry.answeredAt = reply.ok ? now : undefined;
     return true;
+  }
+
+  #isFull(): boolean {
+    const extraCost = [...this.#inProgress.values()].reduce((sum, { cost }) => sum + cost - 1, 0);
+    const limit = this.#isSlow ? MAX_IN_PROGRESS_IF_SLOW : MAX_IN_PROGRESS;
+    return this.#inProgress.size >= limit || extraCost >= MAX_EXTRA_COST;
   }
 
   /** The node with the longest weighted wait, among those that are due. */
