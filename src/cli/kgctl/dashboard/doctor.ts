@@ -1,7 +1,7 @@
 /** Repeats `kgctl doctor` for the dashboard. */
 import type { Reading } from "../../../dashboard/api/index.ts";
 import type { KubeClient } from "../../../kube/index.ts";
-import { Semaphore } from "../../../runtime/index.ts";
+import { systemClock as clock, Semaphore } from "../../../runtime/index.ts";
 import { type ClusterStatus, type NodeSummary, noAnswer } from "../../../status/cluster/index.ts";
 import { type DoctorReport, diagnose } from "../../../status/doctor/index.ts";
 import type { MeshSnapshot } from "../cluster.ts";
@@ -27,6 +27,8 @@ export class LiveDoctor {
   readonly #reader: PeriodicReader<DoctorReport>;
   #status: ClusterStatus | undefined;
   #symptoms = "";
+  #hasRun = false;
+  #firstRunAt: number | undefined;
   /** The symptoms at the start of the last run. */
   #diagnosed: string | undefined;
 
@@ -46,6 +48,12 @@ export class LiveDoctor {
       return;
     }
     if (status === undefined || snapshot === undefined || !this.#mesh.hasPods) return;
+    // The first polls come first. Their answers also choose the sample.
+    this.#firstRunAt ??= clock.elapsed() + 2 * status.nodes.length;
+    if (clock.elapsed() < this.#firstRunAt) {
+      this.#reader.clearError();
+      return;
+    }
     if (status !== this.#status) this.#symptoms = symptomsOf(status);
     this.#status = status;
     void this.#runIfDue(`${changes} ${this.#symptoms}`, status.nodes.length, () =>
@@ -54,10 +62,11 @@ export class LiveDoctor {
   }
 
   #runIfDue(symptoms: string, nodes: number, read: () => Promise<Reading<DoctorReport>>): Promise<void> {
+    const isPrompt = this.#reader.hasFailed || !this.#hasRun;
     const pause =
       symptoms === this.#diagnosed
         ? { minMs: Math.max(30_000, 50 * nodes), factor: 10 }
-        : { minMs: Math.max(2_000, this.#reader.hasFailed ? 0 : 5 * nodes), factor: 0.5 };
+        : { minMs: Math.max(2_000, isPrompt ? 0 : 5 * nodes), factor: 0.5 };
     return this.#reader.readIfDue(pause, () => {
       this.#diagnosed = symptoms;
       return read();
@@ -65,6 +74,8 @@ export class LiveDoctor {
   }
 
   async #run(snapshot: MeshSnapshot, status: ClusterStatus): Promise<Reading<DoctorReport>> {
+    this.#hasRun = true;
+    this.#reader.clearError();
     const agents = this.#mesh.newAgents(AGENT_TIMEOUT_MS);
     // A node without a running pod is diagnosed without a request.
     const sample = sampleOf({

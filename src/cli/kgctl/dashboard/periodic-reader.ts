@@ -17,6 +17,13 @@ export class PeriodicReader<T> {
     return this.#reading.error !== undefined;
   }
 
+  /** For a long read, whose predecessor's failure is known to be over. */
+  clearError(): void {
+    if (!this.hasFailed) return;
+    this.#reading = { ...this.#reading, error: undefined };
+    this.#publish(this.#reading);
+  }
+
   /** Reads unless a read is running, or ended less than `minMs`, or `factor` times its duration, ago. */
   async readIfDue(pause: { minMs: number; factor: number }, read: () => Promise<Reading<T>>): Promise<void> {
     const startedAt = clock.elapsed();

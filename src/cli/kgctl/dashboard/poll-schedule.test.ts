@@ -65,6 +65,15 @@ describe("the schedule of polls", () => {
     assert.equal(poll(nodesOf(100, 0), 10, (node) => node !== "n0").timesAsked("n0"), 5);
   });
 
+  it("repeats a failed request at once, but only the first time", () => {
+    const { schedule } = poll(nodesOf(1_000, 20), 5);
+    const retried = [5_000, 5_100].map((now) => {
+      schedule.finish("n500", REFUSED, now);
+      return schedule.advance(now).ask.includes("n500");
+    });
+    assert.deepEqual(retried, [true, false]);
+  });
+
   it("asks a new leader next", () => {
     const { schedule } = poll(nodesOf(1_000, 20), 5);
     schedule.setNodes(nodesOf(1_000, 21), 5_000);

@@ -26,6 +26,9 @@ const OVERDUE_MS = 1_000;
 /** How long a silent agent's last answer is shown as stale, and the longest harmless pause in polling. */
 const STALE_LIMIT_MS = 10_000;
 
+/** Added to the wait of a node that should be asked next. */
+const HEAD_START_MS = 3_600_000;
+
 /** A longer time between two calls of `advance` means that this process was busy. */
 const BUSY_MS = 300;
 
@@ -44,6 +47,8 @@ interface Entry {
   cost: number;
   askedAt: number;
   latencyMs: number;
+  /** Whether its latest request got no response. */
+  isSilent: boolean;
   /** Undefined unless the node's status comes from an answer. */
   answeredAt: number | undefined;
 }
@@ -60,13 +65,19 @@ export class PollSchedule {
   setNodes(nodes: readonly Pick<NodeSummary, "name" | "role" | "standby" | "tunnels">[], now: number): void {
     const entries = nodes.map((node): Entry => {
       const { name } = node;
-      const known = this.#entries.get(name) ?? { weight: 0, askedAt: 0, latencyMs: 0, answeredAt: undefined };
+      const known = this.#entries.get(name) ?? {
+        weight: 0,
+        askedAt: 0,
+        latencyMs: 0,
+        isSilent: false,
+        answeredAt: undefined,
+      };
       const weight = weightOf(node);
       // A node with a new role goes ahead of the others.
       const isNew = weight !== known.weight && !this.#inProgress.has(name);
-      const askedAt = isNew ? now - (known.weight === 0 ? INTERVAL_MS : 3_600_000) : known.askedAt;
-      const { latencyMs, answeredAt } = known;
-      return { name, weight, cost: requestCost(node), askedAt, latencyMs, answeredAt };
+      const askedAt = isNew ? now - (known.weight === 0 ? INTERVAL_MS : HEAD_START_MS) : known.askedAt;
+      const { latencyMs, isSilent, answeredAt } = known;
+      return { name, weight, cost: requestCost(node), askedAt, latencyMs, isSilent, answeredAt };
     });
     this.#entries = new Map(entries.map((entry) => [entry.name, entry]));
   }
@@ -119,6 +130,9 @@ export class PollSchedule {
       this.#isSlow = entry.latencyMs > SLOW_MS;
     }
     const isSilent = !reply.ok && (reply.reason === "timeout" || reply.reason === "unreachable");
+    // In a large mesh, one lost request would otherwise hide the node for minutes.
+    if (isSilent && !entry.isSilent) entry.askedAt -= HEAD_START_MS;
+    entry.isSilent = isSilent;
     if (isSilent && entry.answeredAt !== undefined && now - entry.answeredAt < STALE_LIMIT_MS) return false;
     entry.answeredAt = reply.ok ? now : undefined;
     return true;
