@@ -8,6 +8,7 @@ import { joined } from "./clustermesh/joined.ts";
 import { peerWrites } from "./clustermesh/peer-writes.ts";
 import { serviceLatency } from "./clustermesh/services/latency.ts";
 import { serviceScale } from "./clustermesh/services/scale.ts";
+import { dashboard } from "./dashboard/dashboard.ts";
 import type { Benchmark } from "./harness.ts";
 import { image } from "./image.ts";
 import { doctor } from "./kgctl/doctor.ts";
@@ -61,6 +62,7 @@ export const RECORDINGS = [
   { group: "network", file: "bench/results.json", benchmarks: NETWORK },
   { group: "services", file: "bench/clustermesh/services/results.json", benchmarks: SERVICES },
   { group: "meshmesh", file: "bench/meshmesh/results.json", benchmarks: MESHMESH },
+  { group: "dashboard", file: "bench/dashboard/results.json", benchmarks: [dashboard] },
 ] as const;
 
 /** In the order of the page. */

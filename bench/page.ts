@@ -67,7 +67,7 @@ export function markdownTable([header = [], ...rows]: readonly (readonly string[
 const SOURCES = `Every Kilomesh figure on this page comes from one of these runs, each of which covers one benchmark or
 [group](#running-the-benchmarks). \`make bench WHAT=RUN RECORD=1\` records one of them, and \`WHAT=all\` all. Missed goals are marked below.`;
 
-const LIMITS = `The sections on meshmesh describe their own setup. In the other runs:
+const LIMITS = `The sections on meshmesh and the dashboard describe their own setup. In the other runs:
 
 - The programs are the built \`kg\` and \`kgctl\`, started by \`bin/kg\` with the options that the image uses. They run in network namespaces,
   with the kernel's own routes, rules and nftables. The image has Node.js 24; Node.js 20 needs less memory.

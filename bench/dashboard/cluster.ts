@@ -58,6 +58,8 @@ export async function startSimulatedCluster(shape: Shape): Promise<SimulatedClus
     kubeletSocket,
     objects: clusterObjects(shape, unixSeconds()),
     historyLength: HISTORY,
+    // On a busy machine, check-ins catch up in bursts, which must not end the watch.
+    maxBuffered: Number.POSITIVE_INFINITY,
   });
   const kubeconfig = join(folder, "kubeconfig");
   await writeFile(

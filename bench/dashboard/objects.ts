@@ -4,6 +4,7 @@ import type { JsonMap } from "../../src/lab/control-plane/fake/index.ts";
 import { agentDaemonSet, agentPod } from "../../src/lab/control-plane/objects.ts";
 import { CLUSTERMESH_LABELS, type Granularity } from "../../src/mesh/index.ts";
 import { endpointOf, fleetNode, keysOf, type NodeIdentity } from "../agent/nodes.ts";
+import { quantity } from "../harness.ts";
 
 export interface Shape {
   readonly nodes: number;
@@ -19,6 +20,11 @@ export const SHAPES = {
   "5000-1000": { nodes: 5_000, locations: 1_000, granularity: "location" },
   "5000-full": { nodes: 5_000, locations: 50, granularity: "full" },
 } as const satisfies Record<string, Shape>;
+
+export function describeShape({ nodes, locations, granularity }: Shape): string {
+  const layout = granularity === "full" ? "as a full mesh" : `in ${quantity(locations)} locations`;
+  return `${quantity(nodes)} nodes ${layout}`;
+}
 
 /** The Peer that has never connected. */
 export const OFFLINE_PEER = "laptop-2";
