@@ -6,7 +6,7 @@
 ##   FAILOVER=1          demo: unplug a gateway and print the outage
 ##   WIREGUARD=userspace demos: use wireguard-go even if the kernel has WireGuard
 ##   API=real            demos, bench: use kube-apiserver and etcd
-##   WHAT="a b"          bench: run these benchmarks, or a group (mesh, holds, agent, gateways, clustermesh, services, meshmesh, cluster, all)
+##   WHAT="a b"          bench: run these benchmarks, or a group (mesh, holds, agent, gateways, clustermesh, services, meshmesh, cluster, dashboard, all)
 ##   RECORD=1            bench, with WHAT=all or a run that docs/benchmarks.md lists: regenerate that page
 ##   REGISTRY=HOST/PATH  release, publish: the registry for images and charts
 
@@ -83,6 +83,7 @@ demo-meshmesh: install build ## Connect three Cilium-like clusters by gossip, th
 
 .PHONY: bench
 bench: install build ## Run benchmarks (root)
+	$(if $(filter all dashboard,$(WHAT)),scripts/install.sh browser)
 	$(if $(filter real,$(API))$(filter all holds meshmesh clustermesh api-restart peer-writes,$(WHAT)),scripts/kubernetes.sh >/dev/null)
 	$(if $(API),LAB_API=$(API)) node scripts/bench.mjs $(WHAT)
 

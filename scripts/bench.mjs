@@ -11,6 +11,8 @@ await build({
   outfile: program,
   bundle: true,
   platform: "node",
+  // It reads its own files at run time.
+  external: ["playwright-core"],
   target: "node20",
   define: { KILOMESH_VERSION: '"bench"' },
   logLevel: "warning",
