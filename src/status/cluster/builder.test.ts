@@ -137,7 +137,7 @@ describe("a cluster status that is kept up to date", () => {
   const a1 = (seconds: number, sentBytes: number, to = "b1") =>
     answer(report("a1", { now: (NOW + seconds) * 1_000, tunnels: [tunnelTo(to, { sentBytes })] }));
   const ownEnd = (builder: ClusterStatusBuilder) =>
-    builder.tunnelsOf({ kind: "Node", name: "a1" })[0]?.ends[0];
+    builder.tunnelsOf({ kind: "Node", name: "a1" }, 0)[0]?.ends[0];
 
   it("shows agents as unknown until they are asked", () => {
     const { nodes, brokenPaths } = new ClusterStatusBuilder(INPUT).build(0);
@@ -175,6 +175,26 @@ describe("a cluster status that is kept up to date", () => {
     assert.deepEqual([builder.build(5_000).nodes[0]?.staleSeconds, ownEnd(builder)?.rttMs], [undefined, 30]);
   });
 
+  it("gives the age of an old answer and of an old round-trip time, without calling them stale", () => {
+    const builder = new ClusterStatusBuilder(INPUT);
+    const small = { size: 84, sent: 1, received: 1, rttMs: 30 };
+    const results = [{ path: "tunnel", node: "b1", address: "", small } as const];
+    const value = { node: "a1", startedAt: 0, durationMs: 0, omitted: 0, results };
+    builder.addProbe("a1", { ok: true, value, sentAt: 0, receivedAt: 0 });
+    builder.add("a1", a1(0, 0));
+    const agesAt = (seconds: number) => {
+      const { nodes, tunnels } = builder.build(seconds * 1_000);
+      return [nodes[0]?.staleSeconds, nodes[0]?.answerAgeSeconds, tunnels?.[0]?.ends[0].rttAgeSeconds];
+    };
+    assert.deepEqual([10, 60, 61].map(agesAt), [
+      [undefined, undefined, undefined],
+      [undefined, 60, undefined],
+      [undefined, 61, 61],
+    ]);
+    builder.markStale("a1");
+    assert.deepEqual(agesAt(62), [62, undefined, undefined]);
+  });
+
   it("keeps its answers for a new topology, where a new tunnel is unknown rather than missing", () => {
     const earlier = new ClusterStatusBuilder(planInput("", {}));
     earlier.add("a1", a1(0, 0));
@@ -190,7 +210,7 @@ describe("a cluster status that is kept up to date", () => {
     const builder = new ClusterStatusBuilder(fullMesh(210));
     builder.add("n0", answer(report("n0", { tunnels: [tunnelTo("n1")] })), true);
     builder.add("n1", answer(report("n1", { tunnels: [tunnelTo("n0")] })));
-    const tunnels = builder.tunnelsOf({ kind: "Node", name: "n0" });
+    const tunnels = builder.tunnelsOf({ kind: "Node", name: "n0" }, 0);
     assert.deepEqual([builder.build(0).tunnels, tunnels.length], [undefined, 209]);
     assert.deepEqual(
       tunnels[0]?.ends.map(({ name, state, traffic }) => `${name} ${state} ${traffic?.sentBytes}`),

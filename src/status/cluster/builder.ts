@@ -59,6 +59,9 @@ const NOT_ASKED: AgentSummary = {
   state: { state: "unknown", reason: "not-asked", message: "waiting for the agent's first answer" },
 };
 
+/** An older answer is shown with its age. */
+const FRESH_ANSWER_SECONDS = 10;
+
 type TunnelSummary = ReturnType<TunnelTable["summarize"]>;
 
 const EXCLUSION_REASONS: ReadonlySet<ProblemReason> = new Set([
@@ -161,7 +164,7 @@ export class ClusterStatusBuilder {
         ? [[to, Math.min(small.rttMs, full?.rttMs ?? small.rttMs)] as const]
         : [],
     );
-    this.#tunnels.setRoundTrips(node, new Map(times));
+    this.#tunnels.setRoundTrips(node, reply.ok ? { times: new Map(times), at: reply.receivedAt } : undefined);
   }
 
   /** Notes that the node's next answer is overdue. Its rates and its views of tunnels become unknown. */
@@ -173,8 +176,8 @@ export class ClusterStatusBuilder {
   }
 
   /** The tunnels of a leader, a standby or a Peer, also if `build` does not list them. */
-  tunnelsOf(owner: TunnelOwner): Tunnel[] {
-    return this.#tunnels.listOf(owner);
+  tunnelsOf(owner: TunnelOwner, now: number): Tunnel[] {
+    return this.#tunnels.listOf(owner, now);
   }
 
   /** @param now Unix milliseconds */
@@ -196,7 +199,7 @@ export class ClusterStatusBuilder {
       locations: locationsOf(nodes, this.#topology.segments),
       nodes,
       peers: peers.sort((a, b) => compareBytes(a.name, b.name)),
-      tunnels: this.#tunnels.list(),
+      tunnels: this.#tunnels.list(now),
       brokenPaths: reported.length > 0 ? selectPaths(reported.flat(), nodes) : undefined,
     };
   }
@@ -210,13 +213,15 @@ export class ClusterStatusBuilder {
     const runsKilo = facts.publicKey !== undefined && segment !== undefined && !runsKilomesh(object);
     const isKilos = runsKilo && agent.state.state === "unknown" && agent.state.reason === "no-pod";
     const { failover, isStale, receivedAt = now } = agent;
+    const ageSeconds = Math.round((now - receivedAt) / 1_000);
     const common = {
       name,
       location,
       endpoint: endpoint && formatEndpoint(endpoint),
       podCIDRs: facts.podCIDRs.map(({ text }) => text),
       agent: isKilos ? agentState(noAnswer("unsupported", "the node runs Kilo's agent")) : agent.state,
-      ...(isStale && { staleSeconds: Math.max(1, Math.round((now - receivedAt) / 1_000)) }),
+      ...(isStale && { staleSeconds: Math.max(1, ageSeconds) }),
+      ...(!isStale && ageSeconds > FRESH_ANSWER_SECONDS && { answerAgeSeconds: ageSeconds }),
       ...(failover !== undefined && failover.problems.length > 0 && { failoverProblems: failover.problems }),
     };
     if (segment === undefined)

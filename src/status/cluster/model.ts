@@ -62,6 +62,8 @@ export interface NodeSummary {
   readonly agent: AgentState;
   /** Set if the agent's latest answer is overdue, and the other fields come from one that is this old. */
   readonly staleSeconds?: number | undefined;
+  /** Set instead if no answer is overdue, but the last one is over 10 s old, as is usual in a large mesh. */
+  readonly answerAgeSeconds?: number | undefined;
   /** Only for a leader. */
   readonly tunnels?: TunnelCounts | undefined;
   /** The sum over a leader's tunnels, as its agent reports them. */
@@ -137,6 +139,8 @@ export interface TunnelEnd {
   readonly traffic?: Traffic | undefined;
   /** From this end's latest probe, if one was requested and answered. */
   readonly rttMs?: number | undefined;
+  /** Set if that probe is over 60 s old. */
+  readonly rttAgeSeconds?: number | undefined;
 }
 
 /** WireGuard's counters, which start when a peer is configured. */

@@ -52,9 +52,18 @@ interface End extends Omit<PlannedEnd, "group"> {
   readonly group: number;
   device: Device | undefined;
   isStale: boolean;
-  /** By the other node's name. */
-  roundTrips: ReadonlyMap<string, number> | undefined;
+  roundTrips: RoundTrips | undefined;
 }
+
+interface RoundTrips {
+  /** By the other node's name. */
+  readonly times: ReadonlyMap<string, number>;
+  /** Unix milliseconds. */
+  readonly at: number;
+}
+
+/** An older round-trip time is shown with its age. A small mesh is probed about twice as often. */
+const FRESH_PROBE_SECONDS = 60;
 
 const NO_STATES = new Uint8Array();
 
@@ -137,7 +146,7 @@ export class TunnelTable {
     if (end !== undefined) end.isStale = true;
   }
 
-  setRoundTrips(node: string, roundTrips: ReadonlyMap<string, number>): void {
+  setRoundTrips(node: string, roundTrips: RoundTrips | undefined): void {
     const end = this.#node(node);
     if (end !== undefined) end.roundTrips = roundTrips;
   }
@@ -172,20 +181,22 @@ export class TunnelTable {
   }
 
   /** Undefined if there are too many. */
-  list(): Tunnel[] | undefined {
+  list(now: number): Tunnel[] | undefined {
     if (!this.#isListed) return undefined;
     const tunnels: Tunnel[] = [];
-    this.#forEachTunnel((a, b) => tunnels.push(tunnelBetween(a, b)));
+    this.#forEachTunnel((a, b) => tunnels.push(tunnelBetween(a, b, now)));
     return tunnels;
   }
 
   /** The tunnels of one end, in a mesh of any size. */
-  listOf(owner: TunnelOwner): Tunnel[] {
+  listOf(owner: TunnelOwner, now: number): Tunnel[] {
     const end = this.#byKey.get(keyOf(owner));
     if (end === undefined) return [];
     return this.#ends
       .filter((other) => isTunnel(end, other))
-      .map((other) => (end.kind === "Node" ? tunnelBetween(end, other) : tunnelBetween(other, end)));
+      .map((other) =>
+        end.kind === "Node" ? tunnelBetween(end, other, now) : tunnelBetween(other, end, now),
+      );
   }
 
   #node(name: string): End | undefined {
@@ -221,18 +232,20 @@ function isTunnel(a: End, b: End): boolean {
   return (a.kind === "Node" ? a.served?.has(b.name) : b.served?.has(a.name)) ?? true;
 }
 
-function tunnelBetween(a: End, b: End): Tunnel {
-  const ends = [tunnelEnd(a, b), tunnelEnd(b, a)] as const;
+function tunnelBetween(a: End, b: End, now: number): Tunnel {
+  const ends = [tunnelEnd(a, b, now), tunnelEnd(b, a, now)] as const;
   const age = Math.min(...ends.map(ageOf));
   const state = STATE_PRECEDENCE[Math.max(stateIndex(a, b), stateIndex(b, a))] ?? "unknown";
   return { state, handshakeAgeSeconds: Number.isFinite(age) ? age : undefined, ends };
 }
 
-function tunnelEnd(end: End, other: End): TunnelEnd {
+function tunnelEnd(end: End, other: End, now: number): TunnelEnd {
   const view = viewOf(end, other);
   const isMeasured = other.kind === "Node" && view.state !== "unknown";
-  const rttMs = isMeasured ? end.roundTrips?.get(other.name) : undefined;
-  return { kind: end.kind, name: end.name, ...view, ...(rttMs !== undefined && { rttMs }) };
+  const rttMs = isMeasured ? end.roundTrips?.times.get(other.name) : undefined;
+  const rttAgeSeconds = Math.round((now - (end.roundTrips?.at ?? now)) / 1_000);
+  const rtt = rttMs !== undefined && { rttMs, ...(rttAgeSeconds > FRESH_PROBE_SECONDS && { rttAgeSeconds }) };
+  return { kind: end.kind, name: end.name, ...view, ...rtt };
 }
 
 function viewOf(end: End, other: End): EndView {

@@ -140,7 +140,7 @@ export class LiveMesh {
       throw new InputError(`no ${kind === "node" ? "Node" : "Peer"} is named ${quoted(name)}`);
     const leader = "role" in found ? found.leader : undefined;
     const owner = { kind: kind === "node" ? "Node" : "Peer", name: leader ?? name } as const;
-    const list = () => this.#builder?.tunnelsOf(owner) ?? [];
+    const list = () => this.#builder?.tunnelsOf(owner, clock.now()) ?? [];
     const nodes = [...new Set(list().map(({ ends }) => ends[0].name))];
     if (nodes.length <= MAX_QUERIED) {
       const answered = new AbortController();
