@@ -6,7 +6,7 @@ import type { Finding } from "../../status/doctor/index.ts";
 import type { ReportedPath } from "../../status/index.ts";
 import type { End, MemberRow } from "../api/index.ts";
 import { MeshIndex, nodeEnd, tunnelFigures } from "./mesh-index.ts";
-import { searchAll } from "./search.ts";
+import { filterRows, searchAll } from "./search.ts";
 import type { Selection } from "./selection.ts";
 import { nodeUrgency } from "./states.ts";
 
@@ -164,5 +164,15 @@ describe("the dashboard's search", () => {
     assert.deepEqual(found("244.7"), ["b1 (Node in b)"]);
     assert.deepEqual(found("a2 10.5."), ["a2 (Peer of lab)"]);
     assert.deepEqual(found(".*"), []);
+  });
+
+  it("finds the CIDRs that contain an address", () => {
+    const cidrs = ["10.2.0.0/25", "10.2.0.128/25", "fd00:0:0:1::/64", "fd00::/64", "a02::/16"];
+    const containing = (address: string) => filterRows(cidrs, (cidr) => [undefined, cidr], address);
+    assert.deepEqual(containing("10.2.0.127"), ["10.2.0.0/25"]);
+    assert.deepEqual(containing("10.2.0.200"), ["10.2.0.128/25"]);
+    assert.deepEqual(containing("FD00::1:0:0:0:5"), ["fd00:0:0:1::/64"]);
+    assert.deepEqual(containing("fd00:0:0:0:1:2:3:4"), ["fd00::/64"]);
+    assert.deepEqual(containing("10.2.0.300"), []);
   });
 });

@@ -28,14 +28,36 @@ export const TERMS = {
   member: ({ name, endpoint }: MemberRow): Terms => [name, endpoint],
 };
 
-/** Keeps the rows whose terms contain every word of the search, in any case. */
+/** Keeps the rows whose terms contain every word of the search, in any case. A CIDR contains its addresses. */
 export function filterRows<T>(rows: readonly T[], termsOf: (row: T) => Terms, search: string): readonly T[] {
   const words = search.toLowerCase().match(/\S+/g);
   if (words === null) return rows;
+  const addresses = words.map(bitsOf);
   return rows.filter((row) => {
-    const text = termsOf(row).join(" ").toLowerCase();
-    return words.every((word) => text.includes(word));
+    const terms = termsOf(row);
+    const text = terms.join(" ").toLowerCase();
+    return words.every((word, index) => {
+      const address = addresses[index];
+      return text.includes(word) || (address !== undefined && terms.some((term) => isInCIDR(address, term)));
+    });
   });
+}
+
+function isInCIDR(bits: string, term = ""): boolean {
+  const [, address, length] = /^(.+)\/(\d+)$/.exec(term) ?? [];
+  const network = address === undefined ? undefined : bitsOf(address);
+  return network?.length === bits.length && bits.startsWith(network.slice(0, Number(length)));
+}
+
+/** The 32 or 128 binary digits of an IP address. Undefined for other text. */
+function bitsOf(text: string): string | undefined {
+  const digits = (parts: string[], radix: number, width: number) =>
+    parts.map((part) => Number.parseInt(part, radix).toString(2).padStart(width, "0")).join("");
+  const ifLength = (length: number, bits: string) => (bits.length === length ? bits : undefined);
+  if (/^\d+(\.\d+){3}$/.test(text)) return ifLength(32, digits(text.split("."), 10, 8));
+  if (!/^[\da-f:]+$/.test(text)) return undefined;
+  const [head = "", tail] = text.split("::").map((half) => digits(half.match(/[^:]+/g) ?? [], 16, 16));
+  return ifLength(128, tail === undefined ? head : head.padEnd(128 - tail.length, "0") + tail);
 }
 
 export interface Result {

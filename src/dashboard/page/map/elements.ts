@@ -99,7 +99,7 @@ function shortenName({ id, name, members: [member] }: Item, length: number): str
   if (name.length <= length || !member || !(id === member.id || id.startsWith(`${member.parent}/`)))
     return shorten(name, length);
   const parent = member.parent.slice(member.parent.indexOf("/") + 1);
-  return shorten(withoutPrefix(name, parent).replace(/\.[a-z][^ ]*$/, "…"), length);
+  return shorten(withoutPrefix(name, parent).replace(/\.[a-z][^ ]*/g, "…"), length);
 }
 
 /** Cuts the middle, because generated names differ at their end. */

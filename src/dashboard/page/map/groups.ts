@@ -158,12 +158,10 @@ function groupLocations(locations: readonly Parent[], context: Context): Item[] 
     const leaders = members.filter(({ icon }) => icon === "gateway");
     const row = parentItem(location, "location", context);
     const [leader] = leaders;
-    const gateway =
+    const via =
       leader && leaders.length === 1 ? [`via ${withoutPrefix(printable(leader.name), location.name)}`] : [];
-    return {
-      ...row,
-      captions: row.captions.toSpliced(row.captions.indexOf(sizeText(members)) + 1, 0, ...gateway),
-    };
+    const captions = row.captions.toSpliced(row.captions.indexOf(sizeText(members)) + 1, 0, ...via);
+    return { ...row, captions: withStandbys(captions, members) };
   };
   const limit = locations.length <= MAX_LOCATION_ROWS ? MAX_LOCATION_ROWS : LOCATION_RANGES;
   return fold("Locations", "location", locations, limit, draw, context);
@@ -184,7 +182,7 @@ function locationBox(location: Parent, lines: number, context: Context): Box {
       : collapse(id, noun, all, context);
   };
   // A failover briefly leaves two or three nodes with tunnels.
-  const front = column("gateway", members.filter(isFront), Math.max(lines, 3));
+  const front = column("leader", members.filter(isFront), Math.max(lines, 3));
   const others = members.filter((each) => !isFront(each));
   const back = column("node", others, lines);
   const isComplete = isExpanded || front.length + back.length === members.length;
@@ -230,7 +228,7 @@ function collapse(parent: string, noun: string, members: readonly Member[], cont
     ...members.filter(({ id }) => context.pinned.has(id)).map((each) => memberItem(each, context)),
     {
       ...group,
-      captions: [[...group.captions, ...pendingText(rest)].join(" · ") || "collapsed"],
+      captions: [[...withStandbys(group.captions, rest), ...pendingText(rest)].join(" · ") || "collapsed"],
       toggle: [parent, true],
     },
   ];
@@ -353,6 +351,15 @@ function groupItem(
   const captions = [...counts.slice(0, 1), ...counted.map(({ caption }) => caption), ...counts.slice(1)];
   const marks = counted.map(({ mark }) => mark);
   return { id, name, captions, icon: "group", tone, marks, members, toggle: [id, true] };
+}
+
+/** Adds the number of standbys. It comes first if one is not ready, because the last captions may not fit. */
+function withStandbys(captions: readonly string[], members: readonly Member[]): readonly string[] {
+  const states = members.flatMap(({ standby }) => standby ?? []);
+  if (states.length === 0) return captions;
+  const total = countText(states.length, "standby");
+  if (!states.includes("not-ready")) return [...captions, total];
+  return [`${states.filter((state) => state === "ready").length}/${total} ready`, ...captions];
 }
 
 function pendingText(members: readonly Member[]): string[] {

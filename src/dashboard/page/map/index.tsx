@@ -176,7 +176,7 @@ export function MeshMap(props: MeshMapProps) {
 }
 
 function describe({ name, icon, selects, captions, toggle }: Item): string {
-  const role = selects?.kind === "Node" && icon !== "node" ? [icon] : [];
+  const role = selects?.kind === "Node" && icon !== "node" ? [icon === "gateway" ? "leader" : icon] : [];
   const state = toggle === undefined ? [] : [toggle[1] ? "collapsed" : "expanded"];
   return [...new Set([`${selects?.kind ?? "Group"} ${name}`, ...role, ...captions, ...state])].join(", ");
 }

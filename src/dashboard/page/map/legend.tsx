@@ -2,7 +2,7 @@
 import { ICONS, type IconName } from "./icons.ts";
 
 const ICON_ENTRIES: readonly (readonly [IconName, colour: string, text: string])[] = [
-  ["gateway", "accent", "Gateway"],
+  ["gateway", "accent", "Leader (active gateway)"],
   ["standby", "accent", "Standby"],
   ["node", "unknown", "Follower"],
   ["peer", "peer", "Peer"],

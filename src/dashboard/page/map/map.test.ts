@@ -136,7 +136,24 @@ describe("the map's groups", () => {
     );
     const row = draw(status).item("Location/l0007");
     assert.equal(row?.tone, "fault");
-    assert.deepEqual(row?.captions, ["1 fault", "1 unknown", "4 nodes", "via …n0000"]);
+    assert.deepEqual(row?.captions, ["1 fault", "1 unknown", "4 nodes", "via …n0000", "2 standbys"]);
+  });
+
+  it("counts the standbys in a group, and says first if one is not ready", () => {
+    const captions = (status: ClusterStatus, id: string) => draw(status).item(id)?.captions;
+    assert.deepEqual(captions(SHAPES["ten locations"], "Location/l0003/more-nodes"), ["2 standbys"]);
+    const status = withNodes(ROWS, ({ name, standby }) => ({
+      standby: standby && { state: name === "l0007-n0001" ? "not-ready" : "ready" },
+    }));
+    assert.equal(captions(status, "Location/l0007")?.[0], "1/2 standbys ready");
+  });
+
+  it("names roles as the tables do, and keeps a fault when its report becomes stale", () => {
+    const { item } = draw(
+      withNodes(SMALL, ({ name }) => name === "l0001-n0000" && { ...NOT_READY, staleSeconds: 8 }),
+    );
+    assert.deepEqual(item("Node/l0000-n0000")?.captions, ["leader"]);
+    assert.equal(item("Node/l0001-n0000")?.tone, "fault");
   });
 
   it("does not take an agent that was not asked yet for a fault, or stale data for fresh", () => {

@@ -4,12 +4,14 @@ import type {
   ClusterStatus,
   NodeSummary,
   PeerSummary,
+  StandbyState,
   Tunnel,
   TunnelCounts,
 } from "../../../status/cluster/index.ts";
 import type { End, FailureForecast } from "../../api/index.ts";
 import { countText, numberText } from "../format.ts";
 import type { Selection } from "../selection.ts";
+import { roleOf } from "../states.ts";
 
 export interface MapInput {
   /** The name of this cluster. */
@@ -44,6 +46,7 @@ export interface Member extends End {
   readonly tone: Tone;
   readonly caption: string;
   readonly tunnels: TunnelCounts | undefined;
+  readonly standby?: StandbyState["state"] | undefined;
 }
 
 /** The id of the group of Peers that belong to no joined cluster. */
@@ -78,7 +81,6 @@ function nodeMember(node: NodeSummary, isBroken: boolean): Member {
   const { name, location, role, leader, standby, tunnels } = node;
   const icon = role === "leader" ? "gateway" : standby ? "standby" : "node";
   const [tone, condition] = conditionOf(node, isBroken);
-  const roleText = icon === "node" ? "follower" : icon;
   return {
     kind: "Node",
     name,
@@ -87,16 +89,18 @@ function nodeMember(node: NodeSummary, isBroken: boolean): Member {
     leader: leader === undefined ? undefined : nodeId(leader),
     icon,
     tone,
-    caption: condition ?? roleText,
+    caption: condition ?? roleOf(node),
     tunnels,
+    standby: standby?.state,
   };
 }
 
 function conditionOf(node: NodeSummary, isBroken: boolean): [Tone, string?] {
   if (node.role === "excluded") return ["excluded", "excluded"];
   if (isBroken) return ["fault", "broken path"];
-  if (node.staleSeconds !== undefined) return ["stale", "stale data"];
-  if (node.agent.state === "not-ready") return ["fault", "not ready"];
+  const isStale = node.staleSeconds !== undefined;
+  if (node.agent.state === "not-ready") return ["fault", isStale ? "not ready, stale" : "not ready"];
+  if (isStale) return ["stale", "stale data"];
   if (node.agent.state === "unknown")
     return node.agent.reason === "not-asked" ? ["pending", "not asked yet"] : ["unknown", "agent unknown"];
   if (node.standby?.state === "not-ready") return ["warning", "standby not ready"];
