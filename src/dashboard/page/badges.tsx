@@ -5,9 +5,16 @@ import type { MeshIndex } from "./mesh-index.ts";
 import { agentStateOf, presentStates, roleOf, toneOf } from "./states.ts";
 import { Badge, Muted } from "./widgets.tsx";
 
-/** @param staleSeconds the age of the state, if a newer one is overdue */
-export function State({ state, staleSeconds }: { state: string; staleSeconds?: number | undefined }) {
+/** @param of the node whose agent reported the state. The age of an old or overdue answer is shown. */
+export function State({ state, of }: { state: string; of?: NodeSummary }) {
   const tone = toneOf(state);
+  const { staleSeconds, answerAgeSeconds } = of ?? {};
+  if (answerAgeSeconds !== undefined)
+    return (
+      <Badge tone={tone}>
+        {state} <Muted>{agoText(answerAgeSeconds)}</Muted>
+      </Badge>
+    );
   if (staleSeconds === undefined) return <Badge tone={tone}>{state}</Badge>;
   return (
     <Badge tone={tone === "error" ? tone : "outdated"} icon="outdated">
@@ -42,7 +49,7 @@ export function AgentCounts({ index, location }: { index: MeshIndex; location?: 
 }
 
 export function AgentState({ node }: { node: NodeSummary }) {
-  return <State state={agentStateOf(node)} staleSeconds={node.staleSeconds} />;
+  return <State state={agentStateOf(node)} of={node} />;
 }
 
 export function PeerState({ peer, index }: { peer: PeerSummary; index: MeshIndex }) {

@@ -20,7 +20,10 @@ describe("the dashboard's formatters", () => {
       "1.0 KiB",
       "3.5 GiB",
     ]);
-    assert.deepEqual([0.26, 81.6].map(rttText), ["0.3 ms", "82 ms"]);
+    assert.deepEqual(
+      [0.26, 81.6].map((ms) => rttText(ms)),
+      ["0.3 ms", "82 ms"],
+    );
     assert.deepEqual([-3, 119.9, 120, 7_200].map(agoText), ["0 s ago", "119 s ago", "2 min ago", "2 h ago"]);
     assert.deepEqual([countText(1, "node"), countText(5_000, "node")], ["1 node", "5,000 nodes"]);
   });

@@ -45,9 +45,11 @@ export function rateText(bytesPerSecond: number | undefined): string {
   return bytesPerSecond === undefined ? UNKNOWN : `${bytesText(bytesPerSecond)}/s`;
 }
 
-export function rttText(ms: number | undefined): string {
+/** @param ageSeconds set if the measurement is old */
+export function rttText(ms: number | undefined, ageSeconds?: number): string {
   if (ms === undefined) return UNKNOWN;
-  return ms < 0.1 ? "<0.1 ms" : `${ms.toFixed(ms < 10 ? 1 : 0)} ms`;
+  const text = ms < 0.1 ? "<0.1 ms" : `${ms.toFixed(ms < 10 ? 1 : 0)} ms`;
+  return ageSeconds === undefined ? text : `${text}, ${agoText(ageSeconds)}`;
 }
 
 const DURATION_UNITS = [

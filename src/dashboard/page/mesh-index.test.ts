@@ -125,12 +125,14 @@ describe("the dashboard's index of a status", () => {
     const key = (fields: Partial<NodeSummary>) => indexOf({ nodes: [node("a1", fields)] }).topologyKey();
     assert.equal(key({ traffic: { receivedBytes: 1, sentBytes: 1 } }), key({}));
     assert.notEqual(key({ leader: "a2" }), key({}));
+    assert.equal(key({ standby: { state: "unknown" } }), key({ standby: { state: "ready" } }));
   });
 
-  it("reverses the rates that only the far end reported", () => {
+  it("takes the figures that only the far end reported, and reverses its rates", () => {
     const traffic = { receivedBytes: 0, sentBytes: 0, receivedBytesPerSecond: 1, sentBytesPerSecond: 2 };
-    const figures = tunnelFigures({ ...PEER, state: "unknown" }, { ...A1, state: "active", traffic });
-    assert.deepEqual(figures, { rttMs: undefined, received: 2, sent: 1 });
+    const far = { ...A1, state: "active", traffic, rttMs: 12, rttAgeSeconds: 240 } as const;
+    const figures = tunnelFigures({ ...PEER, state: "unknown" }, far);
+    assert.deepEqual(figures, { rttMs: 12, rtt: "12 ms, 4 min ago", received: 2, sent: 1 });
   });
 
   it("lists a stale or silent agent for attention, but not one that was not asked yet", () => {

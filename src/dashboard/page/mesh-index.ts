@@ -11,7 +11,9 @@ import type {
 import type { Finding, Unchecked } from "../../status/doctor/index.ts";
 import type { ReportedPath } from "../../status/index.ts";
 import type { End } from "../api/index.ts";
+import { rttText } from "./format.ts";
 import { isEnd, type Selection, selectionKey } from "./selection.ts";
+import { roleOf } from "./states.ts";
 
 export class MeshIndex {
   readonly status: ClusterStatus;
@@ -125,7 +127,7 @@ export class MeshIndex {
     return JSON.stringify([
       mesh,
       failoverBlockedBy,
-      nodes.map((node) => [node.name, node.location, node.leader, node.podCIDRs, node.standby?.state]),
+      nodes.map((node) => [node.name, node.location, node.leader, node.podCIDRs, roleOf(node)]),
       peers.map((peer) => [peer.name, peer.allowedIPs, peer.excludedBecause]),
     ]);
   }
@@ -148,8 +150,10 @@ export function tunnelSelection({ ends: [a, b] }: Tunnel): Selection {
 
 /** A tunnel's figures as `near` sees them. What that end did not report is taken from the other. */
 export function tunnelFigures(near: TunnelEnd, far: TunnelEnd) {
+  const { rttMs, rttAgeSeconds } = near.rttMs === undefined ? far : near;
   return {
-    rttMs: near.rttMs ?? far.rttMs,
+    rttMs,
+    rtt: rttText(rttMs, rttAgeSeconds),
     received: near.traffic?.receivedBytesPerSecond ?? far.traffic?.sentBytesPerSecond,
     sent: near.traffic?.sentBytesPerSecond ?? far.traffic?.receivedBytesPerSecond,
   };

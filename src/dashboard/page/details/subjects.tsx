@@ -96,7 +96,7 @@ function NodeFields({ index, node }: { index: MeshIndex; node: NodeSummary }) {
           ),
           Standby: standby && (
             <>
-              <State state={standby.state} staleSeconds={node.staleSeconds} />
+              <State state={standby.state} of={node} />
               {standby.message && <Remark text={standby.message} />}
             </>
           ),

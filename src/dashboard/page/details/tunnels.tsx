@@ -46,7 +46,7 @@ export function TunnelList({ index, selection, answer }: Props) {
       )}
       <CappedList class="rows" items={rows} keyOf={({ tunnel }) => selectionKey(tunnelSelection(tunnel))}>
         {({ tunnel, near, far }) => {
-          const { rttMs, received, sent } = tunnelFigures(near, far);
+          const { rtt, received, sent } = tunnelFigures(near, far);
           return (
             <>
               <div class="row">
@@ -61,7 +61,7 @@ export function TunnelList({ index, selection, answer }: Props) {
                   Handshake: (
                     <Figure text={handshakeText(tunnel.handshakeAgeSeconds, tunnel.state === "unknown")} />
                   ),
-                  RTT: <Figure text={rttText(rttMs)} />,
+                  RTT: <Figure text={rtt} />,
                   Received: <Figure text={rateText(received)} />,
                   Sent: <Figure text={rateText(sent)} />,
                 }}
@@ -107,7 +107,7 @@ function EndFields({ end }: { end: TunnelEnd }) {
         fields={{
           Session: <State state={end.state} />,
           Handshake: <Figure text={handshakeText(end.handshakeAgeSeconds, isUnknown)} />,
-          RTT: <Figure text={rttText(end.rttMs)} />,
+          RTT: <Figure text={rttText(end.rttMs, end.rttAgeSeconds)} />,
           "Sends to": !isUnknown && <Addresses items={[end.remoteEndpoint]} />,
           ...trafficFields(end.traffic, "Received", "Sent"),
         }}

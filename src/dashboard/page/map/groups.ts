@@ -228,7 +228,9 @@ function collapse(parent: string, noun: string, members: readonly Member[], cont
     ...members.filter(({ id }) => context.pinned.has(id)).map((each) => memberItem(each, context)),
     {
       ...group,
-      captions: [[...withStandbys(group.captions, rest), ...pendingText(rest)].join(" · ") || "collapsed"],
+      captions: [
+        [...withStandbys(group.captions, rest), ...pendingText(rest)].join(" · ") || "click to expand",
+      ],
       toggle: [parent, true],
     },
   ];

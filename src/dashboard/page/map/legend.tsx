@@ -2,7 +2,7 @@
 import { ICONS, type IconName } from "./icons.ts";
 
 const ICON_ENTRIES: readonly (readonly [IconName, colour: string, text: string])[] = [
-  ["gateway", "accent", "Leader (active gateway)"],
+  ["gateway", "accent", "Leader"],
   ["standby", "accent", "Standby"],
   ["node", "unknown", "Follower"],
   ["peer", "peer", "Peer"],

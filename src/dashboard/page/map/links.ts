@@ -242,10 +242,18 @@ export function labelOf(link: Link): string {
   if (kind !== "tunnel" || marks.has("planned")) return "";
   if (marks.has("lost")) return "lost";
   if (marks.has("at-risk")) return "at risk";
-  const count = tunnels.length > 1 ? [countText(tunnels.length, "tunnel")] : [];
   if (state !== "active") return state === undefined ? "" : state.replace("-", " ");
-  const rtt = tunnels[0]?.ends.find(({ rttMs }) => rttMs !== undefined)?.rttMs;
+  // One active tunnel makes a shared line look active.
+  const active = tunnels.filter((tunnel) => tunnel.state === "active").length;
+  const count =
+    active < tunnels.length
+      ? `${numberText(active)}/${numberText(tunnels.length)} active`
+      : countText(active, "tunnel");
+  // There is no room to say that a round-trip time is old.
+  const rtt = tunnels[0]?.ends.find(
+    (end) => end.rttMs !== undefined && end.rttAgeSeconds === undefined,
+  )?.rttMs;
   const rate = rateOf(link);
-  const first = count[0] ?? (rtt === undefined ? undefined : rttText(rtt));
+  const first = tunnels.length > 1 ? count : rtt === undefined ? undefined : rttText(rtt);
   return [first ?? [], rate === undefined ? [] : rateText(rate)].flat().join("\n");
 }

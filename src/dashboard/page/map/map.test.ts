@@ -210,6 +210,10 @@ describe("the map's groups", () => {
     assert.ok(link);
     assert.equal(labelOf(link), "2 tunnels");
     assert.equal(selectionOf(link), undefined);
+    const tunnels = link.tunnels.map((each, index) =>
+      index ? { ...each, state: "unknown" as const } : each,
+    );
+    assert.equal(labelOf({ ...link, tunnels }), "1/2 active");
   });
 });
 
@@ -225,10 +229,10 @@ describe("the map's lines", () => {
       receivedBytesPerSecond: 1024,
       sentBytesPerSecond: 2048,
     };
-    const lines = [b, { ...b, rttMs: 12, traffic }].flatMap(
+    const lines = [b, { ...b, rttMs: 12, traffic }, { ...b, rttMs: 12, rttAgeSeconds: 90 }].flatMap(
       (end) => draw({ ...SMALL, tunnels: [{ state: "active", ends: [a, end] }] }).tunnels,
     );
-    assert.deepEqual(lines.map(labelOf), ["", "12 ms\n3.0 KiB/s"]);
+    assert.deepEqual(lines.map(labelOf), ["", "12 ms\n3.0 KiB/s", ""]);
     assert.deepEqual(lines.map(selectionOf)[0], { kind: "Tunnel", ends: [node(a.name), node(b.name)] });
   });
 

@@ -2,7 +2,7 @@
 import type { LocationSummary, NodeSummary, PeerSummary, Tunnel } from "../../../status/cluster/index.ts";
 import type { MemberRow, ServiceRow } from "../../api/index.ts";
 import { AgentCounts, AgentState, PeerState, Role, State, TunnelCounts, TunnelState } from "../badges.tsx";
-import { handshakeText, numberText, rateText, rttText, UNKNOWN } from "../format.ts";
+import { handshakeText, numberText, rateText, UNKNOWN } from "../format.ts";
 import { type MeshIndex, nodeEnd, tunnelFigures, tunnelSelection } from "../mesh-index.ts";
 import { nodeUrgency, roleOf, urgencyOf, worstUrgency } from "../states.ts";
 import { Addresses, Figure, Inline, Link, Message, Muted, NodeLinks } from "../widgets.tsx";
@@ -136,7 +136,11 @@ export function tunnelColumns(index: MeshIndex): Column<Tunnel>[] {
       ({ handshakeAgeSeconds }) => handshakeAgeSeconds,
       (age, tunnel) => handshakeText(age, tunnel.state === "unknown"),
     ),
-    figure("RTT", ({ ends }) => tunnelFigures(...ends).rttMs, rttText),
+    figure(
+      "RTT",
+      ({ ends }) => tunnelFigures(...ends).rttMs,
+      (_ms, { ends }) => tunnelFigures(...ends).rtt,
+    ),
     figure("Received", ({ ends }) => tunnelFigures(...ends).received, rateText),
     figure("Sent", ({ ends }) => tunnelFigures(...ends).sent, rateText),
   ];
