@@ -25,6 +25,31 @@ describe("the dashboard's trace", () => {
     assert.deepEqual([result.reachable, way(result)], [true, ["on b1", "b1", "a1", "a2", "on a2"]]);
   });
 
+  it("lets other work run, and plans a host once for each snapshot", async () => {
+    const { own, ...rest } = planInput("", {});
+    let plans = 0;
+    // Each plan of a host copies `own`.
+    const counted = Object.defineProperty({ ...own }, "plans", { enumerable: true, get: () => plans++ });
+    const input = { ...rest, own: counted };
+    const { trace } = planQueries(() => input);
+    const plansAtTurns: number[] = [];
+    const observe = () => plansAtTurns.push(plans) < 4 && setImmediate(observe);
+    setImmediate(observe);
+    await trace({ from: "node/a2", to: "node/b1" });
+    await trace({ from: "node/b1", to: "node/a2" });
+    assert.deepEqual([plansAtTurns, plans], [[0, 1, 2, 3], 3]);
+  });
+
+  it("keeps the traces with and without a node apart", async () => {
+    const nodes = twoLocations({ a2: { endpoint: "198.51.100.2:51820" } });
+    const input = planInput("", { nodes });
+    const { trace } = planQueries(() => input);
+    const lengths: number[] = [];
+    for (const without of [undefined, "a1", undefined])
+      lengths.push(way(await trace({ from: "node/b1", to: "node/a2", without })).length);
+    assert.deepEqual(lengths, [3, 2, 3]);
+  });
+
   it("does not reach a failed node on the same LAN", async () => {
     const { reachable, request } = await queries().trace({ from: "node/a2", to: "node/a1", without: "a1" });
     assert.deepEqual([reachable, request.reason], [false, "Node a1 has failed"]);
