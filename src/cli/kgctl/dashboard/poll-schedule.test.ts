@@ -94,4 +94,12 @@ describe("the schedule of polls", () => {
     assert.deepEqual(schedule.advance(1_500).overdue, []);
     assert.deepEqual(schedule.advance(60_000).overdue, ["n0", "n1"]);
   });
+
+  it("calls the answers of a large mesh overdue only after a pause that is longer than a round", () => {
+    const { schedule } = poll(nodesOf(5_000, 50), 0.1);
+    assert.deepEqual(
+      [60_000, 200_000].map((now) => schedule.advance(now).overdue.length),
+      [0, 5_000],
+    );
+  });
 });

@@ -23,7 +23,7 @@ const WEIGHTS = { leader: 50, standby: 10, follower: 1 } as const;
 /** An answer is overdue after this time, or after three times as long as the agent's last one took. */
 const OVERDUE_MS = 1_000;
 
-/** How long a silent agent's last answer is shown as stale, and the longest harmless pause in polling. */
+/** How long a silent agent's last answer is shown as stale, and a pause in polling that is always harmless. */
 const STALE_LIMIT_MS = 10_000;
 
 /** Added to the wait of a node that should be asked next. */
@@ -87,7 +87,9 @@ export class PollSchedule {
     const gap = now - (this.#advancedAt ?? now);
     this.#advancedAt = now;
     this.#budget = Math.min(BUDGET_PER_SECOND, this.#budget + (gap * BUDGET_PER_SECOND) / 1_000);
-    const overdue = gap > STALE_LIMIT_MS ? [...this.#entries.keys()] : [];
+    // In a large mesh, an answer waits for a whole round anyway, and a shorter pause must not make all stale.
+    const roundMs = (1_000 * this.#entries.size) / BUDGET_PER_SECOND;
+    const overdue = gap > Math.max(STALE_LIMIT_MS, roundMs) ? [...this.#entries.keys()] : [];
     for (const [name, request] of this.#inProgress) {
       // The answer may be waiting to be read.
       if (gap > BUSY_MS) request.overdueAt += gap;
