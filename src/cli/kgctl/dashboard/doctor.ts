@@ -40,7 +40,7 @@ export class LiveDoctor {
 
   /** Starts a run if one is due. */
   tick(): void {
-    const { snapshot, changes, reading } = this.#mesh;
+    const { snapshot, changes, outages, reading } = this.#mesh;
     const { value: status, error, absent } = reading;
     if (error !== undefined || absent !== undefined) {
       const read = async () => (absent === undefined ? Promise.reject(new Error(error)) : { absent });
@@ -56,7 +56,8 @@ export class LiveDoctor {
     }
     if (status !== this.#status) this.#symptoms = symptomsOf(status);
     this.#status = status;
-    void this.#runIfDue(`${changes} ${this.#symptoms}`, status.nodes.length, () =>
+    // A run that spans an outage blames the agents for it, so the next one comes early.
+    void this.#runIfDue(`${changes} ${outages} ${this.#symptoms}`, status.nodes.length, () =>
       this.#run(snapshot, status),
     );
   }

@@ -35,6 +35,8 @@ export class LiveMesh {
   snapshot: MeshSnapshot | undefined;
   /** Counts the changes of Nodes and Peers that `snapshot` includes. */
   changes = 0;
+  /** Counts the outages of the API server that have ended. */
+  outages = 0;
   reading: Reading<ClusterStatus> = {};
   readonly #client: KubeClient;
   readonly #values: MeshValues;
@@ -95,6 +97,7 @@ export class LiveMesh {
         else this.#set({ ...this.reading, absent: undefined, error: this.#watchError });
       },
       onConnected: () => {
+        if (this.#watchError !== undefined) this.outages += 1;
         this.#watchError = undefined;
         this.#buildAfter(this.#buildMs);
       },

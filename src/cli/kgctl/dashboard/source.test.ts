@@ -153,6 +153,7 @@ describe("the dashboard's source", { concurrency: true, timeout: 60_000 }, () =>
     api.delete({ apiVersion: "v1", kind: "Node", name: "b1" });
     await api.resume();
     await until(({ status }) => status.error === undefined && status.value?.nodes.length === 2);
+    await until(({ doctor }) => doctor.error === undefined && doctor.value);
   });
 
   it("shows the topology to a user who may read nothing else", async (t) => {
