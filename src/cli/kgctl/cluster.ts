@@ -139,9 +139,8 @@ export async function watchMesh(
       project: (object) => (resource === NODES ? trimNode(object) : object),
       onChange(change) {
         // At 5,000 nodes, there are 170 check-ins a second. They can wait for the next resync.
-        const isRoutine =
-          resource === NODES && change.kind === "changed" && reader.isRoutine(change.previous, change.object);
-        if (isRoutine) return;
+        const isUpdate = resource === NODES && change.kind === "changed";
+        if (isUpdate && reader.recordIfRoutine(change.previous, change.object)) return;
         changes += 1;
         queue.add();
       },
@@ -189,16 +188,19 @@ class MeshReader {
   }
 
   /** Whether an update is only a live node's check-in, or changes nothing that the mesh reads. */
-  isRoutine(before: RawObject, after: RawObject): boolean {
+  recordIfRoutine(before: RawObject, after: RawObject): boolean {
     const withoutCheckIn = (raw: RawObject) => {
       const node = this.#project(raw);
       const [version] = runsKilomesh(node) ? (annotationsOf(node)[AGENT_ANNOTATION] ?? "").split(" ") : [];
       const annotations = { ...annotationsOf(node), [ANNOTATIONS.lastSeen]: "", [AGENT_ANNOTATION]: version };
       return { ...node, metadata: { ...node.metadata, annotations } };
     };
-    const advance = lastSeenOf(this.#project(after)) - lastSeenOf(this.#project(before));
-    const keepsLiveness = advance === 0 || (advance > 0 && this.#alive.has(after.metadata.name));
-    return keepsLiveness && sameValue(withoutCheckIn(before), withoutCheckIn(after));
+    const checkIn = { name: after.metadata.name, lastSeen: lastSeenOf(this.#project(after)) };
+    const advance = checkIn.lastSeen - lastSeenOf(this.#project(before));
+    const isLiveCheckIn = advance > 0 && this.#alive.has(checkIn.name);
+    // Dated by the next resync, check-ins could seem far enough apart for an outage, which spares dead nodes.
+    if (isLiveCheckIn) this.#liveness.record(checkIn, clock.elapsed(), clock.now());
+    return (advance === 0 || isLiveCheckIn) && sameValue(withoutCheckIn(before), withoutCheckIn(after));
   }
 
   #project(raw: RawObject): NodeObject {

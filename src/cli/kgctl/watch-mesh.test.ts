@@ -6,6 +6,7 @@ import { PEER_CRD } from "../../api/index.ts";
 import { createKubeClient } from "../../kube/index.ts";
 import { startApiServer } from "../../lab/control-plane/fake/index.ts";
 import { checkInPatch } from "../../mesh/index.ts";
+import { systemClock } from "../../runtime/index.ts";
 import { flagValues } from "../framework/flags.ts";
 import { MESH_FLAGS, watchMesh } from "./cluster.ts";
 
@@ -36,4 +37,42 @@ it("watchMesh takes no snapshot for a live node's check-in, unless its version c
   await delay(200);
   api.put(node(now + 2, "1.0.0+nat"));
   assert.match(String(await next), /\+nat/);
+});
+
+it("watchMesh dates a skipped check-in by its arrival, and follows a stale node's return at once", async (t) => {
+  const start = Math.floor(Date.now() / 1_000);
+  const node = (name: string, seconds: number, version = "1.0.0") => ({
+    apiVersion: "v1",
+    kind: "Node",
+    metadata: { name, annotations: checkInPatch({ now: start + seconds, version }) },
+  });
+  const objects = JSON.parse(JSON.stringify([PEER_CRD, node("a", 0), node("b", 0)]));
+  const api = await startApiServer({ objects });
+  const client = createKubeClient({ config: { server: api.url, source: "test", credentials: () => ({}) } });
+  const elapsed = systemClock.elapsed.bind(systemClock);
+  let skippedMs = 0;
+  t.mock.method(systemClock, "elapsed", () => elapsed() + skippedMs);
+  const events = new EventEmitter();
+  const stop = await watchMesh(client, flagValues(MESH_FLAGS, []).values, {
+    onSnapshot: ({ input: { liveness } }) => {
+      const alive = ["a", "b"].filter((name) => liveness?.isAlive({ name, lastSeen: start }, "receipt"));
+      events.emit("snapshot", alive.join());
+    },
+    onError: (error) => events.emit("error", error),
+    resyncMs: 600_000,
+  });
+  t.after(async () => {
+    await stop();
+    client.close();
+    await api.close();
+  });
+  assert.deepEqual(await once(events, "snapshot"), ["a,b"]);
+  skippedMs = 30_000;
+  api.put(node("a", 30));
+  await delay(200);
+  skippedMs = 61_000;
+  api.put(node("a", 61, "1.0.1"));
+  assert.deepEqual(await once(events, "snapshot"), ["a"]);
+  api.put(node("b", 62));
+  assert.deepEqual(await once(events, "snapshot"), ["a,b"]);
 });
