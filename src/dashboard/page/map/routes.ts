@@ -73,7 +73,7 @@ function exit(from: Placed, to: Point & Partial<Placed>, channel: number | undef
   const port = portOf(from);
   const direction = TOWARDS_MIDDLE[from.side];
   const [dx, dy] = [Math.abs(to.x - from.x), Math.abs(to.y - from.y)];
-  // Lines within one side reach further out the longer they are, so that they nest.
+  // A line between two items in the same column curves out more if it is longer, so it encloses shorter ones.
   if (from.side === to.side)
     return [port, move(port, direction, Math.min(MIDDLE * 0.8, 30 + (dx + dy) * 0.2))];
   if (direction.y === 0) {
