@@ -135,7 +135,7 @@ test("delivers nothing after a listener unsubscribes, even from queued datagrams
   assert.equal(received, 1);
 });
 
-test("reports an overrun only when the queue is empty, because the kernel drops events until then", () => {
+test("reports an overrun before it yields, and again when the queue is empty and the kernel stops dropping", () => {
   const addon = new FakeAddon();
   const reported: string[] = [];
   subscribe({
@@ -147,8 +147,9 @@ test("reports an overrun only when the queue is empty, because the kernel drops 
   });
   const more = Array.from({ length: 5_000 }, () => kernelMessage({ type: 24 }));
   addon.emit(-constants.errno.ENOBUFS, ...more);
-  assert.equal(reported.includes("overrun"), false, "it yields before the queue is drained");
+  assert.ok(reported.length < 5_000, "it yields before the queue is drained");
+  assert.equal(reported.at(-1), "overrun");
   addon.emit();
   assert.equal(reported.filter((what) => what === "event").length, 5_000);
-  assert.deepEqual([reported.indexOf("overrun"), reported.lastIndexOf("overrun")], [5_000, 5_000]);
+  assert.equal(reported.at(-1), "overrun");
 });

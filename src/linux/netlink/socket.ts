@@ -261,7 +261,7 @@ export interface SubscriptionOptions extends NetlinkOptions {
   /** Bytes. @default 4 MiB, doubled by the kernel */
   readonly receiveBuffer?: number | undefined;
   readonly onMessage: (message: NetlinkMessage) => void;
-  /** Called when events were lost, so anything may have changed. The subscription keeps working. */
+  /** Called at least once when events were lost, so anything may have changed. The subscription keeps working. */
   readonly onOverrun: () => void;
 }
 
@@ -284,7 +284,7 @@ export function subscribe(options: SubscriptionOptions): () => void {
 
   /**
    * After ENOBUFS, the kernel silently drops events until the queue is empty (NETLINK_S_CONGESTED). The
-   * overrun is reported only then, so that a listener that rereads the state misses nothing.
+   * overrun is reported last then, so that a listener that rereads the state misses nothing.
    */
   function drain(): void {
     for (let read = 0; open && read < DRAIN_LIMIT; read++) {
@@ -302,6 +302,8 @@ export function subscribe(options: SubscriptionOptions): () => void {
         if (open) options.onMessage(message);
       }
     }
+    // Other work runs next, and must not trust the state. A gateway, for one, tells standbys that it is repairing.
+    if (open && lost) options.onOverrun();
   }
 }
 

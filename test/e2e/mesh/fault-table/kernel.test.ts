@@ -95,12 +95,17 @@ describe("changes to a host's network configuration", () => {
     const s1 = mesh.host("s1");
     const before = await fingerprint(s1);
     const drops = await droppedEvents(s1);
-    await mesh.assertLoss(t, "events-overrun", { through: THROUGH_S1, elsewhere: AVOIDING_S1 }, async () => {
+    const failovers = await mesh.metric("kilomesh_failovers_total");
+    const flows = { through: THROUGH_S1, elsewhere: AVOIDING_S1, unavoidable: 80 };
+    await mesh.assertLoss(t, "events-overrun", flows, async () => {
       s1.kg?.signal("SIGSTOP");
       await churnRoutes(s1, EVENTS / 2, "table 999");
       await deleteRoutes(s1);
+      // Past the failover timeout, n2 replaces its healthy leader unless the first reply of s1 reports the repair.
+      await sleep(800);
       s1.kg?.signal("SIGCONT");
     });
+    assert.equal(await mesh.metric("kilomesh_failovers_total"), failovers);
     assert.ok((await droppedEvents(s1)) > drops, "the socket did not overflow");
     await waitUntilRestored(s1, before);
   });
