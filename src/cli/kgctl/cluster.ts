@@ -144,7 +144,8 @@ export async function watchMesh(
         changes += 1;
         queue.add();
       },
-      onSynced: () => queue.add(),
+      // Skips the debounce, which a large cluster's check-ins would extend to its maximum.
+      onSynced: () => queue.addAfter(0),
       onStatus(status) {
         if (status.kind === "failed" && !isExpired(status.error)) handlers.onError(status.error);
         if (status.kind === "live" && nodes.live && peers.live) handlers.onConnected?.();
