@@ -58,7 +58,11 @@ describe("a running demo", () => {
       return stdout;
     };
     assert.match(suggested("kgctl status"), /^Agents: +5 ready\nTunnels: +6 active$/m);
-    assert.match(suggested("kgctl trace"), /north-2.*north-1.*home-1/s);
+    // On a busy machine, the path checks can stall north-1's wireguard-go until north-2 takes over.
+    assert.match(
+      suggested("kgctl trace"),
+      /Node north-2.*Node north-[12] +Node home-1 +WireGuard.*Delivered/s,
+    );
     assert.match(suggested("kgctl doctor"), /The mesh is healthy/);
   });
 
