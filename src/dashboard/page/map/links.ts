@@ -149,14 +149,19 @@ function selector(selection: Selection | undefined, { members }: Groups): (a: st
 
 function bundles({ status }: MapInput, { itemOf }: Groups, table: LinkTable): Link[] {
   return [...new Set(itemOf.values())].flatMap((item) => {
-    const has = (state: LinkState) =>
-      state !== "broken" && item.members.some(({ tunnels }) => (tunnels?.[state] ?? 0) > 0);
-    if (!STATES.some(has)) return [];
+    const count = (state: LinkState) =>
+      state === "broken" ? 0 : item.members.reduce((sum, { tunnels }) => sum + (tunnels?.[state] ?? 0), 0);
+    const total = STATES.reduce((sum, state) => sum + count(state), 0);
+    if (total === 0) return [];
+    // The first agent to answer reports a tunnel to every location, which says little about the others.
+    const isMostlyUnknown = count("unknown") > total / 2;
+    const shows = (state: LinkState) =>
+      isFaulty(state) ? status.tunnels === undefined : !isMostlyUnknown || state === "unknown";
     // A faulty tunnel that has its own line does not colour the bundle.
     const inner = table.inner.get(item);
     const state = worse(
       isFaulty(inner) ? inner : undefined,
-      STATES.find((each) => has(each) && (status.tunnels === undefined || !isFaulty(each))),
+      STATES.find((each) => count(each) > 0 && shows(each)),
     );
     const id = `${item.id} ${BUNDLE}`;
     return {

@@ -260,6 +260,18 @@ describe("the map's lines", () => {
     assert.equal(selected.filter(({ marks, isExternal }) => marks.has("selected") && !isExternal).length, 49);
   });
 
+  it("draws a bundle as unknown while most of its tunnels are, unless one is faulty", () => {
+    const bundleOf = (counts: object) => {
+      const tunnels = { active: 0, idle: 0, stale: 0, missing: 0, "no-handshake": 0, unknown: 0, ...counts };
+      const nodes = ROWS.nodes.map((each) => (each.role === "leader" ? { ...each, tunnels } : each));
+      const { links } = draw({ ...ROWS, nodes, tunnels: undefined });
+      return links.find(({ id }) => id === "Location/l0007 Bundle")?.state;
+    };
+    assert.equal(bundleOf({ active: 1, unknown: 48 }), "unknown");
+    assert.equal(bundleOf({ active: 48, unknown: 1 }), "active");
+    assert.equal(bundleOf({ stale: 1, unknown: 48 }), "stale");
+  });
+
   it("limits the lines when everything is broken, and says so", () => {
     const brokenPaths = (ROWS.tunnels ?? []).flatMap(({ ends: [a, b] }) =>
       b.kind === "Node" ? broken(a.name, b.name) : [],
