@@ -47,7 +47,7 @@ export function retryDelay(failures: number, error: unknown, random: () => numbe
 }
 
 /** Returns 5 to 10 minutes in milliseconds, for an optional permission that an administrator must grant. */
-export function forbiddenDelay(random: () => number): number {
+function forbiddenDelay(random: () => number): number {
   return MAX_FORBIDDEN_DELAY_MS * (0.5 + 0.5 * random());
 }
 

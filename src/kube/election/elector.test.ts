@@ -214,11 +214,30 @@ describe("leader election", () => {
     server.faults.set("a", FORBIDDEN);
     const a = candidate("a");
     a.start();
+    await clock.advance(120_000);
+    const early = server.requests.length;
     await clock.advance(3_600_000);
-    assert.ok(server.requests.length >= 6 && server.requests.length <= 13, `${server.requests.length}`);
+    const later = server.requests.length - early;
+    assert.ok(later >= 6 && later <= 13, `${later}`);
     assert.equal(failures.length, server.requests.length);
     server.faults.clear();
     await clock.advance(600_000);
+    assert.equal(a.leading, true);
+    await stopAll(clock, a);
+  });
+
+  it("leads again within seconds of a restart in which the API server denies requests", async () => {
+    const { clock, server, candidate } = createHarness();
+    const a = candidate("a");
+    a.start();
+    await clock.advance(100);
+    for (const fault of [UNREACHABLE, FORBIDDEN]) {
+      server.faults.set("a", fault);
+      await clock.advance(20_000);
+    }
+    assert.equal(a.leading, false);
+    server.faults.clear();
+    await clock.advance(5_000);
     assert.equal(a.leading, true);
     await stopAll(clock, a);
   });

@@ -2,10 +2,10 @@
 
 import { type Clock, sleep, systemClock, withTimeout } from "../../runtime/index.ts";
 import type { KubeClient } from "../client/client.ts";
-import { isConflict, isForbidden, isNotFound } from "../errors.ts";
+import { isConflict, isNotFound } from "../errors.ts";
 import type { LeaseObject } from "../objects.ts";
 import { LEASES } from "../resources.ts";
-import { forbiddenDelay, retryDelay } from "../retry.ts";
+import { ApiRetryPolicy } from "../retry.ts";
 
 /** Other candidates may take a Lease that has not changed for this long. */
 const LEASE_DURATION_MS = 15_000;
@@ -107,19 +107,20 @@ class LeaseElector implements Elector {
   }
 
   async #loop(signal: AbortSignal): Promise<void> {
-    let failures = 0;
+    const retry = new ApiRetryPolicy(this.#random, true);
     while (!signal.aborted) {
       let delay = RETRY_PERIOD_MS * (0.8 + 0.4 * this.#random());
       try {
         const wrote = await this.#tryAcquireOrRenew(signal);
-        failures = 0;
+        retry.succeeded();
         this.#options.onContact?.(wrote);
       } catch (error) {
         this.#isCurrent = false;
         if (signal.aborted) break;
         if (!isConflict(error)) {
-          failures += 1;
-          delay = this.#delayAfter(error, failures, delay);
+          const backoff = retry.failed(error, this.#clock.elapsed());
+          // The leader does not back off, because it must renew before the deadline.
+          if (!this.leading) delay = Math.max(delay, backoff);
           this.#options.onFailure?.(error, delay);
         }
       }
@@ -128,13 +129,6 @@ class LeaseElector implements Elector {
       this.#reportChange();
     }
     await this.#release();
-  }
-
-  /** The leader does not back off, because it must renew before the deadline. */
-  #delayAfter(error: unknown, failures: number, period: number): number {
-    if (this.leading) return period;
-    if (isForbidden(error)) return forbiddenDelay(this.#random);
-    return Math.max(period, retryDelay(failures, error, this.#random));
   }
 
   /** Reads the Lease if necessary, and acquires or renews it if possible. Resolves to whether it wrote. */

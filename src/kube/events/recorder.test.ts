@@ -275,8 +275,11 @@ describe("Event recorder", () => {
     server.faults.set("a", FORBIDDEN);
     recorder.start();
     recorder.setWarnings([warning("lap")]);
+    await clock.advance(2 * MINUTE);
+    assert.ok((failures[0]?.retryInMs ?? MINUTE) < 5_000, "a starting API server denies requests too");
+    failures.length = 0;
     await clock.advance(60 * MINUTE);
-    assert.ok(server.requests.length >= 6 && server.requests.length <= 13, `${server.requests.length}`);
+    assert.ok(failures.length >= 6 && failures.length <= 13, `${failures.length}`);
     assert.ok(failures.every(({ retryInMs }) => retryInMs >= 5 * MINUTE));
     await recorder.stop();
   });

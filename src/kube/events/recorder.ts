@@ -2,10 +2,10 @@
 
 import { type Clock, type RetryPolicy, systemClock, WorkQueue, withTimeout } from "../../runtime/index.ts";
 import type { KubeClient } from "../client/client.ts";
-import { isConflict, isForbidden, isNotFound, StatusError } from "../errors.ts";
+import { isConflict, isNotFound, StatusError } from "../errors.ts";
 import type { EventObject } from "../objects.ts";
 import { EVENTS } from "../resources.ts";
-import { forbiddenDelay, retryDelay } from "../retry.ts";
+import { ApiRetryPolicy } from "../retry.ts";
 import { type DueEvent, EventTracker } from "./tracker.ts";
 import { EVENT_NAMESPACE, eventName, type ObjectWarning } from "./warning.ts";
 
@@ -194,17 +194,10 @@ class EventTimeoutError extends Error {
 }
 
 function retryPolicy(random: () => number): RetryPolicy {
-  let failures = 0;
+  const policy = new ApiRetryPolicy(random, true);
   return {
-    failed(error) {
-      failures += 1;
-      return isForbidden(error)
-        ? forbiddenDelay(random)
-        : POLL_INTERVAL_MS + retryDelay(failures, error, random);
-    },
-    succeeded() {
-      failures = 0;
-    },
+    failed: (error, at) => POLL_INTERVAL_MS + policy.failed(error, at),
+    succeeded: () => policy.succeeded(),
   };
 }
 
