@@ -32,6 +32,18 @@ test("the subnet and the prefixes of all Peers and nodes get unreachable routes,
   ]);
 });
 
+test("a rule that both the routes and the guard need is planned once", () => {
+  const at = { location: "a", endpoint: "203.0.113.1:51820" };
+  const nodes = [
+    node({ ...at, name: "a0", key: K2, internalIP: "10.0.0.1/24" }),
+    node({ ...at, name: "a1", key: K2, internalIP: "10.0.0.2/24", podCIDR: "0.0.0.0/0" }),
+    node({ ...at, name: "a2", key: K3, internalIP: "203.0.113.1/32", podCIDR: "10.244.0.0/24" }),
+  ];
+  const options = { encapsulate: "crosssubnet", local: true, routeInternalIP: false } as const;
+  const { rules } = plan("a2", { nodes, options, own: { addresses: [address("10.0.0.2")] } }).state;
+  assert.equal(rules.filter(({ from, to }) => from !== undefined && to?.text === "10.0.0.2/32").length, 1);
+});
+
 test("a host's own pod CIDR gets an unreachable route", () => {
   for (const local of [true, false])
     assert.ok(unreachable(plan("b1", { options: { local } })).includes("10.244.2.0/24"));

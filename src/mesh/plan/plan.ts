@@ -49,7 +49,7 @@ import { endpointsToPublish } from "./nat.ts";
 import { endpointsInPods, withoutShadowingPrefixes } from "./nesting.ts";
 import { cniRoutesNeighbours, outrankCniRoutes, planOverlay } from "./overlay.ts";
 import { nodeClaims, type Ownership, resolveOwners } from "./ownership.ts";
-import { hostRouting } from "./routes.ts";
+import { hostRouting, uniqueRules } from "./routes.ts";
 import { endpointAsLeader, reachedDirectly, type SourceContext } from "./sources.ts";
 import { splitUnreachable } from "./split-ranges.ts";
 import { Underlay } from "./underlay.ts";
@@ -196,7 +196,7 @@ export function planHost(input: PlanInput): Plan {
     tunnel,
     ...dualStack.state,
     routes,
-    rules: [...routing.rules, ...cilium.rules, ...guard.rules, ...probe.rules, ...outer.rules],
+    rules: uniqueRules([...routing.rules, ...cilium.rules, ...guard.rules, ...probe.rules, ...outer.rules]),
     firewall: planFirewall({
       facts,
       vicinity,

@@ -12,6 +12,7 @@ import {
   type Prefix,
   uniquePrefixes,
 } from "../../ip/index.ts";
+import { ruleKey } from "../changes/diff.ts";
 import { type Claimant, isOlder } from "../facts/seniority.ts";
 import type { Rule } from "../host-state.ts";
 import { MAIN_TABLE, RULE_PRIORITY } from "../names.ts";
@@ -53,7 +54,7 @@ export interface HostRouting {
   readonly problems: readonly Problem[];
 }
 
-/** Keeps the order of the candidates and removes duplicates. */
+/** Keeps the order of the candidates and removes duplicate routes. */
 export function hostRouting(candidates: CandidateRouting, rules: RoutingContext): HostRouting {
   const filter = new RouteFilter(rules);
   for (const route of candidates.routes) filter.add(route);
@@ -61,7 +62,7 @@ export function hostRouting(candidates: CandidateRouting, rules: RoutingContext)
   const policies = candidates.rules.map((rule): Rule => ({ priority: RULE_PRIORITY, ...rule }));
   return {
     routes: [...filter.routes.values()],
-    rules: uniqueRules(policies),
+    rules: policies,
     claims,
     parts: filter.parts,
     refused: uniquePrefixes(filter.refused),
@@ -284,11 +285,7 @@ function refusalOf(
   return undefined;
 }
 
-function uniqueRules(rules: readonly Rule[]): Rule[] {
-  const byText = new Map<string, Rule>();
-  for (const rule of rules) {
-    const text = `${rule.from?.text} ${rule.to?.text} ${rule.inputLink} ${rule.table}`;
-    if (!byText.has(text)) byText.set(text, rule);
-  }
-  return [...byText.values()];
+/** The kernel holds a rule once, so a host would never match a plan that has it twice. */
+export function uniqueRules(rules: readonly Rule[]): Rule[] {
+  return [...new Map(rules.map((rule) => [ruleKey(rule), rule])).values()];
 }
