@@ -2,8 +2,9 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import fc from "fast-check";
-import { containsAddress, containsPrefix } from "../../../src/ip/index.ts";
+import { containsAddress, containsPrefix, hostPrefix } from "../../../src/ip/index.ts";
 import type { RawObject } from "../../../src/kube/objects.ts";
+import { isOlder } from "../../../src/mesh/facts/seniority.ts";
 import { NOW } from "../../../src/mesh/fixtures.test-kit.ts";
 import {
   applyChanges,
@@ -164,7 +165,18 @@ function deviceChange(before: Plan, after: Plan): DeviceChange {
 /** Returns the allowed IPs that nodes lost, except allowed-location-ips, which yield to Peers as in Kilo. */
 function lostByNodes(before: Plan, after: Plan): string[] {
   const locationIPs = before.topology.segments.flatMap(({ allowedLocationIPs }) => allowedLocationIPs);
-  const mayGo = new Set(locationIPs.map(({ text }) => text));
+  // A segment that announces no tunnel address yet avoids the addresses of older Peers.
+  const provisional = before.topology.segments
+    .filter(({ members, tunnelAddress }) =>
+      members.every((node) => node.tunnelAddress?.text !== tunnelAddress.text),
+    )
+    .map(({ tunnelAddress }) => hostPrefix(tunnelAddress));
+  // A Peer keeps its address against a newer node.
+  const added = after.topology.peers.find(({ name }) => name === "zz")?.facts;
+  const newer = before.topology.segments
+    .flatMap(({ members }) => members)
+    .flatMap((node) => (added !== undefined && isOlder(added, node) ? node.hosts : []));
+  const mayGo = new Set([...locationIPs, ...provisional, ...newer].map(({ text }) => text));
   const remaining = new Set(ofNodes(after));
   return ofNodes(before).filter((entry) => !remaining.has(entry) && !mayGo.has(entry.split(" ")[1] ?? ""));
 }
@@ -175,12 +187,12 @@ function ofNodes({ state, topology }: Plan): string[] {
   return peers.flatMap(({ publicKey, allowedIPs }) => allowedIPs.map(({ text }) => `${publicKey} ${text}`));
 }
 
-/** Omits the parts of a network that is split around the API server, because a blocked range replaces some of them. */
+/** Omits the parts of a network that is split around the API server or an endpoint, because a blocked range replaces some of them. */
 function unicast({ state: { routes }, topology }: Plan, { facts }: FuzzMesh): HostState["routes"] {
   const networks = topology.peers.flatMap((peer) => peer.facts.allowedIPs);
-  const split = networks.filter((network) =>
-    facts.own?.apiServer?.some((server) => containsAddress(network, server)),
-  );
+  const { apiServer = [], learned = [] } = facts.own ?? {};
+  const needed = [...apiServer, ...learned.map(({ endpoint }) => endpoint.address)];
+  const split = networks.filter((network) => needed.some((address) => containsAddress(network, address)));
   return routes.filter(
     ({ kind, destination }) =>
       kind === "unicast" && !split.some((network) => containsPrefix(network, destination)),

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import fc from "fast-check";
-import { type Address, addressAt, containsAddress, parsePrefix } from "../../../src/ip/index.ts";
+import { type Address, addressAt, containsAddress, type Prefix, parsePrefix } from "../../../src/ip/index.ts";
 import { NOW } from "../../../src/mesh/fixtures.test-kit.ts";
 import { ANNOTATIONS } from "../../../src/mesh/index.ts";
 import { DataPlane, type Trace } from "./data-plane.ts";
@@ -119,7 +119,11 @@ describe("the plans of a cluster with faults", () => {
           for (const destination of internal.filter(({ family }) => family === source.family)) {
             const trace = plane.send(from, source, destination);
             const message = `${from.name} to ${destination.text}: ${JSON.stringify(trace)}`;
-            if (!isLeftToCni(plane, trace, destination, cluster)) assert.notEqual(trace.end, "out", message);
+            if (
+              !isLeftToCni(plane, trace, destination, cluster) &&
+              !isLocationIP(plane, trace, destination, cluster)
+            )
+              assert.notEqual(trace.end, "out", message);
             assert.notEqual(trace.end, "loop", message);
           }
         }
@@ -162,11 +166,27 @@ function meshAddresses(plane: DataPlane, { hosts, options }: Cluster, objects: O
 
 /** With `--local=false`, the mesh does not route a neighbour's pod CIDR, even if that covers a stale node's. */
 function isLeftToCni(plane: DataPlane, { hops }: Trace, to: Address, { options, hosts }: Cluster): boolean {
-  const neighbours = options.local ? [] : (plane.plans.get(hops.at(-1) ?? "")?.topology.own?.members ?? []);
+  const last = plane.hostNamed(hops.at(-1));
+  const topology = plane.plans.get(last?.name ?? "")?.topology;
+  if (options.local || topology === undefined) return false;
+  // A host that is stale itself has no segment.
+  const neighbours =
+    topology.own?.members ??
+    topology.segments
+      .flatMap(({ members }) => members)
+      .filter(({ name }) => plane.hostNamed(name)?.site === last?.site);
   return neighbours.some(({ name, podCIDRs }) => {
     const actual = hosts.find((host) => host.name === name)?.podCIDR;
     return podCIDRs.some((pods) => pods.text !== actual?.text && containsAddress(pods, to));
   });
+}
+
+/** A location does not block its own allowed-location-ips, even if a Peer that gets no route lists them too. */
+function isLocationIP(plane: DataPlane, { hops }: Trace, to: Address, { options, hosts }: Cluster): boolean {
+  const contains = (prefix: Prefix) => containsAddress(prefix, to);
+  const members = plane.plans.get(hops.at(-1) ?? "")?.topology.own?.members ?? [];
+  const local = members.flatMap(({ allowedLocationIPs }) => allowedLocationIPs);
+  return local.some(contains) && ![options.subnet, ...hosts.map(({ podCIDR }) => podCIDR)].some(contains);
 }
 
 function textsOf(prefixes: readonly { readonly text: string }[]): string {
