@@ -57,6 +57,8 @@ export function kiloStandIn(apiServer: string): object[] {
     `--master=${apiServer}`,
     "--encapsulate=never",
     "--subnet=10.9.0.0/24",
+    // Kilo has no failover. With it, an outage in one test would cause a failback in the next.
+    "--failover=false",
   ];
   const spec = {
     serviceAccountName: "kilo",
