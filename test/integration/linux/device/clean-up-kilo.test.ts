@@ -61,7 +61,7 @@ describe("kg clean-up and Kilo", () => {
 
   test("--for-kilo removes our routes, keeps the device and needs no API server", async () => {
     onHost(kind === "kernel" ? `ip link add ${LINK} type wireguard` : `wireguard-go ${LINK} >/dev/null 2>&1`);
-    onHost(`wg genkey | wg set ${LINK} private-key /dev/stdin; ip address add 10.4.0.1/16 dev ${LINK}
+    onHost(`wg genkey | wg set ${LINK} private-key /proc/self/fd/0; ip address add 10.4.0.1/16 dev ${LINK}
       ip link set ${LINK} up; ip route add 10.2.3.0/24 dev ${LINK} proto 171`);
     const device = () => onHost(`wg show ${LINK} public-key; ip -4 -br address show ${LINK}`);
     const before = device();

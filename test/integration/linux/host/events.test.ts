@@ -90,8 +90,8 @@ describe("kernel events", () => {
     assert.ok(forwarding > 0, "a change of ip_forward may have been lost");
     stop();
 
-    await settle();
-    kinds.length = 0;
+    // The overrun is reported repeatedly until the socket is drained, which takes long in an emulated machine.
+    while (kinds.splice(0).length > 0) await settle();
     ipBatch(["route del 10.128.1.0/24 dev kilo0 proto 171"]);
     await until("the removal of kg's route", () => kinds.includes("routes"));
     assert.deepEqual(kinds, ["routes"]);
