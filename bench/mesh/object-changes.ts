@@ -4,7 +4,7 @@
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { waitUntilConverged } from "../../src/lab/index.ts";
-import type { DemoMesh, Device } from "./demo-mesh.ts";
+import { type DemoMesh, type Device, metricOf } from "./demo-mesh.ts";
 
 interface Change {
   readonly name: string;
@@ -12,6 +12,8 @@ interface Change {
   readonly affected: readonly string[];
   /** Nodes that gain or lose leadership, and with it all their peers. */
   readonly leaders?: readonly string[] | undefined;
+  /** A node that must apply the change, if roaming undoes it before the devices can be compared. */
+  readonly appliedBy?: string | undefined;
   readonly make: () => Promise<unknown>;
 }
 
@@ -72,7 +74,13 @@ async function nodeChanges(mesh: DemoMesh): Promise<readonly Change[]> {
   return [
     { name: "allowed-location-ips", affected, make: set("south-1", "allowed-location-ips", "10.2.0.200/32") },
     { name: "allowed-location-ips off", affected, make: set("south-1", "allowed-location-ips", null) },
-    { name: "force-endpoint", affected, make: set("south-1", "force-endpoint", `${ELSEWHERE}:51820`) },
+    {
+      name: "force-endpoint",
+      affected,
+      // The standbys' probes keep arriving from the true address, and WireGuard follows them.
+      appliedBy: "north-1",
+      make: set("south-1", "force-endpoint", `${ELSEWHERE}:51820`),
+    },
     {
       name: "leader",
       affected: [north1 ?? "", north2 ?? ""],
@@ -84,9 +92,10 @@ async function nodeChanges(mesh: DemoMesh): Promise<readonly Change[]> {
 
 async function othersTouchedBy(
   mesh: DemoMesh,
-  { name, affected, leaders = [], make }: Change,
+  { name, affected, leaders = [], appliedBy, make }: Change,
 ): Promise<string[]> {
-  const before = await mesh.devices();
+  const applies = async () => appliedBy && metricOf(mesh.lab.host(appliedBy), "kilomesh_applies_total");
+  const [before, appliesBefore] = [await mesh.devices(), await applies()];
   await make();
   await settle(mesh);
   const after = await mesh.devices();
@@ -96,7 +105,8 @@ async function othersTouchedBy(
       touchedPeers(device, after.get(node) ?? new Map()).map((key) => ({ node, key })),
     );
   const untouched = affected.find((key) => touched.every((peer) => peer.key !== key));
-  if (untouched !== undefined) throw new Error(`${name} does not touch the peer ${untouched} on any node`);
+  if (untouched !== undefined && (await applies()) === appliesBefore)
+    throw new Error(`${name} does not touch the peer ${untouched} on any node`);
   return touched
     .filter(({ key }) => !affected.includes(key))
     .map(({ node, key }) => `${name}: ${node}, peer ${key}`);
