@@ -2,7 +2,14 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import fc from "fast-check";
-import { type Address, addressAt, containsAddress, type Prefix, parsePrefix } from "../../../src/ip/index.ts";
+import {
+  type Address,
+  addressAt,
+  containsAddress,
+  containsPrefix,
+  type Prefix,
+  parsePrefix,
+} from "../../../src/ip/index.ts";
 import { NOW } from "../../../src/mesh/fixtures.test-kit.ts";
 import { ANNOTATIONS } from "../../../src/mesh/index.ts";
 import { DataPlane, type Trace } from "./data-plane.ts";
@@ -121,7 +128,7 @@ describe("the plans of a cluster with faults", () => {
             const message = `${from.name} to ${destination.text}: ${JSON.stringify(trace)}`;
             if (
               !isLeftToCni(plane, trace, destination, cluster) &&
-              !isLocationIP(plane, trace, destination, cluster)
+              !isLocationIP(plane, trace, destination, cluster, objects)
             )
               assert.notEqual(trace.end, "out", message);
             assert.notEqual(trace.end, "loop", message);
@@ -155,7 +162,9 @@ function isShared(address: Address, { hosts }: Cluster): boolean {
 /** Returns addresses that must stay inside the mesh: those of pods, tunnels and Peers. */
 function meshAddresses(plane: DataPlane, { hosts, options }: Cluster, objects: Objects): Address[] {
   const { peers } = objects;
-  const pods = hosts.filter(({ name }) => plane.hasPods(name, objects)).map(podOf);
+  const pods = hosts
+    .filter((host) => plane.hasPods(host.name, objects) && !isCoveredAndAbsent(host, plane, objects))
+    .map(podOf);
   const tunnels = [addressAt(options.subnet, 1), addressAt(options.subnet, 3), addressAt(options.subnet, 77)];
   const ofPeers = peers.flatMap(({ spec }) => spec?.allowedIPs ?? []).map((text) => parsePrefix(text));
   const inside = ofPeers.filter((prefix) => prefix !== undefined && prefix.length > 0);
@@ -166,27 +175,41 @@ function meshAddresses(plane: DataPlane, { hosts, options }: Cluster, objects: O
 
 /** With `--local=false`, the mesh does not route a neighbour's pod CIDR, even if that covers a stale node's. */
 function isLeftToCni(plane: DataPlane, { hops }: Trace, to: Address, { options, hosts }: Cluster): boolean {
-  const last = plane.hostNamed(hops.at(-1));
-  const topology = plane.plans.get(last?.name ?? "")?.topology;
-  if (options.local || topology === undefined) return false;
-  // A host that is stale itself has no segment.
-  const neighbours =
-    topology.own?.members ??
-    topology.segments
-      .flatMap(({ members }) => members)
-      .filter(({ name }) => plane.hostNamed(name)?.site === last?.site);
+  const neighbours = options.local ? [] : (plane.plans.get(hops.at(-1) ?? "")?.topology.own?.members ?? []);
   return neighbours.some(({ name, podCIDRs }) => {
     const actual = hosts.find((host) => host.name === name)?.podCIDR;
     return podCIDRs.some((pods) => pods.text !== actual?.text && containsAddress(pods, to));
   });
 }
 
+/** An absent node's pod CIDR is not blocked while it lies inside that of another Node. See docs/threat-model.md. */
+function isCoveredAndAbsent({ name, podCIDR }: SimulatedHost, plane: DataPlane, { nodes }: Objects): boolean {
+  const isAbsent = [...plane.plans.values()].some(
+    ({ topology, problems }) =>
+      topology.segments.every(({ members }) => members.every((node) => node.name !== name)) ||
+      problems.some(({ object, reason }) => object.name === name && reason === "duplicate-key"),
+  );
+  const others = nodes.filter(({ metadata }) => metadata.name !== name);
+  const ranges = others.flatMap(({ spec }) => parsePrefix(spec?.podCIDR ?? "") ?? []);
+  return isAbsent && ranges.some((range) => containsPrefix(range, podCIDR));
+}
+
 /** A location does not block its own allowed-location-ips, even if a Peer that gets no route lists them too. */
-function isLocationIP(plane: DataPlane, { hops }: Trace, to: Address, { options, hosts }: Cluster): boolean {
-  const contains = (prefix: Prefix) => containsAddress(prefix, to);
-  const members = plane.plans.get(hops.at(-1) ?? "")?.topology.own?.members ?? [];
-  const local = members.flatMap(({ allowedLocationIPs }) => allowedLocationIPs);
-  return local.some(contains) && ![options.subnet, ...hosts.map(({ podCIDR }) => podCIDR)].some(contains);
+function isLocationIP(
+  plane: DataPlane,
+  { hops }: Trace,
+  to: Address,
+  { options, hosts }: Cluster,
+  { nodes }: Objects,
+): boolean {
+  const contains = (prefix?: Prefix) => prefix !== undefined && containsAddress(prefix, to);
+  const local = nodes
+    .filter(({ metadata }) => plane.hostNamed(metadata.name)?.site === plane.hostNamed(hops.at(-1))?.site)
+    .flatMap(({ metadata }) => metadata.annotations?.[ANNOTATIONS.allowedLocationIPs]?.split(",") ?? []);
+  return (
+    local.some((text) => contains(parsePrefix(text))) &&
+    ![options.subnet, ...hosts.map(({ podCIDR }) => podCIDR)].some(contains)
+  );
 }
 
 function textsOf(prefixes: readonly { readonly text: string }[]): string {
