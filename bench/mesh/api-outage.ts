@@ -50,10 +50,11 @@ async function withStaleNode(mesh: DemoMesh): Promise<void> {
 }
 
 async function waitUntilRemoved(mesh: DemoMesh): Promise<void> {
+  const key = (await mesh.lab.host(BEHIND_NAT).run(["wg", "show", "kilo0", "public-key"])).trim();
   const end = Date.now() + STALE_TIMEOUT_MS;
   while (Date.now() < end) {
     const north = (await mesh.devices()).get("north-1");
-    if (north?.size === 2) return;
+    if (north?.has(key) === false) return;
     await sleep(500);
   }
   throw new Error(`${BEHIND_NAT} is still a peer ${STALE_TIMEOUT_MS / 1000} s after its agent died`);
