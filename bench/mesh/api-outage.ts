@@ -40,8 +40,11 @@ export async function withoutApi(mesh: DemoMesh, seconds = OUTAGE_SECONDS) {
 async function withStaleNode(mesh: DemoMesh): Promise<void> {
   const node = mesh.lab.host(BEHIND_NAT);
   const streams = [await mesh.stream("north-2", BEHIND_NAT), await mesh.stream(BEHIND_NAT, "south-1")];
+  const key = (await node.run(["wg", "show", "kilo0", "public-key"])).trim();
   await node.kg?.kill();
-  await waitUntilRemoved(mesh);
+  // While its tunnel answers, the other leaders would vouch for the node for 10 minutes.
+  await applyFault(mesh.lab, { fault: "delete-link", host: BEHIND_NAT });
+  await waitUntilRemoved(mesh, key);
   await sleep(2_000);
   for (const stream of streams) await stream.discard();
   await node.startKg();
@@ -49,8 +52,7 @@ async function withStaleNode(mesh: DemoMesh): Promise<void> {
   await mesh.waitForAllPaths();
 }
 
-async function waitUntilRemoved(mesh: DemoMesh): Promise<void> {
-  const key = (await mesh.lab.host(BEHIND_NAT).run(["wg", "show", "kilo0", "public-key"])).trim();
+async function waitUntilRemoved(mesh: DemoMesh, key: string): Promise<void> {
   const end = Date.now() + STALE_TIMEOUT_MS;
   while (Date.now() < end) {
     const north = (await mesh.devices()).get("north-1");

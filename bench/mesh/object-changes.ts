@@ -3,7 +3,7 @@
  * them.
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import { waitUntilConverged } from "../../src/lab/index.ts";
+import { readFailoverStatus, scaledTimeout, waitUntilConverged } from "../../src/lab/index.ts";
 import { type DemoMesh, type Device, metricOf } from "./demo-mesh.ts";
 
 interface Change {
@@ -25,6 +25,8 @@ const NEWCOMER = "AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8=";
 /** In TEST-NET-2 (RFC 5737), and unused in the lab. */
 const ELSEWHERE = "198.51.100.9";
 
+const HANDOVER_TIMEOUT_MS = 90_000;
+
 const MERGE = "application/merge-patch+json";
 
 /**
@@ -36,7 +38,7 @@ export async function changeObjects(mesh: DemoMesh): Promise<readonly string[]> 
   for (const change of [...peerChanges(mesh), ...(await nodeChanges(mesh))])
     others.push(...(await othersTouchedBy(mesh, change)));
   await annotate(mesh, "south-1", "force-endpoint", null);
-  await annotate(mesh, "north-2", "leader", null);
+  await moveLeader(mesh, "north-1", null);
   await settle(mesh);
   await mesh.waitForAllPaths();
   return others;
@@ -75,17 +77,18 @@ async function nodeChanges(mesh: DemoMesh): Promise<readonly Change[]> {
     { name: "allowed-location-ips", affected, make: set("south-1", "allowed-location-ips", "10.2.0.200/32") },
     { name: "allowed-location-ips off", affected, make: set("south-1", "allowed-location-ips", null) },
     {
-      name: "force-endpoint",
-      affected,
-      // The standbys' probes keep arriving from the true address, and WireGuard follows them.
-      appliedBy: "north-1",
-      make: set("south-1", "force-endpoint", `${ELSEWHERE}:51820`),
-    },
-    {
       name: "leader",
       affected: [north1 ?? "", north2 ?? ""],
       leaders: ["north-1", "north-2"],
-      make: set("north-2", "leader", "true"),
+      make: () => moveLeader(mesh, "north-2", "true"),
+    },
+    // Last, because a standby that cannot reach south-1 would postpone the handover.
+    {
+      name: "force-endpoint",
+      affected,
+      // The standbys' probes keep arriving from the true address, and WireGuard follows them.
+      appliedBy: "north-2",
+      make: set("south-1", "force-endpoint", `${ELSEWHERE}:51820`),
     },
   ];
 }
@@ -120,6 +123,16 @@ function touchedPeers(before: Device, after: Device): string[] {
     if (was === undefined || is === undefined || was.configuration !== is.configuration) return true;
     return is.latestHandshake < was.latestHandshake || is.receivedBytes < was.receivedBytes;
   });
+}
+
+/** Sets north-2's leader annotation, and waits for the handover, which follows the hold time. */
+async function moveLeader(mesh: DemoMesh, leader: string, annotation: string | null): Promise<void> {
+  await annotate(mesh, "north-2", "leader", annotation);
+  const end = Date.now() + scaledTimeout(HANDOVER_TIMEOUT_MS);
+  while ((await readFailoverStatus(mesh.lab.host(leader)))?.role !== "leader") {
+    if (Date.now() > end) throw new Error(`${leader} did not become the leader`);
+    await sleep(500);
+  }
 }
 
 async function settle(mesh: DemoMesh): Promise<void> {
