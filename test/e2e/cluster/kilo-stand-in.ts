@@ -57,8 +57,6 @@ export function kiloStandIn(apiServer: string): object[] {
     `--master=${apiServer}`,
     "--encapsulate=never",
     "--subnet=10.9.0.0/24",
-    // Kilo has no failover. With it, an outage in one test would cause a failback in the next.
-    "--failover=false",
   ];
   const spec = {
     serviceAccountName: "kilo",
@@ -70,7 +68,8 @@ export function kiloStandIn(apiServer: string): object[] {
     ],
     containers: [
       {
-        ...container("mesh", KILOMESH, ["kg", "--wireguard=tunnel"]),
+        // Kilo has no failover. With it, an outage in one test would cause a failback in the next.
+        ...container("mesh", KILOMESH, ["kg", "--wireguard=tunnel", "--failover=false"]),
         args,
         ports: [{ containerPort: 1107 }],
       },
