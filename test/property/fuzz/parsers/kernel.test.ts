@@ -163,7 +163,8 @@ describe("a WireGuard device", () => {
       const lines = Array.from({ length: size }, (_, i) => `allowed_ip=10.${(i >> 8) & 255}.${i & 255}.0/24`);
       return `public_key=${"a".repeat(64)}\n${lines.join("\n")}\nerrno=0\n\n`;
     };
-    assertLinearTime(allowedOf, decode, 1_000);
+    // With more lines, the larger reply can spend longer in the garbage collector than in the decoder.
+    assertLinearTime(allowedOf, decode, 500);
   });
 });
 
