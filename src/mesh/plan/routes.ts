@@ -285,7 +285,7 @@ function refusalOf(
   return undefined;
 }
 
-/** The kernel holds a rule once, so a host would never match a plan that has it twice. */
+/** Removes duplicate `ip rule` entries. Each is installed once, so every reconcile would report the copy as missing. */
 export function uniqueRules(rules: readonly Rule[]): Rule[] {
   return [...new Map(rules.map((rule) => [ruleKey(rule), rule])).values()];
 }
