@@ -318,7 +318,7 @@ export class Agent {
     };
     const now = clock.elapsed();
     const mayPublish = this.#eligibility.record({ wasEligible, wireguardWorks, plan, storedNode }, now);
-    if (mayPublish) this.#publisher.publish(patch, checkInVersion);
+    if (mayPublish) this.#publisher.publish(storedNode, patch, checkInVersion);
     if (wasEligible !== this.#eligibility.isEligible(now)) this.#queue.add();
     this.#report({
       result: "applied",

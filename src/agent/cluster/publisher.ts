@@ -30,6 +30,14 @@ export interface PublisherCallbacks {
 interface Write {
   readonly annotations: AnnotationPatch;
   readonly kind: "publish" | "checkin";
+  /** The Node that the write was computed for. */
+  readonly uid: string | undefined;
+}
+
+interface UnconfirmedValue extends Pick<Write, "uid"> {
+  readonly value: string;
+  /** Unix milliseconds. */
+  readonly until: number;
 }
 
 /**
@@ -41,8 +49,8 @@ export class NodePublisher {
   readonly #callbacks: PublisherCallbacks;
   readonly #queue: WorkQueue;
   readonly #warnings: WarnOnce;
-  /** Written annotations that the watch has not delivered yet. `until` is in Unix milliseconds. */
-  readonly #unconfirmed = new Map<string, { readonly value: string; readonly until: number }>();
+  /** Written annotations that the watch has not delivered yet. */
+  readonly #unconfirmed = new Map<string, UnconfirmedValue>();
   /** The write that is queued or in progress. */
   #write: Write | undefined;
   #isDue = true;
@@ -76,15 +84,17 @@ export class NodePublisher {
    */
   withPendingWrites(node: NodeObject, lastContact: number): NodeObject {
     const annotations: Record<string, string> = { ...node.metadata.annotations };
-    for (const [name, { value, until }] of this.#unconfirmed) {
-      if (annotations[name] === value || lastContact > until) this.#unconfirmed.delete(name);
+    for (const [name, { value, until, uid }] of this.#unconfirmed) {
+      // A re-created Node has none of the annotations that were written to the deleted one.
+      const isLost = uid !== node.metadata.uid || lastContact > until;
+      if (annotations[name] === value || isLost) this.#unconfirmed.delete(name);
       else annotations[name] = value;
     }
     return withAnnotations(node, annotations);
   }
 
   /** Writes the patch or, if one is due, a check-in. During a write it only requests another reconcile. */
-  publish(patch: AnnotationPatch | undefined, version: string): void {
+  publish(node: NodeObject, patch: AnnotationPatch | undefined, version: string): void {
     if (this.#write !== undefined) {
       this.#skippedDuringWrite = true;
       return;
@@ -94,6 +104,7 @@ export class NodePublisher {
     this.#write = {
       annotations: patch ?? checkInPatch({ now, version }),
       kind: patch ? "publish" : "checkin",
+      uid: node.metadata.uid,
     };
     this.#isDue = false;
     this.#queue.add();
@@ -127,7 +138,7 @@ export class NodePublisher {
     this.#callbacks.onDue();
   }
 
-  async #send({ annotations, kind }: Write, signal: AbortSignal): Promise<void> {
+  async #send({ annotations, kind, uid }: Write, signal: AbortSignal): Promise<void> {
     const { patchLocalNode, clock, metrics } = this.#deps;
     this.#reconnectedDuringWrite = false;
     try {
@@ -151,7 +162,8 @@ export class NodePublisher {
     this.#failures = 0;
     this.#warnings.clear("write");
     const until = clock.now() + WATCH_LATENCY_MS;
-    for (const [name, value] of Object.entries(annotations)) this.#unconfirmed.set(name, { value, until });
+    for (const [name, value] of Object.entries(annotations))
+      this.#unconfirmed.set(name, { value, until, uid });
     metrics.writes.add(1, { kind });
     this.#queue.addAfter(CHECK_IN_MS);
     if (!this.#hasWritten) this.#callbacks.onFirstWrite();

@@ -39,4 +39,16 @@ describe("an agent whose Node is missing", () => {
     assert.equal(harness.host.mutations, before);
     await harness.agent.stop();
   });
+
+  it("publishes its key again if the Node is re-created right after the first write", async () => {
+    const harness = new AgentHarness();
+    harness.agent.start();
+    while (harness.cluster.writes.length === 0) await harness.advance(10);
+    await harness.advance(10);
+    const node = nodeOf({ name: "a1", location: "A", podCIDR: "10.244.0.0/24" });
+    harness.cluster.setNode({ ...node, metadata: { ...node.metadata, uid: "re-created" } });
+    await harness.advance(2_000);
+    assert.equal(harness.cluster.annotationOf("a1", "key"), harness.publicKey);
+    await harness.agent.stop();
+  });
 });
