@@ -30,7 +30,7 @@ export const disruptions: Benchmark = {
   name: "disruptions",
   title: "Mesh: disruptions",
   method:
-    "Two copies of the demo's mesh are disrupted while streams of 100 pings a second cross them. Every link between locations is captured, from before the first agent starts. The object changes are eight changes to Peers and Nodes.",
+    "Two copies of the demo's mesh are disrupted while streams of 100 pings a second cross them. Every link between locations is captured, from before the first agent starts. The idle period starts when the hosts stop changing, so its writes can include the first claim of each of the three leaders. The object changes are eight changes to Peers and Nodes.",
   async run() {
     // Both mostly wait, so they can share the machine.
     const [main, outage] = await Promise.all([
