@@ -277,8 +277,11 @@ describe("Event recorder", () => {
     recorder.setWarnings([warning("lap")]);
     await clock.advance(2 * MINUTE);
     assert.ok((failures[0]?.retryInMs ?? MINUTE) < 5_000, "a starting API server denies requests too");
+    const early = server.requests.length;
+    assert.ok(early <= 20, `${early}`);
     failures.length = 0;
     await clock.advance(60 * MINUTE);
+    assert.equal(server.requests.length - early, failures.length);
     assert.ok(failures.length >= 6 && failures.length <= 13, `${failures.length}`);
     assert.ok(failures.every(({ retryInMs }) => retryInMs >= 5 * MINUTE));
     await recorder.stop();

@@ -285,7 +285,7 @@ function refusalOf(
   return undefined;
 }
 
-/** Removes duplicate `ip rule` entries. Each is installed once, so every reconcile would report the copy as missing. */
+/** A rule is installed only once, so every reconcile would report a duplicate as missing. */
 export function uniqueRules(rules: readonly Rule[]): Rule[] {
   return [...new Map(rules.map((rule) => [ruleKey(rule), rule])).values()];
 }

@@ -165,7 +165,7 @@ function deviceChange(before: Plan, after: Plan): DeviceChange {
 /** Returns the allowed IPs that nodes lost, except allowed-location-ips, which yield to Peers as in Kilo. */
 function lostByNodes(before: Plan, after: Plan): string[] {
   const locationIPs = before.topology.segments.flatMap(({ allowedLocationIPs }) => allowedLocationIPs);
-  // A segment that announces no tunnel address yet avoids the addresses of older Peers.
+  // A segment that announces no tunnel address yet avoids those of Peers, which can move later segments too.
   const provisional = before.topology.segments
     .filter(({ members, tunnelAddress }) =>
       members.every((node) => node.tunnelAddress?.text !== tunnelAddress.text),
@@ -175,7 +175,8 @@ function lostByNodes(before: Plan, after: Plan): string[] {
   const added = after.topology.peers.find(({ name }) => name === "zz")?.facts;
   const newer = before.topology.segments
     .flatMap(({ members }) => members)
-    .flatMap((node) => (added !== undefined && isOlder(added, node) ? node.hosts : []));
+    .flatMap((node) => (added !== undefined && isOlder(added, node) ? node.hosts : []))
+    .filter((host) => added?.allowedIPs.some((prefix) => containsPrefix(prefix, host)));
   const mayGo = new Set([...locationIPs, ...provisional, ...newer].map(({ text }) => text));
   const remaining = new Set(ofNodes(after));
   return ofNodes(before).filter((entry) => !remaining.has(entry) && !mayGo.has(entry.split(" ")[1] ?? ""));

@@ -15,6 +15,8 @@ import {
   scaledTimeout,
   waitUntilConverged,
 } from "../../../../src/lab/index.ts";
+import { pollUntil } from "../../../../src/lab/wait.ts";
+import { hasClaim } from "../../../../src/mesh/index.ts";
 import { describeEncapsulation } from "./encapsulation.ts";
 
 /** Milliseconds; four resync periods. */
@@ -43,6 +45,13 @@ describe("a mesh on kernel WireGuard", () => {
   });
 
   test("an idle agent changes nothing on its host or Node", async () => {
+    // Each of the three leaders records its claim about 10 s after it starts, which is part of startup.
+    const haveClaimed = async () => {
+      const { items } = await mesh.lab.controlPlane.objects();
+      return items.filter((item) => item.kind === "Node" && hasClaim(item)).length >= 3;
+    };
+    assert.ok(await pollUntil(haveClaimed, { timeoutMs: 30_000, intervalMs: 500 }), "a leader has no claim");
+    await waitUntilConverged(mesh.lab.nodes);
     const { applies, publishes, extraCheckIns } = await lookAtRest(mesh, IDLE_MS);
     assert.deepEqual({ applies, publishes, extraCheckIns }, { applies: 0, publishes: 0, extraCheckIns: 0 });
   });
