@@ -128,6 +128,10 @@ function touchedPeers(before: Device, after: Device): string[] {
 /** Sets north-2's leader annotation, and waits for the handover, which follows the hold time. */
 async function moveLeader(mesh: DemoMesh, leader: string, annotation: string | null): Promise<void> {
   await annotate(mesh, "north-2", "leader", annotation);
+  await waitForLeader(mesh, leader);
+}
+
+export async function waitForLeader(mesh: DemoMesh, leader: string): Promise<void> {
   const end = Date.now() + scaledTimeout(HANDOVER_TIMEOUT_MS);
   while ((await readFailoverStatus(mesh.lab.host(leader)))?.role !== "leader") {
     if (Date.now() > end) throw new Error(`${leader} did not become the leader`);

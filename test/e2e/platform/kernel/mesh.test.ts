@@ -8,7 +8,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { withoutApi } from "../../../../bench/mesh/api-outage.ts";
 import { DemoMesh, metricOf } from "../../../../bench/mesh/demo-mesh.ts";
 import { deleteLink, killAgent, lookAtRest } from "../../../../bench/mesh/disruptions.ts";
-import { changeObjects } from "../../../../bench/mesh/object-changes.ts";
+import { changeObjects, waitForLeader } from "../../../../bench/mesh/object-changes.ts";
 import {
   describeFailures,
   fingerprint,
@@ -84,6 +84,8 @@ describe("a mesh on kernel WireGuard", () => {
 
   test("a deleted link is re-created, and all paths recover", async () => {
     await deleteLink(mesh, "south-1");
+    // If the standby took over meanwhile, the handover back would change peers during the next test.
+    await waitForLeader(mesh, "south-1");
     await waitUntilConverged(mesh.lab.nodes);
   });
 
