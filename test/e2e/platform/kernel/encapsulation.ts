@@ -117,15 +117,15 @@ export function describeEncapsulation(meshOf: () => DemoMesh): void {
         (await tunnelOf(lab.host("north-1"))).includes("state DOWN"),
       );
     });
-
-    test("clean-up removes the IPIP link", async () => {
-      const node = lab.host("north-2");
-      await node.stopKg();
-      const { stdout } = await node.execute([resolve("bin/kg"), "clean-up", `--hostname=${node.name}`]);
-      assert.match(stdout, /IPIP link kilo-ipip/);
-      assert.equal(await tunnelOf(node), "");
-    });
   });
+}
+
+/** Removes the mesh from a node that has an IPIP link. */
+export async function assertCleanUpRemovesLink(node: LabHost): Promise<void> {
+  await node.stopKg();
+  const { stdout } = await node.execute([resolve("bin/kg"), "clean-up", `--hostname=${node.name}`]);
+  assert.match(stdout, /IPIP link kilo-ipip/);
+  assert.equal(await tunnelOf(node), "");
 }
 
 /** Returns the `ip link` line of the IPIP link, or an empty string if there is none. */

@@ -17,7 +17,7 @@ import {
 } from "../../../../src/lab/index.ts";
 import { pollUntil } from "../../../../src/lab/wait.ts";
 import { hasClaim } from "../../../../src/mesh/index.ts";
-import { describeEncapsulation } from "./encapsulation.ts";
+import { assertCleanUpRemovesLink, describeEncapsulation } from "./encapsulation.ts";
 
 /** Milliseconds; four resync periods. */
 const IDLE_MS = 12_000;
@@ -98,4 +98,7 @@ describe("a mesh on kernel WireGuard", () => {
   test("no unencrypted packet was seen between locations during these tests", async () => {
     assert.deepEqual(await capture.stop(), []);
   });
+
+  // After the capture: without its routes, the node answers its neighbour's path checks by the default route.
+  test("clean-up removes the IPIP link", () => assertCleanUpRemovesLink(mesh.lab.host("north-2")));
 });
