@@ -136,8 +136,8 @@ describe("changing one object", () => {
         const nodes = mesh.nodes.map((object, j) => (i === j ? withEndpoint(object, endpoint) : object));
         comparePlans(mesh, { ...mesh, nodes }, (before, after, hostname) => {
           if (hostname === mesh.nodes[i]?.metadata.name) return;
-          const leaders = ({ topology }: Plan) => topology.segments.map(({ leader }) => leader.name).join();
-          if (leaders(before) !== leaders(after)) return;
+          // A node that had no usable endpoint joins the mesh, and its pod CIDR may displace a newer node's.
+          if (layoutOf(before) !== layoutOf(after)) return;
           assert.ok(deviceChange(before, after).peers.length <= 1, hostname);
         });
       }),
@@ -234,6 +234,11 @@ function assertSameAddresses(before: FuzzMesh, after: FuzzMesh): void {
     if (hasNewSegment && after.nodes.every(({ metadata }) => metadata.name !== leader.name)) continue;
     assert.equal(then.get(name) ?? tunnelAddress.text, tunnelAddress.text, name);
   }
+}
+
+/** Returns the leader and the members of each segment, for comparison. */
+function layoutOf({ topology }: Plan): string {
+  return toJson(topology.segments.map(({ leader, members }) => [leader, ...members].map(({ name }) => name)));
 }
 
 function addressesOf({ topology }: Plan): ReadonlyMap<string, string> {
