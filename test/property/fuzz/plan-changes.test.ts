@@ -200,10 +200,16 @@ function unicast({ state: { routes }, topology }: Plan, { facts }: FuzzMesh): Ho
   );
 }
 
-/** Returns the problems that do not involve this object. Skips clock problems, which depend on a majority. */
+/**
+ * Returns the problems that do not involve this object. Skips those that depend on a majority of all nodes:
+ * clocks, and the spelling of a location.
+ */
 function othersProblems({ problems }: Plan, name: string): Plan["problems"] {
   const others = problems.filter(({ object, message }) => object.name !== name && !message.includes(name));
-  return others.filter(({ reason }) => !reason.startsWith("clock-"));
+  return others.filter(
+    ({ reason, message }) =>
+      !reason.startsWith("clock-") && !message.includes("counts as a separate location"),
+  );
 }
 
 function keyOf({ table, destination, metric }: HostState["routes"][number]): string {
