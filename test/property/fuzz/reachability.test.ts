@@ -184,11 +184,15 @@ function isLeftToCni(plane: DataPlane, { hops }: Trace, to: Address, { options, 
 
 /** An absent node's pod CIDR is not blocked while it lies inside that of another Node. See docs/threat-model.md. */
 function isCoveredAndAbsent({ name, podCIDR }: SimulatedHost, plane: DataPlane, { nodes }: Objects): boolean {
-  const isAbsent = [...plane.plans.values()].some(
-    ({ topology, problems }) =>
-      topology.segments.every(({ members }) => members.every((node) => node.name !== name)) ||
-      problems.some(({ object, reason }) => object.name === name && reason === "duplicate-key"),
-  );
+  const isAbsent = [...plane.plans.values()].some(({ topology, problems }) => {
+    const segment = topology.segments.find(({ members }) => members.some((node) => node.name === name));
+    // A leader that loses its key takes its followers out of the mesh too.
+    const names = [name, segment?.leader.name];
+    const lostKey = problems.some(
+      ({ object, reason }) => reason === "duplicate-key" && names.includes(object.name),
+    );
+    return segment === undefined || lostKey;
+  });
   const others = nodes.filter(({ metadata }) => metadata.name !== name);
   const ranges = others.flatMap(({ spec }) => parsePrefix(spec?.podCIDR ?? "") ?? []);
   return isAbsent && ranges.some((range) => containsPrefix(range, podCIDR));
