@@ -7,6 +7,7 @@ import { applyFault, DEMO, type Lab } from "../../../src/lab/index.ts";
 import {
   onlyFinding,
   restartedWith,
+  untilCause,
   untilFinding,
   untilHealthy,
   whileBroken,
@@ -137,12 +138,9 @@ describe("kgctl doctor", () => {
   });
 
   test("gives the reason why an agent is not ready", () =>
-    whileBroken(lab, restartedWith(lab, "north-2", ["--hostname=unknown"]), async () => {
-      assert.match(
-        (await untilFinding(lab, "error agent-unready north-2")).cause,
-        /no Node object "unknown"/,
-      );
-    }));
+    whileBroken(lab, restartedWith(lab, "north-2", ["--hostname=unknown"]), () =>
+      untilCause(lab, "error agent-unready north-2", /no Node object "unknown"/),
+    ));
 
   test("blames a clock that is far behind, and not the node's old check-ins", () =>
     whileBroken(lab, { fault: "clock", host: "south-1", seconds: -600 }, async () => {

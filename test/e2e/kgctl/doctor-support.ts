@@ -38,6 +38,14 @@ export async function untilFinding(cluster: Cluster, headline: string, timeout?:
   return { ...(outcome.findings[0] ?? assert.fail()), outcome };
 }
 
+/** Like `untilFinding`, for a finding that has another cause while the agent starts. */
+export async function untilCause(cluster: Cluster, headline: string, cause: RegExp): Promise<void> {
+  await until(
+    cluster,
+    (each) => isDeepStrictEqual(headlines(each), [headline]) && cause.test(each.findings[0]?.cause ?? ""),
+  );
+}
+
 export async function untilHealthy(cluster: Cluster, timeout?: number): Promise<Outcome> {
   const outcome = await until(cluster, ({ result }) => result === "healthy", timeout);
   assert.deepEqual([outcome.status, outcome.findings, outcome.unchecked], [0, [], []]);

@@ -52,21 +52,9 @@ describe("a location with standbys", () => {
     assert.equal(await mesh.leader("a"), "a2");
   });
 
-  test("kg clean-up removes a standby's rules and tables", async () => {
-    for (const [name, flags] of [
-      ["a1", []],
-      ["b2", ["--for-kilo"]],
-    ] as const) {
-      const host = mesh.lab.host(name);
-      await host.stopKg();
-      assert.ok(await gatewayState(name));
-      await host.run([...host.kgCommand, "clean-up", ...flags, ...host.kgFlags]);
-      assert.equal(await gatewayState(name), null);
-    }
-  });
-
   test("a leader that is left alone gives up its probe address", async () => {
     const pods = [mesh.pod("a3"), mesh.pod("b1")] as const;
+    await mesh.lab.host("b2").stopKg();
     const deletion = () =>
       api()
         .expect("DELETE", "/api/v1/nodes/b2")
@@ -75,5 +63,18 @@ describe("a location with standbys", () => {
     await eventually(async () => assert.equal(await probeAddress("b1"), undefined));
     assert.ok(!(await gatewayState("b1"))?.some((text) => text.endsWith("1109")));
     assert.deepEqual(await mesh.network.leaks(), []);
+  });
+
+  // This follows the leak check, because nothing blocks a host's replies once its routes are gone.
+  test("kg clean-up removes a standby's rules and tables", async () => {
+    for (const [name, flags] of [
+      ["a1", []],
+      ["b2", ["--for-kilo"]],
+    ] as const) {
+      const host = mesh.lab.host(name);
+      assert.ok(await gatewayState(name));
+      await host.run([...host.kgCommand, "clean-up", ...flags, ...host.kgFlags]);
+      assert.equal(await gatewayState(name), null);
+    }
   });
 });
