@@ -232,12 +232,10 @@ function settled(mesh: FuzzMesh): FuzzMesh {
 function assertSameAddresses(before: FuzzMesh, after: FuzzMesh): void {
   const [one, two] = [planOf(before, "unknown-host"), planOf(after, "unknown-host")];
   if (one.mode !== "kilomesh" || two.mode !== "kilomesh") return;
-  const [first, then] = [addressesOf(one), addressesOf(two)];
-  // Only the leader announces the address. If its deletion also ends a key conflict, the segment that
-  // appears may take that address.
-  const hasNewSegment = [...then.keys()].some((name) => !first.has(name));
+  const then = addressesOf(two);
   for (const { name, leader, tunnelAddress } of one.topology.segments) {
-    if (hasNewSegment && after.nodes.every(({ metadata }) => metadata.name !== leader.name)) continue;
+    // Only the leader announces the address, so a deleted leader's own segment takes the first free one.
+    if (after.nodes.every(({ metadata }) => metadata.name !== leader.name)) continue;
     assert.equal(then.get(name) ?? tunnelAddress.text, tunnelAddress.text, name);
   }
 }

@@ -12,6 +12,7 @@ import {
 } from "../../../src/ip/index.ts";
 import { NOW } from "../../../src/mesh/fixtures.test-kit.ts";
 import { ANNOTATIONS } from "../../../src/mesh/index.ts";
+import { neighbourhood } from "../../../src/mesh/topology/segments.ts";
 import { DataPlane, type Trace } from "./data-plane.ts";
 import {
   type Cluster,
@@ -173,11 +174,17 @@ function meshAddresses(plane: DataPlane, { hosts, options }: Cluster, objects: O
   );
 }
 
-/** With `--local=false`, the mesh does not route a neighbour's pod CIDR, even if that covers a stale node's. */
-function isLeftToCni(plane: DataPlane, { hops }: Trace, to: Address, { options, hosts }: Cluster): boolean {
-  const neighbours = options.local ? [] : (plane.plans.get(hops.at(-1) ?? "")?.topology.own?.members ?? []);
+/** With `--local=false`, the mesh does not route a neighbour's pod CIDR, even if that covers another node's. */
+function isLeftToCni(plane: DataPlane, { hops }: Trace, to: Address, { options }: Cluster): boolean {
+  const topology = plane.plans.get(hops.at(-1) ?? "")?.topology;
+  if (options.local || topology === undefined) return false;
+  const nodes = topology.segments.flatMap(({ members }) => members);
+  const own = nodes.find(({ name }) => name === topology.hostname);
+  const neighbours = nodes.filter(
+    (node) => own !== undefined && neighbourhood(node, topology) === neighbourhood(own, topology),
+  );
   return neighbours.some(({ name, podCIDRs }) => {
-    const actual = hosts.find((host) => host.name === name)?.podCIDR;
+    const actual = plane.hostNamed(name)?.podCIDR;
     return podCIDRs.some((pods) => pods.text !== actual?.text && containsAddress(pods, to));
   });
 }
