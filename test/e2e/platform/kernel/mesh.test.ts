@@ -16,7 +16,7 @@ import {
   waitUntilConverged,
 } from "../../../../src/lab/index.ts";
 import { pollUntil } from "../../../../src/lab/wait.ts";
-import { hasClaim } from "../../../../src/mesh/index.ts";
+import { ANNOTATIONS, hasClaim, type NodeObject } from "../../../../src/mesh/index.ts";
 import { assertCleanUpRemovesLink, describeEncapsulation } from "./encapsulation.ts";
 
 /** Milliseconds; four resync periods. */
@@ -24,6 +24,18 @@ const IDLE_MS = 12_000;
 
 /** Seconds. A longer outage would test the agent further, but not the kernel driver. */
 const OUTAGE_SECONDS = 15;
+
+/**
+ * Whether the writes that can follow working paths are done. Each of the three leaders records its claim about
+ * 10 s after it starts. The first three nodes by name report the endpoint of the node behind NAT, and a standby
+ * learns it only from a handshake that no path depends on.
+ */
+function isStartupPublished(nodes: readonly NodeObject[]): boolean {
+  const reporters = nodes
+    .filter(({ metadata }) => (metadata.annotations?.[ANNOTATIONS.discoveredEndpoints] ?? "{}") !== "{}")
+    .map(({ metadata }) => metadata.name);
+  return nodes.filter(hasClaim).length >= 3 && reporters.sort().join() === "north-1,north-2,south-1";
+}
 
 describe("a mesh on kernel WireGuard", () => {
   let mesh: DemoMesh;
@@ -45,15 +57,21 @@ describe("a mesh on kernel WireGuard", () => {
   });
 
   test("an idle agent changes nothing on its host or Node", async () => {
-    // Each of the three leaders records its claim about 10 s after it starts, which is part of startup.
-    const haveClaimed = async () => {
-      const { items } = await mesh.lab.controlPlane.objects();
-      return items.filter((item) => item.kind === "Node" && hasClaim(item)).length >= 3;
-    };
-    assert.ok(await pollUntil(haveClaimed, { timeoutMs: 30_000, intervalMs: 500 }), "a leader has no claim");
+    const nodes = async () =>
+      (await mesh.lab.controlPlane.objects()).items.filter(({ kind }) => kind === "Node");
+    const describeNodes = async () =>
+      JSON.stringify((await nodes()).map(({ metadata }) => [metadata.name, metadata.annotations]));
+    const hasSettled = async () => isStartupPublished(await nodes());
+    assert.ok(await pollUntil(hasSettled, { timeoutMs: 30_000, intervalMs: 500 }), await describeNodes());
     await waitUntilConverged(mesh.lab.nodes);
+    const before = await describeNodes();
     const { applies, publishes, extraCheckIns } = await lookAtRest(mesh, IDLE_MS);
-    assert.deepEqual({ applies, publishes, extraCheckIns }, { applies: 0, publishes: 0, extraCheckIns: 0 });
+    const counts = { applies, publishes, extraCheckIns };
+    assert.deepEqual(
+      counts,
+      { applies: 0, publishes: 0, extraCheckIns: 0 },
+      `${JSON.stringify(counts)}\nbefore: ${before}\nafter: ${await describeNodes()}`,
+    );
   });
 
   test("killing an agent loses no ping and rewrites nothing on its host or Node", async () => {
