@@ -70,7 +70,12 @@ describe("changing one object", () => {
             ),
           );
           if (!isPeerNetwork) assert.deepEqual(unicast(after, mesh), unicast(before, mesh));
-          assert.deepEqual(othersProblems(after, "zz"), othersProblems(before, "zz"));
+          // Every Node votes on the spelling of a location, even without a key.
+          const problemsOf = (plan: Plan) =>
+            othersProblems(plan, "zz").filter(
+              ({ message }) => !message.includes("counts as a separate location"),
+            );
+          assert.deepEqual(problemsOf(after), problemsOf(before));
         });
       }),
       runs(15),
@@ -135,9 +140,11 @@ describe("changing one object", () => {
         const i = which % mesh.nodes.length;
         const nodes = mesh.nodes.map((object, j) => (i === j ? withEndpoint(object, endpoint) : object));
         comparePlans(mesh, { ...mesh, nodes }, (before, after, hostname) => {
-          if (hostname === mesh.nodes[i]?.metadata.name) return;
+          const edited = mesh.nodes[i]?.metadata.name;
+          // A public endpoint can make the node the leader of its location.
+          if (hostname === edited || leadersOf(before) !== leadersOf(after)) return;
           // A node that had no usable endpoint joins the mesh, and its pod CIDR may displace a newer node's.
-          if (layoutOf(before) !== layoutOf(after)) return;
+          if (!isMember(before, edited) && isMember(after, edited)) return;
           assert.ok(deviceChange(before, after).peers.length <= 1, hostname);
         });
       }),
@@ -200,16 +207,10 @@ function unicast({ state: { routes }, topology }: Plan, { facts }: FuzzMesh): Ho
   );
 }
 
-/**
- * Returns the problems that do not involve this object. Skips those that depend on a majority of all nodes:
- * clocks, and the spelling of a location.
- */
+/** Returns the problems that do not involve this object. Skips clocks, which depend on a majority of all nodes. */
 function othersProblems({ problems }: Plan, name: string): Plan["problems"] {
   const others = problems.filter(({ object, message }) => object.name !== name && !message.includes(name));
-  return others.filter(
-    ({ reason, message }) =>
-      !reason.startsWith("clock-") && !message.includes("counts as a separate location"),
-  );
+  return others.filter(({ reason }) => !reason.startsWith("clock-"));
 }
 
 function keyOf({ table, destination, metric }: HostState["routes"][number]): string {
@@ -234,15 +235,18 @@ function assertSameAddresses(before: FuzzMesh, after: FuzzMesh): void {
   if (one.mode !== "kilomesh" || two.mode !== "kilomesh") return;
   const then = addressesOf(two);
   for (const { name, leader, tunnelAddress } of one.topology.segments) {
-    // Only the leader announces the address, so a deleted leader's own segment takes the first free one.
+    // Only the leader announces the address, so a deleted leader's own segment may get another one.
     if (after.nodes.every(({ metadata }) => metadata.name !== leader.name)) continue;
     assert.equal(then.get(name) ?? tunnelAddress.text, tunnelAddress.text, name);
   }
 }
 
-/** Returns the leader and the members of each segment, for comparison. */
-function layoutOf({ topology }: Plan): string {
-  return toJson(topology.segments.map(({ leader, members }) => [leader, ...members].map(({ name }) => name)));
+function leadersOf({ topology }: Plan): string {
+  return toJson(topology.segments.map(({ leader }) => leader.name));
+}
+
+function isMember({ topology }: Plan, name: string | undefined): boolean {
+  return topology.segments.some(({ members }) => members.some((node) => node.name === name));
 }
 
 function addressesOf({ topology }: Plan): ReadonlyMap<string, string> {

@@ -11,7 +11,7 @@ import {
   parsePrefix,
 } from "../../../src/ip/index.ts";
 import { NOW } from "../../../src/mesh/fixtures.test-kit.ts";
-import { ANNOTATIONS } from "../../../src/mesh/index.ts";
+import { ANNOTATIONS, type Plan } from "../../../src/mesh/index.ts";
 import { neighbourhood } from "../../../src/mesh/topology/segments.ts";
 import { DataPlane, type Trace } from "./data-plane.ts";
 import {
@@ -129,6 +129,7 @@ describe("the plans of a cluster with faults", () => {
             const message = `${from.name} to ${destination.text}: ${JSON.stringify(trace)}`;
             if (
               !isLeftToCni(plane, trace, destination, cluster) &&
+              !isCoveredAndUnrouted(plane, trace, destination, cluster, objects) &&
               !isLocationIP(plane, trace, destination, cluster, objects)
             )
               assert.notEqual(trace.end, "out", message);
@@ -163,9 +164,7 @@ function isShared(address: Address, { hosts }: Cluster): boolean {
 /** Returns addresses that must stay inside the mesh: those of pods, tunnels and Peers. */
 function meshAddresses(plane: DataPlane, { hosts, options }: Cluster, objects: Objects): Address[] {
   const { peers } = objects;
-  const pods = hosts
-    .filter((host) => plane.hasPods(host.name, objects) && !isCoveredAndAbsent(host, plane, objects))
-    .map(podOf);
+  const pods = hosts.filter((host) => plane.hasPods(host.name, objects)).map(podOf);
   const tunnels = [addressAt(options.subnet, 1), addressAt(options.subnet, 3), addressAt(options.subnet, 77)];
   const ofPeers = peers.flatMap(({ spec }) => spec?.allowedIPs ?? []).map((text) => parsePrefix(text));
   const inside = ofPeers.filter((prefix) => prefix !== undefined && prefix.length > 0);
@@ -174,14 +173,19 @@ function meshAddresses(plane: DataPlane, { hosts, options }: Cluster, objects: O
   );
 }
 
-/** With `--local=false`, the mesh does not route a neighbour's pod CIDR, even if that covers another node's. */
-function isLeftToCni(plane: DataPlane, { hops }: Trace, to: Address, { options }: Cluster): boolean {
+/**
+ * With `--local=false`, the mesh does not route a neighbour's pod CIDR, even if that covers a Peer's address.
+ * Pods that it covers are judged by `isCoveredAndUnrouted`.
+ */
+function isLeftToCni(plane: DataPlane, { hops }: Trace, to: Address, { options, hosts }: Cluster): boolean {
   const topology = plane.plans.get(hops.at(-1) ?? "")?.topology;
-  if (options.local || topology === undefined) return false;
+  if (options.local || topology === undefined || hosts.some((host) => podOf(host).text === to.text))
+    return false;
   const nodes = topology.segments.flatMap(({ members }) => members);
   const own = nodes.find(({ name }) => name === topology.hostname);
   const neighbours = nodes.filter(
-    (node) => own !== undefined && neighbourhood(node, topology) === neighbourhood(own, topology),
+    (node) =>
+      own !== undefined && node !== own && neighbourhood(node, topology) === neighbourhood(own, topology),
   );
   return neighbours.some(({ name, podCIDRs }) => {
     const actual = plane.hostNamed(name)?.podCIDR;
@@ -189,20 +193,32 @@ function isLeftToCni(plane: DataPlane, { hops }: Trace, to: Address, { options }
   });
 }
 
-/** An absent node's pod CIDR is not blocked while it lies inside that of another Node. See docs/threat-model.md. */
-function isCoveredAndAbsent({ name, podCIDR }: SimulatedHost, plane: DataPlane, { nodes }: Objects): boolean {
-  const isAbsent = [...plane.plans.values()].some(({ topology, problems }) => {
-    const segment = topology.segments.find(({ members }) => members.some((node) => node.name === name));
-    // A leader that loses its key takes its followers out of the mesh too.
-    const names = [name, segment?.leader.name];
-    const lostKey = problems.some(
-      ({ object, reason }) => reason === "duplicate-key" && names.includes(object.name),
-    );
-    return segment === undefined || lostKey;
-  });
-  const others = nodes.filter(({ metadata }) => metadata.name !== name);
+/** A pod CIDR without a route is not blocked while it lies inside that of another Node. See docs/threat-model.md. */
+function isCoveredAndUnrouted(
+  plane: DataPlane,
+  { hops }: Trace,
+  to: Address,
+  { hosts }: Cluster,
+  { nodes }: Objects,
+): boolean {
+  const owner = hosts.find((host) => podOf(host).text === to.text);
+  const plan = plane.plans.get(hops.at(-1) ?? "");
+  if (owner === undefined || plan === undefined || hasRoute(owner, plan)) return false;
+  const others = nodes.filter(({ metadata }) => metadata.name !== owner.name);
   const ranges = others.flatMap(({ spec }) => parsePrefix(spec?.podCIDR ?? "") ?? []);
-  return isAbsent && ranges.some((range) => containsPrefix(range, podCIDR));
+  return ranges.some((range) => containsPrefix(range, owner.podCIDR));
+}
+
+/** False if the node is out of the mesh, its pod CIDR is contested, or this plan cannot use its leader's key. */
+function hasRoute({ name, podCIDR }: SimulatedHost, { topology, problems }: Plan): boolean {
+  const leader = topology.segments.find(({ members }) => members.some((node) => node.name === name))?.leader;
+  if (leader === undefined) return false;
+  if (leader.name !== topology.hostname && leader.publicKey === topology.ownNode?.publicKey) return false;
+  return !problems.some(({ object, reason, message }) =>
+    reason === "duplicate-key"
+      ? object.name === leader.name && message.includes("is excluded from the mesh")
+      : reason === "duplicate-prefix" && object.name === name && message.includes(podCIDR.text),
+  );
 }
 
 /** A location does not block its own allowed-location-ips, even if a Peer that gets no route lists them too. */

@@ -65,7 +65,7 @@ describe("a location with standbys", () => {
     assert.deepEqual(await mesh.network.leaks(), []);
   });
 
-  // This follows the leak check, because nothing blocks a host's replies once its routes are gone.
+  // Runs after the leak check, because a host that has been cleaned up replies by the default route.
   test("kg clean-up removes a standby's rules and tables", async () => {
     for (const [name, flags] of [
       ["a1", []],

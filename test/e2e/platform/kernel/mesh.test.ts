@@ -26,9 +26,9 @@ const IDLE_MS = 12_000;
 const OUTAGE_SECONDS = 15;
 
 /**
- * Whether the writes that can follow working paths are done. Each of the three leaders records its claim about
- * 10 s after it starts. The first three nodes by name report the endpoint of the node behind NAT, and a standby
- * learns it only from a handshake that no path depends on.
+ * Whether the agents have finished their startup writes, some of which come after all paths work. Each of the
+ * three leaders records its claim about 10 s after it starts. Three nodes (`MAX_REPORTERS`) publish the endpoint
+ * of the node behind NAT, and a standby learns it only at its first handshake.
  */
 function isStartupPublished(nodes: readonly NodeObject[]): boolean {
   const reporters = nodes
