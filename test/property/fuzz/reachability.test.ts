@@ -133,7 +133,8 @@ describe("the plans of a cluster with faults", () => {
               !isLocationIP(plane, trace, destination, cluster, objects)
             )
               assert.notEqual(trace.end, "out", message);
-            assert.notEqual(trace.end, "loop", message);
+            if (!isUnassignedInLocationIP(plane, trace, destination))
+              assert.notEqual(trace.end, "loop", message);
           }
         }
       }),
@@ -236,6 +237,23 @@ function isLocationIP(
   return (
     local.some((text) => contains(parsePrefix(text))) &&
     ![options.subnet, ...hosts.map(({ podCIDR }) => podCIDR)].some(contains)
+  );
+}
+
+/**
+ * A node does not accept packets for a `force-internal-ip` that its host lacks. If another location's
+ * allowed-location-ips contain the address, the node sends them there and gets them back. See docs/annotations.md.
+ */
+function isUnassignedInLocationIP(plane: DataPlane, { hops }: Trace, to: Address): boolean {
+  const nodes = hops.flatMap((name) => plane.plans.get(name)?.topology.ownNode ?? []);
+  const claimant = nodes.find(({ hosts }) => hosts.some((host) => containsAddress(host, to)));
+  const host = plane.hostNamed(claimant?.name);
+  if (host === undefined || host.internalIP?.address.text === to.text) return false;
+  const segments = plane.plans.get(host.name)?.topology.segments ?? [];
+  return segments.some(
+    ({ members, allowedLocationIPs }) =>
+      members.every(({ name }) => name !== host.name) &&
+      allowedLocationIPs.some((prefix) => containsAddress(prefix, to)),
   );
 }
 
