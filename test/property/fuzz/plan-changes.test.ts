@@ -2,7 +2,13 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import fc from "fast-check";
-import { containsAddress, containsPrefix, hostPrefix } from "../../../src/ip/index.ts";
+import {
+  containsAddress,
+  containsPrefix,
+  hostPrefix,
+  type Prefix,
+  parsePrefix,
+} from "../../../src/ip/index.ts";
 import type { RawObject } from "../../../src/kube/objects.ts";
 import { isOlder } from "../../../src/mesh/facts/seniority.ts";
 import { NOW } from "../../../src/mesh/fixtures.test-kit.ts";
@@ -63,13 +69,22 @@ describe("changing one object", () => {
       fc.property(fuzzMeshes({ nodes: 5 }), keylessNode("zz"), (mesh, bad) => {
         comparePlans(mesh, { ...mesh, nodes: [...mesh.nodes, bad] }, (before, after) => {
           assert.deepEqual(after.state.mesh, before.state.mesh);
+          const pods = [Object(bad.spec).podCIDR, Object(bad.spec).podCIDRs].flat();
+          const networks = before.topology.peers.flatMap(({ facts }) => facts.allowedIPs);
+          // If a Peer's network is routed in parts, those inside a pod CIDR get no route.
+          const ranges = pods.flatMap((text) => parsePrefix(String(text)) ?? []);
+          const isDisplacedPart = (prefix: Prefix) =>
+            ranges.some(
+              (range) =>
+                containsPrefix(range, prefix) && networks.some((network) => containsPrefix(network, range)),
+            ) && !hasAllowedIP(before, prefix);
+          const routesOf = (plan: Plan) =>
+            unicast(plan, mesh).filter(
+              ({ destination, link }) => link !== "mesh" || !isDisplacedPart(destination),
+            );
           // In add-on mode, a Peer's network is routed in halves once it is also a pod CIDR.
-          const isPeerNetwork = before.topology.peers.some(({ facts }) =>
-            facts.allowedIPs.some(({ text }) =>
-              [Object(bad.spec).podCIDR, Object(bad.spec).podCIDRs].flat().includes(text),
-            ),
-          );
-          if (!isPeerNetwork) assert.deepEqual(unicast(after, mesh), unicast(before, mesh));
+          if (!networks.some(({ text }) => pods.includes(text)))
+            assert.deepEqual(routesOf(after), routesOf(before));
           // Every Node votes on the spelling of a location, even without a key.
           const problemsOf = (plan: Plan) =>
             othersProblems(plan, "zz").filter(
@@ -154,6 +169,11 @@ describe("changing one object", () => {
 });
 
 const NO_CHANGE = diffHost(EMPTY_HOST, EMPTY_HOST, { now: NOW });
+
+function hasAllowedIP({ state }: Plan, { text }: Prefix): boolean {
+  const allowed = state.mesh?.device.peers.flatMap(({ allowedIPs }) => allowedIPs) ?? [];
+  return allowed.some((prefix) => prefix.text === text);
+}
 
 function comparePlans(
   before: FuzzMesh,

@@ -133,7 +133,7 @@ describe("the plans of a cluster with faults", () => {
               !isLocationIP(plane, trace, destination, cluster, objects)
             )
               assert.notEqual(trace.end, "out", message);
-            if (!isUnassignedInLocationIP(plane, trace, destination))
+            if (!isMisdirectedInLocationIP(plane, trace, destination))
               assert.notEqual(trace.end, "loop", message);
           }
         }
@@ -241,20 +241,24 @@ function isLocationIP(
 }
 
 /**
- * A node does not accept packets for a `force-internal-ip` that its host lacks. If another location's
- * allowed-location-ips contain the address, the node sends them there and gets them back. See docs/annotations.md.
+ * A node can receive packets for an address that its host lacks: a wrong `force-internal-ip`, or the tunnel address
+ * of a leader with the same key. It sends them back if another location's allowed-location-ips contain the address.
+ * See docs/annotations.md.
  */
-function isUnassignedInLocationIP(plane: DataPlane, { hops }: Trace, to: Address): boolean {
-  const nodes = hops.flatMap((name) => plane.plans.get(name)?.topology.ownNode ?? []);
-  const claimant = nodes.find(({ hosts }) => hosts.some((host) => containsAddress(host, to)));
-  const host = plane.hostNamed(claimant?.name);
-  if (host === undefined || host.internalIP?.address.text === to.text) return false;
-  const segments = plane.plans.get(host.name)?.topology.segments ?? [];
-  return segments.some(
-    ({ members, allowedLocationIPs }) =>
-      members.every(({ name }) => name !== host.name) &&
-      allowedLocationIPs.some((prefix) => containsAddress(prefix, to)),
-  );
+function isMisdirectedInLocationIP(plane: DataPlane, { hops }: Trace, to: Address): boolean {
+  return hops.some((name) => {
+    const { ownNode, segments = [] } = plane.plans.get(name)?.topology ?? {};
+    const others = segments.filter(({ members }) => members.every((node) => node.name !== name));
+    const isWrongInternalIP =
+      ownNode?.hosts.some((host) => containsAddress(host, to)) &&
+      plane.hostNamed(name)?.internalIP?.address.text !== to.text;
+    const isSharedKey = others.some(
+      ({ leader, tunnelAddress }) =>
+        tunnelAddress.text === to.text && leader.publicKey === ownNode?.publicKey,
+    );
+    const locationIPs = others.flatMap(({ allowedLocationIPs }) => allowedLocationIPs);
+    return (isWrongInternalIP || isSharedKey) && locationIPs.some((prefix) => containsAddress(prefix, to));
+  });
 }
 
 function textsOf(prefixes: readonly { readonly text: string }[]): string {
