@@ -71,20 +71,18 @@ describe("changing one object", () => {
           assert.deepEqual(after.state.mesh, before.state.mesh);
           const pods = [Object(bad.spec).podCIDR, Object(bad.spec).podCIDRs].flat();
           const networks = before.topology.peers.flatMap(({ facts }) => facts.allowedIPs);
-          // If a Peer's network is routed in parts, those inside a pod CIDR get no route.
+          // A part of a Peer's network is removed where it would override the pod CIDR's unreachable route.
           const ranges = pods.flatMap((text) => parsePrefix(String(text)) ?? []);
-          const isDisplacedPart = (prefix: Prefix) =>
-            ranges.some(
-              (range) =>
-                containsPrefix(range, prefix) && networks.some((network) => containsPrefix(network, range)),
-            ) && !hasAllowedIP(before, prefix);
-          const routesOf = (plan: Plan) =>
-            unicast(plan, mesh).filter(
-              ({ destination, link }) => link !== "mesh" || !isDisplacedPart(destination),
-            );
+          const remaining = new Set(after.state.routes.filter(({ kind }) => kind === "unicast").map(keyOf));
+          const expected = unicast(before, mesh).filter(
+            (route) =>
+              remaining.has(keyOf(route)) ||
+              !isPartOfPeerNetwork(before, route.destination) ||
+              !ranges.some((range) => containsPrefix(range, route.destination)),
+          );
           // In add-on mode, a Peer's network is routed in halves once it is also a pod CIDR.
           if (!networks.some(({ text }) => pods.includes(text)))
-            assert.deepEqual(routesOf(after), routesOf(before));
+            assert.deepEqual(unicast(after, mesh), expected);
           // Every Node votes on the spelling of a location, even without a key.
           const problemsOf = (plan: Plan) =>
             othersProblems(plan, "zz").filter(
@@ -170,9 +168,18 @@ describe("changing one object", () => {
 
 const NO_CHANGE = diffHost(EMPTY_HOST, EMPTY_HOST, { now: NOW });
 
-function hasAllowedIP({ state }: Plan, { text }: Prefix): boolean {
-  const allowed = state.mesh?.device.peers.flatMap(({ allowedIPs }) => allowedIPs) ?? [];
-  return allowed.some((prefix) => prefix.text === text);
+/** A prefix inside a Peer's network that no object lists can only come from splitting that network. */
+function isPartOfPeerNetwork({ topology: { peers, segments } }: Plan, prefix: Prefix): boolean {
+  const networks = peers.flatMap(({ facts }) => facts.allowedIPs);
+  const ofSegments = segments.flatMap(({ members, tunnelAddress, allowedLocationIPs }) => [
+    hostPrefix(tunnelAddress),
+    ...allowedLocationIPs,
+    ...members.flatMap(({ podCIDRs, hosts }) => [...podCIDRs, ...hosts]),
+  ]);
+  return (
+    networks.some((network) => containsPrefix(network, prefix)) &&
+    [...networks, ...ofSegments].every(({ text }) => text !== prefix.text)
+  );
 }
 
 function comparePlans(

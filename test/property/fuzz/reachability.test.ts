@@ -246,18 +246,29 @@ function isLocationIP(
  * See docs/annotations.md.
  */
 function isMisdirectedInLocationIP(plane: DataPlane, { hops }: Trace, to: Address): boolean {
-  return hops.some((name) => {
+  const cycle = hops.slice(hops.indexOf(hops.at(-1) ?? ""));
+  const peers = cycle.flatMap((name) => plane.plans.get(name)?.state.mesh?.device.peers ?? []);
+  return cycle.some((name) => {
     const { ownNode, segments = [] } = plane.plans.get(name)?.topology ?? {};
     const others = segments.filter(({ members }) => members.every((node) => node.name !== name));
+    const own = segments.find((segment) => !others.includes(segment));
+    // `hosts` also lists an internal IP that lost a conflict, which no leader has as an allowed IP.
+    const allowedIPs = peers.flatMap((peer) =>
+      peer.publicKey === own?.leader.publicKey ? peer.allowedIPs : [],
+    );
     const isWrongInternalIP =
-      ownNode?.hosts.some((host) => containsAddress(host, to)) &&
-      plane.hostNamed(name)?.internalIP?.address.text !== to.text;
+      ownNode?.hosts.some(
+        (host) => containsAddress(host, to) && allowedIPs.some(({ text }) => text === host.text),
+      ) && plane.hostNamed(name)?.internalIP?.address.text !== to.text;
     const isSharedKey = others.some(
       ({ leader, tunnelAddress }) =>
         tunnelAddress.text === to.text && leader.publicKey === ownNode?.publicKey,
     );
-    const locationIPs = others.flatMap(({ allowedLocationIPs }) => allowedLocationIPs);
-    return (isWrongInternalIP || isSharedKey) && locationIPs.some((prefix) => containsAddress(prefix, to));
+    const isListedInCycle = others.some(
+      ({ leader, allowedLocationIPs }) =>
+        cycle.includes(leader.name) && allowedLocationIPs.some((prefix) => containsAddress(prefix, to)),
+    );
+    return (isWrongInternalIP || isSharedKey) && isListedInCycle;
   });
 }
 
