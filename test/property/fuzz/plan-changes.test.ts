@@ -77,8 +77,7 @@ describe("changing one object", () => {
           const expected = unicast(before, mesh).filter(
             (route) =>
               remaining.has(keyOf(route)) ||
-              !isPartOfPeerNetwork(before, route.destination) ||
-              !ranges.some((range) => containsPrefix(range, route.destination)),
+              !ranges.some((range) => isPartWithin(before, route.destination, range)),
           );
           // In add-on mode, a Peer's network is routed in halves once it is also a pod CIDR.
           if (!networks.some(({ text }) => pods.includes(text)))
@@ -168,17 +167,22 @@ describe("changing one object", () => {
 
 const NO_CHANGE = diffHost(EMPTY_HOST, EMPTY_HOST, { now: NOW });
 
-/** A prefix inside a Peer's network that no object lists can only come from splitting that network. */
-function isPartOfPeerNetwork({ topology: { peers, segments } }: Plan, prefix: Prefix): boolean {
+/** Whether `prefix` lies in `range`, and the most specific listed prefix around it is a Peer's network wider than `range`. */
+function isPartWithin({ topology: { peers, segments } }: Plan, prefix: Prefix, range: Prefix): boolean {
   const networks = peers.flatMap(({ facts }) => facts.allowedIPs);
   const ofSegments = segments.flatMap(({ members, tunnelAddress, allowedLocationIPs }) => [
     hostPrefix(tunnelAddress),
     ...allowedLocationIPs,
     ...members.flatMap(({ podCIDRs, hosts }) => [...podCIDRs, ...hosts]),
   ]);
+  const [closest] = [...networks, ...ofSegments]
+    .filter((listed) => containsPrefix(listed, prefix))
+    .sort((a, b) => b.length - a.length);
   return (
-    networks.some((network) => containsPrefix(network, prefix)) &&
-    [...networks, ...ofSegments].every(({ text }) => text !== prefix.text)
+    containsPrefix(range, prefix) &&
+    closest !== undefined &&
+    networks.includes(closest) &&
+    closest.length < range.length
   );
 }
 

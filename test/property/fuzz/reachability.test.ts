@@ -7,6 +7,7 @@ import {
   addressAt,
   containsAddress,
   containsPrefix,
+  networkOf,
   type Prefix,
   parsePrefix,
 } from "../../../src/ip/index.ts";
@@ -202,7 +203,7 @@ function isCoveredAndUnrouted(
   { hosts }: Cluster,
   { nodes }: Objects,
 ): boolean {
-  const owner = hosts.find((host) => podOf(host).text === to.text);
+  const owner = hosts.find(({ podCIDR }) => containsAddress(podCIDR, to));
   const plan = plane.plans.get(hops.at(-1) ?? "");
   if (owner === undefined || plan === undefined || hasRoute(owner, plan)) return false;
   const others = nodes.filter(({ metadata }) => metadata.name !== owner.name);
@@ -256,10 +257,12 @@ function isMisdirectedInLocationIP(plane: DataPlane, { hops }: Trace, to: Addres
     const allowedIPs = peers.flatMap((peer) =>
       peer.publicKey === own?.leader.publicKey ? peer.allowedIPs : [],
     );
+    const lan = plane.hostNamed(name)?.internalIP;
     const isWrongInternalIP =
       ownNode?.hosts.some(
         (host) => containsAddress(host, to) && allowedIPs.some(({ text }) => text === host.text),
-      ) && plane.hostNamed(name)?.internalIP?.address.text !== to.text;
+      ) &&
+      (lan === undefined || !containsAddress(networkOf(lan), to));
     const isSharedKey = others.some(
       ({ leader, tunnelAddress }) =>
         tunnelAddress.text === to.text && leader.publicKey === ownNode?.publicKey,
