@@ -66,6 +66,15 @@ describe("a mesh of 100 leaders", () => {
     });
   }
 
+  it("finds the direction if the peers were created during the probes", () => {
+    const withoutPeers = simulate({ size: 2, live: () => ({ tunnels: [] }) }).mesh;
+    const agent = (name: string) => ({
+      status: ("agents" in withoutPeers && withoutPeers.agents.get(name)?.status) || assert.fail(name),
+    });
+    const finding = expect({ size: 2, drops: (_from, to) => to === "n1", agent }, ["no-handshake n1"]);
+    assert.equal(finding?.details?.direction, "inbound");
+  });
+
   it("keeps two causes apart", () => {
     expect({ size, drops: (from, to) => to === "n7" || from === "n9" }, [
       "no-handshake n7",

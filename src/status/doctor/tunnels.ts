@@ -45,9 +45,11 @@ export function failedTunnels(agents: MeshEvidence["agents"], paths: Paths): Fai
     const before = tunnelTo(liveStatus(agents.get(node)?.status), other);
     const later = liveStatus(agents.get(node)?.laterStatus);
     const after = tunnelTo(later, other);
+    // A peer that was missing at first and has had no handshake was created during the probes.
+    const start = before ?? (after?.latestHandshake === 0 ? { sentBytes: 0, receivedBytes: 0 } : undefined);
     // A counter restarts at 0 when the agent recreates the peer to retry a handshake.
     const grew = (counter: "sentBytes" | "receivedBytes") =>
-      before && after && after[counter] !== before[counter] && after[counter] > 0;
+      start && after && after[counter] !== start[counter] && after[counter] > 0;
     return {
       node,
       probed: paths.find("tunnel", node, other) !== undefined,
@@ -67,13 +69,15 @@ function nodeOf({ owner }: TunnelStatus): string | undefined {
 
 /**
  * Whether more probes could change the diagnosis. An end sends at most one handshake every 5 s, so it may not
- * have tried yet. If both ends received packets, their handshakes may have crossed and cancelled each other.
+ * have tried yet. If both ends received packets, their handshakes may have crossed and cancelled each other. If
+ * neither did, a handshake may have arrived between the readings of the two ends' counters.
  */
 export function isUndecided(ends: FailedTunnel): boolean {
   const hasNotTried = ({ probed, sent, tunnel }: End) =>
     probed && sent === false && tunnel?.inboundOnly === false;
   return (
     ends.some(hasNotTried) ||
+    ends.every(({ received }) => received === false) ||
     (ends.some(({ received }) => received) && !ends.some(({ received }) => received === false))
   );
 }

@@ -42,6 +42,9 @@ describe("askAgents", () => {
   it("stops after a second round if the counters show the direction", async () =>
     assert.deepEqual(await ask((from) => from === "n1", 9), [2, "no-handshake"]));
 
+  it("waits for WireGuard's retry before it reports a loss in both directions", async () =>
+    assert.deepEqual(await ask(() => true, 9), [3, "no-handshake"]));
+
   it("waits for WireGuard's retry if both ends receive packets, but no longer", async () => {
     assert.deepEqual(await ask(undefined, 2), [3]);
     assert.deepEqual(await ask(undefined, 9), [3, "tunnel-no-reply"]);
