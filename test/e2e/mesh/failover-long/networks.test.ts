@@ -38,7 +38,8 @@ for (const [name, options] of Object.entries(NETWORKS)) {
     assertRecovered(
       await mesh.measure(async () => {
         await mesh.fault({ fault: "cordon", host: "a1" });
-        await mesh.waitForLeader(["a2"]);
+        // The second standby takes its turn if the first has not started the handover within 2 s.
+        await mesh.waitForLeader(["a2", "a3"]);
       }),
     );
     await mesh.network.assertReachable();
