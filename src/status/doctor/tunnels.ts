@@ -45,7 +45,8 @@ export function failedTunnels(agents: MeshEvidence["agents"], paths: Paths): Fai
     const before = tunnelTo(liveStatus(agents.get(node)?.status), other);
     const later = liveStatus(agents.get(node)?.laterStatus);
     const after = tunnelTo(later, other);
-    // A peer that was missing at first and has had no handshake was created during the probes.
+    // The agent may have added the WireGuard peer between the two readings. If the peer has never completed a
+    // handshake, its counters hold only handshake attempts, so compare them with 0.
     const start = before ?? (after?.latestHandshake === 0 ? { sentBytes: 0, receivedBytes: 0 } : undefined);
     // A counter restarts at 0 when the agent recreates the peer to retry a handshake.
     const grew = (counter: "sentBytes" | "receivedBytes") =>
