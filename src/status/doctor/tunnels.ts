@@ -18,6 +18,15 @@ import { liveStatus, liveStatuses, type MeshEvidence } from "./evidence.ts";
 import { type Finding, groupBy, listOf, nodeObjects, uniqueSorted } from "./findings.ts";
 import { type Attribution, attribute, type Paths, type Suspect } from "./paths.ts";
 
+/** WireGuard retries a handshake after its REKEY_TIMEOUT of 5 s, plus some jitter. */
+const HANDSHAKE_RETRY_MS = 5_600;
+
+/** For this long, an agent retries the first handshake by recreating the peer, which resets its counters. */
+const RECREATION_MS = 5_000;
+
+/** The size of a handshake initiation. */
+const INITIATION_BYTES = 148;
+
 /** What one end saw during the probes. */
 interface End {
   readonly node: string;
@@ -27,6 +36,8 @@ interface End {
   readonly isKnown: boolean;
   /** Its WireGuard peer for the other end. */
   readonly tunnel: TunnelStatus | undefined;
+  /** Whether its agent may still have been recreating that peer when the probes began. */
+  readonly isNew: boolean;
   readonly sent: boolean | undefined;
   readonly received: boolean | undefined;
 }
@@ -56,6 +67,7 @@ export function failedTunnels(agents: MeshEvidence["agents"], paths: Paths): Fai
       probed: paths.find("tunnel", node, other) !== undefined,
       isKnown: later !== undefined && later.tunnelsError === undefined,
       tunnel: after ?? before,
+      isNew: after?.latestHandshake === 0 && (before?.sentBytes ?? 0) < 2 * INITIATION_BYTES,
       sent: grew("sentBytes"),
       received: grew("receivedBytes"),
     };
@@ -71,14 +83,17 @@ function nodeOf({ owner }: TunnelStatus): string | undefined {
 /**
  * Whether more probes could change the diagnosis. An end sends at most one handshake every 5 s, so it may not
  * have tried yet. If both ends received packets, their handshakes may have crossed and cancelled each other. If
- * neither did, a handshake may have arrived between the readings of the two ends' counters.
+ * neither did, a handshake may count as sent but not as received, because the ends are read at different moments.
+ * @param waitedMs the time from the start of the probes to the last reading of the counters
  */
-export function isUndecided(ends: FailedTunnel): boolean {
-  const hasNotTried = ({ probed, sent, tunnel }: End) =>
-    probed && sent === false && tunnel?.inboundOnly === false;
+export function isUndecided(ends: FailedTunnel, waitedMs: number): boolean {
+  const initiators = ends.filter(({ tunnel }) => tunnel?.inboundOnly === false);
+  const isSilent = initiators.length > 0 && ends.every(({ received }) => received === false);
+  const mayBeReset = isSilent && initiators.some(({ isNew }) => isNew);
+  if (waitedMs >= HANDSHAKE_RETRY_MS + (mayBeReset ? RECREATION_MS : 0)) return false;
   return (
-    ends.some(hasNotTried) ||
-    ends.every(({ received }) => received === false) ||
+    isSilent ||
+    initiators.some(({ probed, sent }) => probed && sent === false) ||
     (ends.some(({ received }) => received) && !ends.some(({ received }) => received === false))
   );
 }

@@ -12,9 +12,6 @@ import {
 } from "../../../status/doctor/index.ts";
 import type { Agents } from "../status/agents.ts";
 
-/** WireGuard retries a handshake after its REKEY_TIMEOUT of 5 s, plus some jitter. */
-const HANDSHAKE_RETRY_MS = 5_600;
-
 /** A round ends at once if the kernel refuses its packets. */
 const MIN_ROUND_MS = 500;
 
@@ -60,10 +57,10 @@ export async function askAgents(
   const failed = () => failedTunnels(evidence, new Paths(evidence));
   const nodesOf = (tunnels: ReturnType<typeof failed>) => tunnels.flat().map(({ node }) => node);
   for (;;) {
-    const hasRetried = clock.elapsed() - lastStart >= HANDSHAKE_RETRY_MS;
+    const waitedMs = clock.elapsed() - lastStart;
     await update(nodesOf(failed()), async (node) => ({ laterStatus: await agents.status(node) }));
-    const undecided = nodesOf(failed().filter(isUndecided));
-    if (undecided.length === 0 || hasRetried) return evidence;
+    const undecided = nodesOf(failed().filter((ends) => isUndecided(ends, waitedMs)));
+    if (undecided.length === 0) return evidence;
     showProgress("Waiting for WireGuard to retry its handshakes");
     await Promise.all([
       update(undecided, async (node, { probes }) => ({ probes: [...probes, await agents.probe(node)] })),
