@@ -3,7 +3,7 @@ import { describe, it } from "node:test";
 import { type Clock, systemClock } from "../../../runtime/index.ts";
 import { type MeshSketch, simulate } from "../../../status/doctor/evidence.test-kit.ts";
 import { type AgentEvidence, diagnose, liveStatus } from "../../../status/doctor/index.ts";
-import type { TunnelStatus } from "../../../status/live-status.ts";
+import type { TunnelStatus } from "../../../status/index.ts";
 import { palette } from "../../output/terminal.ts";
 import { askAgents } from "./agents.ts";
 import { reportText } from "./text.ts";
