@@ -252,6 +252,7 @@ export class Failover {
     if (this.#role === "standby") detector.update(now);
     if (!isLocalChange) return;
 
+    handover.update();
     if (previous.role === "leader" && this.#role === "standby" && this.#claims.epochOf(context.leader) > 0) {
       handover.lostLead(now - this.#leaderSince);
     }

@@ -48,7 +48,7 @@ export class Handover {
   #firstAttemptAt: number | undefined;
   #notBefore = NEVER;
   #flaps = 0;
-  /** A cordoned node takes over only from a leader that has failed. */
+  /** A cordoned node takes over only from a leader that has failed, or whose view of the cordon is out of date. */
   #hasLostToCordoned = false;
 
   constructor(context: Context, prepareSelf: () => void) {
@@ -71,6 +71,12 @@ export class Handover {
     this.#healthySince = undefined;
     this.#cordonedSince = undefined;
     this.#firstAttemptAt = undefined;
+  }
+
+  /** Call it when the view or a local claim has changed. */
+  update(): void {
+    // A later cordon is a new request, and need not wait for the hold time.
+    this.#hasLostToCordoned &&= this.#isCordoned(this.#context.leader);
   }
 
   lostLead(ledMs: number): void {

@@ -39,6 +39,24 @@ describe("a cordoned leader", () => {
     assert.deepEqual(mesh.takeovers, ["a2 cordon", "a1 cordon"]);
   });
 
+  it("hands back to a node that learned of the previous cordon only after its handover", () => {
+    const mesh = settled({ sizes: [4, 2, 1] });
+    const moveCordon = (from: string, to: string) => {
+      mesh.node(from).isCordoned = false;
+      mesh.node(to).isCordoned = true;
+      mesh.run(5_000);
+    };
+    cordon(mesh);
+    mesh.run(3_000);
+    mesh.set("a2", { noApi: true });
+    moveCordon("a1", "a2");
+    mesh.set("a2", {});
+    mesh.run(2_000);
+    moveCordon("a2", "a1");
+    mesh.run(10_000);
+    assert.deepEqual(mesh.takeovers, ["a2 cordon", "a1 cordon", "a2 cordon"]);
+  });
+
   it("hands over without any witness", () => {
     assert.ok(cordon(settled({ sizes: [2] })) < 700);
   });
