@@ -48,8 +48,11 @@ export class Handover {
   #firstAttemptAt: number | undefined;
   #notBefore = NEVER;
   #flaps = 0;
-  /** A cordoned node takes over only from a leader that has failed, or whose view of the cordon is out of date. */
-  #hasLostToCordoned = false;
+  /**
+   * The cordoned node that took over from this one. Either this node had failed, or its view of the cordon is out
+   * of date. In both cases, taking straight back over would make the leader flap.
+   */
+  #cordonedSuccessor: string | undefined;
 
   constructor(context: Context, prepareSelf: () => void) {
     this.#context = context;
@@ -73,10 +76,11 @@ export class Handover {
     this.#firstAttemptAt = undefined;
   }
 
-  /** Call it when the view or a local claim has changed. */
+  /** Call it when the view has changed. */
   update(): void {
     // A later cordon is a new request, and need not wait for the hold time.
-    this.#hasLostToCordoned &&= this.#isCordoned(this.#context.leader);
+    const successor = this.#cordonedSuccessor;
+    if (successor !== undefined && !this.#isCordoned(successor)) this.#cordonedSuccessor = undefined;
   }
 
   lostLead(ledMs: number): void {
@@ -84,8 +88,8 @@ export class Handover {
     this.#notBefore = NEVER;
     const forgiven = Math.floor(ledMs / Math.max(1, HOLDS_PER_FLAP * this.#context.options.holdMs));
     const { leader, view } = this.#context;
-    this.#hasLostToCordoned = this.#isCordoned(leader);
-    const isPlanned = this.#isCordoned(view.self) || !(this.#isPreferred || this.#hasLostToCordoned);
+    this.#cordonedSuccessor = this.#isCordoned(leader) ? leader : undefined;
+    const isPlanned = this.#isCordoned(view.self) || !(this.#isPreferred || this.#isCordoned(leader));
     this.#flaps = Math.min(MAX_FLAPS, Math.max(0, this.#flaps - forgiven) + (isPlanned ? 0 : 1));
   }
 
@@ -149,7 +153,7 @@ export class Handover {
     const holdMs = options.holdMs * 2 ** Math.max(0, this.#flaps - 1);
     const hasHeld = now - this.#healthySince >= holdMs;
     const isTurn = this.#cordonedSince !== undefined && now - this.#cordonedSince >= rank * TURN_MS;
-    if (isTurn && (hasHeld || !this.#hasLostToCordoned)) return "cordon";
+    if (isTurn && (hasHeld || this.#cordonedSuccessor === undefined)) return "cordon";
     return this.#isPreferred && hasHeld ? "preferred" : undefined;
   }
 
