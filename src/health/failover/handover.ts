@@ -78,7 +78,7 @@ export class Handover {
 
   /** Call it when the view has changed. */
   update(): void {
-    // A later cordon is a new request, and need not wait for the hold time.
+    // Once the successor is uncordoned, its next cordon starts a handover without the hold time.
     const successor = this.#cordonedSuccessor;
     if (successor !== undefined && !this.#isCordoned(successor)) this.#cordonedSuccessor = undefined;
   }

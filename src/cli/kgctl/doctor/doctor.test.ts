@@ -13,7 +13,7 @@ function agentOf(sketch: MeshSketch, node: string): AgentEvidence {
   return ("agents" in mesh ? mesh.agents.get(node) : undefined) ?? assert.fail(node);
 }
 
-/** Asks two agents whose rounds take 2 s. Returns the number of rounds, and the findings. */
+/** Runs doctor on two agents. A probe round takes 2 s. Returns the number of rounds, and the findings. */
 async function run(status: (node: string, rounds: number) => AgentEvidence["status"], failingRounds: number) {
   const rounds = new Map<string, number>();
   const clock: Clock = Object.create(systemClock, {
@@ -34,7 +34,7 @@ async function run(status: (node: string, rounds: number) => AgentEvidence["stat
   return { rounds: rounds.get("n1"), findings: diagnose({ ...evidence, mesh }).findings };
 }
 
-/** Returns the number of rounds, and the codes found. */
+/** Returns the number of probe rounds, and the codes of the findings. */
 async function ask(counters: MeshSketch["drops"], failingRounds: number) {
   const { rounds, findings } = await run((node, done) => {
     const { status, laterStatus = status } = agentOf({ size: 2, drops: counters ?? (() => false) }, node);
@@ -43,7 +43,7 @@ async function ask(counters: MeshSketch["drops"], failingRounds: number) {
   return [rounds, ...findings.map(({ code }) => code)];
 }
 
-/** The tunnel never answers. `peer` gives a node's WireGuard peer after a number of rounds. */
+/** The tunnel never answers. `peer` gives a node's WireGuard peer after a number of probe rounds. */
 async function askDeadTunnel(peer: (node: string, rounds: number) => Partial<TunnelStatus>) {
   const { rounds, findings } = await run((node, done) => {
     const [tunnel = assert.fail()] = liveStatus(agentOf({ size: 2 }, node).status)?.tunnels ?? [];
