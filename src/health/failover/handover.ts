@@ -49,8 +49,8 @@ export class Handover {
   #notBefore = NEVER;
   #flaps = 0;
   /**
-   * The cordoned node that took over from this one. Either this node had failed, or its view of the cordon is out
-   * of date. In both cases, taking straight back over would make the leader flap.
+   * The cordoned node that took over from this one. This node either had failed or has not yet seen the
+   * uncordon. In both cases, taking straight back over would make the leader flap.
    */
   #cordonedSuccessor: string | undefined;
 
