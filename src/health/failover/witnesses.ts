@@ -17,6 +17,12 @@ const RECOVERY_MS = 21_000;
 /** How long all nodes may take to apply a remote change. An earlier answer may have used the old state. */
 const SPREAD_MS = 1_000;
 
+/**
+ * The first answer through the leader does not verify a witness, but one to a probe this much later does. An agent
+ * that retries a first handshake can discard the session that has just begun, and its next retry takes a second.
+ */
+const SETTLE_MS = 300;
+
 /** A new leader gets this long to start forwarding. It doubles while changing the leader does not help. */
 const NEW_LEADER_MS = 2_000;
 const MAX_NEW_LEADER_MS = 120_000;
@@ -67,6 +73,9 @@ export class Comparison {
     // The alternative may be filtered too, so only its answer counts.
     const history = isAlternative ? new ProbeHistory() : this.through;
     prober.send({ path, kind: this.kind, target: this.target }, history, now, (sentAt, answeredAt) => {
+      // Backups are probed too rarely to wait for a second answer.
+      if (this.kind === "witness" && !this.through.hasWorked)
+        this.#excuseUntil(answeredAt + SETTLE_MS, NEVER);
       if (isAlternative) this.through.answered(sentAt, answeredAt);
       if (!isTcp) this.#echoAnsweredAt = answeredAt;
       this.#usesTcp = answeredAt - this.#echoAnsweredAt > 2 * SPREAD_MS;
