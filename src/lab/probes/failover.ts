@@ -45,12 +45,17 @@ async function readLiveStatus(node: LabHost): Promise<LiveStatus | undefined> {
   return status === 200 ? (JSON.parse(body) as AgentReport).live : undefined;
 }
 
-/** Waits until a node reports that it is a standby that could take over. @throws LabError `timeout` */
+/**
+ * Waits until a node reports that it is a standby that could take over. It must also have a tunnel: until it
+ * knows of another location, it is ready only for a leader that is dead on the LAN.
+ * @throws LabError `timeout`
+ */
 export async function waitForStandby(node: LabHost, signal?: AbortSignal): Promise<void> {
   let status: FailoverStatus | undefined;
   const isReady = async (): Promise<boolean> => {
-    status = await readFailoverStatus(node);
-    return status?.standby?.ready === true;
+    const live = await readLiveStatus(node);
+    status = live?.failover;
+    return status?.standby?.ready === true && live?.standbyTunnels !== undefined;
   };
   if (!(await pollUntil(isReady, { timeoutMs: 40_000, intervalMs: 200, signal })))
     throw new LabError("timeout", `${node.name} did not become a ready standby: ${JSON.stringify(status)}`);
