@@ -255,8 +255,9 @@ export class Detector {
   #stoppedForwarding(stagger: number, now: number): boolean {
     const relevant = this.#relevant(now);
     const failed = relevant.filter((witness) => witness.isVerified && witness.onlyOwnWorks(now));
-    if (failed.length === 0) return false;
     const { sampled } = this.#witnesses;
+    // Until a sampled witness is verified, the leader's tunnels to the backups may still be starting too.
+    if (failed.length === 0 || !sampled.some(({ isVerified }) => isVerified)) return false;
     const since = Math.min(...failed.map(({ through }) => through.silentSince));
     const working = sampled.filter(({ through }) => !through.isOverdue(now));
     // A takeover must not trade one location for another.

@@ -18,8 +18,8 @@ const RECOVERY_MS = 21_000;
 const SPREAD_MS = 1_000;
 
 /**
- * The first answer through the leader does not verify a witness, but one to a probe this much later does. An agent
- * that retries a first handshake can discard the session that has just begun, and its next retry takes a second.
+ * A witness is verified only by a probe sent at least this long after its first answer. An agent that retries a
+ * first handshake can discard the session that has just begun, and its next retry takes a second.
  */
 const SETTLE_MS = 300;
 
@@ -49,7 +49,7 @@ export class Comparison {
   revision = "";
   /** Undefined for a joined cluster. */
   segment: SegmentView | undefined;
-  /** Whether a probe through the leader has worked. Otherwise a firewall may explain the silence. */
+  /** Whether probes through the leader have worked. Otherwise a firewall may explain the silence. */
   hasPassed = false;
   /** Other evidence says that probes pass. It justifies one takeover, so a firewall cannot cause flapping. */
   isPresumed = false;
@@ -73,7 +73,7 @@ export class Comparison {
     // The alternative may be filtered too, so only its answer counts.
     const history = isAlternative ? new ProbeHistory() : this.through;
     prober.send({ path, kind: this.kind, target: this.target }, history, now, (sentAt, answeredAt) => {
-      // Backups are probed too rarely to wait for a second answer.
+      // A backup's second answer may be seconds away, so the detector waits for a verified witness instead.
       if (this.kind === "witness" && !this.through.hasWorked)
         this.#excuseUntil(answeredAt + SETTLE_MS, NEVER);
       if (isAlternative) this.through.answered(sentAt, answeredAt);

@@ -212,21 +212,26 @@ describe("no failover happens", () => {
     });
   });
 
-  it("when the leader's new tunnel carries one probe, and then waits a second for another handshake", () => {
-    for (const seed of seeds(5)) {
-      const mesh = new Simulation({ sizes: [3, 1], seed });
-      mesh.set("a1", { blackHole: ["b"] });
-      mesh.run(5_000);
-      mesh.set("a1", {});
-      mesh.run(200);
-      mesh.set("a1", { blackHole: ["b"] });
-      mesh.run(1_200);
-      mesh.set("a1", {});
-      mesh.run(1_000);
-      assert.deepEqual(mesh.takeovers, [], `seed ${seed}`);
-      assert.equal(mesh.status("a2")?.isReady, true, `seed ${seed}`);
-    }
-  });
+  for (const [end, stillSilent] of [
+    ["leader", []],
+    ["standby", ["b1"]],
+  ] as const) {
+    it(`when a new tunnel to a remote ${end} carries one probe, and then waits for another handshake`, () => {
+      for (const seed of seeds(5)) {
+        const mesh = new Simulation({ sizes: [3, stillSilent.length + 1], seed });
+        mesh.set("a1", { blackHole: ["b"] });
+        mesh.run(5_000);
+        mesh.set("a1", { blackHole: stillSilent });
+        mesh.run(200);
+        mesh.set("a1", { blackHole: ["b"] });
+        mesh.run(1_200);
+        mesh.set("a1", {});
+        mesh.run(1_000);
+        assert.deepEqual(mesh.takeovers, [], `seed ${seed}`);
+        assert.equal(mesh.status("a2")?.isReady, true, `seed ${seed}`);
+      }
+    });
+  }
 
   it("when a remote leader loses its routes while its agent is paused", () => {
     for (const sizes of [

@@ -55,7 +55,7 @@ describe("a cordoned gateway of a joined cluster", () => {
       await cordon(to, false);
       for (const node of ["one-1", "one-2", "one-3"]) if (node !== to) await cordon(node, true);
       await eventually(async () => assert.equal(await leader(), to));
-      // Agents postpone their reconcile after a switch. A cordon before it would hide the uncordon from them.
+      // Agents postpone their reconcile after a switch, and miss an uncordon if a cordon follows too soon.
       await eventually(async () => {
         for (const node of ["one-1", "one-2"])
           assert.equal((await readFailoverStatus(pair.lab.host(node)))?.preferred, to);
