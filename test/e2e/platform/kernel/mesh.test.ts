@@ -16,7 +16,7 @@ import {
   waitUntilConverged,
 } from "../../../../src/lab/index.ts";
 import { pollUntil } from "../../../../src/lab/wait.ts";
-import { ANNOTATIONS, hasClaim, type NodeObject } from "../../../../src/mesh/index.ts";
+import { ANNOTATIONS, claimEpochOf, type NodeObject } from "../../../../src/mesh/index.ts";
 import { assertCleanUpRemovesLink, describeEncapsulation } from "./encapsulation.ts";
 
 /** Milliseconds; four resync periods. */
@@ -27,14 +27,22 @@ const OUTAGE_SECONDS = 15;
 
 /**
  * Whether the agents have finished their startup writes, some of which come after all paths work. Each of the
- * three leaders records its claim about 10 s after it starts. Three nodes (`MAX_REPORTERS`) publish the endpoint
- * of the node behind NAT, and a standby learns it only at its first handshake.
+ * three leaders records its claim about 10 s after it starts. Under emulation another node can be alone in its
+ * location for that long and claim first, and then the preferred gateway claims again after its hold time.
+ * Three nodes (`MAX_REPORTERS`) publish the endpoint of the node behind NAT, and a standby learns it only at its
+ * first handshake.
  */
 function isStartupPublished(nodes: readonly NodeObject[]): boolean {
+  const hasHighestClaim = (location: string) => {
+    const epochs = new Map(nodes.map((node) => [node.metadata.name, claimEpochOf(node, location)]));
+    return (epochs.get(`${location}-1`) ?? 0) > (epochs.get(`${location}-2`) ?? 0);
+  };
   const reporters = nodes
     .filter(({ metadata }) => (metadata.annotations?.[ANNOTATIONS.discoveredEndpoints] ?? "{}") !== "{}")
     .map(({ metadata }) => metadata.name);
-  return nodes.filter(hasClaim).length >= 3 && reporters.sort().join() === "north-1,north-2,south-1";
+  return (
+    ["home", "north", "south"].every(hasHighestClaim) && reporters.sort().join() === "north-1,north-2,south-1"
+  );
 }
 
 describe("a mesh on kernel WireGuard", () => {
