@@ -96,8 +96,11 @@ describe("the MTU", () => {
 
   test("an underlay too small for 1280 is reported, and carries both families", async () => {
     await network.sh("c1", "ip link set eth0 mtu 1200");
-    await eventually(async () => assert.equal(await routeMtu("c1", pod("b1").address), 1136));
-    assert.deepEqual(await linkMtus("c1"), { mesh: 1280, bridge: 1280, file: 1280 });
+    // The agent changes the routes first and the bridge last.
+    await eventually(async () => {
+      assert.equal(await routeMtu("c1", pod("b1").address), 1136);
+      assert.deepEqual(await linkMtus("c1"), { mesh: 1280, bridge: 1280, file: 1280 });
+    });
     await eventually(() =>
       assert.match(network.log("c1"), /underlay-mtu-too-small.*eth0 has an MTU of 1200/),
     );
