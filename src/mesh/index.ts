@@ -41,6 +41,7 @@ export * from "./facts/gateway-claim.ts";
 export { parseNode } from "./facts/mesh.ts";
 export * from "./facts/mode.ts";
 export * from "./facts/node.ts";
+export * from "./facts/node-addresses.ts";
 export * from "./facts/own-annotations.ts";
 export * from "./facts/peer.ts";
 export * from "./facts/peer-gateways.ts";

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { it } from "node:test";
+import { describe, it } from "node:test";
 import { parseInterfaceAddress } from "../../ip/index.ts";
 import type { HostFacts } from "../../linux/index.ts";
 import { node, prefix } from "../../mesh/fixtures.test-kit.ts";
@@ -89,4 +89,48 @@ it("reports an --internal-cidr that matches nothing, unless the internal IP is f
     }).map(({ reason }) => reason);
   assert.deepEqual(reasons(undefined), ["internal-cidr-unmatched"]);
   assert.deepEqual([reasons("-"), reasons(undefined, [])], [[], []]);
+});
+
+describe("an InternalIP in the pod network", () => {
+  const UPLINK = linkWith("eth0", undefined, "10.0.0.1/24");
+
+  /** Returns the internal IP and the endpoint. */
+  function select(links: readonly unknown[], internalIP: string, isAnnounced = false) {
+    const endpoint = `${internalIP.includes(":") ? `[${internalIP}]` : internalIP}:51820`;
+    const localNode = {
+      ...node({
+        name: "a",
+        podCIDRs: ["10.42.1.0/24", "2001:db8:42::/64"],
+        ...(isAnnounced ? { endpoint, internalIP: `${internalIP}/32` } : {}),
+      }),
+      status: { addresses: [{ type: "InternalIP", address: internalIP }] },
+    };
+    const facts = { links, defaultRoute: { link: "eth0" } } as unknown as HostFacts;
+    const selected = new AddressSelector({ interface: "kilo0" } as AgentOptions, []).select(localNode, facts);
+    return [selected.internalIP?.address.text, selected.external?.text];
+  }
+
+  for (const [name, kind, address, length] of [
+    ["cni0", "bridge", "10.42.1.1", 24],
+    ["flannel.1", "vxlan", "10.42.1.0", 32],
+    ["pods", "bridge", "10.42.1.1", 24],
+    ["pods", "bridge", "2001:db8:42::1", 64],
+    ["antrea-gw0", "openvswitch", "10.42.1.1", 24],
+    ["lo", undefined, "2001:db8:42::1", 128],
+    // Cilium's own IPAM ignores the Node's pod CIDRs.
+    ["cilium_host", "veth", "10.200.0.7", 32],
+  ] as const) {
+    it(`is neither the internal IP nor the endpoint: ${address} on ${name}`, () => {
+      const links = [UPLINK, { ...linkWith(name, kind, `${address}/${length}`), loopback: name === "lo" }];
+      assert.deepEqual(select(links, address), ["10.0.0.1", "10.0.0.1"]);
+      assert.deepEqual(select(links, address, true), ["10.0.0.1", "10.0.0.1"], "an older agent announced it");
+    });
+  }
+
+  it("counts on the uplink only if that has no other address of the family", () => {
+    const both = { ...UPLINK, addresses: [parseInterfaceAddress("10.42.1.1/32"), ...UPLINK.addresses] };
+    assert.deepEqual(select([both], "10.42.1.1"), ["10.0.0.1", "10.0.0.1"]);
+    const uplink = linkWith("eth0", undefined, "2001:db8:42::1/64");
+    assert.deepEqual(select([uplink], "2001:db8:42::1"), [undefined, "2001:db8:42::1"]);
+  });
 });

@@ -6,7 +6,9 @@ import {
   annotationsOf,
   type DiscoveredAddresses,
   discoverAddresses,
+  isPodAddress,
   type NodeObject,
+  nodeAddresses,
   type Problem,
 } from "../../mesh/index.ts";
 import type { Clock } from "../../runtime/index.ts";
@@ -43,9 +45,7 @@ export class AddressSelector {
   select(localNode: NodeObject, { links, defaultRoute }: HostFacts): DiscoveredAddresses {
     const published = publishedAddresses(localNode);
     this.#wasForced ||= annotationsOf(localNode)[ANNOTATIONS.forceInternalIP] !== undefined;
-    const nodeInternalIPs = (localNode.status?.addresses ?? [])
-      .filter(({ type }) => type === "InternalIP")
-      .flatMap(({ address }) => parseAddress(address) ?? []);
+    const nodeInternalIPs = nodeAddresses(localNode, "InternalIP");
     const announcement = nodeInternalIPs.length > 0 ? announcementOf(localNode) : "";
     this.#inherited = (this.#inherited ?? announcement) === announcement ? announcement : "";
     const hasInternalIP = links.some(({ addresses }) =>
@@ -60,6 +60,7 @@ export class AddressSelector {
         defaultRoute,
         hostnameAddresses: this.#hostnameAddresses,
         nodeInternalIPs,
+        isPodAddress: (address) => isPodAddress(localNode, address),
         wasForced: this.#wasForced,
         isInherited: this.#inherited !== "",
         announced: { endpoint: preferred("endpoint"), internalIP: dropGuess ? [] : preferred("internalIP") },

@@ -25,6 +25,8 @@ export interface DiscoveryFacts {
   readonly hostnameAddresses?: readonly Address[] | undefined;
   /** The `InternalIP` addresses in the status of this host's Node. */
   readonly nodeInternalIPs?: readonly Address[] | undefined;
+  /** Whether an address is in one of the Node's pod CIDRs. */
+  readonly isPodAddress?: ((address: Address) => boolean) | undefined;
   /**
    * Current or earlier announcements. The first that is still a candidate wins, so a restart changes nothing.
    */
@@ -77,26 +79,43 @@ const FOREIGN_NAMES =
 /** The foreign links that cannot lead to other nodes. The rest may be a bridged LAN, or a VPN between nodes. */
 const LOCAL_NAMES = /^(docker|br-[0-9a-f]{12}|veth|cni|cilium|lxc|flannel|cali|kube-|virbr|tunl|kilo)/;
 
-/** The mesh's encapsulation links and the pod bridge. Their addresses exist only because the mesh does. */
-const MESH_NAMES = /^(kilo|kube-bridge$)/;
+/** The links of the mesh and of CNIs. A CNI with its own IPAM gives them addresses outside the pod CIDRs. */
+const POD_NETWORK_NAMES = /^(kilo|kube-bridge$|cni|cilium|lxc|flannel|cali|vxlan.*\.calico$|tunl)/;
 
 /**
  * Prefers, in this order: the announced address, the Node's `InternalIP`, the hostname's address, the link of
  * the default route, and any other link. Ties go to IPv4 and then to the lowest address.
  *
- * The `InternalIP` counts on any link that is up. Other addresses must be on the host's own links, except that
- * an announced internal IP also stays on a bridge or a VPN: Kilo may have chosen it, and losing it would split
- * the location.
+ * The `InternalIP` counts on any link that is up and not part of the pod network. Other addresses must be on the
+ * host's own links, except that an announced internal IP also stays on a bridge or a VPN: Kilo may have chosen
+ * it, and losing it would split the location.
  */
 export function discoverAddresses(
-  facts: DiscoveryFacts,
+  observed: DiscoveryFacts,
   options: DiscoveryOptions = {},
 ): DiscoveredAddresses {
+  const facts = { ...observed, links: withoutPodAddresses(observed) };
   const own = candidatesOf(facts);
   const trusted = internalIPsOnForeignLinks(facts);
   const withoutTrusted = choose(own, facts, options);
   if (keepsInherited(withoutTrusted, trusted, facts, options)) return withoutTrusted;
   return choose([...own, ...trusted], facts, options);
+}
+
+/**
+ * An address in a pod CIDR belongs to the pod network, whatever its link is called. The exception is an uplink
+ * that has no other address of that family, as when the pod CIDR is part of the host's own IPv6 prefix.
+ */
+function withoutPodAddresses({ links, defaultRoute, isPodAddress }: DiscoveryFacts): DiscoveryLink[] {
+  return links.map((link) => {
+    const others = link.addresses.filter(({ address }) => !isLocal(address) && !isPodAddress?.(address));
+    const isOnlyOnUplink = ({ address: { family } }: InterfaceAddress) =>
+      link.name === defaultRoute?.link && !others.some(({ address }) => address.family === family);
+    return {
+      ...link,
+      addresses: link.addresses.filter((each) => others.includes(each) || isOnlyOnUplink(each)),
+    };
+  });
 }
 
 /**
@@ -141,7 +160,7 @@ function choose(
 function internalIPsOnForeignLinks({ links, defaultRoute, nodeInternalIPs = [] }: DiscoveryFacts) {
   const texts = new Set(nodeInternalIPs.filter((address) => !isLocal(address)).map(({ text }) => text));
   return links
-    .filter((link) => link.up && !isOwnLink(link, defaultRoute?.link) && !MESH_NAMES.test(link.name))
+    .filter((link) => link.up && !isOwnLink(link, defaultRoute?.link) && !POD_NETWORK_NAMES.test(link.name))
     .flatMap(({ name, kind, loopback, addresses }) => {
       // These links only hold a routed address. Packets that are sent into them go nowhere.
       const link = loopback || kind === "dummy" ? (defaultRoute?.link ?? name) : name;

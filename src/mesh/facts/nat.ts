@@ -3,6 +3,7 @@ import { isLocal, isPublic, parseAddress } from "../../ip/index.ts";
 import { type Endpoint, type SocketEndpoint, socketEndpoint } from "../../wireguard/index.ts";
 import type { NodeObject } from "../objects.ts";
 import type { NodeFacts } from "./node.ts";
+import { isPodAddress } from "./node-addresses.ts";
 
 /**
  * Seconds. Routers keep a UDP mapping for 30 s or more, but one that restarts forgets it at once, and the node
@@ -26,7 +27,8 @@ export function externalEndpoints(
   const endpoints = new Map<string, SocketEndpoint>();
   for (const { type, address: text } of node.status?.addresses ?? []) {
     const address = type === "ExternalIP" || type === "InternalIP" ? parseAddress(text) : undefined;
-    if (address === undefined || isLocal(address) || (type === "InternalIP" && !isPublic(address))) continue;
+    if (address === undefined || isLocal(address) || isPodAddress(node, address)) continue;
+    if (type === "InternalIP" && !isPublic(address)) continue;
     if (announced.kind === "address" && announced.address.text === address.text) continue;
     endpoints.set(address.text, socketEndpoint(address, announced.port));
   }

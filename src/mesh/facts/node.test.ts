@@ -195,3 +195,17 @@ test("two spellings of the same pod CIDR count once", () => {
     ["10.2.1.0/24"],
   );
 });
+
+test("a status address in the node's own pod CIDRs is no next hop and no endpoint", () => {
+  const podCIDRs = ["198.51.100.0/25", "2001:db8:42::/64"];
+  const addresses = [
+    { type: "InternalIP", address: "2001:db8:42::1" },
+    { type: "ExternalIP", address: "198.51.100.1" },
+    { type: "InternalIP", address: "fd00:1::2" },
+    { type: "ExternalIP", address: "198.51.100.200" },
+  ];
+  const object = node({ name: "n", endpoint: "10.0.0.2:51820", internalIP: "10.0.0.2/24", podCIDRs });
+  const { otherIP, externalEndpoints } = read({ ...object, status: { addresses } }, "kilomesh");
+  assert.equal(otherIP?.text, "fd00:1::2");
+  assert.deepEqual(externalEndpoints.map(formatEndpoint), ["198.51.100.200:51820"]);
+});

@@ -8,7 +8,6 @@ import {
   isLocal,
   isPublic,
   type Prefix,
-  parseAddress,
   parseInterfaceAddress,
   parsePrefix,
   uniquePrefixes,
@@ -46,6 +45,7 @@ import { claimEpochOf } from "./gateway-claim.ts";
 import { agentLevel, reportsNat, reportsVxlanFailure, reportsWireGuardFailure } from "./mode.ts";
 import { externalEndpoints } from "./nat.ts";
 import { guessAnnotationValue, suggestion } from "./near-misses/suggestions.ts";
+import { nodeAddresses } from "./node-addresses.ts";
 import { OWN_ANNOTATIONS } from "./own-annotations.ts";
 import { type Claimant, creationTime } from "./seniority.ts";
 
@@ -251,9 +251,7 @@ class NodeReader {
   #otherIP(internalIP: InterfaceAddress | undefined, podCIDRs: readonly Prefix[]): Address | undefined {
     const pods = podCIDRs.find(({ family }) => family !== internalIP?.address.family);
     if (internalIP === undefined || pods === undefined || !this.#rules.routesBothFamilies) return undefined;
-    return (this.#node.status?.addresses ?? [])
-      .flatMap(({ type, address }) => (type === "InternalIP" && parseAddress(address)) || [])
-      .find((address) => address.family === pods.family && !isLocal(address));
+    return nodeAddresses(this.#node, "InternalIP").find(({ family }) => family === pods.family);
   }
 
   #readInternalIP(annotation: string): InterfaceAddress | undefined {

@@ -24,6 +24,7 @@ describe("endpoint selection", () => {
     options: Omit<NodeOptions, "name">,
     expected: string | undefined,
   ])[] = [
+    ["skips an ExternalIP in the pod CIDR", { external: ["10.244.1.1", "203.0.113.9"] }, "203.0.113.9:51820"],
     [
       "prefers clustermesh-endpoint to force-endpoint",
       { annotations: { ...force, "clustermesh-endpoint": "203.0.113.1:51820" } },

@@ -1,6 +1,13 @@
 /** Determines the WireGuard endpoint at which other clusters reach a node. */
 import { type Address, type Family, isLocal, isPublic, parseAddress } from "../../../ip/index.ts";
-import { ANNOTATIONS, annotationsOf, isNoneValue, type NodeObject, quoted } from "../../../mesh/index.ts";
+import {
+  ANNOTATIONS,
+  annotationsOf,
+  isNoneValue,
+  isPodAddress,
+  type NodeObject,
+  quoted,
+} from "../../../mesh/index.ts";
 import {
   type Endpoint,
   isDnsName,
@@ -46,7 +53,7 @@ export function endpointsOf(node: NodeObject, port: number): NodeEndpoints | str
     const explicit = parseEndpointAnnotation(text);
     return explicit === undefined ? `${annotation} ${quoted(text)}` : { explicit, external: {} };
   }
-  const addresses = addressesOf(node, "ExternalIP");
+  const addresses = addressesOf(node, "ExternalIP").filter((address) => !isPodAddress(node, address));
   if (addresses.length === 0) return { ...NO_ENDPOINTS, announced: announcedEndpoint(node) };
   const firstOf = (family: Family) => {
     const address = addresses.find((each) => each.family === family);
