@@ -2,6 +2,9 @@
 # host's packages and lists do not change. The caller defines `fail MESSAGE` and a temporary directory $work.
 # DEBIAN_MIRROR replaces Debian's server; it must serve /debian and /debian-security.
 
+# The release of the image. Debian 13 has nft 1.1.3; older versions crash on sets that nft 1.1.3 on the host has written.
+IMAGE_RELEASE=trixie
+
 # configure_apt RELEASE ARCHITECTURE: writes $work/apt/apt.conf.
 configure_apt() {
   release=$1 architecture=$2

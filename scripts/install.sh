@@ -1,6 +1,6 @@
 #!/bin/sh
-# Installs the missing Debian packages that the build, the tests and the demo need. Node.js must already be
-# installed; its version is checked.
+# Installs the missing Debian packages that the build, the tests and the demo need, and fetches the image's
+# wireguard-go for the lab. Node.js must already be installed; its version is checked.
 # usage: scripts/install.sh [guest] [image] [go] [cilium] [browser]
 #   guest   also QEMU, for make test-kernel
 #   image   also the tools to build images for the other architecture
@@ -92,11 +92,13 @@ for package in $PACKAGES; do
   is_installed "$package" || missing="$missing $package"
 done
 has_node_headers || missing="$missing libnode-dev"
-[ -n "$missing" ] || exit 0
+if [ -n "$missing" ]; then
+  [ "$(id -u)" = 0 ] || fail "not root, and these packages are missing:$missing (run it with sudo, or install them)"
+  echo "installing:$missing"
+  export DEBIAN_FRONTEND=noninteractive
+  apt-get update -q >/dev/null || fail "apt-get update failed (no network?)"
+  # shellcheck disable=SC2086  # word splitting is intended
+  apt-get install -q -y --no-install-recommends $missing >/dev/null || fail "apt-get install$missing failed"
+fi
 
-[ "$(id -u)" = 0 ] || fail "not root, and these packages are missing:$missing (run it with sudo, or install them)"
-echo "installing:$missing"
-export DEBIAN_FRONTEND=noninteractive
-apt-get update -q >/dev/null || fail "apt-get update failed (no network?)"
-# shellcheck disable=SC2086  # word splitting is intended
-apt-get install -q -y --no-install-recommends $missing >/dev/null || fail "apt-get install$missing failed"
+"$(dirname "$0")/wireguard-go.sh" >/dev/null

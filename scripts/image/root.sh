@@ -16,8 +16,6 @@
 set -eu
 
 NODE=24.24.0
-# Debian 13 has nft 1.1.3. Older versions crash on sets that nft 1.1.3 on the host has written.
-DEBIAN=trixie
 PACKAGES="nftables iptables netbase wireguard-go busybox-static libstdc++6 base-files"
 PROGRAMS="/usr/sbin/nft /usr/bin/wireguard-go /usr/sbin/xtables-nft-multi /usr/sbin/xtables-legacy-multi"
 APPLETS="sh readlink dirname cp mv mkdir rm ls cat sed sleep"
@@ -127,7 +125,7 @@ copy_notices() {
 # Always rebuild, which is quick, so that the image is never older than the checkout.
 CC=${tools}gcc node "$ROOT/scripts/build.mjs" "$work/dist" >/dev/null || fail "scripts/build.mjs failed"
 # shellcheck disable=SC2086  # word splitting is intended
-unpack_release "$DEBIAN" "$ARCHITECTURE" "$debian" $PACKAGES
+unpack_release "$IMAGE_RELEASE" "$ARCHITECTURE" "$debian" $PACKAGES
 unpack_node
 mkdir -p "$TARGET/usr/bin" "$TARGET/etc" "$TARGET/opt/bin" "$TARGET/tmp" "$TARGET/run" "$TARGET/var"
 ln -s usr/bin "$TARGET/bin"

@@ -1,5 +1,7 @@
 /** Runs short commands in namespaces and collects their output. */
 import { type ChildProcess, spawn } from "node:child_process";
+import { homedir } from "node:os";
+import { join } from "node:path";
 import { CommandError } from "../errors.ts";
 
 /** The namespaces in which a command runs, identified by a process in them. */
@@ -27,9 +29,17 @@ export interface CommandResult {
   readonly stderr: string;
 }
 
+/**
+ * The folder with the image's wireguard-go, which scripts/wireguard-go.sh fills. A distribution's own program
+ * may lack the offloads, and then differs in speed and in how it treats a small path.
+ */
+const WIREGUARD_GO =
+  process.env.KILOMESH_WIREGUARD_GO ||
+  join(process.env.XDG_CACHE_HOME || join(homedir(), ".cache"), "kilomesh/wireguard-go/image");
+
 /** The environment of all lab processes. Only PATH is inherited, to keep their behaviour predictable. */
 export const BASE_ENVIRONMENT: Readonly<Record<string, string>> = {
-  PATH: `${process.env.PATH ?? ""}:/usr/local/sbin:/usr/sbin:/sbin:/usr/local/bin:/usr/bin:/bin`,
+  PATH: `${WIREGUARD_GO}:${process.env.PATH ?? ""}:/usr/local/sbin:/usr/sbin:/sbin:/usr/local/bin:/usr/bin:/bin`,
   LC_ALL: "C.UTF-8",
 };
 
