@@ -1,5 +1,6 @@
 #!/bin/sh
-# Builds the files of a release, and uploads them. docs/releasing.md lists the files and the variables.
+# Builds the files of a release, and uploads them.
+# docs/development/releasing.md lists the files and the variables.
 # usage: scripts/release.sh build|publish
 set -eu
 cd "$(dirname "$0")/.."

@@ -1,4 +1,4 @@
-# docs/releasing.md lists the variables and secrets that this needs.
+# docs/development/releasing.md lists the variables and secrets that this needs.
 name: Release
 
 on:

@@ -72,7 +72,7 @@ cni:
   # Always false with `cni.compatibility`.
   enabled: true
   # Add-on mode: `flannel` or `cilium`. That CNI sets up the pods and carries the traffic within each location,
-  # and Kilomesh carries it between locations. See docs/add-on.md.
+  # and Kilomesh carries it between locations. See docs/network/add-on.md.
   compatibility: ""
   # Replaces `mesh.encapsulate` in add-on mode, for traffic between a node and its leader. Empty means `always`
   # with flannel, which uses flannel's VXLAN device, and `crosssubnet` with Cilium, which needs IPIP in the kernel.
@@ -93,7 +93,7 @@ iptables:
 
 migration:
   # Install beside a running Kilo, so that `kgctl migrate` can replace it node by node. This mounts the host's
-  # /run/xtables.lock into the agents, which remove Kilo's iptables rules. See docs/from-kilo.md.
+  # /run/xtables.lock into the agents, which remove Kilo's iptables rules. See docs/start/from-kilo.md.
   enabled: false
 
 tunnel:
@@ -167,7 +167,7 @@ nodeGuard:
   kubelets: true
 
 webhook:
-  # Install the validating webhook, which rejects invalid Peers and ClusterMeshes. See docs/webhook.md.
+  # Install the validating webhook, which rejects invalid Peers and ClusterMeshes. See docs/operate/webhook.md.
   enabled: false
   # What happens while the webhook is unreachable. `Ignore` accepts objects unchecked. `Fail`, which Kilo
   # uses, rejects them.

@@ -1,5 +1,6 @@
 import { readFileSync } from "node:fs";
 import { type DefaultTheme, defineConfig } from "vitepress";
+import { writeRedirects } from "./redirects.ts";
 import { copyLinkedFiles, linkRepositoryFiles } from "./repository-files.ts";
 
 // The pages are also read on GitHub, so the site follows GitHub where the two differ.
@@ -27,7 +28,10 @@ export default defineConfig({
         `<code v-pre>${markdown.utils.escapeHtml(tokens[index]?.content ?? "")}</code>`;
     },
   },
-  buildEnd: ({ outDir }) => copyLinkedFiles(outDir),
+  buildEnd: ({ outDir }) => {
+    copyLinkedFiles(outDir);
+    writeRedirects(outDir);
+  },
 });
 
 /** Makes a group of each `##` heading in index.md, with the list items below it that link to a page. */

@@ -1,4 +1,4 @@
-# kube-router in firewall-only mode, to enforce NetworkPolicies beside Kilomesh (docs/network-policies.md).
+# kube-router in firewall-only mode, to enforce NetworkPolicies beside Kilomesh (docs/operate/network-policies.md).
 #   kubectl apply -f docs/examples/kube-router.yaml
 apiVersion: v1
 kind: ServiceAccount

@@ -1,4 +1,4 @@
-/** Moves the nodes of a cluster from Kilo to Kilomesh and back. docs/from-kilo.md describes the procedure. */
+/** Moves the nodes of a cluster from Kilo to Kilomesh and back. See docs/start/from-kilo.md. */
 
 export { NodeMover, readCniSettings, readInstallations } from "./cluster.ts";
 export type { Installations } from "./plan/objects.ts";

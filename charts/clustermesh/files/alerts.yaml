@@ -1,4 +1,4 @@
-# Prometheus rules, usable with or without the Prometheus Operator. Runbooks are in docs/alerts.md.
+# Prometheus rules, usable with or without the Prometheus Operator. Runbooks are in docs/operate/alerts.md.
 groups:
   - name: clustermesh
     rules:
@@ -9,51 +9,51 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: 'No controller replica holds the Lease, so changes in the clusters are not synchronized.'
-          runbook: docs/alerts.md#clustermeshnobodywrites
+          runbook: docs/operate/alerts.md#clustermeshnobodywrites
       - alert: ClusterMeshClusterUnreachable
         expr: max by (cluster) (kilomesh_clustermesh_cluster_reachable) == 0
         for: 15m
         labels: {severity: warning}
         annotations:
           summary: 'The hub cannot reach cluster {{ $labels.cluster }}; its existing Peers are unchanged.'
-          runbook: docs/alerts.md#clustermeshclusterunreachable
+          runbook: docs/operate/alerts.md#clustermeshclusterunreachable
       - alert: ClusterMeshCredentialEnds
         expr: max by (cluster) (kilomesh_clustermesh_credential_ends_soon) > 0
         for: 1h
         labels: {severity: warning}
         annotations:
           summary: 'The credential for cluster {{ $labels.cluster }} expires soon and was not renewed.'
-          runbook: docs/alerts.md#clustermeshcredentialends
+          runbook: docs/operate/alerts.md#clustermeshcredentialends
       - alert: ClusterMeshBehind
         expr: max by (mesh, source, target) (kilomesh_clustermesh_behind_seconds) > 900
         labels: {severity: warning}
         annotations:
           summary: 'Peers of {{ $labels.source }} in {{ $labels.target }} have been out of sync for {{ $value | humanizeDuration }}.'
-          runbook: docs/alerts.md#clustermeshbehind
+          runbook: docs/operate/alerts.md#clustermeshbehind
       - alert: ClusterMeshServicesNotReady
         expr: max by (mesh, cluster) (kilomesh_clustermesh_services_ready) == 0
         for: 15m
         labels: {severity: warning}
         annotations:
           summary: 'Multi-cluster Services are not synchronized with cluster {{ $labels.cluster }}.'
-          runbook: docs/alerts.md#clustermeshservicesnotready
+          runbook: docs/operate/alerts.md#clustermeshservicesnotready
       - alert: ClusterMeshEndpointsExpired
         expr: max by (mesh, cluster) (kilomesh_clustermesh_service_endpoints_expired) > 0
         labels: {severity: warning}
         annotations:
           summary: 'Cluster {{ $labels.cluster }} is unreachable, and the other clusters no longer use its endpoints.'
-          runbook: docs/alerts.md#clustermeshendpointsexpired
+          runbook: docs/operate/alerts.md#clustermeshendpointsexpired
       - alert: ClusterMeshEndpointsLeftOut
         expr: max by (mesh, cluster) (kilomesh_clustermesh_service_endpoints_left_out) > 0
         for: 15m
         labels: {severity: warning}
         annotations:
           summary: 'Cluster {{ $labels.cluster }} leaves out {{ $value }} endpoints, because their addresses are not allowed or not accepted.'
-          runbook: docs/alerts.md#clustermeshendpointsleftout
+          runbook: docs/operate/alerts.md#clustermeshendpointsleftout
       - alert: ClusterMeshExportsFaulty
         expr: max by (mesh, cluster, state) (kilomesh_clustermesh_service_exports{state=~"invalid|conflict"}) > 0
         for: 1h
         labels: {severity: info}
         annotations:
           summary: 'Cluster {{ $labels.cluster }} has {{ $value }} ServiceExports in the state {{ $labels.state }}.'
-          runbook: docs/alerts.md#clustermeshexportsfaulty
+          runbook: docs/operate/alerts.md#clustermeshexportsfaulty

@@ -1,4 +1,4 @@
-# Prometheus rules, usable with or without the Prometheus Operator. Runbooks are in docs/alerts.md.
+# Prometheus rules, usable with or without the Prometheus Operator. Runbooks are in docs/operate/alerts.md.
 groups:
   - name: kilomesh
     rules:
@@ -8,7 +8,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: '{{ $labels.node }} has {{ $value }} WireGuard peers that do not respond.'
-          runbook: docs/alerts.md#kilomeshpeerssilent
+          runbook: docs/operate/alerts.md#kilomeshpeerssilent
       - alert: KilomeshPathBroken
         expr: kilomesh_broken_paths > 0
         # Longer than a change of leader, which repairs the paths by itself.
@@ -16,35 +16,35 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: '{{ $labels.node }} has {{ $value }} broken {{ $labels.kind }} paths.'
-          runbook: docs/alerts.md#kilomeshpathbroken
+          runbook: docs/operate/alerts.md#kilomeshpathbroken
       - alert: KilomeshGatewayFailed
         # Traffic has recovered, so nobody needs to be paged.
         expr: increase(kilomesh_failovers_total{reason="leader-failed"}[15m]) > 0
         labels: {severity: info}
         annotations:
           summary: '{{ $labels.node }} replaced a leader that stopped forwarding.'
-          runbook: docs/alerts.md#kilomeshgatewayfailed
+          runbook: docs/operate/alerts.md#kilomeshgatewayfailed
       - alert: KilomeshFailoverBlocked
         expr: kilomesh_failover_problems > 0
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: 'Gateway failover does not work on {{ $labels.node }}: {{ $labels.reason }}.'
-          runbook: docs/alerts.md#kilomeshfailoverblocked
+          runbook: docs/operate/alerts.md#kilomeshfailoverblocked
       - alert: KilomeshHostNotAsWanted
         expr: sum without (event) (increase(kilo_errors_total{event!="checkin"}[5m])) > 0
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: 'The agent on {{ $labels.node }} repeatedly fails to configure its host.'
-          runbook: docs/alerts.md#kilomeshhostnotaswanted
+          runbook: docs/operate/alerts.md#kilomeshhostnotaswanted
       - alert: KilomeshForwardingDropped
         expr: kilomesh_foreign_forward_drops > 0
         for: 5m
         labels: {severity: critical}
         annotations:
           summary: 'A firewall rule on {{ $labels.node }} that Kilomesh does not manage drops mesh traffic.'
-          runbook: docs/alerts.md#kilomeshforwardingdropped
+          runbook: docs/operate/alerts.md#kilomeshforwardingdropped
       - alert: KilomeshAgentsDisagree
         # Grouped by `cluster`, because one Prometheus may scrape several clusters.
         expr: max by (cluster) (kilo_nodes) != min by (cluster) (kilo_nodes)
@@ -52,14 +52,14 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: 'Agents disagree on the number of nodes in the mesh.'
-          runbook: docs/alerts.md#kilomeshagentsdisagree
+          runbook: docs/operate/alerts.md#kilomeshagentsdisagree
       - alert: KilomeshObjectsFaulty
         expr: max by (cluster, reason) (kilomesh_problems) > 0
         for: 15m
         labels: {severity: info}
         annotations:
           summary: '{{ $value }} Nodes or Peers are excluded or only partly applied: {{ $labels.reason }}.'
-          runbook: docs/alerts.md#kilomeshobjectsfaulty
+          runbook: docs/operate/alerts.md#kilomeshobjectsfaulty
       - alert: KilomeshWebhookCertificateEnds
         # The webhook renews its certificate 30 days before it expires.
         expr: min(kilomesh_webhook_certificate_expiry_timestamp_seconds) - time() < 25 * 86400
@@ -67,4 +67,4 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: 'The webhook certificate is missing or expires within 25 days.'
-          runbook: docs/alerts.md#kilomeshwebhookcertificateends
+          runbook: docs/operate/alerts.md#kilomeshwebhookcertificateends

@@ -1,4 +1,4 @@
-# Prometheus rules, usable with or without the Prometheus Operator. Runbooks are in docs/alerts.md.
+# Prometheus rules, usable with or without the Prometheus Operator. Runbooks are in docs/operate/alerts.md.
 groups:
   - name: meshmesh
     rules:
@@ -8,32 +8,32 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: 'kg meshmesh is not running, so Cilium does not learn of changes in other clusters.'
-          runbook: docs/alerts.md#meshmeshdown
+          runbook: docs/operate/alerts.md#meshmeshdown
       - alert: MeshmeshClusterUnreachable
         expr: max by (cluster) (kilomesh_meshmesh_cluster_reachable) == 0
         for: 30m
         labels: {severity: warning}
         annotations:
           summary: 'Cluster {{ $labels.cluster }} does not answer gossip.'
-          runbook: docs/alerts.md#meshmeshclusterunreachable
+          runbook: docs/operate/alerts.md#meshmeshclusterunreachable
       - alert: MeshmeshLinkDown
         expr: max by (cluster) (kilomesh_meshmesh_link_up) == 0
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: 'The clustermesh-apiserver of {{ $labels.cluster }} cannot be read with the written configuration.'
-          runbook: docs/alerts.md#meshmeshlinkdown
+          runbook: docs/operate/alerts.md#meshmeshlinkdown
       - alert: MeshmeshProblem
         expr: max by (code) (kilomesh_meshmesh_problems{severity="error"}) > 0
         for: 15m
         labels: {severity: warning}
         annotations:
           summary: 'kg meshmesh reports the error {{ $labels.code }}.'
-          runbook: docs/alerts.md#meshmeshproblem
+          runbook: docs/operate/alerts.md#meshmeshproblem
       - alert: MeshmeshCertificateExpires
         expr: min by (certificate, cluster) (kilomesh_meshmesh_certificate_expiry_timestamp_seconds) - time() < 7 * 86400
         for: 1h
         labels: {severity: warning}
         annotations:
           summary: 'A ClusterMesh certificate ({{ $labels.certificate }}) expires within 7 days.'
-          runbook: docs/alerts.md#meshmeshcertificateexpires
+          runbook: docs/operate/alerts.md#meshmeshcertificateexpires

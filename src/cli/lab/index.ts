@@ -19,7 +19,7 @@ mesh has converged. It then injects the faults one by one, checks the paths agai
 results with the file's expectations. The report goes to stdout and progress to stderr. It always
 removes what it created.
 
-See docs/lab.md for the file format, and docs/examples/lab for examples.
+See docs/development/lab.md for the file format, and docs/examples/lab for examples.
 
 Exit codes: 0 if all expectations are met, 1 if not, 2 for an invalid file or flags, 3 if the
 scenario cannot be built or a fault cannot be injected on this machine, 130 if interrupted.`;

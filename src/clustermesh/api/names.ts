@@ -105,7 +105,7 @@ export const CLUSTERMESH_ANNOTATIONS = [
     writer: "controller",
     example: "node-2,node-7",
     meaning:
-      "The gateways that serve this Peer instead of their locations' elected nodes; at most 1,000. `kgctl connect` sets it too, and you can set it for [a static file](../vpn.md#the-configuration-file).",
+      "The gateways that serve this Peer instead of their locations' elected nodes; at most 1,000. `kgctl connect` sets it too, and you can set it for [a static file](../network/vpn.md#the-configuration-file).",
   },
   {
     annotation: PEER_ANNOTATIONS.segment,

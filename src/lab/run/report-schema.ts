@@ -187,7 +187,7 @@ export const REPORT_SCHEMA = strictObject(
   {
     $schema: "https://json-schema.org/draft/2020-12/schema",
     title: "Kilomesh lab report",
-    description: "The output of `lab run -o json` (docs/lab.md).",
+    description: "The output of `lab run -o json` (docs/development/lab.md).",
   },
 );
 

@@ -1,6 +1,6 @@
 /**
  * Signed cluster records: their format, which version wins, who is admitted, and tombstones. Pure.
- * docs/meshmesh-membership.md describes the rules.
+ * docs/clusters/meshmesh-membership.md describes the rules.
  */
 export { parseAllowList } from "./allow-list.ts";
 export { createRegistry } from "./registry.ts";

@@ -1,4 +1,4 @@
-/** The procedure of docs/from-kilo.md under real kubelets, with a stand-in for Kilo. The tests run in order. */
+/** Follows docs/start/from-kilo.md under real kubelets, with a stand-in for Kilo. The tests run in order. */
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 import { PEER_CRD } from "../../../src/api/index.ts";

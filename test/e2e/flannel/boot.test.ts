@@ -55,9 +55,9 @@ describe("flanneld starts first after a reboot", () => {
   });
 
   test("with the rule from the manual there are none, and the agent replaces it", async () => {
-    const [, rule] = /^ExecStart=(.+)$/m.exec(readFileSync("docs/add-on.md", "utf8")) ?? [];
+    const [, rule] = /^ExecStart=(.+)$/m.exec(readFileSync("docs/network/add-on.md", "utf8")) ?? [];
     await rebootWithoutAgent();
-    await leader.run(["sh", "-c", rule ?? assert.fail("docs/add-on.md has no ExecStart line")]);
+    await leader.run(["sh", "-c", rule ?? assert.fail("docs/network/add-on.md has no ExecStart line")]);
     const capture = await captureUnencrypted(cluster.lab);
     await flanneld.start([leader]);
     await cluster.assertClosed(NORTH, SOUTH);

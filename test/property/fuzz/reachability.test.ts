@@ -195,7 +195,7 @@ function isLeftToCni(plane: DataPlane, { hops }: Trace, to: Address, { options, 
   });
 }
 
-/** A pod CIDR without a route is not blocked while it lies inside that of another Node. See docs/threat-model.md. */
+/** A pod CIDR without a route is not blocked while it lies inside that of another Node. See docs/operate/threat-model.md. */
 function isCoveredAndUnrouted(
   plane: DataPlane,
   { hops }: Trace,
@@ -244,7 +244,7 @@ function isLocationIP(
 /**
  * A node can receive packets for an address that its host lacks: a wrong `force-internal-ip`, or the tunnel address
  * of a leader with the same key. It sends them back if another location's allowed-location-ips contain the address.
- * See docs/annotations.md.
+ * See docs/network/annotations.md.
  */
 function isMisdirectedInLocationIP(plane: DataPlane, { hops }: Trace, to: Address): boolean {
   const cycle = hops.slice(hops.indexOf(hops.at(-1) ?? ""));

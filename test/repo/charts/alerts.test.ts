@@ -320,10 +320,10 @@ describe("the charts' alerts", () => {
       alerts.map(({ alert }) => alert),
       [...new Set(firing)],
     );
-    const page = readFileSync("docs/alerts.md", "utf8");
+    const page = readFileSync("docs/operate/alerts.md", "utf8");
     for (const { alert, expr, annotations } of alerts) {
       assert.ok(page.includes(`\n## ${alert}\n`), alert);
-      assert.equal(annotations.runbook, `docs/alerts.md#${alert.toLowerCase()}`);
+      assert.equal(annotations.runbook, `docs/operate/alerts.md#${alert.toLowerCase()}`);
       assertMetricsExist(expr);
     }
   });
@@ -341,7 +341,7 @@ function alertsIn(file: string): Alert[] {
 }
 
 function toPromtoolTest({ alert, series, at, fires }: Case): object {
-  const annotations = { summary: fires?.summary, runbook: `docs/alerts.md#${alert.toLowerCase()}` };
+  const annotations = { summary: fires?.summary, runbook: `docs/operate/alerts.md#${alert.toLowerCase()}` };
   return {
     interval: "1m",
     input_series: Object.entries(series).map(([name, values]) => ({ series: name, values })),

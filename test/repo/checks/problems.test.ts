@@ -1,11 +1,11 @@
-/** Compares docs/problems.md with the code. */
+/** Compares docs/reference/problems.md with the code. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { EVENTS_LEASE, EVENTS_LEASE_NAMESPACE, PROBLEM_REASONS } from "../../../src/mesh/index.ts";
 import { eventReason } from "../../../src/status/index.ts";
 import { read } from "./sources.ts";
 
-const DOCUMENT = "docs/problems.md";
+const DOCUMENT = "docs/reference/problems.md";
 
 /** These have no Event: they concern no Node or Peer, or only `kg plan --peer` reports them. */
 const WITHOUT_EVENT = [

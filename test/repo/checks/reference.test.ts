@@ -36,10 +36,10 @@ describe("docs/reference", () => {
     });
   }
 
-  it("has no other pages, and no row without a description", () => {
+  it("has no other generated pages, and no row without a description", () => {
     const files = filesBelow("docs/reference", [".md"]);
     assert.deepEqual(
-      files,
+      files.filter((file) => readFileSync(file, "utf8").includes("<!-- Generated from")),
       Object.keys(PAGES).map((name) => `docs/reference/${name}`),
     );
     const undescribed = files

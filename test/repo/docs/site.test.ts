@@ -1,6 +1,6 @@
 /** The VitePress site. The build checks that linked pages and files exist; these tests check the anchors. */
 import assert from "node:assert/strict";
-import { spawnSync } from "node:child_process";
+import { execFileSync, spawnSync } from "node:child_process";
 import {
   cpSync,
   existsSync,
@@ -13,6 +13,11 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
+import { runInNewContext } from "node:vm";
+
+const RELEASES = ["36eba79", "6704dade"];
+
+const REDIRECT = /<script>(location\.replace.*)<\/script>/;
 
 interface Page {
   readonly html: string;
@@ -34,7 +39,8 @@ describe("the documentation site", () => {
   });
 
   it("has every page and every linked file", () => {
-    for (const page of ["index.html", "topology.html", "reference/kg.html"]) assert.ok(site.has(page), page);
+    for (const page of ["index.html", "network/topology.html", "reference/kg.html"])
+      assert.ok(site.has(page), page);
     const paths = [...site.values()].flatMap(({ links }) => links.map(({ path }) => path));
     assert.ok(paths.includes("files/deploy/kubeadm.yaml.txt"));
     assert.deepEqual(
@@ -50,6 +56,23 @@ describe("the documentation site", () => {
   it("has no page that is unreachable from the index", () => {
     assert.deepEqual(unreachablePages(site), []);
   });
+
+  for (const release of RELEASES) {
+    it(`serves every page of release ${release}, and the links in its programs and charts`, () => {
+      const git = (...args: string[]) => execFileSync("git", args, { encoding: "utf8" });
+      const text =
+        git("ls-tree", "-r", "--name-only", release, "docs") +
+        git("grep", "-h", "docs/", release, "--", "src", "charts", "deploy");
+      const links = new Set(text.match(/(?<=\bdocs\/)[\w/-]+\.md(#[\w-]+)?/g));
+      assert.ok(links.has("topology.md") && links.has("alerts.md#kilomeshpeerssilent"));
+      const dead = [...links].filter((link) => {
+        const { pathname, hash } = follow("dist/docs", link.replace(".md", ".html"));
+        const page = site.get(pathname.slice(1));
+        return page === undefined || (hash !== "" && !page.ids.has(hash.slice(1)));
+      });
+      assert.deepEqual(dead, []);
+    });
+  }
 });
 
 describe("the site's configuration, on sample pages", () => {
@@ -64,6 +87,7 @@ describe("the site's configuration, on sample pages", () => {
     writeFileSync(join(root, "package.json"), '{"type": "module"}');
     const { status, stderr } = build({
       "index.md": "# Start\n\n## Guides\n\n- [First page](one.md)\n",
+      "moved.md": "| Old path | Page |\n|---|---|\n| `old/two.md` | [One](one.md#twice) |\n",
       "one.md": [
         "# What `kg` does, and why",
         "## Twice",
@@ -94,7 +118,13 @@ describe("the site's configuration, on sample pages", () => {
 
   it("detects a dead anchor and an unreachable page", () => {
     assert.deepEqual(deadAnchors(site), ["one.html: index.html#nowhere"]);
-    assert.deepEqual(unreachablePages(site), ["orphan.html"]);
+    assert.deepEqual(unreachablePages(site), ["moved.html", "orphan.html"]);
+  });
+
+  it("redirects a moved page, and keeps the anchor of the old address", () => {
+    const folder = join(root, "dist/docs");
+    assert.equal(follow(folder, "old/two.html").href, "file:///one.html#twice");
+    assert.equal(follow(folder, "old/two.html#twice-1").href, "file:///one.html#twice-1");
   });
 
   for (const [target, message] of [
@@ -115,10 +145,24 @@ describe("the site's configuration, on sample pages", () => {
   }
 });
 
+/** The address at which a browser ends up. It runs the script of a redirect. */
+function follow(folder: string, address: string): URL {
+  const url = new URL(address, "file:///");
+  const file = join(folder, url.pathname);
+  const script = existsSync(file) ? REDIRECT.exec(readFileSync(file, "utf8"))?.[1] : undefined;
+  if (script === undefined) return url;
+  return runInNewContext(script, { location: { hash: url.hash, replace: (to: string) => new URL(to, url) } });
+}
+
 function readSite(folder: string): Site {
   const files = readdirSync(folder, { recursive: true, encoding: "utf8" });
   const pages = files.filter((file) => file.endsWith(".html") && file !== "404.html");
-  return new Map(pages.map((page) => [page, parsePage(page, readFileSync(join(folder, page), "utf8"))]));
+  return new Map(
+    pages.flatMap((page) => {
+      const html = readFileSync(join(folder, page), "utf8");
+      return REDIRECT.test(html) ? [] : [[page, parsePage(page, html)]];
+    }),
+  );
 }
 
 function parsePage(page: string, html: string): Page {

@@ -1,6 +1,6 @@
 /**
- * Follows the steps of docs/vpn.md in the lab, and checks the source addresses listed in
- * docs/network-policies.md on the resulting mesh.
+ * Follows the steps of docs/network/vpn.md in the lab, and checks the source addresses listed in
+ * docs/operate/network-policies.md on the resulting mesh.
  */
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
@@ -42,7 +42,7 @@ const TWO_LOCATIONS: Scenario = {
   ],
 };
 
-describe("docs/vpn.md", () => {
+describe("docs/network/vpn.md", () => {
   let lab: Lab;
   let pods: Pod[];
   let laptop: LabHost;
@@ -72,7 +72,7 @@ describe("docs/vpn.md", () => {
   });
 
   // Each packet is captured on the last link before its destination.
-  test("packets have the source addresses listed in docs/network-policies.md", async () => {
+  test("packets have the source addresses listed in docs/operate/network-policies.md", async () => {
     const [cloud, home] = pods;
     assert.ok(cloud !== undefined && home !== undefined);
     const [gateway, router] = [lab.host("c1").address, "192.168.1.1"];
@@ -120,7 +120,7 @@ describe("docs/vpn.md", () => {
   /** Runs the commands of a section, and returns their output. wg-quick runs on the laptop. */
   async function follow(heading: string): Promise<string> {
     const [, block = ""] =
-      /```sh\n(.*?)\n```/s.exec(read("docs/vpn.md").split(`## ${heading}\n`)[1] ?? "") ?? [];
+      /```sh\n(.*?)\n```/s.exec(read("docs/network/vpn.md").split(`## ${heading}\n`)[1] ?? "") ?? [];
     assert.notEqual(block, "", heading);
     let output = "";
     for (const line of block.split("\n"))

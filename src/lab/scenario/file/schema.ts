@@ -431,7 +431,7 @@ export const SCENARIO_SCHEMA = strictObject(
     $schema: "https://json-schema.org/draft/2020-12/schema",
     title: "Kilomesh lab scenario",
     description:
-      "The network that `lab run` builds, the faults it injects and the results it expects (docs/lab.md).",
+      "The network that `lab run` builds, the faults it injects and the results it expects (docs/development/lab.md).",
   },
 );
 

@@ -74,7 +74,8 @@ describe("hosts that drop forwarded packets", () => {
   });
 
   test("without the flag the rules are removed, and the documented rules for Docker replace them", async () => {
-    const documented = readFileSync("docs/alerts.md", "utf8").match(/^ +iptables .*DOCKER-USER.*/gm) ?? [];
+    const documented =
+      readFileSync("docs/operate/alerts.md", "utf8").match(/^ +iptables .*DOCKER-USER.*/gm) ?? [];
     for (const name of ["a1", "b1"] as const) {
       const [host, program] = [lab.host(name), IPTABLES[name]];
       const add = (lines: string[]) =>

@@ -1,4 +1,4 @@
-/** Many drawn networks. docs/testing.md describes the environment variables. */
+/** Many drawn networks. docs/development/testing.md describes the environment variables. */
 import { after, describe, test } from "node:test";
 import { assertSound, runSeed } from "../networks/seeded.ts";
 

@@ -11,6 +11,14 @@ import { assertExtends, assertIncludes, CURRENT, RELEASED, run } from "./release
 
 const read = (version: string, file: string) => readFileSync(join(version, file), "utf8");
 
+/** The pages whose path ends with `name`, since the folders of docs/ differ between releases. */
+function readPages(version: string, name: string): string {
+  return readdirSync(join(version, "docs"), { recursive: true, encoding: "utf8" })
+    .filter((file) => `/${file}`.endsWith(`/${name}`))
+    .map((file) => read(version, `docs/${file}`))
+    .join("\n");
+}
+
 function assertKept(list: (version: string) => readonly string[]) {
   assertIncludes(list(CURRENT), list(RELEASED));
 }
@@ -51,9 +59,9 @@ describe("names of the last release", () => {
     "clustermesh.md": 1,
   };
   for (const [page, columns] of Object.entries(TABLES)) {
-    test(`names, types and defaults in docs/${page}`, () => {
+    test(`names, types and defaults in ${page}`, () => {
       assertKept((version) =>
-        (read(version, `docs/${page}`).match(/^\| `.*/gm) ?? []).flatMap((row) => {
+        (readPages(version, page).match(/^\| `.*/gm) ?? []).flatMap((row) => {
           const name = /`(?:-\w, )?([^` ]+)/.exec(row)?.[1];
           const initial = /\(default `(\S*)`\)/.exec(row)?.[1];
           return [

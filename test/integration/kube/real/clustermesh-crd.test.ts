@@ -42,9 +42,9 @@ describe("kube-apiserver: the ClusterMesh CRD", () => {
 
   it("installs without warnings, within the CEL cost budget", () => assert.deepEqual(warnings, []));
 
-  it("accepts the example in docs/clustermesh.md", async () => {
+  it("accepts the example in docs/clusters/clustermesh.md", async () => {
     const [, example = ""] =
-      /```yaml\n([\s\S]*?)```/.exec(await readFile("docs/clustermesh.md", "utf8")) ?? [];
+      /```yaml\n([\s\S]*?)```/.exec(await readFile("docs/clusters/clustermesh.md", "utf8")) ?? [];
     const { metadata, spec } = load(example) as ClusterMeshObject;
     assert.equal(spec?.clusters.length, 2);
     await client.create(CLUSTER_MESHES, { metadata: { name: metadata.name, ...NAMESPACE }, spec });

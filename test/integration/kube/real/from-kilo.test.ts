@@ -1,5 +1,5 @@
 /**
- * Runs the commands in docs/from-kilo.md against a real API server with Kilo's objects. There are no
+ * Runs the commands in docs/start/from-kilo.md against a real API server with Kilo's objects. There are no
  * controllers or kubelets, so the tests create the pods that a step waits for.
  */
 import assert from "node:assert/strict";
@@ -39,7 +39,7 @@ const KILO = {
   },
 };
 
-describe("docs/from-kilo.md", () => {
+describe("docs/start/from-kilo.md", () => {
   let server: RealServer;
   let admin: KubeClient;
   let folder: string;
@@ -61,7 +61,7 @@ describe("docs/from-kilo.md", () => {
       await startPod("kilo", "kilo", name);
     }
     const [, text = ""] =
-      /## The procedure\n([\s\S]*?)\n## /.exec(await readFile("docs/from-kilo.md", "utf8")) ?? [];
+      /## The procedure\n([\s\S]*?)\n## /.exec(await readFile("docs/start/from-kilo.md", "utf8")) ?? [];
     steps = text.match(/(?:^ {7}.*\n)+/gm) ?? [];
     assert.equal(steps.length, 4);
   });

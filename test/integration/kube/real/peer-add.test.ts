@@ -166,7 +166,7 @@ describe("kube-apiserver: kgctl peer and trace", () => {
     );
   });
 
-  it("traces between pods by name, as docs/trace.md shows", async () => {
+  it("traces between pods by name, as docs/operate/trace.md shows", async () => {
     const pod = (name: string, spec: object) => ({
       apiVersion: "v1",
       kind: "Pod",
@@ -184,7 +184,10 @@ describe("kube-apiserver: kgctl peer and trace", () => {
     for (const [name, ip] of Object.entries({ web: "10.244.1.5", db: "10.244.2.7", proxy: "10.0.1.1" }))
       await kubectl(`patch pod ${name} --subresource=status -p {"status":{"podIP":"${ip}"}}`);
     const text = await kgctl("trace pod/default/web default/db");
-    assert.ok(read("docs/trace.md").includes(`$ kgctl trace default/web default/db\n${text}\`\`\``), text);
+    assert.ok(
+      read("docs/operate/trace.md").includes(`$ kgctl trace default/web default/db\n${text}\`\`\``),
+      text,
+    );
     assert.match(await kgctl("trace default/proxy default/db"), /^Node a1 \(10.0.1.1\) to Pod default\/db/);
     assert.match(await kgctl("trace default/wep a1", 1), /no pod named wep \(did you mean web\?\)/);
     assert.match(await kgctl("trace default/pending a1", 1), /has no address yet/);

@@ -10,7 +10,7 @@ export function annotationsPage(): string {
   return page(
     "Annotations",
     "src/mesh and src/clustermesh/api",
-    "See [Annotations](../annotations.md) for how to use them. An invalid annotation is ignored and reported as [`annotation-invalid`](../problems.md).",
+    "See [Annotations](../network/annotations.md) for how to use them. An invalid annotation is ignored and reported as [`annotation-invalid`](problems.md).",
     "## Node annotations that you set",
     annotationTable(ANNOTATION_MEANINGS.filter((one) => !isOwn(one))),
     "## Node annotations that the agent sets",

@@ -21,7 +21,7 @@ export function metricsPage(): string {
   return page(
     "Metrics",
     "the registries in src",
-    "Metrics are served at `/metrics` over plain HTTP, in the Prometheus text format. Names that start with `kilo_` mean the same as in Kilo. See [Monitoring](../monitoring.md) for collection and dashboards.",
+    "Metrics are served at `/metrics` over plain HTTP, in the Prometheus text format. Names that start with `kilo_` mean the same as in Kilo. See [Monitoring](../operate/monitoring.md) for collection and dashboards.",
     ...PROGRAMS.flatMap(([title, where, registry]) => [`## ${title}`, where, metricTable(registry)]),
   );
 }
