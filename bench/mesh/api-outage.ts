@@ -1,7 +1,7 @@
 /** Cuts the API server off, and then lets a node become stale. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { applyFault, waitUntilConverged } from "../../src/lab/index.ts";
-import { BEHIND_NAT, type DemoMesh, peersRemoved, waitUntilReady } from "./demo-mesh.ts";
+import { applyFault, waitUntilReady } from "../../src/lab/index.ts";
+import { BEHIND_NAT, type DemoMesh, peersRemoved } from "./demo-mesh.ts";
 
 /** Longer than the 60 s after which a node is stale. */
 const OUTAGE_SECONDS = 90;
@@ -12,7 +12,7 @@ const STALE_TIMEOUT_MS = 100_000;
 export async function apiOutage(mesh: DemoMesh) {
   const capture = await mesh.captureLeaks();
   await mesh.start();
-  await waitUntilConverged(mesh.lab.nodes);
+  await mesh.settle();
   const outage = await withoutApi(mesh);
   await withStaleNode(mesh);
   return { ...outage, leaks: await capture.stop() };

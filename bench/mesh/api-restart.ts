@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { type LabHost, waitUntilConverged } from "../../src/lab/index.ts";
+import type { LabHost } from "../../src/lab/index.ts";
 import { type Benchmark, count, each, seconds, sum, using } from "../harness.ts";
 import { BEHIND_NAT, DemoMesh } from "./demo-mesh.ts";
 
@@ -14,7 +14,7 @@ export const apiRestart: Benchmark = {
   run: () =>
     using(DemoMesh.build({ api: "real" }), async (mesh) => {
       await mesh.start();
-      await waitUntilConverged(mesh.lab.nodes);
+      await mesh.settle();
       const streams = [await mesh.stream("north-2", "south-2"), await mesh.stream(BEHIND_NAT, "north-1")];
       const applied = await each([...OUTAGE_SECONDS.entries()], ([round, length]) =>
         outage(mesh, round, length),

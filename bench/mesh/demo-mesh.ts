@@ -19,9 +19,10 @@ import {
   type Path,
   type PathEnd,
   type Pod,
-  scaledTimeout,
+  type SettleOptions,
   waitForAnswers,
   waitForPaths,
+  waitUntilSettled,
 } from "../../src/lab/index.ts";
 
 type WireguardKind = "userspace" | "kernel";
@@ -96,6 +97,11 @@ export class DemoMesh {
     });
     const failures = describeFailures(checked);
     if (failures !== "") throw new Error(`paths are not ok: ${failures.replaceAll("\n", "; ")}`);
+  }
+
+  /** Checks no paths, so it can run while loss is measured. */
+  settle(options: SettleOptions = {}): Promise<void> {
+    return waitUntilSettled(this.lab.nodes, { paths: [], ...options });
   }
 
   pod(node: string): Pod {
@@ -209,13 +215,4 @@ export function peersRemoved(
   return [...before].flatMap(([node, device]) =>
     [...device].filter(([key, was]) => (after.get(node)?.get(key)?.receivedBytes ?? -1) < was.receivedBytes),
   ).length;
-}
-
-export async function waitUntilReady(node: LabHost): Promise<void> {
-  const prober = await node.prober();
-  for (let tries = 0; tries < scaledTimeout(1200); tries++) {
-    if ((await prober.http("http://127.0.0.1:1107/health")).status === 200) return;
-    await sleep(50);
-  }
-  throw new Error(`kg on ${node.name} did not become ready: ${node.kg?.tail(3) ?? "it is not running"}`);
 }

@@ -1,6 +1,6 @@
 /** Disrupts the demo's mesh in one way after another. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { applyFault, fingerprint, type LabHost, waitUntilConverged } from "../../src/lab/index.ts";
+import { applyFault, fingerprint, type LabHost, waitUntilReady } from "../../src/lab/index.ts";
 import {
   type Benchmark,
   count,
@@ -14,7 +14,7 @@ import {
 } from "../harness.ts";
 import { cpuOf, memoryOf } from "../process.ts";
 import { apiOutage } from "./api-outage.ts";
-import { DemoMesh, metricOf, peersRemoved, waitUntilReady } from "./demo-mesh.ts";
+import { DemoMesh, metricOf, peersRemoved } from "./demo-mesh.ts";
 import { changeObjects } from "./object-changes.ts";
 
 /** Covers ten resyncs at a period of 3 s, and one at the default of 30 s. */
@@ -58,7 +58,7 @@ export const disruptions: Benchmark = {
 async function disrupt(mesh: DemoMesh) {
   const capture = await mesh.captureLeaks();
   await mesh.start(({ name }) => (name === DEFAULT_NODE ? [] : ["--resync-period=3s"]));
-  await waitUntilConverged(mesh.lab.nodes);
+  await mesh.settle({ claims: true });
   const idle = await lookAtRest(mesh);
   const disturbed = await changeObjects(mesh);
   const killed = await each(["north-1", "north-2"], (node) => killAgent(mesh, node));

@@ -3,7 +3,6 @@
  * them.
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import { readFailoverStatus, scaledTimeout, waitUntilConverged } from "../../src/lab/index.ts";
 import { type DemoMesh, type Device, metricOf } from "./demo-mesh.ts";
 
 interface Change {
@@ -128,20 +127,13 @@ function touchedPeers(before: Device, after: Device): string[] {
 /** Sets north-2's leader annotation, and waits for the handover, which follows the hold time. */
 async function moveLeader(mesh: DemoMesh, leader: string, annotation: string | null): Promise<void> {
   await annotate(mesh, "north-2", "leader", annotation);
-  await waitForLeader(mesh, leader);
+  await mesh.settle({ leaders: [leader], timeout: HANDOVER_TIMEOUT_MS });
 }
 
-export async function waitForLeader(mesh: DemoMesh, leader: string): Promise<void> {
-  const end = Date.now() + scaledTimeout(HANDOVER_TIMEOUT_MS);
-  while ((await readFailoverStatus(mesh.lab.host(leader)))?.role !== "leader") {
-    if (Date.now() > end) throw new Error(`${leader} did not become the leader`);
-    await sleep(500);
-  }
-}
-
+/** One of the changes leaves south-1 unreachable for standbys. */
 async function settle(mesh: DemoMesh): Promise<void> {
   await sleep(1_000);
-  await waitUntilConverged(mesh.lab.nodes);
+  await mesh.settle({ standbys: false });
 }
 
 function annotate(mesh: DemoMesh, node: string, name: string, text: string | null): Promise<unknown> {

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { applyFault, fingerprint, type LabHost, waitUntilConverged } from "../../src/lab/index.ts";
+import { applyFault, fingerprint, type LabHost } from "../../src/lab/index.ts";
 import { type Benchmark, each, seconds, using } from "../harness.ts";
 import { BEHIND_NAT, DemoMesh } from "./demo-mesh.ts";
 
@@ -20,7 +20,7 @@ export const repairs: Benchmark = {
   run: () =>
     using(DemoMesh.build(), async (mesh) => {
       await mesh.start();
-      await waitUntilConverged(mesh.lab.nodes);
+      await mesh.settle();
       const links = await each(["north-1", "south-1", BEHIND_NAT], (host) => outage(mesh, host, deleteLink));
       const routes = await each(["north-2", "south-2", "north-1"], (host) =>
         outage(mesh, host, deleteRoutes),
@@ -54,7 +54,7 @@ async function reboot(mesh: DemoMesh, name: string, caller: string): Promise<num
   await rebooted;
   if (mesh.pod(name).address !== address) throw new Error(`the pod of ${name} has got another address`);
   await mesh.waitForAllPaths();
-  await waitUntilConverged(mesh.lab.nodes);
+  await mesh.settle({ standbys: false });
   return (answered - (host.kg?.startedAt ?? 0)) / 1_000;
 }
 
@@ -71,7 +71,7 @@ async function outage(
   await sleep(8_000);
   const { longestGap, lost } = await stream.stop();
   if (lost === 0) throw new Error(`nothing was lost on ${name}: the fault did not harm the path`);
-  await waitUntilConverged(mesh.lab.nodes);
+  await mesh.settle({ standbys: false });
   return longestGap / 1_000;
 }
 

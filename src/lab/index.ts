@@ -30,7 +30,7 @@ export { detectWireguard } from "./preflight.ts";
 export type { Capture } from "./probes/capture.ts";
 export { fingerprint, waitUntilConverged } from "./probes/convergence.ts";
 export { type Disruption, measureDisruption, waitForTraffic } from "./probes/disruption.ts";
-export { observeLeader, readFailoverStatus, waitForStandby } from "./probes/failover.ts";
+export { observeLeader, readFailoverStatus } from "./probes/failover.ts";
 export {
   allPairs,
   type CheckedPath,
@@ -44,6 +44,7 @@ export {
   waitForPaths,
   waitUntilClosed,
 } from "./probes/paths.ts";
+export { type SettleOptions, waitUntilReady, waitUntilSettled } from "./probes/settle.ts";
 export type { StreamResult } from "./probes/stream-result.ts";
 export { findLeaks, isNeighbourCheckReply, type MeshPlan, meshPrefixes } from "./run/inspect/leaks.ts";
 export type { Scenario } from "./scenario/scenario.ts";

@@ -14,7 +14,7 @@ export interface PollOptions {
   readonly timeoutMs: number;
   readonly intervalMs: number;
   /** The process that should make the condition true. Polling stops when it exits. */
-  readonly process?: { readonly running: boolean };
+  readonly process?: { readonly running: boolean } | undefined;
   readonly signal?: AbortSignal | undefined;
 }
 

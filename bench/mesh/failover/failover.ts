@@ -92,7 +92,7 @@ async function repeatFault(
   const stopApi = () => (isApiDown ? mesh.fault({ fault: "api-away" }) : undefined);
   // A machine that boots needs the API server to configure itself, so the server returns between those runs.
   const needsApi = fault === "dead machine";
-  await mesh.waitForStandbys();
+  await mesh.settle();
   const resume = needsApi ? undefined : await stopApi();
   const runs = await repeat(RUNS, async () => {
     const spec = await againstLeader(mesh, GATEWAY_FAULTS[fault]);
@@ -109,7 +109,7 @@ async function repeatFault(
 
 /** Waits for the standbys, and then for a random part of a probe interval, so that runs hit all its phases. */
 async function againstLeader(mesh: FailoverMesh, fault: (host: string) => FaultSpec): Promise<FaultSpec> {
-  await mesh.waitForStandbys();
+  await mesh.settle();
   await sleep(Math.random() * 200);
   const leader = await mesh.leader("a");
   if (leader === undefined) throw new Error("the location has no leader");
@@ -118,7 +118,7 @@ async function againstLeader(mesh: FailoverMesh, fault: (host: string) => FaultS
 
 function repeatHandover(mesh: FailoverMesh): Promise<Disruption[]> {
   return repeat(RUNS, async () => {
-    await mesh.waitForStandbys();
+    await mesh.settle();
     const from = (await mesh.leader("a")) ?? "";
     const others = mesh.nodesOf("a").filter((node) => node !== from);
     let uncordon = async () => {};
@@ -133,7 +133,7 @@ function repeatHandover(mesh: FailoverMesh): Promise<Disruption[]> {
 }
 
 async function countFalseAlarms(mesh: FailoverMesh): Promise<number> {
-  await Promise.all([mesh.waitForStandbys("a"), mesh.waitForStandbys("b")]);
+  await mesh.settle();
   for (const from of mesh.nodesOf("a")) {
     await mesh.fault({ fault: "loss", from, percent: 5 });
     await mesh.fault({ fault: "delay", from, milliseconds: 100, jitter: 100 });

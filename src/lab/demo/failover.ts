@@ -5,7 +5,7 @@ import { applyFault, type Heal } from "../faults/index.ts";
 import type { Pod } from "../hosts/pod.ts";
 import type { Lab } from "../lab.ts";
 import { measureDisruption, waitForTraffic } from "../probes/disruption.ts";
-import { waitForStandby } from "../probes/failover.ts";
+import { waitUntilSettled } from "../probes/settle.ts";
 import type { DemoOptions, Verdict } from "./lifecycle.ts";
 
 const GATEWAY = "north-1";
@@ -17,7 +17,7 @@ const TIMEOUT = 20_000;
 
 export async function showFailover(lab: Lab, { steps, print, signal }: DemoOptions): Promise<Verdict> {
   steps.begin(`waiting until ${STANDBY} is ready to take over`);
-  await waitForStandby(lab.host(STANDBY), signal);
+  await waitUntilSettled(lab.nodes, { leaders: [GATEWAY], paths: [], signal });
   steps.begin(`unplugging ${GATEWAY}, the gateway of its location`);
   const pods = [podOf(lab, REMOTE), podOf(lab, STANDBY)] as const;
   let plugIn: Heal | undefined;

@@ -6,12 +6,15 @@ import type { LabHost } from "../hosts/host.ts";
 import { scaledTimeout } from "../wait.ts";
 
 export interface ConvergenceOptions {
-  /** Milliseconds without a change, scaled on slow machines. @default 1000, twice the agent's debounce */
+  /** Milliseconds without a change, scaled on slow machines. @default QUIET_MS */
   readonly quiet?: number | undefined;
   /** Milliseconds. @default 30000 */
   readonly timeout?: number | undefined;
   readonly signal?: AbortSignal | undefined;
 }
+
+/** Twice the agent's debounce. */
+export const QUIET_MS = 1000;
 
 /** Milliseconds between polls. A poll takes about 10 ms of CPU for each host. */
 const INTERVAL = 200;
@@ -35,7 +38,7 @@ export async function waitUntilConverged(
   hosts: readonly LabHost[],
   options: ConvergenceOptions = {},
 ): Promise<number> {
-  const quiet = scaledTimeout(options.quiet ?? 1000);
+  const quiet = scaledTimeout(options.quiet ?? QUIET_MS);
   const started = Date.now();
   let last = await fingerprintAll(hosts);
   let changed = started;

@@ -1,9 +1,7 @@
-/** Observes failover: which gateway is active, and whether a standby is ready to take over. */
+/** Observes failover: which gateway is active, and what the agents report. */
 import { containsAddress, parseAddress, parsePrefix } from "../../ip/index.ts";
 import type { AgentReport, FailoverStatus, LiveStatus } from "../../status/index.ts";
-import { LabError } from "../errors.ts";
 import type { LabHost } from "../hosts/host.ts";
-import { pollUntil } from "../wait.ts";
 
 /**
  * Returns the node to which `observer` would encrypt a packet for `address`. It reads the device, and asks no agent.
@@ -43,20 +41,4 @@ export async function hasNewLeader(node: LabHost, within: number): Promise<boole
 async function readLiveStatus(node: LabHost): Promise<LiveStatus | undefined> {
   const { status, body } = await (await node.prober()).http("http://127.0.0.1:1107/status");
   return status === 200 ? (JSON.parse(body) as AgentReport).live : undefined;
-}
-
-/**
- * Waits until a node reports that it is a standby that could take over. It must also have a tunnel: until it
- * knows of another location, it is ready only for a leader that is dead on the LAN.
- * @throws LabError `timeout`
- */
-export async function waitForStandby(node: LabHost, signal?: AbortSignal): Promise<void> {
-  let status: FailoverStatus | undefined;
-  const isReady = async (): Promise<boolean> => {
-    const live = await readLiveStatus(node);
-    status = live?.failover;
-    return status?.standby?.ready === true && live?.standbyTunnels !== undefined;
-  };
-  if (!(await pollUntil(isReady, { timeoutMs: 40_000, intervalMs: 200, signal })))
-    throw new LabError("timeout", `${node.name} did not become a ready standby: ${JSON.stringify(status)}`);
 }

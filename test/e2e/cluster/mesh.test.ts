@@ -4,7 +4,7 @@ import { after, before, describe, it } from "node:test";
 import { isDeepStrictEqual } from "node:util";
 import { type Access, STATUS_ACCESS } from "../../../src/api/index.ts";
 import { roleAndBinding } from "../../../src/lab/control-plane/rbac.ts";
-import type { Lab, LabHost } from "../../../src/lab/index.ts";
+import { type Lab, type LabHost, waitUntilSettled } from "../../../src/lab/index.ts";
 import { leakFilter } from "../../../src/lab/probes/capture.ts";
 import type { ClusterStatus } from "../../../src/status/cluster/index.ts";
 import { KGCTL } from "../kgctl/support.ts";
@@ -179,7 +179,7 @@ describe("the mesh in a real cluster", () => {
 
   it("a rolling restart of the agents loses no packet", async () => {
     // The standby may have taken over while the leader's tunnel pod was replaced.
-    await untilPreferredLeads();
+    await settle();
     await assertNoLoss("lostInRollingUpdate", async () => {
       await cluster.kubectl([...IN_NAMESPACE, "rollout", "restart", AGENTS]);
       await cluster.kubectl([...IN_NAMESPACE, "rollout", "status", AGENTS, "--timeout=5m"]);
@@ -209,7 +209,7 @@ describe("the mesh in a real cluster", () => {
       [],
     );
     await cluster.kubectl(["uncordon", leader]);
-    await untilPreferredLeads();
+    await settle();
   });
 
   it("deleting the agents and installing them again loses no packet", () =>
@@ -345,12 +345,8 @@ describe("the mesh in a real cluster", () => {
   }
 
   /** A handover can lose packets, so it must not fall into a test that allows no loss. */
-  async function untilPreferredLeads(): Promise<void> {
-    try {
-      await until("the preferred gateway leads", async () => (await northRoles()).leader === "north-1");
-    } catch (error) {
-      assert.fail(`${error}\n${await cluster.run(KGCTL, ["status"])}`);
-    }
+  function settle(): Promise<void> {
+    return waitUntilSettled(lab.nodes, { leaders: ["north-1"], paths: [], timeout: 180_000 });
   }
 
   async function serviceUrl(): Promise<string> {

@@ -7,11 +7,9 @@ import {
   crossPairs,
   DEMO,
   DEMO_KG_FLAGS,
-  describeFailures,
   type Lab,
   type Scenario,
-  waitForPaths,
-  waitForStandby,
+  waitUntilSettled,
 } from "../../../src/lab/index.ts";
 import { type Relay, startRelay } from "../../../src/lab/network/relay/relay.ts";
 import type { HostSpec } from "../../../src/lab/scenario/scenario.ts";
@@ -53,8 +51,7 @@ export async function startDashboardLab(): Promise<DashboardLab> {
   const { lab, pods } = await startMesh(SCENARIO, [...DEMO_KG_FLAGS, NO_FAILBACK], { api: "embedded" });
   try {
     const paths = crossPairs(await connectPeers(lab, DEMO_KG_FLAGS), pods);
-    assert.equal(describeFailures(await waitForPaths(paths, { deadline: 30_000 })), "");
-    await Promise.all(["north-2", "north-3", "south-2"].map((name) => waitForStandby(lab.host(name))));
+    await waitUntilSettled(lab.nodes, { paths });
 
     const { socketPath, ca, clients } = lab.controlPlane.api;
     const listen = (port: number) => startRelay({ host: "127.0.0.1", port }, { path: socketPath });

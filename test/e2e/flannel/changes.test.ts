@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { after, afterEach, before, beforeEach, describe, test } from "node:test";
 import { deleteNode, register } from "../../../src/lab/faults/node-object.ts";
-import { type Capture, fingerprint, type LabHost, waitUntilConverged } from "../../../src/lab/index.ts";
+import { type Capture, fingerprint, type LabHost, waitUntilSettled } from "../../../src/lab/index.ts";
 import type { PingStream } from "../../../src/lab/probes/stream.ts";
 import { pollUntil } from "../../../src/lab/wait.ts";
 import { ROUTE_PROTOCOL } from "../../../src/mesh/index.ts";
@@ -91,8 +91,7 @@ describe("changes beside flanneld", () => {
   test("the leader changes", async () => {
     const annotations = { "kilo.squat.ai/leader": "true" };
     await cluster.lab.controlPlane.patchNode("north-2", { metadata: { annotations } });
-    await waitForMetric(host("north-2"), "kilo_leader", 1);
-    await waitUntilConverged(cluster.nodes);
+    await waitUntilSettled(cluster.nodes, { leaders: ["north-2"], paths: [] });
     await cluster.connectPeers();
     await cluster.assertAllPaths();
   });
@@ -118,7 +117,7 @@ describe("changes beside flanneld", () => {
     await Promise.all(cluster.nodes.map((node) => node.stopKg()));
     await cluster.startAgents(cluster.nodes, ["--resync-period=1s"]);
     for (const node of cluster.nodes) await waitForMetric(node, "kilo_reconciles_total", 3);
-    await waitUntilConverged(cluster.nodes);
+    await waitUntilSettled(cluster.nodes, { paths: [] });
     const checks = cluster.nodes.map(async (node) => {
       const state = () => Promise.all([fingerprint(node), metric(node, "kilomesh_kernel_calls_total")]);
       const earlier = await state();

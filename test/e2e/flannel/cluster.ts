@@ -12,7 +12,7 @@ import {
   type PathEnd,
   type Scenario,
   waitUntilClosed,
-  waitUntilConverged,
+  waitUntilSettled,
 } from "../../../src/lab/index.ts";
 import { assertTraffic } from "../add-on/traffic.ts";
 import { stopLab } from "../cluster/lab.ts";
@@ -107,7 +107,7 @@ export class FlannelCluster {
   async assertAllPaths(): Promise<void> {
     // A host sends to a remote internal IP by its default route until the mesh routes it, so pods go first.
     await this.assertPodPaths();
-    await waitUntilConverged(this.nodes);
+    await waitUntilSettled(this.nodes, { paths: [] });
     const hosts = await Promise.all(this.nodes.map((node) => this.lab.hostPathEnd(node)));
     const others = [...this.pods, ...this.peers];
     const paths = [...allPairs(hosts), ...crossPairs(hosts, others), ...crossPairs(others, hosts)];

@@ -1,7 +1,7 @@
 /** Steady traffic beside real flanneld, for each granularity, iptables backend and order of starting. */
 import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
-import { allPairs, type Capture, crossPairs, waitUntilConverged } from "../../../src/lab/index.ts";
+import { allPairs, type Capture, crossPairs, waitUntilSettled } from "../../../src/lab/index.ts";
 import { assertTraffic, captureUnencrypted } from "../add-on/traffic.ts";
 import { FlannelCluster } from "./cluster.ts";
 import { Flanneld } from "./flanneld.ts";
@@ -40,7 +40,7 @@ for (const { granularity, iptables, first, encapsulate } of CASES) {
     test("all paths work, and keep their source address through the mesh", async () => {
       await cluster.startAgents(cluster.nodes, [`--encapsulate=${encapsulate}`]);
       await cluster.connectPeers();
-      await waitUntilConverged(cluster.nodes);
+      await waitUntilSettled(cluster.nodes, { paths: [] });
       capture = await captureUnencrypted(cluster.lab, WEB);
       if (first === "kg") await flanneld.start(cluster.nodes);
       await cluster.assertAllPaths();

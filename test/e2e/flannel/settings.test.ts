@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { nodeObject } from "../../../src/lab/control-plane/objects.ts";
 import { deleteNode } from "../../../src/lab/faults/node-object.ts";
-import { type LabHost, waitUntilConverged } from "../../../src/lab/index.ts";
+import { type LabHost, waitUntilSettled } from "../../../src/lab/index.ts";
 import { captureUnencrypted } from "../add-on/traffic.ts";
 import { FlannelCluster, podCIDRsOf } from "./cluster.ts";
 import { Flanneld } from "./flanneld.ts";
@@ -17,7 +17,7 @@ async function startCluster(t: TestContext, name: string, isDualStack = false): 
 
 /** Checks the IPv4 paths among pods and Peers, and that nothing in them is unencrypted. */
 async function assertEncrypted(cluster: FlannelCluster): Promise<void> {
-  await waitUntilConverged(cluster.nodes);
+  await waitUntilSettled(cluster.nodes, { paths: [] });
   await cluster.connectPeers();
   const capture = await captureUnencrypted(cluster.lab);
   await cluster.assertPodPaths();
@@ -38,7 +38,7 @@ test("DirectRouting cuts followers off without a leak, and works with --encapsul
   const cluster = await startCluster(t, "flannel-direct-routing");
   const flanneld = new Flanneld(cluster.lab, "nft", { Backend: { Type: "vxlan", DirectRouting: true } });
   await Promise.all([flanneld.start(cluster.nodes), cluster.startAgents()]);
-  await waitUntilConverged(cluster.nodes);
+  await waitUntilSettled(cluster.nodes, { paths: [] });
   const capture = await captureUnencrypted(cluster.lab);
   await cluster.assertClosed(["north-2"], ["south-1", "south-2"]);
   await Promise.all(cluster.nodes.map((node) => node.stopKg()));
@@ -61,7 +61,7 @@ test("flannel on public addresses, without and with internal IPs", async (t) => 
   const force = (node: LabHost, annotations: object) =>
     lab.controlPlane.patchNode(node.name, { metadata: { annotations } });
   for (const node of nodes) await force(node, { "kilo.squat.ai/force-internal-ip": `${publicIP(node)}/32` });
-  await waitUntilConverged(nodes);
+  await waitUntilSettled(nodes, { paths: [] });
   await cluster.connectPeers();
   await cluster.assertPodPaths();
   // The public addresses end in 11 and 12 in the north, and in 21 and 22 in the south.

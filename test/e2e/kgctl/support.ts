@@ -3,14 +3,12 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { type CommandResult, executeLocally } from "../../../src/lab/hosts/command.ts";
 import {
-  allPairs,
   DEMO_KG_FLAGS,
-  describeFailures,
   Lab,
   type LabOptions,
   type Pod,
   type Scenario,
-  waitForPaths,
+  waitUntilSettled,
 } from "../../../src/lab/index.ts";
 
 export const KGCTL = join(process.cwd(), "bin/kgctl");
@@ -24,7 +22,7 @@ export function startLab(scenario: Scenario, options: Partial<LabOptions> = {}):
   return Lab.start(scenario, { ...programs, ...options });
 }
 
-/** Starts the agents of one cluster and a pod on each node, and waits until all pods reach each other. */
+/** Starts the agents of one cluster and a pod on each node, and waits until the mesh has settled. */
 export async function startMesh(
   scenario: Scenario,
   flags: readonly string[] = KEEP_LEADERS,
@@ -34,7 +32,7 @@ export async function startMesh(
   try {
     const [pods] = await Promise.all([lab.addPodOnEveryNode(), lab.startKg(flags)]);
     await lab.publishAgents();
-    assert.equal(describeFailures(await waitForPaths(allPairs(pods), { deadline: 60_000 })), "");
+    await waitUntilSettled(lab.nodes);
     return { lab, pods };
   } catch (error) {
     await lab.stop();

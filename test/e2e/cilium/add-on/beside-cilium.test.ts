@@ -9,7 +9,7 @@ import {
   type LabHost,
   type PathEnd,
   waitUntilClosed,
-  waitUntilConverged,
+  waitUntilSettled,
 } from "../../../../src/lab/index.ts";
 import { SINK_PORT } from "../../../../src/lab/probes/prober/protocol.ts";
 import { pollUntil } from "../../../../src/lab/wait.ts";
@@ -58,22 +58,21 @@ describe("beside cilium-agent", () => {
 
   async function restartKg(granularity?: string): Promise<void> {
     await mesh.startKg(lab.nodes, FLAGS, granularity);
-    await untilSettled();
+    await settle();
   }
 
-  async function untilSettled(): Promise<void> {
-    for (const node of lab.nodes) await waitForAgent(node, "readyz", /^ok/);
-    await waitUntilConverged(lab.nodes, { timeout: 120_000 });
-  }
-
-  async function untilLeading(nodes: readonly LabHost[]): Promise<void> {
-    for (const node of nodes) await waitForAgent(node, "metrics", /^kilo_leader 1/m);
+  function settle(leaders?: readonly LabHost[]): Promise<void> {
+    return waitUntilSettled(lab.nodes, {
+      leaders: leaders?.map(({ name }) => name),
+      paths: [],
+      timeout: 120_000,
+    });
   }
 
   async function annotate(nodes: readonly LabHost[], name: string, value: string | null): Promise<void> {
     const annotations = { [`kilo.squat.ai/${name}`]: value };
     for (const node of nodes) await lab.controlPlane.patchNode(node.name, { metadata: { annotations } });
-    await untilSettled();
+    await settle();
   }
 
   async function setInternalIP({ name }: LabHost, address: string | undefined): Promise<void> {
@@ -118,7 +117,7 @@ describe("beside cilium-agent", () => {
 
   it("carries all paths with Cilium's default MTU, whichever program started first", async () => {
     await mesh.startKg(south, NO_STANDBYS);
-    await untilSettled();
+    await settle();
     await mesh.assertTraffic(await mesh.paths());
     // The followers' pods were created with Cilium's MTU at 1500, so their VXLAN packets get fragmented.
     const large = pods.filter(({ name }) => name.endsWith("-2")).map((pod) => ({ ...pod, mtu: 1450 }));
@@ -130,21 +129,21 @@ describe("beside cilium-agent", () => {
     await mesh.assertTraffic(allPairs(pods));
     const leaders = [lab.host("north-2"), lab.host("south-2")];
     await annotate(leaders, "leader", "true");
-    await untilLeading(leaders);
+    await settle(leaders);
     await mesh.assertTraffic(await mesh.paths());
     await annotate(leaders, "leader", null);
-    await untilLeading([lab.host("north-1"), lab.host("south-1")]);
+    await settle([lab.host("north-1"), lab.host("south-1")]);
   });
 
   it("fails over when the leader's WireGuard link is gone, and hands back", async () => {
     const [leader, standby] = [lab.host("north-1"), lab.host("north-2")];
-    await waitForAgent(standby, "metrics", /^kilomesh_failover_standby_ready 1/m);
+    await settle();
     await leader.stopKg();
     await leader.run(["ip", "link", "delete", "kilo0"]);
-    await untilLeading([standby]);
+    await waitForAgent(standby, "metrics", /^kilo_leader 1/m);
     await mesh.assertTraffic(allPairs(pods.slice(1)));
     await leader.startKg();
-    await untilLeading([leader]);
+    await settle([leader]);
     await mesh.assertTraffic(allPairs(pods));
   });
 

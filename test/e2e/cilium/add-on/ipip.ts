@@ -1,15 +1,9 @@
 /** Tests `--encapsulate=crosssubnet`, as in Kilo's Cilium manifests. It needs a kernel with IPIP. */
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import {
-  allPairs,
-  type Lab,
-  type Path,
-  type PathEnd,
-  waitUntilConverged,
-} from "../../../../src/lab/index.ts";
+import { allPairs, type Lab, type Path, type PathEnd, waitUntilSettled } from "../../../../src/lab/index.ts";
 import { captureUnencrypted } from "../../add-on/traffic.ts";
-import { AddOnMesh, POD_MTU, waitForAgent } from "./mesh.ts";
+import { AddOnMesh, POD_MTU } from "./mesh.ts";
 
 /** Outside Cilium's own tunnel, a follower's packets lose 20 more bytes to IPIP. */
 const IPIP_MTU = POD_MTU - 20;
@@ -29,8 +23,7 @@ export function testIpipOverCilium(started: () => { lab: Lab; pods: readonly Pat
     const { lab, pods } = started();
     mesh = new AddOnMesh(lab, pods);
     await mesh.startKg(lab.nodes, ["--encapsulate=crosssubnet", "--wireguard=kernel"]);
-    for (const node of lab.nodes) await waitForAgent(node, "readyz", /^ok/);
-    await waitUntilConverged(lab.nodes, { timeout: 60_000 });
+    await waitUntilSettled(lab.nodes, { paths: [] });
     const internet = await captureUnencrypted(lab);
     const outsideVxlan = await lab.capture(
       "north",

@@ -5,7 +5,7 @@ import {
   applyFault,
   measureDisruption,
   readFailoverStatus,
-  waitForStandby,
+  waitUntilSettled,
 } from "../../../../src/lab/index.ts";
 import { FlannelCluster } from "../../flannel/cluster.ts";
 import { flannelScenario } from "../../flannel/scenario.ts";
@@ -29,7 +29,7 @@ test("beside flannel, connections survive a failover and the failback with stric
     await makeConntrackStrict(node);
   }
   await cluster.startAgents(nodes, [QUICK_FAILBACK]);
-  await waitForStandby(lab.host("south-2"));
+  await waitUntilSettled(nodes, { paths: [] });
   const podOn = (name: string) => lab.host(name).pods[0] ?? assert.fail("no pod");
   const waitForLeader = (name: string) =>
     eventually(async () => assert.equal((await readFailoverStatus(lab.host("south-3")))?.leader, name));

@@ -1,7 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { applyFault, measureDisruption, waitForStandby, waitForTraffic } from "../../../../src/lab/index.ts";
+import {
+  applyFault,
+  measureDisruption,
+  waitForTraffic,
+  waitUntilSettled,
+} from "../../../../src/lab/index.ts";
 import { captureUnencrypted } from "../../add-on/traffic.ts";
 import { FlannelCluster } from "../../flannel/cluster.ts";
 import { flannelScenario } from "../../flannel/scenario.ts";
@@ -15,7 +20,7 @@ test("beside flannel, a standby takes over and nothing falls back to the overlay
   await Promise.all(nodes.map((node) => imitateFlannel(node, nodes)));
   await Promise.all(nodes.map(({ name }) => applyFault(lab, { fault: "drop-invalid", host: name })));
   await cluster.startAgents(nodes, [NO_FAILBACK]);
-  await Promise.all(["south-2", "south-3"].map((name) => waitForStandby(lab.host(name))));
+  await waitUntilSettled(nodes, { paths: [] });
   const podOn = (name: string) => lab.host(name).pods[0] ?? assert.fail("no pod");
   const pods = [podOn("south-4"), podOn("north-2")] as const;
   const capture = await captureUnencrypted(lab);

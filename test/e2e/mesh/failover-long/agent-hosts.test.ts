@@ -42,7 +42,7 @@ test("agents on restricted hosts", async (t) => {
   await t.test("garbage on the port is counted", async () => {
     const send = `const s = dgram.createSocket("udp4"); let n = 0;
       (function next() { n++ < 2000 ? s.send(crypto.randomBytes(n % 300), 1108, "127.0.0.1", next) : s.close(); })();`;
-    await mesh.waitForStandbys();
+    await mesh.settle();
     await a2.run([process.execPath, "-e", send]);
     await eventually(async () =>
       assert.ok((await metricOf(a2, "kilomesh_failover_messages_rejected_total")) > 100),
@@ -66,7 +66,6 @@ test("agents on restricted hosts", async (t) => {
       const command = ["setpriv", "--bounding-set=-net_raw", "--inh-caps=-all", ...host.kgCommand];
       await host.startKg({ command, flags: FLAGS });
     }
-    await eventually(() => mesh.waitForStandbys());
     await assertFailover(mesh, DROP);
   });
 });

@@ -9,7 +9,7 @@ import {
   type Lab,
   readFailoverStatus,
   type Scenario,
-  waitForStandby,
+  waitUntilSettled,
 } from "../../../../src/lab/index.ts";
 import { Laptop } from "../../kgctl/laptop.ts";
 import { kgctlOutput, startMesh } from "../../kgctl/support.ts";
@@ -59,7 +59,6 @@ describe("clients of a location that changes its leader", () => {
   after(() => lab?.stop());
 
   test("after a cordon, connect moves to the new leader and a static file keeps working", async () => {
-    await waitForStandby(lab.host("a2"));
     const file = await kgctlOutput(lab, "showconf", "peer", "static");
     const stream = await lab.stream(podOn("a3"), "10.5.0.1");
     await applyFault(lab, { fault: "cordon", host: "a1" });
@@ -72,7 +71,7 @@ describe("clients of a location that changes its leader", () => {
   });
 
   test("connect follows when that leader dies", async (t) => {
-    await waitForStandby(lab.host("a3"));
+    await waitUntilSettled(lab.nodes, { paths: [] });
     const stream = await lab.stream(podOn("a3"), "10.10.10.10");
     await applyFault(lab, { fault: "power-off", host: "a2" });
     await laptopUses("203.0.113.3");

@@ -17,7 +17,7 @@ for (const { name, nat, isApiDown } of SETTINGS) {
     before(async () => {
       mesh = await FailoverMesh.start({ sizes: { a: 4, b: 2 }, nat, flags: [NO_FAILBACK] });
       await mesh.dropInvalidPackets();
-      await mesh.waitForStandbys();
+      await mesh.settle();
       if (isApiDown) await mesh.fault({ fault: "api-away" });
     });
     after(() => mesh?.stop());

@@ -40,6 +40,6 @@ test("a new preferred gateway takes over only after the hold time", async (t) =>
   const join = { fault: "join", host: "a1" } as const;
   const mesh = await FailoverMesh.start({ ...OPTIONS, scenario: { faults: [join] } });
   t.after(() => mesh.stop());
-  await mesh.waitForClaim("a2");
+  await mesh.settle({ leaders: ["a2"], claims: true });
   await assertHolds(mesh, () => mesh.fault(join));
 });

@@ -9,7 +9,7 @@ describe("a node whose agent is late", () => {
   let mesh: FailoverMesh;
   before(async () => {
     mesh = await FailoverMesh.start({ sizes: { a: 3, b: 1, c: 2 } });
-    await mesh.waitForStandbys();
+    await mesh.settle();
   });
   after(() => mesh?.stop());
 

@@ -26,7 +26,7 @@ describe("a location with standbys", () => {
 
   before(async () => {
     mesh = await FailoverMesh.start({ sizes: { a: 3, b: 2 }, flags: [NO_FAILBACK] });
-    await mesh.waitForStandbys();
+    await mesh.settle();
   });
   after(() => mesh?.stop());
 

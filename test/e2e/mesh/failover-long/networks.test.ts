@@ -33,7 +33,7 @@ for (const [name, options] of Object.entries(NETWORKS)) {
     const mesh = await FailoverMesh.start(options);
     t.after(() => mesh.stop());
     await mesh.dropInvalidPackets();
-    await mesh.waitForStandbys();
+    await mesh.settle();
     await mesh.network.assertReachable();
     assertRecovered(
       await mesh.measure(async () => {

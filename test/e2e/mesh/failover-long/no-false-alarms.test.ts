@@ -9,7 +9,7 @@ const FAULT_MS = 6000;
 
 /** The streams run from a1's pod, which none of these faults cuts off. */
 async function assertHarmless(mesh: FailoverMesh, fault: FaultSpec): Promise<void> {
-  await mesh.waitForStandbys();
+  await mesh.settle();
   const action = async () => {
     const heal = await mesh.fault(fault);
     await sleep(FAULT_MS);
@@ -49,7 +49,7 @@ test("an agent that does not respond causes no failover", async (t) => {
 test("the loss of the only remote location causes no failover", async (t) => {
   const mesh = await FailoverMesh.start({ sizes: { a: 3, b: 1 } });
   t.after(() => mesh.stop());
-  await mesh.waitForStandbys();
+  await mesh.settle();
   const heal = await mesh.fault({ fault: "drop", from: "b1", protocol: "udp" });
   await sleep(FAULT_MS);
   await heal();

@@ -2,7 +2,6 @@
 import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { waitUntilConverged } from "../../../../src/lab/index.ts";
 import { key, node } from "../../../../src/mesh/fixtures.test-kit.ts";
 import { CURRENT, RELEASED } from "../../release/compatibility/released.ts";
 import {
@@ -19,7 +18,7 @@ describe("a mesh with an older agent", () => {
   before(async () => {
     mesh = await FailoverMesh.start({ sizes: { a: 3, b: 2 }, flags: [NO_FAILBACK] });
     await mesh.dropInvalidPackets();
-    await mesh.waitForStandbys();
+    await mesh.settle();
   });
   after(() => mesh?.stop());
 
@@ -33,12 +32,13 @@ describe("a mesh with an older agent", () => {
   };
 
   /** Under the old rules, only leaders have peers, and only for each other. */
-  const waitForOldRules = () =>
-    eventually(async () => {
+  const waitForOldRules = async () => {
+    await eventually(async () => {
       assert.equal(await mesh.network.sh("a2", "wg show all peers"), "");
       assert.equal(await mesh.leader("a"), "a1");
-      await waitUntilConverged(mesh.lab.nodes);
     });
+    await mesh.settle();
+  };
 
   const assertSwitches = async (change: () => Promise<unknown>, settled: () => Promise<unknown>) =>
     assertNoLoss(
@@ -64,7 +64,7 @@ describe("a mesh with an older agent", () => {
     test(`turns failover on without loss when that ${role} is upgraded`, () =>
       assertSwitches(
         () => replaceAgent(name, CURRENT),
-        () => mesh.waitForStandbys(),
+        () => mesh.settle(),
       ));
   }
 
@@ -86,14 +86,14 @@ describe("a mesh with an older agent", () => {
     );
     await assertSwitches(
       () => api.expect("DELETE", "/api/v1/nodes/kilo"),
-      () => mesh.waitForStandbys(),
+      () => mesh.settle(),
     );
   });
 
   test("fails over again afterwards", async () => {
     const heal = await assertFailover(mesh, GATEWAY_FAULTS["cut uplink"]);
     await heal();
-    await mesh.waitForStandbys();
+    await mesh.settle();
   });
 
   test("returns to the elected leader when an agent is rolled back after a failover", async (t) => {

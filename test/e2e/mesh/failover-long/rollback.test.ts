@@ -1,7 +1,6 @@
 /** The released agent knows nothing of gateways, and must remove their state after a rollback. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { waitUntilConverged } from "../../../../src/lab/index.ts";
 import { RELEASED } from "../../release/compatibility/released.ts";
 import { FailoverMesh } from "../failover/support.ts";
 import { eventually } from "../networks/support.ts";
@@ -9,7 +8,7 @@ import { eventually } from "../networks/support.ts";
 test("a rollback leaves no probe address, rule or set on a leader or a standby", async (t) => {
   const mesh = await FailoverMesh.start({ sizes: { a: 2, b: 2 } });
   t.after(() => mesh.stop());
-  await mesh.waitForStandbys();
+  await mesh.settle();
   const hosts = ["a1", "a2"].map((name) => mesh.lab.host(name));
   const leftovers = async (name: string) => {
     const state = await mesh.network.sh(name, "ip address show kilo0; ip rule; nft list table inet kilomesh");
@@ -24,7 +23,7 @@ test("a rollback leaves no probe address, rule or set on a leader or a standby",
     for (const { name } of hosts) assert.deepEqual(await leftovers(name), [], name);
     assert.doesNotMatch(await mesh.network.sh("a2", "ip link show kilo0"), /[<,]UP[,>]/);
   });
-  await waitUntilConverged(mesh.lab.nodes);
+  await mesh.settle();
   await mesh.network.assertReachable();
   assert.deepEqual(await mesh.network.leaks(), []);
 });

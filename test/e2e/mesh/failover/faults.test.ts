@@ -24,7 +24,7 @@ describe("a standby takes over, and TCP connections survive kube-proxy's rule ag
   }
 
   test("dead machine, while the API server is down", async () => {
-    await mesh.waitForStandbys();
+    await mesh.settle();
     await mesh.fault({ fault: "api-away" });
     await assertFailover(mesh, GATEWAY_FAULTS["dead machine"]);
   });

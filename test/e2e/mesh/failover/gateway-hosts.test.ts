@@ -25,7 +25,7 @@ describe("gateways with strict reverse path filtering and conntrack", () => {
     await Promise.all(mesh.lab.nodes.map(makeConntrackStrict));
     await limitWindows([mesh.pod("a3"), mesh.pod("b2")]);
     await mesh.dropInvalidPackets();
-    await mesh.waitForStandbys();
+    await mesh.settle();
   });
   after(() => mesh?.stop());
 

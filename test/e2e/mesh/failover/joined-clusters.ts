@@ -16,17 +16,14 @@ import {
   type Scenario,
   scaledTimeout,
   startClusterEnds,
-  waitForStandby,
   waitForTraffic,
+  waitUntilSettled,
 } from "../../../../src/lab/index.ts";
 import { type PeerSummary, peersIn } from "../../../integration/clustermesh/lab-operations.ts";
 import { eventually } from "../networks/support.ts";
 import { NO_FAILBACK } from "./support.ts";
 
 const MEMBERS = [CLUSTER_RANGES.one, { ...CLUSTER_RANGES.two, keepalive: undefined }];
-
-/** The gateways of the cluster that fails over. Its fourth node is a plain follower. */
-const GATEWAYS = ["one-1", "one-2", "one-3"];
 
 const SCENARIO: Scenario = {
   name: "joined",
@@ -94,15 +91,9 @@ export class JoinedPair {
     return eventually(async () => assert.ok(isExpected(await this.leader()), "the leader is unchanged"));
   }
 
-  async waitForStandbys(): Promise<void> {
-    const leader = await this.leader();
-    const standbys = GATEWAYS.filter((node) => node !== leader);
-    await Promise.all(standbys.map((node) => waitForStandby(this.lab.host(node))));
-  }
-
   /** Applies a fault to the leader of `one` under traffic, and measures until another node has taken over. */
   async disruptLeader(fault: (host: string) => FaultSpec): Promise<Disruption & { readonly heal: Heal }> {
-    await this.waitForStandbys();
+    await waitUntilSettled(this.lab.nodes, { paths: [] });
     const leader = await this.leader();
     let heal: Heal = async () => undefined;
     const disruption = await this.measure(async () => {

@@ -34,7 +34,7 @@ describe("a dead gateway is replaced", { concurrency: true }, () => {
     t.after(() => mesh.stop());
     const { network } = mesh;
     await network.sh("b1", "sysctl net.ipv4.conf.all.rp_filter=1 net.ipv4.conf.eth0.rp_filter=1");
-    await mesh.waitForStandbys();
+    await mesh.settle();
     assert.match(await network.sh("b1", "wg show kilo0 endpoints"), /\t10\.1\.0\.12:51820\n/);
     assert.match(await network.sh("b1", "ip route get 10.1.0.12"), /dev kilo0/);
     assert.match(await network.sh("b2", "ip route get 10.1.0.12"), /via 10\.2\.0\.11/);

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { type FaultSpec, waitForStandby } from "../../../../src/lab/index.ts";
+import type { FaultSpec } from "../../../../src/lab/index.ts";
 import { assertNoLoss, assertRecovered, FailoverMesh, QUICK_FAILBACK } from "./support.ts";
 
 /** Several times the failover timeout, also on a slow machine. */
@@ -20,7 +20,7 @@ describe("a gateway whose data plane works", () => {
   before(async () => {
     mesh = await FailoverMesh.start({ sizes: { a: 3, b: 2 }, flags: [QUICK_FAILBACK] });
     await mesh.dropInvalidPackets();
-    await mesh.waitForStandbys();
+    await mesh.settle();
   });
   after(() => mesh?.stop());
 
@@ -30,8 +30,7 @@ describe("a gateway whose data plane works", () => {
         const heal = await mesh.fault(fault);
         await sleep(FAULT_MS);
         await heal();
-        await mesh.waitForStandbys();
-        await sleep(1000);
+        await mesh.settle();
       });
       assertNoLoss(disruption);
       assert.equal(await mesh.leader("a"), "a1");
@@ -45,11 +44,9 @@ describe("a gateway whose data plane works", () => {
   test("hands over when it is cordoned, and takes back over when it is uncordoned", async () => {
     const disruption = await mesh.measure(async () => {
       const uncordon = await mesh.fault({ fault: "cordon", host: "a1" });
-      await mesh.waitForLeader(["a2"]);
-      await waitForStandby(mesh.lab.host("a1"));
+      await mesh.settle({ leaders: ["a2"] });
       await uncordon();
-      await mesh.waitForLeader(["a1"]);
-      await sleep(1000);
+      await mesh.settle({ leaders: ["a1"] });
     });
     assertRecovered(disruption);
   });

@@ -12,14 +12,12 @@ import {
   observeLeader,
   type Pod,
   readFailoverStatus,
+  type SettleOptions,
   scaledTimeout,
-  waitForStandby,
   waitForTraffic,
+  waitUntilSettled,
 } from "../../../../src/lab/index.ts";
 import { eventually, Network } from "../networks/support.ts";
-
-/** The number of gateways in a location. Further nodes are plain followers. */
-const GATEWAYS = 3;
 
 /** Flags with which a failed gateway stays a standby for the rest of a test, or takes back over soon. */
 export const NO_FAILBACK = "--failover-hold=1h";
@@ -117,18 +115,10 @@ export class FailoverMesh {
     }, timeout);
   }
 
-  /** Waits until the gateways of a location that do not lead are ready to take over. */
-  async waitForStandbys(location = "a"): Promise<void> {
-    const leader = await this.leader(location);
-    const standbys = this.nodesOf(location)
-      .slice(0, GATEWAYS)
-      .filter((node) => node !== leader);
-    await Promise.all(standbys.map((node) => waitForStandby(this.lab.host(node))));
-  }
-
-  /** Waits until a leader has confirmed its role with a claim, which a new node cannot displace at once. */
-  waitForClaim(node: string): Promise<void> {
-    return eventually(async () => assert.ok((await this.status(node))?.epoch, `${node} has no claim`));
+  /** Waits until the nodes with a running agent have settled. It checks no paths, so it can run under `measure`. */
+  settle(options: SettleOptions = {}): Promise<void> {
+    const running = this.lab.nodes.filter(({ kg }) => kg?.running);
+    return waitUntilSettled(running, { paths: [], ...options });
   }
 
   status(node: string) {
@@ -202,7 +192,7 @@ export function assertNoLoss({ lost, outage, recovered, connection }: Disruption
 
 /** Breaks the active gateway of `a`, and asserts that another one takes over. Returns the repair. */
 export async function assertFailover(mesh: FailoverMesh, fault: (host: string) => FaultSpec): Promise<Heal> {
-  await mesh.waitForStandbys();
+  await mesh.settle();
   const leader = (await mesh.leader("a")) ?? assert.fail("nobody leads");
   const { heal, ...disruption } = await mesh.disrupt(fault(leader));
   try {

@@ -4,8 +4,8 @@ import { after, before, describe, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { ApiObject } from "../../../../src/lab/control-plane/objects.ts";
 import { generateKeyPair } from "../../../../src/lab/hosts/peers/configuration.ts";
-import { applyFault } from "../../../../src/lab/index.ts";
-import { eventually, FaultMesh, NODES, resetPeers, TWO_AT_HOME, untilReady } from "./mesh.ts";
+import { applyFault, waitUntilReady } from "../../../../src/lab/index.ts";
+import { eventually, FaultMesh, NODES, resetPeers, TWO_AT_HOME } from "./mesh.ts";
 import { TABLE } from "./table.ts";
 
 const THROUGH_S1 = [
@@ -85,7 +85,7 @@ describe("nodes whose identity changes", () => {
       await sleep(3_000);
       for (const name of ["h1", "h2"]) {
         await mesh.host(name).restartKg();
-        await untilReady(mesh.host(name));
+        await waitUntilReady(mesh.host(name));
       }
       await sleep(2_000);
       for (const name of ["h1", "h2"]) await mesh.annotate(name, { "force-endpoint": null });

@@ -13,8 +13,8 @@ import { after, before, describe, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { runIp } from "../../../../src/lab/hosts/command.ts";
 import { generateKeyPair } from "../../../../src/lab/hosts/peers/configuration.ts";
-import { applyFault, type LabHost, type Scenario } from "../../../../src/lab/index.ts";
-import { FaultMesh, PEERS, THREE_LOCATIONS, untilReady } from "./mesh.ts";
+import { applyFault, type LabHost, type Scenario, waitUntilReady } from "../../../../src/lab/index.ts";
+import { FaultMesh, PEERS, THREE_LOCATIONS } from "./mesh.ts";
 
 /** Adds a follower that reaches its leader and the internet over the same link. */
 const FOLLOWER_AT_HOME: Scenario = {
@@ -121,7 +121,7 @@ describe("no pod traffic leaves unencrypted", () => {
     );
     const back = everywhere(async (node) => {
       await node.startKg();
-      await untilReady(node);
+      await waitUntilReady(node);
     });
     assert.deepEqual(await leaksAfter(back), []);
   });

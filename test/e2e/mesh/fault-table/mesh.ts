@@ -6,16 +6,13 @@ import type { TestContext } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Device, deviceOf, metricOf } from "../../../../bench/mesh/demo-mesh.ts";
 import {
-  allPairs,
   connectPeers,
-  describeFailures,
   Lab,
   type LabHost,
   type PathEnd,
   type Pod,
   type Scenario,
-  waitForPaths,
-  waitUntilConverged,
+  waitUntilSettled,
 } from "../../../../src/lab/index.ts";
 import { type Fault, TABLE } from "./table.ts";
 
@@ -186,15 +183,9 @@ export class FaultMesh {
     return peer === undefined ? this.pod(name) : { ...peer, target: this.host(name).target };
   }
 
-  /**
-   * Waits until all paths between pods pass their checks and the hosts stop changing. The checks send a lot
-   * of traffic, so do not call this while measuring loss.
-   */
-  async settle(): Promise<void> {
-    const pods = this.lab.nodes.flatMap((node) => node.pods);
-    const failures = describeFailures(await waitForPaths(allPairs(pods), { deadline: TIMEOUT_MS }));
-    assert.equal(failures, "");
-    await waitUntilConverged(this.lab.nodes, { timeout: TIMEOUT_MS });
+  /** Checks all paths between pods, which sends a lot of traffic, so do not call this while measuring loss. */
+  settle(): Promise<void> {
+    return waitUntilSettled(this.lab.nodes.filter(({ pods }) => pods.length > 0));
   }
 
   /** Waits until each flow answers a few pings. */
@@ -303,15 +294,6 @@ export async function eventually(
     assert.ok(Date.now() < end, `timed out after ${timeout} ms waiting until ${what}`);
     await sleep(100);
   }
-}
-
-/** Waits until the agent's /health endpoint returns 200. */
-export async function untilReady(node: LabHost): Promise<void> {
-  const prober = await node.prober();
-  await eventually(
-    `kg on ${node.name} is ready`,
-    async () => (await prober.http("http://127.0.0.1:1107/health")).status === 200,
-  );
 }
 
 /** Lists the WireGuard peers that were removed or re-created. Re-creating a peer resets its counters. */

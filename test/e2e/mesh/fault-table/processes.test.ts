@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { applyFault, fingerprint, isNeighbourCheckReply } from "../../../../src/lab/index.ts";
-import { eventually, FaultMesh, resetPeers, untilReady } from "./mesh.ts";
+import { applyFault, fingerprint, isNeighbourCheckReply, waitUntilReady } from "../../../../src/lab/index.ts";
+import { eventually, FaultMesh, resetPeers } from "./mesh.ts";
 import { TABLE } from "./table.ts";
 
 /** n1 leads and forwards for n2. */
@@ -31,7 +31,7 @@ describe("process and host failures", () => {
     const before = await fingerprint(n1);
     await mesh.assertLoss(t, "agent-killed", { through: THROUGH_N1, elsewhere: [] }, async () => {
       await n1.restartKg();
-      await untilReady(n1);
+      await waitUntilReady(n1);
     });
     assert.equal(await fingerprint(n1), before);
   });
@@ -43,7 +43,7 @@ describe("process and host failures", () => {
       await s1.stopKg();
       await sleep(3_000);
       await s1.startKg();
-      await untilReady(s1);
+      await waitUntilReady(s1);
     });
     assert.equal(await fingerprint(s1), before);
   });

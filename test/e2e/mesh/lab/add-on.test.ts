@@ -1,7 +1,7 @@
 /** Add-on mode beside the kernel state that flanneld creates. The suite `flannel` runs the real program. */
 import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
-import { allPairs, crossPairs, type LabHost, waitUntilConverged } from "../../../../src/lab/index.ts";
+import { allPairs, crossPairs, type LabHost, waitUntilSettled } from "../../../../src/lab/index.ts";
 import { assertTraffic, captureUnencrypted } from "../../add-on/traffic.ts";
 import { FlannelCluster } from "../../flannel/cluster.ts";
 import { flannelScenario } from "../../flannel/scenario.ts";
@@ -15,7 +15,7 @@ describe("add-on mode beside flannel's links, routes and masquerade rules", () =
     await Promise.all(cluster.nodes.map((node) => imitateFlannel(node, cluster.nodes)));
     await cluster.startAgents();
     await cluster.connectPeers();
-    await waitUntilConverged(cluster.nodes);
+    await waitUntilSettled(cluster.nodes, { paths: [] });
   });
   after(() => cluster?.stop());
 

@@ -6,7 +6,6 @@ import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
-import { waitUntilReady } from "../../../../bench/mesh/demo-mesh.ts";
 import {
   allPairs,
   checkPaths,
@@ -17,6 +16,7 @@ import {
   type Pod,
   type Scenario,
   waitForPaths,
+  waitUntilReady,
 } from "../../../../src/lab/index.ts";
 
 const run = promisify(execFile);

@@ -24,7 +24,7 @@ import {
   type Pod,
   type StreamResult,
   waitForPaths,
-  waitUntilConverged,
+  waitUntilSettled,
 } from "../../../../src/lab/index.ts";
 
 const run = promisify(execFile);
@@ -52,8 +52,7 @@ describe("the experiments that the demo suggests", () => {
     assert.ok(peer !== undefined);
     laptop = peer;
     peerUpdates = keepPeersConnected(lab, { topologyFlags: DEMO_KG_FLAGS, signal: ended.signal });
-    await assertAllOk(everyPath(), 30_000);
-    await waitUntilConverged(lab.nodes);
+    await waitUntilSettled(lab.nodes, { paths: everyPath() });
   });
 
   after(async () => {
@@ -162,7 +161,7 @@ describe("the experiments that the demo suggests", () => {
 
   test("changing a region label moves the node to its own location, and all paths recover", async () => {
     await kubectl("label", "node", "south-2", "--overwrite", "topology.kubernetes.io/region=east");
-    await waitUntilConverged(lab.nodes);
+    await waitUntilSettled(lab.nodes, { paths: [] });
     const address = await lab.host("south-2").run(["ip", "-4", "addr", "show", "kilo0"]);
     assert.match(address, /10\.4\.0\./);
     await assertAllOk(everyPath(), 20_000);
@@ -171,7 +170,7 @@ describe("the experiments that the demo suggests", () => {
   test("a flushed firewall is restored", async () => {
     const node = lab.host("south-1");
     const table = ["nft", "-s", "list", "table", "inet", "kilomesh"];
-    await waitUntilConverged(lab.nodes);
+    await waitUntilSettled(lab.nodes, { paths: [] });
     const before = await node.run(table);
     await applyFault(lab, { fault: "flush-firewall", host: node.name });
     await untilSame(before, async () => (await node.execute(table)).stdout);

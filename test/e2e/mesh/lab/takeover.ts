@@ -12,7 +12,7 @@ import {
   type Scenario,
   scaledTimeout,
   waitForPaths,
-  waitUntilConverged,
+  waitUntilSettled,
 } from "../../../../src/lab/index.ts";
 import {
   createKey,
@@ -117,8 +117,11 @@ export function testTakeover(inKernel: boolean): void {
       await lab.host(name).startKg({ flags });
       await waitFor(name, "! iptables-save | grep -qi 'kilo[-:]'");
     }
-    // The mode changes when the last agent has checked in. Transfers now would overflow wireguard-go's queues.
-    await waitUntilConverged(lab.nodes);
+    // Transfers during the streams would overflow wireguard-go's queues.
+    await waitUntilSettled(
+      lab.nodes.filter(({ kg }) => kg !== undefined),
+      { paths: [] },
+    );
     const results = await Promise.all(streams.map((stream) => stream.stop()));
     const logs = lab.nodes.map((node) => node.kg?.tail() ?? "").join("\n");
     assert.ok(

@@ -2,14 +2,7 @@
 import assert from "node:assert/strict";
 import { resolve } from "node:path";
 import { test } from "node:test";
-import {
-  allPairs,
-  DEMO_KG_FLAGS,
-  describeFailures,
-  Lab,
-  scaledTimeout,
-  waitForPaths,
-} from "../../../../src/lab/index.ts";
+import { DEMO_KG_FLAGS, Lab, scaledTimeout, waitUntilSettled } from "../../../../src/lab/index.ts";
 import { twoLocations } from "../../mesh/lab/two-locations.ts";
 
 test("pods in two locations reach each other over kernel WireGuard", async (t) => {
@@ -19,11 +12,11 @@ test("pods in two locations reach each other over kernel WireGuard", async (t) =
     wireguard: "kernel",
   });
   t.after(() => lab.stop());
-  const [pods] = await Promise.all([
+  await Promise.all([
     lab.addPodOnEveryNode(scaledTimeout(30_000)),
     lab.startKg([...DEMO_KG_FLAGS, "--wireguard=kernel"]),
   ]);
-  assert.equal(describeFailures(await waitForPaths(allPairs(pods), { deadline: 60_000 })), "");
+  await waitUntilSettled(lab.nodes);
 
   for (const node of lab.nodes) {
     const [link] = JSON.parse(await node.run(["ip", "-details", "-stats", "-json", "link", "show", "kilo0"]));

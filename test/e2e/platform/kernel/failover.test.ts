@@ -9,7 +9,7 @@ test("a standby replaces a gateway that forwards nothing, and a TCP connection s
   t.after(() => mesh.stop());
   assert.match(await mesh.network.sh("a2", "ip -d link show kilo0"), /wireguard/);
   await mesh.dropInvalidPackets();
-  await mesh.waitForStandbys();
+  await mesh.settle();
   const [near, far] = [mesh.pod("a3"), mesh.pod("b1")];
   assert.ok((await near.prober.connection("open", far.address, 20_000)).ok);
 

@@ -8,15 +8,10 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { withoutApi } from "../../../../bench/mesh/api-outage.ts";
 import { DemoMesh, metricOf } from "../../../../bench/mesh/demo-mesh.ts";
 import { deleteLink, killAgent, lookAtRest } from "../../../../bench/mesh/disruptions.ts";
-import { changeObjects, waitForLeader } from "../../../../bench/mesh/object-changes.ts";
-import {
-  describeFailures,
-  fingerprint,
-  scaledTimeout,
-  waitUntilConverged,
-} from "../../../../src/lab/index.ts";
+import { changeObjects } from "../../../../bench/mesh/object-changes.ts";
+import { describeFailures, fingerprint, scaledTimeout } from "../../../../src/lab/index.ts";
 import { pollUntil } from "../../../../src/lab/wait.ts";
-import { ANNOTATIONS, claimEpochOf, type NodeObject } from "../../../../src/mesh/index.ts";
+import { ANNOTATIONS, type NodeObject } from "../../../../src/mesh/index.ts";
 import { assertCleanUpRemovesLink, describeEncapsulation } from "./encapsulation.ts";
 
 /** Milliseconds; four resync periods. */
@@ -26,23 +21,14 @@ const IDLE_MS = 12_000;
 const OUTAGE_SECONDS = 15;
 
 /**
- * Whether the agents have finished their startup writes, some of which come after all paths work. Each of the
- * three leaders records its claim about 10 s after it starts. Under emulation another node can be alone in its
- * location for that long and claim first, and then the preferred gateway claims again after its hold time.
- * Three nodes (`MAX_REPORTERS`) publish the endpoint of the node behind NAT, and a standby learns it only at its
- * first handshake.
+ * Three nodes (`MAX_REPORTERS`) publish the endpoint of the node behind NAT. A standby learns it only at its first
+ * handshake, on which no path depends.
  */
-function isStartupPublished(nodes: readonly NodeObject[]): boolean {
-  const hasHighestClaim = (location: string) => {
-    const epochs = new Map(nodes.map((node) => [node.metadata.name, claimEpochOf(node, location)]));
-    return (epochs.get(`${location}-1`) ?? 0) > (epochs.get(`${location}-2`) ?? 0);
-  };
+function areEndpointsPublished(nodes: readonly NodeObject[]): boolean {
   const reporters = nodes
     .filter(({ metadata }) => (metadata.annotations?.[ANNOTATIONS.discoveredEndpoints] ?? "{}") !== "{}")
     .map(({ metadata }) => metadata.name);
-  return (
-    ["home", "north", "south"].every(hasHighestClaim) && reporters.sort().join() === "north-1,north-2,south-1"
-  );
+  return reporters.sort().join() === "north-1,north-2,south-1";
 }
 
 describe("a mesh on kernel WireGuard", () => {
@@ -61,7 +47,6 @@ describe("a mesh on kernel WireGuard", () => {
     assert.equal(describeFailures(failed), "");
     const daemons = mesh.lab.nodes.flatMap((node) => node.processes("wireguard-go"));
     assert.deepEqual(daemons, []);
-    await waitUntilConverged(mesh.lab.nodes);
   });
 
   test("an idle agent changes nothing on its host or Node", async () => {
@@ -69,9 +54,9 @@ describe("a mesh on kernel WireGuard", () => {
       (await mesh.lab.controlPlane.objects()).items.filter(({ kind }) => kind === "Node");
     const describeNodes = async () =>
       JSON.stringify((await nodes()).map(({ metadata }) => [metadata.name, metadata.annotations]));
-    const hasSettled = async () => isStartupPublished(await nodes());
-    assert.ok(await pollUntil(hasSettled, { timeoutMs: 30_000, intervalMs: 500 }), await describeNodes());
-    await waitUntilConverged(mesh.lab.nodes);
+    const isPublished = async () => areEndpointsPublished(await nodes());
+    assert.ok(await pollUntil(isPublished, { timeoutMs: 30_000, intervalMs: 500 }), await describeNodes());
+    await mesh.settle({ claims: true });
     const before = await describeNodes();
     const { applies, publishes, extraCheckIns } = await lookAtRest(mesh, IDLE_MS);
     const counts = { applies, publishes, extraCheckIns };
@@ -110,9 +95,7 @@ describe("a mesh on kernel WireGuard", () => {
 
   test("a deleted link is re-created, and all paths recover", async () => {
     await deleteLink(mesh, "south-1");
-    // If the standby took over meanwhile, the handover back would change peers during the next test.
-    await waitForLeader(mesh, "south-1");
-    await waitUntilConverged(mesh.lab.nodes);
+    await mesh.settle();
   });
 
   test("changing one object leaves the other WireGuard peers untouched", async () => {

@@ -9,9 +9,10 @@ import {
   Lab,
   type LabHost,
   type Path,
-  waitUntilConverged,
+  waitUntilReady,
+  waitUntilSettled,
 } from "../../../../src/lab/index.ts";
-import { eventually, TIMEOUT_MS } from "../../mesh/fault-table/mesh.ts";
+import { TIMEOUT_MS } from "../../mesh/fault-table/mesh.ts";
 import {
   assertExtends,
   assertIncludes,
@@ -37,8 +38,7 @@ describe("released and current agents", () => {
     const [pods] = await Promise.all([lab.addPodOnEveryNode(TIMEOUT_MS), lab.startKg(FLAGS)]);
     await assertPaths(allPairs(pods));
     paths = allPairs([...pods, ...(await connectPeers(lab, DEMO_KG_FLAGS))]);
-    await assertPaths(paths);
-    await waitUntilConverged(lab.nodes);
+    await waitUntilSettled(lab.nodes, { paths });
     stored = await storedState();
     metrics = await metricTypes(lab.host("north-1"), PORT);
   });
@@ -50,7 +50,7 @@ describe("released and current agents", () => {
   test("upgrading the rest, with failover still off, loses no packet", async () => {
     await rollOut(CURRENT, "north-2", "south-1");
     await assertNoLoss(lab, () => replaceAgent(lab.host("home-1"), CURRENT, ["--failover=false"]));
-    await waitUntilConverged(lab.nodes);
+    await waitUntilSettled(lab.nodes, { paths: [] });
   });
 
   test("keys, CNI files, links, routes, annotations and Peers are unchanged", async () => {
@@ -82,13 +82,11 @@ describe("released and current agents", () => {
       await lab.controlPlane.patchNode(name, {
         metadata: { annotations: { "kilo.squat.ai/leader": "true" } },
       });
-      await eventually(`${name} leads`, async () =>
-        /^kilo_leader 1$/m.test((await httpGet(lab.host(name), PORT, "/metrics")) ?? ""),
-      );
     }
-    await waitUntilConverged(lab.nodes);
-    // The laptop's static file still names the former leaders.
-    await assertPaths(paths.filter(({ from, to }) => from.name !== "laptop" && to.name !== "laptop"));
+    // Checks only the pods' paths, because the laptop's static file still names the former leaders.
+    await waitUntilSettled(lab.nodes, { leaders: ["north-2", "south-2"] });
+    for (const name of ["north-2", "south-2"])
+      assert.match((await httpGet(lab.host(name), PORT, "/metrics")) ?? "", /^kilo_leader 1$/m);
   });
 
   test("the current clean-up removes what the released agent left", async () => {
@@ -104,7 +102,7 @@ describe("released and current agents", () => {
   async function rollOut(version: string, ...names: readonly string[]) {
     await assertNoLoss(lab, async () => {
       for (const name of names) await replaceAgent(lab.host(name), version);
-      await waitUntilConverged(lab.nodes);
+      await waitUntilSettled(lab.nodes, { paths: [] });
     });
     await assertPaths(paths);
   }
@@ -116,10 +114,7 @@ describe("released and current agents", () => {
       flags: [...FLAGS, ...extraFlags],
       command: [`${version}/bin/kg`],
     });
-    await eventually(
-      `${node.name} is ready`,
-      async () => (await httpGet(node, PORT, "/readyz")) !== undefined,
-    );
+    await waitUntilReady(node);
     assert.ok((await node.run(["ps", "-ewwo", "args"])).includes(`${version}/bin/../dist/`));
   }
 

@@ -2,9 +2,16 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { deleteNode } from "../../../../src/lab/faults/index.ts";
-import { allPairs, connectPeers, DEMO, DEMO_KG_FLAGS, Lab } from "../../../../src/lab/index.ts";
-import { eventually, TIMEOUT_MS } from "../../mesh/fault-table/mesh.ts";
-import { assertPaths, CURRENT, httpGet, RELEASED } from "./released.ts";
+import {
+  allPairs,
+  connectPeers,
+  DEMO,
+  DEMO_KG_FLAGS,
+  Lab,
+  waitUntilReady,
+} from "../../../../src/lab/index.ts";
+import { TIMEOUT_MS } from "../../mesh/fault-table/mesh.ts";
+import { assertPaths, CURRENT, RELEASED } from "./released.ts";
 
 test("an upgrade keeps the pod CIDRs of Nodes that are deleted meanwhile, and a rollback copes", async (t) => {
   const lab = await Lab.start(DEMO, { program: `${CURRENT}/dist/lab.cjs`, kg: [`${RELEASED}/bin/kg`] });
@@ -21,10 +28,7 @@ test("an upgrade keeps the pod CIDRs of Nodes that are deleted meanwhile, and a 
     return Promise.all(
       nodes.map(async (node) => {
         await node.startKg({ ...node.kgOptions, command: [`${version}/bin/kg`] });
-        await eventually(
-          `${node.name} is ready`,
-          async () => (await httpGet(node, 1107, "/readyz")) !== undefined,
-        );
+        await waitUntilReady(node);
         return (await node.run(["ip", "route"])).match(/(?<=unreachable )\S+(?= .*metric 4000000001)/g) ?? [];
       }),
     );

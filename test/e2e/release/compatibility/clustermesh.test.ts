@@ -12,7 +12,7 @@ import {
   type Path,
   pathsAmong,
   startClusterEnds,
-  waitUntilConverged,
+  waitUntilSettled,
 } from "../../../../src/lab/index.ts";
 import { PEER_ANNOTATIONS } from "../../../../src/mesh/index.ts";
 import { eventually, PEERS, TIMEOUT_MS } from "../../mesh/fault-table/mesh.ts";
@@ -76,8 +76,7 @@ describe("a ClusterMesh created by the last release", () => {
       `--tunnels=${name}=${tunnels}`,
     ]);
     await kgctl(RELEASED, "join", "--context=two", "--yes", "--keepalive=10", ...networks);
-    await assertPaths(paths);
-    await waitUntilConverged(lab.nodes);
+    await waitUntilSettled(lab.nodes, { paths });
   });
 
   for (const [change, version] of [
@@ -102,7 +101,7 @@ describe("a ClusterMesh created by the last release", () => {
           "the Peer is repaired",
           async () => !JSON.stringify(await list("two", PEERS)).includes('"persistentKeepalive":7'),
         );
-        await waitUntilConverged(lab.nodes);
+        await waitUntilSettled(lab.nodes, { paths: [] });
       });
       assertExtends(await storedObjects(), stored);
       if (version === CURRENT) assertIncludes(await metricTypes(hub(), 8080), metrics);

@@ -1,9 +1,9 @@
 /** Upgrades and rolls back nodes whose endpoints the released agent chooses differently. The tests run in order. */
 import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
-import { allPairs, Lab, type Path, type Scenario, waitUntilConverged } from "../../../../src/lab/index.ts";
-import { eventually, TIMEOUT_MS } from "../../mesh/fault-table/mesh.ts";
-import { assertNoLoss, assertPaths, CURRENT, httpGet, RELEASED } from "./released.ts";
+import { allPairs, Lab, type Path, type Scenario, waitUntilSettled } from "../../../../src/lab/index.ts";
+import { TIMEOUT_MS } from "../../mesh/fault-table/mesh.ts";
+import { assertNoLoss, assertPaths, CURRENT, RELEASED } from "./released.ts";
 
 const FLAGS = ["--encapsulate=never", "--mesh-granularity=full", "--wireguard=userspace"];
 
@@ -54,8 +54,7 @@ describe("nodes on a private network that also have a firewalled ExternalIP", ()
     await assertNoLoss(lab, async () => {
       await host.stopKg();
       await host.startKg({ ...host.kgOptions, command: [`${version}/bin/kg`] });
-      await eventually(`${name} is ready`, async () => (await httpGet(host, 1107, "/readyz")) !== undefined);
-      await waitUntilConverged(lab.nodes);
+      await waitUntilSettled(lab.nodes, { paths: [] });
     });
     await assertPaths(paths);
     assert.match(await lab.host("n1").run(["wg", "show", "kilo0", "endpoints"]), /\t10\.0\.8\.12:51820\n/);
