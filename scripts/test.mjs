@@ -7,9 +7,9 @@
 // The last line is "NAME: N passed, N failed". Skipped tests, todo tests and an empty run are failures.
 import { spawnSync } from "node:child_process";
 import { existsSync, mkdirSync, rmSync } from "node:fs";
-import { dirname, join, relative, resolve } from "node:path";
+import { dirname, join, resolve } from "node:path";
 import { build } from "esbuild";
-import { environmentOf, readReport, reportFile, testFiles } from "./suites/process.mjs";
+import { environmentOf, isBelow, readReport, reportFile, testFiles } from "./suites/process.mjs";
 import { BUILD, SUITES } from "./suites/table.mjs";
 
 /** Twice the time of the longest suite on two slow, shared cores. */
@@ -131,10 +131,6 @@ function isolation() {
   // The guest times out a minute earlier, so that it can still print its console.
   const guest = [process.execPath, "scripts/guest/run.mjs", `--minutes=${limitMinutes - 1}`];
   return isolated.guest ? [...guest, ...namespaces] : namespaces;
-}
-
-function isBelow(path, folder) {
-  return !relative(folder, path).startsWith("..");
 }
 
 /** Prints the counts. The exit code is 0 only if tests ran and none of them failed. */

@@ -73,7 +73,8 @@ export const overhead: Benchmark = {
   method:
     "As for `rest`, with 200 nodes. The last release runs at the same time in an identical lab, on the same Node.js. It has neither path checks nor standbys, so the standby is a plain follower there.",
   async run() {
-    const release = execFileSync("scripts/last-release.sh", { encoding: "utf8" }).trim();
+    const env = { ...process.env, KILOMESH_RELEASE: "36eba79" };
+    const release = execFileSync("scripts/last-release.sh", { encoding: "utf8", env }).trim();
     const pairs = await each(ROLES, (role) =>
       compare({ nodes: 200, granularity: "location", role }, release),
     );

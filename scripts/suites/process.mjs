@@ -1,7 +1,7 @@
 // The environment, files and report of a test process. Paths are relative to the repository root.
 import { execFileSync } from "node:child_process";
 import { existsSync, readdirSync, readFileSync, statSync } from "node:fs";
-import { dirname, join } from "node:path";
+import { dirname, join, relative } from "node:path";
 import { KUBECTL } from "./table.mjs";
 
 /** The variables for a suite's tests or command. */
@@ -20,8 +20,13 @@ export function testFiles({ paths, leaveOut = [] }) {
         ? readdirSync(path, { recursive: true }).map((name) => join(path, name))
         : path,
     )
-    .filter((file) => file.endsWith(".test.ts") && !leaveOut.includes(file))
+    .filter((file) => file.endsWith(".test.ts") && !leaveOut.some((path) => isBelow(file, path)))
     .sort();
+}
+
+/** Also true for the path itself. */
+export function isBelow(file, path) {
+  return !relative(path, file).startsWith("..");
 }
 
 /** scripts/reporter.mjs appends a line as each test ends, so the results before a crash still count. */

@@ -30,6 +30,7 @@ const API_SERVER = "scripts/kubernetes.sh";
 const NODES = "scripts/kubernetes.sh nodes";
 const LAST_RELEASE = "scripts/last-release.sh";
 const LAST_IMAGE = `${LAST_RELEASE} image`;
+const FIRST_RELEASE = `KILOMESH_RELEASE=36eba79 ${LAST_RELEASE}`;
 
 const SANDBOX = { unshare: ["--fork", "--kill-child"], hide: "/run/wireguard" };
 
@@ -45,6 +46,7 @@ const IN_GUEST = {
 };
 
 const LAB = { split: true, needs: [BUILD, KUBECTL] };
+const LAB_WITH_RELEASES = { ...LAB, needs: [...LAB.needs, LAST_RELEASE, FIRST_RELEASE] };
 
 /** This test identifies namespaces by inode number, and a concurrent lab would reuse those numbers. */
 const LEFTOVERS = "test/e2e/mesh/lab/leftovers.test.ts";
@@ -58,6 +60,13 @@ const MIGRATION = "test/e2e/cluster/migration.test.ts";
 
 const CILIUM_ADD_ON = "test/e2e/cilium/add-on/beside-cilium.test.ts";
 const CILIUM = [BUILD, KUBECTL, HELM, API_SERVER, GO, "scripts/install.sh cilium", "scripts/cilium.sh 1.20"];
+
+const COMPATIBILITY = {
+  paths: ["test/e2e/release/compatibility"],
+  split: true,
+  weight: 2,
+  needs: [BUILD, HELM, API_SERVER, LAST_RELEASE],
+};
 
 export const SUITES = {
   lint: { command: "make --no-print-directory lint", weight: 2 },
@@ -98,14 +107,7 @@ export const SUITES = {
   },
   "kernel-smoke": { ...(hasKernelWireguard() ? LAB : IN_GUEST), paths: ["test/e2e/platform/kernel-smoke"] },
   kubernetes: onApiServer({}),
-  compatibility: {
-    paths: ["test/e2e/release/compatibility"],
-    split: true,
-    weight: 2,
-    needs: [BUILD, HELM, API_SERVER, LAST_RELEASE, NFT],
-    // The release cannot write rules with every nft, so it gets the version that its image had.
-    env: { PATH: `${CACHE}/kilomesh/nft/bookworm:${process.env.PATH}` },
-  },
+  compatibility: { ...COMPATIBILITY, leaveOut: ["test/e2e/release/compatibility/36eba79"] },
   package: { paths: ["test/e2e/release/package"], weight: 2, needs: [KUBECTL] },
   clustermesh: { ...LAB, paths: ["test/integration/clustermesh"] },
   // Go never uses a proxy for loopback addresses, so these tests add others in their own namespace.
@@ -129,8 +131,16 @@ export const SUITES = {
   },
 
   "fault-table-long": { ...LAB, full: true, paths: ["test/e2e/mesh/fault-table-long"] },
-  "networks-long": { ...LAB, full: true, minutes: 120, paths: ["test/e2e/mesh/networks-long"] },
-  "failover-long": { ...LAB, full: true, paths: ["test/e2e/mesh/failover-long"] },
+  "networks-long": { ...LAB_WITH_RELEASES, full: true, minutes: 120, paths: ["test/e2e/mesh/networks-long"] },
+  "failover-long": { ...LAB_WITH_RELEASES, full: true, paths: ["test/e2e/mesh/failover-long"] },
+  "compatibility-36eba79": {
+    ...COMPATIBILITY,
+    full: true,
+    leaveOut: ["test/e2e/release/compatibility/6704dade"],
+    needs: [BUILD, HELM, API_SERVER, FIRST_RELEASE, NFT],
+    // That release cannot write rules with every nft, so it gets the version that its image had.
+    env: { KILOMESH_RELEASE: "36eba79", PATH: `${CACHE}/kilomesh/nft/bookworm:${process.env.PATH}` },
+  },
   "kgctl-long": { ...LAB, full: true, paths: ["test/e2e/kgctl-long"] },
   "dashboard-scale": { full: true, paths: ["test/e2e/dashboard-scale"], weight: 3, needs: [BUILD, BROWSER] },
   "meshmesh-long": {
@@ -175,11 +185,11 @@ export const SUITES = {
       KUBECTL,
       HELM,
       GO,
-      LAST_IMAGE,
+      `${FIRST_RELEASE} image`,
       `KILOMESH_KUBERNETES=1.37 ${NODES}`,
       `KILOMESH_KUBERNETES= KILOMESH_ETCD=3.4 ${NODES}`,
     ],
-    env: { KILOMESH_KUBERNETES: "1.37" },
+    env: { KILOMESH_KUBERNETES: "1.37", KILOMESH_RELEASE: "36eba79" },
     weight: 2,
     lock: "cluster",
   },
@@ -204,7 +214,7 @@ export const SUITES = {
     paths: ["test/e2e/services/api"],
     split: true,
     weight: 2,
-    needs: [BUILD, KUBECTL, HELM, API_SERVER],
+    needs: [BUILD, KUBECTL, HELM, API_SERVER, LAST_RELEASE, FIRST_RELEASE],
   },
   "lab-real": {
     full: true,

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { key, node } from "../../../../src/mesh/fixtures.test-kit.ts";
-import { CURRENT, RELEASED } from "../../release/compatibility/released.ts";
+import { CURRENT, release } from "../../release/compatibility/released.ts";
 import {
   assertFailover,
   assertNoLoss,
@@ -12,6 +12,8 @@ import {
   NO_FAILBACK,
 } from "../failover/support.ts";
 import { eventually } from "../networks/support.ts";
+
+const RELEASED = release("36eba79");
 
 describe("a mesh with an older agent", () => {
   let mesh: FailoverMesh;

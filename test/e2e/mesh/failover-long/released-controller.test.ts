@@ -1,13 +1,15 @@
-/** The last release's ClusterMesh controller knows nothing of failover. The tests run in order. */
+/** The ClusterMesh controller of 36eba79 knows nothing of failover. The tests run in order. */
 import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { readFailoverStatus } from "../../../../src/lab/index.ts";
 import { PEER_ANNOTATIONS } from "../../../../src/mesh/index.ts";
-import { RELEASED } from "../../release/compatibility/released.ts";
+import { release } from "../../release/compatibility/released.ts";
 import { JoinedPair } from "../failover/joined-clusters.ts";
 import { assertNoLoss, assertRecovered } from "../failover/support.ts";
 import { eventually } from "../networks/support.ts";
+
+const RELEASED = release("36eba79");
 
 describe("a cordoned gateway of a joined cluster", () => {
   let pair: JoinedPair;

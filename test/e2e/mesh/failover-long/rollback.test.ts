@@ -1,9 +1,11 @@
-/** The released agent knows nothing of gateways, and must remove their state after a rollback. */
+/** The agent of 36eba79 knows nothing of gateways, and must remove their state after a rollback. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { RELEASED } from "../../release/compatibility/released.ts";
+import { release } from "../../release/compatibility/released.ts";
 import { FailoverMesh } from "../failover/support.ts";
 import { eventually } from "../networks/support.ts";
+
+const RELEASED = release("36eba79");
 
 test("a rollback leaves no probe address, rule or set on a leader or a standby", async (t) => {
   const mesh = await FailoverMesh.start({ sizes: { a: 2, b: 2 } });

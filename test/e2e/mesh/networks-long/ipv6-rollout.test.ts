@@ -1,8 +1,10 @@
-/** The last release sends packets on an IPv6 network without encapsulation, and cannot receive VXLAN. */
+/** Release 36eba79 sends packets on an IPv6 network without encapsulation, and cannot receive VXLAN. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { CURRENT, RELEASED } from "../../release/compatibility/released.ts";
+import { CURRENT, release } from "../../release/compatibility/released.ts";
 import { eventually, Network } from "../networks/support.ts";
+
+const RELEASED = release("36eba79");
 
 const SCENARIO = `
 name: rollout on IPv6

@@ -1,5 +1,5 @@
 /**
- * Compares the last release, built from git history, with this checkout. Both folders have bin/, dist/,
+ * Compares a release, built from git history, with this checkout. Both folders have bin/, dist/,
  * charts/ and docs/.
  */
 import assert from "node:assert/strict";
@@ -13,8 +13,15 @@ import {
   waitForPaths,
 } from "../../../../src/lab/index.ts";
 
-export const RELEASED = execFileSync("sh", ["scripts/last-release.sh"], { encoding: "utf8" }).trim();
+/** The last release, unless the suite sets KILOMESH_RELEASE. */
+export const RELEASED = release(process.env.KILOMESH_RELEASE ?? "");
 export const CURRENT = resolve(".");
+
+/** The folder of a release that scripts/last-release.sh knows, for tests that are about that one. */
+export function release(name: string): string {
+  const env = { ...process.env, KILOMESH_RELEASE: name };
+  return execFileSync("sh", ["scripts/last-release.sh"], { encoding: "utf8", env }).trim();
+}
 
 /** Runs a program of one version. Relative paths name the files of the release. */
 export function run(version: string, program: string, args: readonly string[]) {

@@ -1,6 +1,5 @@
 /** The built controller, with its own permissions, against the defaulting and validation of kube-apiserver. */
 import assert from "node:assert/strict";
-import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { after, before, describe, it } from "node:test";
 import { load } from "js-yaml";
@@ -27,6 +26,7 @@ import {
   sliceObject,
 } from "../../../integration/clustermesh/services/objects.ts";
 import { type RunningProgram, startKg } from "../../../integration/kube/real/kg-process.ts";
+import { release } from "../../release/compatibility/released.ts";
 import { eventually, MESH, type RealClusterset, type RealMember, startRealClusterset } from "./clusterset.ts";
 
 describe("Services across an IPv4, a dual-stack and an IPv6 cluster", () => {
@@ -167,8 +167,7 @@ describe("Services across an IPv4, a dual-stack and an IPv6 cluster", () => {
   it("keeps the imports when the released controller's CRD prunes spec.services", async () => {
     const before = await derivedUids();
     await controller.stop();
-    const release = execFileSync("scripts/last-release.sh", { encoding: "utf8" }).trim();
-    const released = load(readFileSync(`${release}/docs/clustermesh-crd.yaml`, "utf8"));
+    const released = load(readFileSync(`${release("36eba79")}/docs/clustermesh-crd.yaml`, "utf8"));
     await v4.client.patch(CUSTOM_RESOURCE_DEFINITIONS, CLUSTER_MESH_CRD.metadata.name, released, {
       kind: "apply",
       force: true,

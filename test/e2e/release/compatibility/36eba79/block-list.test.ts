@@ -1,7 +1,7 @@
-/** The released agent has no block list, but leaves its routes in the kernel. */
+/** The agent of 36eba79 has no block list, but leaves its routes in the kernel. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { deleteNode } from "../../../../src/lab/faults/index.ts";
+import { deleteNode } from "../../../../../src/lab/faults/index.ts";
 import {
   allPairs,
   connectPeers,
@@ -9,9 +9,11 @@ import {
   DEMO_KG_FLAGS,
   Lab,
   waitUntilReady,
-} from "../../../../src/lab/index.ts";
-import { TIMEOUT_MS } from "../../mesh/fault-table/mesh.ts";
-import { assertPaths, CURRENT, RELEASED } from "./released.ts";
+} from "../../../../../src/lab/index.ts";
+import { TIMEOUT_MS } from "../../../mesh/fault-table/mesh.ts";
+import { assertPaths, CURRENT, release } from "../released.ts";
+
+const RELEASED = release("36eba79");
 
 test("an upgrade keeps the pod CIDRs of Nodes that are deleted meanwhile, and a rollback copes", async (t) => {
   const lab = await Lab.start(DEMO, { program: `${CURRENT}/dist/lab.cjs`, kg: [`${RELEASED}/bin/kg`] });

@@ -1,9 +1,11 @@
-/** Upgrades and rolls back nodes whose endpoints the released agent chooses differently. The tests run in order. */
+/** Upgrades and rolls back nodes whose endpoints 36eba79 chooses differently. The tests run in order. */
 import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
-import { allPairs, Lab, type Path, type Scenario, waitUntilSettled } from "../../../../src/lab/index.ts";
-import { TIMEOUT_MS } from "../../mesh/fault-table/mesh.ts";
-import { assertNoLoss, assertPaths, CURRENT, RELEASED } from "./released.ts";
+import { allPairs, Lab, type Path, type Scenario, waitUntilSettled } from "../../../../../src/lab/index.ts";
+import { TIMEOUT_MS } from "../../../mesh/fault-table/mesh.ts";
+import { assertNoLoss, assertPaths, CURRENT, release } from "../released.ts";
+
+const RELEASED = release("36eba79");
 
 const FLAGS = ["--encapsulate=never", "--mesh-granularity=full", "--wireguard=userspace"];
 

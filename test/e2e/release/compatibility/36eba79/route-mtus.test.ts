@@ -1,9 +1,11 @@
-/** The released agent ignores the MTU of its routes, so the manual has a command that clears them. */
+/** The agent of 36eba79 ignores the MTU of its routes, so the manual has a command that clears them. */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
-import { eventually, Network } from "../../mesh/networks/support.ts";
-import { RELEASED } from "./released.ts";
+import { eventually, Network } from "../../../mesh/networks/support.ts";
+import { release } from "../released.ts";
+
+const RELEASED = release("36eba79");
 
 const SCENARIO = `
 name: rollback with route MTUs
