@@ -1,4 +1,4 @@
-/** What an idle agent costs: CPU, memory and pauses, also in comparison with the last release. */
+/** What an idle agent costs: CPU, memory and pauses, also in comparison with release 36eba79. */
 import { execFileSync } from "node:child_process";
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Benchmark, each, type Figure, median, megabytes, quantity, repeat, using } from "../harness.ts";
@@ -69,9 +69,9 @@ export const rest: Benchmark = {
 
 export const overhead: Benchmark = {
   name: "overhead",
-  title: "Agent: idle cost compared with the last release",
+  title: "Agent: idle cost compared with release 36eba79",
   method:
-    "As for `rest`, with 200 nodes. The last release runs at the same time in an identical lab, on the same Node.js. It has neither path checks nor standbys, so the standby is a plain follower there.",
+    "As for `rest`, with 200 nodes. That release runs at the same time in an identical lab, on the same Node.js. It has neither path checks nor standbys, so the standby is a plain follower there.",
   async run() {
     const env = { ...process.env, KILOMESH_RELEASE: "36eba79" };
     const release = execFileSync("scripts/last-release.sh", { encoding: "utf8", env }).trim();
@@ -79,7 +79,7 @@ export const overhead: Benchmark = {
       compare({ nodes: 200, granularity: "location", role }, release),
     );
     const rows = pairs.flatMap(({ released, current }) => [
-      tableRow(`Last release, ${released.role === "leader" ? "leader" : "follower"}`, released),
+      tableRow(`Release 36eba79, ${released.role === "leader" ? "leader" : "follower"}`, released),
       tableRow(current.role === "leader" ? "Leader" : "Standby", current),
     ]);
     return { table: [COLUMNS, ...rows], figures: pairs.flatMap(differences) };
@@ -99,13 +99,13 @@ function differences({ released, current }: Awaited<ReturnType<typeof compare>>)
   const subject = `200 nodes, ${current.role}`;
   return [
     {
-      name: `${subject}: idle CPU above the last release`,
+      name: `${subject}: idle CPU above release 36eba79`,
       value: current.cpuPercent - released.cpuPercent,
       unit: "% of a core",
       goal: 0.5,
       kind: "size",
     },
-    megabytes(`${subject}: resident memory above the last release`, current.resident - released.resident, 10),
+    megabytes(`${subject}: resident memory above release 36eba79`, current.resident - released.resident, 10),
   ];
 }
 
