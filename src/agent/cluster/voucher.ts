@@ -45,6 +45,8 @@ interface Predecessor {
   /** The address that must answer. `forwarding` uses the standby's probes, and undefined rules out a vouch. */
   readonly target: Address | "forwarding" | undefined;
   readonly through?: "mesh" | undefined;
+  /** Whether the target is behind the node, which must be seen to forward. */
+  readonly isForwarded?: boolean | undefined;
 }
 
 /** @returns a function that stops it */
@@ -53,10 +55,10 @@ export function startVoucher(options: VoucherOptions): () => void {
   const agents = new LateAgents();
   let announced: string | undefined;
 
-  const probe = async ({ target, through }: Predecessor) => {
+  const probe = async ({ target, through, isForwarded }: Predecessor) => {
     if (target === undefined) return false;
     if (target === "forwarding") return options.leaderForwards();
-    const request = { target, through, timeoutMs: PROBE_TIMEOUT_MS };
+    const request = { target, through, isForwarded, timeoutMs: PROBE_TIMEOUT_MS };
     if (prober.whyUnavailable() !== undefined) return prober.connect({ ...request, port });
     return (await prober.echo({ ...request, size: 64, dontFragment: false })).kind === "reply";
   };
@@ -113,17 +115,16 @@ const predecessorsOf = memoizeByIdentity((topology: Topology): Predecessor[][] =
     return node === own.elected && topology.peers.some(isAwaited) ? { node, target: undefined } : onLan(node);
   };
   const leaders = (leader ? before(segments, own) : []).map((segment) =>
-    segment.neighbourhood === own.neighbourhood
-      ? onLan(segment.leader)
-      : { node: segment.leader, target: behindLeader(segment), through: "mesh" as const },
+    segment.neighbourhood === own.neighbourhood ? onLan(segment.leader) : remoteLeader(segment),
   );
   const ownLeader = !leader && ownGateway(topology) ? [member(own.leader)] : [];
   return [before(own.members, ownNode).map(member), leaders, ownLeader];
 });
 
-function behindLeader({ gateways, leader, tunnelAddress }: Segment): Address | undefined {
+function remoteLeader({ gateways, leader, tunnelAddress }: Segment): Predecessor {
   const standby = gateways.find(({ node }) => node !== leader)?.node;
-  return standby ? standby.internalIPs[0]?.address : tunnelAddress;
+  const target = standby ? standby.internalIPs[0]?.address : tunnelAddress;
+  return { node: leader, target, through: "mesh", isForwarded: standby !== undefined };
 }
 
 /** The items before one in a ring, nearest first. */

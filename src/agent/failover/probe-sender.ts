@@ -41,10 +41,13 @@ export class ProbeSender {
       if (result !== "not-permitted") return result === "sent";
     }
     this.#connecting += 1;
-    void prober.connect({ target, source, port, timeoutMs: CONNECT_TIMEOUT_MS }).then((isAnswered) => {
-      this.#connecting -= 1;
-      if (isAnswered) this.#connected.push({ id: probe.id, at: clock.elapsed() });
-    });
+    const isForwarded = path.through === "leader";
+    void prober
+      .connect({ target, source, port, isForwarded, timeoutMs: CONNECT_TIMEOUT_MS })
+      .then((isAnswered) => {
+        this.#connecting -= 1;
+        if (isAnswered) this.#connected.push({ id: probe.id, at: clock.elapsed() });
+      });
     return true;
   }
 

@@ -148,7 +148,7 @@ export class PathMonitor {
     if (error?.code === NO_MESH_ROUTE) return { outcome: "no-route" };
     if (error?.code === "EHOSTUNREACH") return { outcome: "unreachable", router };
     const isBlocked = error?.code === "EPERM";
-    // After a router has rejected the echo request, a refused connection would be that router's answer too.
+    // An error from a router has already shown that the path is broken.
     const connects =
       !isPeer &&
       (error === undefined || isBlocked) &&

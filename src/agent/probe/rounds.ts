@@ -126,11 +126,12 @@ export class ProbeRounds {
 }
 
 export function echoRequest(
-  { address, source, through }: Probe,
+  { path, address, source, through }: Probe,
   size: number,
   timeoutMs: number,
 ): EchoRequest {
-  return { target: address, source, through, size, dontFragment: true, timeoutMs };
+  const isForwarded = path === "forwarded";
+  return { target: address, source, through, isForwarded, size, dontFragment: true, timeoutMs };
 }
 
 function summarize(size: number, outcomes: readonly EchoOutcome[]): EchoSummary {

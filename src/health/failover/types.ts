@@ -71,7 +71,7 @@ export interface StoredClaim {
 
 /**
  * - `leader`: an echo from this node's internal address, which is routed through the leader.
- * - `leader-tcp`: the same as a TCP connect. A reset counts as an answer.
+ * - `leader-tcp`: the same as a TCP connect. A reset counts as an answer, unless the leader made it.
  * - `tunnel`: an echo over this node's own tunnel, from its control address.
  * - `lan`: an echo to a local node's internal address, or to the router.
  */

@@ -1,4 +1,4 @@
-/** Loads the native addon that makes the system calls for netlink and ICMP sockets. */
+/** Loads the native addon that makes the system calls for netlink sockets and probes. */
 import { existsSync, realpathSync } from "node:fs";
 import { createRequire } from "node:module";
 import { dirname, join, resolve } from "node:path";
@@ -16,8 +16,11 @@ export interface NetlinkAddon {
   send(fd: number, bytes: Uint8Array): number;
   /** Reads one datagram and returns its length, -EAGAIN if there is none, or -EMSGSIZE if it does not fit. */
   recv(fd: number, into: Uint8Array): number;
-  /** Calls back whenever the socket is readable (status 0) or has an error (status < 0), until `close`. */
-  poll(fd: number, callback: (status: number) => void): number;
+  /**
+   * Calls back whenever the socket is readable, or writable with `forWriting` (status 0), or has an error
+   * (status < 0), until `close`.
+   */
+  poll(fd: number, callback: (status: number) => void, forWriting?: boolean): number;
   close(fd: number): number;
 }
 
@@ -31,7 +34,15 @@ export interface IcmpAddon extends Pick<NetlinkAddon, "send" | "poll" | "close">
   receivedAgo(fd: number): number;
 }
 
-type Addon = NetlinkAddon & IcmpAddon;
+/** The TCP functions of addon.c. */
+export interface TcpAddon extends Pick<IcmpAddon, "recvIcmp" | "poll" | "close"> {
+  /** Starts a connection. `addresses` is as for `openIcmp`, and `filter` is an array of `struct sock_filter`. */
+  openTcp(port: number, addresses: Uint8Array, filter: Uint8Array): number;
+  /** The number of segments that have passed the filter, including a reset. */
+  segmentsReceived(fd: number): number;
+}
+
+type Addon = NetlinkAddon & IcmpAddon & TcpAddon;
 
 /** The addon could not be loaded. */
 export class AddonError extends Error {
@@ -92,7 +103,8 @@ function addonPath(): string {
 
 function isAddon(value: unknown): value is Addon {
   if (typeof value !== "object" || value === null) return false;
-  return ["open", "port", "send", "recv", "poll", "close", "openIcmp", "recvIcmp", "receivedAgo"].every(
+  const probeFunctions = ["openIcmp", "recvIcmp", "receivedAgo", "openTcp", "segmentsReceived"];
+  return ["open", "port", "send", "recv", "poll", "close", ...probeFunctions].every(
     (name) => typeof Reflect.get(value, name) === "function",
   );
 }

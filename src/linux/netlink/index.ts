@@ -5,7 +5,7 @@
  * afterwards. Errors carry the errno name and the kernel's message.
  */
 
-export { type IcmpAddon, type NetlinkAddon, nativeAddon } from "./addon.ts";
+export { type IcmpAddon, type NetlinkAddon, nativeAddon, type TcpAddon } from "./addon.ts";
 export * from "./bytes.ts";
 export * from "./error.ts";
 export * from "./message.ts";

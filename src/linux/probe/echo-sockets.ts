@@ -4,9 +4,9 @@
  * timestamps still show when each one arrived.
  */
 import { randomInt } from "node:crypto";
-import { type Address, addressToBytes, type Family } from "../../ip/index.ts";
+import type { Address, Family } from "../../ip/index.ts";
 import { errnoName, type IcmpAddon, nativeAddon } from "../netlink/index.ts";
-import { echoRequest, RECEIVE_BYTES, readReplySequence } from "./packets.ts";
+import { echoRequest, RECEIVE_BYTES, readReplySequence, socketAddresses } from "./packets.ts";
 
 /** The flag of `openIcmp` in addon.c. */
 const RAW = 1;
@@ -95,8 +95,7 @@ export class EchoSockets {
 
   /** Prefers a ping socket, which needs no capability. */
   #open(target: Address, source: Address | undefined): EchoSocket | "failed" | "not-permitted" {
-    const to = addressToBytes(target);
-    const addresses = Buffer.concat([source ? addressToBytes(source) : new Uint8Array(to.length), to]);
+    const addresses = socketAddresses({ source, target });
     for (const kind of [0, RAW]) {
       const fd = this.#addon.openIcmp(kind, addresses);
       if (fd < 0 && NOT_PERMITTED.includes(errnoName(-fd))) continue;

@@ -1,5 +1,5 @@
 /** Encodes echo requests and interprets what comes back. ICMP is RFC 792, and ICMPv6 is RFC 4443. */
-import { type Address, addressFromBytes, type Family } from "../../ip/index.ts";
+import { type Address, addressFromBytes, addressToBytes, type Family } from "../../ip/index.ts";
 import { errnoName, readU32 } from "../netlink/index.ts";
 
 const ICMP = {
@@ -9,8 +9,9 @@ const ICMP = {
 
 const ECHO_HEADER = 8;
 
-/** As in addon.c: a `struct sock_extended_err`, followed by the socket address of the error's sender. */
+/** As in addon.c: a `struct sock_extended_err`, the socket address of the error's sender, and the packet's TTL. */
 const ERROR_HEADER = 48;
+const TTL_AT = 44;
 
 /** Room for the error header, the longest IPv4 header and the echo header. The payload is not needed. */
 export const RECEIVE_BYTES = ERROR_HEADER + 60 + ECHO_HEADER;
@@ -27,10 +28,22 @@ export interface EchoFailure {
   readonly kind: "error";
   /** An errno name. */
   readonly code: string;
-  /** The sender of the ICMP error. Undefined if the local kernel refused the packet. */
+  /** The sender of the ICMP error. Undefined if the local kernel refused the packet, or the address is forged. */
   readonly from?: Address | undefined;
   /** The MTU that came with `EMSGSIZE`. */
   readonly mtu?: number | undefined;
+}
+
+/** The `addresses` of `openIcmp` and `openTcp`. Without a source, the route chooses one. */
+export function socketAddresses({
+  source,
+  target,
+}: {
+  source?: Address | undefined;
+  target: Address;
+}): Buffer {
+  const to = addressToBytes(target);
+  return Buffer.concat([source ? addressToBytes(source) : new Uint8Array(to.length), to]);
 }
 
 /** @param size includes the IP header, and is raised to the size of the headers if it is smaller */
@@ -58,8 +71,20 @@ export function readResponse(bytes: Buffer, identity: EchoIdentity): "reply" | E
   if (bytes[4] !== icmp.origin) return { kind: "error", code, mtu };
   // A router that sends a redirect still forwards the packet.
   if (bytes[5] === icmp.redirect || !isEcho(packet, icmp.request, identity)) return undefined;
-  const from = addressFromBytes(bytes.subarray(icmp.senderAt, icmp.senderAt + icmp.addressBytes));
-  return { kind: "error", code, from, mtu };
+  return { kind: "error", code, from: readErrorSource(bytes, identity.family), mtu };
+}
+
+/** The source address if the output of `recvIcmp` is an ICMP error. */
+export function readErrorSource(bytes: Buffer, family: Family): Address | undefined {
+  const { origin, senderAt, addressBytes } = ICMP[family];
+  return bytes[4] === origin
+    ? addressFromBytes(bytes.subarray(senderAt, senderAt + addressBytes))
+    : undefined;
+}
+
+/** The TTL or hop limit with which the packet in the output of `recvIcmp` arrived. */
+export function readTtl(bytes: Buffer): number {
+  return readU32(bytes, TTL_AT) ?? 0;
 }
 
 /** The sequence number if the output of `recvIcmp` is a reply to this socket. */

@@ -6,19 +6,25 @@
  * idle prober receives no packets. For hosts that filter ICMP, it can also attempt a TCP connection.
  */
 import { randomInt } from "node:crypto";
-import { connect } from "node:net";
-import { type Address, addressToBytes } from "../../ip/index.ts";
+import type { Address } from "../../ip/index.ts";
 import type { VXLAN_LINK } from "../../mesh/index.ts";
 import { type Clock, sleep } from "../../runtime/index.ts";
-import { errnoName, type IcmpAddon, nativeAddon } from "../netlink/index.ts";
-import { type EchoFailure, type EchoIdentity, echoRequest, RECEIVE_BYTES, readResponse } from "./packets.ts";
+import { errnoName, type IcmpAddon, nativeAddon, type TcpAddon } from "../netlink/index.ts";
+import {
+  type EchoFailure,
+  type EchoIdentity,
+  echoRequest,
+  RECEIVE_BYTES,
+  readResponse,
+  socketAddresses,
+} from "./packets.ts";
+import { isErrorFromTarget, type ProbedTarget, segmentFilter } from "./rejections.ts";
 import { RouteChecker } from "./route-checker.ts";
 
 /** The error code of a probe that was not sent, because the host would not have routed it as required. */
 export const NO_MESH_ROUTE = "NO_MESH_ROUTE";
 
-interface ProbeRequest {
-  readonly target: Address;
+interface ProbeRequest extends ProbedTarget {
   /** A local address of the target's family. @default the route's preferred source */
   readonly source?: Address | undefined;
   /**
@@ -54,7 +60,7 @@ export interface Prober {
 }
 
 export interface PathProber extends Prober {
-  /** Whether a TCP connection is accepted or refused. Either answer proves the path. No data is sent. */
+  /** Whether the target itself accepts or refuses a TCP connection. Either proves the path. No data is sent. */
   connect(request: ConnectRequest, signal?: AbortSignal): Promise<boolean>;
 }
 
@@ -85,7 +91,7 @@ export function createProber(options: ProberOptions): PathProber {
 
 class SocketProber implements PathProber {
   readonly #options: ProberOptions;
-  readonly #addon: IcmpAddon;
+  readonly #addon: IcmpAddon & TcpAddon;
   /** When the budget allows the next packet, on the monotonic clock. */
   #nextSlot = Number.NEGATIVE_INFINITY;
   readonly #routes = new RouteChecker();
@@ -93,7 +99,7 @@ class SocketProber implements PathProber {
   #kind: number | undefined;
   readonly #buffer = Buffer.alloc(RECEIVE_BYTES);
 
-  constructor(options: ProberOptions, addon: IcmpAddon) {
+  constructor(options: ProberOptions, addon: IcmpAddon & TcpAddon) {
     this.#options = options;
     this.#addon = addon;
   }
@@ -110,11 +116,9 @@ class SocketProber implements PathProber {
     await this.#awaitBudget(signal);
     if (signal?.aborted) return LOST;
     if (!this.#isRouted(request)) return { kind: "error", code: NO_MESH_ROUTE };
-    const { target, source, dontFragment } = request;
-    const to = addressToBytes(target);
-    const from = source === undefined ? new Uint8Array(to.length) : addressToBytes(source);
+    const { target, dontFragment } = request;
     const open = (kind = RAW) =>
-      this.#addon.openIcmp(kind | (dontFragment ? DONT_FRAGMENT : 0), Buffer.concat([from, to]));
+      this.#addon.openIcmp(kind | (dontFragment ? DONT_FRAGMENT : 0), socketAddresses(request));
     let fd = open(this.#kind ?? this.#socketKind());
     if (fd < 0) fd = open(this.#socketKind());
     if (fd < 0) return localError(fd);
@@ -129,18 +133,18 @@ class SocketProber implements PathProber {
   async connect(request: ConnectRequest, signal?: AbortSignal): Promise<boolean> {
     await this.#awaitBudget(signal);
     if (signal?.aborted || !this.#isRouted(request)) return false;
-    const { target, source, port, timeoutMs } = request;
+    const addon = this.#addon;
+    const fd = addon.openTcp(request.port, socketAddresses(request), segmentFilter(request));
+    if (fd < 0) return false;
     return new Promise((resolve) => {
-      const socket = connect({ host: target.text, port, ...(source && { localAddress: source.text }) });
-      const finish = (isAnswered: boolean) => {
+      const finish = () => {
         cancelTimer();
-        socket.destroy();
-        resolve(isAnswered);
+        const isRejected = addon.recvIcmp(fd, this.#buffer) > 0 && isErrorFromTarget(this.#buffer, request);
+        resolve(isRejected || addon.segmentsReceived(fd) > 0);
+        addon.close(fd);
       };
-      // After a long reconcile the timer fires before the socket is polled, although the reply has arrived.
-      const cancelTimer = this.#options.clock.after(timeoutMs, () => setImmediate(finish, false));
-      socket.on("connect", () => finish(true));
-      socket.on("error", (error: NodeJS.ErrnoException) => finish(error.code === "ECONNREFUSED"));
+      const cancelTimer = this.#options.clock.after(request.timeoutMs, finish);
+      if (addon.poll(fd, finish, true) < 0) finish();
     });
   }
 
@@ -182,7 +186,7 @@ class SocketProber implements PathProber {
     const sentAt = clock.elapsed();
     const sent = this.#addon.send(fd, echoRequest(identity, request.size));
     // The error queue has more detail than the errno, such as the MTU.
-    if (sent < 0) return this.#receive(fd, identity, sentAt) ?? localError(sent);
+    if (sent < 0) return this.#receive(fd, identity, request, sentAt) ?? localError(sent);
     return new Promise<EchoOutcome>((resolve) => {
       const finish = (outcome: EchoOutcome) => {
         cancelTimer();
@@ -190,25 +194,32 @@ class SocketProber implements PathProber {
         resolve(outcome);
       };
       // After a long reconcile the timer fires before the socket is polled, although the reply has arrived.
-      const giveUp = () => finish(this.#receive(fd, identity, sentAt) ?? LOST);
+      const giveUp = () => finish(this.#receive(fd, identity, request, sentAt) ?? LOST);
       const cancelTimer = clock.after(request.timeoutMs, giveUp);
       signal?.addEventListener("abort", giveUp);
       const polling = this.#addon.poll(fd, () => {
-        const outcome = this.#receive(fd, identity, sentAt);
+        const outcome = this.#receive(fd, identity, request, sentAt);
         if (outcome !== undefined) finish(outcome);
       });
       if (polling < 0) finish(localError(polling));
     });
   }
 
-  #receive(fd: number, identity: EchoIdentity, sentAt: number): EchoOutcome | undefined {
+  #receive(
+    fd: number,
+    identity: EchoIdentity,
+    request: EchoRequest,
+    sentAt: number,
+  ): EchoOutcome | undefined {
     const buffer = this.#buffer;
     for (let reads = 0; reads < MAX_READS; reads++) {
       const length = this.#addon.recvIcmp(fd, buffer);
       if (length < 0) break;
       const response = readResponse(buffer.subarray(0, length), identity);
       if (response === "reply") return { kind: "reply", rttMs: this.#options.clock.elapsed() - sentAt };
-      if (response !== undefined) return response;
+      if (response === undefined) continue;
+      const isForged = response.from?.text === request.target.text && !isErrorFromTarget(buffer, request);
+      return isForged ? { ...response, from: undefined } : response;
     }
     return undefined;
   }

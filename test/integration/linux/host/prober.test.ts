@@ -28,6 +28,19 @@ const FAMILIES = [
   { router: "fd01::1", far: "fd02::2", noWayBack: "fd03::2", unknown: "fd09::9", unrouted: "fc00::9" },
 ];
 
+const INGRESS = "filter hook ingress device near";
+const ECHO_REQUEST = "meta l4proto { icmp, icmpv6 } @th,0,8 { 8, 128 }";
+
+/** Firewalls that answer a probe which does not reach its target. Without a namespace, it is this host's own. */
+const FORGERIES = [
+  ["router", "inet", "filter hook forward", "reject with tcp reset"],
+  ["router", "inet", "filter hook forward", "reject"],
+  ["router", "inet", "nat hook prerouting", "redirect"],
+  ["router", "netdev", INGRESS, "reject"],
+  [undefined, "inet", "filter hook output", "tcp dport 1108 reject with tcp reset"],
+  [undefined, "inet", "filter hook output", "tcp dport 1108 reject"],
+] as const;
+
 describe("the prober", () => {
   const prober = createProber({ clock: systemClock, packetsPerSecond: 1_000 });
   const echo = (target: string, options: Partial<EchoRequest> = {}) =>
@@ -107,6 +120,41 @@ describe("the prober", () => {
     });
   }
 
+  for (const { router, far } of FAMILIES) {
+    const source = address(router.replace(/1$/, "2"));
+    const request = { target: address(far), source, port: 1108, isForwarded: true, timeoutMs: 300 };
+
+    it(`takes no answer that a firewall makes in the name of ${far} for proof of the path`, async () => {
+      assert.equal(await prober.connect({ ...request, timeoutMs: 5_000 }), true);
+      for (const [namespace, family, hook, action] of FORGERIES) {
+        await withFirewall(namespace, family, hook, `meta l4proto tcp ${action}`, async () => {
+          const isForwarded = namespace === "router";
+          assert.equal(await prober.connect({ ...request, isForwarded }), false, `${hook}: ${action}`);
+        });
+      }
+      await withFirewall("router", "netdev", INGRESS, `${ECHO_REQUEST} reject`, async () => {
+        const outcome = await echo(far, { source, isForwarded: true });
+        assert.deepEqual(outcome, { kind: "error", code: "ECONNREFUSED", from: undefined, mtu: undefined });
+      });
+    });
+
+    it(`counts a rejection by the firewall of ${far} or ${router} itself`, async () => {
+      for (const [namespace, target] of Object.entries({ far, router })) {
+        const patient = {
+          ...request,
+          target: address(target),
+          isForwarded: target === far,
+          timeoutMs: 5_000,
+        };
+        for (const action of ["reject", "reject with tcp reset"]) {
+          await withFirewall(namespace, "inet", "filter hook input", `tcp dport 1108 ${action}`, async () => {
+            assert.equal(await prober.connect(patient), true, `${namespace}: ${action}`);
+          });
+        }
+      }
+    });
+  }
+
   it("delays the packets that exceed its budget, and sends none after an abort", async () => {
     const clock = createFakeClock();
     const limited = createProber({ clock, packetsPerSecond: 10 });
@@ -121,6 +169,19 @@ describe("the prober", () => {
     );
   });
 });
+
+async function withFirewall(
+  namespace: string | undefined,
+  family: string,
+  hook: string,
+  rule: string,
+  check: () => Promise<void>,
+): Promise<void> {
+  const nft = (input: string) =>
+    execFileSync("sh", ["-c", `${namespace ? `ip netns exec ${namespace}` : ""} nft '${input}'`]);
+  nft(`table ${family} other { chain c { type ${hook} priority 0; ${rule}; }; }`);
+  await check().finally(() => nft(`delete table ${family} other`));
+}
 
 /** Sockets appear with their inode numbers. The descriptor that lists the folder is closed by then. */
 function openFiles(): string[] {
