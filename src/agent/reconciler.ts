@@ -236,7 +236,9 @@ export class Reconciler {
     const messages = [
       ...(plan.waitingFor ? [plan.waitingFor] : []),
       ...failures
-        .filter((failure) => !isOptional(failure) && !refused.has(failure) && !spare.failures.has(failure))
+        .filter(
+          (failure) => !isOptional(failure) && !refused.failures.has(failure) && !spare.failures.has(failure),
+        )
         .map(({ message }) => message),
       ...forwardFailures,
     ];
@@ -244,7 +246,7 @@ export class Reconciler {
     return {
       changes: changed ? withoutFailedWrites(changes, failures) : undefined,
       failures: messages,
-      problems: [...this.#blockList.problems, ...refused.values(), ...spare.problems],
+      problems: [...this.#blockList.problems, ...refused.problems, ...spare.problems],
       wireguardWorks: deviceFailures.length === 0 || (await this.#isLinkUsable(plan)),
       addressChanged: this.#trackExternalAddress(discovered.external),
       lostAddresses: this.#trackAddresses(addressesOf(facts.links)),

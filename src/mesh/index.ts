@@ -69,6 +69,7 @@ export type { NestedPrefix, UnresolvedName } from "./plan/diagnostics.ts";
 export * from "./plan/external-peer.ts";
 export type { ForwardedPacket } from "./plan/forwarded.ts";
 export { autoMtu } from "./plan/mtu.ts";
+export { peerRouteProblems } from "./plan/peer-routes.ts";
 export { type Plan, planHost, resolveMesh } from "./plan/plan.ts";
 export * from "./problems.ts";
 export type { EndpointCandidate, EndpointChoice } from "./topology/endpoint-candidates.ts";

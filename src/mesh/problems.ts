@@ -91,7 +91,7 @@ export const PROBLEM_REASONS = {
   "prefix-nested":
     "A prefix lies inside one of another Node or Peer. Both are routed, and the longer prefix wins.",
   "route-refused":
-    "The kernel refuses a route to another Node or a Peer, because its next hop is invalid or this host already routes that prefix.",
+    "This host cannot install a route to another Node or a Peer, usually because it already routes that prefix or the next hop is invalid.",
   "route-to-endpoint":
     "A route is skipped or split because it would send a tunnel's own packets into the mesh.",
   "self-gateway": "A route is skipped because its gateway equals its destination.",

@@ -19,7 +19,7 @@ import { systemClock } from "../../runtime/index.ts";
 import type { ApiStatus } from "../../status/index.ts";
 import { createWarnOnce, type Logger, type WarnOnce } from "../../telemetry/index.ts";
 import type { AgentOptions } from "../options.ts";
-import { type WatchedPeer, watchedPeer } from "../status/peer-status.ts";
+import { type WatchedPeer, watchedPeer } from "../status/peer-condition.ts";
 import { ApiMonitor } from "./api-monitor.ts";
 
 /** Bounds the distinct API server warnings that are logged. A webhook may word each one differently. */

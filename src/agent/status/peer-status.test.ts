@@ -5,7 +5,7 @@ import { peerProblem } from "../../mesh/index.ts";
 import { groupProblems } from "../../status/index.ts";
 import { EventWriters } from "../testing/event-writers.test-kit.ts";
 import { mockTimers, restoreTimers } from "../testing/harness.test-kit.ts";
-import { statusUpdates } from "./peer-status.ts";
+import { statusUpdates } from "./peer-condition.ts";
 
 describe("the Accepted condition of a Peer", () => {
   let agents: EventWriters;
@@ -41,7 +41,7 @@ describe("the Accepted condition of a Peer", () => {
   it("is not rewritten for a valid Peer because another version worded it differently", () => {
     const updates = (reason: string) => {
       const condition = { status: "True", reason, message: "other wording", lastTransitionTime: "" };
-      return statusUpdates([], new Map([["lap", { metadata: { name: "lap" }, condition }]])).length;
+      return statusUpdates([], new Map([["lap", { metadata: { name: "lap" }, condition }]]), []).length;
     };
     assert.deepEqual([updates("Accepted"), updates("NameUnresolved")], [0, 1]);
   });
@@ -68,6 +68,74 @@ describe("the Accepted condition of a Peer", () => {
       await agents.advance(1_000);
     }
     assert.ok(statusWrites() <= 3, `${statusWrites()} writes`);
+  });
+
+  describe("that one host cannot route", () => {
+    const block = (host: string, reason: "route-refused" | "peer-over-underlay" = "route-refused") =>
+      agents.hostProblems.set(host, peerProblem("lap", reason, "no route"));
+    const summary = () => `${conditionOf("lap")?.status}: ${conditionOf("lap")?.message}`;
+    const events = () =>
+      agents.server.events.map(({ type, reason, message }) => `${type} ${reason} ${message}`);
+    const APPLIED = "True: the Peer's spec is fully applied";
+
+    // n0 competes for the Lease, and n4 does not.
+    for (const [host, reason, eventReason] of [
+      ["n0", "route-refused", "RouteRefused"],
+      ["n4", "route-refused", "RouteRefused"],
+      ["n4", "peer-over-underlay", "PeerOverUnderlay"],
+    ] as const) {
+      it(`is false, with an Event, for as long as ${host} has ${reason}`, async () => {
+        agents.addPeer("lap");
+        await agents.advance(10_000);
+        block(host, reason);
+        await agents.advance(120_000);
+        assert.equal(summary(), `False: on Node ${host}: no route`);
+        assert.deepEqual(events(), [`Warning ${eventReason} on Node ${host}: no route`]);
+        assert.equal(statusWrites(), 2);
+        agents.hostProblems.clear();
+        await agents.advance(70_000);
+        assert.equal(summary(), APPLIED);
+        assert.deepEqual(events(), [`Normal ${eventReason} no longer: on Node ${host}: no route`]);
+      });
+    }
+
+    it("names the next such host when the first one recovers", async () => {
+      agents.addPeer("lap");
+      block("n3");
+      block("n4");
+      await agents.advance(90_000);
+      assert.equal(events().length, 2);
+      const first = /n\d/.exec(summary())?.[0] ?? assert.fail(summary());
+      agents.hostProblems.delete(first);
+      await agents.advance(30_000);
+      assert.equal(summary(), `False: on Node ${[...agents.hostProblems.keys()]}: no route`);
+    });
+
+    it("is cleared by a restarted agent, and by the Lease holder if the host has left the mesh", async () => {
+      agents.addPeer("lap");
+      block("n4");
+      await agents.advance(20_000);
+      await agents.stop("n4");
+      agents.hostProblems.clear();
+      agents.start("n4");
+      await agents.advance(20_000);
+      assert.equal(summary(), APPLIED);
+      block("n3");
+      await agents.advance(60_000);
+      agents.members.delete("n3");
+      await agents.advance(90_000);
+      assert.equal(summary(), APPLIED);
+    });
+
+    it("gives way to a problem that every host sees", async () => {
+      agents.addPeer("lap");
+      block("n4");
+      await agents.advance(20_000);
+      agents.good.clear();
+      await agents.advance(180_000);
+      assert.equal(summary(), "False: no key");
+      assert.equal(statusWrites(), 2, "the Peer was never accepted");
+    });
   });
 
   const refusals = {
@@ -110,7 +178,7 @@ it("keeps a Peer accepted for warnings, and prefers rejection reasons over them"
   const peers = new Map([["lap", { metadata: { name: "lap" }, condition }]]);
   const of = (...reasons: Parameters<typeof peerProblem>[1][]) => {
     const problems = groupProblems(reasons.map((reason) => peerProblem("lap", reason, reason)));
-    const desired = statusUpdates(problems, peers)[0]?.condition;
+    const desired = statusUpdates(problems, peers, [])[0]?.condition;
     return [desired?.status, desired?.reason, desired?.message];
   };
   assert.deepEqual(of("host-bits-masked"), ["True", "HostBitsMasked", "host-bits-masked"]);

@@ -1,5 +1,4 @@
-/** The `Accepted` condition of Peers. It covers the spec only; metrics show whether packets get through. */
-import { projectPeer } from "../../api/index.ts";
+/** Writes the `Accepted` condition of Peers at a limited rate. */
 import {
   ApiRetryPolicy,
   isConflict,
@@ -10,14 +9,8 @@ import {
   type RawObject,
   StatusError,
 } from "../../kube/index.ts";
-import type { PeerObject } from "../../mesh/index.ts";
 import { type Clock, WorkQueue, withTimeout } from "../../runtime/index.ts";
-import { eventReason, PEER_WARNINGS, type ProblemGroup } from "../../status/index.ts";
-
-const ACCEPTED = "Accepted";
-
-/** Events and `kg plan` have the full text. */
-const MAX_MESSAGE_LENGTH = 1_000;
+import { ACCEPTED, isSameCondition, type StatusUpdate, type WatchedPeer } from "./peer-condition.ts";
 
 /** How long an update must be needed before it is written, so that transient states are skipped. */
 const SETTLE_MS = 5_000;
@@ -34,90 +27,6 @@ const UNAVAILABLE_MS = 60 * 60_000;
 
 const WRITE_TIMEOUT_MS = 10_000;
 
-interface Condition {
-  readonly status: string;
-  readonly reason: string;
-  readonly message: string;
-}
-
-const NO_PROBLEMS: Condition = {
-  status: "True",
-  reason: ACCEPTED,
-  message: "the Peer's spec is fully applied",
-};
-
-export interface WatchedPeer extends PeerObject {
-  /** As the API server has it, with empty strings if it is not set. Undefined disables status writes. */
-  readonly condition?: (Condition & { readonly lastTransitionTime: string }) | undefined;
-}
-
-export interface StatusUpdate {
-  readonly name: string;
-  readonly uid: string | undefined;
-  readonly condition: Condition;
-  /** The existing time, if `status` does not change. */
-  readonly lastTransitionTime: string | undefined;
-}
-
-/** The reflector's projection of a Peer. */
-export function watchedPeer(raw: RawObject): WatchedPeer {
-  const { conditions } = (raw.status ?? {}) as { readonly conditions?: unknown };
-  const accepted = (Array.isArray(conditions) ? conditions : []).find((entry) => entry?.type === ACCEPTED);
-  const text = (field: string): string => (typeof accepted?.[field] === "string" ? accepted[field] : "");
-  const condition = {
-    status: text("status"),
-    reason: text("reason"),
-    message: text("message"),
-    lastTransitionTime: text("lastTransitionTime"),
-  };
-  return { ...projectPeer(raw), condition };
-}
-
-/** The Peers whose condition is out of date. */
-export function statusUpdates(
-  problems: readonly ProblemGroup[],
-  peers: ReadonlyMap<string, WatchedPeer>,
-): StatusUpdate[] {
-  const conditions = problemConditions(problems);
-  return [...peers].flatMap(([name, { metadata, condition: current }]): StatusUpdate[] => {
-    const condition = conditions.get(name) ?? NO_PROBLEMS;
-    if (current === undefined || isSameCondition(current, condition)) return [];
-    // Only ClusterMesh Peers keep labels in the projection. There can be thousands, and the ClusterMesh has
-    // its own status, so they get no condition until they have a problem.
-    if (condition === NO_PROBLEMS && current.status === "" && metadata.labels !== undefined) return [];
-    const lastTransitionTime = current.status === condition.status ? current.lastTransitionTime : undefined;
-    return [{ name, uid: metadata.uid, condition, lastTransitionTime }];
-  });
-}
-
-/**
- * The message of a valid Peer is not compared. Versions word it differently, and during a rollout their
- * agents would take turns with the Lease and keep rewriting every Peer.
- */
-function isSameCondition(a: Condition | undefined, b: Condition): boolean {
-  return (
-    a?.status === b.status && a.reason === b.reason && (b.reason === ACCEPTED || a.message === b.message)
-  );
-}
-
-/** By Peer name. Rejections take precedence over warnings. */
-function problemConditions(problems: readonly ProblemGroup[]): ReadonlyMap<string, Condition> {
-  const conditions = new Map<string, Condition>();
-  for (const { object, reason, message } of problems) {
-    if (object.kind !== "Peer") continue;
-    const status = PEER_WARNINGS.has(reason) ? "True" : "False";
-    const previous = conditions.get(object.name);
-    if (previous?.status === "False" && status === "True") continue;
-    const isMerged = previous?.status === status;
-    conditions.set(object.name, {
-      status,
-      reason: isMerged ? previous.reason : eventReason(reason),
-      message: (isMerged ? `${previous.message}; ${message}` : message).slice(0, MAX_MESSAGE_LENGTH),
-    });
-  }
-  return conditions;
-}
-
 export interface PeerStatusWriterOptions {
   readonly client: Pick<KubeClient, "patchStatus">;
   /** The live cache, so that an update that another agent has written meanwhile is not repeated. */
@@ -131,11 +40,11 @@ export interface PeerStatusWriterOptions {
   readonly onFailure: (error: unknown, retryInMs: number) => void;
 }
 
-/** Writes status updates at a limited rate. Times are monotonic milliseconds. */
+/** Times are monotonic milliseconds. */
 export class PeerStatusWriter {
   readonly #options: PeerStatusWriterOptions;
   readonly #queue: WorkQueue;
-  #pending: ReadonlyMap<string, { readonly update: StatusUpdate; readonly since: number }> = new Map();
+  #pending: ReadonlyMap<string, { readonly update: StatusUpdate; readonly settledAt: number }> = new Map();
   readonly #cooldownUntil = new Map<string, number>();
   #unavailableUntil = 0;
 
@@ -154,12 +63,15 @@ export class PeerStatusWriter {
     this.#queue.start();
   }
 
-  /** Replaces the pending updates. */
-  setUpdates(updates: readonly StatusUpdate[]): void {
+  /** Replaces the pending updates. A new one waits for as long as `settleMs` says. */
+  setUpdates(updates: readonly StatusUpdate[], settleMs = (_update: StatusUpdate) => SETTLE_MS): void {
     const now = this.#options.clock.elapsed();
     const previous = this.#pending;
     this.#pending = new Map(
-      updates.map((update) => [update.name, { update, since: previous.get(update.name)?.since ?? now }]),
+      updates.map((update) => [
+        update.name,
+        { update, settledAt: previous.get(update.name)?.settledAt ?? now + settleMs(update) },
+      ]),
     );
     for (const [name, until] of this.#cooldownUntil) if (until <= now) this.#cooldownUntil.delete(name);
   }
@@ -167,8 +79,8 @@ export class PeerStatusWriter {
   /** 0 if a write is due now; undefined if none is pending. */
   get nextWriteInMs(): number | undefined {
     let first = Infinity;
-    for (const { update, since } of this.#pending.values())
-      first = Math.min(first, this.#dueAt(update, since));
+    for (const { update, settledAt } of this.#pending.values())
+      first = Math.min(first, this.#dueAt(update, settledAt));
     return first === Infinity ? undefined : Math.max(0, first - this.#options.clock.elapsed());
   }
 
@@ -181,17 +93,17 @@ export class PeerStatusWriter {
     return this.#queue.remove();
   }
 
-  #dueAt({ name, condition }: StatusUpdate, since: number): number {
-    if (isSameCondition(this.#options.peers.items().get(name)?.condition, condition)) return Infinity;
-    return Math.max(since + SETTLE_MS, this.#cooldownUntil.get(name) ?? 0, this.#unavailableUntil);
+  #dueAt({ name, replaces }: StatusUpdate, settledAt: number): number {
+    if (!isSameCondition(this.#options.peers.items().get(name)?.condition, replaces)) return Infinity;
+    return Math.max(settledAt, this.#cooldownUntil.get(name) ?? 0, this.#unavailableUntil);
   }
 
   async #writeBatch(signal: AbortSignal): Promise<void> {
     const { clock, mayWrite } = this.#options;
     let writes = 0;
-    for (const { update, since } of this.#pending.values()) {
+    for (const { update, settledAt } of this.#pending.values()) {
       if (writes === BATCH_SIZE || signal.aborted || !mayWrite()) break;
-      if (clock.elapsed() < this.#dueAt(update, since)) continue;
+      if (clock.elapsed() < this.#dueAt(update, settledAt)) continue;
       writes += 1;
       await this.#write(update, signal);
     }

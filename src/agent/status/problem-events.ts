@@ -1,7 +1,7 @@
 /**
  * Reports problems as Events on Nodes and Peers, and as Peer conditions. One agent writes them: the holder of
- * a Lease. An overlap with a host's own network is the exception, because only that host's agent sees it. The mesh
- * does not depend on any of this, so it works without the permissions.
+ * a Lease. What only one host can see is left to `HostReports`. The mesh does not depend on any of this, so it
+ * works without the permissions.
  */
 import { randomBytes } from "node:crypto";
 import {
@@ -26,8 +26,10 @@ import type { Clock } from "../../runtime/index.ts";
 import { eventReason, type MeshStatus, type ProblemGroup } from "../../status/index.ts";
 import { createWarnOnce, type Logger, type WarnOnce } from "../../telemetry/index.ts";
 import type { StatusSubscriber } from "../dependencies.ts";
+import { HostReports, isReportedByHost } from "./host-reports.ts";
 import type { AgentMetrics } from "./metrics.ts";
-import { PeerStatusWriter, statusUpdates, type WatchedPeer } from "./peer-status.ts";
+import { statusUpdates, type WatchedPeer } from "./peer-condition.ts";
+import { PeerStatusWriter } from "./peer-status.ts";
 
 const REQUIRED_PERMISSIONS =
   "a Role in kube-system with apiGroups [coordination.k8s.io], resources [leases], verbs [get, create, patch], " +
@@ -41,9 +43,6 @@ const MAX_CANDIDATES = 3;
 
 /** A node outside the mesh is a candidate only if its check-in is this close to the local one. */
 const CANDIDATE_ALIVE_SECONDS = 90;
-
-/** Limits the agents that write their own Event, because one wrong `--subnet` can overlap every host's network. */
-const MAX_OWN_WRITERS = 200;
 
 export interface ProblemEventsOptions {
   readonly client: Pick<KubeClient, "get" | "list" | "create" | "patch" | "patchStatus">;
@@ -59,7 +58,7 @@ export class ProblemEvents {
   readonly #options: ProblemEventsOptions;
   readonly #elector: Elector;
   readonly #recorder: EventRecorder;
-  readonly #ownRecorder: EventRecorder;
+  readonly #hostReports: HostReports;
   readonly #statusWriter: PeerStatusWriter;
   readonly #warnings: WarnOnce;
   #isCandidate = false;
@@ -101,27 +100,36 @@ export class ProblemEvents {
         onFailure: (error, retryInMs) => this.#handleFailure("event", error, retryInMs),
       });
     this.#recorder = recorder(EVENTS_COMPONENT, () => this.#elector.leading);
-    // A recorder resolves all Events of its component for which it sees no problem.
-    this.#ownRecorder = recorder(`${EVENTS_COMPONENT}/${hostname}`);
-    this.#statusWriter = new PeerStatusWriter({
-      client,
+    const statusWriter = (mayWrite: () => boolean) =>
+      new PeerStatusWriter({
+        client,
+        peers,
+        clock,
+        mayWrite,
+        onWritten: () => {
+          metrics.writes.add(1, { kind: "status" });
+          this.#warnings.clear("status");
+          this.#updateElection();
+        },
+        onUnavailable: (error) => {
+          this.#warnings.raise({
+            key: "status",
+            message: "cannot write Peer status; the mesh is not affected",
+            context: { error, advice: error === undefined ? CRD_ADVICE : undefined },
+          });
+          this.#updateElection();
+        },
+        onFailure: (error, retryInMs) => log.debug("cannot write the status of a Peer", { error, retryInMs }),
+      });
+    this.#statusWriter = statusWriter(() => this.#elector.leading);
+    this.#hostReports = new HostReports({
+      hostname,
       peers,
       clock,
-      mayWrite: () => this.#elector.leading,
-      onWritten: () => {
-        metrics.writes.add(1, { kind: "status" });
-        this.#warnings.clear("status");
-        this.#updateElection();
-      },
-      onUnavailable: (error) => {
-        this.#warnings.raise({
-          key: "status",
-          message: "cannot write Peer status; the mesh is not affected",
-          context: { error, advice: error === undefined ? CRD_ADVICE : undefined },
-        });
-        this.#updateElection();
-      },
-      onFailure: (error, retryInMs) => log.debug("cannot write the status of a Peer", { error, retryInMs }),
+      // A recorder resolves all Events of its component for which it sees no problem.
+      recorder: recorder(`${EVENTS_COMPONENT}/${hostname}`),
+      statusWriter: statusWriter(() => true),
+      eventFor: (problem) => this.#eventFor(problem),
     });
   }
 
@@ -129,18 +137,11 @@ export class ProblemEvents {
   update(mesh: Pick<MeshStatus, "problems" | "nodes">): void {
     if (this.#isStopped) return;
     const { hostname, nodes, peers } = this.#options;
-    const eventsOf = (isOwn: boolean) =>
-      mesh.problems.flatMap((problem) =>
-        (problem.reason === "local-network-overlap") === isOwn ? (this.#eventFor(problem) ?? []) : [],
-      );
-    const own = eventsOf(true);
-    const writesOwn = own.length > 0 && mesh.nodes.toSorted().indexOf(hostname) < MAX_OWN_WRITERS;
-    this.#ownRecorder.setWarnings(writesOwn ? own : []);
-    if (this.#ownRecorder.dueInMs === undefined) void this.#ownRecorder.stop();
-    else this.#ownRecorder.start();
-
-    const events = eventsOf(false);
-    const updates = statusUpdates(mesh.problems, peers.items());
+    this.#hostReports.update(mesh);
+    const events = mesh.problems.flatMap((problem) =>
+      isReportedByHost(problem) ? [] : (this.#eventFor(problem) ?? []),
+    );
+    const updates = statusUpdates(mesh.problems, peers.items(), mesh.nodes);
     const hasWork = events.length > 0 || updates.length > 0 || this.#recorder.dueInMs !== undefined;
     // Choosing candidates scans all nodes, so it is skipped when there is nothing to write.
     this.#isCandidate =
@@ -154,7 +155,7 @@ export class ProblemEvents {
   async stop(): Promise<void> {
     this.#isStopped = true;
     this.#cancelTimer();
-    await Promise.all([this.#recorder.stop(), this.#ownRecorder.stop(), this.#statusWriter.stop()]);
+    await Promise.all([this.#recorder.stop(), this.#hostReports.stop(), this.#statusWriter.stop()]);
     await this.#elector.stop();
     this.#setLeading(false);
   }

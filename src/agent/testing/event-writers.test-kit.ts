@@ -8,11 +8,11 @@ import {
   type RawObject,
   StatusError,
 } from "../../kube/index.ts";
-import { type NodeObject, nodeProblem, peerProblem } from "../../mesh/index.ts";
+import { type NodeObject, nodeProblem, type Problem, peerProblem } from "../../mesh/index.ts";
 import { groupProblems } from "../../status/index.ts";
 import { createLogger } from "../../telemetry/index.ts";
 import { createAgentMetrics } from "../status/metrics.ts";
-import { type WatchedPeer, watchedPeer } from "../status/peer-status.ts";
+import { type WatchedPeer, watchedPeer } from "../status/peer-condition.ts";
 import { ProblemEvents } from "../status/problem-events.ts";
 import { keyOf, nodeOf, peerOf } from "./fake-cluster.test-kit.ts";
 import { type LogLine, mockedClock } from "./harness.test-kit.ts";
@@ -138,6 +138,8 @@ export class EventWriters {
   readonly members = new Set<string>();
   /** Nodes whose own network overlaps the mesh, which only their agent sees. */
   readonly overlapping = new Set<string>();
+  /** Further problems that only one host sees. */
+  readonly hostProblems = new Map<string, Problem>();
   readonly #writers = new Map<string, ProblemEvents>();
   readonly metrics = new Map<string, ReturnType<typeof createAgentMetrics>>();
 
@@ -213,6 +215,8 @@ export class EventWriters {
     const bad = [...this.peers.keys()].filter((name) => !this.good.has(name));
     const problems = bad.map((name) => peerProblem(name, "peer-without-key", "no key"));
     if (this.overlapping.has(host)) problems.push(nodeProblem(host, "local-network-overlap", "overlap"));
+    const own = this.hostProblems.get(host);
+    if (own !== undefined) problems.push(own);
     return { problems: groupProblems(problems), nodes: [...this.members] };
   }
 }

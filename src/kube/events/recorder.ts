@@ -7,7 +7,7 @@ import type { EventObject } from "../objects.ts";
 import { EVENTS } from "../resources.ts";
 import { ApiRetryPolicy } from "../retry.ts";
 import { type DueEvent, EventTracker } from "./tracker.ts";
-import { EVENT_NAMESPACE, eventName, type ObjectWarning } from "./warning.ts";
+import { EVENT_NAMESPACE, type ObjectWarning } from "./warning.ts";
 
 /** A poll makes no request unless a write is due, and costs microseconds. */
 const POLL_INTERVAL_MS = 1_000;
@@ -163,7 +163,7 @@ class Recorder implements EventRecorder {
       reportingComponent: component,
       reportingInstance: host,
     };
-    const metadata = { name: eventName(warning), namespace: EVENT_NAMESPACE };
+    const metadata = { name: due.name, namespace: EVENT_NAMESPACE };
     if (!due.exists) return client.create(EVENTS, { metadata, ...body }, { signal });
     return client.patch(EVENTS, metadata.name, body, { kind: "merge", namespace: EVENT_NAMESPACE, signal });
   }

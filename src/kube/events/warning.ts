@@ -1,7 +1,7 @@
 /** A warning about an object, and the name and message of its Event. */
 import { createHash } from "node:crypto";
 
-/** An ongoing warning. The object and the reason identify it. */
+/** An ongoing warning. The object, the reason and the observer identify it. */
 export interface ObjectWarning {
   readonly object: {
     readonly apiVersion: string;
@@ -12,6 +12,8 @@ export interface ObjectWarning {
   /** In UpperCamelCase, by Kubernetes convention. */
   readonly reason: string;
   readonly message: string;
+  /** Gives each of several hosts its own Event for the same object and reason. */
+  readonly observer?: string | undefined;
 }
 
 /** The server accepts Events about cluster-scoped objects only in this namespace. */
@@ -30,8 +32,9 @@ const HASH_DIGITS = 8;
  * Returns `object.reason.hash`. The name is deterministic, so a recurring warning updates the same Event,
  * whichever agent writes it. The hash distinguishes a Node from a Peer of the same name.
  */
-export function eventName({ object, reason }: ObjectWarning): string {
-  const hash = createHash("sha256").update(`${object.kind}/${object.name}/${reason}`).digest("hex");
+export function eventName({ object, reason, observer }: ObjectWarning): string {
+  const identity = [object.kind, object.name, reason, ...(observer === undefined ? [] : [observer])];
+  const hash = createHash("sha256").update(identity.join("/")).digest("hex");
   const tail = `.${reason.toLowerCase()}.${hash.slice(0, HASH_DIGITS)}`;
   const head = object.name.slice(0, MAX_NAME_LENGTH - tail.length).replace(/[^a-z0-9]+$/, "");
   return `${head}${tail}`;

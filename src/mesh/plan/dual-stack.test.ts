@@ -309,3 +309,10 @@ describe("every pod and node reaches every pod, encrypted between locations", ()
     }
   }
 });
+
+it("reports the Peer whose IPv6 route is left out because the MTU is too small", () => {
+  const peers = [peer("lap", { publicKey: key(9), allowedIPs: ["10.5.0.1/32", "fd00:5::1/128"] })];
+  const refused = (mtu: number) =>
+    problems(plan("a1", { nodes: cluster(), peers, own: { mtu } })).filter((text) => text.startsWith("Peer"));
+  assert.deepEqual([refused(1420), refused(1200)], [[], ["Peer lap: route-refused"]]);
+});

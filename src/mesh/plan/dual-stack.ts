@@ -13,6 +13,7 @@ import { internalIPOf, isAddOn, overlayOf } from "../overlay/index.ts";
 import { DUAL_STACK_LEVEL, type NextHops, needsEncapsulation, primaryIP } from "../overlay/next-hops.ts";
 import { nodeProblem, type Problem, type ProblemReason } from "../problems.ts";
 import { hasTunnels, ownGateway, type Topology } from "../topology/topology.ts";
+import { peerRouteProblems } from "./peer-routes.ts";
 import { fallbackSources, type SourceContext } from "./sources.ts";
 
 const FAMILIES = [4, 6] as const;
@@ -82,8 +83,18 @@ export function planDualStack(context: DualStackInput, routes: readonly Route[])
       ...unroutedNodes(topology),
       ...hostProblems(context, routes),
       ...withoutSource(topology, sourced),
+      ...peersWithoutRoute(topology, sourced.filter(isRefused)),
     ],
   };
+}
+
+function peersWithoutRoute(topology: Topology, refused: readonly Route[]): Problem[] {
+  if (refused.length === 0) return [];
+  const problemOf = peerRouteProblems(topology);
+  return refused.flatMap(({ destination, table }) => {
+    const message = `no route for ${destination.text}: this host cannot route IPv6`;
+    return (table === MAIN_TABLE && problemOf(destination, message)) || [];
+  });
 }
 
 function vxlanLink(node: NodeFacts | undefined, { mtu, location }: OwnHost): VxlanLink {

@@ -18,7 +18,6 @@ const WITHOUT_EVENT = [
   "mss-clamp-unsupported",
   "option-refused",
   "peer-without-family",
-  "route-refused",
   "standby-failed",
   "subnet-exhausted",
   "subnet-overlaps",

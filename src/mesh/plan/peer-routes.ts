@@ -1,0 +1,19 @@
+/** Finds the Peers whose routes a host cannot install. */
+import { createPrefixIndex, type Prefix } from "../../ip/index.ts";
+import { type Problem, peerProblem } from "../problems.ts";
+import type { Topology } from "../topology/topology.ts";
+import { nodeClaims, resolveOwners } from "./ownership.ts";
+
+/**
+ * Returns a function that reports a missing route of the main table on its Peer, or gives undefined if the
+ * route is not a Peer's. The destination may be one part of a split range. This resolves all prefixes again, so
+ * call it only if a route is missing.
+ */
+export function peerRouteProblems(topology: Topology) {
+  const { claims } = resolveOwners(topology, nodeClaims(topology), { routeInternalIP: true });
+  const owners = createPrefixIndex(claims.map(({ prefix, owner }) => [prefix, owner] as const));
+  return (destination: Prefix, message: string): Problem | undefined => {
+    const owner = owners.covering(destination)[0]?.[1];
+    return owner?.kind === "Peer" ? peerProblem(owner.name, "route-refused", message) : undefined;
+  };
+}
