@@ -15,7 +15,12 @@ import { createMetrics } from "./metrics.ts";
  * @param beforePatch runs before each of the controller's writes, and may throw to fail it
  * @param forbidden the name of an object that cannot be read
  */
-async function start(t: TestContext, beforePatch: (name: string) => unknown, forbidden = "") {
+async function start(
+  t: TestContext,
+  beforePatch: (name: string) => unknown,
+  forbidden = "",
+  transport = "udp",
+) {
   const clock = createFakeClock();
   const server = createMemoryServer(clock);
   const memory = server.client();
@@ -48,7 +53,7 @@ async function start(t: TestContext, beforePatch: (name: string) => unknown, for
       return new Promise((_, reject) => signal?.addEventListener("abort", () => reject(signal.reason)));
     },
   };
-  const settings = { meshName: "meshmesh", gossip: { seeds: [] }, cilium: DEFAULT_CILIUM_OPTIONS };
+  const settings = { meshName: "meshmesh", gossip: { seeds: [], transport }, cilium: DEFAULT_CILIUM_OPTIONS };
   const log = createLogger({ level: "error", write() {} });
   const controller = new Controller(
     { settings, client, clock, log, namespace: "test", version: "1", metrics: createMetrics() } as never,
@@ -77,6 +82,18 @@ describe("the controller", () => {
     await patch(CONFIG_MAPS, STATUS.name, { data: { [STATUS.key]: previous } });
     await clock.advance(1_000);
     assert.deepEqual(controller.status?.orphans, ["old"]);
+  });
+
+  it("suggests gossip over TCP if a Service with both protocols gets no address", async (t) => {
+    const adviceFor = async (transport: string) => {
+      const { clock, controller } = await start(t, () => {}, "", transport);
+      await clock.advance(10_000);
+      return (
+        controller.status?.problems.find(({ code }) => code === "no-gossip-address")?.fix ?? assert.fail()
+      );
+    };
+    assert.match(await adviceFor("udp"), /gossip\.transport=tcp/);
+    assert.doesNotMatch(await adviceFor("tcp"), /gossip\.transport/);
   });
 
   it("backs off from a write that fails with a different message each time", async (t) => {

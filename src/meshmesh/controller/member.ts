@@ -67,9 +67,13 @@ export class Member {
 
     const address = this.#address();
     if (address === undefined) {
-      const { clock, namespace } = this.#dependencies;
+      const { clock } = this.#dependencies;
       const isLate = clock.elapsed() - this.#createdAt >= ADDRESS_GRACE_MS;
-      return [...problems, ...(this.#service?.problems() ?? []), ...(isLate ? [noAddress(namespace)] : [])];
+      return [
+        ...problems,
+        ...(this.#service?.problems() ?? []),
+        ...(isLate ? [noAddress(this.#dependencies)] : []),
+      ];
     }
     const advertise = { ip: address.ip, port: address.port };
     if (this.gossip === undefined) this.#startGossip(advertise);
@@ -188,11 +192,15 @@ function hostPort({ host, port }: { readonly host: string; readonly port: number
   return host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`;
 }
 
-function noAddress(namespace: string): Problem {
+function noAddress({ namespace, settings }: Dependencies): Problem {
+  const wait = "wait for the load balancer, or set --gossip-advertise-addr.";
   return {
     code: "no-gossip-address",
     severity: "error",
     message: `the Service ${namespace}/${NAME} has no address that other clusters could use`,
-    fix: "Wait for the load balancer, or set --gossip-advertise-addr.",
+    fix:
+      settings.gossip.transport === "udp"
+        ? `If the load balancer refuses TCP and UDP on one port, as on AWS, set the chart value gossip.transport=tcp. Otherwise ${wait}`
+        : `The Service needs only TCP, so ${wait}`,
   };
 }
