@@ -28,7 +28,7 @@ describe("the text of a ClusterMesh status", () => {
         "  d: NONE: there is no Secret x",
         "  to rejoin b, run: kgctl clustermesh join --context hub --context b",
         "",
-        "See docs/clusters/clustermesh.md for the meaning of each reason.",
+        "See docs/reference/clustermesh.md for the meaning of each reason.",
         "",
       ].join("\n"),
     );

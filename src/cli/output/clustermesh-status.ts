@@ -45,7 +45,7 @@ export function meshStatusText({ mesh, credentials }: MeshReport, now: number): 
     ...servicesSection(mesh),
     section("Skipped", clusters.flatMap(skippedLines)),
     credentialSection(credentials, now),
-    ...(isReady(mesh) ? [] : ["See docs/clusters/clustermesh.md for the meaning of each reason.\n"]),
+    ...(isReady(mesh) ? [] : ["See docs/reference/clustermesh.md for the meaning of each reason.\n"]),
   ].join("\n");
 }
 

@@ -1,6 +1,6 @@
 /**
  * The reasons used in conditions, status problems, Events and metrics, with their meanings. Alerts depend on
- * the names, so they must not change. A test compares this table with docs/clusters/clustermesh.md.
+ * the names, so they must not change. A test compares this table with docs/reference/clustermesh.md.
  */
 
 /** Why a node is skipped. Reasons that kilo-clustermesh-operator also has keep its names. */

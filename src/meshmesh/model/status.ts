@@ -2,7 +2,7 @@
 import type { ClusterRecord, PublicKey } from "./record.ts";
 
 export interface Problem {
-  /** Stable, in kebab case, such as `duplicate-id`. docs/clusters/meshmesh*.md list them. */
+  /** Stable, in kebab case, such as `duplicate-id`. docs/reference/meshmesh-problems.md lists them. */
   readonly code: string;
   readonly severity: "error" | "warning";
   /** The other cluster that the problem concerns, if any. */

@@ -1,6 +1,6 @@
 /**
  * Signed cluster records: their format, which version wins, who is admitted, and tombstones. Pure.
- * docs/clusters/meshmesh-membership.md describes the rules.
+ * docs/reference/meshmesh.md describes the rules.
  */
 export { parseAllowList } from "./allow-list.ts";
 export { createRegistry } from "./registry.ts";

@@ -48,7 +48,7 @@ export function viewOf(state: State, policy: AdmissionPolicy, seen: Observations
 }
 
 const NEW_IDENTITY =
-  'store a new key in the Secret meshmesh-identity (see "Replace the identity" in docs/clusters/meshmesh.md)';
+  'store a new key in the Secret meshmesh-identity (see "Replace the identity" in docs/clusters/meshmesh-operation.md)';
 
 function* identityProblems(state: State, seen: Observations): Iterable<Problem> {
   const eviction = state.evictions.get(seen.own);

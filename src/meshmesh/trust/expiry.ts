@@ -54,7 +54,7 @@ export function expiryProblems(expiries: readonly Expiry[], now: number): Proble
           server: renew,
           remote: renew,
           local: renew,
-          ca: "Rotate the CA as described in docs/clusters/meshmesh-trust.md.",
+          ca: "Rotate the CA as described in docs/clusters/meshmesh-operation.md.",
           issued: `Check that ${cluster} is reachable, and that its CA is not about to expire.`,
         }[certificate],
       };

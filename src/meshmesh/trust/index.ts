@@ -1,7 +1,6 @@
 /**
  * Decides which TLS credentials Cilium uses for each other cluster: its own common files if the CAs are shared, or
- * a certificate that the other cluster signs on request.
- * docs/clusters/meshmesh-trust.md describes both, and CA rotation.
+ * a certificate that the other cluster signs on request. See docs/reference/meshmesh.md.
  */
 export { trustClaims } from "./claims.ts";
 export { chooseCredentials } from "./credentials.ts";

@@ -8,7 +8,7 @@ import { filesBelow, read } from "./sources.ts";
 import { tableAfter } from "./tables.ts";
 
 const DEFINITION = "docs/clustermesh-crd.yaml";
-const PAGE = "docs/clusters/clustermesh.md";
+const PAGE = "docs/reference/clustermesh.md";
 
 describe("docs/clustermesh-crd.yaml", () => {
   it("matches the code (UPDATE_GOLDEN=1 node scripts/test.mjs unit test/repo/checks -- clustermesh)", () => {
@@ -19,7 +19,7 @@ describe("docs/clustermesh-crd.yaml", () => {
   });
 });
 
-describe("docs/clusters/clustermesh.md", () => {
+describe("docs/reference/clustermesh.md", () => {
   it("lists every reason with its meaning, in order", () => {
     const rows = tableAfter(PAGE, "| Reason |");
     const expected = Object.entries(MESH_REASONS).sort(([a], [b]) => (a < b ? -1 : 1));

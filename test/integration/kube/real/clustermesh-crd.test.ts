@@ -44,7 +44,8 @@ describe("kube-apiserver: the ClusterMesh CRD", () => {
 
   it("accepts the example in docs/clusters/clustermesh.md", async () => {
     const [, example = ""] =
-      /```yaml\n([\s\S]*?)```/.exec(await readFile("docs/clusters/clustermesh.md", "utf8")) ?? [];
+      /```yaml\n(apiVersion: kilo[\s\S]*?)```/.exec(await readFile("docs/clusters/clustermesh.md", "utf8")) ??
+      [];
     const { metadata, spec } = load(example) as ClusterMeshObject;
     assert.equal(spec?.clusters.length, 2);
     await client.create(CLUSTER_MESHES, { metadata: { name: metadata.name, ...NAMESPACE }, spec });

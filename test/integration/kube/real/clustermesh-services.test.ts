@@ -467,7 +467,7 @@ function recovery(): void {
     assert.match(await runJoin("--services"), /^0 /);
     for (const [resource, object] of imported("web")) await b.client.create(resource, object);
     const commands =
-      (await readFile("docs/clusters/clustermesh-join.md", "utf8")).match(/^kubectl delete [^#\n]*/gm) ?? [];
+      (await readFile("docs/clusters/clustermesh.md", "utf8")).match(/^kubectl delete [^#\n]*/gm) ?? [];
     assert.equal(commands.length, 3);
     for (const command of commands) {
       const args = [`--kubeconfig=${folder}/config`, "--context=b", `--cache-dir=${folder}/cache`];
