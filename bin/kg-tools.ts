@@ -6,6 +6,6 @@ import { runKg } from "../src/cli/kg/program.ts";
 
 runMain("kg", async (args, io) => {
   if (!asksForCompletion(args)) return runKg(KG_COMMANDS, args, io);
-  io.stdout(await complete(args, KG_COMMANDS));
+  io.print(await complete(args, KG_COMMANDS));
   return 0;
 });

@@ -18,6 +18,11 @@ export class LabError extends Error {
     this.name = new.target.name;
     this.code = code;
   }
+
+  /** A message may end with a program's log. So pass text from a scenario file through `printable`. */
+  get lines(): string[] {
+    return this.message.split("\n");
+  }
 }
 
 /** An invalid scenario, such as one with a duplicate name or an address outside its LAN. */

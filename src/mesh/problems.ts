@@ -1,4 +1,5 @@
 /** Problems found while planning. Logs, Events, metrics and `kg plan` all use the same reason codes. */
+import { printable, unicodeEscape } from "../text/index.ts";
 
 /** The meaning and the consequence of each reason. The codes are public: alerts and docs refer to them. */
 export const PROBLEM_REASONS = {
@@ -139,14 +140,12 @@ export function peerProblem(name: string, reason: ProblemReason, message: string
 /** Longer than any address or key. The limit keeps a 1 MB annotation out of the logs. */
 const MAX_QUOTE_LENGTH = 100;
 
-const INVISIBLE = /[\u00a0\u00ad\u2000-\u200f\u2028-\u202f\u205f-\u2069\u3000\ufeff]/g;
+const INVISIBLE = /[\u00a0\u00ad\u2000-\u200f\u202f\u205f-\u2069\u3000\ufeff]/g;
 
 /** Quotes untrusted text for a message. Truncates it, and escapes control characters and invisible ones. */
 export function quoted(text: string): string {
   const cut = text.length > MAX_QUOTE_LENGTH ? `${text.slice(0, MAX_QUOTE_LENGTH)}…` : text;
-  return JSON.stringify(cut)
-    .replaceAll(/[\x7f-\x9f]/g, "?")
-    .replaceAll(INVISIBLE, (found) => `\\u${found.charCodeAt(0).toString(16).padStart(4, "0")}`);
+  return printable(JSON.stringify(cut)).replaceAll(INVISIBLE, unicodeEscape);
 }
 
 /** Per object and reason, so that one object with thousands of errors cannot crowd out the others. */

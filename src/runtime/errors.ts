@@ -1,4 +1,5 @@
 /** Text for values that were thrown. */
+import { printable } from "../text/index.ts";
 
 /** Guards against a circular chain of causes. */
 const MAX_CAUSES = 8;
@@ -11,15 +12,33 @@ export function errorStack(error: unknown): string {
   const parts: string[] = [];
   let current = error;
   while (current instanceof Error && parts.length < MAX_CAUSES) {
-    parts.push(current.stack ?? `${current.name}: ${current.message}`);
+    const { name, message, stack = `${name}: ${message}` } = current;
+    const escaped = errorText(current);
+    parts.push(stack.replace(message, () => escaped));
     current = current.cause;
   }
-  if (parts.length === 0) parts.push(String(error));
+  if (parts.length === 0) parts.push(errorText(error));
   return parts.join("\ncaused by ");
 }
 
 export function errorMessage(error: unknown): string {
   return error instanceof Error ? error.message : String(error);
+}
+
+/** The escaped message, for printing. It is one line, unless the error lists its `lines`. */
+export function errorText(error: unknown): string {
+  return errorLines(error).map(printable).join("\n");
+}
+
+export function errorLines(error: unknown): readonly string[] {
+  return error instanceof Error && "lines" in error && Array.isArray(error.lines)
+    ? error.lines
+    : [errorMessage(error)];
+}
+
+/** Creates an error that is printed on several lines. A line break in any other message is escaped. */
+export function multilineError<E extends Error>(lines: readonly string[], create: (message: string) => E): E {
+  return Object.defineProperty(create(lines.join("\n")), "lines", { value: lines });
 }
 
 const FILE_ERRORS: Readonly<Record<string, string>> = {

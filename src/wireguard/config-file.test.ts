@@ -1,11 +1,16 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { parseInterfaceAddress } from "../ip/index.ts";
-import { type ConfigFile, renderConfig } from "./config-file.ts";
+import { type ConfigFile, configLines, type RenderOptions } from "./config-file.ts";
 import { parseEndpoint } from "./endpoint.ts";
 import { config, endpoint, key, peer, secret } from "./fixtures.test-kit.ts";
 
-describe("renderConfig", () => {
+function render(file: ConfigFile, options?: RenderOptions): string {
+  return configLines(file, options)
+    .map((line) => `${line}\n`)
+    .join("");
+}
+
+describe("configLines", () => {
   it("writes only peer sections for `showconf peer`, in Kilo's format", () => {
     const shown = config(
       peer(1, ["10.2.1.0/24", "192.168.0.1/32", "10.4.0.1/32"], { endpoint: endpoint("10.1.0.1:51820") }),
@@ -19,7 +24,7 @@ describe("renderConfig", () => {
       peer(5, ["10.5.0.1/24"]),
     );
     assert.equal(
-      renderConfig(shown, { interface: false }),
+      render({ peers: shown.peers }),
       `[Peer]
 AllowedIPs = 10.2.1.0/24, 192.168.0.1/32, 10.4.0.1/32
 Endpoint = 10.1.0.1:51820
@@ -48,7 +53,7 @@ PublicKey = ${key(5)}
 
   it("writes the port but not the private key for `showconf node`", () => {
     assert.equal(
-      renderConfig({ ...config(peer(1, [])), privateKey: secret(9) }),
+      render({ interface: { listenPort: 51820 }, peers: [peer(1, [])] }),
       `[Interface]
 ListenPort = 51820
 
@@ -61,8 +66,7 @@ PublicKey = ${key(1)}
 
   it("writes every field for `wg setconf`", () => {
     const full: ConfigFile = {
-      privateKey: secret(9),
-      listenPort: 51821,
+      interface: { privateKey: secret(9), listenPort: 51821 },
       peers: [
         peer(1, ["10.0.0.0/8", "fd00::/64"], {
           presharedKey: secret(3),
@@ -72,7 +76,7 @@ PublicKey = ${key(1)}
       ],
     };
     assert.equal(
-      renderConfig(full, { revealPrivateKey: true, revealPresharedKeys: true }),
+      render(full, { revealPresharedKeys: true }),
       `[Interface]
 PrivateKey = ${secret(9).revealText()}
 ListenPort = 51821
@@ -88,49 +92,58 @@ PublicKey = ${key(1)}
   });
 
   it("handles a configuration without peers", () => {
-    assert.equal(renderConfig(config(), { interface: false }), "");
-    assert.equal(renderConfig(config()), "[Interface]\nListenPort = 51820\n");
+    assert.equal(render({ peers: [] }), "");
+    assert.equal(
+      render({ interface: { listenPort: 51820 }, peers: [] }),
+      "[Interface]\nListenPort = 51820\n",
+    );
   });
 
   it("writes a DNS name unresolved", () => {
     const named = { ...peer(1, []), endpoint: parseEndpoint("home.example:51820") };
-    assert.match(renderConfig({ listenPort: 1, peers: [named] }), /^Endpoint = home\.example:51820$/m);
+    assert.match(render({ peers: [named] }), /^Endpoint = home\.example:51820$/m);
   });
 });
 
 it("the keepalive interval is written in seconds", () => {
-  const shown = renderConfig(config(peer(1, [], { persistentKeepalive: 10 })), { interface: false });
+  const shown = render({ peers: [peer(1, [], { persistentKeepalive: 10 })] });
   assert.match(shown, /^PersistentKeepalive = 10$/m);
 });
 
-it("each kind of secret is hidden unless it is requested", () => {
-  const secrets: ConfigFile = {
-    privateKey: secret(9),
-    listenPort: 1,
-    peers: [peer(1, [], { presharedKey: secret(3) })],
-  };
-  const hidden = renderConfig(secrets);
-  assert.ok(!hidden.includes(secret(9).revealText()) && !hidden.includes(secret(3).revealText()));
+it("a preshared key is hidden unless it is requested", () => {
+  const hidden = render({ peers: [peer(1, [], { presharedKey: secret(3) })] });
+  assert.ok(!hidden.includes(secret(3).revealText()));
   assert.match(hidden, /^# PresharedKey = \(hidden\)$/m);
-  const half = renderConfig(secrets, { revealPrivateKey: true });
-  assert.ok(half.includes(secret(9).revealText()) && !half.includes(secret(3).revealText()));
 });
 
 it("all-zero keys are omitted", () => {
   const zeros: ConfigFile = {
-    privateKey: secret(0),
-    listenPort: 1,
+    interface: { privateKey: secret(0) },
     peers: [peer(1, [], { presharedKey: secret(0) })],
   };
-  const text = renderConfig(zeros, { revealPrivateKey: true, revealPresharedKeys: true });
+  const text = render(zeros, { revealPresharedKeys: true });
   assert.doesNotMatch(text, /PrivateKey|PresharedKey/);
 });
 
 it("wg-quick settings go in the interface section", () => {
-  const addresses = ["10.5.0.1/32", "fd00::1/128"].flatMap((text) => parseInterfaceAddress(text) ?? []);
+  const settings = {
+    addresses: ["10.5.0.1/32", "fd00::1/128"],
+    dns: ["10.96.0.10", "cluster.local"],
+    mtu: 1420,
+  };
   assert.equal(
-    renderConfig(config(), { quick: { addresses, mtu: 1420 } }),
-    "[Interface]\nListenPort = 51820\nAddress = 10.5.0.1/32, fd00::1/128\nMTU = 1420\n",
+    render({ interface: settings, peers: [] }),
+    "[Interface]\nAddress = 10.5.0.1/32, fd00::1/128\nDNS = 10.96.0.10, cluster.local\nMTU = 1420\n",
   );
-  assert.equal(renderConfig(config(), { quick: { addresses: [] } }), "[Interface]\nListenPort = 51820\n");
+  assert.equal(render({ interface: { addresses: [], dns: [] }, peers: [] }), "[Interface]\n");
+});
+
+it("no value or comment can add a line", () => {
+  const linesWith = (text: string) =>
+    render({
+      interface: { privateKey: { placeholder: text }, addresses: [text], comment: text, dns: [text] },
+      peers: [{ ...peer(1, []), comment: text, endpoint: { kind: "name", name: text, port: 1 } }],
+    }).split(/[\n\r\v\f\u0085\u2028\u2029]/);
+  for (const separator of "\n\r\v\f\u0085\u2028\u2029")
+    assert.equal(linesWith(`a${separator}[Interface]${separator}PreUp = id`).length, linesWith("a").length);
 });

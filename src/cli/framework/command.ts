@@ -3,6 +3,7 @@ import { errorStack } from "../../runtime/index.ts";
 import { EXIT } from "./errors.ts";
 import type { FlagTable, FlagValues, ParsedFlags } from "./flags.ts";
 import { type Io, processIo } from "./io.ts";
+import { linesOf } from "./lines.ts";
 
 /** Set by the bundler, from package.json. */
 declare const KILOMESH_VERSION: string;
@@ -65,26 +66,27 @@ export const version = defineCommand({
   usage: "",
   flags: {},
   async run(_values, io) {
-    io.stdout(`${VERSION}\n`);
+    io.print(VERSION);
     return EXIT.ok;
   },
 });
 
 /**
  * Runs a program with the arguments and streams of this process.
- * @param describe returns the text for an internal error
+ * @param describe returns the escaped text for an internal error
  */
 export function runMain(
   name: string,
   main: (args: readonly string[], io: Io) => Promise<number>,
   describe = errorStack,
 ): void {
+  const io = processIo(process, name);
   // Node.js would print the source line first, which in a bundle is the whole program.
   process.on("uncaughtException", (error) => {
-    process.stderr.write(`${name}: internal error: ${describe(error)}\n`);
+    io.printError(linesOf(`${name}: internal error: ${describe(error)}`));
     process.exit(EXIT.failed);
   });
-  main(process.argv.slice(2), processIo(process, name)).then((exitCode) => {
+  main(process.argv.slice(2), io).then((exitCode) => {
     // process.exit would cut off output to a pipe. An earlier write error keeps its exit code.
     process.exitCode ||= exitCode;
   });

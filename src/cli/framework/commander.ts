@@ -3,6 +3,7 @@ import { Command, CommanderError } from "commander";
 import { WIDTH } from "../output/text.ts";
 import { EXIT, reportError } from "./errors.ts";
 import type { Io } from "./io.ts";
+import { linesOf } from "./lines.ts";
 
 const exitCodes = new WeakMap<Command, number>();
 
@@ -15,8 +16,8 @@ export function createProgram(name: string, description: string, io: Io): Comman
     .helpCommand("help [command]", "Show help for a command")
     .configureHelp({ helpWidth: WIDTH, subcommandTerm: (command) => command.name() })
     .configureOutput({
-      writeOut: io.stdout,
-      writeErr: io.stderr,
+      writeOut: (text) => io.print(linesOf(text)),
+      writeErr: (text) => io.printError(linesOf(text)),
       outputError: (text, write) => write(text.replace(/^error:/, `${name}:`)),
     });
 }
@@ -45,6 +46,6 @@ export async function runCommander(program: Command, args: readonly string[], io
   } catch (error) {
     // commander has already printed its message, the help or the version.
     if (error instanceof CommanderError) return askedForHelp || error.exitCode === 0 ? EXIT.ok : EXIT.usage;
-    return reportError(program.name(), error, io.stderr);
+    return reportError(program.name(), error, io.printError);
   }
 }

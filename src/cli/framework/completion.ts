@@ -3,10 +3,13 @@
  * one candidate per line with a tab before its description, then `:DIRECTIVE`. Scripts that Kilo's programs
  * generated, and kubectl's completion of plugins, expect the same.
  */
+
+import { shellQuote } from "../../text/index.ts";
 import { type Action, defineAction } from "./command.ts";
 import { EXIT, UsageError } from "./errors.ts";
 import { booleanFlag } from "./flag-types.ts";
 import type { Flag } from "./flags.ts";
+import { linesOf, TAB } from "./lines.ts";
 
 /** Written for kgctl. The name is replaced for other programs. */
 const SCRIPTS: Readonly<Record<string, string>> = {
@@ -82,7 +85,7 @@ export function completionAction(program: string, subject: string): Action {
           `cannot complete for this shell: expected one of ${shells.join(", ")} (${shell})`,
         );
       const script = SCRIPTS[shell]?.replaceAll("kgctl", program) ?? "";
-      io.stdout(noDescriptions ? script.replace(" __complete ", " __completeNoDesc ") : script);
+      io.print(linesOf(noDescriptions ? script.replace(" __complete ", " __completeNoDesc ") : script));
       return EXIT.ok;
     },
   });
@@ -105,15 +108,16 @@ export function asksForCompletion([first]: readonly string[]): boolean {
 export async function completeWith(
   [request, ...args]: readonly string[],
   candidates: (typed: readonly string[], current: string) => Candidates | Promise<Candidates>,
-): Promise<string> {
+): Promise<string[]> {
   const typed = args.slice(0, -1).filter((arg, index) => index > 0 || arg !== "help");
   const [, flag, current = args.at(-1) ?? ""] = /^(--[^=]+)=(.*)$/.exec(args.at(-1) ?? "") ?? [];
   const found = await candidates(flag === undefined ? typed : [...typed, flag], current);
-  if (found === "files") return `:${DIRECTIVE.files}\n`;
+  if (found === "files") return [`:${DIRECTIVE.files}`];
+  // bash inserts a candidate into the command line without quoting it.
   const lines = found
-    .filter(([word]) => word.startsWith(current))
-    .map((candidate) => (request === "__complete" ? candidate.join("\t") : candidate[0]));
-  return [...lines, `:${DIRECTIVE.noFiles}\n`].join("\n");
+    .filter(([word]) => word.startsWith(current) && shellQuote(word) === word)
+    .map((candidate) => (request === "__complete" ? candidate.join(TAB) : candidate[0]));
+  return [...lines, `:${DIRECTIVE.noFiles}`];
 }
 
 export function choices({ value = "" }: Flag<unknown>): Candidate[] {

@@ -1,4 +1,7 @@
-/** Errors that the user can fix. They are printed as one line, without a stack. */
+/** Errors that the user can fix. They are printed without a stack. */
+
+import { errorText } from "../../runtime/index.ts";
+import { type Lines, linesOf } from "./lines.ts";
 
 /**
  * Exit codes. `excluded` means that the plan was printed, but its subject is not part of the mesh.
@@ -23,9 +26,9 @@ export class InputError extends CliError {
 }
 
 /** Prints an expected error and returns its exit code. Rethrows internal errors, which keep their stack. */
-export function reportError(program: string, error: unknown, stderr: (text: string) => void): number {
+export function reportError(program: string, error: unknown, print: (lines: Lines) => void): number {
   if (!(error instanceof CliError) && !isExpected(error)) throw error;
-  stderr(`${program}: ${error.message}\n`);
+  print(linesOf(`${program}: ${errorText(error)}`));
   return error instanceof CliError ? error.exitCode : EXIT.failed;
 }
 

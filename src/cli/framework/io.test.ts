@@ -9,9 +9,9 @@ describe("output", () => {
   it("a full disk is reported once, with exit code 1", async () => {
     const { streams, written } = failing("ENOSPC");
     const io = processIo(streams);
-    io.stdout("first");
+    io.print("first");
     await setImmediate();
-    io.stdout("second");
+    io.print("second");
     await setImmediate();
     assert.equal(written(), "kg: cannot write to standard output: no space left on device\n");
     assert.equal(streams.exitCode, 1);
@@ -19,7 +19,7 @@ describe("output", () => {
 
   it("a pipe that closes early is not an error", async () => {
     const { streams, written } = failing("EPIPE");
-    processIo(streams).stdout("text");
+    processIo(streams).print("text");
     await setImmediate();
     assert.deepEqual(
       { written: written(), exitCode: streams.exitCode },

@@ -3,12 +3,15 @@ import { open } from "node:fs/promises";
 import { hostname } from "node:os";
 import { fileErrorReason } from "../../runtime/index.ts";
 import { EXIT, InputError } from "./errors.ts";
+import { encodeLines, type Lines } from "./lines.ts";
 
 export interface Io {
-  readonly stdout: (text: string) => void;
+  /** Writes to standard output. @param end follows the last line; a line break by default */
+  readonly print: (lines: Lines, end?: "") => void;
   /** For output that must not be lost. @throws InputError if it cannot be written, also to a closed pipe */
-  readonly stdoutConfirmed: (text: string) => Promise<void>;
-  readonly stderr: (text: string) => void;
+  readonly printConfirmed: (lines: Lines) => Promise<void>;
+  /** Like `print`, to standard error. */
+  readonly printError: (lines: Lines, end?: "") => void;
   /** Reads a file, or standard input for `-`. @throws InputError on failure, or above `limit` bytes */
   readonly read: (path: string, limit: number) => Promise<string>;
   /** Like `read`, without decoding. */
@@ -44,23 +47,24 @@ export function processIo(streams: Streams = process, program = "kg"): Io {
     // The reader closed the pipe, as in `kg plan | head`.
     if (error.code === "EPIPE") return;
     streams.exitCode = EXIT.failed;
-    if (!reported) stderr.write(`${program}: cannot write to standard output: ${fileErrorReason(error)}\n`);
+    if (!reported)
+      stderr.write(encodeLines(`${program}: cannot write to standard output: ${fileErrorReason(error)}`));
     reported = true;
   });
   stderr.on("error", () => {});
   const readBytes: Io["readBytes"] = (path, limit) =>
     path === "-" ? readStream("standard input", streams.stdin, limit) : readFile(path, limit);
   return {
-    stdout: (text) => void stdout.write(text),
-    stdoutConfirmed: (text) =>
+    print: (lines, end) => void stdout.write(encodeLines(lines, end)),
+    printConfirmed: (lines) =>
       new Promise((resolve, reject) => {
-        stdout.write(text, (cause) => {
+        stdout.write(encodeLines(lines), (cause) => {
           if (!cause) return resolve();
           reported = true;
           reject(new InputError(`cannot write to standard output: ${fileErrorReason(cause)}`, { cause }));
         });
       }),
-    stderr: (text) => void stderr.write(text),
+    printError: (lines, end) => void stderr.write(encodeLines(lines, end)),
     read: async (path, limit) => (await readBytes(path, limit)).toString("utf8"),
     readBytes,
     line: () => readLine(streams.stdin),

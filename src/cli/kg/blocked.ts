@@ -6,7 +6,7 @@ import { defineCommand } from "../framework/command.ts";
 import { EXIT } from "../framework/errors.ts";
 import { durationFlag, prefixesFlag } from "../framework/flag-types.ts";
 import { ALL_FLAG, OUTPUT_FLAG, rangesToRelease, timeText } from "../output/blocked.ts";
-import { table } from "../output/text.ts";
+import { jsonLines, table } from "../output/text.ts";
 import { AGENT_FLAGS } from "./flags.ts";
 
 const POLL_MS = 100;
@@ -20,8 +20,8 @@ export const blockedList = defineCommand({
     const { ranges } = await readBlockList(stateFolder);
     const items = ranges.map(({ range, since }) => ({ range: range.text, since: timeText(since) }));
     const rows = table([["RANGE", "SINCE"], ...items.map(({ range, since }) => [range, since])]);
-    if (output === "json") io.stdout(`${JSON.stringify({ items }, undefined, 2)}\n`);
-    else io.stdout(items.length === 0 ? "No ranges are blocked.\n" : `${rows.join("\n")}\n`);
+    if (output === "json") io.print(jsonLines({ items }));
+    else io.print(items.length === 0 ? "No ranges are blocked." : rows);
     return EXIT.ok;
   },
 });
@@ -48,19 +48,19 @@ export const blockedRelease = defineCommand({
         ranges.some((one) => overlaps(one, range)),
       );
     if (!(await isBlocked())) {
-      io.stdout("Nothing to release.\n");
+      io.print("Nothing to release.");
       return EXIT.ok;
     }
     await requestRelease(stateFolder, ranges, String(systemClock.now()));
     const deadline = systemClock.elapsed() + timeout;
     while (await isBlocked()) {
       if (systemClock.elapsed() > deadline) {
-        io.stderr("kg: the agent has not released the ranges yet; it will at its next reconcile\n");
+        io.printError("kg: the agent has not released the ranges yet; it will at its next reconcile");
         return EXIT.failed;
       }
       await sleep(systemClock, POLL_MS);
     }
-    io.stdout("Released.\n");
+    io.print("Released.");
     return EXIT.ok;
   },
 });

@@ -47,7 +47,7 @@ export const cleanUp = defineCommand({
   run(values, io) {
     const options = agentOptions(values, io.hostname());
     return (values.wait ? cleanUpAndWait : cleanUpHost)({ ...options, forKilo: values.forKilo }, (line) =>
-      io.stdout(`${line}\n`),
+      io.print(line),
     );
   },
 });

@@ -6,6 +6,7 @@ import { checkClusterNames, perClusterFlag, repeatedFlag } from "../framework/fl
 import { checkStdinOnce, loadMeshes, loadObjects, RECURSIVE_FLAG, warningsTo } from "../manifests/index.ts";
 import { meshPreviewText } from "../output/clustermesh-plan.ts";
 import { problemText } from "../output/plan-problems.ts";
+import { paragraphs } from "../output/text.ts";
 
 const FLAGS = {
   files: repeatedFlag({
@@ -47,7 +48,7 @@ export const clustermeshPlan = defineCommand({
         warn(`cluster ${name}: ${problemText(problem)}`);
     }
     const previews = previewMeshes(meshes, known);
-    io.stdout(previews.map((preview) => meshPreviewText(preview, known)).join("\n"));
+    io.print(paragraphs(previews.map((preview) => meshPreviewText(preview, known))));
     return previews.some(({ plan }) => plan.blocked !== undefined) ? EXIT.excluded : EXIT.ok;
   },
 });

@@ -52,10 +52,10 @@ export const clustermesh = defineCommand({
   },
   run(values, io, given) {
     if (values.metricsSecure)
-      io.stderr(
-        "kg: --metrics-secure disables metrics, because only plain HTTP is supported; omit it to serve them\n",
+      io.printError(
+        "kg: --metrics-secure disables metrics, because only plain HTTP is supported; omit it to serve them",
       );
-    for (const name of given) if (IGNORED.has(name)) io.stderr(`kg: --${name} is ignored\n`);
+    for (const name of given) if (IGNORED.has(name)) io.printError(`kg: --${name} is ignored`);
     const options = {
       ...values,
       namespace: process.env.POD_NAMESPACE || undefined,

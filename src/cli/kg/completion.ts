@@ -9,7 +9,7 @@ export const completion: Command = {
   summary: "Print a shell completion script",
 };
 
-export function complete(args: readonly string[], commands: readonly Command[]): Promise<string> {
+export function complete(args: readonly string[], commands: readonly Command[]): Promise<string[]> {
   return completeWith(args, (typed, current): Candidates => {
     const line = typed.map((word) => `${word} `).join("");
     const command = commands.findLast(({ name }) => name === "" || line.startsWith(`${name} `));

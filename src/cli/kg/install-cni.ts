@@ -26,7 +26,7 @@ export const installCni = defineCommand({
     stateFolder: AGENT_FLAGS.stateFolder,
   },
   async run(values, io) {
-    for (const line of await installCniPlugins(values)) io.stdout(`${line}\n`);
+    io.print(await installCniPlugins(values));
     return EXIT.ok;
   },
 });

@@ -11,7 +11,7 @@ export const meshmesh = defineCommand({
   flags: FLAGS,
   singleDash: true,
   run(values, io) {
-    if (values.nodeName !== "") io.stderr("kg: --gossip-node-name is ignored\n");
+    if (values.nodeName !== "") io.printError("kg: --gossip-node-name is ignored");
     return runMeshmesh(meshmeshSettings(values), VERSION);
   },
 });

@@ -50,7 +50,7 @@ export const plan = defineCommand({
         ? await printHost(objects, flags, io)
         : printPeer(flags.peer, objects, flags, io);
     if (excluded === undefined) return EXIT.ok;
-    io.stderr(`kg: ${excluded}\n`);
+    io.printError(`kg: ${excluded}`);
     return EXIT.excluded;
   },
 });
@@ -63,7 +63,7 @@ async function printHost(objects: Objects, flags: PlanFlags, io: Io): Promise<st
   const timed = { plan: desired, now: input.now };
   const notes = { ignored: objects.ignored };
   if (against === undefined) {
-    io.stdout(output === "text" ? hostReport(desired, notes) : hostJson(timed));
+    io.print(output === "text" ? hostReport(desired, notes) : hostJson(timed));
   } else {
     // The older objects are planned at their own time. At --now, all their nodes might be stale.
     const oldInput = planInput(await loadObjects([against], io, flags.recursive), {
@@ -74,7 +74,7 @@ async function printHost(objects: Objects, flags: PlanFlags, io: Io): Promise<st
     const diff = diffHost(desired.state, old.state, { now: input.now, previous: old.state.mesh?.device });
     // Like the agent, remove nothing from a node that is not in the mesh.
     const changes = desired.ready ? diff : withoutRemovals(diff, old.state);
-    io.stdout(
+    io.print(
       output === "text"
         ? changesReport(desired, old, changes, { ...notes, file: sourceName(against) })
         : changesJson(timed, { plan: old, now: oldInput.now }, changes),
@@ -91,11 +91,11 @@ function printPeer(name: string, objects: Objects, flags: PlanFlags, io: Io): st
   const peerPlan = planPeer(input, name);
   if (peerPlan === undefined) throw notFound("Peer", name, flags.files, objects.peers);
   const { mtu } = input.own;
-  if (flags.output === "text") io.stdout(peerReport(name, peerPlan, mtu, objects.ignored));
-  else if (flags.output === "json") io.stdout(peerJson(name, peerPlan, input.now));
+  if (flags.output === "text") io.print(peerReport(name, peerPlan, mtu, objects.ignored));
+  else if (flags.output === "json") io.print(peerJson(name, peerPlan, input.now));
   else {
-    io.stdout(`${wgQuickLines(name, peerPlan, mtu).join("\n")}\n`);
-    for (const line of peerWarnings(name, peerPlan)) io.stderr(`${line}\n`);
+    io.print(wgQuickLines(name, peerPlan, mtu));
+    io.printError(peerWarnings(name, peerPlan));
   }
   return peerPlan.ready ? undefined : `Peer ${name} is not in the mesh, so no node will accept its traffic`;
 }

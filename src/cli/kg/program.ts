@@ -4,7 +4,7 @@ import { type Command, version } from "../framework/command.ts";
 import { EXIT, reportError, UsageError } from "../framework/errors.ts";
 import { flagHelp, flagSyntax, parseFlags, visibleFlags } from "../framework/flags.ts";
 import type { Io } from "../framework/io.ts";
-import { WIDTH, wrap } from "../output/text.ts";
+import { paragraphs, WIDTH, wrap } from "../output/text.ts";
 import { commandFirst } from "./roles.ts";
 
 /** Runs one of `commands` and returns the exit code. Rejects only for internal errors. */
@@ -17,7 +17,7 @@ export async function runKg(commands: readonly Command[], args: readonly string[
     if (rest.some((arg) => /^--version(=(1|t|true))?$/i.test(arg))) return await runCommand(version, [], io);
     return await runCommand(command, rest, io);
   } catch (error) {
-    return reportError("kg", error, io.stderr);
+    return reportError("kg", error, io.printError);
   }
 }
 
@@ -28,7 +28,7 @@ function runCommand(command: Command, args: readonly string[], io: Io): Promise<
   const { values, given } = (command.parse ?? parseFlags)(
     command.flags,
     command.singleDash ? flags.map(doubleDash) : flags,
-    (message) => io.stderr(`kg: warning: ${message}\n`),
+    (message) => io.printError(`kg: warning: ${message}`),
   );
   return command.run(values, io, given, operands);
 }
@@ -60,7 +60,7 @@ function help(commands: readonly Command[], topic: readonly string[], io: Io): n
     `  ${flagSyntax(flag)}`,
     ...wrap(flagHelp(flag), WIDTH - 8).map((line) => `        ${line}`),
   ]);
-  const paragraphs = [
+  const blocks = [
     ["Usage:", ...[command, ...subcommands].map((each) => `  ${usageLine("kg", each)}`)],
     wrap(`${command.summary}.`),
     command.description && wrap(command.description),
@@ -71,12 +71,7 @@ function help(commands: readonly Command[], topic: readonly string[], io: Io): n
     isOverview && ["Run `kg help COMMAND` for the flags of a command."],
     flags.length > 0 && ["Flags:", ...flags],
   ];
-  io.stdout(
-    `${paragraphs
-      .filter(Array.isArray)
-      .map((lines) => lines.join("\n"))
-      .join("\n\n")}\n`,
-  );
+  io.print(paragraphs(blocks.filter(Array.isArray)));
   return EXIT.ok;
 }
 

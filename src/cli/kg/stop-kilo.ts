@@ -29,7 +29,7 @@ export const stopKilo = defineCommand({
     const isStopped = await stop({
       timeoutMs: timeout,
       signal: interrupt.signal,
-      print: (line) => io.stdout(`${line}\n`),
+      print: io.print,
       onFrozen: () => readyFile !== undefined && writeFileSync(readyFile, ""),
     });
     if (readyFile !== undefined) {

@@ -8,8 +8,7 @@ import { defineAction } from "../framework/command.ts";
 import { EXIT, InputError } from "../framework/errors.ts";
 import { optionalFlag } from "../framework/flag-types.ts";
 import { ALL_FLAG, OUTPUT_FLAG, rangesToRelease, timeText } from "../output/blocked.ts";
-import { printable } from "../output/terminal.ts";
-import { count, table } from "../output/text.ts";
+import { count, jsonLines, table } from "../output/text.ts";
 import { INSTALLATION_FLAGS, withInstallation } from "./clients.ts";
 import { Agents } from "./status/agents.ts";
 
@@ -28,7 +27,7 @@ export const list = defineAction({
   run: (values, io) =>
     withInstallation(values, async (client) => {
       const agents = await Agents.find(client, undefined, values);
-      if (agents.unavailable !== undefined) throw new InputError(printable(agents.unavailable.message));
+      if (agents.unavailable !== undefined) throw new InputError(agents.unavailable.message);
       const summary = new BlockedSummary();
       const unknown: { node: string; message: string }[] = [];
       const ask = async (node: string) => {
@@ -41,11 +40,10 @@ export const list = defineAction({
       await Promise.all((values.node === undefined ? [...agents.pods.keys()] : [values.node]).map(ask));
       unknown.sort((a, b) => compareBytes(a.node, b.node));
       const items = summary.items();
-      if (values.output === "json") io.stdout(`${JSON.stringify({ items, unknown }, undefined, 2)}\n`);
-      else if (items.length > 0) io.stdout(`${listText(items).map(printable).join("\n")}\n`);
-      else if (unknown.length === 0) io.stdout("No ranges are blocked.\n");
-      for (const { node, message } of unknown)
-        io.stderr(`${printable(`kgctl: cannot ask ${node}: ${message}`)}\n`);
+      if (values.output === "json") io.print(jsonLines({ items, unknown }));
+      else if (items.length > 0) io.print(listText(items));
+      else if (unknown.length === 0) io.print("No ranges are blocked.");
+      for (const { node, message } of unknown) io.printError(`kgctl: cannot ask ${node}: ${message}`);
       return unknown.length === 0 ? EXIT.ok : EXIT.failed;
     }),
 });
@@ -108,15 +106,15 @@ export const release = defineAction({
         .map(({ metadata }) => metadata.name)
         .filter((name) => name === (values.node ?? name));
       if (values.node !== undefined && names.length === 0)
-        throw new InputError(`cannot find node "${printable(values.node)}"`);
+        throw new InputError(`cannot find node "${values.node}"`);
       const queue = new Semaphore(CONCURRENT_PATCHES);
       const results = await Promise.allSettled(
         names.map((name) => queue.run(() => annotate(client, name, ranges, id))),
       );
       const failures = results.flatMap((result) => (result.status === "rejected" ? [result.reason] : []));
-      for (const error of failures) io.stderr(`kgctl: ${printable(errorMessage(error))}\n`);
+      for (const error of failures) io.printError(`kgctl: ${errorMessage(error)}`);
       const asked = count(names.length - failures.length, "node");
-      io.stdout(`Asked ${asked} to release the ranges. Check with \`kgctl blocked list\`.\n`);
+      io.print(`Asked ${asked} to release the ranges. Check with \`kgctl blocked list\`.`);
       return failures.length === 0 ? EXIT.ok : EXIT.failed;
     });
   },

@@ -23,8 +23,8 @@ export const check = defineAction({
     withOwnInstallation(values, async (client) => {
       const { namespace, daemonSet: name, port } = values;
       const results = await probeAgents({ client, namespace, name }, port);
-      for (const { node, problem } of results) io.stdout(`${node}: ${problem ?? "ok"}\n`);
-      if (results.length === 0) io.stdout(`no agents: DaemonSet ${namespace}/${name} has no pods\n`);
+      for (const { node, problem } of results) io.print(`${node}: ${problem ?? "ok"}`);
+      if (results.length === 0) io.print(`no agents: DaemonSet ${namespace}/${name} has no pods`);
       return results.length > 0 && results.every(({ problem }) => problem === undefined)
         ? EXIT.ok
         : EXIT.failed;

@@ -15,10 +15,9 @@ export const cleanUp = defineAction({
   run: (values, io) =>
     withOwnInstallation(values, async (client) => {
       const { namespace, daemonSet: name, timeout } = values;
-      const print = (line: string) => io.stdout(`${line}\n`);
-      const pending = await cleanUpNodes({ client, namespace, name }, timeout, print);
+      const pending = await cleanUpNodes({ client, namespace, name }, timeout, io.print);
       if (pending.length === 0) return EXIT.ok;
-      print(`not clean: ${pending.join(", ")}; see kubectl --namespace ${namespace} logs POD`);
+      io.print(`not clean: ${pending.join(", ")}; see kubectl --namespace ${namespace} logs POD`);
       return EXIT.failed;
     }),
 });

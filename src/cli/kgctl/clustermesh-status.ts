@@ -3,6 +3,7 @@ import { defineAction } from "../framework/command.ts";
 import { EXIT, InputError } from "../framework/errors.ts";
 import { optionalFlag } from "../framework/flag-types.ts";
 import { isReady, meshStatusText } from "../output/clustermesh-status.ts";
+import { paragraphs } from "../output/text.ts";
 import { CONTEXT_FLAGS, withHub } from "./clients.ts";
 
 export const status = defineAction({
@@ -24,7 +25,7 @@ export const status = defineAction({
         throw new InputError(`cannot show the status: ${hub.name} has no ClusterMesh${detail}`);
       }
       const now = Math.floor(Date.now() / 1_000);
-      io.stdout(selected.map((each) => meshStatusText(each, now)).join("\n"));
+      io.print(paragraphs(selected.map((each) => meshStatusText(each, now))));
       return selected.every(({ mesh }) => isReady(mesh)) ? EXIT.ok : EXIT.failed;
     }),
 });

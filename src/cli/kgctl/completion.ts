@@ -16,7 +16,7 @@ export const completion = completionAction(
   "commands, flags, and the names of Nodes, Peers, Services and clusters",
 );
 
-export function complete(args: readonly string[], actions: Actions): Promise<string> {
+export function complete(args: readonly string[], actions: Actions): Promise<string[]> {
   return completeWith(args, (typed, current) => candidates(typed, current, actions));
 }
 

@@ -9,6 +9,6 @@ import { runProgram } from "./program.ts";
 /** Returns the exit code. Rejects only for internal errors. */
 export async function runKgctl(args: readonly string[], io: Io): Promise<number> {
   if (!asksForCompletion(args)) return runProgram(args, io, ACTIONS);
-  io.stdout(await complete(args, ACTIONS));
+  io.print(await complete(args, ACTIONS));
   return EXIT.ok;
 }

@@ -1,4 +1,3 @@
-import { dump } from "js-yaml";
 import {
   CLUSTERSET_DOMAIN,
   DEFAULT_ENDPOINT_RETENTION_SECONDS,
@@ -13,6 +12,7 @@ import {
 } from "../../clustermesh/index.ts";
 import type { Prefix } from "../../ip/index.ts";
 import { systemClock } from "../../runtime/index.ts";
+import { shellQuote } from "../../text/index.ts";
 import { defineAction } from "../framework/command.ts";
 import { EXIT } from "../framework/errors.ts";
 import {
@@ -28,6 +28,7 @@ import {
 } from "../framework/flag-types.ts";
 import { type Flag, type FlagValues, flagError } from "../framework/flags.ts";
 import { section } from "../output/text.ts";
+import { yamlLines } from "../output/yaml.ts";
 import { type ContextMember, withContexts } from "./clients.ts";
 import { MEMBERSHIP_FLAGS, runSteps } from "./membership.ts";
 
@@ -163,14 +164,14 @@ export const join = defineAction({
         },
       });
       if (values.manifests !== undefined) {
-        io.stdout(manifestsText(plan, values.manifests));
-        for (const warning of plan.warnings) io.stderr(`WARNING: ${warning}\n`);
+        io.print(manifestsText(plan, values.manifests));
+        for (const warning of plan.warnings) io.printError(`WARNING: ${warning}`);
         return EXIT.ok;
       }
-      io.stdout(`${networksText(plan)}\n`);
-      for (const warning of plan.warnings) io.stdout(`WARNING: ${warning}\n\n`);
+      io.print([...networksText(plan), ""]);
+      for (const warning of plan.warnings) io.print([`WARNING: ${warning}`, ""]);
       const exitCode = await runSteps(plan.steps, values, io);
-      if (exitCode === EXIT.ok && plan.dns.size > 0) io.stdout(`\n${dnsText(plan, values.dryRun)}`);
+      if (exitCode === EXIT.ok && plan.dns.size > 0) io.print(["", ...dnsText(plan, values.dryRun)]);
       return exitCode;
     });
   },
@@ -207,10 +208,6 @@ function rejoinCommand(member: ContextMember, hub: ContextMember, values: Values
   return `kgctl clustermesh join ${flags.join(" ")}`;
 }
 
-function shellQuote(text: string): string {
-  return /^[\w@%+=:,./-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
-}
-
 function parseServer(text: string): string {
   const url = URL.canParse(text) ? new URL(text) : undefined;
   if (url !== undefined && /^https?:$/.test(url.protocol) && url.username === "" && url.password === "")
@@ -231,7 +228,7 @@ const KIND_TEXT: Readonly<Record<DiscoveredNetwork["kind"], string>> = {
   more: "other",
 };
 
-function networksText({ clusters }: JoinPlan): string {
+function networksText({ clusters }: JoinPlan): string[] {
   const lines = clusters.flatMap(({ name, networks, entry }) =>
     networks === "kept"
       ? [`${name}: ${entry.allowedNetworks.join(", ")} (from the existing ClusterMesh)`]
@@ -245,13 +242,13 @@ function networkText({ kind, prefixes, from, warning }: DiscoveredNetwork): stri
   return `${KIND_TEXT[kind]} ${prefixes.map(({ text }) => text).join(", ") || "none"} (${from}${suffix})`;
 }
 
-function manifestsText({ steps }: JoinPlan, cluster: string): string {
+function manifestsText({ steps }: JoinPlan, cluster: string): string[] {
   const objects = steps.flatMap(({ creates }) => (creates?.cluster === cluster ? manifestOf(creates) : []));
-  return objects.map((object) => `---\n${dump(object, { noRefs: true, lineWidth: -1 })}`).join("");
+  return objects.flatMap((object) => ["---", ...yamlLines(object, { noRefs: true, lineWidth: -1 })]);
 }
 
 /** Shown after the steps, because CoreDNS needs their CRD and role before its Corefile changes. */
-function dnsText({ dns }: JoinPlan, isDryRun: boolean): string {
+function dnsText({ dns }: JoinPlan, isDryRun: boolean): string[] {
   const lines = [...dns].flatMap(([name, problems]) => {
     if (problems === undefined)
       return `${name}: found no CoreDNS in kube-system. ${CLUSTERSET_DOMAIN} needs CoreDNS ${MIN_COREDNS} or newer, permission to list and watch ServiceImports, and in its kubernetes plugin that zone and the option \`multicluster ${CLUSTERSET_DOMAIN}\`.`;

@@ -3,20 +3,14 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, describe, it } from "node:test";
-import { processIo } from "../framework/io.ts";
+import { capturedIo } from "../framework/io.test-kit.ts";
 import { runKgctl } from "./index.ts";
-
-const REAL_IO = processIo();
 
 /** Returns the output, after checking the exit code. */
 async function kgctl(args: readonly string[], exitCode: number): Promise<string> {
-  let output = "";
-  const write = (text: string) => {
-    output += text;
-  };
-  const io = { ...REAL_IO, stdout: write, stderr: write, line: async () => "", isTerminal: () => false };
-  assert.equal(await runKgctl(args, io), exitCode, output);
-  return output;
+  const { io, output } = capturedIo();
+  assert.equal(await runKgctl(args, io), exitCode, output.all);
+  return output.all;
 }
 
 describe("kgctl", () => {

@@ -41,8 +41,8 @@ export const leave = defineAction({
         clock: systemClock,
       });
       if (steps.length > 0) return runSteps(steps, values, io);
-      io.stdout(
-        `Nothing to do: ${hub.name} has no ClusterMesh ${namespace}/${name}, and nothing of it is left in ${names.join(", ")}.\n`,
+      io.print(
+        `Nothing to do: ${hub.name} has no ClusterMesh ${namespace}/${name}, and nothing of it is left in ${names.join(", ")}.`,
       );
       return EXIT.ok;
     }),

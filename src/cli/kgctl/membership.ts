@@ -1,7 +1,7 @@
 /** What `join` and `leave` share: their flags, and showing, confirming and running a list of steps. */
 import type { MembershipStep } from "../../clustermesh/index.ts";
 import { ACCEPT_CONFIG_MAP, ACCEPT_NAMESPACE } from "../../mesh/index.ts";
-import { errorMessage } from "../../runtime/index.ts";
+import { errorLines, multilineError } from "../../runtime/index.ts";
 import { EXIT, InputError } from "../framework/errors.ts";
 import { booleanFlag, stringFlag } from "../framework/flag-types.ts";
 import type { FlagValues } from "../framework/flags.ts";
@@ -34,22 +34,23 @@ export async function runSteps(
   { dryRun, yes }: FlagValues<typeof MEMBERSHIP_FLAGS>,
   io: Io,
 ): Promise<number> {
-  io.stdout(`${dryRun ? "Steps (dry run)" : "Steps"}:\n${steps.map(({ text }) => `  ${text}\n`).join("")}`);
+  io.print([dryRun ? "Steps (dry run):" : "Steps:", ...steps.map(({ text }) => `  ${text}`)]);
   if (dryRun) return EXIT.ok;
   if (!yes) {
-    io.stdout("Continue? [y/N] ");
+    io.print("Continue? [y/N] ", "");
     if (!/^y(es)?$/i.test((await io.line()).trim())) {
-      io.stdout("Nothing was changed.\n");
+      io.print("Nothing was changed.");
       return EXIT.failed;
     }
   }
   for (const step of steps) {
     try {
       const note = await step.run();
-      io.stdout(`done  ${step.text}${note === undefined ? "" : `: ${note}`}\n`);
+      io.print(`done  ${step.text}${note === undefined ? "" : `: ${note}`}`);
     } catch (cause) {
       const advice = "earlier steps are kept, and running the same command resumes";
-      throw new InputError(`${errorMessage(cause)}\n(failed step: ${step.text}; ${advice})`, { cause });
+      const lines = [...errorLines(cause), `(failed step: ${step.text}; ${advice})`];
+      throw multilineError(lines, (message) => new InputError(message, { cause }));
     }
   }
   return EXIT.ok;

@@ -3,18 +3,14 @@ import { realpathSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { runClustersDemo, runDemo, runMeshmeshDemo, terminalSteps } from "../../lab/demo/index.ts";
 import { type ApiKind, apiKindFromEnvironment, detectWireguard, LabError } from "../../lab/index.ts";
-import {
-  keepAfterReport,
-  REPORT_SCHEMA,
-  readPlan,
-  reportText,
-  runScenario,
-  schemaText,
-} from "../../lab/run/index.ts";
+import { keepAfterReport, REPORT_SCHEMA, readPlan, reportText, runScenario } from "../../lab/run/index.ts";
 import { type RunPlan, SCENARIO_SCHEMA, scenarioHosts } from "../../lab/scenario/file/index.ts";
-import { errorStack } from "../../runtime/index.ts";
+import { errorLines, errorStack, multilineError } from "../../runtime/index.ts";
 import { EXIT, UsageError } from "../framework/errors.ts";
 import type { Io } from "../framework/io.ts";
+import { linesOf } from "../framework/lines.ts";
+import { CLEAR_LINE } from "../output/terminal.ts";
+import { jsonLines } from "../output/text.ts";
 
 /** The run did not complete. This differs from 1, which means that the mesh failed an expectation. */
 const EXIT_INCOMPLETE = 3;
@@ -51,11 +47,11 @@ export function demo(flags: DemoFlags, io: Io): Promise<number> {
   return interruptible(io, async (signal) => {
     const show = flags.meshmesh ? runMeshmeshDemo : flags.clusters ? runClustersDemo : runDemo;
     const ok = await show({
-      ...labOptions(flags.wireguard ?? "auto", process.stdout),
+      ...labOptions(flags.wireguard ?? "auto", io, "stdout"),
       api: flags.api,
       failover: flags.failover,
       once: flags.once ?? false,
-      print: (text) => io.stdout(`${text}\n`),
+      print: (text) => io.print(text.split("\n")),
       width: process.stdout.columns ?? 100,
       signal,
     });
@@ -72,21 +68,20 @@ export async function run(file: string, flags: RunFlags, io: Io): Promise<number
   try {
     return await interruptible(io, async (signal) => {
       const { ok, error } = await runScenario(plan, {
-        ...labOptions(flags.wireguard ?? plan.wireguard, process.stderr),
+        ...labOptions(flags.wireguard ?? plan.wireguard, io, "stderr"),
         api,
         signal,
         show: async (report, lab) => {
-          io.stdout(
-            flags.output === "json" ? `${JSON.stringify(report, undefined, 2)}\n` : reportText(report),
-          );
-          if (flags.keep && lab !== undefined) await keepAfterReport(lab, plan, signal);
+          io.print(flags.output === "json" ? jsonLines(report) : reportText(report));
+          if (flags.keep && lab !== undefined)
+            await keepAfterReport(lab, plan, (text) => io.printError(text.split("\n")), signal);
         },
       });
       if (error !== undefined) return EXIT_INCOMPLETE;
       return ok ? EXIT.ok : EXIT.failed;
     });
   } catch (error) {
-    io.stderr(`lab: ${errorStack(error)}\n`);
+    io.printError(linesOf(`lab: ${errorStack(error)}`));
     return EXIT_INCOMPLETE;
   }
 }
@@ -95,9 +90,9 @@ export async function check(file: string, flags: CheckFlags, io: Io): Promise<nu
   const plan = await asUsageError(() => readPlan(file, flags.agent));
   const { scenario, faults } = plan;
   const hosts = scenarioHosts(scenario).length;
-  io.stdout(`${file}: scenario "${scenario.name}" is valid (hosts: ${hosts}, faults: ${faults.length})\n`);
+  io.print(`${file}: scenario "${scenario.name}" is valid (hosts: ${hosts}, faults: ${faults.length})`);
   const missing = missingAgentFlags(plan);
-  if (missing !== "") io.stdout(`To run it, add ${missing}\n`);
+  if (missing !== "") io.print(`To run it, add ${missing}`);
   return EXIT.ok;
 }
 
@@ -108,20 +103,25 @@ function missingAgentFlags({ agents }: RunPlan): string {
 }
 
 export function schema(name: "scenario" | "report", io: Io): number {
-  io.stdout(schemaText(name === "report" ? REPORT_SCHEMA : SCENARIO_SCHEMA));
+  io.print(jsonLines(name === "report" ? REPORT_SCHEMA : SCENARIO_SCHEMA));
   return EXIT.ok;
 }
 
 /** The options that `demo` and `run` share. Their steps are printed to `progress`. */
-function labOptions(wireguard: Wireguard, progress: NodeJS.WriteStream) {
+function labOptions(wireguard: Wireguard, io: Io, progress: "stdout" | "stderr") {
   // npm installs a symbolic link to the bundle, which is in dist/.
   const program = realpathSync(process.argv[1] ?? "");
-  const write = (text: string): void => void progress.write(text);
+  const print = progress === "stdout" ? io.print : io.printError;
+  const isLive = io.isTerminal(progress);
+  const show = (line: string, isFinal: boolean): void => {
+    if (isLive) print(CLEAR_LINE + line, isFinal ? undefined : "");
+    else if (isFinal) print(line);
+  };
   return {
     program,
     kg: [join(dirname(program), "../bin/kg")],
     wireguard: wireguard === "auto" ? detectWireguard() : wireguard,
-    steps: terminalSteps(write, progress.isTTY ?? false, () => performance.now()),
+    steps: terminalSteps(show, () => performance.now()),
   };
 }
 
@@ -133,7 +133,7 @@ async function interruptible(io: Io, action: (signal: AbortSignal) => Promise<nu
     return await action(interrupt.signal);
   } catch (error) {
     if (!interrupt.signal.aborted) throw error;
-    io.stderr("lab: interrupted; the lab was removed\n");
+    io.printError("lab: interrupted; the lab was removed");
     return EXIT_INTERRUPTED;
   }
 }
@@ -142,6 +142,7 @@ async function asUsageError<T>(read: () => T | Promise<T>): Promise<T> {
   try {
     return await read();
   } catch (cause) {
-    throw cause instanceof LabError ? new UsageError(cause.message, { cause }) : cause;
+    if (!(cause instanceof LabError)) throw cause;
+    throw multilineError(errorLines(cause), (message) => new UsageError(message, { cause }));
   }
 }

@@ -1,26 +1,14 @@
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
+import { capturedIo } from "../framework/io.test-kit.ts";
 import { runLab } from "./index.ts";
 
 const EXAMPLE = "docs/examples/lab/demo.yaml";
 
 async function lab(...args: string[]) {
-  const output = { stdout: "", stderr: "" };
-  const status = await runLab(args, {
-    stdout: (text) => {
-      output.stdout += text;
-    },
-    stderr: (text) => {
-      output.stderr += text;
-    },
-    read: () => assert.fail("unexpected read"),
-    line: () => assert.fail("unexpected read"),
-    hostname: () => "test",
-    readBytes: async () => Buffer.alloc(0),
-    isTerminal: () => false,
-    stdoutConfirmed: async () => {},
-  });
-  return { status, ...output };
+  const { io, output } = capturedIo();
+  const status = await runLab(args, io);
+  return { status, stdout: output.stdout, stderr: output.stderr };
 }
 
 describe("lab", () => {

@@ -6,6 +6,7 @@ import { Argument, type Command, InvalidArgumentError, Option } from "commander"
 import { createProgram, onRun, runCommander } from "../framework/commander.ts";
 import { EXIT } from "../framework/errors.ts";
 import type { Io } from "../framework/io.ts";
+import { linesOf } from "../framework/lines.ts";
 
 const DEMO_HELP = `
 The demo prints the address of its dashboard, suggests commands to try, and runs until Ctrl-C.
@@ -97,7 +98,7 @@ function addScenarioCommands(program: Command, io: Io): void {
 function addReferenceCommands(program: Command, io: Io): void {
   const faults = program.command("faults").description("List the available faults and their parameters");
   onRun(faults, async () => {
-    io.stdout((await import("../../lab/faults/index.ts")).describeFaults());
+    io.print(linesOf((await import("../../lab/faults/index.ts")).describeFaults()));
     return EXIT.ok;
   });
 

@@ -17,7 +17,6 @@ import {
 } from "../../mesh/index.ts";
 import { InputError } from "../framework/errors.ts";
 import type { Io } from "../framework/io.ts";
-import { printable } from "../output/terminal.ts";
 import { decode } from "./decode.ts";
 import { type Document, isMapping, readDocuments, type Warn } from "./documents.ts";
 import { expandPaths, sourceName } from "./files.ts";
@@ -35,7 +34,7 @@ export interface Objects {
   readonly ignored: ReadonlyMap<string, number>;
 }
 
-type ManifestIo = Pick<Io, "readBytes" | "stderr">;
+type ManifestIo = Pick<Io, "readBytes" | "printError">;
 
 /** 5,000 Node objects are about 100 MB as kubectl prints them in JSON. */
 const MAX_BYTES = 256 * 1024 * 1024;
@@ -114,8 +113,8 @@ export function warningsTo(io: ManifestIo): Warn {
   let count = 0;
   return (message) => {
     count++;
-    if (count <= MAX_WARNINGS) io.stderr(`kg: warning: ${printable(message)}\n`);
-    else if (count === MAX_WARNINGS + 1) io.stderr("kg: warning: further warnings are not shown\n");
+    if (count <= MAX_WARNINGS) io.printError(`kg: warning: ${message}`);
+    else if (count === MAX_WARNINGS + 1) io.printError("kg: warning: further warnings are not shown");
   };
 }
 
@@ -131,7 +130,7 @@ function identify(document: Document) {
   const kind = qualifiedKind(document);
   const name =
     isMapping(value.metadata) && typeof value.metadata.name === "string" ? value.metadata.name : undefined;
-  const where = `${origin} (${kind} ${printable(name?.slice(0, 253) || "without name")})`;
+  const where = `${origin} (${kind} ${name?.slice(0, 253) || "without name"})`;
   return { origin, value, kind, name, where };
 }
 

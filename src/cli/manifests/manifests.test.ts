@@ -6,6 +6,7 @@ import { describe, it } from "node:test";
 import { inspect } from "node:util";
 import { InputError } from "../framework/errors.ts";
 import { processIo } from "../framework/io.ts";
+import { encodeLines, type Lines } from "../framework/lines.ts";
 import { loadObjects } from "./index.ts";
 
 const NODE = "apiVersion: v1\nkind: Node\nmetadata: {name: a1}\n";
@@ -216,7 +217,7 @@ describe("manifests", () => {
 async function load(files: Readonly<Record<string, string>>) {
   const warnings: string[] = [];
   const objects = await loadObjects(Object.keys(files), {
-    stderr: (text) => void warnings.push(text),
+    printError: (lines: Lines) => void warnings.push(encodeLines(lines)),
     readBytes: async (path) => Buffer.from(files[path] ?? ""),
   });
   return { ...objects, warnings: warnings.join("") };

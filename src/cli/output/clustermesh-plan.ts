@@ -7,16 +7,19 @@ import type {
   PairPreview,
   Problem,
 } from "../../clustermesh/index.ts";
-import { hanging, section } from "./text.ts";
+import { hanging, paragraphs, section } from "./text.ts";
 
 /** @param known the clusters whose objects were given, by name */
-export function meshPreviewText(preview: MeshPreview, known: ReadonlyMap<string, unknown>): string {
+export function meshPreviewText(preview: MeshPreview, known: ReadonlyMap<string, unknown>): string[] {
   const { mesh, plan } = preview;
   const { namespace = "default", name } = mesh.metadata;
   const title = `ClusterMesh ${namespace}/${name}`;
   if (plan.blocked !== undefined) {
     const { reason, message } = plan.blocked;
-    return `${[`${title}: NOTHING WOULD BE WRITTEN`, ...hanging(`${reason}: ${message}`)].join("\n  ")}\n`;
+    return [
+      `${title}: NOTHING WOULD BE WRITTEN`,
+      ...hanging(`${reason}: ${message}`).map((line) => `  ${line}`),
+    ];
   }
   const isLeaving = mesh.metadata.deletionTimestamp !== undefined;
   const verdict = isLeaving ? "being deleted, together with its Peers" : "valid, and no networks overlap";
@@ -24,8 +27,8 @@ export function meshPreviewText(preview: MeshPreview, known: ReadonlyMap<string,
   const missing = names.filter((each) => !known.has(each));
   const targets = names.filter((each) => known.has(each));
   const unknown = missing.flatMap((each) => hanging(`${each}: pass its objects with --cluster ${each}=FILE`));
-  return [
-    `${title} of ${names.join(", ")}: ${verdict}\n`,
+  return paragraphs([
+    [`${title} of ${names.join(", ")}: ${verdict}`],
     ...(missing.length === 0 ? [] : [section("Not planned", unknown)]),
     ...targets.map((target) => {
       const others = isLeaving ? [] : missing;
@@ -34,7 +37,7 @@ export function meshPreviewText(preview: MeshPreview, known: ReadonlyMap<string,
       return section(`Peers in ${target}`, [...peersIn(target, preview), ...notice]);
     }),
     ...(targets.length === 0 ? [] : [section("Skipped", skippedLines(preview))]),
-  ].join("\n");
+  ]);
 }
 
 function peersIn(target: string, { plan: { members }, pairs }: MeshPreview): string[] {

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { ClusterMeshStatus, Condition, MeshReport } from "../../clustermesh/index.ts";
+import { encodeLines } from "../framework/lines.ts";
 import { isReady, meshStatusText } from "./clustermesh-status.ts";
 
 const NOW = 1_767_225_600;
@@ -8,7 +9,7 @@ const TIME = "2026-01-01T00:00:00Z";
 
 describe("the text of a ClusterMesh status", () => {
   it("shows connections, errors, skipped nodes and credential expiry", () => {
-    const text = meshStatusText(summary(STATUS), NOW);
+    const text = encodeLines(meshStatusText(summary(STATUS), NOW));
     assert.equal(
       text,
       [
@@ -37,7 +38,7 @@ describe("the text of a ClusterMesh status", () => {
   it("names overlapping networks, which the Ready condition does not", () => {
     const ready = { ...condition("Ready", "CIDR overlap detected across meshes"), reason: "NetworksOverlap" };
     const overlap = { ...condition("NetworksOverlap", "10.0.0.0/8 is b's"), status: "True" } as const;
-    const text = meshStatusText(summary({ conditions: [ready, overlap] }), NOW);
+    const text = encodeLines(meshStatusText(summary({ conditions: [ready, overlap] }), NOW));
     assert.match(text, /^ClusterMesh kilo-system\/prod: NOT READY, 10\.0\.0\.0\/8 is b's/);
   });
 
@@ -54,7 +55,10 @@ describe("the text of a ClusterMesh status", () => {
       }));
       const report = summary({ conditions: [ready, ...ofMesh], clusters });
       const mesh = { ...report.mesh, spec: { clusters: [], services: { enabled } } };
-      return [isReady(mesh), /\nServices:\n(.*?)\n\n/s.exec(meshStatusText({ ...report, mesh }, NOW))?.[1]];
+      return [
+        isReady(mesh),
+        /\nServices:\n(.*?)\n\n/s.exec(encodeLines(meshStatusText({ ...report, mesh }, NOW)))?.[1],
+      ];
     };
     assert.deepEqual(show([synced], [synced]), [true, "  c0: ready"]);
     assert.deepEqual(show([denied], [synced, denied]), [false, "  c0: ready\n  c1: NOT READY, denied (X)"]);
@@ -63,7 +67,10 @@ describe("the text of a ClusterMesh status", () => {
   });
 
   it("points at the controller if there is no status", () => {
-    assert.match(meshStatusText(summary(undefined), NOW), /of a, b: no status yet; is the controller/);
+    assert.match(
+      encodeLines(meshStatusText(summary(undefined), NOW)),
+      /of a, b: no status yet; is the controller/,
+    );
   });
 
   it("is ready only if the Ready condition is true and current", () => {
@@ -80,7 +87,10 @@ describe("the text of a ClusterMesh status", () => {
     const { mesh, ...rest } = summary({ conditions: [{ ...ready, observedGeneration: 1 }] });
     const changed = { ...mesh, metadata: { ...mesh.metadata, generation: 2 } };
     assert.equal(isReady(changed), false);
-    assert.match(meshStatusText({ ...rest, mesh: changed }, NOW), /: the latest change has not reached/);
+    assert.match(
+      encodeLines(meshStatusText({ ...rest, mesh: changed }, NOW)),
+      /: the latest change has not reached/,
+    );
   });
 });
 

@@ -7,7 +7,7 @@ import type {
   MeshReport,
   TargetStatus,
 } from "../../clustermesh/index.ts";
-import { hanging, section } from "./text.ts";
+import { hanging, paragraphs, section } from "./text.ts";
 
 const SERVICES_READY = "ServicesReady";
 
@@ -28,25 +28,25 @@ function isCurrent(
 }
 
 /** @param now Unix seconds */
-export function meshStatusText({ mesh, credentials }: MeshReport, now: number): string {
+export function meshStatusText({ mesh, credentials }: MeshReport, now: number): string[] {
   const { metadata, status, spec } = mesh;
   const clusters = status?.clusters ?? [];
   const title = `ClusterMesh ${metadata.namespace}/${metadata.name}`;
   if (status === undefined) {
     const names = (spec?.clusters ?? []).map(({ name }) => name).join(", ");
-    return [
-      `${title} of ${names}: no status yet; is the controller (kg clustermesh) running?\n`,
+    return paragraphs([
+      [`${title} of ${names}: no status yet; is the controller (kg clustermesh) running?`],
       credentialSection(credentials, now),
-    ].join("\n");
+    ]);
   }
-  return [
-    `${title}: ${readyText(mesh, status.conditions ?? [])}\n`,
+  return paragraphs([
+    [`${title}: ${readyText(mesh, status.conditions ?? [])}`],
     section("Connections", clusters.flatMap(connectionLines)),
-    ...servicesSection(mesh),
+    servicesSection(mesh),
     section("Skipped", clusters.flatMap(skippedLines)),
     credentialSection(credentials, now),
-    ...(isReady(mesh) ? [] : ["See docs/reference/clustermesh.md for the meaning of each reason.\n"]),
-  ].join("\n");
+    isReady(mesh) ? [] : ["See docs/reference/clustermesh.md for the meaning of each reason."],
+  ]);
 }
 
 function readyText(mesh: ClusterMeshObject, conditions: readonly Condition[]): string {
@@ -85,9 +85,9 @@ function servicesSection({ spec, status }: ClusterMeshObject): string[] {
       `${name}: ${found.status === "True" ? "ready" : `NOT READY, ${found.message} (${found.reason})`}`,
     );
   });
-  if (lines.length > 0) return [section("Services", lines)];
+  if (lines.length > 0) return section("Services", lines);
   const unreported = "NOT READY, the controller does not report on them; is it running, and up to date?";
-  return spec?.services?.enabled ? [section("Services", [unreported])] : [];
+  return spec?.services?.enabled ? section("Services", [unreported]) : [];
 }
 
 function skippedLines({ name, problems = [] }: ClusterStatus): string[] {
@@ -96,7 +96,7 @@ function skippedLines({ name, problems = [] }: ClusterStatus): string[] {
   );
 }
 
-function credentialSection(credentials: MeshReport["credentials"], now: number): string {
+function credentialSection(credentials: MeshReport["credentials"], now: number): string[] {
   const lines = [...credentials].flatMap(([name, credential]) =>
     hanging(`${name}: ${credentialText(credential, now)}`),
   );

@@ -3,6 +3,7 @@ import { describe, it } from "node:test";
 import { type Address, parseAddress, parseInterfaceAddress, parsePrefix } from "../../ip/index.ts";
 import type { HostChanges, HostState } from "../../mesh/index.ts";
 import { parsePublicKey, SecretKey, socketEndpoint } from "../../wireguard/index.ts";
+import { encodeLines } from "../framework/lines.ts";
 import { changesText, hostText } from "./host-state.ts";
 import { planJson } from "./plan-json.ts";
 
@@ -57,7 +58,7 @@ const STATE: HostState = {
 
 describe("plan as text", () => {
   it("uses the notation of wg, ip route and ip rule", () => {
-    const lines = hostText(STATE, nameOf).split("\n");
+    const lines = encodeLines(hostText(STATE, nameOf)).split("\n");
     for (const line of [
       "  ListenPort = 51820",
       "  # Node b1",
@@ -75,21 +76,25 @@ describe("plan as text", () => {
   });
 
   it("shows (none) for an empty section", () => {
-    const text = hostText({ routes: [], rules: [] }, nameOf);
+    const text = encodeLines(hostText({ routes: [], rules: [] }, nameOf));
     assert.equal(text.match(/:\n {2}\(none\)\n/g)?.length, 6, text);
   });
 
   it("no secret is printed, as text or JSON", () => {
-    for (const text of [hostText(STATE, nameOf), planJson(STATE), changesText(allChanges(), nameOf)]) {
+    for (const text of [
+      encodeLines(hostText(STATE, nameOf)),
+      encodeLines(planJson(STATE)),
+      encodeLines(changesText(allChanges(), nameOf)),
+    ]) {
       assert.ok(!text.includes(SECRET.slice(0, 20)), text);
     }
-    assert.match(planJson(STATE), /"privateKey": "\(hidden\)"/);
+    assert.match(encodeLines(planJson(STATE)), /"privateKey": "\(hidden\)"/);
   });
 });
 
 describe("plan as JSON", () => {
   it("writes addresses, prefixes and endpoints as strings", () => {
-    const json = JSON.parse(planJson(STATE));
+    const json = JSON.parse(encodeLines(planJson(STATE)));
     assert.equal(json.mesh.addresses[0], "10.4.0.1/16");
     assert.equal(json.mesh.device.peers[0].endpoint, "203.0.113.1:51820");
     assert.deepEqual(json.mesh.device.peers[0].allowedIPs, ["10.244.2.0/24"]);
@@ -109,11 +114,11 @@ describe("plan as JSON", () => {
 describe("changes as text", () => {
   it("reports that nothing changes", () => {
     const none: HostChanges = { setRoutes: [], removeRoutes: [], addRules: [], removeRules: [] };
-    assert.equal(changesText(none, nameOf), "Nothing changes.\n");
+    assert.equal(encodeLines(changesText(none, nameOf)), "Nothing changes.\n");
   });
 
   it("marks what is added, removed and changed in place", () => {
-    const lines = changesText(allChanges(), nameOf).split("\n");
+    const lines = encodeLines(changesText(allChanges(), nameOf)).split("\n");
     for (const line of [
       `  + peer ${KEY} (Node b1)`,
       "      endpoint 203.0.113.1:51820",

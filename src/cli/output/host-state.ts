@@ -14,11 +14,11 @@ import {
   setsOf,
 } from "../../mesh/index.ts";
 import { type DeviceChange, formatEndpoint, type PeerChange } from "../../wireguard/index.ts";
-import { hanging, section } from "./text.ts";
+import { hanging, paragraphs, section } from "./text.ts";
 import { deviceLines, type KeyOwner } from "./wireguard-config.ts";
 
-export function hostText(state: HostState, ownerOf: KeyOwner): string {
-  return [
+export function hostText(state: HostState, ownerOf: KeyOwner): string[] {
+  return paragraphs([
     section("WireGuard", state.mesh === undefined ? [] : deviceLines(state.mesh.device, ownerOf)),
     section("Links", [
       ...linkLines("mesh", state.mesh),
@@ -35,11 +35,11 @@ export function hostText(state: HostState, ownerOf: KeyOwner): string {
       "CNI",
       cniLines(state.cni).flatMap((line) => hanging(line)),
     ),
-  ].join("\n");
+  ]);
 }
 
 /** Prints only the sections that change: `+` is added, `-` removed, and `~` changed in place. */
-export function changesText(changes: HostChanges, ownerOf: KeyOwner): string {
+export function changesText(changes: HostChanges, ownerOf: KeyOwner): string[] {
   const sections = Object.entries({
     WireGuard: deviceChangeLines(changes.device, ownerOf),
     Links: [
@@ -58,7 +58,8 @@ export function changesText(changes: HostChanges, ownerOf: KeyOwner): string {
     Sets: firewallChangeLines(changes.firewall),
     CNI: marked("~", cniLines(changes.cni)),
   }).filter(([, lines]) => lines.length > 0);
-  return sections.map(([title, lines]) => section(title, lines)).join("\n") || "Nothing changes.\n";
+  if (sections.length === 0) return ["Nothing changes."];
+  return paragraphs(sections.map(([title, lines]) => section(title, lines)));
 }
 
 function routeText(route: Route): string {

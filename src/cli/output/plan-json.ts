@@ -1,6 +1,7 @@
 /** The output of `kg plan -o json`. Scripts read it, so fields may be added but never renamed. */
 import type { HostChanges, PeerPlan, Plan } from "../../mesh/index.ts";
 import { type Endpoint, formatEndpoint } from "../../wireguard/index.ts";
+import { linesOf } from "../framework/lines.ts";
 import { compareBy, nameKey, problemKey } from "./plan-problems.ts";
 
 /** A plan and its time in Unix seconds. */
@@ -10,13 +11,13 @@ interface TimedPlan {
 }
 
 /** `notServed` is always null, because the agent accepts all flags that `kg plan` does. */
-export function hostJson(timed: TimedPlan): string {
+export function hostJson(timed: TimedPlan): string[] {
   const { problems, unresolved, nested, state } = timed.plan;
   return planJson({ ...summary(timed), notServed: null, state, problems, unresolved, nested });
 }
 
 /** Problems of the desired plan are marked if they are new, and those under `against` if they are gone. */
-export function changesJson(desired: TimedPlan, old: TimedPlan, changes: HostChanges): string {
+export function changesJson(desired: TimedPlan, old: TimedPlan, changes: HostChanges): string[] {
   const problems = compareBy(desired.plan.problems, old.plan.problems, problemKey);
   const names = compareBy(desired.plan.unresolved, old.plan.unresolved, nameKey);
   return planJson({
@@ -35,7 +36,7 @@ export function changesJson(desired: TimedPlan, old: TimedPlan, changes: HostCha
   });
 }
 
-export function peerJson(name: string, plan: PeerPlan, now: number): string {
+export function peerJson(name: string, plan: PeerPlan, now: number): string[] {
   const { mode, ready, addresses, peers, problems, unresolved } = plan;
   return planJson({ peer: name, now, mode, ready, addresses, peers, problems, unresolved });
 }
@@ -56,13 +57,13 @@ function summary({ plan, now }: TimedPlan) {
 }
 
 /** Writes addresses, prefixes and endpoints as strings. Secret keys serialize themselves as `(hidden)`. */
-export function planJson(value: unknown): string {
+export function planJson(value: unknown): string[] {
   const replacer = (_key: string, part: unknown) => {
     if (typeof part !== "object" || part === null) return part;
     if (isEndpoint(part)) return formatEndpoint(part);
     return "text" in part && typeof part.text === "string" ? part.text : part;
   };
-  return `${JSON.stringify(value, replacer, 2)}\n`;
+  return linesOf(JSON.stringify(value, replacer, 2));
 }
 
 function isEndpoint(part: object): part is Endpoint {

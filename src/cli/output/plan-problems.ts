@@ -13,7 +13,7 @@ interface Findings {
 }
 
 /** With an `old` plan, new entries are marked `+` and those that are gone `-`. */
-export function problemSections(plan: Findings, ignored: Ignored, old?: Findings): string[] {
+export function problemSections(plan: Findings, ignored: Ignored, old?: Findings): string[][] {
   const lines = <T>(
     list: (of: Findings) => readonly T[],
     key: (item: T) => string,

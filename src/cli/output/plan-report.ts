@@ -10,24 +10,24 @@ import {
 import { formatEndpoint } from "../../wireguard/index.ts";
 import { changesText, hostText } from "./host-state.ts";
 import { type Ignored, problemSections, problemText } from "./plan-problems.ts";
-import { count, section, wrap } from "./text.ts";
+import { count, paragraphs, section, wrap } from "./text.ts";
 import { keyOwners, wgQuickLines } from "./wireguard-config.ts";
 
 interface Notes {
   readonly ignored: Ignored;
 }
 
-export function hostReport(plan: Plan, { ignored }: Notes): string {
-  return [
+export function hostReport(plan: Plan, { ignored }: Notes): string[] {
+  return paragraphs([
     headline([`Node ${plan.topology.hostname} ${role(plan)}`, meshSummary(plan)]),
     hostText(plan.state, keyOwners(plan.topology)),
-    ...gatewaySections(plan),
-    ...candidateSections(plan),
+    gatewaySection(plan),
+    candidateSection(plan),
     ...problemSections(plan, ignored),
-  ].join("\n");
+  ]);
 }
 
-function gatewaySections({ topology: { own } }: Plan): string[] {
+function gatewaySection({ topology: { own } }: Plan): string[] {
   const lines = (own?.gateways ?? []).map(({ node, probeAddress }) => {
     const notes = [
       node === own?.leader ? "leader" : "standby",
@@ -37,18 +37,18 @@ function gatewaySections({ topology: { own } }: Plan): string[] {
     ];
     return `Node ${node.name}: ${notes.filter(Boolean).join(", ")}`;
   });
-  return lines.length === 0 ? [] : [section("Gateways, best first", lines)];
+  return lines.length === 0 ? [] : section("Gateways, best first", lines);
 }
 
 /** Lists only the tunnels that have a choice. */
-function candidateSections({ topology }: Plan): string[] {
+function candidateSection({ topology }: Plan): string[] {
   const lines = remoteEnds(topology)
     .filter(({ candidates }) => candidates.length > 1)
     .map(({ node, candidates }) => {
       const texts = candidates.map(({ endpoint, source }) => `${formatEndpoint(endpoint)} (${source})`);
       return `Node ${node.name}: ${texts.join(", ")}`;
     });
-  return lines.length === 0 ? [] : [section("Endpoint candidates, in order", lines)];
+  return lines.length === 0 ? [] : section("Endpoint candidates, in order", lines);
 }
 
 /** @param notes.file where the objects of the `old` plan came from */
@@ -57,22 +57,22 @@ export function changesReport(
   old: Plan,
   changes: HostChanges,
   { ignored, file }: Notes & { readonly file: string },
-): string {
+): string[] {
   const summary = (of: Plan) => `${role(of)}; ${meshSummary(of)}`;
   const before = summary(old) === summary(plan) ? undefined : `In ${file} it ${summary(old)}`;
-  return [
+  return paragraphs([
     headline([`Node ${plan.topology.hostname} ${role(plan)}`, meshSummary(plan), before]),
     changesText(changes, keyOwners(plan.topology, old.topology)),
     ...problemSections(plan, ignored, old),
-  ].join("\n");
+  ]);
 }
 
-export function peerReport(name: string, plan: PeerPlan, mtu: number, ignored: Ignored): string {
-  return [
+export function peerReport(name: string, plan: PeerPlan, mtu: number, ignored: Ignored): string[] {
+  return paragraphs([
     headline([`Peer ${name} is ${plan.ready ? "" : "not "}in the mesh; ${MODE_TEXT[plan.mode]}`]),
     section("WireGuard", wgQuickLines(name, plan, mtu)),
     ...problemSections(plan, ignored),
-  ].join("\n");
+  ]);
 }
 
 /** What `-o conf` prints to standard error, so that standard output is only the file. */
@@ -115,7 +115,6 @@ function role({ topology, leader, problems }: Plan): string {
   return `is the leader of ${own.name}, and forwards the traffic of ${followers} to other locations`;
 }
 
-function headline(sentences: readonly (string | undefined)[]): string {
-  const lines = sentences.flatMap((text) => (text ? wrap(text.charAt(0).toUpperCase() + text.slice(1)) : []));
-  return `${lines.join("\n")}\n`;
+function headline(sentences: readonly (string | undefined)[]): string[] {
+  return sentences.flatMap((text) => (text ? wrap(text.charAt(0).toUpperCase() + text.slice(1)) : []));
 }

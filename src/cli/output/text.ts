@@ -1,5 +1,6 @@
 /** Layout of terminal output. */
 import { stripVTControlCharacters } from "node:util";
+import { encodeLines, linesOf } from "../framework/lines.ts";
 
 export const WIDTH = 100;
 
@@ -15,9 +16,18 @@ export function wrap(text: string, width = WIDTH): string[] {
 }
 
 /** A title and its indented lines. An empty section shows `(none)`. */
-export function section(title: string, lines: readonly string[]): string {
+export function section(title: string, lines: readonly string[]): string[] {
   const body = lines.length === 0 ? ["(none)"] : lines;
-  return `${title}:\n${body.map((line) => (line === "" ? "\n" : `  ${line}\n`)).join("")}`;
+  return [`${title}:`, ...body.map((line) => (line === "" ? "" : `  ${line}`))];
+}
+
+/** Puts a blank line between the blocks that are not empty. */
+export function paragraphs(blocks: readonly (readonly string[])[]): string[] {
+  return blocks.flatMap((lines) => (lines.length === 0 ? [] : ["", ...lines])).slice(1);
+}
+
+export function jsonLines(value: unknown): string[] {
+  return linesOf(JSON.stringify(value, undefined, 2));
 }
 
 /** Wraps text to fit in a section, with a hanging indent. */
@@ -33,7 +43,7 @@ export function count(number: number, noun: string): string {
 
 /** Aligns columns as kubectl does. Cells may be coloured. Returns the lines. */
 export function table(rows: readonly (readonly string[])[]): string[] {
-  const width = (cell: string) => stripVTControlCharacters(cell).length;
+  const width = (cell: string) => stripVTControlCharacters(encodeLines(cell, "")).length;
   const widths: number[] = [];
   for (const row of rows)
     for (const [column, cell] of row.entries()) widths[column] = Math.max(widths[column] ?? 0, width(cell));

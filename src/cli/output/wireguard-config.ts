@@ -2,11 +2,11 @@
 import { familyBits, type InterfaceAddress, networkOf } from "../../ip/index.ts";
 import type { PeerPlan, Topology } from "../../mesh/index.ts";
 import {
-  type ConfigFile,
   type ConfigFilePeer,
+  configLines,
+  type DeviceConfig,
   type PeerConfig,
   type PublicKey,
-  renderConfig,
 } from "../../wireguard/index.ts";
 
 /** Returns, for example, `Node b1, leader of location:B` or `Peer laptop`. */
@@ -27,27 +27,25 @@ export function keyOwners(...topologies: readonly Topology[]): KeyOwner {
   return (key) => owners.get(key);
 }
 
-export function deviceLines(device: ConfigFile, ownerOf: KeyOwner): string[] {
-  return [...lines(renderConfig({ ...device, peers: [] })), ...peerLines(device.peers, ownerOf)];
+export function deviceLines({ listenPort, peers }: DeviceConfig, ownerOf: KeyOwner): string[] {
+  return configLines({ interface: { listenPort }, peers: peers.map((peer) => withComment(peer, ownerOf)) });
 }
 
 /** The file that an external Peer loads into wg-quick or a WireGuard app, without its private key. */
 export function wgQuickLines(name: string, { topology, addresses, peers }: PeerPlan, mtu: number): string[] {
   const own = addresses.filter(isHostAddress).map(({ text }) => text);
   const behind = addresses.filter((address) => !isHostAddress(address)).map(({ text }) => text);
-  return [
-    "[Interface]",
-    `# PrivateKey = (only ${name} has it)`,
-    own.length > 0
-      ? `Address = ${own.join(", ")}`
-      : `# Address = (none: Peer ${name} has no host address, such as 10.5.0.1/32, in its allowed IPs)`,
-    ...(behind.length > 0 ? [`# behind ${name}: ${behind.join(", ")}`] : []),
-    `MTU = ${mtu}`,
-    ...peerLines(
-      peers.map((peer) => withDnsEndpoint(peer, topology)),
-      keyOwners(topology),
-    ),
-  ];
+  const none = `none: Peer ${name} has no host address, such as 10.5.0.1/32, in its allowed IPs`;
+  const ownerOf = keyOwners(topology);
+  return configLines({
+    interface: {
+      privateKey: { placeholder: `only ${name} has it` },
+      addresses: own.length > 0 ? own : { placeholder: none },
+      comment: behind.length > 0 ? `behind ${name}: ${behind.join(", ")}` : undefined,
+      mtu,
+    },
+    peers: peers.map((peer) => withComment(withDnsEndpoint(peer, topology), ownerOf)),
+  });
 }
 
 /** A Peer's allowed IPs hold both its own addresses and the networks behind it. */
@@ -65,15 +63,7 @@ function withDnsEndpoint(peer: PeerConfig, { segments, peers }: Topology): Confi
   return endpoint?.kind === "name" ? { ...peer, endpoint } : peer;
 }
 
-function peerLines(peers: readonly ConfigFilePeer[], ownerOf: KeyOwner): string[] {
-  return peers.flatMap((peer) => {
-    const note = peer.endpoint === undefined && "no endpoint, so it must initiate the handshake";
-    const comment = [ownerOf(peer.publicKey), note].filter(Boolean).join("; ");
-    const config = renderConfig({ listenPort: 0, peers: [peer] }, { interface: false });
-    return ["", ...(comment === "" ? [] : [`# ${comment}`]), ...lines(config)];
-  });
-}
-
-function lines(text: string): string[] {
-  return text.trimEnd().split("\n");
+function withComment(peer: ConfigFilePeer, ownerOf: KeyOwner): ConfigFilePeer {
+  const note = peer.endpoint === undefined && "no endpoint, so it must initiate the handshake";
+  return { ...peer, comment: [ownerOf(peer.publicKey), note].filter(Boolean).join("; ") };
 }

@@ -22,7 +22,7 @@ export function parseCorefile(text: string): Directive[] {
       if (word === "{") open.push(siblings.at(-1)?.children ?? []);
       else if (word === "}") open.pop();
       else if (current !== undefined) current.words.push(word);
-      else siblings.push({ line: line.trim(), words: [word], children: [] });
+      else siblings.push({ line: line.trim().replaceAll("\t", " "), words: [word], children: [] });
       current = isBrace(word) ? undefined : siblings.at(-1);
     }
   }

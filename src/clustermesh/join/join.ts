@@ -1,4 +1,6 @@
 /** Plans the steps that add clusters to a mesh. */
+
+import { multilineError } from "../../runtime/index.ts";
 import { CLUSTER_MESHES } from "../api/crd.ts";
 import { CLUSTER_UID, REJOIN } from "../api/names.ts";
 import {
@@ -127,7 +129,7 @@ async function buildEntries(
     }
   }
   if (messages.length === 0) return entries;
-  throw new JoinError("NetworksUnknown", messages.join("\n"));
+  throw multilineError(messages, (message) => new JoinError("NetworksUnknown", message));
 }
 
 /** Resolves to the UID of each cluster by name. @throws JoinError if two contexts lead to one cluster */

@@ -2,9 +2,10 @@
 import { spawnSync } from "node:child_process";
 import { basename } from "node:path";
 import { isatty } from "node:tty";
-import { fileErrorReason } from "../../runtime/index.ts";
+import { fileErrorReason, multilineError } from "../../runtime/index.ts";
 import type { ClusterConfig, ConfigHost, Credentials } from "../config/cluster-config.ts";
 import type { Section } from "../config/section.ts";
+import { ConfigError } from "../errors.ts";
 import { fieldsOf } from "../json.ts";
 import { decodeText, parseYaml, YamlError } from "../yaml/index.ts";
 
@@ -87,8 +88,12 @@ function runPlugin(exec: Section, cluster: object | undefined, env: ConfigHost["
   const failed = (reason: string, advice: string) =>
     exec.error("Unreadable", `runs the credential plugin ${command}, which ${reason}`, advice);
   if (fieldsOf(error).code === "ENOENT") {
-    const hint = exec.string("installHint")?.replace(/[^\P{Cc}\n\t]/gu, "");
-    throw failed("is not installed", hint ? `install it:\n${hint.trim()}` : "install it, or check the PATH");
+    const hint = exec.string("installHint")?.trim();
+    if (!hint) throw failed("is not installed", "install it, or check the PATH");
+    const { code, message } = failed("is not installed", "install it:");
+    // Cloud providers write hints of several lines. The indentation sets them apart from kgctl's own.
+    const lines = hint.split(/\r?\n/).map((line) => `  ${line.replaceAll("\t", "  ")}`);
+    throw multilineError([message, ...lines], (text) => new ConfigError(code, text));
   }
   if (error !== undefined) throw failed(`cannot be run (${fileErrorReason(error)})`, "check the command");
   const reason = signal === null ? `exit code ${status}` : `killed by ${signal}`;

@@ -6,6 +6,6 @@
  */
 export { keepAfterReport } from "./keep.ts";
 export { readPlan } from "./read-plan.ts";
-export { REPORT_SCHEMA, schemaText } from "./report-schema.ts";
+export { REPORT_SCHEMA } from "./report-schema.ts";
 export { reportText } from "./report-text.ts";
 export { runScenario } from "./run.ts";

@@ -8,21 +8,24 @@ import type { Lab } from "../lab.ts";
 import type { RunPlan } from "../scenario/file/index.ts";
 import { subnetOf, topologyFlagsOf } from "./topology-flags.ts";
 
-/** Supervises the lab until the signal aborts. Writes to stderr, because stdout carries the report. */
-export async function keepAfterReport(lab: Lab, { kgFlags }: RunPlan, signal: AbortSignal): Promise<void> {
+/** Supervises the lab until the signal aborts. */
+export async function keepAfterReport(
+  lab: Lab,
+  { kgFlags }: RunPlan,
+  print: (text: string) => void,
+  signal: AbortSignal,
+): Promise<void> {
   // A fault that lasts forever may have taken the API server away.
-  await lab
-    .publishAgents()
-    .catch((error) => console.error(`kgctl will find no agents: ${errorMessage(error)}`));
-  console.error(`\n${instructions(lab)}`);
+  await lab.publishAgents().catch((error) => print(`kgctl will find no agents: ${errorMessage(error)}`));
+  print(`\n${instructions(lab)}`);
   const failure = await superviseMesh(lab, {
-    print: (text) => console.error(text),
+    print,
     width: process.stderr.columns ?? 100,
     topologyFlags: topologyFlagsOf(kgFlags),
     subnet: subnetOf(kgFlags),
     signal,
   });
-  if (failure !== undefined) console.error(failure);
+  if (failure !== undefined) print(failure);
 }
 
 function instructions(lab: Lab): string {

@@ -3,6 +3,7 @@ import { accessSync, constants, createReadStream, statSync } from "node:fs";
 import { homedir } from "node:os";
 import { dirname, resolve } from "node:path";
 import { errorMessage } from "../../runtime/index.ts";
+import { printable } from "../../text/index.ts";
 import { LabError } from "../errors.ts";
 import { checkConsistency, planOf, type RunPlan, readScenarioFile } from "../scenario/file/index.ts";
 
@@ -50,7 +51,7 @@ function findProgram(agent: string, given: string, folder: string): string {
         : syscall === "access"
           ? "it is not executable"
           : errorMessage(cause);
-    throw new LabError("scenario", `cannot run ${path} as agent ${agent}: ${reason}`, { cause });
+    throw new LabError("scenario", printable(`cannot run ${path} as agent ${agent}: ${reason}`), { cause });
   }
 }
 

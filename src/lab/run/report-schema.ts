@@ -199,8 +199,3 @@ export type FaultReport = Static<typeof FAULT>;
 export type Failure = Static<typeof FAILURE>;
 export type ProblemReport = Static<typeof PROBLEM>;
 export type WarningReport = Static<typeof WARNING>;
-
-/** Formats a schema as it is published in docs/. */
-export function schemaText(schema: object): string {
-  return `${JSON.stringify(schema, undefined, 2)}\n`;
-}

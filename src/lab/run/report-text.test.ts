@@ -104,18 +104,16 @@ two clouds: failed, 1 expectation not met (userspace WireGuard, embedded API ser
 `;
 
 test("formats a full report", () => {
-  assert.equal(reportText(REPORT), TEXT);
+  assert.equal(`${reportText(REPORT).join("\n")}\n`, TEXT);
 });
 
 test("a passing report is one line, and an incomplete run shows its error", () => {
   const empty = { ...REPORT, looks: [], faults: [], hosts: [], problems: [], warnings: [], failures: [] };
   const clear = { packets: 0, first: [] };
-  assert.equal(
-    reportText({ ...empty, inClear: clear, ok: true }),
-    "two clouds: passed (userspace WireGuard, embedded API server, 12.3 s)\n",
-  );
-  assert.equal(
-    reportText({ ...empty, inClear: clear, error: "cannot build a lab: no root" }),
-    "two clouds: cannot build a lab: no root\n",
-  );
+  assert.deepEqual(reportText({ ...empty, inClear: clear, ok: true }), [
+    "two clouds: passed (userspace WireGuard, embedded API server, 12.3 s)",
+  ]);
+  assert.deepEqual(reportText({ ...empty, inClear: clear, error: "cannot build a lab: no root" }), [
+    "two clouds: cannot build a lab: no root",
+  ]);
 });

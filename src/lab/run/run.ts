@@ -1,6 +1,6 @@
 /** Runs a scenario: builds the lab, checks all paths, injects the faults, checks again and reports. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { errorMessage } from "../../runtime/index.ts";
+import { errorText } from "../../runtime/index.ts";
 import type { ApiKind } from "../control-plane/api-server.ts";
 import { type Steps, stepsUntil, unlessAborted } from "../demo/terminal/steps.ts";
 import { LabError } from "../errors.ts";
@@ -151,7 +151,7 @@ class ScenarioRun {
   }
 
   fail(error: unknown): void {
-    this.#results.error = errorMessage(error);
+    this.#results.error = errorText(error);
     if (this.#lab !== undefined) this.#results.warnings = collectWarnings(this.#lab);
   }
 

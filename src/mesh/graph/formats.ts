@@ -1,4 +1,6 @@
 /** Writes a `MeshGraph` as DOT, Mermaid or JSON. Text from the cluster is never interpreted as markup. */
+
+import { printable, unicodeEscape } from "../../text/index.ts";
 import { type GraphLink, type MeshGraph, nodeLabel } from "./model.ts";
 
 /** The same bytes as Kilo's `kgctl graph`, including the irregular white space. */
@@ -88,16 +90,11 @@ function mermaidLabel(lines: readonly string[]): string {
   return `"${lines.map((line) => visible(line).replaceAll(MERMAID_SPECIAL, encode)).join("<br>")}"`;
 }
 
-/** `JSON.stringify` leaves DEL and the C1 control characters, which a terminal may interpret. */
 export function graphJson(graph: MeshGraph): string {
-  return `${JSON.stringify(graph, undefined, 2).replaceAll(/[\x7f-\x9f]/g, unicodeEscape)}\n`;
+  return `${JSON.stringify(graph, undefined, 2).split("\n").map(printable).join("\n")}\n`;
 }
 
-/** Spells out the characters that a terminal would interpret or that XML does not allow. */
+/** Also spells out the two noncharacters that XML, and so SVG, does not allow. */
 function visible(text: string): string {
-  return text.replaceAll(/[\p{Cc}\p{Cs}\ufffe\uffff]/gu, unicodeEscape);
-}
-
-function unicodeEscape(character: string): string {
-  return `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`;
+  return printable(text).replaceAll(/[\ufffe\uffff]/g, unicodeEscape);
 }

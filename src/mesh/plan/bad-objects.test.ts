@@ -37,7 +37,7 @@ test("the message for an unrecognizable forced endpoint gives an example", () =>
 test("terminal control characters are escaped in messages", () => {
   const nodes = twoLocations({ b1: { annotations: { "force-endpoint": "\u001b[2J\u009bA" } } });
   const [first] = plan("a1", { nodes }).problems;
-  assert.match(first?.message ?? "", /: "\\u001b\[2J\?A";/);
+  assert.match(first?.message ?? "", /: "\\u001b\[2J\\u009bA";/);
 });
 
 test("a Peer with thousands of invalid allowed IPs produces eleven problems", () => {

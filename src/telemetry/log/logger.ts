@@ -1,5 +1,6 @@
 /** A structured logger that writes one JSON object per line. */
 
+import { printable } from "../../text/index.ts";
 import { writeToStdout } from "./line-writer.ts";
 import { logValue } from "./value.ts";
 
@@ -99,7 +100,7 @@ class JsonLogger implements Logger {
     const { component, write, now } = this.#settings;
     try {
       const own = { ts: new Date(now()).toISOString(), level, component, msg: logValue(message) };
-      write(`${JSON.stringify({ ...own, ...contextFields(context) })}\n`);
+      write(`${printable(JSON.stringify({ ...own, ...contextFields(context) }))}\n`);
     } catch {
       // There is nowhere to report a logging failure, and it must not interrupt the caller.
     }

@@ -4,7 +4,7 @@ import { existsSync, readFileSync, statSync } from "node:fs";
 import { after, afterEach, before, describe, test } from "node:test";
 import { isDeepStrictEqual } from "node:util";
 import { parseFlags } from "../../../src/cli/framework/flags.ts";
-import { processIo } from "../../../src/cli/framework/io.ts";
+import { capturedIo } from "../../../src/cli/framework/io.test-kit.ts";
 import { connectOn } from "../../../src/cli/kgctl/connect/index.ts";
 import { Daemon } from "../../../src/lab/hosts/daemon.ts";
 import {
@@ -251,17 +251,13 @@ describe("kgctl connect", () => {
     const folder = lab.state.folder("macos");
     const action = connectOn({ name: "darwin", folder, networks: () => [] });
     const connect = async (hostname: string, ...args: string[]) => {
-      let output = "";
-      const print = (text: string) => {
-        output += text;
-      };
       const { values, given } = parseFlags(action.flags, [
         `--kubeconfig=${lab.controlPlane.kubeconfig}`,
         ...args,
       ]);
-      const io = { ...processIo(), stdout: print, stderr: print, hostname: () => hostname };
-      assert.equal(await action.run(values, io, given, []), 0);
-      return output;
+      const { io, output } = capturedIo();
+      assert.equal(await action.run(values, { ...io, hostname: () => hostname }, given, []), 0);
+      return output.all;
     };
     const output = await connect("My_MacBook.local", "--allowed-ips=203.0.113.0/30");
     assert.match(output, /except for a tunnel endpoint.*WireGuard app.*kgctl peer remove my-macbook.local/s);

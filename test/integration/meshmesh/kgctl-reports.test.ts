@@ -100,7 +100,7 @@ describe("kgctl meshmesh status", () => {
     const cluster = await startCluster(t, { clusters, orphans: [name], problems: [hostile], version: name });
     for (const line of ["status", "doctor", "keyring list", "evict [2J"]) {
       const { output } = await cluster.kgctl(line);
-      assert.match(output, /\?\[2J/, line);
+      assert.match(output, /\\u001b\[2J/, line);
       assert.doesNotMatch(output, /[^\n -~]/, line);
     }
   });

@@ -16,10 +16,10 @@ const LAYERS = [
   ["mesh"],
   ["health", "gossip"],
   ["wireguard"],
-  ["ip"],
+  ["ip", "text"],
 ];
 
-const PURE_MODULES = ["status", "mesh", "health", "gossip", "wireguard", "ip"];
+const PURE_MODULES = ["status", "mesh", "health", "gossip", "wireguard", "ip", "text"];
 
 /** These may also import their own module. */
 const PURE_FOLDERS = [

@@ -1,9 +1,11 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { readPlan } from "../../../src/lab/run/read-plan.ts";
-import { REPORT_SCHEMA, schemaText } from "../../../src/lab/run/report-schema.ts";
+import { REPORT_SCHEMA } from "../../../src/lab/run/report-schema.ts";
 import { SCENARIO_SCHEMA } from "../../../src/lab/scenario/file/index.ts";
 import { filesBelow, read } from "./sources.ts";
+
+const schemaText = (schema: object) => `${JSON.stringify(schema, undefined, 2)}\n`;
 
 describe("published schemas", () => {
   it("docs/lab-scenario.schema.json matches the code", () => {

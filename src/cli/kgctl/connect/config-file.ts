@@ -14,7 +14,7 @@ import { registerPeer, rollBack } from "../peer/register.ts";
 import { apiServerOf, existingPeer, peerRequest, type Session } from "./session.ts";
 
 /** Resolves to instructions for the user. If it rejects, neither a new Peer nor the file remains. */
-export async function writeConfigFile(session: Session, client: KubeClient): Promise<string> {
+export async function writeConfigFile(session: Session, client: KubeClient): Promise<string[]> {
   const { name, values } = session;
   const mesh = await readMesh(client, values);
   const isNew = existingPeer(session, mesh) === undefined;
@@ -45,8 +45,7 @@ export async function writeConfigFile(session: Session, client: KubeClient): Pro
     "The file does not follow the cluster, so write it again after nodes or leaders change.",
     "",
     `To revoke access, run: kgctl peer remove ${name}`,
-    "",
-  ].join("\n");
+  ];
 }
 
 /** The apps route all allowed IPs, so the file lists only those that may be routed. */

@@ -20,7 +20,7 @@ export function connectOn(platform: Platform): Action {
     async run(values, io, _given, [name]) {
       const session = await createSession(platform, values, io, name);
       if (platform.name === "linux") return connectOnLinux(session);
-      io.stdout(await withInstallation(values, (client) => writeConfigFile(session, client)));
+      io.print(await withInstallation(values, (client) => writeConfigFile(session, client)));
       return EXIT.ok;
     },
   });

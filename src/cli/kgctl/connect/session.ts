@@ -20,7 +20,6 @@ import { isDnsName, SecretKey } from "../../../wireguard/index.ts";
 import { InputError, UsageError } from "../../framework/errors.ts";
 import type { Io } from "../../framework/io.ts";
 import { MIN_MTU } from "../../kg/flags.ts";
-import { printable } from "../../output/terminal.ts";
 import type { MeshSnapshot } from "../cluster.ts";
 import { poolsFor, usedAs } from "../peer/addresses.ts";
 import { readNetworks } from "../peer/networks.ts";
@@ -66,7 +65,7 @@ export async function createSession(
   const name = operand ?? peerNameOf(io.hostname());
   if (!isDnsName(name))
     throw new UsageError(
-      `cannot name a Peer "${printable(name)}": use lower-case letters, digits, - and ., as in: kgctl connect my-laptop`,
+      `cannot name a Peer "${name}": use lower-case letters, digits, - and ., as in: kgctl connect my-laptop`,
     );
   const asksForIPv6 = values.allowedIP?.address.family === 6;
   if (asksForIPv6 && !values.ipv6) throw new UsageError("cannot use --ipv6=false with an IPv6 --allowed-ip");
@@ -77,10 +76,9 @@ export async function createSession(
   const levels = createLogger({ level: values.logLevel });
   const report: Report = (severity, message) => {
     if (!levels.isEnabled(severity)) return;
-    const line = `${printable(message)}\n`;
     if (severity === "warn" || severity === "error")
-      io.stderr(`${severity === "warn" ? "warning" : "error"}: ${line}`);
-    else io.stdout(line);
+      io.printError(`${severity === "warn" ? "warning" : "error"}: ${message}`);
+    else io.print(message);
   };
   const publicKey = publicKeyOf(privateKey);
   return {

@@ -5,29 +5,20 @@ import { type AddressInfo, createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, describe, it } from "node:test";
-import { processIo } from "../../framework/io.ts";
+import { capturedIo } from "../../framework/io.test-kit.ts";
 import { runKgctl } from "../index.ts";
 
 describe("kgctl dashboard", () => {
   const folder = mkdtempSync(join(tmpdir(), "kilomesh-dashboard-"));
   const kubeconfig = join(folder, "kubeconfig");
-  const realIo = processIo();
   after(() => rmSync(folder, { recursive: true }));
 
   /** Returns the exit code and the error. No address may be printed. */
   async function fail(...flags: string[]): Promise<string> {
-    let output = "";
-    const stderr = (text: string) => {
-      output += text;
-    };
-    const io = {
-      ...realIo,
-      stdout: assert.fail,
-      stdoutConfirmed: assert.fail,
-      stderr,
-      isTerminal: () => false,
-    };
-    return `${await runKgctl(["dashboard", `--kubeconfig=${kubeconfig}`, ...flags], io)} ${output}`;
+    const { io, output } = capturedIo();
+    const code = await runKgctl(["dashboard", `--kubeconfig=${kubeconfig}`, ...flags], io);
+    assert.equal(output.stdout, "");
+    return `${code} ${output.stderr}`;
   }
 
   it("rejects a port that is out of range", async () => {

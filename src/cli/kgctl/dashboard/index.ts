@@ -8,6 +8,7 @@ import { defineAction } from "../../framework/command.ts";
 import { EXIT, InputError } from "../../framework/errors.ts";
 import { autoIntegerFlag } from "../../framework/flag-types.ts";
 import type { Io } from "../../framework/io.ts";
+import { linesOf } from "../../framework/lines.ts";
 import { withProgress } from "../../output/terminal.ts";
 import { withInstallation } from "../clients.ts";
 import { MESH_FLAGS } from "../cluster.ts";
@@ -42,13 +43,13 @@ async function serve(source: DashboardSource, port: number, io: Io): Promise<num
     port,
     pageFolder: join(dirname(realpathSync(process.argv[1] ?? ".")), "dashboard"),
     isUserError: (error) => error instanceof InputError,
-    onInternalError: (error) => io.stderr(`kgctl: internal error: ${errorStack(error)}\n`),
+    onInternalError: (error) => io.printError(linesOf(`kgctl: internal error: ${errorStack(error)}`)),
   });
   try {
     const stopped = stopSignal();
     // No browser is started, because other users could read the token in its command line.
-    await io.stdoutConfirmed(`${server.url}\n`);
-    if (io.isTerminal("stderr")) io.stderr("Open this address in a browser. Press Ctrl-C to stop.\n");
+    await io.printConfirmed(server.url);
+    if (io.isTerminal("stderr")) io.printError("Open this address in a browser. Press Ctrl-C to stop.");
     await stopped;
     return EXIT.ok;
   } finally {

@@ -4,6 +4,7 @@ import { type Clock, systemClock } from "../../../runtime/index.ts";
 import { type MeshSketch, simulate } from "../../../status/doctor/evidence.test-kit.ts";
 import { type AgentEvidence, diagnose, liveStatus } from "../../../status/doctor/index.ts";
 import type { TunnelStatus } from "../../../status/index.ts";
+import { encodeLines } from "../../framework/lines.ts";
 import { palette } from "../../output/terminal.ts";
 import { askAgents } from "./agents.ts";
 import { reportText } from "./text.ts";
@@ -85,10 +86,12 @@ describe("askAgents", () => {
 describe("reportText", () => {
   it("lets no agent write control characters to the terminal", () => {
     const live = () => ({ forwarding: { foreignDrops: ["\x1b[2Jchain"], error: "\x1b]0;title\x07" } });
-    const text = reportText(diagnose(simulate({ size: 2, live })), palette({ isTerminal: () => false }));
+    const text = encodeLines(
+      reportText(diagnose(simulate({ size: 2, live })), palette({ isTerminal: () => false })),
+    );
     assert.match(
       text,
-      /^error forwarding-dropped: Nodes n1 and n2\n.*\?\[2Jchain.*Not checked:\n {2}- forwarding on n1 and n2: \?/s,
+      /^error forwarding-dropped: Nodes n1 and n2\n.*\\u001b\[2Jchain.*Not checked:\n {2}- forwarding on n1 and n2: \\u001b/s,
     );
     assert.doesNotMatch(text, /[^\P{Cc}\n]/u);
   });

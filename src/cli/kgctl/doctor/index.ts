@@ -14,6 +14,7 @@ import { EXIT } from "../../framework/errors.ts";
 import { choiceFlag, repeatedFlag } from "../../framework/flag-types.ts";
 import { flagError } from "../../framework/flags.ts";
 import { palette, withProgress } from "../../output/terminal.ts";
+import { jsonLines } from "../../output/text.ts";
 import { withInstallation } from "../clients.ts";
 import { MESH_FLAGS, type MeshValues, NoPeerCrdError, readMesh } from "../cluster.ts";
 import { Agents } from "../status/agents.ts";
@@ -59,11 +60,7 @@ export const doctor = defineAction({
       withProgress(io, "Reading the cluster", (showProgress) => gather(client, values, showProgress)),
     );
     const report = diagnose(evidence, values.ignore);
-    io.stdout(
-      values.output === "json"
-        ? `${JSON.stringify(report, undefined, 2)}\n`
-        : reportText(report, palette(io)),
-    );
+    io.print(values.output === "json" ? jsonLines(report) : reportText(report, palette(io)));
     return exitCode(report, values.failOn);
   },
 });

@@ -6,17 +6,17 @@ import {
   listOf,
   type Unchecked,
 } from "../../../status/doctor/index.ts";
-import { type Palette, printable } from "../../output/terminal.ts";
-import { count, WIDTH, wrap } from "../../output/text.ts";
+import type { Palette } from "../../output/terminal.ts";
+import { count, paragraphs, WIDTH, wrap } from "../../output/text.ts";
 
-export function reportText(report: DoctorReport, colours: Palette): string {
+export function reportText(report: DoctorReport, colours: Palette): string[] {
   const unchecked = report.unchecked.flatMap((entry) => labelled("- ", uncheckedText(entry)));
   const blocks = [
     ...report.findings.map((finding) => findingLines(finding, colours)),
     ...(unchecked.length === 0 ? [] : [[colours.yellow("Not checked:"), ...unchecked]]),
     [summaryLine(report, colours)],
   ];
-  return blocks.map((lines) => `${lines.join("\n")}\n`).join("\n");
+  return paragraphs(blocks);
 }
 
 function findingLines(finding: Finding<string>, colours: Palette): string[] {
@@ -28,10 +28,10 @@ function findingLines(finding: Finding<string>, colours: Palette): string[] {
   });
   const label = severity === "error" ? colours.red(severity) : colours.yellow(severity);
   return [
-    `${label} ${colours.bold(printable(code))}: ${printable(about.join(", "))}`,
+    `${label} ${colours.bold(code)}: ${about.join(", ")}`,
     ...labelled("Cause: ", cause),
     ...labelled("Fix:   ", fix),
-    ...[details?.corefile ?? []].flat().map((line) => `         ${printable(String(line))}`),
+    ...[details?.corefile ?? []].flat().map((line) => `         ${line}`),
   ];
 }
 
@@ -40,7 +40,7 @@ function uncheckedText({ checks, nodes, reason }: Unchecked): string {
 }
 
 export function labelled(label: string, text: string): string[] {
-  const lines = wrap(printable(text), WIDTH - 2 - label.length);
+  const lines = wrap(text, WIDTH - 2 - label.length);
   return lines.map((line, index) => `  ${index === 0 ? label : " ".repeat(label.length)}${line}`);
 }
 

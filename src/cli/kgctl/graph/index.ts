@@ -12,6 +12,7 @@ import {
 import { defineAction } from "../../framework/command.ts";
 import { EXIT, InputError } from "../../framework/errors.ts";
 import { choiceFlag, durationFlag } from "../../framework/flag-types.ts";
+import { linesOf } from "../../framework/lines.ts";
 import { withProgress } from "../../output/terminal.ts";
 import { NO_NODES, warningsText } from "../../output/warnings.ts";
 import { withInstallation } from "../clients.ts";
@@ -51,9 +52,9 @@ export const graph = defineAction({
       withInstallation(values, (client) => readMesh(client, values)),
     );
     const { topology, problems } = resolveMesh(input);
-    io.stderr(warningsText(problems));
+    io.printError(warningsText(problems));
     if (given.has("layout") && output !== "svg")
-      io.stderr("kgctl: warning: --layout applies only to -o svg\n");
+      io.printError("kgctl: warning: --layout applies only to -o svg");
     if (topology.segments.length === 0) throw new InputError(NO_NODES);
     if (maxLinks(topology) > MAX_LINKS)
       throw new InputError(`cannot draw ${topology.segments.length} leaders: over ${MAX_LINKS} links`);
@@ -61,7 +62,7 @@ export const graph = defineAction({
     const text = WRITERS[output](model);
     const layout = values.layout === "auto" ? defaultLayout(model) : values.layout;
     const render = () => renderGraph(text, { format: "svg", layout, timeoutMs });
-    io.stdout(output === "svg" ? await withProgress(io, "Laying out the graph", render) : text);
+    io.print(linesOf(output === "svg" ? await withProgress(io, "Laying out the graph", render) : text));
     return EXIT.ok;
   },
 });

@@ -16,8 +16,8 @@ import { loadIdentity, parseAllowList } from "../../../meshmesh/records/index.ts
 import { errorMessage } from "../../../runtime/index.ts";
 import { defineAction } from "../../framework/command.ts";
 import { EXIT, InputError } from "../../framework/errors.ts";
-import { type Palette, palette, printable, withProgress } from "../../output/terminal.ts";
-import { count, table } from "../../output/text.ts";
+import { type Palette, palette, withProgress } from "../../output/terminal.ts";
+import { count, jsonLines, paragraphs, table } from "../../output/text.ts";
 import { EXIT_INCOMPLETE, REPORT_FLAGS } from "../doctor/index.ts";
 import { labelled } from "../doctor/text.ts";
 import { diagnose, type Evidence, type Report } from "./diagnosis.ts";
@@ -29,7 +29,6 @@ import {
   find,
   findStatus,
   type Installation,
-  json,
   KEY_SECRET_FLAG,
   lookUp,
   secretText,
@@ -46,7 +45,7 @@ export const doctor = defineAction({
       withProgress(io, "Reading the cluster", () => gather(installation, values.keySecret)),
     );
     const report = diagnose(evidence, values.ignore);
-    io.stdout(values.output === "json" ? json(report) : reportText(report, palette(io)));
+    io.print(values.output === "json" ? jsonLines(report) : reportText(report, palette(io)));
     if (report.result === "error" || report.result === values.failOn) return EXIT.failed;
     return report.unchecked.length > 0 ? EXIT_INCOMPLETE : EXIT.ok;
   },
@@ -167,7 +166,7 @@ async function gather(installation: Installation, keySecret: string | undefined)
   return { status, podRuns: podRuns === true, problems, unchecked };
 }
 
-function reportText({ result, problems, peers, unchecked }: Report, colours: Palette): string {
+function reportText({ result, problems, peers, unchecked }: Report, colours: Palette): string[] {
   const errors = problems.filter(({ severity }) => severity === "error").length;
   const found = `Found ${count(errors, "error")} and ${count(problems.length - errors, "warning")}.`;
   const verdict = {
@@ -177,7 +176,7 @@ function reportText({ result, problems, peers, unchecked }: Report, colours: Pal
     error: colours.red(found),
   }[result];
   const failing = peers.filter(({ state }) => state === "broken");
-  const rows = failing.map(({ name, step = "", reason = "" }) => [name, step, reason].map(printable));
+  const rows = failing.map(({ name, step = "", reason = "" }) => [name, step, reason]);
   const connected = peers.filter(({ state }) => state === "connected").length;
   const summary = peers.length > 0 ? ` Connected to ${connected} of ${count(peers.length, "cluster")}.` : "";
   const blocks = [
@@ -188,13 +187,13 @@ function reportText({ result, problems, peers, unchecked }: Report, colours: Pal
       : [],
     [verdict + summary],
   ];
-  return blocks.flatMap((lines) => (lines.length > 0 ? `${lines.join("\n")}\n` : [])).join("\n");
+  return paragraphs(blocks);
 }
 
 export function problemLines({ severity, code, cluster, message, fix }: Problem, colours: Palette): string[] {
   const label = severity === "error" ? colours.red("error") : colours.yellow("warning");
   return [
-    `${label} ${colours.bold(printable(code))}${cluster ? printable(`: cluster ${cluster}`) : ""}`,
+    `${label} ${colours.bold(code)}${cluster ? `: cluster ${cluster}` : ""}`,
     ...labelled("Cause: ", message),
     ...labelled("Fix:   ", fix),
   ];

@@ -18,10 +18,8 @@ import {
 } from "../../../meshmesh/model/index.ts";
 import { contentOf, identityOf } from "../../../meshmesh/records/records.test-kit.ts";
 import { systemClock } from "../../../runtime/index.ts";
-import { processIo } from "../../framework/io.ts";
+import { capturedIo } from "../../framework/io.test-kit.ts";
 import { runKgctl } from "../index.ts";
-
-const REAL_IO = processIo();
 
 export const base64 = (value: string) => Buffer.from(value).toString("base64");
 export const gossipKey = (byte: number) => Buffer.alloc(32, byte).toString("base64");
@@ -75,20 +73,8 @@ export async function startCluster(t: TestContext, changes: Partial<MeshStatus> 
       put("leases", "meshmesh", { spec: { holderIdentity: "pod-1", leaseDurationSeconds: 600, renewTime } });
     },
     async run(args: readonly string[]) {
-      let output = "";
-      const write = (part: string) => {
-        output += part;
-      };
-      const io = {
-        ...REAL_IO,
-        stdout: write,
-        stderr: write,
-        stdoutConfirmed: async (part: string) => write(part),
-        readBytes: async (path: string, limit: number) =>
-          path === "-" ? Buffer.from(cluster.stdin) : REAL_IO.readBytes(path, limit),
-        isTerminal: () => false,
-      };
-      return { code: await runKgctl(args, io), output };
+      const { io, output } = capturedIo({ stdin: cluster.stdin });
+      return { code: await runKgctl(args, io), output: output.all };
     },
     kubeconfig: join(mkdtempSync(join(tmpdir(), "kilomesh-kgctl-")), "config"),
     kgctl: (line: string) =>

@@ -19,7 +19,6 @@ import { InputError } from "../../framework/errors.ts";
 import { choiceFlag, optionalFlag } from "../../framework/flag-types.ts";
 import { type FlagArgument, type FlagValues, flagValues } from "../../framework/flags.ts";
 import { CILIUM_FLAGS, ciliumOptions } from "../../kg/meshmesh-flags.ts";
-import { printable } from "../../output/terminal.ts";
 import { INSTALLATION_FLAGS, withInstallation } from "../clients.ts";
 
 const { daemonSet: _, ...CLUSTER_FLAGS } = INSTALLATION_FLAGS;
@@ -42,8 +41,6 @@ export const KEY_SECRET_FLAG = optionalFlag({
   value: "NAME",
   help: "Secret with the gossip keys; read from the Deployment by default",
 });
-
-export const json = (value: unknown) => `${JSON.stringify(value, undefined, 2)}\n`;
 
 export interface Installation {
   readonly client: KubeClient;
@@ -151,7 +148,7 @@ export function deployedOptions(flags: ReadonlyMap<string, string>): CiliumOptio
   try {
     return ciliumOptions(flagValues(CILIUM_FLAGS, found).values);
   } catch (error) {
-    throw new InputError(printable(`the Deployment ${NAME} has an invalid flag: ${errorMessage(error)}`));
+    throw new InputError(`the Deployment ${NAME} has an invalid flag: ${errorMessage(error)}`);
   }
 }
 

@@ -10,15 +10,13 @@ import { defineAction } from "../../framework/command.ts";
 import { EXIT, InputError, UsageError } from "../../framework/errors.ts";
 import { booleanFlag } from "../../framework/flag-types.ts";
 import type { Io } from "../../framework/io.ts";
-import { printable } from "../../output/terminal.ts";
-import { table } from "../../output/text.ts";
+import { jsonLines, table } from "../../output/text.ts";
 import {
   deployedFlags,
   FLAGS,
   find,
   findStatus,
   type Installation,
-  json,
   KEY_SECRET_FLAG,
   OUTPUT_FLAG,
   secretText,
@@ -51,7 +49,7 @@ export const keyring = defineAction({
       throw new UsageError(`keyring ${operation} takes ${id}a file with the key, or - for standard input`);
     }
     if (operation === "generate") {
-      await io.stdoutConfirmed(`${randomBytes(32).toString("base64")}\n`);
+      await io.printConfirmed(randomBytes(32).toString("base64"));
       return EXIT.ok;
     }
     return withMeshmesh(values, async (installation) => {
@@ -70,7 +68,7 @@ export const keyring = defineAction({
       const mesh = await findStatus(installation);
       if (operand === undefined) {
         const keys = keyUsage(ids, mesh);
-        io.stdout(values.output === "json" ? json({ keys }) : usageText(keys));
+        io.print(values.output === "json" ? jsonLines({ keys }) : usageText(keys));
         return EXIT.ok;
       }
       const edit = { lines, ids, peers: values.force ? [] : peersOf(mesh) };
@@ -80,12 +78,12 @@ export const keyring = defineAction({
           : (operation === "use" ? use : remove)(edit, await readId(io, operand, ids));
       if (next !== lines) await writeSecret(installation, name, secret, `${next.join("\n")}\n`);
       if (next !== lines && secret?.metadata.labels?.["app.kubernetes.io/managed-by"] === "Helm") {
-        io.stderr(
-          "Warning: Helm manages this Secret. Change gossip.keys too, or an upgrade will undo this.\n",
+        io.printError(
+          "Warning: Helm manages this Secret. Change gossip.keys too, or an upgrade will undo this.",
         );
       }
       const keys = keyUsage([...new Set(next.flatMap((line) => idOf(line) ?? []))], mesh);
-      io.stdout(values.output === "json" ? json({ keys }) : `${message}\n`);
+      io.print(values.output === "json" ? jsonLines({ keys }) : message);
       return EXIT.ok;
     });
   },
@@ -128,7 +126,7 @@ function peersOf(mesh: MeshStatus | undefined): ClusterRecord[] {
   return (mesh?.clusters ?? []).filter(isPeer).map(({ record }) => record);
 }
 
-const namesOf = (records: readonly ClusterRecord[]) => records.map(({ name }) => printable(name));
+const namesOf = (records: readonly ClusterRecord[]) => records.map(({ name }) => name);
 
 interface Edit {
   /** The lines of the Secret. They are edited in place, which keeps comments. */
@@ -204,9 +202,9 @@ function keyUsage(ids: readonly string[], mesh: MeshStatus | undefined) {
   }));
 }
 
-function usageText(keys: ReturnType<typeof keyUsage>): string {
+function usageText(keys: ReturnType<typeof keyUsage>): string[] {
   const cell = (names: string[]) =>
     names.length > 4 ? `${names.slice(0, 3).join(",")} and ${names.length - 3} more` : names.join(",") || "-";
-  const rows = keys.map((key) => [printable(key.id), key.here, cell(key.primaryIn), cell(key.missingIn)]);
-  return `${table([["ID", "HERE", "PRIMARY IN", "MISSING IN"], ...rows]).join("\n")}\n`;
+  const rows = keys.map((key) => [key.id, key.here, cell(key.primaryIn), cell(key.missingIn)]);
+  return table([["ID", "HERE", "PRIMARY IN", "MISSING IN"], ...rows]);
 }

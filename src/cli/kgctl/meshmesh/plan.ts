@@ -17,15 +17,14 @@ import { systemClock } from "../../../runtime/index.ts";
 import { defineAction } from "../../framework/command.ts";
 import { EXIT } from "../../framework/errors.ts";
 import { CILIUM_FLAGS, ciliumOptions } from "../../kg/meshmesh-flags.ts";
-import { type Palette, palette, printable } from "../../output/terminal.ts";
-import { section, table } from "../../output/text.ts";
+import { type Palette, palette } from "../../output/terminal.ts";
+import { jsonLines, paragraphs, section, table } from "../../output/text.ts";
 import { problemLines } from "./doctor.ts";
 import {
   deployedFlags,
   deployedOptions,
   FLAGS,
   findStatus,
-  json,
   lookUp,
   OUTPUT_FLAG,
   withMeshmesh,
@@ -51,7 +50,7 @@ export const plan = defineAction({
         status,
         installation.client.serverTime() ?? systemClock.now(),
       );
-      io.stdout(values.output === "json" ? json(preview) : previewText(preview, palette(io)));
+      io.print(values.output === "json" ? jsonLines(preview) : previewText(preview, palette(io)));
       return preview.problems.some(({ severity }) => severity === "error") ? EXIT.failed : EXIT.ok;
     });
   },
@@ -139,20 +138,19 @@ const flagText = (value: string) =>
     ? `--set ${value}   (to reach clusters by IP; restarts Cilium's pods when one joins or moves)`
     : `--set ${value}`;
 
-function previewText(preview: ReturnType<typeof previewOf>, colours: Palette): string {
+function previewText(preview: ReturnType<typeof previewOf>, colours: Palette): string[] {
   const { installed, chartValues, cilium, record, changes, orphans, problems } = preview;
-  const rows = (cells: string[][]) => table(cells.map((row) => row.map(printable)));
   const list = (items: readonly string[]) => items.join(", ") || "-";
   const mode =
     cilium &&
-    rows([
+    table([
       ["Version:", cilium.version ?? "unknown"],
       ["KVStoreMesh:", cilium.kvstoreMesh],
       ["Auth mode:", record?.authMode ?? "unknown"],
     ]);
   const fields =
     record &&
-    rows([
+    table([
       ["Cluster:", `${record.name} (ID ${record.id} of ${record.maxClusters})`],
       ["Endpoint:", endpointText(record)],
       ["Pod ranges:", list(record.podCidrs)],
@@ -165,16 +163,14 @@ function previewText(preview: ReturnType<typeof previewOf>, colours: Palette): s
     key,
     restarts ? `${reason}; restarts its pods` : reason,
   ]);
-  return [
+  return paragraphs([
     section("Cilium", mode ?? []),
     section("This cluster's record", fields ?? []),
     installed
-      ? section("Changes", rows(steps))
-      : "meshmesh has no status here yet, so no other cluster is known.\n",
+      ? section("Changes", table(steps))
+      : ["meshmesh has no status here yet, so no other cluster is known."],
     ...(chartValues.length > 0 ? [section("Install the chart with", chartValues.map(flagText))] : []),
-    ...(orphans.length > 0
-      ? [section("Entries without a record, which are kept", orphans.map(printable))]
-      : []),
-    ...problems.map((problem) => `${problemLines(problem, colours).join("\n")}\n`),
-  ].join("\n");
+    ...(orphans.length > 0 ? [section("Entries without a record, which are kept", orphans)] : []),
+    ...problems.map((problem) => problemLines(problem, colours)),
+  ]);
 }

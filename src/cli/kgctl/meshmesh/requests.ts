@@ -6,7 +6,7 @@ import { defineAction } from "../../framework/command.ts";
 import { EXIT, InputError } from "../../framework/errors.ts";
 import { booleanFlag, durationFlag, optionalFlag } from "../../framework/flag-types.ts";
 import type { Io } from "../../framework/io.ts";
-import { printable, withProgress } from "../../output/terminal.ts";
+import { withProgress } from "../../output/terminal.ts";
 import { activePod, FLAGS, type Installation, readStatus, withMeshmesh } from "./installation.ts";
 
 const TIMEOUT_FLAG = durationFlag({
@@ -15,8 +15,6 @@ const TIMEOUT_FLAG = durationFlag({
   help: "How long to wait for the result",
 });
 const POLL_MS = 250;
-
-const refuse = (message: string) => new InputError(printable(message));
 
 export const leave = defineAction({
   usage: "[--undo] [FLAGS]",
@@ -30,8 +28,9 @@ export const leave = defineAction({
   run: (values, io) =>
     withMeshmesh(values, async (installation) => {
       if ((await readStatus(installation)).phase === "evicted") {
-        if (values.undo) throw refuse("an evicted cluster needs a new key; see `kgctl meshmesh doctor`");
-        io.stdout("This cluster was evicted, so it is already out of the mesh.\n");
+        if (values.undo)
+          throw new InputError("an evicted cluster needs a new key; see `kgctl meshmesh doctor`");
+        io.print("This cluster was evicted, so it is already out of the mesh.");
         return EXIT.ok;
       }
       await request(installation, REQUESTS.leave, values.undo ? null : "true");
@@ -40,12 +39,12 @@ export const leave = defineAction({
         return undelivered(mesh) ?? (values.undo ? undefined : unremoved(mesh, mesh.clusters));
       });
       if (values.undo && phase !== "accepted" && phase !== "joining") {
-        throw refuse(`this cluster has returned, but is ${phase}; see \`kgctl meshmesh doctor\``);
+        throw new InputError(`this cluster has returned, but is ${phase}; see \`kgctl meshmesh doctor\``);
       }
-      io.stdout(
+      io.print(
         values.undo
-          ? `This cluster ${phase === "joining" ? "is joining" : "has joined"} the mesh again.\n`
-          : "This cluster has left the mesh. You can uninstall the chart, or return with --undo.\n",
+          ? `This cluster ${phase === "joining" ? "is joining" : "has joined"} the mesh again.`
+          : "This cluster has left the mesh. You can uninstall the chart, or return with --undo.",
       );
       return EXIT.ok;
     }),
@@ -79,24 +78,24 @@ export const evict = defineAction({
         await carryOut(REQUESTS.forgetPrefix + name, "", ({ orphans }) =>
           orphans.includes(name) ? "the pod has not removed the entry" : undefined,
         );
-        io.stdout(`Removed the entry of ${printable(name)}, which had no record.\n`);
+        io.print(`Removed the entry of ${name}, which had no record.`);
         return EXIT.ok;
       }
       const target = selectCluster(before, name, values.key);
       const { key } = target.record;
       if (target.admission !== "evicted") {
         if (before.phase !== "accepted") {
-          throw refuse(
+          throw new InputError(
             `only an accepted cluster can evict, and this one is ${before.phase}; use another --context`,
           );
         }
         if (!values.force && (await activePod(installation)) === undefined) {
-          throw refuse(
+          throw new InputError(
             `no pod runs here, so it is unknown whether ${name} is reachable; --force evicts it anyway`,
           );
         }
         if (!values.force && target.reachable) {
-          throw refuse(
+          throw new InputError(
             `${name} is reachable; run \`kgctl meshmesh leave\` there, or ban its key with --force`,
           );
         }
@@ -109,7 +108,7 @@ export const evict = defineAction({
         const isTaken = namesakes.some(({ admission }) => admission === "accepted");
         return undelivered(mesh) ?? (isTaken ? undefined : unremoved(mesh, namesakes));
       });
-      io.stdout(printable(`Evicted ${name} (key ${key}).`).concat("\n"));
+      io.print(`Evicted ${name} (key ${key}).`);
       return EXIT.ok;
     }),
 });
@@ -118,7 +117,7 @@ export const evict = defineAction({
 export async function clusterNames(installation: Installation): Promise<string[]> {
   const { clusters, orphans } = await readStatus(installation);
   const names = clusters.filter(({ admission }) => admission !== "evicted").map(({ record }) => record.name);
-  return [...new Set([...names, ...orphans])].map(printable);
+  return [...new Set([...names, ...orphans])];
 }
 
 function selectCluster(mesh: MeshStatus, name: string, key = ""): ClusterStatus {
@@ -128,14 +127,14 @@ function selectCluster(mesh: MeshStatus, name: string, key = ""): ClusterStatus 
   if (match && others.length === 0) return match;
   if (match) {
     const choices = matches.map(({ record, admission }) => `--key=${record.key} (${admission})`);
-    throw refuse(`${matches.length} clusters are named ${name}; choose with ${choices.join(" or ")}`);
+    throw new InputError(`${matches.length} clusters are named ${name}; choose with ${choices.join(" or ")}`);
   }
   if (name === mesh.record?.name && mesh.key.startsWith(key)) {
-    throw refuse(`${name} is this cluster; use \`kgctl meshmesh leave\``);
+    throw new InputError(`${name} is this cluster; use \`kgctl meshmesh leave\``);
   }
-  if (key !== "") throw refuse(`no cluster named ${name} has the key ${key}`);
+  if (key !== "") throw new InputError(`no cluster named ${name} has the key ${key}`);
   const known = [...mesh.clusters.map(({ record }) => record.name), ...mesh.orphans];
-  throw refuse(`no cluster is named ${name}${didYouMean(name, known)}`);
+  throw new InputError(`no cluster is named ${name}${didYouMean(name, known)}`);
 }
 
 /** @param value null withdraws the request */
@@ -174,7 +173,9 @@ function waitFor(
       if (reason === undefined) return mesh;
       if (clock.elapsed() >= deadline) {
         const cause = (await activePod(installation)) === undefined ? "no pod runs" : reason;
-        throw refuse(`timed out: ${cause}. The request stays in effect; see \`kgctl meshmesh doctor\``);
+        throw new InputError(
+          `timed out: ${cause}. The request stays in effect; see \`kgctl meshmesh doctor\``,
+        );
       }
       showProgress(`Waiting: ${reason}`);
       await sleep(clock, POLL_MS);

@@ -3,9 +3,9 @@ import type { ClusterRecord, ClusterStatus, MeshStatus, Problem } from "../../..
 import { defineAction } from "../../framework/command.ts";
 import { EXIT, InputError } from "../../framework/errors.ts";
 import { booleanFlag } from "../../framework/flag-types.ts";
-import { type Palette, palette, printable } from "../../output/terminal.ts";
-import { hanging, section, table } from "../../output/text.ts";
-import { activePod, FLAGS, json, OUTPUT_FLAG, readStatus, withMeshmesh } from "./installation.ts";
+import { type Palette, palette } from "../../output/terminal.ts";
+import { hanging, jsonLines, paragraphs, section, table } from "../../output/text.ts";
+import { activePod, FLAGS, OUTPUT_FLAG, readStatus, withMeshmesh } from "./installation.ts";
 
 export const status = defineAction({
   usage: "[FLAGS]",
@@ -27,63 +27,62 @@ export const status = defineAction({
         if (!mesh.record) throw new InputError("this cluster has no record yet; see `kgctl meshmesh doctor`");
         const entry = { name: mesh.record.name, key: mesh.key, id: mesh.record.id };
         // Quoted, because YAML would read some names as numbers or booleans.
-        const lines = Object.entries(entry).map(([name, value]) =>
-          printable(`${name}: ${JSON.stringify(value)}`),
+        const lines = Object.entries(entry).map(
+          ([name, value], index) => `${index === 0 ? "-" : " "} ${name}: ${JSON.stringify(value)}`,
         );
-        io.stdout(values.output === "json" ? json(entry) : `- ${lines.join("\n  ")}\n`);
+        io.print(values.output === "json" ? jsonLines(entry) : lines);
         return EXIT.ok;
       }
       const pod = await activePod(installation);
-      io.stdout(
-        values.output === "json" ? json({ ...mesh, pod: pod ?? null }) : statusText(mesh, pod, palette(io)),
+      io.print(
+        values.output === "json"
+          ? jsonLines({ ...mesh, pod: pod ?? null })
+          : statusText(mesh, pod, palette(io)),
       );
       return pod === undefined ? EXIT.failed : EXIT.ok;
     }),
 });
 
-function statusText(mesh: MeshStatus, pod: string | undefined, colours: Palette): string {
+function statusText(mesh: MeshStatus, pod: string | undefined, colours: Palette): string[] {
   const { record, clusters, orphans, problems } = mesh;
   const own = table([
-    ["Cluster:", record ? printable(`${record.name} (ID ${record.id})`) : "unknown"],
-    ["Key:", printable(mesh.key)],
+    ["Cluster:", record ? `${record.name} (ID ${record.id})` : "unknown"],
+    ["Key:", mesh.key],
     ["State:", `${admissionCell(mesh.phase, colours)}${mesh.dryRun ? " (dry run: nothing is written)" : ""}`],
     ["Endpoint:", endpointText(record)],
-    ["Gossip:", printable(record?.gossipAddress ?? "-")],
-    [
-      "Pod:",
-      pod ? printable(`${pod} (${mesh.version})`) : colours.red("none runs; this status is out of date"),
-    ],
+    ["Gossip:", record?.gossipAddress ?? "-"],
+    ["Pod:", pod ? `${pod} (${mesh.version})` : colours.red("none runs; this status is out of date")],
   ]);
   const header = ["NAME", "ID", "KEY", "ADMISSION", "GOSSIP", "ENDPOINT", "ENTRY", "LINK"];
   const rows = clusters.map((cluster) => clusterRow(cluster, colours));
-  return [
-    `${own.join("\n")}\n`,
+  return paragraphs([
+    own,
     section("Other clusters", rows.length === 0 ? [] : table([header, ...rows])),
-    ...(orphans.length === 0 ? [] : [section("Entries without a record", orphans.map(printable))]),
+    ...(orphans.length === 0 ? [] : [section("Entries without a record", orphans)]),
     ...(problems.length === 0 ? [] : [problemSection(problems, colours)]),
-  ].join("\n");
+  ]);
 }
 
 function clusterRow(cluster: ClusterStatus, colours: Palette): string[] {
   const { record, admission, evictedBy, reachable, unreachableSince, entry, link } = cluster;
   const isGone = admission === "left" || admission === "evicted";
-  const unreachable = printable(`unreachable${unreachableSince ? ` since ${unreachableSince}` : ""}`);
+  const unreachable = `unreachable${unreachableSince ? ` since ${unreachableSince}` : ""}`;
   return [
-    ...[record.name, `${record.id}`, record.key.slice(0, 8)].map(printable),
-    admissionCell(admission, colours) + (evictedBy ? printable(` by ${evictedBy}`) : ""),
+    ...[record.name, `${record.id}`, record.key.slice(0, 8)],
+    admissionCell(admission, colours) + (evictedBy ? ` by ${evictedBy}` : ""),
     isGone ? "-" : reachable ? "reachable" : colours.yellow(unreachable),
     isGone ? "-" : endpointText(record),
-    printable(`${entry}`),
+    `${entry}`,
     !link ? "-" : (link.ok ? colours.green : colours.red)(linkText(link)),
   ];
 }
 
 export function linkText(link: NonNullable<ClusterStatus["link"]>): string {
-  return link.ok ? "up" : printable(`fails at ${link.failedAt}`);
+  return link.ok ? "up" : `fails at ${link.failedAt}`;
 }
 
 function admissionCell(admission: string, colours: Palette): string {
-  const text = printable(`${admission}`);
+  const text = `${admission}`;
   if (admission === "accepted") return colours.green(text);
   return admission === "left" || admission === "evicted" ? colours.dim(text) : colours.yellow(text);
 }
@@ -93,12 +92,12 @@ export function endpointText(record: Pick<ClusterRecord, "endpoint"> | undefined
   const { address, ips, port } = record.endpoint;
   const host = address ?? ips[0] ?? "";
   const more = ips.length > 1 ? ` (+${ips.length - 1})` : "";
-  return printable(`${host.includes(":") ? `[${host}]` : host}:${port}${more}`);
+  return `${host.includes(":") ? `[${host}]` : host}:${port}${more}`;
 }
 
-export function problemSection(problems: readonly Problem[], colours: Palette): string {
+export function problemSection(problems: readonly Problem[], colours: Palette): string[] {
   const lines = problems.flatMap(({ severity, code, message }) => {
-    const [first = "", ...rest] = hanging(printable(`${severity} ${code}: ${message}`));
+    const [first = "", ...rest] = hanging(`${severity} ${code}: ${message}`);
     return [first.replace(/^\w+/, severity === "error" ? colours.red : colours.yellow), ...rest];
   });
   return section("Problems", [...lines, colours.dim("`kgctl meshmesh doctor` shows the fixes.")]);

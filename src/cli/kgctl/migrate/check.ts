@@ -1,5 +1,4 @@
 /** `kgctl migrate check`: the preflight check, and the chart values for Kilo's configuration. */
-import { dump } from "js-yaml";
 import type { KubeClient } from "../../../kube/index.ts";
 import {
   type Installations,
@@ -14,8 +13,8 @@ import { defineAction } from "../../framework/command.ts";
 import { EXIT, InputError } from "../../framework/errors.ts";
 import { choiceFlag } from "../../framework/flag-types.ts";
 import type { FlagValues } from "../../framework/flags.ts";
-import { printable } from "../../output/terminal.ts";
-import { count, section } from "../../output/text.ts";
+import { count, jsonLines, section } from "../../output/text.ts";
+import { yamlLines } from "../../output/yaml.ts";
 import { INSTALLATION_FLAGS, withInstallation } from "../clients.ts";
 import { readMesh } from "../cluster.ts";
 import { REPORT_FLAGS } from "../doctor/index.ts";
@@ -40,11 +39,11 @@ export const check = defineAction({
   run: (values, io) =>
     withInstallation(values, async (client) => {
       const report = await runPreflight(client, await findKilo(client, values), values);
-      if (values.output === "json") io.stdout(`${JSON.stringify(report, undefined, 2)}\n`);
-      if (values.output === "text") io.stdout(reportText(report));
+      if (values.output === "json") io.print(jsonLines(report));
+      if (values.output === "text") io.print(reportText(report));
       if (values.output === "values") {
-        io.stdout(dump(report.values));
-        io.stderr(findingsText(report.findings));
+        io.print(yamlLines(report.values));
+        io.printError(findingsText(report.findings));
       }
       return report.findings.some(isError) ? EXIT.failed : EXIT.ok;
     }),
@@ -86,20 +85,19 @@ export function isError({ severity }: PreflightFinding): boolean {
   return severity === "error";
 }
 
-export function findingsText(findings: readonly PreflightFinding[]): string {
-  const lines = findings.flatMap(({ severity, code, object, cause, fix }) => [
-    `${severity} ${code}: ${printable(object)}`,
+export function findingsText(findings: readonly PreflightFinding[]): string[] {
+  return findings.flatMap(({ severity, code, object, cause, fix }) => [
+    `${severity} ${code}: ${object}`,
     ...labelled("Cause: ", cause),
     ...labelled("Fix:   ", fix),
     "",
   ]);
-  return lines.map((line) => `${line}\n`).join("");
 }
 
-function reportText({ kilo, values, nodes, findings }: PreflightReport): string {
+function reportText({ kilo, values, nodes, findings }: PreflightReport): string[] {
   const errors = findings.filter(isError).length;
   const found = `${count(errors, "error")} and ${count(findings.length - errors, "warning")}`;
   const agents = `Kilo runs on ${count(nodes.kilo.length, "node")}, and Kilomesh on ${nodes.kilomesh.length}`;
-  const chart = section(`Chart values for ${kilo.join(" and ")}`, dump(values).trimEnd().split("\n"));
-  return `${chart}\n${findingsText(findings)}Found ${found}. ${agents}.\n`;
+  const chart = section(`Chart values for ${kilo.join(" and ")}`, yamlLines(values));
+  return [...chart, "", ...findingsText(findings), `Found ${found}. ${agents}.`];
 }

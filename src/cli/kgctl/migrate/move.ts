@@ -44,15 +44,15 @@ function moveTo(target: Target, description: string): Action {
         for (const name of named) await client.get(NODES, name);
         const report = target === "kilomesh" ? await runPreflight(client, installations, values) : undefined;
         if (report?.findings.some(isError)) {
-          io.stderr(findingsText(report.findings.filter(isError)));
+          io.printError(findingsText(report.findings.filter(isError)));
           throw new InputError("cannot migrate: the preflight check failed");
         }
         const interrupt = new AbortController();
         void stopSignal().then(() => {
-          io.stderr("stopping as soon as the node can start an agent; interrupt again to stop now\n");
+          io.printError("stopping as soon as the node can start an agent; interrupt again to stop now");
           interrupt.abort();
         });
-        const print = (line: string) => io.stdout(`${line}\n`);
+        const { print } = io;
         const { signal } = interrupt;
         const timeoutMs = values.timeout;
         const mover = new NodeMover({

@@ -7,9 +7,10 @@ import { type PeerPlan, type PlanInput, planPeer } from "../../../mesh/index.ts"
 import { defineAction } from "../../framework/command.ts";
 import { EXIT, InputError } from "../../framework/errors.ts";
 import type { Io } from "../../framework/io.ts";
+import { linesOf } from "../../framework/lines.ts";
 import { MIN_MTU } from "../../kg/flags.ts";
 import { problemText } from "../../output/plan-problems.ts";
-import { printable, withProgress } from "../../output/terminal.ts";
+import { withProgress } from "../../output/terminal.ts";
 import { withInstallation } from "../clients.ts";
 import { readMesh } from "../cluster.ts";
 import { ADD_FLAGS, type AddValues, completeAddValues } from "./add-flags.ts";
@@ -61,7 +62,7 @@ async function addPeer(job: Job, writeFile?: (text: string) => Promise<void>): P
     const config = clientConfig(plan, options);
     const stdout = values.qr
       ? await qrCode(clientConfig(plan, { ...options, compact: true }).text, screenOf(io))
-      : writeFile === undefined && config.text;
+      : writeFile === undefined && linesOf(config.text);
     return { plan, config, stdout };
   };
 
@@ -71,8 +72,8 @@ async function addPeer(job: Job, writeFile?: (text: string) => Promise<void>): P
   try {
     const { plan, config, stdout } = await render(addresses);
     await writeFile?.(config.text);
-    if (stdout !== false) await io.stdoutConfirmed(stdout);
-    for (const line of summary(job, plan, config.gateway)) io.stderr(`${printable(line)}\n`);
+    if (stdout !== false) await io.printConfirmed(stdout);
+    io.printError(summary(job, plan, config.gateway));
     return EXIT.ok;
   } catch (error) {
     return rollBack(client, object, error);

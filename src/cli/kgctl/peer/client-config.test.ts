@@ -15,6 +15,7 @@ import {
 } from "../../../mesh/fixtures.test-kit.ts";
 import { planPeer } from "../../../mesh/index.ts";
 import { SecretKey } from "../../../wireguard/index.ts";
+import { encodeLines } from "../../framework/lines.ts";
 import { type ClientOptions, clientConfig, nodeWarnings } from "./client-config.ts";
 import { qrCode } from "./output.ts";
 import { scanQrCode } from "./qr.test-kit.ts";
@@ -73,7 +74,7 @@ PublicKey = ${K3}
     for (const newline of ["\n", "\r", "\u2028", "\u2029"]) {
       const location = ["B", "[Interface]", "PostUp = reboot"].join(newline);
       const { text } = config({}, { nodes: twoLocations({ b1: { location } }) });
-      assert.match(text, /^# Node b1, leader of location:B \[Interface\] PostUp = reboot$/m);
+      assert.match(text, /^# Node b1, leader of location:B\\u....\[Interface\]\\u....PostUp = reboot$/m);
     }
   });
 
@@ -160,14 +161,14 @@ describe("qrCode", () => {
   it("can be scanned, with and without colour", async () => {
     const { text } = config({ compact: true, allTraffic: true });
     for (const colour of [true, false])
-      assert.equal(scanQrCode(await qrCode(text, { ...screen, colour })), text);
+      assert.equal(scanQrCode(encodeLines(await qrCode(text, { ...screen, colour }))), text);
   });
 
   it("holds a large location only because prefixes are merged", async () => {
     const nodes = mesh(190, 2);
     await assert.rejects(qrCode(config({}, { nodes }).text, screen), /at most 2953 fit; use --file/);
     const { text } = config({ compact: true }, { nodes });
-    assert.equal(scanQrCode(await qrCode(text, screen)), text);
+    assert.equal(scanQrCode(encodeLines(await qrCode(text, screen))), text);
   });
 
   it("holds as many bytes as it claims", async () => {

@@ -13,7 +13,7 @@ import {
 } from "../../../ip/index.ts";
 import { awaitsDiscovery, type PeerPlan, type Problem } from "../../../mesh/index.ts";
 import { didYouMean } from "../../../runtime/index.ts";
-import { type ConfigFilePeer, renderConfig, type SecretKey } from "../../../wireguard/index.ts";
+import { type ConfigFilePeer, configLines, type SecretKey } from "../../../wireguard/index.ts";
 import { InputError } from "../../framework/errors.ts";
 
 export interface ClientOptions {
@@ -79,23 +79,19 @@ export function clientConfig(plan: PeerPlan, options: ClientOptions): ClientConf
   const addresses = plan.addresses.map(({ text }) => text);
   if (allTraffic && ipv6 && !plan.addresses.some(({ address }) => address.family === 6))
     addresses.push(UNROUTED_IPV6_ADDRESS);
-  const resolver = dns === undefined ? [] : [...dns.servers.map(({ text }) => text), ...dns.search];
-  const lines = [
-    "[Interface]",
-    privateKey === undefined
-      ? "# PrivateKey = (insert the private key, and remove the #)"
-      : `PrivateKey = ${privateKey.revealText()}`,
-    `Address = ${addresses.join(", ")}`,
-    ...(resolver.length === 0 ? [] : [`DNS = ${resolver.join(", ")}`]),
-    `MTU = ${mtu}`,
-    ...(compact ? mergeAllowedIPs(routed) : routed).flatMap(({ leader, segment, peer }) => [
-      ...(compact ? [] : ["", comment(`Node ${leader}, leader of ${segment}`)]),
-      renderConfig(
-        { listenPort: 0, peers: [peer] },
-        { interface: false, revealPresharedKeys: true },
-      ).trimEnd(),
-    ]),
-  ];
+  const file = {
+    interface: {
+      privateKey: privateKey ?? { placeholder: "insert the private key, and remove the #" },
+      addresses,
+      dns: dns && [...dns.servers.map(({ text }) => text), ...dns.search],
+      mtu,
+    },
+    peers: (compact ? mergeAllowedIPs(routed) : routed).map(({ leader, segment, peer }) => ({
+      ...peer,
+      comment: `Node ${leader}, leader of ${segment}`,
+    })),
+  };
+  const lines = configLines(file, { revealPresharedKeys: true, compact });
   return { text: `${lines.join("\n")}\n`, gateway: routes.length > 0 ? gateway.leader : undefined };
 }
 
@@ -105,11 +101,6 @@ export function nodeWarnings({ problems }: PeerPlan): Problem[] {
     ({ object, reason }) =>
       object.kind === "Node" && ["endpoint-hidden", "name-unresolved", "node-stale"].includes(reason),
   );
-}
-
-/** Text from the cluster must not start a new line, because wg-quick runs `PostUp` lines as root. */
-function comment(text: string): string {
-  return `# ${text.replaceAll(/[\p{Cc}\p{Zl}\p{Zp}]/gu, " ")}`;
 }
 
 function tunnelsOf({ topology, peers }: PeerPlan): Tunnel[] {

@@ -2,8 +2,8 @@
 import { defineAction } from "../../framework/command.ts";
 import { EXIT } from "../../framework/errors.ts";
 import { choiceFlag } from "../../framework/flag-types.ts";
-import { type Palette, palette, printable, withProgress } from "../../output/terminal.ts";
-import { table } from "../../output/text.ts";
+import { type Palette, palette, withProgress } from "../../output/terminal.ts";
+import { jsonLines, paragraphs, table } from "../../output/text.ts";
 import { withInstallation } from "../clients.ts";
 import { MESH_FLAGS, readMesh } from "../cluster.ts";
 import { type PeerSummary, summarizePeers } from "./summary.ts";
@@ -30,29 +30,27 @@ export const list = defineAction({
       withProgress(io, "Reading the cluster", () => readMesh(client, values)),
     );
     const summaries = summarizePeers(peers, input);
-    if (values.output === "json") io.stdout(`${JSON.stringify({ peers: summaries }, null, 2)}\n`);
+    if (values.output === "json") io.print(jsonLines({ peers: summaries }));
     else if (summaries.length === 0)
-      io.stderr("This cluster has no Peers. To add one, run: kgctl peer add NAME\n");
-    else io.stdout(peerTable(summaries, palette(io)));
+      io.printError("This cluster has no Peers. To add one, run: kgctl peer add NAME");
+    else io.print(peerTable(summaries, palette(io)));
     return EXIT.ok;
   },
 });
 
-function peerTable(peers: readonly PeerSummary[], { red }: Palette): string {
+function peerTable(peers: readonly PeerSummary[], { red }: Palette): string[] {
   const rows = peers.map(({ name, accepted, allowedIPs, endpoint, managedBy }) => {
     const more = allowedIPs.length - MAX_LISTED_IPS;
     const source = managedBy?.cluster ? ` (cluster ${managedBy.cluster})` : "";
     return [
-      printable(name),
+      name,
       accepted ? "yes" : red("no"),
       `${allowedIPs.slice(0, MAX_LISTED_IPS).join(",") || "-"}${more > 0 ? ` +${more} more` : ""}`,
       endpoint ?? "-",
-      managedBy === null ? "-" : printable(`ClusterMesh ${managedBy.clusterMesh}${source}`),
+      managedBy === null ? "-" : `ClusterMesh ${managedBy.clusterMesh}${source}`,
     ];
   });
-  const notes = peers.flatMap(({ name, problems }) =>
-    problems.map((text) => printable(`Peer ${name}: ${text}`)),
-  );
+  const notes = peers.flatMap(({ name, problems }) => problems.map((text) => `Peer ${name}: ${text}`));
   const lines = table([["NAME", "ACCEPTED", "ALLOWED IPS", "ENDPOINT", "MANAGED BY"], ...rows]);
-  return `${[...lines, ...(notes.length === 0 ? [] : ["", ...notes])].join("\n")}\n`;
+  return paragraphs([lines, notes]);
 }

@@ -3,12 +3,13 @@ import { type FileHandle, open, rm } from "node:fs/promises";
 import { toString as renderQr } from "qrcode";
 import { fileErrorReason } from "../../../runtime/index.ts";
 import { InputError } from "../../framework/errors.ts";
+import { control } from "../../framework/lines.ts";
 
 /** The capacity of the largest QR code, version 40 with error correction level L. */
 const MAX_QR_BYTES = 2953;
 
 /** White on black, whatever the terminal's theme. */
-const [QR_COLOURS, DEFAULT_COLOURS] = ["\x1b[97;40m", "\x1b[0m"];
+const [QR_COLOURS, DEFAULT_COLOURS] = [control("\x1b[97;40m"), control("\x1b[0m")];
 
 export interface Screen {
   readonly colour: boolean;
@@ -17,7 +18,7 @@ export interface Screen {
 }
 
 /** The characters draw the light modules, which suits a dark background. @throws InputError if too large */
-export async function qrCode(text: string, { colour, columns }: Screen): Promise<string> {
+export async function qrCode(text: string, { colour, columns }: Screen): Promise<string[]> {
   const bytes = Buffer.byteLength(text);
   if (bytes > MAX_QR_BYTES)
     throw new InputError(
@@ -30,7 +31,7 @@ export async function qrCode(text: string, { colour, columns }: Screen): Promise
     throw new InputError(
       `cannot show a QR code: it needs ${width} columns, and the terminal has ${columns}; use a wider window or a smaller font`,
     );
-  return lines.map((line) => (colour ? `${QR_COLOURS}${line}${DEFAULT_COLOURS}\n` : `${line}\n`)).join("");
+  return colour ? lines.map((line) => `${QR_COLOURS}${line}${DEFAULT_COLOURS}`) : lines;
 }
 
 /**

@@ -3,7 +3,6 @@ import { PEERS, type RawObject } from "../../../kube/index.ts";
 import { didYouMean } from "../../../runtime/index.ts";
 import { defineAction } from "../../framework/command.ts";
 import { EXIT } from "../../framework/errors.ts";
-import { printable } from "../../output/terminal.ts";
 import { INSTALLATION_FLAGS, withInstallation } from "../clients.ts";
 import { unregisterPeer } from "./register.ts";
 import { managerOf } from "./summary.ts";
@@ -22,14 +21,14 @@ export const remove = defineAction({
         const reason = whyNotRemovable(name, items);
         return reason === undefined ? [] : [`kgctl: cannot remove Peer ${name}: ${reason}`];
       });
-      for (const line of refusals) io.stderr(`${printable(line)}\n`);
+      io.printError(refusals);
       if (refusals.length > 0) {
-        if (names.length > 1) io.stderr("Nothing was removed.\n");
+        if (names.length > 1) io.printError("Nothing was removed.");
         return EXIT.failed;
       }
       for (const peer of items.filter(({ metadata }) => names.includes(metadata.name))) {
         await unregisterPeer(client, peer);
-        io.stdout(`Removed Peer ${peer.metadata.name}.\n`);
+        io.print(`Removed Peer ${peer.metadata.name}.`);
       }
       return EXIT.ok;
     }),

@@ -12,10 +12,9 @@ import {
   serviceImportCRD,
 } from "../../../clustermesh/index.ts";
 import { type Access, type JsonMap, startApiServer } from "../../../lab/control-plane/fake/index.ts";
-import { processIo } from "../../framework/io.ts";
+import { capturedIo } from "../../framework/io.test-kit.ts";
 import { runKgctl } from "../index.ts";
 
-const REAL_IO = processIo();
 const MCS = `${MCS_GROUP}/v1beta1`;
 export const CREATED_AT = "2026-01-02T03:04:05Z";
 
@@ -103,15 +102,11 @@ export async function startCluster(test: TestContext, { crds = true } = {}) {
     removeImport: (id: string) => api.delete({ apiVersion: MCS, kind: "ServiceImport", ...metadataOf(id) }),
     /** The flag that selects this cluster goes after the first two words. */
     async kgctl(line: string) {
-      const output = { stdout: "", stderr: "" };
-      const writer = (stream: keyof typeof output) => (text: string) => {
-        output[stream] += text;
-      };
-      const io = { ...REAL_IO, stdout: writer("stdout"), stderr: writer("stderr"), isTerminal: () => false };
+      const { io, output } = capturedIo();
       const words = line.split(" ");
       words.splice(2, 0, `--kubeconfig=${kubeconfig}`);
       const code = await runKgctl(words, io);
-      return { code, ...output };
+      return { code, stdout: output.stdout, stderr: output.stderr };
     },
   };
 }

@@ -10,11 +10,12 @@ import { didYouMean } from "../../../runtime/index.ts";
 import { defineAction } from "../../framework/command.ts";
 import { EXIT, InputError } from "../../framework/errors.ts";
 import { type Palette, palette, withProgress } from "../../output/terminal.ts";
+import { jsonLines } from "../../output/text.ts";
 import { withInstallation } from "../clients.ts";
 import { CHANGE_FLAGS, namespaceOf, parseServiceName } from "./flags.ts";
 import { CONTROLLER_HINT, explainMissingCrds, type Scope, serviceNames, waitForService } from "./read.ts";
 import { dnsNameOf, preventsExport, type ServiceSummary } from "./summary.ts";
-import { jsonText, serviceTable, warnOfDenials } from "./text.ts";
+import { serviceTable, warnOfDenials } from "./text.ts";
 
 /** The controller writes several objects in turn, so a problem counts only if it lasts this long. */
 const SETTLE_MS = 1_500;
@@ -37,10 +38,9 @@ export const exportService = defineAction({
         (error) => (isConflict(error) ? false : explainMissingCrds(error)),
       );
       const isText = values.output === "text";
-      if (isText)
-        io.stdout(created ? `Created ServiceExport ${id}.\n` : `ServiceExport ${id} already exists.\n`);
+      if (isText) io.print(created ? `Created ServiceExport ${id}.` : `ServiceExport ${id} already exists.`);
       if (!values.wait) {
-        io.stdout(isText ? `Its name will be ${dnsName}.\n` : jsonText({ created, dnsName, service: null }));
+        io.print(isText ? `Its name will be ${dnsName}.` : jsonLines({ created, dnsName, service: null }));
         return EXIT.ok;
       }
       const listing = await withProgress(io, "Waiting for the controller", () =>
@@ -52,7 +52,7 @@ export const exportService = defineAction({
         throw new InputError(
           `cannot read ServiceExport ${id} back; to export without waiting, pass --wait=false`,
         );
-      io.stdout(isText ? resultText(service, palette(io)) : jsonText({ created, dnsName, service }));
+      io.print(isText ? resultText(service, palette(io)) : jsonLines({ created, dnsName, service }));
       if (service.state === "Pending")
         throw new InputError(
           `the export was not ready within ${values.timeout / 1_000} s, and stays in place. ${CONTROLLER_HINT}`,
@@ -62,15 +62,20 @@ export const exportService = defineAction({
   },
 });
 
-function resultText(service: ServiceSummary, colours: Palette): string {
+function resultText(service: ServiceSummary, colours: Palette): string[] {
   const { namespace, dnsName, state, imported, clusterMesh } = service;
-  const table = `\n${serviceTable([service], colours)}`;
+  const table = ["", ...serviceTable([service], colours)];
   if (preventsExport(state)) return table;
   const caveat =
     imported && clusterMesh === null
-      ? "This cluster has a ServiceImport that is not Kilomesh's, and may resolve the name differently.\n"
-      : "";
-  return `${table}\nIts name is ${dnsName} in every cluster that has the namespace ${namespace}.\n${caveat}`;
+      ? ["This cluster has a ServiceImport that is not Kilomesh's, and may resolve the name differently."]
+      : [];
+  return [
+    ...table,
+    "",
+    `Its name is ${dnsName} in every cluster that has the namespace ${namespace}.`,
+    ...caveat,
+  ];
 }
 
 async function findRefusal(client: KubeClient, namespace: string, name: string) {

@@ -3,10 +3,11 @@ import { defineAction } from "../../framework/command.ts";
 import { EXIT } from "../../framework/errors.ts";
 import { booleanFlag } from "../../framework/flag-types.ts";
 import { palette, withProgress } from "../../output/terminal.ts";
+import { jsonLines } from "../../output/text.ts";
 import { withInstallation } from "../clients.ts";
 import { namespaceOf, SERVICE_FLAGS } from "./flags.ts";
 import { readServices } from "./read.ts";
-import { jsonText, serviceTable, warnOfDenials } from "./text.ts";
+import { serviceTable, warnOfDenials } from "./text.ts";
 
 export const list = defineAction({
   usage: "[FLAGS]",
@@ -29,11 +30,11 @@ export const list = defineAction({
       );
       const { services } = listing;
       warnOfDenials(io, listing);
-      if (values.output === "json") io.stdout(jsonText({ services }));
-      else if (services.length > 0) io.stdout(serviceTable(services, palette(io), values.allNamespaces));
+      if (values.output === "json") io.print(jsonLines({ services }));
+      else if (services.length > 0) io.print(serviceTable(services, palette(io), values.allNamespaces));
       else {
         const where = namespace === undefined ? "any namespace" : `namespace ${namespace}`;
-        io.stderr(`Found no exports or imports in ${where}. To add one, run: kgctl service export NAME\n`);
+        io.printError(`Found no exports or imports in ${where}. To add one, run: kgctl service export NAME`);
       }
       return EXIT.ok;
     }),

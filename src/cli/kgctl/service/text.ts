@@ -1,7 +1,7 @@
 /** The text output of `kgctl service`. */
 import type { Io } from "../../framework/io.ts";
-import { type Palette, printable } from "../../output/terminal.ts";
-import { table } from "../../output/text.ts";
+import type { Palette } from "../../output/terminal.ts";
+import { paragraphs, table } from "../../output/text.ts";
 import type { ServiceListing } from "./read.ts";
 import type { ServiceSummary } from "./summary.ts";
 
@@ -12,7 +12,7 @@ export function serviceTable(
   services: readonly ServiceSummary[],
   { red, yellow }: Palette,
   withNamespace = false,
-): string {
+): string[] {
   const header = ["NAMESPACE", "NAME", "EXPORTED", "TYPE", "IPS", "PORTS", "READY ENDPOINTS", "STATE"];
   const rows = services.map(({ namespace, name, exported, type, ips, ports, clusters, state, problems }) => {
     const cells = [
@@ -25,13 +25,13 @@ export function serviceTable(
       cell(clusters.map(({ name, readyEndpoints }) => `${name}=${readyEndpoints ?? "?"}`)),
     ];
     const colour = ["Invalid", "Failed", "NoEndpoints"].includes(state) ? red : yellow;
-    return [...cells.map(printable), problems.length === 0 ? state : colour(state)];
+    return [...cells, problems.length === 0 ? state : colour(state)];
   });
   const notes = services.flatMap(({ namespace, name, problems }) =>
-    problems.map(({ reason, message }) => printable(`${namespace}/${name}: ${reason}: ${message}`)),
+    problems.map(({ reason, message }) => `${namespace}/${name}: ${reason}: ${message}`),
   );
   const lines = table([header, ...rows].map((row) => row.slice(withNamespace ? 0 : 1)));
-  return `${[...lines, ...(notes.length === 0 ? [] : ["", ...notes])].join("\n")}\n`;
+  return paragraphs([lines, notes]);
 }
 
 function cell(values: readonly string[]): string {
@@ -40,9 +40,5 @@ function cell(values: readonly string[]): string {
 }
 
 export function warnOfDenials(io: Io, { denials }: ServiceListing): void {
-  for (const { message } of denials) io.stderr(`${printable(`kgctl: warning: ${message}`)}\n`);
-}
-
-export function jsonText(value: unknown): string {
-  return `${JSON.stringify(value, null, 2)}\n`;
+  for (const { message } of denials) io.printError(`kgctl: warning: ${message}`);
 }

@@ -5,12 +5,13 @@ import { didYouMean } from "../../../runtime/index.ts";
 import { listOf } from "../../../status/doctor/index.ts";
 import { defineAction } from "../../framework/command.ts";
 import { EXIT, InputError } from "../../framework/errors.ts";
-import { printable, withProgress } from "../../output/terminal.ts";
+import { withProgress } from "../../output/terminal.ts";
+import { jsonLines } from "../../output/text.ts";
 import { withInstallation } from "../clients.ts";
 import { CHANGE_FLAGS, namespaceOf, parseServiceName } from "./flags.ts";
 import { CONTROLLER_HINT, readServices, waitForService } from "./read.ts";
 import { dnsNameOf, type ServiceSummary } from "./summary.ts";
-import { jsonText, warnOfDenials } from "./text.ts";
+import { warnOfDenials } from "./text.ts";
 
 export const unexport = defineAction({
   usage: "NAME [FLAGS]",
@@ -27,10 +28,10 @@ export const unexport = defineAction({
       const before = listing.services.find((service) => service.name === name);
       await client.delete(SERVICE_EXPORTS, name, { namespace }).catch((error) => {
         if (!isNotFound(error)) throw error;
-        const hint = printable(notExportedHint(name, before, listing.services));
+        const hint = notExportedHint(name, before, listing.services);
         throw new InputError(`cannot unexport Service ${id}: this cluster does not export it${hint}`);
       });
-      if (values.output === "text") io.stdout(`Deleted ServiceExport ${id}.\n`);
+      if (values.output === "text") io.print(`Deleted ServiceExport ${id}.`);
 
       const hasShrunk = (now: ServiceSummary | undefined) =>
         exporters(before).some((cluster) => !exporters(now).includes(cluster));
@@ -46,10 +47,10 @@ export const unexport = defineAction({
       else if (values.wait && !isPartOfImport(before)) exportedBy = exporters(before);
       else if (values.wait) exportedBy = await withProgress(io, "Waiting for the controller", waitForRemoval);
 
-      if (values.output === "json") io.stdout(jsonText({ dnsName, exportedBy }));
-      else if (exportedBy?.length === 0) io.stdout(`No cluster exports it now, so ${dnsName} is gone.\n`);
+      if (values.output === "json") io.print(jsonLines({ dnsName, exportedBy }));
+      else if (exportedBy?.length === 0) io.print(`No cluster exports it now, so ${dnsName} is gone.`);
       else if (exportedBy !== null)
-        io.stdout(`${printable(`${dnsName} is still exported by ${listOf(exportedBy, Infinity)}.`)}\n`);
+        io.print(`${dnsName} is still exported by ${listOf(exportedBy, Infinity)}.`);
       return EXIT.ok;
     });
   },

@@ -23,7 +23,6 @@ import {
   sameEndpoint,
 } from "../../../wireguard/index.ts";
 import { InputError } from "../../framework/errors.ts";
-import { printable } from "../../output/terminal.ts";
 import { NO_NODES } from "../../output/warnings.ts";
 
 /** The configuration of a node's or a Peer's own interface. */
@@ -110,7 +109,7 @@ function findLeader(mesh: Mesh, name: string): Segment {
   requireKnown("Node", name, mesh.facts.nodes, mesh.facts.peers);
   const segment = mesh.topology.segments.find(({ members }) => members.some((node) => node.name === name));
   if (segment !== undefined && segment.leader.name !== name && segment.elected.name !== name) {
-    const location = printable(segment.name);
+    const location = segment.name;
     throw new InputError(
       segment.gateways.length > 0
         ? `Node ${name} is not a leader for static files; the elected leader of ${location} is ${segment.elected.name}`

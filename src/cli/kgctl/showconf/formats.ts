@@ -1,20 +1,21 @@
 /** The output formats of `kgctl showconf`. They include preshared keys, because the other side needs them. */
-import { dump } from "js-yaml";
 import { type Prefix, uniquePrefixes } from "../../../ip/index.ts";
-import { type Endpoint, renderConfig } from "../../../wireguard/index.ts";
+import { configLines, type Endpoint } from "../../../wireguard/index.ts";
+import { jsonLines } from "../../output/text.ts";
+import { yamlLines } from "../../output/yaml.ts";
 import type { ExportedPeer, InterfaceConfig } from "./configs.ts";
 
 export const OUTPUT_FORMATS = ["wireguard", "yaml", "json"] as const;
 
 export type OutputFormat = (typeof OUTPUT_FORMATS)[number];
 
-export function interfaceText({ listenPort, peers }: Omit<InterfaceConfig, "problems">): string {
-  const options = { interface: listenPort !== undefined, revealPresharedKeys: true };
-  return renderConfig({ listenPort: listenPort ?? 0, peers }, options);
+export function interfaceText({ listenPort, peers }: Omit<InterfaceConfig, "problems">): string[] {
+  const file = { interface: listenPort === undefined ? undefined : { listenPort }, peers };
+  return configLines(file, { revealPresharedKeys: true });
 }
 
 /** @param extra appended to the allowed IPs */
-export function exportedText(peer: ExportedPeer, extra: readonly Prefix[], format: OutputFormat): string {
+export function exportedText(peer: ExportedPeer, extra: readonly Prefix[], format: OutputFormat): string[] {
   if (format === "wireguard")
     return interfaceText({
       peers: [{ ...peer, allowedIPs: uniquePrefixes([...peer.allowedIPs, ...extra]) }],
@@ -32,8 +33,8 @@ export function exportedText(peer: ExportedPeer, extra: readonly Prefix[], forma
       publicKey: peer.publicKey,
     },
   };
-  if (format === "json") return `${JSON.stringify(object, undefined, 2)}\n`;
-  return dump(object, {
+  if (format === "json") return jsonLines(object);
+  return yamlLines(object, {
     sortKeys: true,
     seqNoIndent: true,
     skipInvalid: true,

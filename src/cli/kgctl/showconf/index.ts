@@ -58,16 +58,16 @@ function showconf(
       );
       if (asPeer) {
         const exported = exportOf(input, name);
-        io.stdout(exportedText(exported, allowedIPs, output));
-        io.stderr(warningsText(exported.problems));
+        io.print(exportedText(exported, allowedIPs, output));
+        io.printError(warningsText(exported.problems));
         return EXIT.ok;
       }
       const config = configOf(input, name);
-      io.stdout(interfaceText(config));
-      io.stderr(warningsText(config.problems));
+      io.print(interfaceText(config));
+      io.printError(warningsText(config.problems));
       // Kilo ignores these silently, so a script may pass them.
-      if (output !== "wireguard") io.stderr("kgctl: warning: --output is ignored without --as-peer\n");
-      if (allowedIPs.length > 0) io.stderr("kgctl: warning: --allowed-ips is ignored without --as-peer\n");
+      if (output !== "wireguard") io.printError("kgctl: warning: --output is ignored without --as-peer");
+      if (allowedIPs.length > 0) io.printError("kgctl: warning: --allowed-ips is ignored without --as-peer");
       return EXIT.ok;
     },
   });

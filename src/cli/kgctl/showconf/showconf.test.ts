@@ -16,6 +16,7 @@ import {
   twoLocationsWithNat,
 } from "../../../mesh/fixtures.test-kit.ts";
 import { type PlanInput, planHost, versionWithClaim, versionWithLevel } from "../../../mesh/index.ts";
+import { encodeLines } from "../../framework/lines.ts";
 import { warningsText } from "../../output/warnings.ts";
 import { exportNode, exportPeer, nodeConfig, peerConfig } from "./configs.ts";
 import { exportedText, interfaceText } from "./formats.ts";
@@ -26,12 +27,13 @@ const SERVICES = [prefix("10.96.0.0/12"), prefix("10.244.0.0/24")];
 
 /** Expected output is in test/golden/kgctl. UPDATE_GOLDEN=1 rewrites it. */
 const GOLDEN: Record<string, (input: PlanInput) => string> = {
-  "node.conf": (input) => interfaceText(nodeConfig(input, "east-2")),
-  "node.as-peer.conf": (input) => exportedText(exportNode(input, "east-2"), SERVICES, "wireguard"),
-  "node.as-peer.yaml": (input) => exportedText(exportNode(input, "east-2"), SERVICES, "yaml"),
-  "node.as-peer.json": (input) => exportedText(exportNode(input, "edge"), [], "json"),
-  "peer.conf": (input) => interfaceText(peerConfig(input, "lap")),
-  "peer.as-peer.yaml": (input) => exportedText(exportPeer(input, "lap"), [], "yaml"),
+  "node.conf": (input) => encodeLines(interfaceText(nodeConfig(input, "east-2"))),
+  "node.as-peer.conf": (input) =>
+    encodeLines(exportedText(exportNode(input, "east-2"), SERVICES, "wireguard")),
+  "node.as-peer.yaml": (input) => encodeLines(exportedText(exportNode(input, "east-2"), SERVICES, "yaml")),
+  "node.as-peer.json": (input) => encodeLines(exportedText(exportNode(input, "edge"), [], "json")),
+  "peer.conf": (input) => encodeLines(interfaceText(peerConfig(input, "lap"))),
+  "peer.as-peer.yaml": (input) => encodeLines(exportedText(exportPeer(input, "lap"), [], "yaml")),
 };
 
 describe("showconf", () => {
@@ -59,7 +61,9 @@ describe("showconf", () => {
         assert.equal(tunnel === "10.4.0.9", !kilo);
         assert.equal(exportNode(input, "west-1").allowedIPs.at(-1)?.text, `${tunnel}/32`);
         assert.ok(
-          interfaceText(peerConfig(input, "lap")).includes(` ${tunnel}/32\nEndpoint = [2001:db8::3]`),
+          encodeLines(interfaceText(peerConfig(input, "lap"))).includes(
+            ` ${tunnel}/32\nEndpoint = [2001:db8::3]`,
+          ),
         );
         const device = planHost({ ...input, hostname: "east-2" }).state.mesh?.device;
         const claims = (peers: ReturnType<typeof nodeConfig>["peers"] = []) =>
@@ -71,24 +75,27 @@ describe("showconf", () => {
 
   it("prints a preshared key only for the two ends of its tunnels", () => {
     const input = inputOf(sampleMesh());
-    assert.ok(!interfaceText(peerConfig(input, "office")).includes(PRESHARED_KEY));
-    assert.ok(!exportedText(exportNode(input, "east-2"), [], "yaml").includes(PRESHARED_KEY));
+    assert.ok(!encodeLines(interfaceText(peerConfig(input, "office"))).includes(PRESHARED_KEY));
+    assert.ok(!encodeLines(exportedText(exportNode(input, "east-2"), [], "yaml")).includes(PRESHARED_KEY));
   });
 
   it("keeps host bits in a Peer object, but not where `ip route` would read them", () => {
     const exported = exportPeer(inputOf({ peers: [laptopPeer({ allowedIPs: ["10.5.0.1/24"] })] }), "lap");
-    assert.match(exportedText(exported, [], "yaml"), /- 10\.5\.0\.1\/24\n/);
-    assert.match(exportedText(exported, [], "wireguard"), /= 10\.5\.0\.0\/24\n/);
+    assert.match(encodeLines(exportedText(exported, [], "yaml")), /- 10\.5\.0\.1\/24\n/);
+    assert.match(encodeLines(exportedText(exported, [], "wireguard")), /= 10\.5\.0\.0\/24\n/);
   });
 
   it("exports a node without an endpoint", () => {
     const nodes = twoLocations({ b1: { annotations: { "force-endpoint": "-" } } });
-    assert.doesNotMatch(exportedText(exportNode(inputOf({ nodes }), "b1"), [], "yaml"), /endpoint/);
+    assert.doesNotMatch(
+      encodeLines(exportedText(exportNode(inputOf({ nodes }), "b1"), [], "yaml")),
+      /endpoint/,
+    );
   });
 
   it("limits the warnings", () => {
     const peers = Array.from({ length: 12 }, (_, i) => peer(`broken-${i}`, {}));
-    const lines = warningsText(nodeConfig(inputOf({ peers }), "a1").problems).split("\n");
+    const lines = encodeLines(warningsText(nodeConfig(inputOf({ peers }), "a1").problems)).split("\n");
     assert.match(lines[0] ?? "", /^kgctl: warning: Peer broken-0: spec\.publicKey .*\(peer-without-key\)$/);
     assert.deepEqual(lines.slice(10), ["kgctl: warning: 2 more; kgctl doctor lists them", ""]);
   });
@@ -101,12 +108,12 @@ describe("showconf for a leader behind NAT", () => {
   const undiscovered = twoLocationsWithNat({ b1: { endpoint: "10.0.2.1:51820" } });
   const sectionOfB1 = (sketch: InputSketch) => {
     const { peers, problems } = peerConfig(inputOf(sketch), "lap");
-    return interfaceText({ peers: peers.slice(1) }) + warningsText(problems);
+    return encodeLines(interfaceText({ peers: peers.slice(1) })) + encodeLines(warningsText(problems));
   };
 
   it("exports the discovered endpoint and the keepalive", () => {
     const input = inputOf({ nodes: twoLocationsWithNat(discovered("198.51.100.7", 4000)) });
-    const text = exportedText(exportNode(input, "b1"), [], "yaml");
+    const text = encodeLines(exportedText(exportNode(input, "b1"), [], "yaml"));
     assert.match(text, /ip: 198\.51\.100\.7\n {4}port: 4000\n {2}persistentKeepalive: 10\n/);
   });
 

@@ -9,6 +9,7 @@ import {
 } from "../../../mesh/index.ts";
 import { answer, report, statusOf, tunnelTo } from "../../../status/cluster/fixtures.test-kit.ts";
 import type { FailoverStatus } from "../../../status/index.ts";
+import { encodeLines } from "../../framework/lines.ts";
 import { palette } from "../../output/terminal.ts";
 import { statusText } from "./text.ts";
 
@@ -21,7 +22,10 @@ function show(versions: Record<string, string>, failover: Record<string, Partial
   const status = statusOf(input, (name) =>
     answer(report(name, { failover: { ...BASE, ...failover[name] } })),
   );
-  return { status, text: statusText(status, { colors: palette({ isTerminal: () => false }), all: false }) };
+  return {
+    status,
+    text: encodeLines(statusText(status, { colors: palette({ isTerminal: () => false }), all: false })),
+  };
 }
 
 describe("failover in kgctl status", () => {

@@ -7,7 +7,9 @@ import { EXIT, InputError } from "../../framework/errors.ts";
 import { booleanFlag, choiceFlag, durationFlag, optionalFlag } from "../../framework/flag-types.ts";
 import { type Flag, type FlagValues, flagError } from "../../framework/flags.ts";
 import type { Io } from "../../framework/io.ts";
-import { palette, printable, withProgress } from "../../output/terminal.ts";
+import { control } from "../../framework/lines.ts";
+import { palette, withProgress } from "../../output/terminal.ts";
+import { jsonLines } from "../../output/text.ts";
 import { withInstallation } from "../clients.ts";
 import { MESH_FLAGS, type MeshSnapshot, readMesh, watchMesh } from "../cluster.ts";
 import { Agents } from "./agents.ts";
@@ -59,9 +61,7 @@ export const status = defineAction({
       const result = await withProgress(io, "asking the agents", (report) =>
         collect(client, snapshot, builder, values, { report }),
       );
-      io.stdout(
-        values.output === "json" ? `${JSON.stringify(result, undefined, 2)}\n` : text(result, values, io),
-      );
+      io.print(values.output === "json" ? jsonLines(result) : text(result, values, io));
       return EXIT.ok;
     });
   },
@@ -75,7 +75,7 @@ function checkSelection({ choices }: ClusterStatusBuilder, values: Values): void
   for (const kind of ["node", "location"] as const) {
     const name = values[kind];
     if (name === undefined || choices[kind].includes(name)) continue;
-    throw new InputError(`cannot find ${kind} "${name}"${printable(didYouMean(name, choices[kind]))}`);
+    throw new InputError(`cannot find ${kind} "${name}"${didYouMean(name, choices[kind])}`);
   }
 }
 
@@ -99,11 +99,11 @@ async function collect(
   return builder.build(systemClock.now());
 }
 
-function text(result: ClusterStatus, { all }: Values, io: Io): string {
+function text(result: ClusterStatus, { all }: Values, io: Io): string[] {
   return statusText(result, { colors: palette(io), all });
 }
 
-const CLEAR_SCREEN = "\x1b[H\x1b[J";
+const CLEAR_SCREEN = control("\x1b[H\x1b[J");
 
 /** Runs until interrupted. While the API server is away, the topology stays and the agents are unknown. */
 async function watch(client: KubeClient, first: MeshSnapshot, values: Values, io: Io): Promise<number> {
@@ -118,16 +118,16 @@ async function watch(client: KubeClient, first: MeshSnapshot, values: Values, io
       snapshot = next;
     },
     onError(error) {
-      warning = `warning: ${printable(errorMessage(error))}\n`;
+      warning = `warning: ${errorMessage(error)}`;
     },
   });
   try {
     for (;;) {
       const result = await collect(client, snapshot, newBuilder(snapshot, values), values, { signal });
-      if (warning !== undefined && !redraws) io.stderr(`kgctl: ${warning}`);
-      const page = () => `Time:     ${result.generatedAt.slice(0, 19)}Z\n${text(result, values, io)}`;
-      if (redraws) await io.stdoutConfirmed(CLEAR_SCREEN + fitScreen((warning ?? "") + page()));
-      else await io.stdoutConfirmed(`${values.output === "json" ? JSON.stringify(result) : page()}\n`);
+      if (warning !== undefined && !redraws) io.printError(`kgctl: ${warning}`);
+      const page = () => [`Time:     ${result.generatedAt.slice(0, 19)}Z`, ...text(result, values, io)];
+      if (redraws) await io.printConfirmed(fullScreen(warning === undefined ? page() : [warning, ...page()]));
+      else await io.printConfirmed(values.output === "json" ? JSON.stringify(result) : [...page(), ""]);
       warning = undefined;
       await sleep(systemClock, values.interval, signal);
     }
@@ -140,9 +140,14 @@ async function watch(client: KubeClient, first: MeshSnapshot, values: Values, io
   }
 }
 
-/** Cuts off the end of a page that is too long, because the summary at its top would scroll away. */
-function fitScreen(page: string, height = process.stdout.rows || Number.POSITIVE_INFINITY): string {
-  const lines = page.split("\n");
-  if (lines.length <= height) return page;
-  return [...lines.slice(0, Math.max(1, height - 2)), "... (enlarge the terminal to see more)\n"].join("\n");
+/** Clears the screen. Cuts off the end of a page that is too long, because its summary would scroll away. */
+function fullScreen(
+  page: readonly string[],
+  height = process.stdout.rows || Number.POSITIVE_INFINITY,
+): string[] {
+  const [first, ...rest] =
+    page.length < height
+      ? page
+      : [...page.slice(0, Math.max(1, height - 2)), "... (enlarge the terminal to see more)"];
+  return [CLEAR_SCREEN + first, ...rest];
 }

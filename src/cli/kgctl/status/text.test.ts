@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { answer, fullMesh, report, statusOf, tunnelTo } from "../../../status/cluster/fixtures.test-kit.ts";
 import { noAnswer } from "../../../status/cluster/index.ts";
+import { encodeLines } from "../../framework/lines.ts";
 import { palette } from "../../output/terminal.ts";
 import { statusText } from "./text.ts";
 
@@ -13,7 +14,7 @@ function textOf(size: number, all = false): string {
   const status = statusOf(input, (name) =>
     name === "n99" ? noAnswer("timeout", "no \x1b[2J response") : answer(report(name, { tunnels })),
   );
-  return statusText(status, { colors, all });
+  return encodeLines(statusText(status, { colors, all }));
 }
 
 describe("the text of kgctl status", () => {
@@ -24,7 +25,7 @@ describe("the text of kgctl status", () => {
     assert.match(text, /^NODE .*\nn99 +l9 +leader +unknown +\S+ +99 active +\? +\?$/m);
     assert.match(text, /^n0 +n1 +192\.0\.2\.1:51820 +active +5s ago +100 B +2\.0 KiB$/m);
     assert.match(text, /^\.\.\. and 4930 more /m);
-    assert.match(text, /^n99: unknown \(timeout\): no \?\[2J response$/m);
+    assert.match(text, /^n99: unknown \(timeout\): no \\u001b\[2J response$/m);
   });
 
   it("shows a broken tunnel whose session is still active, with the fix", () => {
@@ -42,7 +43,7 @@ describe("the text of kgctl status", () => {
     const status = statusOf(input, (name) =>
       answer(report(name, { tunnels, paths: { broken: name === "n0" ? [] : [path], omitted: 0 } })),
     );
-    const text = statusText(status, { colors, all: false });
+    const text = encodeLines(statusText(status, { colors, all: false }));
     assert.match(text, /^Paths: +2 broken$/m);
     assert.match(text, /^n0 +n1 +\S+ +broken .*\nn0 +n2 +\S+ +broken .*\nn1 +n2 +\S+ +active /m);
     assert.match(text, /^n1, n2: broken path \(tunnel\): n0 is silent\n {2}Fix: Open it\.$/m);

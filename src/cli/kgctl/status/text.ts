@@ -9,8 +9,8 @@ import type {
   TunnelCounts,
 } from "../../../status/cluster/index.ts";
 import { groupBy } from "../../../status/doctor/index.ts";
-import { type Palette, printable } from "../../output/terminal.ts";
-import { count, table, wrap } from "../../output/text.ts";
+import type { Palette } from "../../output/terminal.ts";
+import { count, paragraphs, table, wrap } from "../../output/text.ts";
 
 export interface TextOptions {
   readonly colors: Palette;
@@ -36,7 +36,7 @@ const STATES: Readonly<Record<State, { readonly color?: keyof Palette; readonly 
   "not-ready": { color: "red", urgency: 5 },
 };
 
-export function statusText(status: ClusterStatus, options: TextOptions): string {
+export function statusText(status: ClusterStatus, options: TextOptions): string[] {
   const blocks = [
     overview(status, options),
     locationTable(status, options),
@@ -46,7 +46,7 @@ export function statusText(status: ClusterStatus, options: TextOptions): string 
     brokenPathNotes(status, options),
     notes(status, options),
   ];
-  return blocks.flatMap((lines) => (lines.length === 0 ? [] : `${lines.join("\n")}\n`)).join("\n");
+  return paragraphs(blocks);
 }
 
 function overview(status: ClusterStatus, options: TextOptions): string[] {
@@ -81,7 +81,7 @@ function nodeTable(nodes: readonly NodeSummary[], options: TextOptions): string[
         role === "leader" ? 0.25 : 0,
       ),
     cells: ({ name, location, role, standby, agent, tunnelIP, tunnels, traffic }) => [
-      printable(name),
+      name,
       locationText(location),
       role === "excluded" ? options.colors.red(role) : standby ? "standby" : role,
       stateText(agent.state, options),
@@ -98,7 +98,7 @@ function peerTable(peers: readonly PeerSummary[], options: TextOptions): string[
     urgency: ({ excludedBecause, tunnels }) =>
       excludedBecause === undefined ? urgencyOf(tunnels) : STATES["not-ready"].urgency,
     cells: ({ name, allowedIPs, excludedBecause, tunnels, handshakeAgeSeconds, traffic }) => [
-      printable(name),
+      name,
       names(allowedIPs),
       ...(excludedBecause === undefined
         ? [
@@ -135,9 +135,9 @@ function tunnelTable({ tunnels, brokenPaths = [] }: ClusterStatus, options: Text
       const [from, to] = a.state === "unknown" && b.state !== "unknown" ? [b, a] : [a, b];
       const isUnknown = from.state === "unknown";
       return [
-        printable(from.name),
-        printable(to.kind === "Peer" ? `peer/${to.name}` : to.name),
-        printable(from.remoteEndpoint ?? (isUnknown ? "?" : "none")),
+        from.name,
+        to.kind === "Peer" ? `peer/${to.name}` : to.name,
+        from.remoteEndpoint ?? (isUnknown ? "?" : "none"),
         stateText(stateOf(tunnel), options),
         ageText(handshakeAgeSeconds, Number(isUnknown)),
         ...trafficCells(from.traffic),
@@ -161,7 +161,7 @@ function brokenPathNotes({ brokenPaths = [] }: ClusterStatus, { all }: TextOptio
 }
 
 function indented(text: string, first: string): string[] {
-  return wrap(printable(text), 98).map((line, index) => `${index === 0 ? first : "  "}${line}`);
+  return wrap(text, 98).map((line, index) => `${index === 0 ? first : "  "}${line}`);
 }
 
 /** Explains unknown and unready agents, excluded objects and failovers, with one entry for each distinct reason. */
@@ -228,12 +228,12 @@ function stateText(state: State, { colors }: TextOptions): string {
 }
 
 function locationText(name: string): string {
-  return name === "" ? "(default)" : printable(name);
+  return name === "" ? "(default)" : name;
 }
 
 function names(all: readonly string[]): string {
   const more = all.length > MAX_NAMES ? ` and ${all.length - MAX_NAMES} more` : "";
-  return printable(all.slice(0, MAX_NAMES).join(", ") + more) || "none";
+  return all.slice(0, MAX_NAMES).join(", ") + more || "none";
 }
 
 const AGE_UNITS = [

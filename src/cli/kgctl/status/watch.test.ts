@@ -6,7 +6,8 @@ import { it } from "node:test";
 import { PEER_CRD } from "../../../api/index.ts";
 import { startApiServer } from "../../../lab/control-plane/fake/index.ts";
 import { twoLocations } from "../../../mesh/fixtures.test-kit.ts";
-import { processIo } from "../../framework/io.ts";
+import { capturedIo } from "../../framework/io.test-kit.ts";
+import { encodeLines, type Lines } from "../../framework/lines.ts";
 import { runKgctl } from "../index.ts";
 
 it("status --watch redraws a terminal, follows changes across an API outage, and ends with its reader", async (context) => {
@@ -43,11 +44,12 @@ it("status --watch redraws a terminal, follows changes across an API outage, and
     [/2 nodes.*unknown \(no-pod\)/s, () => Promise.reject(new Error("closed", { cause: { code: "EPIPE" } }))],
   ];
   const pages: string[] = [];
-  const stdoutConfirmed = async (page: string) => {
+  const printConfirmed = async (lines: Lines) => {
+    const page = encodeLines(lines);
     pages.push(page);
     if (steps[0]?.[0].test(page)) await steps.shift()?.[1]();
   };
-  const io = { ...processIo(), stdoutConfirmed, stderr: () => {}, isTerminal: () => true };
+  const io = { ...capturedIo({ isTerminal: true }).io, printConfirmed };
   const { TERM = "" } = process.env;
   process.env.TERM = "xterm";
   context.after(() => Object.assign(process.env, { TERM }));

@@ -4,6 +4,7 @@ import { defineAction } from "../../framework/command.ts";
 import { EXIT } from "../../framework/errors.ts";
 import { choiceFlag, optionalFlag } from "../../framework/flag-types.ts";
 import { palette, withProgress } from "../../output/terminal.ts";
+import { jsonLines } from "../../output/text.ts";
 import { withInstallation } from "../clients.ts";
 import { MESH_FLAGS, readMesh } from "../cluster.ts";
 import { type Cluster, refusal, resolveTerminal } from "./terminals.ts";
@@ -39,9 +40,7 @@ export const trace = defineAction({
         return traceBetween(from, to, values.via, { client, input, mesh: new TracedMesh(input) });
       }),
     );
-    io.stdout(
-      values.output === "json" ? `${JSON.stringify(result, null, 2)}\n` : traceText(result, palette(io)),
-    );
+    io.print(values.output === "json" ? jsonLines(result) : traceText(result, palette(io)));
     return result.reachable ? EXIT.ok : EXIT.excluded;
   },
 });

@@ -1,7 +1,7 @@
 /** A trace as text. */
 import { type Hop, type Path, placeText, type Trace, type Transport } from "../../../mesh/trace/index.ts";
-import { type Palette, printable } from "../../output/terminal.ts";
-import { table, wrap } from "../../output/text.ts";
+import type { Palette } from "../../output/terminal.ts";
+import { paragraphs, table, wrap } from "../../output/text.ts";
 
 const TRANSPORTS: Readonly<Record<Transport, string>> = {
   local: "local",
@@ -13,24 +13,24 @@ const TRANSPORTS: Readonly<Record<Transport, string>> = {
   uplink: "uplink",
 };
 
-export function traceText(trace: Trace, colours: Palette): string {
+export function traceText(trace: Trace, colours: Palette): string[] {
   const { from, to, request, reply, symmetric, reachable } = trace;
   const end = (place: Trace["from"]) =>
-    printable(placeText(place)) + (place.name === place.address ? "" : ` (${place.address})`);
+    placeText(place) + (place.name === place.address ? "" : ` (${place.address})`);
   const showsReply = reply !== null && (!symmetric || !reachable);
   const blocks = [
     [`${end(from)} to ${end(to)}`, ...hopTable(request, colours)],
     ...(showsReply ? [["Replies", ...hopTable(reply, colours)]] : []),
-    wrap(printable(verdict(trace))).map(reachable ? String : colours.red),
+    wrap(verdict(trace)).map(reachable ? String : colours.red),
   ];
-  return blocks.map((lines) => `${lines.join("\n")}\n`).join("\n");
+  return paragraphs(blocks);
 }
 
 function hopTable({ hops }: Path, { green, yellow }: Palette): string[] {
   if (hops.length === 0) return [];
   const rows = hops.map((hop) => [
-    printable(placeText(hop.from)),
-    printable(placeText(hop.to)),
+    placeText(hop.from),
+    placeText(hop.to),
     TRANSPORTS[hop.transport],
     hop.transport === "local" ? "-" : hop.encrypted ? green("yes") : yellow("no"),
     hop.masqueraded ? `${hop.source} (masqueraded)` : hop.source,

@@ -33,7 +33,9 @@ const GAP = 2;
 
 /** @param width terminal columns; boxes are drawn side by side as far as they fit */
 export function drawDiagram(diagram: Diagram, width = 100): string {
-  const boxes = diagram.segments.map((segment) => box(segment.name, segment.nodes.flatMap(nodeLines)));
+  const boxes = diagram.segments.map((segment) =>
+    box(printable(segment.name), segment.nodes.flatMap(nodeLines).map(printable)),
+  );
   const rows = packRows(boxes, width);
   const { caption = `WireGuard, ${diagram.subnet}: every ★ has a tunnel to every other ★` } = diagram;
   const mesh = ` ${caption} `;
@@ -41,7 +43,9 @@ export function drawDiagram(diagram: Diagram, width = 100): string {
   const drawn = rows.map((row, index) => drawRow(row, index === rows.length - 1));
   const lines = drawn.flatMap((row) => row.lines);
   const longest = Math.max(0, ...lines.map((line) => line.length));
-  return [...lines, bus(longest), ...peerLines(diagram.peers)].map((line) => line.trimEnd()).join("\n");
+  return [...lines, bus(longest), ...peerLines(diagram.peers)]
+    .map((line) => printable(line.trimEnd()))
+    .join("\n");
 }
 
 function nodeLines(node: DiagramNode): string[] {
@@ -108,6 +112,7 @@ function peerLines(peers: readonly DiagramPeer[]): string[] {
 }
 
 import { hostPrefix, parseInterfaceAddress } from "../../../ip/index.ts";
+import { printable } from "../../../text/index.ts";
 import type { ApiObject } from "../../control-plane/objects.ts";
 
 const ANNOTATION = "kilo.squat.ai/";

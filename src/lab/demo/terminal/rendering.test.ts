@@ -92,27 +92,25 @@ describe("the topology diagram", () => {
 
 test("each step prints one line with its duration, and a terminal also shows progress", () => {
   let time = 0;
-  const write = (isTerminal: boolean): string => {
-    let text = "";
-    time = 0;
-    const steps = terminalSteps(
-      (part) => {
-        text += part;
-      },
-      isTerminal,
-      () => time,
-    );
-    steps.begin("cables");
-    time = 1500;
-    steps.begin("paths");
-    steps.note("3/9");
-    time = 1700;
-    steps.end();
-    steps.end();
-    return text;
-  };
-  assert.equal(write(false), "  cables  1.5 s\n  paths 3/9  0.2 s\n");
-  assert.ok(write(true).startsWith("\r\x1b[K  cables …\r\x1b[K  cables  1.5 s\n"));
+  const written: [string, boolean][] = [];
+  const steps = terminalSteps(
+    (line, isFinal) => written.push([line, isFinal]),
+    () => time,
+  );
+  steps.begin("cables");
+  time = 1500;
+  steps.begin("paths");
+  steps.note("3/9");
+  time = 1700;
+  steps.end();
+  steps.end();
+  assert.deepEqual(written, [
+    ["  cables …", false],
+    ["  cables  1.5 s", true],
+    ["  paths …", false],
+    ["  paths 3/9 …", false],
+    ["  paths 3/9  0.2 s", true],
+  ]);
 });
 
 test("steps that begin after the signal are not shown", () => {

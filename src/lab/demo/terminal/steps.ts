@@ -9,21 +9,20 @@ export interface Steps {
 }
 
 /**
- * Prints one line for each step. A terminal shows it live; a file or CI log gets it when the step ends.
+ * Makes one line of each step.
+ * @param write receives the line whenever it changes; `isFinal` marks the end of the step
  * @param now a monotonic clock in milliseconds
  */
-export function terminalSteps(write: (text: string) => void, isTerminal: boolean, now: () => number): Steps {
+export function terminalSteps(write: (line: string, isFinal: boolean) => void, now: () => number): Steps {
   let title: string | undefined;
   let progress = "";
   let started = 0;
 
-  const show = (ending: string): void => {
-    const line = `  ${title}${progress === "" ? "" : ` ${progress}`}`;
-    write(isTerminal ? `\r\x1b[K${line}${ending}` : `${line}${ending}`);
-  };
+  const show = (ending: string, isFinal: boolean): void =>
+    write(`  ${title}${progress === "" ? "" : ` ${progress}`}${ending}`, isFinal);
   const end = (): void => {
     if (title === undefined) return;
-    show(`  ${((now() - started) / 1000).toFixed(1)} s\n`);
+    show(`  ${((now() - started) / 1000).toFixed(1)} s`, true);
     title = undefined;
     progress = "";
   };
@@ -33,11 +32,11 @@ export function terminalSteps(write: (text: string) => void, isTerminal: boolean
       end();
       title = next;
       started = now();
-      if (isTerminal) show(" …");
+      show(" …", false);
     },
     note: (text) => {
       progress = text;
-      if (isTerminal) show(" …");
+      show(" …", false);
     },
     end,
   };

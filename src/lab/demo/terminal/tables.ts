@@ -1,4 +1,5 @@
 /** Text tables for the terminal. Pure. */
+import { printable } from "../../../text/index.ts";
 
 /** Pads each column to its widest cell. With `alignRight`, only the first column is aligned left. */
 export function textTable(
@@ -6,7 +7,7 @@ export function textTable(
   rows: readonly (readonly string[])[],
   alignRight = false,
 ): string {
-  const all = [head, ...rows];
+  const all = [head, ...rows].map((row) => row.map(printable));
   const widths = head.map((_, column) => Math.max(...all.map((row) => (row[column] ?? "").length)));
   const pad = (cell: string, column: number): string =>
     alignRight && column > 0 ? cell.padStart(widths[column] ?? 0) : cell.padEnd(widths[column] ?? 0);

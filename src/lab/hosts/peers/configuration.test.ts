@@ -1,6 +1,9 @@
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
+import { SecretKey } from "../../../wireguard/index.ts";
 import { peerChanges, readPeerConfiguration } from "./configuration.ts";
+
+const KEY = "AQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQE=";
 
 describe("an external peer's configuration", () => {
   const text = `[Interface]
@@ -17,10 +20,10 @@ PublicKey = AAAA=
 `;
 
   test("is split into the settings for wg and for ip", () => {
-    assert.deepEqual(readPeerConfiguration(text, "KEY="), {
+    assert.deepEqual(readPeerConfiguration(text, SecretKey.parse(KEY)), {
       device: [
         "[Interface]",
-        "PrivateKey = KEY=",
+        `PrivateKey = ${KEY}`,
         "[Peer]",
         "AllowedIPs = 10.244.1.0/24, 10.4.0.1/32",
         "Endpoint = 203.0.113.11:51820",
@@ -35,10 +38,16 @@ PublicKey = AAAA=
   });
 
   test("gains a missing Interface section, and loses comments and key placeholders", () => {
-    const read = readPeerConfiguration("# for a laptop\n[Peer]\nPublicKey = AAAA= # hub\n", "KEY=");
-    assert.equal(read.device, "[Interface]\nPrivateKey = KEY=\n[Peer]\nPublicKey = AAAA=\n");
-    const replaced = readPeerConfiguration("[Interface]\nPrivateKey = (yours)\nMTU = 1380\n", "KEY=");
-    assert.equal(replaced.device, "[Interface]\nPrivateKey = KEY=\n");
+    const read = readPeerConfiguration(
+      "# for a laptop\n[Peer]\nPublicKey = AAAA= # hub\n",
+      SecretKey.parse(KEY),
+    );
+    assert.equal(read.device, `[Interface]\nPrivateKey = ${KEY}\n[Peer]\nPublicKey = AAAA=\n`);
+    const replaced = readPeerConfiguration(
+      "[Interface]\nPrivateKey = (yours)\nMTU = 1380\n",
+      SecretKey.parse(KEY),
+    );
+    assert.equal(replaced.device, `[Interface]\nPrivateKey = ${KEY}\n`);
     assert.equal(replaced.mtu, 1380);
   });
 

@@ -1,4 +1,6 @@
 /** Parses and compares the wg-quick(8) configurations of external peers, and generates their keys. */
+import { generateKeyPairSync } from "node:crypto";
+import { configLines, type SecretKey } from "../../../wireguard/index.ts";
 
 export interface PeerConfiguration {
   /** Input for `wg setconf`, including the private key. */
@@ -23,11 +25,10 @@ const WG_QUICK_KEYS = [
   "saveconfig",
 ];
 
-/** Replaces any private key or placeholder in the text with `privateKey`, and drops comments. */
-export function readPeerConfiguration(text: string, privateKey: string): PeerConfiguration {
-  const device: string[] = [];
+/** Like `wg-quick strip`, but the text's private key or placeholder is replaced with `privateKey`. */
+export function readPeerConfiguration(text: string, privateKey: SecretKey | undefined): PeerConfiguration {
+  const device = configLines({ interface: { privateKey }, peers: [] });
   const values = new Map<string, string[]>();
-  let interfaceSeen = false;
 
   for (const raw of text.split("\n")) {
     const line = raw.replace(/#.*/, "").trim();
@@ -37,17 +38,12 @@ export function readPeerConfiguration(text: string, privateKey: string): PeerCon
     const list = values.get(name) ?? [];
     for (const part of value.split(",")) list.push(part.trim());
     values.set(name, list);
-    if (name === "privatekey" || WG_QUICK_KEYS.includes(name)) continue;
-    device.push(line);
-    if (name === "[interface]") {
-      interfaceSeen = true;
-      device.push(`PrivateKey = ${privateKey}`);
-    }
+    if (!["[interface]", "privatekey", ...WG_QUICK_KEYS].includes(name)) device.push(line);
   }
 
   const mtu = values.get("mtu")?.[0];
   return {
-    device: `${(interfaceSeen ? device : ["[Interface]", `PrivateKey = ${privateKey}`, ...device]).join("\n")}\n`,
+    device: `${device.join("\n")}\n`,
     addresses: values.get("address") ?? [],
     mtu: mtu === undefined ? undefined : Number(mtu),
     allowedIPs: (values.get("allowedips") ?? []).filter((prefix) => prefix !== ""),
@@ -109,8 +105,6 @@ function splitOnce(line: string): string[] {
   const equals = line.indexOf("=");
   return equals < 0 ? [line] : [line.slice(0, equals).trim(), line.slice(equals + 1).trim()];
 }
-
-import { generateKeyPairSync } from "node:crypto";
 
 /** Both keys are in base64, as `wg` expects. */
 export function generateKeyPair(): { readonly privateKey: string; readonly publicKey: string } {

@@ -1,5 +1,6 @@
 /** Configures WireGuard on an external peer, such as a laptop, with `wg` and `ip`. */
 import { readFileSync, writeFileSync } from "node:fs";
+import { SecretKey } from "../../../wireguard/index.ts";
 import { LabError } from "../../errors.ts";
 import { addressCommand } from "../../network/internet.ts";
 import type { PathEnd } from "../../probes/paths.ts";
@@ -31,7 +32,7 @@ export interface ConnectOptions {
  * peer by its old port would become unreachable.
  */
 export async function connectPeer(host: LabHost, options: ConnectOptions): Promise<PathEnd> {
-  const configuration = readPeerConfiguration(options.configuration, options.privateKey);
+  const configuration = readPeerConfiguration(options.configuration, SecretKey.parse(options.privateKey));
   const own = ownAddresses(host, configuration);
   const mtu = configuration.mtu ?? DEFAULT_MTU;
   if (await linkExists(host, LINK)) {

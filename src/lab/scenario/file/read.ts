@@ -1,4 +1,6 @@
 /** Parses and validates a scenario file. */
+
+import { printable } from "../../../text/index.ts";
 import { LabError } from "../../errors.ts";
 import { SCENARIO_SCHEMA, type ScenarioFile } from "./schema.ts";
 import { readSource } from "./source.ts";
@@ -15,7 +17,7 @@ export class ScenarioFileError extends LabError {
       .sort((a, b) => a.line - b.line)
       .map(({ line, text }) => `  ${file}:${line}: ${text}`);
     const count = violations.length === 1 ? "1 error" : `${violations.length} errors`;
-    super("scenario", [`cannot use ${file}: ${count}`, ...lines].join("\n"));
+    super("scenario", [`cannot use ${file}: ${count}`, ...lines].map(printable).join("\n"));
     this.violations = violations;
   }
 }

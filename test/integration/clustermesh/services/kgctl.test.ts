@@ -7,13 +7,11 @@ import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, describe, it } from "node:test";
-import { processIo } from "../../../../src/cli/framework/io.ts";
+import { capturedIo } from "../../../../src/cli/framework/io.test-kit.ts";
 import { runKgctl } from "../../../../src/cli/kgctl/index.ts";
 import { fastClock, kubeconfigOf, type TestCluster } from "../clusters.ts";
 import { put, untilEqual, useServicesFixture } from "./fixture.ts";
 import { HTTP, serviceObject, sliceObject } from "./objects.ts";
-
-const REAL_IO = processIo();
 
 describe("kgctl with a running controller", () => {
   const { startClusterset, run } = useServicesFixture();
@@ -36,15 +34,11 @@ describe("kgctl with a running controller", () => {
     const url = `http://127.0.0.1:${(proxy.address() as AddressInfo).port}`;
     const kubeconfig = join(folder, "config");
     writeFileSync(kubeconfig, kubeconfigOf(cluster, "").replace(cluster.api.url, url));
-    let output = "";
-    const write = (text: string) => {
-      output += text;
-    };
-    const io = { ...REAL_IO, stdout: write, stderr: write, isTerminal: () => false };
+    const { io, output } = capturedIo();
     const code = await runKgctl([...line.split(" "), `--kubeconfig=${kubeconfig}`], io).finally(() =>
       proxy.close(),
     );
-    return `${output}exit ${code}`;
+    return `${output.all}exit ${code}`;
   }
 
   it("exports from two clusters, reports their problems, and unexports", async () => {

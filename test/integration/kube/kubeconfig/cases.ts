@@ -307,7 +307,7 @@ export function cases(servers: Servers): Record<string, Case> {
     "a plugin that needs a terminal": refused(exec("", { interactiveMode: "Always" }), /not a terminal/),
     "a missing plugin": refused(
       exec("", { command: "gone", installHint: "Run\nthis" }),
-      /install it:\nRun\nthis/,
+      /install it:\n {2}Run\n {2}this/,
     ),
     "a plugin that fails": refused(
       exec("", { command: "sh", args: ["-c", "exit 3", "wrong"] }),

@@ -1,6 +1,6 @@
 /** Two real API servers that are ready to be joined, and kgctl to join them with. */
 import { PEER_CRD } from "../../../../src/api/index.ts";
-import { processIo } from "../../../../src/cli/framework/io.ts";
+import { capturedIo } from "../../../../src/cli/framework/io.test-kit.ts";
 import { runKgctl as kgctl } from "../../../../src/cli/index.ts";
 import {
   CLUSTER_MESH_CRD,
@@ -25,7 +25,6 @@ import { configOf, type RealServer, startServer } from "./servers.ts";
 import { HAS_POLICIES } from "./versions.ts";
 
 /** Made once, because each call adds listeners to the standard streams. */
-const PROCESS_IO = processIo();
 
 const RBAC = { group: "rbac.authorization.k8s.io", version: "v1" };
 const ADMISSION = { group: "admissionregistration.k8s.io", version: "v1", namespaced: false };
@@ -101,12 +100,8 @@ export async function listObjects(members: readonly ClusterContext[]): Promise<r
 
 /** Runs kgctl and returns its exit code followed by its output. */
 export async function runCommand(args: readonly string[]): Promise<string> {
-  let output = "";
-  const append = (text: string) => {
-    output += text;
-  };
-  const io = { ...PROCESS_IO, stdout: append, stderr: append, line: async () => "" };
-  return `${await kgctl(args, io)} ${output}`;
+  const { io, output } = capturedIo();
+  return `${await kgctl(args, io)} ${output.all}`;
 }
 
 export function kubeconfigOf(members: readonly ClusterContext[]): string {

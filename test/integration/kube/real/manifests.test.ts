@@ -8,6 +8,7 @@ import { after, before, describe, it } from "node:test";
 import { PEER_CRD } from "../../../../src/api/index.ts";
 import { InputError } from "../../../../src/cli/framework/errors.ts";
 import { processIo } from "../../../../src/cli/framework/io.ts";
+import { encodeLines, type Lines } from "../../../../src/cli/framework/lines.ts";
 import { readDocuments } from "../../../../src/cli/manifests/documents.ts";
 import { loadObjects } from "../../../../src/cli/manifests/index.ts";
 import { decodeText } from "../../../../src/kube/yaml/index.ts";
@@ -139,7 +140,7 @@ describe("kubectl apply and the manifest reader", () => {
     const warnings: string[] = [];
     const io = {
       readBytes: async () => Buffer.from(text),
-      stderr: (line: string) => void warnings.push(line),
+      printError: (lines: Lines) => void warnings.push(encodeLines(lines)),
     };
     return { ...(await loadObjects(["-"], io)), warnings };
   }

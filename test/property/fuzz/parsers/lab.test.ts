@@ -216,14 +216,14 @@ describe("the lab's parsers", () => {
         (pinged, streamed, configured) => {
           readPing(pinged);
           readStream(streamed, window, timing);
-          readPeerConfiguration(configured, "KEY");
+          readPeerConfiguration(configured, undefined);
         },
       ),
       runs(100),
     );
     assertLinearTime(
       (size) => "AllowedIPs = 10.0.0.0/8\n".repeat(size),
-      (text) => readPeerConfiguration(text, "KEY"),
+      (text) => readPeerConfiguration(text, undefined),
       500,
     );
     assertLinearTime(
