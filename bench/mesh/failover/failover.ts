@@ -1,6 +1,6 @@
 /** Breaks gateways under traffic, and measures the outage of their locations. */
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Disruption, FaultSpec } from "../../../src/lab/index.ts";
+import { type Disruption, type FaultSpec, waitForStandby } from "../../../src/lab/index.ts";
 import { FailoverMesh, GATEWAY_FAULTS, NO_FAILBACK } from "../../../test/e2e/mesh/failover/support.ts";
 import {
   type Benchmark,
@@ -22,6 +22,7 @@ const LOSSY_MS = RUNS * 30_000;
 
 /** Three gateways and a follower, and a remote location whose second node routes as a follower. */
 const SIZES = { a: 4, b: 2 };
+const GATEWAYS = ["a1", "a2", "a3"];
 
 type FaultName = keyof typeof GATEWAY_FAULTS;
 
@@ -107,12 +108,16 @@ async function repeatFault(
   return runs;
 }
 
-/** Waits for the standbys, and then for a random part of a probe interval, so that runs hit all its phases. */
+/**
+ * Waits only for the standbys, so that the gateway that was just repaired must take over at once. It then waits for
+ * a random part of a probe interval, so that runs hit all its phases.
+ */
 async function againstLeader(mesh: FailoverMesh, fault: (host: string) => FaultSpec): Promise<FaultSpec> {
-  await mesh.settle();
-  await sleep(Math.random() * 200);
   const leader = await mesh.leader("a");
   if (leader === undefined) throw new Error("the location has no leader");
+  const standbys = GATEWAYS.filter((node) => node !== leader);
+  await Promise.all(standbys.map((node) => waitForStandby(mesh.lab.host(node))));
+  await sleep(Math.random() * 200);
   return fault(leader);
 }
 

@@ -1,7 +1,9 @@
 /** Observes failover: which gateway is active, and what the agents report. */
 import { containsAddress, parseAddress, parsePrefix } from "../../ip/index.ts";
 import type { AgentReport, FailoverStatus, LiveStatus } from "../../status/index.ts";
+import { LabError } from "../errors.ts";
 import type { LabHost } from "../hosts/host.ts";
+import { pollUntil } from "../wait.ts";
 
 /**
  * Returns the node to which `observer` would encrypt a packet for `address`. It reads the device, and asks no agent.
@@ -29,6 +31,22 @@ export async function observeLeader(
 /** Undefined if the agent does not answer, or is too old for failover. */
 export async function readFailoverStatus(node: LabHost): Promise<FailoverStatus | undefined> {
   return (await readLiveStatus(node))?.failover;
+}
+
+/**
+ * Waits for one standby only, so that a fault can follow a repair before the mesh has settled. The standby must
+ * also have a tunnel: until it knows of another location, it is ready only for a leader that is dead on the LAN.
+ * @throws LabError `timeout`
+ */
+export async function waitForStandby(node: LabHost, signal?: AbortSignal): Promise<void> {
+  let status: FailoverStatus | undefined;
+  const isReady = async (): Promise<boolean> => {
+    const live = await readLiveStatus(node);
+    status = live?.failover;
+    return status?.standby?.ready === true && live?.standbyTunnels !== undefined;
+  };
+  if (!(await pollUntil(isReady, { timeoutMs: 40_000, intervalMs: 200, signal })))
+    throw new LabError("timeout", `${node.name} did not become a ready standby: ${JSON.stringify(status)}`);
 }
 
 /** Whether the leader of the node's location has changed in the last milliseconds. */
