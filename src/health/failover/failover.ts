@@ -171,7 +171,7 @@ export class Failover {
     this.#toPrepare.clear();
     const claimsChanged = this.#claims.takeChange();
     return {
-      probes: this.#prober.take(),
+      probes: this.#prober.take(now),
       messages: this.#takeMessages(),
       prepare,
       claimsChanged,

@@ -71,7 +71,8 @@ export class LanEvidence {
   gather(remote: string | undefined, now: number): void {
     this.#startedAt ??= now;
     this.#extendPeriod(now);
-    if (!this.leader.isOverdue(now)) return;
+    // Waiting for the leader's timeout could make a working link look like one that has only just returned.
+    if (this.leader.silentSince >= now) return;
     for (const name of this.#nodes.keys()) if (name !== this.#context.leader) this.probe(name, now);
     this.probeRouter(now);
     if (remote !== undefined && this.#period === undefined) this.#context.send(remote, "ask");

@@ -22,6 +22,8 @@ export class ProbeHistory {
   gaps = 0;
   #smoothed: number | undefined;
   #variation = 0;
+  /** How long the last answer took, if it was too late to be measured. */
+  #lateMs = 0;
 
   get hasWorked(): boolean {
     return this.provenAt > NEVER;
@@ -36,8 +38,13 @@ export class ProbeHistory {
     return this.#smoothed ?? 0;
   }
 
-  /** How long an answer may take. The estimator is TCP's (RFC 6298). */
+  /** How long an answer may take. A late answer extends it until the next measurement. */
   get timeoutMs(): number {
+    return this.#expectedMs + this.#lateMs;
+  }
+
+  /** The estimator is TCP's (RFC 6298). */
+  get #expectedMs(): number {
     return this.roundTripMs + 4 * this.#variation + SLACK_MS;
   }
 
@@ -65,47 +72,66 @@ export class ProbeHistory {
     this.provenAt = Math.max(this.provenAt, sentAt);
     this.answeredAt = Math.max(this.answeredAt, arrivedAt);
     this.unanswered = this.unanswered.filter((time) => time > sentAt);
-    const delayMs = arrivedAt - sentAt;
+  }
+
+  /**
+   * @param isConfirmed whether to measure the delay even if it is longer than expected
+   * @returns whether it was measured
+   */
+  measure(delayMs: number, isConfirmed: boolean): boolean {
+    if (!isConfirmed && delayMs > this.#expectedMs) {
+      this.#lateMs = delayMs;
+      return false;
+    }
+    this.#lateMs = 0;
     const smoothed = this.#smoothed ?? delayMs;
     this.#variation += (Math.abs(delayMs - smoothed) - this.#variation) / 4;
     this.#smoothed = smoothed + (delayMs - smoothed) / 8;
+    return true;
   }
 }
 
 export type ProbeTarget = Omit<Probe, "id">;
 
 interface InFlight {
+  readonly target: ProbeTarget;
   readonly sentAt: number;
   readonly history: ProbeHistory;
+  /** If this probe repeats one whose answer was late: how long that answer took. */
+  readonly lateMs?: number;
   readonly onAnswer: ((sentAt: number, arrivedAt: number) => void) | undefined;
 }
 
+/**
+ * A late answer is ambiguous. The path may have become slower, or the probe may have waited out an outage in a queue,
+ * such as that of neighbour discovery or of a WireGuard handshake. Counting such a wait as a round trip would delay
+ * the next takeover by seconds. So a late answer proves the path but is not measured. Its probe is repeated now that
+ * the path works, and the quicker of the two is measured.
+ */
 export class Prober {
   /** When this process last resumed after a stall. */
   resumedAt = NEVER;
 
   readonly #inFlight = new Map<number, InFlight>();
+  readonly #toRepeat = new Map<ProbeHistory, InFlight>();
   #queued: Probe[] = [];
   #lastId = 0;
 
   /** @param onAnswer called before the history records the answer */
   send(target: ProbeTarget, history: ProbeHistory, now: number, onAnswer?: InFlight["onAnswer"]): void {
-    for (const [id, { sentAt }] of this.#inFlight) {
-      if (now - sentAt < EXPIRY_MS) break;
-      this.#inFlight.delete(id);
-    }
-    this.#lastId += 1;
-    this.#inFlight.set(this.#lastId, { sentAt: now, history, onAnswer });
-    this.#queued.push({ id: this.#lastId, path: target.path, kind: target.kind, target: target.target });
-    history.sent(now);
+    this.#start({ target, sentAt: now, history, onAnswer });
   }
 
   answered(id: number, arrivedAt: number): void {
     const probe = this.#inFlight.get(id);
     if (probe === undefined) return;
     this.#inFlight.delete(id);
-    probe.onAnswer?.(probe.sentAt, arrivedAt);
-    probe.history.answered(probe.sentAt, arrivedAt);
+    const { sentAt, history, lateMs } = probe;
+    probe.onAnswer?.(sentAt, arrivedAt);
+    history.answered(sentAt, arrivedAt);
+    const delayMs = Math.min(arrivedAt - sentAt, lateMs ?? Number.POSITIVE_INFINITY);
+    if (!history.measure(delayMs, lateMs !== undefined))
+      this.#toRepeat.set(history, { ...probe, lateMs: delayMs });
   }
 
   notSent(id: number): void {
@@ -114,9 +140,22 @@ export class Prober {
     probe?.history.notSent(probe.sentAt);
   }
 
-  take(): Probe[] {
+  take(now: number): Probe[] {
+    for (const probe of this.#toRepeat.values()) this.#start({ ...probe, sentAt: now });
+    this.#toRepeat.clear();
     const probes = this.#queued;
     this.#queued = [];
     return probes;
+  }
+
+  #start(probe: InFlight): void {
+    for (const [id, { sentAt }] of this.#inFlight) {
+      if (probe.sentAt - sentAt < EXPIRY_MS) break;
+      this.#inFlight.delete(id);
+    }
+    this.#lastId += 1;
+    this.#inFlight.set(this.#lastId, probe);
+    this.#queued.push({ id: this.#lastId, ...probe.target });
+    probe.history.sent(probe.sentAt);
   }
 }

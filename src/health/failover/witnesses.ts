@@ -59,7 +59,8 @@ export class Comparison {
   #agentHeardAt = NEVER;
   #echoAnsweredAt = NEVER;
   #usesTcp = false;
-  #ownDelays: number[] = [];
+  /** The last answers over the own tunnel. */
+  #ownAnswers: { readonly at: number; readonly delayMs: number }[] = [];
 
   constructor(kind: "witness" | "node", target: string) {
     this.kind = kind;
@@ -92,7 +93,7 @@ export class Comparison {
       this.own,
       now,
       (sentAt, answeredAt) => {
-        this.#ownDelays = [...this.#ownDelays.slice(-3), answeredAt - sentAt];
+        this.#ownAnswers = [...this.#ownAnswers.slice(-3), { at: answeredAt, delayMs: answeredAt - sentAt }];
         const bothFailed = this.own.missed(this.through.silentSince, sentAt) > OUTAGE_MISSES;
         if (bothFailed) this.#excuseUntil(sentAt, answeredAt + RECOVERY_MS);
       },
@@ -114,10 +115,12 @@ export class Comparison {
 
   /**
    * How long an answer through the leader may take. Congestion that has just begun shows on the own tunnel first,
-   * and the path through the leader crosses more links.
+   * and the path through the leader crosses more links. Answers from before the silence may have waited out an outage.
    */
   get timeoutMs(): number {
-    return Math.max(this.through.timeoutMs, 3 * (Math.max(0, ...this.#ownDelays) - this.through.roundTripMs));
+    const { silentSince, timeoutMs, roundTripMs } = this.through;
+    const delays = this.#ownAnswers.filter(({ at }) => at >= silentSince).map(({ delayMs }) => delayMs);
+    return Math.max(timeoutMs, 3 * (Math.max(0, ...delays) - roundTripMs));
   }
 
   /** Whether the own tunnel has answered since the leader fell silent, and still does. */

@@ -22,6 +22,8 @@ export interface Faults {
   lan?: "silent" | "carrier";
   /** A cut uplink, or a hung wireguard-go. */
   noTunnels?: boolean;
+  /** With `lan` or `noTunnels`: probes wait in a queue instead of being lost, and leave when the fault ends. */
+  queues?: boolean;
   noForwarding?: boolean;
   /** The nodes or locations to which its tunnel packets are lost. */
   blackHole?: readonly string[];
@@ -58,6 +60,8 @@ export class SimulatedNode {
   wakeAt = Number.POSITIVE_INFINITY;
   answers: { id: number; at: number }[] = [];
   inbox: { from: string; message: Message }[] = [];
+  /** Probes that wait for this node's LAN link or wireguard-go. */
+  queue: { at: number; send: () => void }[] = [];
   packets = 0;
   wakeups = 0;
 
@@ -76,6 +80,9 @@ export interface SimulationOptions {
 }
 
 const API_INTERVAL_MS = 500;
+
+/** Linux keeps packets this long while it resolves a neighbour. */
+const QUEUE_MS = 3_000;
 
 export class Simulation {
   now = 0;
@@ -150,6 +157,7 @@ export class Simulation {
     const node = this.node(name);
     const wasOff = node.faults.isOff;
     node.faults = faults;
+    for (const { at, send } of node.queue.splice(0)) if (this.now - at < QUEUE_MS) send();
     if (faults.isOff) this.stop(name);
     else if (wasOff) this.start(name);
     else this.#poll(node);
@@ -299,7 +307,14 @@ export class Simulation {
     }
   }
 
-  #probe(node: SimulatedNode, agent: Failover, { id, path, kind, target }: Probe): void {
+  #probe(node: SimulatedNode, agent: Failover, probe: Probe): void {
+    const { id, path, kind, target } = probe;
+    const gateway = path === "tunnel" ? node : this.#leaderOf(node, node.location);
+    const holder = holderOf(path, node, gateway);
+    if (holder !== undefined) {
+      holder.queue.push({ at: this.now, send: () => this.#probe(node, agent, probe) });
+      return;
+    }
     const answer = () => node.agent === agent && node.answers.push({ id, at: this.#clockOf(node) });
     if (kind === "router") {
       if (!this.#settings.hasRouter) agent.probeNotSent(id);
@@ -311,7 +326,6 @@ export class Simulation {
       if (this.#lan(node, other) && !isBlocked("icmp", node, other)) this.#cross(4, 0, answer);
       return;
     }
-    const gateway = path === "tunnel" ? node : this.#leaderOf(node, node.location);
     if (kind === "witness" && !gateway.leaders.has(target)) return;
     const remote = kind === "node" ? this.node(target) : this.#leaderOf(gateway, target);
     if (dropsProbe(path, node, gateway, remote)) return;
@@ -356,6 +370,12 @@ export class Simulation {
 
 function isBlocked(protocol: Protocol, ...nodes: SimulatedNode[]): boolean {
   return nodes.some(({ faults }) => faults.blocks?.includes(protocol));
+}
+
+/** The node in whose queue a probe waits. */
+function holderOf(path: Probe["path"], node: SimulatedNode, gateway: SimulatedNode) {
+  if (path !== "tunnel" && node.faults.lan) return node.faults.queues ? node : undefined;
+  return path !== "lan" && gateway.faults.noTunnels && gateway.faults.queues ? gateway : undefined;
 }
 
 function dropsProbe(path: Probe["path"], node: SimulatedNode, gateway: SimulatedNode, remote: SimulatedNode) {
