@@ -2,22 +2,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { metricOf } from "../../../../bench/mesh/demo-mesh.ts";
-import { assertFailover, FailoverMesh, GATEWAY_FAULTS, NO_FAILBACK } from "../failover/support.ts";
+import { assertFailover, FailoverMesh, GATEWAY_FAULTS, IPV6_ONLY, NO_FAILBACK } from "../failover/support.ts";
 import { eventually } from "../networks/support.ts";
 
 const SIZES = { a: 3, b: 1 };
 const FLAGS = ["--encapsulate=never", NO_FAILBACK];
 const DROP = GATEWAY_FAULTS["firewall that drops forwarding"];
-
-const ipv6Site = (name: string, site: number, size: number) => ({
-  name,
-  lan6: `fd00:${site}::/64`,
-  hosts: Array.from({ length: size }, (_, i) => ({
-    name: `${name}${i + 1}`,
-    public6: `2001:db8::${site}:${i + 1}`,
-  })),
-});
-const IPV6_ONLY = { podFamilies: ["IPv6"], places: [ipv6Site("a", 1, 3), ipv6Site("b", 2, 1)] };
 
 for (const [name, options] of Object.entries({
   "without routes to internal IPs": { flags: ["--route-internal-ip=false"] },

@@ -36,6 +36,18 @@ export const GATEWAY_FAULTS = {
   "inbound black hole": (host) => ({ fault: "drop", from: "b1", to: host, both: false }),
 } as const satisfies Record<string, (host: string) => FaultSpec>;
 
+const ipv6Site = (name: string, site: number, size: number) => ({
+  name,
+  lan6: `fd00:${site}::/64`,
+  hosts: Array.from({ length: size }, (_, i) => ({
+    name: `${name}${i + 1}`,
+    public6: `2001:db8::${site}:${i + 1}`,
+  })),
+});
+
+/** Scenario fields for three nodes in `a` and one in `b`, without IPv4. */
+export const IPV6_ONLY = { podFamilies: ["IPv6"], places: [ipv6Site("a", 1, 3), ipv6Site("b", 2, 1)] };
+
 export interface MeshOptions {
   /** The number of nodes in each location. @default { a: 3, b: 3 } */
   readonly sizes?: Readonly<Record<string, number>>;

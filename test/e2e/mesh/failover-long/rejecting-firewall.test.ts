@@ -1,0 +1,70 @@
+/** Without ICMP, standbys tell the leader's resets from a witness's on every kind of link, and with older agents. */
+import assert from "node:assert/strict";
+import { type TestContext, test } from "node:test";
+import { waitUntilSettled } from "../../../../src/lab/index.ts";
+import type { AgentReport } from "../../../../src/status/index.ts";
+import { release } from "../../release/compatibility/released.ts";
+import { JoinedPair } from "../failover/joined-clusters.ts";
+import {
+  assertReplaced,
+  dropForwardedIcmp,
+  filterForwarded,
+  REJECT_ALL,
+} from "../failover/rejecting-firewall.ts";
+import { FailoverMesh, IPV6_ONLY, type MeshOptions, NO_FAILBACK } from "../failover/support.ts";
+import { eventually } from "../networks/support.ts";
+
+const RELEASED = release("6704dade");
+
+const MESHES: Record<string, MeshOptions> = {
+  IPIP: { flags: ["--encapsulate=always", NO_FAILBACK] },
+  "IPv6 and VXLAN": {
+    scenario: { ...IPV6_ONLY, kg: ["--encapsulate=always", "--subnet=fd04::/64", NO_FAILBACK] },
+  },
+};
+
+async function startWithoutIcmp(t: TestContext, options: MeshOptions): Promise<FailoverMesh> {
+  const mesh = await FailoverMesh.start({ sizes: { a: 3, b: 1 }, ...options });
+  t.after(() => mesh.stop());
+  await dropForwardedIcmp(mesh.lab.nodes);
+  return mesh;
+}
+
+for (const [name, options] of Object.entries(MESHES)) {
+  test(`a rejecting leader is replaced with ${name}`, async (t) => {
+    const mesh = await startWithoutIcmp(t, options);
+    await assertReplaced(mesh, REJECT_ALL);
+    await assertReplaced(mesh, "reject");
+  });
+}
+
+test("a rejecting leader is replaced while it and the witness run the last release", async (t) => {
+  const mesh = await startWithoutIcmp(t, { flags: [NO_FAILBACK] });
+  for (const host of [mesh.lab.host("a1"), mesh.lab.host("b1")]) {
+    await host.stopKg();
+    await host.startKg({ command: [`${RELEASED}/bin/kg`], flags: host.kgOptions.flags });
+  }
+  await assertReplaced(mesh, REJECT_ALL);
+});
+
+test("a rejecting leader is replaced when the only witness is a joined cluster", async (t) => {
+  const pair = await JoinedPair.start();
+  t.after(() => pair.stop());
+  await dropForwardedIcmp(pair.lab.nodes);
+  await waitUntilSettled(pair.lab.nodes, { paths: [] });
+  const leader = await pair.leader();
+  await filterForwarded(pair.lab.host(leader), REJECT_ALL);
+  await pair.waitForLeader((next) => next !== leader);
+});
+
+test("without failover, the path checks report a rejecting leader", async (t) => {
+  const mesh = await startWithoutIcmp(t, { flags: ["--failover=false"] });
+  await filterForwarded(mesh.lab.host("a1"), REJECT_ALL);
+  await eventually(async () => {
+    const report: AgentReport = JSON.parse(await mesh.network.page("a2", "/status"));
+    assert.deepEqual(
+      report.live?.paths?.broken.map(({ cause }) => cause),
+      ["not-forwarded"],
+    );
+  }, 60_000);
+});
