@@ -2,6 +2,7 @@
 ##
 ## Variables:
 ##   SUITES="a b"        test, test-full: run only these suites
+##   SEED=N              fuzz: repeat the run with this seed
 ##   ONCE=1              demos: run the checks, then exit
 ##   FAILOVER=1          demo: unplug a gateway and print the outage
 ##   WIREGUARD=userspace demos: use wireguard-go even if the kernel has WireGuard
@@ -33,6 +34,11 @@ lint: node_modules/.package-lock.json ## Check formatting, lint rules, types and
 .PHONY: unit
 unit: node_modules/.package-lock.json ## Run unit and seeded property tests, and check import rules and generated files
 	node scripts/suites.mjs unit
+
+.PHONY: fuzz
+fuzz: node_modules/.package-lock.json ## Run the property tests and simulations with new seeds; no other target does
+	@seed=$(or $(SEED),$$(shuf -i 1-2000000000 -n 1)); echo "To repeat this run: make fuzz SEED=$$seed"; \
+	FUZZ_SEED=$$seed FAILOVER_FIRST_SEED=$$seed node scripts/suites.mjs unit fuzz
 
 .PHONY: fix
 fix: node_modules/.package-lock.json ## Format the code and apply automatic lint fixes

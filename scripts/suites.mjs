@@ -7,7 +7,7 @@ import { once } from "node:events";
 import { closeSync, mkdirSync, openSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import { basename, dirname } from "node:path";
-import { environmentOf, readReport, reportFile, testFiles } from "./suites/process.mjs";
+import { containment, environmentOf, readReport, reportFile, testFiles } from "./suites/process.mjs";
 import { schedule } from "./suites/schedule.mjs";
 import { SUITES } from "./suites/table.mjs";
 
@@ -116,10 +116,7 @@ async function attempt(job, log) {
   const missing = job.after.find(({ result }) => result.failures.length > 0);
   if (missing !== undefined) return { passed: 0, failures: [`not run, because ${missing.command} failed`] };
   rmSync(reportFile(job.name), { force: true });
-  const [program, ...args] =
-    job.command === undefined
-      ? [process.execPath, "scripts/test.mjs", job.name, ...job.paths]
-      : ["timeout", "--verbose", "--kill-after=10", COMMAND_TIMEOUT, "sh", "-c", job.command];
+  const [program, ...args] = commandLine(job);
   const env = job.command === undefined ? { ...process.env, KILOMESH_BUILT: "1" } : environmentOf(job);
   const file = openSync(log, "a");
   // Linux may divide CPU time by session, and each lab daemon has its own, so give each job one too.
@@ -132,6 +129,13 @@ async function attempt(job, log) {
   if (status !== 0 && report.failures.length === 0)
     report.failures.push(`ended with ${signal ?? status}; see ${log}`);
   return report;
+}
+
+function commandLine({ suite, name, command, paths }) {
+  if (command === undefined) return [process.execPath, "scripts/test.mjs", name, ...paths];
+  const limited = ["timeout", "--verbose", "--kill-after=10", COMMAND_TIMEOUT, "sh", "-c", command];
+  // Setup installs packages, which must see the machine's own processes.
+  return suite === "setup" ? limited : [...containment(name), ...limited];
 }
 
 function interrupt(signal) {

@@ -9,22 +9,11 @@ import { spawnSync } from "node:child_process";
 import { existsSync, mkdirSync, rmSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import { build } from "esbuild";
-import { environmentOf, isBelow, readReport, reportFile, testFiles } from "./suites/process.mjs";
+import { containment, environmentOf, isBelow, readReport, reportFile, testFiles } from "./suites/process.mjs";
 import { BUILD, SUITES } from "./suites/table.mjs";
 
 /** Twice the time of the longest suite on two slow, shared cores. */
 const DEFAULT_LIMIT_MINUTES = 40;
-
-/** Runs the tests, then kills every process in their namespaces, because a failed test may leak a daemon. */
-const RUN_AND_CLEAN_UP = `"$@"
-status=$?
-for process in /proc/[0-9]*; do
-  pid=\${process#/proc/}
-  [ "$pid" = $$ ] || [ "$pid" = $PPID ] && continue
-  [ $process/ns/net -ef /proc/$$/ns/net ] || [ $process/ns/mnt -ef /proc/$$/ns/mnt ] || continue
-  kill -9 "$pid" 2>/dev/null
-done
-exit $status`;
 
 const root = dirname(import.meta.dirname);
 const [suite, ...rest] = process.argv.slice(2);
@@ -67,7 +56,9 @@ process.exit(summarize(status));
 async function bundleTests() {
   await build({
     stdin: {
-      contents: files.map((file) => `import ${JSON.stringify(resolve(file))};`).join("\n"),
+      contents: ["scripts/suites/seed.mjs", ...files]
+        .map((file) => `import ${JSON.stringify(resolve(file))};`)
+        .join("\n"),
       resolveDir: root,
     },
     outfile: bundle,
@@ -102,7 +93,6 @@ function runTests() {
     env: environmentOf(settings),
     stdio: "inherit",
     timeout: limitMinutes * 60_000,
-    killSignal: "SIGKILL",
   });
   if (run.error?.code === "ETIMEDOUT") console.error(`suite ${suite}: killed after ${limitMinutes} minutes`);
   else if (run.error !== undefined) console.error(`cannot run suite ${suite}: ${run.error.message}`);
@@ -113,21 +103,21 @@ function reporter(name, destination) {
   return [`--test-reporter=${name}`, `--test-reporter-destination=${destination}`];
 }
 
-/** The command prefix that runs the tests in their own namespaces, if their suite requires that. */
+/** The command prefix that runs the tests in their own namespaces. */
 function isolation() {
-  const isolated = [settings, ...owners].find(({ unshare }) => unshare !== undefined);
-  if (isolated === undefined) return [];
+  const isolated = [settings, ...owners].find(({ ownNetwork }) => ownNetwork);
+  if (isolated === undefined) return containment(suite);
   if (process.getuid() !== 0) {
     console.error(
       `cannot run suite ${suite}: it creates network namespaces and needs root (run it with sudo)`,
     );
     process.exit(summarize(1));
   }
-  const hide = isolated.hide === undefined ? "" : `mount -t tmpfs tmpfs ${isolated.hide} || exit 1`;
-  if (isolated.hide !== undefined) mkdirSync(isolated.hide, { recursive: true });
-  // Both must always be new: the clean-up kills every process that shares either of them.
-  const flags = ["--net", "--mount", ...isolated.unshare];
-  const namespaces = ["unshare", ...flags, "sh", "-c", `${hide}\n${RUN_AND_CLEAN_UP}`, "sh"];
+  const namespaces = containment(suite, isolated);
+  if (isolated.hide !== undefined) {
+    mkdirSync(isolated.hide, { recursive: true });
+    namespaces.push("sh", "-c", 'mount -t tmpfs tmpfs "$0" && exec "$@"', isolated.hide);
+  }
   // The guest times out a minute earlier, so that it can still print its console.
   const guest = [process.execPath, "scripts/guest/run.mjs", `--minutes=${limitMinutes - 1}`];
   return isolated.guest ? [...guest, ...namespaces] : namespaces;

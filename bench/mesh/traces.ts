@@ -1,6 +1,8 @@
 /** Finds what a lab left on the machine: files, processes, namespaces, mounts and network changes. */
+
 import { execFileSync } from "node:child_process";
 import { readdirSync, readFileSync, readlinkSync } from "node:fs";
+import { tmpdir } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
 
 export type Traces = ReadonlySet<string>;
@@ -45,9 +47,9 @@ function network(): string[] {
 }
 
 function files(): string[] {
-  const folders = readdirSync("/tmp").filter((name) => name.startsWith("kilomesh-lab."));
+  const folders = readdirSync(tmpdir()).filter((name) => name.startsWith("kilomesh-lab."));
   const sockets = entries("/run/wireguard").filter((name) => name.endsWith(".sock"));
-  return [...folders.map((name) => `folder /tmp/${name}`), ...sockets.map((name) => `socket ${name}`)];
+  return [...folders.map((name) => `folder ${tmpdir()}/${name}`), ...sockets.map((name) => `socket ${name}`)];
 }
 
 function mounts(): string[] {

@@ -6,6 +6,7 @@
 // exits with 1. QEMU itself occasionally freezes, so a guest that prints nothing for --silence minutes is
 // restarted once. A test that really hangs will hang again.
 import { execFileSync, spawn, spawnSync } from "node:child_process";
+import { once } from "node:events";
 import {
   copyFileSync,
   cpSync,
@@ -14,9 +15,11 @@ import {
   readdirSync,
   readFileSync,
   rmSync,
+  statSync,
   symlinkSync,
   writeFileSync,
 } from "node:fs";
+import { createServer } from "node:net";
 import { dirname, join } from "node:path";
 
 const root = dirname(dirname(import.meta.dirname));
@@ -51,6 +54,7 @@ const image = execFileSync("sh", [join(import.meta.dirname, "image.sh")], {
   encoding: "utf8",
   stdio: ["ignore", "pipe", "inherit"],
 }).trim();
+await lockFolder();
 prepareFolder();
 makeInitramfs();
 process.exitCode = await boot();
@@ -69,17 +73,17 @@ function readArguments(args) {
   return { ...limits, command };
 }
 
-/**
- * Writes the files that the guest reads after switching root. Only one guest can use the folder at a time.
- */
+/** Only one guest can use the folder at a time. The kernel frees an abstract socket when its process ends. */
+async function lockFolder() {
+  const { dev, ino } = statSync(root);
+  const lock = createServer().listen(`\0kilomesh-guest.${dev}.${ino}`).unref();
+  await once(lock, "listening").catch(() => fail("another guest of this checkout runs; wait until it exits"));
+}
+
+/** Writes the files that the guest reads after switching root. */
 function prepareFolder() {
-  const runner = join(folder, "runner");
-  const other = existsSync(runner) ? readFileSync(runner, "utf8") : "";
-  if (other !== "" && isGuestRunner(other))
-    fail(`another guest of this checkout runs (process ${other}); wait until it exits`);
   rmSync(folder, { recursive: true, force: true });
   mkdirSync(folder, { recursive: true });
-  writeFileSync(runner, String(process.pid));
   copyFileSync(join(image, "bin/busybox"), join(folder, "busybox"));
   copyFileSync(join(import.meta.dirname, "main.sh"), join(folder, "main.sh"));
   symlinkSync(image, join(folder, "image"));
@@ -89,11 +93,6 @@ function prepareFolder() {
     .join("");
   const line = command.map(shellQuote).join(" ");
   writeFileSync(join(folder, "command.sh"), `${environment}cd ${shellQuote(root)} && ${line}\n`);
-}
-
-function isGuestRunner(pid) {
-  const commandLine = `/proc/${pid}/cmdline`;
-  return existsSync(commandLine) && readFileSync(commandLine, "utf8").includes("guest/run.mjs");
 }
 
 function makeInitramfs() {

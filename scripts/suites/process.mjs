@@ -1,5 +1,5 @@
-// The environment, files and report of a test process. Paths are relative to the repository root.
-import { execFileSync } from "node:child_process";
+// The environment, namespaces, files and report of a test process. Paths are relative to the repository root.
+import { execFileSync, spawnSync } from "node:child_process";
 import { existsSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { dirname, join, relative } from "node:path";
 import { KUBECTL } from "./table.mjs";
@@ -10,6 +10,22 @@ export function environmentOf({ defaults, env, needs = [] }) {
   if (needs.includes(KUBECTL))
     all.PATH = `${dirname(execFileSync(KUBECTL, { encoding: "utf8" }))}:${all.PATH}`;
   return all;
+}
+
+/**
+ * The command prefix that contains a test process (see contain.sh). It is empty, after a notice, where a user or
+ * a container may not create namespaces, so that `make check` still runs there.
+ */
+export function containment(name, { ownNetwork = false } = {}) {
+  const flags = ["--pid", "--fork", "--kill-child", "--mount-proc"];
+  if (process.getuid() !== 0) flags.push("--map-current-user");
+  if (ownNetwork) flags.push("--net");
+  else if (spawnSync("unshare", [...flags, "true"]).status !== 0) {
+    console.error(`${name}: cannot create a PID namespace, so leaked processes will keep running`);
+    return [];
+  }
+  const script = ["sh", "scripts/suites/contain.sh", reportFile(name), flags.join(" ")];
+  return ["setpriv", "--pdeathsig", "TERM", ...script];
 }
 
 /** The test files at or below `paths`, sorted. */

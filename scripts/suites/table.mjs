@@ -1,17 +1,17 @@
 // The test suites, in the order in which they start: long ones first, so that short ones fill the gaps.
 //
-//   paths     test files, or folders of them; `leaveOut` names exceptions
-//   command   a shell command to run instead of test files
-//   full      part of `make test-full` only
-//   split     one process per file, for tests that mostly wait; files listed in `alone` run exclusively
-//   weight    how many of the runner's slots a process takes (default 1)
-//   lock      processes with the same lock run one at a time, because they share a folder in .build
-//   needs     shell commands that provide programs; each runs once, before the suite
-//   env       variables for the tests; `defaults` are those that the caller may override
-//   unshare   gives the suite its own network and mount namespaces; lists further flags of unshare(1)
-//   hide      a folder that is an empty tmpfs in those namespaces
-//   guest     run on Debian's kernel in an emulated machine (scripts/guest)
-//   minutes   the time limit of each process
+//   paths       test files, or folders of them; `leaveOut` names exceptions
+//   command     a shell command to run instead of test files
+//   full        part of `make test-full` only
+//   split       one process per file, for tests that mostly wait; those in `alone` run exclusively
+//   weight      how many of the runner's slots a process takes (default 1)
+//   lock        processes with the same lock run one at a time, because they share a folder in .build
+//   needs       shell commands that provide programs; each runs once, before the suite
+//   env         variables for the tests; `defaults` are those that the caller may override
+//   ownNetwork  each process gets its own network namespace, besides its PID and mount namespaces
+//   hide        with ownNetwork, a folder that is replaced by an empty tmpfs
+//   guest       run on Debian's kernel in an emulated machine (scripts/guest)
+//   minutes     the time limit of each process
 import { spawnSync } from "node:child_process";
 import { homedir } from "node:os";
 
@@ -32,7 +32,7 @@ const LAST_RELEASE = "scripts/last-release.sh";
 const LAST_IMAGE = `${LAST_RELEASE} image`;
 const FIRST_RELEASE = `KILOMESH_RELEASE=36eba79 ${LAST_RELEASE}`;
 
-const SANDBOX = { unshare: ["--fork", "--kill-child"], hide: "/run/wireguard" };
+const SANDBOX = { ownNetwork: true, hide: "/run/wireguard" };
 
 const IN_GUEST = {
   ...SANDBOX,
@@ -47,9 +47,6 @@ const IN_GUEST = {
 
 const LAB = { split: true, needs: [BUILD, KUBECTL] };
 const LAB_WITH_RELEASES = { ...LAB, needs: [...LAB.needs, LAST_RELEASE, FIRST_RELEASE] };
-
-/** This test identifies namespaces by inode number, and a concurrent lab would reuse those numbers. */
-const LEFTOVERS = "test/e2e/mesh/lab/leftovers.test.ts";
 
 /** This test has a limit of 3 s for agents, kgctl and a browser together. */
 const MAP_FAILOVER = "test/e2e/dashboard/failover.test.ts";
@@ -79,7 +76,6 @@ export const SUITES = {
       "test/property/networks",
     ],
     weight: 2,
-    defaults: { FUZZ_SEED: "20261217" },
   },
   e2e: {
     paths: ["test/e2e/cluster/mesh.test.ts"],
@@ -88,7 +84,7 @@ export const SUITES = {
     lock: "cluster",
   },
   "fault-table": { ...LAB, paths: ["test/e2e/mesh/fault-table"] },
-  lab: { ...LAB, paths: ["test/e2e/mesh/lab"], alone: [LEFTOVERS] },
+  lab: { ...LAB, paths: ["test/e2e/mesh/lab"] },
   networks: { ...LAB, paths: ["test/e2e/mesh/networks"] },
   failover: { ...LAB, paths: ["test/e2e/mesh/failover"] },
   kgctl: { ...LAB, paths: ["test/e2e/kgctl"] },
@@ -111,7 +107,7 @@ export const SUITES = {
   package: { paths: ["test/e2e/release/package"], weight: 2, needs: [KUBECTL] },
   clustermesh: { ...LAB, paths: ["test/integration/clustermesh"] },
   // Go never uses a proxy for loopback addresses, so these tests add others in their own namespace.
-  kubeconfig: { paths: ["test/integration/kube/kubeconfig"], needs: [BUILD, KUBECTL], unshare: [] },
+  kubeconfig: { paths: ["test/integration/kube/kubeconfig"], needs: [BUILD, KUBECTL], ownNetwork: true },
   "meshmesh-parts": {
     paths: ["test/integration/meshmesh"],
     split: true,
@@ -120,10 +116,11 @@ export const SUITES = {
   memberlist: { paths: ["test/integration/memberlist"], needs: [GO, "scripts/memberlist.sh"] },
   contract: { paths: ["test/integration/kube/contract"] },
   "linux-device": { ...SANDBOX, paths: ["test/integration/linux/device"], needs: [BUILD, NFT], split: true },
-  linux: { paths: ["test/integration/linux/host"], needs: [BUILD], unshare: [] },
+  linux: { paths: ["test/integration/linux/host"], needs: [BUILD], ownNetwork: true },
   apiserver: { paths: ["test/integration/lab/apiserver"], needs: [HELM] },
   docs: { paths: ["test/repo/docs"], needs: [BUILD, KUBECTL, HELM] },
   charts: { paths: ["test/repo/charts"], needs: [HELM, "scripts/promtool.sh"] },
+  runner: { paths: ["test/integration/runner"] },
   oracle: { paths: ["test/property/oracle"] },
   workflows: {
     command: '"$(scripts/tool.sh actionlint)" .github/workflows/*',
@@ -219,7 +216,6 @@ export const SUITES = {
   "lab-real": {
     full: true,
     paths: ["test/e2e/mesh/lab"],
-    alone: [LEFTOVERS],
     split: true,
     weight: 2,
     needs: [BUILD, KUBECTL, API_SERVER],
@@ -246,7 +242,8 @@ export const SUITES = {
     full: true,
     paths: ["test/property/failover", "test/property/fuzz"],
     weight: 2,
-    defaults: { FUZZ: "30", FAILOVER_SEEDS: "10" },
+    // Another seed than in `unit`, whose cases would otherwise be repeated.
+    defaults: { FUZZ: "30", FUZZ_SEED: "1751933593", FAILOVER_SEEDS: "10" },
   },
   demos: {
     full: true,

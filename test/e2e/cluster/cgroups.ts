@@ -1,6 +1,5 @@
 /** Names and removes the nodes' cgroups, which outlive the lab's namespaces. */
-import { existsSync, readdirSync, rmdirSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { existsSync, readdirSync, readFileSync, rmdirSync } from "node:fs";
 import { basename, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Lab, LabHost } from "../../../src/lab/index.ts";
@@ -15,11 +14,12 @@ export function cgroupOf(lab: Lab, host: LabHost): string {
   return `${basename(lab.state.path)}.${host.name}`;
 }
 
-/** Removes the cgroups of killed labs, which are recognized by their missing state folder. */
+/** Removes the cgroups of killed labs. Unlike `cgroup.procs`, `pids.current` also counts in other PID namespaces. */
 export async function removeStaleCgroups(): Promise<void> {
   for (const name of new Set(hierarchies().flatMap((folder) => readdirSync(folder)))) {
-    const lab = /^(kilomesh-lab\..+)\.[^.]+$/.exec(name)?.[1];
-    if (lab !== undefined && !existsSync(join(tmpdir(), lab))) await removeCgroups(name);
+    const counts = hierarchies().map((folder) => join(folder, name, "pids.current"));
+    const isInUse = (file: string) => existsSync(file) && Number(readFileSync(file, "utf8")) > 0;
+    if (name.startsWith("kilomesh-lab.") && !counts.some(isInUse)) await removeCgroups(name);
   }
 }
 

@@ -409,7 +409,11 @@ export function settled(options: SimulationOptions): Simulation {
   return mesh;
 }
 
-/** FAILOVER_SEEDS multiplies the number of seeds. */
+/** FAILOVER_SEEDS multiplies the number of seeds, and `make fuzz` draws the first. */
 export function seeds(count: number): number[] {
-  return Array.from({ length: count * Number(process.env.FAILOVER_SEEDS ?? 1) }, (_, index) => index + 1);
+  const { FAILOVER_SEEDS = 1, FAILOVER_FIRST_SEED = 1 } = process.env;
+  return Array.from(
+    { length: count * Number(FAILOVER_SEEDS) },
+    (_, index) => index + Number(FAILOVER_FIRST_SEED),
+  );
 }

@@ -1,9 +1,9 @@
 /** Tests of the test runner. */
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
-import { cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { resolve } from "node:path";
+import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { describe, it } from "node:test";
+import { runSuites } from "./runner.ts";
 
 const BEGIN = 'import { test } from "node:test";\n';
 
@@ -60,22 +60,12 @@ describe("scripts/suites.mjs", () => {
 
   it("repeats a stalled measurement only if the machine paused, and only once", () => {
     const stall = `echo "fail stalled: it sent 1 of 200 pings" | tee .build/one.report`;
-    // The runner is the parent of timeout(1), which is the parent of this shell.
-    const pause = "runner=$(ps -o ppid= $PPID); kill -STOP $runner; sleep 1.2; kill -CONT $runner; sleep 0.2";
-    const output = runSuites({ one: { command: `${pause}; echo attempt; ${stall}` } }, []);
+    const pause = "until test -e paused; do sleep 0.05; done; kill -STOP $!; sleep 1.2; kill -CONT $!";
+    const command = `touch paused; until test -e resumed; do sleep 0.05; done; sleep 0.2; echo attempt; ${stall}`;
+    const output = runSuites({ one: { command } }, [], `${pause}; touch resumed`);
     assert.equal(output.match(/^attempt$/gm)?.length, 2);
     assert.match(output, /\n0 passed, 1 failed\nexit 1$/);
     assert.doesNotMatch(runSuites({ one: { command: stall } }, []), /repeating/);
-  });
-
-  it("gives an isolated suite both namespaces whose processes it kills afterwards", (t) => {
-    // This unshare only prints its flags, so that a failure of the test kills nothing.
-    const folder = resolve(mkdtempSync(".build/unshare-"));
-    t.after(() => rmSync(folder, { recursive: true }));
-    writeFileSync(`${folder}/unshare`, '#!/bin/sh\necho "flags: $1 $2 $3"', { mode: 0o755 });
-    const one = { paths: ["test"], unshare: ["--fork"], env: { PATH: `${folder}:${process.env.PATH}` } };
-    const expected = process.getuid?.() === 0 ? /flags: --net --mount --fork/ : /needs root/;
-    assert.match(runSuites({ one }, [passing]), expected);
   });
 
   it("keeps apart suites that share a lock or exceed the slots", () => {
@@ -85,23 +75,6 @@ describe("scripts/suites.mjs", () => {
     }
   });
 });
-
-/** Runs a copy of the runner with another table of suites, and returns its output and exit code. */
-function runSuites(suites: object, tests: readonly string[]): string {
-  const root = mkdtempSync(".build/runner-");
-  cpSync("scripts", `${root}/scripts`, { recursive: true });
-  const table = `export const KUBECTL = "", BUILD = "", SUITES = ${JSON.stringify(suites)};`;
-  writeFileSync(`${root}/scripts/suites/table.mjs`, table);
-  mkdirSync(`${root}/test`);
-  for (const [index, source] of tests.entries()) writeFileSync(`${root}/test/${index}.test.ts`, source);
-  const args = [`${root}/scripts/suites.mjs`, ...Object.keys(suites)];
-  const { status, stdout } = spawnSync(process.execPath, args, {
-    env: { PATH: process.env.PATH },
-    encoding: "utf8",
-  });
-  rmSync(root, { recursive: true });
-  return `${stdout}exit ${status}`;
-}
 
 function run(name: string, source: string): { status: number | null; passed: number; failed: number } {
   const folder = `.build/runner-fixture-${name}`;

@@ -1,6 +1,8 @@
 /** Runs `lab demo` and checks how it handles signals and killed processes. */
+
 import assert from "node:assert/strict";
 import { execFileSync, spawnSync } from "node:child_process";
+import { tmpdir } from "node:os";
 import { after, before, describe, test } from "node:test";
 import { detectWireguard } from "../../../../src/lab/index.ts";
 import { RunningDemo } from "./running-demo.ts";
@@ -100,8 +102,8 @@ describe("a running demo", () => {
     const [folder] = demo.leftovers;
     const storage =
       process.env.LAB_API === "real"
-        ? `etcd.* --data-dir=/tmp/${folder}/`
-        : `node .*lab.cjs apiserver /tmp/${folder}/`;
+        ? `etcd.* --data-dir=${tmpdir()}/${folder}/`
+        : `node .*lab.cjs apiserver ${tmpdir()}/${folder}/`;
     const server = execFileSync("pgrep", ["-f", `^[^ ]*${storage}`])
       .toString()
       .trim();

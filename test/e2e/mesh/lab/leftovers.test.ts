@@ -1,7 +1,9 @@
 import assert from "node:assert/strict";
 import { type ChildProcess, execFileSync, spawn } from "node:child_process";
+import { randomUUID } from "node:crypto";
 import { once } from "node:events";
 import { existsSync, readdirSync, readFileSync, readlinkSync } from "node:fs";
+import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { describe, test } from "node:test";
@@ -126,7 +128,7 @@ function spawnLab(): ChildProcess {
   return spawn(process.execPath, [PROGRAM], { stdio: ["ignore", "pipe", "inherit"] });
 }
 
-const PROGRAM = join(process.cwd(), ".build", `lab-to-kill.${process.pid}.mjs`);
+const PROGRAM = join(process.cwd(), ".build", `lab-to-kill.${randomUUID()}.mjs`);
 
 async function bundled(): Promise<void> {
   await build({
@@ -176,7 +178,7 @@ function processesThatMention(text: string): string[] {
 }
 
 function foldersOf(pid: number | undefined): string[] {
-  return readdirSync("/tmp").filter((name) => name.startsWith(`kilomesh-lab.${pid}.`));
+  return readdirSync(tmpdir()).filter((name) => name.startsWith(`kilomesh-lab.${pid}.`));
 }
 
 function readOr(read: () => string): string {

@@ -1,8 +1,10 @@
 /** `lab run`: exit codes, reports and signals. */
+
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { readdirSync } from "node:fs";
+import { tmpdir } from "node:os";
 import { describe, test } from "node:test";
 import { detectWireguard } from "../../../../src/lab/index.ts";
 import type { Report } from "../../../../src/lab/run/report-schema.ts";
@@ -192,7 +194,7 @@ ends: [pods]
     assert.equal(status, 0, stderr);
     assert.match(stderr, /a {5}nsenter -t \d+ -a {2}pod-a 10\.244\.1\.2/);
     assert.deepEqual(
-      readdirSync("/tmp").filter((name) => name.startsWith(`kilomesh-lab.${child.pid}.`)),
+      readdirSync(tmpdir()).filter((name) => name.startsWith(`kilomesh-lab.${child.pid}.`)),
       [],
     );
   });

@@ -1,8 +1,10 @@
 /** Runs `lab demo` as a child process and collects its output. */
+
 import assert from "node:assert/strict";
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { readdirSync } from "node:fs";
+import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 
@@ -52,6 +54,6 @@ export class RunningDemo {
   }
 
   get leftovers(): string[] {
-    return readdirSync("/tmp").filter((name) => name.startsWith(`kilomesh-lab.${this.process.pid}.`));
+    return readdirSync(tmpdir()).filter((name) => name.startsWith(`kilomesh-lab.${this.process.pid}.`));
   }
 }

@@ -1,5 +1,7 @@
 /** `lab run` must check the converged mesh, even if agents publish their annotations late. */
+
 import assert from "node:assert/strict";
+import { randomUUID } from "node:crypto";
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
@@ -22,7 +24,7 @@ https.request = (...call) => {
 };
 `;
 
-const preload = join(process.cwd(), ".build", `slow-agents.${process.pid}.cjs`);
+const preload = join(process.cwd(), ".build", `slow-agents.${randomUUID()}.cjs`);
 
 before(() => {
   mkdirSync(join(process.cwd(), ".build"), { recursive: true });

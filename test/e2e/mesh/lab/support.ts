@@ -1,4 +1,5 @@
 /** Lab options for tests that run without the built programs. */
+import { randomUUID } from "node:crypto";
 import { chmodSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { build } from "esbuild";
@@ -14,7 +15,7 @@ export function labProgram(): Promise<string> {
 }
 
 async function bundle(): Promise<string> {
-  const outfile = join(process.cwd(), ".build", `lab-for-tests.${process.pid}.cjs`);
+  const outfile = join(process.cwd(), ".build", `lab-for-tests.${randomUUID()}.cjs`);
   await build({
     entryPoints: [join(process.cwd(), "bin/lab.ts")],
     outfile,
@@ -30,7 +31,7 @@ async function bundle(): Promise<string> {
 
 /** Returns lab options whose agent is a stub: a script that configures its node and then sleeps. */
 export async function stubAgentOptions(plans: readonly NodePlan[]): Promise<LabOptions> {
-  const script = join(process.cwd(), ".build", `stub-agent.${process.pid}.sh`);
+  const script = join(process.cwd(), ".build", `stub-agent.${randomUUID()}.sh`);
   mkdirSync(join(process.cwd(), ".build"), { recursive: true });
   writeFileSync(script, plans.map((plan) => plan.script).join("\n") + WAIT);
   chmodSync(script, 0o700);

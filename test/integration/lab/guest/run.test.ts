@@ -63,7 +63,7 @@ test("the guest exits with its runner, even after SIGKILL", async () => {
   const second = await run(["true"]);
   assert.match(
     second.output,
-    /another guest of this checkout runs \(process \d+\)/,
+    /another guest of this checkout runs/,
     "a second guest must be refused, because it would stop the first",
   );
   runner.kill("SIGKILL");

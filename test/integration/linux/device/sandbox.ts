@@ -13,40 +13,15 @@ import { setTimeout as sleep } from "node:timers/promises";
  * that named namespaces are not visible outside.
  */
 export function assertSandbox(): void {
-  for (const kind of ["net", "mnt"]) {
-    const own = readlinkSync(`/proc/self/ns/${kind}`);
-    const others = ancestors()
-      .map((pid) => namespaceOf(pid, kind))
-      .filter((other) => other !== undefined);
-    assert.ok(
-      others.some((other) => other !== own),
-      `these tests need a ${kind} namespace of their own: node scripts/suites.mjs linux-device`,
-    );
-  }
+  const own = readlinkSync("/proc/self/ns/net");
+  // Only scripts/suites/contain.sh sets this variable, and it always creates a mount namespace.
+  assert.ok(
+    (process.env.KILOMESH_OUTER_NETNS ?? own) !== own,
+    "these tests need their own namespaces: node scripts/suites.mjs linux-device",
+  );
   if (/ \/run\/netns tmpfs /.test(readFileSync("/proc/self/mounts", "utf8"))) return;
   mkdirSync("/run/netns", { recursive: true });
   run("mount -t tmpfs t /run/netns");
-}
-
-/** The PIDs of this process's ancestors, nearest first. */
-function ancestors(): number[] {
-  const found: number[] = [];
-  for (let pid = process.ppid; pid > 0; ) {
-    found.push(pid);
-    const stat = readFileSync(`/proc/${pid}/stat`, "utf8");
-    // The command name may contain spaces. The state and the parent PID follow it.
-    pid = Number(stat.slice(stat.lastIndexOf(")") + 2).split(" ")[1]);
-  }
-  return found;
-}
-
-/** Returns undefined if the namespace cannot be read. */
-function namespaceOf(pid: number, kind: string): string | undefined {
-  try {
-    return readlinkSync(`/proc/${pid}/ns/${kind}`);
-  } catch {
-    return undefined;
-  }
 }
 
 /** Runs a command line (quoting is not supported) and returns its output. Throws if it fails. */
