@@ -2,7 +2,14 @@
 import assert from "node:assert/strict";
 import { resolve } from "node:path";
 import { test } from "node:test";
-import { DEMO_KG_FLAGS, Lab, scaledTimeout, waitUntilSettled } from "../../../../src/lab/index.ts";
+import {
+  allPairs,
+  DEMO_KG_FLAGS,
+  describeFailures,
+  Lab,
+  scaledTimeout,
+  waitForPaths,
+} from "../../../../src/lab/index.ts";
 import { twoLocations } from "../../mesh/lab/two-locations.ts";
 
 test("pods in two locations reach each other over kernel WireGuard", async (t) => {
@@ -12,11 +19,11 @@ test("pods in two locations reach each other over kernel WireGuard", async (t) =
     wireguard: "kernel",
   });
   t.after(() => lab.stop());
-  await Promise.all([
+  const [pods] = await Promise.all([
     lab.addPodOnEveryNode(scaledTimeout(30_000)),
     lab.startKg([...DEMO_KG_FLAGS, "--wireguard=kernel"]),
   ]);
-  await waitUntilSettled(lab.nodes);
+  assert.equal(describeFailures(await waitForPaths(allPairs(pods), { deadline: 60_000 })), "");
 
   for (const node of lab.nodes) {
     const [link] = JSON.parse(await node.run(["ip", "-details", "-stats", "-json", "link", "show", "kilo0"]));
