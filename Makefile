@@ -53,7 +53,7 @@ test: install build ## Run what CI runs: check, drivers, lab, a real API server,
 	node scripts/suites.mjs $(SUITES)
 
 .PHONY: test-full
-test-full: install build ## Run test, plus other Kubernetes versions, emulated machines and long faults (root)
+test-full: install build ## Run test, plus variants, other Kubernetes versions, emulated machines and long faults (root)
 	node scripts/suites.mjs --full $(SUITES)
 
 .PHONY: e2e
@@ -62,7 +62,7 @@ e2e: install build ## Install, upgrade and uninstall the chart in a real cluster
 
 .PHONY: test-apiserver
 test-apiserver: install build ## Test the client, CRDs and lab on real API servers; builds Kubernetes 1.37 once (root)
-	node scripts/suites.mjs contract kubernetes kubernetes-1.37 etcd-3.4 lab-real
+	node scripts/suites.mjs --full contract kubernetes kubernetes-1.37 etcd-3.4 lab-real
 
 .PHONY: test-cluster
 test-cluster: install build ## Test real clusters on Kubernetes 1.37, cgroup v2 and the cross-built image (root)

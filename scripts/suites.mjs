@@ -1,5 +1,5 @@
 // Runs the suites of scripts/suites/table.mjs in parallel. The last line is "N passed, N failed".
-// usage: node scripts/suites.mjs [--full] [NAME...]     default: the suites of `make test`; --full: all
+// usage: node scripts/suites.mjs [--full] [NAME...]     default: the suites of `make test`; --full: all, with variants
 //        node scripts/suites.mjs --list
 // Each process logs to .build/logs. The run continues after a failure, so that it reports all of them.
 import { execFileSync, spawn } from "node:child_process";
@@ -51,7 +51,7 @@ async function main(args) {
   );
 
   mkdirSync(".build/logs", { recursive: true });
-  const jobs = jobsOf(names);
+  const jobs = jobsOf(names, args.includes("--full"));
   const before = isWholeRun ? listResources() : [];
   await schedule(jobs, SLOTS, runJob);
   const leftovers = isWholeRun ? listResources().filter((line) => !before.includes(line)) : [];
@@ -64,7 +64,7 @@ function usage(message) {
 }
 
 /** One job for each distinct setup command, then one for each test process. */
-function jobsOf(names) {
+function jobsOf(names, isFull) {
   const commands = new Set(names.flatMap((name) => SUITES[name].needs ?? []));
   const setup = [...commands].map((command) => {
     const name = `setup+${command.replaceAll(/scripts\/|KILOMESH_/g, "").replaceAll(/[^\w.]+/g, "-")}`;
@@ -72,21 +72,27 @@ function jobsOf(names) {
     return { suite: "setup", name, command, lock: "setup", weight: 2, after: [] };
   });
   const tests = names.flatMap((suite) => {
-    const { needs = [], alone = [], split } = SUITES[suite];
+    const { needs = [], alone = [], variants = [], split } = SUITES[suite];
     const job = {
       ...SUITES[suite],
       suite,
       name: suite,
       after: setup.filter(({ command }) => needs.includes(command)),
     };
-    const files = split ? testFiles(job) : [];
+    if (!split) return [job];
+    const files = testFiles(job);
+    const isVariant = (file, variant) => job.paths.some((path) => file === `${path}/${variant}.test.ts`);
+    const stale = variants.find((variant) => !files.some((file) => isVariant(file, variant)));
+    if (stale !== undefined) throw new Error(`cannot run suite ${suite}: it has no variant ${stale}`);
     if (files.length <= 1) return [job];
-    return files.map((file) => ({
-      ...job,
-      name: `${suite}+${basename(file, ".test.ts")}`,
-      paths: [file],
-      ...(alone.includes(file) && { weight: Infinity }),
-    }));
+    return files
+      .filter((file) => isFull || !variants.some((variant) => isVariant(file, variant)))
+      .map((file) => ({
+        ...job,
+        name: `${suite}+${basename(file, ".test.ts")}`,
+        paths: [file],
+        ...(alone.includes(file) && { weight: Infinity }),
+      }));
   });
   // Jobs that must run alone go last, where waiting for an idle machine costs least.
   return [...setup, ...tests.sort((a, b) => (a.weight === Infinity) - (b.weight === Infinity))];

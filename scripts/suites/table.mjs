@@ -4,6 +4,8 @@
 //   command     a shell command to run instead of test files
 //   full        part of `make test-full` only
 //   split       one process per file, for tests that mostly wait; those in `alone` run exclusively
+//   variants    files of a split suite that only `make test-full` runs, without ".test.ts". Each feature
+//               keeps a test of its main path outside this list
 //   weight      how many of the runner's slots a process takes (default 1)
 //   lock        processes with the same lock run one at a time, because they share a folder in .build
 //   needs       shell commands that provide programs; each runs once, before the suite
@@ -83,10 +85,26 @@ export const SUITES = {
     weight: 2,
     lock: "cluster",
   },
-  "fault-table": { ...LAB, paths: ["test/e2e/mesh/fault-table"] },
-  lab: { ...LAB, paths: ["test/e2e/mesh/lab"] },
-  networks: { ...LAB, paths: ["test/e2e/mesh/networks"] },
-  failover: { ...LAB, paths: ["test/e2e/mesh/failover"] },
+  "fault-table": { ...LAB, paths: ["test/e2e/mesh/fault-table"], variants: ["identity", "objects"] },
+  lab: {
+    ...LAB,
+    paths: ["test/e2e/mesh/lab"],
+    variants: [
+      "clock",
+      "internal-ips",
+      "one-address",
+      "other-agents",
+      "run-variants",
+      "slow-agents",
+      "tunnel",
+    ],
+  },
+  networks: {
+    ...LAB,
+    paths: ["test/e2e/mesh/networks"],
+    variants: ["address-discovery", "joined-dual-stack", "peers-dual-stack", "seeded", "unnamed-context"],
+  },
+  failover: { ...LAB, paths: ["test/e2e/mesh/failover"], variants: ["gateway-hosts", "networks"] },
   kgctl: { ...LAB, paths: ["test/e2e/kgctl"] },
   dashboard: {
     paths: ["test/e2e/dashboard"],
@@ -102,10 +120,27 @@ export const SUITES = {
     needs: [BUILD, KUBECTL, HELM, API_SERVER],
   },
   "kernel-smoke": { ...(hasKernelWireguard() ? LAB : IN_GUEST), paths: ["test/e2e/platform/kernel-smoke"] },
-  kubernetes: onApiServer({}),
-  compatibility: { ...COMPATIBILITY, leaveOut: ["test/e2e/release/compatibility/36eba79"] },
-  package: { paths: ["test/e2e/release/package"], weight: 2, needs: [KUBECTL] },
-  clustermesh: { ...LAB, paths: ["test/integration/clustermesh"] },
+  kubernetes: {
+    ...onApiServer({}),
+    variants: ["clustermesh-adoption", "compaction", "differences", "restarts", "watch-list"],
+  },
+  compatibility: {
+    ...COMPATIBILITY,
+    leaveOut: ["test/e2e/release/compatibility/36eba79"],
+    variants: ["lab-run"],
+  },
+  package: {
+    paths: ["test/e2e/release/package"],
+    split: true,
+    variants: ["git"],
+    weight: 2,
+    needs: [KUBECTL],
+  },
+  clustermesh: {
+    ...LAB,
+    paths: ["test/integration/clustermesh"],
+    variants: ["demo", "rebuilt", "services/faults", "wrong-kubeconfig"],
+  },
   // Go never uses a proxy for loopback addresses, so these tests add others in their own namespace.
   kubeconfig: { paths: ["test/integration/kube/kubeconfig"], needs: [BUILD, KUBECTL], ownNetwork: true },
   "meshmesh-parts": {

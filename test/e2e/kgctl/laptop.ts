@@ -16,6 +16,8 @@ export async function eventually(what: () => string, condition: () => Promise<bo
 export class Laptop {
   readonly host: LabHost;
   readonly kubeconfig: string;
+  /** The program to run. */
+  kgctl = KGCTL;
   #runs = 0;
 
   constructor(lab: Lab, name: string) {
@@ -26,7 +28,7 @@ export class Laptop {
   /** Starts the command and waits until it reports a handshake. */
   async connect(...args: string[]) {
     this.#runs += 1;
-    const daemon = await this.host.startDaemon(`connect-${this.#runs}`, [KGCTL, "connect", ...args], {
+    const daemon = await this.host.startDaemon(`connect-${this.#runs}`, [this.kgctl, "connect", ...args], {
       KUBECONFIG: this.kubeconfig,
     });
     const output = () => readFileSync(daemon.log, "utf8");
@@ -45,7 +47,7 @@ export class Laptop {
 
   /** Runs a command that must fail, and returns its message. */
   async refusal(args: readonly string[], prefix: readonly string[] = []): Promise<string> {
-    const { status, stdout, stderr } = await this.host.execute([...prefix, KGCTL, "connect", ...args], {
+    const { status, stdout, stderr } = await this.host.execute([...prefix, this.kgctl, "connect", ...args], {
       environment: { KUBECONFIG: this.kubeconfig },
       signal: AbortSignal.timeout(scaledTimeout(30_000)),
     });

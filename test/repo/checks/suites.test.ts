@@ -47,6 +47,12 @@ describe("scripts/suites.mjs", () => {
     assert.match(runSuites(suites, [passing, passing]), /\n2 passed, 0 failed\nexit 0$/);
   });
 
+  it("runs variants only in a full run", () => {
+    const suites = { one: { paths: ["test"], split: true, variants: ["1"] } };
+    assert.match(runSuites(suites, [passing, passing]), /\n1 passed, 0 failed\nexit 0$/);
+    assert.match(runSuites(suites, [passing, passing], ":", "--full"), /\n2 passed, 0 failed\nexit 0$/);
+  });
+
   it("counts failed tests, commands and setup, and the suites that could not run", () => {
     const suites = {
       one: { paths: ["test"], split: true },

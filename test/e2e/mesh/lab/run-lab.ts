@@ -5,6 +5,13 @@ import { once } from "node:events";
 import { REPORT_SCHEMA, type Report } from "../../../../src/lab/run/report-schema.ts";
 import { pathText, validate } from "../../../../src/lab/scenario/file/index.ts";
 
+export const TWO_HOSTS = `
+name: two
+hosts:
+  - { name: a, public: 203.0.113.1 }
+  - { name: b, public: 203.0.113.2 }
+`;
+
 interface Run {
   readonly status: number | null;
   readonly stdout: string;

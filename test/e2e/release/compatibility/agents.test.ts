@@ -1,4 +1,4 @@
-/** Upgrades the agents from the last release and rolls them back, under traffic. The tests run in order. */
+/** Upgrades the agents from a release and rolls them back, under traffic. The tests run in order. */
 import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
 import {
@@ -12,6 +12,7 @@ import {
   waitUntilReady,
   waitUntilSettled,
 } from "../../../../src/lab/index.ts";
+import { QUICK_FAILBACK } from "../../mesh/failover/support.ts";
 import { TIMEOUT_MS } from "../../mesh/fault-table/mesh.ts";
 import {
   assertExtends,
@@ -20,12 +21,13 @@ import {
   assertPaths,
   CURRENT,
   httpGet,
+  IS_FIRST_RELEASE,
   metricTypes,
   RELEASED,
 } from "./released.ts";
 
 const PORT = 1107;
-const FLAGS = [...DEMO_KG_FLAGS, "--wireguard=userspace"];
+const FLAGS = [...DEMO_KG_FLAGS, "--wireguard=userspace", ...(IS_FIRST_RELEASE ? [] : [QUICK_FAILBACK])];
 
 describe("released and current agents", () => {
   let lab: Lab;
@@ -45,28 +47,31 @@ describe("released and current agents", () => {
   after(() => lab?.stop());
 
   test("upgrading a leader in one location and a follower in another loses no packet", () =>
-    rollOut(CURRENT, "north-1", "south-2"));
+    rollOut(CURRENT, ["north-1", "south-2"]));
 
-  test("upgrading the rest, with failover still off, loses no packet", async () => {
-    await rollOut(CURRENT, "north-2", "south-1");
-    await assertNoLoss(lab, () => replaceAgent(lab.host("home-1"), CURRENT, ["--failover=false"]));
-    await waitUntilSettled(lab.nodes, { paths: [] });
+  test("upgrading the rest loses no packet", async () => {
+    await rollOut(CURRENT, ["north-2", "south-1"]);
+    // 36eba79 has no failover, which adds to the hosts. It stays off until their state has been compared.
+    await rollOut(CURRENT, ["home-1"], IS_FIRST_RELEASE ? ["--failover=false"] : []);
   });
 
   test("keys, CNI files, links, routes, annotations and Peers are unchanged", async () => {
     assertExtends(await storedState(), stored);
   });
 
-  test("turning failover on loses no packet, and only adds to the hosts", async () => {
-    await rollOut(CURRENT, "home-1");
-    assert.notEqual(await lab.host("north-2").run(["wg", "show", "kilo0", "peers"]), "");
-    const { hosts, objects } = await storedState();
-    assertExtends(objects, stored.objects);
-    // The allowed IPs of a remote leader gain its probe address.
-    const entries = (text = "") =>
-      text.split("\n").flatMap((line) => (line.includes("\t") ? line.split(/\s/) : line));
-    for (const [index, host] of hosts.entries()) assertIncludes(entries(host), entries(stored.hosts[index]));
-  });
+  if (IS_FIRST_RELEASE) {
+    test("turning failover on loses no packet, and only adds to the hosts", async () => {
+      await rollOut(CURRENT, ["home-1"]);
+      assert.notEqual(await lab.host("north-2").run(["wg", "show", "kilo0", "peers"]), "");
+      const { hosts, objects } = await storedState();
+      assertExtends(objects, stored.objects);
+      // The allowed IPs of a remote leader gain its probe address.
+      const entries = (text = "") =>
+        text.split("\n").flatMap((line) => (line.includes("\t") ? line.split(/\s/) : line));
+      for (const [index, host] of hosts.entries())
+        assertIncludes(entries(host), entries(stored.hosts[index]));
+    });
+  }
 
   test("metrics and HTTP routes are still served", async () => {
     const node = lab.host("north-1");
@@ -75,7 +80,7 @@ describe("released and current agents", () => {
       assert.notEqual(await httpGet(node, PORT, path), undefined, path);
   });
 
-  test("rolling some back loses no packet", () => rollOut(RELEASED, "north-1", "south-2"));
+  test("rolling some back loses no packet", () => rollOut(RELEASED, ["north-1", "south-2"]));
 
   test("each version hands a location over to the other", async () => {
     for (const name of ["north-2", "south-2"]) {
@@ -99,15 +104,15 @@ describe("released and current agents", () => {
     assert.doesNotMatch(await traces(), /kilo|unreachable/);
   });
 
-  async function rollOut(version: string, ...names: readonly string[]) {
+  async function rollOut(version: string, names: readonly string[], extraFlags: readonly string[] = []) {
     await assertNoLoss(lab, async () => {
-      for (const name of names) await replaceAgent(lab.host(name), version);
+      for (const name of names) await replaceAgent(lab.host(name), version, extraFlags);
       await waitUntilSettled(lab.nodes, { paths: [] });
     });
     await assertPaths(paths);
   }
 
-  async function replaceAgent(node: LabHost, version: string, extraFlags: readonly string[] = []) {
+  async function replaceAgent(node: LabHost, version: string, extraFlags: readonly string[]) {
     await node.stopKg();
     await node.startKg({
       ...node.kgOptions,

@@ -1,5 +1,5 @@
 /**
- * Two clusters joined by the last release, with current agents and real API servers. The tests run in order.
+ * Two clusters joined by a release, with current agents and real API servers. The tests run in order.
  */
 import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
@@ -22,6 +22,7 @@ import {
   assertNoLoss,
   assertPaths,
   CURRENT,
+  IS_FIRST_RELEASE,
   metricTypes,
   RELEASED,
 } from "./released.ts";
@@ -31,7 +32,7 @@ const NAMESPACE = "kilo-system";
 const MESHES = `/apis/kilo.squat.ai/v1alpha1/namespaces/${NAMESPACE}/clustermeshes`;
 const SECRETS = `/api/v1/namespaces/${NAMESPACE}/secrets`;
 
-describe("a ClusterMesh created by the last release", () => {
+describe("a ClusterMesh created by a release", () => {
   let lab: Lab;
   let kubeconfig: string;
   let controller: Daemon | undefined;
@@ -156,9 +157,9 @@ describe("a ClusterMesh created by the last release", () => {
     const { items } = (await api(cluster).expect("GET", path)) as {
       items: { metadata: Record<string, unknown>; spec: unknown; data: unknown }[];
     };
-    // The current controller adds a Peer for each standby, and the released one removes it.
+    // The controller of 36eba79 removes the Peers of standbys.
     const isStandby = ({ annotations }: Record<string, unknown>) =>
-      PEER_ANNOTATIONS.probeAddress in Object(annotations);
+      IS_FIRST_RELEASE && PEER_ANNOTATIONS.probeAddress in Object(annotations);
     const others = items.filter(({ metadata }) => !isStandby(metadata));
     return others.map(({ metadata: { name, uid, labels }, spec, data }) => ({
       name,

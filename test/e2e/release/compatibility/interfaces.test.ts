@@ -1,13 +1,11 @@
-/** What scripts and configuration written for the last release rely on. */
+/** What scripts and configuration written for the release rely on. */
 import assert from "node:assert/strict";
-import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, test } from "node:test";
-import { REPORT_SCHEMA } from "../../../../src/lab/run/report-schema.ts";
-import { validate } from "../../../../src/lab/scenario/file/index.ts";
 import { objectsOf, renderChart } from "../../../repo/charts/render.ts";
-import { assertExtends, assertIncludes, CURRENT, RELEASED, run } from "./released.ts";
+import { assertExtends, assertIncludes, CURRENT, IS_FIRST_RELEASE, RELEASED, run } from "./released.ts";
 
 const read = (version: string, file: string) => readFileSync(join(version, file), "utf8");
 
@@ -23,7 +21,7 @@ function assertKept(list: (version: string) => readonly string[]) {
   assertIncludes(list(CURRENT), list(RELEASED));
 }
 
-describe("names of the last release", () => {
+describe("names of the release", () => {
   const COMMANDS = {
     kg: ["", "plan", "clean-up", "tunnel", "install-cni", "clustermesh", "clustermesh plan", "webhook"],
     kgctl: ["clustermesh join", "clustermesh leave", "clustermesh status", "check", "clean-up"],
@@ -46,17 +44,37 @@ describe("names of the last release", () => {
     }
   }
 
+  // The references are generated from the code. Reading them is much faster than asking every command for its help.
+  for (const program of ["kg", "kgctl"]) {
+    test(`all commands of ${program}, with their flags, choices and defaults`, () =>
+      assertKept((version) =>
+        read(version, `docs/reference/${program}.md`)
+          .split("\n## ")
+          .flatMap((section) => {
+            const command = /^kg.*/.exec(section)?.[0] ?? program;
+            const flags = [
+              ...section.matchAll(
+                /^\| `(?:(-\w), )?(--[\w-]+)(?: ([a-z\\|]+))?.*?(\(default `\S*`\))? \|$/gm,
+              ),
+            ];
+            const facts = flags.flatMap(([, short = "", name, choices = "", initial = ""]) =>
+              ["", short, initial, ...choices.split("\\|")].map((fact) => `${name} ${fact}`),
+            );
+            return ["", ...facts].map((fact) => `${command} ${fact}`);
+          }),
+      ));
+  }
+
   // The unit suite checks these tables against the code. The number is how many leading columns are part of
   // the interface.
   const TABLES = {
-    "reference/kg.md": 0,
-    "reference/kgctl.md": 0,
     "reference/values.md": 1,
     "reference/metrics.md": 3,
     "reference/objects.md": 2,
     "reference/annotations.md": 1,
     "problems.md": 2,
     "clustermesh.md": 1,
+    ...(!IS_FIRST_RELEASE && { "doctor.md": 1, "alerts.md": 1 }),
   };
   for (const [page, columns] of Object.entries(TABLES)) {
     test(`names, types and defaults in ${page}`, () => {
@@ -65,7 +83,11 @@ describe("names of the last release", () => {
           const name = /`(?:-\w, )?([^` ]+)/.exec(row)?.[1];
           const initial = /\(default `(\S*)`\)/.exec(row)?.[1];
           return [
-            row.split(" | ", columns).join(" "),
+            // A dash stands for something that is absent, and may be added.
+            ...row
+              .split(" | ", columns)
+              .filter((cell) => cell !== "—")
+              .map((cell) => `${name} ${cell}`),
             ...(initial === undefined ? [] : [`${name}=${initial}`]),
           ].filter(Boolean);
         }),
@@ -77,7 +99,7 @@ describe("names of the last release", () => {
     assertKept((version) => read(version, "Makefile").match(/^[a-z0-9-]+(?=:)/gm) ?? []));
 });
 
-describe("output and exit codes of the last release", () => {
+describe("output and exit codes of the release", () => {
   function compare(args: readonly string[]) {
     const [released, current] = [run(RELEASED, "kg", args), run(CURRENT, "kg", args)];
     assert.equal(current.status, released.status, args.join(" "));
@@ -86,8 +108,9 @@ describe("output and exit codes of the last release", () => {
     return current.status;
   }
 
-  /** The release has no fallback route for the allowed-location-ip, and no firewall entry for the Peers' addresses. */
+  /** 36eba79 has no fallback route for the allowed-location-ip, and no firewall entry for the Peers' addresses. */
   function withoutNewBlocks(json: string): unknown {
+    if (!IS_FIRST_RELEASE) return JSON.parse(json);
     const isPeer = (text: string) => ["10.5.0.1/32", "10.244.1.5/32", "192.0.2.80/32"].includes(text);
     type Item = { kind?: string; destination?: string; set?: string; add?: string[] };
     const isNew = ({ kind, destination, set, add }: Item) =>
@@ -103,8 +126,11 @@ describe("output and exit codes of the last release", () => {
   for (const example of ["two-places", "behind-nat", "mistakes"]) {
     test(`kg plan -o json, for every Node and Peer of ${example}.yaml`, (context) => {
       const original = read(RELEASED, `docs/examples/${example}.yaml`);
-      // Leaves out the duplicate internal IP, which the release resolved differently from Kilo.
-      const text = example === "mistakes" ? original.replace("192.168.0.1/32", "192.168.0.9/32") : original;
+      // Leaves out the duplicate internal IP, which 36eba79 resolved differently from Kilo.
+      const text =
+        IS_FIRST_RELEASE && example === "mistakes"
+          ? original.replace("192.168.0.1/32", "192.168.0.9/32")
+          : original;
       const folder = mkdtempSync(join(tmpdir(), "kilomesh-plan."));
       context.after(() => rmSync(folder, { recursive: true }));
       const file = join(folder, "objects.yaml");
@@ -134,7 +160,7 @@ describe("output and exit codes of the last release", () => {
   });
 });
 
-describe("lab files of the last release", () => {
+describe("lab files of the release", () => {
   for (const file of readdirSync(`${RELEASED}/docs/examples/lab`)) {
     test(`${file} is valid`, () => {
       const { status, stderr } = run(CURRENT, "lab", ["check", `docs/examples/lab/${file}`]);
@@ -153,24 +179,11 @@ describe("lab files of the last release", () => {
       assertKept((version) => paths(JSON.parse(run(version, "lab", ["schema", kind]).stdout), ""));
     });
   }
-
-  test("the released demo scenario passes in both labs, and both reports fit the current schema", () => {
-    for (const version of [RELEASED, CURRENT]) {
-      const { status, stdout, stderr } = run(version, "lab", [
-        "run",
-        "docs/examples/lab/demo.yaml",
-        "-o",
-        "json",
-      ]);
-      assert.equal(status, 0, stderr);
-      assert.deepEqual(validate(REPORT_SCHEMA, JSON.parse(stdout)), []);
-    }
-  });
 });
 
-describe("chart values of the last release", () => {
+describe("chart values of the release", () => {
   const monitoring = { "podMonitor.enabled": true, "alerts.enabled": true, "dashboard.enabled": true };
-  for (const [chart, file, values] of [
+  const CASES: readonly (readonly [chart: string, file: string, values: Record<string, unknown>])[] = [
     [
       "kilomesh",
       "kubeadm.yaml",
@@ -182,7 +195,14 @@ describe("chart values of the last release", () => {
       { "tunnel.enabled": false, "cni.enabled": false, mesh: { port: 51821, granularity: "full" } },
     ],
     ["clustermesh", "values.yaml", { ...monitoring, replicaCount: 2 }],
-  ] as const) {
+    ["kilomesh", "flannel.yaml", {}],
+    ["kilomesh", "cilium.yaml", {}],
+    ["kilomesh", "talos.yaml", {}],
+    ["meshmesh", "values.yaml", { "podMonitor.enabled": true, "alerts.enabled": true }],
+  ];
+  for (const [chart, file, values] of CASES.filter(([chart, file]) =>
+    existsSync(`${RELEASED}/charts/${chart}/${file}`),
+  )) {
     test(`${chart} with ${file} keeps its objects, selectors and flags, also with --reuse-values`, (t) => {
       // --reuse-values replaces the new chart's defaults with the old ones, so values added since then are
       // unset.

@@ -15,6 +15,7 @@ import {
 
 /** The last release, unless the suite sets KILOMESH_RELEASE. */
 export const RELEASED = release(process.env.KILOMESH_RELEASE ?? "");
+export const IS_FIRST_RELEASE = process.env.KILOMESH_RELEASE === "36eba79";
 export const CURRENT = resolve(".");
 
 /** The folder of a release that scripts/last-release.sh knows, for tests that are about that one. */

@@ -1,0 +1,4 @@
+import { describeInstallation } from "./installation.ts";
+
+describeInstallation("git");
+describeInstallation("git-without-compiler");
