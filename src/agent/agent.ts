@@ -28,6 +28,7 @@ import type { PublicKey } from "../wireguard/index.ts";
 import { NodeWatch } from "./cluster/node-watch.ts";
 import { NodePublisher } from "./cluster/publisher.ts";
 import type { AgentDependencies } from "./dependencies.ts";
+import { VxlanTrialRunner } from "./host/vxlan-trial.ts";
 import { IncrementalUpdates, updateSummary } from "./incremental-updates.ts";
 import { LeaderSwitcher } from "./leader-switcher.ts";
 import type { AgentOptions } from "./options.ts";
@@ -60,6 +61,7 @@ export class Agent {
   readonly #publisher: NodePublisher;
   readonly #deviceWatch: DeviceWatch;
   readonly #nodeWatch: NodeWatch;
+  readonly #vxlanTrial: VxlanTrialRunner;
   readonly #eligibility = new LeaderEligibility();
   #status: AgentStatus;
   #planSummary: PlanSummary | undefined;
@@ -108,6 +110,7 @@ export class Agent {
       onChange: (change) => this.#updates.nodeChanged(change),
     });
     this.#deviceWatch = new DeviceWatch(deps, (keys) => this.#updates.tunnelsChanged(keys));
+    this.#vxlanTrial = new VxlanTrialRunner(options, deps, () => this.requestReconcile("VXLAN trial"));
     this.#updates = new IncrementalUpdates(
       {
         debounce: DEBOUNCE,
@@ -211,7 +214,7 @@ export class Agent {
     this.#stopHostWatch();
     await Promise.all([this.#switcher.stop(), this.#queue.stop(), this.#updates.stop()]);
     this.#cancelReport();
-    await this.#deviceWatch.stop();
+    await Promise.all([this.#deviceWatch.stop(), this.#vxlanTrial.stop()]);
     await this.#publisher.stop();
   }
 
@@ -290,7 +293,8 @@ export class Agent {
     const announced = versionWithVouches(versionWithLevel(this.#deps.version, level), vouches);
     const version = wasEligible ? announced : versionWithWireGuardFailure(announced);
     const endpointProgress = this.#deviceWatch.endpointProgress(observed.device);
-    const view = { localNode, version, lastContact, liveness, claims: this.#switcher.claims };
+    const isOnVxlanTrial = this.#vxlanTrial.isOnTrial(localNode);
+    const view = { localNode, version, lastContact, liveness, isOnVxlanTrial, claims: this.#switcher.claims };
     const { plan, patch, version: checkInVersion } = this.#reconciler.plan(observed, view, endpointProgress);
 
     // Apply.
@@ -314,7 +318,7 @@ export class Agent {
     this.#lastReport = {
       // The routes and peers are large, and the summary does not use them.
       host: { ...observed, state: { routes: [], rules: [] }, device: undefined },
-      problems: [...result.problems, ...(takeover?.problems ?? [])],
+      problems: [...result.problems, ...this.#vxlanTrial.problems, ...(takeover?.problems ?? [])],
     };
     const now = clock.elapsed();
     const mayPublish = this.#eligibility.record({ wasEligible, wireguardWorks, plan, storedNode }, now);
@@ -351,6 +355,7 @@ export class Agent {
     if (result.replanInMs !== undefined) this.#reconcileAfter(result.replanInMs);
     if (result.lostAddresses.length > 0) this.#deps.closeConnectionsFrom(result.lostAddresses);
     this.#deps.checkForwarding(plan.forwarded);
+    this.#vxlanTrial.update(plan.vxlanTrial);
     if (result.changes?.mesh?.create) this.#deviceWatch.restartHandshakes();
     if (result.addressChanged) this.#deviceWatch.announceToAll();
     this.#deviceWatch.announceTo(movedKeepalivePeers(plan, result));

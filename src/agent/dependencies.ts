@@ -1,7 +1,7 @@
 import type { AcceptanceSource } from "../api/index.ts";
 import type { Address } from "../ip/index.ts";
 import type { Reflector } from "../kube/index.ts";
-import type { createDeviceDriver, HostDriver } from "../linux/index.ts";
+import type { createDeviceDriver, HostDriver, PathProber } from "../linux/index.ts";
 import type { AnnotationPatch, ForwardedPacket, NodeObject, PeerObject, Plan } from "../mesh/index.ts";
 import type { Clock } from "../runtime/index.ts";
 import type { AgentStatus } from "../status/index.ts";
@@ -31,6 +31,7 @@ export interface AgentDependencies {
   /** The known addresses of the API server. */
   readonly apiServer: () => readonly Address[];
   readonly host: HostDriver;
+  readonly prober: Pick<PathProber, "echo" | "connect">;
   readonly stateFiles: StateFiles;
   readonly device: Pick<Awaited<ReturnType<typeof createDeviceDriver>>, "renew" | "announce">;
   /** Applies `--iptables-forward-rules`. Resolves to one message for each failure. */

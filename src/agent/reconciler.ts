@@ -37,7 +37,7 @@ import { PeerGracePeriod } from "./cluster/grace-periods.ts";
 import type { AgentDependencies } from "./dependencies.ts";
 import { AddressSelector, discoveryProblems } from "./host/addresses.ts";
 import { BlockListStore } from "./host/block-list.ts";
-import { DualStackSupport, isOptional } from "./host/dual-stack.ts";
+import { DualStackSupport, hostNeedsVxlan, isOptional } from "./host/dual-stack.ts";
 import { describeMtus, mssClampProblems } from "./host/mtu.ts";
 import { HostError } from "./host/preconditions.ts";
 import { refusedRoutes } from "./host/refused-routes.ts";
@@ -67,6 +67,7 @@ export interface ClusterView {
   /** When the API server last responded, in Unix milliseconds. */
   readonly lastContact: number;
   readonly liveness: Liveness;
+  readonly isOnVxlanTrial: boolean;
   readonly claims?: PlanInput["claims"];
 }
 
@@ -131,7 +132,7 @@ export class Reconciler {
 
   plan(
     observed: ObservedHost,
-    { localNode, version, lastContact, liveness, claims }: ClusterView,
+    { localNode, version, lastContact, liveness, isOnVxlanTrial, claims }: ClusterView,
     endpointProgress: OwnHost["endpointProgress"],
   ): AgentPlan {
     const { nodes, peers, acceptance, publicKey, resolve, apiServer, clock } = this.#deps;
@@ -141,6 +142,7 @@ export class Reconciler {
     if (apiServerAttempt(now - lastContactSeconds) === 0) {
       this.#contactBypassedMesh = apiServerRoutes(state, apiServer()).length === 0;
     }
+    const vxlan = { isNeeded: hostNeedsVxlan(localNode, discovered, mesh), isOnTrial: isOnVxlanTrial };
     const planned = planAgent(
       {
         hostname,
@@ -168,7 +170,7 @@ export class Reconciler {
       },
       {
         publicKey,
-        version: this.#dualStack.announcedVersion(version, localNode),
+        version: this.#dualStack.announcedVersion(version, localNode, vxlan),
         discovered,
         cniCompatibilityIP: overlayOf(mesh).announcedAddress(facts.links),
         lastContactBypassedMesh: this.#contactBypassedMesh,

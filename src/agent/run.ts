@@ -185,6 +185,7 @@ async function start(options: AgentOptions, version: string, log: Logger, resour
     closeConnectionsFrom: kubernetes.closeConnectionsFrom,
     apiServer,
     host,
+    prober,
     stateFiles: stateFiles(stateFolder),
     device,
     applyForwardRules: (plan) => forwardRules.apply(plan),

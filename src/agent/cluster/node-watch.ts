@@ -20,10 +20,10 @@ import {
   meshMode,
   type NodeObject,
   reportsNat,
-  reportsVxlanFailure,
   reportsWireGuardFailure,
   runsKilomesh,
   vouchedNodes,
+  vxlanSupportOf,
 } from "../../mesh/index.ts";
 import { type Clock, every } from "../../runtime/index.ts";
 import type { ObjectCache } from "../dependencies.ts";
@@ -150,7 +150,7 @@ function announcesSame(a: NodeObject, b: NodeObject): boolean {
     agentLevel(a) === agentLevel(b) &&
     (hasClaim(b) || !hasClaim(a)) &&
     reportsNat(a) === reportsNat(b) &&
-    reportsVxlanFailure(a) === reportsVxlanFailure(b) &&
+    JSON.stringify(vxlanSupportOf(a)) === JSON.stringify(vxlanSupportOf(b)) &&
     reportsWireGuardFailure(a) === reportsWireGuardFailure(b)
   );
 }

@@ -1,11 +1,15 @@
 /** Tracks which parts of dual-stack routing this host refuses, so that the next plan does without them. */
 import type { ApplyFailure, HostDriver } from "../../linux/index.ts";
 import {
+  type DiscoveredAddresses,
+  type MeshOptions,
   type NodeObject,
+  needsVxlan,
+  nodeFacts,
   type Plan,
-  reportsVxlanFailure,
   type Unavailable,
-  versionWithVxlanFailure,
+  versionWithVxlan,
+  vxlanSupportOf,
 } from "../../mesh/index.ts";
 
 const OPTIONAL_PARTS: readonly ApplyFailure["part"][] = ["vxlan", "private", "loopback"];
@@ -23,18 +27,36 @@ function isIPv6Disabled({ part, code }: ApplyFailure): boolean {
   return part === "route" && code === "EACCES";
 }
 
+/** Whether the host uses the VXLAN link once it has neighbours. A new Node has no internal IP annotation yet. */
+export function hostNeedsVxlan(
+  node: NodeObject,
+  discovered: DiscoveredAddresses,
+  options: MeshOptions,
+): boolean {
+  const { internalIPs, podCIDRs } = nodeFacts(node, { ...options, mode: "kilomesh" }).facts;
+  const internalIP = internalIPs[0] ?? discovered.internalIP;
+  return needsVxlan(options, [...podCIDRs.map(({ family }) => family), internalIP?.address.family]);
+}
+
 export class DualStackSupport {
   unavailable: Unavailable = {};
   #forwardingError: string | undefined;
   #lacksVxlan: boolean | undefined;
 
   /**
-   * Tells neighbours not to send VXLAN packets that this host cannot receive. Until its first attempt, a restarted
-   * agent repeats what its Node says.
+   * Tells neighbours not to send VXLAN packets that this host cannot receive, or may not while it is on trial.
+   * Until its first attempt, a restarted agent repeats what its Node says.
    */
-  announcedVersion(version: string, node: NodeObject): string {
-    this.#lacksVxlan ??= reportsVxlanFailure(node);
-    return this.#lacksVxlan ? versionWithVxlanFailure(version) : version;
+  announcedVersion(
+    version: string,
+    node: NodeObject,
+    link: { isNeeded: boolean; isOnTrial: boolean },
+  ): string {
+    const previous = vxlanSupportOf(node);
+    this.#lacksVxlan ??= previous.isRefused && !previous.answersProbes;
+    const isOnTrial = link.isNeeded && link.isOnTrial;
+    const answersProbes = link.isNeeded && !this.#lacksVxlan;
+    return versionWithVxlan(version, { isRefused: this.#lacksVxlan || isOnTrial, answersProbes, isOnTrial });
   }
 
   /** Call it before the CNI file is written: the bridge plugin enables forwarding without `accept_ra`. */

@@ -68,7 +68,10 @@ function likePods(context: Context, node: Member, route: Route): ProbeTarget | u
   const source = podAddress(context, family);
   const gateway = podGateway(context, node, family);
   if (source === undefined) return undefined;
-  if (gateway !== undefined) return { ...target, path, address: gateway, source, through: throughOf(route) };
+  // During a trial of the VXLAN link, packets between the two pod gateways do not travel like those of pods.
+  const isDiverted = context.ownNode.vxlan.isOnTrial || node.vxlan.isOnTrial;
+  if (gateway !== undefined && !isDiverted)
+    return { ...target, path, address: gateway, source, through: throughOf(route) };
   // The other node may have no pod address yet, but the request and the reply both carry this one.
   const address = internalIP(context.ownNode, family) && internalIP(node, family);
   return address && { ...target, path, address, source };

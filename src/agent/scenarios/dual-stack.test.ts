@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { constants } from "node:os";
 import { afterEach, beforeEach, describe, it } from "node:test";
 import { NetlinkError } from "../../linux/netlink/index.ts";
+import { AGENT_ANNOTATION, agentAnnotation, versionWithLevel } from "../../mesh/index.ts";
 import {
   AgentHarness,
   DEFAULTS,
@@ -20,6 +21,9 @@ describe("an agent with dual-stack pods and --encapsulate=always", () => {
       return { ...node, spec: { podCIDR, podCIDRs: [podCIDR, `fd00:42:0:${i + 1}::/64`] } };
     });
     harness = new AgentHarness({ nodes, agent: { mesh: { ...DEFAULTS.mesh, encapsulate: "always" } } });
+    // Beside an agent without the link, a new node would go on trial.
+    const agent = agentAnnotation(versionWithLevel("other"), Math.floor(Date.now() / 1000));
+    harness.cluster.annotate("a2", { [AGENT_ANNOTATION]: agent });
   });
 
   afterEach(async () => {

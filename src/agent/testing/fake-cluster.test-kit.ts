@@ -195,9 +195,10 @@ export class FakeCluster {
     for (const { metadata } of [...this.#server.nodes.values()]) {
       const hasKey = metadata.annotations?.[ANNOTATIONS.key] !== undefined;
       if (metadata.name === this.#hostname || this.silent.has(metadata.name) || !hasKey) continue;
+      const [version = "other"] = metadata.annotations?.[AGENT_ANNOTATION]?.split(" ") ?? [];
       this.annotate(metadata.name, {
         [ANNOTATIONS.lastSeen]: String(now),
-        [AGENT_ANNOTATION]: agentAnnotation("other", now),
+        [AGENT_ANNOTATION]: agentAnnotation(version, now),
       });
     }
   }

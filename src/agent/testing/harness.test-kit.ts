@@ -102,6 +102,9 @@ export class AgentHarness {
   peersAnswer = true;
   /** Peers that send nothing, although their session has not expired. */
   readonly silentPeers = new Set<PublicKey>();
+  /** The addresses that answer pings, and those that answer TCP connection attempts. */
+  readonly pingable = new Set<string>();
+  readonly connectable = new Set<string>();
   #lastKeepalivePeriod = 0;
   agent: Agent;
   metrics = createAgentMetrics();
@@ -212,6 +215,11 @@ export class AgentHarness {
       peers: cluster.source(cluster.peers),
       acceptance: this.acceptance,
       host: this.host,
+      prober: {
+        echo: async ({ target }) =>
+          this.pingable.has(target.text) ? { kind: "reply", rttMs: 1 } : { kind: "lost" },
+        connect: async ({ target }) => this.connectable.has(target.text),
+      },
       stateFiles: {
         read: async (name) => this.files.get(name),
         write: async (name, content) => void this.files.set(name, content),

@@ -60,13 +60,31 @@ export function reportsWireGuardFailure(node: NodeObject): boolean {
   return version.endsWith(WIREGUARD_FAILURE_SUFFIX);
 }
 
-/** The version that an agent announces while it cannot set up the VXLAN link. */
-export function versionWithVxlanFailure(version: string): string {
-  return withSuffix(version, "+no-vxlan");
+/** What an agent announces about its VXLAN link. See `plan/vxlan-trial.ts` for trials. */
+export interface VxlanSupport {
+  /** Neighbours must send it no traffic over VXLAN, because the link has failed or is on trial. */
+  readonly isRefused: boolean;
+  /** It has the link, and answers the probes of a trial through it. */
+  readonly answersProbes: boolean;
+  readonly isOnTrial: boolean;
 }
 
-export function reportsVxlanFailure(node: NodeObject): boolean {
-  return /\+no-vxlan[+ ]/.test(annotationsOf(node)[AGENT_ANNOTATION] ?? "");
+export function versionWithVxlan(version: string, support: Partial<VxlanSupport>): string {
+  const { isRefused, answersProbes, isOnTrial } = support;
+  const suffixes = [isRefused && "+no-vxlan", answersProbes && "+vxlan-probes", isOnTrial && "+vxlan-trial"];
+  return withSuffix(version, suffixes.filter(Boolean).join(""));
+}
+
+const NO_VXLAN_SUFFIX: VxlanSupport = { isRefused: false, answersProbes: false, isOnTrial: false };
+
+export function vxlanSupportOf(node: NodeObject): VxlanSupport {
+  const text = annotationsOf(node)[AGENT_ANNOTATION] ?? "";
+  if (!text.includes("vxlan") || !runsKilomesh(node)) return NO_VXLAN_SUFFIX;
+  return {
+    isRefused: /\+no-vxlan[+ ]/.test(text),
+    answersProbes: /\+vxlan-probes[+ ]/.test(text),
+    isOnTrial: /\+vxlan-trial[+ ]/.test(text),
+  };
 }
 
 /** The version that an agent announces once it has detected NAT. */
@@ -93,6 +111,6 @@ export function runsKilomesh(node: NodeObject): boolean {
   return hasTwoFields && text.slice(space + 1) === annotations[ANNOTATIONS.lastSeen];
 }
 
-function hasKey(node: NodeObject): boolean {
+export function hasKey(node: NodeObject): boolean {
   return (annotationsOf(node)[ANNOTATIONS.key] ?? "") !== "";
 }

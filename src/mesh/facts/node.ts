@@ -42,7 +42,13 @@ import {
 } from "./annotations.ts";
 import { type DiscoveredEndpoint, readDiscoveredEndpoints } from "./discovered-endpoints.ts";
 import { claimEpochOf } from "./gateway-claim.ts";
-import { agentLevel, reportsNat, reportsVxlanFailure, reportsWireGuardFailure } from "./mode.ts";
+import {
+  agentLevel,
+  reportsNat,
+  reportsWireGuardFailure,
+  type VxlanSupport,
+  vxlanSupportOf,
+} from "./mode.ts";
 import { externalEndpoints } from "./nat.ts";
 import { guessAnnotationValue, suggestion } from "./near-misses/suggestions.ts";
 import { nodeAddresses } from "./node-addresses.ts";
@@ -90,8 +96,7 @@ export interface NodeFacts extends Claimant {
   readonly hasKeepaliveAnnotation: boolean;
   /** The node's agent has detected that it reaches other networks through NAT. */
   readonly reportsNat: boolean;
-  /** The node's agent cannot set up the VXLAN link. */
-  readonly lacksVxlan: boolean;
+  readonly vxlan: VxlanSupport;
   readonly discoveredEndpoints: readonly DiscoveredEndpoint[];
   readonly allowedLocationIPs: readonly Prefix[];
   /** False if the node's location opts out of blocking its allowed-location-ips. */
@@ -182,7 +187,7 @@ class NodeReader {
       hasKeepaliveAnnotation:
         readKeepalive(this.#annotations[ANNOTATIONS.persistentKeepalive] ?? "") !== undefined,
       reportsNat: reportsNat(this.#node),
-      lacksVxlan: reportsVxlanFailure(this.#node),
+      vxlan: vxlanSupportOf(this.#node),
       discoveredEndpoints: this.#discoveredEndpoints(),
       allowedLocationIPs: this.#allowedLocationIPs(),
       blocksLocationIPs: this.#read(ANNOTATIONS.blockLocationIPs, readBoolean) ?? true,

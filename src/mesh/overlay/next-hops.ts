@@ -46,11 +46,9 @@ export class NextHops {
     this.podFamilies = new Set(pods.map(({ family }) => family));
     this.wantsVxlan =
       routesBothFamilies &&
-      options.encapsulate !== "never" &&
-      !isAddOn(options) &&
       this.nodes.length > 1 &&
       (own?.level ?? 0) >= DUAL_STACK_LEVEL &&
-      (this.podFamilies.has(6) || primaryIP(own)?.family === 6);
+      needsVxlan(options, [...this.podFamilies, primaryIP(own)?.family]);
     this.#hasVxlan = this.wantsVxlan && host.unavailable?.vxlan === undefined;
     this.#prefersOtherIP = isOnPrivateLink(own?.otherIP, host);
   }
@@ -63,7 +61,8 @@ export class NextHops {
     if (gateway !== undefined && isEncapsulated(own, gateway, this.#options))
       return { link: "tunnel", gateway };
     const carriesPods = this.podFamilies.has(family);
-    const encapsulated = carriesPods || gateway !== undefined ? this.#vxlanTo(own, node) : undefined;
+    const mayUseVxlan = (carriesPods || gateway !== undefined) && this.#agreesOnVxlan(node);
+    const encapsulated = mayUseVxlan ? this.overVxlan(node) : undefined;
     if (encapsulated !== undefined) return encapsulated;
     const direct = carriesPods ? this.#directGateway(node, family, gateway) : gateway;
     return direct && { link: "private", gateway: direct };
@@ -77,14 +76,19 @@ export class NextHops {
     return isNeeded && this.#own !== undefined ? linkLocalOf(this.#own) : undefined;
   }
 
-  #vxlanTo(own: NodeFacts, node: NodeFacts): NextHop | undefined {
-    if (!this.#hasVxlan || !receivesVxlan(node)) return undefined;
-    if (!needsEncapsulation(own, node, this.#options)) return undefined;
+  /** The way to a node that needs encapsulation, whether or not the two nodes use the VXLAN link yet. */
+  overVxlan(node: NodeFacts): NextHop | undefined {
+    const own = this.#own;
+    if (!this.#hasVxlan || !own || !needsEncapsulation(own, node, this.#options)) return undefined;
     for (const family of [4, 6] as const) {
       const [outerSource, gateway] = [internalIPOf(own, family), internalIPOf(node, family)];
       if (outerSource && gateway) return { link: "vxlan", gateway, outerSource };
     }
     return undefined;
+  }
+
+  #agreesOnVxlan(node: NodeFacts): boolean {
+    return receivesVxlan(node) && !this.#own?.vxlan.isOnTrial;
   }
 
   #directGateway(node: NodeFacts, family: Family, gateway: Address | undefined): Address | undefined {
@@ -99,8 +103,13 @@ export class NextHops {
   }
 }
 
-function receivesVxlan({ level, lacksVxlan }: NodeFacts): boolean {
-  return level >= DUAL_STACK_LEVEL && !lacksVxlan;
+/** @param families of the pods and of the network between the nodes */
+export function needsVxlan(options: OverlayOptions, families: readonly (Family | undefined)[]): boolean {
+  return options.encapsulate !== "never" && !isAddOn(options) && families.includes(6);
+}
+
+export function receivesVxlan({ level, vxlan }: NodeFacts): boolean {
+  return level >= DUAL_STACK_LEVEL && !vxlan.isRefused;
 }
 
 /** The internal IP from the node's annotation, which is on its private link. */

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { applyChanges } from "../changes/apply.ts";
 import { diffHost, isEmptyChange } from "../changes/diff.ts";
-import { versionWithLevel, versionWithVxlanFailure } from "../facts/mode.ts";
+import { versionWithLevel, versionWithVxlan } from "../facts/mode.ts";
 import {
   address,
   type InputSketch,
@@ -58,7 +58,7 @@ function cluster({
       internalIP: lan === "ipv6" ? `${v6}/64` : `${v4}/24`,
       podCIDR: podCIDRs[0],
       podCIDRs,
-      version: name === withoutVxlan ? versionWithVxlanFailure(version) : version,
+      version: name === withoutVxlan ? versionWithVxlan(version, { isRefused: true }) : version,
       kilo: name === kilo,
     });
     return {

@@ -55,6 +55,7 @@ import { splitUnreachable } from "./split-ranges.ts";
 import { Underlay } from "./underlay.ts";
 import { underlayRouting } from "./underlay-routes.ts";
 import { vicinityOf } from "./vicinity.ts";
+import { planVxlanTrial, type VxlanTrial } from "./vxlan-trial.ts";
 
 export interface Plan {
   readonly state: HostState;
@@ -69,6 +70,7 @@ export interface Plan {
   readonly forwarded: readonly ForwardedPacket[];
   /** Whether this host has to forward IPv6 packets, for pods or for its followers' internal IPs. */
   readonly forwardsIPv6: boolean;
+  readonly vxlanTrial?: VxlanTrial | undefined;
   readonly blocked: Blocked;
   /** Whether this host is in the mesh. If not, `problems` gives the reason and `state` only fails closed. */
   readonly ready: boolean;
@@ -184,9 +186,10 @@ export function planHost(input: PlanInput): Plan {
     topology.leader && !ownGateway(topology) ? [] : routing.parts,
   );
   const probe = probeRouting(topology);
+  const vxlan = planVxlanTrial(topology, nextHops, input.own);
   const planned = outrankCniRoutes([...fitted.routes, ...fallbacks, ...guard.routes], overlayInput);
   const outer = underlayRouting(topology, input.own, ownership.claims, planned, mesh?.device.listenPort);
-  const { routes, handover } = planHandover([...planned, ...probe.routes, ...outer.routes], {
+  const { routes, handover } = planHandover([...planned, ...probe.routes, ...vxlan.routes, ...outer.routes], {
     nextHops,
     asLeader,
     asFollower,
@@ -196,7 +199,14 @@ export function planHost(input: PlanInput): Plan {
     tunnel,
     ...dualStack.state,
     routes,
-    rules: uniqueRules([...routing.rules, ...cilium.rules, ...guard.rules, ...probe.rules, ...outer.rules]),
+    rules: uniqueRules([
+      ...routing.rules,
+      ...cilium.rules,
+      ...guard.rules,
+      ...probe.rules,
+      ...vxlan.rules,
+      ...outer.rules,
+    ]),
     firewall: planFirewall({
       facts,
       vicinity,
@@ -224,6 +234,7 @@ export function planHost(input: PlanInput): Plan {
     inboundOnlyPeers: inboundOnlyPeers(topology, input.own),
     forwarded: forwardedPackets(topology, routing.routes),
     forwardsIPv6: dualStack.forwardsIPv6,
+    ...(vxlan.trial && { vxlanTrial: vxlan.trial }),
     blocked: unreachable.blocked,
     ready: topology.own !== undefined,
     waitingFor,

@@ -28,6 +28,7 @@ const WITHOUT_EVENT = [
   "cni-mtu-too-large",
   "cni-unsupported",
   "underlay-mtu-too-small",
+  "vxlan-unanswered",
   "standby-address-missing",
 ];
 

@@ -1,0 +1,101 @@
+/**
+ * Keeps a running mesh on its direct routes until the VXLAN link is known to work, because a firewall may block
+ * its port.
+ *
+ * A node whose previous agent had no such link goes on trial. It announces that it receives no VXLAN, so its
+ * neighbours and it keep routing to each other directly. Only the packets between their pod gateways, which the
+ * agent uses for probes, take the link in both directions. The trial ends when all neighbours have answered.
+ *
+ * The trial is recorded in the Node's agent annotation. It therefore survives a reboot, both ends of a path agree
+ * on it, and agents that know nothing of trials respect it too.
+ */
+import { type Address, addressAt, type Family, hostPrefix } from "../../ip/index.ts";
+import { locationOf } from "../facts/annotations.ts";
+import { agentLevel, hasKey, vxlanSupportOf } from "../facts/mode.ts";
+import type { NodeFacts } from "../facts/node.ts";
+import type { Route, Rule } from "../host-state.ts";
+import { POLICY_TABLE, RULE_PRIORITY } from "../names.ts";
+import type { NodeObject } from "../objects.ts";
+import type { OwnHost } from "../options.ts";
+import { DUAL_STACK_LEVEL, type NextHops, receivesVxlan } from "../overlay/next-hops.ts";
+import type { Topology } from "../topology/topology.ts";
+import { usableSources } from "./sources.ts";
+
+/** A probe whose request and reply both travel over the VXLAN link. */
+export interface VxlanProbe {
+  readonly node: string;
+  readonly source: Address;
+  readonly target: Address;
+}
+
+export interface VxlanTrial {
+  readonly probes: readonly VxlanProbe[];
+  /** Some neighbour would switch to VXLAN, but its agent is too old to send its answer that way. */
+  readonly awaitsUpgrade: boolean;
+}
+
+export interface VxlanTrialPlan {
+  /** Undefined unless this host is on trial. */
+  readonly trial?: VxlanTrial | undefined;
+  /** For this host's probes, and for its answers to those of neighbours. */
+  readonly routes: readonly Route[];
+  readonly rules: readonly Rule[];
+}
+
+/**
+ * Whether an agent that finds this Node at its start goes on trial. A new node has no old path to keep, unless
+ * its location still uses one.
+ */
+export function startsVxlanTrial(
+  own: NodeObject,
+  nodes: Iterable<NodeObject>,
+  topologyLabel: string,
+): boolean {
+  const usesOldPath = (node: NodeObject) =>
+    hasKey(node) && (agentLevel(node) < DUAL_STACK_LEVEL || vxlanSupportOf(node).isOnTrial);
+  if (hasKey(own)) return usesOldPath(own);
+  const location = locationOf(own, topologyLabel);
+  return [...nodes].some((node) => locationOf(node, topologyLabel) === location && usesOldPath(node));
+}
+
+export function planVxlanTrial({ ownNode }: Topology, nextHops: NextHops, host: OwnHost): VxlanTrialPlan {
+  if (!ownNode?.vxlan.answersProbes) return { routes: [], rules: [] };
+  const { isOnTrial } = ownNode.vxlan;
+  const withUsableSources = usableSources({ assigned: host.addresses, reachedDirectly: [] });
+  const [routes, rules, probes]: [Route[], Rule[], VxlanProbe[]] = [[], [], []];
+  let awaitsUpgrade = false;
+  for (const node of nextHops.nodes) {
+    const hop = node === ownNode ? undefined : nextHops.overVxlan(node);
+    const probe = hop && probeTo(ownNode, node);
+    if (hop === undefined || probe === undefined) continue;
+    awaitsUpgrade ||= receivesVxlan(node) && !node.vxlan.answersProbes;
+    const isProbed = isOnTrial && node.vxlan.answersProbes;
+    if (isProbed) probes.push(probe);
+    // The route to an old agent must be there before its successor's first probe. An answer that took the direct
+    // route would hide a port that is closed in one direction.
+    if (!isProbed && !node.vxlan.isOnTrial && node.level >= DUAL_STACK_LEVEL) continue;
+    const [from, to] = [hostPrefix(probe.source), hostPrefix(probe.target)];
+    routes.push({
+      kind: "unicast",
+      destination: to,
+      ...withUsableSources(hop),
+      table: POLICY_TABLE,
+      metric: 0,
+    });
+    rules.push({ priority: RULE_PRIORITY, from, to, table: POLICY_TABLE });
+  }
+  return { routes, rules, trial: isOnTrial ? { probes, awaitsUpgrade } : undefined };
+}
+
+function probeTo(own: NodeFacts, node: NodeFacts): VxlanProbe | undefined {
+  for (const family of [6, 4] as const) {
+    const [source, target] = [podGateway(own, family), podGateway(node, family)];
+    if (source && target) return { node: node.name, source, target };
+  }
+  return undefined;
+}
+
+function podGateway({ podCIDRs }: NodeFacts, family: Family): Address | undefined {
+  const pods = podCIDRs.find((prefix) => prefix.family === family);
+  return pods && addressAt(pods, 1);
+}
