@@ -101,8 +101,8 @@ tunnel:
   # drops no packets. Set to false if every node has kernel WireGuard.
   enabled: true
   # Restarting a tunnel pod interrupts a node without kernel WireGuard for a few seconds. `KeepImage` keeps
-  # the installed image tag and restarts the pods only if other settings change. `RollingUpdate` follows
-  # `image.tag`. `OnDelete` updates a pod when you delete it.
+  # the installed image tag and restarts the pods only if other settings change, or never if the installed
+  # DaemonSet uses `OnDelete`. `RollingUpdate` follows `image.tag`. `OnDelete` updates a pod when you delete it.
   updateStrategy: KeepImage
   # Resources of each tunnel pod.
   resources:

@@ -6,6 +6,9 @@ waits for pods that are never replaced. So KeepImage uses RollingUpdate, and cop
 DaemonSet the fields that would restart the pods needlessly: the image tag, the log level, the affinity of a
 finished migration, and the absence of the OS selector in chart 0.1.0.
 
+KeepImage leaves an installed OnDelete in place. Its pods may be of any earlier template, and RollingUpdate would
+replace them at once. The copied fields then keep the pods up to date, which satisfies --wait.
+
 `lookup` finds nothing under `helm template`. The strategy is then OnDelete.
 */ -}}
 {{- define "kilomesh.tunnelUpdate" -}}
@@ -13,8 +16,8 @@ finished migration, and the absence of the OS selector in chart 0.1.0.
 {{- $update := dict "rolling" (eq $strategy "RollingUpdate") "image" (include "kilomesh.image" .) "logLevel" .Values.agent.logLevel "selectsOS" true -}}
 {{- $_ := set $update "selectsMigration" (include "kilomesh.mode" . | fromJson).migration -}}
 {{- if and (eq $strategy "KeepImage") (lookup "apps/v1" "DaemonSet" .Release.Namespace "") -}}
-  {{- $_ := set $update "rolling" true -}}
   {{- $installed := lookup "apps/v1" "DaemonSet" .Release.Namespace (printf "%s-tunnel" (include "kilomesh.name" .)) -}}
+  {{- $_ := set $update "rolling" (ne (dig "spec" "updateStrategy" "type" "" $installed) "OnDelete") -}}
   {{- if dig "spec" "template" "spec" "affinity" dict $installed | toJson | contains "kilomesh.io/migration" -}}
     {{- $_ := set $update "selectsMigration" true -}}
   {{- end -}}

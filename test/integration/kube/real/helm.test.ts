@@ -109,8 +109,8 @@ describe("helm on kube-apiserver", () => {
     const { container } = await upgradeTunnel("image.tag=2,mesh.interface=wg1");
     assert.deepEqual([container.image, container.args[0]], ["kilomesh/kg:1", "--interface=wg1"]);
     for (const [values, ...expected] of [
-      ["image.tag=2,tunnel.updateStrategy=RollingUpdate", "kilomesh/kg:2", "RollingUpdate"],
-      ["image.tag=3,tunnel.updateStrategy=OnDelete", "kilomesh/kg:3", "OnDelete"],
+      ["image.tag=2,tunnel.updateStrategy=OnDelete", "kilomesh/kg:2", "OnDelete"],
+      ["image.tag=3,tunnel.updateStrategy=RollingUpdate", "kilomesh/kg:3", "RollingUpdate"],
       ["image.tag=4,image.repository=moved/kg", "moved/kg:4", "RollingUpdate"],
     ] as const) {
       const tunnel = await upgradeTunnel(values);
