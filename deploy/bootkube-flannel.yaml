@@ -20,6 +20,8 @@ metadata:
   name: peers.kilo.squat.ai
   annotations:
     helm.sh/resource-policy: keep
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+    kustomize.toolkit.fluxcd.io/prune: disabled
 spec:
   group: kilo.squat.ai
   scope: Cluster

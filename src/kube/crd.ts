@@ -78,6 +78,16 @@ export interface ResourceDescription {
   readonly wide?: readonly Omit<PrinterColumn, "priority">[] | undefined;
 }
 
+/**
+ * Deleting a CRD deletes all its objects. These annotations make Helm, Argo CD and Flux keep it, both when it is
+ * dropped from the manifests and when the application is removed.
+ */
+const KEEP_ANNOTATIONS = {
+  "helm.sh/resource-policy": "keep",
+  "argocd.argoproj.io/sync-options": "Prune=false,Delete=false",
+  "kustomize.toolkit.fluxcd.io/prune": "disabled",
+};
+
 /** Builds a CRD with a single version and a status subresource. */
 export function defineResource(
   { group, version, plural, kind, namespaced }: Omit<Resource, "objectType">,
@@ -95,7 +105,7 @@ export function defineResource(
   return {
     apiVersion: "apiextensions.k8s.io/v1",
     kind: "CustomResourceDefinition",
-    metadata: { name: `${plural}.${group}` },
+    metadata: { name: `${plural}.${group}`, annotations: KEEP_ANNOTATIONS },
     spec: {
       group,
       scope: namespaced ? "Namespaced" : "Cluster",

@@ -15,6 +15,8 @@ import {
   PEER_CRD,
   WEBHOOK_ACCESS,
 } from "../../../src/api/index.ts";
+import { serviceExportCRD, serviceImportCRD } from "../../../src/clustermesh/index.ts";
+import type { KubeObject } from "../../../src/kube/index.ts";
 import { EVENTS_LEASE, OWN_ANNOTATIONS } from "../../../src/mesh/index.ts";
 import { filesBelow, read } from "./sources.ts";
 
@@ -29,18 +31,28 @@ interface Policy {
   readonly spec: { readonly variables?: readonly { readonly name: string; readonly expression: string }[] };
 }
 
-/** Makes Helm keep the CRD on uninstall. Deleting it would delete all Peers. */
-const KEPT = { "helm.sh/resource-policy": "keep" };
-
 const UPDATE = "UPDATE_GOLDEN=1 node scripts/test.mjs unit test/repo/checks -- charts";
 
 describe("the charts", () => {
   it(`charts/kilomesh/files/peers.yaml matches the code (${UPDATE})`, () => {
     const file = "charts/kilomesh/files/peers.yaml";
-    const definition = { ...PEER_CRD, metadata: { ...PEER_CRD.metadata, annotations: KEPT } };
-    const text = `# Generated from src/api/crds.ts.\n${dump(definition, { lineWidth: -1, noRefs: true })}`;
+    const text = `# Generated from src/api/crds.ts.\n${dump(PEER_CRD, { lineWidth: -1, noRefs: true })}`;
     if (process.env.UPDATE_GOLDEN !== undefined) writeFileSync(file, text);
     assert.equal(read(file), text);
+  });
+
+  it("install no CRD that Helm, Argo CD or Flux would delete, and with it all its objects", () => {
+    const files = ["deploy", "docs", "test/golden/charts"].flatMap((folder) => filesBelow(folder, [".yaml"]));
+    const inFiles = files.map(read).filter((text) => text.includes("kind: CustomResourceDefinition"));
+    const objects = inFiles.flatMap((text) => loadAll(text)) as (KubeObject | null)[];
+    const definitions = objects.flatMap((each) => (each?.kind === "CustomResourceDefinition" ? each : []));
+    assert.ok(definitions.length > 10, "the scan is broken");
+    for (const { metadata } of [...definitions, serviceExportCRD(), serviceImportCRD()]) {
+      const { annotations = {}, name } = metadata;
+      assert.equal(annotations["helm.sh/resource-policy"], "keep", name);
+      assert.equal(annotations["argocd.argoproj.io/sync-options"], "Prune=false,Delete=false", name);
+      assert.equal(annotations["kustomize.toolkit.fluxcd.io/prune"], "disabled", name);
+    }
   });
 
   it("give the agent exactly the permissions in src/api/permissions.ts", () => {
