@@ -1,11 +1,9 @@
-/** Loads a kubeconfig or the in-cluster configuration, following Kilo's `--kubeconfig` and `--master`. */
-import { readFileSync } from "node:fs";
 import { createSecureContext } from "node:tls";
 import { errorMessage } from "../../runtime/index.ts";
 import { ConfigError } from "../errors.ts";
-import { decodeText } from "../yaml/index.ts";
 import { type ClusterConfig, type ConfigHost, CredentialFile } from "./cluster-config.ts";
 import { restrictedConfig, selectContext } from "./kubeconfig.ts";
+import { readConfigFile } from "./read-file.ts";
 import { parseKubeconfig, readKubeconfig } from "./section.ts";
 
 export interface ConfigFlags {
@@ -21,7 +19,7 @@ export const localHost: ConfigHost = {
   get env() {
     return process.env;
   },
-  readFile: (path) => decodeText(readFileSync(path)),
+  readFile: readConfigFile,
 };
 
 /**

@@ -5,6 +5,7 @@ import { ConfigError } from "../errors.ts";
 import type { Fields } from "../json.ts";
 import { describeFalseSpace, parseYaml, YamlError } from "../yaml/index.ts";
 import { type ConfigHost, CredentialFile } from "./cluster-config.ts";
+import { MAX_CONFIG_BYTES, TOO_LARGE } from "./read-file.ts";
 
 interface Origin {
   /** For messages: `kubeconfig /etc/x`. */
@@ -14,6 +15,12 @@ interface Origin {
   /** Describes a character in the text that only looks like a space. */
   readonly falseSpace?: string | undefined;
 }
+
+/** The parser needs about 200 bytes for each value, however short. A cluster with its user and context has 20. */
+const MAX_VALUES = 500_000;
+
+/** Every value but the first follows one of these, so they can be counted before parsing. */
+const SEPARATOR = /[,:[{]|[-?]\s/;
 
 /** @throws ConfigError, whose cause is Node.js's error if the file is unreadable */
 export function readKubeconfig(path: string, host: ConfigHost): Section {
@@ -33,6 +40,9 @@ export function readKubeconfig(path: string, host: ConfigHost): Section {
 /** @throws ConfigError */
 export function parseKubeconfig(text: string, origin: Origin): Section {
   const empty = new Section(origin, "", {});
+  if (text.length > MAX_CONFIG_BYTES) throw empty.malformed(TOO_LARGE);
+  if (text.split(SEPARATOR, MAX_VALUES + 1).length > MAX_VALUES)
+    throw empty.malformed(`it has more than ${MAX_VALUES} values`);
   let root: unknown;
   try {
     root = parseYaml(text) ?? {};

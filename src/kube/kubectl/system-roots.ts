@@ -1,8 +1,9 @@
 /** The CAs that kubectl trusts if a kubeconfig names none. */
-import { readdirSync, readFileSync } from "node:fs";
+import { readdirSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { rootCertificates } from "node:tls";
 import type { ConfigHost } from "../config/cluster-config.ts";
+import { readConfigFile } from "../config/read-file.ts";
 
 /** Where Linux distributions keep them, in the order of Go's crypto/x509. Only the first file found counts. */
 const BUNDLES = [
@@ -44,7 +45,7 @@ function filesIn(folder: string): string[] {
 
 function readOrEmpty(path: string): string {
   try {
-    return readFileSync(path, "utf8");
+    return readConfigFile(path);
   } catch {
     return "";
   }

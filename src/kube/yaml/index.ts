@@ -2,7 +2,7 @@
 import { parseSyntax } from "./syntax.ts";
 import { ValueBuilder, type Warn } from "./values.ts";
 
-export { describeFalseSpace, YamlError } from "./syntax.ts";
+export { describeFalseSpace, parseSyntax, YamlError } from "./syntax.ts";
 
 /** Decodes UTF-8, or UTF-16 with a byte order mark, as Windows PowerShell writes it. Drops the mark. */
 export function decodeText(bytes: Uint8Array): string {

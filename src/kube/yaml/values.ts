@@ -6,8 +6,9 @@ import { EVENT_ID, type Event, getScalarValue, SCALAR_STYLE, type ScalarEvent } 
 import { resolveScalar, type Scalar } from "./scalars.ts";
 import { describeFalseSpace, SLASH_COMMENT, YamlError } from "./syntax.ts";
 
-/** Aliases share their value, so this only protects code that walks or copies the result. */
+/** Aliases share their value, so these only protect code that walks, copies or writes the result. */
 const MAX_ALIASED_VALUES = 1_000_000;
+const MAX_ALIASED_CHARACTERS = 16_000_000;
 
 const TAG_TYPES: Readonly<Record<string, string>> = {
   bool: "boolean",
@@ -25,11 +26,14 @@ export class ValueBuilder {
   readonly #source: string;
   readonly #events: readonly Event[];
   readonly #warn: Warn | undefined;
-  readonly #anchors = new Map<string, { value: unknown; size: number }>();
+  readonly #anchors = new Map<string, { value: unknown; size: number; characters: number }>();
   /** The first event starts the document. */
   #next = 1;
   #position = 0;
   #aliased = 0;
+  /** Of all scalars so far, including those that aliases repeat. */
+  #characters = 0;
+  #aliasedCharacters = 0;
   #line: number;
   #lineStart = 0;
 
@@ -43,6 +47,7 @@ export class ValueBuilder {
   /** Builds the next value. @throws YamlError */
   value(): unknown {
     const sizeBefore = this.#next + this.#aliased;
+    const charactersBefore = this.#characters;
     const event = this.#events[this.#next++];
     if (event === undefined || !("anchorStart" in event)) return null;
     const anchor = event.anchorStart < 0 ? "" : this.#source.slice(event.anchorStart, event.anchorEnd);
@@ -50,23 +55,33 @@ export class ValueBuilder {
     let value: unknown;
     if (event.type === EVENT_ID.SCALAR) value = this.#scalar(event);
     else value = event.type === EVENT_ID.MAPPING ? this.#mapping() : this.#sequence();
-    if (anchor !== "") this.#anchors.set(anchor, { value, size: this.#next + this.#aliased - sizeBefore });
+    if (anchor !== "")
+      this.#anchors.set(anchor, {
+        value,
+        size: this.#next + this.#aliased - sizeBefore,
+        characters: this.#characters - charactersBefore,
+      });
     return value;
   }
 
   #alias(name: string, position: number): unknown {
     this.#position = position;
-    const { value, size } =
+    const { value, size, characters } =
       this.#anchors.get(name) ??
       this.#fail("an alias has no anchor before it; quote a value that starts with *");
     this.#aliased += size;
     if (this.#aliased > MAX_ALIASED_VALUES) this.#fail(`aliases expand to over ${MAX_ALIASED_VALUES} values`);
+    this.#characters += characters;
+    this.#aliasedCharacters += characters;
+    if (this.#aliasedCharacters > MAX_ALIASED_CHARACTERS)
+      this.#fail(`aliases expand to over ${MAX_ALIASED_CHARACTERS} characters`);
     return value;
   }
 
   #scalar(event: ScalarEvent): Scalar {
     this.#position = Math.max(this.#position, event.valueStart, event.tagStart);
     const text = getScalarValue(this.#source, event);
+    this.#characters += text.length;
     let value: Scalar = text;
     if (event.tagStart >= 0) value = this.#tagged(text, this.#source.slice(event.tagStart, event.tagEnd));
     else if (event.style === SCALAR_STYLE.PLAIN) value = resolveScalar(text);
