@@ -35,3 +35,19 @@ test("an agent's path is relative to the file, and one from the command line to 
   const { agents } = await readPlan(file, new Map([["old", "bin/kg"]]));
   assert.equal(agents.get("old")?.path, resolve("bin/kg"));
 });
+
+test("names what was pasted along with a scenario, and reads the encodings of Windows", async (t) => {
+  const folder = mkdtempSync(join(tmpdir(), "kilomesh-pasted-"));
+  t.after(() => rmSync(folder, { recursive: true }));
+  const file = join(folder, "x.yaml");
+  const read = (content: string | Buffer) => {
+    writeFileSync(file, content);
+    return readPlan(file);
+  };
+  const text = "name: one\nhosts:\n  - { name: y, public: 203.0.113.11 }\n";
+  await assert.rejects(read(`\`\`\`yaml\n${text}\`\`\`\n`), /x.yaml:1: .*remove the Markdown fence/);
+  await assert.rejects(read(text.replace(" one", "\u00a0one")), /x.yaml:1: .*non-breaking space/);
+  await assert.rejects(read(text.replace(", public", ",\u00a0public")), /x.yaml:3: .*non-breaking space/);
+  for (const encoding of ["utf8", "utf16le"] as const)
+    assert.equal((await read(Buffer.from(`\ufeff${text}`, encoding))).scenario.name, "one");
+});

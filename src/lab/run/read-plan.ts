@@ -2,6 +2,7 @@
 import { accessSync, constants, createReadStream, statSync } from "node:fs";
 import { homedir } from "node:os";
 import { dirname, resolve } from "node:path";
+import { decodeText } from "../../kube/yaml/index.ts";
 import { errorMessage } from "../../runtime/index.ts";
 import { printable } from "../../text/index.ts";
 import { LabError } from "../errors.ts";
@@ -72,5 +73,5 @@ async function readLimited(source: AsyncIterable<Buffer>): Promise<string> {
     if (length > MAX_BYTES) throw new RangeError(`it is longer than ${MAX_BYTES} bytes`);
     parts.push(part);
   }
-  return Buffer.concat(parts).toString();
+  return decodeText(Buffer.concat(parts));
 }

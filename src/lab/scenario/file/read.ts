@@ -3,7 +3,7 @@
 import { printable } from "../../../text/index.ts";
 import { LabError } from "../../errors.ts";
 import { SCENARIO_SCHEMA, type ScenarioFile } from "./schema.ts";
-import { readSource } from "./source.ts";
+import { falseSpaces, readSource } from "./source.ts";
 import { validate } from "./validate.ts";
 import { pathText, Violation } from "./violation.ts";
 
@@ -34,11 +34,10 @@ export function readScenarioFile(
 ): ScenarioFile {
   const source = sourceOf(file, text);
   const lineOf = (violation: Violation): number => violation.line ?? source.lineOf(violation.path);
-  const violations = validate(SCENARIO_SCHEMA, source.value);
-  if (violations.length > 0) throw new ScenarioFileError(file, violations, lineOf);
   const scenario = source.value as ScenarioFile;
-  const inconsistencies = check(scenario);
-  if (inconsistencies.length > 0) throw new ScenarioFileError(file, inconsistencies, lineOf);
+  const invalid = validate(SCENARIO_SCHEMA, scenario);
+  const violations = invalid.length > 0 ? invalid : check(scenario);
+  if (violations.length > 0) throw new ScenarioFileError(file, [...falseSpaces(text), ...violations], lineOf);
   return scenario;
 }
 

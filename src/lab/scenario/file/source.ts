@@ -1,5 +1,6 @@
 /** Parses YAML, including JSON, and records the line of every key and element. */
-import { EVENT_ID, type Event, getScalarValue, load, parseEvents, YAMLException } from "js-yaml";
+import { constructFromEvents, EVENT_ID, type Event, getScalarValue, YAMLException } from "js-yaml";
+import { describeFalseSpace, parseSyntax, YamlError } from "../../../kube/yaml/index.ts";
 import { type KeyPath, Violation } from "./violation.ts";
 
 export interface Source {
@@ -11,17 +12,32 @@ export interface Source {
 /** Larger than any scenario that can be built. Nested or circular aliases can expand without limit. */
 const MAX_VALUES = 100_000;
 
-/** @throws Violation if the text cannot be parsed, or expands to too many values */
+/**
+ * The syntax and its errors are those of `kg plan`. The values follow YAML 1.2, unlike those of a manifest, so
+ * `off` and `no` are words.
+ * @throws Violation if the text cannot be parsed, or expands to too many values
+ */
 export function readSource(text: string): Source {
   try {
-    const value = load(text);
+    const { source, events } = parseSyntax(text, 1);
+    const [value, ...more] = constructFromEvents(events, { source }).filter((document) => document !== null);
+    if (value === undefined) throw new Violation([], "is empty", 1);
+    if (more.length > 0) throw new Violation([], "has several YAML documents; keep one scenario", 1);
     checkSize(value);
-    const offsets = new OffsetIndex(text, parseEvents(text, {})).offsets;
-    return { value, lineOf: (path) => lineAt(text, nearest(offsets, path)) };
+    const { offsets } = new OffsetIndex(source, events);
+    return { value, lineOf: (path) => lineAt(source, nearest(offsets, path)) };
   } catch (cause) {
-    if (!(cause instanceof YAMLException)) throw cause;
-    throw new Violation([], `is neither YAML nor JSON: ${cause.reason}`, (cause.mark?.line ?? 0) + 1);
+    if (!(cause instanceof YamlError || cause instanceof YAMLException)) throw cause;
+    const line = cause instanceof YamlError ? cause.line : (cause.mark?.line ?? 0) + 1;
+    throw new Violation([], `is neither YAML nor JSON: ${cause.reason}`, line);
   }
+}
+
+/** YAML reads a character that looks like a space as part of a key or value, which is then invalid. */
+export function falseSpaces(text: string): Violation[] {
+  const found = text.split("\n").map((line) => describeFalseSpace(line.replace(/(^| )#.*/, "")));
+  const index = found.findIndex(Boolean);
+  return index < 0 ? [] : [new Violation([], `has ${found[index]}; replace it with a space`, index + 1)];
 }
 
 function checkSize(value: unknown): void {
