@@ -18,5 +18,5 @@ export function unicodeEscape(character: string): string {
 
 /** Makes the text one word of a POSIX shell command. Ordinary names and paths are unchanged. */
 export function shellQuote(text: string): string {
-  return /^[\w@%+=:,./-]+$/.test(text) ? text : `'${printable(text).replaceAll("'", "'\\''")}'`;
+  return /^[\w@%+=:,./-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
 }

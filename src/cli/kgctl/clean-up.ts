@@ -1,3 +1,4 @@
+import { shellQuote } from "../../text/index.ts";
 import { defineAction } from "../framework/command.ts";
 import { EXIT } from "../framework/errors.ts";
 import { durationFlag } from "../framework/flag-types.ts";
@@ -17,7 +18,7 @@ export const cleanUp = defineAction({
       const { namespace, daemonSet: name, timeout } = values;
       const pending = await cleanUpNodes({ client, namespace, name }, timeout, io.print);
       if (pending.length === 0) return EXIT.ok;
-      io.print(`not clean: ${pending.join(", ")}; see kubectl --namespace ${namespace} logs POD`);
+      io.print(`not clean: ${pending.join(", ")}; see kubectl --namespace ${shellQuote(namespace)} logs POD`);
       return EXIT.failed;
     }),
 });

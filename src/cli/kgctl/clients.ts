@@ -2,6 +2,7 @@
 import type { ClusterContext } from "../../clustermesh/index.ts";
 import { createKubeClient, type KubeClient } from "../../kube/index.ts";
 import { type KubectlFlags, loadKubectlConfig } from "../../kube/kubectl/index.ts";
+import { shellQuote } from "../../text/index.ts";
 import { UsageError } from "../framework/errors.ts";
 import { optionalFlag, repeatedFlag, stringFlag } from "../framework/flag-types.ts";
 import { type FlagValues, flagError } from "../framework/flags.ts";
@@ -140,6 +141,6 @@ function parseContext(text: string): { readonly name: string; readonly context: 
   if (/^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/.test(name)) return { name, context };
   throw flagError(
     CONTEXT_FLAGS.contexts,
-    `a cluster name must be a DNS label of a-z, 0-9 and -; use --context NAME=${context}`,
+    `a cluster name must be a DNS label of a-z, 0-9 and -; use --context NAME=${shellQuote(context)}`,
   );
 }

@@ -114,6 +114,17 @@ const STATUS: ClusterMeshStatus = {
   ],
 };
 
+it("offers a rejoin command from an annotation only if `join` could have written it", () => {
+  const isOffered = (rejoin: string) => {
+    const credentials = new Map([["b", { expiresAt: NOW, isRenewed: true, rejoin }]]);
+    return meshStatusText({ ...summary(undefined), credentials }, NOW).some((line) => line.includes(rejoin));
+  };
+  const join = "kgctl clustermesh join --context hub";
+  assert.ok(isOffered(`${join} --context 'b=it'\\''s $(b)' --server b=https://b:6443 --verify=false`));
+  for (const rest of ["; id", " --context $(id)", " --context 'b'`id`''", " --kubeconfig /tmp/x"])
+    assert.ok(!isOffered(join + rest), rest);
+});
+
 function condition(type: string, message: string) {
   return { type, status: "False", reason: "X", message, lastTransitionTime: TIME } as const;
 }

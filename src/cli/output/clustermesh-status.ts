@@ -11,6 +11,13 @@ import { hanging, paragraphs, section } from "./text.ts";
 
 const SERVICES_READY = "ServicesReady";
 
+/**
+ * The command comes from an annotation, and users paste it. So it is shown only in the form that `join` writes:
+ * its own flags, each with one plain or single-quoted word.
+ */
+const REJOIN_COMMAND =
+  /^kgctl clustermesh join( --(context|name|namespace|kilo-namespace|controller|server) ([\w@%+=:,./-]+|'[^']*'(\\''[^']*')*))+( --verify=false)?$/;
+
 /** Covers the Peers, and the Services of a mesh that shares them. */
 export function isReady(mesh: ClusterMeshObject): boolean {
   return (mesh.spec?.services?.enabled ? ["Ready", SERVICES_READY] : ["Ready"]).every((name) => {
@@ -103,7 +110,9 @@ function credentialSection(credentials: MeshReport["credentials"], now: number):
   // Commands are not wrapped, so that they can be copied.
   const commands = [...credentials].flatMap(([name, { rejoin, expiresAt, error }]) => {
     const isLost = error !== undefined || (expiresAt !== undefined && expiresAt <= now);
-    return isLost && rejoin !== undefined ? [`to rejoin ${name}, run: ${rejoin}`] : [];
+    return isLost && rejoin !== undefined && REJOIN_COMMAND.test(rejoin)
+      ? [`to rejoin ${name}, run: ${rejoin}`]
+      : [];
   });
   return section("Hub credentials", [...lines, ...commands]);
 }

@@ -1,5 +1,6 @@
 /** The controller's Events, which are written in the namespace of their mesh. */
 import { EventWriter, type KubeClient } from "../../kube/index.ts";
+import { shellQuote } from "../../text/index.ts";
 import { CLUSTER_MESH_GROUP, CLUSTER_MESH_VERSION, PEER_LABELS } from "../api/names.ts";
 import type { MeshReason } from "../api/reasons.ts";
 import type { ClusterMeshObject } from "../api/types.ts";
@@ -40,7 +41,7 @@ export function leftBehindEvents(
     events.push(event("PeersLeftBehind", subject, `kubectl delete peers -l ${PEER_LABELS.owner}=${uid}`));
   }
   if (services !== 0) {
-    const command = `kubectl delete serviceimports,services,endpointslices -A -l ${SERVICE_LABELS.mesh}=${name}`;
+    const command = `kubectl delete serviceimports,services,endpointslices -A -l ${SERVICE_LABELS.mesh}=${shellQuote(name)}`;
     events.push(event("ServicesLeftBehind", "imported Services may remain", command));
   }
   return events;

@@ -6,6 +6,7 @@
 
 import { projectNode } from "../../api/index.ts";
 import { NODES } from "../../kube/index.ts";
+import { shellQuote } from "../../text/index.ts";
 import type { ClusterEntry } from "../api/types.ts";
 import { mayMatchEntry } from "../plan/index.ts";
 import { type ClusterContext, clusterUid, JoinError } from "./members.ts";
@@ -19,7 +20,7 @@ export async function assertNotJoinedUnderOtherName(
 ): Promise<void> {
   const other = memberWithUid(await clusterUid(member, signal), member, state);
   if (other === undefined) return;
-  const advice = `give --context ${other}=CONTEXT, or let ${other} leave first`;
+  const advice = `give --context ${shellQuote(other)}=CONTEXT, or let ${other} leave first`;
   throw new JoinError(
     "SameCluster",
     `cannot join ${member.name}: its context leads to ${other}, which has already joined; ${advice}`,

@@ -1,5 +1,6 @@
 /** Reads a cluster's CoreDNS, and finds what it lacks to resolve imported Services. It changes nothing. */
 import { CONFIG_MAPS, isForbidden, isNotFound, type KubeClient } from "../../kube/index.ts";
+import { shellQuote } from "../../text/index.ts";
 import { CLUSTERSET_DOMAIN, SERVICE_IMPORTS } from "../services/api/names.ts";
 import { serviceAccountUser } from "./account.ts";
 import {
@@ -152,7 +153,7 @@ function corefileProblem({ version, configMap, corefile, mountsCustom }: CoreDns
     version === undefined ? `Check that it is ${MIN_COREDNS} or newer, because its image does not say. ` : "";
   const change = isCustom
     ? `Add the key clusterset.server to ConfigMap ${DNS_NAMESPACE}/${CUSTOM_CONFIG_MAP}, which you may have to create:`
-    : `Change the Corefile with \`kubectl -n ${DNS_NAMESPACE} edit configmap ${configMap}\`:`;
+    : `Change the Corefile with \`kubectl -n ${DNS_NAMESPACE} edit configmap ${shellQuote(configMap)}\`:`;
   return {
     kind: "no-multicluster",
     message: `CoreDNS does not serve ${CLUSTERSET_DOMAIN}`,

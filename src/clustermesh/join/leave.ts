@@ -2,6 +2,7 @@
 
 import { type KubeClient, KubeError, PEERS, type RawObject, StatusError } from "../../kube/index.ts";
 import type { Clock } from "../../runtime/index.ts";
+import { shellQuote } from "../../text/index.ts";
 import { CLUSTER_MESHES } from "../api/crd.ts";
 import { PEER_LABELS } from "../api/names.ts";
 import type { ClusterMeshObject } from "../api/types.ts";
@@ -251,9 +252,9 @@ function remainingPeersAdvice({ name, leaving }: LeaveInput, { spec }: ClusterMe
   if (staying.length === 0) return "";
   const selector = `${PEER_LABELS.mesh}=${name},${PEER_LABELS.source} in (${gone.join(",")})`;
   const imported = `${SERVICE_LABELS.mesh}=${name},${SERVICE_LABELS.sourceCluster} in (${gone.join(",")})`;
-  const slices = ` && kubectl delete endpointslices -A -l '${imported}'`;
+  const slices = ` && kubectl delete endpointslices -A -l ${shellQuote(imported)}`;
   const names = staying.map((entry) => entry.name).join(", ");
-  return `; their Peers remain in ${names} until a controller runs, or until you run there: kubectl delete peers -l '${selector}'${spec?.services?.enabled ? slices : ""}`;
+  return `; their Peers remain in ${names} until a controller runs, or until you run there: kubectl delete peers -l ${shellQuote(selector)}${spec?.services?.enabled ? slices : ""}`;
 }
 
 async function peersOf(

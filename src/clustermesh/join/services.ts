@@ -1,5 +1,6 @@
 /** The part of a join that turns the sharing of Services on or off. */
 import type { Clock } from "../../runtime/index.ts";
+import { shellQuote } from "../../text/index.ts";
 import type { ServicesSpec } from "../api/types.ts";
 import { servicesSpecOf } from "../services/sync/spec-backup.ts";
 import { accountName, type ControllerAccount } from "./account.ts";
@@ -125,5 +126,7 @@ function omittedWarnings({ hub, others, current }: JoinState, consequence: strin
   const named = new Set([hub, ...others].map(({ name }) => name));
   return (current?.spec?.clusters ?? [])
     .filter(({ name }) => !named.has(name))
-    .map(({ name }) => `${name} ${consequence} until you run this command with --context ${name}`);
+    .map(
+      ({ name }) => `${name} ${consequence} until you run this command with --context ${shellQuote(name)}`,
+    );
 }

@@ -9,6 +9,7 @@ import {
   readGranularity,
   runsKilomesh,
 } from "../../mesh/index.ts";
+import { shellQuote } from "../../text/index.ts";
 import { type AgentEvidence, liveStatus, type MeshEvidence } from "./evidence.ts";
 import { type Finding, type FindingCode, groupBy, listOf, nodeObjects } from "./findings.ts";
 
@@ -96,7 +97,7 @@ export function settingFindings(mesh: MeshEvidence, alive: ReadonlySet<string>):
         fix:
           flag === undefined
             ? "Finish the upgrade or the rollback. `kubectl rollout status` on the agents' DaemonSet shows its progress."
-            : `Restart the agent with \`${flag}=${common}\`, or finish the rollout that changes all agents.`,
+            : `Restart the agent with \`${flag}=${shellQuote(common)}\`, or finish the rollout that changes all agents.`,
         details: { value: group[0].value, majority: common },
       }),
     );

@@ -5,6 +5,7 @@
  */
 import { isPublic } from "../../ip/index.ts";
 import { ANNOTATIONS, type NodeFacts } from "../../mesh/index.ts";
+import { shellQuote } from "../../text/index.ts";
 import { isSessionAlive, parseEndpoint } from "../../wireguard/index.ts";
 import {
   areBothBehindNat,
@@ -276,7 +277,7 @@ export function peerFindings(
       cause,
       fix:
         cluster === undefined
-          ? `Check that the Peer is running with the current \`kgctl showconf peer ${name}\`, and ${allow}. If it is not always online, remove its \`spec.endpoint\`.`
+          ? `Check that the Peer is running with the current \`kgctl showconf peer ${shellQuote(name)}\`, and ${allow}. If it is not always online, remove its \`spec.endpoint\`.`
           : `Run \`kgctl doctor\` in cluster ${cluster}, which the Peer belongs to, and ${allow} there.`,
       details: { nodes: uniqueSorted(names) },
     };

@@ -3,6 +3,7 @@ import { resolve } from "node:path";
 import { projectPeer } from "../../../api/index.ts";
 import type { KubeClient } from "../../../kube/index.ts";
 import { type PlanInput, planPeer } from "../../../mesh/index.ts";
+import { shellQuote } from "../../../text/index.ts";
 import { ownAddresses, planTunnel, type TunnelRequest } from "../../../vpn/index.ts";
 import { InputError } from "../../framework/errors.ts";
 import { problemText } from "../../output/plan-problems.ts";
@@ -41,7 +42,7 @@ export async function writeConfigFile(session: Session, client: KubeClient): Pro
     "The file holds the private key. kgctl runs the tunnel itself only on Linux.",
     "",
     "To connect, import the file into the WireGuard app (https://www.wireguard.com/install/)",
-    `and activate the tunnel, or run: sudo wg-quick up ${path}`,
+    `and activate the tunnel, or run: sudo wg-quick up ${shellQuote(path)}`,
     "The file does not follow the cluster, so write it again after nodes or leaders change.",
     "",
     `To revoke access, run: kgctl peer remove ${name}`,

@@ -1,5 +1,6 @@
 /** Turns what `kgctl meshmesh doctor` has read into a report. No I/O. */
 import type { ClusterStatus, MeshStatus, Problem } from "../../../meshmesh/model/index.ts";
+import { shellQuote } from "../../../text/index.ts";
 
 export interface Evidence {
   readonly status: MeshStatus | undefined;
@@ -46,7 +47,7 @@ export function diagnose({ status, podRuns, ...evidence }: Evidence, ignore: rea
     if (state !== "broken" || isExplained) continue;
     const fix =
       key === null
-        ? `If that cluster is gone, run \`kgctl meshmesh evict ${name}\`.`
+        ? `If that cluster is gone, run \`kgctl meshmesh evict ${shellQuote(name)}\`.`
         : `If this lasts, read the pod's log, and run \`kgctl meshmesh doctor\` in ${name}.`;
     all.push({
       code: "not-connected",

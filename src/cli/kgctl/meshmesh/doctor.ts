@@ -14,6 +14,7 @@ import {
 } from "../../../meshmesh/model/index.ts";
 import { loadIdentity, parseAllowList } from "../../../meshmesh/records/index.ts";
 import { errorMessage } from "../../../runtime/index.ts";
+import { shellQuote } from "../../../text/index.ts";
 import { defineAction } from "../../framework/command.ts";
 import { EXIT, InputError } from "../../framework/errors.ts";
 import { type Palette, palette, withProgress } from "../../output/terminal.ts";
@@ -107,7 +108,7 @@ async function gather(installation: Installation, keySecret: string | undefined)
 
   const status = await attempt(() => findStatus(installation));
   const podRuns = await attempt(async () => (await activePod(installation)) !== undefined);
-  const logs = `See \`kubectl -n ${namespace} describe deployment ${NAME}\` and \`kubectl -n ${namespace} logs deployment/${NAME}\`.`;
+  const logs = `See \`kubectl -n ${shellQuote(namespace)} describe deployment ${NAME}\` and \`kubectl -n ${shellQuote(namespace)} logs deployment/${NAME}\`.`;
   if (podRuns === false) {
     const stale = status
       ? "; Cilium keeps its configuration, and the pod's own problems may be out of date"

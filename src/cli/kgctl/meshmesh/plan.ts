@@ -14,6 +14,7 @@ import {
 } from "../../../meshmesh/model/index.ts";
 import { chooseCredentials, trustClaims } from "../../../meshmesh/trust/index.ts";
 import { systemClock } from "../../../runtime/index.ts";
+import { shellQuote } from "../../../text/index.ts";
 import { defineAction } from "../../framework/command.ts";
 import { EXIT } from "../../framework/errors.ts";
 import { CILIUM_FLAGS, ciliumOptions } from "../../kg/meshmesh-flags.ts";
@@ -135,8 +136,8 @@ function reasonFor({ action, key, object }: Change, status: MeshStatus | undefin
 
 const flagText = (value: string) =>
   value.startsWith("cilium.hostAliases")
-    ? `--set ${value}   (to reach clusters by IP; restarts Cilium's pods when one joins or moves)`
-    : `--set ${value}`;
+    ? `--set ${shellQuote(value)}   (to reach clusters by IP; restarts Cilium's pods when one joins or moves)`
+    : `--set ${shellQuote(value)}`;
 
 function previewText(preview: ReturnType<typeof previewOf>, colours: Palette): string[] {
   const { installed, chartValues, cilium, record, changes, orphans, problems } = preview;

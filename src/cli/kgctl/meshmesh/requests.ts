@@ -2,6 +2,7 @@
 import { CONFIG_MAPS } from "../../../kube/index.ts";
 import { type ClusterStatus, type MeshStatus, REQUESTS } from "../../../meshmesh/model/index.ts";
 import { systemClock as clock, didYouMean, sleep } from "../../../runtime/index.ts";
+import { shellQuote } from "../../../text/index.ts";
 import { defineAction } from "../../framework/command.ts";
 import { EXIT, InputError } from "../../framework/errors.ts";
 import { booleanFlag, durationFlag, optionalFlag } from "../../framework/flag-types.ts";
@@ -126,7 +127,7 @@ function selectCluster(mesh: MeshStatus, name: string, key = ""): ClusterStatus 
   const [match, ...others] = matches;
   if (match && others.length === 0) return match;
   if (match) {
-    const choices = matches.map(({ record, admission }) => `--key=${record.key} (${admission})`);
+    const choices = matches.map(({ record, admission }) => `--key=${shellQuote(record.key)} (${admission})`);
     throw new InputError(`${matches.length} clusters are named ${name}; choose with ${choices.join(" or ")}`);
   }
   if (name === mesh.record?.name && mesh.key.startsWith(key)) {

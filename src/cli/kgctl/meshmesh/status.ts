@@ -68,7 +68,9 @@ function clusterRow(cluster: ClusterStatus, colours: Palette): string[] {
   const isGone = admission === "left" || admission === "evicted";
   const unreachable = `unreachable${unreachableSince ? ` since ${unreachableSince}` : ""}`;
   return [
-    ...[record.name, `${record.id}`, record.key.slice(0, 8)],
+    record.name,
+    `${record.id}`,
+    record.key.slice(0, 8),
     admissionCell(admission, colours) + (evictedBy ? ` by ${evictedBy}` : ""),
     isGone ? "-" : reachable ? "reachable" : colours.yellow(unreachable),
     isGone ? "-" : endpointText(record),

@@ -2,6 +2,7 @@
 import { NODES } from "../../../kube/index.ts";
 import { MIGRATION_LABEL, NodeMover, type Target } from "../../../migration/index.ts";
 import { stopSignal, systemClock } from "../../../runtime/index.ts";
+import { shellQuote } from "../../../text/index.ts";
 import { type Action, defineAction } from "../../framework/command.ts";
 import { EXIT, InputError, UsageError } from "../../framework/errors.ts";
 import { booleanFlag, durationFlag } from "../../framework/flag-types.ts";
@@ -82,9 +83,9 @@ function moveTo(target: Target, description: string): Action {
 function failureText(name: string, target: Target, step: string, reason: string): string {
   const start = `cannot move ${name} to ${AGENTS[target]}: ${reason}.`;
   if (target === "kilomesh" && step === "kilo") return `${start} The node stays with Kilo.`;
-  const undo = `kgctl migrate ${target === "kilo" ? "nodes" : "back"} ${name}`;
+  const undo = `kgctl migrate ${target === "kilo" ? "nodes" : "back"} ${shellQuote(name)}`;
   // Whatever made the agent fail may make its cleanup fail too, and must not block the way back.
   if (step === "reverting")
-    return `${start} The node has no agent. Run this command again, or \`${undo}\`, or start Kilo without the cleanup: \`kubectl label --overwrite node ${name} ${MIGRATION_LABEL}=kilo\`.`;
+    return `${start} The node has no agent. Run this command again, or \`${undo}\`, or start Kilo without the cleanup: \`kubectl label --overwrite node ${shellQuote(name)} ${MIGRATION_LABEL}=kilo\`.`;
   return `${start} The node is in the step ${step}, and drops out of the mesh after a minute without an agent. Run this command again, or \`${undo}\`.`;
 }

@@ -4,6 +4,7 @@ import { familyBits, type InterfaceAddress, interfaceAddress } from "../../../ip
 import type { KubeClient } from "../../../kube/index.ts";
 import { generateKey, publicKeyOf } from "../../../linux/index.ts";
 import { type PeerPlan, type PlanInput, planPeer } from "../../../mesh/index.ts";
+import { shellQuote } from "../../../text/index.ts";
 import { defineAction } from "../../framework/command.ts";
 import { EXIT, InputError } from "../../framework/errors.ts";
 import type { Io } from "../../framework/io.ts";
@@ -156,7 +157,7 @@ function summary({ name, values }: Job, plan: PeerPlan, gateway: string | undefi
 /** wg-quick names the interface after the file, and looks in /etc/wireguard unless it is given a path. */
 function startHint(file: string): string {
   if (/(^|\/)[\w=+.-]{1,15}\.conf$/.test(file))
-    return `To connect, run: wg-quick up ${file.includes("/") ? file : `./${file}`}`;
+    return `To connect, run: wg-quick up ${shellQuote(file.includes("/") ? file : `./${file}`)}`;
   return `Wrote ${file}. For wg-quick, rename it to at most 15 letters or digits, followed by .conf.`;
 }
 

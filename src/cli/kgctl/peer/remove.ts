@@ -1,6 +1,7 @@
 /** `kgctl peer remove`. */
 import { PEERS, type RawObject } from "../../../kube/index.ts";
 import { didYouMean } from "../../../runtime/index.ts";
+import { shellQuote } from "../../../text/index.ts";
 import { defineAction } from "../../framework/command.ts";
 import { EXIT } from "../../framework/errors.ts";
 import { INSTALLATION_FLAGS, withInstallation } from "../clients.ts";
@@ -41,5 +42,5 @@ function whyNotRemovable(name: string, peers: readonly RawObject[]): string | un
   const manager = managerOf(peer);
   if (manager === undefined) return undefined;
   const cluster = manager.cluster === null ? "its cluster" : `cluster ${manager.cluster}`;
-  return `ClusterMesh ${manager.clusterMesh} would create it again; disconnect ${cluster} with kgctl clustermesh leave, or, if that ClusterMesh is gone, run: kubectl delete peer ${name}`;
+  return `ClusterMesh ${manager.clusterMesh} would create it again; disconnect ${cluster} with kgctl clustermesh leave, or, if that ClusterMesh is gone, run: kubectl delete peer ${shellQuote(name)}`;
 }

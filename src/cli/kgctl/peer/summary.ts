@@ -10,6 +10,7 @@ import {
   planHost,
 } from "../../../mesh/index.ts";
 import { PEER_WARNINGS } from "../../../status/index.ts";
+import { shellQuote } from "../../../text/index.ts";
 import { formatEndpoint } from "../../../wireguard/index.ts";
 import { reservationOf } from "./addresses.ts";
 
@@ -56,7 +57,7 @@ export function summarizePeers(peers: readonly RawObject[], input: PlanInput): P
       accepted: !isRejected && reported.length === 0,
       problems: isUnfinished
         ? [
-            `an add that is running or was killed created it; to free its address, run: kgctl peer remove ${facts.name}`,
+            `an add that is running or was killed created it; to free its address, run: kgctl peer remove ${shellQuote(facts.name)}`,
           ]
         : [...reported, ...problems.map(({ message }) => message)],
     };
