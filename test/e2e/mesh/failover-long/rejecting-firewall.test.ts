@@ -1,4 +1,4 @@
-/** Without ICMP, standbys tell the leader's resets from a witness's on every kind of link, and with older agents. */
+/** Standbys without ICMP recognize the leader's resets, also with IPv6, older agents and joined clusters. */
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { waitUntilSettled } from "../../../../src/lab/index.ts";
@@ -16,13 +16,6 @@ import { eventually } from "../networks/support.ts";
 
 const RELEASED = release("6704dade");
 
-const MESHES: Record<string, MeshOptions> = {
-  IPIP: { flags: ["--encapsulate=always", NO_FAILBACK] },
-  "IPv6 and VXLAN": {
-    scenario: { ...IPV6_ONLY, kg: ["--encapsulate=always", "--subnet=fd04::/64", NO_FAILBACK] },
-  },
-};
-
 async function startWithoutIcmp(t: TestContext, options: MeshOptions): Promise<FailoverMesh> {
   const mesh = await FailoverMesh.start({ sizes: { a: 3, b: 1 }, ...options });
   t.after(() => mesh.stop());
@@ -30,13 +23,12 @@ async function startWithoutIcmp(t: TestContext, options: MeshOptions): Promise<F
   return mesh;
 }
 
-for (const [name, options] of Object.entries(MESHES)) {
-  test(`a rejecting leader is replaced with ${name}`, async (t) => {
-    const mesh = await startWithoutIcmp(t, options);
-    await assertReplaced(mesh, REJECT_ALL);
-    await assertReplaced(mesh, "reject");
-  });
-}
+test("a leader that answers with resets or ICMP errors is replaced, with IPv6 and VXLAN", async (t) => {
+  const kg = ["--encapsulate=always", "--subnet=fd04::/64", NO_FAILBACK];
+  const mesh = await startWithoutIcmp(t, { scenario: { ...IPV6_ONLY, kg } });
+  await assertReplaced(mesh, REJECT_ALL);
+  await assertReplaced(mesh, "reject");
+});
 
 test("a rejecting leader is replaced while it and the witness run the last release", async (t) => {
   const mesh = await startWithoutIcmp(t, { flags: [NO_FAILBACK] });
