@@ -2,7 +2,7 @@ import type { AcceptanceSource } from "../api/index.ts";
 import type { Address } from "../ip/index.ts";
 import type { Reflector } from "../kube/index.ts";
 import type { createDeviceDriver, HostDriver, PathProber } from "../linux/index.ts";
-import type { AnnotationPatch, ForwardedPacket, NodeObject, PeerObject, Plan } from "../mesh/index.ts";
+import type { AnnotationPatch, ForwardedPacket, NodeObject, PeerObject, Plan, Route } from "../mesh/index.ts";
 import type { Clock } from "../runtime/index.ts";
 import type { AgentStatus } from "../status/index.ts";
 import type { Logger } from "../telemetry/index.ts";
@@ -38,6 +38,8 @@ export interface AgentDependencies {
   readonly applyForwardRules: (plan: Plan) => Promise<readonly string[]>;
   /** Checks in the background that nothing on the host blocks these packets. */
   readonly checkForwarding: (packets: readonly ForwardedPacket[]) => void;
+  /** The MTUs found for tunnels, by allowed IP. It is given the host's routes, to resume after a restart. */
+  readonly discoveredMtus?: ((routes: readonly Route[]) => ReadonlyMap<string, number>) | undefined;
   readonly takeover?: Pick<Takeover, "adopt" | "release" | "problems"> | undefined;
   /** The last known addresses of a DNS name. Starts a lookup if one is due. */
   readonly resolve: (name: string) => readonly Address[];

@@ -156,6 +156,7 @@ export class Reconciler {
         options: mesh,
         own: {
           ...this.#describeHost(observed),
+          discoveredMtus: this.#deps.discoveredMtus?.(state.routes),
           endpointProgress,
           prefersPrivate: this.#options.prioritisePrivateAddresses,
           problems: [

@@ -31,6 +31,7 @@ import { createResolver } from "./host/resolver.ts";
 import { applyBootGuard, awaitFirstContact } from "./host/startup.ts";
 import { Takeover } from "./host/takeover.ts";
 import type { AgentOptions } from "./options.ts";
+import { MtuMonitor } from "./probe/mtu-monitor.ts";
 import { PathMonitor } from "./probe/path-monitor.ts";
 import { ProbeRounds } from "./probe/rounds.ts";
 import { graphPage } from "./status/graph.ts";
@@ -113,9 +114,27 @@ async function start(options: AgentOptions, version: string, log: Logger, resour
     packetsPerSecond: PROBE_PACKETS_PER_SECOND,
     meshLink: options.interface,
   });
+  const mtus = new MtuMonitor(options, {
+    plan: () => agent?.planSummary,
+    // With a budget of its own, a search cannot delay the probes that decide a failover.
+    prober: createProber({ clock, packetsPerSecond: PROBE_PACKETS_PER_SECOND, meshLink: options.interface }),
+    host,
+    onChange: () => agent?.requestReconcile("path MTU"),
+    log: log.component("paths"),
+    clock,
+  });
+  resources.push(() => mtus.stop());
   const paths = new PathMonitor(
     { probePaths: options.probePaths, port: parseListen(options.listen).port },
-    { plan: () => agent?.planSummary, prober, host, metrics, log: log.component("paths"), clock },
+    {
+      plan: () => agent?.planSummary,
+      prober,
+      host,
+      onDevice: (device) => mtus.handleDevice(device),
+      metrics,
+      log: log.component("paths"),
+      clock,
+    },
   );
   resources.push(paths.start());
   const live = new LiveReader(options, {
@@ -190,6 +209,7 @@ async function start(options: AgentOptions, version: string, log: Logger, resour
     device,
     applyForwardRules: (plan) => forwardRules.apply(plan),
     checkForwarding: (packets) => forwardWatch.update(packets),
+    discoveredMtus: (routes) => mtus.limits(routes),
     takeover: new Takeover({
       hostname,
       leftovers,

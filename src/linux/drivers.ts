@@ -92,6 +92,8 @@ export interface HostDriver {
    * cached. `watch` keeps them current, and reports when one changes.
    */
   pathMtus(addresses: readonly Address[]): readonly (PathMtu | undefined)[];
+  /** The path MTU that ICMP errors have taught the kernel, for UDP packets from this address and port. */
+  learnedMtu(target: Address, source: Address | undefined, port: number): number | undefined;
   /** See `FirewallDriver`. This spawns processes, so repeat it only when `watchForwarding` fires. */
   foreignForwardDrops(packets?: readonly ForwardedPacket[]): Promise<readonly string[]>;
   /** Whether the host forwards IPv4 packets (net.ipv4.ip_forward). */

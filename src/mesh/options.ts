@@ -48,6 +48,8 @@ export interface OwnHost {
   readonly mtu: number;
   /** The route to each of these endpoints, in order. Without it, all peers get `mtu`. */
   readonly pathMtus?: ((addresses: readonly Address[]) => readonly (PathMtu | undefined)[]) | undefined;
+  /** The MTUs that the agent found for tunnels with a small path, by allowed IP. */
+  readonly discoveredMtus?: ReadonlyMap<string, number> | undefined;
   /** The MTUs of the pod bridge and of its smallest port, which is infinite without pods. */
   readonly podBridge?: { readonly mtu: number; readonly smallestPort: number } | undefined;
   /**
@@ -87,6 +89,8 @@ export interface PathMtu {
   readonly link: string;
   /** The smaller of the link's MTU and the route's own. */
   readonly mtu: number;
+  /** Whether a route to that destination states an MTU. DHCP clients copy the link's to the default route. */
+  readonly isExplicit?: boolean | undefined;
 }
 
 /** Why the host refused the VXLAN link, a `HostAddress` on either link, IPv6 routes or IPv6 forwarding. */

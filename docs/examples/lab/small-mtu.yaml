@@ -1,7 +1,7 @@
 # yaml-language-server: $schema=../../lab-scenario.schema.json
 # The path between two clouds has an MTU of 1,400 bytes and drops ICMP errors: a PMTU black hole.
-# WireGuard adds up to 80 bytes, so a mesh MTU of 1,320 fits. Remove --mtu to see the default of 1,420
-# fail with wireguard-go: small pings still work, but the path check after the fault sends full-size packets.
+# Small pings still work, so nothing is lost during the fault. The path check after it sends full-size packets,
+# and passes once the agents have found the limit and lowered their routes. That takes some seconds.
 name: small path MTU
 places:
   - name: north
@@ -12,7 +12,7 @@ places:
     lan: 10.2.0.0/24
     hosts:
       - { name: south-1, public: 203.0.113.21 }
-kg: [--encapsulate=never, --mtu=1320]
+kg: [--encapsulate=never]
 ends: [pods]
 
 faults:

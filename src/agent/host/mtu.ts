@@ -3,7 +3,7 @@ import { type HostDriver, type HostFacts, POD_BRIDGE } from "../../linux/index.t
 import { autoMtu, type HostState, type OwnHost, type Problem } from "../../mesh/index.ts";
 import type { AgentOptions } from "../options.ts";
 
-/** An explicit `--mtu` applies to every peer, so no route is looked up. */
+/** An explicit `--mtu` replaces what the links and routes suggest, so none is looked up. */
 export function describeMtus(
   { links, defaultRoute }: HostFacts,
   { mtu }: Pick<AgentOptions, "mtu">,

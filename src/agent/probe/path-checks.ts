@@ -11,7 +11,7 @@ import {
 import { type DeviceStatus, formatEndpoint, type PublicKey } from "../../wireguard/index.ts";
 import type { PlanSummary } from "../status/plan-summary.ts";
 import type { HopTargets } from "./local-targets.ts";
-import { type Probe, type ProbeTarget, tunnelProbe } from "./targets.ts";
+import { type Probe, type ProbeTarget, tunnelAddress, tunnelProbe } from "./targets.ts";
 
 /** Silent tunnels outside the fixed samples that are probed in one round. */
 const MAX_SUSPECTS = 16;
@@ -246,11 +246,9 @@ export class PathChecks {
   }
 
   #tunnelCheck(key: PublicKey): Check[] {
-    const { nodes, probes, topology } = this.#plan;
+    const { nodes, topology } = this.#plan;
     const isPeer = !nodes.has(key);
-    const address = isPeer
-      ? probes.peers.get(key)
-      : topology.segments.find(({ leader }) => leader.publicKey === key)?.tunnelAddress;
+    const address = tunnelAddress(this.#plan, key);
     return address === undefined ? [] : [{ key, probe: tunnelProbe(topology, address), isPeer }];
   }
 

@@ -25,6 +25,8 @@ export interface PathMonitorDependencies {
   readonly plan: () => CheckedPlan | undefined;
   readonly prober: PathProber;
   readonly host: Pick<HostDriver, "readDevice">;
+  /** Receives each reading of the device, so that it is read only once. */
+  readonly onDevice?: ((device: Pick<DeviceStatus, "peers">) => void) | undefined;
   readonly metrics: Pick<AgentMetrics, "brokenPaths">;
   readonly log: Logger;
   readonly clock: Clock;
@@ -99,6 +101,7 @@ export class PathMonitor {
       const carriesTraffic = plan.topology.leader || plan.probes.peers.size > 0;
       const device = carriesTraffic ? await this.#readDevice() : { peers: [] };
       checks.recordDevice(device, start, this.#deps.clock.now() / 1_000);
+      if (device !== undefined) this.#deps.onDevice?.(device);
     }
     this.#publish(checks);
     if (!canProbe) return;

@@ -154,6 +154,16 @@ function tunnel(plan: Plan, mtu: number, { leader, tunnelAddress }: Segment): Pr
   return [{ ...tunnelProbe(plan.topology, tunnelAddress), node: leader.name, mtu: routeMtu ?? mtu, yields }];
 }
 
+/** The address at which a tunnel is probed. */
+export function tunnelAddress(
+  { probes, topology }: { readonly probes: ProbeTargets; readonly topology: Topology },
+  key: PublicKey,
+): Address | undefined {
+  return (
+    probes.peers.get(key) ?? topology.segments.find(({ leader }) => leader.publicKey === key)?.tunnelAddress
+  );
+}
+
 export function tunnelProbe({ wireguardIP }: Topology, address: Address): Probe {
   const source = wireguardIP?.address.family === address.family ? wireguardIP.address : undefined;
   return { path: "tunnel", address, source, through: "mesh" };

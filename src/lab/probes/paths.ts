@@ -17,6 +17,8 @@ export interface PathEnd {
   readonly prober: Prober;
   /** The MTU of its link into the mesh: a pod's interface, or a peer's tunnel. */
   readonly mtu: number;
+  /** Whether a fault has shrunk a path, so that a full-size ping may be answered with a smaller MTU. */
+  readonly expectsSmallerMtu?: boolean | undefined;
 }
 
 export interface Path {
@@ -117,7 +119,7 @@ function checkPings(
   return inParallel(paths, parallel, async ({ from, to }) => ({
     from,
     to,
-    result: await from.prober.pings(to.address, Math.min(from.mtu, to.mtu), timeout),
+    result: await from.prober.pings(to.address, Math.min(from.mtu, to.mtu), timeout, from.expectsSmallerMtu),
   }));
 }
 

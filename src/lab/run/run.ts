@@ -191,10 +191,22 @@ class ScenarioRun {
 
   async #checkPaths(lab: Lab, stage: "before" | "after", peers: readonly PathEnd[]): Promise<void> {
     const { steps, signal } = this.#options;
-    const { expect, pathTimeout } = this.#plan;
+    const { expect, faults, pathTimeout } = this.#plan;
     const expected = expectedPaths(expect, stage);
     steps.begin(stage === "before" ? "waiting for paths" : "waiting for paths after the faults");
-    const paths = inEachFamily(pathsBetween(await endsOf(lab, this.#plan.ends, peers)));
+    const expectsSmallerMtu = stage === "after" && faults.some(({ fault }) => fault === "mtu");
+    const paths = inEachFamily(pathsBetween(await endsOf(lab, this.#plan.ends, peers))).map(
+      ({ from, to }) => ({
+        from: {
+          name: from.name,
+          address: from.address,
+          prober: from.prober,
+          mtu: from.mtu,
+          expectsSmallerMtu,
+        },
+        to,
+      }),
+    );
     const options = {
       isExpected: (path: Ends) => expected.of(path) === true,
       timeout: pathTimeout,

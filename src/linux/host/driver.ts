@@ -36,6 +36,7 @@ import { type Link, listLinks } from "../links/links.ts";
 import { type LinkRoles, LinksByRole } from "../links/roles.ts";
 import { changeVxlan } from "../links/vxlan.ts";
 import { NETLINK_ROUTE, type NetlinkAddon, NetlinkSocket } from "../netlink/index.ts";
+import { lookUpRoute } from "../probe/route-lookup.ts";
 import { PathMtus } from "../routes/path-mtu.ts";
 import { readOwnRoutes, removeRoutes, replaceRoutes, setRoutes } from "../routes/routes.ts";
 import { addRules, readOwnRules, removeRules } from "../routes/rules.ts";
@@ -145,6 +146,10 @@ class Host implements HostDriver {
 
   pathMtus(addresses: readonly Address[]): readonly (PathMtu | undefined)[] {
     return this.#pathMtus.lookUp(addresses);
+  }
+
+  learnedMtu(target: Address, source: Address | undefined, port: number): number | undefined {
+    return lookUpRoute(this.#socket, target, source, port).learnedMtu;
   }
 
   foreignForwardDrops(packets?: readonly ForwardedPacket[]): Promise<readonly string[]> {

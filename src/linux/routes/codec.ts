@@ -39,7 +39,7 @@ const RTA_OIF = 4;
 const RTA_GATEWAY = 5;
 const RTA_PRIORITY = 6;
 const RTA_PREFSRC = 7;
-const RTA_METRICS = 8;
+export const RTA_METRICS = 8;
 export const RTA_MULTIPATH = 9;
 const RTA_CACHEINFO = 12;
 const RTA_TABLE = 15;
@@ -169,6 +169,11 @@ export function parseRoute(message: NetlinkMessage): KernelRoute | undefined {
   };
 }
 
+/** Reads the value of RTA_METRICS. */
+export function readMtu(metrics: Uint8Array): number | undefined {
+  return readU32(readAttributes(metrics).get(RTAX_MTU));
+}
+
 interface RouteAttributes {
   hasDestination: boolean;
   destination: Address | undefined;
@@ -207,8 +212,7 @@ function routeAttributes(payload: Uint8Array, family: Family): RouteAttributes {
     else if (type === RTA_OIF) found.link = number();
     else if (type === RTA_GATEWAY) found.gateway = address();
     else if (type === RTA_PREFSRC) found.source = address();
-    else if (type === RTA_METRICS)
-      found.mtu = readU32(readAttributes(payload.subarray(start, end)).get(RTAX_MTU));
+    else if (type === RTA_METRICS) found.mtu = readMtu(payload.subarray(start, end));
     // The address follows two bytes for its family.
     else if (type === RTA_VIA) found.gateway = readAddress(payload.subarray(start + 2, end), 6);
     else if (type === RTA_ENCAP) found.outer = readOuterAddresses(payload.subarray(start, end));

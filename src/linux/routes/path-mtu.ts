@@ -23,7 +23,7 @@ import {
 import * as rt from "../netlink/rtnetlink.ts";
 import { nextHops, parseRoute, ROUTE_HEADER, RTA_DST, RTA_MULTIPATH } from "./codec.ts";
 
-/** Returns the configured route. A path MTU learned from ICMP expires, so following it would flap. */
+/** Returns the configured route, without what the kernel has learned from ICMP errors. */
 const RTM_F_FIB_MATCH = 0x2000;
 
 /** Collects a burst of events into one round of lookups. */
@@ -141,7 +141,7 @@ export class PathMtus {
         const reply = results[index]?.replies[0];
         const path = reply && this.#pathOf(reply, links);
         const before = this.#entries.get(address.text)?.path;
-        hasChanged ||= path?.mtu !== before?.mtu || path?.link !== before?.link;
+        hasChanged ||= JSON.stringify(path) !== JSON.stringify(before);
         this.#entries.set(address.text, { address, path });
       }
     }
@@ -157,7 +157,8 @@ export class PathMtus {
     for (const index of indexes) this.#links.add(index);
     const [link] = indexes.flatMap((index) => links.get(index) ?? []).sort((a, b) => a.mtu - b.mtu);
     if (link === undefined || this.#options.names.roleOf(link.name) === "mesh") return undefined;
-    return { link: link.name, mtu: Math.min(link.mtu, route.mtu ?? link.mtu) };
+    const isExplicit = route.mtu !== undefined && route.destination.length > 0;
+    return { link: link.name, mtu: Math.min(link.mtu, route.mtu ?? link.mtu), isExplicit };
   }
 }
 

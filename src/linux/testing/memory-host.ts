@@ -137,6 +137,10 @@ export class MemoryHost implements HostDriver {
     return { links, defaultRoute: uplink && { link: uplink.name, mtu: uplink.mtu, family: 4 } };
   }
 
+  learnedMtu(): undefined {
+    return undefined;
+  }
+
   pathMtus(addresses: readonly Address[]): readonly (PathMtu | undefined)[] {
     const uplink = this.kernel.links.get("private");
     return addresses.map(

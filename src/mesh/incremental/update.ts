@@ -16,7 +16,7 @@ import {
 import type { ReadyNode, ReadyPeer } from "../facts/readiness.ts";
 import type { HostChanges } from "../host-changes.ts";
 import type { OwnHost } from "../options.ts";
-import { autoMtu } from "../plan/mtu.ts";
+import { autoMtu, expectedPathMtu } from "../plan/mtu.ts";
 import type { Plan } from "../plan/plan.ts";
 import { possibleAddresses } from "../plan/underlay-routes.ts";
 import type { EndpointChoice } from "../topology/endpoint-candidates.ts";
@@ -221,7 +221,9 @@ function areHarmless(addresses: readonly Address[], { plan, index, input, pathMt
   const { mtu } = input.own;
   // `autoMtu` never goes below a minimum, which hides a path that is too small for that minimum.
   const fits = (pathMtu: number) => autoMtu(pathMtu) >= mtu && autoMtu(pathMtu) > autoMtu(0);
-  return plan.state.mesh?.mtu === mtu && pathMtus(addresses).every((path) => !path || fits(path.mtu));
+  if (plan.state.mesh?.mtu !== mtu) return false;
+  const paths = pathMtus(addresses);
+  return addresses.every((address, at) => fits(expectedPathMtu(paths[at], address)));
 }
 
 function deviceChanges(

@@ -107,6 +107,62 @@ test("padded packets fit every path, or the path is reported and the MTU stays v
   );
 });
 
+test("jumbo frames stop at a public endpoint, unless its route states an MTU", () => {
+  const jumbo = (isExplicit: boolean, sketch: InputSketch = {}) =>
+    plan("a1", {
+      ...sketch,
+      own: { mtu: 8920, pathMtus: (all) => all.map(() => ({ link: "eth0", mtu: 9000, isExplicit })) },
+    });
+  assert.deepEqual(routeMtus(jumbo(false)), {
+    "10.244.2.0/24": 1420,
+    "10.0.2.1/32": 1420,
+    "10.4.0.2/32": 1420,
+  });
+  assert.equal(jumbo(false).state.cni?.mtu, 8920);
+  assert.deepEqual([jumbo(true).state.mesh?.mtu, routeMtus(jumbo(true))], [8920, {}]);
+  const mixed = jumbo(false, {
+    ...dualStackLaptop("2001:db8::7"),
+    nodes: twoLocations({ b1: { endpoint: "172.16.0.1:51820" } }),
+  });
+  assert.deepEqual(
+    [mixed.state.mesh?.mtu, routeMtus(mixed)],
+    [8920, { "10.5.0.1/32": 1408, "fd00:5::1/128": 1408 }],
+  );
+});
+
+test("a discovered MTU lowers the routes of its tunnel, but not the link or the pods", () => {
+  const discoveredMtus = new Map([["10.244.2.0/24", 1216]]);
+  for (const planned of [
+    planWith({}, { own: { discoveredMtus } }),
+    plan("a1", { own: { discoveredMtus } }),
+  ]) {
+    assert.deepEqual(routeMtus(planned), { "10.244.2.0/24": 1216, "10.0.2.1/32": 1216, "10.4.0.2/32": 1216 });
+    assert.deepEqual([planned.state.mesh?.mtu, planned.state.cni?.mtu, problems(planned)], [1420, 1420, []]);
+  }
+});
+
+test("a discovered MTU below 1280 is reported if the tunnel carries IPv6", () => {
+  const own = { discoveredMtus: new Map([["10.5.0.1/32", 1216]]) };
+  const planned = planWith({}, { ...dualStackLaptop("192.0.2.7"), own });
+  assert.deepEqual(routeMtus(planned), { "10.5.0.1/32": 1216, "fd00:5::1/128": 1280 });
+  assert.deepEqual(problems(planned), ["Host a1: underlay-mtu-too-small"]);
+});
+
+test("every part of a split range gets the MTU of its tunnel", () => {
+  const b1 = { endpoint: "172.16.0.1:51820", annotations: { "allowed-location-ips": "172.16.0.0/24" } };
+  const { state } = planWith(
+    { "172.16.0.1": 1400 },
+    { nodes: twoLocations({ b1 }), peers: [laptopPeer({ endpoint: { ip: "192.0.2.7", port: 1 } })] },
+  );
+  const parts = state.routes.filter(
+    ({ link, destination }) => link === "mesh" && destination.text.startsWith("172.16."),
+  );
+  assert.deepEqual(
+    parts.map(({ mtu }) => mtu),
+    Array(8).fill(1320),
+  );
+});
+
 test("a follower reports a location link below 1280", () => {
   const location = { address: address("10.0.1.2"), mtu: 1200 };
   const planned = plan("a2", { own: { location, pathMtus: () => [] } });

@@ -3,9 +3,18 @@
  *
  * The link and the pods follow the default route, unless the routes to all other segments are smaller. A small
  * route to one endpoint lowers only the routes to that peer, so one laptop or odd node cannot shrink the rest.
+ * So does a limit beyond the host's own routes, whether assumed or discovered: a running pod cannot follow a
+ * change, and pods with different MTUs on one bridge lose each other's large datagrams.
  */
-import { type Address, containsPrefix, type Family, isPublic, networkOf } from "../../ip/index.ts";
-import type { Endpoint } from "../../wireguard/index.ts";
+import {
+  type Address,
+  containsPrefix,
+  createPrefixIndex,
+  type Family,
+  isPublic,
+  networkOf,
+} from "../../ip/index.ts";
+import type { Endpoint, PeerConfig } from "../../wireguard/index.ts";
 import type { MeshFacts } from "../facts/mesh.ts";
 import type { NodeFacts } from "../facts/node.ts";
 import type { MeshLink, Route } from "../host-state.ts";
@@ -20,14 +29,15 @@ import type { Vicinity } from "./vicinity.ts";
 const OVERHEAD = { 4: 60, 6: 80 } as const;
 
 /** WireGuard pads a packet to a multiple of this, but not beyond the MTU of its link. */
-const PADDING = 16;
+export const PADDING = 16;
 
 /**
  * Linux removes IPv6 from a link below 1280 (RFC 8200, section 5), and every IPv4 host accepts 576 (RFC 791).
  * Where these do not fit, WireGuard's own packets are fragmented instead.
  */
-const MIN_MTU = { 4: 576, 6: 1280 } as const;
+export const MIN_MTU = { 4: 576, 6: 1280 } as const;
 
+/** Also what the internet carries, even between clouds whose links have jumbo frames. */
 const ETHERNET_MTU = 1500;
 
 /** A path that this many segments share is the usual one. A sample keeps followers' lookups few. */
@@ -62,7 +72,7 @@ export function linkMtu(
   const { pathMtus } = own;
   const largest = (addresses: readonly Address[]) =>
     pathMtus(addresses).reduce(
-      (most, path, at) => Math.max(most, limitOf(path, addresses[at]?.family, own.mtu)),
+      (most, path, at) => Math.max(most, limitOf(path?.mtu ?? Infinity, addresses[at]?.family ?? 6, own.mtu)),
       0,
     );
   const mtu = largest(ofNodes);
@@ -103,63 +113,99 @@ export function fitRoutes(
   { hostname, own }: Pick<PlanInput, "hostname" | "own">,
   isLeader = mesh?.up,
 ): FittedRoutes {
-  if (mesh === undefined || own.pathMtus === undefined) return { routes, problems: [] };
-  // WireGuard may have learned another endpoint than the planned one. Use the lower MTU of the two routes.
-  const learned = new Map(own.learned.map(({ publicKey, endpoint }) => [publicKey, endpoint.address]));
-  const tunnels = mesh.device.peers.flatMap((peer) =>
-    endpointsOf(peer.endpoint?.address, learned.get(peer.publicKey)).map((address) => ({ peer, address })),
-  );
-  const paths = own.pathMtus(tunnels.map(({ address }) => address));
-
-  const limits = new Map<string, number>();
-  const tunnelRoutes = new Map<string, Route>();
-  const messages = new Set(isLeader ? [] : smallLocation(own));
-  const subnets = mesh.addresses.map(networkOf);
-  for (const [index, { peer, address }] of tunnels.entries()) {
-    const path = paths[index];
-    const limit = limitOf(path, address.family, mesh.mtu);
-    if (path === undefined || limit === mesh.mtu) continue;
-    if (limit < MIN_MTU[6]) messages.add(tooSmall(path, address.family));
-    for (const destination of peer.allowedIPs) {
-      limits.set(destination.text, Math.min(limit, limits.get(destination.text) ?? limit));
-      // A tunnel address otherwise has only the connected route of the subnet, which all peers share.
-      if (!subnets.some((subnet) => containsPrefix(subnet, destination))) continue;
-      tunnelRoutes.set(destination.text, {
-        kind: "unicast",
-        destination,
-        link: "mesh",
-        table: MAIN_TABLE,
-        metric: 0,
-      });
-    }
-  }
+  if (mesh === undefined) return { routes, problems: [] };
+  const { limits, messages } = peerLimits(mesh, own);
   const object = { kind: "Host", name: hostname } as const;
-  const problems = [...messages].map(
+  const problems = [...(isLeader ? [] : smallLocation(own)), ...messages].map(
     (message): Problem => ({ object, reason: "underlay-mtu-too-small", message }),
   );
   if (limits.size === 0) return { routes, problems };
 
-  for (const { table, metric, destination } of routes) {
-    if (table === MAIN_TABLE && metric === 0) tunnelRoutes.delete(destination.text);
-  }
-  const fitted = [...routes, ...tunnelRoutes.values()].map((route) => {
-    const limit = route.link === "mesh" ? limits.get(route.destination.text) : undefined;
-    const mtu = Math.max(limit ?? mesh.mtu, MIN_MTU[route.destination.family]);
+  // A tunnel address otherwise has only the connected route of the subnet, which all peers share.
+  const subnets = mesh.addresses.map(networkOf);
+  const routed = new Set(
+    routes.flatMap(({ table, metric, destination }) =>
+      table === MAIN_TABLE && metric === 0 ? destination.text : [],
+    ),
+  );
+  const tunnelRoutes = [...limits.keys()]
+    .flatMap(({ allowedIPs }) => allowedIPs)
+    .filter((prefix) => !routed.has(prefix.text) && subnets.some((subnet) => containsPrefix(subnet, prefix)))
+    .map(
+      (destination): Route => ({ kind: "unicast", destination, link: "mesh", table: MAIN_TABLE, metric: 0 }),
+    );
+  // A route may be one part of an allowed IP, so it gets its peer as a packet does: by the longest match.
+  const owners = createPrefixIndex(
+    mesh.device.peers.flatMap((peer) => peer.allowedIPs.map((prefix) => [prefix, peer] as const)),
+  );
+  const fitted = [...routes, ...tunnelRoutes].map((route) => {
+    const peer = route.link === "mesh" ? owners.covering(route.destination)[0]?.[1] : undefined;
+    const mtu = Math.max((peer && limits.get(peer)) ?? mesh.mtu, MIN_MTU[route.destination.family]);
     return mtu < mesh.mtu ? { ...route, mtu } : route;
   });
   return { routes: fitted, problems };
+}
+
+/** The peers whose path is too small for the link, and what to report about those below 1280. */
+function peerLimits({ device, mtu }: MeshLink, { learned, pathMtus, discoveredMtus }: OwnHost) {
+  const limits = new Map<PeerConfig, number>();
+  const messages = new Set<string>();
+  const lower = (peer: PeerConfig, limit: number) => {
+    if (limit < (limits.get(peer) ?? mtu)) limits.set(peer, limit);
+  };
+  // WireGuard may have learned another endpoint than the planned one. Use the lower MTU of the two routes.
+  const actual = new Map(learned.map(({ publicKey, endpoint }) => [publicKey, endpoint.address]));
+  const tunnels = (pathMtus ? device.peers : []).flatMap((peer) =>
+    endpointsOf(peer.endpoint?.address, actual.get(peer.publicKey)).map((address) => ({ peer, address })),
+  );
+  const paths = pathMtus?.(tunnels.map(({ address }) => address)) ?? [];
+  for (const [index, { peer, address }] of tunnels.entries()) {
+    const path = paths[index];
+    const limit = configuredMtu(path, address, mtu);
+    lower(peer, limit);
+    if (path && limit < Math.min(mtu, MIN_MTU[6])) messages.add(tooSmall(path, address.family));
+  }
+  for (const peer of discoveredMtus?.size ? device.peers : []) {
+    const limit = peer.allowedIPs.reduce(
+      (least, { text }) => Math.min(least, discoveredMtus?.get(text) ?? mtu),
+      mtu,
+    );
+    // IPv4 works with smaller packets, and a small route of this host has been reported above.
+    const ipv6 = peer.allowedIPs.find(({ family }) => family === 6);
+    if (ipv6 && limit < MIN_MTU[6] && (limits.get(peer) ?? mtu) >= MIN_MTU[6])
+      messages.add(
+        `the tunnel to ${ipv6.text} carries packets of ${limit} bytes, but IPv6 needs ${MIN_MTU[6]}`,
+      );
+    lower(peer, limit);
+  }
+  return { limits, messages };
 }
 
 function endpointsOf(planned: Address | undefined, learned: Address | undefined): Address[] {
   return [planned, learned?.text === planned?.text ? undefined : learned].filter((one) => one !== undefined);
 }
 
-/** The largest packet, up to the link's MTU, that fits the path after padding. */
-function limitOf(path: PathMtu | undefined, family: Family | undefined, mtu: number): number {
-  const room = (path?.mtu ?? Number.POSITIVE_INFINITY) - OVERHEAD[family ?? 6];
-  if (room >= mtu) return mtu;
+/** The MTU to expect of the whole path to an endpoint, from its first hop. */
+export function expectedPathMtu(path: PathMtu | undefined, endpoint: Address): number {
+  const mtu = path?.mtu ?? Number.POSITIVE_INFINITY;
+  return isPublic(endpoint) && !path?.isExplicit ? Math.min(mtu, ETHERNET_MTU) : mtu;
+}
+
+/** The largest packet, up to the link's MTU, that the host's routes allow in a tunnel to this endpoint. */
+export function configuredMtu(path: PathMtu | undefined, endpoint: Address, linkMtu: number): number {
+  return limitOf(expectedPathMtu(path, endpoint), endpoint.family, linkMtu);
+}
+
+function limitOf(pathMtu: number, family: Family, linkMtu: number): number {
+  const mtu = innerMtu(pathMtu, family, linkMtu);
   // Prefer what `autoMtu` gives a node on such a link, so that both ends of the path use the same value.
-  return Math.min(Math.floor(room / PADDING) * PADDING, autoMtu(path?.mtu));
+  return mtu === linkMtu ? mtu : Math.min(mtu, autoMtu(pathMtu));
+}
+
+/** The largest packet, up to the link's MTU, that fits a path of this family after padding. */
+export function innerMtu(pathMtu: number, family: Family, linkMtu: number): number {
+  const room = pathMtu - OVERHEAD[family];
+  return room >= linkMtu ? linkMtu : Math.floor(room / PADDING) * PADDING;
 }
 
 function tooSmall({ link, mtu }: PathMtu, family: Family): string {
@@ -168,7 +214,7 @@ function tooSmall({ link, mtu }: PathMtu, family: Family): string {
 }
 
 /** The packets of a follower or standby cross the location's network. */
-function smallLocation({ location }: OwnHost): string[] {
-  if (location === undefined || location.mtu >= MIN_MTU[6]) return [];
+function smallLocation({ location, pathMtus }: OwnHost): string[] {
+  if (pathMtus === undefined || location === undefined || location.mtu >= MIN_MTU[6]) return [];
   return [`the link to this host's location has an MTU of ${location.mtu}, which is below ${MIN_MTU[6]}`];
 }

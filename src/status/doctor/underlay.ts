@@ -165,6 +165,9 @@ export function mtuFindings(paths: Paths): Finding[] {
   const suspects = attributeToEnds(hops.length > 0 ? hops : holes);
   const [pathMtu, mtu = 0] = [measured(worst), worst.full?.size];
   const where = listOf(suspects.map(({ node, others }) => `between ${node} and ${listOf(others)}`));
+  const wait = hops.some(({ path }) => path !== "tunnel")
+    ? ""
+    : "Agents lower a tunnel's MTU within a minute, unless they are older or run with `--probe-paths=false`. Run doctor again before you change anything. ";
   return [
     {
       code: "path-mtu",
@@ -173,8 +176,8 @@ export function mtuFindings(paths: Paths): Finding[] {
       cause: `packets of ${mtu} bytes are lost without an ICMP error ${where}; the largest that pass have ${pathMtu} bytes`,
       fix:
         pathMtu >= MIN_MTU
-          ? `Set \`mesh.mtu=${pathMtu}\` (the agent's \`--mtu\`), and then recreate the pods, which keep their MTU.`
-          : `Raise the MTU of that network, or allow fragments and ICMP "fragmentation needed" on it. \`mesh.mtu\` cannot be lower than ${MIN_MTU} without disabling IPv6.`,
+          ? `${wait}Set \`mesh.mtu=${pathMtu}\` (the agent's \`--mtu\`), and then recreate the pods, which keep their MTU.`
+          : `${wait}Raise the MTU of that network, or allow fragments and ICMP "fragmentation needed" on it. \`mesh.mtu\` cannot be lower than ${MIN_MTU} without disabling IPv6.`,
       details: { pathMtu, mtu },
     },
   ];

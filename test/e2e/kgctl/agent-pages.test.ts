@@ -171,13 +171,13 @@ describe("the agent's HTTP routes in a mesh", () => {
   });
 
   test("the search finds the MTU of a black hole", async () => {
-    // 1,280 bytes in a tunnel over IPv4 are 1,340 outside.
+    // The hole is inside a location, because the agents would find one in a tunnel themselves, and avoid it.
     await nft(
-      "south-1",
-      "add table ip other; add chain ip other in { type filter hook input priority 0; }; add rule ip other in udp dport 51820 meta length > 1340 drop",
+      "north-1",
+      "add table ip other; add chain ip other in { type filter hook input priority 0; }; add rule ip other in icmp type echo-request meta length > 1280 iifname != kilo0 drop",
     );
-    const result = (await probe("north-1")).results.find(({ node }) => node === "south-1");
-    await nft("south-1", "delete table ip other");
+    const result = (await probe("north-2")).results.find(({ path }) => path === "direct");
+    await nft("north-1", "delete table ip other");
     assert.deepEqual([result?.full, result?.pathMtu], [{ size: 1420, sent: 4, received: 0 }, 1280]);
   });
 

@@ -61,13 +61,17 @@ Found 1 error and 0 warnings. Checked 5 nodes, 1 Peer, 5 agents and 14 paths.
       assert.deepEqual(details, { direction: "both", nodes: ["home-1", "north-1"] });
     }));
 
-  test("measures the MTU of a path that drops large packets silently", () =>
-    whileBroken(lab, { fault: "mtu", host: "south-1", bytes: 1400, answer: false }, async () => {
-      const { details, fix } = await onlyFinding(lab, "error path-mtu south-1");
-      // WireGuard adds 60 bytes over IPv4, and pads to a multiple of 16.
-      assert.deepEqual(details, { pathMtu: 1328, mtu: 1420 });
-      assert.match(fix, /mesh\.mtu=1328/);
-    }));
+  // The agents find such a limit in a tunnel themselves, so it would not last.
+  test("measures the MTU of a location's network that drops large packets silently", () =>
+    whileBroken(
+      lab,
+      withRule(lab, "north-2", "prerouting", "ip protocol icmp meta length > 1328 drop"),
+      async () => {
+        const { details, fix } = await onlyFinding(lab, "error path-mtu north-2");
+        assert.deepEqual(details, { pathMtu: 1328, mtu: 1420 });
+        assert.match(fix, /mesh\.mtu=1328/);
+      },
+    ));
 
   test("names the firewall that drops forwarded packets", () =>
     whileBroken(lab, { fault: "drop-forwarding", host: "south-2" }, async () => {

@@ -94,9 +94,12 @@ export class Prober {
   }
 
   /** Sends a small ping and a full-size ping. @param timeout milliseconds for each */
-  async pings(to: string, mtu: number, timeout: number): Promise<PingsResult> {
+  async pings(to: string, mtu: number, timeout: number, expectsSmallerMtu = false): Promise<PingsResult> {
     const each = scaledTimeout(timeout);
-    const response = await this.#request({ kind: "pings", to, mtu, timeout: each }, 2 * each + GRACE);
+    const response = await this.#request(
+      { kind: "pings", to, mtu, timeout: each, expectsSmallerMtu },
+      2 * each + GRACE,
+    );
     return response?.kind === "pings"
       ? response
       : { ok: false, lost: 0, reason: `no response from the prober of ${this.name}` };

@@ -12,6 +12,9 @@ const PING_HEADERS = { IPv4: 28, IPv6: 48 };
  */
 const MIN_LINK_MTU = 1280;
 
+/** Such an error is also expected for jumbo frames, which stop at a tunnel to a public endpoint. */
+const ETHERNET_MTU = 1500;
+
 const BLOCK = Buffer.alloc(TRANSFER_BYTES, "kilomesh ");
 
 /** Seconds between attempts. */
@@ -21,8 +24,14 @@ const PING_INTERVAL = "0.3";
  * Sends a small ping and then a full-size ping with DF set. Each is repeated until it is answered, because
  * this checks reachability; `PingStream` measures loss.
  * @param timeout milliseconds for each of the two
+ * @param expectsSmallerMtu whether to follow any error that names an MTU
  */
-export async function probePings(to: string, mtu: number, timeout: number): Promise<PingsResult> {
+export async function probePings(
+  to: string,
+  mtu: number,
+  timeout: number,
+  expectsSmallerMtu = false,
+): Promise<PingsResult> {
   const plain = await ping(to, 56, timeout);
   if (plain.rtt === undefined) return { ok: false, lost: plain.lost, reason: `ping: ${plain.reason}` };
   for (let size = mtu; ; ) {
@@ -30,7 +39,8 @@ export async function probePings(to: string, mtu: number, timeout: number): Prom
     const lost = plain.lost + full.lost;
     if (full.rtt !== undefined) return { ok: true, rtt: Math.min(plain.rtt, full.rtt), lost };
     const smaller = reportedMtu(full.reason) ?? size;
-    if (smaller >= Math.min(size, MIN_LINK_MTU))
+    const isExpected = expectsSmallerMtu || smaller < MIN_LINK_MTU || size > ETHERNET_MTU;
+    if (smaller >= size || !isExpected)
       return { ok: false, rtt: plain.rtt, lost, reason: `ping of ${size} bytes: ${full.reason}` };
     size = smaller;
   }

@@ -27,7 +27,11 @@ async function handle(request: Request): Promise<ProberResponse> {
   const { id } = request;
   switch (request.kind) {
     case "pings":
-      return { id, kind: "pings", ...(await probePings(request.to, request.mtu, request.timeout)) };
+      return {
+        id,
+        kind: "pings",
+        ...(await probePings(request.to, request.mtu, request.timeout, request.expectsSmallerMtu)),
+      };
     case "transfer":
       return { id, kind: "transfer", ...(await probeTransfer(request.to, request.timeout)) };
     case "open":

@@ -15,6 +15,7 @@ export type Request =
       readonly kind: "pings";
       readonly to: string;
       readonly mtu: number;
+      readonly expectsSmallerMtu?: boolean;
       readonly timeout: number;
     }
   | { readonly id: number; readonly kind: TcpKind; readonly to: string; readonly timeout: number }

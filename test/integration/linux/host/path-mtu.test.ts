@@ -63,8 +63,14 @@ describe("the MTU of routes", () => {
     ]);
   });
 
-  it("counts for the default route", async () => {
-    ip("route replace default via 10.0.0.254 mtu 1450");
+  it("counts for the default route, but is explicit only on a more specific one", async () => {
+    ipBatch(["route replace default via 10.0.0.254 mtu 1450", "route add 192.0.2.0/24 dev eth0 mtu 1450"]);
+    const found = host.pathMtus(["192.0.2.1", "198.51.100.1"].map(address));
+    assert.deepEqual(
+      found.map((path) => path?.isExplicit),
+      [true, false],
+    );
+    assert.equal(host.learnedMtu(address("192.0.2.1"), undefined, 51820), undefined);
     assert.equal((await host.facts()).defaultRoute?.mtu, 1450);
   });
 

@@ -1,0 +1,120 @@
+/**
+ * Discovers the MTU of each tunnel's path. Two signs are needed, because either can come alone. A path that
+ * drops packets silently loses large probes. A path that sends ICMP errors teaches the kernel, which then
+ * fragments single packets, so probes pass, but rejects the batches in which wireguard-go sends bulk traffic.
+ */
+import { setMaxListeners } from "node:events";
+import { type Address, familyBits } from "../../ip/index.ts";
+import type { HostDriver, Prober } from "../../linux/index.ts";
+import { configuredMtu, innerMtu, type Route } from "../../mesh/index.ts";
+import type { Clock } from "../../runtime/index.ts";
+import type { Logger } from "../../telemetry/index.ts";
+import type { DeviceStatus, PeerStatus } from "../../wireguard/index.ts";
+import type { AgentOptions } from "../options.ts";
+import type { PlanSummary } from "../status/plan-summary.ts";
+import { searchMtu } from "./mtu-search.ts";
+import { echoRequest } from "./rounds.ts";
+import { tunnelAddress, tunnelProbe } from "./targets.ts";
+import { type MtuCheck, TunnelMtus } from "./tunnel-mtus.ts";
+
+export interface MtuMonitorDependencies {
+  readonly plan: () => PlanSummary | undefined;
+  readonly prober: Prober;
+  readonly host: Pick<HostDriver, "pathMtus" | "learnedMtu">;
+  /** Called when the limits have changed. */
+  readonly onChange: () => void;
+  readonly log: Logger;
+  readonly clock: Clock;
+}
+
+export class MtuMonitor {
+  readonly #options: Pick<AgentOptions, "mtu" | "probePaths">;
+  readonly #deps: MtuMonitorDependencies;
+  readonly #stop = new AbortController();
+  #mtus: TunnelMtus | undefined;
+
+  constructor(options: Pick<AgentOptions, "mtu" | "probePaths">, deps: MtuMonitorDependencies) {
+    this.#options = options;
+    this.#deps = deps;
+    // Every probe listens to this signal.
+    setMaxListeners(0, this.#stop.signal);
+  }
+
+  /** The limits by allowed IP. The first call adopts those of the host's routes. */
+  limits(routes: readonly Route[]): ReadonlyMap<string, number> {
+    this.#mtus ??= new TunnelMtus(routes);
+    return this.#mtus.limits;
+  }
+
+  /** Starts the checks that a new reading of the device makes due. */
+  handleDevice({ peers }: Pick<DeviceStatus, "peers">): void {
+    const { clock, log } = this.#deps;
+    const [plan, mtus] = [this.#deps.plan(), this.#mtus];
+    if (plan === undefined || mtus === undefined) return;
+    const active = peers.filter(({ publicKey }) => plan.nodes.has(publicKey) || plan.peers.has(publicKey));
+    const { sampledTunnels } = plan.probes;
+    for (const peer of mtus.takeDue(active, sampledTunnels, clock.elapsed(), clock.now() / 1_000)) {
+      this.#update(mtus, plan, peer).catch((error) => {
+        mtus.cancel(peer);
+        log.error("cannot check the MTU of a tunnel", { error });
+      });
+    }
+  }
+
+  stop(): void {
+    this.#stop.abort();
+  }
+
+  async #update(mtus: TunnelMtus, plan: PlanSummary, peer: PeerStatus): Promise<void> {
+    const [before, limits] = [mtus.limitOf(peer), mtus.limits];
+    const check = await this.#check(plan, peer, before);
+    if (check === undefined || this.#stop.signal.aborted) return mtus.cancel(peer);
+    mtus.record(peer, check);
+    const mtu = mtus.limitOf(peer) ?? check.configured;
+    if (mtu !== (before ?? check.configured)) {
+      const node = plan.nodes.get(peer.publicKey);
+      const to = node === undefined ? `Peer/${plan.peers.get(peer.publicKey)}` : `Node/${node}`;
+      this.#deps.log.info("the MTU of a tunnel has changed", { to, mtu, configured: check.configured });
+    }
+    if (mtus.limits !== limits) this.#deps.onChange();
+  }
+
+  async #check(plan: PlanSummary, peer: PeerStatus, limit = Infinity): Promise<MtuCheck | undefined> {
+    const { host, prober } = this.#deps;
+    const { mtu: linkMtu, port, topology } = plan;
+    const endpoint = peer.endpoint?.address;
+    if (linkMtu === undefined || port === undefined || endpoint === undefined) return undefined;
+    const isAuto = this.#options.mtu === "auto";
+    const configured = isAuto ? configuredMtu(host.pathMtus([endpoint])[0], endpoint, linkMtu) : linkMtu;
+    const allowed = () => Math.min(configured, this.#learned(plan, endpoint, port, linkMtu));
+    const largest = allowed();
+
+    // A Peer that roams has no planned probe, but is known to be online here.
+    const address =
+      tunnelAddress(plan, peer.publicKey) ??
+      peer.allowedIPs.find(({ family, length }) => length === familyBits(family))?.base;
+    const probe = this.#options.probePaths && address ? tunnelProbe(topology, address) : undefined;
+    let probeBytes = 0;
+    const measured =
+      probe &&
+      (await searchMtu(
+        async (size, timeoutMs) => {
+          const outcome = await prober.echo(echoRequest(probe, size, timeoutMs), this.#stop.signal);
+          if (outcome.kind !== "error") probeBytes += size;
+          return outcome.kind === "reply" ? outcome.rttMs : undefined;
+        },
+        { current: Math.min(limit, largest), largest },
+        Math.random,
+      ));
+    if (this.#stop.signal.aborted) return undefined;
+    return { configured, largest, allowed: allowed(), measured, probeBytes };
+  }
+
+  /** WireGuard answers from the address at which it was reached, which may select another routing table. */
+  #learned({ topology }: PlanSummary, endpoint: Address, port: number, linkMtu: number): number {
+    const own = topology.ownNode?.endpoints.flatMap((each) => (each.kind === "address" ? each.address : []));
+    const sources = [undefined, ...(own ?? []).filter(({ family }) => family === endpoint.family)];
+    const learned = sources.flatMap((source) => this.#deps.host.learnedMtu(endpoint, source, port) ?? []);
+    return innerMtu(Math.min(...learned), endpoint.family, linkMtu);
+  }
+}
