@@ -42,8 +42,8 @@ mesh:
   topologyLabel: topology.kubernetes.io/region
   # UDP port of WireGuard.
   port: 51820
-  # MTU of the WireGuard interface and of pods, in bytes. `auto` is the default route's MTU minus 80, and
-  # less towards an endpoint with a smaller route. Below 1280, the mesh cannot carry IPv6.
+  # MTU of the WireGuard interface and of pods, in bytes. `auto` is the default route's MTU minus 80.
+  # Tunnels on a smaller path use less. Below 1280, the mesh cannot carry IPv6.
   mtu: auto
   # Service CIDRs. Pod traffic to them is not masqueraded. Set them if Services are reached from outside the cluster.
   serviceCIDRs: []
@@ -117,7 +117,7 @@ agent:
   # other, public addresses expose nothing. The node IP must then be on a local interface; in some clouds it is not.
   listenOnAllAddresses: true
   # Ping tunnels and next hops every 5 s, so that a broken path is reported within 30 s. If false, idle tunnels
-  # stay idle, and only tunnels that have traffic are checked.
+  # stay idle, only tunnels that have traffic are checked, and a path that silently drops large packets is not found.
   probePaths: true
   # Extra flags for `kg`, for example `["--prioritise-private-addresses"]`.
   extraArgs: []

@@ -70,7 +70,7 @@ test("a table without the MSS clamp is outdated, unless the kernel rejected the 
   const firewall = firewallWith({}, "mesh");
   assert.deepEqual(read(listing([], [])), { ...firewall, outdated: true });
   assert.deepEqual(read(listing([], NO_MSS_CLAMP)), { ...firewall, lacksMssClamp: true });
-  assert.equal(read(listing([], mssClampChains(nameOf).slice(1))), undefined);
+  assert.deepEqual(read(listing([], mssClampChains(nameOf).slice(1))), { ...firewall, outdated: true });
 });
 
 test("parses a range over the whole address family as one prefix", () => {
@@ -90,11 +90,11 @@ test("returns undefined if the table, a chain, a rule or a set declaration diffe
   };
   assert.notEqual(read(good), undefined);
   for (let index = 0; index < good.length; index++) {
-    assert.equal(
-      read(good.filter((_, at) => at !== index)),
-      undefined,
-      `without ${JSON.stringify(good[index])}`,
-    );
+    const entry = JSON.stringify(good[index]);
+    const firewall = read(good.filter((_, at) => at !== index));
+    // Releases differ in the MSS clamp, so a table with another clamp is read before it is replaced.
+    if (entry.includes('"mss_')) assert.equal(firewall?.outdated, true, `without ${entry}`);
+    else assert.equal(firewall, undefined, `without ${entry}`);
   }
   assert.equal(read(change("rule", 0, { comment: "mine" })), undefined);
   assert.equal(read(change("chain", 0, { policy: "drop" })), undefined);

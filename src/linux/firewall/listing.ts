@@ -60,15 +60,18 @@ export function readFirewall(
   const sets = readSets(entriesOfKind(entries, "set"));
   if (table === undefined || sets === undefined || hasFlags(table)) return undefined;
   const comments = commentsByChain(entriesOfKind(entries, "rule"));
-  const listed = entriesOfKind(entries, "chain").map((chain) =>
-    listedChainKey(chain, comments.get(chain.name) ?? []),
+  const keysOf = (isClamp: boolean) =>
+    JSON.stringify(
+      entriesOfKind(entries, "chain")
+        .filter(({ name }) => String(name).startsWith("mss_") === isClamp)
+        .map((chain) => listedChainKey(chain, comments.get(chain.name) ?? []))
+        .sort(byText),
+    );
+  // A table with no clamp, or with another release's, is outdated but still readable.
+  const clamp = [mssClampChains(nameOf), NO_MSS_CLAMP].find(
+    (chains) => JSON.stringify(chains.map(expectedChainKey).sort(byText)) === keysOf(true),
   );
-  // Older agents wrote neither the clamp nor its marker.
-  const clamp = [mssClampChains(nameOf), NO_MSS_CLAMP].find((chains) =>
-    chains.every((chain) => listed.includes(expectedChainKey(chain))),
-  );
-  const clampKeys = clamp?.map(expectedChainKey) ?? [];
-  const seen = JSON.stringify(listed.filter((key) => !clampKeys.includes(key)).sort(byText));
+  const seen = keysOf(false);
   const addOn = sets.via_mesh && { overlayPorts: overlayPortsIn(comments.get("overlay_output")?.[0] ?? "") };
   const vxlan = comments.has(VXLAN_INPUT) && ({ guardsVxlan: true } as const);
   for (const links of GUARD_LINKS) {

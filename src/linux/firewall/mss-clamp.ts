@@ -9,6 +9,12 @@ const OWN_LINKS = "kilo-";
 /** `rt mtu` is the MSS for the smaller of the routes to the destination and to the source. It is never raised. */
 const CLAMP = "tcp option maxseg size set rt mtu";
 
+/**
+ * An IPv6 route cannot go below 1280, so one of that size may hide a smaller path. Full segments would then need
+ * fragments, and the kernel rejects those that wireguard-go sends in a batch. This MSS fits an underlay of 1200.
+ */
+const BELOW_IPV6_MINIMUM = "tcp option maxseg size 1220 tcp option maxseg size set 1076";
+
 /** An empty marker chain. It replaces the clamp on a kernel that rejects it. */
 export const NO_MSS_CLAMP: readonly FixedChain[] = [{ name: "mss_unsupported", rules: [] }];
 
@@ -17,15 +23,24 @@ export const NO_MSS_CLAMP: readonly FixedChain[] = [{ name: "mss_unsupported", r
  * running pods keep the MTU that they started with. The rules apply to both address families.
  */
 export function mssClampChains(nameOf: (role: LinkRole) => string | undefined): FixedChain[] {
-  const named = [nameOf("mesh"), nameOf("tunnel")].filter((name) => name && !name.startsWith(OWN_LINKS));
+  const mesh = nameOf("mesh");
+  const named = [mesh, nameOf("tunnel")].filter((name) => name && !name.startsWith(OWN_LINKS));
   const links = [...new Set(named), `${OWN_LINKS}*`, POD_BRIDGE];
   return [
     {
       name: "mss_clamp",
-      rules: links.flatMap((link) => [
-        rule(`iifname "${link}" ${CLAMP} return`, "clamp the MSS on input"),
-        rule(`oifname "${link}" ${CLAMP} return`, "clamp the MSS on output"),
-      ]),
+      rules: [
+        ...(mesh === undefined ? [] : ["iifname", "oifname"]).map((side) =>
+          rule(
+            `${side} "${mesh}" meta nfproto ipv6 ${CLAMP} ${BELOW_IPV6_MINIMUM}`,
+            "leave room at the IPv6 minimum",
+          ),
+        ),
+        ...links.flatMap((link) => [
+          rule(`iifname "${link}" ${CLAMP} return`, "clamp the MSS on input"),
+          rule(`oifname "${link}" ${CLAMP} return`, "clamp the MSS on output"),
+        ]),
+      ],
     },
     {
       name: "mss_forward",

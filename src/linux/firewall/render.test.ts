@@ -52,6 +52,10 @@ test("renders the whole table", () => {
     '    ip daddr @absent_internal4 counter drop comment "kilomesh: no way through the mesh"',
     "  }",
     "  chain mss_clamp {",
+    ...["iifname", "oifname"].map(
+      (side) =>
+        `    ${side} "kilo0" meta nfproto ipv6 tcp option maxseg size set rt mtu tcp option maxseg size 1220 tcp option maxseg size set 1076 comment "kilomesh: leave room at the IPv6 minimum"`,
+    ),
     ...["kilo0", "kilo-*", "kube-bridge"].flatMap((link) => [
       `    iifname "${link}" tcp option maxseg size set rt mtu return comment "kilomesh: clamp the MSS on input"`,
       `    oifname "${link}" tcp option maxseg size set rt mtu return comment "kilomesh: clamp the MSS on output"`,

@@ -60,6 +60,7 @@ export class PathMtus {
   /** The indexes of the links that a lookup has returned. Events of other links, such as pods', are ignored. */
   readonly #links = new Set<number>();
   #clearedAt = 0;
+  #isUnreported = false;
   #cancelTimer: (() => void) | undefined;
 
   constructor(options: PathMtuOptions) {
@@ -75,7 +76,9 @@ export class PathMtus {
       this.#clearedAt = now;
     }
     const missing = addresses.filter(({ text }) => !this.#entries.has(text));
-    this.#refresh([...this.#staleAddresses(), ...missing]);
+    // The caller may want other addresses, or may not plan, so the pending timer must still report a change.
+    if (this.#refresh(this.#staleAddresses())) this.#isUnreported = true;
+    this.#refresh(missing);
     return addresses.map(({ text }) => this.#entries.get(text)?.path);
   }
 
@@ -103,7 +106,8 @@ export class PathMtus {
     else this.#changed = "all";
     this.#cancelTimer ??= this.#options.clock.after(SETTLE_MS, () => {
       this.#cancelTimer = undefined;
-      if (this.#hasChanged()) this.#options.onChange();
+      if (this.#hasChanged() || this.#isUnreported) this.#options.onChange();
+      this.#isUnreported = false;
     });
   }
 

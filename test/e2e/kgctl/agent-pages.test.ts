@@ -181,12 +181,6 @@ describe("the agent's HTTP routes in a mesh", () => {
     assert.deepEqual([result?.full, result?.pathMtu], [{ size: 1420, sent: 4, received: 0 }, 1280]);
   });
 
-  test("a path that fragments the outer packets is healthy", async () => {
-    const heal = await applyFault(lab, { fault: "mtu", host: "south-1", bytes: 1400 });
-    assert.deepEqual(await verdicts("north-1"), HEALTHY["north-1"]);
-    await heal();
-  });
-
   test("an agent on one address and without NET_RAW serves loopback, and probes once ping sockets are allowed", async () => {
     const host = lab.host("south-2");
     await host.stopKg();
@@ -198,5 +192,12 @@ describe("the agent's HTTP routes in a mesh", () => {
     assert.equal((await request("south-1", "/readyz", host.address)).status, 200);
     await host.run(["sh", "-c", "echo 0 0 > /proc/sys/net/ipv4/ping_group_range"]);
     assert.deepEqual(await verdicts("south-2"), HEALTHY["south-2"]);
+  });
+
+  // This comes last, because the kernel keeps the small path MTU for ten minutes.
+  test("a path that fragments the outer packets is healthy", async () => {
+    const heal = await applyFault(lab, { fault: "mtu", host: "south-1", bytes: 1400 });
+    assert.deepEqual(await verdicts("north-1"), HEALTHY["north-1"]);
+    await heal();
   });
 });

@@ -23,8 +23,11 @@ for (const answer of [true, false]) {
         paths.flatMap(({ host }) => [routeMtu(network, "a1", host), routeMtu(network, host, "a2")]),
       );
     const lowered = paths.flatMap(({ mtu }) => [mtu, mtu]);
-    const changes = () =>
-      network.lab.nodes.flatMap(({ name }) => network.log(name).match(/MTU of a tunnel.*/g) ?? []);
+    /** The tunnels between the remote locations are idle, and change later. */
+    const changes = () => [
+      network.log("a1").match(/MTU of a tunnel.*/g),
+      ...paths.map(({ host }) => network.log(host).match(/MTU of a tunnel.*Node\/a1.*/g)),
+    ];
     const assertAllFlow = () =>
       Promise.all([...connections].map(([what, blocks]) => assertBulkFlows(blocks, what)));
 
@@ -47,6 +50,7 @@ for (const answer of [true, false]) {
       await eventually(async () => assert.deepEqual(await mtus(), lowered));
       for (const node of ["a1", "s1280"])
         await eventually(() => assert.match(network.log(node), /underlay-mtu-too-small.*1216 bytes/));
+      await assertBulkFlows(await openBulkConnection(network, "a2", "s1280", 6), "a new IPv6 connection");
     });
 
     test("keep their MTU when the kernel's expires, and when an agent restarts", async () => {

@@ -93,6 +93,19 @@ describe("the MTU of routes", () => {
     }
   });
 
+  it("reports a change although another lookup has seen it first", async (t) => {
+    const socket = new NetlinkSocket({ protocol: NETLINK_ROUTE });
+    t.after(() => socket.close());
+    const [clock, onChange] = [createFakeClock(), t.mock.fn()];
+    const cache = new PathMtus({ socket, names, clock, onChange });
+    cache.lookUp([address("192.0.2.1")]);
+    ip("route add 192.0.2.1 dev eth1");
+    cache.invalidate(prefix("192.0.2.1/32"));
+    cache.lookUp([address("192.0.2.2")]);
+    await clock.advance(1_000);
+    assert.equal(onChange.mock.callCount(), 1);
+  });
+
   it("is looked up once for each of 5,000 endpoints, and again only where a route changed", async (t) => {
     const socket = new NetlinkSocket({ protocol: NETLINK_ROUTE });
     t.after(() => socket.close());
