@@ -1,4 +1,5 @@
 /** The agent's control loop. Each reconcile observes, plans, applies, and ends by publishing a status. */
+import type { Address } from "../ip/index.ts";
 import type { Change } from "../kube/index.ts";
 import {
   type ClaimEpochs,
@@ -24,7 +25,8 @@ import {
   type ReconcileStatus,
   summarizeChanges,
 } from "../status/index.ts";
-import type { PublicKey } from "../wireguard/index.ts";
+import type { DeviceConfig, PublicKey } from "../wireguard/index.ts";
+import { DetourWatch } from "./cluster/detours.ts";
 import { NodeWatch } from "./cluster/node-watch.ts";
 import { NodePublisher } from "./cluster/publisher.ts";
 import type { AgentDependencies } from "./dependencies.ts";
@@ -33,7 +35,7 @@ import { IncrementalUpdates, updateSummary } from "./incremental-updates.ts";
 import { LeaderSwitcher } from "./leader-switcher.ts";
 import type { AgentOptions } from "./options.ts";
 import { type ApplyResult, type ObservedHost, Reconciler } from "./reconciler.ts";
-import { type PlanSummary, summarizePlan } from "./status/plan-summary.ts";
+import { type PlanSummary, staleTunnels, summarizePlan } from "./status/plan-summary.ts";
 import { DeviceWatch } from "./wireguard/device-watch.ts";
 import { LeaderEligibility } from "./wireguard/leader-eligibility.ts";
 
@@ -61,6 +63,7 @@ export class Agent {
   readonly #publisher: NodePublisher;
   readonly #deviceWatch: DeviceWatch;
   readonly #nodeWatch: NodeWatch;
+  readonly #detourWatch: DetourWatch;
   readonly #vxlanTrial: VxlanTrialRunner;
   readonly #eligibility = new LeaderEligibility();
   #status: AgentStatus;
@@ -109,6 +112,7 @@ export class Agent {
       hostname: options.hostname,
       onChange: (change) => this.#updates.nodeChanged(change),
     });
+    this.#detourWatch = new DetourWatch(deps, enqueue);
     this.#deviceWatch = new DeviceWatch(deps, (keys) => this.#updates.tunnelsChanged(keys));
     this.#vxlanTrial = new VxlanTrialRunner(options, deps, () => this.requestReconcile("VXLAN trial"));
     this.#updates = new IncrementalUpdates(
@@ -152,6 +156,11 @@ export class Agent {
   /** The WireGuard peers that did not answer at the last poll of the device. */
   get unresponsivePeers(): ReadonlySet<PublicKey> {
     return this.#deviceWatch.unresponsive;
+  }
+
+  /** See `DetourWatch`. */
+  get proxiedServers(): readonly Address[] {
+    return this.#detourWatch.proxiedServers;
   }
 
   /** Whether the last reconcile could configure the WireGuard device. */
@@ -204,6 +213,7 @@ export class Agent {
       this.#queue.add();
     });
     this.#nodeWatch.start();
+    this.#detourWatch.start();
     this.#queue.start();
     this.#queue.add();
   }
@@ -212,8 +222,14 @@ export class Agent {
   async stop(): Promise<void> {
     this.#nodeWatch.stop();
     this.#stopHostWatch();
-    await Promise.all([this.#switcher.stop(), this.#queue.stop(), this.#updates.stop()]);
+    await Promise.all([
+      this.#switcher.stop(),
+      this.#queue.stop(),
+      this.#updates.stop(),
+      this.#detourWatch.stop(),
+    ]);
     this.#cancelReport();
+    await this.#reconciler.restoreApiServerRoutes();
     await Promise.all([this.#deviceWatch.stop(), this.#vxlanTrial.stop()]);
     await this.#publisher.stop();
   }
@@ -283,6 +299,7 @@ export class Agent {
     const localNode = this.#publisher.withPendingWrites(storedNode, lastContact);
     const drifts = this.#routeDrifts.seen;
     const observed = await this.#reconciler.observe(localNode);
+    await this.#detourWatch.prepare(observed.state);
     this.#switcher.throwIfPaused();
     const liveness = this.#nodeWatch.liveness(observed.state);
 
@@ -293,8 +310,19 @@ export class Agent {
     const announced = versionWithVouches(versionWithLevel(this.#deps.version, level), vouches);
     const version = wasEligible ? announced : versionWithWireGuardFailure(announced);
     const endpointProgress = this.#deviceWatch.endpointProgress(observed.device);
+    const { detours, proxiedServers } = this.#detourWatch;
+    const { claims } = this.#switcher;
     const isOnVxlanTrial = this.#vxlanTrial.isOnTrial(localNode);
-    const view = { localNode, version, lastContact, liveness, isOnVxlanTrial, claims: this.#switcher.claims };
+    const view = {
+      localNode,
+      version,
+      lastContact,
+      liveness,
+      isOnVxlanTrial,
+      claims,
+      detours,
+      proxiedServers,
+    };
     const { plan, patch, version: checkInVersion } = this.#reconciler.plan(observed, view, endpointProgress);
 
     // Apply.
@@ -360,7 +388,8 @@ export class Agent {
     if (result.addressChanged) this.#deviceWatch.announceToAll();
     this.#deviceWatch.announceTo(movedKeepalivePeers(plan, result));
     this.#deviceWatch.trackEndpoints(plan.topology);
-    this.#deviceWatch.update(plan.state.mesh?.device, plan.inboundOnlyPeers, roamingPeers(plan));
+    this.#detourWatch.track(plan.staleNodes);
+    this.#deviceWatch.update(watchedDevice(plan), plan.inboundOnlyPeers, roamingPeers(plan));
   }
 
   #handleFailure(error: unknown, retryInMs: number): void {
@@ -402,6 +431,13 @@ function movedKeepalivePeers(plan: Plan, { changes }: ApplyResult): PublicKey[] 
     .filter((change) => change.kind === "update" && change.endpoint !== undefined)
     .map(({ publicKey }) => publicKey)
     .filter((key) => withKeepalive.has(key));
+}
+
+/** Nobody expects a stale node to answer, so its tunnel gets no polls and retries. */
+function watchedDevice(plan: Plan): DeviceConfig | undefined {
+  const device = plan.state.mesh?.device;
+  const stale = staleTunnels(plan);
+  return device && { ...device, peers: device.peers.filter(({ publicKey }) => !stale.has(publicKey)) };
 }
 
 /** Peers whose object has no endpoint. */

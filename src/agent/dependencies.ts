@@ -1,7 +1,7 @@
 import type { AcceptanceSource } from "../api/index.ts";
 import type { Address } from "../ip/index.ts";
 import type { Reflector } from "../kube/index.ts";
-import type { createDeviceDriver, HostDriver, PathProber } from "../linux/index.ts";
+import type { ConnectionReader, createDeviceDriver, HostDriver, PathProber } from "../linux/index.ts";
 import type { AnnotationPatch, ForwardedPacket, NodeObject, PeerObject, Plan, Route } from "../mesh/index.ts";
 import type { Clock } from "../runtime/index.ts";
 import type { AgentStatus } from "../status/index.ts";
@@ -30,7 +30,10 @@ export interface AgentDependencies {
   readonly closeConnectionsFrom: (addresses: readonly Address[]) => void;
   /** The known addresses of the API server. */
   readonly apiServer: () => readonly Address[];
+  /** The ports on which a proxy on this host may reach the API server. */
+  readonly apiServerPorts: readonly number[];
   readonly host: HostDriver;
+  readonly connections: ConnectionReader;
   readonly prober: Pick<PathProber, "echo" | "connect">;
   readonly stateFiles: StateFiles;
   readonly device: Pick<Awaited<ReturnType<typeof createDeviceDriver>>, "renew" | "announce">;

@@ -29,6 +29,7 @@ import {
   type PlanUpdate,
   type Problem,
   planAgent,
+  type Route,
   VXLAN_LINK,
   withoutRemovals,
 } from "../mesh/index.ts";
@@ -69,6 +70,8 @@ export interface ClusterView {
   readonly liveness: Liveness;
   readonly isOnVxlanTrial: boolean;
   readonly claims?: PlanInput["claims"];
+  readonly detours: OwnHost["detours"];
+  readonly proxiedServers: readonly Address[];
 }
 
 export interface ApplyResult {
@@ -104,6 +107,8 @@ export class Reconciler {
   #lastAddresses: readonly Address[] = [];
   /** Whether the route on which the API server last responded bypasses the mesh. */
   #contactBypassedMesh = false;
+  /** The mesh routes to the API server that the last plan removed, because the server is silent. */
+  #suspendedRoutes: readonly Route[] = [];
 
   constructor(options: AgentOptions, deps: AgentDependencies) {
     this.#options = options;
@@ -130,18 +135,17 @@ export class Reconciler {
     return { now, facts, discovered, state, device, blocked };
   }
 
-  plan(
-    observed: ObservedHost,
-    { localNode, version, lastContact, liveness, isOnVxlanTrial, claims }: ClusterView,
-    endpointProgress: OwnHost["endpointProgress"],
-  ): AgentPlan {
+  plan(observed: ObservedHost, view: ClusterView, endpointProgress: OwnHost["endpointProgress"]): AgentPlan {
+    const { localNode, version, lastContact, liveness, isOnVxlanTrial, claims, detours, proxiedServers } =
+      view;
     const { nodes, peers, acceptance, publicKey, resolve, apiServer, clock } = this.#deps;
     const { hostname, mesh } = this.#options;
     const { now, facts, discovered, state } = observed;
     const lastContactSeconds = Math.floor(lastContact / 1000);
-    if (apiServerAttempt(now - lastContactSeconds) === 0) {
-      this.#contactBypassedMesh = apiServerRoutes(state, apiServer()).length === 0;
-    }
+    const servers = [...apiServer(), ...proxiedServers];
+    const isSilent = apiServerAttempt(now - lastContactSeconds) > 0;
+    const serverRoutes = apiServerRoutes(state, servers);
+    if (!isSilent) this.#contactBypassedMesh = serverRoutes.length === 0;
     const vxlan = { isNeeded: hostNeedsVxlan(localNode, discovered, mesh), isOnTrial: isOnVxlanTrial };
     const planned = planAgent(
       {
@@ -158,6 +162,8 @@ export class Reconciler {
           ...this.#describeHost(observed),
           discoveredMtus: this.#deps.discoveredMtus?.(state.routes),
           endpointProgress,
+          detours,
+          proxiedApiServers: proxiedServers,
           prefersPrivate: this.#options.prioritisePrivateAddresses,
           problems: [
             ...discoveryProblems(localNode, discovered, this.#options),
@@ -179,10 +185,20 @@ export class Reconciler {
       (input) => this.#planner.plan(input),
     );
     const { plan } = planned;
+    if (!isSilent || apiServerRoutes(plan.state, servers).length > 0) this.#suspendedRoutes = [];
+    else if (serverRoutes.length > 0) this.#suspendedRoutes = serverRoutes;
     this.#current = { plan, isApplied: false };
     this.#learned.recordReports(plan.topology.publishedEndpoints, now);
     if (plan.state.mesh !== undefined) this.#learned.retain(plan.state.mesh.device, now);
     return planned;
+  }
+
+  /** Call it before the agent exits. The next one can bypass these routes again, but could not recreate them. */
+  async restoreApiServerRoutes(): Promise<void> {
+    const setRoutes = this.#suspendedRoutes;
+    if (setRoutes.length === 0) return;
+    const changes = { setRoutes, removeRoutes: [], addRules: [], removeRules: [] };
+    await this.#deps.host.apply(changes, new AbortController().signal);
   }
 
   /** Makes the next change take a full reconcile. Call it after changing the host or the plan by other means. */

@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { parseAddress } from "../ip/index.ts";
 import {
   createCniFile,
+  createConnectionReader,
   createDeviceDriver,
   createFirewallDriver,
   createHost,
@@ -60,12 +61,13 @@ export async function runAgent(options: AgentOptions, version: string): Promise<
   return withResources(log, async (resources) => {
     const dependencies = await start(options, version, log, resources);
     const shutdown = new AbortController();
-    resources.push(() => shutdown.abort());
     const stopped = stopSignal();
-    const signal = await Promise.race([
-      stopped,
-      awaitFirstContact(dependencies, shutdown.signal).then(() => stopped),
-    ]);
+    const contact = awaitFirstContact(dependencies, shutdown.signal);
+    resources.push(async () => {
+      shutdown.abort();
+      await Promise.allSettled([contact]);
+    });
+    const signal = await Promise.race([stopped, contact.then(() => stopped)]);
     log.info("stopping; the data plane is left in place", { signal });
     return 0;
   });
@@ -203,7 +205,9 @@ async function start(options: AgentOptions, version: string, log: Logger, resour
     patchLocalNode: kubernetes.patchLocalNode,
     closeConnectionsFrom: kubernetes.closeConnectionsFrom,
     apiServer,
+    apiServerPorts: kubernetes.serverPorts,
     host,
+    connections: createConnectionReader(),
     prober,
     stateFiles: stateFiles(stateFolder),
     device,
@@ -264,7 +268,7 @@ async function start(options: AgentOptions, version: string, log: Logger, resour
   kubernetes.start();
   agent.start();
   resources.push(() => agent.stop());
-  return { nodes, host, apiServer, log, clock };
+  return { nodes, host, apiServer, proxiedServers: () => agent.proxiedServers, log, clock };
 }
 
 async function connectHost(options: AgentOptions, log: Logger, resources: Resources) {

@@ -2,6 +2,7 @@
 export * from "./agent-tracker.ts";
 export * from "./clock-skew.ts";
 export * from "./cluster-tracker.ts";
+export * from "./detours.ts";
 export * from "./failover/failover.ts";
 export * from "./failover/types.ts";
 export * from "./late-agents.ts";

@@ -22,6 +22,7 @@ export { createIptables, type Iptables } from "./iptables/driver.ts";
 export type { KiloAccepts } from "./iptables/kilo.ts";
 export { LinkRoles } from "./links/roles.ts";
 export { openPacketQueue } from "./netlink/packet-queue.ts";
+export * from "./probe/connections.ts";
 export { EchoSockets } from "./probe/echo-sockets.ts";
 export * from "./probe/prober.ts";
 export { RouteChecker } from "./probe/route-checker.ts";

@@ -71,6 +71,7 @@ export type { ForwardedPacket } from "./plan/forwarded.ts";
 export { autoMtu, configuredMtu, innerMtu, MIN_MTU, PADDING } from "./plan/mtu.ts";
 export { peerRouteProblems } from "./plan/peer-routes.ts";
 export { type Plan, planHost, resolveMesh } from "./plan/plan.ts";
+export type { StaleNode } from "./plan/stale-nodes.ts";
 export { startsVxlanTrial, type VxlanProbe, type VxlanTrial } from "./plan/vxlan-trial.ts";
 export * from "./problems.ts";
 export type { EndpointCandidate, EndpointChoice } from "./topology/endpoint-candidates.ts";

@@ -45,6 +45,11 @@ function defineRules(enabled: boolean) {
      */
     usesObservedCheckIns: enabled,
     /**
+     * A stale node keeps its tunnel and the route to its internal IP. Kilo drops them, and as a leader would
+     * forward those packets by its default route.
+     */
+    keepsStaleNodes: enabled,
+    /**
      * A node that reports broken WireGuard is passed over as leader. Kilo ignores the report, so such a
      * node can only hand over by not checking in.
      */

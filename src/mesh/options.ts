@@ -1,5 +1,5 @@
 /** The inputs of the planner. */
-import type { Liveness } from "../health/index.ts";
+import type { Detour, Liveness } from "../health/index.ts";
 import type { Address, Family, InterfaceAddress, Prefix } from "../ip/index.ts";
 import type { PublicKey, SecretKey, SocketEndpoint } from "../wireguard/index.ts";
 import type { BlockList } from "./blocked/list.ts";
@@ -80,6 +80,10 @@ export interface OwnHost {
   readonly apiServer?: readonly Address[] | undefined;
   /** Whether traffic to the API server currently bypasses the mesh. See `shouldBypassMesh`. */
   readonly apiServerBypassesMesh?: boolean | undefined;
+  /** Where a proxy on this host may be reaching the API server. Only their routes follow the API server's. */
+  readonly proxiedApiServers?: readonly Address[] | undefined;
+  /** By the name of a stale node. */
+  readonly detours?: ReadonlyMap<string, Detour> | undefined;
   /** Problems that the agent found while it observed this host. */
   readonly problems?: readonly Problem[] | undefined;
   readonly unavailable?: Unavailable | undefined;

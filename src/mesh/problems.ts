@@ -68,7 +68,8 @@ export const PROBLEM_REASONS = {
     "The DNS name of an endpoint does not resolve. The other side has to initiate the handshake.",
   "node-late":
     "A node has not checked in for 60 seconds, but answers probes. It stays in the mesh for up to 10 minutes, and follows no changes.",
-  "node-stale": "A node has not checked in for 60 seconds. It is excluded from the mesh.",
+  "node-stale":
+    "A node has not checked in for 60 seconds. It is excluded from the mesh, but keeps its way to the API server.",
   "node-without-endpoint": "A node has no usable endpoint. It is excluded from the mesh.",
   "node-without-key": "A node has no usable WireGuard key. It is excluded from the mesh.",
   "node-without-pod-cidr": "A node has no pod CIDR (spec.podCIDR) yet. It is excluded from the mesh.",

@@ -25,6 +25,9 @@ import { ApiMonitor } from "./api-monitor.ts";
 /** Bounds the distinct API server warnings that are logged. A webhook may word each one differently. */
 const MAX_WARNINGS = 20;
 
+/** The default of kube-apiserver, k3s, RKE2, k0s and Talos. */
+const API_SERVER_PORT = 6443;
+
 export interface Kubernetes {
   readonly nodes: Reflector<NodeObject>;
   readonly peers: Reflector<WatchedPeer>;
@@ -32,6 +35,8 @@ export interface Kubernetes {
   readonly client: KubeClient;
   /** The API server's name or address; undefined for a Unix socket. */
   readonly serverHost: string | undefined;
+  /** The usual port of an API server, and the one in the URL, because a proxy often keeps the server's port. */
+  readonly serverPorts: readonly number[];
   status(): ApiStatus;
   patchLocalNode(annotations: Readonly<Record<string, string>>, signal: AbortSignal): Promise<void>;
   closeConnectionsFrom(addresses: readonly Address[]): void;
@@ -108,6 +113,7 @@ export function connectKubernetes(
     acceptance,
     client,
     serverHost: hostOf(config.server),
+    serverPorts: portsOf(config.server),
     status() {
       const { expiresAt, isBoundToPod } = credentialLifetime(config);
       const credentialExpiresAt = expiresAt === undefined ? undefined : expiresAt * 1_000;
@@ -137,6 +143,12 @@ function isStatusOnly(change: Change<WatchedPeer>): boolean {
 function hostOf(server: string): string | undefined {
   const { hostname } = new URL(server);
   return hostname === "" ? undefined : hostname.replace(/^\[|\]$/g, "");
+}
+
+/** A URL has no `port` for 443, which suits: connections to that port say nothing about the API server. */
+function portsOf(server: string): number[] {
+  const { port } = new URL(server);
+  return port === "" ? [API_SERVER_PORT] : [API_SERVER_PORT, Number(port)];
 }
 
 /** `null` removes an annotation. */

@@ -124,7 +124,14 @@ describe("awaitFirstContact with an unreachable API server", () => {
     };
     const clock = createFakeClock();
     void awaitFirstContact(
-      { nodes: { synced: false, lastError: undefined }, host, apiServer, log, clock },
+      {
+        nodes: { synced: false, lastError: undefined },
+        host,
+        apiServer,
+        proxiedServers: () => [],
+        log,
+        clock,
+      },
       new AbortController().signal,
     );
     assert.equal(calls, 1, "the first call starts the DNS lookup");
@@ -140,7 +147,7 @@ async function outcomeWith(device: DeviceStatus): Promise<unknown> {
   const host = Object.assign(createMemoryHost(), { readDevice: async () => device });
   const clock = createFakeClock();
   const contact = awaitFirstContact(
-    { nodes, host, apiServer: () => [], log, clock },
+    { nodes, host, apiServer: () => [], proxiedServers: () => [], log, clock },
     new AbortController().signal,
   );
   return Promise.race([contact.catch((error: unknown) => error), clock.advance(30_000).then(() => "waits")]);

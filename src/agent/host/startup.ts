@@ -20,6 +20,8 @@ export interface StartupDependencies {
   readonly nodes: Pick<AgentDependencies["nodes"], "synced" | "lastError">;
   readonly host: Pick<HostDriver, "readDevice" | "read" | "apply">;
   readonly apiServer: () => readonly Address[];
+  /** See `DetourWatch`. */
+  readonly proxiedServers: () => readonly Address[];
   readonly log: Logger;
   readonly clock: Clock;
 }
@@ -46,7 +48,7 @@ export async function applyBootGuard(
 /**
  * Resolves some time after the Nodes have been listed. On a host without a mesh it gives up after 30 s, so
  * that a wrong configuration is noticed. With a mesh it waits indefinitely, because exiting would only delay
- * the recovery, and it removes the routes that may be sending API server traffic into dead tunnels.
+ * the recovery, and it alternates between the routes that it found and bypassing them for the API server.
  * @throws NoContactError
  */
 export async function awaitFirstContact(deps: StartupDependencies, signal: AbortSignal): Promise<void> {
@@ -66,26 +68,40 @@ export async function awaitFirstContact(deps: StartupDependencies, signal: Abort
     );
   }
   log.warn("no contact with the API server yet; keeping the existing mesh", { error: nodes.lastError });
-  // Repeated, because the name may not resolve yet or the change may fail.
-  while (!nodes.synced) {
-    await routeApiServerOutsideMesh(deps);
-    await sleep(clock, FIRST_CONTACT_MS, signal);
+  let undo: HostChanges | undefined;
+  try {
+    while (!nodes.synced) {
+      undo = undo ? await restoreRoutes(deps, undo) : await routeApiServerOutsideMesh(deps);
+      await sleep(clock, FIRST_CONTACT_MS, signal);
+    }
+  } finally {
+    // The next agent could not tell that they are missing.
+    if (undo && !nodes.synced) await restoreRoutes(deps, undo);
   }
 }
 
-async function routeApiServerOutsideMesh({
-  nodes,
-  host,
-  apiServer,
-  log,
-}: StartupDependencies): Promise<void> {
+/** Returns the changes that undo it, or undefined if nothing was changed. */
+async function routeApiServerOutsideMesh(deps: StartupDependencies): Promise<HostChanges | undefined> {
+  const { nodes, host, apiServer, proxiedServers, log } = deps;
   try {
-    const changes = removeApiServerRoutes(await host.read(), apiServer());
-    if (changes === undefined || nodes.synced) return;
+    const changes = removeApiServerRoutes(await host.read(), apiServer(), proxiedServers());
+    if (changes === undefined || nodes.synced) return undefined;
     await applyOrThrow(host, changes);
-    log.info("routing API server traffic outside the mesh until the server responds");
+    log.info("routing API server traffic outside the mesh");
+    const { setRoutes, removeRoutes, addRules, removeRules } = changes;
+    return { setRoutes: removeRoutes, removeRoutes: setRoutes, addRules: removeRules, removeRules: addRules };
   } catch (error) {
     log.warn("cannot route API server traffic outside the mesh", { error });
+    return undefined;
+  }
+}
+
+async function restoreRoutes({ host, log }: StartupDependencies, undo: HostChanges): Promise<undefined> {
+  try {
+    await applyOrThrow(host, undo);
+    log.info("routing API server traffic through the mesh");
+  } catch (error) {
+    log.warn("cannot restore the mesh routes to the API server", { error });
   }
 }
 

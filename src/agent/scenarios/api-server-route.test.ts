@@ -3,7 +3,7 @@
  * through the mesh, but is also reachable outside it.
  */
 import assert from "node:assert/strict";
-import { afterEach, beforeEach, describe, it, mock } from "node:test";
+import { afterEach, beforeEach, describe, it } from "node:test";
 import { parseAddress } from "../../ip/index.ts";
 import { createLogger } from "../../telemetry/index.ts";
 import { awaitFirstContact } from "../host/startup.ts";
@@ -103,23 +103,97 @@ describe("the route to an API server in another location", () => {
     assert.equal(harness.host.mutations, before);
   });
 
-  it("leaves the mesh when a restarted agent cannot get its first list through it", async () => {
+  it("alternates when a restarted agent cannot get its first list, and never for pods", async () => {
     await harness.converge();
     await harness.agent.stop();
-    assert.ok(throughMesh());
+    const before = await hostRouting();
     const log = createLogger({ level: "none" });
-    const apiServer = () => [parseAddress(SERVER) ?? assert.fail()];
+    const servers = { apiServer: () => [], proxiedServers: () => [parseAddress(SERVER) ?? assert.fail()] };
     const nodes = { synced: false, lastError: undefined };
-    void awaitFirstContact(
-      { nodes, host: harness.host, apiServer, log, clock: mockedClock },
-      new AbortController().signal,
-    );
-    const routes = (await harness.host.read()).routes.length;
-    mock.timers.tick(31_000);
-    for (let turn = 0; turn < 10; turn++) await new Promise((resolve) => setImmediate(resolve));
+    const shutdown = new AbortController();
+    const deps = { nodes, host: harness.host, ...servers, log, clock: mockedClock };
+    const waiting = awaitFirstContact(deps, shutdown.signal).catch(() => {});
+    await harness.advance(31_000, 500);
+    const others = before.filter((line) => line !== `unicast ${SERVER}/32 table 254`);
+    const forPods = [`from 10.244.0.0/24 to ${SERVER}/32 table 1107`, `unreachable ${SERVER}/32 table 1107`];
+    assert.deepEqual(await hostRouting(), [...others, ...forPods].sort());
+    await harness.advance(30_000, 500);
+    assert.deepEqual(await hostRouting(), before);
+    await harness.advance(30_000, 500);
     assert.ok(!throughMesh());
-    assert.equal((await harness.host.read()).routes.length, routes - 1, "all others stay");
+    shutdown.abort();
+    await waiting;
+    assert.deepEqual(await hostRouting(), before, "the next agent finds the route");
   });
+
+  it("is back in the mesh after the agent has stopped during an outage", async () => {
+    await harness.converge();
+    await harness.advance(30_000);
+    harness.cluster.connection = "down";
+    while (throughMesh()) await harness.advance(1_000, 500);
+    await harness.agent.stop();
+    assert.ok(throughMesh());
+  });
+
+  it("stays outside the mesh while the server's node is stale and answers only there", async () => {
+    harness.cluster.annotate("b1", { "kilo.squat.ai/wireguard-ip": "10.4.0.2/16" });
+    await harness.converge();
+    await harness.advance(30_000);
+    harness.cluster.silent.add("b1");
+    await run(400, () => false);
+    const attempts = harness.cluster.writes.length;
+    await run(120, () => false);
+    assert.ok(!throughMesh());
+    assert.ok(harness.cluster.writes.length >= attempts + 3, "it checks in every 30 s");
+  });
+
+  describe("behind a proxy on loopback", () => {
+    const upstream = { remote: parseAddress(SERVER) ?? assert.fail(), remotePort: 6443, timeouts: 0 };
+
+    async function useProxy(nodes = threeNodes()): Promise<void> {
+      await harness.agent.stop();
+      harness = new AgentHarness({ nodes, apiServer: [parseAddress("127.0.0.1") ?? assert.fail()] });
+      harness.connections = [{ ...upstream, state: "established" }];
+    }
+
+    it("bypasses the mesh until a new node has published its key", async () => {
+      await useProxy();
+      harness.agent.start();
+      await run(10, isPublished);
+      assert.ok(isPublished());
+      assert.ok(throughMesh());
+    });
+
+    it("bypasses the mesh when the leader dies, so that the node can elect another", async () => {
+      await useProxy(ledByA2());
+      await harness.converge();
+      await harness.advance(30_000);
+      harness.cluster.silent.add("a2");
+      harness.connections = [{ ...upstream, state: "connecting", timeouts: 3 }];
+      await run(400, () => !throughMesh() || harness.peer(keyOf(3)) !== undefined);
+      assert.ok(harness.peer(keyOf(3)), "it leads now");
+      assert.ok(throughMesh());
+    });
+
+    it("stays in the mesh during an outage if the server's host answers, whatever else is unanswered", async () => {
+      await useProxy();
+      await harness.converge();
+      await harness.advance(60_000);
+      const before = harness.host.mutations;
+      harness.connections.push({ ...upstream, remotePort: 5432, state: "connecting", timeouts: 3 });
+      harness.cluster.connection = "down";
+      await harness.advance(300_000, 500);
+      assert.equal(harness.host.mutations, before);
+    });
+  });
+
+  async function hostRouting(): Promise<string[]> {
+    const { routes, rules } = await harness.host.read();
+    return [
+      ...routes.map(({ kind, destination, table }) => `${kind} ${destination.text} table ${table}`),
+      ...rules.map(({ from, to, table }) => `from ${from?.text} to ${to?.text} table ${table}`),
+    ].sort();
+  }
 
   /** Advances time. The API server always responds outside the mesh, and through it only if `isAnswered`. */
   async function run(seconds: number, isAnswered: () => boolean): Promise<void> {

@@ -130,6 +130,7 @@ export class LiveReader {
       if (device !== undefined) {
         const select = (isStandby: boolean) =>
           device.peers
+            .filter(({ publicKey }) => !plan?.stale?.has(publicKey))
             .filter(({ publicKey }) => (plan?.standby?.has(publicKey) === true) === isStandby)
             .map((peer) => tunnelStatus(peer, plan, unresponsive));
         const standbyTunnels = select(true);

@@ -24,6 +24,8 @@ export interface PlanSummary {
   readonly peers: ReadonlyMap<PublicKey, string>;
   /** The owners of the other tunnels, which wait for a failover. */
   readonly standby?: ReadonlyMap<PublicKey, TunnelOwner>;
+  /** The tunnels to stale nodes. The problem `node-stale` reports those, so they are not listed as failing too. */
+  readonly stale?: ReadonlySet<PublicKey>;
   readonly inboundOnly: ReadonlySet<PublicKey>;
   /** Only the tunnels that have more than one. */
   readonly candidates?: ReadonlyMap<PublicKey, readonly EndpointCandidate[]>;
@@ -77,6 +79,7 @@ export function summarizePlan(plan: Plan, observed: ObservedHost): PlanSummary {
         ends.map(({ node }) => node),
       ),
     ]),
+    stale: staleTunnels(plan),
     inboundOnly: plan.inboundOnlyPeers,
     candidates: new Map(
       ends
@@ -90,6 +93,10 @@ export function summarizePlan(plan: Plan, observed: ObservedHost): PlanSummary {
     host: summarizeHost(plan, observed),
     topology: { ...plan.topology, publishedEndpoints: new Map() },
   };
+}
+
+export function staleTunnels({ staleNodes }: Plan): Set<PublicKey> {
+  return new Set(staleNodes.filter(({ isMember }) => !isMember).map(({ publicKey }) => publicKey));
 }
 
 /** Pods that connect to a public address appear with their node's address, or with that of its NAT. */

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { mock } from "node:test";
 import type { Address } from "../../ip/index.ts";
-import { generateKey, LinkRoles, publicKeyOf } from "../../linux/index.ts";
+import { generateKey, LinkRoles, publicKeyOf, type TcpConnection } from "../../linux/index.ts";
 import { createMemoryHost, type MemoryHost } from "../../linux/testing/index.ts";
 import {
   type Acceptance,
@@ -102,6 +102,10 @@ export class AgentHarness {
   peersAnswer = true;
   /** Peers that send nothing, although their session has not expired. */
   readonly silentPeers = new Set<PublicKey>();
+  /** The host's socket table. */
+  connections: TcpConnection[] = [];
+  /** Whether strict reverse path filtering keeps dropping packets. */
+  filtersPackets = false;
   /** The addresses that answer pings, and those that answer TCP connection attempts. */
   readonly pingable = new Set<string>();
   readonly connectable = new Set<string>();
@@ -236,6 +240,11 @@ export class AgentHarness {
       applyForwardRules: async () => [],
       checkForwarding: () => {},
       apiServer: () => this.#options.apiServer ?? [],
+      apiServerPorts: [6443],
+      connections: {
+        read: async (isWanted) => this.connections.filter(isWanted),
+        hasFilteredPackets: async () => this.filtersPackets,
+      },
       hostnameAddresses: [],
       privateKey: this.privateKey,
       publicKey: this.publicKey,

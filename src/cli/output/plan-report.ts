@@ -11,7 +11,7 @@ import { formatEndpoint } from "../../wireguard/index.ts";
 import { changesText, hostText } from "./host-state.ts";
 import { type Ignored, problemSections, problemText } from "./plan-problems.ts";
 import { count, paragraphs, section, wrap } from "./text.ts";
-import { keyOwners, wgQuickLines } from "./wireguard-config.ts";
+import { type KeyOwner, keyOwners, wgQuickLines } from "./wireguard-config.ts";
 
 interface Notes {
   readonly ignored: Ignored;
@@ -20,7 +20,7 @@ interface Notes {
 export function hostReport(plan: Plan, { ignored }: Notes): string[] {
   return paragraphs([
     headline([`Node ${plan.topology.hostname} ${role(plan)}`, meshSummary(plan)]),
-    hostText(plan.state, keyOwners(plan.topology)),
+    hostText(plan.state, ownersIn(plan)),
     gatewaySection(plan),
     candidateSection(plan),
     ...problemSections(plan, ignored),
@@ -38,6 +38,16 @@ function gatewaySection({ topology: { own } }: Plan): string[] {
     return `Node ${node.name}: ${notes.filter(Boolean).join(", ")}`;
   });
   return lines.length === 0 ? [] : section("Gateways, best first", lines);
+}
+
+function ownersIn(...plans: readonly Plan[]): KeyOwner {
+  const ownerOf = keyOwners(...plans.map(({ topology }) => topology));
+  const stale = new Map(
+    plans.flatMap(({ staleNodes }) =>
+      staleNodes.map(({ publicKey, name }) => [publicKey, `Node ${name}, stale`]),
+    ),
+  );
+  return (key) => ownerOf(key) ?? stale.get(key);
 }
 
 /** Lists only the tunnels that have a choice. */
@@ -62,7 +72,7 @@ export function changesReport(
   const before = summary(old) === summary(plan) ? undefined : `In ${file} it ${summary(old)}`;
   return paragraphs([
     headline([`Node ${plan.topology.hostname} ${role(plan)}`, meshSummary(plan), before]),
-    changesText(changes, keyOwners(plan.topology, old.topology)),
+    changesText(changes, ownersIn(plan, old)),
     ...problemSections(plan, ignored, old),
   ]);
 }

@@ -35,17 +35,19 @@ function unreachable(destination: Route["destination"]): Route {
 }
 
 /**
- * Removes the mesh's host routes to the API server, or returns undefined if there are none.
+ * Removes the mesh's host routes to the API server, or returns undefined if there are none. Pods lose their way to
+ * those addresses, instead of following the host outside the mesh. The first plan undoes all this.
  *
- * Other nodes drop a host whose agent has been down for a minute. The routes that this agent left behind then
- * lead into dead tunnels, and a new agent could never reach the API server through them. The first plan
- * restores the routes.
+ * The routes that the previous agent left behind may lead to a leader or a key that has been replaced since, or to
+ * an older agent that has dropped this node.
  *
  * If the API server has moved into a blocked range meanwhile, its address is cut out of that range.
+ * @param proxied see `OwnHost.proxiedApiServers`
  */
 export function removeApiServerRoutes(
   host: HostState,
   apiServer: readonly Address[],
+  proxied: readonly Address[] = [],
 ): HostChanges | undefined {
   const servers = apiServer.map(hostPrefix);
   const main = host.routes.filter(({ table }) => table === MAIN_TABLE);
@@ -55,13 +57,20 @@ export function removeApiServerRoutes(
       servers.some((server) => containsPrefix(destination, server)) &&
       !routed.some(({ text }) => text === destination.text),
   );
-  const removeRoutes = [...apiServerRoutes(host, apiServer), ...blocks];
+  const bypassed = apiServerRoutes(host, [...apiServer, ...proxied]);
+  const removeRoutes = [...bypassed, ...blocks];
   if (removeRoutes.length === 0) return undefined;
   const setRoutes = blocks.flatMap((route) => {
     const holes = [...servers, ...routed].filter((hole) => containsPrefix(route.destination, hole));
     return subtractPrefixes(route.destination, holes).map((destination) => ({ ...route, destination }));
   });
-  return { setRoutes, removeRoutes, addRules: [], removeRules: [] };
+  const addRules = bypassed.flatMap(({ destination: to }) =>
+    (host.cni?.ranges ?? [])
+      .filter(({ family }) => family === to.family)
+      .map((from) => ({ priority: RULE_PRIORITY, from, to, table: POLICY_TABLE })),
+  );
+  const forPods = addRules.map(({ to }) => unreachable(to));
+  return { setRoutes: [...setRoutes, ...forPods], removeRoutes, addRules, removeRules: [] };
 }
 
 /** The mesh's host routes to the API server. */

@@ -77,7 +77,7 @@ export const ANNOTATION_MEANINGS: readonly AnnotationMeaning[] = [
     annotation: ANNOTATIONS.lastSeen,
     example: "1700000000",
     meaning:
-      "The time of the agent's last check-in, in Unix seconds. Updated every 30 s. After 60 s without an update, the node is excluded from the mesh, unless a neighbour vouches for it.",
+      "The time of the agent's last check-in, in Unix seconds. Updated every 30 s. After 60 s without an update, the node is stale.",
   },
   {
     annotation: ANNOTATIONS.wireguardIP,

@@ -25,6 +25,8 @@ export interface MeshFacts {
   /** All nodes, ready or not. */
   readonly nodes: readonly NodeFacts[];
   readonly readyNodes: readonly ReadyNode[];
+  /** The nodes that lack only a recent check-in. Those that a neighbour vouches for are ready too. */
+  readonly staleNodes: readonly ReadyNode[];
   /** All Peers, ready or not. */
   readonly peers: readonly PeerFacts[];
   readonly readyPeers: readonly ReadyPeer[];
@@ -47,8 +49,10 @@ export function readMesh(input: PlanInput): MeshFacts {
   const excluded = withoutVouched(stale, input.nodes);
   const exclusions = allNodes.map((node) => whyNotReady(node, !excluded.has(node.name)));
   const ready = allNodes.filter((_node, index): _node is ReadyNode => exclusions[index] === undefined);
-  const readyNodes = ready.filter(
-    (node) => node.name === input.hostname || !announcesLocationInCross(node, mode, input),
+  const fits = (node: NodeFacts) =>
+    node.name === input.hostname || !announcesLocationInCross(node, mode, input);
+  const staleNodes = allNodes.filter(
+    (node): node is ReadyNode => stale.has(node.name) && whyNotReady(node, true) === undefined,
   );
   const problems = [
     ...[...nodes, ...peers].flatMap((read) => read.problems),
@@ -67,7 +71,8 @@ export function readMesh(input: PlanInput): MeshFacts {
     mode,
     level,
     nodes: allNodes,
-    readyNodes,
+    readyNodes: ready.filter(fits),
+    staleNodes: staleNodes.filter(fits),
     peers: allPeers,
     readyPeers: allPeers.filter(isReadyPeer),
     problems: problems.filter((problem) => problem !== undefined),

@@ -43,7 +43,16 @@ export function planExcerpt({ nodes, peers, keys }: Excerpt, input: HostInput, t
   return planHost({
     ...input,
     now: tunnels.now,
-    facts: { mode, level, nodes: readyNodes, readyNodes, peers, readyPeers: peers, problems: [] },
+    facts: {
+      mode,
+      level,
+      nodes: readyNodes,
+      readyNodes,
+      staleNodes: [],
+      peers,
+      readyPeers: peers,
+      problems: [],
+    },
     own: {
       ...own,
       learned: [...pick(tunnels.learned).values()],

@@ -32,6 +32,7 @@ export function hostFingerprint(input: PlanInput, mode: Mode, index: MeshIndex):
   return {
     ...rest,
     ...host,
+    proxiedApiServers: own.apiServerBypassesMesh ? own.proxiedApiServers : undefined,
     stale: checkIns.filter((node) => !live.isAlive(node, timing)),
     // The problem's message is no more precise than this.
     skews: findClockSkew(checkIns, input.hostname, live).map(({ name, seconds }) => [

@@ -18,7 +18,7 @@ import {
 import type { Mode } from "../kilo-compatibility.ts";
 import type { NodeObject } from "../objects.ts";
 import type { PlanInput } from "../options.ts";
-import { shouldBypassMesh } from "./api-server-path.ts";
+import { isApiServerStale, shouldBypassMesh } from "./api-server-path.ts";
 import { planMember } from "./clone.ts";
 import { detectsNat } from "./nat.ts";
 import { type Plan, planHost } from "./plan.ts";
@@ -60,15 +60,19 @@ export function planAgent(input: PlanInput, self: AgentSelf, planner = planMembe
   const announced = announcement(input, self, own, mode);
   // This agent knows that it is alive, even if its check-ins fail, so it never excludes its own node.
   const overlay = { ...ownAnnotationPatch(own, announced, checkIn), ...checkInPatch(checkIn) };
+  const checkedIn = {
+    ...input,
+    liveness: input.liveness && withNodeAlive(input.liveness, input.hostname),
+    nodes: replaceNode(input.nodes, withAnnotations(own, overlay)),
+  };
   const path = {
     publicKey: self.publicKey,
     internalIP: announced.internalIP,
     lastContactBypassedMesh: self.lastContactBypassedMesh ?? false,
+    isServerStale: isApiServerStale(checkedIn, mode),
   };
   const { plan, keyAnnotation = self.publicKey } = planner({
-    ...input,
-    liveness: input.liveness && withNodeAlive(input.liveness, input.hostname),
-    nodes: replaceNode(input.nodes, withAnnotations(own, overlay)),
+    ...checkedIn,
     own: { ...input.own, apiServerBypassesMesh: shouldBypassMesh(own, path, input) },
   });
 

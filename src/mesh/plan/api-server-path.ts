@@ -8,6 +8,9 @@ import { STALE_AFTER_SECONDS } from "../../health/index.ts";
 import type { InterfaceAddress } from "../../ip/index.ts";
 import type { PublicKey } from "../../wireguard/index.ts";
 import { ANNOTATIONS, annotationsOf, lastSeenOf } from "../facts/annotations.ts";
+import { parseNode } from "../facts/mesh.ts";
+import { meshLevel } from "../facts/mode.ts";
+import { checkInTiming, type Mode } from "../kilo-compatibility.ts";
 import type { NodeObject } from "../objects.ts";
 import type { PlanInput } from "../options.ts";
 
@@ -22,13 +25,16 @@ export interface ApiServerPathInput {
   readonly internalIP?: InterfaceAddress | undefined;
   /** Whether the last contact with the API server bypassed the mesh. */
   readonly lastContactBypassedMesh: boolean;
+  /** See `isApiServerStale`. */
+  readonly isServerStale: boolean;
 }
 
 /**
  * Whether to bypass the mesh now.
  *
  * While the API server responds, the mesh is bypassed if this host's Node has an outdated key or internal IP.
- * The bypass then lasts until a check-in succeeds, after which the other side replies through the mesh.
+ * The bypass then lasts until a check-in succeeds, after which the other side replies through the mesh. It also
+ * lasts while the server's node is stale, because that node may have lost its tunnels.
  *
  * While the API server is silent, the two paths alternate. An outage looks the same as a dead path, such as
  * that of a follower whose leader died or of a host that the other nodes have dropped.
@@ -36,7 +42,7 @@ export interface ApiServerPathInput {
  */
 export function shouldBypassMesh(
   own: NodeObject,
-  { publicKey, internalIP, lastContactBypassedMesh }: ApiServerPathInput,
+  { publicKey, internalIP, lastContactBypassedMesh, isServerStale }: ApiServerPathInput,
   { now, apiServerLastContact = now }: Pick<PlanInput, "now" | "apiServerLastContact">,
 ): boolean {
   const attempt = apiServerAttempt(now - apiServerLastContact);
@@ -45,9 +51,20 @@ export function shouldBypassMesh(
   const isPublished =
     annotations[ANNOTATIONS.key] === publicKey &&
     (annotations[ANNOTATIONS.internalIP] ?? "") === (internalIP?.text ?? "");
-  return (
-    !isPublished || (lastContactBypassedMesh && apiServerLastContact - lastSeenOf(own) >= STALE_AFTER_SECONDS)
+  const isStale = apiServerLastContact - lastSeenOf(own) >= STALE_AFTER_SECONDS;
+  return !isPublished || (lastContactBypassedMesh && (isStale || isServerStale));
+}
+
+/** Whether the API server's addresses include internal IPs, and all their nodes are stale. */
+export function isApiServerStale({ nodes, own, liveness, options }: PlanInput, mode: Mode): boolean {
+  const servers = new Set(
+    [...(own.apiServer ?? []), ...(own.proxiedApiServers ?? [])].map(({ text }) => text),
   );
+  const context = { mode, level: meshLevel(nodes), topologyLabel: options.topologyLabel };
+  const owners = nodes
+    .map((node) => parseNode(node, context).facts)
+    .filter(({ hosts }) => hosts.some(({ base }) => servers.has(base.text)));
+  return owners.length > 0 && owners.every((node) => liveness?.isAlive(node, checkInTiming(mode)) === false);
 }
 
 /**

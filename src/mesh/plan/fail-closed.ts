@@ -221,6 +221,8 @@ export interface GuardInput {
   /** See `guardsByNextHop`. */
   readonly byNextHop: boolean;
   readonly defaultGateway: Address | undefined;
+  /** Blocked for local pods even if they have a route. */
+  readonly forHostsOnly: readonly Prefix[];
 }
 
 export interface Guard {
@@ -258,15 +260,17 @@ export function guardForwarded(input: GuardInput): Guard {
     ...unreachable.enforcedTwice,
     ...unreachable.guarded,
   ]);
-  if (unreachable.guarded.length === 0) return { prefixes, neighbourHops, routes: [], rules: [] };
-
-  const withoutExempt = subtracting([...exempt, ...main.map(destinationOf)]);
+  const withoutExempt = subtracting(
+    unreachable.guarded.length === 0 ? [] : [...exempt, ...main.map(destinationOf)],
+  );
   const blocked = unreachable.guarded.filter((prefix) => withoutExempt([prefix]).length > 0);
+  const routed = textsOf(input.forHostsOnly.length === 0 ? [] : main.map(destinationOf));
+  const forHosts = input.forHostsOnly.filter(({ text }) => routed.has(text));
   return {
     prefixes,
     neighbourHops,
-    routes: withoutExempt(blocked).map(unreachableForPods),
-    rules: podRules(input, blocked),
+    routes: [...withoutExempt(blocked), ...forHosts].map(unreachableForPods),
+    rules: podRules(input, [...blocked, ...forHosts]),
   };
 }
 

@@ -28,6 +28,8 @@ export interface FirewallInput {
   readonly facts: MeshFacts;
   readonly vicinity: Vicinity;
   readonly topology: Topology;
+  /** Without the stale nodes. */
+  readonly liveTopology: Topology;
   /** The winning claims. */
   readonly claims: readonly Claim[];
   /** The host's unicast routes, before add-on mode splits those to pod CIDRs. */
@@ -99,6 +101,8 @@ class FirewallPlanner {
   readonly #near: ReadonlySet<Segment>;
   /** Internal IPs of remote nodes that are not ready, or are behind NAT and have not answered yet. */
   readonly #absent: readonly Prefix[];
+  /** The prefixes of this location's live nodes. */
+  readonly #liveNear: ReadonlySet<string>;
 
   constructor(input: FirewallInput) {
     this.#input = input;
@@ -106,6 +110,8 @@ class FirewallPlanner {
     this.#routed = new Map(main.map((route) => [route.destination.text, route]));
     this.#near = new Set(nearSegments(input.topology));
     this.#absent = absentIPs(input);
+    const liveNear = nearSegments(input.liveTopology).flatMap(({ allowedIPs }) => allowedIPs);
+    this.#liveNear = new Set(liveNear.map(({ text }) => text));
   }
 
   ownPods(): readonly Prefix[] {
@@ -128,7 +134,7 @@ class FirewallPlanner {
    */
   keepSource(): Prefix[] {
     const { options, vicinity } = this.#input;
-    const near = this.#claimed((claim) => this.#isNear(claim) && claim.kind !== "allowed-location-ip");
+    const near = this.#claimed((claim) => this.#isNear(claim) && this.#liveNear.has(claim.prefix.text));
     return [
       ...this.viaMesh(),
       ...options.serviceCIDRs,
@@ -193,7 +199,7 @@ class FirewallPlanner {
 
   /**
    * Whether pod addresses can be sent to a neighbour. A network that needs IPIP accepts only node addresses,
-   * so pods are masqueraded towards a neighbour that has no IPIP route, such as one whose agent is down.
+   * so pods are masqueraded towards a neighbour that is stale or has no IPIP route.
    */
   #acceptsPodSource(neighbour: Address): boolean {
     const { options, routes, vicinity } = this.#input;
@@ -202,12 +208,10 @@ class FirewallPlanner {
       options.local &&
       usesIpip(options) &&
       isEncapsulated(vicinity.own, neighbour, options);
-    return (
-      !needsIpip ||
-      routes.some(
-        ({ table, destination }) => table === POLICY_TABLE && destination.base.text === neighbour.text,
-      )
-    );
+    const host = hostPrefix(neighbour).text;
+    const isPolicyRoute = ({ table, destination }: Route) =>
+      table === POLICY_TABLE && destination.text === host;
+    return !needsIpip || (this.#liveNear.has(host) && routes.some(isPolicyRoute));
   }
 
   /**
@@ -291,7 +295,7 @@ class FirewallPlanner {
   }
 }
 
-function absentIPs({ options, topology, facts, vicinity, underlay }: FirewallInput): Prefix[] {
+function absentIPs({ options, liveTopology: topology, facts, vicinity, underlay }: FirewallInput): Prefix[] {
   if (!options.routeInternalIP) return [];
   const reachable = topology.segments.filter(({ isUndiscovered }) => !isUndiscovered);
   const ready = new Set(reachable.flatMap(({ members }) => members.map(({ name }) => name)));
@@ -304,6 +308,7 @@ function absentIPs({ options, topology, facts, vicinity, underlay }: FirewallInp
     ...internalPrefixes(absent).filter(({ text, base }) => !endpoints.has(text) && !underlay.isOnLink(base)),
     // Such a node announces its internal IP as its endpoint, but only its own network can reach it.
     ...internalPrefixes(absent.filter((node) => node.reportsNat)).filter((ip) => !underlay.overlapsLocal(ip)),
+    ...underlay.detoured,
     ...unconfirmedInternalIPs(topology).filter(({ text }) => !underlay.isApiServer(text)),
   ];
 }

@@ -48,10 +48,18 @@ import { fitRoutes, linkMtu, podBridgeMtu } from "./mtu.ts";
 import { endpointsToPublish } from "./nat.ts";
 import { endpointsInPods, withoutShadowingPrefixes } from "./nesting.ts";
 import { cniRoutesNeighbours, outrankCniRoutes, planOverlay } from "./overlay.ts";
-import { nodeClaims, type Ownership, resolveOwners } from "./ownership.ts";
+import { nodeClaims, resolveOwners } from "./ownership.ts";
 import { hostRouting, uniqueRules } from "./routes.ts";
 import { endpointAsLeader, reachedDirectly, type SourceContext } from "./sources.ts";
 import { splitUnreachable } from "./split-ranges.ts";
+import {
+  detouredAddresses,
+  type ExtendedMesh,
+  type StaleNode,
+  withoutPodRules,
+  withReplacedLeaders,
+  withStaleNodes,
+} from "./stale-nodes.ts";
 import { Underlay } from "./underlay.ts";
 import { underlayRouting } from "./underlay-routes.ts";
 import { vicinityOf } from "./vicinity.ts";
@@ -60,7 +68,9 @@ import { planVxlanTrial, type VxlanTrial } from "./vxlan-trial.ts";
 export interface Plan {
   readonly state: HostState;
   readonly mode: Mode;
+  /** The live nodes. `state` also has a way back for the stale ones. */
   readonly topology: Topology;
+  readonly staleNodes: readonly StaleNode[];
   /** Whether this host leads its segment. */
   readonly leader: boolean;
   /** Undefined unless this host's segment has standbys. */
@@ -96,8 +106,11 @@ export interface PublishedByPlan {
 
 /** The result depends only on the input, and not on the order of its objects. */
 export function planHost(input: PlanInput): Plan {
-  const { facts: allFacts, options, topology, ownership, problems } = resolveMesh(input);
-  const facts = withoutShadowingPrefixes(allFacts, ownership.claims, input.hostname);
+  const resolved = resolveMesh(input);
+  const { options, topology: liveTopology, problems } = resolved;
+  const extended = withStaleNodes(resolved, input);
+  const { topology, ownership, staleNodes, followerIPs } = extended;
+  const facts = withoutShadowingPrefixes(resolved.facts, ownership.claims, input.hostname);
   const ownAddresses = [
     ...(topology.ownNode?.internalIPs ?? []).map(({ address }) => address),
     ...(input.own.addresses ?? []),
@@ -112,9 +125,9 @@ export function planHost(input: PlanInput): Plan {
   });
   const asLeader = sourcesIf(endpointAsLeader(topology));
   const asFollower = sourcesIf(undefined);
-  const underlay = new Underlay(topology, input.own);
+  const underlay = new Underlay(topology, input.own, detouredAddresses(extended, input));
   const candidates = withoutInternalEndpoints(
-    candidateRouting(topology, options, nextHops),
+    withoutPodRules(candidateRouting(topology, options, nextHops), followerIPs),
     topology,
     input.own,
   );
@@ -145,7 +158,7 @@ export function planHost(input: PlanInput): Plan {
   const unreachable = planUnreachable({
     facts,
     vicinity,
-    topology,
+    topology: liveTopology,
     options,
     underlay,
     claims: ownership.claims,
@@ -167,6 +180,7 @@ export function planHost(input: PlanInput): Plan {
     unreachable,
     byNextHop: guardsByNextHop(topology, hops),
     defaultGateway: input.own.gateway,
+    forHostsOnly: followerIPs,
   });
   const sized = { ...input, own: { ...input.own, mtu: linkMtu(facts, vicinity, input) } };
   const overlayInput = { input: sized, facts, topology, vicinity, options };
@@ -175,8 +189,8 @@ export function planHost(input: PlanInput): Plan {
   const cilium = routeCiliumTunnels(overlayInput, ownership.claims, routing.routes);
   // The firewall is planned as if these routes existed, so that their traffic cannot take the default route.
   const usable = [...routing.routes, ...cilium.routes].filter(({ link }) => !waitingFor || link !== "tunnel");
-  const unresolved = unresolvedNames(topology, input.resolve);
-  const mesh = meshLink(topology, ownership, sized, cilium.allowedIPs);
+  const unresolved = unresolvedNames(liveTopology, input.resolve);
+  const mesh = meshLink(extended, sized, cilium.allowedIPs);
   const fitted = fitRoutes(usable, mesh, input, topology.leader);
   // A follower's firewall cannot tell the way to its leader from the default route, so parts need a fallback.
   const fallbacks = splitUnreachable(
@@ -211,6 +225,7 @@ export function planHost(input: PlanInput): Plan {
       facts,
       vicinity,
       topology,
+      liveTopology,
       claims: routing.claims,
       routes: routing.routes,
       options,
@@ -219,7 +234,7 @@ export function planHost(input: PlanInput): Plan {
       tunnel,
       gatewayHops: hops,
       neighbourHops: guard.neighbourHops,
-      trials: trialSets(topology, underlay, input.own),
+      trials: trialSets(liveTopology, underlay, input.own),
       vxlan: dualStack.state.vxlan,
       cni: overlay.cni,
     }),
@@ -228,11 +243,12 @@ export function planHost(input: PlanInput): Plan {
   return {
     state,
     mode: facts.mode,
-    topology,
+    topology: liveTopology,
+    staleNodes,
     leader: topology.leader,
     ...(handover && { handover }),
-    inboundOnlyPeers: inboundOnlyPeers(topology, input.own),
-    forwarded: forwardedPackets(topology, routing.routes),
+    inboundOnlyPeers: inboundOnlyPeers(liveTopology, input.own),
+    forwarded: forwardedPackets(liveTopology, routing.routes),
     forwardsIPv6: dualStack.forwardsIPv6,
     ...(vxlan.trial && { vxlanTrial: vxlan.trial }),
     blocked: unreachable.blocked,
@@ -258,7 +274,7 @@ export function planHost(input: PlanInput): Plan {
     counts: { nodes: facts.readyNodes.length, peers: facts.readyPeers.length },
     published: {
       wireguardIP: addressToAnnounce(facts, topology, input),
-      discoveredEndpoints: endpointsToPublish(topology, input),
+      discoveredEndpoints: endpointsToPublish(liveTopology, input),
       granularity: options.granularity,
     },
   };
@@ -348,17 +364,19 @@ function effectiveOptions(options: MeshOptions, mode: Mode): MeshOptions {
 }
 
 function meshLink(
-  topology: Topology,
-  ownership: Ownership,
-  { own, options }: PlanInput,
+  mesh: ExtendedMesh,
+  input: PlanInput,
   extraAllowedIPs: DeviceOptions["extraAllowedIPs"],
 ): MeshLink | undefined {
+  const { topology, ownership } = mesh;
+  const { own, options } = input;
   if (topology.own === undefined) return undefined;
+  const device = planDevice(topology, ownership, { own, port: options.port, extraAllowedIPs });
   return {
     up: hasTunnels(topology),
     mtu: own.mtu,
     addresses: meshAddresses(topology, topology.own.leader),
-    device: planDevice(topology, ownership, { own, port: options.port, extraAllowedIPs }),
+    device: hasTunnels(topology) ? withReplacedLeaders(device, mesh, input) : device,
   };
 }
 

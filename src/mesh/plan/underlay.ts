@@ -35,12 +35,13 @@ export class Underlay {
   readonly #servers: readonly Prefix[];
   readonly #links: readonly Prefix[];
   readonly #connected: readonly Prefix[];
-  readonly #bypassMesh: boolean;
+  readonly #bypassed: ReadonlySet<string>;
+  /** The internal IPs, other than the API server's, that this host reaches outside the mesh for now. */
+  readonly detoured: readonly Prefix[];
 
-  constructor(topology: Topology, own: OwnHost) {
+  constructor(topology: Topology, own: OwnHost, detoured: readonly Prefix[] = []) {
     const { apiServer = [], connected = [], apiServerBypassesMesh = false, gateway } = own;
     this.#mode = topology.mode;
-    this.#bypassMesh = apiServerBypassesMesh;
     const essential = [
       ...apiServer.map((address) => ({ address, description: "the API server", owner: "host" }) as const),
       ...(gateway ? [{ address: gateway, description: "the default gateway", owner: "host" } as const] : []),
@@ -48,6 +49,10 @@ export class Underlay {
     this.#protected = indexOf([...tunnelEndpoints(topology, own), ...essential]);
     this.#essential = indexOf(essential);
     this.#servers = apiServer.map(hostPrefix);
+    this.detoured = detoured;
+    this.#bypassed = new Set(
+      [...(apiServerBypassesMesh ? this.#servers : []), ...detoured].map(({ text }) => text),
+    );
     this.#links = connected;
     this.#connected = hasTunnels(topology) ? [...connected, topology.subnet] : connected;
   }
@@ -85,9 +90,9 @@ export class Underlay {
     return this.#links.some((prefix) => containsAddress(prefix, address));
   }
 
-  /** Whether this is the API server's address and the host currently bypasses the mesh to reach it. */
+  /** Whether the host currently bypasses the mesh to reach this address. */
   bypassesMesh({ text }: Prefix): boolean {
-    return this.#bypassMesh && this.isApiServer(text);
+    return this.#bypassed.has(text);
   }
 
   isApiServer(text: string): boolean {

@@ -86,7 +86,14 @@ export class TracedMesh {
       return endpoint === undefined ? [] : { publicKey, endpoint };
     });
     const readyNodes = kept.map((node) => ({ ...node, discoveredEndpoints }));
-    const objects = { nodes: readyNodes, readyNodes, peers: readyPeers, readyPeers, problems: [] };
+    const objects = {
+      nodes: readyNodes,
+      readyNodes,
+      staleNodes: [],
+      peers: readyPeers,
+      readyPeers,
+      problems: [],
+    };
     return new TracedMesh({ ...this.#input, facts: { ...this.#mesh.facts, ...objects } });
   }
 

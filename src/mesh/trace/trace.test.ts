@@ -187,11 +187,23 @@ describe("tracePath with nodes", () => {
     assert.match(String(trace(POD_A1, "b2", sketch).request.reason), /no mesh route to 10.0.2.2/);
   });
 
-  it("is stopped by the firewall on the way to a stale node's internal IP", () => {
+  it("ends at the tunnel of a stale leader, and gives the reason", () => {
+    const stale = { lastSeen: NOW - 3600 };
+    const { request, reachable } = trace(POD_A2, POD_B1, {
+      nodes: fourNodes({ b1: { ...stale, annotations: { "wireguard-ip": "10.4.0.2/16" } }, b2: stale }),
+    });
+    assert.equal(reachable, false);
+    assert.match(
+      String(request.reason),
+      /^the tunnel leads to a node that is not in the mesh \(Node b1: last/,
+    );
+  });
+
+  it("stops a pod on the way to a stale follower's internal IP", () => {
     const { request } = trace(POD_A2, "b2", {
       nodes: fourNodes({ b2: { lastSeen: NOW - 3600, endpoint: "203.0.113.2:51820" } }),
     });
-    assert.match(String(request.reason), /^the firewall of Node a2 drops packets to 10.0.2.2 \(Node b2: /);
+    assert.match(String(request.reason), /^Node a2 has an unreachable route for 10.0.2.2\/32 \(Node b2: /);
   });
 
   it("notices when another node has the address", () => {

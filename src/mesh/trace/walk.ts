@@ -224,8 +224,9 @@ export class Walk {
     const far = this.#mesh.ownerOf(tunnel.publicKey);
     const key = this.#mesh.keyOf(place);
     const back = far && this.#tunnels(far).find(({ publicKey }) => publicKey === key);
-    if (far === undefined || back === undefined)
-      return this.#fail(`the other end has no tunnel to ${placeText(place)}`, place);
+    if (far === undefined)
+      return this.#fail("the tunnel leads to a node that is not in the mesh", this.#journey.to);
+    if (back === undefined) return this.#fail(`the other end has no tunnel to ${placeText(place)}`, place);
     if (tunnel.endpoint === undefined && back.endpoint === undefined)
       return this.#fail(`neither ${placeText(place)} nor ${placeText(far)} has an endpoint for the other`);
     this.#addHop(place, far, "wireguard", details);

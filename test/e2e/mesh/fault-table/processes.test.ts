@@ -77,8 +77,9 @@ describe("process and host failures", () => {
   test(`${TABLE["agent-paused"].fault}; ${TABLE["agent-paused-long"].fault}`, async (t) => {
     let resume = async (): Promise<void> => {};
     const before = await mesh.devices();
-    const key = (await mesh.annotation("s1", "key")) ?? "";
-    const hasPeer = async () => (await mesh.devices()).get("n1")?.has(key) === true;
+    const observer = await mesh.host("n1").prober();
+    const isStale = async () =>
+      (await observer.http("http://127.0.0.1:1107/status")).body.includes('"node-stale"');
     await mesh.assertLoss(t, "agent-paused", { through: THROUGH_S1, elsewhere: AVOIDING_S1 }, async () => {
       resume = await applyFault(mesh.lab, { fault: "pause", host: "s1" });
       await sleep(25_000);
@@ -91,7 +92,7 @@ describe("process and host failures", () => {
       host: "s1",
       match: "icmp type echo-request",
     });
-    await eventually("s1 is removed from the mesh", async () => !(await hasPeer()), 90_000);
+    await eventually("s1 is stale", isStale, 90_000);
     await unblock();
     await resume();
     await mesh.assertLoss(t, "agent-paused-long", { through: THROUGH_S1, elsewhere: [] }, async () => {});

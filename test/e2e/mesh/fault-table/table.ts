@@ -38,9 +38,9 @@ export const TABLE = {
     why: "its last check-in is never more than 60 s old",
   },
   "agent-paused-long": {
-    fault: "an agent is paused until its node is removed from the mesh",
+    fault: "an agent is paused until its node is stale",
     through: API_PROPAGATION,
-    why: "a node that answers no probe is removed after 60 s without a check-in; loss counts from the resume until the next check-in propagates",
+    why: "a node that answers no probe is excluded after 60 s without a check-in; loss counts from the resume until the next check-in propagates",
   },
   "tunnel-killed": {
     fault: "wireguard-go is killed with SIGKILL",

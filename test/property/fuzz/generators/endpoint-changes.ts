@@ -132,6 +132,7 @@ function nodeOf(host: Host, version: string, kilo = false): NodeObject {
     version: `${version}${kind === "nat" ? "+nat" : ""}`,
     annotations: {
       "persistent-keepalive": kind === "keepalive" ? "10" : undefined,
+      "wireguard-ip": host.isStale ? `10.4.0.${100 + id}/16` : undefined,
       "force-endpoint": kind === "forced" ? `${external}:4500` : undefined,
       "allowed-location-ips": host.hasRange ? "192.0.2.128/25" : undefined,
     },

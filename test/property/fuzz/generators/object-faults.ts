@@ -58,7 +58,13 @@ function objectFault(): fc.Arbitrary<ObjectFault> {
       return onNode(i, `${name} is ${text}`, (node) => annotated(node, { [name]: text }));
     }),
     fc.tuple(which, age).map(([i, seconds]) => {
-      return onNode(i, `stale for ${seconds} s`, (node) => annotated(node, lastSeenOf(node, NOW - seconds)));
+      // Without a tunnel address, a stale node counts as a follower.
+      const address = {
+        [ANNOTATIONS.wireguardIP]: seconds > 61 ? `10.4.0.${100 + (i % 100)}/16` : undefined,
+      };
+      return onNode(i, `stale for ${seconds} s`, (node) =>
+        annotated(node, { ...address, ...lastSeenOf(node, NOW - seconds) }),
+      );
     }),
     fc.tuple(which, podCIDR).map(([i, text]) => {
       return onNode(i, `pod CIDR ${text}`, (node) => ({ ...node, spec: { podCIDR: text } }));

@@ -1,0 +1,178 @@
+/**
+ * Watches this host's TCP connections for attempts that the mesh leaves unanswered, in both directions: those of
+ * stale nodes to this host, and those of this host to the API server. It reads nothing while all is well.
+ */
+import { type Detour, DetourSearch } from "../../health/index.ts";
+import type { Address } from "../../ip/index.ts";
+import type { TcpConnection } from "../../linux/index.ts";
+import { apiServerRoutes, type HostState, type StaleNode } from "../../mesh/index.ts";
+import { WorkQueue } from "../../runtime/index.ts";
+import { isSessionAlive, type PublicKey } from "../../wireguard/index.ts";
+import type { AgentDependencies } from "../dependencies.ts";
+
+/** A connection attempt that gets no answer stays in the socket table for longer than this. */
+const POLL_MS = 5_000;
+
+/** One lost packet is no reason to take another way. The second timeout expires 3 s after the first SYN. */
+const MIN_TIMEOUTS = 2;
+
+const ECHO = { size: 64, dontFragment: false, timeoutMs: 1_500 };
+
+/** A working watch delivers this node's check-in every 30 s. */
+const SILENT_MS = 45_000;
+
+/** Far more than a cluster has. */
+const MAX_SERVERS = 16;
+
+type Dependencies = Pick<
+  AgentDependencies,
+  "nodes" | "host" | "connections" | "apiServerPorts" | "prober" | "clock" | "log"
+>;
+
+interface Search {
+  readonly node: StaleNode;
+  readonly search: DetourSearch;
+  /** Unix seconds. */
+  readonly staleSince: number;
+}
+
+export class DetourWatch {
+  readonly #deps: Dependencies;
+  readonly #onChange: () => void;
+  readonly #queue: WorkQueue;
+  #searches = new Map<string, Search>();
+  #servers: readonly Address[] = [];
+  #hasReconciled = false;
+
+  /** @param onChange requests a reconcile */
+  constructor(deps: Dependencies, onChange: () => void) {
+    this.#deps = deps;
+    this.#onChange = onChange;
+    this.#queue = new WorkQueue({
+      clock: deps.clock,
+      reconcile: async () => {
+        await Promise.all([this.#pollStaleNodes(), this.#pollServers()]);
+        this.#queue.addAfter(POLL_MS);
+      },
+      retryPolicy: () => ({ failed: () => POLL_MS, succeeded() {} }),
+      onFailure: (error) => deps.log.debug("cannot look for unanswered connections", { error }),
+    });
+  }
+
+  start(): void {
+    this.#queue.start();
+    this.#queue.addAfter(POLL_MS);
+  }
+
+  stop(): Promise<void> {
+    return this.#queue.stop();
+  }
+
+  /** By node name. Omits the stale nodes that are reached like live ones. */
+  get detours(): ReadonlyMap<string, Detour> {
+    const detours = new Map<string, Detour>();
+    for (const [name, { search }] of this.#searches) {
+      const { bypassesMesh, usesOwnTunnel } = search;
+      if (bypassesMesh || usesOwnTunnel) detours.set(name, { bypassesMesh, usesOwnTunnel });
+    }
+    return detours;
+  }
+
+  /**
+   * Where this host connects to an API server's port. If the kubeconfig names a proxy on loopback or a cluster IP,
+   * nothing else reveals which mesh route the agent's requests depend on.
+   */
+  get proxiedServers(): readonly Address[] {
+    return this.#servers;
+  }
+
+  /** Call it before each plan. A server is forgotten once it is reached through the mesh. */
+  async prepare(host: HostState): Promise<void> {
+    if (!this.#isSilent)
+      this.#servers = this.#servers.filter((each) => apiServerRoutes(host, [each]).length === 0);
+    // The first plan may have to keep a working connection outside the mesh, until this node's key is published.
+    if (!this.#hasReconciled) await this.#findServers(({ state }) => state === "established");
+    this.#hasReconciled = true;
+  }
+
+  /** Call it after each plan. A node that has checked in loses its detour. */
+  track(nodes: readonly StaleNode[]): void {
+    const known = this.#searches;
+    const staleSince = this.#deps.clock.now() / 1000;
+    this.#searches = new Map(
+      nodes.map((node) => {
+        const previous = known.get(node.name) ?? { search: new DetourSearch(), staleSince };
+        return [node.name, { ...previous, node }];
+      }),
+    );
+  }
+
+  get #isSilent(): boolean {
+    const { nodes, clock } = this.#deps;
+    return !nodes.synced || clock.now() - (nodes.lastContactAt ?? clock.now()) >= SILENT_MS;
+  }
+
+  async #pollServers(): Promise<void> {
+    const isUnanswered = ({ state, timeouts }: TcpConnection) =>
+      state === "connecting" && timeouts >= MIN_TIMEOUTS;
+    if (this.#isSilent && (await this.#findServers(isUnanswered))) this.#onChange();
+  }
+
+  /** Returns whether it found a new one. */
+  async #findServers(matches: (connection: TcpConnection) => boolean): Promise<boolean> {
+    const { connections, apiServerPorts } = this.#deps;
+    const found = await connections.read((each) => apiServerPorts.includes(each.remotePort) && matches(each));
+    const known = this.#servers;
+    const all = new Map([...known, ...found.map(({ remote }) => remote)].map((each) => [each.text, each]));
+    this.#servers = [...all.values()].slice(0, MAX_SERVERS);
+    return this.#servers.length > known.length;
+  }
+
+  async #pollStaleNodes(): Promise<void> {
+    const { connections, prober, clock, log } = this.#deps;
+    const searches = [...this.#searches.values()].filter(({ node }) => node.addresses.length > 0);
+    if (searches.length === 0) return;
+    const byAddress = new Map(
+      searches.flatMap(({ node }) => node.addresses.map(({ text }) => [text, [] as TcpConnection[]])),
+    );
+    for (const each of await connections.read(({ remote }) => byAddress.has(remote.text)))
+      byAddress.get(each.remote.text)?.push(each);
+    const mayBeFiltered = await connections.hasFilteredPackets();
+    const handshakes = await this.#handshakesOf(searches.filter(({ node }) => node.isReplacedLeader));
+
+    const observe = async ({ node, search, staleSince }: Search) => {
+      const own = node.addresses.flatMap(({ text }) => byAddress.get(text) ?? []);
+      const handshake = handshakes.get(node.publicKey) ?? 0;
+      const hasSession = handshake > staleSince && isSessionAlive(handshake, clock.now() / 1000);
+      // Outside the mesh an echo would be unencrypted, and would prove nothing about the mesh.
+      const targets = (hasSession || mayBeFiltered) && !search.bypassesMesh ? node.addresses : [];
+      const echoes = await Promise.all(targets.map((target) => prober.echo({ target, ...ECHO })));
+      const signs = {
+        unansweredPorts: own
+          .filter(({ state, timeouts }) => state === "accepting" && timeouts >= MIN_TIMEOUTS)
+          .map(({ remotePort }) => remotePort),
+        isConnected: own.some(({ state }) => state === "established"),
+        mayBeFiltered,
+        hasSession,
+        answers: echoes.some(({ kind }) => kind === "reply"),
+      };
+      if (!search.observe(signs, clock.elapsed())) return;
+      log.info("trying another way to a stale node", { node: node.name, way: describe(search) });
+      this.#onChange();
+    };
+    await Promise.all(searches.map(observe));
+  }
+
+  /** In Unix seconds. */
+  async #handshakesOf(searches: readonly Search[]): Promise<ReadonlyMap<PublicKey, number>> {
+    const device = searches.length === 0 ? undefined : await this.#deps.host.readDevice();
+    const keys = new Set(searches.map(({ node }) => node.publicKey));
+    const peers = device?.peers.filter(({ publicKey }) => keys.has(publicKey));
+    return new Map(peers?.map(({ publicKey, latestHandshake }) => [publicKey, latestHandshake]));
+  }
+}
+
+function describe({ bypassesMesh, usesOwnTunnel }: Detour): string {
+  if (bypassesMesh) return "outside the mesh";
+  return usesOwnTunnel ? "its own tunnel" : "through the mesh";
+}

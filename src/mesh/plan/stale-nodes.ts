@@ -1,0 +1,263 @@
+/**
+ * Keeps a way back for stale nodes. Their kernels still send to the API server through the mesh, so a host that
+ * dropped their tunnels and routes would keep them from ever checking in again.
+ *
+ * They are added to a finished topology of the live nodes. So they change no election, tunnel address or owner,
+ * and agents that drop them still agree with this one on everything else.
+ */
+import {
+  type Address,
+  comparePrefixes,
+  containsAddress,
+  createPrefixIndex,
+  hostPrefix,
+  type Prefix,
+  type PrefixIndex,
+} from "../../ip/index.ts";
+import type { DeviceConfig, PeerConfig, PublicKey } from "../../wireguard/index.ts";
+import type { MeshFacts } from "../facts/mesh.ts";
+import type { ReadyNode } from "../facts/readiness.ts";
+import { rulesFor } from "../kilo-compatibility.ts";
+import type { MeshOptions, PlanInput } from "../options.ts";
+import { endpointChooser } from "../topology/endpoint-candidates.ts";
+import { EndpointSelector } from "../topology/endpoints.ts";
+import { compareNames } from "../topology/order.ts";
+import type { CandidateRouting } from "../topology/routes.ts";
+import { groupBySegment, neighbourhood } from "../topology/segments.ts";
+import { remoteSegments, type Segment, type Topology } from "../topology/topology.ts";
+import { isSegment, nodeClaims, type Ownership, resolveOwners } from "./ownership.ts";
+
+/** A stale node that this host reaches through WireGuard, either its own or its leader's. */
+export interface StaleNode {
+  readonly name: string;
+  readonly publicKey: PublicKey;
+  /** The internal IPs that it still owns. */
+  readonly addresses: readonly Address[];
+  /** A neighbour vouches for it, so it is still in the plan's topology. */
+  readonly isMember: boolean;
+  /** Another node leads its segment now, and it may not know. */
+  readonly isReplacedLeader: boolean;
+}
+
+interface LiveMesh {
+  readonly facts: MeshFacts;
+  readonly options: MeshOptions;
+  readonly topology: Topology;
+  readonly ownership: Ownership;
+}
+
+export interface ExtendedMesh extends Pick<LiveMesh, "topology" | "ownership"> {
+  readonly staleNodes: readonly StaleNode[];
+  /** The internal IPs of the added nodes that do not lead. Their routes are not for pods. */
+  readonly followerIPs: readonly Prefix[];
+}
+
+/**
+ * If no member of a segment is live, its last leader keeps its tunnel and all its addresses. Other stale nodes keep
+ * only their internal IPs, and only for the traffic of hosts. Packets reach them without WireGuard, so one that has
+ * rebooted would forward and answer those of pods by its default route.
+ */
+export function withStaleNodes(mesh: LiveMesh, input: PlanInput): ExtendedMesh {
+  const { facts, options, topology: live } = mesh;
+  if (facts.staleNodes.length === 0 || live.own === undefined || !rulesFor(facts.mode).keepsStaleNodes)
+    return { topology: live, ownership: mesh.ownership, staleNodes: [], followerIPs: [] };
+
+  const kept = new KeptPrefixes(mesh);
+  const groups = groupBySegment(kept.nodes, live);
+  const joined = live.segments.map((segment) => withFollowers(segment, groups.get(segment.name) ?? [], kept));
+  for (const { name } of live.segments) groups.delete(name);
+  const down = segmentsThatAreDown(groups, kept, live, input);
+  const topology = { ...live, segments: [...joined, ...down], own: joined[live.segments.indexOf(live.own)] };
+
+  const added = new Set(kept.nodes.map(({ name }) => name));
+  const claims = nodeClaims(topology).filter(({ owner, claimant, holder, kind, prefix }) => {
+    if (!added.has(owner.name)) return true;
+    const isLeader = isSegment(holder) && holder.leader === claimant;
+    return kept.ownerOf(prefix) === claimant && (isLeader || kind === "internal IP");
+  });
+  const ownership = resolveOwners(topology, claims, options);
+  const stale = new Set(facts.staleNodes.map(({ name }) => name));
+  const staleNodes = remoteSegments(topology).flatMap((segment) =>
+    segment.members
+      .filter(({ name }) => stale.has(name))
+      .map((node) => ({
+        name: node.name,
+        publicKey: node.publicKey,
+        addresses: node.hosts.filter((host) => ownership.isHeldBy(host, segment)).map(({ base }) => base),
+        isMember: !added.has(node.name),
+        isReplacedLeader: node !== segment.leader && (node.holdsTunnelAddress || epochOf(node, input) > 0),
+      })),
+  );
+  const followerIPs = topology.segments.flatMap(({ members, leader }) =>
+    members.flatMap((node) => (added.has(node.name) && node !== leader ? node.hosts : [])),
+  );
+  return { topology, ownership, staleNodes, followerIPs };
+}
+
+/**
+ * Keeps a peer for each replaced leader. Until its agent learns of the new leader, it sends through its own tunnel,
+ * and WireGuard accepts an address from only one peer. `Detour.usesOwnTunnel` decides which.
+ */
+export function withReplacedLeaders(
+  device: DeviceConfig,
+  { staleNodes }: ExtendedMesh,
+  { own }: PlanInput,
+): DeviceConfig {
+  const replaced = staleNodes.filter(({ isReplacedLeader }) => isReplacedLeader);
+  if (replaced.length === 0) return device;
+  const moved = new Map(
+    replaced
+      .filter(({ name }) => own.detours?.get(name)?.usesOwnTunnel)
+      .map(({ publicKey, addresses }) => [publicKey, addresses.map(hostPrefix)]),
+  );
+  const movedTexts = new Set([...moved.values()].flat().map(({ text }) => text));
+  const added = replaced
+    .filter(({ isMember }) => !isMember)
+    .map(({ publicKey }): PeerConfig => ({ publicKey, allowedIPs: [], persistentKeepalive: 0 }));
+  const peers = [...device.peers, ...added].map((peer) => {
+    const kept = peer.allowedIPs.filter(({ text }) => !movedTexts.has(text));
+    return { ...peer, allowedIPs: [...kept, ...(moved.get(peer.publicKey) ?? [])].sort(comparePrefixes) };
+  });
+  return { ...device, peers: peers.sort((a, b) => (a.publicKey < b.publicKey ? -1 : 1)) };
+}
+
+/** Pods reach a stale neighbour without encapsulation, because it may have lost its end of the IPIP link. */
+export function withoutPodRules(routing: CandidateRouting, followerIPs: readonly Prefix[]): CandidateRouting {
+  const stale = new Set(followerIPs.map(({ text }) => text));
+  const rules = routing.rules.filter(({ from, to }) => from === undefined || !stale.has(to.text));
+  return { routes: routing.routes, rules };
+}
+
+/** The internal IPs that get no route for now: those of stale nodes with a detour, and of proxied API servers. */
+export function detouredAddresses({ staleNodes, ownership }: ExtendedMesh, { own }: PlanInput): Prefix[] {
+  const stale = staleNodes.filter(({ name }) => own.detours?.get(name)?.bypassesMesh);
+  const servers = own.apiServerBypassesMesh ? (own.proxiedApiServers ?? []) : [];
+  return [...stale.flatMap(({ addresses }) => addresses), ...servers]
+    .map(hostPrefix)
+    .filter((host) => ownership.claimOf(host)?.kind === "internal IP");
+}
+
+/** They come after the live members, which therefore win wherever the first member does. */
+function withFollowers(segment: Segment, stale: readonly ReadyNode[], kept: KeptPrefixes): Segment {
+  const followers = stale.filter(
+    (node) => node !== segment.leader && node.hosts.every((host) => kept.ownerOf(host) === node),
+  );
+  if (followers.length === 0) return segment;
+  const allowedIPs = [...segment.allowedIPs, ...followers.flatMap(({ hosts }) => hosts)];
+  return { ...segment, members: [...segment.members, ...followers], allowedIPs };
+}
+
+/** The remote segments without a live member, as they last were. One that announces no tunnel address is omitted. */
+function segmentsThatAreDown(
+  groups: ReadonlyMap<string, readonly ReadyNode[]>,
+  kept: KeptPrefixes,
+  live: Topology,
+  input: PlanInput,
+): Segment[] {
+  const drafts = [...groups].flatMap(([name, members]) => {
+    const holder = members.find(
+      (node) => node.tunnelAddress && kept.ownerOf(hostPrefix(node.tunnelAddress)) === node,
+    );
+    const tunnelAddress = holder?.tunnelAddress;
+    if (holder === undefined || tunnelAddress === undefined) return [];
+    const leader = members.reduce((a, b) => (epochOf(b, input) > epochOf(a, input) ? b : a), holder);
+    const common = { name, neighbourhood: neighbourhood(leader, live), tunnelAddress, gateways: [] };
+    if (common.neighbourhood === live.own?.neighbourhood) return [];
+    return { ...common, members: [leader], leader, elected: leader };
+  });
+  const choose = lastEndpoints([...live.segments, ...drafts], live, input);
+  return drafts.flatMap((draft) => {
+    const { name, leader, tunnelAddress } = draft;
+    const choice = choose(draft);
+    // WireGuard's packets would take that address out of the mesh.
+    if (choice.endpoint && kept.belongsToOtherNode(hostPrefix(choice.endpoint.address))) return [];
+    kept.assign(hostPrefix(tunnelAddress), leader);
+    const allowedIPs = [...leader.podCIDRs, ...leader.hosts, hostPrefix(tunnelAddress)];
+    const segment = { ...draft, ...choice, allowedIPs, allowedLocationIPs: [], isUndiscovered: false };
+    return withFollowers(segment, groups.get(name) ?? [], kept);
+  });
+}
+
+/** Keeps the endpoint that last worked. Trying others would replan the mesh for as long as a dead Node exists. */
+function lastEndpoints(
+  segments: Parameters<typeof endpointChooser>[0],
+  { publishedEndpoints }: Topology,
+  { hostname, now, own, resolve }: PlanInput,
+) {
+  const published = [[...publishedEndpoints].map(([publicKey, endpoint]) => ({ publicKey, endpoint }))];
+  const selector = new EndpointSelector({ ...own, ownKey: own.publicKey, published, resolve, now });
+  const settled = { announced: undefined, isRecent: true, isSearching: false, skipped: new Set<string>() };
+  const endpointProgress =
+    own.endpointProgress &&
+    new Map(own.learned.map(({ publicKey, endpoint }) => [publicKey, { ...settled, answered: endpoint }]));
+  return endpointChooser(segments, selector, { ...own, hostname, endpointProgress });
+}
+
+function epochOf({ name, claimEpoch }: ReadyNode, { claims }: PlanInput): number {
+  return Math.max(claimEpoch, claims?.get(name) ?? 0);
+}
+
+/**
+ * Decides what the stale nodes outside the mesh may keep. Their annotations may be outdated, so every other object
+ * comes first, and then the node that checked in last.
+ */
+class KeptPrefixes {
+  /** The nodes whose key no other object has. */
+  readonly nodes: ReadyNode[] = [];
+  readonly #owners = new Map<string, ReadyNode>();
+  readonly #ofOtherNodes: PrefixIndex<true>;
+
+  constructor({ facts, topology, ownership }: LiveMesh) {
+    const members = new Set(facts.readyNodes.map(({ name }) => name));
+    const stale = facts.staleNodes.filter(({ name }) => !members.has(name));
+    const names = new Set(stale.map(({ name }) => name));
+    const others = facts.nodes.filter(({ name }) => !names.has(name));
+    const ofOthers = others.flatMap(({ podCIDRs, hosts }) => [...podCIDRs, ...hosts]);
+    this.#ofOtherNodes = indexOf(ofOthers);
+    const inUse = indexOf([
+      ...ofOthers,
+      ...ownership.claims.map(({ prefix }) => prefix),
+      ...addressesInUse(topology).map(hostPrefix),
+    ]);
+    const isFree = (prefix: Prefix) =>
+      !this.belongsToOtherNode(prefix) && inUse.within(prefix).length === 0 && !this.#owners.has(prefix.text);
+
+    const keys = new Set([...others, ...facts.peers].map(({ publicKey }) => publicKey));
+    for (const node of stale.toSorted((a, b) => b.lastSeen - a.lastSeen || compareNames(a, b))) {
+      if (keys.has(node.publicKey)) continue;
+      keys.add(node.publicKey);
+      this.nodes.push(node);
+      const { podCIDRs, hosts, tunnelAddress } = node;
+      const announced =
+        tunnelAddress && containsAddress(topology.subnet, tunnelAddress) ? [tunnelAddress] : [];
+      for (const prefix of [...podCIDRs, ...hosts, ...announced.map(hostPrefix)].filter(isFree))
+        this.assign(prefix, node);
+    }
+  }
+
+  ownerOf({ text }: Prefix): ReadyNode | undefined {
+    return this.#owners.get(text);
+  }
+
+  assign({ text }: Prefix, node: ReadyNode): void {
+    this.#owners.set(text, node);
+  }
+
+  /** Whether the prefix is an internal IP of a node that is not stale, or lies inside the pod CIDR of one. */
+  belongsToOtherNode(prefix: Prefix): boolean {
+    return this.#ofOtherNodes.covering(prefix).length > 0;
+  }
+}
+
+/** The endpoints and probe addresses of the live mesh. */
+function addressesInUse({ segments, peers }: Topology): Address[] {
+  const endpoints = [...segments, ...segments.flatMap(({ ends }) => ends), ...peers];
+  return [
+    ...endpoints.flatMap(({ endpoint }) => endpoint?.address ?? []),
+    ...segments.flatMap(({ gateways }) => gateways.map(({ probeAddress }) => probeAddress)),
+  ];
+}
+
+function indexOf(prefixes: readonly Prefix[]): PrefixIndex<true> {
+  return createPrefixIndex(prefixes.map((prefix) => [prefix, true] as const));
+}
