@@ -109,8 +109,8 @@ async function repeatFault(
 }
 
 /**
- * Waits only for the standbys, so that the gateway that was just repaired must take over at once. It then waits for
- * a random part of a probe interval, so that runs hit all its phases.
+ * Waits only for the standbys, so that the gateway that was just repaired must take over at once. It then
+ * waits for a random part of a probe interval, so that runs hit all its phases.
  */
 async function againstLeader(mesh: FailoverMesh, fault: (host: string) => FaultSpec): Promise<FaultSpec> {
   const leader = await mesh.leader("a");

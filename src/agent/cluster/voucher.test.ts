@@ -11,10 +11,15 @@ interface Situation extends MeshInput {
   /** The addresses that answer echoes. */
   readonly answering: readonly string[];
   readonly leaderForwards?: boolean;
+  /** Answers the probes of a host that may not send echoes. */
+  readonly connect?: PathProber["connect"];
 }
 
 /** Whether `hostname` vouches for a1, whose agent is late. */
-async function vouches(hostname: string, { answering, leaderForwards = false, ...input }: Situation) {
+async function vouches(
+  hostname: string,
+  { answering, leaderForwards = false, connect, ...input }: Situation,
+) {
   const objects = meshNodes({ a1: { lastSeen: NOW - 50 } });
   const nodes = new Map(objects.map((object) => [object.metadata.name, object]));
   const topology = topologyAt(hostname, { ...input, nodes: objects });
@@ -26,7 +31,7 @@ async function vouches(hostname: string, { answering, leaderForwards = false, ..
     hostname,
     port: 1108,
     nodes: { items: () => nodes },
-    prober: { echo, connect: async () => false, whyUnavailable: () => undefined },
+    prober: { echo, connect: connect ?? (async () => false), whyUnavailable: () => connect && "no NET_RAW" },
     clock,
     topology: () => topology,
     leaderForwards: () => leaderForwards,
@@ -49,6 +54,11 @@ describe("a leader whose agent is late", () => {
   it("is vouched for by a remote leader only while a node behind it answers", async () => {
     assert.equal(await vouches("b1", { answering: ["10.4.0.1"] }), false);
     assert.equal(await vouches("b1", { answering: ["10.1.0.2"] }), true);
+  });
+
+  it("is not vouched for by a remote leader because of its own firewall's resets", async () => {
+    assert.equal(await vouches("b1", { answering: [], connect: async () => true }), true);
+    assert.equal(await vouches("b1", { answering: [], connect: async (probe) => !probe.isForwarded }), false);
   });
 
   it("is vouched for after a failover, unless a Peer waits for the election", async () => {

@@ -103,10 +103,10 @@ interface InFlight {
 }
 
 /**
- * A late answer is ambiguous. The path may have become slower, or the probe may have waited out an outage in a queue,
- * such as that of neighbour discovery or of a WireGuard handshake. Counting such a wait as a round trip would delay
- * the next takeover by seconds. So a late answer proves the path but is not measured. Its probe is repeated now that
- * the path works, and the quicker of the two is measured.
+ * A late answer is ambiguous. The path may have become slower, or the probe may have waited out an outage in
+ * a queue, such as that of neighbour discovery or of a WireGuard handshake. Counting such a wait as a round
+ * trip would delay the next takeover by seconds. So a late answer proves the path but is not measured. Its
+ * probe is repeated now that the path works, and the quicker of the two is measured.
  */
 export class Prober {
   /** When this process last resumed after a stall. */

@@ -114,8 +114,9 @@ export class Comparison {
   }
 
   /**
-   * How long an answer through the leader may take. Congestion that has just begun shows on the own tunnel first,
-   * and the path through the leader crosses more links. Answers from before the silence may have waited out an outage.
+   * How long an answer through the leader may take. Congestion that has just begun shows on the own tunnel
+   * first, and the path through the leader crosses more links. Answers from before the silence may have
+   * waited out an outage.
    */
   get timeoutMs(): number {
     const { silentSince, timeoutMs, roundTripMs } = this.through;

@@ -34,8 +34,9 @@ export async function readFailoverStatus(node: LabHost): Promise<FailoverStatus 
 }
 
 /**
- * Waits for one standby only, so that a fault can follow a repair before the mesh has settled. The standby must
- * also have a tunnel: until it knows of another location, it is ready only for a leader that is dead on the LAN.
+ * Waits for one standby only, so that a fault can follow a repair before the mesh has settled. The standby
+ * must also have a tunnel: until it knows of another location, it is ready only for a leader that is dead on
+ * the LAN.
  * @throws LabError `timeout`
  */
 export async function waitForStandby(node: LabHost, signal?: AbortSignal): Promise<void> {

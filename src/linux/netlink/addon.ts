@@ -36,7 +36,7 @@ export interface IcmpAddon extends Pick<NetlinkAddon, "send" | "poll" | "close">
 
 /** The TCP functions of addon.c. */
 export interface TcpAddon extends Pick<IcmpAddon, "recvIcmp" | "poll" | "close"> {
-  /** Starts a connection. `addresses` is as for `openIcmp`, and `filter` is an array of `struct sock_filter`. */
+  /** Starts a connection. `addresses` is as for `openIcmp`, and `filter` holds `struct sock_filter`s. */
   openTcp(port: number, addresses: Uint8Array, filter: Uint8Array): number;
   /** The number of segments that have passed the filter, including a reset. */
   segmentsReceived(fd: number): number;

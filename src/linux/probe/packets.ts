@@ -9,7 +9,7 @@ const ICMP = {
 
 const ECHO_HEADER = 8;
 
-/** As in addon.c: a `struct sock_extended_err`, the socket address of the error's sender, and the packet's TTL. */
+/** As in addon.c: a `struct sock_extended_err`, the socket address of the error's sender, and the TTL. */
 const ERROR_HEADER = 48;
 const TTL_AT = 44;
 
@@ -28,7 +28,7 @@ export interface EchoFailure {
   readonly kind: "error";
   /** An errno name. */
   readonly code: string;
-  /** The sender of the ICMP error. Undefined if the local kernel refused the packet, or the address is forged. */
+  /** The sender of the ICMP error. Undefined if it is forged, or the local kernel refused the packet. */
   readonly from?: Address | undefined;
   /** The MTU that came with `EMSGSIZE`. */
   readonly mtu?: number | undefined;

@@ -60,7 +60,7 @@ export interface Prober {
 }
 
 export interface PathProber extends Prober {
-  /** Whether the target itself accepts or refuses a TCP connection. Either proves the path. No data is sent. */
+  /** Whether the target itself accepts or refuses a TCP connection. No data is sent. */
   connect(request: ConnectRequest, signal?: AbortSignal): Promise<boolean>;
 }
 

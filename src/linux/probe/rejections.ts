@@ -1,10 +1,10 @@
 /**
- * Tells a rejection by a probe's target, which proves the path, from one that a firewall on the way has made in the
- * target's name, as netfilter's `reject` does.
+ * Tells a rejection by a probe's target, which proves the path, from one that a firewall on the way has made
+ * in the target's name, as netfilter's `reject` does.
  *
- * The addresses are the same, but the TTL is not. A packet that the next hop has made arrives with its initial TTL,
- * and one that it has forwarded with less. RFC 5082 uses the same fact to recognize neighbours. The tunnels of the
- * mesh leave the inner TTL alone, so they count as one link.
+ * The addresses are the same, but the TTL is not. A packet that the next hop has made arrives with its
+ * initial TTL, and one that it has forwarded with less. RFC 5082 uses the same fact to recognize neighbours.
+ * The tunnels of the mesh leave the inner TTL alone, so they count as one link.
  */
 import type { Address } from "../../ip/index.ts";
 import { ByteWriter } from "../netlink/index.ts";
@@ -12,7 +12,7 @@ import { readErrorSource, readTtl } from "./packets.ts";
 
 export interface ProbedTarget {
   readonly target: Address;
-  /** Whether the probe tests that the next hop forwards, so that the next hop's own answers must not count. */
+  /** Whether the probe tests that the next hop forwards, so that its own answers must not count. */
   readonly isForwarded?: boolean | undefined;
 }
 
@@ -41,8 +41,8 @@ export function isErrorFromTarget(bytes: Buffer, { target, isForwarded }: Probed
 }
 
 /**
- * A socket filter that passes only the target's own segments. TCP sockets do not report the TTL of a segment. The
- * answers of this host's own firewall are dropped too; they arrive over the loopback link.
+ * A socket filter that passes only the target's own segments. TCP sockets do not report the TTL of a segment.
+ * The answers of this host's own firewall are dropped too; they arrive over the loopback link.
  */
 export function segmentFilter({ target, isForwarded }: ProbedTarget): Uint8Array {
   const dropIf = (value: number): Instruction[] => [

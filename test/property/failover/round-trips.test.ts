@@ -1,4 +1,4 @@
-/** A standby's patience follows the round trips of its paths, but not the outages that probes have waited out. */
+/** A standby's timeouts follow the round trips of its paths, but not outages that probes have waited out. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { type Faults, type Simulation, seeds, settled } from "./simulation.ts";

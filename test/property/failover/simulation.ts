@@ -22,7 +22,7 @@ export interface Faults {
   lan?: "silent" | "carrier";
   /** A cut uplink, or a hung wireguard-go. */
   noTunnels?: boolean;
-  /** With `lan` or `noTunnels`: probes wait in a queue instead of being lost, and leave when the fault ends. */
+  /** With `lan` or `noTunnels`: probes are not lost, but wait in a queue until the fault ends. */
   queues?: boolean;
   noForwarding?: boolean;
   /** The nodes or locations to which its tunnel packets are lost. */

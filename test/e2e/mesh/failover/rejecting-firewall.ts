@@ -31,7 +31,7 @@ export async function dropForwardedIcmp(hosts: readonly LabHost[]): Promise<void
   await sleep(3000);
 }
 
-/** Such a firewall resets open connections itself, so this asserts only that a standby restores the traffic. */
+/** Such a firewall resets open connections, so this asserts only that a standby restores the traffic. */
 export async function assertReplaced(mesh: FailoverMesh, rules: string): Promise<void> {
   await mesh.settle();
   const leader = (await mesh.leader("a")) ?? assert.fail("nobody leads");

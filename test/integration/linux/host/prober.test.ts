@@ -31,7 +31,7 @@ const FAMILIES = [
 const INGRESS = "filter hook ingress device near";
 const ECHO_REQUEST = "meta l4proto { icmp, icmpv6 } @th,0,8 { 8, 128 }";
 
-/** Firewalls that answer a probe which does not reach its target. Without a namespace, it is this host's own. */
+/** Firewalls that answer in place of the target. Without a namespace, it is this host's own. */
 const FORGERIES = [
   ["router", "inet", "filter hook forward", "reject with tcp reset"],
   ["router", "inet", "filter hook forward", "reject"],
