@@ -109,6 +109,11 @@ function otherObjects() {
       data: { Corefile: ".:53 {\n kubernetes cluster.local in-addr.arpa" },
     }),
     object("v1", "ConfigMap", "meshmesh-status", { data: { "status.json": JSON.stringify(status) } }),
+    object("coordination.k8s.io/v1", "Lease", "meshmesh", {
+      spec: { holderIdentity: "pod", leaseDurationSeconds: 3600, renewTime: new Date().toISOString() },
+    }),
+    ...["state", "requests"].map((name) => object("v1", "ConfigMap", `meshmesh-${name}`)),
+    object("v1", "Secret", "meshmesh-identity"),
     object("v1", "Secret", "meshmesh-keys", { data: { keys: base64(`${gossipKey(1)}\n`) } }),
     object("v1", "Service", "web", { metadata: inDefault, spec: { ports } }),
     object(`${MCS_GROUP}/v1beta1`, "ServiceExport", "web", { metadata: inDefault, status: { conditions } }),

@@ -21,7 +21,11 @@ function assertHarmless(line: string, field: string, { stdout, stderr }: { stdou
   const checked = /^(graph$|__complete)/.test(line) ? all.replaceAll(/(?<!\\u0008)\t/g, "") : all;
   assert.doesNotMatch(checked, /[^\P{Cc}\n]|[\u2028\u2029\u202a-\u202e\u2066-\u2069]/u, context);
   assert.doesNotMatch(all, /^\s*FORGED/m, context);
-  assert.doesNotMatch(all, /(run: |[Rr]un `|See `)(kgctl|kubectl|sudo)[^'`;,\n]*\$\(id\)/, context);
+  assert.doesNotMatch(
+    all.replaceAll(/\n +/g, " "),
+    /(run: |[Rr]un `|See `)(kgctl|kubectl|sudo)[^'`;,\n]*\$\(id\)/,
+    context,
+  );
   if (line.includes("-o json") && stdout !== "") JSON.parse(stdout);
 }
 
