@@ -173,6 +173,14 @@ export const SUITES = {
     // That release cannot write rules with every nft, so it gets the version that its image had.
     env: { KILOMESH_RELEASE: "36eba79", PATH: `${CACHE}/kilomesh/nft/bookworm:${process.env.PATH}` },
   },
+  // A tunnel pod keeps its image during an upgrade, and that of 36eba79 has Debian 12's wireguard-go.
+  "old-tunnel": {
+    ...LAB,
+    full: true,
+    paths: ["test/e2e/mesh/networks/mtu.test.ts", "test/e2e/mesh/networks/path-mtu.test.ts"],
+    needs: [BUILD, "scripts/wireguard-go.sh bookworm"],
+    env: { KILOMESH_WIREGUARD_GO: `${CACHE}/kilomesh/wireguard-go/bookworm` },
+  },
   "kgctl-long": { ...LAB, full: true, paths: ["test/e2e/kgctl-long"] },
   "dashboard-scale": { full: true, paths: ["test/e2e/dashboard-scale"], weight: 3, needs: [BUILD, BROWSER] },
   "meshmesh-long": {

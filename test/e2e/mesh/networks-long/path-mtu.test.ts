@@ -2,9 +2,11 @@
 import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { applyFault, type Heal, waitUntilReady } from "../../../../src/lab/index.ts";
+import { run } from "../../../../src/lab/hosts/command.ts";
+import { applyFault, type Heal, waitUntilReady, waitUntilSettled } from "../../../../src/lab/index.ts";
+import { INTERNET } from "../../../../src/lab/scenario/blueprint.ts";
 import { assertBulkFlows, openBulkConnection, routeMtu, shrink, startMesh } from "../networks/small-paths.ts";
-import { eventually, type Network } from "../networks/support.ts";
+import { eventually, Network } from "../networks/support.ts";
 
 const SIZES = [
   { host: "s1460", bytes: 1460, mtu: 1392 },
@@ -81,3 +83,22 @@ for (const answer of [true, false]) {
     });
   });
 }
+
+test("a small link beyond the router is followed for an IPv6 endpoint and an explicit --mtu", async (t) => {
+  const network = await Network.start(`
+name: IPv6 endpoints
+ends: [pods]
+kg: [--encapsulate=never, --mtu=1420]
+places:
+  - { name: a, lan: 10.0.1.0/24, hosts: [{ name: a1, public6: "2001:db8::1" }] }
+  - { name: b, lan: 10.0.2.0/24, hosts: [{ name: b1, public6: "2001:db8::2" }] }
+`);
+  t.after(() => network.stop());
+  await waitUntilSettled(network.lab.nodes);
+  const blocks = await openBulkConnection(network, "a1", "b1");
+  // The router sends errors to a1, and silently drops what b1 sends over that link.
+  await run(network.lab.underlay.namespace(INTERNET), ["ip", "link", "set", "b1", "mtu", "1400"]);
+  await assertBulkFlows(blocks, "a1 to b1");
+  await eventually(async () => assert.equal(await routeMtu(network, "a1", "b1"), 1312));
+  assert.match(await network.sh("a1", "ip -6 route get 2001:db8::2"), / mtu 1400 /);
+});
