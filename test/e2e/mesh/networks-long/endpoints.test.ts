@@ -1,7 +1,7 @@
 /** Tunnels that have to move between endpoints. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { applyFault } from "../../../../src/lab/index.ts";
+import { applyFault, waitUntilReady } from "../../../../src/lab/index.ts";
 import { eventually, Network } from "../networks/support.ts";
 
 const TWO_HOMES = `
@@ -79,7 +79,7 @@ describe("endpoint rotation", () => {
     await network.assertReachable();
     const restart = await applyFault(network.lab, { fault: "stop", host: "n1" });
     await restart();
-    await eventually(async () => assert.match(await network.page("n1", "/readyz"), /^ok/));
+    await waitUntilReady(network.lab.host("n1"));
     await network.assertReachable();
     assert.match(await endpointsOf(network, "n1"), /\t10\.0\.8\.12:51820\n/);
   });

@@ -5,7 +5,7 @@ import { resolve } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { promisify } from "node:util";
 import { deleteNode } from "../../../../src/lab/faults/index.ts";
-import type { LabHost } from "../../../../src/lab/index.ts";
+import { type LabHost, waitUntilReady } from "../../../../src/lab/index.ts";
 import { eventually, Network } from "./support.ts";
 
 const SCENARIO = `
@@ -37,7 +37,7 @@ describe("the pod range of a deleted Node", () => {
     (await network.sh("a1", "ip route show type unreachable")).match(/10\.244\.2\.\S+/g) ?? [];
   const start = async () => {
     await a1.startKg();
-    await eventually(async () => assert.match(await network.page("a1", "/readyz"), /^ok/));
+    await waitUntilReady(a1);
   };
 
   test("stays blocked when the agent restarts", async () => {

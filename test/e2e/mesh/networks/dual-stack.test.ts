@@ -1,6 +1,8 @@
 /** Pods of both families, on node networks of either. This kernel needs no IPIP for any of it. */
+
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
+import { waitUntilSettled } from "../../../../src/lab/index.ts";
 import { eventually, Network } from "./support.ts";
 
 /** An IPv4, a dual-stack and an IPv6 LAN. The leader c1 also has IPv4 for its tunnels. */
@@ -37,11 +39,10 @@ places:
 
 const SETTINGS = "/proc/sys/net/ipv6/conf";
 
-async function assertConverged(network: Network, nodes: readonly string[]): Promise<void> {
-  for (const node of nodes) {
-    assert.match(await network.page(node, "/readyz"), /^ok/);
-    assert.doesNotMatch(network.log(node), /ipv6-unavailable|pod-cidr-unrouted/);
-  }
+async function assertRoutesIPv6(network: Network): Promise<void> {
+  await waitUntilSettled(network.lab.nodes, { paths: [] });
+  for (const { name } of network.lab.nodes)
+    assert.doesNotMatch(network.log(name), /ipv6-unavailable|pod-cidr-unrouted/);
 }
 
 describe("dual-stack pods", { concurrency: true }, () => {
@@ -56,7 +57,7 @@ describe("dual-stack pods", { concurrency: true }, () => {
 
     it("reach every pod and node in both families, encrypted between sites", async () => {
       await network.assertReachable();
-      await assertConverged(network, ["a1", "a2", "b2", "c2"]);
+      await assertRoutesIPv6(network);
       assert.deepEqual(await network.leaks(), []);
     });
 
@@ -83,7 +84,7 @@ describe("dual-stack pods", { concurrency: true }, () => {
 
     it("reach every pod and node through VXLAN, encrypted between sites", async () => {
       await network.assertReachable();
-      await assertConverged(network, ["a1", "a2", "b1"]);
+      await assertRoutesIPv6(network);
       assert.match(await network.sh("a2", "ip -6 route"), /encap ip6 .*dst fd00:1::11 .*dev kilo-vxlan/);
       assert.match(await network.sh("a2", "ip -4 route"), /encap ip6 .*dst fd00:1::11 .*dev kilo-vxlan/);
       assert.deepEqual(await network.leaks(), []);
