@@ -22,8 +22,8 @@ export interface SettleOptions extends Expectations {
 
 const TIMEOUT_MS = 90_000;
 
-/** Milliseconds for one attempt at the paths. The agents are read again after each. */
-const PATH_ATTEMPT_MS = 5000;
+/** Milliseconds after which the agents are read again. It must outlast the short timeouts of `waitForPaths`. */
+const PATH_ATTEMPT_MS = 15_000;
 
 /**
  * Waits until the agents on these nodes are ready, know each other and agree on the leaders, their standbys
@@ -59,9 +59,9 @@ export async function waitUntilSettled(
       if (failures !== "") return failures.split("\n");
       last.hasPaths = true;
     }
-    return [
-      `the configuration is still changing on ${(changed.length > 0 ? changed : nodes).map(({ name }) => name).join(", ")}`,
-    ];
+    return (changed.length > 0 ? changed : nodes).map(
+      ({ name }) => `${name} has changed within the quiet period`,
+    );
   };
 
   let pending: string[] = [];
