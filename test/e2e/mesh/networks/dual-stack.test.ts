@@ -1,5 +1,4 @@
 /** Pods of both families, on node networks of either. This kernel needs no IPIP for any of it. */
-
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 import { waitUntilSettled } from "../../../../src/lab/index.ts";
