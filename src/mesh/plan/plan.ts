@@ -109,7 +109,7 @@ export function planHost(input: PlanInput): Plan {
   const resolved = resolveMesh(input);
   const { options, topology: liveTopology, problems } = resolved;
   const extended = withStaleNodes(resolved, input);
-  const { topology, ownership, staleNodes, followerIPs } = extended;
+  const { topology, ownership, staleNodes, added, followerIPs } = extended;
   const facts = withoutShadowingPrefixes(resolved.facts, ownership.claims, input.hostname);
   const ownAddresses = [
     ...(topology.ownNode?.internalIPs ?? []).map(({ address }) => address),
@@ -200,7 +200,7 @@ export function planHost(input: PlanInput): Plan {
     topology.leader && !ownGateway(topology) ? [] : routing.parts,
   );
   const probe = probeRouting(topology);
-  const vxlan = planVxlanTrial(topology, nextHops, input.own);
+  const vxlan = planVxlanTrial(liveTopology, new NextHops(liveTopology, options, input.own), input.own);
   const planned = outrankCniRoutes([...fitted.routes, ...fallbacks, ...guard.routes], overlayInput);
   const outer = underlayRouting(topology, input.own, ownership.claims, planned, mesh?.device.listenPort);
   const { routes, handover } = planHandover([...planned, ...probe.routes, ...vxlan.routes, ...outer.routes], {
@@ -256,12 +256,13 @@ export function planHost(input: PlanInput): Plan {
     waitingFor,
     problems: sortProblems([
       ...problems,
-      ...routing.problems,
+      // `node-stale` says all that matters about these nodes.
+      ...[...routing.problems, ...dualStack.problems, ...cilium.problems].filter(
+        ({ object }) => object.kind !== "Node" || !added.has(object.name),
+      ),
       ...localNetworks.problems(routing.claims, routing.routes),
       ...unreachable.problems,
       ...overlay.problems,
-      ...dualStack.problems,
-      ...cilium.problems,
       ...fitted.problems,
       ...nameProblems(unresolved),
       ...(input.own.problems ?? []),

@@ -79,6 +79,18 @@ describe("a stale follower", () => {
     );
   });
 
+  it("does not hold up the VXLAN trial of its neighbours", () => {
+    const version = "test+level3+vxlan-probes+vxlan-trial";
+    const dualStack = (index: number) => ({ version, podCIDRs: [`fd00:42:0:${index}::/64`] });
+    const probed = (b2: Partial<NodeSketch>) => {
+      const nodes = [...twoLocations({ b1: dualStack(2) }), node({ ...B2, ...dualStack(3), ...b2 })];
+      return plan("b1", { nodes, options: { encapsulate: "always" } }).vxlanTrial?.probes.map(
+        ({ node }) => node,
+      );
+    };
+    assert.deepEqual([probed({}), probed(STALE)], [["b2"], []]);
+  });
+
   it("is blocked for forwarded packets while the host reaches it outside the mesh", () => {
     const detours = new Map([["b2", { bypassesMesh: true, usesOwnTunnel: false }]]);
     for (const host of ["a1", "a2"]) {

@@ -48,6 +48,8 @@ interface LiveMesh {
 
 export interface ExtendedMesh extends Pick<LiveMesh, "topology" | "ownership"> {
   readonly staleNodes: readonly StaleNode[];
+  /** The names of the stale nodes that are not in the live topology. */
+  readonly added: ReadonlySet<string>;
   /** The internal IPs of the added nodes that do not lead. Their routes are not for pods. */
   readonly followerIPs: readonly Prefix[];
 }
@@ -60,7 +62,7 @@ export interface ExtendedMesh extends Pick<LiveMesh, "topology" | "ownership"> {
 export function withStaleNodes(mesh: LiveMesh, input: PlanInput): ExtendedMesh {
   const { facts, options, topology: live } = mesh;
   if (facts.staleNodes.length === 0 || live.own === undefined || !rulesFor(facts.mode).keepsStaleNodes)
-    return { topology: live, ownership: mesh.ownership, staleNodes: [], followerIPs: [] };
+    return { topology: live, ownership: mesh.ownership, staleNodes: [], added: new Set(), followerIPs: [] };
 
   const kept = new KeptPrefixes(mesh);
   const groups = groupBySegment(kept.nodes, live);
@@ -91,7 +93,7 @@ export function withStaleNodes(mesh: LiveMesh, input: PlanInput): ExtendedMesh {
   const followerIPs = topology.segments.flatMap(({ members, leader }) =>
     members.flatMap((node) => (added.has(node.name) && node !== leader ? node.hosts : [])),
   );
-  return { topology, ownership, staleNodes, followerIPs };
+  return { topology, ownership, staleNodes, added, followerIPs };
 }
 
 /**
