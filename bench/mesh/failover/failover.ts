@@ -112,13 +112,18 @@ async function repeatFault(
  * Waits only for the standbys, so that the gateway that was just repaired must take over at once. It then
  * waits for a random part of a probe interval, so that runs hit all its phases.
  */
-async function againstLeader(mesh: FailoverMesh, fault: (host: string) => FaultSpec): Promise<FaultSpec> {
-  const leader = await mesh.leader("a");
+async function againstLeader(
+  mesh: FailoverMesh,
+  fault: (host: string, remote?: string) => FaultSpec,
+): Promise<FaultSpec> {
+  // A black hole between two leaders looks the same from both sides, so it may have replaced the other one.
+  const remote = (await mesh.status("b1"))?.leader;
+  const leader = await mesh.leader("a", remote);
   if (leader === undefined) throw new Error("the location has no leader");
   const standbys = GATEWAYS.filter((node) => node !== leader);
   await Promise.all(standbys.map((node) => waitForStandby(mesh.lab.host(node))));
   await sleep(Math.random() * 200);
-  return fault(leader);
+  return fault(leader, remote);
 }
 
 function repeatHandover(mesh: FailoverMesh): Promise<Disruption[]> {

@@ -23,7 +23,7 @@ import { eventually, Network } from "../networks/support.ts";
 export const NO_FAILBACK = "--failover-hold=1h";
 export const QUICK_FAILBACK = "--failover-hold=3s";
 
-/** The faults that a standby must repair, for a given gateway of `a`. */
+/** The faults that a standby must repair, for a given gateway of `a` and the leader of `b`. */
 export const GATEWAY_FAULTS = {
   "dead machine": (host) => ({ fault: "power-off", host }),
   "cut uplink": (host) => ({ fault: "cut", host, link: "internet" }),
@@ -33,8 +33,8 @@ export const GATEWAY_FAULTS = {
   "firewall that drops forwarding": (host) => ({ fault: "drop-forwarding", host }),
   "forwarding sysctl turned off": (host) => ({ fault: "drop-forwarding", host, how: "sysctl" }),
   "outbound black hole": (host) => ({ fault: "drop", from: host, protocol: "udp", both: false }),
-  "inbound black hole": (host) => ({ fault: "drop", from: "b1", to: host, both: false }),
-} as const satisfies Record<string, (host: string) => FaultSpec>;
+  "inbound black hole": (host, remote = "b1") => ({ fault: "drop", from: remote, to: host, both: false }),
+} as const satisfies Record<string, (host: string, remote?: string) => FaultSpec>;
 
 const ipv6Site = (name: string, site: number, size: number) => ({
   name,
