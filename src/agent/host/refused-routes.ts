@@ -12,7 +12,7 @@ const BAD_GATEWAY = /gateway/i;
 export interface RefusedRoutes {
   /** The failures that do not make the agent unready. */
   readonly failures: ReadonlySet<ApplyFailure>;
-  /** Includes every failed route of a Peer, even if this host is at fault. */
+  /** Includes the failed routes of Peers even if this host is at fault, unless it lacks their link. */
   readonly problems: readonly Problem[];
 }
 
@@ -22,7 +22,10 @@ export function refusedRoutes(
   links: HostFacts["links"],
 ): RefusedRoutes {
   const refused = { failures: new Set<ApplyFailure>(), problems: [] as Problem[] };
-  const routes = failures.filter(({ part }) => part === "route");
+  // Without its link every route fails, and rejecting thousands of Peers would only load the API server.
+  const routes = failures.filter(
+    ({ part, code }) => part === "route" && code !== "ENODEV" && code !== "ENETDOWN",
+  );
   if (routes.length === 0) return refused;
   const connected = new Set(links.flatMap(({ addresses }) => addresses.map((each) => networkOf(each).text)));
   const byGateway = new Map<string, string>();

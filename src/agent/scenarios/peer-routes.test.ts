@@ -37,6 +37,16 @@ describe("a Peer's route that the kernel refuses", () => {
     });
   }
 
+  it("is no problem of the Peers if the host has no WireGuard link at all", async () => {
+    harness.host.failWhen((operation) =>
+      /link|device/.test(operation) ? new Error("no tunnel pod") : undefined,
+    );
+    harness.agent.start();
+    await harness.advance(3_000);
+    assert.match(harness.agent.status.notReady.join(), /route/);
+    assert.deepEqual(refusals(), []);
+  });
+
   it("is a problem of the Peer also if the host is at fault, which leaves the agent unready", async () => {
     harness.host.failWhen((operation) =>
       operation.startsWith("add route 10.5.0.0/24") ? new Error("out of memory") : undefined,

@@ -11,6 +11,9 @@ import type { PeerStatusWriter } from "./peer-status.ts";
 /** Limits the agents that write their own Event, because one wrong `--subnet` can overlap every host's network. */
 const MAX_EVENT_WRITERS = 200;
 
+/** A host that refuses more Peers, such as one without IPv6, writes Events only for the conditions that it wrote. */
+const MAX_REFUSED_PEERS = 5;
+
 /**
  * The holder of the Lease writes after 5 s. A refused route is reported before that, so that a new Peer is not
  * accepted first. Other problems wait, because the holder may see them too. The hosts write in the order of their
@@ -47,7 +50,12 @@ export class HostReports {
   update(mesh: Pick<MeshStatus, "problems" | "nodes">): void {
     const { hostname, peers, clock, recorder, statusWriter } = this.#options;
     const rank = mesh.nodes.filter((name) => name < hostname).length;
-    const events = mesh.problems.flatMap((problem) => this.#eventFor(problem, rank) ?? []);
+    const isRefusedPeer = ({ object, reason }: ProblemGroup) =>
+      object.kind === "Peer" && reason === "route-refused";
+    const refusesMany = mesh.problems.filter(isRefusedPeer).length > MAX_REFUSED_PEERS;
+    const mayRepeat = (problem: ProblemGroup) =>
+      rank < MAX_EVENT_WRITERS && !(refusesMany && isRefusedPeer(problem));
+    const events = mesh.problems.flatMap((problem) => this.#eventFor(problem, mayRepeat(problem)) ?? []);
     recorder.setWarnings(events);
     if (recorder.dueInMs === undefined) void recorder.stop();
     else recorder.start();
@@ -73,13 +81,16 @@ export class HostReports {
     await Promise.all([this.#options.recorder.stop(), this.#options.statusWriter.stop()]);
   }
 
-  /** A condition that this host wrote always has its Event. */
-  #eventFor(problem: ProblemGroup, rank: number): ObjectWarning | undefined {
+  /**
+   * A condition that this host wrote always has its Event.
+   * @param mayRepeat whether to write one that other hosts may write too
+   */
+  #eventFor(problem: ProblemGroup, mayRepeat: boolean): ObjectWarning | undefined {
     const { hostname, peers, eventFor } = this.#options;
     const { object, reason, message } = problem;
     const condition = object.kind === "Peer" ? peers.items().get(object.name)?.condition : undefined;
     const isInCondition = reporterOf(condition) === hostname && condition?.reason === eventReason(reason);
-    const isOwn = isInCondition || (isReportedByHost(problem) && rank < MAX_EVENT_WRITERS);
+    const isOwn = isInCondition || (isReportedByHost(problem) && mayRepeat);
     const event = isOwn ? eventFor(problem) : undefined;
     if (event === undefined || object.kind !== "Peer") return event;
     return { ...event, message: onHost(hostname, message), observer: hostname };

@@ -139,7 +139,7 @@ export class EventWriters {
   /** Nodes whose own network overlaps the mesh, which only their agent sees. */
   readonly overlapping = new Set<string>();
   /** Further problems that only one host sees. */
-  readonly hostProblems = new Map<string, Problem>();
+  readonly hostProblems = new Map<string, Problem | readonly Problem[]>();
   readonly #writers = new Map<string, ProblemEvents>();
   readonly metrics = new Map<string, ReturnType<typeof createAgentMetrics>>();
 
@@ -215,8 +215,7 @@ export class EventWriters {
     const bad = [...this.peers.keys()].filter((name) => !this.good.has(name));
     const problems = bad.map((name) => peerProblem(name, "peer-without-key", "no key"));
     if (this.overlapping.has(host)) problems.push(nodeProblem(host, "local-network-overlap", "overlap"));
-    const own = this.hostProblems.get(host);
-    if (own !== undefined) problems.push(own);
+    problems.push(...[this.hostProblems.get(host) ?? []].flat());
     return { problems: groupProblems(problems), nodes: [...this.members] };
   }
 }

@@ -5,9 +5,9 @@ import type { Topology } from "../topology/topology.ts";
 import { nodeClaims, resolveOwners } from "./ownership.ts";
 
 /**
- * Returns a function that reports a missing route of the main table on its Peer, or gives undefined if the
- * route is not a Peer's. The destination may be one part of a split range. This resolves all prefixes again, so
- * call it only if a route is missing.
+ * This resolves all prefixes again, so call it only if a route is missing.
+ * @returns a function that turns a missing route of the main table, or a part of a split one, into a problem of
+ * its Peer. It returns undefined for any other route.
  */
 export function peerRouteProblems(topology: Topology) {
   const { claims } = resolveOwners(topology, nodeClaims(topology), { routeInternalIP: true });
