@@ -44,7 +44,7 @@ export interface VxlanTrialPlan {
 
 /**
  * Whether an agent that finds this Node at its start goes on trial. A new node has no old path to keep, unless
- * its location still uses one.
+ * its whole location still uses one. A single such Node proves nothing, because it may be a dead leftover.
  */
 export function startsVxlanTrial(
   own: NodeObject,
@@ -55,7 +55,10 @@ export function startsVxlanTrial(
     hasKey(node) && (agentLevel(node) < DUAL_STACK_LEVEL || vxlanSupportOf(node).isOnTrial);
   if (hasKey(own)) return usesOldPath(own);
   const location = locationOf(own, topologyLabel);
-  return [...nodes].some((node) => locationOf(node, topologyLabel) === location && usesOldPath(node));
+  const neighbours = [...nodes].filter(
+    (node) => hasKey(node) && locationOf(node, topologyLabel) === location,
+  );
+  return neighbours.length > 0 && neighbours.every(usesOldPath);
 }
 
 export function planVxlanTrial({ ownNode }: Topology, nextHops: NextHops, host: OwnHost): VxlanTrialPlan {
