@@ -7,7 +7,8 @@ DaemonSet the fields that would restart the pods needlessly: the image tag, the 
 finished migration, and the absence of the OS selector in chart 0.1.0.
 
 KeepImage leaves an installed OnDelete in place. Its pods may be of any earlier template, and RollingUpdate would
-replace them at once. The copied fields then keep the pods up to date, which satisfies --wait.
+replace them at once. The copied fields then keep the pods up to date, which satisfies --wait. The exception is a
+renamed interface, for which the old pods are of no use.
 
 `lookup` finds nothing under `helm template`. The strategy is then OnDelete.
 */ -}}
@@ -17,7 +18,9 @@ replace them at once. The copied fields then keep the pods up to date, which sat
 {{- $_ := set $update "selectsMigration" (include "kilomesh.mode" . | fromJson).migration -}}
 {{- if and (eq $strategy "KeepImage") (lookup "apps/v1" "DaemonSet" .Release.Namespace "") -}}
   {{- $installed := lookup "apps/v1" "DaemonSet" .Release.Namespace (printf "%s-tunnel" (include "kilomesh.name" .)) -}}
-  {{- $_ := set $update "rolling" (ne (dig "spec" "updateStrategy" "type" "" $installed) "OnDelete") -}}
+  {{- $isOnDelete := eq (dig "spec" "updateStrategy" "type" "" $installed) "OnDelete" -}}
+  {{- $isSameLink := dig "spec" "template" dict $installed | toJson | contains (printf "--interface=%s" .Values.mesh.interface | toJson) -}}
+  {{- $_ := set $update "rolling" (not (and $isOnDelete $isSameLink)) -}}
   {{- if dig "spec" "template" "spec" "affinity" dict $installed | toJson | contains "kilomesh.io/migration" -}}
     {{- $_ := set $update "selectsMigration" true -}}
   {{- end -}}

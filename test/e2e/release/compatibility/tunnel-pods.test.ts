@@ -44,11 +44,17 @@ describe("an upgrade from the release restarts no tunnel pod", () => {
     const hasValue = /updateStrategy/.test(await readFile(`${RELEASED}/charts/kilomesh/values.yaml`, "utf8"));
     await helm("install", RELEASED, ...(hasValue ? ["--set=tunnel.updateStrategy=OnDelete"] : []));
     await setUpToDate(1);
-    for (const value of ["image.tag=next", "image.repository=moved/kg,mesh.interface=wg1"]) {
+    for (const value of ["image.tag=next", "image.repository=moved/kg"]) {
       await helm("upgrade", CURRENT, `--set-string=${value}`);
       assert.equal((await tunnel()).updateStrategy.type, "OnDelete", value);
     }
     await helm("upgrade", CURRENT, "--set=tunnel.updateStrategy=RollingUpdate");
+    assert.equal((await tunnel()).updateStrategy.type, "RollingUpdate");
+  });
+
+  it("unless the interface is renamed, which only a new pod can serve", async () => {
+    await helm("install", CURRENT, "--set=tunnel.updateStrategy=OnDelete");
+    await helm("upgrade", CURRENT, "--set=mesh.interface=wg1");
     assert.equal((await tunnel()).updateStrategy.type, "RollingUpdate");
   });
 
