@@ -89,6 +89,7 @@ demo-meshmesh: install build ## Connect three Cilium-like clusters by gossip, th
 
 .PHONY: bench
 bench: install build ## Run benchmarks (root)
+	@scripts/wireguard-go.sh >/dev/null
 	$(if $(filter all dashboard,$(WHAT)),scripts/install.sh browser)
 	$(if $(filter real,$(API))$(filter all holds meshmesh clustermesh api-restart peer-writes,$(WHAT)),scripts/kubernetes.sh >/dev/null)
 	$(if $(API),LAB_API=$(API)) node scripts/bench.mjs $(WHAT)

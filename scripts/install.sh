@@ -101,4 +101,5 @@ if [ -n "$missing" ]; then
   apt-get install -q -y --no-install-recommends $missing >/dev/null || fail "apt-get install$missing failed"
 fi
 
-"$(dirname "$0")/wireguard-go.sh" >/dev/null
+# A demo works without it. The tests and benchmarks require it themselves.
+"$(dirname "$0")/wireguard-go.sh" >/dev/null || echo "the lab will run this machine's wireguard-go instead" >&2

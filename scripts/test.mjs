@@ -118,9 +118,11 @@ function isolation() {
     mkdirSync(isolated.hide, { recursive: true });
     namespaces.push("sh", "-c", 'mount -t tmpfs tmpfs "$0" && exec "$@"', isolated.hide);
   }
-  // The guest times out a minute earlier, so that it can still print its console.
+  // The guest has its own /tmp. It times out a minute earlier, so that it can still print its console.
   const guest = [process.execPath, "scripts/guest/run.mjs", `--minutes=${limitMinutes - 1}`];
-  return isolated.guest ? [...guest, ...namespaces] : namespaces;
+  return isolated.guest
+    ? [...containment(suite), ...guest, "env", "--unset=TMPDIR", ...namespaces]
+    : namespaces;
 }
 
 /** Prints the counts. The exit code is 0 only if tests ran and none of them failed. */

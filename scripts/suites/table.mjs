@@ -47,7 +47,7 @@ const IN_GUEST = {
   defaults: { KILOMESH_LAB_PATIENCE: "6" },
 };
 
-const LAB = { split: true, needs: [BUILD, KUBECTL] };
+const LAB = { split: true, needs: [BUILD, KUBECTL, "scripts/wireguard-go.sh"] };
 const LAB_WITH_RELEASES = { ...LAB, needs: [...LAB.needs, LAST_RELEASE, FIRST_RELEASE] };
 
 /** This test has a limit of 3 s for agents, kgctl and a browser together. */

@@ -1,4 +1,5 @@
 /** The lab's errors. Messages have the form "cannot X: reason", and `code` is stable. */
+import { printable } from "../text/index.ts";
 
 export type LabErrorCode =
   | "scenario"
@@ -19,7 +20,7 @@ export class LabError extends Error {
     this.code = code;
   }
 
-  /** A message may end with a program's log. So pass text from a scenario file through `printable`. */
+  /** A message may end with a program's log. Text from a scenario file belongs in a `ScenarioError`. */
   get lines(): string[] {
     return this.message.split("\n");
   }
@@ -28,7 +29,7 @@ export class LabError extends Error {
 /** An invalid scenario, such as one with a duplicate name or an address outside its LAN. */
 export class ScenarioError extends LabError {
   constructor(message: string) {
-    super("scenario", message);
+    super("scenario", printable(message));
   }
 }
 

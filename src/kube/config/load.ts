@@ -1,3 +1,4 @@
+/** Loads a kubeconfig or the in-cluster configuration, following Kilo's `--kubeconfig` and `--master`. */
 import { createSecureContext } from "node:tls";
 import { errorMessage } from "../../runtime/index.ts";
 import { ConfigError } from "../errors.ts";

@@ -5,7 +5,7 @@ import { dirname, resolve } from "node:path";
 import { decodeText } from "../../kube/yaml/index.ts";
 import { errorMessage } from "../../runtime/index.ts";
 import { printable } from "../../text/index.ts";
-import { LabError } from "../errors.ts";
+import { LabError, ScenarioError } from "../errors.ts";
 import { checkConsistency, planOf, type RunPlan, readScenarioFile } from "../scenario/file/index.ts";
 
 /** A scenario with 250 fully specified hosts is about 200 kB. */
@@ -24,7 +24,7 @@ export async function readPlan(
   for (const name of paths.keys()) {
     if (plan.agents.has(name)) continue;
     const known = [...plan.agents.keys()].join(", ") || "none";
-    throw new LabError("scenario", `cannot use --agent ${name}: ${file} has no such agent (it has ${known})`);
+    throw new ScenarioError(`cannot use --agent ${name}: ${file} has no such agent (it has ${known})`);
   }
   const agents = [...plan.agents].map(([name, agent]) => {
     const path = paths.get(name) ?? agent.path;
