@@ -152,6 +152,21 @@ describe("path MTU discovery", () => {
     assert.equal(limit(), 1328);
   });
 
+  it("keeps and follows the limit of a stale node's tunnel, by probing its tunnel address", async () => {
+    const { world, run, limit } = setUp();
+    world.pathMtu = 1400;
+    await run(5);
+    const b1 = { lastSeen: NOW - 3600, annotations: { "wireguard-ip": "10.4.0.7/16" } };
+    world.plan = world.planOf(twoLocations({ b1 }));
+    await run(5);
+    assert.equal(limit(), 1328);
+    Object.assign(world, { pathMtu: 1460, bytesPerRound: 1_000_000, probes: [] });
+    await run(5);
+    assert.equal(limit(), 1392);
+    const probed = new Set(world.probes.map(({ target, through }) => `${target.text} ${through}`));
+    assert.deepEqual([...probed].sort(), ["10.4.0.7 mesh", "10.5.0.1 mesh"]);
+  });
+
   it("resumes from the routes after a restart", async () => {
     const route = {
       kind: "unicast",

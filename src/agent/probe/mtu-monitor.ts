@@ -4,12 +4,12 @@
  * fragments single packets, so probes pass, but rejects the batches in which wireguard-go sends bulk traffic.
  */
 import { setMaxListeners } from "node:events";
-import { type Address, familyBits } from "../../ip/index.ts";
+import { type Address, containsPrefix, familyBits } from "../../ip/index.ts";
 import type { HostDriver, Prober } from "../../linux/index.ts";
 import { configuredMtu, innerMtu, type Route } from "../../mesh/index.ts";
 import type { Clock } from "../../runtime/index.ts";
 import type { Logger } from "../../telemetry/index.ts";
-import type { DeviceStatus, PeerStatus } from "../../wireguard/index.ts";
+import type { DeviceStatus, PeerStatus, PublicKey } from "../../wireguard/index.ts";
 import type { AgentOptions } from "../options.ts";
 import type { PlanSummary } from "../status/plan-summary.ts";
 import { searchMtu } from "./mtu-search.ts";
@@ -51,7 +51,9 @@ export class MtuMonitor {
     const { clock, log } = this.#deps;
     const [plan, mtus] = [this.#deps.plan(), this.#mtus];
     if (plan === undefined || mtus === undefined) return;
-    const active = peers.filter(({ publicKey }) => plan.nodes.has(publicKey) || plan.peers.has(publicKey));
+    const active = peers.filter(
+      ({ publicKey }) => nodeName(plan, publicKey) !== undefined || plan.peers.has(publicKey),
+    );
     const { sampledTunnels } = plan.probes;
     for (const peer of mtus.takeDue(active, sampledTunnels, clock.elapsed(), clock.now() / 1_000)) {
       this.#update(mtus, plan, peer).catch((error) => {
@@ -72,7 +74,7 @@ export class MtuMonitor {
     mtus.record(peer, check);
     const mtu = mtus.limitOf(peer) ?? check.configured;
     if (mtu !== (before ?? check.configured)) {
-      const node = plan.nodes.get(peer.publicKey);
+      const node = nodeName(plan, peer.publicKey);
       const to = node === undefined ? `Peer/${plan.peers.get(peer.publicKey)}` : `Node/${node}`;
       this.#deps.log.info("the MTU of a tunnel has changed", { to, mtu, configured: check.configured });
     }
@@ -89,10 +91,12 @@ export class MtuMonitor {
     const allowed = () => Math.min(configured, this.#learned(plan, endpoint, port, linkMtu));
     const largest = allowed();
 
-    // A Peer that roams has no planned probe, but is known to be online here.
+    // A stale node or a Peer that roams has no planned probe, but is known to be online here. An address in the
+    // subnet is best, because an internal IP may be routed outside the mesh.
+    const hosts = peer.allowedIPs.filter(({ family, length }) => length === familyBits(family));
     const address =
       tunnelAddress(plan, peer.publicKey) ??
-      peer.allowedIPs.find(({ family, length }) => length === familyBits(family))?.base;
+      (hosts.find((each) => containsPrefix(topology.subnet, each)) ?? hosts[0])?.base;
     const probe = this.#options.probePaths && address ? tunnelProbe(topology, address) : undefined;
     let probeBytes = 0;
     const measured =
@@ -117,4 +121,9 @@ export class MtuMonitor {
     const learned = sources.flatMap((source) => this.#deps.host.learnedMtu(endpoint, source, port) ?? []);
     return innerMtu(Math.min(...learned), endpoint.family, linkMtu);
   }
+}
+
+/** Undefined unless the tunnel leads to a node and may carry traffic. */
+function nodeName({ nodes, stale, topology }: PlanSummary, key: PublicKey): string | undefined {
+  return nodes.get(key) ?? (topology.leader ? stale?.get(key) : undefined);
 }

@@ -25,7 +25,7 @@ export interface PlanSummary {
   /** The owners of the other tunnels, which wait for a failover. */
   readonly standby?: ReadonlyMap<PublicKey, TunnelOwner>;
   /** The tunnels to stale nodes. The problem `node-stale` reports those, so they are not listed as failing too. */
-  readonly stale?: ReadonlySet<PublicKey>;
+  readonly stale?: ReadonlyMap<PublicKey, string>;
   readonly inboundOnly: ReadonlySet<PublicKey>;
   /** Only the tunnels that have more than one. */
   readonly candidates?: ReadonlyMap<PublicKey, readonly EndpointCandidate[]>;
@@ -95,8 +95,10 @@ export function summarizePlan(plan: Plan, observed: ObservedHost): PlanSummary {
   };
 }
 
-export function staleTunnels({ staleNodes }: Plan): Set<PublicKey> {
-  return new Set(staleNodes.filter(({ isMember }) => !isMember).map(({ publicKey }) => publicKey));
+export function staleTunnels({ staleNodes }: Plan): Map<PublicKey, string> {
+  return new Map(
+    staleNodes.filter(({ isMember }) => !isMember).map(({ publicKey, name }) => [publicKey, name]),
+  );
 }
 
 /** Pods that connect to a public address appear with their node's address, or with that of its NAT. */
