@@ -388,7 +388,7 @@ export class Agent {
     if (result.addressChanged) this.#deviceWatch.announceToAll();
     this.#deviceWatch.announceTo(movedKeepalivePeers(plan, result));
     this.#deviceWatch.trackEndpoints(plan.topology);
-    this.#detourWatch.track(plan.staleNodes);
+    this.#detourWatch.track(plan);
     this.#deviceWatch.update(watchedDevice(plan), plan.inboundOnlyPeers, roamingPeers(plan));
   }
 

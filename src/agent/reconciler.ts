@@ -11,12 +11,12 @@ import { type ApplyFailure, type HostFacts, isPortTaken } from "../linux/index.t
 import {
   type AgentPlan,
   apiServerAttempt,
-  apiServerRoutes,
   type DiscoveredAddresses,
   diffHost,
   type HostChanges,
   type HostState,
   hasTunnels,
+  hostRoutesTo,
   IncrementalPlanner,
   IPIP_LINK,
   isEmptyChange,
@@ -107,8 +107,8 @@ export class Reconciler {
   #lastAddresses: readonly Address[] = [];
   /** Whether the route on which the API server last responded bypasses the mesh. */
   #contactBypassedMesh = false;
-  /** The mesh routes to the API server that the last plan removed, because the server is silent. */
-  #suspendedRoutes: readonly Route[] = [];
+  /** The mesh routes to the API server that plans have removed because the server is silent, by destination. */
+  readonly #suspendedRoutes = new Map<string, Route>();
 
   constructor(options: AgentOptions, deps: AgentDependencies) {
     this.#options = options;
@@ -144,7 +144,7 @@ export class Reconciler {
     const lastContactSeconds = Math.floor(lastContact / 1000);
     const servers = [...apiServer(), ...proxiedServers];
     const isSilent = apiServerAttempt(now - lastContactSeconds) > 0;
-    const serverRoutes = apiServerRoutes(state, servers);
+    const serverRoutes = hostRoutesTo(state, servers);
     if (!isSilent) this.#contactBypassedMesh = serverRoutes.length === 0;
     const vxlan = { isNeeded: hostNeedsVxlan(localNode, discovered, mesh), isOnTrial: isOnVxlanTrial };
     const planned = planAgent(
@@ -185,8 +185,10 @@ export class Reconciler {
       (input) => this.#planner.plan(input),
     );
     const { plan } = planned;
-    if (!isSilent || apiServerRoutes(plan.state, servers).length > 0) this.#suspendedRoutes = [];
-    else if (serverRoutes.length > 0) this.#suspendedRoutes = serverRoutes;
+    const suspended = this.#suspendedRoutes;
+    for (const route of serverRoutes) suspended.set(route.destination.text, route);
+    for (const { destination } of hostRoutesTo(plan.state, servers)) suspended.delete(destination.text);
+    if (!isSilent) suspended.clear();
     this.#current = { plan, isApplied: false };
     this.#learned.recordReports(plan.topology.publishedEndpoints, now);
     if (plan.state.mesh !== undefined) this.#learned.retain(plan.state.mesh.device, now);
@@ -195,7 +197,7 @@ export class Reconciler {
 
   /** Call it before the agent exits. The next one can bypass these routes again, but could not recreate them. */
   async restoreApiServerRoutes(): Promise<void> {
-    const setRoutes = this.#suspendedRoutes;
+    const setRoutes = [...this.#suspendedRoutes.values()];
     if (setRoutes.length === 0) return;
     const changes = { setRoutes, removeRoutes: [], addRules: [], removeRules: [] };
     await this.#deps.host.apply(changes, new AbortController().signal);

@@ -111,15 +111,13 @@ async function start(options: AgentOptions, version: string, log: Logger, resour
   }
   const shutdown = new AbortController();
   resources.push(() => shutdown.abort());
-  const prober = createProber({
-    clock,
-    packetsPerSecond: PROBE_PACKETS_PER_SECOND,
-    meshLink: options.interface,
-  });
+  const proberOptions = { clock, packetsPerSecond: PROBE_PACKETS_PER_SECOND, meshLink: options.interface };
+  const prober = createProber(proberOptions);
+  // With a budget of their own, MTU searches and echoes to stale nodes cannot delay the probes that decide a failover.
+  const backgroundProber = createProber(proberOptions);
   const mtus = new MtuMonitor(options, {
     plan: () => agent?.planSummary,
-    // With a budget of its own, a search cannot delay the probes that decide a failover.
-    prober: createProber({ clock, packetsPerSecond: PROBE_PACKETS_PER_SECOND, meshLink: options.interface }),
+    prober: backgroundProber,
     host,
     onChange: () => agent?.requestReconcile("path MTU"),
     log: log.component("paths"),
@@ -208,7 +206,7 @@ async function start(options: AgentOptions, version: string, log: Logger, resour
     apiServerPorts: kubernetes.serverPorts,
     host,
     connections: createConnectionReader(),
-    prober,
+    prober: backgroundProber,
     stateFiles: stateFiles(stateFolder),
     device,
     applyForwardRules: (plan) => forwardRules.apply(plan),

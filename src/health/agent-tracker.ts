@@ -31,7 +31,7 @@ export interface NodeIdentity extends CheckIn {
   readonly podCIDR: string | undefined;
 }
 
-/** What the previous agent left configured on this host. */
+/** What the previous agent left configured on this host for the nodes that it considered live. */
 export interface ExistingConfiguration {
   readonly peerKeys: ReadonlySet<string>;
   /** Destinations of routes. A follower has routes, but no WireGuard peers. */

@@ -31,6 +31,9 @@ export const UNREACHABLE_METRIC = 4_000_000_000;
 /** The `unreachable` routes of the block list have a metric of their own, by which a new agent finds them. */
 export const BLOCKED_METRIC = UNREACHABLE_METRIC + 1;
 
+/** The metric of the routes by which a new agent recognises stale leaders. See `staleMarks`. */
+export const STALE_METRIC = UNREACHABLE_METRIC + 2;
+
 /** The IPIP link. Kilo uses `tunl0`, but that link is shared with other software and cannot be deleted. */
 export const IPIP_LINK = "kilo-ipip";
 

@@ -4,11 +4,12 @@
  */
 import { type Detour, DetourSearch } from "../../health/index.ts";
 import type { Address } from "../../ip/index.ts";
-import type { TcpConnection } from "../../linux/index.ts";
-import { apiServerRoutes, type HostState, type StaleNode } from "../../mesh/index.ts";
+import type { EchoRequest, TcpConnection } from "../../linux/index.ts";
+import { type HostState, hostRoutesTo, type Plan, type StaleNode } from "../../mesh/index.ts";
 import { WorkQueue } from "../../runtime/index.ts";
 import { isSessionAlive, type PublicKey } from "../../wireguard/index.ts";
 import type { AgentDependencies } from "../dependencies.ts";
+import { throughOf } from "../probe/local-targets.ts";
 
 /** A connection attempt that gets no answer stays in the socket table for longer than this. */
 const POLL_MS = 5_000;
@@ -42,6 +43,9 @@ export class DetourWatch {
   readonly #queue: WorkQueue;
   #searches = new Map<string, Search>();
   #servers: readonly Address[] = [];
+  /** The planned routes into the mesh for the stale nodes' addresses. */
+  #through = new Map<string, EchoRequest["through"]>();
+  #wasPolling = false;
   #hasReconciled = false;
 
   /** @param onChange requests a reconcile */
@@ -89,14 +93,17 @@ export class DetourWatch {
   /** Call it before each plan. A server is forgotten once it is reached through the mesh. */
   async prepare(host: HostState): Promise<void> {
     if (!this.#isSilent)
-      this.#servers = this.#servers.filter((each) => apiServerRoutes(host, [each]).length === 0);
+      this.#servers = this.#servers.filter((each) => hostRoutesTo(host, [each]).length === 0);
     // The first plan may have to keep a working connection outside the mesh, until this node's key is published.
     if (!this.#hasReconciled) await this.#findServers(({ state }) => state === "established");
     this.#hasReconciled = true;
   }
 
   /** Call it after each plan. A node that has checked in loses its detour. */
-  track(nodes: readonly StaleNode[]): void {
+  track({ staleNodes: nodes, state }: Plan): void {
+    const addresses = nodes.flatMap((node) => node.addresses);
+    const routes = addresses.length === 0 ? [] : hostRoutesTo(state, addresses);
+    this.#through = new Map(routes.map((route) => [route.destination.base.text, throughOf(route)]));
     const known = this.#searches;
     const staleSince = this.#deps.clock.now() / 1000;
     this.#searches = new Map(
@@ -129,38 +136,49 @@ export class DetourWatch {
   }
 
   async #pollStaleNodes(): Promise<void> {
-    const { connections, prober, clock, log } = this.#deps;
+    const { connections, clock, log } = this.#deps;
     const searches = [...this.#searches.values()].filter(({ node }) => node.addresses.length > 0);
+    const wasPolling = this.#wasPolling;
+    this.#wasPolling = searches.length > 0;
     if (searches.length === 0) return;
     const byAddress = new Map(
       searches.flatMap(({ node }) => node.addresses.map(({ text }) => [text, [] as TcpConnection[]])),
     );
     for (const each of await connections.read(({ remote }) => byAddress.has(remote.text)))
       byAddress.get(each.remote.text)?.push(each);
-    const mayBeFiltered = await connections.hasFilteredPackets();
+    // After a pause, the result covers the time in which no node was stale.
+    const mayBeFiltered = (await connections.hasFilteredPackets()) && wasPolling;
     const handshakes = await this.#handshakesOf(searches.filter(({ node }) => node.isReplacedLeader));
 
     const observe = async ({ node, search, staleSince }: Search) => {
       const own = node.addresses.flatMap(({ text }) => byAddress.get(text) ?? []);
       const handshake = handshakes.get(node.publicKey) ?? 0;
       const hasSession = handshake > staleSince && isSessionAlive(handshake, clock.now() / 1000);
-      // Outside the mesh an echo would be unencrypted, and would prove nothing about the mesh.
       const targets = (hasSession || mayBeFiltered) && !search.bypassesMesh ? node.addresses : [];
-      const echoes = await Promise.all(targets.map((target) => prober.echo({ target, ...ECHO })));
+      const echoes = await Promise.all(targets.map((target) => this.#answers(target)));
       const signs = {
         unansweredPorts: own
           .filter(({ state, timeouts }) => state === "accepting" && timeouts >= MIN_TIMEOUTS)
           .map(({ remotePort }) => remotePort),
-        isConnected: own.some(({ state }) => state === "established"),
+        connectedPorts: own
+          .filter(({ state, timeouts }) => state === "established" && timeouts < MIN_TIMEOUTS)
+          .map(({ remotePort }) => remotePort),
         mayBeFiltered,
         hasSession,
-        answers: echoes.some(({ kind }) => kind === "reply"),
+        answers: echoes.includes(true),
       };
       if (!search.observe(signs, clock.elapsed())) return;
       log.info("trying another way to a stale node", { node: node.name, way: describe(search) });
       this.#onChange();
     };
     await Promise.all(searches.map(observe));
+  }
+
+  /** Outside the mesh an echo would be unencrypted, and would prove nothing about the mesh. */
+  async #answers(target: Address): Promise<boolean> {
+    const through = this.#through.get(target.text);
+    if (through === undefined) return false;
+    return (await this.#deps.prober.echo({ target, through, ...ECHO })).kind === "reply";
   }
 
   /** In Unix seconds. */

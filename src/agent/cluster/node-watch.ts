@@ -5,7 +5,7 @@ import {
   type Liveness,
   type WatchState,
 } from "../../health/index.ts";
-import { parsePrefix } from "../../ip/index.ts";
+import { familyBits, type Prefix, parsePrefix } from "../../ip/index.ts";
 import type { Change } from "../../kube/index.ts";
 import {
   AGENT_ANNOTATION,
@@ -22,6 +22,7 @@ import {
   reportsNat,
   reportsWireGuardFailure,
   runsKilomesh,
+  STALE_METRIC,
   vouchedNodes,
   vxlanSupportOf,
 } from "../../mesh/index.ts";
@@ -174,12 +175,20 @@ function identityOf(node: NodeObject) {
   };
 }
 
+/** Omits what the previous agent kept for stale nodes: marked pod CIDRs, and peers that have only single addresses. */
 function configurationOf({ mesh, routes, firewall }: HostState) {
-  const routed = routes.filter(({ kind }) => kind === "unicast").map(({ destination }) => destination);
+  const marks = routes.filter(({ metric }) => metric === STALE_METRIC);
+  const stale = new Set(marks.map(({ destination }) => destination.base.text));
+  const isLive = ({ base }: Prefix) => !stale.has(base.text);
+  const isLiveRange = (prefix: Prefix) => isLive(prefix) && prefix.length < familyBits(prefix.family);
+  const peers = mesh?.device.peers.filter(({ allowedIPs }) => allowedIPs.some(isLiveRange));
+  const routed = routes
+    .flatMap(({ kind, destination }) => (kind === "unicast" ? destination : []))
+    .filter(isLive);
   // In add-on mode a remote pod CIDR is routed as two halves. The lower half has the same base address.
   const wholes = firewall?.overlayPorts ? routed.map(({ base, length }) => `${base.text}/${length - 1}`) : [];
   return {
-    peerKeys: new Set(mesh?.device.peers.map(({ publicKey }) => publicKey)),
+    peerKeys: new Set(peers?.map(({ publicKey }) => publicKey)),
     routedPrefixes: new Set([...routed.map(({ text }) => text), ...wholes]),
   };
 }

@@ -141,7 +141,8 @@ function internalIP({ internalIPs }: Member, family: Family): Address | undefine
 }
 
 /** The kernel does not report the outer destination of a VXLAN route as its gateway. */
-function throughOf({ link, gateway }: Route): ProbeTarget["through"] {
+export function throughOf({ link, gateway }: Route): ProbeTarget["through"] {
+  if (link === "mesh") return link;
   return link === "vxlan" || gateway === undefined ? VXLAN_LINK : gateway;
 }
 

@@ -175,6 +175,26 @@ describe("the route to an API server in another location", () => {
       assert.ok(throughMesh());
     });
 
+    it("restores the routes to all servers on exit, although they were bypassed one by one", async () => {
+      const second = { key: keyOf(4), endpoint: "203.0.113.2:51820", internalIP: "10.0.3.1/24" };
+      await useProxy([
+        ...threeNodes(),
+        nodeOf({ name: "c1", location: "C", podCIDR: "10.244.3.0/24", ...second }),
+      ]);
+      await harness.converge();
+      await harness.advance(60_000);
+      const before = await hostRouting();
+      const unanswered = { ...upstream, state: "connecting", timeouts: 3 } as const;
+      harness.connections = [unanswered];
+      harness.cluster.connection = "down";
+      while (throughMesh()) await harness.advance(1_000, 500);
+      harness.connections.push({ ...unanswered, remote: parseAddress("10.0.3.1") ?? assert.fail() });
+      await harness.advance(10_000, 500);
+      assert.equal((await hostRouting()).length, before.length - 2);
+      await harness.agent.stop();
+      assert.deepEqual(await hostRouting(), before);
+    });
+
     it("stays in the mesh during an outage if the server's host answers, whatever else is unanswered", async () => {
       await useProxy();
       await harness.converge();

@@ -8,6 +8,15 @@ import { AgentHarness, mockTimers, restoreTimers, threeNodes } from "../testing/
 
 const B1 = "10.0.2.1";
 
+const B2 = {
+  name: "b2",
+  location: "B",
+  podCIDR: "10.244.3.0/24",
+  key: keyOf(4),
+  endpoint: "203.0.113.2:51820",
+  internalIP: "10.0.2.2/24",
+};
+
 describe("the way back of a stale node", () => {
   let harness: AgentHarness;
 
@@ -97,8 +106,7 @@ describe("the way back of a stale node", () => {
   });
 
   it("is the own tunnel of a replaced leader that does not know, until it does", async () => {
-    const b2 = { key: keyOf(4), endpoint: "203.0.113.2:51820", internalIP: "10.0.2.2/24" };
-    harness.cluster.setNode(nodeOf({ name: "b2", location: "B", podCIDR: "10.244.3.0/24", ...b2 }));
+    harness.cluster.setNode(nodeOf(B2));
     await pass(300);
     assert.equal(tunnelOfB1(), keyOf(4));
 
@@ -116,6 +124,78 @@ describe("the way back of a stale node", () => {
     await expectAnswersThrough(keyOf(3));
     await expectAnswersThrough(keyOf(4));
   });
+
+  it("is not changed for a replaced leader that ignores pings, once it has connected", async () => {
+    harness.cluster.setNode(nodeOf(B2));
+    harness.connections = [fromB1("established", 40_000)];
+    await pass(300);
+    harness.receiveHandshake(keyOf(3), "203.0.113.1:51820");
+    await pass(30);
+    assert.equal(tunnelOfB1(), keyOf(3), "a connection from before the outage proves nothing");
+    harness.connections.push(fromB1("established", 40_001));
+    const { mutations } = harness.host;
+    await pass(140);
+    assert.equal(harness.host.mutations, mutations);
+  });
+
+  it("returns to the mesh although a connection from before the outage is still open", async () => {
+    harness.connections = [fromB1("established", 40_000)];
+    await pass(100);
+    harness.filtersPackets = true;
+    while (isRouted()) await pass(1);
+    await pass(21);
+    assert.ok(isRouted());
+  });
+
+  it("rarely leaves the mesh for a dead node on a host that keeps filtering packets", async () => {
+    harness.filtersPackets = true;
+    await pass(600);
+    let secondsOutside = 0;
+    for (let second = 0; second < 1_000; second += 5) {
+      await pass(5);
+      if (!isRouted()) secondsOutside += 5;
+    }
+    assert.ok(secondsOutside > 0 && secondsOutside <= 50, `${secondsOutside} s`);
+  });
+
+  it("ignores packets that were filtered before the node went stale", async () => {
+    harness.filtersPackets = true;
+    while (harness.filterReads === 0) await pass(1);
+    harness.filtersPackets = false;
+    await pass(2);
+    assert.ok(isRouted());
+  });
+
+  it("is probed only by the route into the mesh", async () => {
+    harness.filtersPackets = true;
+    await pass(100);
+    assert.deepEqual([...new Set(harness.echoes.map(({ through }) => through))], ["mesh"]);
+  });
+
+  for (const role of ["leader", "follower"]) {
+    for (const isReplaced of [false, true]) {
+      it(`does not make a restarted ${role} take a ${isReplaced ? "replaced" : "last"} leader for live`, async () => {
+        if (role === "follower")
+          harness.cluster.annotate("a2", {
+            "kilo.squat.ai/leader": "true",
+            "kilo.squat.ai/endpoint": "198.51.100.2:51820",
+          });
+        if (isReplaced) harness.cluster.setNode(nodeOf(B2));
+        await pass(300);
+        assert.equal(harness.agent.topology?.leader, role === "leader");
+        const { mutations } = harness.host;
+        await harness.restart();
+        await pass(5);
+        const members = harness.agent.topology?.segments.flatMap(({ members }) => members);
+        assert.deepEqual(members?.map(({ name }) => name).sort(), [
+          "a1",
+          "a2",
+          ...(isReplaced ? ["b2"] : []),
+        ]);
+        assert.equal(harness.host.mutations, mutations);
+      });
+    }
+  }
 
   function pass(seconds: number): Promise<void> {
     return harness.advance(seconds * 1_000, 500);

@@ -2,7 +2,13 @@
 import assert from "node:assert/strict";
 import { mock } from "node:test";
 import type { Address } from "../../ip/index.ts";
-import { generateKey, LinkRoles, publicKeyOf, type TcpConnection } from "../../linux/index.ts";
+import {
+  type EchoRequest,
+  generateKey,
+  LinkRoles,
+  publicKeyOf,
+  type TcpConnection,
+} from "../../linux/index.ts";
 import { createMemoryHost, type MemoryHost } from "../../linux/testing/index.ts";
 import {
   type Acceptance,
@@ -106,6 +112,9 @@ export class AgentHarness {
   connections: TcpConnection[] = [];
   /** Whether strict reverse path filtering keeps dropping packets. */
   filtersPackets = false;
+  /** How often the agent has asked that. */
+  filterReads = 0;
+  readonly echoes: EchoRequest[] = [];
   /** The addresses that answer pings, and those that answer TCP connection attempts. */
   readonly pingable = new Set<string>();
   readonly connectable = new Set<string>();
@@ -220,8 +229,10 @@ export class AgentHarness {
       acceptance: this.acceptance,
       host: this.host,
       prober: {
-        echo: async ({ target }) =>
-          this.pingable.has(target.text) ? { kind: "reply", rttMs: 1 } : { kind: "lost" },
+        echo: async (request) => {
+          this.echoes.push(request);
+          return this.pingable.has(request.target.text) ? { kind: "reply", rttMs: 1 } : { kind: "lost" };
+        },
         connect: async ({ target }) => this.connectable.has(target.text),
       },
       stateFiles: {
@@ -243,7 +254,10 @@ export class AgentHarness {
       apiServerPorts: [6443],
       connections: {
         read: async (isWanted) => this.connections.filter(isWanted),
-        hasFilteredPackets: async () => this.filtersPackets,
+        hasFilteredPackets: async () => {
+          this.filterReads += 1;
+          return this.filtersPackets;
+        },
       },
       hostnameAddresses: [],
       privateKey: this.privateKey,

@@ -57,7 +57,7 @@ export function removeApiServerRoutes(
       servers.some((server) => containsPrefix(destination, server)) &&
       !routed.some(({ text }) => text === destination.text),
   );
-  const bypassed = apiServerRoutes(host, [...apiServer, ...proxied]);
+  const bypassed = hostRoutesTo(host, [...apiServer, ...proxied]);
   const removeRoutes = [...bypassed, ...blocks];
   if (removeRoutes.length === 0) return undefined;
   const setRoutes = blocks.flatMap((route) => {
@@ -73,10 +73,10 @@ export function removeApiServerRoutes(
   return { setRoutes: [...setRoutes, ...forPods], removeRoutes, addRules, removeRules: [] };
 }
 
-/** The mesh's host routes to the API server. */
-export function apiServerRoutes({ routes }: HostState, apiServer: readonly Address[]): readonly Route[] {
-  const servers = new Set(apiServer.map((address) => hostPrefix(address).text));
+/** The mesh's host routes to these addresses. */
+export function hostRoutesTo({ routes }: HostState, addresses: readonly Address[]): readonly Route[] {
+  const hosts = new Set(addresses.map((address) => hostPrefix(address).text));
   return routes.filter(({ kind, table, destination }) => {
-    return kind === "unicast" && table === MAIN_TABLE && servers.has(destination.text);
+    return kind === "unicast" && table === MAIN_TABLE && hosts.has(destination.text);
   });
 }

@@ -34,7 +34,7 @@ import { BLOCKED_METRIC, MAIN_TABLE, POLICY_TABLE, RULE_PRIORITY, UNREACHABLE_ME
 import type { MeshOptions, PlanInput } from "../options.ts";
 import { isAddOn } from "../overlay/index.ts";
 import type { Problem } from "../problems.ts";
-import type { Topology } from "../topology/topology.ts";
+import { hasTunnels, type Topology } from "../topology/topology.ts";
 import { linkToMesh } from "./dual-stack.ts";
 import type { PlannedRoute } from "./handover.ts";
 import { type Claim, isSegment } from "./ownership.ts";
@@ -221,7 +221,7 @@ export interface GuardInput {
   /** See `guardsByNextHop`. */
   readonly byNextHop: boolean;
   readonly defaultGateway: Address | undefined;
-  /** Blocked for local pods even if they have a route. */
+  /** Blocked for local pods and for Peers even if they have a route. */
   readonly forHostsOnly: readonly Prefix[];
 }
 
@@ -266,11 +266,15 @@ export function guardForwarded(input: GuardInput): Guard {
   const blocked = unreachable.guarded.filter((prefix) => withoutExempt([prefix]).length > 0);
   const routed = textsOf(input.forHostsOnly.length === 0 ? [] : main.map(destinationOf));
   const forHosts = input.forHostsOnly.filter(({ text }) => routed.has(text));
+  // Other locations have tunnels of their own to these addresses, so only Peers send to them through this host's.
+  const forPeers = (hasTunnels(input.topology) ? forHosts : []).map(
+    (to): Rule => ({ priority: RULE_PRIORITY, to, inputLink: "mesh", table: POLICY_TABLE }),
+  );
   return {
     prefixes,
     neighbourHops,
     routes: [...withoutExempt(blocked), ...forHosts].map(unreachableForPods),
-    rules: podRules(input, [...blocked, ...forHosts]),
+    rules: [...podRules(input, [...blocked, ...forHosts]), ...forPeers],
   };
 }
 

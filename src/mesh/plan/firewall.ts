@@ -30,6 +30,8 @@ export interface FirewallInput {
   readonly topology: Topology;
   /** Without the stale nodes. */
   readonly liveTopology: Topology;
+  /** The internal IPs of stale followers. */
+  readonly followerIPs: readonly Prefix[];
   /** The winning claims. */
   readonly claims: readonly Claim[];
   /** The host's unicast routes, before add-on mode splits those to pod CIDRs. */
@@ -198,11 +200,11 @@ class FirewallPlanner {
   }
 
   /**
-   * Whether pod addresses can be sent to a neighbour. A network that needs IPIP accepts only node addresses,
-   * so pods are masqueraded towards a neighbour that is stale or has no IPIP route.
+   * Whether the addresses of pods and Peers can be sent to a neighbour. A network that needs IPIP accepts only node
+   * addresses. A stale neighbour may have lost its routes, and would answer by its default route, unencrypted.
    */
   #acceptsPodSource(neighbour: Address): boolean {
-    const { options, routes, vicinity } = this.#input;
+    const { options, routes, vicinity, followerIPs } = this.#input;
     const needsIpip =
       vicinity.own !== undefined &&
       options.local &&
@@ -211,7 +213,7 @@ class FirewallPlanner {
     const host = hostPrefix(neighbour).text;
     const isPolicyRoute = ({ table, destination }: Route) =>
       table === POLICY_TABLE && destination.text === host;
-    return !needsIpip || (this.#liveNear.has(host) && routes.some(isPolicyRoute));
+    return !followerIPs.some(({ text }) => text === host) && (!needsIpip || routes.some(isPolicyRoute));
   }
 
   /**

@@ -56,6 +56,7 @@ import {
   detouredAddresses,
   type ExtendedMesh,
   type StaleNode,
+  staleMarks,
   withoutPodRules,
   withReplacedLeaders,
   withStaleNodes,
@@ -203,11 +204,10 @@ export function planHost(input: PlanInput): Plan {
   const vxlan = planVxlanTrial(liveTopology, new NextHops(liveTopology, options, input.own), input.own);
   const planned = outrankCniRoutes([...fitted.routes, ...fallbacks, ...guard.routes], overlayInput);
   const outer = underlayRouting(topology, input.own, ownership.claims, planned, mesh?.device.listenPort);
-  const { routes, handover } = planHandover([...planned, ...probe.routes, ...vxlan.routes, ...outer.routes], {
-    nextHops,
-    asLeader,
-    asFollower,
-  });
+  const { routes, handover } = planHandover(
+    [...planned, ...probe.routes, ...vxlan.routes, ...outer.routes, ...staleMarks(extended)],
+    { nextHops, asLeader, asFollower },
+  );
   const state: HostState = {
     mesh,
     tunnel,
@@ -226,6 +226,7 @@ export function planHost(input: PlanInput): Plan {
       vicinity,
       topology,
       liveTopology,
+      followerIPs,
       claims: routing.claims,
       routes: routing.routes,
       options,

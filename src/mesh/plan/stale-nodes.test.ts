@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import { containsAddress } from "../../ip/index.ts";
 import {
+  address,
   K3,
   key,
   laptopPeer,
@@ -77,6 +79,25 @@ describe("a stale follower", () => {
       toFollower.map(({ from, inputLink }) => [from, inputLink]),
       [[undefined, "mesh"]],
     );
+  });
+
+  it("is blocked for the Peers of another location's leader, like for its pods", () => {
+    const { rules } = plan("a1", { nodes, peers: [laptopPeer()] }).state;
+    assert.deepEqual(
+      rules
+        .filter(({ to }) => to?.text === "10.0.2.2/32")
+        .map(({ from, inputLink }) => from?.text ?? inputLink),
+      ["10.244.0.0/24", "mesh"],
+    );
+  });
+
+  it("sees its leader's address instead of a Peer's, which it would answer by its default route", () => {
+    const keepsSource = (b2: Partial<NodeSketch>) => {
+      const mesh = { nodes: [...twoLocations(), node({ ...B2, ...b2 })], peers: [laptopPeer()] };
+      const { firewall } = plan("b1", { ...mesh, options: { encapsulate: "never" } }).state;
+      return firewall?.sets.keep_source.some((each) => containsAddress(each, address("10.0.2.2")));
+    };
+    assert.deepEqual([keepsSource({}), keepsSource(STALE)], [true, false]);
   });
 
   it("does not hold up the VXLAN trial of its neighbours", () => {

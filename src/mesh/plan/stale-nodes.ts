@@ -17,7 +17,9 @@ import {
 import type { DeviceConfig, PeerConfig, PublicKey } from "../../wireguard/index.ts";
 import type { MeshFacts } from "../facts/mesh.ts";
 import type { ReadyNode } from "../facts/readiness.ts";
+import type { Route } from "../host-state.ts";
 import { rulesFor } from "../kilo-compatibility.ts";
+import { POLICY_TABLE, STALE_METRIC } from "../names.ts";
 import type { MeshOptions, PlanInput } from "../options.ts";
 import { endpointChooser } from "../topology/endpoint-candidates.ts";
 import { EndpointSelector } from "../topology/endpoints.ts";
@@ -50,14 +52,14 @@ export interface ExtendedMesh extends Pick<LiveMesh, "topology" | "ownership"> {
   readonly staleNodes: readonly StaleNode[];
   /** The names of the stale nodes that are not in the live topology. */
   readonly added: ReadonlySet<string>;
-  /** The internal IPs of the added nodes that do not lead. Their routes are not for pods. */
+  /** The internal IPs of the added nodes that do not lead. Their routes are not for pods or Peers. */
   readonly followerIPs: readonly Prefix[];
 }
 
 /**
  * If no member of a segment is live, its last leader keeps its tunnel and all its addresses. Other stale nodes keep
- * only their internal IPs, and only for the traffic of hosts. Packets reach them without WireGuard, so one that has
- * rebooted would forward and answer those of pods by its default route.
+ * only their internal IPs, and only for the traffic of hosts. A follower receives packets over the LAN, even after a
+ * reboot. It would then answer pods by its default route, unencrypted.
  */
 export function withStaleNodes(mesh: LiveMesh, input: PlanInput): ExtendedMesh {
   const { facts, options, topology: live } = mesh;
@@ -123,6 +125,17 @@ export function withReplacedLeaders(
   return { ...device, peers: peers.sort((a, b) => (a.publicKey < b.publicKey ? -1 : 1)) };
 }
 
+/**
+ * Tells the next agent which of the routed pod CIDRs belong to stale leaders, so that it does not take those for
+ * live. A mark is a route to the CIDR's network address, which no pod has, so it affects no traffic.
+ */
+export function staleMarks({ ownership, added }: ExtendedMesh): Route[] {
+  return (added.size === 0 ? [] : ownership.claims)
+    .filter(({ kind, owner }) => kind === "pod CIDR" && added.has(owner.name))
+    .map(({ prefix }) => hostPrefix(prefix.base))
+    .map((destination) => ({ kind: "unreachable", destination, table: POLICY_TABLE, metric: STALE_METRIC }));
+}
+
 /** Pods reach a stale neighbour without encapsulation, because it may have lost its end of the IPIP link. */
 export function withoutPodRules(routing: CandidateRouting, followerIPs: readonly Prefix[]): CandidateRouting {
   const stale = new Set(followerIPs.map(({ text }) => text));
@@ -139,7 +152,7 @@ export function detouredAddresses({ staleNodes, ownership }: ExtendedMesh, { own
     .filter((host) => ownership.claimOf(host)?.kind === "internal IP");
 }
 
-/** They come after the live members, which therefore win wherever the first member does. */
+/** Appends the stale followers, so that live members win any choice made by order. */
 function withFollowers(segment: Segment, stale: readonly ReadyNode[], kept: KeptPrefixes): Segment {
   const followers = stale.filter(
     (node) => node !== segment.leader && node.hosts.every((host) => kept.ownerOf(host) === node),
