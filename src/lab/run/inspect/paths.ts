@@ -30,8 +30,8 @@ export async function waitForExpected(paths: readonly Path[], options: PathCheck
 }
 
 /**
- * Probes every path for the report. An expected path is retried until the timeout, because a single probe can
- * time out on a busy machine. Other paths are probed once.
+ * Probes every path for the report. An expected path is retried until the timeout and once after it, because
+ * on a busy machine a single probe can time out and the first round can use up the time. Others are probed once.
  */
 export async function reportPaths(
   paths: readonly Path[],
@@ -40,9 +40,11 @@ export async function reportPaths(
   const { timeout, signal } = options;
   const expected = expectedOf(paths, options);
   const others = paths.filter((path) => !options.isExpected(namesOf(path)));
+  const waited = await waitForPaths(expected, { timeout: PROBE_TIMEOUT, deadline: timeout, signal });
+  const failed = waited.filter(({ result }) => !result.ok);
   const checked = [
-    ...(await waitForPaths(expected, { timeout: PROBE_TIMEOUT, deadline: timeout, signal })),
-    ...(await checkPaths(others, { timeout: PROBE_TIMEOUT })),
+    ...waited.filter(({ result }) => result.ok),
+    ...(await checkPaths([...failed, ...others], { timeout: PROBE_TIMEOUT })),
   ];
   signal.throwIfAborted();
   const reports = new Map(checked.map((path) => [endsText(path), pathReport(path)]));
