@@ -47,7 +47,8 @@ describe("kube-apiserver: the Peer CRD", () => {
       await client.delete(CUSTOM_RESOURCE_DEFINITIONS, PEER_CRD.metadata.name);
       await eventually("the Peers are deleted with the CRD", () => reflector.items().size === 0, 20_000);
       await retryUntilAccepted(() => client.create(CUSTOM_RESOURCE_DEFINITIONS, PEER_CRD));
-      await retryUntilAccepted(() => client.create(PEERS, peer("second")));
+      // The server answers 403 until its own cache no longer has the terminating CRD.
+      await retryUntilAccepted(() => client.create(PEERS, peer("second")), [403, 405, 409]);
       await eventually("live again", () => reflector.live && reflector.items().has("second"), 20_000);
     } finally {
       await reflector.stop();
