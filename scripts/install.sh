@@ -1,5 +1,5 @@
 #!/bin/sh
-# Installs the missing Debian packages that the build, the tests and the demo need, and fetches the image's
+# Installs the missing Debian packages that the build, the tests and the demo need, and builds the image's
 # wireguard-go for the lab. Node.js must already be installed; its version is checked.
 # usage: scripts/install.sh [guest] [image] [go] [cilium] [browser]
 #   guest   also QEMU, for make test-kernel

@@ -2,7 +2,7 @@
 # Builds the root filesystem of the container image. It contains only:
 #   /opt/kilomesh        bin/ and dist/, laid out as in the checkout
 #   /usr/bin/node        from the Node.js project's npm package, because Debian 13 has only Node.js 20
-#   nft, wireguard-go    run by the drivers in src/linux
+#   nft, wireguard-go    run by the drivers in src/linux. scripts/wireguard-go/build.sh builds the latter
 #   iptables             both backends, because the host may use either. All extensions are included, because
 #                        iptables cannot list a table if it lacks the extension of any rule in it
 #   /opt/cni/bin         the CNI plugins that `kg install-cni` copies to the host. They must run on any host, so
@@ -16,8 +16,8 @@
 set -eu
 
 NODE=24.24.0
-PACKAGES="nftables iptables netbase wireguard-go busybox-static libstdc++6 base-files"
-PROGRAMS="/usr/sbin/nft /usr/bin/wireguard-go /usr/sbin/xtables-nft-multi /usr/sbin/xtables-legacy-multi"
+PACKAGES="nftables iptables netbase busybox-static libstdc++6 base-files"
+PROGRAMS="/usr/sbin/nft /usr/sbin/xtables-nft-multi /usr/sbin/xtables-legacy-multi"
 APPLETS="sh readlink dirname cp mv mkdir rm ls cat sed sleep"
 
 ROOT=$(cd "$(dirname "$0")/../.." && pwd)
@@ -135,6 +135,8 @@ ln -s ../run "$TARGET/var/run"
 for program in $PROGRAMS; do copy_file "$program"; done
 copy_iptables
 build_plugins
+mkdir -p "$TARGET/usr/share/doc/wireguard-go"
+GOARCH=$ARCHITECTURE "$ROOT/scripts/wireguard-go/build.sh" "$(realpath "$TARGET")/usr/bin/wireguard-go" "$TARGET/usr/share/doc/wireguard-go/copyright"
 copy_file /usr/bin/busybox
 for applet in $APPLETS; do ln -s busybox "$TARGET/usr/bin/$applet"; done
 copy_libraries

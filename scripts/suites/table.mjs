@@ -173,14 +173,8 @@ export const SUITES = {
     // That release cannot write rules with every nft, so it gets the version that its image had.
     env: { KILOMESH_RELEASE: "36eba79", PATH: `${CACHE}/kilomesh/nft/bookworm:${process.env.PATH}` },
   },
-  // A tunnel pod keeps its image during an upgrade, and that of 36eba79 has Debian 12's wireguard-go.
-  "old-tunnel": {
-    ...LAB,
-    full: true,
-    paths: ["test/e2e/mesh/networks/mtu.test.ts", "test/e2e/mesh/networks/path-mtu.test.ts"],
-    needs: [BUILD, "scripts/wireguard-go.sh bookworm"],
-    env: { KILOMESH_WIREGUARD_GO: `${CACHE}/kilomesh/wireguard-go/bookworm` },
-  },
+  "tunnel-36eba79": withDebianWireguardGo("bookworm"),
+  "tunnel-6704dade": withDebianWireguardGo("trixie"),
   "kgctl-long": { ...LAB, full: true, paths: ["test/e2e/kgctl-long"] },
   "dashboard-scale": { full: true, paths: ["test/e2e/dashboard-scale"], weight: 3, needs: [BUILD, BROWSER] },
   "meshmesh-long": {
@@ -340,6 +334,17 @@ export const SUITES = {
 function onApiServer(env) {
   const provide = [...Object.entries(env).map((variable) => variable.join("=")), API_SERVER].join(" ");
   return { paths: ["test/integration/kube/real"], split: true, needs: [BUILD, KUBECTL, HELM, provide], env };
+}
+
+/** A tunnel pod keeps its image during an upgrade, and the released images have Debian's wireguard-go. */
+function withDebianWireguardGo(release) {
+  return {
+    ...LAB,
+    full: true,
+    paths: ["test/e2e/mesh/networks/mtu.test.ts", "test/e2e/mesh/networks/path-mtu.test.ts"],
+    needs: [BUILD, `scripts/wireguard-go.sh ${release}`],
+    env: { KILOMESH_WIREGUARD_GO: `${CACHE}/kilomesh/wireguard-go/${release}` },
+  };
 }
 
 function withCoreDns(path) {

@@ -75,7 +75,7 @@ describe("a release", () => {
         "kilomesh",
         "js-yaml",
         "libc6",
-        "wireguard-go",
+        "golang.zx2c4.com/wireguard",
         "github.com/containernetworking/plugins",
       ])
         assert.ok(versionOf(name), name);
