@@ -50,11 +50,11 @@ test("IPIP uses the host's own address if the internal IP belongs to a NAT route
   assert.ok(set(planned, "location_nodes").includes("172.16.0.2/32"));
 });
 
-test("pods are masqueraded towards a stale neighbour if the network requires IPIP", () => {
+test("pods are masqueraded towards a stale neighbour, which may have lost its routes to them", () => {
   const nodes = twoLocations({ a1: { lastSeen: NOW - 3600 } });
   const keeps = (encapsulate: MeshOptions["encapsulate"]) =>
     set(plan("a2", { nodes, options: { encapsulate } }), "keep_source").includes("10.0.1.1/32");
-  assert.deepEqual([keeps("always"), keeps("crosssubnet"), keeps("never")], [false, true, true]);
+  assert.deepEqual([keeps("always"), keeps("crosssubnet"), keeps("never")], [false, false, false]);
   assert.ok(
     set(plan("a2", { options: ALWAYS }), "keep_source").includes("10.0.1.1/32"),
     "a live neighbour has an IPIP route",
