@@ -1,6 +1,6 @@
 /** Breaks gateways under traffic, and measures the outage of their locations. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { type Disruption, type FaultSpec, waitForStandby } from "../../../src/lab/index.ts";
+import { type Disruption, waitForStandby } from "../../../src/lab/index.ts";
 import { FailoverMesh, GATEWAY_FAULTS, NO_FAILBACK } from "../../../test/e2e/mesh/failover/support.ts";
 import {
   type Benchmark,
@@ -39,7 +39,12 @@ type Setting = (typeof SETTINGS)[number];
 interface Series {
   readonly setting: Setting;
   readonly fault: FaultName;
-  readonly runs: readonly Disruption[];
+  readonly runs: readonly Run[];
+}
+
+interface Run extends Disruption {
+  /** How often the gateway changed between the previous repair and this fault. */
+  readonly unprompted: number;
 }
 
 export const failover: Benchmark = {
@@ -85,24 +90,20 @@ function repeatFaults(mesh: FailoverMesh, setting: Setting): Promise<Series[]> {
   return each(faults, async (fault) => ({ setting, fault, runs: await repeatFault(mesh, setting, fault) }));
 }
 
-async function repeatFault(
-  mesh: FailoverMesh,
-  { isApiDown }: Setting,
-  fault: FaultName,
-): Promise<Disruption[]> {
+async function repeatFault(mesh: FailoverMesh, { isApiDown }: Setting, fault: FaultName): Promise<Run[]> {
   const stopApi = () => (isApiDown ? mesh.fault({ fault: "api-away" }) : undefined);
   // A machine that boots needs the API server to configure itself, so the server returns between those runs.
   const needsApi = fault === "dead machine";
   await mesh.settle();
   const resume = needsApi ? undefined : await stopApi();
   const runs = await repeat(RUNS, async () => {
-    const spec = await againstLeader(mesh, GATEWAY_FAULTS[fault]);
+    const { leader, remote, unprompted } = await readyGateways(mesh);
     const resumeForBoot = needsApi ? await stopApi() : undefined;
-    const { heal, ...disruption } = await mesh.disrupt(spec);
+    const { heal, ...disruption } = await mesh.disrupt(GATEWAY_FAULTS[fault](leader, remote));
     await resumeForBoot?.();
     if (disruption.lost === 0) throw new Error(`the fault had no effect: ${fault}`);
     await heal();
-    return disruption;
+    return { ...disruption, unprompted };
   });
   await resume?.();
   return runs;
@@ -112,18 +113,24 @@ async function repeatFault(
  * Waits only for the standbys, so that the gateway that was just repaired must take over at once. It then
  * waits for a random part of a probe interval, so that runs hit all its phases.
  */
-async function againstLeader(
-  mesh: FailoverMesh,
-  fault: (host: string, remote?: string) => FaultSpec,
-): Promise<FaultSpec> {
-  // A black hole between two leaders looks the same from both sides, so it may have replaced the other one.
-  const remote = (await mesh.status("b1"))?.leader;
-  const leader = await mesh.leader("a", remote);
-  if (leader === undefined) throw new Error("the location has no leader");
-  const standbys = GATEWAYS.filter((node) => node !== leader);
-  await Promise.all(standbys.map((node) => waitForStandby(mesh.lab.host(node))));
-  await sleep(Math.random() * 200);
-  return fault(leader, remote);
+async function readyGateways(mesh: FailoverMesh) {
+  const leaders = async () => {
+    // A black hole between two leaders looks the same from both sides, so it may have replaced the other one.
+    const remote = (await mesh.status("b1"))?.leader;
+    const leader = await mesh.leader("a", remote);
+    if (leader === undefined) throw new Error("the location has no leader");
+    return { leader, remote };
+  };
+  for (let unprompted = 0; ; unprompted++) {
+    const { leader } = await leaders();
+    const standbys = GATEWAYS.filter((node) => node !== leader);
+    const waits = await Promise.allSettled(standbys.map((node) => waitForStandby(mesh.lab.host(node))));
+    const now = await leaders();
+    if (now.leader !== leader) continue;
+    for (const wait of waits) if (wait.status === "rejected") throw wait.reason;
+    await sleep(Math.random() * 200);
+    return { ...now, unprompted };
+  }
 }
 
 function repeatHandover(mesh: FailoverMesh): Promise<Disruption[]> {
@@ -188,6 +195,10 @@ function report(series: readonly Series[], handovers: readonly Disruption[], fal
         sum(all.map(({ recovered }) => Number(!recovered))),
       ),
       count(`Runs, of ${all.length}, that broke a TCP connection`, broken.length, 0, broken[0]?.connection),
+      count(
+        "Further takeovers between a repair and the next fault",
+        sum(series.flatMap(({ runs }) => runs.map(({ unprompted }) => unprompted))),
+      ),
       milliseconds("Planned handover: median outage", median(handovers.map(({ outage }) => outage))),
       milliseconds("Planned handover: worst outage", Math.max(...handovers.map(({ outage }) => outage))),
       count(`Failovers in ${LOSSY_MS / 60_000} minutes at 5 % loss and 100 ms jitter`, falseAlarms),
