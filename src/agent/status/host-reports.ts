@@ -11,7 +11,7 @@ import type { PeerStatusWriter } from "./peer-status.ts";
 /** Limits the agents that write their own Event, because one wrong `--subnet` can overlap every host's network. */
 const MAX_EVENT_WRITERS = 200;
 
-/** A host that refuses more Peers, such as one without IPv6, writes Events only for the conditions that it wrote. */
+/** A host without IPv6 may refuse every Peer. Beyond these, it writes Events only for the conditions that it wrote. */
 const MAX_REFUSED_PEERS = 5;
 
 /**
@@ -52,9 +52,8 @@ export class HostReports {
     const rank = mesh.nodes.filter((name) => name < hostname).length;
     const isRefusedPeer = ({ object, reason }: ProblemGroup) =>
       object.kind === "Peer" && reason === "route-refused";
-    const refusesMany = mesh.problems.filter(isRefusedPeer).length > MAX_REFUSED_PEERS;
-    const mayRepeat = (problem: ProblemGroup) =>
-      rank < MAX_EVENT_WRITERS && !(refusesMany && isRefusedPeer(problem));
+    const excess = new Set(mesh.problems.filter(isRefusedPeer).slice(MAX_REFUSED_PEERS));
+    const mayRepeat = (problem: ProblemGroup) => rank < MAX_EVENT_WRITERS && !excess.has(problem);
     const events = mesh.problems.flatMap((problem) => this.#eventFor(problem, mayRepeat(problem)) ?? []);
     recorder.setWarnings(events);
     if (recorder.dueInMs === undefined) void recorder.stop();

@@ -99,14 +99,14 @@ describe("the Accepted condition of a Peer", () => {
       });
     }
 
-    it("has one Event for each Peer if every host refuses them all", async () => {
+    it("has an Event from every host for five Peers only, if every host refuses them all", async () => {
       const names = Array.from({ length: 8 }, (_, at) => `peer${at}`);
       for (const name of names) agents.addPeer(name);
       const problems = names.map((name) => peerProblem(name, "route-refused", "no IPv6"));
       for (const host of ["n0", "n1", "n2", "n3", "n4"]) agents.hostProblems.set(host, problems);
       await agents.advance(120_000);
       assert.ok(names.every((name) => conditionOf(name)?.status === "False"));
-      assert.equal(events().filter((line) => line.startsWith("Warning")).length, names.length);
+      assert.equal(events().filter((line) => line.startsWith("Warning")).length, 5 * 5 + 3);
     });
 
     it("names the next such host when the first one recovers", async () => {
