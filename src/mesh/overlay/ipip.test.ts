@@ -56,6 +56,9 @@ test("pods are masqueraded towards a stale neighbour, which may have lost its ro
     set(plan("a2", { nodes, options: { encapsulate } }), "keep_source").includes("10.0.1.1/32");
   assert.deepEqual([keeps("always"), keeps("crosssubnet"), keeps("never")], [false, false, false]);
   assert.ok(
+    !set(plan("a2", { nodes, options: { granularity: "cross" } }), "keep_source").includes("10.0.1.1/32"),
+  );
+  assert.ok(
     set(plan("a2", { options: ALWAYS }), "keep_source").includes("10.0.1.1/32"),
     "a live neighbour has an IPIP route",
   );

@@ -105,6 +105,8 @@ class FirewallPlanner {
   readonly #absent: readonly Prefix[];
   /** The prefixes of this location's live nodes. */
   readonly #liveNear: ReadonlySet<string>;
+  /** The internal IPs of the stale nodes that the live topology omits. */
+  readonly #stale: ReadonlySet<string>;
 
   constructor(input: FirewallInput) {
     this.#input = input;
@@ -114,6 +116,11 @@ class FirewallPlanner {
     this.#absent = absentIPs(input);
     const liveNear = nearSegments(input.liveTopology).flatMap(({ allowedIPs }) => allowedIPs);
     this.#liveNear = new Set(liveNear.map(({ text }) => text));
+    const members = new Set(
+      nearSegments(input.liveTopology).flatMap(({ members }) => members.map(({ name }) => name)),
+    );
+    const stale = input.facts.staleNodes.filter(({ name }) => !members.has(name));
+    this.#stale = new Set(stale.flatMap(({ hosts }) => hosts).map(({ text }) => text));
   }
 
   ownPods(): readonly Prefix[] {
@@ -204,7 +211,7 @@ class FirewallPlanner {
    * addresses. A stale neighbour may have lost its routes, and would answer by its default route, unencrypted.
    */
   #acceptsPodSource(neighbour: Address): boolean {
-    const { options, routes, vicinity, followerIPs } = this.#input;
+    const { options, routes, vicinity } = this.#input;
     const needsIpip =
       vicinity.own !== undefined &&
       options.local &&
@@ -213,7 +220,7 @@ class FirewallPlanner {
     const host = hostPrefix(neighbour).text;
     const isPolicyRoute = ({ table, destination }: Route) =>
       table === POLICY_TABLE && destination.text === host;
-    return !followerIPs.some(({ text }) => text === host) && (!needsIpip || routes.some(isPolicyRoute));
+    return !this.#stale.has(host) && (!needsIpip || routes.some(isPolicyRoute));
   }
 
   /**
