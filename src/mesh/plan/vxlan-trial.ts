@@ -44,7 +44,7 @@ export interface VxlanTrialPlan {
 
 /**
  * Whether an agent that finds this Node at its start goes on trial. A new node has no old path to keep, unless
- * its whole location still uses one. A single such Node proves nothing, because it may be a dead leftover.
+ * its location still uses one. An old Node beside newer ones proves nothing, because it may be a dead leftover.
  */
 export function startsVxlanTrial(
   own: NodeObject,
@@ -58,7 +58,9 @@ export function startsVxlanTrial(
   const neighbours = [...nodes].filter(
     (node) => hasKey(node) && locationOf(node, topologyLabel) === location,
   );
-  return neighbours.length > 0 && neighbours.every(usesOldPath);
+  // A node that has no use for VXLAN answers no probes, and says nothing about the outcome of a trial.
+  const tested = neighbours.filter((node) => vxlanSupportOf(node).answersProbes);
+  return neighbours.length > 0 && (tested.length > 0 ? tested : neighbours).every(usesOldPath);
 }
 
 export function planVxlanTrial({ ownNode }: Topology, nextHops: NextHops, host: OwnHost): VxlanTrialPlan {
