@@ -23,6 +23,7 @@ const CACHE = process.env.XDG_CACHE_HOME || `${homedir()}/.cache`;
 export const KUBECTL = "scripts/kubectl.sh";
 export const BUILD = "node scripts/build.mjs";
 const HELM = "scripts/helm.sh";
+const WIREGUARD_GO = "scripts/wireguard-go.sh";
 const NFT = "scripts/nft.sh bookworm && scripts/nft.sh trixie";
 const GUEST = "scripts/install.sh guest && scripts/guest/image.sh";
 /** The image build would install Go itself, but could then collide with another apt process. */
@@ -47,7 +48,7 @@ const IN_GUEST = {
   defaults: { KILOMESH_LAB_PATIENCE: "6" },
 };
 
-const LAB = { split: true, needs: [BUILD, KUBECTL, "scripts/wireguard-go.sh"] };
+const LAB = { split: true, needs: [BUILD, KUBECTL, WIREGUARD_GO] };
 const LAB_WITH_RELEASES = { ...LAB, needs: [...LAB.needs, LAST_RELEASE, FIRST_RELEASE] };
 
 /** This test has a limit of 3 s for agents, kgctl and a browser together. */
@@ -150,7 +151,12 @@ export const SUITES = {
   },
   memberlist: { paths: ["test/integration/memberlist"], needs: [GO, "scripts/memberlist.sh"] },
   contract: { paths: ["test/integration/kube/contract"] },
-  "linux-device": { ...SANDBOX, paths: ["test/integration/linux/device"], needs: [BUILD, NFT], split: true },
+  "linux-device": {
+    ...SANDBOX,
+    paths: ["test/integration/linux/device"],
+    needs: [BUILD, NFT, WIREGUARD_GO],
+    split: true,
+  },
   linux: { paths: ["test/integration/linux/host"], needs: [BUILD], ownNetwork: true },
   apiserver: { paths: ["test/integration/lab/apiserver"], needs: [HELM] },
   docs: { paths: ["test/repo/docs"], needs: [BUILD, KUBECTL, HELM] },
@@ -316,6 +322,7 @@ export const SUITES = {
     paths: ["test/integration/linux/host", "test/integration/linux/device"],
     // These do not depend on the kind of WireGuard device, and emulation is slow.
     leaveOut: [
+      "endpoints",
       "firewall",
       "foreign-firewalls",
       "hung",
