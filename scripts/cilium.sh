@@ -26,7 +26,7 @@ build() {
   mkdir -p "$out/bin" "$out/libexec" "$out/lib" "$out/crds"
   export CGO_ENABLED=0 GOFLAGS=-mod=readonly
   # Optimization is off to shorten the build, so these programs are not fit for benchmarks.
-  go_build -modfile=$modfile -trimpath -buildvcs=false -gcflags='all=-N -l -dwarf=false' -ldflags='-s -w' -o "$out/bin/" tool >&2 ||
+  go_retry build -modfile=$modfile -trimpath -buildvcs=false -gcflags='all=-N -l -dwarf=false' -ldflags='-s -w' -o "$out/bin/" tool >&2 ||
     fail "the build failed (see above)"
   mv "$out/bin/daemon" "$out/libexec/cilium-agent"
   source=$("$GO" list -modfile=$modfile -m -f '{{.Dir}}' $MODULE)

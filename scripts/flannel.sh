@@ -20,7 +20,7 @@ if [ ! -e "$FOLDER/flanneld" ]; then
   . "$SCRIPTS/go.sh"
   # flannel's udp backend is partly C.
   export CGO_ENABLED=1
-  go_build -mod=readonly -trimpath -buildvcs=false -gcflags='all=-N -l -dwarf=false' -ldflags='-s -w' \
+  go_retry build -mod=readonly -trimpath -buildvcs=false -gcflags='all=-N -l -dwarf=false' -ldflags='-s -w' \
     -o "$work/flanneld" github.com/flannel-io/flannel >&2 || fail "go build failed (see above)"
   mkdir -p "$FOLDER"
   mv "$work/flanneld" "$FOLDER"

@@ -6,13 +6,13 @@
 GO_VERSION=1.26.0
 OLDEST_SWITCHING_MINOR=21
 
-# go_build ARGUMENT...: tries `go build` three times. Go stops at the first interrupted download, but keeps
+# go_retry ARGUMENT...: tries a Go command three times. Go stops at the first interrupted download, but keeps
 # the modules that it already has.
-go_build() {
+go_retry() {
   for attempt in 1 2 3; do
-    "$GO" build "$@" && return
+    "$GO" "$@" && return
     [ $attempt -lt 3 ] || return
-    echo "go build failed (attempt $attempt of 3); retrying in 10 s" >&2
+    echo "go $* failed (attempt $attempt of 3); retrying in 10 s" >&2
     sleep 10
   done
 }

@@ -66,7 +66,7 @@ build() {
     . "$ROOT/scripts/go.sh"
     cd "$SOURCES/${2%/*}"
     export GOFLAGS=-mod=readonly
-    go_build -modfile="${2#*/}" -trimpath -buildvcs=false -gcflags=all=-dwarf=false -ldflags "-s -w ${3:-}" -o "$work/built" .
+    go_retry build -modfile="${2#*/}" -trimpath -buildvcs=false -gcflags=all=-dwarf=false -ldflags "-s -w ${3:-}" -o "$work/built" .
   ) >&2 || fail "building $1 failed (see above)"
   mv "$work/built" "$1"
 }

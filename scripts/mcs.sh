@@ -24,7 +24,7 @@ if [ ! -d "$FOLDER" ]; then
   . "$SCRIPTS/go.sh"
   export CGO_ENABLED=1
   set -- -mod=readonly -trimpath -buildvcs=false -gcflags='all=-N -l -dwarf=false'
-  go_build "$@" -ldflags='-s -w -linkmode=external -extldflags=-static' -o "$work/out/coredns" . >&2 ||
+  go_retry build "$@" -ldflags='-s -w -linkmode=external -extldflags=-static' -o "$work/out/coredns" . >&2 ||
     fail "go build failed (see above)"
   "$GO" test -c -vet=off "$@" -ldflags='-s -w' -o "$work/out/conformance" sigs.k8s.io/mcs-api/conformance >&2 ||
     fail "go test -c failed (see above)"

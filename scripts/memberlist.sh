@@ -18,7 +18,7 @@ lock_cache "$CACHE"
 if [ ! -e "$PEER" ]; then
   echo "building $PEER" >&2
   . "$SCRIPTS/go.sh"
-  go_build -mod=readonly -trimpath -buildvcs=false -o "$work/peer" . >&2 || fail "go build failed (see above)"
+  go_retry build -mod=readonly -trimpath -buildvcs=false -o "$work/peer" . >&2 || fail "go build failed (see above)"
   mv "$work/peer" "$PEER"
 fi
 echo "$PEER"

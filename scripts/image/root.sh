@@ -62,7 +62,7 @@ build_plugins() {
   # shellcheck source=scripts/go.sh
   . "$ROOT/scripts/go.sh"
   mkdir -p "$TARGET/opt/cni/bin"
-  (cd "$ROOT/scripts/image/cni" && export GOARCH="$ARCHITECTURE" CGO_ENABLED=0 && go_build -trimpath -buildvcs=false -ldflags '-s -w' -o "$TARGET/opt/cni/bin/" tool) || fail "building the CNI plugins failed"
+  (cd "$ROOT/scripts/image/cni" && export GOARCH="$ARCHITECTURE" CGO_ENABLED=0 && go_retry build -trimpath -buildvcs=false -ldflags '-s -w' -o "$TARGET/opt/cni/bin/" tool) || fail "building the CNI plugins failed"
 }
 
 # copy_file FILE [DESTINATION]: copies a file from the Debian packages, by default to the same path.
@@ -136,7 +136,7 @@ for program in $PROGRAMS; do copy_file "$program"; done
 copy_iptables
 build_plugins
 mkdir -p "$TARGET/usr/share/doc/wireguard-go"
-GOARCH=$ARCHITECTURE "$ROOT/scripts/wireguard-go/build.sh" "$(realpath "$TARGET")/usr/bin/wireguard-go" "$TARGET/usr/share/doc/wireguard-go/copyright"
+GOARCH=$ARCHITECTURE "$ROOT/scripts/wireguard-go/build.sh" "$TARGET/usr/bin/wireguard-go" "$TARGET/usr/share/doc/wireguard-go/copyright"
 copy_file /usr/bin/busybox
 for applet in $APPLETS; do ln -s busybox "$TARGET/usr/bin/$applet"; done
 copy_libraries
