@@ -86,6 +86,12 @@ test("a laptop that roams onto a small path lowers only its own routes", () => {
   assert.deepEqual(routeMtus(planWith({ "192.0.2.7": 1380 }, sketch)), { "10.5.0.1/32": 1300 });
 });
 
+test("a route avoids the size at which a full batch of wireguard-go exceeds the kernel's GSO limit", () => {
+  const sketch = { peers: [laptopPeer()], own: { learned: [learned(KP, "192.0.2.7:4000", 5)] } };
+  const mtus = [1456, 1460, 1472, 1473].map((path) => routeMtus(planWith({ "192.0.2.7": path }, sketch)));
+  assert.deepEqual(mtus.flatMap(Object.values), [1376, 1376, 1376, 1393]);
+});
+
 test("an underlay too small for 1280 lowers IPv4 routes, keeps IPv6 at 1280, and is reported", () => {
   const planned = planWith({ "192.0.2.7": 1280 }, dualStackLaptop("192.0.2.7"));
   assert.deepEqual(routeMtus(planned), { "10.5.0.1/32": 1216, "fd00:5::1/128": 1280 });

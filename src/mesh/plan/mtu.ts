@@ -37,6 +37,13 @@ export const PADDING = 16;
  */
 export const MIN_MTU = { 4: 576, 6: 1280 } as const;
 
+/**
+ * wireguard-go sends batches of up to 65,507 bytes. With packets of this size, which fit a path of 1460 bytes, a full
+ * batch and its headers exceed the kernel's GSO limit of 64 KiB. The kernel then splits every batch in software
+ * (`gso_features_check` in net/core/dev.c), which costs up to 60 % of the throughput.
+ */
+const SLOW_SIZE = 1392;
+
 /** Also what the internet carries, even between clouds whose links have jumbo frames. */
 const ETHERNET_MTU = 1500;
 
@@ -141,7 +148,9 @@ export function fitRoutes(
   const fitted = [...routes, ...tunnelRoutes].map((route) => {
     const peer = route.link === "mesh" ? owners.covering(route.destination)[0]?.[1] : undefined;
     const mtu = Math.max((peer && limits.get(peer)) ?? mesh.mtu, MIN_MTU[route.destination.family]);
-    return mtu < mesh.mtu ? { ...route, mtu } : route;
+    if (mtu >= mesh.mtu) return route;
+    const padded = Math.min(Math.ceil(mtu / PADDING) * PADDING, mesh.mtu);
+    return { ...route, mtu: padded === SLOW_SIZE ? SLOW_SIZE - PADDING : mtu };
   });
   return { routes: fitted, problems };
 }

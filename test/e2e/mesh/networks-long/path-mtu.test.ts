@@ -9,7 +9,7 @@ import { assertBulkFlows, openBulkConnection, routeMtu, shrink, startMesh } from
 import { eventually, Network } from "../networks/support.ts";
 
 const SIZES = [
-  { host: "s1460", bytes: 1460, mtu: 1392 },
+  { host: "s1460", bytes: 1460, mtu: 1376 },
   { host: "s1400", bytes: 1400, mtu: 1328 },
   { host: "s1280", bytes: 1280, mtu: 1216 },
 ];

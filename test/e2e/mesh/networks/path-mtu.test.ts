@@ -5,7 +5,7 @@ import { assertBulkFlows, openBulkConnection, podOn, routeMtu, shrink, startMesh
 import { eventually } from "./support.ts";
 
 const PATHS = [
-  { host: "told", bytes: 1460, answer: true, mtu: 1392 },
+  { host: "told", bytes: 1460, answer: true, mtu: 1376 },
   { host: "silent", bytes: 1400, answer: false, mtu: 1328 },
 ];
 

@@ -9,7 +9,7 @@ export interface SmallPath {
   readonly bytes: number;
   /** Whether routers send ICMP errors. */
   readonly answer: boolean;
-  /** What remains after WireGuard's 60 bytes, rounded down to its padding of 16. */
+  /** What remains after WireGuard's 60 bytes, rounded down to its padding of 16. 1392 is avoided. */
   readonly mtu: number;
 }
 
