@@ -22,16 +22,18 @@ import { failover } from "./mesh/failover/failover.ts";
 import { repairs } from "./mesh/repairs.ts";
 import { processes } from "./meshmesh/processes.ts";
 import { simulation } from "./meshmesh/simulation.ts";
+import { smallPaths } from "./traffic/small-paths.ts";
 import { traffic } from "./traffic/traffic.ts";
 
 const AGENT: readonly Benchmark[] = [reconcile, rest];
 
 const FAILOVER: readonly Benchmark[] = [failover, joinedFailover];
 
+/** These depend on the build of wireguard-go more than on the agent. */
+const TUNNELS: readonly Benchmark[] = [userspace, traffic, smallPaths];
+
 const NETWORK: readonly Benchmark[] = [
   start,
-  userspace,
-  traffic,
   convergence,
   disruptions,
   repairs,
@@ -59,6 +61,7 @@ export const RECORDINGS = [
   { group: "switch", file: "bench/agent/switch/results.json", benchmarks: [leaderSwitch] },
   { group: "failover", file: "bench/mesh/failover/results.json", benchmarks: [failover] },
   { group: "joined-failover", file: "bench/clustermesh/failover/results.json", benchmarks: [joinedFailover] },
+  { group: "tunnels", file: "bench/traffic/results.json", benchmarks: TUNNELS },
   { group: "network", file: "bench/results.json", benchmarks: NETWORK },
   { group: "services", file: "bench/clustermesh/services/results.json", benchmarks: SERVICES },
   { group: "meshmesh", file: "bench/meshmesh/results.json", benchmarks: MESHMESH },
@@ -78,7 +81,8 @@ export const GROUPS: Readonly<Record<string, readonly Benchmark[]>> = {
   tools: [help, doctor, manifests],
   agent: AGENT,
   gateways: FAILOVER,
-  network: NETWORK,
+  tunnels: TUNNELS,
+  network: [...TUNNELS, ...NETWORK],
   services: SERVICES,
   meshmesh: MESHMESH,
 };

@@ -1,4 +1,3 @@
-import { setTimeout as sleep } from "node:timers/promises";
 import { type Benchmark, median, quantity, repeat, using } from "../harness.ts";
 import { buildTunnels, type Tunnels } from "./tunnels.ts";
 
@@ -8,9 +7,6 @@ const SLICES = 3;
 /** TCP slow start takes about 1 % of this. */
 const SLICE_SECONDS = 2;
 const PINGS = 100;
-
-/** The iperf3 server needs a moment between two streams. */
-const PAUSE_MS = 100;
 
 export const traffic: Benchmark = {
   name: "traffic",
@@ -60,7 +56,6 @@ async function alternate({ addresses }: Tunnels, measure: (address: string) => P
     if (slice % 2 === 0) raw += await measure(addresses.raw);
     mesh += await measure(addresses.mesh);
     if (slice % 2 === 1) raw += await measure(addresses.raw);
-    await sleep(PAUSE_MS);
   }
   return { raw: raw / SLICES, mesh: mesh / SLICES };
 }

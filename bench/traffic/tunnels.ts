@@ -2,8 +2,15 @@
  * Two nodes in different locations, connected by the mesh and by a hand-configured ("raw") WireGuard tunnel.
  */
 import { join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
-import { Lab, type LabHost, type Pod, type Scenario } from "../../src/lab/index.ts";
+import {
+  applyFault,
+  Lab,
+  type LabHost,
+  type Pod,
+  type Scenario,
+  waitUntilSettled,
+} from "../../src/lab/index.ts";
+import { pollUntil } from "../../src/lab/wait.ts";
 
 export interface Tunnels {
   readonly wireguard: "userspace" | "kernel";
@@ -16,6 +23,8 @@ export interface Tunnels {
   podStream(seconds: number): Promise<number>;
   /** The mean round-trip time in milliseconds. */
   roundTrip(address: string, pings: number): Promise<number>;
+  /** Lowers the MTU of the internet between the hosts, with or without ICMP errors. */
+  shrinkPath(bytes: number, answer: boolean): Promise<unknown>;
   stop(): Promise<void>;
 }
 
@@ -32,6 +41,9 @@ const RAW = { link: "wg-raw", port: 51_999, near: "10.99.0.1", far: "10.99.0.2" 
 
 const MESH_LINK = "kilo0";
 
+/** iperf3 has no time limit of its own. */
+const GRACE_SECONDS = 8;
+
 const TIMEOUT_MS = 30_000;
 
 export async function buildTunnels(): Promise<Tunnels> {
@@ -42,13 +54,13 @@ export async function buildTunnels(): Promise<Tunnels> {
     const [near, far] = [lab.host("near"), lab.host("far")];
     await lab.startKg([`--wireguard=${wireguard}`, "--encapsulate=never"]);
     const pods = await lab.addPodOnEveryNode(TIMEOUT_MS);
-    const mesh = await tunnelAddress(far);
-    const { mtu } = await linkOf(near);
+    // Until the nodes have seen each other, both have the first tunnel address.
+    await waitUntilSettled([near, far]);
+    const { mtu, addresses } = await linkOf(far);
+    const [mesh = ""] = addresses;
     await connectRaw(near, far, mtu, wireguard);
     const [nearPod, farPod] = [podOf(pods, near), podOf(pods, far)];
-    await far.startDaemon("iperf3", ["iperf3", "-s"]);
-    await far.startDaemon("iperf3-pod", [...inPod(farPod), "iperf3", "-s"]);
-    return new LabTunnels(lab, { near, nearPod, farPod, mtu, mesh, wireguard });
+    return new LabTunnels(lab, { near, far, nearPod, farPod, mtu, mesh, wireguard });
   } catch (error) {
     await lab.stop();
     throw error;
@@ -57,6 +69,7 @@ export async function buildTunnels(): Promise<Tunnels> {
 
 interface Setup {
   readonly near: LabHost;
+  readonly far: LabHost;
   readonly nearPod: Pod;
   readonly farPod: Pod;
   readonly mtu: number;
@@ -70,6 +83,7 @@ class LabTunnels implements Tunnels {
   readonly addresses: Tunnels["addresses"];
   readonly #lab: Lab;
   readonly #setup: Setup;
+  #nextPort = 5201;
 
   constructor(lab: Lab, setup: Setup) {
     this.#lab = lab;
@@ -80,12 +94,12 @@ class LabTunnels implements Tunnels {
   }
 
   stream(address: string, seconds: number): Promise<number> {
-    return this.#stream([], address, seconds);
+    return this.#stream(address, seconds);
   }
 
   podStream(seconds: number): Promise<number> {
     const { nearPod, farPod } = this.#setup;
-    return this.#stream(inPod(nearPod), farPod.address, seconds);
+    return this.#stream(farPod.address, seconds, inPod(nearPod), inPod(farPod));
   }
 
   async roundTrip(address: string, pings: number): Promise<number> {
@@ -96,15 +110,42 @@ class LabTunnels implements Tunnels {
     return Number(mean);
   }
 
+  shrinkPath(bytes: number, answer: boolean): Promise<unknown> {
+    return applyFault(this.#lab, { fault: "mtu", host: "far", bytes, answer });
+  }
+
   stop(): Promise<void> {
     return this.#lab.stop();
   }
 
-  async #stream(enter: readonly string[], address: string, seconds: number): Promise<number> {
-    const command = ["iperf3", "-J", "-c", address, "-t", String(seconds)];
-    const text = await this.#setup.near.run([...enter, ...command]);
-    const { end } = JSON.parse(text) as { end: { sum_received: { bits_per_second: number } } };
-    return end.sum_received.bits_per_second / 1e6;
+  /** Each stream has its own server, because one that has lost a client turns the next ones away. */
+  async #stream(address: string, seconds: number, from: string[] = [], to: string[] = []): Promise<number> {
+    const { near, far } = this.#setup;
+    const port = String(this.#nextPort++);
+    const server = await far.startDaemon(`iperf3-${port}`, [
+      ...to,
+      "iperf3",
+      "-s",
+      "-p",
+      port,
+      "--forceflush",
+    ]);
+    try {
+      await pollUntil(async () => server.tail().includes("listening"), {
+        timeoutMs: TIMEOUT_MS,
+        intervalMs: 10,
+      });
+      const client = ["iperf3", "-J", "-c", address, "-p", port, "-t", String(seconds)];
+      const text = await near.run([...from, "timeout", String(seconds + GRACE_SECONDS), ...client]);
+      const { end, error } = JSON.parse(text) as {
+        end: { sum_received?: { bits_per_second: number } };
+        error?: string;
+      };
+      if (end.sum_received === undefined) throw new Error(`iperf3 failed: ${error}`);
+      return end.sum_received.bits_per_second / 1e6;
+    } finally {
+      await server.stop();
+    }
   }
 }
 
@@ -169,17 +210,6 @@ function publicAddress(host: LabHost): string {
   const { publicAddress: address } = host.resolved;
   if (address === undefined) throw new Error(`${host.name} has no public address`);
   return address;
-}
-
-/** Waits for the host's address on the mesh interface. */
-async function tunnelAddress(host: LabHost): Promise<string> {
-  for (let tries = 0; tries < 500; tries++) {
-    const { addresses } = await linkOf(host);
-    const [address] = addresses;
-    if (address !== undefined) return address;
-    await sleep(50);
-  }
-  throw new Error(`${MESH_LINK} on ${host.name} gets no address`);
 }
 
 async function linkOf(
