@@ -86,13 +86,17 @@ export const SUITES = {
     weight: 2,
     lock: "cluster",
   },
-  "fault-table": { ...LAB, paths: ["test/e2e/mesh/fault-table"], variants: ["identity", "objects"] },
+  "fault-table": { ...LAB, paths: ["test/e2e/mesh/fault-table"], variants: ["identity", "objects", "peers"] },
   lab: {
     ...LAB,
     paths: ["test/e2e/mesh/lab"],
     variants: [
+      "bad-objects",
       "clock",
+      "demo-suggestions",
       "internal-ips",
+      "leftovers",
+      "loss-meter",
       "one-address",
       "other-agents",
       "run-variants",
