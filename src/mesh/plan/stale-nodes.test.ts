@@ -40,6 +40,19 @@ describe("a stale leader without a live neighbour", () => {
     });
   }
 
+  for (const [what, annotations] of Object.entries({
+    none: {},
+    "a live node's": { "wireguard-ip": "10.4.0.1/16" },
+  })) {
+    it(`keeps them if it has claimed the location and its tunnel address is ${what}`, () => {
+      const a1 = { annotations: { "wireguard-ip": "10.4.0.1/16" } };
+      const claims = new Map([["b1", 1]]);
+      const planned = plan("a1", { nodes: twoLocations({ a1, b1: { ...STALE, annotations } }), claims });
+      assert.deepEqual(allowedIPs(planned)[K3], ["10.0.2.1/32", "10.4.0.2/32", "10.244.2.0/24"]);
+      assert.ok(routes(planned).includes("10.0.2.1/32 via 10.4.0.2 mesh src 10.0.1.1"));
+    });
+  }
+
   it("is reached by a follower through its leader", () => {
     assert.ok(routes(plan("a2", { nodes })).includes("10.0.2.1/32 via 10.0.1.1 private"));
   });

@@ -7,6 +7,7 @@
  */
 import {
   type Address,
+  addressAt,
   comparePrefixes,
   containsAddress,
   createPrefixIndex,
@@ -162,7 +163,10 @@ function withFollowers(segment: Segment, stale: readonly ReadyNode[], kept: Kept
   return { ...segment, members: [...segment.members, ...followers], allowedIPs };
 }
 
-/** The remote segments without a live member, as they last were. One that announces no tunnel address is omitted. */
+/**
+ * The remote segments without a live member, as they last were. One in which no node shows that it has led is omitted.
+ * If the leader's tunnel address is missing or taken, any free one serves as the next hop of its routes.
+ */
 function segmentsThatAreDown(
   groups: ReadonlyMap<string, readonly ReadyNode[]>,
   kept: KeptPrefixes,
@@ -173,11 +177,13 @@ function segmentsThatAreDown(
     const holder = members.find(
       (node) => node.tunnelAddress && kept.ownerOf(hostPrefix(node.tunnelAddress)) === node,
     );
-    const tunnelAddress = holder?.tunnelAddress;
-    if (holder === undefined || tunnelAddress === undefined) return [];
-    const leader = members.reduce((a, b) => (epochOf(b, input) > epochOf(a, input) ? b : a), holder);
+    const hasLed = holder ?? members.find((node) => node.tunnelAddress || epochOf(node, input) > 0);
+    if (hasLed === undefined) return [];
+    const leader = members.reduce((a, b) => (epochOf(b, input) > epochOf(a, input) ? b : a), hasLed);
+    if (neighbourhood(leader, live) === live.own?.neighbourhood) return [];
+    const tunnelAddress = holder?.tunnelAddress ?? kept.nextFreeAddress();
+    if (tunnelAddress === undefined) return [];
     const common = { name, neighbourhood: neighbourhood(leader, live), tunnelAddress, gateways: [] };
-    if (common.neighbourhood === live.own?.neighbourhood) return [];
     return { ...common, members: [leader], leader, elected: leader };
   });
   const choose = lastEndpoints([...live.segments, ...drafts], live, input);
@@ -212,6 +218,9 @@ function epochOf({ name, claimEpoch }: ReadyNode, { claims }: PlanInput): number
   return Math.max(claimEpoch, claims?.get(name) ?? 0);
 }
 
+/** Bounds the search if a pod CIDR covers the subnet. */
+const MAX_POSITION = 2 ** 15;
+
 /**
  * Decides what the stale nodes outside the mesh may keep. Their annotations may be outdated, so every other object
  * comes first, and then the node that checked in last.
@@ -221,6 +230,9 @@ class KeptPrefixes {
   readonly nodes: ReadyNode[] = [];
   readonly #owners = new Map<string, ReadyNode>();
   readonly #ofOtherNodes: PrefixIndex<true>;
+  readonly #inUse: PrefixIndex<true>;
+  readonly #subnet: Prefix;
+  #nextPosition = 1;
 
   constructor({ facts, topology, ownership }: LiveMesh) {
     const members = new Set(facts.readyNodes.map(({ name }) => name));
@@ -229,13 +241,12 @@ class KeptPrefixes {
     const others = facts.nodes.filter(({ name }) => !names.has(name));
     const ofOthers = others.flatMap(({ podCIDRs, hosts }) => [...podCIDRs, ...hosts]);
     this.#ofOtherNodes = indexOf(ofOthers);
-    const inUse = indexOf([
+    this.#subnet = topology.subnet;
+    this.#inUse = indexOf([
       ...ofOthers,
       ...ownership.claims.map(({ prefix }) => prefix),
       ...addressesInUse(topology).map(hostPrefix),
     ]);
-    const isFree = (prefix: Prefix) =>
-      !this.belongsToOtherNode(prefix) && inUse.within(prefix).length === 0 && !this.#owners.has(prefix.text);
 
     const keys = new Set([...others, ...facts.peers].map(({ publicKey }) => publicKey));
     for (const node of stale.toSorted((a, b) => b.lastSeen - a.lastSeen || compareNames(a, b))) {
@@ -245,9 +256,18 @@ class KeptPrefixes {
       const { podCIDRs, hosts, tunnelAddress } = node;
       const announced =
         tunnelAddress && containsAddress(topology.subnet, tunnelAddress) ? [tunnelAddress] : [];
-      for (const prefix of [...podCIDRs, ...hosts, ...announced.map(hostPrefix)].filter(isFree))
-        this.assign(prefix, node);
+      for (const prefix of [...podCIDRs, ...hosts, ...announced.map(hostPrefix)])
+        if (this.#isFree(prefix)) this.assign(prefix, node);
     }
+  }
+
+  /** Counts up from the bottom of the subnet, as the node itself probably did. */
+  nextFreeAddress(): Address | undefined {
+    while (this.#nextPosition < MAX_POSITION) {
+      const address = addressAt(this.#subnet, this.#nextPosition++);
+      if (address === undefined || this.#isFree(hostPrefix(address))) return address;
+    }
+    return undefined;
   }
 
   ownerOf({ text }: Prefix): ReadyNode | undefined {
@@ -261,6 +281,11 @@ class KeptPrefixes {
   /** Whether the prefix is an internal IP of a node that is not stale, or lies inside the pod CIDR of one. */
   belongsToOtherNode(prefix: Prefix): boolean {
     return this.#ofOtherNodes.covering(prefix).length > 0;
+  }
+
+  #isFree(prefix: Prefix): boolean {
+    const isInUse = this.belongsToOtherNode(prefix) || this.#inUse.within(prefix).length > 0;
+    return !isInUse && !this.#owners.has(prefix.text);
   }
 }
 
