@@ -28,6 +28,9 @@ const MAX_WARNINGS = 20;
 /** The default of kube-apiserver, k3s, RKE2, k0s and Talos. */
 const API_SERVER_PORT = 6443;
 
+/** How long a watch may stay completely silent after this agent has changed its Node. */
+const ECHO_TIMEOUT_MS = 10_000;
+
 export interface Kubernetes {
   readonly nodes: Reflector<NodeObject>;
   readonly peers: Reflector<WatchedPeer>;
@@ -107,6 +110,16 @@ export function connectKubernetes(
     log,
     onChange: () => handlers.onChange("acceptance"),
   });
+  let cancelEchoCheck = () => {};
+  // A change of route can cut a proxy's connections to the API server, while those to the proxy stay open.
+  const expectEcho = (sentAt: number) => {
+    cancelEchoCheck();
+    cancelEchoCheck = systemClock.after(ECHO_TIMEOUT_MS, () => {
+      if (!nodes.live || (nodes.lastContactAt ?? sentAt) >= sentAt) return;
+      log.info("reconnecting the watches, because they did not deliver this node's own change");
+      for (const reflector of [nodes, peers]) reflector.reconnect();
+    });
+  };
   return {
     nodes,
     peers,
@@ -119,7 +132,11 @@ export function connectKubernetes(
       const credentialExpiresAt = expiresAt === undefined ? undefined : expiresAt * 1_000;
       return { ...monitor.status(), credentialExpiresAt, credentialRenews: isBoundToPod };
     },
-    patchLocalNode: (annotations, signal) => patchAnnotations(client, options.hostname, annotations, signal),
+    async patchLocalNode(annotations, signal) {
+      const sentAt = systemClock.now();
+      await patchAnnotations(client, options.hostname, annotations, signal);
+      expectEcho(sentAt);
+    },
     closeConnectionsFrom: (addresses) => client.closeConnectionsFrom(addresses.map(({ text }) => text)),
     start() {
       nodes.start();
@@ -127,6 +144,7 @@ export function connectKubernetes(
       acceptance.start();
     },
     async stop() {
+      cancelEchoCheck();
       await Promise.all([nodes.stop(), peers.stop(), acceptance.stop()]);
       client.close();
     },

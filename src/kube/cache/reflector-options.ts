@@ -78,6 +78,8 @@ export interface Reflector<T> {
   start(): void;
   /** Aborts the watch and lists again, for example after the projection changed. Keeps the store. */
   relist(): void;
+  /** Replaces the current request, because its connection may be dead. A watch resumes where it was. */
+  reconnect(): void;
   /** Idempotent. No callback runs after it resolves. */
   stop(): Promise<void>;
 }

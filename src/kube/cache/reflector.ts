@@ -39,8 +39,9 @@ class ListWatchReflector<T, Raw extends KubeObject> implements Reflector<T> {
   #verifyVersion = false;
   #connected = false;
   #run: { abort: AbortController; done: Promise<void> } | undefined;
-  /** Aborts the current list or watch when `relist` is called. */
-  #relistAbort = new AbortController();
+  /** Aborts the current list or watch when `reconnect` or `relist` is called. */
+  #requestAbort = new AbortController();
+  #mustRelist = false;
 
   synced = false;
   listedAt: number | undefined;
@@ -89,20 +90,23 @@ class ListWatchReflector<T, Raw extends KubeObject> implements Reflector<T> {
 
   relist(): void {
     this.#resourceVersion = undefined;
-    this.#relistAbort.abort(new Error("a relist was requested"));
+    this.#mustRelist = true;
+    this.reconnect();
+  }
+
+  reconnect(): void {
+    this.#requestAbort.abort(new Error("a new request was asked for"));
   }
 
   async #loop(signal: AbortSignal): Promise<void> {
     const retries = new ApiRetryPolicy(this.#random, this.#options.optional);
     while (!signal.aborted) {
-      const relistAbort = new AbortController();
-      this.#relistAbort = relistAbort;
-      const result = await this.#listAndWatch(AbortSignal.any([signal, relistAbort.signal]));
+      if (this.#mustRelist) this.#resourceVersion = undefined;
+      this.#mustRelist = false;
+      this.#requestAbort = new AbortController();
+      const result = await this.#listAndWatch(AbortSignal.any([signal, this.#requestAbort.signal]));
       if (signal.aborted) return;
-      if (relistAbort.signal.aborted) {
-        this.#resourceVersion = undefined;
-        continue;
-      }
+      if (this.#requestAbort.signal.aborted) continue;
       if (result.healthy) retries.succeeded();
       if (result.healthy && result.error === undefined) continue;
       const retryInMs = retries.failed(result.error, this.#clock.elapsed());

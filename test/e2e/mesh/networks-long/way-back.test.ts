@@ -8,6 +8,7 @@ import {
   waitUntilSettled,
 } from "../../../../src/lab/index.ts";
 import { ProxiedCluster } from "../networks/proxied-api.ts";
+import { eventually } from "../networks/support.ts";
 
 const ONE_LAN = `
   - name: cloud
@@ -111,6 +112,14 @@ describe("a stale node finds its way back", { concurrency: 2 }, () => {
       alsoCut: ["server1"],
     });
   });
+});
+
+it("a node that has just joined behind a proxy sees changes, although the new route cut its watches", async (t) => {
+  const { network } = await start(t, TWO_REMOTE_GATEWAYS);
+  const annotations = { "kilo.squat.ai/allowed-location-ips": "10.9.0.0/24" };
+  await network.lab.controlPlane.patchNode("server", { metadata: { annotations } });
+  // A watch times out by itself only after 150 s.
+  await eventually(async () => assert.match(await network.sh("boss", "ip route"), /10\.9\.0\.0/), 75_000);
 });
 
 async function start(t: TestContext, places: string, flag = "--failover=true", isStrict = false) {
