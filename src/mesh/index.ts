@@ -68,7 +68,7 @@ export { awaitsDiscovery } from "./plan/device.ts";
 export type { NestedPrefix, UnresolvedName } from "./plan/diagnostics.ts";
 export * from "./plan/external-peer.ts";
 export type { ForwardedPacket } from "./plan/forwarded.ts";
-export { autoMtu, configuredMtu, innerMtu, MIN_MTU, PADDING } from "./plan/mtu.ts";
+export { autoMtu, configuredMtu, innerMtu, MIN_MTU, PADDING, routeMtu } from "./plan/mtu.ts";
 export { peerRouteProblems } from "./plan/peer-routes.ts";
 export { type Plan, planHost, resolveMesh } from "./plan/plan.ts";
 export type { StaleNode } from "./plan/stale-nodes.ts";

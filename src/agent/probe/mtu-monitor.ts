@@ -6,7 +6,7 @@
 import { setMaxListeners } from "node:events";
 import { type Address, containsPrefix, familyBits } from "../../ip/index.ts";
 import type { HostDriver, Prober } from "../../linux/index.ts";
-import { configuredMtu, innerMtu, type Route } from "../../mesh/index.ts";
+import { configuredMtu, innerMtu, type Route, routeMtu } from "../../mesh/index.ts";
 import type { Clock } from "../../runtime/index.ts";
 import type { Logger } from "../../telemetry/index.ts";
 import type { DeviceStatus, PeerStatus, PublicKey } from "../../wireguard/index.ts";
@@ -72,8 +72,9 @@ export class MtuMonitor {
     const check = await this.#check(plan, peer, before);
     if (check === undefined || this.#stop.signal.aborted) return mtus.cancel(peer);
     mtus.record(peer, check);
-    const mtu = mtus.limitOf(peer) ?? check.configured;
-    if (mtu !== (before ?? check.configured)) {
+    const routed = (limit = check.configured) => routeMtu(limit, plan.mtu ?? limit);
+    const mtu = routed(mtus.limitOf(peer));
+    if (mtu !== routed(before)) {
       const node = nodeName(plan, peer.publicKey);
       const to = node === undefined ? `Peer/${plan.peers.get(peer.publicKey)}` : `Node/${node}`;
       this.#deps.log.info("the MTU of a tunnel has changed", { to, mtu, configured: check.configured });

@@ -148,11 +148,15 @@ export function fitRoutes(
   const fitted = [...routes, ...tunnelRoutes].map((route) => {
     const peer = route.link === "mesh" ? owners.covering(route.destination)[0]?.[1] : undefined;
     const mtu = Math.max((peer && limits.get(peer)) ?? mesh.mtu, MIN_MTU[route.destination.family]);
-    if (mtu >= mesh.mtu) return route;
-    const padded = Math.min(Math.ceil(mtu / PADDING) * PADDING, mesh.mtu);
-    return { ...route, mtu: padded === SLOW_SIZE ? SLOW_SIZE - PADDING : mtu };
+    return mtu < mesh.mtu ? { ...route, mtu: routeMtu(mtu, mesh.mtu) } : route;
   });
   return { routes: fitted, problems };
+}
+
+/** The MTU of the routes into a tunnel that carries packets up to this limit. */
+export function routeMtu(limit: number, linkMtu: number): number {
+  const padded = Math.min(Math.ceil(limit / PADDING) * PADDING, linkMtu);
+  return limit < linkMtu && padded === SLOW_SIZE ? SLOW_SIZE - PADDING : limit;
 }
 
 /** The peers whose path is too small for the link, and what to report about those below 1280. */
