@@ -61,7 +61,12 @@ export class Daemon extends ManagedProcess {
 
   override signal(signal: NodeJS.Signals): void {
     if (!this.running) return;
-    process.kill(this.pid, signal);
+    try {
+      process.kill(this.pid, signal);
+    } catch (error) {
+      // The wrapper's exit is reported a moment after the process has gone.
+      if ((error as NodeJS.ErrnoException).code !== "ESRCH") throw error;
+    }
     // nsenter stops when its child does, but does not resume with it.
     if (signal === "SIGCONT" || signal === "SIGKILL") this.child.kill("SIGCONT");
   }
