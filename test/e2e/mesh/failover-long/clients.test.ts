@@ -59,7 +59,10 @@ describe("clients of a location that changes its leader", () => {
   after(() => lab?.stop());
 
   test("after a cordon, connect moves to the new leader and a static file keeps working", async () => {
-    const file = await kgctlOutput(lab, "showconf", "peer", "static");
+    // The laptop's endpoint appears with the first check-in after it has connected.
+    const staticFile = async () =>
+      (await kgctlOutput(lab, "showconf", "peer", "static")).replace(/^Endpoint = 198\.51\.100\.7:.*\n/m, "");
+    const file = await staticFile();
     const stream = await lab.stream(podOn("a3"), "10.5.0.1");
     await applyFault(lab, { fault: "cordon", host: "a1" });
     await eventually(async () => assert.equal(await leader(), "a2"));
@@ -67,7 +70,7 @@ describe("clients of a location that changes its leader", () => {
     await laptop.reaches(podOn("a3").address);
     await sleep(1000);
     assert.equal((await stream.stop()).lost, 0);
-    assert.equal(await kgctlOutput(lab, "showconf", "peer", "static"), file);
+    assert.equal(await staticFile(), file);
   });
 
   test("connect follows when that leader dies", async (t) => {

@@ -1,9 +1,20 @@
 /** Every gateway fault, between public nodes, behind NAT, and without the API server. */
 import { after, before, describe, test } from "node:test";
-import { assertFailover, FailoverMesh, GATEWAY_FAULTS, NO_FAILBACK } from "../failover/support.ts";
+import {
+  assertFailover,
+  assertImmediateFailover,
+  FailoverMesh,
+  GATEWAY_FAULTS,
+  NO_FAILBACK,
+} from "../failover/support.ts";
 
 // A node behind NAT has a single link. The dead machine comes last, because it stays dead.
-const { "dead machine": deadMachine, "cut uplink": cutUplink, ...others } = GATEWAY_FAULTS;
+const {
+  "dead machine": deadMachine,
+  "cut uplink": cutUplink,
+  "inbound black hole": dropFrom,
+  ...others
+} = GATEWAY_FAULTS;
 
 const SETTINGS = [
   { name: "public nodes", nat: [], isApiDown: false },
@@ -31,6 +42,14 @@ for (const { name, nat, isApiDown } of SETTINGS) {
         await heal();
       });
     }
+
+    test("inbound black hole", async () => {
+      // If b's standby still reached the leader, it would have as much reason to take over as a's.
+      await mesh.settle();
+      const healStandby = await mesh.fault(dropFrom((await mesh.leader("a")) ?? "", "b2"));
+      const heal = await assertImmediateFailover(mesh, dropFrom);
+      await Promise.all([heal(), healStandby()]);
+    });
 
     test("dead machine", async () => {
       await assertFailover(mesh, deadMachine);

@@ -205,6 +205,14 @@ export function assertNoLoss({ lost, outage, recovered, connection }: Disruption
 /** Breaks the active gateway of `a`, and asserts that another one takes over. Returns the repair. */
 export async function assertFailover(mesh: FailoverMesh, fault: (host: string) => FaultSpec): Promise<Heal> {
   await mesh.settle();
+  return assertImmediateFailover(mesh, fault);
+}
+
+/** The same without waiting for the mesh to settle first. */
+export async function assertImmediateFailover(
+  mesh: FailoverMesh,
+  fault: (host: string) => FaultSpec,
+): Promise<Heal> {
   const leader = (await mesh.leader("a")) ?? assert.fail("nobody leads");
   const { heal, ...disruption } = await mesh.disrupt(fault(leader));
   try {
