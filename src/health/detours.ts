@@ -27,7 +27,7 @@ export interface StaleNodeSigns {
   readonly connectedPorts: readonly number[];
   /** Strict reverse path filtering has dropped packets, which may be its own. They leave no other trace. */
   readonly mayBeFiltered: boolean;
-  /** It is a replaced leader, and has completed a handshake on its own tunnel since it went stale. */
+  /** It is a replaced leader, and has lately been heard on its own tunnel. */
   readonly hasSession: boolean;
   /** Whether it answers an echo through the mesh. Needed only if one of the last two is set. */
   readonly answers: boolean;

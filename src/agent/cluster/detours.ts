@@ -7,7 +7,7 @@ import type { Address } from "../../ip/index.ts";
 import type { EchoRequest, TcpConnection } from "../../linux/index.ts";
 import { type HostState, hostRoutesTo, type Plan, type StaleNode } from "../../mesh/index.ts";
 import { WorkQueue } from "../../runtime/index.ts";
-import { isSessionAlive, type PublicKey } from "../../wireguard/index.ts";
+import { isSessionAlive } from "../../wireguard/index.ts";
 import type { AgentDependencies } from "../dependencies.ts";
 import { throughOf } from "../probe/local-targets.ts";
 
@@ -33,8 +33,8 @@ type Dependencies = Pick<
 interface Search {
   readonly node: StaleNode;
   readonly search: DetourSearch;
-  /** Unix seconds. */
-  readonly staleSince: number;
+  /** The last reading of its own peer's counter, and when that last grew, in Unix seconds. */
+  readonly tunnel: { receivedBytes?: number | undefined; heardAt: number };
 }
 
 export class DetourWatch {
@@ -105,10 +105,9 @@ export class DetourWatch {
     const routes = addresses.length === 0 ? [] : hostRoutesTo(state, addresses);
     this.#through = new Map(routes.map((route) => [route.destination.base.text, throughOf(route)]));
     const known = this.#searches;
-    const staleSince = this.#deps.clock.now() / 1000;
     this.#searches = new Map(
       nodes.map((node) => {
-        const previous = known.get(node.name) ?? { search: new DetourSearch(), staleSince };
+        const previous = known.get(node.name) ?? { search: new DetourSearch(), tunnel: { heardAt: 0 } };
         return [node.name, { ...previous, node }];
       }),
     );
@@ -148,12 +147,11 @@ export class DetourWatch {
       byAddress.get(each.remote.text)?.push(each);
     // After a pause, the result covers the time in which no node was stale.
     const mayBeFiltered = (await connections.hasFilteredPackets()) && wasPolling;
-    const handshakes = await this.#handshakesOf(searches.filter(({ node }) => node.isReplacedLeader));
+    await this.#readTunnels(searches.filter(({ node }) => node.isReplacedLeader));
 
-    const observe = async ({ node, search, staleSince }: Search) => {
+    const observe = async ({ node, search, tunnel }: Search) => {
       const own = node.addresses.flatMap(({ text }) => byAddress.get(text) ?? []);
-      const handshake = handshakes.get(node.publicKey) ?? 0;
-      const hasSession = handshake > staleSince && isSessionAlive(handshake, clock.now() / 1000);
+      const hasSession = node.isReplacedLeader && isSessionAlive(tunnel.heardAt, clock.now() / 1000);
       const targets = (hasSession || mayBeFiltered) && !search.bypassesMesh ? node.addresses : [];
       const echoes = await Promise.all(targets.map((target) => this.#answers(target)));
       const signs = {
@@ -181,12 +179,17 @@ export class DetourWatch {
     return (await this.#deps.prober.echo({ target, through, ...ECHO })).kind === "reply";
   }
 
-  /** In Unix seconds. */
-  async #handshakesOf(searches: readonly Search[]): Promise<ReadonlyMap<PublicKey, number>> {
+  /** After a short outage the old session still works, so the next handshake may be three minutes away. */
+  async #readTunnels(searches: readonly Search[]): Promise<void> {
     const device = searches.length === 0 ? undefined : await this.#deps.host.readDevice();
-    const keys = new Set(searches.map(({ node }) => node.publicKey));
-    const peers = device?.peers.filter(({ publicKey }) => keys.has(publicKey));
-    return new Map(peers?.map(({ publicKey, latestHandshake }) => [publicKey, latestHandshake]));
+    const tunnels = new Map(searches.map(({ node, tunnel }) => [node.publicKey, tunnel]));
+    for (const { publicKey, receivedBytes } of device?.peers ?? []) {
+      const tunnel = tunnels.get(publicKey);
+      if (tunnel === undefined) continue;
+      if (receivedBytes > (tunnel.receivedBytes ?? receivedBytes))
+        tunnel.heardAt = this.#deps.clock.now() / 1000;
+      tunnel.receivedBytes = receivedBytes;
+    }
   }
 }
 

@@ -27,6 +27,7 @@ describe("the way back of a stale node", () => {
     await harness.converge();
     harness.peersAnswer = false;
     harness.cluster.silent.add("b1");
+    harness.silentPeers.add(keyOf(3));
   });
 
   afterEach(async () => {
@@ -123,6 +124,15 @@ describe("the way back of a stale node", () => {
     };
     await expectAnswersThrough(keyOf(3));
     await expectAnswersThrough(keyOf(4));
+  });
+
+  it("is the own tunnel of a replaced leader that returns within its old session", async () => {
+    harness.cluster.setNode(nodeOf(B2));
+    await pass(90);
+    assert.equal(tunnelOfB1(), keyOf(4));
+    harness.silentPeers.clear();
+    await pass(40);
+    assert.equal(tunnelOfB1(), keyOf(3));
   });
 
   it("is not changed for a replaced leader that ignores pings, once it has connected", async () => {

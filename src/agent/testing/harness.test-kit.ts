@@ -182,7 +182,8 @@ export class AgentHarness {
   receiveHandshake(key: PublicKey, from: string): void {
     const endpoint = parseEndpoint(from);
     assert.ok(endpoint?.kind === "address");
-    this.#changePeer(key, { endpoint, latestHandshake: Math.floor(Date.now() / 1000) });
+    const receivedBytes = (this.peer(key)?.receivedBytes ?? 0) + 148;
+    this.#changePeer(key, { endpoint, receivedBytes, latestHandshake: Math.floor(Date.now() / 1000) });
   }
 
   endpointOf(key: PublicKey): string | undefined {
