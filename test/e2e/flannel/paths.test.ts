@@ -1,8 +1,16 @@
 /** Steady traffic beside real flanneld, for each granularity, iptables backend and order of starting. */
 import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
-import { allPairs, type Capture, crossPairs, waitUntilSettled } from "../../../src/lab/index.ts";
+import {
+  allPairs,
+  type Capture,
+  crossPairs,
+  type LabHost,
+  waitUntilSettled,
+} from "../../../src/lab/index.ts";
+import type { AgentReport } from "../../../src/status/index.ts";
 import { assertTraffic, captureUnencrypted } from "../add-on/traffic.ts";
+import { eventually } from "../mesh/networks/support.ts";
 import { FlannelCluster } from "./cluster.ts";
 import { Flanneld } from "./flanneld.ts";
 import { flannelScenario, POD_NETWORK, WEB } from "./scenario.ts";
@@ -16,6 +24,16 @@ const CASES = [
 ] as const;
 
 const SERVICE = "10.96.0.10";
+
+/** Without flannel a mesh cannot settle. An agent is ready, or lacks only flannel's link. */
+function waitUntilConfigured(node: LabHost): Promise<void> {
+  return eventually(async () => {
+    const { body } = await (await node.prober()).http("http://127.0.0.1:1107/status");
+    const { mesh, notReady } = JSON.parse(body) as AgentReport;
+    assert.equal(mesh?.nodes.length, 4);
+    assert.match(notReady.join(), /^$|waiting for flannel/);
+  });
+}
 
 for (const { granularity, iptables, first, encapsulate } of CASES) {
   describe(`${granularity}, iptables-${iptables}, --encapsulate=${encapsulate}, ${first} first`, () => {
@@ -40,7 +58,8 @@ for (const { granularity, iptables, first, encapsulate } of CASES) {
     test("all paths work, and keep their source address through the mesh", async () => {
       await cluster.startAgents(cluster.nodes, [`--encapsulate=${encapsulate}`]);
       await cluster.connectPeers();
-      await waitUntilSettled(cluster.nodes, { paths: [] });
+      if (first === "flanneld") await waitUntilSettled(cluster.nodes, { paths: [] });
+      else await Promise.all(cluster.nodes.map(waitUntilConfigured));
       capture = await captureUnencrypted(cluster.lab, WEB);
       if (first === "kg") await flanneld.start(cluster.nodes);
       await cluster.assertAllPaths();

@@ -38,7 +38,7 @@ test("DirectRouting cuts followers off without a leak, and works with --encapsul
   const cluster = await startCluster(t, "flannel-direct-routing");
   const flanneld = new Flanneld(cluster.lab, "nft", { Backend: { Type: "vxlan", DirectRouting: true } });
   await Promise.all([flanneld.start(cluster.nodes), cluster.startAgents()]);
-  await waitUntilSettled(cluster.nodes, { paths: [] });
+  await waitUntilSettled(cluster.nodes, { paths: [], standbys: false });
   const capture = await captureUnencrypted(cluster.lab);
   await cluster.assertClosed(["north-2"], ["south-1", "south-2"]);
   await Promise.all(cluster.nodes.map((node) => node.stopKg()));
@@ -61,7 +61,7 @@ test("flannel on public addresses, without and with internal IPs", async (t) => 
   const force = (node: LabHost, annotations: object) =>
     lab.controlPlane.patchNode(node.name, { metadata: { annotations } });
   for (const node of nodes) await force(node, { "kilo.squat.ai/force-internal-ip": `${publicIP(node)}/32` });
-  await waitUntilSettled(nodes, { paths: [] });
+  await waitUntilSettled(nodes, { paths: [], standbys: false });
   await cluster.connectPeers();
   await cluster.assertPodPaths();
   // The public addresses end in 11 and 12 in the north, and in 21 and 22 in the south.
