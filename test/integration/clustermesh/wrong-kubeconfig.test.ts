@@ -128,9 +128,8 @@ describe("a wrong kubeconfig", () => {
   it("that a proxy routes to an unrelated cluster does not redirect writes in flight", async () => {
     const { hub, b, c } = await startMesh();
     const clusters = new Map([b, c].map((cluster) => [`of-${cluster.name}`, cluster]));
-    let held: Promise<void> | undefined;
     const proxy = await proxyByToken(clusters, async (method) => {
-      if (method === "PATCH") await held;
+      if (method === "PATCH" && b.peers().length > 2) await new Promise(() => {});
     });
     try {
       for (const { name, tokens } of [b, c]) tokens[`of-${name}`] = userOf(`of-${name}`);
@@ -138,7 +137,6 @@ describe("a wrong kubeconfig", () => {
       put("of-b");
       run(hub);
       await untilPeers(b, ["m--a--a-1", "m--a--a-2"]);
-      held = new Promise(() => {});
       for (let index = 3; index <= 20; index++) hub.addNode(`a-${index}`);
       await until("writes", b.peers, (peers) => peers.length > 2);
       put("of-c");
