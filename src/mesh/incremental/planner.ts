@@ -78,6 +78,8 @@ class LastPlan implements PlanBasis {
   readonly #lookups: Lookups;
   readonly #digest: Digest;
   readonly #host: unknown;
+  /** The keys of the nodes outside the topology. No excerpt has them, but a stale leader keeps its tunnel. */
+  readonly #absentKeys: ReadonlySet<PublicKey>;
   #firstUpdatedAt: number | undefined;
   readonly #hashes: Readonly<Record<"node" | "peer", Map<string, string>>>;
 
@@ -92,6 +94,8 @@ class LastPlan implements PlanBasis {
     this.plan = plan;
     this.tunnels = copyTunnels(input);
     this.index = new MeshIndex(plan, facts, input);
+    const keys = facts.nodes.flatMap(({ publicKey }) => publicKey ?? []);
+    this.#absentKeys = new Set(keys.filter((key) => this.index.segmentOf(key) === undefined));
     this.input = {
       ...input,
       ...context,
@@ -206,7 +210,8 @@ class LastPlan implements PlanBasis {
   }
 
   #commit(change: EndpointChange): PlanUpdate | undefined {
-    const update = updatePlan(this, change);
+    const keys = [...change.keys, ...(change.reports?.keys() ?? [])];
+    const update = keys.some((key) => this.#absentKeys.has(key)) ? undefined : updatePlan(this, change);
     if (update === undefined) return undefined;
     this.plan = update.plan;
     this.#lookups.recordPaths(update.addresses, this.pathMtus?.(update.addresses));

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import fc from "fast-check";
-import { key } from "../../../src/mesh/fixtures.test-kit.ts";
+import { K3, key, learned, NOW, node, planInput, twoLocations } from "../../../src/mesh/fixtures.test-kit.ts";
 import {
   applyChanges,
   diffHost,
@@ -80,6 +80,30 @@ describe("incremental planning", () => {
       { ...runs(25), endOnFailure: true },
     );
     assert.ok(incremental > total / 5, `only ${incremental} of ${total} steps were incremental`);
+  });
+
+  it("plans again when a stale leader is heard from another endpoint", () => {
+    const live = {
+      name: "c1",
+      location: "C",
+      key: key(9),
+      endpoint: "192.0.2.1:51820",
+      internalIP: "10.0.2.9/24",
+      podCIDR: "10.244.9.0/24",
+    };
+    // It has no tunnel at first, because its endpoint is the internal IP of a live node.
+    const stale = {
+      lastSeen: NOW - 3600,
+      endpoint: "10.0.2.9:51820",
+      internalIP: "10.0.2.9/24",
+      annotations: { "wireguard-ip": "10.4.0.7/16" },
+    };
+    const input = planInput("a1", {
+      nodes: [...twoLocations({ b1: stale }), node(live)],
+      own: { endpointProgress: new Map() },
+    });
+    const own = { ...input.own, learned: [learned(K3, "192.0.2.9:4000", 5)] };
+    new Subject(input).run(() => ({ input: { ...input, own } }));
   });
 
   it("needs no full plan for the common changes", () => {
