@@ -32,6 +32,7 @@ export class LanEvidence {
   readonly #router = new ProbeHistory();
   #nodes = new Map<string, ProbeHistory>();
   #startedAt: number | undefined;
+  #noCarrierAt = NEVER;
   #period: Period | undefined;
   #unreachable: { from: number; until: number; count: number } | undefined;
 
@@ -105,13 +106,17 @@ export class LanEvidence {
   #extendPeriod(now: number): void {
     const startedAt = this.#startedAt;
     if (startedAt === undefined) return;
+    const { hasCarrier } = this.#context.host;
+    if (!hasCarrier) this.#noCarrierAt = now;
     const provenAt = this.#provenAt();
-    if (provenAt < startedAt || now - provenAt > GAP_MS || !this.#context.host.hasCarrier) {
+    if (provenAt < startedAt || now - provenAt > GAP_MS || !hasCarrier) {
       this.#period = undefined;
       return;
     }
     const from = this.#period?.from ?? (provenAt - startedAt > GAP_MS ? provenAt + RETURN_MS : provenAt);
-    this.#period = { from, until: provenAt };
+    // Even a short loss of carrier can leave the leader's address unresolved.
+    const resolvedAt = this.leader.provenAt < this.#noCarrierAt ? this.#noCarrierAt + RETURN_MS : NEVER;
+    this.#period = { from: Math.max(from, resolvedAt), until: provenAt };
   }
 
   #provenAt(): number {
