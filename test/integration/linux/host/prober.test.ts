@@ -28,17 +28,15 @@ const FAMILIES = [
   { router: "fd01::1", far: "fd02::2", noWayBack: "fd03::2", unknown: "fd09::9", unrouted: "fc00::9" },
 ];
 
-const INGRESS = "filter hook ingress device near";
 const ECHO_REQUEST = "meta l4proto { icmp, icmpv6 } @th,0,8 { 8, 128 }";
 
 /** Firewalls that answer in place of the target. Without a namespace, it is this host's own. */
 const FORGERIES = [
-  ["router", "inet", "filter hook forward", "reject with tcp reset"],
-  ["router", "inet", "filter hook forward", "reject"],
-  ["router", "inet", "nat hook prerouting", "redirect"],
-  ["router", "netdev", INGRESS, "reject"],
-  [undefined, "inet", "filter hook output", "tcp dport 1108 reject with tcp reset"],
-  [undefined, "inet", "filter hook output", "tcp dport 1108 reject"],
+  ["router", "filter hook forward", "reject with tcp reset"],
+  ["router", "filter hook forward", "reject"],
+  ["router", "nat hook prerouting", "redirect"],
+  [undefined, "filter hook output", "tcp dport 1108 reject with tcp reset"],
+  [undefined, "filter hook output", "tcp dport 1108 reject"],
 ] as const;
 
 describe("the prober", () => {
@@ -126,15 +124,23 @@ describe("the prober", () => {
 
     it(`takes no answer that a firewall makes in the name of ${far} for proof of the path`, async () => {
       assert.equal(await prober.connect({ ...request, timeoutMs: 5_000 }), true);
-      for (const [namespace, family, hook, action] of FORGERIES) {
-        await withFirewall(namespace, family, hook, `meta l4proto tcp ${action}`, async () => {
+      for (const [namespace, hook, action] of FORGERIES) {
+        await withFirewall(namespace, hook, `meta l4proto tcp ${action}`, async () => {
           const isForwarded = namespace === "router";
           assert.equal(await prober.connect({ ...request, isForwarded }), false, `${hook}: ${action}`);
         });
       }
-      await withFirewall("router", "netdev", INGRESS, `${ECHO_REQUEST} reject`, async () => {
-        const outcome = await echo(far, { source, isForwarded: true });
-        assert.deepEqual(outcome, { kind: "error", code: "ECONNREFUSED", from: undefined, mtu: undefined });
+      // As `reject` does in the netdev and bridge families, which not every kernel has.
+      const [icmp, ip] = far.includes(":") ? ["icmpv6", "ip6"] : ["icmp", "ip"];
+      const asTarget = `${icmp} type destination-unreachable ${ip} saddr set ${far}`;
+      await withFirewall("router", "filter hook postrouting", asTarget, async () => {
+        await withFirewall("router", "filter hook forward", "meta l4proto tcp reject", async () => {
+          assert.equal(await prober.connect(request), false);
+        });
+        await withFirewall("router", "filter hook forward", `${ECHO_REQUEST} reject`, async () => {
+          const outcome = await echo(far, { source, isForwarded: true });
+          assert.deepEqual(outcome, { kind: "error", code: "ECONNREFUSED", from: undefined, mtu: undefined });
+        });
       });
     });
 
@@ -147,7 +153,7 @@ describe("the prober", () => {
           timeoutMs: 5_000,
         };
         for (const action of ["reject", "reject with tcp reset"]) {
-          await withFirewall(namespace, "inet", "filter hook input", `tcp dport 1108 ${action}`, async () => {
+          await withFirewall(namespace, "filter hook input", `tcp dport 1108 ${action}`, async () => {
             assert.equal(await prober.connect(patient), true, `${namespace}: ${action}`);
           });
         }
@@ -172,15 +178,16 @@ describe("the prober", () => {
 
 async function withFirewall(
   namespace: string | undefined,
-  family: string,
   hook: string,
   rule: string,
   check: () => Promise<void>,
 ): Promise<void> {
+  // Nested calls share the table.
+  const chain = hook.replaceAll(" ", "_");
   const nft = (input: string) =>
     execFileSync("sh", ["-c", `${namespace ? `ip netns exec ${namespace}` : ""} nft '${input}'`]);
-  nft(`table ${family} other { chain c { type ${hook} priority 0; ${rule}; }; }`);
-  await check().finally(() => nft(`delete table ${family} other`));
+  nft(`table inet other { chain ${chain} { type ${hook} priority 0; ${rule}; }; }`);
+  await check().finally(() => nft(`flush chain inet other ${chain}; delete chain inet other ${chain}`));
 }
 
 /** Sockets appear with their inode numbers. The descriptor that lists the folder is closed by then. */
