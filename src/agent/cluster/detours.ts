@@ -33,7 +33,7 @@ type Dependencies = Pick<
 interface Search {
   readonly node: StaleNode;
   readonly search: DetourSearch;
-  /** The last reading of its own peer's counter, and when that last grew, in Unix seconds. */
+  /** The bytes received from this node's WireGuard peer, and the Unix time in seconds when they last increased. */
   readonly tunnel: { receivedBytes?: number | undefined; heardAt: number };
 }
 
@@ -179,7 +179,10 @@ export class DetourWatch {
     return (await this.#deps.prober.echo({ target, through, ...ECHO })).kind === "reply";
   }
 
-  /** After a short outage the old session still works, so the next handshake may be three minutes away. */
+  /**
+   * Records which of these nodes have sent on their own tunnels. It counts received bytes instead of handshakes: a
+   * WireGuard session survives a short outage, so the next handshake may be three minutes away.
+   */
   async #readTunnels(searches: readonly Search[]): Promise<void> {
     const device = searches.length === 0 ? undefined : await this.#deps.host.readDevice();
     const tunnels = new Map(searches.map(({ node, tunnel }) => [node.publicKey, tunnel]));

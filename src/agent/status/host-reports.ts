@@ -11,7 +11,10 @@ import type { PeerStatusWriter } from "./peer-status.ts";
 /** Limits the agents that write their own Event, because one wrong `--subnet` can overlap every host's network. */
 const MAX_EVENT_WRITERS = 200;
 
-/** A host without IPv6 may refuse every Peer. Beyond these, it writes Events only for the conditions that it wrote. */
+/**
+ * Limits the Events of a host that cannot route many Peers, for example because it lacks IPv6. For further Peers,
+ * it writes an Event only if it also set their `Accepted` condition.
+ */
 const MAX_REFUSED_PEERS = 5;
 
 /**

@@ -153,7 +153,7 @@ export function fitRoutes(
   return { routes: fitted, problems };
 }
 
-/** The MTU of the routes into a tunnel that carries packets up to this limit. */
+/** The MTU to set on a tunnel's routes: its limit, or the next smaller size if that avoids `SLOW_SIZE`. */
 export function routeMtu(limit: number, linkMtu: number): number {
   const padded = Math.min(Math.ceil(limit / PADDING) * PADDING, linkMtu);
   return limit < linkMtu && padded === SLOW_SIZE ? SLOW_SIZE - PADDING : limit;

@@ -261,7 +261,7 @@ class KeptPrefixes {
     }
   }
 
-  /** Counts up from the bottom of the subnet, as the node itself probably did. */
+  /** The lowest unused address in the subnet. The stale node has probably chosen the same tunnel address. */
   nextFreeAddress(): Address | undefined {
     while (this.#nextPosition < MAX_POSITION) {
       const address = addressAt(this.#subnet, this.#nextPosition++);
