@@ -12,14 +12,8 @@ import { clientKeyPair } from "../../src/lab/control-plane/certificates.ts";
 import { kubeconfigText } from "../../src/lab/control-plane/control-plane.ts";
 import { type ApiServer, makeCertificates, startApiServer } from "../../src/lab/control-plane/fake/index.ts";
 import { agentPodName } from "../../src/lab/control-plane/objects.ts";
-import { planInput } from "../../src/mesh/fixtures.test-kit.ts";
-import {
-  ANNOTATIONS,
-  type NodeObject,
-  type PeerObject,
-  planHost,
-  versionWithClaim,
-} from "../../src/mesh/index.ts";
+import { planInput, versionWithClaim } from "../../src/mesh/fixtures.test-kit.ts";
+import { ANNOTATIONS, type NodeObject, type PeerObject, planHost } from "../../src/mesh/index.ts";
 import { annotate, CheckIns, HISTORY } from "../agent/api-server.ts";
 import { AGENT_VERSION, checkIn } from "../agent/nodes.ts";
 import { SimulatedAgents } from "./agents.ts";

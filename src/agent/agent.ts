@@ -2,6 +2,8 @@
 import type { Address } from "../ip/index.ts";
 import type { Change } from "../kube/index.ts";
 import {
+  AGENT_LEVEL,
+  agentInfoOf,
   type ClaimEpochs,
   FAILOVER_LEVEL,
   lastSeenOf,
@@ -11,10 +13,6 @@ import {
   type Plan,
   type Problem,
   type Topology,
-  versionWithLevel,
-  versionWithVouches,
-  versionWithWireGuardFailure,
-  vouchesOf,
 } from "../mesh/index.ts";
 import { errorMessage, exponentialBackoff, WorkQueue } from "../runtime/index.ts";
 import {
@@ -305,17 +303,19 @@ export class Agent {
 
     // Plan.
     const wasEligible = this.#eligibility.isEligible(clock.elapsed());
-    const level = this.#options.failover ? undefined : FAILOVER_LEVEL - 1;
-    const vouches = this.#vouches ?? vouchesOf(localNode);
-    const announced = versionWithVouches(versionWithLevel(this.#deps.version, level), vouches);
-    const version = wasEligible ? announced : versionWithWireGuardFailure(announced);
+    const agent = {
+      version: this.#deps.version,
+      level: this.#options.failover ? AGENT_LEVEL : FAILOVER_LEVEL - 1,
+      vouches: this.#vouches ?? agentInfoOf(localNode).vouches,
+      hasWireGuardFailure: !wasEligible,
+    };
     const endpointProgress = this.#deviceWatch.endpointProgress(observed.device);
     const { detours, proxiedServers } = this.#detourWatch;
     const { claims } = this.#switcher;
     const isOnVxlanTrial = this.#vxlanTrial.isOnTrial(localNode);
     const view = {
       localNode,
-      version,
+      agent,
       lastContact,
       liveness,
       isOnVxlanTrial,

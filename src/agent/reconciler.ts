@@ -22,6 +22,7 @@ import {
   isEmptyChange,
   type MeshChange,
   type NodeObject,
+  type OwnAgentInfo,
   type OwnHost,
   overlayOf,
   type Plan,
@@ -63,8 +64,8 @@ export interface ObservedHost {
 export interface ClusterView {
   /** Includes writes that the watch has not delivered yet. */
   readonly localNode: NodeObject;
-  /** The version to publish. */
-  readonly version: string;
+  /** What to announce about this agent. */
+  readonly agent: OwnAgentInfo;
   /** When the API server last responded, in Unix milliseconds. */
   readonly lastContact: number;
   readonly liveness: Liveness;
@@ -136,8 +137,7 @@ export class Reconciler {
   }
 
   plan(observed: ObservedHost, view: ClusterView, endpointProgress: OwnHost["endpointProgress"]): AgentPlan {
-    const { localNode, version, lastContact, liveness, isOnVxlanTrial, claims, detours, proxiedServers } =
-      view;
+    const { localNode, agent, lastContact, liveness, isOnVxlanTrial, claims, detours, proxiedServers } = view;
     const { nodes, peers, acceptance, publicKey, resolve, apiServer, clock } = this.#deps;
     const { hostname, mesh } = this.#options;
     const { now, facts, discovered, state } = observed;
@@ -177,7 +177,7 @@ export class Reconciler {
       },
       {
         publicKey,
-        version: this.#dualStack.announcedVersion(version, localNode, vxlan),
+        agent: { ...agent, vxlan: this.#dualStack.vxlanSupport(localNode, vxlan) },
         discovered,
         cniCompatibilityIP: overlayOf(mesh).announcedAddress(facts.links),
         lastContactBypassedMesh: this.#contactBypassedMesh,

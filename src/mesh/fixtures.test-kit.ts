@@ -6,8 +6,8 @@ import {
   publicKeyFromBytes,
   type SocketEndpoint,
 } from "../wireguard/index.ts";
+import { AGENT_LEVEL, agentAnnotation, formatAgentInfo, recordedClaim } from "./facts/agent-info.ts";
 import { ANNOTATIONS } from "./facts/annotations.ts";
-import { agentAnnotation } from "./facts/mode.ts";
 import { AGENT_ANNOTATION } from "./names.ts";
 import type { NodeObject, PeerObject } from "./objects.ts";
 import type { LearnedEndpoint, MeshOptions, OwnHost, PlanInput } from "./options.ts";
@@ -221,4 +221,12 @@ export function planInput(hostname: string, sketch: InputSketch = {}): PlanInput
 function present<Value>(value: Value | undefined): Value {
   if (value === undefined) throw new TypeError("invalid value in a test fixture");
   return value;
+}
+
+export function versionWithLevel(version: string, level = AGENT_LEVEL): string {
+  return formatAgentInfo({ version, level });
+}
+
+export function versionWithClaim(version: string, epoch: number, location: string): string {
+  return formatAgentInfo({ version, claim: recordedClaim(epoch, location) });
 }

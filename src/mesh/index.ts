@@ -26,6 +26,7 @@ export * from "./changes/leader-switch.ts";
 export * from "./changes/startup.ts";
 export * from "./changes/takeover.ts";
 export * from "./facts/acceptance.ts";
+export * from "./facts/agent-info.ts";
 export * from "./facts/annotation-meanings.ts";
 export {
   ANNOTATIONS,
@@ -37,7 +38,6 @@ export {
   readWithheldKey,
 } from "./facts/annotations.ts";
 export * from "./facts/discover-addresses.ts";
-export * from "./facts/gateway-claim.ts";
 export { parseNode } from "./facts/mesh.ts";
 export * from "./facts/mode.ts";
 export * from "./facts/node.ts";

@@ -1,6 +1,6 @@
 /** How long one agent takes to follow a change of leader, in meshes of up to 5,000 nodes. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { versionWithClaim, versionWithLevel } from "../../../src/mesh/index.ts";
+import { versionWithClaim, versionWithLevel } from "../../../src/mesh/fixtures.test-kit.ts";
 import { type Benchmark, each, type Figure, median, quantity, repeat, using } from "../../harness.ts";
 import { Fleet } from "../fleet.ts";
 import { NODES_PER_LOCATION } from "../nodes.ts";

@@ -10,21 +10,17 @@ import type { Change } from "../../kube/index.ts";
 import {
   AGENT_ANNOTATION,
   ANNOTATIONS,
-  agentLevel,
+  agentInfoOf,
   annotationsOf,
+  announcedVersion,
   apiServerAttempt,
   checkInTiming,
   type HostState,
-  hasClaim,
   lastSeenOf,
   meshMode,
   type NodeObject,
-  reportsNat,
-  reportsWireGuardFailure,
-  runsKilomesh,
   STALE_METRIC,
   vouchedNodes,
-  vxlanSupportOf,
 } from "../../mesh/index.ts";
 import { type Clock, every } from "../../runtime/index.ts";
 import type { ObjectCache } from "../dependencies.ts";
@@ -133,26 +129,19 @@ export class NodeWatch {
 
 /** A new claim needs no reconcile here: the failover runner applies it, and only if it changes a leader. */
 function differsOnlyInCheckIn(a: NodeObject, b: NodeObject): boolean {
-  const isSameAgent = versionOf(a) === versionOf(b) || announcesSame(a, b);
+  const version = announcedVersion(a);
+  const isSameAgent = (version !== undefined && version === announcedVersion(b)) || announcesSame(a, b);
   return isSameAgent && jsonWithoutCheckIn(a) === jsonWithoutCheckIn(b);
 }
 
-/**
- * The agent's version with its suffixes. After a rollback to Kilo the annotation remains, so it is marked as stale
- * to make the rollback count as a change.
- */
-function versionOf(node: NodeObject): string {
-  const text = annotationsOf(node)[AGENT_ANNOTATION] ?? "";
-  return runsKilomesh(node) ? text.slice(0, text.indexOf(" ")) : `stale ${text}`;
-}
-
-function announcesSame(a: NodeObject, b: NodeObject): boolean {
+function announcesSame(previous: NodeObject, node: NodeObject): boolean {
+  const [a, b] = [agentInfoOf(previous), agentInfoOf(node)];
   return (
-    agentLevel(a) === agentLevel(b) &&
-    (hasClaim(b) || !hasClaim(a)) &&
-    reportsNat(a) === reportsNat(b) &&
-    JSON.stringify(vxlanSupportOf(a)) === JSON.stringify(vxlanSupportOf(b)) &&
-    reportsWireGuardFailure(a) === reportsWireGuardFailure(b)
+    a.level === b.level &&
+    (b.claim !== undefined || a.claim === undefined) &&
+    a.isBehindNat === b.isBehindNat &&
+    JSON.stringify(a.vxlan) === JSON.stringify(b.vxlan) &&
+    a.hasWireGuardFailure === b.hasWireGuardFailure
   );
 }
 

@@ -4,6 +4,7 @@ import type { Address } from "../../ip/index.ts";
 import type { PathProber } from "../../linux/index.ts";
 import {
   ANNOTATIONS,
+  agentInfoOf,
   annotationsOf,
   lastSeenOf,
   MAX_VOUCHES,
@@ -14,7 +15,6 @@ import {
   type Segment,
   servingGateway,
   type Topology,
-  vouchesOf,
   vouchTag,
 } from "../../mesh/index.ts";
 import { type Clock, every } from "../../runtime/index.ts";
@@ -77,7 +77,7 @@ export function startVoucher(options: VoucherOptions): () => void {
           : [];
       }),
     );
-    const wasVouched = ({ tag }: { tag: string }) => vouchesOf(own).includes(tag);
+    const wasVouched = ({ tag }: { tag: string }) => agentInfoOf(own).vouches.includes(tag);
     const found = agents.update(rings, clock.elapsed(), clock.now(), wasVouched);
     const late = found.filter(({ name }, index) => found.findIndex((each) => each.name === name) === index);
     for (const each of late) void probe(each).then((isAnswered) => agents.recordProbe(each.name, isAnswered));
@@ -89,7 +89,7 @@ export function startVoucher(options: VoucherOptions): () => void {
       )
       .slice(0, MAX_VOUCHES)
       .map(({ tag }) => tag);
-    if (tags.join() !== (announced ?? vouchesOf(own).join())) options.onChange(tags);
+    if (tags.join() !== (announced ?? agentInfoOf(own).vouches.join())) options.onChange(tags);
     announced = tags.join();
   });
 }

@@ -1,7 +1,7 @@
 /** A mesh with failover: location `a` with a1 to a4, `b` with b1 and b2, and `c` with only c1. */
 import assert from "node:assert/strict";
-import { key, type NodeSketch, node, planInput } from "../../mesh/fixtures.test-kit.ts";
-import { type NodeObject, type PlanInput, planHost, versionWithLevel } from "../../mesh/index.ts";
+import { key, type NodeSketch, node, planInput, versionWithLevel } from "../../mesh/fixtures.test-kit.ts";
+import { type NodeObject, type PlanInput, planHost } from "../../mesh/index.ts";
 import { buildMeshView, type MeshView } from "./view.ts";
 
 export const VERSION = versionWithLevel("test");

@@ -1,7 +1,14 @@
 /** Follows the Node cache for what it says about claims, which is ahead of the last topology. */
 import type { StoredClaim } from "../../health/index.ts";
 import type { Change } from "../../kube/index.ts";
-import { ANNOTATIONS, annotationsOf, claimEpochOf, locationOf, type NodeObject } from "../../mesh/index.ts";
+import {
+  ANNOTATIONS,
+  agentInfoOf,
+  annotationsOf,
+  claimEpochIn,
+  locationOf,
+  type NodeObject,
+} from "../../mesh/index.ts";
 import type { ObjectCache } from "../dependencies.ts";
 
 export class NodeClaims {
@@ -39,7 +46,7 @@ export class NodeClaims {
   }
 
   #epochOf(node: NodeObject): number {
-    return claimEpochOf(node, this.#locationOf(node));
+    return claimEpochIn(agentInfoOf(node), this.#locationOf(node));
   }
 
   /** Only the segment of a whole location has standbys. */

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { key } from "../../mesh/fixtures.test-kit.ts";
-import { CLUSTERMESH_LABELS, PEER_ANNOTATIONS, type PeerObject, versionWithClaim } from "../../mesh/index.ts";
+import { key, versionWithClaim } from "../../mesh/fixtures.test-kit.ts";
+import { CLUSTERMESH_LABELS, PEER_ANNOTATIONS, type PeerObject } from "../../mesh/index.ts";
 import { meshNodes, topologyAt, VERSION, viewAt } from "./fixtures.test-kit.ts";
 import { buildMeshView } from "./view.ts";
 

@@ -1,6 +1,7 @@
 /** Tracks which parts of dual-stack routing this host refuses, so that the next plan does without them. */
 import type { ApplyFailure, HostDriver } from "../../linux/index.ts";
 import {
+  agentInfoOf,
   type DiscoveredAddresses,
   type MeshOptions,
   type NodeObject,
@@ -8,8 +9,7 @@ import {
   nodeFacts,
   type Plan,
   type Unavailable,
-  versionWithVxlan,
-  vxlanSupportOf,
+  type VxlanSupport,
 } from "../../mesh/index.ts";
 
 const OPTIONAL_PARTS: readonly ApplyFailure["part"][] = ["vxlan", "private", "loopback"];
@@ -47,16 +47,12 @@ export class DualStackSupport {
    * Tells neighbours not to send VXLAN packets that this host cannot receive, or may not while it is on trial.
    * Until its first attempt, a restarted agent repeats what its Node says.
    */
-  announcedVersion(
-    version: string,
-    node: NodeObject,
-    link: { isNeeded: boolean; isOnTrial: boolean },
-  ): string {
-    const previous = vxlanSupportOf(node);
+  vxlanSupport(node: NodeObject, link: { isNeeded: boolean; isOnTrial: boolean }): VxlanSupport {
+    const previous = agentInfoOf(node).vxlan;
     this.#lacksVxlan ??= previous.isRefused && !previous.answersProbes;
     const isOnTrial = link.isNeeded && link.isOnTrial;
     const answersProbes = link.isNeeded && !this.#lacksVxlan;
-    return versionWithVxlan(version, { isRefused: this.#lacksVxlan || isOnTrial, answersProbes, isOnTrial });
+    return { isRefused: this.#lacksVxlan || isOnTrial, answersProbes, isOnTrial };
   }
 
   /** Call it before the CNI file is written: the bridge plugin enables forwarding without `accept_ra`. */

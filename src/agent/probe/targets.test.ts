@@ -10,8 +10,9 @@ import {
   planInput,
   prefix,
   twoLocations,
+  versionWithLevel,
 } from "../../mesh/fixtures.test-kit.ts";
-import { planHost, versionWithLevel } from "../../mesh/index.ts";
+import { planHost } from "../../mesh/index.ts";
 import { probeTargets } from "./targets.ts";
 
 function choose(hostname: string, sketch: InputSketch = {}, addresses = ["10.0.1.2"], privateMtu = 1500) {

@@ -2,7 +2,8 @@ import assert from "node:assert/strict";
 import { constants } from "node:os";
 import { afterEach, beforeEach, describe, it } from "node:test";
 import { NetlinkError } from "../../linux/netlink/index.ts";
-import { AGENT_ANNOTATION, agentAnnotation, versionWithLevel } from "../../mesh/index.ts";
+import { versionWithLevel } from "../../mesh/fixtures.test-kit.ts";
+import { AGENT_ANNOTATION, agentAnnotation } from "../../mesh/index.ts";
 import {
   AgentHarness,
   DEFAULTS,

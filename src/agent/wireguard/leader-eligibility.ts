@@ -1,9 +1,9 @@
 import {
   ANNOTATIONS,
+  agentInfoOf,
   annotationsOf,
   type NodeObject,
   type Plan,
-  reportsWireGuardFailure,
   rulesFor,
 } from "../../mesh/index.ts";
 import { isSpareStandby } from "./standby-failures.ts";
@@ -46,7 +46,7 @@ export class LeaderEligibility {
     }
     this.#failingSince ??= now;
     const isPersistent =
-      reportsWireGuardFailure(storedNode) || now - this.#failingSince >= FAILURE_TIMEOUT_MS;
+      agentInfoOf(storedNode).hasWireGuardFailure || now - this.#failingSince >= FAILURE_TIMEOUT_MS;
     if (isPersistent || !wasEligible) this.#cooldownUntil = now + COOLDOWN_MS;
     if (!wasEligible) return !isElectedDespiteFailure(plan);
     // An existing member keeps checking in. A new node waits until it is clear whether it can lead, unless it

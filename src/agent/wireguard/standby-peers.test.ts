@@ -1,7 +1,8 @@
 /** The node under test is a1. Every location has two gateways. */
 import assert from "node:assert/strict";
 import { afterEach, beforeEach, describe, it } from "node:test";
-import { AGENT_ANNOTATION, agentAnnotation, type NodeObject, versionWithLevel } from "../../mesh/index.ts";
+import { versionWithLevel } from "../../mesh/fixtures.test-kit.ts";
+import { AGENT_ANNOTATION, agentAnnotation, type NodeObject } from "../../mesh/index.ts";
 import { keyOf, nodeOf, peerOf } from "../testing/fake-cluster.test-kit.ts";
 import { AgentHarness, mockTimers, restoreTimers } from "../testing/harness.test-kit.ts";
 

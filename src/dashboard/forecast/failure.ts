@@ -2,14 +2,16 @@
 import { evaluateLiveness, MAX_RECORDED_EPOCH } from "../../health/index.ts";
 import {
   AGENT_ANNOTATION,
-  annotationsOf,
+  agentAnnotation,
+  agentInfoOf,
+  formatAgentInfo,
+  lastSeenOf,
   type NodeObject,
   PEER_ANNOTATIONS,
   type PeerFacts,
   type PlanInput,
   type Segment,
   type Topology,
-  vouchesOf,
   vouchTag,
   wantedGateways,
 } from "../../mesh/index.ts";
@@ -68,11 +70,10 @@ function withStaleNode(input: PlanInput, name: string): PlanInput {
 
 /** A neighbour vouches for a late node only while that answers probes. */
 function withoutVouch(node: NodeObject, tag: string): NodeObject {
-  const tags = vouchesOf(node);
-  if (!tags.includes(tag)) return node;
-  const others = tags.filter((each) => each !== tag);
-  const agent = annotationsOf(node)[AGENT_ANNOTATION] ?? "";
-  return annotated(node, AGENT_ANNOTATION, agent.replace(tags.join("."), others.join(".")));
+  const agent = agentInfoOf(node);
+  if (agent.level === 0 || !agent.vouches.includes(tag)) return node;
+  const version = formatAgentInfo({ ...agent, vouches: agent.vouches.filter((each) => each !== tag) });
+  return annotated(node, AGENT_ANNOTATION, agentAnnotation(version, lastSeenOf(node)));
 }
 
 function withFollowingPeers(input: PlanInput, topology: Topology, segment: Segment): PlanInput {

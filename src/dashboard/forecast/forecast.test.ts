@@ -9,15 +9,14 @@ import {
   node,
   peer,
   planInput,
+  versionWithClaim,
+  versionWithLevel,
 } from "../../mesh/fixtures.test-kit.ts";
 import {
   CLUSTERMESH_LABELS,
   type NodeObject,
   PEER_ANNOTATIONS,
   type PeerObject,
-  versionWithClaim,
-  versionWithLevel,
-  versionWithVouches,
   vouchTag,
 } from "../../mesh/index.ts";
 import type { FailureForecast } from "../api/index.ts";
@@ -100,7 +99,7 @@ describe("the new leader", () => {
     const [a1 = assert.fail()] = nodes("a1");
     const overrides = {
       a1: { lastSeen: NOW - 100 },
-      a2: { version: versionWithVouches(VERSION, [vouchTag(a1)]) },
+      a2: { version: `${VERSION}+vouch${vouchTag(a1)}` },
     };
     const result = forecast("a1", "a1 a2 b1", overrides, { peers: [laptopPeer()] });
     assert.deepEqual([result.newLeader?.name, result.movedPeers[0]?.gateway], ["a2", "a2"]);

@@ -1,14 +1,8 @@
 import assert from "node:assert/strict";
 import test from "node:test";
-import { K1, NOW, node, twoLocations } from "../fixtures.test-kit.ts";
-import {
-  AGENT_LEVEL,
-  agentLevel,
-  meshLevel,
-  meshMode,
-  versionWithLevel,
-  versionWithWireGuardFailure,
-} from "./mode.ts";
+import { K1, NOW, node, twoLocations, versionWithLevel } from "../fixtures.test-kit.ts";
+import { AGENT_LEVEL, agentLevel } from "./agent-info.ts";
+import { meshLevel, meshMode } from "./mode.ts";
 
 test("one node with a key but no agent annotation selects mode kilo, even if it is stale", () => {
   assert.equal(meshMode([]), "kilomesh");
@@ -30,7 +24,7 @@ test("a rollback to Kilo invalidates the agent annotation by updating only last-
 test("the mesh has the level of its oldest agent", () => {
   const version = versionWithLevel("1.0.0");
   const current = node({ name: "a", key: K1, version });
-  const broken = node({ name: "b", key: K1, version: versionWithWireGuardFailure(version) });
+  const broken = node({ name: "b", key: K1, version: `${version}+no-tunnel` });
   const newer = node({ name: "c", key: K1, version: "9.0.0+level99" });
   const older = node({ name: "d", key: K1, version: "0.1.0" });
   const kilo = node({ name: "e", key: K1, kilo: true });

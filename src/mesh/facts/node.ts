@@ -25,6 +25,7 @@ import { type CompatibilityRules, type Mode, rulesFor } from "../kilo-compatibil
 import type { NodeObject } from "../objects.ts";
 import type { Granularity } from "../options.ts";
 import { nodeProblem, type Problem, type ProblemReason, quoted } from "../problems.ts";
+import { agentInfoOf, claimEpochIn, type VxlanSupport } from "./agent-info.ts";
 import { ANNOTATION_MEANINGS } from "./annotation-meanings.ts";
 import {
   ANNOTATIONS,
@@ -41,14 +42,6 @@ import {
   readWithheldKey,
 } from "./annotations.ts";
 import { type DiscoveredEndpoint, readDiscoveredEndpoints } from "./discovered-endpoints.ts";
-import { claimEpochOf } from "./gateway-claim.ts";
-import {
-  agentLevel,
-  reportsNat,
-  reportsWireGuardFailure,
-  type VxlanSupport,
-  vxlanSupportOf,
-} from "./mode.ts";
 import { externalEndpoints } from "./nat.ts";
 import { guessAnnotationValue, suggestion } from "./near-misses/suggestions.ts";
 import { nodeAddresses } from "./node-addresses.ts";
@@ -162,11 +155,12 @@ class NodeReader {
     const internalIPs = internalIP === undefined ? [] : [internalIP];
     if (otherIP !== undefined && !isPublic(otherIP) && (this.#context.level ?? 1) >= 2)
       internalIPs.push(interfaceAddress(otherIP, familyBits(otherIP.family)));
+    const agent = agentInfoOf(this.#node);
     return {
       name: this.#node.metadata.name,
       createdAt: creationTime(this.#node.metadata),
       holdsTunnelAddress: (this.#annotations[ANNOTATIONS.wireguardIP] ?? "") !== "",
-      level: agentLevel(this.#node),
+      level: agent.level,
       location,
       endpoints: endpoint === undefined ? [] : [endpoint],
       hasForcedEndpoint,
@@ -180,14 +174,14 @@ class NodeReader {
       podCIDRs,
       lastSeen: lastSeenOf(this.#node),
       leader: this.#leader(),
-      cannotLead: this.#rules.skipsLeaderWithoutWireGuard && reportsWireGuardFailure(this.#node),
-      claimEpoch: claimEpochOf(this.#node, location),
+      cannotLead: this.#rules.skipsLeaderWithoutWireGuard && agent.hasWireGuardFailure,
+      claimEpoch: claimEpochIn(agent, location),
       isCordoned: this.#node.spec?.unschedulable === true,
       persistentKeepalive: this.#keepalive(),
       hasKeepaliveAnnotation:
         readKeepalive(this.#annotations[ANNOTATIONS.persistentKeepalive] ?? "") !== undefined,
-      reportsNat: reportsNat(this.#node),
-      vxlan: vxlanSupportOf(this.#node),
+      reportsNat: agent.isBehindNat,
+      vxlan: agent.vxlan,
       discoveredEndpoints: this.#discoveredEndpoints(),
       allowedLocationIPs: this.#allowedLocationIPs(),
       blocksLocationIPs: this.#read(ANNOTATIONS.blockLocationIPs, readBoolean) ?? true,

@@ -21,7 +21,7 @@ import { checkInPatch, withAnnotations } from "./own-annotations.ts";
 
 const A1: AgentSelf = {
   publicKey: K1,
-  version: "1.0.0",
+  agent: { version: "1.0.0" },
   discovered: {
     internalIP: parseInterfaceAddress("10.0.1.1/24"),
     privateLink: "eth1",
@@ -67,7 +67,10 @@ test("a new agent version writes only a check-in", () => {
   const [, ...others] = twoLocations();
   const { patch } = planAgent(planInput("a1", { nodes: [NEW_A1, ...others] }), A1);
   const nodes = [withAnnotations(NEW_A1, patch ?? {}), ...others];
-  const upgraded = planAgent(planInput("a1", { nodes, now: NOW + 5 }), { ...A1, version: "1.0.1" }).patch;
+  const upgraded = planAgent(planInput("a1", { nodes, now: NOW + 5 }), {
+    ...A1,
+    agent: { version: "1.0.1" },
+  }).patch;
   assert.deepEqual(upgraded, checkInPatch({ now: NOW + 5, version: "1.0.1" }));
 });
 

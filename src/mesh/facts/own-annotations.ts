@@ -5,10 +5,10 @@ import { type Mode, rulesFor } from "../kilo-compatibility.ts";
 import { AGENT_ANNOTATION } from "../names.ts";
 import type { NodeObject } from "../objects.ts";
 import type { Granularity } from "../options.ts";
+import { agentAnnotation, announcedVersion } from "./agent-info.ts";
 import { ANNOTATIONS, annotationsOf, isNoneValue, readBareAddress } from "./annotations.ts";
 import type { DiscoveredAddresses } from "./discover-addresses.ts";
 import { type DiscoveredEndpoint, formatDiscoveredEndpoints } from "./discovered-endpoints.ts";
-import { agentAnnotation, runsKilomesh } from "./mode.ts";
 
 /** As in Kilo, an undefined value is written as an empty string instead of being deleted. */
 export interface OwnAnnotations {
@@ -39,7 +39,7 @@ export const OWN_ANNOTATIONS: readonly string[] = [
 export interface CheckIn {
   /** Unix seconds. */
   readonly now: number;
-  /** The agent's version. Must not contain spaces. */
+  /** See `formatAgentInfo`. */
   readonly version: string;
 }
 
@@ -57,7 +57,7 @@ export function ownAnnotationPatch(
 ): AnnotationPatch | undefined {
   const annotations = annotationsOf(node);
   const changed = Object.entries(formatAnnotations(own)).filter(([name, text]) => annotations[name] !== text);
-  if (changed.length === 0 && announcesVersion(node, checkIn.version)) return undefined;
+  if (changed.length === 0 && announcedVersion(node) === checkIn.version) return undefined;
   return { ...Object.fromEntries(changed), ...checkInPatch(checkIn) };
 }
 
@@ -84,10 +84,6 @@ function formatAnnotations(own: OwnAnnotations): AnnotationPatch {
     [ANNOTATIONS.granularity]: own.granularity,
     [ANNOTATIONS.cniCompatibilityIP]: own.cniCompatibilityIP?.text ?? "",
   };
-}
-
-function announcesVersion(node: NodeObject, version: string): boolean {
-  return runsKilomesh(node) && (annotationsOf(node)[AGENT_ANNOTATION] ?? "").startsWith(`${version} `);
 }
 
 export interface OwnAddresses {

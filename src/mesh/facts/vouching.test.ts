@@ -1,11 +1,10 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { NOW, planInput, twoLocations } from "../fixtures.test-kit.ts";
+import { NOW, planInput, twoLocations, versionWithLevel } from "../fixtures.test-kit.ts";
 import type { NodeObject } from "../objects.ts";
 import { readMesh } from "./mesh.ts";
-import { versionWithLevel } from "./mode.ts";
 import { checkInPatch, withAnnotations } from "./own-annotations.ts";
-import { versionWithVouches, vouchTag } from "./vouching.ts";
+import { vouchTag } from "./vouching.ts";
 
 /** a1 is stale, and a2 vouches for it. */
 function read({ voucherAge = 0, otherLevel = 3 }) {
@@ -15,7 +14,7 @@ function read({ voucherAge = 0, otherLevel = 3 }) {
   const version = versionWithLevel("1.0", 3);
   const nodes = [
     checkIn(a1, 100, version),
-    checkIn(a2, voucherAge, versionWithVouches(version, ["other", vouchTag(a1)])),
+    checkIn(a2, voucherAge, `${version}+vouchother.${vouchTag(a1)}`),
     checkIn(b1, 0, versionWithLevel("1.0", otherLevel)),
   ];
   const { readyNodes, problems } = readMesh(planInput("b1", { nodes }));

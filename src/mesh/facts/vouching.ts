@@ -3,26 +3,14 @@
  * The neighbour lists it in a suffix of its own version, so that everyone who reads the Nodes agrees.
  */
 import { hashText } from "../hash.ts";
-import { AGENT_ANNOTATION } from "../names.ts";
 import type { NodeObject } from "../objects.ts";
+import { agentInfoOf, FAILOVER_LEVEL } from "./agent-info.ts";
 import { ANNOTATIONS, annotationsOf } from "./annotations.ts";
-import { FAILOVER_LEVEL, meshLevel, withSuffix } from "./mode.ts";
-
-/** The number of nodes that one agent can vouch for. */
-export const MAX_VOUCHES = 8;
+import { meshLevel } from "./mode.ts";
 
 /** Identifies a node in few characters. It includes the key, so that it does not apply to a new machine. */
 export function vouchTag(node: NodeObject): string {
   return hashText(`${node.metadata.name} ${annotationsOf(node)[ANNOTATIONS.key]}`).toString(36);
-}
-
-export function versionWithVouches(version: string, tags: readonly string[]): string {
-  return tags.length === 0 ? version : withSuffix(version, `+vouch${tags.join(".")}`);
-}
-
-export function vouchesOf(node: NodeObject): string[] {
-  const tags = /\+vouch([0-9a-z.]+)[+ ]/.exec(annotationsOf(node)[AGENT_ANNOTATION] ?? "")?.[1];
-  return tags?.split(".", MAX_VOUCHES) ?? [];
 }
 
 /**
@@ -35,7 +23,7 @@ export function vouchedNodes(
 ): Set<string> {
   const stale = new Set(nodes.filter(isStale));
   const tags = new Set(
-    stale.size === 0 ? [] : nodes.flatMap((node) => (stale.has(node) ? [] : vouchesOf(node))),
+    stale.size === 0 ? [] : nodes.flatMap((node) => (stale.has(node) ? [] : agentInfoOf(node).vouches)),
   );
   if (tags.size === 0 || meshLevel(nodes) < FAILOVER_LEVEL) return new Set();
   return new Set([...stale].filter((node) => tags.has(vouchTag(node))).map(({ metadata }) => metadata.name));

@@ -1,8 +1,8 @@
 /** Reduces the planner's input to what affects the plan, so that two inputs can be compared cheaply. */
 import { evaluateLiveness, findClockSkew } from "../../health/index.ts";
 import { isLocal } from "../../ip/index.ts";
+import { announcedVersion } from "../facts/agent-info.ts";
 import { ANNOTATIONS, annotationsOf, lastSeenOf } from "../facts/annotations.ts";
-import { runsKilomesh } from "../facts/mode.ts";
 import { checkInTiming, type Mode } from "../kilo-compatibility.ts";
 import { AGENT_ANNOTATION } from "../names.ts";
 import type { NodeObject, PeerObject } from "../objects.ts";
@@ -12,7 +12,7 @@ import type { MeshIndex } from "./mesh-index.ts";
 /** Does not change when the node checks in. */
 export function nodeText(node: NodeObject): string {
   const annotations = annotationsOf(node);
-  const [version] = runsKilomesh(node) ? (annotations[AGENT_ANNOTATION] ?? "").split(" ") : [];
+  const version = announcedVersion(node);
   const stable = { ...annotations, [ANNOTATIONS.lastSeen]: undefined, [AGENT_ANNOTATION]: version };
   return JSON.stringify({ ...node, metadata: { ...node.metadata, annotations: stable } });
 }

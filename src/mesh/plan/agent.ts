@@ -2,11 +2,18 @@
 import type { Liveness } from "../../health/index.ts";
 import { type InterfaceAddress, parseInterfaceAddress } from "../../ip/index.ts";
 import type { PublicKey } from "../../wireguard/index.ts";
+import {
+  agentInfoOf,
+  claimEpochIn,
+  FAILOVER_LEVEL,
+  formatAgentInfo,
+  type OwnAgentInfo,
+  recordedClaim,
+} from "../facts/agent-info.ts";
 import { ANNOTATIONS, annotationsOf, locationOf } from "../facts/annotations.ts";
 import type { DiscoveredAddresses } from "../facts/discover-addresses.ts";
 import { readDiscoveredEndpoints } from "../facts/discovered-endpoints.ts";
-import { claimEpochOf, versionWithClaim } from "../facts/gateway-claim.ts";
-import { agentLevel, FAILOVER_LEVEL, meshMode, reportsNat, versionWithNat } from "../facts/mode.ts";
+import { meshMode } from "../facts/mode.ts";
 import {
   type AnnotationPatch,
   checkInPatch,
@@ -26,8 +33,8 @@ import { type Plan, planHost } from "./plan.ts";
 export interface AgentSelf {
   readonly publicKey: PublicKey;
   readonly discovered: DiscoveredAddresses;
-  /** Must not contain spaces. */
-  readonly version: string;
+  /** The plan adds NAT and the gateway claim. */
+  readonly agent: OwnAgentInfo;
   readonly cniCompatibilityIP?: InterfaceAddress | undefined;
   /** Whether the last contact with the API server bypassed the mesh. */
   readonly lastContactBypassedMesh?: boolean | undefined;
@@ -44,16 +51,16 @@ export interface AgentPlan {
 
 export function planAgent(input: PlanInput, self: AgentSelf, planner = planMember): AgentPlan {
   const own = input.nodes.find(({ metadata }) => metadata.name === input.hostname);
-  if (own === undefined) return { plan: planHost(input), patch: undefined, version: self.version };
+  if (own === undefined)
+    return { plan: planHost(input), patch: undefined, version: formatAgentInfo(self.agent) };
 
   const location = locationOf(own, input.options.topologyLabel) ?? "";
+  const previous = agentInfoOf(own);
   // A claim on the Node outlives the agent, unless an agent without failover has run since.
-  const recorded = agentLevel(own) >= FAILOVER_LEVEL ? claimEpochOf(own, location) : 0;
-  const versionFor = (isBehindNat: boolean, epoch: number) => {
-    const version = isBehindNat ? versionWithNat(self.version) : self.version;
-    return epoch > 0 ? versionWithClaim(version, epoch, location) : version;
-  };
-  const checkIn = { now: input.now, version: versionFor(reportsNat(own), recorded) };
+  const recorded = previous.level >= FAILOVER_LEVEL ? claimEpochIn(previous, location) : 0;
+  const versionFor = (isBehindNat: boolean, epoch: number) =>
+    formatAgentInfo({ ...self.agent, isBehindNat, claim: recordedClaim(epoch, location) });
+  const checkIn = { now: input.now, version: versionFor(previous.isBehindNat, recorded) };
   // The endpoint to announce depends on the mode, which depends on this agent's own annotations.
   const provisional = ownAnnotationPatch(own, announcement(input, self, own, "kilo"), checkIn) ?? {};
   const mode = meshMode(replaceNode(input.nodes, withAnnotations(own, provisional)));
@@ -79,7 +86,7 @@ export function planAgent(input: PlanInput, self: AgentSelf, planner = planMembe
   const { wireguardIP, discoveredEndpoints } = plan.published;
   const desired = { ...announced, publicKey: keyAnnotation, wireguardIP, discoveredEndpoints };
   const epoch = plan.topology.hasFailover ? Math.max(recorded, input.claims?.get(input.hostname) ?? 0) : 0;
-  const version = versionFor(plan.ready ? detectsNat(plan.topology, input.own) : reportsNat(own), epoch);
+  const version = versionFor(plan.ready ? detectsNat(plan.topology, input.own) : previous.isBehindNat, epoch);
   return { plan, patch: ownAnnotationPatch(own, desired, { ...checkIn, version }), version };
 }
 

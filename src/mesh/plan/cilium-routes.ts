@@ -4,7 +4,7 @@
  * ordinary route to it would capture WireGuard's own packets, so a rule selects the tunnel packets by port.
  */
 import { type Address, hostPrefix, type Prefix, parseAddress } from "../../ip/index.ts";
-import { runsKilomesh } from "../facts/mode.ts";
+import { runsKilomesh } from "../facts/agent-info.ts";
 import type { NodeFacts } from "../facts/node.ts";
 import type { Rule } from "../host-state.ts";
 import { MAIN_TABLE, OVERLAY_TABLE, POLICY_TABLE, RULE_PRIORITY } from "../names.ts";

@@ -2,7 +2,6 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { applyChanges } from "../changes/apply.ts";
 import { diffHost, isEmptyChange } from "../changes/diff.ts";
-import { versionWithLevel, versionWithVxlan } from "../facts/mode.ts";
 import {
   address,
   type InputSketch,
@@ -13,6 +12,7 @@ import {
   peer,
   planInput,
   prefix,
+  versionWithLevel,
 } from "../fixtures.test-kit.ts";
 import type { NodeObject } from "../objects.ts";
 import { dropsForwarded } from "../trace/forwarding.ts";
@@ -58,7 +58,7 @@ function cluster({
       internalIP: lan === "ipv6" ? `${v6}/64` : `${v4}/24`,
       podCIDR: podCIDRs[0],
       podCIDRs,
-      version: name === withoutVxlan ? versionWithVxlan(version, { isRefused: true }) : version,
+      version: name === withoutVxlan ? `${version}+no-vxlan` : version,
       kilo: name === kilo,
     });
     return {

@@ -1,10 +1,16 @@
 /** Which gateway an external Peer uses after a failover. */
 import assert from "node:assert/strict";
 import test from "node:test";
-import { versionWithClaim } from "../facts/gateway-claim.ts";
-import { versionWithLevel } from "../facts/mode.ts";
 import { PEER_ANNOTATIONS } from "../facts/peer-gateways.ts";
-import { key, laptopPeer, node, planInput, twoLocations } from "../fixtures.test-kit.ts";
+import {
+  key,
+  laptopPeer,
+  node,
+  planInput,
+  twoLocations,
+  versionWithClaim,
+  versionWithLevel,
+} from "../fixtures.test-kit.ts";
 import { planPeer } from "./external-peer.ts";
 
 /** One location whose elected node is a1. */

@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { containsPrefix } from "../../ip/index.ts";
-import { versionWithLevel } from "../facts/mode.ts";
 import {
   address,
   type InputSketch,
@@ -13,6 +12,7 @@ import {
   planInput,
   prefix,
   twoLocations,
+  versionWithLevel,
 } from "../fixtures.test-kit.ts";
 import { meshGraph } from "../graph/model.ts";
 import { CLUSTERMESH_LABELS } from "../names.ts";

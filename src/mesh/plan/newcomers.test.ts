@@ -1,7 +1,6 @@
 /** A newer Node or Peer never takes the traffic of an incumbent, and is named in a problem. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { versionWithLevel } from "../facts/mode.ts";
 import { nodeFacts } from "../facts/node.ts";
 import {
   K1,
@@ -16,6 +15,7 @@ import {
   peer,
   planInput,
   twoLocations,
+  versionWithLevel,
 } from "../fixtures.test-kit.ts";
 import type { NodeObject, PeerObject } from "../objects.ts";
 import { segmentLeaders } from "../topology/leader.ts";

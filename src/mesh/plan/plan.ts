@@ -1,9 +1,9 @@
 /** Plans one host: its desired state, the annotations to publish, and the problems to report. */
 import { type Address, containsAddress, type InterfaceAddress, interfaceAddress } from "../../ip/index.ts";
 import type { PublicKey } from "../../wireguard/index.ts";
+import { FAILOVER_LEVEL } from "../facts/agent-info.ts";
 import type { DiscoveredEndpoint } from "../facts/discovered-endpoints.ts";
 import { type MeshFacts, readMesh } from "../facts/mesh.ts";
-import { FAILOVER_LEVEL } from "../facts/mode.ts";
 import type { NodeFacts } from "../facts/node.ts";
 import type { CniState, HostState, MeshLink } from "../host-state.ts";
 import type { Mode } from "../kilo-compatibility.ts";

@@ -2,7 +2,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { formatEndpoint } from "../../wireguard/index.ts";
-import { versionWithLevel } from "../facts/mode.ts";
 import {
   endpoint,
   type InputSketch,
@@ -12,6 +11,7 @@ import {
   node,
   peer,
   prefix,
+  versionWithLevel,
 } from "../fixtures.test-kit.ts";
 import type { NodeObject } from "../objects.ts";
 import type { EndpointProgress } from "../options.ts";

@@ -10,8 +10,9 @@
  * on it, and agents that know nothing of trials respect it too.
  */
 import { type Address, addressAt, type Family, hostPrefix } from "../../ip/index.ts";
+import { agentInfoOf, agentLevel } from "../facts/agent-info.ts";
 import { locationOf } from "../facts/annotations.ts";
-import { agentLevel, hasKey, vxlanSupportOf } from "../facts/mode.ts";
+import { hasKey } from "../facts/mode.ts";
 import type { NodeFacts } from "../facts/node.ts";
 import type { Route, Rule } from "../host-state.ts";
 import { POLICY_TABLE, RULE_PRIORITY } from "../names.ts";
@@ -52,14 +53,14 @@ export function startsVxlanTrial(
   topologyLabel: string,
 ): boolean {
   const usesOldPath = (node: NodeObject) =>
-    hasKey(node) && (agentLevel(node) < DUAL_STACK_LEVEL || vxlanSupportOf(node).isOnTrial);
+    hasKey(node) && (agentLevel(node) < DUAL_STACK_LEVEL || agentInfoOf(node).vxlan.isOnTrial);
   if (hasKey(own)) return usesOldPath(own);
   const location = locationOf(own, topologyLabel);
   const neighbours = [...nodes].filter(
     (node) => hasKey(node) && locationOf(node, topologyLabel) === location,
   );
   // A node that has no use for VXLAN answers no probes, and says nothing about the outcome of a trial.
-  const tested = neighbours.filter((node) => vxlanSupportOf(node).answersProbes);
+  const tested = neighbours.filter((node) => agentInfoOf(node).vxlan.answersProbes);
   return neighbours.length > 0 && (tested.length > 0 ? tested : neighbours).every(usesOldPath);
 }
 

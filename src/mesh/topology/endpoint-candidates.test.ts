@@ -307,14 +307,14 @@ describe("a host without a public address", () => {
   });
 
   it("announces NAT once it is seen at a foreign address, and keeps announcing it", () => {
-    const announced = (nodes: NodeObject[], own = version) => {
-      const self = { publicKey: K1, version: own, discovered: {} };
+    const announced = (nodes: NodeObject[], hasWireGuardFailure = false) => {
+      const self = { publicKey: K1, agent: { version, hasWireGuardFailure }, discovered: {} };
       return planAgent(planInput("a", { nodes, own: hostOfA() }), self).version;
     };
     const seen = observer({ [K1]: "198.51.100.7" });
     assert.equal(announced([a(), observer()]), "test+level2");
     assert.equal(announced([a(), seen]), "test+level2+nat");
-    assert.equal(announced([a(), seen], `${version}+no-tunnel`), "test+level2+nat+no-tunnel");
+    assert.equal(announced([a(), seen], true), "test+level2+nat+no-tunnel");
     assert.equal(announced([a({ version: `${version}+nat` }), observer()]), "test+level2+nat");
   });
 });

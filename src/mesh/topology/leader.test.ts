@@ -1,11 +1,10 @@
 import assert from "node:assert/strict";
 import test from "node:test";
-import { versionWithWireGuardFailure } from "../facts/mode.ts";
 import { twoLocations } from "../fixtures.test-kit.ts";
 import { topologyOf } from "./topology.test-kit.ts";
 
 test("a node with broken WireGuard leads only if all members have it broken, or in a mixed mesh", () => {
-  const version = versionWithWireGuardFailure("test");
+  const version = "test+no-tunnel";
   const leader = (overrides: Parameters<typeof twoLocations>[0]) =>
     topologyOf({ nodes: twoLocations(overrides), hostname: "b1" }).segments[0]?.leader.name;
   assert.deepEqual(

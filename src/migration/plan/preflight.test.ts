@@ -1,7 +1,14 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { key, NOW, type NodeSketch, node, planInput } from "../../mesh/fixtures.test-kit.ts";
-import { versionWithClaim, versionWithLevel } from "../../mesh/index.ts";
+import {
+  key,
+  NOW,
+  type NodeSketch,
+  node,
+  planInput,
+  versionWithClaim,
+  versionWithLevel,
+} from "../../mesh/fixtures.test-kit.ts";
 import { INSTALLED, kiloContainer, kiloDaemonSet, ownDaemonSet, SIDECAR } from "./fixtures.test-kit.ts";
 import { type DaemonSet, findInstallations } from "./objects.ts";
 import { type PreflightInput, preflight } from "./preflight.ts";

@@ -1,8 +1,8 @@
 /** Checks that the agents agree on their settings and version. */
 import { networkOf, parseInterfaceAddress } from "../../ip/index.ts";
 import {
-  AGENT_ANNOTATION,
   ANNOTATIONS,
+  agentInfoOf,
   annotationsOf,
   compareBytes,
   type NodeObject,
@@ -62,9 +62,7 @@ function settings({ input: { options } }: MeshEvidence): Setting[] {
     {
       code: "version-mixed",
       name: "version",
-      // The annotation's version has suffixes for the agent's level and for a WireGuard failure.
-      read: (_agent, node) =>
-        runsKilomesh(node) ? annotationsOf(node)[AGENT_ANNOTATION]?.split(/[ +]/)[0] : undefined,
+      read: (_agent, node) => (runsKilomesh(node) ? agentInfoOf(node).version : undefined),
     },
   ];
 }

@@ -1,12 +1,8 @@
 /** How the controller follows a failover. Each cluster is one location, and the tests play its agents. */
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
-import {
-  agentAnnotation,
-  PEER_ANNOTATIONS,
-  versionWithClaim,
-  versionWithLevel,
-} from "../../../src/mesh/index.ts";
+import { versionWithClaim, versionWithLevel } from "../../../src/mesh/fixtures.test-kit.ts";
+import { agentAnnotation, PEER_ANNOTATIONS } from "../../../src/mesh/index.ts";
 import { sleep, type TestCluster, until } from "./clusters.ts";
 import { readyOf, untilPeers, untilReady, useMeshFixture } from "./fixture.ts";
 

@@ -14,8 +14,10 @@ import {
   prefix,
   twoLocations,
   twoLocationsWithNat,
+  versionWithClaim,
+  versionWithLevel,
 } from "../../../mesh/fixtures.test-kit.ts";
-import { type PlanInput, planHost, versionWithClaim, versionWithLevel } from "../../../mesh/index.ts";
+import { type PlanInput, planHost } from "../../../mesh/index.ts";
 import { encodeLines } from "../../framework/lines.ts";
 import { warningsText } from "../../output/warnings.ts";
 import { exportNode, exportPeer, nodeConfig, peerConfig } from "./configs.ts";

@@ -1,12 +1,14 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { key, laptopPeer, planInput, twoLocations } from "../../../mesh/fixtures.test-kit.ts";
 import {
-  CLUSTERMESH_LABELS,
-  PEER_ANNOTATIONS,
+  key,
+  laptopPeer,
+  planInput,
+  twoLocations,
   versionWithClaim,
   versionWithLevel,
-} from "../../../mesh/index.ts";
+} from "../../../mesh/fixtures.test-kit.ts";
+import { CLUSTERMESH_LABELS, PEER_ANNOTATIONS } from "../../../mesh/index.ts";
 import { answer, report, statusOf, tunnelTo } from "../../../status/cluster/fixtures.test-kit.ts";
 import type { FailoverStatus } from "../../../status/index.ts";
 import { encodeLines } from "../../framework/lines.ts";

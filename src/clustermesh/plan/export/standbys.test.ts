@@ -1,7 +1,8 @@
 /** Which standbys a target gets, and which gateway represents a location. */
 import assert from "node:assert/strict";
 import test from "node:test";
-import { agentAnnotation, readAcceptance, versionWithClaim, versionWithLevel } from "../../../mesh/index.ts";
+import { versionWithClaim, versionWithLevel } from "../../../mesh/fixtures.test-kit.ts";
+import { agentAnnotation, readAcceptance } from "../../../mesh/index.ts";
 import {
   A,
   A1,

@@ -13,9 +13,9 @@ import {
   AGENT_ANNOTATION,
   ANNOTATIONS,
   agentAnnotation,
+  announcedVersion,
   lastSeenOf,
   type NodeObject,
-  runsKilomesh,
   withoutVouched,
 } from "../../../mesh/index.ts";
 import type { Clock } from "../../../runtime/index.ts";
@@ -148,11 +148,12 @@ export class NodeSource implements ClusterSource {
 function withoutCheckInTimes(node: NodeObject): Record<string, string> {
   const {
     [ANNOTATIONS.lastSeen]: lastSeen,
-    [AGENT_ANNOTATION]: agent,
+    [AGENT_ANNOTATION]: _agent,
     ...rest
   } = node.metadata.annotations ?? {};
   if (lastSeen === undefined) return rest;
-  const version = agent?.split(" ")[0] ?? "";
-  const ours = runsKilomesh(node) ? { [AGENT_ANNOTATION]: agentAnnotation(version, PLACEHOLDER_TIME) } : {};
+  const version = announcedVersion(node);
+  const ours =
+    version !== undefined ? { [AGENT_ANNOTATION]: agentAnnotation(version, PLACEHOLDER_TIME) } : {};
   return { ...rest, ...ours, [ANNOTATIONS.lastSeen]: String(PLACEHOLDER_TIME) };
 }

@@ -7,7 +7,16 @@ import {
   networkOf,
   type Prefix,
 } from "../../../../src/ip/index.ts";
-import { address, key, meshOptions, NOW, node, prefix } from "../../../../src/mesh/fixtures.test-kit.ts";
+import {
+  address,
+  key,
+  meshOptions,
+  NOW,
+  node,
+  prefix,
+  versionWithClaim,
+  versionWithLevel,
+} from "../../../../src/mesh/fixtures.test-kit.ts";
 import {
   type ClaimEpochs,
   type MeshOptions,
@@ -15,8 +24,6 @@ import {
   type PeerObject,
   type Plan,
   planHost,
-  versionWithClaim,
-  versionWithLevel,
 } from "../../../../src/mesh/index.ts";
 import type { PublicKey } from "../../../../src/wireguard/index.ts";
 
