@@ -207,7 +207,7 @@ export class Agent {
   start(): void {
     this.#stopHostWatch = this.#deps.host.watch((event) => {
       this.#switcher.handleDrift(event);
-      if (event.kind !== "links" && event.kind !== "firewall") this.#routeDrifts.seen += 1;
+      if (["routes", "rules", "overrun"].includes(event.kind)) this.#routeDrifts.seen += 1;
       this.#queue.add();
     });
     this.#nodeWatch.start();

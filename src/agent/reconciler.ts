@@ -12,6 +12,7 @@ import {
   type AgentPlan,
   apiServerAttempt,
   type DiscoveredAddresses,
+  describeForeignRouting,
   diffHost,
   type HostChanges,
   type HostState,
@@ -321,7 +322,8 @@ export class Reconciler {
   #describeHost({ facts, discovered, device }: ObservedHost): OwnHost {
     const { publicKey, privateKey, apiServer } = this.#deps;
     const { interface: meshLink } = this.#options;
-    const otherLinks = facts.links.filter(({ name }) => ![meshLink, IPIP_LINK, VXLAN_LINK].includes(name));
+    const isOwnLink = (name: string) => [meshLink, IPIP_LINK, VXLAN_LINK].includes(name);
+    const otherLinks = facts.links.filter(({ name }) => !isOwnLink(name));
     const { isCniLink } = overlayOf(this.#options.mesh);
     const privateLink = facts.links.find(({ name }) => name === discovered.privateLink);
     const { internalIP } = discovered;
@@ -336,6 +338,7 @@ export class Reconciler {
       connected: otherLinks.flatMap(({ name, addresses }) =>
         isCniLink(name) ? [] : addresses.map(networkOf),
       ),
+      ...describeForeignRouting(facts.foreign, facts.links, (name) => isOwnLink(name) || isCniLink(name)),
       links: facts.links,
       family: facts.defaultRoute?.family,
       gateway: facts.defaultRoute?.gateway,

@@ -4,6 +4,7 @@ import type {
   CniState,
   Firewall,
   FirewallChange,
+  ForeignRouting,
   ForwardedPacket,
   HostAddress,
   HostChanges,
@@ -85,7 +86,6 @@ export interface HostDriver {
   readonly mutations: number;
   /** Reads only the WireGuard device, for handshakes and learned endpoints. Cheaper than `read`. */
   readDevice(): Promise<DeviceStatus | undefined>;
-  /** Reads the inputs for address discovery and MTU selection. */
   facts(): Promise<HostFacts>;
   /**
    * The MTU of the route to each address, or undefined if it has none outside the mesh. The results are
@@ -119,10 +119,11 @@ export interface HostDriver {
  * A hint to read the host again.
  *
  * - `links`: a link or address changed. The kernel may have removed IPv4 routes with it, without an event.
+ * - `foreign`: another program changed a route or rule of its own. Those of kg are intact.
  * - `overrun`: events were lost, so anything may have changed.
  */
 export interface DriftEvent {
-  readonly kind: "links" | "routes" | "rules" | "firewall" | "overrun";
+  readonly kind: "links" | "routes" | "rules" | "firewall" | "foreign" | "overrun";
 }
 
 /** An operation that failed. */
@@ -153,7 +154,7 @@ export interface Removal {
   readonly failures: readonly ApplyFailure[];
 }
 
-/** The inputs for address discovery and MTU selection. */
+/** The parts of the host that kg does not own, but plans with. */
 export interface HostFacts {
   readonly links: readonly LinkFact[];
   /**
@@ -168,6 +169,7 @@ export interface HostFacts {
         readonly gateway?: Address | undefined;
       }
     | undefined;
+  readonly foreign: ForeignRouting;
 }
 
 export interface LinkFact {

@@ -12,7 +12,7 @@
 
 export { adoptKiloCniFile, createCniFile } from "./cni/config-file.ts";
 export { installCniPlugins } from "./cni/plugins.ts";
-export { POD_BRIDGE, type PodBridge, removePodBridge } from "./cni/pod-bridge.ts";
+export { type PodBridge, removePodBridge } from "./cni/pod-bridge.ts";
 export { replaceFile } from "./cni/replace-file.ts";
 export * from "./drivers.ts";
 export { isPortTaken } from "./failures.ts";

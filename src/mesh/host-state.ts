@@ -90,12 +90,16 @@ export interface Rule {
   readonly priority: number;
   readonly from?: Prefix | undefined;
   readonly to?: Prefix | undefined;
-  readonly inputLink?: LinkRole | undefined;
+  readonly inputLink?: "mesh" | undefined;
+  /** The name of any other input link. `lo` selects the packets that this host sends. */
+  readonly inputName?: string | undefined;
   /** Matches only UDP packets to this port. Such a rule is for IPv4, and needs no prefix. */
   readonly udpPort?: number | undefined;
   /** Matches only UDP packets that this host sends from this port. */
   readonly sourcePort?: number | undefined;
   readonly table: number;
+  /** If the table's best route has a prefix of at most this length, the next rule applies instead. */
+  readonly suppressLength?: number | undefined;
 }
 
 /** The nftables sets. They hold everything that grows with the mesh, so the number of rules stays fixed. */

@@ -67,6 +67,7 @@ export { apiServerAttempt } from "./plan/api-server-path.ts";
 export { awaitsDiscovery } from "./plan/device.ts";
 export type { NestedPrefix, UnresolvedName } from "./plan/diagnostics.ts";
 export * from "./plan/external-peer.ts";
+export { describeForeignRouting } from "./plan/foreign-routing.ts";
 export type { ForwardedPacket } from "./plan/forwarded.ts";
 export { autoMtu, configuredMtu, innerMtu, MIN_MTU, PADDING, routeMtu } from "./plan/mtu.ts";
 export { peerRouteProblems } from "./plan/peer-routes.ts";

@@ -8,6 +8,9 @@ export const ROUTE_PROTOCOL = 171;
 
 export const MAIN_TABLE = 254;
 
+/** The kernel's table for the host's own addresses. */
+export const LOCAL_TABLE = 255;
+
 /** Kilo's table for encapsulated internal IPs. It also holds `unreachable` routes that apply only to pods. */
 export const POLICY_TABLE = 1107;
 
@@ -39,6 +42,9 @@ export const IPIP_LINK = "kilo-ipip";
 
 /** The link that encapsulates what IPIP cannot: IPv6 packets, and all packets on an IPv6 network. */
 export const VXLAN_LINK = "kilo-vxlan";
+
+/** The same name as in Kilo, so that pods stay connected when kg replaces Kilo's agent. */
+export const POD_BRIDGE = "kube-bridge";
 
 /** The registered port of VXLAN-GPE. */
 export const VXLAN_PORT = 4790;

@@ -6,6 +6,7 @@ import type { BlockList } from "./blocked/list.ts";
 import type { ReleaseRequest } from "./blocked/release-requests.ts";
 import type { Acceptance } from "./facts/acceptance.ts";
 import type { MeshFacts } from "./facts/mesh.ts";
+import type { Rule } from "./host-state.ts";
 import type { NodeObject, PeerObject } from "./objects.ts";
 import type { Problem } from "./problems.ts";
 
@@ -70,6 +71,12 @@ export interface OwnHost {
   readonly location?: { readonly address: Address; readonly mtu: number } | undefined;
   /** The networks on this host's links, except those that Kilomesh or the CNI manages. */
   readonly connected?: readonly Prefix[] | undefined;
+  /**
+   * The networks that other programs route for all of this host's packets, in the main table or in one that is
+   * consulted before it. Default routes do not count, and neither do routes over the links of Kilomesh or the CNI.
+   */
+  readonly routed?: readonly Prefix[] | undefined;
+  readonly foreign?: ForeignRouting | undefined;
   /** All links of this host. Undefined if unknown. */
   readonly links?: readonly HostLink[] | undefined;
   /** The family of the default route, which is preferred for DNS endpoints. Defaults to 4. */
@@ -87,6 +94,28 @@ export interface OwnHost {
   /** Problems that the agent found while it observed this host. */
   readonly problems?: readonly Problem[] | undefined;
   readonly unavailable?: Unavailable | undefined;
+}
+
+/** The routes and policy rules of other programs, and the kernel's own. */
+export interface ForeignRouting {
+  readonly routes: readonly ForeignRoute[];
+  /** In the order in which the kernel evaluates them. Only rules that look up a table. */
+  readonly rules: readonly ForeignRule[];
+}
+
+export interface ForeignRoute {
+  readonly destination: Prefix;
+  readonly table: number;
+  /** As `ip route` shows it. */
+  readonly metric: number;
+  /** Undefined for a route that forwards nothing, such as `blackhole` or `throw`. */
+  readonly link: string | undefined;
+}
+
+export interface ForeignRule extends Omit<Rule, "udpPort" | "sourcePort"> {
+  readonly family: Family;
+  /** The first selector that `Rule` cannot express, as `ip rule` names it, such as `fwmark`. */
+  readonly otherSelector?: string | undefined;
 }
 
 export interface PathMtu {

@@ -1,6 +1,6 @@
 /** Collects what the planner needs to know about this host in order to choose MTUs. */
-import { type HostDriver, type HostFacts, POD_BRIDGE } from "../../linux/index.ts";
-import { autoMtu, type HostState, type OwnHost, type Problem } from "../../mesh/index.ts";
+import type { HostDriver, HostFacts } from "../../linux/index.ts";
+import { autoMtu, type HostState, type OwnHost, POD_BRIDGE, type Problem } from "../../mesh/index.ts";
 import type { AgentOptions } from "../options.ts";
 
 /** An explicit `--mtu` replaces what the links and routes suggest, so none is looked up. */

@@ -5,9 +5,9 @@ import { basename, join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { type Prefix, parsePrefix } from "../../ip/index.ts";
 import type { CniState } from "../../mesh/index.ts";
+import { POD_BRIDGE } from "../../mesh/index.ts";
 import { errorMessage } from "../../runtime/index.ts";
 import type { CniFile } from "../drivers.ts";
-import { POD_BRIDGE } from "./pod-bridge.ts";
 import { replaceFile } from "./replace-file.ts";
 
 /** The same path that Kilo uses. */

@@ -1,12 +1,9 @@
 /** The pod bridge. The CNI bridge plugin creates it for the first pod, and never resizes or removes it. */
 import { readdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
-import type { CniState } from "../../mesh/index.ts";
+import { type CniState, POD_BRIDGE } from "../../mesh/index.ts";
 import { findLink, listLinks, mtuRequest, removeLinkRequest } from "../links/links.ts";
 import { NETLINK_ROUTE, NetlinkSocket } from "../netlink/index.ts";
-
-/** The same name as in Kilo, so that pods stay connected when kg replaces Kilo's agent. */
-export const POD_BRIDGE = "kube-bridge";
 
 /** Adds the MTU of the bridge, if there is one, to the state of the CNI file. Throws NetlinkError. */
 export function withBridgeMtu(socket: NetlinkSocket, cni: CniState): CniState {

@@ -1,6 +1,6 @@
 /** The chains that clamp the TCP MSS, so that connections fit their path even where ICMP errors are dropped. */
 import type { LinkRole } from "../../mesh/index.ts";
-import { POD_BRIDGE } from "../cni/pod-bridge.ts";
+import { POD_BRIDGE } from "../../mesh/index.ts";
 import { type FixedChain, MANGLE_PRIORITY, rule } from "./rules.ts";
 
 /** The prefix of the encapsulation links. */

@@ -120,6 +120,7 @@ class Host implements HostDriver {
       [...this.#pendingRouteKeys].filter((key) => !this.#ownRouteKeys.has(key)),
     );
     this.#events?.resetAddresses(addresses);
+    this.#events?.expectRoutes(routes);
     for (const link of links) this.#events?.expectLink(link);
     const tunnel = links.owned("tunnel");
     const vxlan = links.get("vxlan");
@@ -326,6 +327,7 @@ class Host implements HostDriver {
 
   #setRoutes(routes: readonly Route[], hasMesh: boolean): ApplyFailure[] {
     this.#pendingRouteKeys = new Set(routes.map(routeKey));
+    this.#events?.expectRoutes(routes);
     const links = LinksByRole.read(this.#socket, this.#links);
     // Another program's link may have the same name. Packets routed through it could leave unencrypted.
     if (!hasMesh) links.exclude("mesh");

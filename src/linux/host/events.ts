@@ -1,5 +1,7 @@
 /** Detects drift from rtnetlink events, ignoring kg's own changes and changes that do not affect it. */
-import { MAIN_TABLE, ROUTE_PROTOCOL, routeKey } from "../../mesh/index.ts";
+import { isCatchAll, type Prefix } from "../../ip/index.ts";
+import { LOCAL_TABLE, MAIN_TABLE, ROUTE_PROTOCOL, type Route, routeKey } from "../../mesh/index.ts";
+import { systemClock } from "../../runtime/index.ts";
 import type { DriftEvent, LinkNames } from "../drivers.ts";
 import { type LinkAddress, parseAddressMessage } from "../links/addresses.ts";
 import { isHostAddress } from "../links/host-addresses.ts";
@@ -15,6 +17,7 @@ import {
 } from "../netlink/index.ts";
 import * as rt from "../netlink/rtnetlink.ts";
 import { type KernelRoute, parseRoute } from "../routes/codec.ts";
+import { PacedReports } from "../routes/foreign.ts";
 import { parseRule } from "../routes/rules.ts";
 
 const GROUPS = [
@@ -61,6 +64,11 @@ export class HostEvents {
   /** For each link name, its current state and the states that kg is about to cause, oldest first. */
   readonly #links = new Map<string, string[]>();
   readonly #addresses = new Set<string>();
+  /** The `blockOf` each route that kg has had. */
+  readonly #ownBlocks = new Set<number>();
+  /** Paced separately, so that a busy routing daemon does not delay the response to a new rule. */
+  readonly #foreignRoutes = new PacedReports(systemClock, () => this.#options.onDrift("foreign"));
+  readonly #foreignRules = new PacedReports(systemClock, () => this.#options.onDrift("foreign"));
 
   constructor(options: EventOptions) {
     this.#options = options;
@@ -95,8 +103,15 @@ export class HostEvents {
     for (const address of addresses) if (!address.linkLocal) this.#addresses.add(addressKey(address));
   }
 
+  /** Records routes that kg observed or requested. */
+  expectRoutes(routes: readonly Route[]): void {
+    for (const { destination } of routes) this.#ownBlocks.add(blockOf(destination));
+  }
+
   close(): void {
     this.#stop();
+    this.#foreignRoutes.close();
+    this.#foreignRules.close();
   }
 
   #handle(message: NetlinkMessage): void {
@@ -117,7 +132,9 @@ export class HostEvents {
         break;
       case rt.RTM_NEWRULE:
       case rt.RTM_DELRULE:
-        if (!own && parseRule(message)?.protocol === ROUTE_PROTOCOL) this.#options.onDrift("rules");
+        if (own) break;
+        if (parseRule(message)?.protocol === ROUTE_PROTOCOL) this.#options.onDrift("rules");
+        else this.#foreignRules.changed();
         break;
       case rt.RTM_NEWNETCONF:
         if (isAboutForwarding(message)) this.#options.onForwardingChange();
@@ -140,7 +157,11 @@ export class HostEvents {
 
   /** Also matches links with an address: one that lost its role while down may regain it when it comes up. */
   #isRelevant({ name, index }: Link): boolean {
-    if (this.#options.names.roleOf(name) !== undefined) return true;
+    return this.#options.names.roleOf(name) !== undefined || this.#hasAddress(index);
+  }
+
+  /** The links of pods have none. */
+  #hasAddress(index: number): boolean {
     return [...this.#addresses].some((key) => key.startsWith(`${index} `));
   }
 
@@ -164,6 +185,13 @@ export class HostEvents {
     const route = parseRoute(message);
     if (route === undefined) return;
     if (this.#affectsMesh(route, message)) this.#options.onDrift("routes");
+    else if (this.#mayCompete(route)) this.#foreignRoutes.changed();
+  }
+
+  /** A cheap test of whether a foreign route could overlap one of kg's. The planner decides. */
+  #mayCompete({ table, link, destination }: KernelRoute): boolean {
+    if (table === LOCAL_TABLE || (link !== undefined && !this.#hasAddress(link))) return false;
+    return isCatchAll(destination) || this.#ownBlocks.has(blockOf(destination));
   }
 
   #affectsMesh(route: KernelRoute, message: NetlinkMessage): boolean {
@@ -180,6 +208,11 @@ function isAboutForwarding({ payload }: NetlinkMessage): boolean {
   const attributes = readAttributes(payload.subarray(NETCONF_HEADER));
   const link = readI32(attributes.get(NETCONFA_IFINDEX));
   return link === NETCONFA_IFINDEX_ALL && attributes.has(NETCONFA_FORWARDING);
+}
+
+/** Identifies the /8 that contains the prefix. */
+function blockOf({ base }: Prefix): number {
+  return base.family === 4 ? base.value >>> 24 : 256 + Number(base.value >> 120n);
 }
 
 function stateOf(link: Pick<Link, "index" | "up" | "mtu">): string {

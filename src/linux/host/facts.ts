@@ -1,19 +1,29 @@
-/** Reads the inputs for address discovery and MTU selection. */
+/** Reads the inputs that kg does not own: links, addresses, and the routing of other programs. */
 import { readFile } from "node:fs/promises";
-import { MAIN_TABLE, ROUTE_PROTOCOL } from "../../mesh/index.ts";
+import { MAIN_TABLE } from "../../mesh/index.ts";
 import type { HostFacts, LinkFact, LinkNames } from "../drivers.ts";
 import { type LinkAddress, listAddresses } from "../links/addresses.ts";
 import { isHostAddress } from "../links/host-addresses.ts";
 import { type Link, listLinks } from "../links/links.ts";
-import { isNetlinkError, type NetlinkSocket } from "../netlink/index.ts";
-import { FAMILIES } from "../netlink/rtnetlink.ts";
-import { type KernelRoute, listRoutes } from "../routes/codec.ts";
+import type { NetlinkSocket } from "../netlink/index.ts";
+import type { KernelRoute } from "../routes/codec.ts";
+import { listForeignRoutes, toForeignRoute } from "../routes/foreign.ts";
+import { readForeignRules } from "../routes/rules.ts";
 
-/** Reads links, addresses and the default route. Throws NetlinkError. */
+/** Throws NetlinkError. */
 export function readFacts(socket: NetlinkSocket, names: LinkNames): HostFacts {
   const addresses = listAddresses(socket);
   const links = listLinks(socket).map((link) => toFact(link, addresses));
-  return { links, defaultRoute: findDefaultRoute(socket, links, names) };
+  const linkNames = new Map(links.map(({ index, name }) => [index, name]));
+  const routes = listForeignRoutes(socket);
+  return {
+    links,
+    defaultRoute: findDefaultRoute(routes, links, names),
+    foreign: {
+      routes: routes.map((route) => toForeignRoute(route, linkNames)),
+      rules: readForeignRules(socket, names),
+    },
+  };
 }
 
 /** Whether this network namespace forwards IPv4 packets. */
@@ -28,42 +38,19 @@ function toFact(link: Link, addresses: readonly LinkAddress[]): LinkFact {
   return { ...link, addresses: own.map((address) => address.cidr) };
 }
 
-/** Ignores kg's routes and the mesh link. Otherwise the derived MTU would shrink with every reconcile. */
+/** Ignores the mesh link. Otherwise the derived MTU would shrink with every reconcile. */
 function findDefaultRoute(
-  socket: NetlinkSocket,
+  routes: readonly KernelRoute[],
   links: readonly LinkFact[],
   names: LinkNames,
 ): HostFacts["defaultRoute"] {
-  for (const family of FAMILIES) {
-    const candidates = listDefaultRoutes(socket, family)
-      .filter((route) => route.kind === "unicast" && !route.dead)
-      .filter((route) => route.protocol !== ROUTE_PROTOCOL)
-      .sort((a, b) => a.metric - b.metric)
-      .flatMap((route) => {
-        const link = links.find(({ index }) => index === route.link);
-        return link
-          ? [
-              {
-                link: link.name,
-                mtu: Math.min(link.mtu, route.mtu ?? link.mtu),
-                family,
-                gateway: route.gateway,
-              },
-            ]
-          : [];
-      });
-    const best = candidates.find(({ link }) => names.roleOf(link) !== "mesh");
-    if (best !== undefined) return best;
+  const candidates = routes
+    .filter(({ table, destination }) => table === MAIN_TABLE && destination.length === 0)
+    .sort((a, b) => a.family - b.family || a.metric - b.metric);
+  for (const { family, gateway, mtu, link: index } of candidates) {
+    const link = links.find((each) => each.index === index);
+    if (link !== undefined && names.roleOf(link.name) !== "mesh")
+      return { link: link.name, mtu: Math.min(link.mtu, mtu ?? link.mtu), family, gateway };
   }
   return undefined;
-}
-
-function listDefaultRoutes(socket: NetlinkSocket, family: 4 | 6): KernelRoute[] {
-  try {
-    return listRoutes(socket, { family, table: MAIN_TABLE, length: 0 });
-  } catch (error) {
-    // The address family is disabled or has no routes.
-    if (isNetlinkError(error, "ENOENT", "EAFNOSUPPORT", "EOPNOTSUPP")) return [];
-    throw error;
-  }
 }

@@ -29,7 +29,7 @@ export function enableIPv6Forwarding(
   let isEnabled = false;
   try {
     isEnabled = read("all/forwarding") !== "0";
-    const defaults = listAllRoutes(socket, { table: MAIN_TABLE, length: 0 });
+    const defaults = listAllRoutes(socket, { table: MAIN_TABLE, selects: ([, length]) => length === 0 });
     // If another program, such as the CNI's bridge plugin, has enabled forwarding, an advertised default route is
     // gone or will expire.
     const hasStaticRoute = defaults.some(({ family, protocol }) => family === 6 && protocol !== RTPROT_RA);

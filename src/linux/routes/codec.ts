@@ -92,24 +92,20 @@ export interface RouteFilter {
   readonly protocol?: number | undefined;
   readonly exceptProtocol?: number | undefined;
   readonly table?: number | undefined;
-  /** The prefix length of the destination. 0 selects default routes. */
-  readonly length?: number | undefined;
-  /** Selects routes with global scope and no further setting, such as an MTU or a TOS. */
-  readonly plain?: boolean | undefined;
+  /** Sees each message before it is parsed, which costs far more. */
+  readonly selects?: ((payload: Uint8Array) => boolean) | undefined;
 }
 
 /** Lists matching routes. Older kernels ignore dump filters, so this filters again. Throws NetlinkError. */
 export function listRoutes(socket: NetlinkSocket, filter: RouteFilter): KernelRoute[] {
-  const { family, protocol = 0, table = 0, length } = filter;
+  const { family, protocol = 0, table = 0, selects } = filter;
   const payload = routeHeader({ family: familyNumber(family), table, protocol, scope: 0, type: 0 });
   if (table > 255) payload.attributeU32(RTA_TABLE, table);
   const request = { type: RTM_GETROUTE, payload: payload.finish(), what: `list IPv${family} routes` };
   return socket.dumpAs(request, (message) => {
-    // Check the header first, so that finding the default route does not parse thousands of others.
-    if (length !== undefined && message.payload[1] !== length) return undefined;
     if (protocol !== 0 && message.payload[5] !== protocol) return undefined;
     if (message.payload[5] === filter.exceptProtocol) return undefined;
-    if (filter.plain && !isPlain(message.payload)) return undefined;
+    if (selects?.(message.payload) === false) return undefined;
     const route = parseRoute(message);
     if (route === undefined || route.family !== family) return undefined;
     return table === 0 || route.table === table ? route : undefined;
@@ -128,7 +124,8 @@ const PLAIN_ATTRIBUTES = [
   RTA_PREF,
 ];
 
-function isPlain(payload: Uint8Array): boolean {
+/** Whether the route has global scope and no further setting, such as an MTU or a TOS. */
+export function isPlain(payload: Uint8Array): boolean {
   const [, , sourceLength, tos, , , scope] = payload;
   let plain = sourceLength === 0 && tos === 0 && scope === RT_SCOPE_UNIVERSE;
   eachAttribute(payload, ROUTE_HEADER, (type) => {
@@ -336,7 +333,7 @@ function typeOf(route: RouteSpec): number {
   return route.kind === "unicast" ? RTN_UNICAST : RTN_UNREACHABLE;
 }
 
-function metricToKernel(family: Family, metric: number): number {
+export function metricToKernel(family: Family, metric: number): number {
   return family === 6 && metric === 0 ? V6_DEFAULT_METRIC : metric;
 }
 

@@ -19,9 +19,9 @@ import {
   NLM_F_CREATE,
   NLM_F_REPLACE,
 } from "../netlink/index.ts";
-import { addRouteRequest, type KernelRoute, type RouteSpec } from "./codec.ts";
+import { addRouteRequest, isPlain, type KernelRoute, type RouteSpec } from "./codec.ts";
 import { formatRoute, listAllRoutes } from "./routes.ts";
-import { adoptRuleRequests, formatRule, listUnmarkedRules } from "./rules.ts";
+import { adoptRuleRequests, listUnmarkedRules } from "./rules.ts";
 
 const RTPROT_KERNEL = 2;
 /** What a route gets if its author names no protocol, as flannel does. */
@@ -34,7 +34,7 @@ export function readKiloCandidates(): KiloCandidates {
     const links = listLinks(socket);
     const names = new Map(links.map(({ index, name }) => [index, name]));
     const tunnel = links.find(({ name }) => name === KILO_TUNNEL);
-    const routes = listAllRoutes(socket, { protocol: RTPROT_STATIC, plain: true }).flatMap((route) => {
+    const routes = listAllRoutes(socket, { protocol: RTPROT_STATIC, selects: isPlain }).flatMap((route) => {
       const link = names.get(route.link ?? 0);
       const { destination, table, gateway, source, onlink, metric } = route;
       return link === undefined || metric !== 0 ? [] : { destination, table, link, gateway, source, onlink };
@@ -54,19 +54,10 @@ export function readKiloCandidates(): KiloCandidates {
  */
 export function adoptKiloRouting(routes: readonly StaticRoute[], rules: readonly UnmarkedRule[]): void {
   withSocket((socket) => {
-    for (const rule of rules) {
-      const text = formatRule(
-        { ...rule, inputLink: rule.inputLink ? "mesh" : undefined },
-        () => rule.inputLink,
-      );
-      for (const request of adoptRuleRequests(
-        { ...rule, family: rule.to?.family ?? 4 },
-        `adopt rule ${text}`,
-      )) {
-        // An interrupted adoption may have added the copy already.
-        const error = socket.batch([request])[0]?.error;
-        if (error !== undefined && !isNetlinkError(error, "EEXIST")) throw error;
-      }
+    for (const request of rules.flatMap(adoptRuleRequests)) {
+      // An interrupted adoption may have added the copy already.
+      const error = socket.batch([request])[0]?.error;
+      if (error !== undefined && !isNetlinkError(error, "EEXIST")) throw error;
     }
     // An administrator may have put a route with the same key in front of Kilo's.
     replaceRoutes(socket, routes, ROUTE_PROTOCOL, (existing, { link, gateway }) => {

@@ -68,6 +68,8 @@ export class MemoryHost implements HostDriver {
   device: DeviceStatus | undefined;
   firewall: Firewall | undefined;
   cni: CniState | undefined;
+  /** Only reported. Unlike the routes in `kernel`, these conflict with nothing. */
+  foreign: HostFacts["foreign"] = { routes: [], rules: [] };
   /** Simulates a userspace WireGuard implementation that reports no peers. */
   losePeersOnRead = false;
   /** Routes that do not use the private link, by the text of the endpoint's address. */
@@ -134,7 +136,8 @@ export class MemoryHost implements HostDriver {
       addresses: [...link.addresses],
     }));
     const uplink = this.kernel.links.get("private");
-    return { links, defaultRoute: uplink && { link: uplink.name, mtu: uplink.mtu, family: 4 } };
+    const defaultRoute = uplink && ({ link: uplink.name, mtu: uplink.mtu, family: 4 } as const);
+    return { links, defaultRoute, foreign: this.foreign };
   }
 
   learnedMtu(): undefined {

@@ -194,8 +194,19 @@ function isSameRoute(a: Route, b: Route): boolean {
   );
 }
 
-export function ruleKey({ priority, from, to, inputLink, udpPort, sourcePort, table }: Rule): string {
-  return `${priority} ${from?.text} ${to?.text} ${inputLink} ${udpPort} ${sourcePort} ${table}`;
+export function ruleKey(rule: Rule): string {
+  const { priority, from, to, inputLink, inputName, udpPort, sourcePort, table, suppressLength } = rule;
+  return [
+    priority,
+    from?.text,
+    to?.text,
+    inputLink,
+    inputName,
+    udpPort,
+    sourcePort,
+    table,
+    suppressLength,
+  ].join(" ");
 }
 
 /** Includes the prefix length: the kernel treats another length as another address. */

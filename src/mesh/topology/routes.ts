@@ -57,7 +57,7 @@ type TunnelDetails = Pick<CandidateRoute, "tunnelEndpoint" | "towards">;
 export interface CandidateRule {
   readonly from?: Prefix | undefined;
   readonly to: Prefix;
-  readonly inputLink?: LinkRole | undefined;
+  readonly inputLink?: "mesh" | undefined;
   readonly table: number;
 }
 
