@@ -75,6 +75,7 @@ export { type Plan, planHost, resolveMesh } from "./plan/plan.ts";
 export type { StaleNode } from "./plan/stale-nodes.ts";
 export { startsVxlanTrial, type VxlanProbe, type VxlanTrial } from "./plan/vxlan-trial.ts";
 export * from "./problems.ts";
+export * from "./steps.ts";
 export type { EndpointCandidate, EndpointChoice } from "./topology/endpoint-candidates.ts";
 export * from "./topology/gateways.ts";
 export { type SegmentWithLeader, segmentLeaders } from "./topology/leader.ts";

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { evaluateLiveness, type Observations } from "../../health/index.ts";
 import { NOW, type NodeSketch, planInput, twoLocations } from "../fixtures.test-kit.ts";
+import { finish } from "../steps.ts";
 import { readMesh } from "./mesh.ts";
 
 const HOUR = 3600;
@@ -24,7 +25,7 @@ function observe(
     receivedAt: received && new Map(Object.entries(received)),
     ...input,
   });
-  const facts = readMesh(planInput("a1", { nodes: twoLocations(overrides), now, liveness }));
+  const facts = finish(readMesh(planInput("a1", { nodes: twoLocations(overrides), now, liveness })));
   return {
     alive: facts.readyNodes.map(({ name }) => name),
     problems: facts.problems.map(({ object, reason, message }) => {
@@ -120,7 +121,7 @@ describe("another node's clock is wrong", () => {
 
   it("with only two nodes, the skew is reported on the other node", () => {
     const nodes = twoLocations({ a2: { lastSeen: NOW + HOUR } }).slice(0, 2);
-    const { problems } = readMesh(planInput("a1", { nodes }));
+    const { problems } = finish(readMesh(planInput("a1", { nodes })));
     assert.deepEqual(
       problems.map(({ object }) => `${object.kind} ${object.name}`),
       ["Node a2"],

@@ -4,6 +4,7 @@ import { checkInTiming, type Mode, rulesFor } from "../kilo-compatibility.ts";
 import type { NodeObject } from "../objects.ts";
 import type { PlanInput } from "../options.ts";
 import { nodeProblem, type Problem } from "../problems.ts";
+import { mapInSteps, type Steps } from "../steps.ts";
 import { meshLevel, meshMode } from "./mode.ts";
 import { locationNearMisses, nodeNearMisses } from "./near-misses/index.ts";
 import { type NodeContext, type NodeFacts, nodeFacts } from "./node.ts";
@@ -33,15 +34,15 @@ export interface MeshFacts {
   readonly problems: readonly Problem[];
 }
 
-export function readMesh(input: PlanInput): MeshFacts {
+export function* readMesh(input: PlanInput): Steps<MeshFacts> {
   if (input.facts !== undefined) return input.facts;
   const mode = meshMode(input.nodes);
   const level = meshLevel(input.nodes);
   const context = { mode, level, topologyLabel: input.options.topologyLabel };
   const liveness = input.liveness ?? evaluateLiveness({ now: input.now });
   const timing = checkInTiming(mode);
-  const nodes = input.nodes.map((object) => parseNode(object, context));
-  const peers = input.peers.map((object) => peerFacts(object, input.accepts, mode));
+  const nodes = yield* mapInSteps(input.nodes, (object) => parseNode(object, context));
+  const peers = yield* mapInSteps(input.peers, (object) => peerFacts(object, input.accepts, mode));
 
   const allNodes = nodes.map(({ facts }) => facts);
   const allPeers = peers.map(({ facts }) => facts);

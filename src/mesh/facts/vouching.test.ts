@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { NOW, planInput, twoLocations, versionWithLevel } from "../fixtures.test-kit.ts";
 import type { NodeObject } from "../objects.ts";
+import { finish } from "../steps.ts";
 import { readMesh } from "./mesh.ts";
 import { checkInPatch, withAnnotations } from "./own-annotations.ts";
 import { vouchTag } from "./vouching.ts";
@@ -17,7 +18,7 @@ function read({ voucherAge = 0, otherLevel = 3 }) {
     checkIn(a2, voucherAge, `${version}+vouchother.${vouchTag(a1)}`),
     checkIn(b1, 0, versionWithLevel("1.0", otherLevel)),
   ];
-  const { readyNodes, problems } = readMesh(planInput("b1", { nodes }));
+  const { readyNodes, problems } = finish(readMesh(planInput("b1", { nodes })));
   const reasons = problems.filter(({ object }) => object.name === "a1").map(({ reason }) => reason);
   return [readyNodes.some(({ name }) => name === "a1"), reasons];
 }

@@ -61,10 +61,13 @@ export function isApiServerStale({ nodes, own, liveness, options }: PlanInput, m
     [...(own.apiServer ?? []), ...(own.proxiedApiServers ?? [])].map(({ text }) => text),
   );
   const context = { mode, level: meshLevel(nodes), topologyLabel: options.topologyLabel };
-  const owners = nodes
-    .map((node) => parseNode(node, context).facts)
-    .filter(({ hosts }) => hosts.some(({ base }) => servers.has(base.text)));
-  return owners.length > 0 && owners.every((node) => liveness?.isAlive(node, checkInTiming(mode)) === false);
+  const isServer = (node: NodeObject) =>
+    parseNode(node, context).facts.hosts.some(({ base }) => servers.has(base.text));
+  const isStale = (node: NodeObject) =>
+    liveness?.isAlive({ name: node.metadata.name, lastSeen: lastSeenOf(node) }, checkInTiming(mode)) ===
+    false;
+  // Every check-in replaces a Node object, so parsing the live ones would take long on every resync.
+  return nodes.filter(isStale).some(isServer) && nodes.filter(isServer).every(isStale);
 }
 
 /**

@@ -12,6 +12,7 @@ import type { Granularity, MeshOptions, PlanInput } from "../options.ts";
 import { isAddOn } from "../overlay/index.ts";
 import { NextHops } from "../overlay/next-hops.ts";
 import { type Problem, sortProblems } from "../problems.ts";
+import { finish, type Steps } from "../steps.ts";
 import { tunnelAddressProblems } from "../topology/numbering.ts";
 import { candidateRouting } from "../topology/routes.ts";
 import {
@@ -107,10 +108,17 @@ export interface PublishedByPlan {
 
 /** The result depends only on the input, and not on the order of its objects. */
 export function planHost(input: PlanInput): Plan {
-  const resolved = resolveMesh(input);
+  return finish(planHostInSteps(input));
+}
+
+/** The input must not change until the last step. */
+export function* planHostInSteps(input: PlanInput): Steps<Plan> {
+  const resolved = yield* resolveMeshInSteps(input);
+  yield;
   const { options, topology: liveTopology, problems } = resolved;
   const extended = withStaleNodes(resolved, input);
   const { topology, ownership, staleNodes, added, followerIPs } = extended;
+  yield;
   const facts = withoutShadowingPrefixes(resolved.facts, ownership.claims, input.hostname);
   const ownAddresses = [
     ...(topology.ownNode?.internalIPs ?? []).map(({ address }) => address),
@@ -127,11 +135,13 @@ export function planHost(input: PlanInput): Plan {
   const asLeader = sourcesIf(endpointAsLeader(topology));
   const asFollower = sourcesIf(undefined);
   const underlay = new Underlay(topology, input.own, detouredAddresses(extended, input));
+  yield;
   const candidates = withoutInternalEndpoints(
     withoutPodRules(candidateRouting(topology, options, nextHops), followerIPs),
     topology,
     input.own,
   );
+  yield;
   const localNetworks = new LocalNetworks(topology, ownership, input.own);
   const filtered = hostRouting(localNetworks.protect(candidates), {
     ownership,
@@ -148,6 +158,7 @@ export function planHost(input: PlanInput): Plan {
     ],
     underlay,
   });
+  yield;
   const dualStack = planDualStack(
     { ...(topology.leader ? asLeader : asFollower), input, nextHops },
     filtered.routes,
@@ -155,7 +166,9 @@ export function planHost(input: PlanInput): Plan {
   const routing = { ...filtered, routes: dualStack.routes };
 
   const { refused } = routing;
+  yield;
   const vicinity = vicinityOf(facts, topology);
+  yield;
   const unreachable = planUnreachable({
     facts,
     vicinity,
@@ -170,6 +183,7 @@ export function planHost(input: PlanInput): Plan {
     now: input.now,
     blocksNeighbours: cniRoutesNeighbours(input),
   });
+  yield;
   const hops = gatewayHops(topology, nextHops);
   const guard = guardForwarded({
     facts,
@@ -183,6 +197,7 @@ export function planHost(input: PlanInput): Plan {
     defaultGateway: input.own.gateway,
     forHostsOnly: followerIPs,
   });
+  yield;
   const sized = { ...input, own: { ...input.own, mtu: linkMtu(facts, vicinity, input) } };
   const overlayInput = { input: sized, facts, topology, vicinity, options };
   const overlay = planOverlay(overlayInput);
@@ -191,9 +206,12 @@ export function planHost(input: PlanInput): Plan {
   // The firewall is planned as if these routes existed, so that their traffic cannot take the default route.
   const usable = [...routing.routes, ...cilium.routes].filter(({ link }) => !waitingFor || link !== "tunnel");
   const unresolved = unresolvedNames(liveTopology, input.resolve);
+  yield;
   const mesh = meshLink(extended, sized, cilium.allowedIPs);
+  yield;
   const fitted = fitRoutes(usable, mesh, input, topology.leader);
   // A follower's firewall cannot tell the way to its leader from the default route, so parts need a fallback.
+  yield;
   const fallbacks = splitUnreachable(
     unreachable.routes,
     facts,
@@ -203,11 +221,14 @@ export function planHost(input: PlanInput): Plan {
   const probe = probeRouting(topology);
   const vxlan = planVxlanTrial(liveTopology, new NextHops(liveTopology, options, input.own), input.own);
   const planned = outrankCniRoutes([...fitted.routes, ...fallbacks, ...guard.routes], overlayInput);
+  yield;
   const outer = underlayRouting(topology, input.own, ownership.claims, planned, mesh?.device.listenPort);
+  yield;
   const { routes, handover } = planHandover(
     [...planned, ...probe.routes, ...vxlan.routes, ...outer.routes, ...staleMarks(extended)],
     { nextHops, asLeader, asFollower },
   );
+  yield;
   const state: HostState = {
     mesh,
     tunnel,
@@ -241,6 +262,7 @@ export function planHost(input: PlanInput): Plan {
     }),
     cni: cniState(facts, sized),
   };
+  yield;
   return {
     state,
     mode: facts.mode,
@@ -284,10 +306,17 @@ export function planHost(input: PlanInput): Plan {
 
 /** The steps that plans for hosts and for external Peers share: facts, topology and ownership. */
 export function resolveMesh(input: PlanInput) {
-  const facts = withoutClones(readMesh(input), input);
+  return finish(resolveMeshInSteps(input));
+}
+
+function* resolveMeshInSteps(input: PlanInput) {
+  const read = yield* readMesh(input);
+  yield;
+  const facts = withoutClones(read, input);
+  yield;
   const { hostname, now, own, resolve } = input;
   const options = effectiveOptions(input.options, facts.mode);
-  const topology = buildTopology({
+  const topology = yield* buildTopology({
     hostname,
     now,
     resolve,
@@ -308,7 +337,9 @@ export function resolveMesh(input: PlanInput) {
     prefersPrivate: own.prefersPrivate,
   });
   const claimed = nodeClaims(topology);
+  yield;
   const ownership = resolveOwners(topology, claimed, options);
+  yield;
   const problems = [
     ...facts.problems,
     ...topologyProblems(topology),

@@ -9,6 +9,7 @@ import type { Mode } from "../kilo-compatibility.ts";
 import { POLICY_TABLE } from "../names.ts";
 import type { NodeObject, PeerObject } from "../objects.ts";
 import type { LearnedEndpoint, MeshOptions, Resolve } from "../options.ts";
+import { finish } from "../steps.ts";
 import type { CandidateRoute, CandidateRouting, CandidateRule } from "./routes.ts";
 import { buildTopology, type Topology } from "./topology.ts";
 
@@ -29,7 +30,7 @@ export function topologyOf(sketch: TopologySketch): Topology {
   const nodes = sketch.nodes.map(
     (object) => nodeFacts(object, { mode, topologyLabel: options.topologyLabel }).facts,
   );
-  return buildTopology({
+  const steps = buildTopology({
     hostname: sketch.hostname,
     mode,
     granularity: options.granularity,
@@ -42,6 +43,7 @@ export function topologyOf(sketch: TopologySketch): Topology {
     learned: sketch.learned ?? [],
     resolve: sketch.resolve ?? (() => undefined),
   });
+  return finish(steps);
 }
 
 const DEVICES = { mesh: "kilo", private: "priv", tunnel: "tunl", vxlan: "vxlan" } as const;

@@ -18,6 +18,7 @@ import type { NodeFacts } from "../facts/node.ts";
 import type { ReadyNode, ReadyPeer } from "../facts/readiness.ts";
 import { type Mode, rulesFor } from "../kilo-compatibility.ts";
 import type { LearnedEndpoint, OwnHost } from "../options.ts";
+import { mapInSteps, type Steps } from "../steps.ts";
 import {
   type DroppedLocationIP,
   filterLocationIPs,
@@ -109,16 +110,18 @@ export interface Topology extends SegmentRules {
 }
 
 /** The result does not depend on the order of the nodes or Peers. */
-export function buildTopology(input: TopologyInput): Topology {
+export function* buildTopology(input: TopologyInput): Steps<Topology> {
   const groups = groupBySegment(input.nodes, input);
   const endpoints = new EndpointSelector({ ...input, published: publishedEndpoints(groups, input) });
   const peers = deduplicatePeers(input.peers, input.mode);
-  const numbered = numberSegments(groups, input);
+  yield;
+  const numbered = yield* numberSegments(groups, input);
+  yield;
   const locationIPs = resolveLocationIPs(numbered, peers, input.mode);
   const names = new Set(numbered.map(({ name }) => name));
 
   const choose = endpointChooser(numbered, endpoints, input);
-  const segments = numbered.map((draft, i) =>
+  const segments = yield* mapInSteps(numbered, (draft, i) =>
     completeSegment(draft, locationIPs.kept[i] ?? [], endpoints, choose(draft)),
   );
   const own = segments.find(({ members }) => members.some(({ name }) => name === input.hostname));
@@ -175,10 +178,10 @@ type Draft = Pick<
 >;
 
 /** Elects the leaders and assigns tunnel addresses. Segments that get no address are omitted. */
-function numberSegments(groups: ReadonlyMap<string, ReadyNode[]>, input: TopologyInput): Draft[] {
+function* numberSegments(groups: ReadonlyMap<string, ReadyNode[]>, input: TopologyInput): Steps<Draft[]> {
   const needsStandbys = input.hasFailover && groups.size < input.nodes.length;
   const duplicates = needsStandbys ? findKeyDuplicates(input.nodes, input.peers) : undefined;
-  const selected = [...groups].map(([name, members]) => ({
+  const selected = yield* mapInSteps([...groups], ([name, members]) => ({
     name,
     members,
     ...selectGateways(members, input, duplicates),
@@ -188,6 +191,7 @@ function numberSegments(groups: ReadonlyMap<string, ReadyNode[]>, input: Topolog
     selected.map(({ name, members, elected }) => ({ name, members, leader: elected })),
     input,
   );
+  yield;
   const probeAddresses = assignProbeAddresses(
     selected.flatMap(({ ranked }) => ranked),
     input.subnet,

@@ -3,6 +3,7 @@ import { describe, it } from "node:test";
 import { formatEndpoint } from "../../../wireguard/index.ts";
 import { address, key, type NodeSketch, node, peer, planInput } from "../../fixtures.test-kit.ts";
 import type { NodeObject } from "../../objects.ts";
+import { finish } from "../../steps.ts";
 import { readMesh } from "../mesh.ts";
 import { ownAddresses } from "../own-annotations.ts";
 import { peerFacts } from "../peer.ts";
@@ -24,7 +25,7 @@ function withKey(name: string, value = "25"): NodeObject {
 }
 
 function read(...nodes: NodeObject[]) {
-  const mesh = readMesh({ ...planInput("n1"), nodes, peers: [] });
+  const mesh = finish(readMesh({ ...planInput("n1"), nodes, peers: [] }));
   return {
     facts: mesh.nodes[0],
     endpoint: mesh.nodes[0]?.endpoints.map(formatEndpoint).join(),
