@@ -9,7 +9,8 @@ import { json } from "node:stream/consumers";
 import { MCS_GROUP } from "../clustermesh/index.ts";
 import { key } from "../mesh/fixtures.test-kit.ts";
 import { DEFAULT_CILIUM_OPTIONS } from "../meshmesh/model/index.ts";
-import { base64, gossipKey, peer } from "./kgctl/meshmesh/installation.test-kit.ts";
+import { peer } from "../meshmesh/records/records.test-kit.ts";
+import { base64, gossipKey } from "./kgctl/meshmesh/installation.test-kit.ts";
 import { condition } from "./kgctl/service/cluster.test-kit.ts";
 import { sampleMesh } from "./kgctl/showconf/mesh.test-kit.ts";
 

@@ -1,5 +1,10 @@
-/** Text for values that were thrown. */
+/** Errors that the user can fix, and text for values that were thrown. */
 import { printable } from "../text/index.ts";
+
+/** An unusable file, document, object or name. Commands print its message without a stack. */
+export class InputError extends Error {
+  override readonly name = "InputError";
+}
 
 /** Guards against a circular chain of causes. */
 const MAX_CAUSES = 8;

@@ -1,4 +1,6 @@
 /** Shutdown of a long-running process. */
+
+import { once } from "node:events";
 import type { Logger } from "../telemetry/index.ts";
 
 /** Cleanup functions. They run in reverse order. */
@@ -29,4 +31,10 @@ export function stopSignal(): Promise<NodeJS.Signals> {
     process.once("SIGTERM", resolve);
     process.once("SIGINT", resolve);
   });
+}
+
+/** Stops waiting for work that takes no signal, such as a read that ends when its client is closed. */
+export function unlessAborted<T>(work: Promise<T>, signal: AbortSignal): Promise<T> {
+  const aborted = signal.aborted ? Promise.resolve() : once(signal, "abort");
+  return Promise.race([work, aborted.then(() => Promise.reject(signal.reason))]);
 }

@@ -1,4 +1,4 @@
-/** Escapes for text from clusters and files, so that terminals, files and shells treat it as data. */
+/** Escapes that make terminals, files and shells treat text from clusters as data, and the format of times. */
 
 /** Control characters, line and paragraph separators, bidirectional controls and unpaired surrogates. */
 const UNPRINTABLE = /[\p{Cc}\p{Zl}\p{Zp}\p{Bidi_Control}\p{Cs}]/gu;
@@ -19,4 +19,9 @@ export function unicodeEscape(character: string): string {
 /** Makes the text one word of a POSIX shell command. Ordinary names and paths are unchanged. */
 export function shellQuote(text: string): string {
   return /^[\w@%+=:,./-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
+}
+
+/** RFC 3339 in whole seconds, as Kubernetes writes a Time. */
+export function timeText(unixMs: number): string {
+  return new Date(unixMs).toISOString().replace(/\.\d+Z$/, "Z");
 }

@@ -3,6 +3,7 @@ import { EVENTS, type EventObject, isConflict, isForbidden, type KubeClient } fr
 import { EVENTS_COMPONENT, type NodeObject } from "../../mesh/index.ts";
 import { type Clock, exponentialBackoff, WorkQueue, withTimeout } from "../../runtime/index.ts";
 import type { Logger } from "../../telemetry/index.ts";
+import { timeText } from "../../text/index.ts";
 import type { AgentMetrics } from "../status/metrics.ts";
 
 /** The recorder of problems resolves all Events of its own component for which it sees no problem. */
@@ -39,7 +40,7 @@ export class FailoverEvents {
 
   add({ name, uid }: NodeObject["metadata"], event: Pick<EventObject, "type" | "reason" | "message">): void {
     const now = this.#options.clock.now();
-    const time = new Date(now).toISOString().replace(/\.\d+Z$/, "Z");
+    const time = timeText(now);
     const object = {
       // The name is fixed here, so that a retry cannot create the Event twice.
       metadata: { name: `${name.slice(0, 200)}.gateway-${now.toString(16)}`, namespace: "default" },

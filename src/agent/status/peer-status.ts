@@ -10,6 +10,7 @@ import {
   StatusError,
 } from "../../kube/index.ts";
 import { type Clock, WorkQueue, withTimeout } from "../../runtime/index.ts";
+import { timeText } from "../../text/index.ts";
 import { ACCEPTED, isSameCondition, type StatusUpdate, type WatchedPeer } from "./peer-condition.ts";
 
 /** How long an update must be needed before it is written, so that transient states are skipped. */
@@ -113,8 +114,7 @@ export class PeerStatusWriter {
   async #write(update: StatusUpdate, signal: AbortSignal): Promise<void> {
     const { client, clock, onWritten } = this.#options;
     const { name, uid, condition } = update;
-    const lastTransitionTime =
-      update.lastTransitionTime || new Date(clock.now()).toISOString().replace(/\.\d+Z$/, "Z");
+    const lastTransitionTime = update.lastTransitionTime || timeText(clock.now());
     // The UID makes the write fail if the Peer was recreated under the same name.
     const body = {
       metadata: { uid },

@@ -1,6 +1,6 @@
 /** Errors that the user can fix. They are printed without a stack. */
 
-import { errorText } from "../../runtime/index.ts";
+import { errorText, InputError } from "../../runtime/index.ts";
 import { type Lines, linesOf } from "./lines.ts";
 
 /**
@@ -9,27 +9,16 @@ import { type Lines, linesOf } from "./lines.ts";
  */
 export const EXIT = { ok: 0, failed: 1, usage: 2, excluded: 3 } as const;
 
-export abstract class CliError extends Error {
-  abstract readonly exitCode: number;
-}
-
 /** An unknown, malformed, missing or unsupported argument. */
-export class UsageError extends CliError {
+export class UsageError extends Error {
   override readonly name = "UsageError";
-  readonly exitCode = EXIT.usage;
-}
-
-/** An unusable file, document or object. */
-export class InputError extends CliError {
-  override readonly name = "InputError";
-  readonly exitCode = EXIT.failed;
 }
 
 /** Prints an expected error and returns its exit code. Rethrows internal errors, which keep their stack. */
 export function reportError(program: string, error: unknown, print: (lines: Lines) => void): number {
-  if (!(error instanceof CliError) && !isExpected(error)) throw error;
+  if (!(error instanceof UsageError || error instanceof InputError) && !isExpected(error)) throw error;
   print(linesOf(`${program}: ${errorText(error)}`));
-  return error instanceof CliError ? error.exitCode : EXIT.failed;
+  return error instanceof UsageError ? EXIT.usage : EXIT.failed;
 }
 
 /** Errors of the other modules have a code and start with "cannot". Those of Node.js have only a code. */

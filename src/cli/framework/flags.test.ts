@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { UsageError } from "./errors.ts";
+import { reportError, UsageError } from "./errors.ts";
 import {
   booleanFlag,
   choiceFlag,
@@ -130,7 +130,8 @@ describe("durations", () => {
 function rejects(args: string[], message: RegExp): void {
   assert.throws(
     () => parseFlags(TABLE, args),
-    (error) => error instanceof UsageError && message.test(error.message) && error.exitCode === 2,
+    (error) =>
+      error instanceof UsageError && message.test(error.message) && reportError("kg", error, () => {}) === 2,
     args.join(" "),
   );
 }

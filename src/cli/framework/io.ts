@@ -1,8 +1,8 @@
 /** Input and output of a command, as an interface that tests can replace. */
 import { open } from "node:fs/promises";
 import { hostname } from "node:os";
-import { fileErrorReason } from "../../runtime/index.ts";
-import { EXIT, InputError } from "./errors.ts";
+import { fileErrorReason, InputError } from "../../runtime/index.ts";
+import { EXIT } from "./errors.ts";
 import { encodeLines, type Lines } from "./lines.ts";
 
 export interface Io {

@@ -2,11 +2,12 @@
 import { readBlockList, requestRelease } from "../../agent/index.ts";
 import { overlaps } from "../../ip/index.ts";
 import { sleep, systemClock } from "../../runtime/index.ts";
+import { timeText } from "../../text/index.ts";
 import { defineCommand } from "../framework/command.ts";
 import { EXIT } from "../framework/errors.ts";
 import { durationFlag, prefixesFlag } from "../framework/flag-types.ts";
-import { ALL_FLAG, OUTPUT_FLAG, rangesToRelease, timeText } from "../output/blocked.ts";
-import { jsonLines, table } from "../output/text.ts";
+import { ALL_FLAG, rangesToRelease } from "../output/blocked.ts";
+import { jsonLines, OUTPUT_FLAG, table } from "../output/text.ts";
 import { AGENT_FLAGS } from "./flags.ts";
 
 const POLL_MS = 100;
@@ -18,7 +19,7 @@ export const blockedList = defineCommand({
   flags: { output: OUTPUT_FLAG, stateFolder: AGENT_FLAGS.stateFolder },
   async run({ output, stateFolder }, io) {
     const { ranges } = await readBlockList(stateFolder);
-    const items = ranges.map(({ range, since }) => ({ range: range.text, since: timeText(since) }));
+    const items = ranges.map(({ range, since }) => ({ range: range.text, since: timeText(since * 1000) }));
     const rows = table([["RANGE", "SINCE"], ...items.map(({ range, since }) => [range, since])]);
     if (output === "json") io.print(jsonLines({ items }));
     else io.print(items.length === 0 ? "No ranges are blocked." : rows);

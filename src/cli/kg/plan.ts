@@ -7,8 +7,9 @@ import {
   planPeer,
   withoutRemovals,
 } from "../../mesh/index.ts";
+import { InputError } from "../../runtime/index.ts";
 import { defineCommand } from "../framework/command.ts";
-import { EXIT, InputError } from "../framework/errors.ts";
+import { EXIT } from "../framework/errors.ts";
 import type { Io } from "../framework/io.ts";
 import { loadObjects, type Objects, sourceName } from "../manifests/index.ts";
 import { changesJson, hostJson, peerJson } from "../output/plan-json.ts";

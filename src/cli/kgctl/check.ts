@@ -1,7 +1,7 @@
+import { probeAgents } from "../../inspection/agents/index.ts";
 import { defineAction } from "../framework/command.ts";
 import { EXIT } from "../framework/errors.ts";
 import { integerFlag } from "../framework/flag-types.ts";
-import { probeAgents } from "./agents.ts";
 import { INSTALLATION_FLAGS, withOwnInstallation } from "./clients.ts";
 
 export const check = defineAction({

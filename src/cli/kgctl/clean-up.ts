@@ -1,8 +1,8 @@
+import { cleanUpNodes } from "../../inspection/agents/index.ts";
 import { shellQuote } from "../../text/index.ts";
 import { defineAction } from "../framework/command.ts";
 import { EXIT } from "../framework/errors.ts";
 import { durationFlag } from "../framework/flag-types.ts";
-import { cleanUpNodes } from "./agents.ts";
 import { INSTALLATION_FLAGS, withOwnInstallation } from "./clients.ts";
 
 export const cleanUp = defineAction({

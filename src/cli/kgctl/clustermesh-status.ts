@@ -1,6 +1,7 @@
 import { readMeshReports } from "../../clustermesh/index.ts";
+import { InputError } from "../../runtime/index.ts";
 import { defineAction } from "../framework/command.ts";
-import { EXIT, InputError } from "../framework/errors.ts";
+import { EXIT } from "../framework/errors.ts";
 import { optionalFlag } from "../framework/flag-types.ts";
 import { isReady, meshStatusText } from "../output/clustermesh-status.ts";
 import { paragraphs } from "../output/text.ts";

@@ -49,7 +49,7 @@ function subcommands(words: readonly string[]): Candidate[] {
 }
 
 async function globalFlags() {
-  return { flags: (await import("./cluster.ts")).MESH_FLAGS };
+  return { flags: (await import("./mesh-flags.ts")).MESH_FLAGS };
 }
 
 /** Tolerates anything, because the line is unfinished. `pending` is a final flag that still needs its value. */
@@ -88,7 +88,7 @@ async function objectNames(kind: ObjectKind, values: ReadonlyMap<string, string>
         return (await clusterNames({ client, namespace: selected.namespace, signal })).map((name) => [name]);
       }
       if (kind === "services" || kind === "service-exports") {
-        const { serviceNames } = await import("./service/index.ts");
+        const { serviceNames } = await import("../../inspection/services/index.ts");
         return (await serviceNames(client, kind, values.get("namespace"), signal)).map((name) => [name]);
       }
       const { items } = await client.list(kind === "nodes" ? NODES : PEERS, { limit: 0, signal });

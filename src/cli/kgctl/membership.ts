@@ -1,8 +1,8 @@
 /** What `join` and `leave` share: their flags, and showing, confirming and running a list of steps. */
 import type { MembershipStep } from "../../clustermesh/index.ts";
 import { ACCEPT_CONFIG_MAP, ACCEPT_NAMESPACE } from "../../mesh/index.ts";
-import { errorLines, multilineError } from "../../runtime/index.ts";
-import { EXIT, InputError } from "../framework/errors.ts";
+import { errorLines, InputError, multilineError } from "../../runtime/index.ts";
+import { EXIT } from "../framework/errors.ts";
 import { booleanFlag, stringFlag } from "../framework/flag-types.ts";
 import type { FlagValues } from "../framework/flags.ts";
 import type { Io } from "../framework/io.ts";

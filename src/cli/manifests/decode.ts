@@ -2,7 +2,7 @@
 import type { Static, TSchema } from "typebox";
 import { Check, Errors } from "typebox/schema";
 import { describeFalseSpace } from "../../kube/yaml/index.ts";
-import { InputError } from "../framework/errors.ts";
+import { InputError } from "../../runtime/index.ts";
 import { isMapping, type Warn } from "./documents.ts";
 import { findUnknownFields, type JsonSchema, shownKey } from "./unknown-fields.ts";
 

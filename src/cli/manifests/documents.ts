@@ -1,6 +1,6 @@
 /** Splits a stream of YAML or JSON into objects as kubectl does, and expands lists. */
 import { describeFalseSpace, parseYaml, YamlError } from "../../kube/yaml/index.ts";
-import { InputError } from "../framework/errors.ts";
+import { InputError } from "../../runtime/index.ts";
 
 export type Mapping = Readonly<Record<string, unknown>>;
 

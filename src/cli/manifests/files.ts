@@ -1,8 +1,8 @@
 /** Expands the values of `-f` into files, as kubectl does. */
 import { existsSync, readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { fileErrorReason } from "../../runtime/index.ts";
-import { InputError, UsageError } from "../framework/errors.ts";
+import { fileErrorReason, InputError } from "../../runtime/index.ts";
+import { UsageError } from "../framework/errors.ts";
 import { booleanFlag } from "../framework/flag-types.ts";
 
 export const RECURSIVE_FLAG = booleanFlag({

@@ -3,7 +3,7 @@ import { CLUSTER_MESH_GROUP, CLUSTER_MESH_VERSION } from "../../clustermesh/inde
 import { describeFalseSpace } from "../../kube/yaml/index.ts";
 import { fold, nearestWord } from "../../mesh/facts/near-misses/index.ts";
 import { quoted } from "../../mesh/index.ts";
-import { InputError } from "../framework/errors.ts";
+import { InputError } from "../../runtime/index.ts";
 import { type Document, isMapping } from "./documents.ts";
 
 const KILO_API = `${CLUSTER_MESH_GROUP}/${CLUSTER_MESH_VERSION}`;

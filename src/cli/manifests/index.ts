@@ -15,7 +15,7 @@ import {
   quoted,
   readAcceptance,
 } from "../../mesh/index.ts";
-import { InputError } from "../framework/errors.ts";
+import { InputError } from "../../runtime/index.ts";
 import type { Io } from "../framework/io.ts";
 import { decode } from "./decode.ts";
 import { type Document, isMapping, readDocuments, type Warn } from "./documents.ts";

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { describe, it } from "node:test";
 import { inspect } from "node:util";
-import { InputError } from "../framework/errors.ts";
+import { InputError } from "../../runtime/index.ts";
 import { processIo } from "../framework/io.ts";
 import { encodeLines, type Lines } from "../framework/lines.ts";
 import { loadObjects } from "./index.ts";

@@ -2,15 +2,7 @@
 import { type Prefix, parsePrefix } from "../../ip/index.ts";
 import { MAX_RELEASE_REQUESTS } from "../../mesh/index.ts";
 import { UsageError } from "../framework/errors.ts";
-import { booleanFlag, choiceFlag } from "../framework/flag-types.ts";
-
-export const OUTPUT_FLAG = choiceFlag({
-  name: "output",
-  short: "o",
-  choices: ["text", "json"],
-  default: "text",
-  help: "Output format",
-});
+import { booleanFlag } from "../framework/flag-types.ts";
 
 export const ALL_FLAG = booleanFlag({ name: "all", default: false, help: "Release every range" });
 
@@ -25,9 +17,4 @@ export function rangesToRelease(texts: readonly string[], all: boolean): Prefix[
     if (range === undefined) throw new UsageError(`expected a CIDR such as 10.244.7.0/24 (${text})`);
     return range;
   });
-}
-
-/** RFC 3339, from Unix seconds. */
-export function timeText(seconds: number): string {
-  return new Date(seconds * 1000).toISOString().replace(".000", "");
 }

@@ -7,6 +7,7 @@ import type {
   MeshReport,
   TargetStatus,
 } from "../../clustermesh/index.ts";
+import { timeText } from "../../text/index.ts";
 import { hanging, paragraphs, section } from "./text.ts";
 
 const SERVICES_READY = "ServicesReady";
@@ -120,7 +121,7 @@ function credentialSection(credentials: MeshReport["credentials"], now: number):
 function credentialText({ expiresAt, isRenewed, error }: CredentialReport, now: number): string {
   if (error !== undefined) return `NONE: ${error}`;
   if (expiresAt === undefined) return "expiry unknown";
-  const time = new Date(expiresAt * 1_000).toISOString().replace(/\.\d+Z$/, "Z");
+  const time = timeText(expiresAt * 1_000);
   if (expiresAt <= now) return `EXPIRED ${time}; existing Peers are kept, but no longer updated`;
   return `valid until ${time}, ${isRenewed ? "renewed at half of its lifetime" : "not renewed automatically"}`;
 }

@@ -2,8 +2,6 @@
 import { type Problem, sortProblems } from "../../mesh/index.ts";
 import { problemText } from "./plan-problems.ts";
 
-export const NO_NODES = "no node is in the mesh; kgctl doctor shows why";
-
 const MAX_WARNINGS = 10;
 
 /** Skips problems of the host, whose links kgctl cannot read, and CIDRs that merely have host bits set. */

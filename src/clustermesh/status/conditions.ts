@@ -1,4 +1,6 @@
 /** Builds Kubernetes conditions, and formats the messages and timestamps of a status. */
+
+import { timeText } from "../../text/index.ts";
 import type { MeshReason } from "../api/reasons.ts";
 import type { Condition } from "../api/types.ts";
 import type { StatusInput } from "./input.ts";
@@ -46,5 +48,5 @@ export function truncateMessage(text: string): string {
 
 /** Formats Unix seconds as RFC 3339, without a fraction. */
 export function formatTime(seconds: number): string {
-  return new Date(seconds * 1000).toISOString().replace(/\.\d+Z$/, "Z");
+  return timeText(seconds * 1000);
 }

@@ -1,6 +1,7 @@
 /** Publishes ongoing warnings as Kubernetes Events, at a limited rate. */
 
 import { type Clock, type RetryPolicy, systemClock, WorkQueue, withTimeout } from "../../runtime/index.ts";
+import { timeText } from "../../text/index.ts";
 import type { KubeClient } from "../client/client.ts";
 import { isConflict, isNotFound, StatusError } from "../errors.ts";
 import type { EventObject } from "../objects.ts";
@@ -150,7 +151,7 @@ class Recorder implements EventRecorder {
   #send(due: DueEvent, signal: AbortSignal): Promise<EventObject> {
     const { client, component, host } = this.#options;
     const { warning, type, message, count, first } = due;
-    const now = formatTime(this.#clock.now());
+    const now = timeText(this.#clock.now());
     const body = {
       involvedObject: warning.object,
       type,
@@ -199,11 +200,6 @@ function retryPolicy(random: () => number): RetryPolicy {
     failed: (error, at) => POLL_INTERVAL_MS + policy.failed(error, at),
     succeeded: () => policy.succeeded(),
   };
-}
-
-/** Formats a Kubernetes Time: RFC 3339 in whole seconds. */
-function formatTime(milliseconds: number): string {
-  return new Date(milliseconds).toISOString().replace(/\.\d+Z$/, "Z");
 }
 
 /** The server rejected the Event's content. Retrying cannot help and would delay the other Events. */

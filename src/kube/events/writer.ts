@@ -2,6 +2,7 @@
 import { randomBytes } from "node:crypto";
 import type { Clock } from "../../runtime/index.ts";
 import type { Logger } from "../../telemetry/index.ts";
+import { timeText } from "../../text/index.ts";
 import type { KubeClient } from "../client/client.ts";
 import type { EventObject } from "../objects.ts";
 import { EVENTS } from "../resources.ts";
@@ -41,7 +42,7 @@ export class EventWriter {
     const minute = Math.floor(clock.elapsed() / 60_000);
     if (minute !== this.#minute) this.#countThisMinute = 0;
     this.#minute = minute;
-    const time = new Date(clock.now()).toISOString().replace(/\.\d+Z$/, "Z");
+    const time = timeText(clock.now());
     for (const event of events) {
       if (++this.#countThisMinute > MAX_EVENTS_PER_MINUTE) return;
       client

@@ -1,11 +1,12 @@
 /** The lifecycle that all demos share: build a lab, show it, keep it running, and remove it. */
 import { dirname, join } from "node:path";
+import { unlessAborted } from "../../runtime/index.ts";
 import { LabError } from "../errors.ts";
 import { Lab, type LabOptions } from "../lab.ts";
 import type { Scenario } from "../scenario/scenario.ts";
 import { startDashboard } from "./dashboard.ts";
 import { findKubectl } from "./kubectl.ts";
-import { type Steps, stepsUntil, unlessAborted } from "./terminal/steps.ts";
+import { type Steps, stepsUntil } from "./terminal/steps.ts";
 import type { DemoTools } from "./text.ts";
 
 export interface DemoOptions extends LabOptions {
@@ -68,9 +69,9 @@ export async function runDemoLab<Result extends Verdict>(
   let lab: Lab | undefined;
   try {
     lab = await Lab.start(demo.scenario, { ...options, report: (step) => steps.begin(step) });
-    const result = await unlessAborted(signal, demo.show(lab, { ...options, steps }));
+    const result = await unlessAborted(demo.show(lab, { ...options, steps }), signal);
     steps.begin("starting kgctl dashboard");
-    const kubeconfig = await unlessAborted(signal, demo.publish(lab, result));
+    const kubeconfig = await unlessAborted(demo.publish(lab, result), signal);
     const dashboard = await startDashboard(lab, kubeconfig, options);
     steps.end();
     // The address comes last, because the suggestions fill a screen.

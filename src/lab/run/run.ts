@@ -1,8 +1,8 @@
 /** Runs a scenario: builds the lab, checks all paths, injects the faults, checks again and reports. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { errorText } from "../../runtime/index.ts";
+import { errorText, unlessAborted } from "../../runtime/index.ts";
 import type { ApiKind } from "../control-plane/api-server.ts";
-import { type Steps, stepsUntil, unlessAborted } from "../demo/terminal/steps.ts";
+import { type Steps, stepsUntil } from "../demo/terminal/steps.ts";
 import { LabError } from "../errors.ts";
 import { checkFault, type Heal } from "../faults/index.ts";
 import { connectPeers, keepPeersConnected } from "../hosts/peers/connect.ts";
@@ -58,7 +58,7 @@ export async function runScenario(plan: RunPlan, options: RunOptions): Promise<R
   const run = new ScenarioRun(plan, { ...options, steps: stepsUntil(signal, steps) });
   try {
     await run.build();
-    await unlessAborted(signal, run.execute());
+    await unlessAborted(run.execute(), signal);
   } catch (error) {
     if (!signal.aborted) run.fail(error);
   }

@@ -92,3 +92,15 @@ export const DEFAULT_CILIUM_OPTIONS: CiliumOptions = {
   adopt: false,
   separateCas: false,
 };
+
+export function linkText(link: NonNullable<ClusterStatus["link"]>): string {
+  return link.ok ? "up" : `fails at ${link.failedAt}`;
+}
+
+export function endpointText(record: Pick<ClusterRecord, "endpoint"> | undefined): string {
+  if (!record?.endpoint) return "-";
+  const { address, ips, port } = record.endpoint;
+  const host = address ?? ips[0] ?? "";
+  const more = ips.length > 1 ? ` (+${ips.length - 1})` : "";
+  return `${host.includes(":") ? `[${host}]` : host}:${port}${more}`;
+}

@@ -1,6 +1,6 @@
 /** Repeatable identities and records, and registries that exchange entries without a network. */
 import { createHash, createPrivateKey } from "node:crypto";
-import type { RecordContent } from "../model/index.ts";
+import type { ClusterStatus, RecordContent } from "../model/index.ts";
 import { createRegistry, type Identity, loadIdentity, type Registry, type RegistryOptions } from "./index.ts";
 
 export const MESH = "meshmesh";
@@ -79,4 +79,15 @@ export const problemCodes = (registry: Registry) => registry.view().problems.map
 export function restarted(cluster: TestCluster, options: Partial<RegistryOptions> = {}): Registry {
   const stored = JSON.parse(JSON.stringify(cluster.toStored()));
   return createRegistry({ identity: cluster.identity, mesh: MESH, hasSeeds: false, stored, ...options });
+}
+
+/** A connected cluster, unless `changes` say otherwise. */
+export function peer(
+  name: string,
+  id: number,
+  changes: Partial<ClusterStatus> = {},
+  content: Partial<RecordContent> = {},
+): ClusterStatus {
+  const record = { ...contentOf(name, id, content), key: identityOf(name).key, version: 1 };
+  return { record, admission: "accepted", reachable: true, entry: "written", link: { ok: true }, ...changes };
 }

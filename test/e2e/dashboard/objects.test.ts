@@ -3,7 +3,6 @@ import assert from "node:assert/strict";
 import { get } from "node:http";
 import { after, before, describe, type TestContext, test } from "node:test";
 import type { Browser } from "playwright-core";
-import { peer } from "../../../src/cli/kgctl/meshmesh/installation.test-kit.ts";
 import {
   condition,
   startCluster,
@@ -12,6 +11,7 @@ import {
 import { generateKeyPair } from "../../../src/lab/hosts/peers/configuration.ts";
 import { CLUSTERMESH_LABELS } from "../../../src/mesh/index.ts";
 import { DEFAULT_CILIUM_OPTIONS, type MeshStatus } from "../../../src/meshmesh/model/index.ts";
+import { peer } from "../../../src/meshmesh/records/records.test-kit.ts";
 import { eventually } from "../mesh/networks/support.ts";
 import { launchBrowser, startDashboard } from "./browser.ts";
 import { edge, item, Tab, untilText } from "./tab.ts";

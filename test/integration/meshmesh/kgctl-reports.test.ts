@@ -2,17 +2,13 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { gzipSync } from "node:zlib";
-import {
-  base64,
-  expectResult,
-  peer,
-  startCluster,
-} from "../../../src/cli/kgctl/meshmesh/installation.test-kit.ts";
+import { base64, expectResult, startCluster } from "../../../src/cli/kgctl/meshmesh/installation.test-kit.ts";
 import { CONFIG_MAPS } from "../../../src/kube/index.ts";
 import { FORBIDDEN } from "../../../src/kube/memory-server.test-kit.ts";
 import { ciliumObjects } from "../../../src/lab/meshmesh/cilium-objects.ts";
 import { FIELD_MANAGER } from "../../../src/meshmesh/model/index.ts";
 import { parseAllowList } from "../../../src/meshmesh/records/index.ts";
+import { peer } from "../../../src/meshmesh/records/records.test-kit.ts";
 import { trustClaims } from "../../../src/meshmesh/trust/index.ts";
 import { certificatesOf, createCa } from "../../../src/meshmesh/trust/trust.test-kit.ts";
 

@@ -6,7 +6,9 @@ import { filesBelow, importsOf, read, resolveImport, withoutComments } from "./s
 /** A module may import only modules of later rows. */
 const LAYERS = [
   ["cli"],
-  ["agent", "clustermesh", "meshmesh", "webhook", "vpn", "migration", "dashboard", "lab"],
+  ["dashboard", "vpn"],
+  ["inspection"],
+  ["agent", "clustermesh", "meshmesh", "webhook", "migration", "lab"],
   ["api"],
   ["linux", "kube"],
   ["pki"],
@@ -31,7 +33,6 @@ const PURE_FOLDERS = [
   "meshmesh/records",
   "meshmesh/cilium/plan",
   "migration/plan",
-  "dashboard/forecast",
 ];
 
 /** The libraries that pure code may use, for hashes, signatures and encodings. */

@@ -1,29 +1,35 @@
 /** `connect` where it cannot run a tunnel: creates the Peer, and writes a file for the WireGuard app. */
 import { resolve } from "node:path";
 import { projectPeer } from "../../../api/index.ts";
+import { readMesh } from "../../../inspection/index.ts";
 import type { KubeClient } from "../../../kube/index.ts";
 import { type PlanInput, planPeer } from "../../../mesh/index.ts";
+import { InputError } from "../../../runtime/index.ts";
 import { shellQuote } from "../../../text/index.ts";
-import { ownAddresses, planTunnel, type TunnelRequest } from "../../../vpn/index.ts";
-import { InputError } from "../../framework/errors.ts";
+import {
+  apiServerOf,
+  existingPeer,
+  ownAddresses,
+  peerRequest,
+  planTunnel,
+  type Session,
+  type TunnelRequest,
+} from "../../../vpn/index.ts";
+import { clientConfig, nodeWarnings, registerPeer, rollBack } from "../../../vpn/peers/index.ts";
 import { problemText } from "../../output/plan-problems.ts";
-import { readMesh } from "../cluster.ts";
-import { clientConfig, nodeWarnings } from "../peer/client-config.ts";
 import { withInterrupt } from "../peer/interrupt.ts";
 import { withNewFile } from "../peer/output.ts";
-import { registerPeer, rollBack } from "../peer/register.ts";
-import { apiServerOf, existingPeer, peerRequest, type Session } from "./session.ts";
 
 /** Resolves to instructions for the user. If it rejects, neither a new Peer nor the file remains. */
 export async function writeConfigFile(session: Session, client: KubeClient): Promise<string[]> {
-  const { name, values } = session;
-  const mesh = await readMesh(client, values);
+  const { name, options } = session;
+  const mesh = await readMesh(client, session.selection);
   const isNew = existingPeer(session, mesh) === undefined;
   const request = isNew ? await peerRequest(session, client, mesh) : undefined;
   const apiServer = apiServerOf(client);
   await apiServer.refresh();
   // The apps and wg-quick name the tunnel after its file.
-  const path = resolve(session.platform.folder, `${values.interface}.conf`);
+  const path = resolve(session.platform.folder, `${options.interface}.conf`);
   await withInterrupt(name, (signal) =>
     withNewFile(path, "--interface", async (write) => {
       const writeFor = (peers: PlanInput["peers"]) =>
@@ -51,7 +57,7 @@ export async function writeConfigFile(session: Session, client: KubeClient): Pro
 
 /** The apps route all allowed IPs, so the file lists only those that may be routed. */
 function render(session: Session, input: PlanInput, direct: TunnelRequest["direct"]): string {
-  const { name, requested, privateKey, values, report } = session;
+  const { name, requested, privateKey, options, report } = session;
   const mesh = planPeer(input, name);
   if (!mesh?.ready) {
     const problem = mesh?.problems.find(({ object }) => object.kind === "Peer" && object.name === name);
@@ -61,7 +67,7 @@ function render(session: Session, input: PlanInput, direct: TunnelRequest["direc
   const networks = session.platform.networks();
   const plan = planTunnel(mesh, {
     addresses,
-    extraPrefixes: values.allowedIPs,
+    extraPrefixes: options.allowedIPs,
     direct,
     networks,
     foreignRoutes: [],
@@ -73,5 +79,5 @@ function render(session: Session, input: PlanInput, direct: TunnelRequest["direc
       publicKey === peer.publicKey ? destination : [],
     ),
   }));
-  return clientConfig({ ...mesh, addresses, peers }, { privateKey, mtu: values.mtu }).text;
+  return clientConfig({ ...mesh, addresses, peers }, { privateKey, mtu: options.mtu }).text;
 }

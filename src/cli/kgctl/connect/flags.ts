@@ -3,7 +3,7 @@ import { type InterfaceAddress, parseInterfaceAddress } from "../../../ip/index.
 import { booleanFlag, integerFlag, optionalFlag, prefixesFlag } from "../../framework/flag-types.ts";
 import { type Flag, type FlagValues, flagError } from "../../framework/flags.ts";
 import { AGENT_FLAGS, interfaceName } from "../../kg/flags.ts";
-import { MESH_FLAGS } from "../cluster.ts";
+import { MESH_FLAGS } from "../mesh-flags.ts";
 import { IPV6_FLAG } from "../peer/add-flags.ts";
 
 const allowedIP: Flag<InterfaceAddress | undefined> = {

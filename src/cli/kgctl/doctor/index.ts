@@ -1,35 +1,23 @@
-/** `kgctl doctor`: gathers evidence and prints its diagnosis. */
-import { ConfigError, isForbidden, type KubeClient, KubeError, StatusError } from "../../../kube/index.ts";
+import { inspectCluster } from "../../../inspection/doctor/index.ts";
 import {
   type DoctorReport,
   diagnose,
-  type Evidence,
   FINDING_CODES,
   PROBLEM_FIXES,
   type Severity,
-  type UnreadableMesh,
 } from "../../../status/doctor/index.ts";
 import { defineAction } from "../../framework/command.ts";
 import { EXIT } from "../../framework/errors.ts";
 import { choiceFlag, repeatedFlag } from "../../framework/flag-types.ts";
 import { flagError } from "../../framework/flags.ts";
 import { palette, withProgress } from "../../output/terminal.ts";
-import { jsonLines } from "../../output/text.ts";
+import { jsonLines, OUTPUT_FLAG } from "../../output/text.ts";
 import { withInstallation } from "../clients.ts";
-import { MESH_FLAGS, type MeshValues, NoPeerCrdError, readMesh } from "../cluster.ts";
-import { Agents } from "../status/agents.ts";
-import { userCredentials } from "./api.ts";
-import { AGENT_TIMEOUT_MS, gatherEvidence, readClocks } from "./gather.ts";
+import { MESH_FLAGS, meshSelection } from "../mesh-flags.ts";
 import { reportText } from "./text.ts";
 
 export const REPORT_FLAGS = {
-  output: choiceFlag({
-    name: "output",
-    short: "o",
-    choices: ["text", "json"],
-    default: "text",
-    help: "Output format",
-  }),
+  output: OUTPUT_FLAG,
   failOn: choiceFlag({
     name: "fail-on",
     choices: ["error", "warning"],
@@ -57,7 +45,9 @@ export const doctor = defineAction({
     const unknown = values.ignore.find((code) => !known.includes(code));
     if (unknown !== undefined) throw flagError(FLAGS.ignore, `no finding has this code (${unknown})`);
     const evidence = await withInstallation(values, (client) =>
-      withProgress(io, "Reading the cluster", (showProgress) => gather(client, values, showProgress)),
+      withProgress(io, "Reading the cluster", (showProgress) =>
+        inspectCluster(client, meshSelection(values), showProgress),
+      ),
     );
     const report = diagnose(evidence, values.ignore);
     io.print(values.output === "json" ? jsonLines(report) : reportText(report, palette(io)));
@@ -68,30 +58,4 @@ export const doctor = defineAction({
 function exitCode({ result, unchecked }: DoctorReport, failOn: Severity): number {
   if (result === "error" || result === failOn) return EXIT.failed;
   return unchecked.length > 0 ? EXIT_INCOMPLETE : EXIT.ok;
-}
-
-async function gather(
-  client: KubeClient,
-  values: MeshValues,
-  showProgress: (text: string) => void,
-): Promise<Evidence> {
-  const snapshot = await readMesh(client, values).catch(explainFailure);
-  if ("failure" in snapshot) {
-    const nothing = { failedRequests: [], deniedToAgents: [], members: [] };
-    return { ...readClocks(client), ...nothing, credentials: userCredentials(client), mesh: snapshot };
-  }
-  const agents = await Agents.find(client, snapshot.daemonSet, values, { timeoutMs: AGENT_TIMEOUT_MS });
-  return gatherEvidence(client, snapshot, agents, showProgress);
-}
-
-/** A cluster that cannot be read is a finding, so that `-o json` has a report then too. */
-function explainFailure(error: unknown): UnreadableMesh {
-  if (error instanceof NoPeerCrdError) return { failure: "crd-missing", message: error.message };
-  if (!(error instanceof KubeError) || error instanceof ConfigError) throw error;
-  const { message } = error;
-  if (isForbidden(error)) return { failure: "forbidden", message };
-  return {
-    failure: error instanceof StatusError && error.status === 401 ? "unauthorized" : "unreachable",
-    message,
-  };
 }

@@ -1,4 +1,6 @@
 /** `kgctl graph`. */
+
+import { readMesh } from "../../../inspection/index.ts";
 import { GRAPHVIZ_LAYOUTS, renderGraph } from "../../../linux/graphviz/index.ts";
 import {
   defaultLayout,
@@ -9,14 +11,16 @@ import {
   meshGraph,
   resolveMesh,
 } from "../../../mesh/index.ts";
+import { InputError } from "../../../runtime/index.ts";
+import { NO_NODES } from "../../../vpn/peers/index.ts";
 import { defineAction } from "../../framework/command.ts";
-import { EXIT, InputError } from "../../framework/errors.ts";
+import { EXIT } from "../../framework/errors.ts";
 import { choiceFlag, durationFlag } from "../../framework/flag-types.ts";
 import { linesOf } from "../../framework/lines.ts";
 import { withProgress } from "../../output/terminal.ts";
-import { NO_NODES, warningsText } from "../../output/warnings.ts";
+import { warningsText } from "../../output/warnings.ts";
 import { withInstallation } from "../clients.ts";
-import { MESH_FLAGS, readMesh } from "../cluster.ts";
+import { MESH_FLAGS, meshSelection } from "../mesh-flags.ts";
 
 /** A full mesh of 1,400 nodes. The text of a much larger one would not fit in a JavaScript string. */
 const MAX_LINKS = 1_000_000;
@@ -49,7 +53,7 @@ export const graph = defineAction({
   async run(values, io, given) {
     const { output, timeout: timeoutMs } = values;
     const { input } = await withProgress(io, "Reading the mesh", () =>
-      withInstallation(values, (client) => readMesh(client, values)),
+      withInstallation(values, (client) => readMesh(client, meshSelection(values))),
     );
     const { topology, problems } = resolveMesh(input);
     io.printError(warningsText(problems));

@@ -10,30 +10,14 @@ import { text } from "node:stream/consumers";
 import type { TestContext } from "node:test";
 import { CONFIG_MAPS, type KubeObject, StatusError } from "../../../kube/index.ts";
 import { createMemoryServer } from "../../../kube/memory-server.test-kit.ts";
-import {
-  type ClusterStatus,
-  DEFAULT_CILIUM_OPTIONS,
-  type MeshStatus,
-  type RecordContent,
-} from "../../../meshmesh/model/index.ts";
-import { contentOf, identityOf } from "../../../meshmesh/records/records.test-kit.ts";
+import { DEFAULT_CILIUM_OPTIONS, type MeshStatus } from "../../../meshmesh/model/index.ts";
+import { peer } from "../../../meshmesh/records/records.test-kit.ts";
 import { systemClock } from "../../../runtime/index.ts";
 import { capturedIo } from "../../framework/io.test-kit.ts";
 import { runKgctl } from "../index.ts";
 
 export const base64 = (value: string) => Buffer.from(value).toString("base64");
 export const gossipKey = (byte: number) => Buffer.alloc(32, byte).toString("base64");
-
-/** A connected cluster, unless `changes` say otherwise. */
-export function peer(
-  name: string,
-  id: number,
-  changes: Partial<ClusterStatus> = {},
-  content: Partial<RecordContent> = {},
-): ClusterStatus {
-  const record = { ...contentOf(name, id, content), key: identityOf(name).key, version: 1 };
-  return { record, admission: "accepted", reachable: true, entry: "written", link: { ok: true }, ...changes };
-}
 
 /** A healthy installation in the cluster `a`, unless `changes` say otherwise. */
 export async function startCluster(t: TestContext, changes: Partial<MeshStatus> = {}) {

@@ -3,7 +3,8 @@ import { writeFileSync } from "node:fs";
 import { describe, it } from "node:test";
 import { keyId, parseKeyring } from "../../../gossip/wire/index.ts";
 import { SECRETS } from "../../../kube/index.ts";
-import { base64, expectResult, gossipKey, peer, startCluster } from "./installation.test-kit.ts";
+import { peer } from "../../../meshmesh/records/records.test-kit.ts";
+import { base64, expectResult, gossipKey, startCluster } from "./installation.test-kit.ts";
 
 const [OLD, NEW] = [gossipKey(1), gossipKey(2)];
 const [oldId, newId] = [keyId(parseKeyring(OLD)[0]), keyId(parseKeyring(NEW)[0])];

@@ -1,4 +1,6 @@
 /** `kgctl meshmesh plan`: runs the pod's planner on Cilium's live objects, and writes nothing. */
+
+import { deployedFlags, findStatus, lookUp } from "../../../inspection/meshmesh/index.ts";
 import {
   type Change,
   type CiliumSnapshot,
@@ -10,6 +12,7 @@ import { detectInstallation } from "../../../meshmesh/cilium/plan/index.ts";
 import {
   type CiliumOptions,
   DEFAULT_CILIUM_OPTIONS,
+  endpointText,
   type MeshStatus,
 } from "../../../meshmesh/model/index.ts";
 import { chooseCredentials, trustClaims } from "../../../meshmesh/trust/index.ts";
@@ -19,18 +22,9 @@ import { defineAction } from "../../framework/command.ts";
 import { EXIT } from "../../framework/errors.ts";
 import { CILIUM_FLAGS, ciliumOptions } from "../../kg/meshmesh-flags.ts";
 import { type Palette, palette } from "../../output/terminal.ts";
-import { jsonLines, paragraphs, section, table } from "../../output/text.ts";
+import { jsonLines, OUTPUT_FLAG, paragraphs, section, table } from "../../output/text.ts";
 import { problemLines } from "./doctor.ts";
-import {
-  deployedFlags,
-  deployedOptions,
-  FLAGS,
-  findStatus,
-  lookUp,
-  OUTPUT_FLAG,
-  withMeshmesh,
-} from "./installation.ts";
-import { endpointText } from "./status.ts";
+import { deployedOptions, FLAGS, withMeshmesh } from "./flags.ts";
 
 export const plan = defineAction({
   usage: "[FLAGS]",

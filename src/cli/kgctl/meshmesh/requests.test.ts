@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { MeshStatus } from "../../../meshmesh/model/index.ts";
-import { expectResult, peer, startCluster } from "./installation.test-kit.ts";
+import { peer } from "../../../meshmesh/records/records.test-kit.ts";
+import { expectResult, startCluster } from "./installation.test-kit.ts";
 
 type Cluster = Awaited<ReturnType<typeof startCluster>>;
 

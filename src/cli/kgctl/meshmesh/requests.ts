@@ -1,14 +1,16 @@
 /** `kgctl meshmesh leave` and `evict`: each writes a request, and waits until the status shows the result. */
+
+import { activePod, type Installation, readStatus } from "../../../inspection/meshmesh/index.ts";
 import { CONFIG_MAPS } from "../../../kube/index.ts";
 import { type ClusterStatus, type MeshStatus, REQUESTS } from "../../../meshmesh/model/index.ts";
-import { systemClock as clock, didYouMean, sleep } from "../../../runtime/index.ts";
+import { systemClock as clock, didYouMean, InputError, sleep } from "../../../runtime/index.ts";
 import { shellQuote } from "../../../text/index.ts";
 import { defineAction } from "../../framework/command.ts";
-import { EXIT, InputError } from "../../framework/errors.ts";
+import { EXIT } from "../../framework/errors.ts";
 import { booleanFlag, durationFlag, optionalFlag } from "../../framework/flag-types.ts";
 import type { Io } from "../../framework/io.ts";
 import { withProgress } from "../../output/terminal.ts";
-import { activePod, FLAGS, type Installation, readStatus, withMeshmesh } from "./installation.ts";
+import { FLAGS, withMeshmesh } from "./flags.ts";
 
 const TIMEOUT_FLAG = durationFlag({
   name: "timeout",

@@ -1,11 +1,15 @@
 /** `kgctl meshmesh status`. */
-import type { ClusterRecord, ClusterStatus, MeshStatus, Problem } from "../../../meshmesh/model/index.ts";
+
+import { activePod, readStatus } from "../../../inspection/meshmesh/index.ts";
+import type { ClusterStatus, MeshStatus, Problem } from "../../../meshmesh/model/index.ts";
+import { endpointText, linkText } from "../../../meshmesh/model/index.ts";
+import { InputError } from "../../../runtime/index.ts";
 import { defineAction } from "../../framework/command.ts";
-import { EXIT, InputError } from "../../framework/errors.ts";
+import { EXIT } from "../../framework/errors.ts";
 import { booleanFlag } from "../../framework/flag-types.ts";
 import { type Palette, palette } from "../../output/terminal.ts";
-import { hanging, jsonLines, paragraphs, section, table } from "../../output/text.ts";
-import { activePod, FLAGS, OUTPUT_FLAG, readStatus, withMeshmesh } from "./installation.ts";
+import { hanging, jsonLines, OUTPUT_FLAG, paragraphs, section, table } from "../../output/text.ts";
+import { FLAGS, withMeshmesh } from "./flags.ts";
 
 export const status = defineAction({
   usage: "[FLAGS]",
@@ -79,22 +83,10 @@ function clusterRow(cluster: ClusterStatus, colours: Palette): string[] {
   ];
 }
 
-export function linkText(link: NonNullable<ClusterStatus["link"]>): string {
-  return link.ok ? "up" : `fails at ${link.failedAt}`;
-}
-
 function admissionCell(admission: string, colours: Palette): string {
   const text = `${admission}`;
   if (admission === "accepted") return colours.green(text);
   return admission === "left" || admission === "evicted" ? colours.dim(text) : colours.yellow(text);
-}
-
-export function endpointText(record: Pick<ClusterRecord, "endpoint"> | undefined): string {
-  if (!record?.endpoint) return "-";
-  const { address, ips, port } = record.endpoint;
-  const host = address ?? ips[0] ?? "";
-  const more = ips.length > 1 ? ` (+${ips.length - 1})` : "";
-  return `${host.includes(":") ? `[${host}]` : host}:${port}${more}`;
 }
 
 export function problemSection(problems: readonly Problem[], colours: Palette): string[] {

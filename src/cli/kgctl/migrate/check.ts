@@ -1,4 +1,6 @@
 /** `kgctl migrate check`: the preflight check, and the chart values for Kilo's configuration. */
+
+import { readMesh } from "../../../inspection/index.ts";
 import type { KubeClient } from "../../../kube/index.ts";
 import {
   type Installations,
@@ -9,16 +11,17 @@ import {
   readInstallations,
   translate,
 } from "../../../migration/index.ts";
+import { InputError } from "../../../runtime/index.ts";
 import { defineAction } from "../../framework/command.ts";
-import { EXIT, InputError } from "../../framework/errors.ts";
+import { EXIT } from "../../framework/errors.ts";
 import { choiceFlag } from "../../framework/flag-types.ts";
 import type { FlagValues } from "../../framework/flags.ts";
 import { count, jsonLines, section } from "../../output/text.ts";
 import { yamlLines } from "../../output/yaml.ts";
 import { INSTALLATION_FLAGS, withInstallation } from "../clients.ts";
-import { readMesh } from "../cluster.ts";
 import { REPORT_FLAGS } from "../doctor/index.ts";
 import { labelled } from "../doctor/text.ts";
+import { meshSelection } from "../mesh-flags.ts";
 
 export const CHECK_FLAGS = { ...INSTALLATION_FLAGS, ignore: REPORT_FLAGS.ignore } as const;
 
@@ -67,16 +70,9 @@ export async function runPreflight(
   const [topologyLabel] = installations.kilo.map((each) =>
     String(translate(each).values["mesh.topologyLabel"]),
   );
-  const { input } = await readMesh(client, {
-    ...values,
-    // Kilomesh need not be installed yet.
-    daemonSet: installations.agent?.metadata.name ?? INSTALLATION_FLAGS.daemonSet.default,
-    topologyLabel,
-    granularity: "auto",
-    subnet: undefined,
-    port: undefined,
-    backend: "kubernetes",
-  });
+  // Kilomesh need not be installed yet.
+  const daemonSet = installations.agent?.metadata.name ?? INSTALLATION_FLAGS.daemonSet.default;
+  const { input } = await readMesh(client, meshSelection({ ...values, daemonSet, topologyLabel }));
   const report = preflight({ installations, mesh: input, ...(await readCniSettings(client)) });
   return { ...report, findings: report.findings.filter(({ code }) => !values.ignore.includes(code)) };
 }

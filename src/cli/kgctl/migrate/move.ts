@@ -1,10 +1,10 @@
 /** `kgctl migrate nodes` and `kgctl migrate back`. */
 import { NODES } from "../../../kube/index.ts";
 import { MIGRATION_LABEL, NodeMover, type Target } from "../../../migration/index.ts";
-import { stopSignal, systemClock } from "../../../runtime/index.ts";
+import { InputError, stopSignal, systemClock } from "../../../runtime/index.ts";
 import { shellQuote } from "../../../text/index.ts";
 import { type Action, defineAction } from "../../framework/command.ts";
-import { EXIT, InputError, UsageError } from "../../framework/errors.ts";
+import { EXIT, UsageError } from "../../framework/errors.ts";
 import { booleanFlag, durationFlag } from "../../framework/flag-types.ts";
 import { count } from "../../output/text.ts";
 import { INSTALLATION_FLAGS, withInstallation } from "../clients.ts";

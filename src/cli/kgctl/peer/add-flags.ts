@@ -1,6 +1,7 @@
 /** The arguments of `kgctl peer add`. */
 import { type Address, parseAddress } from "../../../ip/index.ts";
 import { quoted } from "../../../mesh/index.ts";
+import { DEFAULT_POOL, DEFAULT_POOL6 } from "../../../vpn/peers/index.ts";
 import { parsePublicKey } from "../../../wireguard/index.ts";
 import { UsageError } from "../../framework/errors.ts";
 import {
@@ -11,8 +12,7 @@ import {
   prefixesFlag,
 } from "../../framework/flag-types.ts";
 import { type Flag, type FlagValues, flagError } from "../../framework/flags.ts";
-import { MESH_FLAGS } from "../cluster.ts";
-import { DEFAULT_POOL, DEFAULT_POOL6 } from "./addresses.ts";
+import { MESH_FLAGS } from "../mesh-flags.ts";
 
 /** A DNS subdomain name as in RFC 1123, which Kubernetes requires of object names. */
 const SUBDOMAIN = /^(?=.{1,253}$)[a-z0-9]([a-z0-9-]*[a-z0-9])?(\.[a-z0-9]([a-z0-9-]*[a-z0-9])?)*$/;

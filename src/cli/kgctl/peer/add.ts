@@ -1,26 +1,34 @@
-/** `kgctl peer add`: generates a key, creates a Peer and delivers its configuration. */
-import { projectPeer } from "../../../api/index.ts";
+import { readMesh, readNetworks, usedAs } from "../../../inspection/index.ts";
 import { familyBits, type InterfaceAddress, interfaceAddress } from "../../../ip/index.ts";
 import type { KubeClient } from "../../../kube/index.ts";
 import { generateKey, publicKeyOf } from "../../../linux/index.ts";
-import { type PeerPlan, type PlanInput, planPeer } from "../../../mesh/index.ts";
+import type { PeerPlan } from "../../../mesh/index.ts";
+import { InputError, unlessAborted } from "../../../runtime/index.ts";
 import { shellQuote } from "../../../text/index.ts";
+import {
+  type ClientOptions,
+  chooseAddresses,
+  clientConfig,
+  nodeWarnings,
+  type PeerRequest,
+  planNewPeer,
+  poolsFor,
+  readClusterDns,
+  registerPeer,
+  rollBack,
+} from "../../../vpn/peers/index.ts";
 import { defineAction } from "../../framework/command.ts";
-import { EXIT, InputError } from "../../framework/errors.ts";
+import { EXIT } from "../../framework/errors.ts";
 import type { Io } from "../../framework/io.ts";
 import { linesOf } from "../../framework/lines.ts";
 import { MIN_MTU } from "../../kg/flags.ts";
 import { problemText } from "../../output/plan-problems.ts";
 import { withProgress } from "../../output/terminal.ts";
 import { withInstallation } from "../clients.ts";
-import { readMesh } from "../cluster.ts";
+import { meshSelection } from "../mesh-flags.ts";
 import { ADD_FLAGS, type AddValues, completeAddValues } from "./add-flags.ts";
-import { poolsFor, usedAs } from "./addresses.ts";
-import { type ClientOptions, clientConfig, nodeWarnings } from "./client-config.ts";
-import { unlessAborted, withInterrupt } from "./interrupt.ts";
-import { readClusterDns, readNetworks } from "./networks.ts";
+import { withInterrupt } from "./interrupt.ts";
 import { qrCode, withNewFile } from "./output.ts";
-import { chooseAddresses, type PeerRequest, peerObject, registerPeer, rollBack } from "./register.ts";
 
 /** WireGuard's packets then fit the usual 1500 bytes, even if the nodes have jumbo frames. */
 const MAX_AUTO_MTU = 1420;
@@ -82,7 +90,7 @@ async function addPeer(job: Job, writeFile?: (text: string) => Promise<void>): P
 }
 
 async function prepare({ name, values, client }: Job) {
-  const { input, peers } = await readMesh(client, values);
+  const { input, peers } = await readMesh(client, meshSelection(values));
   const networks = await readNetworks(client, input);
   const services = values.serviceCIDRs.length > 0 ? values.serviceCIDRs : networks.services;
   if (values.services && !values.allTraffic && services.length === 0)
@@ -112,20 +120,6 @@ async function prepare({ name, values, client }: Job) {
     via: values.via,
   };
   return { input, peers, request, options };
-}
-
-/** @throws InputError if the agents would not accept the Peer, for example because a node has its key */
-function planNewPeer(
-  input: PlanInput,
-  request: PeerRequest,
-  addresses: readonly InterfaceAddress[],
-): PeerPlan {
-  const { name } = request;
-  const others = input.peers.filter(({ metadata }) => metadata.name !== name);
-  const plan = planPeer({ ...input, peers: [...others, projectPeer(peerObject(request, addresses))] }, name);
-  if (plan?.ready) return plan;
-  const problem = plan?.problems.find(({ object }) => object.kind === "Peer" && object.name === name);
-  throw new InputError(`cannot add Peer ${name}: it ${problem?.message ?? "would not be in the mesh"}`);
 }
 
 function summary({ name, values }: Job, plan: PeerPlan, gateway: string | undefined): string[] {

@@ -1,6 +1,4 @@
-/** Lets a command that creates a Peer undo its changes when it is interrupted. */
-import { once } from "node:events";
-import { InputError } from "../../framework/errors.ts";
+import { InputError } from "../../../runtime/index.ts";
 
 export const STOP_SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 
@@ -17,10 +15,4 @@ export async function withInterrupt<T>(
   } finally {
     for (const signal of STOP_SIGNALS) process.off(signal, abort);
   }
-}
-
-/** For reads that take no signal. Closing the client ends them. */
-export function unlessAborted<T>(work: Promise<T>, signal: AbortSignal): Promise<T> {
-  const aborted = signal.aborted ? Promise.resolve() : once(signal, "abort");
-  return Promise.race([work, aborted.then(() => Promise.reject(signal.reason))]);
 }

@@ -1,12 +1,13 @@
 /** `kgctl peer list`. */
+
+import { readMesh } from "../../../inspection/index.ts";
+import { type PeerSummary, summarizePeers } from "../../../vpn/peers/index.ts";
 import { defineAction } from "../../framework/command.ts";
 import { EXIT } from "../../framework/errors.ts";
-import { choiceFlag } from "../../framework/flag-types.ts";
 import { type Palette, palette, withProgress } from "../../output/terminal.ts";
-import { jsonLines, paragraphs, table } from "../../output/text.ts";
+import { jsonLines, OUTPUT_FLAG, paragraphs, table } from "../../output/text.ts";
 import { withInstallation } from "../clients.ts";
-import { MESH_FLAGS, readMesh } from "../cluster.ts";
-import { type PeerSummary, summarizePeers } from "./summary.ts";
+import { MESH_FLAGS, meshSelection } from "../mesh-flags.ts";
 
 /** A ClusterMesh Peer has two for each node of a location. */
 const MAX_LISTED_IPS = 3;
@@ -16,18 +17,12 @@ export const list = defineAction({
   description:
     "Shows each Peer's addresses, whether the agents accept it, and which ClusterMesh manages it. For handshakes and traffic, use kgctl status.",
   flags: {
-    output: choiceFlag({
-      name: "output",
-      short: "o",
-      choices: ["text", "json"],
-      default: "text",
-      help: "Output format",
-    }),
+    output: OUTPUT_FLAG,
     ...MESH_FLAGS,
   },
   async run(values, io) {
     const { peers, input } = await withInstallation(values, (client) =>
-      withProgress(io, "Reading the cluster", () => readMesh(client, values)),
+      withProgress(io, "Reading the cluster", () => readMesh(client, meshSelection(values))),
     );
     const summaries = summarizePeers(peers, input);
     if (values.output === "json") io.print(jsonLines({ peers: summaries }));

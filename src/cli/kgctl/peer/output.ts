@@ -1,8 +1,7 @@
 /** Where a new client's configuration goes: a file, standard output or a QR code. */
 import { type FileHandle, open, rm } from "node:fs/promises";
 import { toString as renderQr } from "qrcode";
-import { fileErrorReason } from "../../../runtime/index.ts";
-import { InputError } from "../../framework/errors.ts";
+import { fileErrorReason, InputError } from "../../../runtime/index.ts";
 import { control } from "../../framework/lines.ts";
 
 /** The capacity of the largest QR code, version 40 with error correction level L. */

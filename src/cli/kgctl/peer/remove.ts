@@ -2,11 +2,10 @@
 import { PEERS, type RawObject } from "../../../kube/index.ts";
 import { didYouMean } from "../../../runtime/index.ts";
 import { shellQuote } from "../../../text/index.ts";
+import { managerOf, unregisterPeer } from "../../../vpn/peers/index.ts";
 import { defineAction } from "../../framework/command.ts";
 import { EXIT } from "../../framework/errors.ts";
 import { INSTALLATION_FLAGS, withInstallation } from "../clients.ts";
-import { unregisterPeer } from "./register.ts";
-import { managerOf } from "./summary.ts";
 
 export const remove = defineAction({
   usage: "NAME... [FLAGS]",

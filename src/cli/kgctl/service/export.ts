@@ -5,17 +5,25 @@ import {
   type ServiceObject,
   whyNotExportable,
 } from "../../../clustermesh/index.ts";
+import {
+  dnsNameOf,
+  explainMissingCrds,
+  namespaceOf,
+  preventsExport,
+  type Scope,
+  type ServiceSummary,
+  serviceNames,
+  waitForService,
+} from "../../../inspection/services/index.ts";
 import { isConflict, isNotFound, type KubeClient } from "../../../kube/index.ts";
-import { didYouMean } from "../../../runtime/index.ts";
+import { didYouMean, InputError } from "../../../runtime/index.ts";
 import { defineAction } from "../../framework/command.ts";
-import { EXIT, InputError } from "../../framework/errors.ts";
+import { EXIT } from "../../framework/errors.ts";
 import { type Palette, palette, withProgress } from "../../output/terminal.ts";
 import { jsonLines } from "../../output/text.ts";
 import { withInstallation } from "../clients.ts";
-import { CHANGE_FLAGS, namespaceOf, parseServiceName } from "./flags.ts";
-import { CONTROLLER_HINT, explainMissingCrds, type Scope, serviceNames, waitForService } from "./read.ts";
-import { dnsNameOf, preventsExport, type ServiceSummary } from "./summary.ts";
-import { serviceTable, warnOfDenials } from "./text.ts";
+import { CHANGE_FLAGS, parseServiceName } from "./flags.ts";
+import { CONTROLLER_HINT, serviceTable, warnOfDenials } from "./text.ts";
 
 /** The controller writes several objects in turn, so a problem counts only if it lasts this long. */
 const SETTLE_MS = 1_500;

@@ -1,17 +1,10 @@
-/** The flags and the operand of `kgctl service`. */
-import type { KubeClient } from "../../../kube/index.ts";
 import { UsageError } from "../../framework/errors.ts";
-import { booleanFlag, choiceFlag, durationFlag, optionalFlag } from "../../framework/flag-types.ts";
+import { booleanFlag, durationFlag, optionalFlag } from "../../framework/flag-types.ts";
+import { OUTPUT_FLAG } from "../../output/text.ts";
 import { CLUSTER_FLAGS } from "../clients.ts";
 
 export const SERVICE_FLAGS = {
-  output: choiceFlag({
-    name: "output",
-    short: "o",
-    choices: ["text", "json"],
-    default: "text",
-    help: "Output format",
-  }),
+  output: OUTPUT_FLAG,
   ...CLUSTER_FLAGS,
   namespace: optionalFlag({
     name: "namespace",
@@ -30,10 +23,6 @@ export const CHANGE_FLAGS = {
   timeout: durationFlag({ name: "timeout", default: "30s", help: "How long to wait for the controller" }),
   ...SERVICE_FLAGS,
 } as const;
-
-export function namespaceOf(values: { readonly namespace?: string | undefined }, client: KubeClient): string {
-  return values.namespace ?? (client.config.namespace || "default");
-}
 
 /** Also accepts `service/NAME`, which `kubectl get -o name` prints. @throws UsageError */
 export function parseServiceName(operand = ""): string {

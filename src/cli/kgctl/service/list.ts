@@ -1,12 +1,13 @@
 /** `kgctl service list`. */
+
+import { namespaceOf, readServices } from "../../../inspection/services/index.ts";
 import { defineAction } from "../../framework/command.ts";
 import { EXIT } from "../../framework/errors.ts";
 import { booleanFlag } from "../../framework/flag-types.ts";
 import { palette, withProgress } from "../../output/terminal.ts";
 import { jsonLines } from "../../output/text.ts";
 import { withInstallation } from "../clients.ts";
-import { namespaceOf, SERVICE_FLAGS } from "./flags.ts";
-import { readServices } from "./read.ts";
+import { SERVICE_FLAGS } from "./flags.ts";
 import { serviceTable, warnOfDenials } from "./text.ts";
 
 export const list = defineAction({

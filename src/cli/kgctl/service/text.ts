@@ -1,9 +1,9 @@
 /** The text output of `kgctl service`. */
+
+import type { ServiceListing, ServiceSummary } from "../../../inspection/services/index.ts";
 import type { Io } from "../../framework/io.ts";
 import type { Palette } from "../../output/terminal.ts";
 import { paragraphs, table } from "../../output/text.ts";
-import type { ServiceListing } from "./read.ts";
-import type { ServiceSummary } from "./summary.ts";
 
 const MAX_LISTED = 4;
 
@@ -42,3 +42,6 @@ function cell(values: readonly string[]): string {
 export function warnOfDenials(io: Io, { denials }: ServiceListing): void {
   for (const { message } of denials) io.printError(`kgctl: warning: ${message}`);
 }
+
+export const CONTROLLER_HINT =
+  "Run `kgctl clustermesh status` on the hub, and check that the controller is running and that this cluster was joined with --services.";

@@ -1,17 +1,22 @@
 /** `kgctl service unexport`. */
 import { SERVICE_EXPORTS } from "../../../clustermesh/index.ts";
+import {
+  dnsNameOf,
+  namespaceOf,
+  readServices,
+  type ServiceSummary,
+  waitForService,
+} from "../../../inspection/services/index.ts";
 import { isNotFound } from "../../../kube/index.ts";
-import { didYouMean } from "../../../runtime/index.ts";
+import { didYouMean, InputError } from "../../../runtime/index.ts";
 import { listOf } from "../../../status/doctor/index.ts";
 import { defineAction } from "../../framework/command.ts";
-import { EXIT, InputError } from "../../framework/errors.ts";
+import { EXIT } from "../../framework/errors.ts";
 import { withProgress } from "../../output/terminal.ts";
 import { jsonLines } from "../../output/text.ts";
 import { withInstallation } from "../clients.ts";
-import { CHANGE_FLAGS, namespaceOf, parseServiceName } from "./flags.ts";
-import { CONTROLLER_HINT, readServices, waitForService } from "./read.ts";
-import { dnsNameOf, type ServiceSummary } from "./summary.ts";
-import { warnOfDenials } from "./text.ts";
+import { CHANGE_FLAGS, parseServiceName } from "./flags.ts";
+import { CONTROLLER_HINT, warnOfDenials } from "./text.ts";
 
 export const unexport = defineAction({
   usage: "NAME [FLAGS]",

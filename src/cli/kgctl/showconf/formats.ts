@@ -1,9 +1,9 @@
 /** The output formats of `kgctl showconf`. They include preshared keys, because the other side needs them. */
 import { type Prefix, uniquePrefixes } from "../../../ip/index.ts";
+import type { ExportedPeer, InterfaceConfig } from "../../../vpn/peers/index.ts";
 import { configLines, type Endpoint } from "../../../wireguard/index.ts";
 import { jsonLines } from "../../output/text.ts";
 import { yamlLines } from "../../output/yaml.ts";
-import type { ExportedPeer, InterfaceConfig } from "./configs.ts";
 
 export const OUTPUT_FORMATS = ["wireguard", "yaml", "json"] as const;
 

@@ -1,12 +1,14 @@
 /** `kgctl showconf node` and `kgctl showconf peer`. */
+
+import { readMesh } from "../../../inspection/index.ts";
+import { exportNode, exportPeer, nodeConfig, peerConfig } from "../../../vpn/peers/index.ts";
 import { defineAction } from "../../framework/command.ts";
 import { EXIT } from "../../framework/errors.ts";
 import { booleanFlag, choiceFlag, prefixesFlag } from "../../framework/flag-types.ts";
 import { withProgress } from "../../output/terminal.ts";
 import { warningsText } from "../../output/warnings.ts";
 import { withInstallation } from "../clients.ts";
-import { MESH_FLAGS, readMesh } from "../cluster.ts";
-import { exportNode, exportPeer, nodeConfig, peerConfig } from "./configs.ts";
+import { MESH_FLAGS, meshSelection } from "../mesh-flags.ts";
 import { exportedText, interfaceText, OUTPUT_FORMATS } from "./formats.ts";
 
 const FLAGS = {
@@ -54,7 +56,7 @@ function showconf(
     async run(values, io, _given, [name = ""]) {
       const { asPeer, output, allowedIPs } = values;
       const { input } = await withProgress(io, "Reading the mesh", () =>
-        withInstallation(values, (client) => readMesh(client, values)),
+        withInstallation(values, (client) => readMesh(client, meshSelection(values))),
       );
       if (asPeer) {
         const exported = exportOf(input, name);

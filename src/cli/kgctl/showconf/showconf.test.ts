@@ -18,9 +18,9 @@ import {
   versionWithLevel,
 } from "../../../mesh/fixtures.test-kit.ts";
 import { type PlanInput, planHost } from "../../../mesh/index.ts";
+import { exportNode, exportPeer, nodeConfig, peerConfig } from "../../../vpn/peers/index.ts";
 import { encodeLines } from "../../framework/lines.ts";
 import { warningsText } from "../../output/warnings.ts";
-import { exportNode, exportPeer, nodeConfig, peerConfig } from "./configs.ts";
 import { exportedText, interfaceText } from "./formats.ts";
 import { PRESHARED_KEY, sampleMesh } from "./mesh.test-kit.ts";
 

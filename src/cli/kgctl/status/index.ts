@@ -1,28 +1,31 @@
 /** `kgctl status`. */
+
+import { Agents } from "../../../inspection/agents/index.ts";
+import { type MeshSnapshot, readMesh, watchMesh } from "../../../inspection/index.ts";
 import { fieldsOf, type KubeClient } from "../../../kube/index.ts";
-import { didYouMean, errorMessage, sleep, stopSignal, systemClock } from "../../../runtime/index.ts";
+import {
+  didYouMean,
+  errorMessage,
+  InputError,
+  sleep,
+  stopSignal,
+  systemClock,
+} from "../../../runtime/index.ts";
 import { type ClusterStatus, ClusterStatusBuilder } from "../../../status/cluster/index.ts";
 import { defineAction } from "../../framework/command.ts";
-import { EXIT, InputError } from "../../framework/errors.ts";
-import { booleanFlag, choiceFlag, durationFlag, optionalFlag } from "../../framework/flag-types.ts";
+import { EXIT } from "../../framework/errors.ts";
+import { booleanFlag, durationFlag, optionalFlag } from "../../framework/flag-types.ts";
 import { type Flag, type FlagValues, flagError } from "../../framework/flags.ts";
 import type { Io } from "../../framework/io.ts";
 import { control } from "../../framework/lines.ts";
 import { palette, withProgress } from "../../output/terminal.ts";
-import { jsonLines } from "../../output/text.ts";
+import { jsonLines, OUTPUT_FLAG } from "../../output/text.ts";
 import { withInstallation } from "../clients.ts";
-import { MESH_FLAGS, type MeshSnapshot, readMesh, watchMesh } from "../cluster.ts";
-import { Agents } from "./agents.ts";
+import { MESH_FLAGS, meshSelection } from "../mesh-flags.ts";
 import { statusText } from "./text.ts";
 
 const FLAGS = {
-  output: choiceFlag({
-    name: "output",
-    short: "o",
-    choices: ["text", "json"],
-    default: "text",
-    help: "Output format",
-  }),
+  output: OUTPUT_FLAG,
   node: optionalFlag({ name: "node", value: "NAME", help: "Show only this node, and its leader's tunnels" }),
   location: {
     name: "location",
@@ -54,7 +57,9 @@ export const status = defineAction({
     if (values.node !== undefined && values.location !== undefined)
       throw flagError(FLAGS.node, "it cannot be combined with --location");
     return withInstallation(values, async (client) => {
-      const snapshot = await withProgress(io, "reading the cluster", () => readMesh(client, values));
+      const snapshot = await withProgress(io, "reading the cluster", () =>
+        readMesh(client, meshSelection(values)),
+      );
       const builder = newBuilder(snapshot, values);
       checkSelection(builder, values);
       if (values.watch) return watch(client, snapshot, values, io);
@@ -113,7 +118,7 @@ async function watch(client: KubeClient, first: MeshSnapshot, values: Values, io
   const redraws = values.output === "text" && io.isTerminal("stdout") && process.env.TERM !== "dumb";
   let snapshot = first;
   let warning: string | undefined;
-  const stopWatching = await watchMesh(client, values, {
+  const stopWatching = await watchMesh(client, meshSelection(values), {
     onSnapshot(next) {
       snapshot = next;
     },

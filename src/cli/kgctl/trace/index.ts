@@ -1,13 +1,15 @@
 /** `kgctl trace`. */
-import { type Trace, TracedMesh, tracePath } from "../../../mesh/trace/index.ts";
+
+import { type Cluster, readMesh, refusal, resolveTerminal } from "../../../inspection/index.ts";
+import { quoted } from "../../../mesh/index.ts";
+import { type Terminal, type Trace, TracedMesh, tracePath } from "../../../mesh/trace/index.ts";
 import { defineAction } from "../../framework/command.ts";
-import { EXIT } from "../../framework/errors.ts";
-import { choiceFlag, optionalFlag } from "../../framework/flag-types.ts";
+import { EXIT, UsageError } from "../../framework/errors.ts";
+import { optionalFlag } from "../../framework/flag-types.ts";
 import { palette, withProgress } from "../../output/terminal.ts";
-import { jsonLines } from "../../output/text.ts";
+import { jsonLines, OUTPUT_FLAG } from "../../output/text.ts";
 import { withInstallation } from "../clients.ts";
-import { MESH_FLAGS, readMesh } from "../cluster.ts";
-import { type Cluster, refusal, resolveTerminal } from "./terminals.ts";
+import { MESH_FLAGS, meshSelection } from "../mesh-flags.ts";
 import { traceText } from "./text.ts";
 
 export const trace = defineAction({
@@ -15,13 +17,7 @@ export const trace = defineAction({
   description:
     "FROM and TO are [pod/]NAMESPACE/NAME, [node/]NAME, [peer/]NAME or an IP address. No packet is sent: the hops follow from the routes, firewall rules and allowed IPs that are planned for each host. Exit codes: 0 if there is a path in both directions; 3 if there is none; 1 for other errors; 2 for invalid arguments.",
   flags: {
-    output: choiceFlag({
-      name: "output",
-      short: "o",
-      choices: ["text", "json"],
-      default: "text",
-      help: "Output format",
-    }),
+    output: OUTPUT_FLAG,
     via: optionalFlag({
       name: "via",
       value: "NODE",
@@ -36,7 +32,7 @@ export const trace = defineAction({
   async run(values, io, _given, [from = "", to = ""]) {
     const result = await withInstallation(values, (client) =>
       withProgress(io, "Reading the cluster", async () => {
-        const { input } = await readMesh(client, values);
+        const { input } = await readMesh(client, meshSelection(values));
         return traceBetween(from, to, values.via, { client, input, mesh: new TracedMesh(input) });
       }),
     );
@@ -52,8 +48,8 @@ async function traceBetween(
   cluster: Cluster,
 ): Promise<Trace> {
   const { mesh } = cluster;
-  const source = await resolveTerminal(from, cluster);
-  const target = await resolveTerminal(to, cluster);
+  const source = await terminalOf(from, cluster);
+  const target = await terminalOf(to, cluster);
   if (source.kind === "host" && source.node === undefined)
     throw refusal(
       `${from} belongs to no pod CIDR, node, Peer or allowed-location-ip, so it cannot be the source`,
@@ -65,4 +61,12 @@ async function traceBetween(
   const result = tracePath(mesh, source, target, { via });
   if (result === undefined) throw refusal(`${from} and ${to} have no addresses of the same IP family`);
   return result;
+}
+
+async function terminalOf(text: string, cluster: Cluster): Promise<Terminal> {
+  const terminal = await resolveTerminal(text, cluster);
+  if (terminal !== undefined) return terminal;
+  throw new UsageError(
+    `cannot trace: ${quoted(text)} is none of [pod/]NAMESPACE/NAME, [node/]NAME, [peer/]NAME and an IP address`,
+  );
 }

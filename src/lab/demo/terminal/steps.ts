@@ -53,14 +53,3 @@ export function stepsUntil(signal: AbortSignal, steps: Steps): Steps {
     end: () => unless(() => steps.end()),
   };
 }
-
-/** Rejects as soon as the signal aborts. The abandoned work fails later, when its lab is removed. */
-export async function unlessAborted<T>(signal: AbortSignal, work: Promise<T>): Promise<T> {
-  const aborted = new Promise<never>((_, reject) => {
-    if (signal.aborted) reject(signal.reason);
-    signal.addEventListener("abort", () => reject(signal.reason), { once: true });
-  });
-  work.catch(() => undefined);
-  aborted.catch(() => undefined);
-  return Promise.race([work, aborted]);
-}

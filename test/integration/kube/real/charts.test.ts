@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { cleanUpNodes, probeAgents } from "../../../../src/cli/kgctl/agents.ts";
+import { cleanUpNodes, probeAgents } from "../../../../src/inspection/agents/index.ts";
 import { createKubeClient, DAEMON_SETS, type KubeClient, LEASES, NODES } from "../../../../src/kube/index.ts";
 import { EVENTS_LEASE, EVENTS_LEASE_NAMESPACE } from "../../../../src/mesh/index.ts";
 import { objectsOf, renderChart } from "../../../repo/charts/render.ts";

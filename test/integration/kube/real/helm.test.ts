@@ -11,7 +11,7 @@ import { after, before, describe, it } from "node:test";
 import { promisify } from "node:util";
 import { load } from "js-yaml";
 import { PEER_CRD } from "../../../../src/api/index.ts";
-import { cleanUpNodes } from "../../../../src/cli/kgctl/agents.ts";
+import { cleanUpNodes } from "../../../../src/inspection/agents/index.ts";
 import {
   CUSTOM_RESOURCE_DEFINITIONS,
   createKubeClient,

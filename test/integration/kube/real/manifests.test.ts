@@ -6,12 +6,12 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { PEER_CRD } from "../../../../src/api/index.ts";
-import { InputError } from "../../../../src/cli/framework/errors.ts";
 import { processIo } from "../../../../src/cli/framework/io.ts";
 import { encodeLines, type Lines } from "../../../../src/cli/framework/lines.ts";
 import { readDocuments } from "../../../../src/cli/manifests/documents.ts";
 import { loadObjects } from "../../../../src/cli/manifests/index.ts";
 import { decodeText } from "../../../../src/kube/yaml/index.ts";
+import { InputError } from "../../../../src/runtime/index.ts";
 import { kubeconfigOf, type RealServer, startServer } from "./servers.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "kilomesh-manifests-"));

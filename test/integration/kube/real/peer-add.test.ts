@@ -4,12 +4,12 @@ import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { after, afterEach, before, describe, it } from "node:test";
 import { PEER_CRD } from "../../../../src/api/index.ts";
-import { type PeerClient, registerPeer } from "../../../../src/cli/kgctl/peer/register.ts";
-import type { PeerSummary } from "../../../../src/cli/kgctl/peer/summary.ts";
 import { createKubeClient, type KubeClient, NODES, PEERS } from "../../../../src/kube/index.ts";
 import { executeLocally } from "../../../../src/lab/hosts/command.ts";
 import { K1, key, prefix, twoLocations } from "../../../../src/mesh/fixtures.test-kit.ts";
 import { CLUSTERMESH_LABELS } from "../../../../src/mesh/index.ts";
+import type { PeerSummary } from "../../../../src/vpn/peers/index.ts";
+import { type PeerClient, registerPeer } from "../../../../src/vpn/peers/index.ts";
 import { read } from "../../../repo/checks/sources.ts";
 import { configOf, kubeconfigOf, type RealServer, startServer } from "./servers.ts";
 

@@ -1,5 +1,6 @@
 /** Create, update and delete, with the checks that apply to every kind of write request. */
 import { randomUUID } from "node:crypto";
+import { timeText } from "../../../../text/index.ts";
 import { type ApiObject, asMap, equal, type Json, type JsonMap } from "../json.ts";
 import { inVersion, type Registry, type Resource, storeName } from "../resources.ts";
 import { ApiError, alreadyExists, badRequest, conflict, invalid, notFound } from "../status.ts";
@@ -173,7 +174,7 @@ export class Writer {
 
   /** The current time as a Kubernetes timestamp: RFC 3339 in UTC, in whole seconds. */
   timestamp(): string {
-    return new Date(this.#now()).toISOString().replace(/\.\d+Z$/, "Z");
+    return timeText(this.#now());
   }
 
   #admit(

@@ -1,0 +1,84 @@
+import {
+  CONFIG_MAPS,
+  DAEMON_SETS,
+  type DaemonSetObject,
+  fieldsOf,
+  isForbidden,
+  isNotFound,
+  type KubeClient,
+} from "../kube/index.ts";
+import { ACCEPT_CONFIG_MAP, type Acceptance, type MeshOptions, readAcceptance } from "../mesh/index.ts";
+import { InputError } from "../runtime/index.ts";
+
+export interface InstallationSelection {
+  readonly namespace: string;
+  readonly daemonSet: string;
+  /** False for a default, which lets a DaemonSet with another namespace or name be found. */
+  readonly isNamespaceGiven: boolean;
+  readonly isDaemonSetGiven: boolean;
+  /** Interprets the command line of the agents, which is empty if it cannot be read. */
+  readonly parseAgentSettings: (args: string[]) => AgentSettings;
+}
+
+export interface AgentSettings {
+  readonly options: MeshOptions;
+  /** Undefined if each agent chooses its own. */
+  readonly mtu: number | undefined;
+  readonly acceptNamespace: string;
+}
+
+export interface Installation {
+  /** Absent if there is none, if several could be meant, or if the user may not read it. */
+  readonly daemonSet: DaemonSetObject | undefined;
+  /** The agents' settings as the DaemonSet gives them, or their defaults. */
+  readonly settings: AgentSettings;
+  /** Undefined if all networks of other clusters are accepted, or if the user may not read the list. */
+  readonly accepts: Acceptance | undefined;
+}
+
+export async function readInstallation(
+  client: KubeClient,
+  selection: InstallationSelection,
+): Promise<Installation> {
+  const daemonSet = await findDaemonSet(client, selection);
+  const settings = selection.parseAgentSettings(commandLineOf(daemonSet));
+  const list = await ifVisible(
+    client.get(CONFIG_MAPS, ACCEPT_CONFIG_MAP, { namespace: settings.acceptNamespace }),
+  );
+  return { daemonSet, settings, accepts: list && readAcceptance(list.data ?? {}).acceptance };
+}
+
+/** A user who may only read Nodes and Peers can still use most commands. */
+function ifVisible<T>(request: Promise<T>): Promise<T | undefined> {
+  return request.catch((error: unknown) => {
+    if (isNotFound(error) || isForbidden(error)) return undefined;
+    throw error;
+  });
+}
+
+/** Without `--daemonset`, falls back to the only DaemonSet in any namespace that has Kilomesh's or Kilo's label. */
+async function findDaemonSet(
+  client: KubeClient,
+  { namespace, daemonSet, isNamespaceGiven, isDaemonSetGiven }: InstallationSelection,
+): Promise<DaemonSetObject | undefined> {
+  const request = client.get(DAEMON_SETS, daemonSet, { namespace }).catch((error: unknown) => {
+    // After a typo in the name, planning with the default settings would give wrong results silently.
+    if (isDaemonSetGiven && isNotFound(error))
+      throw new InputError(`cannot use --daemonset: there is no DaemonSet ${namespace}/${daemonSet}`);
+    throw error;
+  });
+  const named = await ifVisible(request);
+  if (named !== undefined || isDaemonSetGiven) return named;
+  const labelSelector =
+    "app.kubernetes.io/name in (kilomesh,kilo),app.kubernetes.io/component notin (tunnel)";
+  const found = await ifVisible(
+    client.list(DAEMON_SETS, { labelSelector, namespace: isNamespaceGiven ? namespace : undefined }),
+  );
+  return found?.items.length === 1 ? found.items[0] : undefined;
+}
+
+function commandLineOf(daemonSet: DaemonSetObject | undefined): string[] {
+  const { containers } = fieldsOf(fieldsOf(fieldsOf(daemonSet?.spec).template).spec);
+  const { command, args } = fieldsOf(Array.isArray(containers) ? containers[0] : undefined);
+  return [command, args].flat().filter((arg) => typeof arg === "string");
+}

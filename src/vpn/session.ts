@@ -1,0 +1,111 @@
+/** What `connect` needs on every platform: an identity, a Peer for it, and a way to talk to the user. */
+import { existsSync, readFileSync } from "node:fs";
+import { networkInterfaces } from "node:os";
+import { projectPeer } from "../api/index.ts";
+import type { MeshSnapshot } from "../inspection/index.ts";
+import { type MeshSelection, readNetworks, usedAs } from "../inspection/index.ts";
+import { interfaceAddress, networkOf, type Prefix, parsePrefix } from "../ip/index.ts";
+import type { KubeClient, RawObject } from "../kube/index.ts";
+import { peerFacts } from "../mesh/index.ts";
+import { InputError } from "../runtime/index.ts";
+import type { SecretKey } from "../wireguard/index.ts";
+import { ApiServerAddresses } from "./api-server.ts";
+import { DEFAULT_ADDRESS, type Identity, whyNotUsable } from "./identity.ts";
+import { poolsFor } from "./peers/addresses.ts";
+import type { PeerRequest } from "./peers/register.ts";
+import type { TunnelRequest } from "./plan.ts";
+import type { Report } from "./report.ts";
+
+/** The machine that kgctl runs on. Tests replace it. */
+export interface Platform {
+  readonly name: NodeJS.Platform;
+  /** Receives the configuration file, except on Linux. */
+  readonly folder: string;
+  readonly networks: () => TunnelRequest["networks"];
+  /** Whether a new link would have no IPv6. @default false */
+  readonly lacksIPv6?: (() => boolean) | undefined;
+}
+
+export const THIS_PLATFORM: Platform = {
+  name: process.platform,
+  folder: ".",
+  networks: localNetworks,
+  lacksIPv6,
+};
+
+export interface ConnectOptions {
+  readonly interface: string;
+  readonly mtu: number;
+  /** Undefined chooses one. */
+  readonly port: number | undefined;
+  /** More networks to route into the cluster. */
+  readonly allowedIPs: readonly Prefix[];
+  /** Seconds. */
+  readonly persistentKeepalive: number;
+  /** Milliseconds. */
+  readonly resyncPeriod: number;
+  /** Whether to remove the link and a new Peer at the end. */
+  readonly cleanUp: boolean;
+}
+
+export interface Session extends Identity {
+  readonly platform: Platform;
+  readonly privateKey: SecretKey;
+  readonly options: ConnectOptions;
+  readonly selection: MeshSelection;
+  /** Whether the tunnel may have an IPv6 address. */
+  readonly ipv6: boolean;
+  readonly report: Report;
+}
+
+/** Returns the Peer if it exists. @throws InputError if this machine cannot use it */
+export function existingPeer(session: Session, { peers }: MeshSnapshot): RawObject | undefined {
+  const peer = peers.find(({ metadata }) => metadata.name === session.name);
+  const reason = peer && whyNotUsable(peerFacts(projectPeer(peer)).facts, session);
+  if (reason !== undefined) throw new InputError(`cannot connect as Peer ${session.name}: ${reason}`);
+  return peer;
+}
+
+/** Describes the Peer to create. An address that is chosen automatically also avoids local networks. */
+export async function peerRequest(
+  { name, publicKey, requested, options, platform, ipv6 }: Session,
+  client: KubeClient,
+  { input }: MeshSnapshot,
+): Promise<PeerRequest> {
+  const { used } = await readNetworks(client, input);
+  const local = platform
+    .networks()
+    .filter(({ link }) => link !== options.interface)
+    .map(({ prefix }) => prefix)
+    .filter(({ family }) => family !== requested?.address.family);
+  return {
+    name,
+    publicKey,
+    persistentKeepalive: options.persistentKeepalive,
+    addresses: requested && [interfaceAddress(networkOf(requested).base, requested.length)],
+    preferred: DEFAULT_ADDRESS,
+    ...poolsFor({ addresses: requested ? [requested.address] : [], pools: [], ipv6 }, input),
+    used: [...used, ...usedAs("a network of this machine", local)],
+  };
+}
+
+function localNetworks(): TunnelRequest["networks"] {
+  return Object.entries(networkInterfaces()).flatMap(([link, addresses = []]) =>
+    addresses
+      .filter(({ internal, scopeid }) => !internal && !scopeid)
+      .flatMap(({ cidr }) => parsePrefix(cidr ?? "") ?? [])
+      .map((prefix) => ({ link, prefix })),
+  );
+}
+
+/** The file is missing if the kernel was started without IPv6. */
+function lacksIPv6(): boolean {
+  const file = "/proc/sys/net/ipv6/conf/default/disable_ipv6";
+  return process.platform === "linux" && (!existsSync(file) || readFileSync(file, "utf8").trim() !== "0");
+}
+
+export function apiServerOf({ config }: KubeClient): ApiServerAddresses {
+  const server = new URL(config.server);
+  const proxy = config.proxyFor?.(server)?.url;
+  return new ApiServerAddresses(proxy === undefined ? [server] : [server, proxy]);
+}
