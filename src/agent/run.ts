@@ -271,14 +271,15 @@ async function start(options: AgentOptions, version: string, log: Logger, resour
 
 async function connectHost(options: AgentOptions, log: Logger, resources: Resources) {
   const links = new LinkRoles({ mesh: options.interface, tunnel: overlayOf(options.mesh).link });
+  const onWarning = (message: string) => log.warn(message);
   const device = await createDeviceDriver({
     name: options.interface,
     mode: options.wireguard,
     create: options.createInterface,
-    onWarning: (message) => log.warn(message),
+    onWarning,
   });
   resources.push(() => device.close());
-  const firewall = createFirewallDriver({ links });
+  const firewall = createFirewallDriver({ links, onWarning });
   resources.push(() => firewall.close());
   const { cniPath: path, stateFolder } = options;
   const cni = options.mesh.cni ? createCniFile({ path, stateFolder }) : undefined;

@@ -10,10 +10,11 @@ import {
   NFT_TABLE,
   type SetChange,
 } from "../../mesh/index.ts";
-import { Semaphore } from "../../runtime/index.ts";
+import { errorMessage, Semaphore } from "../../runtime/index.ts";
 import type { FirewallDriver, LinkNames } from "../drivers.ts";
 import type { NetlinkAddon } from "../netlink/index.ts";
 import { requireTools } from "../tools.ts";
+import { deleteUnmasqueradedFlows } from "./conntrack.ts";
 import { FirewallError } from "./errors.ts";
 import { DriftWatcher, ForeignChainWatcher } from "./events.ts";
 import { findForeignDrops } from "./foreign-drops.ts";
@@ -29,6 +30,7 @@ export interface FirewallOptions {
   readonly path?: string | undefined;
   /** @default the native addon */
   readonly addon?: NetlinkAddon | undefined;
+  readonly onWarning?: ((message: string) => void) | undefined;
 }
 
 /** Creates the driver and subscribes to nftables events. Throws MissingToolError or AddonError. */
@@ -53,6 +55,7 @@ const MAX_ELEMENT_ADDITIONS = 2_000;
 const LIST_TABLE = ["-j", "list", "table", TABLE_FAMILY, NFT_TABLE];
 
 class NftablesDriver implements FirewallDriver {
+  readonly #options: FirewallOptions;
   readonly #nft: string;
   readonly #links: LinkNames;
   readonly #drift: DriftWatcher;
@@ -66,6 +69,7 @@ class NftablesDriver implements FirewallDriver {
   readonly #lock = new Semaphore(1);
 
   constructor(options: FirewallOptions) {
+    this.#options = options;
     this.#nft = requireTools(["nft"], options.path).nft;
     this.#links = options.links;
     this.#drift = new DriftWatcher({
@@ -82,8 +86,10 @@ class NftablesDriver implements FirewallDriver {
 
   apply(change: FirewallChange, signal: AbortSignal): Promise<void> {
     return this.#lock.run(async () => {
-      if (change.kind === "replace") await this.#replace(change.firewall, signal);
-      else await this.#changeElements(change.sets, signal);
+      if (change.kind === "elements") return this.#changeElements(change.sets, signal);
+      const hasMasqueraded = Boolean(this.#cache?.firewall?.sets.masquerade_from.length);
+      await this.#replace(change.firewall, signal);
+      if (!hasMasqueraded) this.#repairFlows(change.firewall);
     });
   }
 
@@ -149,6 +155,15 @@ class NftablesDriver implements FirewallDriver {
       const stderr = error instanceof FirewallError ? String(error.cause) : "";
       if (firewall.lacksMssClamp || !rejectsMssClamp(stderr)) throw error;
       await this.#replace({ ...firewall, lacksMssClamp: true }, signal);
+    }
+  }
+
+  /** The table works without this, so a kernel that lacks nf_conntrack_netlink does not fail the change. */
+  #repairFlows(firewall: Firewall): void {
+    try {
+      deleteUnmasqueradedFlows(firewall, this.#options.addon);
+    } catch (error) {
+      this.#options.onWarning?.(`flows that began before the agent may get no reply: ${errorMessage(error)}`);
     }
   }
 
