@@ -2,13 +2,12 @@
 import {
   containsPrefix,
   createPrefixIndex,
-  hostPrefix,
   isCatchAll,
   type Prefix,
   uniquePrefixes,
 } from "../../ip/index.ts";
 import type { UnreachableInput } from "../plan/fail-closed.ts";
-import { splitAround } from "../plan/split-ranges.ts";
+import { splitRanges } from "../plan/split-ranges.ts";
 import { underlayEndpoints } from "../plan/underlay-endpoints.ts";
 import { neighbourhood } from "../topology/segments.ts";
 
@@ -78,21 +77,21 @@ export function blockedLocationIPs(input: UnreachableInput): BlockedLocationIPs 
     ].filter((prefix) => !isConnected(prefix)),
   );
   const free = unserved
-    .filter((prefix) => taken.covering(prefix).length === 0)
+    .filter((prefix) => taken.covering(prefix).length === 0 && !underlay.isRoutedNetwork(prefix))
     .map((prefix) => ({
       prefix,
       holes: [
-        ...needed.within(prefix).map(([hole]) => hole),
-        ...(underlay.holesIn(prefix) ?? []).map(({ address }) => hostPrefix(address)),
+        ...needed.within(prefix).map(([hole]) => ({ prefix: hole })),
+        ...(underlay.holesIn(prefix) ?? []),
       ],
     }));
   const withHoles = free.filter(({ holes }) => holes.length > 0);
-  const others = [...podCIDRs, ...claims.map(({ prefix }) => prefix), ...underlay.local];
+  const others = [...podCIDRs, ...claims.map(({ prefix }) => prefix), ...underlay.hostNetworks];
   return {
     routed,
     down: free.filter(({ holes }) => holes.length === 0).map(({ prefix }) => prefix),
     guarded: withHoles.map(({ prefix }) => prefix),
-    parts: [...splitAround(withHoles, ({ holes }) => holes, others).values()].flat(),
+    parts: [...splitRanges(withHoles, others).values()].flat(),
   };
 }
 

@@ -176,11 +176,11 @@ function aroundEndpoints(
     peers.flatMap(({ endpoint, publicKey }) => {
       if (endpoint === undefined) return [];
       const hole = {
-        address: endpoint.address,
+        prefix: hostPrefix(endpoint.address),
         description: "a tunnel endpoint",
         ofLeader: leaders.has(publicKey),
       };
-      return [[hostPrefix(hole.address), hole] as const];
+      return [[hole.prefix, hole] as const];
     }),
   );
   // The endpoint of another Peer takes no address from a node or its pods.
@@ -199,7 +199,7 @@ function aroundEndpoints(
   );
   const parts = new Map(ranges.map((range) => [range.prefix, split.get(range) ?? []]));
   const problems = ranges.map((range) => {
-    const omitted = `${range.prefix.text} is omitted because it contains the tunnel endpoint ${range.holes[0]?.address.text}`;
+    const omitted = `${range.prefix.text} is omitted because it contains the tunnel endpoint ${range.holes[0]?.prefix.base.text}`;
     return peerProblem(peerName, "route-to-endpoint", split.has(range) ? describeSplit(range) : omitted);
   });
   return {

@@ -36,6 +36,11 @@ export function describeForeignRouting(
   return { foreign, routed: uniquePrefixes(routed.map(({ destination }) => destination)) };
 }
 
+/** Negative if the route wins against one of ours with the same prefix. Ours have the kernel's default metric. */
+export function compareWithOwn({ destination, metric }: ForeignRoute): number {
+  return metric - (destination.family === 4 ? 0 : 1024);
+}
+
 function isPodLink({ kind, addresses }: HostLink): boolean {
   return kind === "veth" && addresses.every(({ address }) => isLocal(address));
 }

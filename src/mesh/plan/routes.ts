@@ -19,10 +19,10 @@ import { MAIN_TABLE, RULE_PRIORITY } from "../names.ts";
 import { nodeProblem, type Problem, type ProblemReason } from "../problems.ts";
 import type { CandidateRoute, CandidateRouting } from "../topology/routes.ts";
 import type { PlannedRoute } from "./handover.ts";
-import { type Claim, describeClaim, type Ownership } from "./ownership.ts";
+import { type Claim, describeClaim, isSegment, type Ownership } from "./ownership.ts";
 import { type Path, type SourceContext, usableSources } from "./sources.ts";
 import { describeSplit, type Range, splitRanges } from "./split-ranges.ts";
-import type { ProtectedAddress, Underlay } from "./underlay.ts";
+import type { Hole, Underlay } from "./underlay.ts";
 
 export interface RoutingContext extends Pick<SourceContext, "assigned" | "reachedDirectly"> {
   readonly ownership: Ownership;
@@ -115,7 +115,8 @@ class RouteFilter {
   addRanges(blockable: RoutingContext["blockable"]): readonly Claim[] {
     const { claims } = this.#ownership;
     if (this.#ranges.size === 0) return claims;
-    const others = [...claims.map(({ prefix }) => prefix), ...blockable(), ...this.#underlay.local];
+    const { hostNetworks } = this.#underlay;
+    const others = [...claims.map(({ prefix }) => prefix), ...blockable(), ...hostNetworks];
     const split = splitRanges(
       claims.flatMap((claim) => this.#ranges.get(claim) ?? []),
       others,
@@ -125,11 +126,11 @@ class RouteFilter {
       if (range === undefined) return claim;
       const parts = split.get(range);
       const reason = SPLIT_REASONS[claim.kind] ?? "route-to-endpoint";
-      this.#refuse(
-        range.candidate,
-        claim.prefix,
-        parts ? { reason, message: describeSplit(range) } : range.refusal,
+      const networks = hostNetworks.filter(
+        (network) => containsPrefix(claim.prefix, network) && !this.#ownership.claimOf(network),
       );
+      const refusal = parts ? { reason, message: describeSplit(range, networks) } : range.refusal;
+      this.#refuse(range.candidate, claim.prefix, refusal);
       for (const part of parts ?? []) this.#install(range.candidate, part);
       this.parts.push(...(parts ?? []));
       return parts?.map((prefix) => ({ ...claim, prefix })) ?? claim;
@@ -214,19 +215,25 @@ class RouteFilter {
     return { reason, message: `no route for ${claim.prefix.text}: ${conflict}` };
   }
 
-  #underlayConflict({ kind, prefix, claimant }: Claim): string | undefined {
+  #underlayConflict(claim: Claim): string | undefined {
+    const { kind, prefix, claimant } = claim;
+    if (this.#takesRoutedNetwork(claim)) return "it is a routed network of this host";
     if (kind === "allowed IP") return this.#underlay.conflictWith(prefix);
     if (kind === "allowed-location-ip") return this.#underlay.conflictWithLocationIP(prefix);
     const captures = kind === "pod CIDR" && this.#underlay.holesInPods(prefix, claimant).length > 0;
     return captures ? this.#underlay.conflictWith(prefix) : undefined;
   }
 
+  /** Pods exist only in the mesh, so neither a pod CIDR nor the range of a joined cluster gives way. */
+  #takesRoutedNetwork({ kind, prefix, holder }: Claim): boolean {
+    const isNetwork = isSegment(holder) ? kind === "allowed-location-ip" : !holder.facts.isFromClusterMesh;
+    return isNetwork && this.#underlay.takesRoutedNetwork(prefix);
+  }
+
   /** Undefined for a local network, and for a pod CIDR that contains the endpoint of its own tunnel. */
-  #holesIn(
-    { kind, prefix, claimant }: Claim,
-    { tunnelEndpoint }: CandidateRoute,
-  ): ProtectedAddress[] | undefined {
-    const holes = this.#underlay.holesIn(prefix);
+  #holesIn(claim: Claim, { tunnelEndpoint }: CandidateRoute): Hole[] | undefined {
+    const { kind, prefix, claimant } = claim;
+    const holes = this.#takesRoutedNetwork(claim) ? undefined : this.#underlay.holesIn(prefix);
     if (holes === undefined || kind !== "pod CIDR") return holes;
     const loops = tunnelEndpoint !== undefined && containsAddress(prefix, tunnelEndpoint);
     return loops ? undefined : this.#underlay.holesInPods(prefix, claimant);

@@ -1,7 +1,7 @@
 /** Ranges that contain a tunnel endpoint, the API server or the gateway are routed around it. */
 import assert from "node:assert/strict";
 import test from "node:test";
-import { containsAddress, type Prefix } from "../../ip/index.ts";
+import { containsAddress, containsPrefix, type Prefix } from "../../ip/index.ts";
 import {
   address,
   K1,
@@ -10,6 +10,7 @@ import {
   key,
   laptopPeer,
   NOW,
+  type NodeSketch,
   node,
   peer,
   planInput,
@@ -79,6 +80,65 @@ test("a range is routed around its own endpoint, the API server, the gateway and
       assert.equal(lookUp(planned, kept), "outside", kept);
     assert.match(lookUp(planned, "198.51.100.78"), /^(mesh|10\.4\.0\.2)$/);
   }
+});
+
+/** A host with a /32 address, whose private network is only a route through its gateway. */
+function onRoutedNetwork(range: string, metric: number, b1: Partial<NodeSketch> = {}, gateway = "10.1.0.1") {
+  const destination = prefix("10.1.0.0/24");
+  return plan("a1", {
+    nodes: twoLocations({ b1: { annotations: { "allowed-location-ips": range }, ...b1 } }),
+    own: {
+      gateway: address(gateway),
+      connected: [prefix("10.1.0.12/32")],
+      routed: [destination],
+      foreign: { routes: [{ destination, table: MAIN_TABLE, metric, link: "eth1" }], rules: [] },
+    },
+  });
+}
+
+/** Whether a planned route beats the host's own route to 10.1.0.0/24 for an address in it. */
+function takesOver({ state }: Plan, metric: number): boolean {
+  return state.routes.some(
+    (route) =>
+      route.table === MAIN_TABLE &&
+      containsPrefix(prefix("10.1.0.0/24"), route.destination) &&
+      (route.destination.length > 24 || route.metric < metric),
+  );
+}
+
+test("the parts of a wide range do not take over the host's routed network, which the problem names", () => {
+  const planned = onRoutedNetwork("10.1.0.0/16", 0);
+  assert.ok(!takesOver(planned, 0));
+  assert.equal(lookUp(planned, "10.1.1.1"), "10.4.0.2");
+  assert.match(planned.problems[0]?.message ?? "", /keeps its own route to .*10\.1\.0\.0\/24/);
+  const down = onRoutedNetwork("10.1.0.0/16", 0, { lastSeen: 1 });
+  assert.ok(!takesOver(down, 0));
+  assert.equal(lookUp(down, "10.1.1.1"), "unreachable");
+});
+
+test("a range that equals the host's routed network takes it over neither by its metric nor in parts", () => {
+  for (const [metric, gateway] of [
+    [100, "192.0.2.1"],
+    [100, "10.1.0.1"],
+    [0, "10.1.0.1"],
+  ] as const) {
+    const planned = onRoutedNetwork("10.1.0.0/24", metric, {}, gateway);
+    assert.ok(!takesOver(planned, metric));
+    assert.deepEqual(
+      planned.problems.map(({ message }) => message),
+      ["no route for 10.1.0.0/24: it is a routed network of this host"],
+    );
+    assert.ok(!takesOver(onRoutedNetwork("10.1.0.0/24", metric, { lastSeen: 1 }, gateway), metric));
+  }
+});
+
+test("a range inside a routed network, and a pod CIDR or single address that equals one, stay routed", () => {
+  const routed = ["172.16.0.0/12", "10.244.2.0/24", "10.6.0.1/32"].map(prefix);
+  const planned = plan("a1", { peers: office("172.16.0.0/16", "10.6.0.1/32"), own: { routed } });
+  assert.deepEqual(
+    ["172.16.0.1", "10.244.2.1", "10.6.0.1"].map((text) => lookUp(planned, text)),
+    ["mesh", "10.4.0.2", "mesh"],
+  );
 });
 
 test("no part overrides a more specific prefix, routed or not", () => {

@@ -2,47 +2,40 @@
  * Routes a range around the addresses inside it that must stay outside the mesh. The parts are ordinary
  * routes, so those addresses keep following the host's own routes, whatever they are.
  */
-import { createPrefixIndex, hostPrefix, type Prefix, subtractPrefixes } from "../../ip/index.ts";
+import { createPrefixIndex, type Prefix, subtractPrefixes } from "../../ip/index.ts";
 import type { MeshFacts } from "../facts/mesh.ts";
 import type { Route } from "../host-state.ts";
 import { MAIN_TABLE, UNREACHABLE_METRIC } from "../names.ts";
-import type { ProtectedAddress, Underlay } from "./underlay.ts";
+import { describeHole, type Hole, type Underlay } from "./underlay.ts";
 
 /** One address costs a route per bit of difference in length: 16 in an IPv4 /16, and 80 in an IPv6 /48. */
 const MAX_PARTS_PER_RANGE = 512;
 const MAX_PARTS = 4_096;
 
-export interface Range {
+const MAX_NAMED_NETWORKS = 5;
+
+export interface Range<Each = Hole> {
   readonly prefix: Prefix;
-  readonly holes: readonly ProtectedAddress[];
+  readonly holes: readonly Each[];
 }
 
 /**
  * Returns the parts of each range that stays within the limits.
  * @param ranges in order of precedence for the limited number of parts
- * @param others all prefixes that have routes of their own. A part never overrides a more specific one.
+ * @param others all prefixes that have routes of their own, including the host's networks. The whole range would
+ *   not override a more specific one, so no part does.
  */
-export function splitRanges<Split extends Range>(
+export function splitRanges<Split extends Range<Pick<Hole, "prefix">>>(
   ranges: readonly Split[],
-  others: readonly Prefix[],
-): Map<Split, Prefix[]> {
-  return splitAround(ranges, ({ holes }) => holes.map(({ address }) => hostPrefix(address)), others);
-}
-
-/** The same for holes that may be whole networks. */
-export function splitAround<Split extends Pick<Range, "prefix">>(
-  ranges: readonly Split[],
-  holesOf: (range: Split) => readonly Prefix[],
   others: readonly Prefix[],
 ): Map<Split, Prefix[]> {
   const index = createPrefixIndex(others.map((prefix) => [prefix, true] as const));
   const split = new Map<Split, Prefix[]>();
   let total = 0;
   for (const range of ranges) {
-    const { prefix } = range;
-    const holes = holesOf(range);
+    const { prefix, holes } = range;
     if (holes.length > MAX_PARTS_PER_RANGE) continue;
-    const parts = subtractPrefixes(prefix, holes).filter(
+    const parts = without(prefix, holes).filter(
       (part) => (index.covering(part)[0]?.[0].length ?? 0) <= prefix.length,
     );
     if (parts.length === 0 || parts.length > Math.min(MAX_PARTS_PER_RANGE, MAX_PARTS - total)) continue;
@@ -52,11 +45,16 @@ export function splitAround<Split extends Pick<Range, "prefix">>(
   return split;
 }
 
-/** For example `172.16.0.0/16 is routed except for the endpoint of Node b1 (172.16.5.9)`. */
-export function describeSplit({ prefix, holes }: Range): string {
+/**
+ * For example `172.16.0.0/16 is routed except for the endpoint of Node b1 (172.16.5.9)`.
+ * @param networks the host's own networks inside the range
+ */
+export function describeSplit({ prefix, holes }: Range, networks: readonly Prefix[] = []): string {
   const [first] = holes;
   const more = holes.length > 1 ? ` and ${holes.length - 1} more` : "";
-  return `${prefix.text} is routed except for ${first?.description} (${first?.address.text})${more}`;
+  const named = networks.slice(0, MAX_NAMED_NETWORKS).map(({ text }) => text);
+  const kept = named.length > 0 ? `; this host also keeps its own route to ${named.join(", ")}` : "";
+  return `${prefix.text} is routed except for ${first && describeHole(first)}${more}${kept}`;
 }
 
 /**
@@ -69,7 +67,7 @@ export function splitUnreachable(
   underlay: Underlay,
   fallbacks: readonly Prefix[],
 ): readonly Route[] {
-  const holesByText = new Map<string, readonly ProtectedAddress[]>();
+  const holesByText = new Map<string, readonly Hole[]>();
   for (const node of nodes) {
     for (const prefix of node.podCIDRs) {
       const holes = underlay.holesInPods(prefix, node);
@@ -86,9 +84,9 @@ export function splitUnreachable(
   return [...new Map(parts.map((route) => [route.destination.text, route])).values()];
 }
 
-function without(prefix: Prefix, holes: readonly ProtectedAddress[]): Prefix[] {
+function without(range: Prefix, holes: readonly Pick<Hole, "prefix">[]): Prefix[] {
   return subtractPrefixes(
-    prefix,
-    holes.map(({ address }) => hostPrefix(address)),
+    range,
+    holes.map(({ prefix }) => prefix),
   );
 }

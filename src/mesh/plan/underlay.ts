@@ -8,20 +8,25 @@ import {
   type Address,
   containsAddress,
   createPrefixIndex,
+  familyBits,
   hostPrefix,
   overlaps,
   type Prefix,
   type PrefixIndex,
+  uniquePrefixes,
 } from "../../ip/index.ts";
 import { sameEndpoint } from "../../wireguard/index.ts";
 import { type Claimant, isOlder } from "../facts/seniority.ts";
 import { type Mode, rulesFor } from "../kilo-compatibility.ts";
-import type { OwnHost } from "../options.ts";
+import { MAIN_TABLE } from "../names.ts";
+import type { ForeignRoute, OwnHost } from "../options.ts";
 import { hasTunnels, remoteSegments, type Topology } from "../topology/topology.ts";
+import { compareWithOwn } from "./foreign-routing.ts";
 import { possibleAddresses } from "./underlay-routes.ts";
 
-export interface ProtectedAddress {
-  readonly address: Address;
+/** An address or network that must stay outside the mesh, although a routed range may contain it. */
+export interface Hole {
+  readonly prefix: Prefix;
   readonly description: string;
   /** The Node that announces this endpoint, or `host` for the API server and the gateway. */
   readonly owner?: Claimant | "host" | undefined;
@@ -30,26 +35,38 @@ export interface ProtectedAddress {
 export class Underlay {
   readonly #mode: Mode;
   /** Tunnel endpoints, the API server and the default gateway. */
-  readonly #protected: PrefixIndex<ProtectedAddress>;
-  readonly #essential: PrefixIndex<ProtectedAddress>;
+  readonly #protected: PrefixIndex<Hole>;
+  readonly #essential: PrefixIndex<Hole>;
+  readonly #routed: ReadonlySet<string>;
+  readonly #foreignRoutes: readonly ForeignRoute[];
   readonly #servers: readonly Prefix[];
   readonly #links: readonly Prefix[];
   readonly #connected: readonly Prefix[];
   readonly #bypassed: ReadonlySet<string>;
   /** The internal IPs, other than the API server's, that this host reaches outside the mesh for now. */
   readonly detoured: readonly Prefix[];
+  /** The connected and the routed networks. A wider range takes over none of them, even if it is split. */
+  readonly hostNetworks: readonly Prefix[];
 
   constructor(topology: Topology, own: OwnHost, detoured: readonly Prefix[] = []) {
     const { apiServer = [], connected = [], apiServerBypassesMesh = false, gateway } = own;
     this.#mode = topology.mode;
     const essential = [
-      ...apiServer.map((address) => ({ address, description: "the API server", owner: "host" }) as const),
-      ...(gateway ? [{ address: gateway, description: "the default gateway", owner: "host" } as const] : []),
+      ...apiServer.map(
+        (address) => ({ prefix: hostPrefix(address), description: "the API server", owner: "host" }) as const,
+      ),
+      ...(gateway
+        ? [{ prefix: hostPrefix(gateway), description: "the default gateway", owner: "host" } as const]
+        : []),
     ];
     this.#protected = indexOf([...tunnelEndpoints(topology, own), ...essential]);
     this.#essential = indexOf(essential);
     this.#servers = apiServer.map(hostPrefix);
     this.detoured = detoured;
+    const connectedTexts = new Set(connected.map(({ text }) => text));
+    this.#routed = new Set(own.routed?.map(({ text }) => text).filter((text) => !connectedTexts.has(text)));
+    this.#foreignRoutes = own.foreign?.routes ?? [];
+    this.hostNetworks = uniquePrefixes([...connected, ...(own.routed ?? [])]);
     this.#bypassed = new Set(
       [...(apiServerBypassesMesh ? this.#servers : []), ...detoured].map(({ text }) => text),
     );
@@ -72,14 +89,32 @@ export class Underlay {
     return this.#capturedBy(prefix, this.#essential);
   }
 
+  /** Whether another program routes exactly this range. A single address of the mesh never gives way. */
+  isRoutedNetwork({ family, length, text }: Prefix): boolean {
+    return length < familyBits(family) && this.#routed.has(text);
+  }
+
+  /**
+   * Whether a route for the range would take over such a network, by its lower metric or by being split. With the
+   * same metric the kernel refuses the route, which is reported, and reveals the routes that Kilo left behind.
+   */
+  takesRoutedNetwork(prefix: Prefix): boolean {
+    if (!this.isRoutedNetwork(prefix)) return false;
+    const isTie = this.#foreignRoutes.some(
+      (route) =>
+        route.destination.text === prefix.text && route.table === MAIN_TABLE && compareWithOwn(route) === 0,
+    );
+    return !isTie || this.conflictWith(prefix) !== undefined;
+  }
+
   /** The addresses that a route for the prefix would capture. Undefined if it is a local network itself. */
-  holesIn(prefix: Prefix): ProtectedAddress[] | undefined {
+  holesIn(prefix: Prefix): Hole[] | undefined {
     const isLocal = this.#connected.some(({ text }) => text === prefix.text);
     return isLocal ? undefined : this.#captured(prefix, this.#protected);
   }
 
   /** The same for a node's pod CIDR, which gives way only to the announced endpoints of older nodes. */
-  holesInPods(prefix: Prefix, node: Claimant): ProtectedAddress[] {
+  holesInPods(prefix: Prefix, node: Claimant): Hole[] {
     return this.#captured(prefix, this.#protected).filter(
       ({ owner }) => owner === "host" || (owner !== undefined && isOlder(owner, node)),
     );
@@ -118,14 +153,14 @@ export class Underlay {
     return [...this.#links, ...this.#servers];
   }
 
-  #capturedBy(prefix: Prefix, addresses: PrefixIndex<ProtectedAddress>): string | undefined {
+  #capturedBy(prefix: Prefix, addresses: PrefixIndex<Hole>): string | undefined {
     const [captured] = this.#captured(prefix, addresses);
-    return captured && `it contains ${captured.description} (${captured.address.text})`;
+    return captured && `it contains ${describeHole(captured)}`;
   }
 
-  #captured(prefix: Prefix, addresses: PrefixIndex<ProtectedAddress>): ProtectedAddress[] {
+  #captured(prefix: Prefix, addresses: PrefixIndex<Hole>): Hole[] {
     const inside = addresses.within(prefix).map(([, value]) => value);
-    return inside.filter(({ address }) => !this.#isConnected(address, prefix.length));
+    return inside.filter((hole) => !this.#isConnected(hole.prefix.base, prefix.length));
   }
 
   #isConnected(address: Address, length: number): boolean {
@@ -133,26 +168,33 @@ export class Underlay {
   }
 }
 
-function indexOf(addresses: readonly ProtectedAddress[]): PrefixIndex<ProtectedAddress> {
-  return createPrefixIndex(addresses.map((entry) => [hostPrefix(entry.address), entry] as const));
+export function describeHole({ prefix, description }: Hole): string {
+  return `${description} (${prefix.length === familyBits(prefix.family) ? prefix.base.text : prefix.text})`;
+}
+
+function indexOf(addresses: readonly Hole[]): PrefixIndex<Hole> {
+  return createPrefixIndex(addresses.map((entry) => [entry.prefix, entry] as const));
 }
 
 /**
  * The planned endpoints, plus any other address that the device sends to because a peer has roamed there. The
  * tunnels of standbys need no protection, because `underlayRouting` takes them around the mesh routes.
  */
-function tunnelEndpoints(topology: Topology, own: OwnHost): ProtectedAddress[] {
+function tunnelEndpoints(topology: Topology, own: OwnHost): Hole[] {
   const known = plannedEndpoints(topology);
-  const texts = new Set(known.map(({ address }) => address.text));
+  const texts = new Set(known.map(({ prefix }) => prefix.base.text));
   for (const { ends, leader } of remoteSegments(topology)) {
     for (const end of ends.filter(({ node }) => !topology.leader || node !== leader))
       for (const { text } of possibleAddresses(end, own)) texts.add(text);
   }
   const others = (own.deviceEndpoints ?? []).filter(({ text }) => !texts.has(text));
-  return [...known, ...others.map((address) => ({ address, description: "a tunnel endpoint" }))];
+  return [
+    ...known,
+    ...others.map((address) => ({ prefix: hostPrefix(address), description: "a tunnel endpoint" })),
+  ];
 }
 
-function plannedEndpoints(topology: Topology): ProtectedAddress[] {
+function plannedEndpoints(topology: Topology): Hole[] {
   const tunnels = [
     ...remoteSegments(topology).map(({ endpoint, leader }) => {
       const owner = sameEndpoint(endpoint, leader.endpoints[0]) ? leader : undefined;
@@ -163,6 +205,6 @@ function plannedEndpoints(topology: Topology): ProtectedAddress[] {
   return tunnels.flatMap(({ endpoint, name, owner }) => {
     return endpoint === undefined
       ? []
-      : [{ address: endpoint.address, description: `the endpoint of ${name}`, owner }];
+      : [{ prefix: hostPrefix(endpoint.address), description: `the endpoint of ${name}`, owner }];
   });
 }
