@@ -70,12 +70,7 @@ export function previewMeshes(
       views.set(id, viewOf(found, foreignKeys(peers, owners, id)));
     }
   }
-  const clusters = new Map(
-    [...peersByCluster].map(([id, peers]) => [
-      id,
-      { peers: { all: () => peers.values(), get: (name: string) => peers.get(name) } },
-    ]),
-  );
+  const clusters = new Map([...peersByCluster].map(([id, peers]) => [id, { peers }]));
   const holders = new ClaimIndex({ clusters, meshes, owners });
   const holderOf = (target: ClusterId, prefix: string) => holders.find(target, prefix);
   const planned = planClusters({ meshes, clusters: views, holderOf });

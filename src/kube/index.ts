@@ -11,6 +11,7 @@
 export { createReflector } from "./cache/reflector.ts";
 export * from "./cache/reflector-options.ts";
 export type { Change } from "./cache/store.ts";
+export * from "./cache/write-through.ts";
 export * from "./client/client.ts";
 export * from "./client/options.ts";
 export { privateRoot } from "./client/private-root.ts";

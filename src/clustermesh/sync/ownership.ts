@@ -100,7 +100,9 @@ export function foreignKeys(peers: Iterable<ObservedPeer>, owners: Owners, targe
 
 interface ClusterPeers {
   /** Undefined before the first complete list. */
-  readonly peers: { all(): Iterable<ObservedPeer>; get(name: string): ObservedPeer | undefined } | undefined;
+  readonly peers:
+    | { values(): Iterable<ObservedPeer>; get(name: string): ObservedPeer | undefined }
+    | undefined;
 }
 
 interface ClaimIndexInput {
@@ -139,7 +141,7 @@ export class ClaimIndex {
 /** Equal Peers in different clusters are one interned object, so a single index for all clusters is small. */
 function indexByClaim(clusters: Iterable<ClusterPeers>): ReadonlyMap<string, readonly ObservedPeer[]> {
   const distinct = new Set<ObservedPeer>();
-  for (const { peers } of clusters) for (const peer of peers?.all() ?? []) distinct.add(peer);
+  for (const { peers } of clusters) for (const peer of peers?.values() ?? []) distinct.add(peer);
   const index = new Map<string, ObservedPeer[]>();
   for (const peer of distinct) {
     const addresses = [...peer.text.matchAll(/"([0-9a-f.:]+\/(?:32|128))"/g)].map(

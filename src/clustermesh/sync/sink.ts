@@ -28,7 +28,7 @@ export interface PeerSink {
 
 export interface ObservedPeers {
   get(name: string): ObservedPeer | undefined;
-  all(): Iterable<ObservedPeer>;
+  values(): Iterable<ObservedPeer>;
   /** The Peers that have a mesh label, grouped by their labels. */
   groups(): Iterable<PeerGroup>;
   /** The Peers labelled with this mesh and source, and others whose name or key a desired Peer needs. */

@@ -1,11 +1,5 @@
 /** One Secret or ConfigMap in the program's namespace, watched by name so that RBAC can restrict it. */
-import {
-  type ConfigMapObject,
-  createReflector,
-  isOlderVersion,
-  type Reflector,
-  type Resource,
-} from "../../kube/index.ts";
+import { type ConfigMapObject, type Resource, WriteThroughCache } from "../../kube/index.ts";
 import { FIELD_MANAGER } from "../model/index.ts";
 import type { Dependencies } from "./settings.ts";
 
@@ -18,9 +12,7 @@ export class WatchedObject {
   readonly #dependencies: Dependencies;
   readonly #resource: Resource<ConfigMapObject>;
   readonly #name: string;
-  readonly #reflector: Reflector<ConfigMapObject>;
-  /** The response to the last write, which the watch may not have delivered yet. */
-  #written: ConfigMapObject | undefined;
+  readonly #cache: WriteThroughCache<ConfigMapObject, ConfigMapObject>;
 
   constructor(
     dependencies: Dependencies,
@@ -34,7 +26,7 @@ export class WatchedObject {
     this.#dependencies = dependencies;
     this.#resource = resource;
     this.#name = name;
-    this.#reflector = createReflector<ConfigMapObject, ConfigMapObject>({
+    this.#cache = new WriteThroughCache<ConfigMapObject, ConfigMapObject>({
       client,
       clock,
       resource,
@@ -42,37 +34,33 @@ export class WatchedObject {
       fieldSelector: `metadata.name=${name}`,
       project: ({ metadata: { uid, resourceVersion }, data, binaryData }) => ({
         metadata: { name, uid, resourceVersion },
+        resourceVersion,
         data,
         binaryData,
       }),
-      onChange: () => {
-        if (!ignoreEdits) onChange();
+      onChange: (_before, _after, _isOwn, event) => {
+        if (event !== undefined && !ignoreEdits) onChange();
       },
-      onSynced: () => {
-        // After an etcd restore, the listed version can be lower than that of the last write.
-        this.#written = undefined;
-        onChange();
-      },
+      onSynced: onChange,
       onStatus: ({ kind }) => {
         if (kind === "failed") onChange();
       },
     });
-    this.#reflector.start();
+    this.#cache.reflector.start();
   }
 
   get synced(): boolean {
-    return this.#reflector.synced;
+    return this.#cache.reflector.synced;
   }
 
   get lastError(): unknown {
-    return this.#reflector.lastError;
+    return this.#cache.reflector.lastError;
   }
 
   /** Undefined if it does not exist. */
   get object(): ConfigMapObject | undefined {
-    const [watched] = this.#reflector.items().values();
-    const versionOf = (object?: ConfigMapObject) => object?.metadata.resourceVersion ?? "";
-    return isOlderVersion(versionOf(watched), versionOf(this.#written)) ? this.#written : watched;
+    const [object] = this.#cache.values();
+    return object;
   }
 
   /** Sets the given keys, unless they have these values already. A merge patch never creates the object. */
@@ -88,11 +76,13 @@ export class WatchedObject {
     );
     if (isCurrent) return;
     const options = { kind: "merge", namespace, fieldManager: FIELD_MANAGER, signal } as const;
-    this.#written = await client.patch(this.#resource, this.#name, fields, options);
+    await this.#cache.write(`${namespace}/${this.#name}`, () =>
+      client.patch(this.#resource, this.#name, fields, options),
+    );
     metrics.countWrite(this.#name);
   }
 
   stop(): Promise<void> {
-    return this.#reflector.stop();
+    return this.#cache.reflector.stop();
   }
 }

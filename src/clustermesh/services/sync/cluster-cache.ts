@@ -10,6 +10,9 @@ import {
   type ReflectorStatus,
   type Resource,
   sameValue,
+  versionOf,
+  WriteThroughCache,
+  type WriteThroughOptions,
 } from "../../../kube/index.ts";
 import type { Clock } from "../../../runtime/index.ts";
 import { FIELD_MANAGER } from "../../api/names.ts";
@@ -26,10 +29,12 @@ import {
   type ServiceWrite,
   type SliceEntry,
 } from "../plan/index.ts";
-import { ObjectCache, type ObjectCacheOptions, versionOf } from "./object-cache.ts";
 
 /** A watch opens before it delivers the changes that it has missed, or the error that its version has expired. */
 const CATCH_UP_MS = 1_000;
+
+/** For servers without WatchList. These objects are small, and a cluster can have tens of thousands. */
+const PAGE_SIZE = 500;
 
 /** A `key` is the `namespace/name` of a multi-cluster Service. */
 export interface CacheListener {
@@ -51,10 +56,10 @@ export interface ClusterCacheOptions extends CacheListener {
 export class ClusterCache {
   readonly watches: readonly Reflector<unknown>[];
   readonly #options: ClusterCacheOptions;
-  readonly #exports: ObjectCache<ExportEntry, RawObject>;
-  readonly #imports: ObjectCache<ImportEntry, RawObject>;
-  readonly #services: ObjectCache<ServiceEntry, RawObject>;
-  readonly #slices: ObjectCache<SliceEntry, RawObject>;
+  readonly #exports: WriteThroughCache<ExportEntry>;
+  readonly #imports: WriteThroughCache<ImportEntry>;
+  readonly #services: WriteThroughCache<ServiceEntry>;
+  readonly #slices: WriteThroughCache<SliceEntry>;
   /** Without those that are terminating. */
   readonly #namespaces: Reflector<true>;
   readonly #slicesByKey = new Map<string, readonly SliceEntry[]>();
@@ -77,10 +82,12 @@ export class ClusterCache {
     const cacheOf = <T extends object>(
       resource: Resource,
       project: (raw: never) => T | undefined,
-      onChange: ObjectCacheOptions<T, RawObject>["onChange"],
+      onChange: WriteThroughOptions<T, RawObject>["onChange"],
     ) =>
-      new ObjectCache<T, RawObject>({
+      new WriteThroughCache<T>({
         ...watchOf(resource),
+        watchList: true,
+        pageSize: PAGE_SIZE,
         project: (raw) => project(raw as never),
         onChange,
       });

@@ -14,7 +14,7 @@ describe("PeerCache", () => {
     await cache.write("x", async () => {
       watch.send("ADDED", ours, "2");
       watch.send("MODIFIED", theirs, "3");
-      return parseObservedPeer(ours);
+      return ours;
     });
     assert.equal(cache.get("x")?.text, parseObservedPeer(theirs).text);
     await cache.reflector.stop();
@@ -24,7 +24,7 @@ describe("PeerCache", () => {
     const { cache, watch, changes } = setUp();
     const [first, second] = [peer("10.1.0.0/24", "first"), peer("10.1.0.0/24", "second")];
     for (const [index, object] of [first, first, second].entries()) {
-      await cache.write("x", async () => parseObservedPeer(object));
+      await cache.write("x", async () => object);
       watch.send(index === 0 ? "ADDED" : "MODIFIED", object, String(index + 2));
     }
     assert.deepEqual(changes, [["x", "x"]]);

@@ -1,10 +1,4 @@
-import {
-  createReflector,
-  type ListWatch,
-  PEERS,
-  type Reflector,
-  type ReflectorStatus,
-} from "../../../kube/index.ts";
+import { type ListWatch, PEERS, type ReflectorStatus, WriteThroughCache } from "../../../kube/index.ts";
 import type { Clock } from "../../../runtime/index.ts";
 import type { DesiredPeer, ObservedPeer, RawPeer } from "../../plan/index.ts";
 import type { ObservedPeers, PeerGroup } from "../../sync/sink.ts";
@@ -22,21 +16,16 @@ export interface PeerCacheOptions {
 
 type MutableGroup = PeerGroup & { readonly peers: ObservedPeer[] };
 
-/** The Peers of one cluster: the watch cache, overlaid with the results of our own recent writes. */
-export class PeerCache implements ObservedPeers {
-  readonly reflector: Reflector<ObservedPeer>;
-  /**
-   * Write results that the watch has not delivered yet. Undefined marks a deletion. Without this overlay, a
-   * reconcile right after another would repeat all of its writes.
-   */
-  readonly #written = new Map<string, ObservedPeer | undefined>();
-  /** Peers with a write in progress and no watch event since it began. */
-  readonly #inFlight = new Set<string>();
+/**
+ * The Peers of one cluster, grouped by their labels. They store no resource version, so that clusters can share
+ * equal ones.
+ */
+export class PeerCache extends WriteThroughCache<ObservedPeer> implements ObservedPeers {
   /** Maintained incrementally, because a cluster has thousands of Peers and every plan reads the groups. */
   #groups: Map<string, MutableGroup> | undefined;
 
   constructor({ client, clock, random, read, onChange, onStatus }: PeerCacheOptions) {
-    this.reflector = createReflector<ObservedPeer>({
+    super({
       client,
       clock,
       random,
@@ -44,22 +33,16 @@ export class PeerCache implements ObservedPeers {
       watchList: true,
       project: read,
       keyOf: (peer) => peer.name,
-      onChange: (change) => {
-        const after = change.kind === "removed" ? undefined : change.object;
-        const before = change.kind === "added" ? undefined : change.previous;
-        const wasWritten = this.#written.has(change.name);
-        const known = wasWritten ? this.#written.get(change.name) : before;
-        this.#written.delete(change.name);
-        this.#inFlight.delete(change.name);
+      onChange: (known, after, _isOwn, event) => {
         this.#regroup(known, after);
+        if (event === undefined || !this.reflector.synced) return;
+        const before = event.kind === "added" ? undefined : event.previous;
         // Our own deletions and key changes are still reported: another pair may be waiting for the key.
         const hasSameKey = before === undefined || before.publicKey === after?.publicKey;
-        const isEcho = wasWritten && after !== undefined && known?.text === after.text && hasSameKey;
-        if (isEcho || !this.reflector.synced) return;
-        onChange([before, after].flatMap((peer) => peer ?? []));
+        const isEcho = known !== before && after !== undefined && known?.text === after.text && hasSameKey;
+        if (!isEcho) onChange([before, after].flatMap((peer) => peer ?? []));
       },
       onSynced: () => {
-        this.#written.clear();
         this.#groups = undefined;
         onChange(undefined);
       },
@@ -67,19 +50,10 @@ export class PeerCache implements ObservedPeers {
     });
   }
 
-  get(name: string): ObservedPeer | undefined {
-    return this.#written.has(name) ? this.#written.get(name) : this.reflector.items().get(name);
-  }
-
-  *all(): Iterable<ObservedPeer> {
-    for (const [name, peer] of this.reflector.items()) if (!this.#written.has(name)) yield peer;
-    for (const peer of this.#written.values()) if (peer !== undefined) yield peer;
-  }
-
   groups(): Iterable<PeerGroup> {
     if (this.#groups === undefined) {
       this.#groups = new Map();
-      for (const peer of this.all()) this.#regroup(undefined, peer);
+      for (const peer of this.values()) this.#regroup(undefined, peer);
     }
     return this.#groups.values();
   }
@@ -99,25 +73,8 @@ export class PeerCache implements ObservedPeers {
       else if (peer?.publicKey !== publicKey) missingKeys.add(publicKey);
     }
     if (missingKeys.size === 0) return;
-    for (const peer of this.all()) {
+    for (const peer of this.values()) {
       if (missingKeys.has(peer.publicKey) && !isLabelled(peer) && !desired.has(peer.name)) yield peer;
-    }
-  }
-
-  /**
-   * Runs a write and caches its result, unless a watch event arrived meanwhile, which may be newer.
-   * @param send resolves to the stored Peer, or to undefined if it was deleted
-   */
-  async write(name: string, send: () => Promise<ObservedPeer | undefined>): Promise<void> {
-    this.#inFlight.add(name);
-    try {
-      const peer = await send();
-      if (!this.#inFlight.has(name)) return;
-      this.#regroup(this.get(name), peer);
-      if (this.reflector.items().get(name)?.text === peer?.text) this.#written.delete(name);
-      else this.#written.set(name, peer);
-    } finally {
-      this.#inFlight.delete(name);
     }
   }
 

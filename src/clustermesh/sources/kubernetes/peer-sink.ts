@@ -4,6 +4,7 @@ import {
   isNotFound,
   type KubeClient,
   PEERS,
+  type RawObject,
   type Reflector,
   type ReflectorStatus,
 } from "../../../kube/index.ts";
@@ -88,7 +89,8 @@ export class KubernetesPeerSink implements PeerSink {
   foreignKeys(owners: Owners): ForeignKeys | undefined {
     // A cluster whose Peers cannot be listed is still planned, so that the others get its nodes.
     if (this.peers === undefined && this.#listError === undefined) return undefined;
-    if (this.#foreignKeysFor !== owners) this.#foreignKeys = foreignKeys(this.#cache.all(), owners, this.id);
+    if (this.#foreignKeysFor !== owners)
+      this.#foreignKeys = foreignKeys(this.#cache.values(), owners, this.id);
     this.#foreignKeysFor = owners;
     return this.#foreignKeys;
   }
@@ -122,7 +124,7 @@ export class KubernetesPeerSink implements PeerSink {
     verb: "apply" | "delete",
     name: string,
     signal: AbortSignal,
-    send: (target: WriteTarget) => Promise<ObservedPeer | undefined>,
+    send: (target: WriteTarget) => Promise<RawObject | undefined>,
   ): Promise<void> {
     const { client, dependencies } = this.#options;
     const { clock, metrics, readPeer } = dependencies;
@@ -152,7 +154,7 @@ export async function applyPeer(
   target: WriteTarget,
   { name, text }: DesiredPeer,
   adopt: boolean,
-): Promise<ObservedPeer> {
+): Promise<RawObject> {
   const { client, signal, read } = target;
   const options = { kind: "apply", force: true, fieldManager: FIELD_MANAGER, signal } as const;
   const apply = () => client.patch(PEERS, name, JSON.parse(text), options);
@@ -164,10 +166,10 @@ export async function applyPeer(
       await takeOverFields(target, name);
     });
   }
-  const peer = read((await apply()) as RawPeer);
-  if (peer.text === text) return peer;
+  const stored = await apply();
+  if (read(stored as RawPeer).text === text) return stored;
   // Apply does not remove fields that another manager added, but we own the whole endpoint and our annotations.
-  return read((await client.patch(PEERS, name, repairPatch(text), { kind: "merge", signal })) as RawPeer);
+  return client.patch(PEERS, name, repairPatch(text), { kind: "merge", signal });
 }
 
 /**
@@ -177,12 +179,12 @@ export async function applyPeer(
 export async function removePeer(
   { client, signal, read }: WriteTarget,
   observed: ObservedPeer,
-): Promise<ObservedPeer | undefined> {
+): Promise<RawObject | undefined> {
   const { name, mesh, source, owner } = observed;
   try {
     const stored = await client.get(PEERS, name, { signal });
     const peer = read(stored as RawPeer);
-    if (peer.mesh !== mesh || peer.source !== source || peer.owner !== owner) return peer;
+    if (peer.mesh !== mesh || peer.source !== source || peer.owner !== owner) return stored;
     const { uid, resourceVersion } = stored.metadata;
     await client.delete(PEERS, name, { uid, resourceVersion, signal });
   } catch (error) {

@@ -61,7 +61,7 @@ describe("kube-apiserver: adopting Peers from kilo-clustermesh-operator", () => 
 
     const { endpoint: _, ...roaming } = spec;
     const desired = desiredPeer("p", { ...roaming, persistentKeepalive: 25 });
-    const applied = await applyPeer(target, desired, true);
+    const applied = target.read(await applyPeer(target, desired, true));
     assert.equal(applied.text, desired.text);
     const found = await client.get(PEERS, "p");
     assert.equal(found.metadata.uid, old.metadata.uid);
@@ -79,10 +79,11 @@ describe("kube-apiserver: adopting Peers from kilo-clustermesh-operator", () => 
 
   it("does not delete a Peer whose owner has changed", async () => {
     const desired = desiredPeer("r", { allowedIPs: ["10.3.0.0/24"], publicKey: KEY, persistentKeepalive: 0 });
-    const applied = await applyPeer(target, desired, false);
+    const applied = target.read(await applyPeer(target, desired, false));
     const newOwner = { metadata: { labels: { [PEER_LABELS.owner]: "other" } } };
     await client.patch(PEERS, "r", newOwner, { kind: "merge" });
-    assert.equal((await removePeer(target, applied))?.owner, "other");
+    const kept = await removePeer(target, applied);
+    assert.equal(kept && target.read(kept).owner, "other");
     const now = parseObservedPeer((await client.get(PEERS, "r")) as Parameters<typeof parseObservedPeer>[0]);
     assert.equal(await removePeer(target, now), undefined);
     await assert.rejects(client.get(PEERS, "r"), isNotFound);

@@ -1,13 +1,14 @@
 import assert from "node:assert/strict";
 import { describe, it, type TestContext } from "node:test";
-import { createFakeListWatch } from "../../../kube/cache/fake-list-watch.test-kit.ts";
-import { NAMESPACES, type RawObject } from "../../../kube/index.ts";
-import { createFakeClock } from "../../../runtime/fake-clock.test-kit.ts";
-import { ObjectCache, versionOf } from "./object-cache.ts";
+import { createFakeClock } from "../../runtime/fake-clock.test-kit.ts";
+import type { RawObject } from "../objects.ts";
+import { NAMESPACES } from "../resources.ts";
+import { createFakeListWatch } from "./fake-list-watch.test-kit.ts";
+import { versionOf, WriteThroughCache } from "./write-through.ts";
 
 const END_OF_LIST = { metadata: { name: "", annotations: { "k8s.io/initial-events-end": "true" } } };
 
-describe("ObjectCache", () => {
+describe("WriteThroughCache", () => {
   it("shows a write at once, and ignores the older events that the watch still delivers", async (t) => {
     const { cache, send, write, version, foreign } = await setUp(t);
     await write("2");
@@ -51,6 +52,17 @@ describe("ObjectCache", () => {
     assert.equal(version(), "");
   });
 
+  it("discards a response that arrives after a list has passed its version", async (t) => {
+    const { cache, clock, send, version } = await setUp(t);
+    await cache.write("x", async () => {
+      cache.reflector.relist();
+      await clock.settle();
+      send("BOOKMARK", "5");
+      return objectAt("2");
+    });
+    assert.equal(version(), "");
+  });
+
   it("forgets a write that a new list does not contain", async (t) => {
     const { cache, clock, send, write, version, foreign } = await setUp(t);
     await write("2");
@@ -65,10 +77,11 @@ async function setUp(t: TestContext) {
   const [client, clock] = [createFakeListWatch(), createFakeClock()];
   /** The changes that were attributed to other clients, as `BEFORE>AFTER`. */
   const foreign: string[] = [];
-  const cache = new ObjectCache<object, RawObject>({
+  const cache = new WriteThroughCache<object, RawObject>({
     client,
     clock,
     resource: NAMESPACES,
+    watchList: true,
     project: ({ metadata }) => ({ resourceVersion: metadata.resourceVersion }),
     onChange: (before, after, isOwn) => isOwn || foreign.push(`${versionOf(before)}>${versionOf(after)}`),
   });
