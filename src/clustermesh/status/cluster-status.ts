@@ -4,14 +4,8 @@ import { CONFIRM_REMOVAL } from "../api/names.ts";
 import { BLOCK_REASONS } from "../api/reasons.ts";
 import type { ClusterEntry, ClusterStatus, Condition, StatusProblem, TargetStatus } from "../api/types.ts";
 import type { MemberPlan, Problem } from "../plan/model.ts";
-import {
-  buildCondition,
-  type ConditionState,
-  findCondition,
-  formatTime,
-  truncateMessage,
-} from "./conditions.ts";
-import type { PairSyncStatus, StatusInput } from "./input.ts";
+import { buildCondition, findCondition, formatTime, truncateMessage } from "./conditions.ts";
+import type { ConditionState, PairSyncStatus, StatusInput } from "./input.ts";
 import { credentialProblems, reachability, readiness } from "./readiness.ts";
 import { clusterServicesCondition } from "./services.ts";
 

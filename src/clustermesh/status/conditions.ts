@@ -1,18 +1,11 @@
 /** Builds Kubernetes conditions, and formats the messages and timestamps of a status. */
 
 import { timeText } from "../../text/index.ts";
-import type { MeshReason } from "../api/reasons.ts";
 import type { Condition } from "../api/types.ts";
-import type { StatusInput } from "./input.ts";
+import type { ConditionState, StatusInput } from "./input.ts";
 
 /** Messages quote annotations, which a hostile cluster could use to fill the object. */
 const MAX_MESSAGE_LENGTH = 512;
-
-export interface ConditionState {
-  readonly status: Condition["status"];
-  readonly reason: MeshReason;
-  readonly message: string;
-}
 
 /** The status of a mesh or of one of its clusters. */
 type HasConditions = { readonly conditions?: readonly Condition[] | undefined } | undefined;

@@ -5,7 +5,6 @@
  * Fields that have not been observed yet keep their previous values. Counts refer to existing Peers, not to
  * desired ones. The size of a status is bounded.
  */
-export type { ConditionState } from "./conditions.ts";
 export { type MeshEvent, meshEvents } from "./events.ts";
 export * from "./input.ts";
 export { meshStatus } from "./mesh-status.ts";

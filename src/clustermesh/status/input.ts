@@ -1,7 +1,8 @@
 /** What the controller reports about its connections and writes, for status, Events and metrics. */
-import type { ClusterMeshObject } from "../api/types.ts";
+
+import type { MeshReason } from "../api/reasons.ts";
+import type { ClusterMeshObject, Condition } from "../api/types.ts";
 import type { MeshPlan, Problem } from "../plan/model.ts";
-import type { ConditionState } from "./conditions.ts";
 
 /** Clusters are identified by their entry names. Times are Unix seconds. */
 export interface StatusInput {
@@ -15,6 +16,12 @@ export interface StatusInput {
   /** The state of each member's `ServicesReady` condition. Undefined for a mesh without Services. */
   readonly services?: ReadonlyMap<string, ConditionState> | undefined;
   readonly now: number;
+}
+
+export interface ConditionState {
+  readonly status: Condition["status"];
+  readonly reason: MeshReason;
+  readonly message: string;
 }
 
 /** The state of the connection to one member cluster. Times are Unix seconds. */

@@ -3,8 +3,8 @@ import type { MeshReason } from "../api/reasons.ts";
 import type { ClusterMeshStatus, ClusterStatus, Condition, TargetStatus } from "../api/types.ts";
 import type { Blocked } from "../plan/model.ts";
 import { clusterStatus } from "./cluster-status.ts";
-import { buildCondition, type ConditionState, findCondition } from "./conditions.ts";
-import type { StatusInput } from "./input.ts";
+import { buildCondition, findCondition } from "./conditions.ts";
+import type { ConditionState, StatusInput } from "./input.ts";
 import { meshServicesCondition } from "./services.ts";
 
 /**

@@ -1,8 +1,8 @@
 /** Evaluates the health of one member cluster: its `Reachable` and `Ready` conditions, and its credential. */
 import { CLUSTERMESH_ENDPOINT } from "../api/names.ts";
 import type { MemberPlan, Problem } from "../plan/model.ts";
-import { type ConditionState, formatTime } from "./conditions.ts";
-import type { ClusterConnectionStatus, StatusInput } from "./input.ts";
+import { formatTime } from "./conditions.ts";
+import type { ClusterConnectionStatus, ConditionState, StatusInput } from "./input.ts";
 
 /** Broken watches reconnect within seconds. This is the timeout that Kilo's agents use for nodes. */
 const UNREACHABLE_AFTER_SECONDS = 60;

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { ClusterMeshStatus } from "../api/types.ts";
-import type { ConditionState } from "./conditions.ts";
 import { meshEvents } from "./events.ts";
+import type { ConditionState } from "./input.ts";
 import { meshStatus } from "./mesh-status.ts";
 import { conditionText, NOW, statusInput } from "./status.test-kit.ts";
 

@@ -1,7 +1,7 @@
 /** Builds the `ServicesReady` conditions. They are independent of `Ready`, which covers only Peers. */
 import type { ClusterStatus, Condition } from "../api/types.ts";
-import { buildCondition, type ConditionState, findCondition } from "./conditions.ts";
-import type { StatusInput } from "./input.ts";
+import { buildCondition, findCondition } from "./conditions.ts";
+import type { ConditionState, StatusInput } from "./input.ts";
 
 export const SERVICES_READY = "ServicesReady";
 

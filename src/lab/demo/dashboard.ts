@@ -4,11 +4,16 @@ import { createInterface } from "node:readline";
 import { Readable } from "node:stream";
 import { errorMessage, systemClock, withTimeout } from "../../runtime/index.ts";
 import { localProcessStarter } from "../hosts/process.ts";
-import type { Lab } from "../lab.ts";
+import type { Lab, LabOptions } from "../lab.ts";
 import { pollUntil, scaledTimeout } from "../wait.ts";
-import type { DemoOptions } from "./lifecycle.ts";
 
 const TIMEOUT_MS = 30_000;
+
+interface DashboardOptions extends Pick<LabOptions, "program"> {
+  readonly once: boolean;
+  readonly print: (text: string) => void;
+  readonly signal: AbortSignal;
+}
 
 export interface DemoDashboard {
   readonly ok: boolean;
@@ -23,7 +28,7 @@ export interface DemoDashboard {
 export async function startDashboard(
   lab: Lab,
   kubeconfig: string,
-  { program, once, print, signal }: DemoOptions,
+  { program, once, print, signal }: DashboardOptions,
 ): Promise<DemoDashboard> {
   const kgctl = [process.execPath, join(dirname(program), "kgctl.cjs")];
   // In its own session, so that Ctrl-C reaches only the demo, which would otherwise report the exit.

@@ -5,7 +5,6 @@ import {
   type ResolvedHost,
   reachesInternet,
 } from "../scenario/addressing.ts";
-import type { LinkPlan } from "../scenario/blueprint.ts";
 import { familyOf, type SiteSpec } from "../scenario/scenario.ts";
 
 /**
@@ -24,6 +23,13 @@ export interface PathMtu {
   readonly table: number;
 }
 
+/** The link between the internet, at its near end, and a host or a site's router. */
+interface Uplink {
+  readonly near: { readonly link: string };
+  readonly addresses: readonly string[];
+  readonly ipv6?: Uplink6 | undefined;
+}
+
 /**
  * Routes every public address to its uplink. The commands are idempotent, and restore routes that were lost
  * when a link went down.
@@ -33,7 +39,7 @@ export interface PathMtu {
  * @param uplinks only those that are up
  * @param mtus by name of the host or site that has the uplink
  */
-export function internetRoutes(uplinks: readonly LinkPlan[], mtus: ReadonlyMap<string, PathMtu>): string[] {
+export function internetRoutes(uplinks: readonly Uplink[], mtus: ReadonlyMap<string, PathMtu>): string[] {
   return uplinks.flatMap(({ near, addresses, ipv6 }) => [
     ...(ipv6 === undefined ? [] : upstreamIpv6Commands(near.link, ipv6)),
     ...addresses.flatMap((address) => {

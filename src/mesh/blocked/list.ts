@@ -14,7 +14,8 @@ import {
   subtractPrefixes,
   uniquePrefixes,
 } from "../../ip/index.ts";
-import type { MeshFacts } from "../facts/mesh.ts";
+import type { NodeFacts } from "../facts/node.ts";
+import type { PeerFacts } from "../facts/peer.ts";
 import type { ReleaseRequest } from "./release-requests.ts";
 
 /** Each range costs a route and a firewall element. Even a /12 of /24s cannot fragment into more. */
@@ -45,7 +46,7 @@ export interface BlockList {
 export const EMPTY_BLOCK_LIST: BlockList = { ranges: [], inUse: [], networks: [], handled: [], evicted: 0 };
 
 export interface BlockListUpdate {
-  readonly facts: Pick<MeshFacts, "nodes" | "peers">;
+  readonly facts: { readonly nodes: readonly NodeFacts[]; readonly peers: readonly PeerFacts[] };
   readonly subnet: Prefix;
   /** The current pod CIDRs that this host blocks. It leaves the others to another CNI. */
   readonly podCIDRs: readonly Prefix[];

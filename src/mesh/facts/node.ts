@@ -42,9 +42,8 @@ import {
   readWithheldKey,
 } from "./annotations.ts";
 import { type DiscoveredEndpoint, readDiscoveredEndpoints } from "./discovered-endpoints.ts";
-import { externalEndpoints } from "./nat.ts";
 import { guessAnnotationValue, suggestion } from "./near-misses/suggestions.ts";
-import { nodeAddresses } from "./node-addresses.ts";
+import { externalEndpoints, nodeAddresses } from "./node-addresses.ts";
 import { OWN_ANNOTATIONS } from "./own-annotations.ts";
 import { type Claimant, creationTime } from "./seniority.ts";
 

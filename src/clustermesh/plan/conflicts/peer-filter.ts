@@ -1,7 +1,7 @@
 /** Decides which Peers and prefixes of a source must be withheld from one target, and records why. */
 import { containsAddress, containsPrefix, type Prefix } from "../../../ip/index.ts";
 import { compareBytes } from "../../../mesh/index.ts";
-import type { ExportedSegment } from "../export/cluster-export.ts";
+import type { ExportedSegment } from "../export/leaders.ts";
 import type { PlanInput, Problem } from "../model.ts";
 import { compareByAge, type Member } from "../spec/parse.ts";
 import type { Claimants, Conflicts } from "./claims.ts";

@@ -12,8 +12,14 @@ import type { PublicKey } from "../../../wireguard/index.ts";
 import { reuseIfEqual } from "../memoize.ts";
 import type { ExportSummary, NodeRoles, Problem, SegmentGateways } from "../model.ts";
 import type { Member } from "../spec/parse.ts";
-import { isRoaming, type NodeEndpoints } from "./endpoint.ts";
-import { ExportProblems, findSegments, liveFirst, type SourceSegment } from "./leaders.ts";
+import { isRoaming } from "./endpoint.ts";
+import {
+  type ExportedSegment,
+  ExportProblems,
+  findSegments,
+  liveFirst,
+  type SourceSegment,
+} from "./leaders.ts";
 import { isAllowed, isProblem, permanentProblem, type SourceNode } from "./node.ts";
 import { type ExportedStandby, exportStandbys, segmentGateways } from "./standbys.ts";
 
@@ -33,21 +39,6 @@ export interface ClusterExport {
   readonly roamingKeys: readonly PublicKey[];
   readonly summary: ExportSummary;
   readonly warnings: readonly Problem[];
-}
-
-export interface ExportedSegment {
-  /** The name of the leader. */
-  readonly node: string;
-  readonly publicKey: PublicKey;
-  readonly endpoints: NodeEndpoints;
-  readonly tunnel: Prefix;
-  readonly pods: readonly Prefix[];
-  /** Node addresses inside `allowedNetworks`. */
-  readonly hosts: readonly Prefix[];
-  /** Node addresses outside `allowedNetworks`. Each is checked for conflicts with other clusters. */
-  readonly undeclared: readonly Prefix[];
-  /** See `ExportedStandby`. */
-  readonly standbyOf?: ExportedStandby["standbyOf"] | undefined;
 }
 
 interface SharedNetwork {

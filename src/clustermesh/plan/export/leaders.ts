@@ -1,5 +1,5 @@
 /** Groups the nodes of a source cluster into segments, and finds the leader of each. */
-import type { InterfaceAddress } from "../../../ip/index.ts";
+import type { InterfaceAddress, Prefix } from "../../../ip/index.ts";
 import {
   compareBytes,
   compareSeniority,
@@ -12,7 +12,7 @@ import {
 } from "../../../mesh/index.ts";
 import type { PublicKey } from "../../../wireguard/index.ts";
 import type { ExportSummary, NodeProblem, NodeRoles, Problem } from "../model.ts";
-import { isRoaming } from "./endpoint.ts";
+import { isRoaming, type NodeEndpoints } from "./endpoint.ts";
 import { isProblem, permanentProblem, type SourceNode } from "./node.ts";
 
 export interface SourceSegment {
@@ -190,4 +190,20 @@ function eligibleNodes(
     keyOwners.set(key, name);
     return true;
   });
+}
+
+/** A segment as other clusters see it. */
+export interface ExportedSegment {
+  /** The name of the leader. */
+  readonly node: string;
+  readonly publicKey: PublicKey;
+  readonly endpoints: NodeEndpoints;
+  readonly tunnel: Prefix;
+  readonly pods: readonly Prefix[];
+  /** Node addresses inside `allowedNetworks`. */
+  readonly hosts: readonly Prefix[];
+  /** Node addresses outside `allowedNetworks`. Each is checked for conflicts with other clusters. */
+  readonly undeclared: readonly Prefix[];
+  /** See `ExportedStandby`. */
+  readonly standbyOf?: { readonly node: string; readonly tunnel: Prefix } | undefined;
 }

@@ -8,8 +8,7 @@ import type { PublicKey } from "../../../wireguard/index.ts";
 import type { SegmentGateways } from "../model.ts";
 import { peerName } from "../peers/manifest.ts";
 import type { Member } from "../spec/parse.ts";
-import type { ExportedSegment } from "./cluster-export.ts";
-import type { SourceSegment } from "./leaders.ts";
+import type { ExportedSegment, SourceSegment } from "./leaders.ts";
 import { isProblem, isTunnelAllowed } from "./node.ts";
 
 /**

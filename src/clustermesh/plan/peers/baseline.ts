@@ -17,8 +17,9 @@ import {
 } from "../../../ip/index.ts";
 import { compareBytes, PEER_ANNOTATIONS } from "../../../mesh/index.ts";
 import { type Endpoint, formatEndpoint, type SocketEndpoint } from "../../../wireguard/index.ts";
-import type { ClusterExport, ExportedSegment } from "../export/cluster-export.ts";
+import type { ClusterExport } from "../export/cluster-export.ts";
 import { isRoaming, selectEndpoint } from "../export/endpoint.ts";
+import type { ExportedSegment } from "../export/leaders.ts";
 import { isEqual, reuseIfEqual } from "../memoize.ts";
 import type { DesiredPeer, PairPlan, Problem } from "../model.ts";
 import type { Member } from "../spec/parse.ts";
