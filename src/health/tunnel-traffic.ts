@@ -7,6 +7,9 @@ import { ROUND_MS } from "./path-tracker.ts";
 
 const KEEPALIVE_BYTES = 32;
 
+/** Besides the persistent ones: two that acknowledge data, and one that announces this host's address. */
+const EXTRA_KEEPALIVES = 3;
+
 /** Reading a device takes about 50 microseconds per peer, so these pauses cost 0.2% and 2.5% of a core. */
 const IDLE_PAUSE_PER_PEER_MS = 25;
 const SUSPECT_PAUSE_PER_PEER_MS = 2;
@@ -37,10 +40,14 @@ export function tunnelTraffic(
     after[counter] < before[counter] ? after[counter] : after[counter] - before[counter];
   const hasSession = isSessionAlive(after.latestHandshake, now);
   if (growth("receivedBytes") > 0) return hasSession ? "answered" : "one-way";
-  // Keepalives are never answered. One may acknowledge earlier data, and the others are persistent ones.
-  const persistent = after.persistentKeepalive && Math.ceil(intervalMs / 1_000 / after.persistentKeepalive);
-  const keepaliveBytes = hasSession ? (1 + persistent) * KEEPALIVE_BYTES : 0;
-  return growth("sentBytes") > keepaliveBytes ? "unanswered" : "idle";
+  const allowance = hasSession ? keepaliveBytes(after.persistentKeepalive, intervalMs) : 0;
+  return growth("sentBytes") > allowance ? "unanswered" : "idle";
+}
+
+/** The most that a session sends in keepalives, which are never answered, during this interval. */
+export function keepaliveBytes(persistentKeepalive: number, intervalMs: number): number {
+  const persistent = persistentKeepalive && Math.ceil(intervalMs / 1_000 / persistentKeepalive);
+  return (persistent + EXTRA_KEEPALIVES) * KEEPALIVE_BYTES;
 }
 
 /** The time between two readings of a device with this many peers. */

@@ -3,6 +3,7 @@
  * first that is not skipped. This state machine watches the device's counters, and skips a candidate that does
  * not answer in time. It has no I/O. Times are monotonic milliseconds.
  */
+import { keepaliveBytes } from "../../health/index.ts";
 import { isPublic } from "../../ip/index.ts";
 import type { EndpointCandidate, EndpointChoice, EndpointProgress } from "../../mesh/index.ts";
 import {
@@ -30,12 +31,6 @@ const UNANSWERED_MS = 17_000;
 
 /** Every change of endpoint costs a reconcile, so the pause between rounds doubles up to this. */
 const MAX_PAUSE_MS = 120_000;
-
-/** A keepalive is a transport message without payload. It is never answered. */
-const KEEPALIVE_BYTES = 32;
-
-/** Besides the periodic ones: a reply to data, and two from `DeviceWatch.announceTo`. */
-const EXTRA_KEEPALIVES = 3;
 
 const NOTHING: ReadonlySet<string> = new Set();
 
@@ -160,9 +155,8 @@ class Tunnel implements EndpointProgress {
 
   /** Whether more than keepalives was sent. An idle tunnel is not a dead one. */
   #expectsAnswer({ sentBytes, persistentKeepalive }: PeerStatus, now: number): boolean {
-    const periodic =
-      persistentKeepalive > 0 ? Math.ceil((now - this.#observedAt) / 1000 / persistentKeepalive) : 0;
-    return growth(this.#counters.sentBytes, sentBytes) > (periodic + EXTRA_KEEPALIVES) * KEEPALIVE_BYTES;
+    const allowance = keepaliveBytes(persistentKeepalive, now - this.#observedAt);
+    return growth(this.#counters.sentBytes, sentBytes) > allowance;
   }
 
   #remember({ latestHandshake, receivedBytes, sentBytes }: PeerStatus, now: number): void {
