@@ -23,7 +23,6 @@ import {
   type ReconcileStatus,
   summarizeChanges,
 } from "../status/index.ts";
-import type { DeviceConfig, PublicKey } from "../wireguard/index.ts";
 import { DetourWatch } from "./cluster/detours.ts";
 import { NodeWatch } from "./cluster/node-watch.ts";
 import { NodePublisher } from "./cluster/publisher.ts";
@@ -33,8 +32,7 @@ import { IncrementalUpdates, updateSummary } from "./incremental-updates.ts";
 import { LeaderSwitcher } from "./leader-switcher.ts";
 import type { AgentOptions } from "./options.ts";
 import { type ApplyResult, type ObservedHost, Reconciler } from "./reconciler.ts";
-import { type PlanSummary, staleTunnels, summarizePlan } from "./status/plan-summary.ts";
-import { DeviceWatch } from "./wireguard/device-watch.ts";
+import { type PlanSummary, summarizePlan } from "./status/plan-summary.ts";
 import { LeaderEligibility } from "./wireguard/leader-eligibility.ts";
 
 /** Batches the events of one cause, such as a joining node, without letting a burst delay the reconcile. */
@@ -59,7 +57,6 @@ export class Agent {
   readonly #switcher: LeaderSwitcher;
   readonly #updates: IncrementalUpdates;
   readonly #publisher: NodePublisher;
-  readonly #deviceWatch: DeviceWatch;
   readonly #nodeWatch: NodeWatch;
   readonly #detourWatch: DetourWatch;
   readonly #vxlanTrial: VxlanTrialRunner;
@@ -111,13 +108,12 @@ export class Agent {
       onChange: (change) => this.#updates.nodeChanged(change),
     });
     this.#detourWatch = new DetourWatch(deps, enqueue);
-    this.#deviceWatch = new DeviceWatch(deps, (keys) => this.#updates.tunnelsChanged(keys));
     this.#vxlanTrial = new VxlanTrialRunner(options, deps, () => this.requestReconcile("VXLAN trial"));
     this.#updates = new IncrementalUpdates(
       {
         debounce: DEBOUNCE,
         reconciler: this.#reconciler,
-        deviceWatch: this.#deviceWatch,
+        tunnels: deps.tunnels,
         requestReconcile: enqueue,
         reconcileNow: () => this.#queue.addAfter(0),
         onUpdate: (update) => {
@@ -137,7 +133,7 @@ export class Agent {
     this.#publisher = new NodePublisher(deps, {
       onDue: enqueue,
       // Other nodes ignored our handshakes until they knew our key.
-      onFirstWrite: () => this.#deviceWatch.restartHandshakes(),
+      onFirstWrite: () => deps.tunnels.restartHandshakes(),
     });
     this.#status = this.#pendingStatus("waiting for the first complete list of nodes and peers");
   }
@@ -149,11 +145,6 @@ export class Agent {
   /** Undefined until a plan has been applied. */
   get planSummary(): PlanSummary | undefined {
     return this.#planSummary;
-  }
-
-  /** The WireGuard peers that did not answer at the last poll of the device. */
-  get unresponsivePeers(): ReadonlySet<PublicKey> {
-    return this.#deviceWatch.unresponsive;
   }
 
   /** See `DetourWatch`. */
@@ -212,6 +203,7 @@ export class Agent {
     });
     this.#nodeWatch.start();
     this.#detourWatch.start();
+    this.#deps.tunnels.start((keys) => this.#updates.tunnelsChanged(keys));
     this.#queue.start();
     this.#queue.add();
   }
@@ -228,7 +220,7 @@ export class Agent {
     ]);
     this.#cancelReport();
     await this.#reconciler.restoreApiServerRoutes();
-    await Promise.all([this.#deviceWatch.stop(), this.#vxlanTrial.stop()]);
+    await Promise.all([this.#deps.tunnels.stop(), this.#vxlanTrial.stop()]);
     await this.#publisher.stop();
   }
 
@@ -309,7 +301,6 @@ export class Agent {
       vouches: this.#vouches ?? agentInfoOf(localNode).vouches,
       hasWireGuardFailure: !wasEligible,
     };
-    const endpointProgress = this.#deviceWatch.endpointProgress(observed.device);
     const { detours, proxiedServers } = this.#detourWatch;
     const { claims } = this.#switcher;
     const isOnVxlanTrial = this.#vxlanTrial.isOnTrial(localNode);
@@ -323,7 +314,7 @@ export class Agent {
       detours,
       proxiedServers,
     };
-    const { plan, patch, version: checkInVersion } = this.#reconciler.plan(observed, view, endpointProgress);
+    const { plan, patch, version: checkInVersion } = this.#reconciler.plan(observed, view);
 
     // Apply.
     const result = await this.#switcher.guard(plan, signal, (guarded) =>
@@ -371,7 +362,7 @@ export class Agent {
     const { plan } = this.#switcher;
     if (plan === undefined || this.#lastReport === undefined) return;
     this.#planSummary = summarizePlan(plan, this.#lastReport.host);
-    if (reconcile === undefined) this.#deviceWatch.trackLeaders(plan.topology);
+    if (reconcile === undefined) this.#deps.tunnels.trackLeaders(plan.topology);
     for (const listener of this.#topologyListeners) listener(plan.topology);
     const mesh = meshStatus(plan, this.#lastReport.problems);
     if (reconcile === undefined) this.#status = this.#buildStatus(this.#status.reconcile, mesh);
@@ -384,12 +375,8 @@ export class Agent {
     if (result.lostAddresses.length > 0) this.#deps.closeConnectionsFrom(result.lostAddresses);
     this.#deps.checkForwarding(plan.forwarded);
     this.#vxlanTrial.update(plan.vxlanTrial);
-    if (result.changes?.mesh?.create) this.#deviceWatch.restartHandshakes();
-    if (result.addressChanged) this.#deviceWatch.announceToAll();
-    this.#deviceWatch.announceTo(movedKeepalivePeers(plan, result));
-    this.#deviceWatch.trackEndpoints(plan.topology);
+    this.#deps.tunnels.track(plan, result);
     this.#detourWatch.track(plan);
-    this.#deviceWatch.update(watchedDevice(plan), plan.inboundOnlyPeers, roamingPeers(plan));
   }
 
   #handleFailure(error: unknown, retryInMs: number): void {
@@ -418,30 +405,4 @@ export class Agent {
     const { version, clock } = this.#deps;
     return agentStatus({ node: this.#options.hostname, agentVersion: version, reconcile, mesh }, clock.now());
   }
-}
-
-/** Peers with a keepalive whose endpoint was just changed. A keepalive suggests that a NAT is in between. */
-function movedKeepalivePeers(plan: Plan, { changes }: ApplyResult): PublicKey[] {
-  const withKeepalive = new Set(
-    (plan.state.mesh?.device.peers ?? [])
-      .filter(({ persistentKeepalive }) => persistentKeepalive > 0)
-      .map(({ publicKey }) => publicKey),
-  );
-  return (changes?.device?.peers ?? [])
-    .filter((change) => change.kind === "update" && change.endpoint !== undefined)
-    .map(({ publicKey }) => publicKey)
-    .filter((key) => withKeepalive.has(key));
-}
-
-/** Nobody expects a stale node to answer, so its tunnel gets no polls and retries. */
-function watchedDevice(plan: Plan): DeviceConfig | undefined {
-  const device = plan.state.mesh?.device;
-  const stale = staleTunnels(plan);
-  return device && { ...device, peers: device.peers.filter(({ publicKey }) => !stale.has(publicKey)) };
-}
-
-/** Peers whose object has no endpoint. */
-function roamingPeers({ topology }: Plan): ReadonlySet<PublicKey> {
-  const roaming = topology.peers.filter(({ facts }) => facts.endpoint === undefined);
-  return new Set(roaming.map(({ facts }) => facts.publicKey));
 }

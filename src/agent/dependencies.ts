@@ -1,7 +1,7 @@
 import type { AcceptanceSource } from "../api/index.ts";
 import type { Address } from "../ip/index.ts";
 import type { Reflector } from "../kube/index.ts";
-import type { ConnectionReader, createDeviceDriver, HostDriver, PathProber } from "../linux/index.ts";
+import type { ConnectionReader, HostDriver, PathProber } from "../linux/index.ts";
 import type { AnnotationPatch, ForwardedPacket, NodeObject, PeerObject, Plan, Route } from "../mesh/index.ts";
 import type { Clock } from "../runtime/index.ts";
 import type { AgentStatus } from "../status/index.ts";
@@ -10,6 +10,7 @@ import type { PublicKey, SecretKey } from "../wireguard/index.ts";
 import type { StateFiles } from "./host/block-list.ts";
 import type { Takeover } from "./host/takeover.ts";
 import type { AgentMetrics } from "./status/metrics.ts";
+import type { TunnelMonitor } from "./wireguard/tunnel-monitor.ts";
 
 /** The read side of a reflector. */
 export type ObjectCache<T extends NodeObject | PeerObject> = Pick<
@@ -36,7 +37,7 @@ export interface AgentDependencies {
   readonly connections: ConnectionReader;
   readonly prober: Pick<PathProber, "echo" | "connect">;
   readonly stateFiles: StateFiles;
-  readonly device: Pick<Awaited<ReturnType<typeof createDeviceDriver>>, "renew" | "announce">;
+  readonly tunnels: TunnelMonitor;
   /** Applies `--iptables-forward-rules`. Resolves to one message for each failure. */
   readonly applyForwardRules: (plan: Plan) => Promise<readonly string[]>;
   /** Checks in the background that nothing on the host blocks these packets. */

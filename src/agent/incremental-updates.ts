@@ -9,14 +9,14 @@ import type { PublicKey } from "../wireguard/index.ts";
 import type { AgentDependencies } from "./dependencies.ts";
 import type { Reconciler } from "./reconciler.ts";
 import type { PlanSummary } from "./status/plan-summary.ts";
-import type { DeviceWatch } from "./wireguard/device-watch.ts";
+import type { TunnelMonitor } from "./wireguard/tunnel-monitor.ts";
 
 /** One reconcile is cheaper than more updates than this. */
 const MAX_PENDING = 128;
 
 export interface IncrementalOptions extends Pick<WorkQueueOptions<void>, "debounce"> {
   readonly reconciler: Pick<Reconciler, "update" | "applyUpdate">;
-  readonly deviceWatch: Pick<DeviceWatch, "progress" | "patch">;
+  readonly tunnels: Pick<TunnelMonitor, "progress" | "patch">;
   readonly requestReconcile: () => void;
   /** The same for a change that has already been debounced. */
   readonly reconcileNow: () => void;
@@ -100,19 +100,19 @@ export class IncrementalUpdates {
   }
 
   async #applyPending(signal: AbortSignal): Promise<void> {
-    const { reconciler, deviceWatch, reconcileNow, onUpdate, onApplied } = this.#options;
+    const { reconciler, tunnels, reconcileNow, onUpdate, onApplied } = this.#options;
     const changes = [...this.#pending.values()];
     this.#pending.clear();
     const applied: HostChanges[] = [];
     for (const change of changes) {
       if (applied.length > 0) await setImmediate(undefined, { signal });
-      const update = reconciler.update(change, deviceWatch.progress);
+      const update = reconciler.update(change, tunnels.progress);
       if (update !== undefined) onUpdate(update);
       if (update === undefined || !(await reconciler.applyUpdate(update, signal))) {
         reconcileNow();
         break;
       }
-      deviceWatch.patch(update.tunnels);
+      tunnels.patch(update.plan.topology, update.tunnels);
       applied.push(update.changes);
     }
     const [first] = applied;

@@ -45,7 +45,6 @@ import { describeMtus, mssClampProblems } from "./host/mtu.ts";
 import { HostError } from "./host/preconditions.ts";
 import { refusedRoutes } from "./host/refused-routes.ts";
 import type { AgentOptions } from "./options.ts";
-import { LearnedEndpoints } from "./wireguard/learned-endpoints.ts";
 import { standbyFailures } from "./wireguard/standby-failures.ts";
 
 /** In a smaller mesh, a whole reconcile takes less time than one step takes in the largest. */
@@ -96,7 +95,6 @@ export class Reconciler {
   readonly #options: AgentOptions;
   readonly #deps: AgentDependencies;
   readonly #addressSelector: AddressSelector;
-  readonly #learned = new LearnedEndpoints();
   readonly #dualStack = new DualStackSupport();
   readonly #peerGracePeriod = new PeerGracePeriod();
   readonly #blockList: BlockListStore;
@@ -127,17 +125,18 @@ export class Reconciler {
     const facts = await host.facts();
     const discovered = this.#addressSelector.select(localNode, facts);
     host.setPrivateLink(discovered.privateLink);
+    const readAt = clock.elapsed();
     const state = await host.read();
     await this.#yieldIfLarge();
     const device = deviceStatusOf(state);
     this.#checkLinkOwner(device);
-    this.#learned.observe(device, now);
+    this.#deps.tunnels.observe(device, readAt);
     const blocked = await this.#blockList.planInput(localNode, state);
     await this.#yieldIfLarge();
     return { now, facts, discovered, state, device, blocked };
   }
 
-  plan(observed: ObservedHost, view: ClusterView, endpointProgress: OwnHost["endpointProgress"]): AgentPlan {
+  plan(observed: ObservedHost, view: ClusterView): AgentPlan {
     const { localNode, agent, lastContact, liveness, isOnVxlanTrial, claims, detours, proxiedServers } = view;
     const { nodes, peers, acceptance, publicKey, resolve, apiServer, clock } = this.#deps;
     const { hostname, mesh } = this.#options;
@@ -162,7 +161,7 @@ export class Reconciler {
         own: {
           ...this.#describeHost(observed),
           discoveredMtus: this.#deps.discoveredMtus?.(state.routes),
-          endpointProgress,
+          endpointProgress: this.#deps.tunnels.progress,
           detours,
           proxiedApiServers: proxiedServers,
           prefersPrivate: this.#options.prioritisePrivateAddresses,
@@ -191,8 +190,6 @@ export class Reconciler {
     for (const { destination } of hostRoutesTo(plan.state, servers)) suspended.delete(destination.text);
     if (!isSilent) suspended.clear();
     this.#current = { plan, isApplied: false };
-    this.#learned.recordReports(plan.topology.publishedEndpoints, now);
-    if (plan.state.mesh !== undefined) this.#learned.retain(plan.state.mesh.device, now);
     return planned;
   }
 
@@ -217,9 +214,6 @@ export class Reconciler {
     if (update === undefined) return undefined;
     const { plan } = update;
     this.#current = { plan, isApplied: false };
-    const { publishedEndpoints } = plan.topology;
-    if (publishedEndpoints !== before?.plan.topology.publishedEndpoints)
-      this.#learned.recordReports(publishedEndpoints, Math.floor(this.#deps.clock.now() / 1000));
     return update;
   }
 
@@ -331,7 +325,7 @@ export class Reconciler {
       publicKey,
       privateKey,
       ...describeMtus(facts, this.#options, this.#deps.host),
-      learned: this.#learned.list(),
+      learned: this.#deps.tunnels.learned,
       deviceEndpoints: (device?.peers ?? []).flatMap(({ endpoint }) => (endpoint ? [endpoint.address] : [])),
       addresses: addressesOf(otherLinks),
       location: privateLink && internalIP && { address: internalIP.address, mtu: privateLink.mtu },

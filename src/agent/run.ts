@@ -41,6 +41,7 @@ import { statusLogger } from "./status/log.ts";
 import { createAgentMetrics, statusMetrics } from "./status/metrics.ts";
 import { agentRoutes, serveAgent } from "./status/pages.ts";
 import { ProblemEvents } from "./status/problem-events.ts";
+import { TunnelMonitor } from "./wireguard/tunnel-monitor.ts";
 
 /** How often expired DNS answers are looked for, so that a change is noticed between reconciles. */
 const DNS_REFRESH_MS = 1_000;
@@ -115,9 +116,11 @@ async function start(options: AgentOptions, version: string, log: Logger, resour
   const prober = createProber(proberOptions);
   // With a budget of their own, MTU searches and echoes to stale nodes cannot delay the probes that decide a failover.
   const backgroundProber = createProber(proberOptions);
+  const tunnels = new TunnelMonitor({ host, device, metrics, clock, log });
   const mtus = new MtuMonitor(options, {
     plan: () => agent?.planSummary,
     prober: backgroundProber,
+    tunnels,
     host,
     onChange: () => agent?.requestReconcile("path MTU"),
     log: log.component("paths"),
@@ -129,8 +132,8 @@ async function start(options: AgentOptions, version: string, log: Logger, resour
     {
       plan: () => agent?.planSummary,
       prober,
-      host,
-      onDevice: (device) => mtus.handleDevice(device),
+      tunnels,
+      onPeers: (peers) => mtus.handlePeers(peers),
       metrics,
       log: log.component("paths"),
       clock,
@@ -138,10 +141,9 @@ async function start(options: AgentOptions, version: string, log: Logger, resour
   );
   resources.push(paths.start());
   const live = new LiveReader(options, {
-    host,
+    tunnels,
     wireguard: device.kind,
     plan: () => agent?.planSummary,
-    unresponsive: () => agent?.unresponsivePeers,
     api: () => kubernetes.status(),
     forwarding: () => forwardWatch.status,
     paths: () => paths.status,
@@ -208,7 +210,7 @@ async function start(options: AgentOptions, version: string, log: Logger, resour
     connections: createConnectionReader(),
     prober: backgroundProber,
     stateFiles: stateFiles(stateFolder),
-    device,
+    tunnels,
     applyForwardRules: (plan) => forwardRules.apply(plan),
     checkForwarding: (packets) => forwardWatch.update(packets),
     discoveredMtus: (routes) => mtus.limits(routes),

@@ -8,4 +8,4 @@ export * from "./failover/types.ts";
 export * from "./late-agents.ts";
 export * from "./liveness.ts";
 export * from "./path-tracker.ts";
-export * from "./tunnel-traffic.ts";
+export * from "./tunnel-records.ts";

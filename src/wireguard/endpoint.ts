@@ -41,7 +41,7 @@ export function formatEndpoint(endpoint: Endpoint): string {
 
 export function sameEndpoint(a: Endpoint | undefined, b: Endpoint | undefined): boolean {
   if (a === undefined || b === undefined) return a === b;
-  return formatEndpoint(a) === formatEndpoint(b);
+  return a === b || formatEndpoint(a) === formatEndpoint(b);
 }
 
 /** Whether the text is a lower-case RFC 1123 subdomain. Digits and dots alone count as a mistyped address. */

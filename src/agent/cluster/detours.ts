@@ -7,7 +7,7 @@ import type { Address } from "../../ip/index.ts";
 import type { EchoRequest, TcpConnection } from "../../linux/index.ts";
 import { type HostState, hostRoutesTo, type Plan, type StaleNode } from "../../mesh/index.ts";
 import { WorkQueue } from "../../runtime/index.ts";
-import { isSessionAlive } from "../../wireguard/index.ts";
+import { SESSION_SECONDS } from "../../wireguard/index.ts";
 import type { AgentDependencies } from "../dependencies.ts";
 import { throughOf } from "../probe/local-targets.ts";
 
@@ -27,14 +27,14 @@ const MAX_SERVERS = 16;
 
 type Dependencies = Pick<
   AgentDependencies,
-  "nodes" | "host" | "connections" | "apiServerPorts" | "prober" | "clock" | "log"
+  "nodes" | "tunnels" | "connections" | "apiServerPorts" | "prober" | "clock" | "log"
 >;
 
 interface Search {
   readonly node: StaleNode;
   readonly search: DetourSearch;
-  /** The bytes received from this node's WireGuard peer, and the Unix time in seconds when they last increased. */
-  readonly tunnel: { receivedBytes?: number | undefined; heardAt: number };
+  /** The first reading of its own tunnel since it went stale. Earlier packets are no sign of life. */
+  firstReadAt?: number | undefined;
 }
 
 export class DetourWatch {
@@ -107,7 +107,7 @@ export class DetourWatch {
     const known = this.#searches;
     this.#searches = new Map(
       nodes.map((node) => {
-        const previous = known.get(node.name) ?? { search: new DetourSearch(), tunnel: { heardAt: 0 } };
+        const previous = known.get(node.name) ?? { search: new DetourSearch() };
         return [node.name, { ...previous, node }];
       }),
     );
@@ -147,11 +147,11 @@ export class DetourWatch {
       byAddress.get(each.remote.text)?.push(each);
     // After a pause, the result covers the time in which no node was stale.
     const mayBeFiltered = (await connections.hasFilteredPackets()) && wasPolling;
-    await this.#readTunnels(searches.filter(({ node }) => node.isReplacedLeader));
+    if (searches.some(({ node }) => node.isReplacedLeader)) await this.#deps.tunnels.read();
 
-    const observe = async ({ node, search, tunnel }: Search) => {
+    const observe = async ({ node, search }: Search) => {
       const own = node.addresses.flatMap(({ text }) => byAddress.get(text) ?? []);
-      const hasSession = node.isReplacedLeader && isSessionAlive(tunnel.heardAt, clock.now() / 1000);
+      const hasSession = node.isReplacedLeader && this.#isHeard(node);
       const targets = (hasSession || mayBeFiltered) && !search.bypassesMesh ? node.addresses : [];
       const echoes = await Promise.all(targets.map((target) => this.#answers(target)));
       const signs = {
@@ -179,20 +179,13 @@ export class DetourWatch {
     return (await this.#deps.prober.echo({ target, through, ...ECHO })).kind === "reply";
   }
 
-  /**
-   * Records which of these nodes have sent on their own tunnels. It counts received bytes instead of handshakes: a
-   * WireGuard session survives a short outage, so the next handshake may be three minutes away.
-   */
-  async #readTunnels(searches: readonly Search[]): Promise<void> {
-    const device = searches.length === 0 ? undefined : await this.#deps.host.readDevice();
-    const tunnels = new Map(searches.map(({ node, tunnel }) => [node.publicKey, tunnel]));
-    for (const { publicKey, receivedBytes } of device?.peers ?? []) {
-      const tunnel = tunnels.get(publicKey);
-      if (tunnel === undefined) continue;
-      if (receivedBytes > (tunnel.receivedBytes ?? receivedBytes))
-        tunnel.heardAt = this.#deps.clock.now() / 1000;
-      tunnel.receivedBytes = receivedBytes;
-    }
+  /** Any packet counts: a WireGuard session survives a short outage, so the next handshake may be minutes away. */
+  #isHeard(node: StaleNode): boolean {
+    const record = this.#deps.tunnels.records.get(node.publicKey);
+    const search = this.#searches.get(node.name);
+    if (record === undefined || search === undefined) return false;
+    search.firstReadAt ??= record.readAt;
+    return record.heardAt > Math.max(search.firstReadAt, record.readAt - SESSION_SECONDS * 1_000);
   }
 }
 

@@ -18,6 +18,7 @@ import { createLogger } from "../../telemetry/index.ts";
 import type { AgentOptions } from "../options.ts";
 import type { ObservedHost } from "../reconciler.ts";
 import { summarizePlan } from "../status/plan-summary.ts";
+import { monitorOf } from "../wireguard/peers.test-kit.ts";
 import { MtuMonitor } from "./mtu-monitor.ts";
 
 const B_PODS = "10.244.2.0/24";
@@ -50,11 +51,19 @@ function setUp(options: Partial<AgentOptions> = {}, routes: readonly Route[] = [
       ? ({ kind: "reply", rttMs: 1 } as const)
       : ({ kind: "lost" } as const);
   };
+  let sentBytes = 0;
+  const tunnels = monitorOf(async () => {
+    const status = { latestHandshake: clock.now() / 1_000, sentBytes, receivedBytes: 0 };
+    const endpoint = { kind: "address", address: address("192.0.2.7"), port: 1 } as const;
+    const peers = world.plan.state.mesh?.device.peers ?? [];
+    return { listenPort: 1, peers: peers.map((peer) => ({ ...peer, ...status, endpoint })) };
+  }, clock);
   const monitor = new MtuMonitor(
     { mtu: "auto", probePaths: true, ...options },
     {
       plan: () => summarizePlan(world.plan, observed),
       prober: { echo, whyUnavailable: () => undefined, gatewayTo: () => undefined },
+      tunnels,
       host: { pathMtus: () => [{ link: "eth0", mtu: 1500 }], learnedMtu: () => world.learned },
       onChange: () => {
         world.changes += 1;
@@ -64,15 +73,11 @@ function setUp(options: Partial<AgentOptions> = {}, routes: readonly Route[] = [
     },
   );
   monitor.limits(routes);
-  let sentBytes = 0;
   const run = async (seconds: number) => {
     for (let passed = 0; passed < seconds; passed += 5) {
       await clock.advance(5_000);
       sentBytes += world.bytesPerRound;
-      const status = { latestHandshake: clock.now() / 1_000, sentBytes, receivedBytes: 0 };
-      const endpoint = { kind: "address", address: address("192.0.2.7"), port: 1 } as const;
-      const peers = world.plan.state.mesh?.device.peers ?? [];
-      monitor.handleDevice({ peers: peers.map((peer) => ({ ...peer, ...status, endpoint })) });
+      monitor.handlePeers((await tunnels.read())?.peers ?? []);
       await setImmediate();
     }
   };

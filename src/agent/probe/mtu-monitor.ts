@@ -9,9 +9,10 @@ import type { HostDriver, Prober } from "../../linux/index.ts";
 import { configuredMtu, innerMtu, type Route, routeMtu } from "../../mesh/index.ts";
 import type { Clock } from "../../runtime/index.ts";
 import type { Logger } from "../../telemetry/index.ts";
-import type { DeviceStatus, PeerStatus, PublicKey } from "../../wireguard/index.ts";
+import type { PeerStatus, PublicKey } from "../../wireguard/index.ts";
 import type { AgentOptions } from "../options.ts";
 import type { PlanSummary } from "../status/plan-summary.ts";
+import type { TunnelMonitor } from "../wireguard/tunnel-monitor.ts";
 import { searchMtu } from "./mtu-search.ts";
 import { echoRequest } from "./rounds.ts";
 import { tunnelAddress, tunnelProbe } from "./targets.ts";
@@ -20,6 +21,7 @@ import { type MtuCheck, TunnelMtus } from "./tunnel-mtus.ts";
 export interface MtuMonitorDependencies {
   readonly plan: () => PlanSummary | undefined;
   readonly prober: Prober;
+  readonly tunnels: Pick<TunnelMonitor, "records">;
   readonly host: Pick<HostDriver, "pathMtus" | "learnedMtu">;
   /** Called when the limits have changed. */
   readonly onChange: () => void;
@@ -47,15 +49,15 @@ export class MtuMonitor {
   }
 
   /** Starts the checks that a new reading of the device makes due. */
-  handleDevice({ peers }: Pick<DeviceStatus, "peers">): void {
-    const { clock, log } = this.#deps;
+  handlePeers(peers: readonly PeerStatus[]): void {
+    const { tunnels, clock, log } = this.#deps;
     const [plan, mtus] = [this.#deps.plan(), this.#mtus];
     if (plan === undefined || mtus === undefined) return;
     const active = peers.filter(
       ({ publicKey }) => nodeName(plan, publicKey) !== undefined || plan.peers.has(publicKey),
     );
     const { sampledTunnels } = plan.probes;
-    for (const peer of mtus.takeDue(active, sampledTunnels, clock.elapsed(), clock.now() / 1_000)) {
+    for (const peer of mtus.takeDue(active, tunnels.records, sampledTunnels, clock.elapsed())) {
       this.#update(mtus, plan, peer).catch((error) => {
         mtus.cancel(peer);
         log.error("cannot check the MTU of a tunnel", { error });

@@ -1,5 +1,5 @@
 /** Decides what the continuous checks probe in each round, and which paths are broken. Pure. */
-import { type Counters, counterInterval, PathTracker, ROUND_MS, tunnelTraffic } from "../../health/index.ts";
+import { NEVER, PathTracker, ROUND_MS, type TunnelRecords } from "../../health/index.ts";
 import { type Family, isPublic } from "../../ip/index.ts";
 import {
   areBothBehindNat,
@@ -8,7 +8,7 @@ import {
   explainHop,
   explainTunnel,
 } from "../../status/index.ts";
-import { type DeviceStatus, formatEndpoint, type PublicKey } from "../../wireguard/index.ts";
+import { formatEndpoint, type PublicKey } from "../../wireguard/index.ts";
 import type { PlanSummary } from "../status/plan-summary.ts";
 import type { HopTargets } from "./local-targets.ts";
 import { type Probe, type ProbeTarget, tunnelAddress, tunnelProbe } from "./targets.ts";
@@ -16,8 +16,10 @@ import { type Probe, type ProbeTarget, tunnelAddress, tunnelProbe } from "./targ
 /** Silent tunnels outside the fixed samples that are probed in one round. */
 const MAX_SUSPECTS = 16;
 
-/** Handshake initiations come every 5 s, so a single round may see none. */
-const ONE_WAY_MS = 3 * ROUND_MS;
+/** Reading a device takes about 50 microseconds per peer, so these pauses cost 0.2% and 2.5% of a core. */
+const IDLE_PAUSE_PER_PEER_MS = 25;
+const SUSPECT_PAUSE_PER_PEER_MS = 2;
+const MAX_PAUSE_MS = 60_000;
 
 export type CheckedPlan = Pick<
   PlanSummary,
@@ -48,21 +50,18 @@ export interface KeyedPath extends BrokenPath {
   readonly key: string;
 }
 
-interface TunnelReading extends Counters {
-  /** Kept only while the tunnel is silent. */
-  readonly endpoint?: string | undefined;
-  readonly oneWayAt?: number | undefined;
-}
-
-/** A round is `setPlan`, `recordDevice` if it is due, `due`, and `record` for each check. */
+/** A round is `setPlan`, `recordTunnels` if the device is due, `due`, and `record` for each check. */
 export class PathChecks {
   readonly #tracker = new PathTracker();
   readonly #results = new Map<string, CheckResult>();
   #plan: CheckedPlan;
   /** The probes that start in the location's network, by key. */
   #local: ReadonlyMap<string, ProbeTarget> = new Map();
-  #readings: ReadonlyMap<string, TunnelReading> = new Map();
-  #readAt = Number.NEGATIVE_INFINITY;
+  #records: TunnelRecords = new Map();
+  /** The start of the last round that read the device. */
+  #readAt = NEVER;
+  /** The time of the last reading whose evidence has been counted. */
+  #countedAt = NEVER;
   #isDeviceUnreadable = false;
 
   constructor(plan: CheckedPlan) {
@@ -82,36 +81,28 @@ export class PathChecks {
   }
 
   isDeviceDue(now: number): boolean {
-    const interval = counterInterval(this.#readings.size, this.#tracker.hasSuspects);
+    const interval = this.#readInterval(this.#tracker.hasSuspects);
     return now - this.#readAt >= interval - ROUND_MS / 2;
   }
 
   /**
    * Paths are declared broken only here, because the counters can prove that a tunnel works although its
    * probes are dropped.
-   * @param device undefined if it cannot be read
-   * @param unixSeconds the wall clock, for the age of handshakes
+   * @param records undefined if the device cannot be read
    */
-  recordDevice(device: Pick<DeviceStatus, "peers"> | undefined, now: number, unixSeconds: number): void {
-    const readings = new Map<string, TunnelReading>();
-    for (const peer of device?.peers ?? []) {
-      const { publicKey: key, sentBytes, receivedBytes, endpoint } = peer;
-      const before = this.#readings.get(key);
-      const isChecked = before !== undefined && this.#isTunnel(key);
-      const traffic = isChecked ? tunnelTraffic(before, peer, now - this.#readAt, unixSeconds) : "idle";
+  recordTunnels(records: TunnelRecords | undefined, now: number): void {
+    const since = this.#countedAt;
+    const hasBaseline = this.#records.size > 0;
+    for (const [key, { answeredAt, missedAt, readAt }] of records ?? []) {
+      this.#countedAt = readAt;
+      if (!hasBaseline || !this.#isTunnel(key)) continue;
       // Packets that arrive say nothing about a route that diverts those that leave.
       const isRouted = this.#results.get(key)?.outcome !== "no-route";
-      if (traffic === "answered" && isRouted) this.#tracker.answered(key, this.#readAt);
-      if (traffic === "unanswered" || traffic === "one-way") this.#tracker.missed(key, now - ROUND_MS);
-      readings.set(key, {
-        sentBytes,
-        receivedBytes,
-        endpoint: endpoint && this.#tracker.isSilent(key) ? formatEndpoint(endpoint) : undefined,
-        oneWayAt: traffic === "one-way" ? now : before?.oneWayAt,
-      });
+      if (answeredAt > since && isRouted) this.#tracker.answered(key, this.#readAt);
+      else if (missedAt > since) this.#tracker.missed(key, now - ROUND_MS);
     }
-    this.#isDeviceUnreadable = device === undefined;
-    this.#readings = readings;
+    this.#isDeviceUnreadable = records === undefined;
+    this.#records = records ?? new Map();
     this.#readAt = now;
     this.#tracker.decide(now);
   }
@@ -120,7 +111,7 @@ export class PathChecks {
   due(now: number): Check[] {
     const { probes } = this.#plan;
     // Many Peers answer only with WireGuard's keepalives, which would keep a large device under close watch.
-    const samplesPeers = counterInterval(this.#readings.size, false) === ROUND_MS;
+    const samplesPeers = this.#readInterval(false) === ROUND_MS;
     const sample = new Set<string>([...probes.sampledTunnels, ...(samplesPeers ? probes.sampledPeers : [])]);
     const suspects = this.#tracker.takeTurns(
       MAX_SUSPECTS,
@@ -164,7 +155,8 @@ export class PathChecks {
     const { nodes, peers, port, inboundOnly, topology } = this.#plan;
     const node = nodes.get(key);
     const to = { kind: node === undefined ? "Peer" : "Node", name: node ?? peers.get(key) ?? "" } as const;
-    const { endpoint, oneWayAt = Number.NEGATIVE_INFINITY } = this.#readings.get(key) ?? {};
+    const record = this.#records.get(key);
+    const endpoint = record?.endpoint && formatEndpoint(record.endpoint);
     const remote = topology.segments.find(({ leader }) => leader.name === node);
     const members = [topology.own, remote].flatMap(
       (segment) => segment?.members.filter((each) => each !== segment.leader) ?? [],
@@ -183,7 +175,7 @@ export class PathChecks {
       port,
       isDeviceUnreadable: this.#isDeviceUnreadable,
       hasNoRoute: this.#results.get(key)?.outcome === "no-route",
-      isOneWay: this.#readAt - oneWayAt <= ONE_WAY_MS,
+      isOneWay: record?.state === "one-way",
       areBothBehindNat: areBothBehindNat(topology.ownNode, remote?.leader, history),
       isInboundOnly: inboundOnly.has(key),
     });
@@ -235,6 +227,11 @@ export class PathChecks {
       ];
     });
     return paths.length === forwarded.length ? paths : [];
+  }
+
+  #readInterval(hasSuspects: boolean): number {
+    const pause = this.#records.size * (hasSuspects ? SUSPECT_PAUSE_PER_PEER_MS : IDLE_PAUSE_PER_PEER_MS);
+    return Math.min(MAX_PAUSE_MS, Math.max(ROUND_MS, pause));
   }
 
   #forwarded(family: Family): ProbeTarget[] {

@@ -18,6 +18,7 @@ import type { PeerStatus } from "../../wireguard/index.ts";
 import type { ObservedHost } from "../reconciler.ts";
 import { createAgentMetrics } from "../status/metrics.ts";
 import { summarizePlan } from "../status/plan-summary.ts";
+import { monitorOf } from "../wireguard/peers.test-kit.ts";
 import { PathMonitor } from "./path-monitor.ts";
 
 const REPLY = { kind: "reply", rttMs: 1 } as const;
@@ -47,7 +48,7 @@ function setUp(hostname: string, sketch: InputSketch = {}, addresses = ["10.244.
   const readDevice = async () => {
     world.reads += 1;
     if (world.hangs) await new Promise(() => {});
-    const idle = { latestHandshake: clock.now() / 1_000, sentBytes: 0, receivedBytes: 0 };
+    const idle = { latestHandshake: NOW, sentBytes: 0, receivedBytes: 0 };
     const peers = plan.state.mesh?.device.peers ?? [];
     return {
       listenPort: 1,
@@ -70,7 +71,7 @@ function setUp(hostname: string, sketch: InputSketch = {}, addresses = ["10.244.
           );
         },
       },
-      host: { readDevice },
+      tunnels: monitorOf(readDevice, clock),
       metrics,
       log: createLogger({ level: "info", write: (line) => lines.push(line) }),
       clock,
@@ -127,6 +128,7 @@ describe("tunnels", () => {
     const { world, after, lines } = setUp("a1");
     world.echo = losing(B1_TUNNEL);
     world.counters = (seconds) => ({
+      latestHandshake: NOW + 120 * Math.floor(seconds / 120),
       sentBytes: seconds * 100,
       receivedBytes: 32 * Math.floor(seconds / 15),
     });

@@ -1,12 +1,13 @@
 /** Runs the continuous path checks, and reports their result in the log, the metrics and the status. */
 import { setMaxListeners } from "node:events";
 import { ROUND_MS } from "../../health/index.ts";
-import { type HostDriver, NO_MESH_ROUTE, type PathProber } from "../../linux/index.ts";
+import { NO_MESH_ROUTE, type PathProber } from "../../linux/index.ts";
 import { type Clock, sleep } from "../../runtime/index.ts";
 import { PATH_KINDS, type PathStatus } from "../../status/index.ts";
 import type { Logger } from "../../telemetry/index.ts";
-import type { DeviceStatus } from "../../wireguard/index.ts";
+import type { PeerStatus } from "../../wireguard/index.ts";
 import type { AgentMetrics } from "../status/metrics.ts";
+import type { TunnelMonitor } from "../wireguard/tunnel-monitor.ts";
 import { type Check, type CheckedPlan, type CheckResult, type KeyedPath, PathChecks } from "./path-checks.ts";
 import { echoRequest, SMALL_BYTES } from "./rounds.ts";
 
@@ -16,17 +17,15 @@ const ECHO_TIMEOUT_MS = 3_500;
 /** Ends before the first retransmission, whose route would not be checked. */
 const CONNECT_TIMEOUT_MS = 950;
 
-const READ_TIMEOUT_MS = 2_000;
-
 /** Limits the status and the log when a node loses thousands of tunnels. */
 const MAX_LISTED = 100;
 
 export interface PathMonitorDependencies {
   readonly plan: () => CheckedPlan | undefined;
   readonly prober: PathProber;
-  readonly host: Pick<HostDriver, "readDevice">;
-  /** Receives each reading of the device, so that it is read only once. */
-  readonly onDevice?: ((device: Pick<DeviceStatus, "peers">) => void) | undefined;
+  readonly tunnels: Pick<TunnelMonitor, "read" | "records">;
+  /** Receives the peers of each reading, so that MTU discovery needs none of its own. */
+  readonly onPeers?: ((peers: readonly PeerStatus[]) => void) | undefined;
   readonly metrics: Pick<AgentMetrics, "brokenPaths">;
   readonly log: Logger;
   readonly clock: Clock;
@@ -46,7 +45,6 @@ export class PathMonitor {
   #listed: readonly KeyedPath[] = [];
   #omitted = 0;
   #probesUnavailable: string | undefined;
-  #reading: Promise<DeviceStatus | undefined> | undefined;
 
   constructor(options: PathMonitorOptions, deps: PathMonitorDependencies) {
     this.#options = options;
@@ -96,13 +94,7 @@ export class PathMonitor {
     const checks = this.#checks;
     const canProbe = this.#canProbe();
     checks.setPlan(plan, canProbe);
-    if (checks.isDeviceDue(start)) {
-      // A standby may still serve Peers.
-      const carriesTraffic = plan.topology.leader || plan.probes.peers.size > 0;
-      const device = carriesTraffic ? await this.#readDevice() : { peers: [] };
-      checks.recordDevice(device, start, this.#deps.clock.now() / 1_000);
-      if (device !== undefined) this.#deps.onDevice?.(device);
-    }
+    if (checks.isDeviceDue(start)) await this.#checkTunnels(plan, checks, start);
     this.#publish(checks);
     if (!canProbe) return;
     const due = checks.due(start);
@@ -122,19 +114,13 @@ export class PathMonitor {
     return reason === undefined;
   }
 
-  /** A hung wireguard-go must not stall the checks, or collect a read for each round. */
-  #readDevice(): Promise<DeviceStatus | undefined> {
-    this.#reading ??= this.#deps.host
-      .readDevice()
-      .catch(() => undefined)
-      .finally(() => {
-        this.#reading = undefined;
-      });
-    const reading = this.#reading;
-    return new Promise((resolve) => {
-      const cancel = this.#deps.clock.after(READ_TIMEOUT_MS, () => resolve(undefined));
-      void reading.then(resolve).finally(cancel);
-    });
+  async #checkTunnels(plan: CheckedPlan, checks: PathChecks, start: number): Promise<void> {
+    const { tunnels, onPeers } = this.#deps;
+    // A standby may still serve Peers.
+    if (!plan.topology.leader && plan.probes.peers.size === 0) return checks.recordTunnels(new Map(), start);
+    const device = await tunnels.read().catch(() => undefined);
+    checks.recordTunnels(device && tunnels.records, start);
+    if (device !== undefined) onPeers?.(device.peers);
   }
 
   /** Hosts that filter ICMP are common, so a lost echo request is followed by a TCP connection attempt. */

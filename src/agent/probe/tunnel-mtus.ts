@@ -4,8 +4,9 @@
  * A limit belongs to the allowed IPs of a tunnel, not to its key. It therefore stays when another gateway of
  * the remote location takes over, and a restarted agent can read it back from the routes.
  */
+import { NEVER, type TunnelRecord, type TunnelRecords } from "../../health/index.ts";
 import type { Route } from "../../mesh/index.ts";
-import { isSessionAlive, type PeerStatus, type PublicKey } from "../../wireguard/index.ts";
+import type { PeerStatus, PublicKey } from "../../wireguard/index.ts";
 
 /** Less than TCP's initial window of ten segments (RFC 6928), so one stalled connection triggers a check. */
 const BUSY_BYTES = 8_000;
@@ -17,7 +18,9 @@ const QUIET_MS = 40_000;
 const MAX_RUNNING = 64;
 
 interface Tunnel {
-  peer: PeerStatus;
+  readonly record: TunnelRecord;
+  /** The endpoint's address, which selects the path. */
+  readonly address: string | undefined;
   /** The sent bytes that the last check covers, including its own probes. */
   checkedBytes: number;
   checkedAt: number;
@@ -69,36 +72,35 @@ export class TunnelMtus {
    */
   takeDue(
     peers: readonly PeerStatus[],
+    records: TunnelRecords,
     sampled: readonly PublicKey[],
     now: number,
-    unixSeconds: number,
   ): PeerStatus[] {
-    const tunnels = this.#track(peers);
-    const isDue = ({ peer, checkedBytes, checkedAt }: Tunnel) =>
-      peer.sentBytes - checkedBytes >= BUSY_BYTES ||
-      (now - checkedAt >= QUIET_MS && sampled.includes(peer.publicKey));
-    const due = tunnels
-      .filter((tunnel) => isDue(tunnel) && !this.#running.has(tunnel.peer.publicKey))
-      .filter(({ peer }) => isSessionAlive(peer.latestHandshake, unixSeconds))
+    const isDue = ({ record, checkedBytes, checkedAt }: Tunnel) =>
+      record.totalSentBytes - checkedBytes >= BUSY_BYTES ||
+      (now - checkedAt >= QUIET_MS && sampled.includes(record.publicKey));
+    const due = this.#track(peers, records)
+      .filter((tunnel) => tunnel.record.session === "current" && isDue(tunnel))
+      .filter(({ record }) => !this.#running.has(record.publicKey))
       .sort((a, b) => (a.checkedAt === b.checkedAt ? 0 : a.checkedAt - b.checkedAt))
       .slice(0, MAX_RUNNING - this.#running.size);
     for (const tunnel of due) {
       tunnel.checkedAt = now;
-      tunnel.checkedBytes = tunnel.peer.sentBytes;
-      this.#running.add(tunnel.peer.publicKey);
+      tunnel.checkedBytes = tunnel.record.totalSentBytes;
+      this.#running.add(tunnel.record.publicKey);
     }
-    return due.map(({ peer }) => peer);
+    const dueKeys = new Set(due.map(({ record }) => record.publicKey));
+    return peers.filter(({ publicKey }) => dueKeys.has(publicKey));
   }
 
   cancel({ publicKey }: PeerStatus): void {
     this.#running.delete(publicKey);
   }
 
-  record(checked: PeerStatus, { configured, largest, allowed, measured, probeBytes }: MtuCheck): void {
-    this.cancel(checked);
-    const tunnel = this.#tunnels?.get(checked.publicKey);
+  record(peer: PeerStatus, { configured, largest, allowed, measured, probeBytes }: MtuCheck): void {
+    this.cancel(peer);
+    const tunnel = this.#tunnels?.get(peer.publicKey);
     if (tunnel === undefined) return;
-    const { peer } = tunnel;
     tunnel.checkedBytes += probeBytes;
     // A measured limit outlasts an outage. One from the kernel ends with the kernel's, even without probes.
     const kept = peer.allowedIPs.some(({ text }) => this.#measured.has(text))
@@ -119,21 +121,18 @@ export class TunnelMtus {
     this.#limits = limits;
   }
 
-  #track(peers: readonly PeerStatus[]): Tunnel[] {
+  #track(peers: readonly PeerStatus[], records: TunnelRecords): Tunnel[] {
     const known = this.#tunnels;
-    const tunnels = peers.map((peer): Tunnel => {
-      const before = known?.get(peer.publicKey);
+    const tunnels = peers.flatMap(({ publicKey }): Tunnel[] => {
+      const [before, record] = [known?.get(publicKey), records.get(publicKey)];
+      if (record === undefined) return [];
+      const address = record.endpoint?.address.text;
+      if (before?.record === record)
+        return [address === before.address ? before : { ...before, address, checkedAt: NEVER }];
       // What was sent before the agent started must not wake every idle tunnel.
-      const checkedBytes = known === undefined ? peer.sentBytes : 0;
-      const isSamePath = before?.peer.endpoint?.address.text === peer.endpoint?.address.text;
-      return {
-        peer,
-        // A counter restarts at 0 when its peer is recreated.
-        checkedBytes: before && peer.sentBytes >= before.peer.sentBytes ? before.checkedBytes : checkedBytes,
-        checkedAt: before && isSamePath ? before.checkedAt : Number.NEGATIVE_INFINITY,
-      };
+      return [{ record, address, checkedBytes: known ? 0 : record.totalSentBytes, checkedAt: NEVER }];
     });
-    this.#tunnels = new Map(tunnels.map((tunnel) => [tunnel.peer.publicKey, tunnel]));
+    this.#tunnels = new Map(tunnels.map((tunnel) => [tunnel.record.publicKey, tunnel]));
     // A device is empty while wireguard-go restarts, and its paths are the same afterwards.
     if (this.#limits.size > 0 && peers.length > 0) {
       const held = new Set(peers.flatMap(({ allowedIPs }) => allowedIPs.map(({ text }) => text)));

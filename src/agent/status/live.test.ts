@@ -6,6 +6,7 @@ import { createFakeClock } from "../../runtime/fake-clock.test-kit.ts";
 import type { DeviceStatus, PeerStatus, PublicKey, SecretKey } from "../../wireguard/index.ts";
 import type { AgentOptions } from "../options.ts";
 import { NO_TARGETS } from "../probe/targets.ts";
+import { monitorOf } from "../wireguard/peers.test-kit.ts";
 import { LiveReader } from "./live.ts";
 import { createAgentMetrics } from "./metrics.ts";
 
@@ -40,9 +41,10 @@ function setUp(nodes = new Map([[key(1), "b1"]]), peers = new Map([[key(2), "lap
     device.reads += 1;
     return device.read();
   };
+  const monitor = monitorOf(readDevice, clock);
   const probes = NO_TARGETS;
   const reader = new LiveReader({ mesh: meshOptions(), interface: "kilo0" } as AgentOptions, {
-    host: { readDevice },
+    tunnels: { read: () => monitor.read(), unresponsive: new Set([key(1)]) },
     wireguard: "kernel",
     plan: () => ({
       mtu: 1420,
@@ -54,7 +56,6 @@ function setUp(nodes = new Map([[key(1), "b1"]]), peers = new Map([[key(2), "lap
       host: { addresses: [], privateLink: undefined, router: undefined, hasPodGateways: false },
       topology,
     }),
-    unresponsive: () => new Set([key(1)]),
     api: () => ({ denials: [] }),
     forwarding: () => ({ foreignDrops: [] }),
     metrics: createAgentMetrics(),

@@ -1,6 +1,6 @@
 /** Reads what changes between reconciles, when `/status` or `/metrics` asks for it. Nothing runs otherwise. */
 import { type Address, isPublic } from "../../ip/index.ts";
-import type { DeviceDriver, HostDriver } from "../../linux/index.ts";
+import type { DeviceDriver } from "../../linux/index.ts";
 import { type Clock, errorMessage } from "../../runtime/index.ts";
 import type {
   ApiStatus,
@@ -9,16 +9,15 @@ import type {
   LiveStatus,
   PathStatus,
 } from "../../status/index.ts";
-import type { PublicKey } from "../../wireguard/index.ts";
 import type { AgentOptions } from "../options.ts";
+import type { TunnelMonitor } from "../wireguard/tunnel-monitor.ts";
 import { type AgentMetrics, setTunnelMetrics, TUNNEL_METRIC_PREFIX } from "./metrics.ts";
 import { isNodeOrPod, type PlanSummary, tunnelStatus } from "./plan-summary.ts";
 
 export interface LiveDependencies {
-  readonly host: Pick<HostDriver, "readDevice">;
+  readonly tunnels: Pick<TunnelMonitor, "read" | "unresponsive">;
   readonly wireguard: DeviceDriver["kind"];
   readonly plan: () => PlanSummary | undefined;
-  readonly unresponsive: () => ReadonlySet<PublicKey> | undefined;
   readonly api: () => ApiStatus;
   readonly forwarding: () => ForwardingStatus;
   readonly paths?: () => PathStatus;
@@ -26,9 +25,6 @@ export interface LiveDependencies {
   readonly metrics: AgentMetrics;
   readonly clock: Clock;
 }
-
-/** A hung wireguard-go must not fail the whole scrape or status, which is how one finds out about it. */
-const READ_TIMEOUT_MS = 2_000;
 
 /**
  * Any pod may scrape. The tunnel metrics are therefore reused for a second, or for this multiple of the CPU
@@ -44,7 +40,6 @@ export class LiveReader {
   readonly #options: AgentOptions;
   readonly #deps: LiveDependencies;
   readonly #startedAt: number;
-  #reading: Promise<Tunnels> | undefined;
   #refreshing: Promise<void> = Promise.resolve();
   #refreshDueAt = Number.NEGATIVE_INFINITY;
 
@@ -109,24 +104,12 @@ export class LiveReader {
     this.#refreshDueAt = start + Math.max(REUSE_MS, pause);
   }
 
-  /** Concurrent requests share one read, also after they have stopped waiting for it. Never rejects. */
-  #tunnels(): Promise<Tunnels> {
-    this.#reading ??= this.#readTunnels().finally(() => {
-      this.#reading = undefined;
-    });
-    const reading = this.#reading;
-    return new Promise((resolve) => {
-      const tunnelsError = `the WireGuard device did not respond within ${READ_TIMEOUT_MS / 1_000} s`;
-      const cancel = this.#deps.clock.after(READ_TIMEOUT_MS, () => resolve({ tunnels: [], tunnelsError }));
-      void reading.then(resolve).finally(cancel);
-    });
-  }
-
-  async #readTunnels(): Promise<Tunnels> {
+  /** Never rejects, because a hung device must not fail the whole scrape or status. */
+  async #tunnels(): Promise<Tunnels> {
     try {
-      const device = await this.#deps.host.readDevice();
+      const device = await this.#deps.tunnels.read();
       const plan = this.#deps.plan();
-      const unresponsive = this.#deps.unresponsive();
+      const { unresponsive } = this.#deps.tunnels;
       if (device !== undefined) {
         const select = (isStandby: boolean) =>
           device.peers

@@ -13,7 +13,7 @@ import type { TunnelOwner, TunnelStatus } from "../../status/index.ts";
 import { formatEndpoint, type PeerStatus, type PublicKey } from "../../wireguard/index.ts";
 import { type ProbeTargets, probeTargets } from "../probe/targets.ts";
 import type { ObservedHost } from "../reconciler.ts";
-import { standbyPeers } from "../wireguard/standby-peers.ts";
+import { staleTunnels, standbyPeers } from "../wireguard/standby-peers.ts";
 
 export interface PlanSummary {
   /** Both are undefined while the node is excluded from the mesh. */
@@ -93,12 +93,6 @@ export function summarizePlan(plan: Plan, observed: ObservedHost): PlanSummary {
     host: summarizeHost(plan, observed),
     topology: { ...plan.topology, publishedEndpoints: new Map() },
   };
-}
-
-export function staleTunnels({ staleNodes }: Plan): Map<PublicKey, string> {
-  return new Map(
-    staleNodes.filter(({ isMember }) => !isMember).map(({ publicKey, name }) => [publicKey, name]),
-  );
 }
 
 /** Pods that connect to a public address appear with their node's address, or with that of its NAT. */

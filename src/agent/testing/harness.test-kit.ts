@@ -24,6 +24,7 @@ import { Agent } from "../agent.ts";
 import type { AgentOptions } from "../options.ts";
 import { statusLogger } from "../status/log.ts";
 import { createAgentMetrics, statusMetrics } from "../status/metrics.ts";
+import { TunnelMonitor } from "../wireguard/tunnel-monitor.ts";
 import { FakeCluster, keyOf, nodeOf, prefixOf } from "./fake-cluster.test-kit.ts";
 
 /** Well below the debounce period of the reconcile queue. */
@@ -120,6 +121,7 @@ export class AgentHarness {
   readonly connectable = new Set<string>();
   #lastKeepalivePeriod = 0;
   agent: Agent;
+  tunnels: TunnelMonitor;
   metrics = createAgentMetrics();
   readonly #options: HarnessOptions;
 
@@ -130,7 +132,7 @@ export class AgentHarness {
     this.host = createMemoryHost({ links, addresses: ["10.0.1.1/24", "198.51.100.1/24"] });
     this.cluster = new FakeCluster("a1", options.nodes ?? threeNodes(), options.peers ?? []);
     this.#recordChanges();
-    this.agent = this.#makeAgent();
+    [this.agent, this.tunnels] = this.#makeAgent();
   }
 
   /** Starts the agent and lets it converge. */
@@ -144,7 +146,7 @@ export class AgentHarness {
   async restart(): Promise<void> {
     await this.agent.stop();
     this.metrics = createAgentMetrics();
-    this.agent = this.#makeAgent();
+    [this.agent, this.tunnels] = this.#makeAgent();
     this.agent.start();
   }
 
@@ -220,10 +222,20 @@ export class AgentHarness {
     };
   }
 
-  #makeAgent(): Agent {
+  #makeAgent(): [Agent, TunnelMonitor] {
     const { cluster } = this;
     const options = { ...DEFAULTS, ...this.#options.agent };
     const log = createLogger({ level: "all", write: (line) => this.lines.push(JSON.parse(line)) });
+    const tunnels = new TunnelMonitor({
+      host: this.host,
+      device: {
+        renew: async (keys) => this.#recordRetry(keys),
+        announce: async (keys) => this.announced.push([...keys]),
+      },
+      metrics: this.metrics,
+      clock: mockedClock,
+      log,
+    });
     const agent = new Agent(options, {
       nodes: cluster.source(cluster.nodes),
       peers: cluster.source(cluster.peers),
@@ -240,10 +252,7 @@ export class AgentHarness {
         read: async (name) => this.files.get(name),
         write: async (name, content) => void this.files.set(name, content),
       },
-      device: {
-        renew: async (keys) => this.#recordRetry(keys),
-        announce: async (keys) => this.announced.push([...keys]),
-      },
+      tunnels,
       subscribers: [statusMetrics(this.metrics), statusLogger(log)],
       clock: mockedClock,
       patchLocalNode: (annotations) => cluster.patchLocalNode(annotations),
@@ -269,7 +278,7 @@ export class AgentHarness {
     });
     cluster.onNode = (change) => agent.handleNodeEvent(change);
     cluster.onPeer = (what) => agent.requestReconcile(what);
-    return agent;
+    return [agent, tunnels];
   }
 
   #recordRetry(keys: Iterable<PublicKey>): number {

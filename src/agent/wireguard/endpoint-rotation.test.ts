@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import { recordReading, type TunnelRecords } from "../../health/index.ts";
 import type { EndpointCandidate } from "../../mesh/index.ts";
 import { formatEndpoint, type PeerStatus, parseEndpoint, sameEndpoint } from "../../wireguard/index.ts";
 import { EndpointRotation } from "./endpoint-rotation.ts";
@@ -20,7 +21,8 @@ const DISCOVERED = candidate("198.51.100.8", "discovered");
 
 /** One tunnel, with a planner that configures the first candidate that is not skipped. */
 class Tunnel {
-  readonly rotation = new EndpointRotation();
+  readonly rotation: EndpointRotation;
+  #records: TunnelRecords = new Map();
   candidates: readonly EndpointCandidate[];
   device: PeerStatus;
   seconds = 0;
@@ -31,24 +33,21 @@ class Tunnel {
   constructor(candidates: readonly EndpointCandidate[], existing?: Partial<PeerStatus>) {
     this.candidates = candidates;
     this.device = { ...peer(1, 0), endpoint: undefined, ...existing };
-    if (existing) this.#observe();
+    const record = this.#read();
+    this.rotation = existing ? EndpointRotation.adopt(record) : new EndpointRotation();
     this.plan();
   }
 
-  get progress() {
-    return this.rotation.progress.get(key(1));
-  }
-
   plan(): void {
-    const { answered, skipped } = this.progress ?? {};
+    const { answered, skipped } = this.rotation;
     const rank = (each: EndpointCandidate) => (sameEndpoint(each.endpoint, answered) ? 0 : 1);
     const candidates = this.candidates.toSorted((a, b) => rank(a) - rank(b));
-    const endpoint = candidates.find((each) => !skipped?.has(formatEndpoint(each.endpoint)))?.endpoint;
+    const endpoint = candidates.find((each) => !skipped.has(formatEndpoint(each.endpoint)))?.endpoint;
     if (endpoint && !sameEndpoint(endpoint, this.device.endpoint)) {
       this.history.push([this.seconds, endpoint.address.text]);
       this.device = { ...this.device, endpoint };
     }
-    this.contacts += this.rotation.plan([[key(1), { endpoint, candidates }]], this.seconds * 1000).length;
+    if (this.rotation.plan({ endpoint, candidates }, this.seconds * 1000)) this.contacts += 1;
   }
 
   /** @param sent the bytes sent in a given second */
@@ -56,7 +55,7 @@ class Tunnel {
     for (const end = this.seconds + seconds; this.seconds < end; ) {
       this.seconds += 1;
       this.device = { ...this.device, sentBytes: this.device.sentBytes + sent(this.seconds) };
-      if (this.#observe()) this.plan();
+      if (this.rotation.observe(this.#read())) this.plan();
     }
   }
 
@@ -66,14 +65,9 @@ class Tunnel {
     this.run(1);
   }
 
-  #observe(): boolean {
-    return (
-      this.rotation.observe(
-        { listenPort: 0, peers: [this.device] },
-        this.seconds * 1000,
-        START + this.seconds,
-      ).length > 0
-    );
+  #read() {
+    this.#records = recordReading(this.#records, [this.device], this.seconds * 1000, START + this.seconds);
+    return this.#records.get(key(1)) ?? assert.fail("no record");
   }
 }
 
@@ -88,14 +82,14 @@ describe("EndpointRotation", () => {
       [6, "198.51.100.2"],
     ]);
     assert.equal(tunnel.contacts, 2);
-    assert.equal(tunnel.rotation.urgency(new Set()), "idle");
+    assert.equal(tunnel.rotation.isWaiting, false);
   });
 
   it("follows the other end to the endpoint that it sends from", () => {
     const tunnel = new Tunnel([EXTERNAL, LAN]);
     tunnel.answer(LAN);
     tunnel.run(60);
-    assert.equal(tunnel.progress?.answered, LAN.endpoint);
+    assert.equal(tunnel.rotation.answered, LAN.endpoint);
     assert.equal(tunnel.history.length, 1);
   });
 

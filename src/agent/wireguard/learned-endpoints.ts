@@ -1,7 +1,7 @@
+import type { TunnelRecords } from "../../health/index.ts";
 import type { LearnedEndpoint } from "../../mesh/index.ts";
 import {
   type DeviceConfig,
-  type DeviceStatus,
   formatEndpoint,
   type PublicKey,
   SESSION_SECONDS,
@@ -9,7 +9,8 @@ import {
 } from "../../wireguard/index.ts";
 
 interface Entry extends LearnedEndpoint {
-  readonly receivedBytes: number;
+  /** From the record, on the monotonic clock. */
+  readonly heardAt: number;
   /** When the peer left the plan. */
   readonly removedAt?: number | undefined;
 }
@@ -22,23 +23,13 @@ export class LearnedEndpoints {
   readonly #entries = new Map<PublicKey, Entry>();
   /** The endpoints that other nodes report, and since when. Undefined before the first plan. */
   #reports: ReadonlyMap<PublicKey, { readonly endpoint: string; readonly since: number }> | undefined;
+  #lastReported: ReadonlyMap<PublicKey, SocketEndpoint> | undefined;
 
-  observe(device: DeviceStatus | undefined, now: number): void {
-    for (const { publicKey, endpoint, latestHandshake, receivedBytes } of device?.peers ?? []) {
+  observe(records: TunnelRecords, now: number): void {
+    for (const { publicKey, heardFrom: endpoint, heardAt, latestHandshake } of records.values()) {
       if (endpoint === undefined || latestHandshake === 0) continue;
-      const previous = this.#entries.get(publicKey);
-      // Any difference means traffic, because a recreated device counts from 0.
-      const lastReceivedAt = receivedBytes === previous?.receivedBytes ? previous.lastReceivedAt : now;
-      // Without a packet from it, a new endpoint is only a candidate that the agent is trying.
-      const isUnchanged =
-        receivedBytes === previous?.receivedBytes && latestHandshake === previous.latestHandshake;
-      this.#entries.set(publicKey, {
-        publicKey,
-        endpoint: isUnchanged ? previous.endpoint : endpoint,
-        latestHandshake,
-        receivedBytes,
-        lastReceivedAt,
-      });
+      if (heardAt === this.#entries.get(publicKey)?.heardAt) continue;
+      this.#entries.set(publicKey, { publicKey, endpoint, latestHandshake, heardAt, lastReceivedAt: now });
     }
   }
 
@@ -63,6 +54,8 @@ export class LearnedEndpoints {
 
   /** A report that disappears and returns, as when an agent restarts, does not count as a new one. */
   recordReports(current: ReadonlyMap<PublicKey, SocketEndpoint>, now: number): void {
+    if (current === this.#lastReported) return;
+    this.#lastReported = current;
     const previous = this.#reports;
     const isRelevant = (publicKey: PublicKey) => this.#entries.has(publicKey) || current.has(publicKey);
     const reports = new Map([...(previous ?? [])].filter(([publicKey]) => isRelevant(publicKey)));
@@ -76,11 +69,9 @@ export class LearnedEndpoints {
 
   /** Includes endpoints whose session has expired. */
   list(): LearnedEndpoint[] {
-    return [...this.#entries.values()].map(
-      ({ receivedBytes: _, removedAt: __, ...learned }): LearnedEndpoint => {
-        if (this.#reports === undefined) return learned;
-        return { ...learned, publishedSince: this.#reports.get(learned.publicKey)?.since ?? 0 };
-      },
-    );
+    return [...this.#entries.values()].map(({ heardAt: _, removedAt: __, ...learned }): LearnedEndpoint => {
+      if (this.#reports === undefined) return learned;
+      return { ...learned, publishedSince: this.#reports.get(learned.publicKey)?.since ?? 0 };
+    });
   }
 }

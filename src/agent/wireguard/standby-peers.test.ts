@@ -61,10 +61,10 @@ describe("standby tunnels", () => {
     create("a2");
     harness.peersAnswer = false;
     await harness.converge();
-    assert.deepEqual(harness.agent.unresponsivePeers, new Set([keyOf(3), keyOf(5)]));
+    assert.deepEqual(harness.tunnels.unresponsive, new Set([keyOf(3), keyOf(5)]));
     void harness.agent.setClaims(new Map([["b2", 1]]));
     await advance(10);
-    assert.deepEqual(harness.agent.unresponsivePeers, new Set([keyOf(4), keyOf(5)]));
+    assert.deepEqual(harness.tunnels.unresponsive, new Set([keyOf(4), keyOf(5)]));
   });
 
   it("get few handshakes and polls while they are down, and a Peer that uses the leader gets none", async () => {

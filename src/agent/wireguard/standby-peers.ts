@@ -1,5 +1,5 @@
-/** Finds the WireGuard peers that carry no traffic until a failover. Their silence is not a fault. Pure. */
-import { hasTunnels, servesPeer, standbyTunnels, type Topology } from "../../mesh/index.ts";
+/** Finds the WireGuard peers whose silence is not a fault: those that wait for a failover, and stale nodes. Pure. */
+import { hasTunnels, type Plan, servesPeer, standbyTunnels, type Topology } from "../../mesh/index.ts";
 import type { PublicKey } from "../../wireguard/index.ts";
 
 export interface StandbyPeers {
@@ -19,4 +19,11 @@ export function standbyPeers(topology: Topology): StandbyPeers {
     if (!isServed && facts.segment === undefined) unknowing.add(facts.publicKey);
   }
   return { all, unknowing };
+}
+
+/** The names of the stale nodes that keep a tunnel of their own. */
+export function staleTunnels({ staleNodes }: Plan): Map<PublicKey, string> {
+  return new Map(
+    staleNodes.filter(({ isMember }) => !isMember).map(({ publicKey, name }) => [publicKey, name]),
+  );
 }

@@ -1,9 +1,8 @@
 /** Runs one agent through random events, and checks that its host converges and then stays unchanged. */
 import assert from "node:assert/strict";
-import { describe, it, mock } from "node:test";
+import { describe, it } from "node:test";
 import fc from "fast-check";
 import { parseBlockList } from "../../../src/agent/host/block-list.ts";
-import { Reconciler } from "../../../src/agent/reconciler.ts";
 import { keyOf, peerOf, prefixOf } from "../../../src/agent/testing/fake-cluster.test-kit.ts";
 import { AgentHarness, mockTimers, restoreTimers } from "../../../src/agent/testing/harness.test-kit.ts";
 import {
@@ -18,9 +17,6 @@ import { runs } from "./runs.ts";
 
 /** Exceeds the sum of the time until a node is stale, the retry backoff and the resync period. */
 const SETTLE_MS = 210_000;
-
-/** Which endpoints have answered is history that only the agent knows. */
-const plans = mock.method(Reconciler.prototype, "plan");
 
 describe("an agent after any sequence of events", () => {
   it("converges to the plan for the final objects, then makes no more changes", async () => {
@@ -54,7 +50,6 @@ async function withHarness(run: (harness: AgentHarness) => Promise<void>): Promi
   } finally {
     await harness.agent.stop();
     restoreTimers();
-    plans.mock.resetCalls();
   }
 }
 
@@ -74,7 +69,7 @@ async function diffFromPlan(harness: AgentHarness): Promise<HostChanges> {
 }
 
 async function inputOf(
-  { cluster, host, files, publicKey, privateKey }: AgentHarness,
+  { cluster, host, tunnels, files, publicKey, privateKey }: AgentHarness,
   now: number,
 ): Promise<PlanInput> {
   const { links } = await host.facts();
@@ -96,7 +91,8 @@ async function inputOf(
       privateKey,
       mtu: 1420,
       learned,
-      endpointProgress: plans.mock.calls.at(-1)?.arguments[2],
+      // Which endpoints have answered is history that only the agent knows.
+      endpointProgress: tunnels.progress,
       deviceEndpoints: (host.device?.peers ?? []).flatMap(({ endpoint }) => endpoint?.address ?? []),
       links,
       family: 4,
