@@ -242,7 +242,7 @@ export class LeaderSwitcher {
       return this.#lastSwitch;
     }
     // A cancelled apply leaves the host half changed, so its replacement must not wait.
-    const followUpInMs = this.#applying !== undefined || result.needsFirewall ? 0 : pauseMs;
+    const followUpInMs = this.#applying !== undefined ? 0 : pauseMs;
     this.#applying?.abort(new Error("a leader has changed"));
     this.plan = result.plan;
     this.#options.onSwitch();

@@ -337,6 +337,7 @@ export class Reconciler {
       family: facts.defaultRoute?.family,
       gateway: facts.defaultRoute?.gateway,
       apiServer: apiServer(),
+      apiServerPorts: this.#deps.apiServerPorts,
       unavailable: this.#dualStack.unavailable,
     };
   }

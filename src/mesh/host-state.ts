@@ -117,10 +117,9 @@ export const SET_NAMES = [
  * - `keep_source`: destinations that see the original source (pods, nodes, the subnet, Peers, Services).
  * - `location_ips`: this location's allowed-location-ips. Packets to them are masqueraded.
  * - `location_nodes`: this location's nodes, which are never masqueraded towards `location_ips`.
- * - `remote_internal`: destinations that forwarded packets may reach only through `remoteInternalLink`. These
- *   are remote internal IPs and pod CIDRs, the subnet, and prefixes that have no `unreachable` route.
- * - `absent_internal`: remote internal IPs that the mesh cannot reach now. Nothing is forwarded to them.
- *   `remote_internal` is not enough on a follower, where that link often carries the default route too.
+ * - `remote_internal`: destinations that may be reached only through the mesh. These are the subnet, remote pod
+ *   CIDRs and internal IPs, and the ranges of Peers and of other locations.
+ * - `absent_internal`: the internal IPs and networks among them that the mesh cannot reach now.
  */
 export type SetName = (typeof SET_NAMES)[number];
 
@@ -132,45 +131,57 @@ export type SetName = (typeof SET_NAMES)[number];
  * - `leader_gateways`: the next hops that lead into the mesh, through the leader or a standby.
  */
 export const ADD_ON_SET_NAMES = ["via_mesh", "overlay_direct", "leader_gateways"] as const;
-type AddOnSetName = (typeof ADD_ON_SET_NAMES)[number];
 
 /**
- * The sets that exist only while a remote internal IP is being tried as an endpoint. The host sends only
- * WireGuard packets to these addresses.
+ * The sets of the barrier, which checks the way of every packet to a mesh address. Only a table that the agent writes
+ * before its first plan lacks them.
  *
- * - `trial_new`: addresses that the mesh has never reached. Established connections are exempt, because they
- *   prove that a private network leads there.
- * - `trial_fallback`: addresses that are otherwise routed through the mesh.
+ * - `gateway_hops`: the next hops through which `remote_internal` may be reached, besides our own links.
+ * - `neighbour_pods`: the pods of this location's other nodes, which may be reached only through `neighbour_hops`.
+ * - `own_pods`: this node's pods, which may be reached only without a router.
+ * - `remote_nodes`: the addresses at which the host may always reach etcd and the API server.
+ * - `host_direct`: the parts of `remote_internal` that the host itself may reach outside the mesh.
+ * - `trial_new`: internal IPs that are being tried as endpoints, and that the mesh has never reached. The host keeps
+ *   its established connections, because they prove that a private network leads there.
  */
-export const TRIAL_SET_NAMES = ["trial_new", "trial_fallback"] as const;
+export const BARRIER_SET_NAMES = [
+  "gateway_hops",
+  "neighbour_pods",
+  "neighbour_hops",
+  "own_pods",
+  "remote_nodes",
+  "host_direct",
+  "trial_new",
+] as const;
 
 /**
- * The sets that exist only where the link into the mesh depends on which gateway leads. With them, forwarded
- * packets may reach `remote_internal` over the mesh link, the VXLAN link and `remoteInternalLink`, or through
- * one of `gateway_hops`.
- *
- * - `gateway_hops`: the next hops to the other gateways of this segment, and to the pods of its other nodes.
- * - `transit`: the pods and internal IPs of the segment's other nodes. Their connections move between gateways,
- *   so conntrack must skip the packets that it finds invalid, which kube-proxy would drop.
+ * `transit` exists only on a gateway that has a standby or is one. It holds the pods and internal IPs of the segment's
+ * other nodes. Their connections move between gateways, so conntrack must skip the packets that it finds invalid,
+ * which kube-proxy would drop.
  */
-export const GATEWAY_SET_NAMES = ["gateway_hops", "transit"] as const;
-type OptionalSetName = AddOnSetName | (typeof TRIAL_SET_NAMES | typeof GATEWAY_SET_NAMES)[number];
-export type AnySetName = SetName | OptionalSetName;
+export const ALL_SET_NAMES = [...SET_NAMES, ...ADD_ON_SET_NAMES, ...BARRIER_SET_NAMES, "transit"] as const;
+export type AnySetName = (typeof ALL_SET_NAMES)[number];
 
 /** The sets that a firewall has, in a fixed order. */
 export function setsOf({ sets }: Firewall): (readonly [AnySetName, readonly Prefix[]])[] {
-  return [...SET_NAMES, ...ADD_ON_SET_NAMES, ...TRIAL_SET_NAMES, ...GATEWAY_SET_NAMES].flatMap((name) =>
-    sets[name] ? [[name, sets[name]] as const] : [],
-  );
+  return ALL_SET_NAMES.flatMap((name) => (sets[name] ? [[name, sets[name]] as const] : []));
 }
 
+/** The fields other than `sets` determine the rules. */
 export interface Firewall {
   /** Each list is sorted and without overlaps (`mergePrefixes`); both families in one list. */
   readonly sets: Readonly<
-    Record<SetName, readonly Prefix[]> & Partial<Record<OptionalSetName, readonly Prefix[]>>
+    Record<SetName, readonly Prefix[]> & Partial<Record<AnySetName, readonly Prefix[]>>
   >;
   /** The sorted UDP ports of the CNI's overlay. Like the add-on sets, defined exactly in add-on mode. */
   readonly overlayPorts?: readonly number[] | undefined;
+  /** The sorted TCP ports of etcd and the API server. Defined exactly if the barrier's sets are. */
+  readonly controlPlanePorts?: readonly number[] | undefined;
+  /**
+   * The barrier allows packets that leave the private link without a next hop of their own family. nftables cannot
+   * match the IPv6 next hop of an IPv4 packet, and a bridged packet has none.
+   */
+  readonly allowsNoNextHop?: true | undefined;
   /** Accept IPIP packets only from `location_nodes`. Otherwise any host could inject packets as a pod. */
   readonly guardsTunnel?: true | undefined;
   /** The same for the packets of the VXLAN link. */
@@ -187,16 +198,18 @@ export interface Firewall {
    */
   readonly seesHalves?: true | undefined;
   /**
-   * The only link that may forward packets to `remote_internal`, unless there are `gateway_hops`. Undefined if the
-   * node is excluded.
+   * The link that leads to `remote_internal`, for `kg plan` to print. Undefined if the node is excluded. No rule
+   * depends on it, because on a follower that link often carries the default route too.
    */
   readonly remoteInternalLink?: LinkRole | undefined;
   /** The link for IPv6 packets, if it is a different one. */
   readonly remoteInternalLink6?: LinkRole | undefined;
-  /** Set on an observed table that works but has an older format, so it must be replaced. */
+  /** Set on an observed table that an older agent wrote, or that names other links. It must be replaced. */
   readonly outdated?: true | undefined;
   /** Set on an observed table that has no MSS clamp because the kernel rejected it. */
   readonly lacksMssClamp?: true | undefined;
+  /** Set on an observed table whose kernel is too old to tell the kind of a link, or that IPsec applies. */
+  readonly lacksLinkKinds?: true | undefined;
 }
 
 /** The variable part of the CNI file: the host-local IPAM ranges and the pod MTU. */

@@ -66,6 +66,7 @@ export * from "./plan/agent.ts";
 export { apiServerAttempt } from "./plan/api-server-path.ts";
 export { awaitsDiscovery } from "./plan/device.ts";
 export type { NestedPrefix, UnresolvedName } from "./plan/diagnostics.ts";
+export * from "./plan/exceptions.ts";
 export * from "./plan/external-peer.ts";
 export { describeForeignRouting } from "./plan/foreign-routing.ts";
 export type { ForwardedPacket } from "./plan/forwarded.ts";

@@ -85,6 +85,8 @@ export interface OwnHost {
   readonly gateway?: Address | undefined;
   /** The API server's addresses, which no Peer's route may capture. */
   readonly apiServer?: readonly Address[] | undefined;
+  /** The ports on which it may listen. */
+  readonly apiServerPorts?: readonly number[] | undefined;
   /** Whether traffic to the API server currently bypasses the mesh. See `shouldBypassMesh`. */
   readonly apiServerBypassesMesh?: boolean | undefined;
   /** Where a proxy on this host may be reaching the API server. Only their routes follow the API server's. */

@@ -103,13 +103,9 @@ function setLines(firewall: Firewall | undefined): string[] {
   if (firewall.overlayPorts?.length)
     sets.push(`UDP ${firewall.overlayPorts.join(", ")}: only to overlay_direct or through the mesh`);
   const { remoteInternalLink: link, remoteInternalLink6: link6 } = firewall;
-  const hops = firewall.sets.gateway_hops ? " or gateway_hops" : "";
-  return link === undefined
-    ? sets
-    : [
-        ...sets,
-        `forwarding: to remote_internal only via ${link}${link6 ? ` (IPv6: ${link6})` : ""}${hops}; never to absent_internal`,
-      ];
+  if (link !== undefined)
+    sets.push(`remote_internal is reached via ${link}${link6 ? ` (IPv6: ${link6})` : ""}`);
+  return sets;
 }
 
 function cniLines(cni: CniState | undefined): string[] {

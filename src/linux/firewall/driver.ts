@@ -14,15 +14,17 @@ import { errorMessage, Semaphore } from "../../runtime/index.ts";
 import type { FirewallDriver, LinkNames } from "../drivers.ts";
 import type { NetlinkAddon } from "../netlink/index.ts";
 import { requireTools } from "../tools.ts";
+import { rejectsLinkKinds } from "./barrier.ts";
+import { TABLE, TABLE_FAMILY, type TableLinks } from "./chain.ts";
 import { deleteUnmasqueradedFlows } from "./conntrack.ts";
 import { FirewallError } from "./errors.ts";
 import { DriftWatcher, ForeignChainWatcher } from "./events.ts";
 import { findForeignDrops } from "./foreign-drops.ts";
-import { parseListing, readFirewall } from "./listing.ts";
+import { type ListedTable, parseListing, readFirewall } from "./listing.ts";
 import { rejectsMssClamp } from "./mss-clamp.ts";
 import { firstLine, loadRules, runProgram } from "./nft.ts";
 import { renderElements, renderRemoval, renderTable } from "./render.ts";
-import { guardOf, hasIPv6, TABLE, TABLE_FAMILY, VXLAN_LOCK_TABLE } from "./rules.ts";
+import { hasIPv6, VXLAN_LOCK_TABLE } from "./rules.ts";
 
 export interface FirewallOptions {
   readonly links: LinkNames;
@@ -37,8 +39,6 @@ export interface FirewallOptions {
 export function createFirewallDriver(options: FirewallOptions): FirewallDriver {
   return new NftablesDriver(options);
 }
-
-const LINK_ROLES: readonly LinkRole[] = ["mesh", "private", "tunnel"];
 
 /**
  * nft scans the whole set for each interval that it deletes. With 10,000 elements, nft 1.0.6 takes 7 ms for
@@ -62,7 +62,7 @@ class NftablesDriver implements FirewallDriver {
   readonly #foreign = new ForeignChainWatcher();
   readonly #listeners = new Set<() => void>();
   /** Valid until another program writes to the table. Undefined if the table must be listed again. */
-  #cache: CachedTable | undefined;
+  #cache: { readonly table: ListedTable | undefined } | undefined;
   /** Incremented on each change by another program. */
   #epoch = 0;
   /** Serializes operations, so that the cache does not change during one. */
@@ -87,7 +87,7 @@ class NftablesDriver implements FirewallDriver {
   apply(change: FirewallChange, signal: AbortSignal): Promise<void> {
     return this.#lock.run(async () => {
       if (change.kind === "elements") return this.#changeElements(change.sets, signal);
-      const hasMasqueraded = Boolean(this.#cache?.firewall?.sets.masquerade_from.length);
+      const hasMasqueraded = Boolean(this.#cache?.table?.firewall.sets.masquerade_from.length);
       await this.#replace(change.firewall, signal);
       if (!hasMasqueraded) this.#repairFlows(change.firewall);
     });
@@ -130,9 +130,13 @@ class NftablesDriver implements FirewallDriver {
   }
 
   async #read(): Promise<Firewall | undefined> {
-    // The expected guard rule depends on link names, which can change without any write to the table.
-    if (this.#cache !== undefined && this.#cache.guard === this.#guardKey(this.#cache.firewall))
-      return this.#cache.firewall;
+    const table = this.#cache ? this.#cache.table : await this.#list();
+    // Links can be renamed without any write to the table, and a starting agent discovers its private link late.
+    const isCurrent = JSON.stringify(table?.links) === JSON.stringify(this.#tableLinks());
+    return isCurrent ? table?.firewall : table && { ...table.firewall, outdated: true };
+  }
+
+  async #list(): Promise<ListedTable | undefined> {
     const epoch = this.#epoch;
     const { status, stdout, stderr } = await runProgram(this.#nft, LIST_TABLE, "");
     if (status !== 0 && !stderr.includes("No such file or directory")) {
@@ -141,20 +145,23 @@ class NftablesDriver implements FirewallDriver {
         `cannot list nftables table ${TABLE}: ${firstLine(stderr)}`,
       );
     }
-    const firewall =
-      status === 0 ? readFirewall(parseListing(stdout), (role) => this.#links.nameOf(role)) : undefined;
-    this.#updateCache(firewall, epoch);
-    return firewall;
+    const table = status === 0 ? readFirewall(parseListing(stdout)) : undefined;
+    this.#updateCache(table, epoch);
+    return table;
   }
 
-  async #replace(firewall: Firewall, signal: AbortSignal): Promise<void> {
+  async #replace({ outdated: _, ...firewall }: Firewall, signal: AbortSignal): Promise<void> {
+    const links = this.#tableLinks();
     try {
-      await this.#write([renderTable(firewall, (role) => this.#links.nameOf(role))], firewall, signal);
+      await this.#write([renderTable(firewall, links)], { firewall, links }, signal);
     } catch (error) {
-      // The other rules keep traffic encrypted, so they must not depend on the clamp.
+      // The other rules keep traffic encrypted, so they must not depend on what an old kernel lacks.
       const stderr = error instanceof FirewallError ? String(error.cause) : "";
-      if (firewall.lacksMssClamp || !rejectsMssClamp(stderr)) throw error;
-      await this.#replace({ ...firewall, lacksMssClamp: true }, signal);
+      if (!firewall.lacksMssClamp && rejectsMssClamp(stderr))
+        return this.#replace({ ...firewall, lacksMssClamp: true }, signal);
+      if (!firewall.lacksLinkKinds && rejectsLinkKinds(stderr))
+        return this.#replace({ ...firewall, lacksLinkKinds: true }, signal);
+      throw error;
     }
   }
 
@@ -176,13 +183,14 @@ class NftablesDriver implements FirewallDriver {
         `cannot change sets of nftables table ${TABLE}: it is missing or was modified by another program`,
       );
     }
-    const after = applyToFirewall(before, changes);
+    const { outdated: _, ...after } = applyToFirewall(before, changes);
     // Adding the first IPv6 prefix or removing the last one also changes the rules.
     if (hasIPv6(before) !== hasIPv6(after)) return this.#replace(after, signal);
     const removals = changes.reduce((sum, change) => sum + change.remove.length, 0);
     if (removals > MAX_ELEMENT_REMOVALS) return this.#replace(after, signal);
     try {
-      await this.#write(splitAdditions(changes).map(renderElements), after, signal);
+      const result = { firewall: after, links: this.#cache?.table?.links };
+      await this.#write(splitAdditions(changes).map(renderElements), result, signal);
     } catch (error) {
       // Older kernels reject some sequences of overlapping intervals. Replacing the table has the same
       // result.
@@ -192,7 +200,11 @@ class NftablesDriver implements FirewallDriver {
   }
 
   /** Runs each text as one transaction. `result` is the state of the table afterwards. */
-  async #write(texts: readonly string[], result: Firewall | undefined, signal?: AbortSignal): Promise<void> {
+  async #write(
+    texts: readonly string[],
+    result: ListedTable | undefined,
+    signal?: AbortSignal,
+  ): Promise<void> {
     const epoch = this.#epoch;
     // An aborted transaction may or may not have been committed.
     this.#cache = undefined;
@@ -213,19 +225,13 @@ class NftablesDriver implements FirewallDriver {
   }
 
   /** Caches the table, unless another program has written to it since `epoch`. */
-  #updateCache(firewall: Firewall | undefined, epoch: number): void {
-    if (this.#epoch === epoch) this.#cache = { firewall, guard: this.#guardKey(firewall) };
+  #updateCache(table: ListedTable | undefined, epoch: number): void {
+    if (this.#epoch === epoch) this.#cache = { table };
   }
 
-  /**
-   * The link names that a cached result depends on. An unrecognized table depends on all roles: a starting
-   * agent discovers its private link late, and may recognize the table then.
-   */
-  #guardKey(firewall: Firewall | undefined): string {
+  #tableLinks(): TableLinks {
     const nameOf = (role: LinkRole) => this.#links.nameOf(role);
-    const roles =
-      firewall === undefined ? LINK_ROLES : [firewall.remoteInternalLink, firewall.remoteInternalLink6];
-    return JSON.stringify(roles.map((role) => guardOf(role, nameOf) ?? ""));
+    return { mesh: nameOf("mesh") ?? "", private: nameOf("private"), tunnel: nameOf("tunnel") };
   }
 
   #handleDrift(): void {
@@ -245,10 +251,4 @@ function splitAdditions(changes: readonly SetChange[]): (readonly SetChange[])[]
       return [{ ...change, add: change.add.slice(start, start + MAX_ELEMENT_ADDITIONS) }];
     }),
   );
-}
-
-interface CachedTable {
-  readonly firewall: Firewall | undefined;
-  /** The value of `#guardKey` when the table was cached. */
-  readonly guard: string;
 }

@@ -2,11 +2,11 @@
 import type { Family } from "../../ip/index.ts";
 import { NFT_TABLE } from "../../mesh/index.ts";
 import { BACKENDS, canReadLegacy } from "../iptables/backend.ts";
+import { TABLE_FAMILY } from "./chain.ts";
 import { FirewallError } from "./errors.ts";
 import type { ChainName } from "./events.ts";
 import { entriesOfKind, type ListingEntry, parseListing } from "./listing.ts";
 import { firstLine, runProgram } from "./nft.ts";
-import { TABLE_FAMILY } from "./rules.ts";
 import {
   type Action,
   type ActionsOf,

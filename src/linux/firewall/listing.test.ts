@@ -1,24 +1,18 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { SET_NAMES } from "../../mesh/index.ts";
+import { type Firewall, setsOf } from "../../mesh/index.ts";
 import { firewallWith } from "../testing/firewall-compliance.test-kit.ts";
 import { FirewallError } from "./errors.ts";
 import { parseListing, readFirewall } from "./listing.ts";
-import { mssClampChains, NO_MSS_CLAMP } from "./mss-clamp.ts";
-import { type FixedChain, fixedChains } from "./rules.ts";
-
-const nameOf = (role: string): string | undefined => (role === "mesh" ? "kilo0" : undefined);
+import { fixedChains } from "./rules.ts";
 
 type Entry = Record<string, Record<string, unknown>>;
 
 /** A listing as nft 1.0.6 prints it, with these elements in keep_source4. */
-function listing(
-  elements: readonly unknown[],
-  clamp: readonly FixedChain[] = mssClampChains(nameOf),
-): Entry[] {
+function listing(elements: readonly unknown[], firewall: Firewall = firewallWith({}, "mesh")): Entry[] {
   const table = { family: "inet", name: "kilomesh", handle: 1 };
-  const sets = SET_NAMES.flatMap((name) =>
+  const sets = setsOf(firewall).flatMap(([name]) =>
     [4, 6].map((family) => ({
       set: {
         family: "inet",
@@ -30,13 +24,7 @@ function listing(
       },
     })),
   );
-  const chains = fixedChains({
-    ipv6: false,
-    guard: { link: "kilo0" },
-    guardsTunnel: false,
-    hidesNodes: false,
-    seesHalves: false,
-  }).concat(clamp);
+  const chains = fixedChains(firewall, { mesh: "kilo0" });
   const heads = chains.map(({ name, hook }) => {
     const attributes =
       hook === undefined ? {} : { type: hook.type, hook: hook.name, prio: hook.priority, policy: "accept" };
@@ -52,7 +40,7 @@ function listing(
 
 function read(entries: readonly Entry[]) {
   const json = JSON.stringify({ nftables: [{ metainfo: { version: "1.0.6" } }, ...entries] });
-  return readFirewall(parseListing(json), nameOf);
+  return readFirewall(parseListing(json))?.firewall;
 }
 
 test("parses addresses, prefixes, ranges and elements with a comment", () => {
@@ -66,11 +54,18 @@ test("parses addresses, prefixes, ranges and elements with a comment", () => {
   assert.deepEqual(read(listing(elements)), firewallWith({ keep_source: expected }, "mesh"));
 });
 
-test("a table without the MSS clamp is outdated, unless the kernel rejected the clamp", () => {
-  const firewall = firewallWith({}, "mesh");
-  assert.deepEqual(read(listing([], [])), { ...firewall, outdated: true });
-  assert.deepEqual(read(listing([], NO_MSS_CLAMP)), { ...firewall, lacksMssClamp: true });
-  assert.deepEqual(read(listing([], mssClampChains(nameOf).slice(1))), { ...firewall, outdated: true });
+test("reads the settings back, including what the kernel lacked", () => {
+  const settings = { overlayPorts: [], hidesNodes: true, lacksMssClamp: true, lacksLinkKinds: true } as const;
+  const firewall = { ...firewallWith({}, "mesh"), ...settings };
+  assert.deepEqual(read(listing([], firewall)), firewall);
+});
+
+test("reads the sets of an older agent's table, which has no settings and may have other sets", () => {
+  const older = listing(["1.2.3.4"], firewallWith({})).filter(({ set, table }) => set ?? table);
+  const trial = { set: { name: "trial_fallback4", type: "ipv4_addr", flags: ["interval"] } };
+  assert.deepEqual(readFirewall([...older, trial]), {
+    firewall: firewallWith({ keep_source: ["1.2.3.4/32"] }),
+  });
 });
 
 test("parses a range over the whole address family as one prefix", () => {
@@ -91,13 +86,13 @@ test("returns undefined if the table, a chain, a rule or a set declaration diffe
   assert.notEqual(read(good), undefined);
   for (let index = 0; index < good.length; index++) {
     const entry = JSON.stringify(good[index]);
-    const firewall = read(good.filter((_, at) => at !== index));
-    // Releases differ in the MSS clamp, so a table with another clamp is read before it is replaced.
-    if (entry.includes('"mss_')) assert.equal(firewall?.outdated, true, `without ${entry}`);
-    else assert.equal(firewall, undefined, `without ${entry}`);
+    const table = readFirewall(good.filter((_, at) => at !== index));
+    // Either the table is rejected, or what is read differs from the plan, so that it is replaced.
+    assert.notDeepEqual(table, readFirewall(good), `without ${entry}`);
+    if (!/"settings"|"set"/.test(entry)) assert.equal(table, undefined, `without ${entry}`);
   }
   assert.equal(read(change("rule", 0, { comment: "mine" })), undefined);
-  assert.equal(read(change("chain", 0, { policy: "drop" })), undefined);
+  assert.equal(read(change("chain", 1, { policy: "drop" })), undefined);
   assert.equal(read(change("chain", 1, { prio: 5 })), undefined);
   assert.equal(read(change("set", 0, { type: "ipv6_addr" })), undefined);
   assert.equal(read(change("set", 0, { flags: ["interval", "timeout"] })), undefined);
@@ -137,6 +132,6 @@ test("rejects a deeply nested element without overflowing the stack", () => {
   let element: unknown = "1.2.3.4";
   for (let i = 0; i < 10_000; i++) element = { elem: { val: element } };
   const flags = { length: 1, toString: undefined };
-  assert.equal(readFirewall(listing([element]), nameOf), undefined);
-  assert.equal(readFirewall(listing([{ prefix: { addr: [[[]]], len: flags } }]), nameOf), undefined);
+  assert.equal(readFirewall(listing([element])), undefined);
+  assert.equal(readFirewall(listing([{ prefix: { addr: [[[]]], len: flags } }])), undefined);
 });

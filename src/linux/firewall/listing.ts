@@ -10,27 +10,11 @@ import {
   parseAddress,
   parsePrefix,
 } from "../../ip/index.ts";
-import {
-  ADD_ON_SET_NAMES,
-  type AnySetName,
-  type Firewall,
-  GATEWAY_SET_NAMES,
-  type LinkRole,
-  SET_NAMES,
-  TRIAL_SET_NAMES,
-} from "../../mesh/index.ts";
+import { ALL_SET_NAMES, type AnySetName, type Firewall, SET_NAMES } from "../../mesh/index.ts";
+import { FAMILIES, type FixedChain, IP_KEYWORD, kernelSetName, type TableLinks } from "./chain.ts";
 import { FirewallError } from "./errors.ts";
-import { mssClampChains, NO_MSS_CLAMP } from "./mss-clamp.ts";
-import {
-  FAMILIES,
-  type FixedChain,
-  fixedChains,
-  IP_KEYWORD,
-  kernelSetName,
-  overlayPortsIn,
-  shapeOf,
-  VXLAN_INPUT,
-} from "./rules.ts";
+import { fixedChains } from "./rules.ts";
+import { readSettings, SETTINGS_CHAIN } from "./settings.ts";
 
 /** One entry of a listing: `{table: …}`, `{chain: …}`, `{set: …}`, `{rule: …}`. */
 export type ListingEntry = Readonly<Record<string, unknown>>;
@@ -48,67 +32,33 @@ export function parseListing(json: string): ListingEntry[] {
   return entries;
 }
 
+export interface ListedTable {
+  readonly firewall: Firewall;
+  /** The names in its rules. Undefined in the table of an older agent. */
+  readonly links?: TableLinks | undefined;
+}
+
 /**
  * Reconstructs the firewall from a listing. Returns undefined if kg would not have written this table: a
  * chain or rule is missing, added, changed or reordered, a policy differs, or the table is dormant.
+ * Of an older agent's table, which records no settings, only the sets are read.
  */
-export function readFirewall(
-  entries: readonly ListingEntry[],
-  nameOf: (role: LinkRole) => string | undefined,
-): Firewall | undefined {
+export function readFirewall(entries: readonly ListingEntry[]): ListedTable | undefined {
   const table = entriesOfKind(entries, "table")[0];
   const sets = readSets(entriesOfKind(entries, "set"));
   if (table === undefined || sets === undefined || hasFlags(table)) return undefined;
+  const chains = entriesOfKind(entries, "chain");
+  if (!chains.some(({ name }) => name === SETTINGS_CHAIN)) return { firewall: { sets } };
+
   const comments = commentsByChain(entriesOfKind(entries, "rule"));
-  const keysOf = (isClamp: boolean) =>
-    JSON.stringify(
-      entriesOfKind(entries, "chain")
-        .filter(({ name }) => String(name).startsWith("mss_") === isClamp)
-        .map((chain) => listedChainKey(chain, comments.get(chain.name) ?? []))
-        .sort(byText),
-    );
-  // A table with no clamp, or with another release's, is outdated but still readable.
-  const clamp = [mssClampChains(nameOf), NO_MSS_CLAMP].find(
-    (chains) => JSON.stringify(chains.map(expectedChainKey).sort(byText)) === keysOf(true),
-  );
-  const seen = keysOf(false);
-  const addOn = sets.via_mesh && { overlayPorts: overlayPortsIn(comments.get("overlay_output")?.[0] ?? "") };
-  const vxlan = comments.has(VXLAN_INPUT) && ({ guardsVxlan: true } as const);
-  for (const links of GUARD_LINKS) {
-    for (const flags of FLAG_COMBINATIONS) {
-      const firewall: Firewall = { sets, ...links, ...flags, ...vxlan, ...addOn };
-      const chains = fixedChains(shapeOf(firewall, nameOf));
-      if (JSON.stringify(chains.map(expectedChainKey).sort(byText)) !== seen) continue;
-      if (clamp === undefined || hasOutdatedSets(entries)) return { ...firewall, outdated: true };
-      return clamp === NO_MSS_CLAMP ? { ...firewall, lacksMssClamp: true } : firewall;
-    }
-  }
-  return undefined;
+  const { settings, links } = readSettings(comments.get(SETTINGS_CHAIN) ?? []);
+  const firewall = { sets, ...settings };
+  const listed = chains.map((chain) => listedChainKey(chain, comments.get(chain.name) ?? []));
+  const isIntact =
+    entriesOfKind(entries, "set").length === Object.keys(sets).length * FAMILIES.length &&
+    fixedChains(firewall, links).map(expectedChainKey).sort().join() === listed.sort().join();
+  return isIntact ? { firewall, links } : undefined;
 }
-
-const FOLLOWER_LINKS = ["private", "tunnel", "vxlan"] as const;
-
-/** The possible values of `remoteInternalLink` and `remoteInternalLink6`. */
-const GUARD_LINKS: readonly Partial<Firewall>[] = [
-  ...([undefined, "mesh", ...FOLLOWER_LINKS] as const).map((link) => ({ remoteInternalLink: link })),
-  ...FOLLOWER_LINKS.flatMap((link) =>
-    (["private", "vxlan"] as const).map((link6) => ({
-      remoteInternalLink: link,
-      remoteInternalLink6: link6,
-    })),
-  ),
-  { remoteInternalLink: "private", remoteInternalLink6: "mesh" },
-];
-
-/** All combinations of the optional flags. */
-const FLAG_COMBINATIONS: readonly Partial<Firewall>[] = [{}, { seesHalves: true } as const].flatMap(
-  (flags) => [
-    flags,
-    { ...flags, guardsTunnel: true },
-    { ...flags, hidesNodes: true },
-    { ...flags, guardsTunnel: true, hidesNodes: true },
-  ],
-);
 
 /** A comparable form of a chain: its hook, then its rule comments in order. */
 function expectedChainKey({ name, hook, rules }: FixedChain): string {
@@ -139,14 +89,12 @@ function scalar(value: unknown): string | number | null {
   return typeof value === "string" || typeof value === "number" ? value : null;
 }
 
-/** Returns undefined if a set is missing, unknown, of the wrong type or has an invalid element. */
+/** Returns undefined if a set is missing, of the wrong type or has an invalid element. */
 function readSets(entries: readonly ListingEntry[]): Firewall["sets"] | undefined {
   const byName = new Map(entries.map((entry) => [entry.name, entry]));
-  const optional = [ADD_ON_SET_NAMES, TRIAL_SET_NAMES, GATEWAY_SET_NAMES].filter(([first]) =>
-    byName.has(kernelSetName(first, 4)),
+  const names = ALL_SET_NAMES.filter(
+    (name) => (SET_NAMES as readonly string[]).includes(name) || byName.has(kernelSetName(name, 4)),
   );
-  const names = [...SET_NAMES, ...optional.flat()];
-  if (entries.length !== names.length * FAMILIES.length) return undefined;
   const sets: [AnySetName, readonly Prefix[]][] = [];
   for (const name of names) {
     const both = FAMILIES.map((family) => readSet(byName.get(kernelSetName(name, family)), family));
@@ -174,18 +122,6 @@ function isAddressType(type: unknown, family: Family): boolean {
   if (type === `ipv${family}_addr`) return true;
   const payload = field(field(type, "typeof"), "payload");
   return field(payload, "protocol") === IP_KEYWORD[family] && field(payload, "field") === "daddr";
-}
-
-/**
- * Whether a set was declared with `type`, as Kilomesh 0.1.0 did. nft 1.1.3 lists `typeof` as an expression.
- * nft 1.0.6 lists both forms as a type name, but a successful listing shows that it can read the table.
- */
-function hasOutdatedSets(entries: readonly ListingEntry[]): boolean {
-  const [major = 0, minor = 0, patch = 0] = `${scalar(entriesOfKind(entries, "metainfo")[0]?.version)}`
-    .split(".")
-    .map(Number);
-  const listsTypeof = major * 10_000 + minor * 100 + patch >= 1_01_03;
-  return listsTypeof && entriesOfKind(entries, "set").some(({ type }) => typeof type === "string");
 }
 
 /** nft 1.1.4 writes one flag without a list (netfilter bug 1806). */
@@ -260,8 +196,4 @@ export function field(value: unknown, name: string): unknown {
 
 function isRecord(value: unknown): value is ListingEntry {
   return typeof value === "object" && value !== null && !Array.isArray(value);
-}
-
-function byText(a: string, b: string): number {
-  return a < b ? -1 : a > b ? 1 : 0;
 }

@@ -1,7 +1,6 @@
 /** The chains that clamp the TCP MSS, so that connections fit their path even where ICMP errors are dropped. */
-import type { LinkRole } from "../../mesh/index.ts";
 import { POD_BRIDGE } from "../../mesh/index.ts";
-import { type FixedChain, MANGLE_PRIORITY, rule } from "./rules.ts";
+import { type FixedChain, MANGLE_PRIORITY, rule, type TableLinks } from "./chain.ts";
 
 /** The prefix of the encapsulation links. */
 const OWN_LINKS = "kilo-";
@@ -15,22 +14,18 @@ const CLAMP = "tcp option maxseg size set rt mtu";
  */
 const BELOW_IPV6_MINIMUM = "tcp option maxseg size 1220 tcp option maxseg size set 1076";
 
-/** An empty marker chain. It replaces the clamp on a kernel that rejects it. */
-export const NO_MSS_CLAMP: readonly FixedChain[] = [{ name: "mss_unsupported", rules: [] }];
-
 /**
  * The pod bridge is included because a follower may reach its leader without encapsulation, and because
  * running pods keep the MTU that they started with. The rules apply to both address families.
  */
-export function mssClampChains(nameOf: (role: LinkRole) => string | undefined): FixedChain[] {
-  const mesh = nameOf("mesh");
-  const named = [mesh, nameOf("tunnel")].filter((name) => name && !name.startsWith(OWN_LINKS));
+export function mssClampChains({ mesh, tunnel }: TableLinks): FixedChain[] {
+  const named = [mesh, tunnel].filter((name) => name && !name.startsWith(OWN_LINKS));
   const links = [...new Set(named), `${OWN_LINKS}*`, POD_BRIDGE];
   return [
     {
       name: "mss_clamp",
       rules: [
-        ...(mesh === undefined ? [] : ["iifname", "oifname"]).map((side) =>
+        ...["iifname", "oifname"].map((side) =>
           rule(
             `${side} "${mesh}" meta nfproto ipv6 ${CLAMP} ${BELOW_IPV6_MINIMUM}`,
             "leave room at the IPv6 minimum",

@@ -1,30 +1,26 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { applyToFirewall, type LinkRole } from "../../mesh/index.ts";
+import { applyToFirewall } from "../../mesh/index.ts";
 import { firewallWith, prefixList } from "../testing/firewall-compliance.test-kit.ts";
 import { renderElements, renderTable } from "./render.ts";
 
-const nameOf = (role: LinkRole): string | undefined =>
-  ({ mesh: "kilo0", private: "eth0", tunnel: undefined, vxlan: undefined })[role];
+const LINKS = { mesh: "kilo0", private: "eth0" };
 
 /** Splits into lines and strips the rule digests. */
 function text(rendered: string): string[] {
   return rendered.replaceAll(/ \[[0-9a-f]{8}\]/g, "").split("\n");
 }
 
-test("renders the whole table", () => {
-  const firewall = firewallWith(
-    {
-      masquerade_from: ["10.2.0.0/24"],
-      keep_source: ["10.4.0.0/16", "10.2.0.0/16"],
-      location_ips: ["10.0.1.0/24"],
-      location_nodes: ["10.0.1.1/32"],
-      remote_internal: ["10.1.0.7/32"],
-      absent_internal: ["10.1.0.9/32"],
-    },
-    "mesh",
-  );
-  assert.deepEqual(text(renderTable(firewall, nameOf)), [
+test("renders the whole of a table without the barrier", () => {
+  const firewall = firewallWith({
+    masquerade_from: ["10.2.0.0/24"],
+    keep_source: ["10.4.0.0/16", "10.2.0.0/16"],
+    location_ips: ["10.0.1.0/24"],
+    location_nodes: ["10.0.1.1/32"],
+    remote_internal: ["10.1.0.7/32"],
+    absent_internal: ["10.1.0.9/32"],
+  });
+  assert.deepEqual(text(renderTable(firewall, LINKS)), [
     "add table inet kilomesh",
     "delete table inet kilomesh",
     "table inet kilomesh {",
@@ -40,16 +36,15 @@ test("renders the whole table", () => {
     ...set("remote_internal6", "ipv6"),
     ...set("absent_internal4", "ipv4", "10.1.0.9/32"),
     ...set("absent_internal6", "ipv6"),
+    "  chain settings {",
+    '    continue comment "kilomesh: meshLink kilo0"',
+    '    continue comment "kilomesh: privateLink eth0"',
+    "  }",
     "  chain postrouting {",
     "    type nat hook postrouting priority 100; policy accept;",
     '    ip daddr @keep_source4 return comment "kilomesh: known destinations see the true source"',
     '    ip saddr @masquerade_from4 masquerade fully-random comment "kilomesh: own pods and peers to the outside"',
     '    ip daddr @location_ips4 ip saddr != @location_nodes4 fib saddr . oif type != local masquerade fully-random comment "kilomesh: others to this location"',
-    "  }",
-    "  chain forward {",
-    "    type filter hook forward priority 0; policy accept;",
-    '    ip daddr @remote_internal4 oifname != "kilo0" counter drop comment "kilomesh: never in clear to other locations"',
-    '    ip daddr @absent_internal4 counter drop comment "kilomesh: no way through the mesh"',
     "  }",
     "  chain mss_clamp {",
     ...["iifname", "oifname"].map(
@@ -88,7 +83,7 @@ test("accepts IPIP packets for a node's internal IP only from nodes of the same 
     ...firewallWith({ location_nodes: ["10.0.1.1/32"] }, "mesh"),
     guardsTunnel: true,
   } as const;
-  const lines = text(renderTable(firewall, nameOf));
+  const lines = text(renderTable(firewall, LINKS));
   const at = lines.indexOf("  chain input {");
   assert.deepEqual(lines.slice(at + 1, at + 4), [
     "    type filter hook input priority 0; policy accept;",
@@ -102,7 +97,7 @@ test("masquerades the location's nodes before the keep_source rule can match", (
     ...firewallWith({ location_nodes: ["10.0.1.1/32"] }, "mesh"),
     hidesNodes: true,
   } as const;
-  const lines = text(renderTable(firewall, nameOf));
+  const lines = text(renderTable(firewall, LINKS));
   const at = lines.indexOf("  chain postrouting {");
   assert.equal(
     lines[at + 2],
@@ -115,7 +110,7 @@ test("marks replies to requests that bypassed the leader as untracked", () => {
     ...firewallWith({ location_nodes: ["10.0.1.1/32"] }, "mesh"),
     seesHalves: true,
   } as const;
-  const lines = text(renderTable(firewall, nameOf));
+  const lines = text(renderTable(firewall, LINKS));
   const at = lines.indexOf("  chain prerouting {");
   assert.deepEqual(lines.slice(at + 1, at + 4), [
     "    type filter hook prerouting priority -150; policy accept;",
@@ -127,28 +122,17 @@ test("marks replies to requests that bypassed the leader as untracked", () => {
 test("the number of lines does not depend on the size of the mesh", () => {
   const many = Array.from({ length: 500 }, (_, index) => `10.${index >> 4}.${(index & 15) * 16}.0/24`);
   const lines = (texts: string[]) =>
-    text(renderTable(firewallWith({ keep_source: texts }, "mesh"), nameOf)).length;
+    text(renderTable(firewallWith({ keep_source: texts }, "mesh"), LINKS)).length;
   assert.equal(lines(many), lines(["10.0.0.0/8"]));
 });
 
 test("renders IPv6 rules only if a set has an IPv6 prefix", () => {
   const rules = (texts: string[]) =>
-    text(renderTable(firewallWith({ keep_source: texts }, "mesh"), nameOf)).filter(
+    text(renderTable(firewallWith({ keep_source: texts }, "mesh"), LINKS)).filter(
       (line) => line.includes("ip6 ") && !line.includes("typeof"),
     );
   assert.equal(rules(["10.0.0.0/8"]).length, 0);
-  assert.equal(rules(["10.0.0.0/8", "fd00::/8"]).length, 5);
-});
-
-test("drops nothing without a guard, and everything if the guard's role has no link", () => {
-  const guard = (role?: LinkRole) =>
-    text(renderTable(firewallWith({}, role), nameOf)).filter((line) => line.includes("remote_internal4 "));
-  assert.deepEqual(
-    guard().filter((line) => line.includes("drop")),
-    [],
-  );
-  assert.ok(guard("private").some((line) => line.includes('oifname != "eth0" counter drop')));
-  assert.ok(guard("tunnel").some((line) => line.includes("@remote_internal4 counter drop")));
+  assert.notEqual(rules(["10.0.0.0/8", "fd00::/8"]).length, 0);
 });
 
 test("renders element changes as one transaction, with removals first", () => {

@@ -1,27 +1,23 @@
 /** Renders input for `nft -f -`. */
 import { comparePrefixes, type Family, type Prefix } from "../../ip/index.ts";
-import { type Firewall, type LinkRole, type SetChange, setsOf } from "../../mesh/index.ts";
-import { mssClampChains, NO_MSS_CLAMP } from "./mss-clamp.ts";
+import { type Firewall, type SetChange, setsOf } from "../../mesh/index.ts";
 import {
   FAMILIES,
   type FixedChain,
-  fixedChains,
   type Hook,
   IP_KEYWORD,
   kernelSetName,
-  shapeOf,
   TABLE,
-  VXLAN_LOCK,
-  VXLAN_LOCK_TABLE,
-} from "./rules.ts";
+  type TableLinks,
+} from "./chain.ts";
+import { fixedChains, VXLAN_LOCK, VXLAN_LOCK_TABLE } from "./rules.ts";
 
 const REMOVE_VXLAN_LOCK = [`add table ${VXLAN_LOCK_TABLE}`, `delete table ${VXLAN_LOCK_TABLE}`];
 
 /**
  * Replaces the table in one transaction, so it is never absent. Tracked connections keep their NAT mappings.
  */
-export function renderTable(firewall: Firewall, nameOf: (role: LinkRole) => string | undefined): string {
-  const shape = shapeOf(firewall, nameOf);
+export function renderTable(firewall: Firewall, links: TableLinks): string {
   return [
     // `delete` fails if the table does not exist, so add it first.
     `add table ${TABLE}`,
@@ -30,11 +26,10 @@ export function renderTable(firewall: Firewall, nameOf: (role: LinkRole) => stri
     ...setsOf(firewall).flatMap(([name, prefixes]) =>
       FAMILIES.flatMap((family) => renderSet(kernelSetName(name, family), family, prefixes)),
     ),
-    ...renderChains(fixedChains(shape)),
-    ...renderChains(firewall.lacksMssClamp ? NO_MSS_CLAMP : mssClampChains(nameOf)),
+    ...renderChains(fixedChains(firewall, links)),
     "}",
     ...REMOVE_VXLAN_LOCK,
-    ...(shape.guardsVxlan ? [`table ${VXLAN_LOCK_TABLE} {`, ...renderChains([VXLAN_LOCK]), "}"] : []),
+    ...(firewall.guardsVxlan ? [`table ${VXLAN_LOCK_TABLE} {`, ...renderChains([VXLAN_LOCK]), "}"] : []),
     "",
   ].join("\n");
 }

@@ -2,16 +2,28 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { mergePrefixes, type Prefix, parsePrefix } from "../../ip/index.ts";
-import { type Firewall, type LinkRole, SET_NAMES, type SetChange, type SetName } from "../../mesh/index.ts";
+import {
+  type AnySetName,
+  BARRIER_SET_NAMES,
+  type Firewall,
+  type LinkRole,
+  SET_NAMES,
+  type SetChange,
+  type SetName,
+} from "../../mesh/index.ts";
 import type { FirewallDriver } from "../drivers.ts";
 
-/** Builds a firewall with these prefixes. Sets that are not given are empty. */
+/** Builds a firewall with these prefixes. Sets that are not given are empty. Without a link it has no barrier. */
 export function firewallWith(
-  sets: Partial<Record<SetName, readonly string[]>>,
+  sets: Partial<Record<AnySetName, readonly string[]>>,
   remoteInternalLink?: LinkRole,
 ): Firewall {
-  const filled = SET_NAMES.map((name) => [name, mergePrefixes(prefixList(sets[name] ?? []))] as const);
-  return { sets: Object.fromEntries(filled) as Record<SetName, Prefix[]>, remoteInternalLink };
+  const names = [...SET_NAMES, ...(remoteInternalLink ? BARRIER_SET_NAMES : [])];
+  const filled = names.map((name) => [name, mergePrefixes(prefixList(sets[name] ?? []))] as const);
+  return {
+    sets: Object.fromEntries(filled) as Record<SetName, Prefix[]>,
+    ...(remoteInternalLink && { remoteInternalLink, controlPlanePorts: [2379, 6443] }),
+  };
 }
 
 export function prefixList(texts: readonly string[]): Prefix[] {
@@ -74,7 +86,7 @@ export function firewallCompliance(name: string, create: () => Subject): void {
     });
     const guarding = { ...sample, guardsTunnel: true } as const;
     const hiding = { ...sample, hidesNodes: true } as const;
-    const halves = { ...sample, guardsTunnel: true, seesHalves: true } as const;
+    const halves = { ...sample, guardsTunnel: true, seesHalves: true, allowsNoNextHop: true } as const;
     for (const next of [other, guarding, hiding, halves]) {
       await driver.apply({ kind: "replace", firewall: next }, signal);
       assert.deepEqual(await driver.read(), next);
@@ -93,7 +105,7 @@ export function firewallCompliance(name: string, create: () => Subject): void {
       leader_gateways: [],
     };
     const leader = { ...sample, sets, overlayPorts: [4789, 8472] };
-    const excluded = { ...leader, remoteInternalLink: undefined };
+    const { remoteInternalLink: _, ...excluded } = leader;
     for (const next of [leader, sample, { ...leader, overlayPorts: [] }, excluded]) {
       await driver.apply({ kind: "replace", firewall: next }, signal);
       assert.deepEqual(await driver.read(), next);

@@ -41,9 +41,9 @@ test("the allowed-location-ips of a site that is down are blocked like its pod C
   assert.deepEqual(plan("a1", { nodes }).blocked.locationIPs, [prefix(SITE), prefix("fd20::/64")]);
 });
 
-test("while the site is up, a fallback route covers a change of leader, and other routes keep working", () => {
+test("while the site is up, a fallback route and the barrier cover a change of leader", () => {
   for (const host of ["a1", "a2"])
-    assert.deepEqual(protection({ nodes: site(NOW) }, SITE, host), [true, false]);
+    assert.deepEqual(protection({ nodes: site(NOW) }, SITE, host), [true, true]);
   assert.deepEqual(plan("a1", { nodes: site(NOW) }).blocked.locationIPs, []);
 });
 

@@ -21,8 +21,8 @@ export function recoverBlockList(stored: BlockList, host: HostState): BlockList 
 /**
  * The subnet, Peers and allowed-location-ips have the same fallback routes as pod CIDRs, and must not stay
  * blocked if they were removed meanwhile. The subnet contains a tunnel address. The firewall masquerades valid
- * Peers, and does not list invalid ones. Without a firewall nothing tells them apart, so a list that names pod
- * CIDRs is trusted instead.
+ * Peers, and lists invalid ones as absent or not at all. Without a firewall nothing tells them apart, so a list that
+ * names pod CIDRs is trusted instead.
  */
 function podCIDRFilter(
   stored: BlockList,
@@ -36,7 +36,9 @@ function podCIDRFilter(
       .filter(({ length, family }) => length === familyBits(family)),
   ]);
   const isNetwork = coveredBy(stored.networks);
-  const isPeer = coveredBy(firewall?.sets.masquerade_from ?? []);
+  const isPeer = coveredBy(
+    firewall ? [...firewall.sets.masquerade_from, ...firewall.sets.absent_internal] : [],
+  );
   const isListed = firewall
     ? coveredBy([...firewall.sets.remote_internal, ...firewall.sets.keep_source])
     : () => stored.inUse.length === 0;

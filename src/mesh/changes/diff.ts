@@ -108,23 +108,20 @@ function diffFirewall(
   actual: Firewall | undefined,
 ): FirewallChange | undefined {
   if (desired === undefined) return undefined;
-  const sameRules =
-    actual?.remoteInternalLink === desired.remoteInternalLink &&
-    actual?.remoteInternalLink6 === desired.remoteInternalLink6 &&
-    actual?.guardsTunnel === desired.guardsTunnel &&
-    actual?.guardsVxlan === desired.guardsVxlan &&
-    actual?.hidesNodes === desired.hidesNodes &&
-    actual?.seesHalves === desired.seesHalves &&
-    (actual?.sets.trial_new === undefined) === (desired.sets.trial_new === undefined) &&
-    (actual?.sets.gateway_hops === undefined) === (desired.sets.gateway_hops === undefined) &&
-    actual?.overlayPorts?.join() === desired.overlayPorts?.join();
-  if (actual === undefined || actual.outdated || !sameRules) {
+  if (actual === undefined || actual.outdated || rulesKey(actual) !== rulesKey(desired)) {
     return { kind: "replace", firewall: desired };
   }
   const sets = setsOf(desired)
     .map(([set, prefixes]) => diffSet(set, prefixes, actual))
     .filter((change) => change !== undefined);
   return sets.length === 0 ? undefined : { kind: "elements", sets };
+}
+
+/** Leaves out what the driver adds to an observed table. */
+function rulesKey(firewall: Firewall): string {
+  const { sets: _, lacksMssClamp: _clamp, lacksLinkKinds: _kinds, ...settings } = firewall;
+  const defined = Object.entries(settings).filter(([, value]) => value !== undefined);
+  return JSON.stringify([setsOf(firewall).map(([name]) => name), defined.sort()]);
 }
 
 function diffSet(set: SetChange["set"], desired: readonly Prefix[], actual: Firewall): SetChange | undefined {

@@ -7,7 +7,7 @@ import { comparePrefixes, interfaceAddress } from "../../ip/index.ts";
 import type { DeviceConfig, PeerSetting } from "../../wireguard/index.ts";
 import type { ReadyNode } from "../facts/readiness.ts";
 import type { HostChanges } from "../host-changes.ts";
-import type { HostState, LinkState, Route } from "../host-state.ts";
+import type { LinkState, Route } from "../host-state.ts";
 import type { Plan } from "../plan/plan.ts";
 import { type ClaimEpochs, eligibleNodes } from "../topology/gateways.ts";
 import type { Segment, Topology } from "../topology/topology.ts";
@@ -22,8 +22,6 @@ export interface LeaderSwitch {
   readonly routing: readonly HostChanges[];
   /** For new leaders of other segments. Independent of `routing`. */
   readonly device: HostChanges | undefined;
-  /** Some traffic flows only after the next reconcile has changed the firewall. */
-  readonly needsFirewall: boolean;
 }
 
 const NO_CHANGES: HostChanges = { setRoutes: [], removeRoutes: [], addRules: [], removeRules: [] };
@@ -70,7 +68,6 @@ export function switchLeaders(plan: Plan, leaders: NewLeaders): LeaderSwitch | u
     plan: patched(plan, { topology, leader: topology.leader, state: { ...state, mesh, routes } }),
     routing: ownLeader ? reroute(state.routes, routes, state.mesh, mesh) : [],
     device: remote.moves.length === 0 ? undefined : { ...NO_CHANGES, device: { peers: remote.moves } },
-    needsFirewall: plan.leader && !topology.leader && isDroppedByFirewall({ ...state, routes }),
   };
 }
 
@@ -102,20 +99,6 @@ function withLeader(segment: Segment, leader: ReadyNode): Segment {
     announced: end?.announced,
     internalEndpoint: end?.internalEndpoint,
   };
-}
-
-/**
- * nftables cannot match the IPv6 next hop of an IPv4 packet, so a former leader's firewall drops such packets
- * until it allows the whole private link.
- */
-function isDroppedByFirewall({ firewall, routes }: HostState): boolean {
-  return (
-    firewall?.remoteInternalLink === "mesh" &&
-    routes.some(
-      ({ link, destination, gateway }) =>
-        link === "private" && destination.family === 4 && gateway?.family === 6,
-    )
-  );
 }
 
 /**

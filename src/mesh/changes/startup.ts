@@ -1,5 +1,12 @@
 /** Changes that the agent makes at startup, before it has listed the cluster and can plan. */
-import { type Address, containsPrefix, hostPrefix, parsePrefix, subtractPrefixes } from "../../ip/index.ts";
+import {
+  type Address,
+  containsPrefix,
+  hostPrefix,
+  mergePrefixes,
+  parsePrefix,
+  subtractPrefixes,
+} from "../../ip/index.ts";
 import type { HostChanges } from "../host-changes.ts";
 import type { HostState, Route } from "../host-state.ts";
 import { MAIN_TABLE, POLICY_TABLE, RULE_PRIORITY, UNREACHABLE_METRIC } from "../names.ts";
@@ -70,7 +77,13 @@ export function removeApiServerRoutes(
       .map((from) => ({ priority: RULE_PRIORITY, from, to, table: POLICY_TABLE })),
   );
   const forPods = addRules.map(({ to }) => unreachable(to));
-  return { setRoutes: [...setRoutes, ...forPods], removeRoutes, addRules, removeRules: [] };
+  const direct = host.firewall?.sets.host_direct;
+  const add = [...apiServer, ...proxied]
+    .map(hostPrefix)
+    .filter((ip) => direct?.every((each) => !containsPrefix(each, ip)));
+  const sets = [{ set: "host_direct", add: mergePrefixes(add), remove: [] }] as const;
+  const firewall = add.length > 0 && { firewall: { kind: "elements", sets } as const };
+  return { setRoutes: [...setRoutes, ...forPods], removeRoutes, addRules, removeRules: [], ...firewall };
 }
 
 /** The mesh's host routes to these addresses. */

@@ -68,6 +68,13 @@ export class NextHops {
     return direct && { link: "private", gateway: direct };
   }
 
+  /** The next hops that a route to the node has, or may have while the two change their encapsulation. */
+  possible(node: NodeFacts, family: Family): Address[] {
+    const gateway = nextHop(node, family, this.#options);
+    const direct = this.podFamilies.has(family) ? this.#directGateway(node, family, gateway) : undefined;
+    return [gateway, direct].filter((address) => address !== undefined);
+  }
+
   /** The address to add to the private link, if a neighbour may use it as a next hop. */
   linkLocal(): Address | undefined {
     const isAllVxlan =

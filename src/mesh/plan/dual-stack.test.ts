@@ -15,10 +15,9 @@ import {
   versionWithLevel,
 } from "../fixtures.test-kit.ts";
 import type { NodeObject } from "../objects.ts";
-import { dropsForwarded } from "../trace/forwarding.ts";
 import { TracedMesh, tracePath } from "../trace/index.ts";
 import { planAcceptRules } from "./accept-rules.ts";
-import { allowedIPs, plan, problems, routes, set, unreachable } from "./plan.test-kit.ts";
+import { allowedIPs, drops, plan, problems, routes, set, unreachable } from "./plan.test-kit.ts";
 import type { Plan } from "./plan.ts";
 
 interface Network {
@@ -206,13 +205,11 @@ describe("encapsulation", () => {
       options: ALWAYS,
     });
     assert.match(routeTo(a2, "fd00:42:0:9::/64") ?? "", / private /);
-    const drops = (to: string, link: "private" | "vxlan") =>
-      dropsForwarded(a2.state.firewall, address(to), link);
     assert.deepEqual(
       [
-        drops("fd00:42:0:9::5", "private"),
-        drops("fd00:42:0:3::5", "vxlan"),
-        drops("fd00:42:0:3::5", "private"),
+        drops(a2, "pod", "fd00:42:0:9::5", "private", "fd00:1::3"),
+        drops(a2, "pod", "fd00:42:0:3::5", "vxlan"),
+        drops(a2, "pod", "fd00:42:0:3::5", "private", "fd00:1::3"),
       ],
       [false, false, true],
     );

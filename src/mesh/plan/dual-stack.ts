@@ -3,9 +3,9 @@
  * next hop, source addresses and IPv6 forwarding. None of them is essential to the other family, so one that
  * the kernel refuses is reported as a problem and the plan does without it.
  */
-import { type Address, type Family, hostPrefix, parsePrefix } from "../../ip/index.ts";
+import { type Address, type Family, parsePrefix } from "../../ip/index.ts";
 import type { NodeFacts } from "../facts/node.ts";
-import type { HostAddress, HostState, LinkRole, Route, VxlanLink } from "../host-state.ts";
+import type { HostAddress, HostState, Route, VxlanLink } from "../host-state.ts";
 import { rulesFor } from "../kilo-compatibility.ts";
 import { MAIN_TABLE } from "../names.ts";
 import type { OwnHost, PlanInput } from "../options.ts";
@@ -101,25 +101,6 @@ function vxlanLink(node: NodeFacts | undefined, { mtu, location }: OwnHost): Vxl
   const fits = (location?.mtu ?? Number.POSITIVE_INFINITY) - VXLAN_OVERHEAD[primaryIP(node)?.family ?? 6];
   // At the minimum, the outer packets are fragmented.
   return { up: true, mtu: Math.max(MIN_IPV6_MTU, Math.min(mtu, fits)) };
-}
-
-/**
- * The link through which this host sends packets of one family to other locations. Undefined if the host is
- * excluded, or is a follower without such routes.
- */
-export function linkToMesh(
-  { own, leader, segments }: Topology,
-  routes: readonly Route[],
-  family: Family,
-): LinkRole | undefined {
-  if (own === undefined) return undefined;
-  if (leader) return "mesh";
-  const viaLeader =
-    own.tunnelAddress.family === family
-      ? [hostPrefix(own.tunnelAddress)]
-      : segments.flatMap(({ leader }) => leader.podCIDRs).filter((pods) => pods.family === family);
-  const texts = new Set(viaLeader.map(({ text }) => text));
-  return routes.find(({ table, destination }) => table === MAIN_TABLE && texts.has(destination.text))?.link;
 }
 
 /**

@@ -204,7 +204,7 @@ test("a stale follower's internal IP is blocked although it announces it as its 
   assert.deepEqual(absent(alone), [], "a leader is reached at its endpoint");
 });
 
-test("the firewall also restricts Peers' single addresses and joined clusters, but no other network", () => {
+test("the firewall also restricts Peers' addresses and networks, and joined clusters", () => {
   const labels = { [CLUSTERMESH_LABELS.mesh]: "m" };
   const joined = {
     ...peer("p", { publicKey: K2, allowedIPs: ["10.2.1.0/24"] }),
@@ -218,5 +218,6 @@ test("the firewall also restricts Peers' single addresses and joined clusters, b
     "10.4.0.0/16",
     "10.5.0.1/32",
     "10.244.2.0/24",
+    "192.168.9.0/24",
   ]);
 });

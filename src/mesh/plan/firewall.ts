@@ -2,27 +2,21 @@
 import {
   type Address,
   containsPrefix,
-  createPrefixIndex,
   hostPrefix,
   mergePrefixes,
   type Prefix,
   subtractPrefixes,
 } from "../../ip/index.ts";
 import type { MeshFacts } from "../facts/mesh.ts";
-import type { Firewall, IpipLink, LinkRole, Route, VxlanLink } from "../host-state.ts";
+import type { Firewall, IpipLink, Route, VxlanLink } from "../host-state.ts";
 import { MAIN_TABLE, POLICY_TABLE } from "../names.ts";
 import type { MeshOptions } from "../options.ts";
 import { isEncapsulated, usesIpip } from "../overlay/index.ts";
-import type { NextHop } from "../overlay/next-hops.ts";
 import { hasTunnels, nearSegments, ownGateway, type Segment, type Topology } from "../topology/topology.ts";
-import { linkToMesh } from "./dual-stack.ts";
-import { type ByFamily, guardsByNextHop } from "./handover.ts";
-import { type TrialSets, unconfirmedInternalIPs } from "./internal-endpoints.ts";
-
-import { type Claim, isSegment } from "./ownership.ts";
+import type { Barrier } from "./barrier.ts";
+import { type Claim, isSegment } from "./claims.ts";
 import type { Underlay } from "./underlay.ts";
-import { underlayEndpoints } from "./underlay-endpoints.ts";
-import { internalPrefixes, type Vicinity } from "./vicinity.ts";
+import type { Vicinity } from "./vicinity.ts";
 
 export interface FirewallInput {
   readonly facts: MeshFacts;
@@ -30,23 +24,15 @@ export interface FirewallInput {
   readonly topology: Topology;
   /** Without the stale nodes. */
   readonly liveTopology: Topology;
-  /** The internal IPs of stale followers. */
-  readonly followerIPs: readonly Prefix[];
   /** The winning claims. */
   readonly claims: readonly Claim[];
   /** The host's unicast routes, before add-on mode splits those to pod CIDRs. */
   readonly routes: readonly Route[];
   /** The effective options from `resolveMesh`. */
   readonly options: MeshOptions;
-  /** See `guardForwarded`. */
-  readonly guarded: readonly Prefix[];
   readonly underlay: Underlay;
+  readonly barrier: Barrier;
   readonly tunnel: IpipLink | undefined;
-  /** See `gatewayHops`. */
-  readonly gatewayHops: readonly ByFamily<NextHop>[];
-  /** See `Guard`. */
-  readonly neighbourHops: readonly Address[];
-  readonly trials?: TrialSets | undefined;
   readonly vxlan?: VxlanLink | undefined;
   /** The other CNI's overlay, in add-on mode. */
   readonly cni?: CniOverlay | undefined;
@@ -59,50 +45,39 @@ interface CniOverlay {
   readonly direct: readonly Prefix[];
 }
 
-/** A host that is excluded from the mesh still gets the sets, but does not restrict forwarding. */
 export function planFirewall(input: FirewallInput): Firewall {
   const planner = new FirewallPlanner(input);
-  const { cni, vicinity, options, topology } = input;
-  const byNextHop = guardsByNextHop(topology, input.gatewayHops);
-  const link = byNextHop ? planner.linkBesideNextHops() : planner.guardLink();
-  const link6 = byNextHop ? "mesh" : (linkToMesh(topology, input.routes, 6) ?? link);
+  const { cni, vicinity, options, topology, barrier } = input;
+  const isGateway = ownGateway(topology) !== undefined;
   return {
+    ...barrier,
     sets: {
       masquerade_from: mergePrefixes([...planner.ownPods(), ...planner.peerPrefixes()]),
       keep_source: mergePrefixes(planner.keepSource()),
       location_ips: mergePrefixes(input.topology.own?.allowedLocationIPs ?? []),
       // Includes stale nodes: a location's nodes must reach each other while the API server is down.
       location_nodes: mergePrefixes([...input.vicinity.nearIPs, ...planner.outerAddresses()]),
-      remote_internal: mergePrefixes(planner.remoteInternalIPs()),
-      absent_internal: mergePrefixes(planner.absentInternalIPs()),
-      ...input.trials,
-      ...(byNextHop && {
-        gateway_hops: mergePrefixes([...planner.gatewayHops(), ...input.neighbourHops.map(hostPrefix)]),
-        transit: mergePrefixes(planner.transit()),
-      }),
+      ...barrier.sets,
+      ...(isGateway && { transit: mergePrefixes(planner.transit()) }),
       ...(cni && {
         via_mesh: mergePrefixes(planner.viaMesh()),
         overlay_direct: mergePrefixes([...cni.direct, ...vicinity.nearIPs, ...(options.overlayAllow ?? [])]),
-        leader_gateways: mergePrefixes(planner.leaderGateways()),
+        leader_gateways: barrier.sets.gateway_hops,
       }),
     },
-    remoteInternalLink: link,
-    ...(link6 !== link && { remoteInternalLink6: link6 }),
     ...(input.vxlan && { guardsVxlan: true }),
     ...(cni && { overlayPorts: [...new Set(cni.ports)].sort((a, b) => a - b) }),
     ...(usesIpip(input.options) && { guardsTunnel: true }),
     ...(!options.routeInternalIP && hasTunnels(topology) && { hidesNodes: true }),
     // The rules for `transit` cover these replies too.
-    ...(!byNextHop && link === "mesh" && planner.hasAsymmetricPaths() && { seesHalves: true }),
+    ...(!isGateway && topology.leader && planner.hasAsymmetricPaths() && { seesHalves: true }),
   };
 }
 
 class FirewallPlanner {
   readonly #input: FirewallInput;
-  readonly #routed: ReadonlyMap<string, Route>;
+  readonly #routed: ReadonlySet<string>;
   readonly #near: ReadonlySet<Segment>;
-  /** Internal IPs of remote nodes that are not ready, or are behind NAT and have not answered yet. */
-  readonly #absent: readonly Prefix[];
   /** The prefixes of this location's live nodes. */
   readonly #liveNear: ReadonlySet<string>;
   /** The internal IPs of the stale nodes that the live topology omits. */
@@ -111,9 +86,8 @@ class FirewallPlanner {
   constructor(input: FirewallInput) {
     this.#input = input;
     const main = input.routes.filter(({ table }) => table === MAIN_TABLE);
-    this.#routed = new Map(main.map((route) => [route.destination.text, route]));
+    this.#routed = new Set(main.map(({ destination }) => destination.text));
     this.#near = new Set(nearSegments(input.topology));
-    this.#absent = absentIPs(input);
     const liveNear = nearSegments(input.liveTopology).flatMap(({ allowedIPs }) => allowedIPs);
     this.#liveNear = new Set(liveNear.map(({ text }) => text));
     const members = new Set(
@@ -158,36 +132,10 @@ class FirewallPlanner {
     return [this.#input.options.subnet, ...this.#withoutLocalNetworks(routed)];
   }
 
-  /** The next hops through which this host reaches its leader, or any gateway that may become it. */
-  leaderGateways(): Prefix[] {
-    if (this.#input.gatewayHops.length > 0) return this.gatewayHops();
-    if (this.#input.topology.leader) return [];
-    const remote = this.#claimed((claim) => !this.#isNear(claim));
-    return remote.flatMap(({ text }) => this.#routed.get(text)?.gateway ?? []).map(hostPrefix);
-  }
-
-  gatewayHops(): Prefix[] {
-    const hops = this.#input.gatewayHops.flatMap((each) => Object.values(each));
-    return hops.flatMap((hop) => (hop === undefined ? [] : hostPrefix(hop.gateway)));
-  }
-
-  /**
-   * nftables cannot match the IPv6 next hop of an IPv4 packet, so the whole private link is allowed while a route
-   * into the mesh has one.
-   */
-  linkBesideNextHops(): LinkRole {
-    const isUnmatchable = (claim: Claim) => {
-      const route = this.#routed.get(claim.prefix.text);
-      const isMixed = route?.destination.family === 4 && route.gateway?.family === 6;
-      return isMixed && route.link === "private" && !this.#isNear(claim);
-    };
-    return this.#input.claims.some(isUnmatchable) ? "private" : "mesh";
-  }
-
   /** Omits this node's pods. Their connections may be translated here, and never pass another gateway's conntrack. */
   transit(): Prefix[] {
     const { topology } = this.#input;
-    const others = ownGateway(topology) && topology.own?.members.filter((node) => node !== topology.ownNode);
+    const others = topology.own?.members.filter((node) => node !== topology.ownNode);
     return (others ?? []).flatMap(({ podCIDRs, hosts }) => [...podCIDRs, ...hosts]);
   }
 
@@ -235,44 +183,6 @@ class FirewallPlanner {
   }
 
   /**
-   * Remote internal IPs that pods must not reach unencrypted, whether routed or absent, plus the prefixes
-   * from `guardForwarded`. Addresses that are also endpoints are exempt. The API server's address is included
-   * even while the host itself bypasses the mesh to reach it.
-   */
-  remoteInternalIPs(): Prefix[] {
-    if (this.guardLink() === undefined) return [];
-    const { underlay, vicinity } = this.#input;
-    const isRestricted = (prefix: Prefix) => {
-      return (
-        this.#routed.has(prefix.text) ||
-        (underlay.bypassesMesh(prefix) && !vicinity.endpointAddresses.has(prefix.base.text))
-      );
-    };
-    const ready = this.#claimed(({ kind, prefix }) => kind === "internal IP" && isRestricted(prefix));
-    return [...this.#outsideLocation([...ready, ...this.#absent]), ...this.#input.guarded];
-  }
-
-  /**
-   * Absent internal IPs that no mesh route covers. If an allowed-location-ip or a Peer's prefix covers one,
-   * `remote_internal` already keeps its traffic in the mesh. The API server is exempt, because pods may still
-   * reach it over a network between the sites.
-   */
-  absentInternalIPs(): Prefix[] {
-    if (this.guardLink() === undefined) return [];
-    const { routes, underlay } = this.#input;
-    const main = routes.filter(({ table }) => table === MAIN_TABLE);
-    const routeIndex = createPrefixIndex(main.map((route) => [route.destination, route] as const));
-    const isUnrouted = (prefix: Prefix) =>
-      routeIndex.covering(prefix).length === 0 && !underlay.isApiServer(prefix.text);
-    return this.#outsideLocation(this.#absent.filter(isUnrouted));
-  }
-
-  guardLink(): LinkRole | undefined {
-    const { topology, routes } = this.#input;
-    return linkToMesh(topology, routes, 4) ?? linkToMesh(topology, routes, 6) ?? (topology.own && "private");
-  }
-
-  /**
    * Subtracts this host's local networks from the prefixes that contain them. Hosts on those networks have no
    * route back to a pod, and this host's own packets, especially WireGuard's, must keep their source port.
    * The API server's address is also subtracted from wider prefixes, but is kept if the mesh routes it as an
@@ -296,28 +206,4 @@ class FirewallPlanner {
   #claimed(matches: (claim: Claim) => boolean): Prefix[] {
     return this.#input.claims.filter(matches).map(({ prefix }) => prefix);
   }
-
-  /** Locations may reuse addresses, and an address in this location must never be blocked. */
-  #outsideLocation(prefixes: readonly Prefix[]): Prefix[] {
-    const near = new Set(this.#input.vicinity.nearIPs.map(({ text }) => text));
-    return prefixes.filter(({ text }) => !near.has(text));
-  }
-}
-
-function absentIPs({ options, liveTopology: topology, facts, vicinity, underlay }: FirewallInput): Prefix[] {
-  if (!options.routeInternalIP) return [];
-  const reachable = topology.segments.filter(({ isUndiscovered }) => !isUndiscovered);
-  const ready = new Set(reachable.flatMap(({ members }) => members.map(({ name }) => name)));
-  const absent = facts.nodes.filter((node) => !ready.has(node.name) && !vicinity.isNear(node));
-  const endpoints = new Set(
-    absent.length === 0 ? [] : underlayEndpoints(facts, topology).map(({ text }) => text),
-  );
-  return [
-    // On a local network the address may belong to another machine, such as the router.
-    ...internalPrefixes(absent).filter(({ text, base }) => !endpoints.has(text) && !underlay.isOnLink(base)),
-    // Such a node announces its internal IP as its endpoint, but only its own network can reach it.
-    ...internalPrefixes(absent.filter((node) => node.reportsNat)).filter((ip) => !underlay.overlapsLocal(ip)),
-    ...underlay.detoured,
-    ...unconfirmedInternalIPs(topology).filter(({ text }) => !underlay.isApiServer(text)),
-  ];
 }

@@ -17,9 +17,8 @@ import {
 import { meshGraph } from "../graph/model.ts";
 import { CLUSTERMESH_LABELS } from "../names.ts";
 import type { PeerObject } from "../objects.ts";
-import { dropsForwarded } from "../trace/forwarding.ts";
 import { TracedMesh, tracePath } from "../trace/index.ts";
-import { allowedIPs, plan, problems, routes } from "./plan.test-kit.ts";
+import { allowedIPs, drops, plan, problems, routes } from "./plan.test-kit.ts";
 
 const NAMES = ["a1", "a2", "a3", "a4", "b1", "b2"];
 
@@ -132,30 +131,27 @@ describe("a Peer", () => {
 });
 
 describe("a gateway's firewall", () => {
-  it("forwards to another location over the mesh link or a neighbour, and through no other next hop", () => {
-    const { firewall } = plan("a2", mesh()).state;
-    const remote = address("10.0.2.2");
-    const passes = (hop: string) => !dropsForwarded(firewall, remote, "private", address(hop));
-    assert.equal(dropsForwarded(firewall, remote, "mesh"), false);
+  it("forwards to another location over the mesh link or a gateway, and through no other next hop", () => {
+    const a2 = plan("a2", mesh());
+    const passes = (hop: string) => !drops(a2, "pod", "10.0.2.2", "private", hop);
+    assert.equal(drops(a2, "pod", "10.0.2.2", "mesh"), false);
     assert.deepEqual(["10.0.1.1", "10.0.1.3", "10.0.1.4", "10.0.1.254"].filter(passes), [
       "10.0.1.1",
       "10.0.1.3",
-      "10.0.1.4",
     ]);
   });
 
   it("keeps traffic to the pods of its own location off the default route", () => {
     for (const name of ["a1", "a2"]) {
-      const { firewall } = plan(name, mesh()).state;
-      const drops = (hop: string) => dropsForwarded(firewall, address("10.244.3.5"), "private", address(hop));
-      assert.deepEqual([drops("10.0.1.4"), drops("10.0.1.254")], [false, true]);
+      const dropsVia = (hop: string) => drops(plan(name, mesh()), "pod", "10.244.3.5", "private", hop);
+      assert.deepEqual([dropsVia("10.0.1.4"), dropsVia("10.0.1.254")], [false, true]);
     }
   });
 
   it("does not allow a neighbour that is the default gateway as a way to other locations", () => {
-    const { firewall } = plan("a1", mesh({ own: { gateway: address("10.0.1.4") } })).state;
-    const drops = (to: string) => dropsForwarded(firewall, address(to), "private", address("10.0.1.4"));
-    assert.deepEqual([drops("10.244.3.5"), drops("10.244.5.5")], [false, true]);
+    const a1 = plan("a1", mesh({ own: { gateway: address("10.0.1.4") } }));
+    const dropsTo = (to: string) => drops(a1, "pod", to, "private", "10.0.1.4");
+    assert.deepEqual([dropsTo("10.244.3.5"), dropsTo("10.244.5.5")], [false, true]);
   });
 
   it("tracks the connections of the gateway's own pods in full", () => {

@@ -15,7 +15,6 @@ import type { ReadyNode } from "../facts/readiness.ts";
 import type { Route } from "../host-state.ts";
 import { MAIN_TABLE } from "../names.ts";
 import type { NextHop, NextHops } from "../overlay/next-hops.ts";
-import { ownGateway, type Topology } from "../topology/topology.ts";
 import { meshAddresses } from "./gateway.ts";
 import { type Path, type SourceContext, withSources } from "./sources.ts";
 
@@ -34,27 +33,10 @@ export interface PlannedRoute extends Route {
   readonly towards?: Address | undefined;
 }
 
-export type ByFamily<Value> = Readonly<Record<Family, Value | undefined>>;
-
-/** The next hops to each gateway of this host's segment, other than the host itself. */
-export function gatewayHops({ own, ownNode }: Topology, nextHops: NextHops): ByFamily<NextHop>[] {
-  const others = own?.gateways.filter(({ node }) => node !== ownNode) ?? [];
-  return others.map(({ node }) => hopsTo(node, nextHops));
-}
+type ByFamily<Value> = Readonly<Record<Family, Value | undefined>>;
 
 function hopsTo(node: ReadyNode, nextHops: NextHops): ByFamily<NextHop> {
   return { 4: nextHops.to(node, 4), 6: nextHops.to(node, 6) };
-}
-
-/**
- * Whether the firewall recognises the way into the mesh by the next hop instead of by one link. It must if that
- * link changes with the leader: on a gateway, and on a follower that reaches the gateways over different links.
- */
-export function guardsByNextHop(topology: Topology, hops: readonly ByFamily<NextHop>[]): boolean {
-  const [first] = hops;
-  const differs = (other: ByFamily<NextHop>) =>
-    other[4]?.link !== first?.[4]?.link || other[6]?.link !== first?.[6]?.link;
-  return ownGateway(topology) !== undefined || hops.some(differs);
 }
 
 interface HandoverInput {

@@ -2,8 +2,7 @@
  * Internal IPs that are also endpoints. WireGuard's own packets follow the routing table, so such an address
  * must not be routed into the tunnel. Until it has answered, it gets no other traffic either.
  */
-import { containsAddress, hostPrefix, isPublic, mergePrefixes, type Prefix } from "../../ip/index.ts";
-import type { TRIAL_SET_NAMES } from "../host-state.ts";
+import { containsAddress, hostPrefix, isPublic, type Prefix } from "../../ip/index.ts";
 import type { OwnHost } from "../options.ts";
 import { internalEndpointOf } from "../topology/endpoint-candidates.ts";
 import { announcesInternalIP, endpointOwner } from "../topology/endpoints.ts";
@@ -43,43 +42,32 @@ export function withoutInternalEndpoints(
   return { routes, rules: routing.rules };
 }
 
-/** The internal IPs that are being tried as endpoints. Nothing is forwarded to them. */
-export function unconfirmedInternalIPs(topology: Topology): Prefix[] {
-  return unconfirmedSegments(topology).flatMap(internalPrefixOf);
-}
-
 /**
- * The firewall sets that keep the host's own packets from following WireGuard's to an unconfirmed address.
- * Undefined if there is none.
+ * The internal IPs that are being tried as endpoints. Nothing is forwarded to them, and `host` keeps the host's own
+ * packets from following WireGuard's.
  *
- * Cutting off a control plane is worse than the leak, so these addresses stay open: local networks, the API
- * server, an address that has answered before, and the only candidate in a cluster that shows no sign of NAT.
+ * Cutting off a control plane is worse than the leak, so these addresses stay open for the host: local networks, the
+ * API server, an address that has answered before, and the only candidate in a cluster that shows no sign of NAT.
  */
-export function trialSets(topology: Topology, underlay: Underlay, own: OwnHost): TrialSets | undefined {
+export function unconfirmedInternalIPs(topology: Topology, underlay: Underlay, own: OwnHost) {
   const { ownNode } = topology;
-  if (ownNode === undefined) return undefined;
+  if (ownNode === undefined) return [];
   const spansInternet =
     own.apiServer?.some(isPublic) ||
     ownNode.persistentKeepalive > 0 ||
     !announcesInternalIP(endpointOwner(ownNode, ownNode.endpoints[0]));
-  const mayBeStranger = ({ leader, candidates }: Segment) =>
-    spansInternet || leader.persistentKeepalive > 0 || candidates.length > 1;
-  const segments = unconfirmedSegments(topology);
-  const addressesOf = (matches: (segment: Segment) => boolean) =>
-    mergePrefixes(
-      segments
-        .filter(matches)
-        .flatMap(internalPrefixOf)
-        .filter((prefix) => !underlay.overlapsLocal(prefix)),
-    );
-  const sets = {
-    trial_new: addressesOf((segment) => segment.internalEndpoint === "new" && mayBeStranger(segment)),
-    trial_fallback: addressesOf(({ internalEndpoint }) => internalEndpoint === "fallback"),
+  const verdictFor = ({ leader, candidates, internalEndpoint }: Segment, prefix: Prefix) => {
+    if (underlay.overlapsLocal(prefix)) return "absent-node" as const;
+    if (internalEndpoint === "fallback") return "blocked" as const;
+    const mayBeStranger = spansInternet || leader.persistentKeepalive > 0 || candidates.length > 1;
+    return internalEndpoint === "new" && mayBeStranger ? ("established" as const) : ("absent-node" as const);
   };
-  return sets.trial_new.length + sets.trial_fallback.length === 0 ? undefined : sets;
+  return unconfirmedSegments(topology).flatMap((segment) =>
+    internalPrefixOf(segment)
+      .filter(({ text }) => !underlay.isApiServer(text))
+      .map((prefix) => ({ prefix, host: verdictFor(segment, prefix) })),
+  );
 }
-
-export type TrialSets = Record<(typeof TRIAL_SET_NAMES)[number], readonly Prefix[]>;
 
 /** Locations may reuse an address, so one that is confirmed for another node is left out. */
 function unconfirmedSegments(topology: Topology): Segment[] {

@@ -1,8 +1,9 @@
 /** Plans a host and summarises the parts of the plan as strings, for assertions. */
 import { formatEndpoint } from "../../wireguard/index.ts";
-import { type InputSketch, planInput } from "../fixtures.test-kit.ts";
-import type { SetName } from "../host-state.ts";
+import { address, type InputSketch, planInput } from "../fixtures.test-kit.ts";
+import type { AnySetName, LinkRole } from "../host-state.ts";
 import { MAIN_TABLE } from "../names.ts";
+import { isStoppedByBarrier } from "../trace/forwarding.ts";
 import { type Plan, planHost } from "./plan.ts";
 
 export function plan(hostname: string, sketch: InputSketch = {}): Plan {
@@ -37,8 +38,19 @@ export function unreachable({ state }: Plan): string[] {
   return blocked.map(({ destination }) => destination.text);
 }
 
-export function set({ state }: Plan, name: SetName): string[] {
+export function set({ state }: Plan, name: AnySetName): string[] {
   return (state.firewall?.sets[name] ?? []).map(({ text }) => text);
+}
+
+/** Whether the barrier drops a packet that leaves by this link and next hop. */
+export function drops(
+  { state }: Plan,
+  from: "pod" | "host",
+  to: string,
+  link: LinkRole | undefined,
+  hop = to,
+) {
+  return isStoppedByBarrier(state.firewall, address(to), { link, nextHop: address(hop) }, from === "pod");
 }
 
 /** `Kind name: reason`. */

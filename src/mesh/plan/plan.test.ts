@@ -99,6 +99,13 @@ test("the firewall sets of a leader include an external Peer", () => {
     location_nodes: ["10.0.1.1/32", "10.0.1.2/32"],
     remote_internal: ["10.0.2.1/32", "10.4.0.0/16", "10.5.0.1/32", "10.244.2.0/24"],
     absent_internal: [],
+    gateway_hops: [],
+    neighbour_pods: ["10.244.1.0/24"],
+    neighbour_hops: ["10.0.1.2/32"],
+    own_pods: ["10.244.0.0/24"],
+    remote_nodes: ["10.0.2.1/32"],
+    host_direct: [],
+    trial_new: [],
   });
   assert.equal(plan.state.firewall?.remoteInternalLink, "mesh");
   assert.deepEqual(

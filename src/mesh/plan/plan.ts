@@ -22,6 +22,8 @@ import {
   remoteSegments,
   type Topology,
 } from "../topology/topology.ts";
+import { planAddresses } from "./address-table.ts";
+import { planBarrier } from "./barrier.ts";
 import { routeCiliumTunnels } from "./cilium-routes.ts";
 import { type DeviceOptions, inboundOnlyPeers, planDevice } from "./device.ts";
 import {
@@ -37,12 +39,12 @@ import {
   unresolvedNames,
 } from "./diagnostics.ts";
 import { planDualStack } from "./dual-stack.ts";
-import { type Blocked, guardForwarded, planUnreachable } from "./fail-closed.ts";
+import { type Blocked, blockPods, planUnreachable } from "./fail-closed.ts";
 import { planFirewall } from "./firewall.ts";
 import { type ForwardedPacket, forwardedPackets } from "./forwarded.ts";
 import { meshAddresses, probeAddressProblems, probeRouting } from "./gateway.ts";
-import { gatewayHops, guardsByNextHop, type Handover, planHandover } from "./handover.ts";
-import { trialSets, withoutInternalEndpoints } from "./internal-endpoints.ts";
+import { type Handover, planHandover } from "./handover.ts";
+import { withoutInternalEndpoints } from "./internal-endpoints.ts";
 import { withoutClones } from "./keys.ts";
 import { LocalNetworks } from "./local-networks.ts";
 import { fitRoutes, linkMtu, podBridgeMtu } from "./mtu.ts";
@@ -134,7 +136,8 @@ export function* planHostInSteps(input: PlanInput): Steps<Plan> {
   });
   const asLeader = sourcesIf(endpointAsLeader(topology));
   const asFollower = sourcesIf(undefined);
-  const underlay = new Underlay(topology, input.own, detouredAddresses(extended, input));
+  const vicinity = vicinityOf(facts, topology);
+  const underlay = new Underlay(topology, input.own, detouredAddresses(extended, input), vicinity.own);
   yield;
   const candidates = withoutInternalEndpoints(
     withoutPodRules(candidateRouting(topology, options, nextHops), followerIPs),
@@ -167,8 +170,6 @@ export function* planHostInSteps(input: PlanInput): Steps<Plan> {
 
   const { refused } = routing;
   yield;
-  const vicinity = vicinityOf(facts, topology);
-  yield;
   const unreachable = planUnreachable({
     facts,
     vicinity,
@@ -184,19 +185,16 @@ export function* planHostInSteps(input: PlanInput): Steps<Plan> {
     blocksNeighbours: cniRoutesNeighbours(input),
   });
   yield;
-  const hops = gatewayHops(topology, nextHops);
-  const guard = guardForwarded({
-    facts,
-    vicinity,
-    topology,
-    options,
-    underlay,
-    routes: routing.routes,
-    unreachable,
-    byNextHop: guardsByNextHop(topology, hops),
-    defaultGateway: input.own.gateway,
-    forHostsOnly: followerIPs,
-  });
+  // A split range has no fallback as a whole. On a leader without standbys, only the barrier protects its parts.
+  const parts = topology.leader && !ownGateway(topology) ? [] : routing.parts;
+  const fallbacks = splitUnreachable(unreachable.routes, facts, underlay, parts);
+  const { needed } = unreachable;
+  const host = { facts, vicinity, topology, liveTopology, options, underlay, own: input.own };
+  yield;
+  const addresses = planAddresses({ ...host, ...routing, fallbacks, needed });
+  yield;
+  const guard = blockPods(host, addresses, needed, followerIPs);
+  const barrier = planBarrier({ ...host, addresses, nextHops });
   yield;
   const sized = { ...input, own: { ...input.own, mtu: linkMtu(facts, vicinity, input) } };
   const overlayInput = { input: sized, facts, topology, vicinity, options };
@@ -210,14 +208,7 @@ export function* planHostInSteps(input: PlanInput): Steps<Plan> {
   const mesh = meshLink(extended, sized, cilium.allowedIPs);
   yield;
   const fitted = fitRoutes(usable, mesh, input, topology.leader);
-  // A follower's firewall cannot tell the way to its leader from the default route, so parts need a fallback.
   yield;
-  const fallbacks = splitUnreachable(
-    unreachable.routes,
-    facts,
-    underlay,
-    topology.leader && !ownGateway(topology) ? [] : routing.parts,
-  );
   const probe = probeRouting(topology);
   const vxlan = planVxlanTrial(liveTopology, new NextHops(liveTopology, options, input.own), input.own);
   const planned = outrankCniRoutes([...fitted.routes, ...fallbacks, ...guard.routes], overlayInput);
@@ -243,20 +234,10 @@ export function* planHostInSteps(input: PlanInput): Steps<Plan> {
       ...outer.rules,
     ]),
     firewall: planFirewall({
-      facts,
-      vicinity,
-      topology,
-      liveTopology,
-      followerIPs,
-      claims: routing.claims,
-      routes: routing.routes,
-      options,
-      guarded: guard.prefixes,
-      underlay,
+      ...host,
+      ...routing,
+      barrier,
       tunnel,
-      gatewayHops: hops,
-      neighbourHops: guard.neighbourHops,
-      trials: trialSets(liveTopology, underlay, input.own),
       vxlan: dualStack.state.vxlan,
       cni: overlay.cni,
     }),

@@ -7,6 +7,7 @@
 import {
   type Address,
   containsAddress,
+  containsPrefix,
   createPrefixIndex,
   familyBits,
   hostPrefix,
@@ -16,6 +17,7 @@ import {
   uniquePrefixes,
 } from "../../ip/index.ts";
 import { sameEndpoint } from "../../wireguard/index.ts";
+import type { NodeFacts } from "../facts/node.ts";
 import { type Claimant, isOlder } from "../facts/seniority.ts";
 import { type Mode, rulesFor } from "../kilo-compatibility.ts";
 import { MAIN_TABLE } from "../names.ts";
@@ -43,12 +45,15 @@ export class Underlay {
   readonly #links: readonly Prefix[];
   readonly #connected: readonly Prefix[];
   readonly #bypassed: ReadonlySet<string>;
+  /** The networks on this host's links, except that of its pods. */
+  readonly networks: readonly Prefix[];
   /** The internal IPs, other than the API server's, that this host reaches outside the mesh for now. */
   readonly detoured: readonly Prefix[];
   /** The connected and the routed networks. A wider range takes over none of them, even if it is split. */
   readonly hostNetworks: readonly Prefix[];
 
-  constructor(topology: Topology, own: OwnHost, detoured: readonly Prefix[] = []) {
+  /** @param node this host's, even if it is excluded from the mesh */
+  constructor(topology: Topology, own: OwnHost, detoured: readonly Prefix[] = [], node?: NodeFacts) {
     const { apiServer = [], connected = [], apiServerBypassesMesh = false, gateway } = own;
     this.#mode = topology.mode;
     const essential = [
@@ -71,6 +76,12 @@ export class Underlay {
       [...(apiServerBypassesMesh ? this.#servers : []), ...detoured].map(({ text }) => text),
     );
     this.#links = connected;
+    // A pod CIDR that was mistakenly set to the LAN contains the node's address or its gateway.
+    const isPodNetwork = (network: Prefix) =>
+      node?.podCIDRs.some((pods) => containsPrefix(pods, network)) &&
+      !node.hosts.some((host) => overlaps(network, host)) &&
+      this.#essential.within(network).length === 0;
+    this.networks = connected.filter((network) => !isPodNetwork(network));
     this.#connected = hasTunnels(topology) ? [...connected, topology.subnet] : connected;
   }
 
@@ -141,6 +152,12 @@ export class Underlay {
   overlapsLocal(prefix: Prefix): boolean {
     const overlapsPrefix = (own: Prefix) => overlaps(own, prefix);
     return this.#servers.some(overlapsPrefix) || this.#links.some(overlapsPrefix);
+  }
+
+  /** Whether this node's own pod CIDR contains nothing else that the host needs. */
+  isFreeForPods(prefix: Prefix): boolean {
+    const isTaken = this.networks.some((network) => overlaps(network, prefix));
+    return prefix.length > 0 && !isTaken && this.#protected.within(prefix).length === 0;
   }
 
   /** The tunnel endpoints and the API server's addresses inside the prefix. */

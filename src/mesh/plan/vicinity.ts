@@ -2,6 +2,8 @@
 import { hostPrefix, isLocal, type Prefix } from "../../ip/index.ts";
 import type { MeshFacts } from "../facts/mesh.ts";
 import { directEndpoints, type NodeFacts } from "../facts/node.ts";
+import type { MeshOptions } from "../options.ts";
+import { isAddOn } from "../overlay/index.ts";
 import { neighbourhood } from "../topology/segments.ts";
 import type { Topology } from "../topology/topology.ts";
 
@@ -32,6 +34,16 @@ export function vicinityOf({ nodes }: MeshFacts, topology: Topology): Vicinity {
   for (const address of nodes.flatMap(directEndpoints))
     endpointAddresses.set(address.text, hostPrefix(address));
   return { own, isNear, isRemote, nearIPs: internalPrefixes(nodes.filter(isNear)), endpointAddresses };
+}
+
+/** Whether another CNI routes the pods of another node in this location. */
+export function isLeftToCni(
+  node: NodeFacts,
+  { own, isNear, isRemote }: Vicinity,
+  options: MeshOptions,
+): boolean {
+  if (node === own || options.local) return false;
+  return isAddOn(options) ? !isRemote(node) : isNear(node) || node.location === own?.location;
 }
 
 /** The internal IPs of the nodes, except loopback and link-local ones. */

@@ -21,7 +21,7 @@ import type { NodeObject } from "../objects.ts";
 import type { EndpointProgress, OwnHost } from "../options.ts";
 import { planAgent } from "../plan/agent.ts";
 import { planPeer } from "../plan/external-peer.ts";
-import { endpointOf, plan, routes, set } from "../plan/plan.test-kit.ts";
+import { drops, endpointOf, plan, routes, set } from "../plan/plan.test-kit.ts";
 import type { Plan } from "../plan/plan.ts";
 
 type Sketch = Partial<NodeSketch> & { readonly externalIPs?: readonly string[] };
@@ -80,8 +80,7 @@ function candidatesOfB({ topology }: Plan): string[] {
 }
 
 const isRouted = (planned: Plan, ip: string) => routes(planned).some((route) => route.startsWith(`${ip}/32`));
-const trials = ({ state }: Plan, name: "trial_new" | "trial_fallback") =>
-  state.firewall?.sets[name]?.map(({ text }) => text) ?? [];
+const trials = (planned: Plan) => set(planned, "trial_new");
 const keepaliveTo = ({ state }: Plan, publicKey: PublicKey) =>
   state.mesh?.device.peers.find((peer) => peer.publicKey === publicKey)?.persistentKeepalive;
 
@@ -225,20 +224,21 @@ describe("the internal IP of a remote leader", () => {
     const planned = onA(nodes);
     assert.equal(isRouted(planned, "10.0.2.1"), false);
     assert.deepEqual(set(planned, "absent_internal"), ["10.0.2.1/32"]);
-    assert.deepEqual(trials(planned, "trial_new"), ["10.0.2.1/32"]);
+    assert.deepEqual(trials(planned), ["10.0.2.1/32"]);
   });
 
   it("is routed through a tunnel that ends elsewhere", () => {
     const planned = onA(nodes, progress({ answered: "198.51.100.2:51820" }));
     assert.equal(isRouted(planned, "10.0.2.1"), true);
-    assert.equal(planned.state.firewall?.sets.trial_new, undefined);
+    assert.deepEqual(trials(planned), []);
   });
 
   it("gets only WireGuard packets while it is tried as a fallback", () => {
     const planned = onA(nodes, progress({ answered: "198.51.100.2:51820", skipped: ["198.51.100.2:51820"] }));
     assert.equal(endpointOf(planned, K2), "10.0.2.1:51820");
     assert.equal(isRouted(planned, "10.0.2.1"), false);
-    assert.deepEqual(trials(planned, "trial_fallback"), ["10.0.2.1/32"]);
+    assert.ok(drops(planned, "host", "10.0.2.1", "private", "10.0.1.254"));
+    assert.deepEqual(trials(planned), []);
   });
 
   it("is reached directly if packets come from it, whatever the node announces", () => {
@@ -254,13 +254,12 @@ describe("the internal IP of a remote leader", () => {
   });
 
   it("stays open to the host on a local network, as the API server, and in a purely private cluster", () => {
-    assert.deepEqual(trials(onA([a(), b(EXTERNAL, "192.168.1.12")]), "trial_new"), []);
-    assert.deepEqual(trials(onA(nodes, progress(), { apiServer: [address("10.0.2.1")] }), "trial_new"), []);
-    assert.deepEqual(trials(onA([a(), b()]), "trial_new"), []);
-    assert.deepEqual(
-      trials(onA([a(), b()], progress(), { apiServer: [address("203.0.113.9")] }), "trial_new"),
-      ["10.0.2.1/32"],
-    );
+    assert.deepEqual(trials(onA([a(), b(EXTERNAL, "192.168.1.12")])), []);
+    assert.deepEqual(trials(onA(nodes, progress(), { apiServer: [address("10.0.2.1")] })), []);
+    assert.deepEqual(trials(onA([a(), b()])), []);
+    assert.deepEqual(trials(onA([a(), b()], progress(), { apiServer: [address("203.0.113.9")] })), [
+      "10.0.2.1/32",
+    ]);
   });
 
   it("stays blocked for pods while a node behind NAT is stale", () => {

@@ -4,7 +4,7 @@
  */
 import { type Address, containsAddress, type Prefix } from "../../ip/index.ts";
 import type { PeerConfig } from "../../wireguard/index.ts";
-import type { Firewall, HostState, LinkRole, Route } from "../host-state.ts";
+import type { AnySetName, Firewall, HostState, LinkRole, Route } from "../host-state.ts";
 import { MAIN_TABLE } from "../names.ts";
 
 export interface Packet {
@@ -55,24 +55,33 @@ export function peerFor(peers: readonly PeerConfig[], address: Address): PeerCon
   return bestRoute(routes, address)?.peer;
 }
 
-/** Whether the firewall drops a forwarded packet that would leave through `link`. */
-export function dropsForwarded(
+/** How a packet leaves a host. An undefined link has no role, such as that of a pod. */
+export interface Exit {
+  readonly link: LinkRole | undefined;
+  /** The destination itself on a route without a gateway. Undefined on the default route. */
+  readonly nextHop: Address | undefined;
+}
+
+/** Whether the barrier drops a packet that none of the exceptions for certain protocols applies to. */
+export function isStoppedByBarrier(
   firewall: Firewall | undefined,
   destination: Address,
-  link: LinkRole | undefined,
-  gateway?: Address,
+  { link, nextHop }: Exit,
+  isForwarded: boolean,
 ): boolean {
-  if (firewall?.remoteInternalLink === undefined) return false;
-  const { remote_internal, absent_internal, gateway_hops } = firewall.sets;
-  const allowed = (destination.family === 6 && firewall.remoteInternalLink6) || firewall.remoteInternalLink;
-  const isViaGateway =
-    gateway_hops !== undefined &&
-    (link === "mesh" ||
-      link === "vxlan" ||
-      ((gateway ?? destination).family === destination.family &&
-        inSet(gateway_hops, gateway ?? destination)));
-  const entersMesh = link === allowed || isViaGateway;
-  return inSet(absent_internal, destination) || (!entersMesh && inSet(remote_internal, destination));
+  if (firewall?.controlPlanePorts === undefined || link === "mesh" || link === "vxlan") return false;
+  const has = (name: AnySetName, address: Address | undefined) =>
+    address !== undefined && inSet(firewall.sets[name] ?? [], address);
+  const hop = nextHop && nextHop.family !== destination.family ? destination : nextHop;
+  const isAstray =
+    (has("remote_internal", destination) && !has("gateway_hops", hop)) ||
+    has("absent_internal", destination) ||
+    (has("neighbour_pods", destination) && !has("neighbour_hops", hop)) ||
+    (has("own_pods", destination) && (!has("own_pods", hop) || link !== undefined));
+  const hasNoNextHop = link === "private" && (has("remote_internal", hop) || has("neighbour_pods", hop));
+  const isExempt =
+    (firewall.allowsNoNextHop && hasNoNextHop) || (!isForwarded && has("host_direct", destination));
+  return isAstray && !isExempt;
 }
 
 export interface Departure {

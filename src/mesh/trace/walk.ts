@@ -4,7 +4,7 @@ import type { PeerConfig } from "../../wireguard/index.ts";
 import type { LinkRole, Route } from "../host-state.ts";
 import { MAIN_TABLE } from "../names.ts";
 import { internalIPOf, isAddOn, usesIpip } from "../overlay/index.ts";
-import { cniMasquerades, dropsForwarded, masquerades, peerFor, selectRoute } from "./forwarding.ts";
+import { cniMasquerades, isStoppedByBarrier, masquerades, peerFor, selectRoute } from "./forwarding.ts";
 import { localNetworks, type Terminal, type TracedMesh, type TracedNode } from "./mesh.ts";
 import type { Hop, Path, Place, Transport } from "./types.ts";
 
@@ -149,8 +149,8 @@ export class Walk {
     // As in most clouds, a node's default route is assumed to use the link that has its internal IP.
     const link = route === undefined ? "private" : route.link;
     const { firewall } = node.state;
-    const gateway = route?.kind === "unicast" ? route.gateway : undefined;
-    if (input !== "origin" && dropsForwarded(firewall, destination, link, gateway))
+    const nextHop = route && ((route.kind === "unicast" && route.gateway) || destination);
+    if (isStoppedByBarrier(firewall, destination, { link, nextHop }, input !== "origin"))
       return this.#fail(`the firewall of ${placeText(place)} drops packets to ${destination.text}`, to);
 
     const linkAddress = this.#linkAddress(node, route);

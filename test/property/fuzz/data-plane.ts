@@ -4,7 +4,7 @@
  */
 import { type Address, networkOf, type Prefix } from "../../../src/ip/index.ts";
 import type { HostState, LinkRole, Plan, Route } from "../../../src/mesh/index.ts";
-import { dropsForwarded, peerFor, selectRoute } from "../../../src/mesh/trace/forwarding.ts";
+import { isStoppedByBarrier, peerFor, selectRoute } from "../../../src/mesh/trace/forwarding.ts";
 import type { PublicKey } from "../../../src/wireguard/index.ts";
 import {
   type Cluster,
@@ -116,7 +116,8 @@ class Packet {
     if (entry.route?.kind === "unreachable")
       return this.#finish("blocked", `unreachable ${entry.destination.text}`);
     const { firewall } = this.#plane.state(host);
-    if (input !== "none" && dropsForwarded(firewall, destination, linkOf(entry, host), entry.route?.gateway))
+    const nextHop = entry.to === "uplink" ? undefined : (entry.route?.gateway ?? destination);
+    if (isStoppedByBarrier(firewall, destination, { link: linkOf(entry, host), nextHop }, input !== "none"))
       return this.#finish("blocked", "the firewall");
     if (entry.to === "uplink") return this.#viaDefaultRoute(host, destination);
     if (entry.to === "overlay" && entry.host !== undefined) return { host: entry.host, input: "tunnel" };

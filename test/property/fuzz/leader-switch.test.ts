@@ -173,12 +173,6 @@ describe("a switch of leaders", () => {
             assert.equal(plan.leader, oracle.leader);
             assert.equal(plan.forwardsIPv6, oracle.forwardsIPv6);
             assert.equal(remaining(plan.state, host), "", `${hostname} has the patched plan`);
-            // A new leader may keep allowing the private link, which its routes no longer use.
-            const allowsMore = oracle.leader && host.firewall?.remoteInternalLink === "private";
-            if (result.needsFirewall || allowsMore) {
-              host = { ...host, firewall: oracle.state.firewall };
-              plan = oracle;
-            }
             assert.equal(remaining(oracle.state, host), "", `${hostname} has the full plan`);
           }
         }

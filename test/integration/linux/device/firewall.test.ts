@@ -125,8 +125,8 @@ describe("nftables on a real kernel", () => {
   });
 
   const DRIFT: readonly { what: string; line: string; result: "changed" | "sets" }[] = [
-    { what: "a rule is deleted", line: "nft flush chain inet kilomesh forward", result: "changed" },
-    { what: "a chain is deleted", line: "nft delete chain inet kilomesh forward", result: "changed" },
+    { what: "a rule is deleted", line: "nft flush chain inet kilomesh barrier", result: "changed" },
+    { what: "a chain is deleted", line: "nft delete chain inet kilomesh barrier", result: "changed" },
     { what: "a rule is added", line: "nft add rule inet kilomesh postrouting accept", result: "changed" },
     {
       what: "a rule is inserted",
@@ -136,7 +136,7 @@ describe("nftables on a real kernel", () => {
     { what: "a chain is added", line: "nft add chain inet kilomesh mine", result: "changed" },
     {
       what: "a policy is changed",
-      line: "nft chain inet kilomesh forward { policy drop ; }",
+      line: "nft chain inet kilomesh barrier { policy drop ; }",
       result: "changed",
     },
     {
@@ -200,24 +200,18 @@ describe("nftables on a real kernel", () => {
     driver.close();
   });
 
-  test("treats the table as changed when the guard's role moves to another link", async () => {
+  test("treats the table as outdated when a role moves to another link", async () => {
     const links = new LinkRoles({ mesh: "kilo0", private: "eth0" });
     const driver = createDriver(links);
-    const firewall: Firewall = { ...sample, remoteInternalLink: "private" };
-    await driver.apply({ kind: "replace", firewall }, signal);
-    assert.deepEqual(await driver.read(), firewall);
-    links.set("private", "eth1");
-    assert.equal(await driver.read(), undefined);
-    await driver.apply({ kind: "replace", firewall }, signal);
-    assert.ok(rules().some((line) => line.includes('oifname != "eth1"')));
-    links.set("private", undefined);
-    assert.equal(await driver.read(), undefined);
-    await driver.apply({ kind: "replace", firewall }, signal);
-    assert.ok(
-      !rules().some((line) => line.includes("oifname !=")),
-      "without a link, the guard drops everything",
-    );
-    assert.deepEqual(await driver.read(), firewall);
+    await driver.apply({ kind: "replace", firewall: sample }, signal);
+    assert.deepEqual(await driver.read(), sample);
+    for (const name of ["eth1", undefined]) {
+      links.set("private", name);
+      assert.deepEqual(await driver.read(), { ...sample, outdated: true });
+      await driver.apply({ kind: "replace", firewall: sample }, signal);
+      assert.equal(rules().join().includes("eth1"), name !== undefined);
+      assert.deepEqual(await driver.read(), sample);
+    }
     driver.close();
   });
 
@@ -233,7 +227,7 @@ describe("nftables on a real kernel", () => {
           random() < 0.5 ? state.sets[name] : mergePrefixes(randomPrefixes(random)),
         ]),
       ) as Firewall["sets"];
-      const next: Firewall = { sets, remoteInternalLink: undefined };
+      const next: Firewall = { sets };
       await driver.apply(
         { kind: "elements", sets: SET_NAMES.map((set) => setChange(set, state, next)) },
         signal,

@@ -105,7 +105,8 @@ describe("two versions of nft on one host", () => {
     });
 
     test(`a table whose sets ${version} declared with "type" is recognized and replaced once`, async () => {
-      const earlier = renderTable(FIREWALL, () => "kilo0")
+      const earlier = renderTable(FIREWALL, { mesh: "kilo0" })
+        .replace(/chain settings {[^}]*}/, "")
         .replaceAll("typeof ip daddr", "type ipv4_addr")
         .replaceAll("typeof ip6 daddr", "type ipv6_addr");
       run(`${path}/nft ${earlier}`);
@@ -132,9 +133,20 @@ describe("two versions of nft on one host", () => {
     assert.deepEqual(await driver.read(), { ...FIREWALL, lacksMssClamp: true });
   });
 
+  test("recognises VPN links by their type if the kernel does not know their kinds", async (t) => {
+    const script = `[ "$1" = -f ] || exec ${NEW}/nft "$@"\nsed 's/rt ipsec exists/& unknown/' | ${NEW}/nft -f -`;
+    writeFileSync(join(folder, "nft"), `#!/bin/sh\n${script}\n`, { mode: 0o755 });
+    assert.deepEqual((await reconcile(folder)).failures, []);
+    await assertBothAdoptTheTable();
+    const driver = createFirewallDriver({ links, path: NEW });
+    t.after(() => driver.close());
+    assert.deepEqual(await driver.read(), { ...FIREWALL, lacksLinkKinds: true });
+  });
+
   test("adds the MSS clamp to the table of an older agent once", async () => {
     await reconcile(NEW);
-    run(`${NEW}/nft delete chain inet kilomesh mss_forward; delete chain inet kilomesh mss_clamp`);
+    for (const chain of ["settings", "mss_forward", "mss_clamp"])
+      run(`${NEW}/nft delete chain inet kilomesh ${chain}`);
     assert.deepEqual(await reconcile(OLD), { found: FIREWALL.sets, change: "replace", failures: [] });
     await assertBothAdoptTheTable();
     for (const [, path] of VERSIONS) assert.match(run(`${path}/nft list ruleset`), /maxseg size set rt mtu/);

@@ -10,7 +10,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { createFirewallDriver } from "../../../../src/linux/firewall/driver.ts";
 import { LinkRoles } from "../../../../src/linux/links/roles.ts";
 import { firewallWith } from "../../../../src/linux/testing/firewall-compliance.test-kit.ts";
-import type { Firewall, LinkRole } from "../../../../src/mesh/index.ts";
+import type { Firewall } from "../../../../src/mesh/index.ts";
 import { assertSandbox, run, runAll } from "./sandbox.ts";
 
 const signal = new AbortController().signal;
@@ -114,29 +114,6 @@ describe("packets through kg's table", () => {
     assert.equal(seenFrom("host", "10.0.1.100", "10.0.1.101"), "10.0.1.101");
   });
 
-  test("forwards packets to remote internal IPs only through the guarded link", async () => {
-    assert.equal(seenFrom("pod", "10.1.0.9"), "10.2.1.2");
-    assert.equal(dropped(), 0);
-    // Simulate the loss of the mesh link: the packet would now take the unencrypted route.
-    run("ip route replace 10.1.0.9/32 via 203.0.113.2");
-    run("ip -n out addr add 10.1.0.9/32 dev t-host");
-    assert.equal(seenFrom("pod", "10.1.0.9"), undefined);
-    assert.ok(dropped() > 0);
-    assert.equal(seenFrom("host", "10.1.0.9"), "203.0.113.1", "the host itself still reaches it");
-  });
-
-  test("forwards nothing to remote internal IPs if the guard's role has no link", async () => {
-    await apply({}, "tunnel");
-    assert.equal(seenFrom("pod", "10.1.0.9"), undefined);
-    assert.equal(seenFrom("host", "10.1.0.9"), "203.0.113.1");
-  });
-
-  test("forwards freely if the host is not in the mesh and has no guard", async () => {
-    await apply({}, "none");
-    assert.equal(seenFrom("pod", "10.1.0.9"), "10.2.1.2");
-    await apply({});
-  });
-
   test("masquerades IPv6 only if the mesh has an IPv6 prefix", async () => {
     assert.equal(seenFrom("pod", "2001:db8::2"), "fd00:2::2");
     await apply({
@@ -162,9 +139,8 @@ function attach(name: string, host: string, addresses: readonly string[]): void 
 }
 
 /** Replaces the table, overriding the given sets. */
-async function apply(sets: typeof SETS, guard: LinkRole | "none" = "mesh"): Promise<void> {
-  const role = guard === "none" ? undefined : guard;
-  await driver.apply({ kind: "replace", firewall: firewallWith({ ...SETS, ...sets }, role) }, signal);
+async function apply(sets: typeof SETS): Promise<void> {
+  await driver.apply({ kind: "replace", firewall: firewallWith({ ...SETS, ...sets }, "mesh") }, signal);
 }
 
 /** The source address that the server sees when `from` connects. Undefined if the connection fails. */
@@ -178,11 +154,6 @@ function seenFrom(from: string, to: string, source?: string): string | undefined
   } catch {
     return undefined;
   }
-}
-
-/** The number of packets that the guard has dropped. */
-function dropped(): number {
-  return Number(/counter packets (\d+)/.exec(run("nft list chain inet kilomesh forward"))?.[1]);
 }
 
 async function waitForServer(address: string): Promise<void> {

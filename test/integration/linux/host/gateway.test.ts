@@ -7,6 +7,7 @@ import { after, before, describe, it } from "node:test";
 import { parseInterfaceAddress } from "../../../../src/ip/index.ts";
 import { createFirewallDriver } from "../../../../src/linux/firewall/driver.ts";
 import { createHost, type HostDriver, LinkRoles } from "../../../../src/linux/index.ts";
+import { firewallWith } from "../../../../src/linux/testing/firewall-compliance.test-kit.ts";
 import { NOW, prefix } from "../../../../src/mesh/fixtures.test-kit.ts";
 import { diffHost, type Firewall, type HostState } from "../../../../src/mesh/index.ts";
 import { EMPTY_DEVICE } from "../../../../src/wireguard/index.ts";
@@ -34,18 +35,13 @@ const FAMILIES = [
   },
 ];
 
+const BARRIER = firewallWith(
+  { remote_internal: ["10.9.0.0/16", "fd00:9::/64"], gateway_hops: ["10.0.0.3/32", "fd00::3/128"] },
+  "mesh",
+);
 const FIREWALL: Firewall = {
-  sets: {
-    masquerade_from: [],
-    keep_source: [],
-    location_ips: [],
-    location_nodes: [],
-    remote_internal: [prefix("10.9.0.0/16"), prefix("fd00:9::/64")],
-    absent_internal: [],
-    gateway_hops: [prefix("10.0.0.3/32"), prefix("fd00::3/128")],
-    transit: [prefix("10.0.0.2/32"), prefix("fd00::2/128")],
-  },
-  remoteInternalLink: "mesh",
+  ...BARRIER,
+  sets: { ...BARRIER.sets, transit: [prefix("10.0.0.2/32"), prefix("fd00::2/128")] },
 };
 
 function stateWith(addresses: readonly string[], firewall = FIREWALL): HostState {
@@ -69,7 +65,7 @@ describe("a gateway", () => {
   const onFollower = (script: string) =>
     execFileSync("nsenter", ["-t", `${follower.pid}`, "-n", "sh", "-ec", script]);
   const drops = () => {
-    const chain = execFileSync("nft", ["list chain inet kilomesh forward"], { encoding: "utf8" });
+    const chain = execFileSync("nft", ["list chain inet kilomesh exceptions"], { encoding: "utf8" });
     return [...chain.matchAll(/packets (\d+)/g)].reduce((sum, [, count]) => sum + Number(count), 0);
   };
 

@@ -1,10 +1,12 @@
 /** Valid replies from the kernel, wireguard-go and nft, for the fuzzer to mutate. */
 
-import { fixedChains, kernelSetName, TABLE_FAMILY } from "../../../../src/linux/firewall/rules.ts";
+import { kernelSetName, TABLE_FAMILY } from "../../../../src/linux/firewall/chain.ts";
+import { fixedChains } from "../../../../src/linux/firewall/rules.ts";
 import { addAddressRequest } from "../../../../src/linux/links/addresses.ts";
 import { ByteWriter } from "../../../../src/linux/netlink/bytes.ts";
 import { writeMessage } from "../../../../src/linux/netlink/message.ts";
 import { addRouteRequest } from "../../../../src/linux/routes/codec.ts";
+import { firewallWith } from "../../../../src/linux/testing/firewall-compliance.test-kit.ts";
 import {
   endpoint,
   prefixes,
@@ -148,13 +150,7 @@ function listed(): object[] {
       },
     }));
   });
-  const chains = fixedChains({
-    ipv6: false,
-    guard: undefined,
-    guardsTunnel: false,
-    hidesNodes: false,
-    seesHalves: false,
-  });
+  const chains = fixedChains(firewallWith({}), { mesh: "kilo0" });
   const heads = chains.map(({ name, hook }) => {
     const attributes =
       hook === undefined ? {} : { type: hook.type, hook: hook.name, prio: hook.priority, policy: "accept" };

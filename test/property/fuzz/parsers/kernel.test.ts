@@ -169,19 +169,17 @@ describe("a WireGuard device", () => {
 });
 
 describe("nft's listing", () => {
-  const nameOf = (role: string): string => role;
-
   it("is parsed, treated as foreign, or rejected with a FirewallError", () => {
     let readable = 0;
     fc.assert(
       fc.property(mutatedText([LISTING]), (json) => {
         const entries = onlyThrows(() => parseListing(json), FirewallError);
-        if (entries !== undefined && readFirewall(entries, nameOf) !== undefined) readable += 1;
+        if (entries !== undefined && readFirewall(entries) !== undefined) readable += 1;
       }),
       runs(150, [[LISTING]]),
     );
     assert.ok(readable > 0, "no listing could be read, so the property is vacuous");
-    for (const json of NASTY_JSON) onlyThrows(() => readFirewall(parseListing(json), nameOf), FirewallError);
+    for (const json of NASTY_JSON) onlyThrows(() => readFirewall(parseListing(json)), FirewallError);
   });
 
   it("may have set elements of any shape, depth or range", () => {
@@ -204,7 +202,7 @@ describe("nft's listing", () => {
           const set = entry.set as Record<string, unknown> | undefined;
           return set === undefined ? entry : { set: { ...set, elem: elements } };
         });
-        readFirewall(entries, nameOf);
+        readFirewall(entries);
       }),
       runs(50),
     );
@@ -218,7 +216,7 @@ describe("nft's listing", () => {
       const rules = Array.from({ length: size }, (_, i) => ({ rule: { chain: `c${i}`, comment: `${i}` } }));
       return [...parseListing(LISTING), ...chains, ...rules];
     };
-    assertLinearTime(listingOf, (entries) => readFirewall(entries, nameOf), 400);
+    assertLinearTime(listingOf, (entries) => readFirewall(entries), 400);
   });
 });
 

@@ -1,0 +1,108 @@
+/**
+ * The barrier: a packet for a mesh address leaves only by its planned tunnel or next hop, or by a named exception.
+ *
+ * It runs on the postrouting hook, before source NAT. That hook sees forwarded packets and the host's own, after
+ * every policy rule, destination NAT and mark has chosen their route.
+ */
+import type { Family } from "../../ip/index.ts";
+import { type AnySetName, type Firewall, type PacketException, VXLAN_LINK } from "../../mesh/index.ts";
+import {
+  FILTER_PRIORITY,
+  type FixedChain,
+  type FixedRule,
+  IP_KEYWORD,
+  kernelSetName,
+  rule,
+  type TableLinks,
+} from "./chain.ts";
+
+const VPN_KINDS = ["wireguard", "tun", "xfrm", "vti", "vti6", "ovpn", "ovpn-dco"];
+
+/** Linux 5.1 and later know both. */
+const VPN_MATCHES = [
+  `meta oifkind { ${VPN_KINDS.map((kind) => `"${kind}"`).join(", ")} }`,
+  "rt ipsec exists",
+];
+
+/** ARPHRD_NONE, the type of WireGuard, tun and xfrm links, but also of some modems. */
+const OLD_VPN_MATCHES = ["meta oiftype 65534"];
+
+/** Whether nft's errors concern those matches. nft quotes each line that it or the kernel rejects. */
+export function rejectsLinkKinds(stderr: string): boolean {
+  return VPN_MATCHES.some((match) => stderr.includes(match));
+}
+
+export function barrierChains(
+  firewall: Firewall,
+  families: readonly Family[],
+  links: TableLinks,
+): FixedChain[] {
+  if (firewall.controlPlanePorts === undefined) return [];
+  const ports = `{ ${firewall.controlPlanePorts.join(", ")} }`;
+  const perFamily = (create: (matches: Matches) => FixedRule[]) =>
+    families.flatMap((family) => create(matchesFor(family)));
+  const astray = (match: string, description: string) => rule(`${match} goto exceptions`, description);
+  const allow = (match: string, name: PacketException | "established" | "host_direct") =>
+    rule(`${match} counter accept`, `exception ${name}`);
+  const onPrivateLink = links.private && `oifname "${links.private}"`;
+
+  // Routes over the VXLAN link have no next hop. Unlike the private link, it never carries the default route.
+  const ownLinks = [...new Set([links.mesh, VXLAN_LINK, "lo"])].map((name) => `"${name}"`);
+  const checks = [
+    rule(`oifname { ${ownLinks.join(", ")} } accept`, "own links"),
+    ...perFamily(({ to, via, notVia }) => [
+      astray(`${to("remote_internal")} ${notVia("gateway_hops")}`, "not to a gateway"),
+      astray(to("absent_internal"), "no way through the mesh"),
+      astray(`${to("neighbour_pods")} ${notVia("neighbour_hops")}`, "not to a neighbour"),
+      // On a route without a gateway, the next hop is the destination. That also holds for `default dev ppp0`.
+      rule(
+        `${to("own_pods")} ${via("own_pods")} meta oiftype ether ${links.private ? `oifname != "${links.private}" ` : ""}accept`,
+        "to a pod",
+      ),
+      astray(to("own_pods"), "not to a pod"),
+    ]),
+  ];
+  const drop = rule("counter drop", "never in clear to other locations");
+  const exceptions = [
+    // A standby's tunnel may end at a mesh address on the same link.
+    ...(families.includes(6) ? [allow("icmpv6 type 133-137 ip6 hoplimit 255", "neighbour-discovery")] : []),
+    ...perFamily(({ via }) =>
+      (firewall.allowsNoNextHop && onPrivateLink ? (["remote_internal", "neighbour_pods"] as const) : []).map(
+        (set) => allow(`${onPrivateLink} ${via(set)}`, "no-next-hop"),
+      ),
+    ),
+    rule("fib saddr type local jump host_exceptions", "the host's own packets"),
+    drop,
+  ];
+  const hostExceptions = [
+    // A type up to 4 and three zero bytes (white paper, section 5.4). A VXLAN header has the same zeros.
+    allow("meta l4proto udp @th,64,8 1-4 @th,72,24 0", "wireguard"),
+    ...perFamily(({ to }) => [
+      allow(to("host_direct"), "host_direct"),
+      allow(`${to("remote_nodes")} tcp dport ${ports}`, "control-plane"),
+      allow(`${to("remote_nodes")} tcp sport ${ports}`, "control-plane"),
+      allow(`${to("trial_new")} ct state established`, "established"),
+    ]),
+    ...(firewall.lacksLinkKinds ? OLD_VPN_MATCHES : VPN_MATCHES).map((match) => allow(match, "other-vpn")),
+  ];
+  return [
+    { name: "host_exceptions", rules: hostExceptions },
+    { name: "exceptions", rules: exceptions },
+    {
+      name: "barrier",
+      hook: { type: "filter", name: "postrouting", priority: FILTER_PRIORITY },
+      rules: checks,
+    },
+  ];
+}
+
+type Matches = Record<"to" | "via" | "notVia", (set: AnySetName) => string>;
+
+function matchesFor(family: Family): Matches {
+  const ip = IP_KEYWORD[family];
+  return {
+    to: (set) => `${ip} daddr @${kernelSetName(set, family)}`,
+    via: (set) => `rt ${ip} nexthop @${kernelSetName(set, family)}`,
+    notVia: (set) => `rt ${ip} nexthop != @${kernelSetName(set, family)}`,
+  };
+}

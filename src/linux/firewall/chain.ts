@@ -1,0 +1,63 @@
+/**
+ * The parts that kg's nftables table is made of.
+ *
+ * Each rule has a comment with a digest of its text. The comment identifies the rule in a listing, however
+ * the installed nft version prints it. The comments are therefore stored state: changing a rule or its
+ * description makes an upgraded agent replace the table.
+ */
+import { createHash } from "node:crypto";
+import type { Family } from "../../ip/index.ts";
+import { type AnySetName, NFT_TABLE } from "../../mesh/index.ts";
+
+/** One table for both IPv4 and IPv6. */
+export const TABLE_FAMILY = "inet";
+export const TABLE = `${TABLE_FAMILY} ${NFT_TABLE}`;
+
+export const FAMILIES: readonly Family[] = [4, 6];
+
+/** The nft keyword for the header of each address family. */
+export const IP_KEYWORD = { 4: "ip", 6: "ip6" } as const;
+
+/** The standard `mangle` priority: after connection tracking, before filtering. */
+export const MANGLE_PRIORITY = -150;
+
+/** The standard `filter` priority. A drop in any chain is final, so the order of chains does not matter. */
+export const FILTER_PRIORITY = 0;
+
+/** The names of the links that the rules mention, by role. */
+export interface TableLinks {
+  readonly mesh: string;
+  readonly private?: string | undefined;
+  readonly tunnel?: string | undefined;
+}
+
+export interface FixedChain {
+  readonly name: string;
+  /** Undefined for a chain that packets enter only by a jump, or not at all. */
+  readonly hook?: Hook | undefined;
+  readonly rules: readonly FixedRule[];
+}
+
+export interface Hook {
+  readonly type: "nat" | "filter";
+  readonly name: "prerouting" | "postrouting" | "forward" | "input" | "output";
+  /** Lower priorities run first. */
+  readonly priority: number;
+}
+
+export interface FixedRule {
+  /** Without the comment. */
+  readonly text: string;
+  readonly comment: string;
+}
+
+/** An nftables set holds one address family, so each logical set has two. */
+export function kernelSetName(set: AnySetName, family: Family): string {
+  return `${set}${family}`;
+}
+
+/** Eight hex digits are enough to distinguish versions of a rule. The digest is not a security measure. */
+export function rule(text: string, description: string): FixedRule {
+  const digest = createHash("sha256").update(text).digest("hex").slice(0, 8);
+  return { text, comment: `kilomesh: ${description} [${digest}]` };
+}

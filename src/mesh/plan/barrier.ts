@@ -1,0 +1,81 @@
+/** Renders the address table as the sets of the firewall's barrier. See `BARRIER_SET_NAMES` for what they do. */
+import { type Family, hostPrefix, mergePrefixes, type Prefix } from "../../ip/index.ts";
+import type { NodeFacts } from "../facts/node.ts";
+import type { BARRIER_SET_NAMES, Firewall, LinkRole } from "../host-state.ts";
+import type { OwnHost } from "../options.ts";
+import type { NextHops } from "../overlay/next-hops.ts";
+import { hasTunnels, type Topology } from "../topology/topology.ts";
+import { type AddressTable, isRemote } from "./address-table.ts";
+import { isException } from "./exceptions.ts";
+import type { Vicinity } from "./vicinity.ts";
+
+/**
+ * The usual ports of etcd, the API server and RKE2's supervisor. The agent knows neither etcd's members nor the
+ * servers behind a proxy on its host, and if it lost them it could never remove the barrier.
+ */
+const CONTROL_PLANE_PORTS = [2379, 2380, 6443, 9345];
+
+type BarrierSetName = (typeof BARRIER_SET_NAMES)[number] | "remote_internal" | "absent_internal";
+
+export interface Barrier extends Omit<Firewall, "sets"> {
+  readonly sets: Readonly<Record<BarrierSetName, readonly Prefix[]>>;
+}
+
+export interface BarrierInput {
+  readonly addresses: AddressTable;
+  readonly topology: Topology;
+  readonly vicinity: Vicinity;
+  readonly nextHops: NextHops;
+  readonly own: OwnHost;
+}
+
+export function planBarrier({ addresses, topology, vicinity, nextHops, own }: BarrierInput): Barrier {
+  const others = (nodes: readonly NodeFacts[]) => nodes.filter((node) => node !== topology.ownNode);
+  const hopsTo = (nodes: readonly NodeFacts[], family: Family) =>
+    nodes.flatMap((node) => nextHops.possible(node, family)).map(hostPrefix);
+  const allHopsTo = (nodes: readonly NodeFacts[]) =>
+    mergePrefixes([...hopsTo(nodes, 4), ...hopsTo(nodes, 6)]);
+
+  const segment = topology.own;
+  const standbys = segment?.gateways.map(({ node }) => node) ?? [];
+  const gateways = others(standbys.length > 0 || segment === undefined ? standbys : [segment.leader]);
+  const neighbourPods = addresses.select(({ forwarded }) => forwarded === "neighbour");
+  const neighbours = neighbourPods.length === 0 ? [] : others(nextHops.nodes);
+
+  const linkFor = (family: Family): LinkRole | undefined =>
+    hasTunnels(topology) ? "mesh" : gateways[0] && nextHops.to(gateways[0], family)?.link;
+  const link = segment && (linkFor(4) ?? linkFor(6) ?? "private");
+  const link6 =
+    neighbourPods.concat(vicinity.own?.podCIDRs ?? []).some(({ family }) => family === 6) && linkFor(6);
+  const hasIPv6Hops = hopsTo([...gateways, ...neighbours], 4).some(({ family }) => family === 6);
+  return {
+    sets: {
+      remote_internal: addresses.select(isRemote),
+      absent_internal: addresses.select(({ forwarded }) => forwarded === "blocked"),
+      // An excluded host keeps the routes that it had, and no longer knows its gateways.
+      gateway_hops: segment === undefined ? mergePrefixes(vicinity.nearIPs) : allHopsTo(gateways),
+      neighbour_pods: neighbourPods,
+      neighbour_hops: allHopsTo(neighbours),
+      own_pods: addresses.select(({ forwarded }) => forwarded === "own-pods"),
+      remote_nodes: addresses.select(({ kind }) => kind === "node"),
+      host_direct: addresses.select(
+        (entry) => isRemote(entry) && isException(entry.host) && entry.host !== "established",
+      ),
+      trial_new: addresses.select(({ host }) => host === "established"),
+    },
+    remoteInternalLink: link,
+    ...(link6 && link6 !== link && { remoteInternalLink6: link6 }),
+    controlPlanePorts: [...new Set([...CONTROL_PLANE_PORTS, ...(own.apiServerPorts ?? [])])].sort(
+      (a, b) => a - b,
+    ),
+    ...((hasIPv6Hops || isBridge(own)) && { allowsNoNextHop: true }),
+  };
+}
+
+/** Whether the private link is a bridge. With br_netfilter, the barrier then sees other machines' packets too. */
+function isBridge({ links = [], location }: OwnHost): boolean {
+  return links.some(
+    ({ kind, addresses }) =>
+      kind === "bridge" && addresses.some(({ address }) => address.text === location?.address.text),
+  );
+}
