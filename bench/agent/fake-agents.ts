@@ -3,7 +3,7 @@
  * its claim for ever, which an idle agent in a working mesh does not.
  */
 import { createSocket } from "node:dgram";
-import { Channel } from "../../src/agent/index.ts";
+import { Channel } from "../../src/agent/failover/channel.ts";
 import { parseAddress } from "../../src/ip/index.ts";
 import type { PublicKey } from "../../src/wireguard/index.ts";
 import { keysOf, nameOf, OWN_NODE } from "./nodes.ts";

@@ -5,7 +5,6 @@
  * invalid object affects only itself. The data plane keeps working while the API server or the agent is down.
  */
 
-export { Channel } from "./failover/channel.ts";
 export { readBlockList, requestRelease } from "./host/block-list.ts";
 export { cleanUp, cleanUpAndWait } from "./host/clean-up.ts";
 export type { AgentOptions } from "./options.ts";

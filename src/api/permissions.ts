@@ -63,7 +63,10 @@ export const AGENT_ACCESS: readonly Access[] = [
   },
 ];
 
-/** `kgctl clean-up`, in the agents' namespace. The chart grants this only while it is being uninstalled. */
+/**
+ * `kgctl clean-up`, in the agents' namespace. The chart grants this only while it is being uninstalled.
+ * @internal
+ */
 export const CLEAN_UP_ACCESS: readonly AccessRule[] = [
   { apiGroups: ["apps"], resources: ["daemonsets"], resourceNames: ["kilomesh"], verbs: ["get", "patch"] },
   { apiGroups: [""], resources: ["pods"], verbs: ["list"] },
@@ -72,6 +75,7 @@ export const CLEAN_UP_ACCESS: readonly AccessRule[] = [
 /**
  * `kg webhook`, which updates its certificate Secret and its caBundle. The chart creates both objects,
  * because an account that can create and read a Secret can obtain any service account's token.
+ * @internal
  */
 export const WEBHOOK_ACCESS: readonly Access[] = [
   {
@@ -108,7 +112,10 @@ export const CHECK_ACCESS: readonly AccessRule[] = [
   { apiGroups: [""], resources: ["pods"], verbs: ["list"] },
 ];
 
-/** A user of `kgctl status`. Without the Role, all agents are unknown. Only `--watch` needs `watch`. */
+/**
+ * A user of `kgctl status`. Without the Role, all agents are unknown. Only `--watch` needs `watch`.
+ * @internal
+ */
 export const STATUS_ACCESS: readonly Access[] = [
   {
     name: "kilomesh-status",

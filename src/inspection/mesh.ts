@@ -28,6 +28,7 @@ import {
   announcedVersion,
   lastSeenOf,
   type MeshOptions,
+  memoizeByIdentity,
   meshLevel,
   meshMode,
   type NodeObject,
@@ -151,10 +152,9 @@ class MeshReader {
   readonly #overrides: MeshSelection["overrides"];
   readonly #installation: Installation;
   readonly #liveness = new ClusterLivenessTracker();
-  readonly #projections = new WeakMap<RawObject, NodeObject>();
   readonly #answers = new Map<string, { addresses: readonly Address[]; at: number }>();
   readonly #topologyLabel: string;
-  readonly #projectNode: (raw: RawObject) => NodeObject;
+  readonly #project: (raw: RawObject) => NodeObject;
   #known: readonly string[] = [];
   #alive: ReadonlySet<string> = new Set();
 
@@ -163,7 +163,7 @@ class MeshReader {
     this.#overrides = overrides;
     this.#installation = installation;
     this.#topologyLabel = overrides.topologyLabel ?? installation.settings.options.topologyLabel;
-    this.#projectNode = projectNode(this.#topologyLabel);
+    this.#project = memoizeByIdentity(projectNode(this.#topologyLabel));
   }
 
   /** Whether an update is only a live node's check-in, or changes nothing that the mesh reads. */
@@ -180,12 +180,6 @@ class MeshReader {
     // Dated by the next resync, check-ins could seem far enough apart for an outage, which spares dead nodes.
     if (isLiveCheckIn) this.#liveness.record(checkIn, clock.elapsed(), clock.now());
     return (advance === 0 || isLiveCheckIn) && sameValue(withoutCheckIn(before), withoutCheckIn(after));
-  }
-
-  #project(raw: RawObject): NodeObject {
-    const node = this.#projections.get(raw) ?? this.#projectNode(raw);
-    this.#projections.set(raw, node);
-    return node;
   }
 
   async snapshot(rawNodes: readonly RawObject[], rawPeers: readonly RawObject[]): Promise<MeshSnapshot> {

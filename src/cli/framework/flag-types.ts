@@ -197,3 +197,11 @@ function nonEmpty(spec: Spec, text: string): string {
   if (text === "") throw flagError(spec, "a value is required");
   return text;
 }
+
+export const OUTPUT_FLAG = choiceFlag({
+  name: "output",
+  short: "o",
+  choices: ["text", "json"],
+  default: "text",
+  help: "Output format",
+});

@@ -5,9 +5,9 @@ import { sleep, systemClock } from "../../runtime/index.ts";
 import { timeText } from "../../text/index.ts";
 import { defineCommand } from "../framework/command.ts";
 import { EXIT } from "../framework/errors.ts";
-import { durationFlag, prefixesFlag } from "../framework/flag-types.ts";
+import { durationFlag, OUTPUT_FLAG, prefixesFlag } from "../framework/flag-types.ts";
 import { ALL_FLAG, rangesToRelease } from "../output/blocked.ts";
-import { jsonLines, OUTPUT_FLAG, table } from "../output/text.ts";
+import { jsonLines, table } from "../output/text.ts";
 import { AGENT_FLAGS } from "./flags.ts";
 
 const POLL_MS = 100;

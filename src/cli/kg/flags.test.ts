@@ -85,3 +85,8 @@ function rejects(flag: string, message: RegExp): void {
     (error) => error instanceof UsageError && message.test(error.message),
   );
 }
+
+it("--log-level takes only the names that Kilo accepts", () => {
+  for (const text of ["", "INFO", "trace", "warning", "toString"])
+    assert.throws(() => AGENT_FLAGS.logLevel.parse(text, "info"), /--log-level/);
+});

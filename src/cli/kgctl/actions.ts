@@ -1,6 +1,6 @@
 /** The code of kgctl's commands. Each is initialized only when it is used. */
-import { type Command, version } from "../framework/command.ts";
-import { type Actions, COMMANDS, type CommandName } from "./commands.ts";
+import { version } from "../framework/command.ts";
+import type { Actions } from "./commands.ts";
 
 export const ACTIONS: Actions = {
   status: async () => (await import("./status/index.ts")).status,
@@ -36,10 +36,3 @@ export const ACTIONS: Actions = {
   completion: async () => (await import("./completion.ts")).completion,
   version: async () => version,
 };
-
-export function loadKgctlCommands(): Promise<Command[]> {
-  const names = Object.keys(COMMANDS) as CommandName[];
-  return Promise.all(
-    names.map(async (name) => ({ ...(await ACTIONS[name]()), name, summary: COMMANDS[name] })),
-  );
-}

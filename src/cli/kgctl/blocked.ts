@@ -4,9 +4,9 @@ import { ANNOTATIONS } from "../../mesh/index.ts";
 import { errorMessage, InputError, systemClock } from "../../runtime/index.ts";
 import { defineAction } from "../framework/command.ts";
 import { EXIT } from "../framework/errors.ts";
-import { optionalFlag } from "../framework/flag-types.ts";
+import { OUTPUT_FLAG, optionalFlag } from "../framework/flag-types.ts";
 import { ALL_FLAG, rangesToRelease } from "../output/blocked.ts";
-import { count, jsonLines, OUTPUT_FLAG, table } from "../output/text.ts";
+import { count, jsonLines, table } from "../output/text.ts";
 import { INSTALLATION_FLAGS, withInstallation } from "./clients.ts";
 
 const NODE_FLAG = optionalFlag({ name: "node", value: "NAME", help: "Only on this node" });

@@ -1,6 +1,5 @@
 /** Layout of terminal output. */
 import { stripVTControlCharacters } from "node:util";
-import { choiceFlag } from "../framework/flag-types.ts";
 import { encodeLines, linesOf } from "../framework/lines.ts";
 
 export const WIDTH = 100;
@@ -55,11 +54,3 @@ export function table(rows: readonly (readonly string[])[]): string[] {
       .trimEnd(),
   );
 }
-
-export const OUTPUT_FLAG = choiceFlag({
-  name: "output",
-  short: "o",
-  choices: ["text", "json"],
-  default: "text",
-  help: "Output format",
-});

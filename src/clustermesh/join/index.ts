@@ -6,14 +6,6 @@
  * changed or removed. Networks that cannot be discovered must be given, and are never guessed. Leaving
  * removes everything that joining created, except what cluster DNS may depend on.
  */
-export {
-  accountName,
-  accountObjects,
-  type HubAccount,
-  type ManagedObject,
-  serviceAccountUser,
-} from "./account.ts";
-export { admissionPolicyObjects } from "./admission-policies.ts";
 export { coreDnsProblems, MIN_COREDNS, readCoreDns } from "./coredns.ts";
 export { type JoinInput, type JoiningMember, type JoinPlan, planJoin } from "./join.ts";
 export { planLeave } from "./leave.ts";

@@ -4,12 +4,12 @@ import { encodeFields } from "./fields.ts";
 import {
   createStreamReader,
   encodeMessage,
-  MAX_MEMBERS,
   MAX_PACKET_BYTES,
   MAX_STREAM_BYTES,
   PART_OVERHEAD,
   type PacketMessage,
 } from "./index.ts";
+import { MAX_MEMBERS } from "./limits.ts";
 import { memberFields } from "./members.ts";
 import { joinParts } from "./packet.ts";
 import {

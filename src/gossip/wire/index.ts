@@ -7,7 +7,6 @@
 export * from "./codec.ts";
 export * from "./keyring.ts";
 export {
-  MAX_MEMBERS,
   MAX_META_BYTES,
   MAX_NAME_BYTES,
   MAX_PACKET_BYTES,

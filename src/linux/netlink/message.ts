@@ -2,7 +2,6 @@
 import { align, type ByteWriter, readAttributes, readI32, readText, readU16, readU32 } from "./bytes.ts";
 
 export const NLM_F_REQUEST = 0x1;
-export const NLM_F_MULTI = 0x2;
 export const NLM_F_ACK = 0x4;
 /** The dumped objects changed during the dump, so it may be inconsistent. */
 export const NLM_F_DUMP_INTR = 0x10;

@@ -3,8 +3,10 @@ import { constants } from "node:os";
 import { test } from "node:test";
 import { NetlinkError } from "./error.ts";
 import { FakeAddon, kernelAck, kernelDone, kernelMessage } from "./fake-addon.test-kit.ts";
-import { NLM_F_DUMP_INTR, NLM_F_MULTI } from "./message.ts";
+import { NLM_F_DUMP_INTR } from "./message.ts";
 import { NETLINK_ROUTE, NetlinkSocket, subscribe } from "./socket.ts";
+
+const NLM_F_MULTI = 0x2;
 
 const EMPTY = new Uint8Array();
 

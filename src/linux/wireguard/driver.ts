@@ -97,7 +97,7 @@ async function chooseKind(options: DeviceOptions): Promise<"kernel" | "userspace
   return kind;
 }
 
-/** Creates the driver with a given backend, for tests. */
+/** Creates the driver with a given backend, for tests. @internal */
 export function createDriverWithBackend(options: DeviceOptions, backend: DeviceBackend): WireguardDriver {
   return new WireguardDevice(options, backend);
 }

@@ -14,7 +14,7 @@ import {
 } from "../fixtures.test-kit.ts";
 import type { HostState } from "../host-state.ts";
 import { planHost } from "../plan/plan.ts";
-import { applyChanges } from "./apply.ts";
+import { applyChanges } from "./apply.test-kit.ts";
 import { diffHost, isEmptyChange, withoutRemovals } from "./diff.ts";
 
 const EMPTY_HOST: HostState = { routes: [], rules: [] };

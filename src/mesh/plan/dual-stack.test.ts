@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { applyChanges } from "../changes/apply.ts";
+import { applyChanges } from "../changes/apply.test-kit.ts";
 import { diffHost, isEmptyChange } from "../changes/diff.ts";
 import {
   address,

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { applyChanges } from "../changes/apply.ts";
+import { applyChanges } from "../changes/apply.test-kit.ts";
 import { diffHost, isEmptyChange } from "../changes/diff.ts";
 import {
   address,

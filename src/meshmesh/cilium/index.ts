@@ -9,7 +9,6 @@ export {
   type CiliumSnapshot,
   type ClusterDescription,
   describeCluster,
-  type PlanPeer,
   planCilium,
 } from "./plan/index.ts";
 export { type CiliumWatch, readCilium, watchCilium, watchServiceAddress } from "./read.ts";

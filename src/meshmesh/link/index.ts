@@ -1,3 +1,2 @@
 /** Checks each link by reading from the other cluster's etcd with the endpoint and files that Cilium was given. */
 export { createLinkMonitor, type LinkMonitor } from "./monitor.ts";
-export { probeLink } from "./probe.ts";

@@ -8,7 +8,7 @@ import fc from "fast-check";
 import { createFakeClock } from "../../runtime/fake-clock.test-kit.ts";
 import { certificatesOf, createCa, recordOf, until } from "../trust/trust.test-kit.ts";
 import { decodeValue, ResponseError } from "./etcd.ts";
-import { probeLink } from "./index.ts";
+import { probeLink } from "./probe.ts";
 
 const frame = (message: Uint8Array) => Buffer.from([0, 0, 0, 0, message.length, ...message]);
 

@@ -3,7 +3,7 @@ import { describe, it } from "node:test";
 import fc from "fast-check";
 import { parsePrefix } from "../../ip/index.ts";
 import { SecretKey } from "../../wireguard/index.ts";
-import { createLogger, type LogContext, type LoggerOptions, parseLogLevel, type Severity } from "./logger.ts";
+import { createLogger, type LogContext, type LoggerOptions, type LogLevel, type Severity } from "./logger.ts";
 
 const NOW = Date.UTC(2026, 11, 1, 12, 41, 54, 7);
 
@@ -43,7 +43,7 @@ describe("a log line", () => {
 });
 
 describe("log levels", () => {
-  const table: readonly [level: string, written: Severity[]][] = [
+  const table: readonly [level: LogLevel, written: Severity[]][] = [
     ["all", ["debug", "info", "warn", "error"]],
     ["debug", ["debug", "info", "warn", "error"]],
     ["info", ["info", "warn", "error"]],
@@ -51,10 +51,8 @@ describe("log levels", () => {
     ["error", ["error"]],
     ["none", []],
   ];
-  for (const [text, written] of table) {
-    it(`${text} writes ${written.join(", ") || "nothing"}`, () => {
-      const level = parseLogLevel(text);
-      assert.ok(level !== undefined);
+  for (const [level, written] of table) {
+    it(`${level} writes ${written.join(", ") || "nothing"}`, () => {
       const severities: readonly Severity[] = ["debug", "info", "warn", "error"];
       const lines = logged(
         (log) => {
@@ -72,11 +70,6 @@ describe("log levels", () => {
       );
     });
   }
-
-  it("are only the names that Kilo accepts", () => {
-    for (const text of ["", "INFO", "trace", "warning", "toString"])
-      assert.equal(parseLogLevel(text), undefined);
-  });
 });
 
 describe("logged errors", () => {

@@ -49,10 +49,6 @@ export function createLogger(options: LoggerOptions = {}): Logger {
   });
 }
 
-export function parseLogLevel(text: string): LogLevel | undefined {
-  return LOG_LEVELS.find((level) => level === text);
-}
-
 const RANK: Readonly<Record<Severity, number>> = { debug: 0, info: 1, warn: 2, error: 3 };
 const THRESHOLD: Readonly<Record<LogLevel, number>> = { all: 0, ...RANK, none: 4 };
 const RESERVED_FIELDS: ReadonlySet<string> = new Set(["ts", "level", "component", "msg"]);

@@ -2,12 +2,8 @@
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import type { TestContext } from "node:test";
-import {
-  createMembership,
-  type Member,
-  type MembershipConfig,
-  parseKeyring,
-} from "../../../src/gossip/index.ts";
+import type { MembershipConfig } from "../../../src/gossip/config.ts";
+import { createMembership, type Member, parseKeyring } from "../../../src/gossip/index.ts";
 import { openTransport } from "../../../src/meshmesh/transport/index.ts";
 import { until } from "../../../src/meshmesh/transport/loopback.test-kit.ts";
 import { systemClock } from "../../../src/runtime/index.ts";

@@ -14,12 +14,12 @@ import { type CiliumInstallation, ciliumObjects } from "../../../src/lab/meshmes
 import {
   applyCilium,
   describeCluster,
-  type PlanPeer,
   readCilium,
   watchCilium,
   watchServiceAddress,
 } from "../../../src/meshmesh/cilium/index.ts";
 import { RESOURCES } from "../../../src/meshmesh/cilium/objects.ts";
+import type { PlanPeer } from "../../../src/meshmesh/cilium/plan/peer.ts";
 import {
   codes,
   ISSUED,

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { describe, it, type TestContext } from "node:test";
 import { findPrograms, localProcessStarter } from "../../../src/lab/control-plane/real/index.ts";
 import { startMeshEtcd } from "../../../src/lab/meshmesh/etcd.ts";
-import { probeLink } from "../../../src/meshmesh/link/index.ts";
+import { probeLink } from "../../../src/meshmesh/link/probe.ts";
 import type { ClusterRecord, KeyFiles, Link, PeerCredentials } from "../../../src/meshmesh/model/index.ts";
 import { DAY } from "../../../src/meshmesh/trust/expiry.ts";
 import {

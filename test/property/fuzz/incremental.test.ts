@@ -2,9 +2,9 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import fc from "fast-check";
+import { applyChanges } from "../../../src/mesh/changes/apply.test-kit.ts";
 import { K3, key, learned, NOW, node, planInput, twoLocations } from "../../../src/mesh/fixtures.test-kit.ts";
 import {
-  applyChanges,
   diffHost,
   IncrementalPlanner,
   isEmptyChange,

@@ -10,10 +10,10 @@ import {
   parsePrefix,
 } from "../../../src/ip/index.ts";
 import type { RawObject } from "../../../src/kube/objects.ts";
+import { applyChanges } from "../../../src/mesh/changes/apply.test-kit.ts";
 import { isOlder } from "../../../src/mesh/facts/seniority.ts";
 import { NOW } from "../../../src/mesh/fixtures.test-kit.ts";
 import {
-  applyChanges,
   diffHost,
   type HostState,
   isEmptyChange,

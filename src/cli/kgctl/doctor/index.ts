@@ -8,10 +8,10 @@ import {
 } from "../../../status/doctor/index.ts";
 import { defineAction } from "../../framework/command.ts";
 import { EXIT } from "../../framework/errors.ts";
-import { choiceFlag, repeatedFlag } from "../../framework/flag-types.ts";
+import { choiceFlag, OUTPUT_FLAG, repeatedFlag } from "../../framework/flag-types.ts";
 import { flagError } from "../../framework/flags.ts";
 import { palette, withProgress } from "../../output/terminal.ts";
-import { jsonLines, OUTPUT_FLAG } from "../../output/text.ts";
+import { jsonLines } from "../../output/text.ts";
 import { withInstallation } from "../clients.ts";
 import { MESH_FLAGS, meshSelection } from "../mesh-flags.ts";
 import { reportText } from "./text.ts";

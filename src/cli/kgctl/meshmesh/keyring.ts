@@ -22,9 +22,9 @@ import { KEYRING } from "../../../meshmesh/model/index.ts";
 import { InputError } from "../../../runtime/index.ts";
 import { defineAction } from "../../framework/command.ts";
 import { EXIT, UsageError } from "../../framework/errors.ts";
-import { booleanFlag } from "../../framework/flag-types.ts";
+import { booleanFlag, OUTPUT_FLAG } from "../../framework/flag-types.ts";
 import type { Io } from "../../framework/io.ts";
-import { jsonLines, OUTPUT_FLAG, table } from "../../output/text.ts";
+import { jsonLines, table } from "../../output/text.ts";
 import { FLAGS, KEY_SECRET_FLAG, withMeshmesh } from "./flags.ts";
 
 const OPERATIONS = ["generate", "list", "add", "use", "remove"];

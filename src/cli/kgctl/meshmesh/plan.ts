@@ -20,9 +20,10 @@ import { systemClock } from "../../../runtime/index.ts";
 import { shellQuote } from "../../../text/index.ts";
 import { defineAction } from "../../framework/command.ts";
 import { EXIT } from "../../framework/errors.ts";
+import { OUTPUT_FLAG } from "../../framework/flag-types.ts";
 import { CILIUM_FLAGS, ciliumOptions } from "../../kg/meshmesh-flags.ts";
 import { type Palette, palette } from "../../output/terminal.ts";
-import { jsonLines, OUTPUT_FLAG, paragraphs, section, table } from "../../output/text.ts";
+import { jsonLines, paragraphs, section, table } from "../../output/text.ts";
 import { problemLines } from "./doctor.ts";
 import { deployedOptions, FLAGS, withMeshmesh } from "./flags.ts";
 

@@ -6,9 +6,9 @@ import { endpointText, linkText } from "../../../meshmesh/model/index.ts";
 import { InputError } from "../../../runtime/index.ts";
 import { defineAction } from "../../framework/command.ts";
 import { EXIT } from "../../framework/errors.ts";
-import { booleanFlag } from "../../framework/flag-types.ts";
+import { booleanFlag, OUTPUT_FLAG } from "../../framework/flag-types.ts";
 import { type Palette, palette } from "../../output/terminal.ts";
-import { hanging, jsonLines, OUTPUT_FLAG, paragraphs, section, table } from "../../output/text.ts";
+import { hanging, jsonLines, paragraphs, section, table } from "../../output/text.ts";
 import { FLAGS, withMeshmesh } from "./flags.ts";
 
 export const status = defineAction({

@@ -4,8 +4,9 @@ import { readMesh } from "../../../inspection/index.ts";
 import { type PeerSummary, summarizePeers } from "../../../vpn/peers/index.ts";
 import { defineAction } from "../../framework/command.ts";
 import { EXIT } from "../../framework/errors.ts";
+import { OUTPUT_FLAG } from "../../framework/flag-types.ts";
 import { type Palette, palette, withProgress } from "../../output/terminal.ts";
-import { jsonLines, OUTPUT_FLAG, paragraphs, table } from "../../output/text.ts";
+import { jsonLines, paragraphs, table } from "../../output/text.ts";
 import { withInstallation } from "../clients.ts";
 import { MESH_FLAGS, meshSelection } from "../mesh-flags.ts";
 

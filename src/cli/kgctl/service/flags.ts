@@ -1,6 +1,5 @@
 import { UsageError } from "../../framework/errors.ts";
-import { booleanFlag, durationFlag, optionalFlag } from "../../framework/flag-types.ts";
-import { OUTPUT_FLAG } from "../../output/text.ts";
+import { booleanFlag, durationFlag, OUTPUT_FLAG, optionalFlag } from "../../framework/flag-types.ts";
 import { CLUSTER_FLAGS } from "../clients.ts";
 
 export const SERVICE_FLAGS = {

@@ -14,12 +14,12 @@ import {
 import { type ClusterStatus, ClusterStatusBuilder } from "../../../status/cluster/index.ts";
 import { defineAction } from "../../framework/command.ts";
 import { EXIT } from "../../framework/errors.ts";
-import { booleanFlag, durationFlag, optionalFlag } from "../../framework/flag-types.ts";
+import { booleanFlag, durationFlag, OUTPUT_FLAG, optionalFlag } from "../../framework/flag-types.ts";
 import { type Flag, type FlagValues, flagError } from "../../framework/flags.ts";
 import type { Io } from "../../framework/io.ts";
 import { control } from "../../framework/lines.ts";
 import { palette, withProgress } from "../../output/terminal.ts";
-import { jsonLines, OUTPUT_FLAG } from "../../output/text.ts";
+import { jsonLines } from "../../output/text.ts";
 import { withInstallation } from "../clients.ts";
 import { MESH_FLAGS, meshSelection } from "../mesh-flags.ts";
 import { statusText } from "./text.ts";

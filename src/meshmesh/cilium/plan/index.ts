@@ -2,7 +2,6 @@
 export * from "./describe.ts";
 export { nameToResolve, serviceAddress, sortedIps, usesNodePort } from "./endpoint.ts";
 export { detectInstallation, findBundles } from "./installation.ts";
-export type { PlanPeer } from "./peer.ts";
 export * from "./plan.ts";
 export * from "./snapshot.ts";
 export { USERS_KEY } from "./users.ts";

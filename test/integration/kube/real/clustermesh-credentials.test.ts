@@ -4,11 +4,11 @@ import { after, before, describe, it } from "node:test";
 import { PEER_CRD } from "../../../../src/api/index.ts";
 import {
   accountKubeconfig,
-  accountName,
   credentialLifetime,
   renewCredential,
   TOKEN_SECONDS,
 } from "../../../../src/clustermesh/index.ts";
+import { accountName } from "../../../../src/clustermesh/join/account.ts";
 import {
   CUSTOM_RESOURCE_DEFINITIONS,
   createKubeClient,

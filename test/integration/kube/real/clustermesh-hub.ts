@@ -1,12 +1,13 @@
 /** Creates a hub's service account on a real API server, exactly as `kgctl clustermesh join` does. */
+
 import {
   accountName,
   accountObjects,
-  admissionPolicyObjects,
   type HubAccount,
   type ManagedObject,
   serviceAccountUser,
-} from "../../../../src/clustermesh/index.ts";
+} from "../../../../src/clustermesh/join/account.ts";
+import { admissionPolicyObjects } from "../../../../src/clustermesh/join/admission-policies.ts";
 import {
   createKubeClient,
   type IssuedToken,

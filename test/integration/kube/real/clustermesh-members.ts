@@ -1,7 +1,7 @@
 /** Two real API servers that are ready to be joined, and kgctl to join them with. */
 import { PEER_CRD } from "../../../../src/api/index.ts";
 import { capturedIo } from "../../../../src/cli/framework/io.test-kit.ts";
-import { runKgctl as kgctl } from "../../../../src/cli/index.ts";
+import { runKgctl as kgctl } from "../../../../src/cli/kgctl/index.ts";
 import {
   CLUSTER_MESH_CRD,
   CLUSTER_MESHES,

@@ -12,7 +12,6 @@ import { BEHIND_NAT, kg, MISTAKES, TWO_LOCATIONS } from "../../../../src/cli/kg/
 import { readDocuments } from "../../../../src/cli/manifests/documents.ts";
 import { InputError } from "../../../../src/runtime/index.ts";
 import { ListenError, parseListen } from "../../../../src/telemetry/http.ts";
-import { parseLogLevel } from "../../../../src/telemetry/log/logger.ts";
 import { mutatedText, NASTY_JSON, NASTY_YAML } from "../generators/mutations.ts";
 import { rawNode, rawPeer } from "../generators/objects.ts";
 import { runs } from "../runs.ts";
@@ -71,7 +70,7 @@ describe("arguments", () => {
           assert.ok(now === undefined || Number.isSafeInteger(now));
           const listen = onlyThrows(() => parseListen(text), ListenError);
           assert.ok(listen === undefined || listen.port <= 65_535);
-          parseLogLevel(text);
+          onlyThrows(() => AGENT_FLAGS.logLevel.parse(text, "info"), UsageError);
         },
       ),
       runs(150),
