@@ -61,7 +61,7 @@ export const PROBLEM_REASONS = {
   "location-ip-over-underlay":
     "An allowed-location-ip covers a tunnel endpoint, the API server, the gateway or a local network of this host. That part gets no route.",
   "location-ip-left-out":
-    "An allowed-location-ip starts at an address of the mesh, or another location or a Peer has it. It is ignored.",
+    "An allowed-location-ip is an address of the mesh or part of a pod CIDR, or another location or a Peer has it. It is ignored.",
   "mss-clamp-unsupported":
     "This host cannot clamp the TCP MSS. Connections over a small path hang if ICMP errors are dropped.",
   "name-unresolved":

@@ -320,6 +320,15 @@ describe("allowed-location-ips", () => {
     }
   });
 
+  it("that contain pod CIDRs are routed, whichever address they start at", () => {
+    for (const range of ["10.244.0.0/16", "10.240.0.0/12"]) {
+      const planned = onA1(cluster(listing(range)));
+      assert.ok(routes(planned).includes(`${range} via 10.4.0.3 mesh src 10.0.1.1`));
+      assert.ok(routes(planned).includes("10.244.2.0/24 via 10.4.0.2 mesh src 10.0.1.1"));
+      assert.deepEqual(new Set(problems(planned)), new Set(["Node a0: prefix-nested"]));
+    }
+  });
+
   it("that are nested follow Kilo's rules in a mixed mesh", () => {
     const planned = onA1(cluster(listing("192.168.7.0/24"), { ...listing("192.168.0.0/16"), kilo: true }));
     assert.ok(!routes(planned).some((route) => route.startsWith("192.168.7.0/24")));

@@ -39,7 +39,7 @@ interface NumberedSegment {
  * - An incumbent in another segment has the same one. Among equals the last segment wins, as in Kilo.
  * - A Peer that is not newer has the same one.
  * - It is a catch-all that contains a prefix of a Peer or of another segment, as in Kilo.
- * - Its first address is a tunnel address, or is in a pod CIDR or internal IP of a node that is not newer.
+ * - It is a tunnel address, or lies in a pod CIDR or is an internal IP of a node that is not newer.
  */
 export function keepNestedLocationIPs(
   segments: readonly NumberedSegment[],
@@ -56,7 +56,9 @@ export function keepNestedLocationIPs(
       .toSorted((a, b) => compareSeniority(b, a))
       .flatMap((peer) => peer.allowedIPs.map(({ text }) => [text, peer] as const)),
   );
-  const tunnelAddresses = new Map(segments.map(({ name, tunnelAddress }) => [tunnelAddress.text, name]));
+  const tunnelAddresses = new Map(
+    segments.map(({ name, tunnelAddress }) => [hostPrefix(tunnelAddress).text, name]),
+  );
   const listed = createPrefixIndex([
     ...peers
       .toSorted(compareSeniority)
@@ -68,9 +70,9 @@ export function keepNestedLocationIPs(
   const conflictOf = (prefix: Prefix, node: ReadyNode, segment: string): string | undefined => {
     const inside = isCatchAll(prefix) && listed.within(prefix).find(([, owner]) => owner !== segment);
     if (inside) return `${inside[0].text} of ${inside[1]}`;
-    const tunnel = tunnelAddresses.get(prefix.base.text);
+    const tunnel = tunnelAddresses.get(prefix.text);
     if (tunnel !== undefined) return `the tunnel address of ${tunnel}`;
-    const own = ofNodes.covering(hostPrefix(prefix.base)).find(([, other]) => !isOlder(node, other.node));
+    const own = ofNodes.covering(prefix).find(([, other]) => !isOlder(node, other.node));
     if (own !== undefined) return `${own[0].text} of ${own[1].segment.name}`;
     const peer = ofPeers.get(prefix.text);
     return peer === undefined || isOlder(node, peer) ? undefined : `${prefix.text} of Peer ${peer.name}`;
