@@ -1,7 +1,7 @@
 /** The mesh as a graph of plain values, which the DOT, Mermaid and JSON writers share. */
 import { type Endpoint, formatEndpoint } from "../../wireguard/index.ts";
 import type { Granularity } from "../options.ts";
-import { resolveOwners } from "../plan/ownership.ts";
+import { resolveKeyOwners } from "../plan/keys.ts";
 import { compareNames } from "../topology/order.ts";
 import { servingGateway } from "../topology/serving.ts";
 import { remoteSegments, type Segment, type Topology } from "../topology/topology.ts";
@@ -113,7 +113,7 @@ function endpointText(endpoint: Endpoint | undefined): string | undefined {
 
 /** A leader or Peer with a duplicate key has no tunnels, so it is drawn without them. */
 function links(topology: Topology): GraphLink[] {
-  const { hasUsableKey } = resolveOwners({ ...topology, ownNode: undefined }, [], { routeInternalIP: true });
+  const { hasUsableKey } = resolveKeyOwners(topology);
   const segments = topology.segments.filter(hasUsableKey);
   const peers = topology.peers.filter(hasUsableKey);
   const link = (type: GraphLink["type"], { leader }: Segment, { name }: { name: string }): GraphLink => {

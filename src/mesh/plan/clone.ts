@@ -45,9 +45,7 @@ function mustStayOut({ topology, problems, mode }: Plan, input: PlanInput): bool
     );
   }
   if (!leader) return false;
-  if (rulesFor(mode).prefersIncumbents) {
-    return !resolveKeyOwners({ ...topology, ownNode: undefined }).hasUsableKey(own);
-  }
+  if (rulesFor(mode).prefersIncumbents) return !resolveKeyOwners(topology).hasUsableKey(own);
   // Beside Kilo, a duplicate that already leads keeps its place, because Kilo may have given it the key.
   if (ownNode.holdsTunnelAddress && own.members.filter((node) => node.holdsTunnelAddress).length === 1)
     return false;

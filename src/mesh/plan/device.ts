@@ -55,8 +55,14 @@ function gatewayPeers(
 ): PeerConfig[] {
   const keepaliveTo = tunnelKeepalive(topology, own);
   const automatic = automaticKeepalive(topology, own);
-  const ends = remoteEnds(topology).filter(ownership.hasUsableKey);
-  const peers = topology.peers.filter(ownership.hasUsableKey);
+  // A device cannot peer with its own key, even if another object owns that key.
+  const ownKey = topology.ownNode?.publicKey;
+  const ends = remoteEnds(topology).filter(
+    (end) => ownership.hasUsableKey(end) && end.node.publicKey !== ownKey,
+  );
+  const peers = topology.peers.filter(
+    (peer) => ownership.hasUsableKey(peer) && peer.facts.publicKey !== ownKey,
+  );
   return [
     ...ends.map((end) => ({
       publicKey: end.node.publicKey,

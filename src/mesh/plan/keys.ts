@@ -63,7 +63,7 @@ function duplicateKey(object: ProblemObject, owner: ProblemObject | undefined, c
 }
 
 export interface KeyOwnership {
-  /** False if the key belongs to another object, or to this host: a device cannot peer with its own key. */
+  /** False if the key belongs to another object. */
   hasUsableKey(holder: Segment | TunnelEnd | ExternalPeer): boolean;
   readonly problems: readonly Problem[];
 }
@@ -88,7 +88,7 @@ export function resolveKeyOwners(topology: Topology): KeyOwnership {
   }
   const hasUsableKey = (holder: Segment | TunnelEnd | ExternalPeer) => {
     const facts = "node" in holder ? holder.node : "leader" in holder ? holder.leader : holder.facts;
-    return !losers.has(facts) && facts.publicKey !== topology.ownNode?.publicKey;
+    return !losers.has(facts);
   };
   return { hasUsableKey, problems };
 }

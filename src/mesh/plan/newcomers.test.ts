@@ -141,6 +141,17 @@ describe("a clone", () => {
     }
   });
 
+  it("that is a follower reaches the location of the incumbent", () => {
+    const nodes = cluster({ name: "z", key: K3, location: "A", internalIP: "10.0.1.3/24" });
+    assert.ok(routes(plan("z", { nodes })).includes("10.244.2.0/24 via 10.0.1.1 private"));
+  });
+
+  it("that leads a location causes the same problems on every host", () => {
+    const nodes = cluster({ key: K3, podCIDR: "10.244.0.0/23", annotations: holding("10.4.0.3") });
+    for (const host of ["a0", "a1", "a2", "b1"])
+      assert.deepEqual(problems(plan(host, { nodes })), ["Node a0: duplicate-key"], host);
+  });
+
   it("stays out beside Kilo too, unless it already leads", () => {
     const withheld = (annotations: NodeSketch["annotations"] = {}) =>
       planMember(planInput("a0", { nodes: cluster({ key: K3, annotations }, { kilo: true }) })).keyAnnotation;

@@ -51,7 +51,7 @@ export function resolveOwners(
   const owners = new Map<string, Claim>();
   const problems: Problem[] = [...keys.problems];
   for (const claim of inOrder) {
-    if (claim.holder !== topology.own && !keys.hasUsableKey(claim.holder)) continue;
+    if (!keys.hasUsableKey(claim.holder)) continue;
     const owner = owners.get(claim.prefix.text);
     if (owner === undefined) owners.set(claim.prefix.text, claim);
     else if (!isSameOwner(owner.owner, claim.owner) && (isRouted(owner) || isRouted(claim))) {
@@ -66,6 +66,9 @@ export function resolveOwners(
     owners.delete(prefix.text);
     if (outer.kind === "pod CIDR") inPods.add(prefix.text);
   }
+  // A location without a usable key is cut off from the others, but its nodes still reach each other.
+  for (const claim of topology.own && !keys.hasUsableKey(topology.own) ? nodes : [])
+    if (claim.holder === topology.own && !owners.has(claim.prefix.text)) owners.set(claim.prefix.text, claim);
   const probes = probeClaims(topology);
   const winningClaim = ({ text }: Prefix) => {
     const claim = owners.get(text) ?? probes.get(text);

@@ -128,6 +128,8 @@ class Router implements CandidateRouting {
   /** A leader routes remote segments via their tunnel addresses. */
   routeAsLeader(): void {
     for (const segment of remoteSegments(this.#topology)) {
+      // The device has no peer with its own key.
+      if (segment.leader.publicKey === this.#node.publicKey) continue;
       const tunnelEndpoint = segment.endpoint?.address;
       const common = { tunnelEndpoint, ...this.#towards(segment) };
       // The link's connected route covers these. With routes of their own, a handover only replaces routes.
