@@ -77,6 +77,7 @@ export type { StaleNode } from "./plan/stale-nodes.ts";
 export { startsVxlanTrial, type VxlanProbe, type VxlanTrial } from "./plan/vxlan-trial.ts";
 export * from "./problems.ts";
 export * from "./steps.ts";
+export { requestedLocationIPs } from "./topology/allowed-location-ips.ts";
 export type { EndpointCandidate, EndpointChoice } from "./topology/endpoint-candidates.ts";
 export * from "./topology/gateways.ts";
 export { type SegmentWithLeader, segmentLeaders } from "./topology/leader.ts";

@@ -22,13 +22,12 @@ function lostNodes({ node, before, after, segment }: Failure): LostPaths[] {
   ];
 }
 
-function lostRanges({ after, segment, survivor }: Failure): LostPaths[] {
-  const announced = new Set(
-    after.topology.segments.flatMap(({ allowedLocationIPs }) => allowedLocationIPs.map(({ text }) => text)),
-  );
-  return (segment?.allowedLocationIPs ?? [])
-    .filter((range) => !announced.has(range.text))
-    .filter((range) => !survivor?.allowedLocationIPs.some((wider) => containsPrefix(wider, range)))
+function lostRanges({ before, after, segment, survivor }: Failure): LostPaths[] {
+  const announced = new Set(after.locationIPsOf(after.topology.segments).map(({ text }) => text));
+  const kept = after.locationIPsOf(survivor ? [survivor] : []);
+  return before
+    .locationIPsOf(segment ? [segment] : [])
+    .filter((range) => !announced.has(range.text) && !kept.some((wider) => containsPrefix(wider, range)))
     .map(({ text }) => ({
       from: { kind: "Range", name: text },
       to: [],

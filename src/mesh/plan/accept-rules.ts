@@ -31,7 +31,7 @@ export function planAcceptRules({ topology, state }: Plan, meshLink: string): Ac
   if (own === undefined || ownNode === undefined) return undefined;
   const isGateway = hasTunnels(topology);
   const members = mergePrefixes([...ownNode.podCIDRs, ...(isGateway ? own.allowedIPs : [])]);
-  const locationIPs = isGateway ? own.allowedLocationIPs : [];
+  const locationIPs = (isGateway && state.firewall?.sets.location_ips) || [];
   const routed = state.routes.filter(({ link }) => link === "mesh").map(({ destination }) => destination);
   const used = new Set([...members, ...locationIPs, ...routed].map(({ family }) => family));
   const forward = (family: Family, match: Partial<AcceptRule>): AcceptRule => ({

@@ -80,7 +80,7 @@ function gatewayPeers(
         publicKey: facts.publicKey,
         presharedKey: facts.presharedKey,
         endpoint,
-        allowedIPs: heldPrefixes(peer, facts.allowedIPs, ownership),
+        allowedIPs: heldPrefixes(peer, ownership),
         persistentKeepalive: isKnown ? keepalive : 0,
       };
     }),
@@ -93,29 +93,26 @@ function allowedIPsOf(
   ownership: Ownership,
   extra: readonly Prefix[] = [],
 ): Prefix[] {
-  const claimed = [
-    ...(probeAddress ? [hostPrefix(probeAddress)] : []),
-    ...(isLeader ? [...segment.allowedIPs, ...segment.allowedLocationIPs] : []),
-  ];
-  const held = heldPrefixes(segment, claimed, ownership);
-  return isLeader && extra.length > 0 ? uniquePrefixes([...held, ...extra]).sort(comparePrefixes) : held;
+  const probe = probeAddress ? [hostPrefix(probeAddress)] : [];
+  if (!isLeader) return probe;
+  const held = ownership.heldBy(segment).map(({ prefix }) => prefix);
+  return uniquePrefixes([...probe, ...held, ...extra]).sort(comparePrefixes);
 }
 
 /** The keepalive is that of the local side, whose NAT mapping it keeps open. */
 export function segmentPeer(segment: Segment, ownership: Ownership, persistentKeepalive: number): PeerConfig {
-  const prefixes = [...segment.allowedIPs, ...segment.allowedLocationIPs];
   return {
     publicKey: segment.leader.publicKey,
     endpoint: segment.endpoint,
-    allowedIPs: heldPrefixes(segment, prefixes, ownership),
+    allowedIPs: heldPrefixes(segment, ownership),
     persistentKeepalive,
   };
 }
 
-/** The prefixes that the holder keeps after conflict resolution, sorted and without duplicates. */
-export function heldPrefixes(holder: Holder, prefixes: readonly Prefix[], ownership: Ownership): Prefix[] {
-  return uniquePrefixes(prefixes)
-    .filter((prefix) => ownership.isHeldBy(prefix, holder))
+/** The prefixes that the holder has won, sorted. */
+export function heldPrefixes(holder: Holder, { heldBy }: Ownership): Prefix[] {
+  return heldBy(holder)
+    .map(({ prefix }) => prefix)
     .sort(comparePrefixes);
 }
 

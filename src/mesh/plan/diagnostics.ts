@@ -8,28 +8,16 @@ import type { MeshFacts } from "../facts/mesh.ts";
 import { rulesFor } from "../kilo-compatibility.ts";
 import type { MeshOptions, PlanInput, Resolve } from "../options.ts";
 import { nodeProblem, type Problem, type ProblemReason, peerProblem } from "../problems.ts";
-import type { RouteOwner } from "../topology/routes.ts";
+import { type Claim, describeClaim, type RouteOwner } from "../topology/claims.ts";
 import { segmentName } from "../topology/segments.ts";
 import type { Topology } from "../topology/topology.ts";
-import { type Claim, describeClaim } from "./ownership.ts";
+import type { Ownership } from "./ownership.ts";
 
-/** Reports the allowed-location-ips and segments that the topology dropped. */
-export function topologyProblems({ droppedLocationIPs, unnumbered, segments, subnet }: Topology): Problem[] {
-  const leaders = new Map(segments.map(({ name, leader }) => [name, leader.name]));
-  return [
-    ...droppedLocationIPs.map(({ segment, prefix, other }) => {
-      const name = leaders.get(segment) ?? segment;
-      return nodeProblem(
-        name,
-        "location-ip-left-out",
-        `${prefix.text} of ${segment} is ignored: it overlaps ${other}`,
-      );
-    }),
-    ...unnumbered.map((segment) => {
-      const message = `subnet ${subnet.text} has no address left for ${segment}`;
-      return optionProblem("subnet", "subnet-exhausted", message);
-    }),
-  ];
+/** Reports the segments that got no tunnel address. */
+export function topologyProblems({ unnumbered, subnet }: Topology): Problem[] {
+  return unnumbered.map((segment) =>
+    optionProblem("subnet", "subnet-exhausted", `subnet ${subnet.text} has no address left for ${segment}`),
+  );
 }
 
 /** Reports why this host is excluded from the mesh, and which of its settings cannot be applied. */
@@ -194,9 +182,15 @@ export function peerOverlaps(claims: readonly Claim[], subnet: Prefix): Problem[
  * Reports a subnet that overlaps pods, nodes or Services.
  * @param claims the claims of all nodes, including internal IPs that are not routed
  */
-export function subnetOverlaps(claims: readonly Claim[], { subnet, serviceCIDRs }: MeshOptions): Problem[] {
-  const overlapsSubnet = ({ prefix, owner, kind }: Claim) =>
-    overlaps(prefix, subnet) && owner.kind === "Node" && kind !== "tunnel address";
+export function subnetOverlaps(
+  claims: readonly Claim[],
+  { claimOf }: Ownership,
+  { subnet, serviceCIDRs }: MeshOptions,
+): Problem[] {
+  const overlapsSubnet = (claim: Claim) =>
+    overlaps(claim.prefix, subnet) &&
+    claim.kind !== "tunnel address" &&
+    (claim.kind !== "allowed-location-ip" || claimOf(claim.prefix) === claim);
   const conflicts = [
     ...overlapping(indexOf(claims.filter(overlapsSubnet)), subnet).map(describeClaim),
     ...overlapping(

@@ -155,7 +155,7 @@ function remotePeers(topology: Topology, ownership: Ownership, peerName: string)
     ...peers.map((peer) => ({
       publicKey: peer.facts.publicKey,
       endpoint: peer.endpoint,
-      allowedIPs: heldPrefixes(peer, peer.facts.allowedIPs, ownership),
+      allowedIPs: heldPrefixes(peer, ownership),
       persistentKeepalive: keepalive,
     })),
   ];

@@ -30,9 +30,9 @@ import { BLOCKED_METRIC, MAIN_TABLE, POLICY_TABLE, RULE_PRIORITY, UNREACHABLE_ME
 import type { MeshOptions, PlanInput } from "../options.ts";
 import { isAddOn } from "../overlay/index.ts";
 import type { Problem } from "../problems.ts";
+import type { Claim } from "../topology/claims.ts";
 import { hasTunnels, type Topology } from "../topology/topology.ts";
 import { type AddressTable, isRemote } from "./address-table.ts";
-import type { Claim } from "./claims.ts";
 import type { Underlay } from "./underlay.ts";
 import { isLeftToCni, type Vicinity } from "./vicinity.ts";
 

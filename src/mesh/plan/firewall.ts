@@ -12,9 +12,9 @@ import type { Firewall, IpipLink, Route, VxlanLink } from "../host-state.ts";
 import { MAIN_TABLE, POLICY_TABLE } from "../names.ts";
 import type { MeshOptions } from "../options.ts";
 import { isEncapsulated, usesIpip } from "../overlay/index.ts";
+import { type Claim, isSegment } from "../topology/claims.ts";
 import { hasTunnels, nearSegments, ownGateway, type Segment, type Topology } from "../topology/topology.ts";
 import type { Barrier } from "./barrier.ts";
-import { type Claim, isSegment } from "./claims.ts";
 import type { Underlay } from "./underlay.ts";
 import type { Vicinity } from "./vicinity.ts";
 
@@ -54,7 +54,7 @@ export function planFirewall(input: FirewallInput): Firewall {
     sets: {
       masquerade_from: mergePrefixes([...planner.ownPods(), ...planner.peerPrefixes()]),
       keep_source: mergePrefixes(planner.keepSource()),
-      location_ips: mergePrefixes(input.topology.own?.allowedLocationIPs ?? []),
+      location_ips: mergePrefixes(planner.locationIPs()),
       // Includes stale nodes: a location's nodes must reach each other while the API server is down.
       location_nodes: mergePrefixes([...input.vicinity.nearIPs, ...planner.outerAddresses()]),
       ...barrier.sets,
@@ -100,6 +100,12 @@ class FirewallPlanner {
   ownPods(): readonly Prefix[] {
     const { options, vicinity } = this.#input;
     return options.cni ? (vicinity.own?.podCIDRs ?? []) : [];
+  }
+
+  locationIPs(): Prefix[] {
+    return this.#claimed(
+      ({ kind, holder }) => kind === "allowed-location-ip" && holder === this.#input.topology.own,
+    );
   }
 
   /** Skips default routes, which would masquerade everything that the host forwards. */

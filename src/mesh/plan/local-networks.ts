@@ -18,8 +18,7 @@ import { nodeProblem, type Problem } from "../problems.ts";
 import { announcesInternalIP, endpointOwner } from "../topology/endpoints.ts";
 import type { CandidateRouting } from "../topology/routes.ts";
 import { nearSegments, type Segment, type Topology } from "../topology/topology.ts";
-import { type Claim, describeClaim, isSegment } from "./claims.ts";
-import type { Ownership } from "./ownership.ts";
+import { type Claim, describeClaim, isSegment, type Ownership } from "./ownership.ts";
 
 export class LocalNetworks {
   readonly #topology: Topology;

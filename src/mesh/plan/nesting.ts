@@ -6,8 +6,8 @@ import { createPrefixIndex, familyBits, hostPrefix, isCatchAll, type Prefix } fr
 import type { MeshFacts } from "../facts/mesh.ts";
 import { compareSeniority, compareTenure, isOlder } from "../facts/seniority.ts";
 import { nodeProblem, type Problem } from "../problems.ts";
+import { type Claim, describeClaim, lostClaimProblem } from "../topology/claims.ts";
 import type { Topology } from "../topology/topology.ts";
-import { type Claim, describeClaim } from "./claims.ts";
 
 /** One wide prefix may contain thousands of others, and each report can become an Event. */
 const MAX_REPORTS_PER_PREFIX = 10;
@@ -31,8 +31,7 @@ export function resolveNesting(claims: readonly Claim[], protectsIncumbents: boo
     for (const inner of intruders(outer, inside)) {
       if (displaced.has(inner)) continue;
       displaced.set(inner, outer);
-      const message = `${describeClaim(inner)} is ignored: it lies inside ${describeClaim(outer)}`;
-      problems.push({ object: inner.owner, reason: "duplicate-prefix", message });
+      problems.push(lostClaimProblem(inner, `lies inside ${describeClaim(outer)}`));
     }
   }
   for (const [outer, inside] of nested) {
@@ -44,14 +43,18 @@ export function resolveNesting(claims: readonly Claim[], protectsIncumbents: boo
   return { displaced, problems };
 }
 
-/** Maps each claim to the claims of other objects inside it. Default routes are never installed. */
+/**
+ * Maps each claim to the claims inside it. Default routes are never installed. The prefixes of one object do not
+ * conflict, except for an allowed-location-ip inside the node's own pod CIDR.
+ */
 function claimsInside(claims: readonly Claim[]): Map<Claim, Claim[]> {
   const wide = claims.filter(({ prefix }) => prefix.length > 0 && prefix.length < familyBits(prefix.family));
   const index = createPrefixIndex(wide.map((claim) => [claim.prefix, claim] as const));
   const inside = new Map<Claim, Claim[]>();
   for (const inner of claims) {
     for (const [, outer] of index.covering(inner.prefix)) {
-      if (outer.claimant === inner.claimant) continue;
+      const isRangeInPods = inner.kind === "allowed-location-ip" && outer.kind === "pod CIDR";
+      if (outer.claimant === inner.claimant && !isRangeInPods) continue;
       const others = inside.get(outer);
       if (others === undefined) inside.set(outer, [inner]);
       else others.push(inner);
@@ -65,6 +68,7 @@ function intruders(outer: Claim, inside: readonly Claim[]): readonly Claim[] {
   if (outer.kind === "pod CIDR") {
     return inside.filter((inner) => {
       if (inner.kind === "internal IP") return compareTenure(outer.claimant, inner.claimant) <= 0;
+      if (inner.kind === "allowed-location-ip") return !isOlder(inner.claimant, outer.claimant);
       return inner.kind !== "tunnel address" && isNewer(inner);
     });
   }

@@ -1,7 +1,9 @@
 /** A newer Node or Peer never takes the traffic of an incumbent, and is named in a problem. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import { ANNOTATIONS } from "../facts/annotations.ts";
 import { nodeFacts } from "../facts/node.ts";
+import { withAnnotations } from "../facts/own-annotations.ts";
 import {
   K1,
   K2,
@@ -352,6 +354,25 @@ describe("allowed-location-ips", () => {
       assert.ok(allowedIPs(planned)[K3]?.includes("192.168.7.0/24"));
       assert.deepEqual(problems(planned), ["Node a0: location-ip-left-out"]);
     }
+  });
+
+  it("are not lost to an older Peer that has no tunnel", () => {
+    const peers = [created(2019, laptopPeer({ publicKey: K1, allowedIPs: ["192.168.7.0/24"] }))];
+    const planned = onA1(cluster(undefined, listing("192.168.7.0/24")), peers);
+    assert.deepEqual(allowedIPs(planned), { [K3]: [...OF_B1, "192.168.7.0/24"] });
+    assert.deepEqual(problems(planned), ["Peer lap: duplicate-key"]);
+  });
+
+  it("that are equal and of the same age go to the last location, as on older agents", () => {
+    const nodes = cluster({ ...listing("192.168.7.0/24"), location: "Z" }, listing("192.168.7.0/24"));
+    const tied = nodes.map((object) =>
+      withAnnotations(created(2020, object), { [ANNOTATIONS.wireguardIP]: "" }),
+    );
+    const reversed = tied.map((object) =>
+      object.metadata.name === "a0" ? withAnnotations(object, { [ANNOTATIONS.location]: "0" }) : object,
+    );
+    assert.ok(allowedIPs(onA1(tied))[KN]?.includes("192.168.7.0/24"));
+    assert.ok(allowedIPs(onA1(reversed))[K3]?.includes("192.168.7.0/24"));
   });
 
   it("survive a newer Peer or node that overlaps them", () => {

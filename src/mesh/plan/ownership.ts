@@ -1,29 +1,33 @@
-/** Resolves the conflicts in a topology, so that every prefix and every public key has one owner. */
-import { hostPrefix, type Prefix } from "../../ip/index.ts";
-import { isOlder } from "../facts/seniority.ts";
+/**
+ * Gives every prefix and every public key one owner. Routes and allowed IPs are rendered from the winners.
+ *
+ * The decisions depend only on the objects, so that all hosts send an address to the same place:
+ * 1. A segment or Peer whose key belongs to another object gets no tunnel, and so claims nothing.
+ * 2. Of the claims for the same prefix, one wins.
+ * 3. Nested prefixes are all kept and the longest match wins, except where `resolveNesting` protects an incumbent.
+ */
+import type { Prefix } from "../../ip/index.ts";
+import { compareTenure, isOlder } from "../facts/seniority.ts";
 import { rulesFor } from "../kilo-compatibility.ts";
 import type { Problem } from "../problems.ts";
-import type { RouteOwner } from "../topology/routes.ts";
-import { hasTunnels, type Topology } from "../topology/topology.ts";
-import { type Claim, describeClaim, type Holder, peerClaims } from "./claims.ts";
+import { screenLocationIPs } from "../topology/allowed-location-ips.ts";
+import { type Claim, describeClaim, type Holder, lostClaimProblem, peerClaims } from "../topology/claims.ts";
+import { compareNames } from "../topology/order.ts";
+import type { Topology } from "../topology/topology.ts";
 import { type KeyOwnership, resolveKeyOwners } from "./keys.ts";
 import { resolveNesting } from "./nesting.ts";
 
-export { type Claim, describeClaim, type Holder, isSegment, nodeClaims } from "./claims.ts";
+export { type Claim, describeClaim, type Holder, isSegment, nodeClaims } from "../topology/claims.ts";
 
-export interface Ownership {
-  /** The winning claims: one per prefix, and none from a holder without a usable key. Omits probe addresses. */
+export interface Ownership extends KeyOwnership {
+  /** The winning claims, one per prefix. Omits probe addresses, and internal IPs that are not routed. */
   readonly claims: readonly Claim[];
-  isOwnedBy(prefix: Prefix, owner: RouteOwner): boolean;
-  /** Whether the prefix is reached through this holder's tunnel. */
-  isHeldBy(prefix: Prefix, holder: Holder): boolean;
+  /** The winning claims that are reached through this holder's tunnel. */
+  heldBy(holder: Holder): readonly Claim[];
   /** The winning claim for exactly this prefix. */
   claimOf(prefix: Prefix): Claim | undefined;
   /** Whether the prefix is ignored because it lies inside an incumbent's pod CIDR. */
   isInPodsOfIncumbent(prefix: Prefix): boolean;
-  /** See `KeyOwnership`. */
-  readonly hasUsableKey: KeyOwnership["hasUsableKey"];
-  readonly problems: readonly Problem[];
 }
 
 export interface OwnershipRules {
@@ -31,93 +35,123 @@ export interface OwnershipRules {
   readonly routeInternalIP: boolean;
 }
 
-/**
- * Gives each prefix to the first object that claims it: nodes, then Peers, each with the incumbent first. See
- * `outranks` for the exceptions. In a mixed mesh Peers come first, and the last by name wins.
- * @param claimed the result of `nodeClaims`
- */
+/** @param claimed the result of `nodeClaims` */
 export function resolveOwners(
   topology: Topology,
   claimed: readonly Claim[],
   rules: OwnershipRules,
 ): Ownership {
-  const keys = resolveKeyOwners(topology);
+  const { hasUsableKey, problems: keyProblems } = resolveKeyOwners(topology);
   const isRouted = ({ kind }: Claim): boolean => rules.routeInternalIP || kind !== "internal IP";
   const nodes = [...claimed.filter(isRouted), ...claimed.filter((claim) => !isRouted(claim))];
   const peers = peerClaims(topology);
   const { prefersNodesOverPeers, prefersIncumbents } = rulesFor(topology.mode);
-  const inOrder = prefersNodesOverPeers ? [...nodes, ...peers] : [...peers, ...nodes];
+  const screened = screenLocationIPs(
+    topology,
+    prefersNodesOverPeers ? nodes.concat(peers) : peers.concat(nodes),
+  );
+  const contending = screened.claims.filter(({ holder }) => hasUsableKey(holder));
+  const { owners, problems } = resolveDuplicates(contending, prefersIncumbents, isRouted);
 
-  const owners = new Map<string, Claim>();
-  const problems: Problem[] = [...keys.problems];
-  for (const claim of inOrder) {
-    if (!keys.hasUsableKey(claim.holder)) continue;
-    const owner = owners.get(claim.prefix.text);
-    if (owner === undefined) owners.set(claim.prefix.text, claim);
-    else if (!isSameOwner(owner.owner, claim.owner) && (isRouted(owner) || isRouted(claim))) {
-      const [winner, loser] = prefersIncumbents && outranks(claim, owner) ? [claim, owner] : [owner, claim];
-      owners.set(claim.prefix.text, winner);
-      problems.push(duplicateProblem(winner, loser));
-    }
-  }
-  const nesting = resolveNesting([...owners.values()].filter(isRouted), prefersIncumbents);
+  const nesting = resolveNesting([...owners.values()], prefersIncumbents);
   const inPods = new Set<string>();
   for (const [{ prefix }, outer] of nesting.displaced) {
     owners.delete(prefix.text);
     if (outer.kind === "pod CIDR") inPods.add(prefix.text);
   }
   // A location without a usable key is cut off from the others, but its nodes still reach each other.
-  for (const claim of topology.own && !keys.hasUsableKey(topology.own) ? nodes : [])
-    if (claim.holder === topology.own && !owners.has(claim.prefix.text)) owners.set(claim.prefix.text, claim);
-  const probes = probeClaims(topology);
-  const winningClaim = ({ text }: Prefix) => {
-    const claim = owners.get(text) ?? probes.get(text);
-    return claim !== undefined && isRouted(claim) ? claim : undefined;
-  };
-  return {
-    claims: [...owners.values()].filter(isRouted),
-    isOwnedBy: (prefix, owner) => isSameOwner(winningClaim(prefix)?.owner, owner),
-    isHeldBy: (prefix, holder) => winningClaim(prefix)?.holder === holder,
-    claimOf: winningClaim,
-    isInPodsOfIncumbent: ({ text }) => inPods.has(text),
-    hasUsableKey: keys.hasUsableKey,
-    problems: [...problems, ...nesting.problems],
-  };
-}
-
-/** Probe addresses carry no traffic of users, so they give way to every other claim. Followers ignore them. */
-function probeClaims(topology: Topology): ReadonlyMap<string, Claim> {
-  const claims = new Map<string, Claim>();
-  for (const holder of hasTunnels(topology) ? topology.segments : []) {
-    for (const { node, probeAddress } of holder.gateways) {
-      const prefix = hostPrefix(probeAddress);
-      const owner = { kind: "Node", name: node.name } as const;
-      claims.set(prefix.text, { prefix, kind: "tunnel address", owner, claimant: node, holder });
-    }
+  const { own } = topology;
+  for (const claim of own && !hasUsableKey(own) ? screened.claims : []) {
+    if (claim.holder === own && isRouted(claim) && !owners.has(claim.prefix.text))
+      owners.set(claim.prefix.text, claim);
   }
-  return claims;
+
+  const claims = [...owners.values()];
+  const byHolder = groupByHolder(claims);
+  return {
+    claims,
+    heldBy: (holder) => byHolder.get(holder) ?? [],
+    claimOf: ({ text }) => owners.get(text),
+    isInPodsOfIncumbent: ({ text }) => inPods.has(text),
+    hasUsableKey,
+    problems: [...keyProblems, ...screened.problems, ...problems, ...nesting.problems],
+  };
 }
 
 /**
- * Whether a claim wins against one that came before it. A tunnel address is the next hop of a whole segment.
- * A Peer keeps its address against a newer node, but can never reserve the pod CIDR of a future one.
+ * Maps the text of each prefix to the claim that wins it. A prefix is left out if its winner is not routed.
+ * @param claims in order of precedence
+ * @param hasExceptions see `yieldsToAny`
  */
-function outranks(claim: Claim, earlier: Claim): boolean {
-  if (claim.kind === "tunnel address") return true;
-  return (
-    claim.kind === "allowed IP" && earlier.kind === "internal IP" && isOlder(claim.claimant, earlier.claimant)
-  );
+function resolveDuplicates(
+  claims: readonly Claim[],
+  hasExceptions: boolean,
+  isRouted: (claim: Claim) => boolean,
+) {
+  const owners = new Map<string, Claim>();
+  const contested = new Map<Claim, Claim[]>();
+  for (const claim of claims) {
+    const first = owners.get(claim.prefix.text);
+    if (first === undefined) owners.set(claim.prefix.text, claim);
+    else if (contested.has(first)) contested.get(first)?.push(claim);
+    else contested.set(first, [first, claim]);
+  }
+  const problems: Problem[] = [];
+  for (const [first, rivals] of contested) {
+    const winner = (hasExceptions && rivals.find((claim) => !yieldsToAny(claim, rivals))) || first;
+    owners.set(winner.prefix.text, winner);
+    for (const loser of rivals) {
+      if (isConflict(winner, loser) && (isRouted(winner) || isRouted(loser)))
+        problems.push(duplicateProblem(winner, loser));
+    }
+  }
+  for (const winner of owners.values()) if (!isRouted(winner)) owners.delete(winner.prefix.text);
+  return { owners, problems };
 }
 
-/** Reported on the loser, unless the winner is a Peer that is not the incumbent. */
+/**
+ * The first claim for a prefix wins: those of nodes and then those of Peers, each with the incumbent first. These
+ * are the exceptions. The search starts at the end, where the Peers are.
+ */
+function yieldsToAny(claim: Claim, rivals: readonly Claim[]): boolean {
+  const yieldsTo = (rival: Claim): boolean => {
+    // It is the next hop of a whole segment.
+    if (rival.kind === "tunnel address") return rival !== claim;
+    // A Peer keeps its address against a newer node, but can never reserve the pod CIDR of a future one.
+    if (claim.kind === "internal IP")
+      return rival.kind === "allowed IP" && isOlder(rival.claimant, claim.claimant);
+    if (claim.kind !== "allowed-location-ip") return false;
+    if (rival.kind !== "allowed-location-ip") return !isOlder(claim.claimant, rival.claimant);
+    // Kilo and older agents give it to the last segment.
+    return (
+      compareTenure(rival.claimant, claim.claimant) === 0 && compareNames(claim.holder, rival.holder) < 0
+    );
+  };
+  return rivals.findLast(yieldsTo) !== undefined;
+}
+
+/** An object may have the same prefix twice, but an allowed-location-ip is then a mistake. */
+function isConflict(winner: Claim, loser: Claim): boolean {
+  return winner.claimant !== loser.claimant || (winner !== loser && loser.kind === "allowed-location-ip");
+}
+
+/** Reported on the loser, unless a node loses to a Peer that is newer, as it does in a mixed mesh. */
 function duplicateProblem(winner: Claim, loser: Claim): Problem {
+  const problem = lostClaimProblem(loser, `duplicates ${describeClaim(winner)}`);
   const isTakenByPeer =
-    loser.owner.kind === "Node" && winner.owner.kind === "Peer" && !isOlder(winner.claimant, loser.claimant);
-  const object = isTakenByPeer ? winner.owner : loser.owner;
-  const message = `${describeClaim(loser)} is ignored: it duplicates ${describeClaim(winner)}`;
-  return { object, reason: "duplicate-prefix", message };
+    winner.kind === "allowed IP" &&
+    loser.owner.kind === "Node" &&
+    loser.kind !== "allowed-location-ip" &&
+    !isOlder(winner.claimant, loser.claimant);
+  return isTakenByPeer ? { ...problem, object: winner.owner } : problem;
 }
 
-function isSameOwner(a: RouteOwner | undefined, b: RouteOwner): boolean {
-  return a?.kind === b.kind && a.name === b.name;
+function groupByHolder(claims: readonly Claim[]): Map<Holder, Claim[]> {
+  const groups = new Map<Holder, Claim[]>();
+  for (const claim of claims) {
+    const group = groups.get(claim.holder);
+    if (group === undefined) groups.set(claim.holder, [claim]);
+    else group.push(claim);
+  }
+  return groups;
 }

@@ -140,7 +140,7 @@ export function* planHostInSteps(input: PlanInput): Steps<Plan> {
   const underlay = new Underlay(topology, input.own, detouredAddresses(extended, input), vicinity.own);
   yield;
   const candidates = withoutInternalEndpoints(
-    withoutPodRules(candidateRouting(topology, options, nextHops), followerIPs),
+    withoutPodRules(candidateRouting(topology, ownership.heldBy, options, nextHops), followerIPs),
     topology,
     input.own,
   );
@@ -330,7 +330,7 @@ function* resolveMeshInSteps(input: PlanInput) {
     ...sharedEndpoints(topology),
     ...endpointsInPods(topology, ownership.claims),
     ...peerOverlaps(ownership.claims, options.subnet),
-    ...subnetOverlaps(claimed, options),
+    ...subnetOverlaps(claimed, ownership, options),
   ];
   return { facts, options, topology, ownership, problems };
 }

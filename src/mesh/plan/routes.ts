@@ -1,6 +1,6 @@
 /**
- * Filters the topology's candidate routes down to those that the host installs. It drops routes that lost a
- * conflict or that the kernel would reject, and splits or drops those that would capture the underlay.
+ * Filters the routes to the winning claims down to those that this host can install. It drops those that the
+ * kernel would reject, and splits or drops those that would capture the underlay or the host's own addresses.
  */
 import {
   type Address,
@@ -8,14 +8,13 @@ import {
   containsPrefix,
   familyBits,
   isCatchAll,
-  networkOf,
   type Prefix,
   uniquePrefixes,
 } from "../../ip/index.ts";
 import { ruleKey } from "../changes/diff.ts";
 import { type Claimant, isOlder } from "../facts/seniority.ts";
 import type { Rule } from "../host-state.ts";
-import { MAIN_TABLE, RULE_PRIORITY } from "../names.ts";
+import { RULE_PRIORITY } from "../names.ts";
 import { nodeProblem, type Problem, type ProblemReason } from "../problems.ts";
 import type { CandidateRoute, CandidateRouting } from "../topology/routes.ts";
 import type { PlannedRoute } from "./handover.ts";
@@ -107,8 +106,7 @@ class RouteFilter {
   }
 
   add(candidate: CandidateRoute): void {
-    const destination = networkOf(candidate.destination);
-    if (this.#accepts(candidate, destination)) this.#install(candidate, destination);
+    if (this.#accepts(candidate)) this.#install(candidate, candidate.destination);
   }
 
   /** Routes the parts of the ranges that `add` held back, and returns the claims with those parts. */
@@ -147,14 +145,12 @@ class RouteFilter {
     this.routes.set(identity, towards ? { ...sourced, towards } : sourced);
   }
 
-  #accepts(candidate: CandidateRoute, destination: Prefix): boolean {
+  #accepts(candidate: CandidateRoute): boolean {
+    const { destination, claim } = candidate;
     if (candidate.gateway !== undefined && this.#ownAddresses.has(candidate.gateway.text)) {
       return this.#refuse(candidate, destination, gatewayIsOwn(destination, candidate.gateway));
     }
-    // Policy routes only carry traffic between this location's nodes, so other locations may reuse addresses.
-    if (candidate.table !== MAIN_TABLE) return !this.#ownership.isInPodsOfIncumbent(destination);
-    const claim = this.#ownership.claimOf(destination);
-    if (claim === undefined || !this.#ownership.isOwnedBy(destination, candidate.owner)) return false;
+    if (claim === undefined) return !this.#ownership.isInPodsOfIncumbent(destination);
     const isHost = destination.length === familyBits(destination.family);
     if (isHost && this.#ownAddresses.has(destination.base.text)) return false;
     if (isHost && isNodesOwnEndpoint(candidate, destination)) return false;

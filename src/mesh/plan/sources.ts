@@ -30,12 +30,12 @@ export interface SourceContext {
 export function reachedDirectly(
   { own, ownNode }: Topology,
   { routeInternalIP }: MeshOptions,
-  { isHeldBy }: Ownership,
+  { claimOf }: Ownership,
   segmentEndpoint: Address | undefined,
 ): Address[] {
   const internalIPs = (ownNode?.internalIPs ?? []).map(({ address }) => address);
   return internalIPs.filter((address) => {
-    const isOwn = own !== undefined && isHeldBy(hostPrefix(address), own);
+    const isOwn = own !== undefined && claimOf(hostPrefix(address))?.holder === own;
     return !routeInternalIP || !isOwn || segmentEndpoint?.text === address.text;
   });
 }

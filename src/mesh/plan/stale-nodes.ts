@@ -88,7 +88,9 @@ export function withStaleNodes(mesh: LiveMesh, input: PlanInput): ExtendedMesh {
       .map((node) => ({
         name: node.name,
         publicKey: node.publicKey,
-        addresses: node.hosts.filter((host) => ownership.isHeldBy(host, segment)).map(({ base }) => base),
+        addresses: node.hosts
+          .filter((host) => ownership.claimOf(host)?.holder === segment)
+          .map(({ base }) => base),
         isMember: !added.has(node.name),
         isReplacedLeader: node !== segment.leader && (node.holdsTunnelAddress || epochOf(node, input) > 0),
       })),
@@ -194,7 +196,7 @@ function segmentsThatAreDown(
     if (choice.endpoint && kept.belongsToOtherNode(hostPrefix(choice.endpoint.address))) return [];
     kept.assign(hostPrefix(tunnelAddress), leader);
     const allowedIPs = [...leader.podCIDRs, ...leader.hosts, hostPrefix(tunnelAddress)];
-    const segment = { ...draft, ...choice, allowedIPs, allowedLocationIPs: [], isUndiscovered: false };
+    const segment = { ...draft, ...choice, allowedIPs, isUndiscovered: false };
     return withFollowers(segment, groups.get(name) ?? [], kept);
   });
 }

@@ -3,16 +3,16 @@ import assert from "node:assert/strict";
 import test from "node:test";
 import { key, kiloFixture, node, twoLocations } from "../fixtures.test-kit.ts";
 import type { Encapsulation, Granularity, MeshOptions } from "../options.ts";
-import { candidateRouting } from "./routes.ts";
-import { routeTexts, ruleTexts, topologyOf } from "./topology.test-kit.ts";
+import { routeTexts, routingOf, ruleTexts, topologyOf } from "./topology.test-kit.ts";
 
 function routing(hostname: string, options: Partial<MeshOptions>) {
   const topology = topologyOf({ ...kiloFixture(), hostname, options });
   const { local = true, encapsulate = "never", compatibility = "none" } = options;
-  return candidateRouting(topology, { local, encapsulate, compatibility });
+  return routingOf(topology, { local, encapsulate, compatibility });
 }
 
-const PEERS = ["10.5.0.1/24", "10.5.0.2/24", "10.5.0.3/24"];
+/** Both Peers list this network, with different host bits. */
+const PEERS = ["10.5.0.0/24", "10.5.0.0/24"];
 
 /** Appends the same suffix to each destination. */
 function lines(destinations: readonly string[], tail: string): string[] {
@@ -163,7 +163,7 @@ test("crosssubnet encapsulates only towards gateways outside the node's network"
     node({ name: "other", ...near, internalIP: "10.9.1.3/24", podCIDR: "10.2.3.0/24", key: key(3) }),
   ];
   const topology = topologyOf({ nodes, hostname: "same" });
-  const candidates = candidateRouting(topology, {
+  const candidates = routingOf(topology, {
     local: true,
     encapsulate: "crosssubnet",
     compatibility: "none",
@@ -200,9 +200,9 @@ test("with Cilium, the gateway is the cni-compatibility-ip, or else the base of 
     },
   };
   const rules = { local: false, encapsulate: "always", compatibility: "cilium" } as const;
-  const through = candidateRouting(topologyOf({ nodes: [a, withCilium, c], hostname: "c" }), rules);
+  const through = routingOf(topologyOf({ nodes: [a, withCilium, c], hostname: "c" }), rules);
   assert.ok(routeTexts(through).includes("10.2.1.0/24 via 10.2.2.9 dev tunl onlink src 192.168.0.2"));
-  const without = candidateRouting(topologyOf({ nodes: [a, b, c], hostname: "c" }), rules);
+  const without = routingOf(topologyOf({ nodes: [a, b, c], hostname: "c" }), rules);
   assert.ok(routeTexts(without).includes("10.2.1.0/24 via 10.2.2.0 dev tunl onlink src 192.168.0.2"));
 });
 
@@ -234,10 +234,10 @@ test("a route never has a gateway or source of the other family", () => {
     }),
   ];
   const rules = { local: true, encapsulate: "never", compatibility: "none" } as const;
-  const leader = routeTexts(candidateRouting(topologyOf({ nodes, hostname: "a" }), rules));
+  const leader = routeTexts(routingOf(topologyOf({ nodes, hostname: "a" }), rules));
   assert.ok(leader.includes("fd00:2:2::/64 dev kilo"));
   assert.ok(leader.includes("10.2.2.0/24 via 10.4.0.2 dev kilo onlink src 10.9.0.1"));
-  const through = routeTexts(candidateRouting(topologyOf({ nodes, hostname: "c" }), rules));
+  const through = routeTexts(routingOf(topologyOf({ nodes, hostname: "c" }), rules));
   assert.deepEqual(
     through.filter((text) => text.startsWith("fd00")),
     [],
@@ -247,8 +247,7 @@ test("a route never has a gateway or source of the other family", () => {
 test("as in Kilo, only followers get a candidate route to an internal IP that is also an endpoint", () => {
   const nodes = twoLocations({ b1: { internalIP: "203.0.113.1/32" } });
   const rules = { local: false, encapsulate: "never", compatibility: "none" } as const;
-  const candidates = (hostname: string) =>
-    routeTexts(candidateRouting(topologyOf({ nodes, hostname }), rules));
+  const candidates = (hostname: string) => routeTexts(routingOf(topologyOf({ nodes, hostname }), rules));
   assert.deepEqual(candidates("a1"), ["10.244.2.0/24 via 10.4.0.2 dev kilo onlink src 10.0.1.1"]);
   assert.ok(candidates("a2").includes("203.0.113.1/32 via 10.0.1.1 dev priv onlink"));
 });

@@ -1,22 +1,15 @@
 /**
- * Generates the routes and policy rules that Kilo would install. These candidates still contain conflicts and
- * host bits, which `hostRouting` removes. `NextHops` adds routes for the family that Kilo leaves out.
+ * Renders claims as routes and policy rules, in the way that Kilo does. `hostRouting` then removes those that would
+ * harm this host. `NextHops` adds routes for the family that Kilo leaves out.
  */
-import {
-  type Address,
-  containsAddress,
-  type Family,
-  hostPrefix,
-  type InterfaceAddress,
-  type Prefix,
-} from "../../ip/index.ts";
+import { type Address, containsAddress, type Family, hostPrefix, type Prefix } from "../../ip/index.ts";
 import type { ReadyNode } from "../facts/readiness.ts";
 import type { LinkRole } from "../host-state.ts";
 import { rulesFor } from "../kilo-compatibility.ts";
-import { memoizeByIdentity } from "../memoize.ts";
 import { MAIN_TABLE, POLICY_TABLE } from "../names.ts";
 import { internalIPOf, nextHop, type OverlayOptions } from "../overlay/index.ts";
 import { type NextHop, NextHops, primaryIP } from "../overlay/next-hops.ts";
+import { type Claim, type Holder, probeClaims, type RouteOwner } from "./claims.ts";
 import { servingGateway } from "./serving.ts";
 import {
   hasTunnels,
@@ -32,26 +25,26 @@ interface LocationRules extends OverlayOptions {
   readonly local: boolean;
 }
 
-/** The object that a route's destination belongs to. */
-export interface RouteOwner {
-  readonly kind: "Node" | "Peer";
-  readonly name: string;
-}
+/** The winning claims of a segment or Peer. */
+type HeldBy = (holder: Holder) => readonly Claim[];
 
 export interface CandidateRoute {
-  readonly destination: InterfaceAddress;
+  readonly destination: Prefix;
   readonly link: LinkRole;
   readonly gateway?: Address | undefined;
   readonly outerSource?: Address | undefined;
   readonly source?: Address | undefined;
   readonly table: number;
   readonly owner: RouteOwner;
+  /** Undefined on a policy route. Those stay inside the location, so other locations may reuse their addresses. */
+  readonly claim?: Claim | undefined;
   /** The endpoint of the WireGuard tunnel that carries this route's traffic, if known. */
   readonly tunnelEndpoint?: Address | undefined;
   /** See `PlannedRoute`. Set only if this host's segment has standbys. */
   readonly towards?: Address | undefined;
 }
 
+type Hop = Pick<CandidateRoute, "link" | "gateway" | "outerSource">;
 type TunnelDetails = Pick<CandidateRoute, "tunnelEndpoint" | "towards">;
 
 export interface CandidateRule {
@@ -69,12 +62,13 @@ export interface CandidateRouting {
 /** Empty if this host is excluded from the mesh. */
 export function candidateRouting(
   topology: Topology,
+  heldBy: HeldBy,
   rules: LocationRules,
   nextHops = new NextHops(topology, rules),
 ): CandidateRouting {
   const { own, ownNode } = topology;
   if (own === undefined || ownNode === undefined) return { routes: [], rules: [] };
-  const router = new Router(topology, own, ownNode, rules, nextHops);
+  const router = new Router(topology, heldBy, own, ownNode, rules, nextHops);
   if (topology.leader) router.routeAsLeader();
   else router.routeThroughLeader();
   return router;
@@ -84,6 +78,7 @@ class Router implements CandidateRouting {
   readonly routes: CandidateRoute[] = [];
   readonly rules: CandidateRule[] = [];
   readonly #topology: Topology;
+  readonly #heldBy: HeldBy;
   readonly #own: Segment;
   readonly #node: ReadyNode;
   readonly #location: LocationRules;
@@ -94,12 +89,14 @@ class Router implements CandidateRouting {
 
   constructor(
     topology: Topology,
+    heldBy: HeldBy,
     own: Segment,
     node: ReadyNode,
     location: LocationRules,
     nextHops: NextHops,
   ) {
     this.#topology = topology;
+    this.#heldBy = heldBy;
     this.#own = own;
     this.#node = node;
     this.#location = location;
@@ -112,13 +109,9 @@ class Router implements CandidateRouting {
   /** A follower or standby sends everything outside its segment to its leader. */
   routeThroughLeader(): void {
     for (const segment of this.#topology.segments) {
-      for (const { prefix, owner } of this.#subnetPrefixes(segment)) {
-        this.#addThroughLeader(toInterfaceAddress(prefix), owner, segment);
-      }
-      if (segment === this.#own) continue;
-      for (const { prefix, owner } of segmentPrefixes(segment)) {
-        this.#addThroughLeader(toInterfaceAddress(prefix), owner, segment);
-      }
+      const details = this.#detailsOf(segment);
+      for (const claim of [...this.#subnetClaims(segment), ...this.#claimsBehind(segment)])
+        this.#addInLocation(claim, this.#toLeader[claim.prefix.family], details);
     }
     this.#addPeers();
     if (this.#location.local) this.#addNeighbours();
@@ -130,16 +123,15 @@ class Router implements CandidateRouting {
     for (const segment of remoteSegments(this.#topology)) {
       // The device has no peer with its own key.
       if (segment.leader.publicKey === this.#node.publicKey) continue;
-      const tunnelEndpoint = segment.endpoint?.address;
-      const common = { tunnelEndpoint, ...this.#towards(segment) };
+      const details = this.#detailsOf(segment);
       // The link's connected route covers these. With routes of their own, a handover only replaces routes.
-      for (const { prefix, owner } of this.#isGateway ? this.#subnetPrefixes(segment) : []) {
-        const destination = toInterfaceAddress(prefix);
-        this.routes.push({ destination, link: "mesh", table: MAIN_TABLE, owner, ...common });
-      }
-      for (const { prefix, owner, isInternalIP } of segmentPrefixes(segment)) {
-        if (isInternalIP && tunnelEndpoint !== undefined && containsAddress(prefix, tunnelEndpoint)) continue;
-        this.#addWireGuardRoute(toInterfaceAddress(prefix), owner, segment.tunnelAddress, common);
+      for (const claim of this.#isGateway ? this.#subnetClaims(segment) : [])
+        this.#add(claim, { link: "mesh" }, undefined, details);
+      const { tunnelEndpoint } = details;
+      for (const claim of this.#claimsBehind(segment)) {
+        if (claim.kind === "internal IP" && tunnelEndpoint && containsAddress(claim.prefix, tunnelEndpoint))
+          continue;
+        this.#addWireGuardRoute(claim, segment.tunnelAddress, details);
       }
     }
     this.#addPeers();
@@ -150,42 +142,36 @@ class Router implements CandidateRouting {
   }
 
   /** A segment's tunnel address. Gateways also probe the gateways of other segments through their leader. */
-  #subnetPrefixes(segment: Segment): Omit<OwnedPrefix, "isInternalIP">[] {
-    const probed = this.#isGateway && segment !== this.#own ? segment.gateways : [];
-    return [
-      { prefix: hostPrefix(segment.tunnelAddress), owner: nodeOwner(segment.leader) },
-      ...probed.map(({ node, probeAddress }) => ({
-        prefix: hostPrefix(probeAddress),
-        owner: nodeOwner(node),
-      })),
-    ];
+  #subnetClaims(segment: Segment): Claim[] {
+    const probed = this.#isGateway && segment !== this.#own ? probeClaims(segment) : [];
+    return [...this.#heldBy(segment).filter(isTunnelAddress), ...probed];
+  }
+
+  /** What is reached through another segment's tunnel address. */
+  #claimsBehind(segment: Segment): Claim[] {
+    return segment === this.#own ? [] : this.#heldBy(segment).filter((claim) => !isTunnelAddress(claim));
   }
 
   /** External Peers are routed directly to the mesh link of the gateway that serves them. */
   #addPeers(): void {
-    for (const { name, facts, allowedIPs, endpoint } of this.#topology.peers) {
-      const gateway = servingGateway(this.#own, facts);
-      const common = { tunnelEndpoint: endpoint?.address };
-      for (const allowedIP of allowedIPs) {
-        if (gateway === this.#node) this.#addWireGuardRoute(allowedIP, peerOwner(name), undefined, common);
-        else {
-          const hop = this.#nextHops.to(gateway, allowedIP.address.family);
-          this.#addInLocation(allowedIP, peerOwner(name), hop, common);
-        }
+    for (const peer of this.#topology.peers) {
+      const gateway = servingGateway(this.#own, peer.facts);
+      const details = { tunnelEndpoint: peer.endpoint?.address };
+      for (const claim of this.#heldBy(peer)) {
+        if (gateway === this.#node) this.#addWireGuardRoute(claim, undefined, details);
+        else this.#addInLocation(claim, this.#nextHops.to(gateway, claim.prefix.family), details);
       }
     }
   }
 
   /** Routes the pod CIDRs of neighbours, and also their internal IPs if packets to them are encapsulated. */
   #addNeighbours(): void {
-    for (const node of this.#neighbours()) {
-      for (const prefix of node.podCIDRs) {
-        this.#addInLocation(
-          toInterfaceAddress(prefix),
-          nodeOwner(node),
-          this.#nextHops.to(node, prefix.family),
-        );
-      }
+    const neighbours = new Map(this.#neighbours().map((node) => [node.name, node]));
+    for (const claim of nearSegments(this.#topology).flatMap(this.#heldBy)) {
+      const node = claim.kind === "pod CIDR" ? neighbours.get(claim.owner.name) : undefined;
+      if (node !== undefined) this.#addInLocation(claim, this.#nextHops.to(node, claim.prefix.family));
+    }
+    for (const node of neighbours.values()) {
       for (const { address } of node.internalIPs) {
         const hop = this.#nextHops.to(node, address.family);
         if (hop !== undefined && hop.link !== "private") this.#addEncapsulatedNode(node, address, hop);
@@ -208,10 +194,10 @@ class Router implements CandidateRouting {
 
   /** With `cross`, tunnel addresses in this location are reached over the local network, like their nodes. */
   #addNearTunnelAddresses(): void {
-    for (const { leader, tunnelAddress } of this.#nearSegments()) {
-      if (leader.internalIPs.length === 0) continue;
-      const destination = toInterfaceAddress(hostPrefix(tunnelAddress));
-      this.#addInLocation(destination, nodeOwner(leader), this.#nextHops.to(leader, tunnelAddress.family));
+    for (const segment of nearSegments(this.#topology)) {
+      if (segment === this.#own || segment.leader.internalIPs.length === 0) continue;
+      for (const claim of this.#heldBy(segment).filter(isTunnelAddress))
+        this.#addInLocation(claim, this.#nextHops.to(segment.leader, claim.prefix.family));
     }
   }
 
@@ -223,53 +209,47 @@ class Router implements CandidateRouting {
     if (this.#hasTunnels) this.rules.push({ to, inputLink: "mesh", table: POLICY_TABLE });
   }
 
-  #addPolicyRoute(node: ReadyNode, address: Address, hop: NextHop, source: Address | undefined): void {
-    const destination = toInterfaceAddress(hostPrefix(address));
-    this.routes.push({
-      destination,
-      ...hop,
-      source,
-      table: POLICY_TABLE,
-      owner: nodeOwner(node),
-    });
+  #addPolicyRoute({ name }: ReadyNode, address: Address, hop: NextHop, source: Address | undefined): void {
+    const owner = { kind: "Node", name } as const;
+    this.routes.push({ destination: hostPrefix(address), ...hop, source, table: POLICY_TABLE, owner });
   }
 
-  #addThroughLeader(destination: InterfaceAddress, owner: RouteOwner, segment: Segment): void {
-    const details = { tunnelEndpoint: segment.endpoint?.address, ...this.#towards(segment) };
-    this.#addInLocation(destination, owner, this.#toLeader[destination.address.family], details);
-  }
-
-  #towards({ tunnelAddress }: Segment): TunnelDetails | undefined {
-    return this.#own.gateways.length > 0 ? { towards: tunnelAddress } : undefined;
+  #detailsOf({ endpoint, tunnelAddress }: Segment): TunnelDetails {
+    const towards = this.#own.gateways.length > 0 ? tunnelAddress : undefined;
+    return { tunnelEndpoint: endpoint?.address, towards };
   }
 
   /** Skips a route that has no next hop, because no host on the link would answer for it. */
-  #addInLocation(
-    destination: InterfaceAddress,
-    owner: RouteOwner,
-    hop: NextHop | undefined,
-    details: TunnelDetails = { tunnelEndpoint: undefined },
-  ): void {
-    if (hop === undefined) return;
-    const source = hop.link === "tunnel" ? this.#source(4) : undefined;
-    this.routes.push({ destination, ...hop, source, table: MAIN_TABLE, owner, ...details });
+  #addInLocation(claim: Claim, hop: NextHop | undefined, details: TunnelDetails = {}): void {
+    if (hop !== undefined)
+      this.#add(claim, hop, hop.link === "tunnel" ? this.#source(4) : undefined, details);
   }
 
-  #addWireGuardRoute(
-    destination: InterfaceAddress,
-    owner: RouteOwner,
-    gateway: Address | undefined,
-    details: TunnelDetails,
+  #addWireGuardRoute(claim: Claim, nextHop: Address | undefined, details: TunnelDetails): void {
+    const { family } = claim.prefix;
+    const gateway = nextHop?.family === family ? nextHop : undefined;
+    this.#add(claim, { link: "mesh", gateway }, this.#source(family), details);
+  }
+
+  #add(
+    claim: Claim,
+    { link, gateway, outerSource }: Hop,
+    source: Address | undefined,
+    { tunnelEndpoint, towards }: TunnelDetails,
   ): void {
-    const { family } = destination.address;
+    const { prefix: destination, owner } = claim;
+    const table = MAIN_TABLE;
     this.routes.push({
       destination,
-      link: "mesh",
-      gateway: gateway?.family === family ? gateway : undefined,
-      source: this.#source(family),
-      table: MAIN_TABLE,
+      link,
+      gateway,
+      outerSource,
+      source,
+      table,
       owner,
-      ...details,
+      claim,
+      tunnelEndpoint,
+      towards,
     });
   }
 
@@ -280,54 +260,12 @@ class Router implements CandidateRouting {
     return members.filter((node) => node.internalIPs.length > 0 && primaryIP(node)?.text !== ownIP);
   }
 
-  #nearSegments(): Segment[] {
-    return nearSegments(this.#topology).filter((segment) => segment !== this.#own);
-  }
-
   /** The host's own packets use its internal IP as their source, rather than its tunnel address. */
   #source(family: Family): Address | undefined {
     return internalIPOf(this.#node, family);
   }
 }
 
-interface OwnedPrefix {
-  readonly prefix: Prefix;
-  readonly owner: RouteOwner;
-  readonly isInternalIP: boolean;
-}
-
-/** A segment's prefixes other than its tunnel address, each with the node that owns it. */
-const segmentPrefixes = memoizeByIdentity((segment: Segment): readonly OwnedPrefix[] => {
-  const members = segment.members.flatMap((node) => {
-    const owner = nodeOwner(node);
-    const pods = node.podCIDRs.map((prefix) => ({ prefix, owner, isInternalIP: false }));
-    const internal = node.hosts.map((prefix) => ({ prefix, owner, isInternalIP: true }));
-    return [...pods, ...internal];
-  });
-  const owners = locationIPOwners(segment);
-  const locationIPs = segment.allowedLocationIPs.map((prefix) => {
-    return { prefix, owner: nodeOwner(owners.get(prefix.text) ?? segment.leader), isInternalIP: false };
-  });
-  return [...members, ...locationIPs];
-});
-
-/** Maps the text of each allowed-location-ip to the first member that lists it. */
-export function locationIPOwners({ members }: Segment): Map<string, ReadyNode> {
-  const owners = new Map<string, ReadyNode>();
-  for (const node of members) {
-    for (const { text } of node.allowedLocationIPs) if (!owners.has(text)) owners.set(text, node);
-  }
-  return owners;
-}
-
-function nodeOwner({ name }: ReadyNode): RouteOwner {
-  return { kind: "Node", name };
-}
-
-function peerOwner(name: string): RouteOwner {
-  return { kind: "Peer", name };
-}
-
-function toInterfaceAddress({ base, length, text }: Prefix): InterfaceAddress {
-  return { address: base, length, text };
+function isTunnelAddress({ kind }: Claim): boolean {
+  return kind === "tunnel address";
 }

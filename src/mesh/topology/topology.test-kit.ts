@@ -10,7 +10,13 @@ import { POLICY_TABLE } from "../names.ts";
 import type { NodeObject, PeerObject } from "../objects.ts";
 import type { LearnedEndpoint, MeshOptions, Resolve } from "../options.ts";
 import { finish } from "../steps.ts";
-import type { CandidateRoute, CandidateRouting, CandidateRule } from "./routes.ts";
+import { nodeClaims, peerClaims } from "./claims.ts";
+import {
+  type CandidateRoute,
+  type CandidateRouting,
+  type CandidateRule,
+  candidateRouting,
+} from "./routes.ts";
 import { buildTopology, type Topology } from "./topology.ts";
 
 export interface TopologySketch {
@@ -44,6 +50,15 @@ export function topologyOf(sketch: TopologySketch): Topology {
     resolve: sketch.resolve ?? (() => undefined),
   });
   return finish(steps);
+}
+
+/** Renders every claim, as Kilo does, which resolves no conflicts. */
+export function routingOf(
+  topology: Topology,
+  rules: Parameters<typeof candidateRouting>[2],
+): CandidateRouting {
+  const claims = [...nodeClaims(topology), ...peerClaims({ ...topology, mode: "kilomesh" })];
+  return candidateRouting(topology, (holder) => claims.filter((claim) => claim.holder === holder), rules);
 }
 
 const DEVICES = { mesh: "kilo", private: "priv", tunnel: "tunl", vxlan: "vxlan" } as const;

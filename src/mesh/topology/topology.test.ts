@@ -19,7 +19,7 @@ import {
 } from "../fixtures.test-kit.ts";
 import type { NodeObject } from "../objects.ts";
 import type { Granularity } from "../options.ts";
-import { filterLocationIPs, type SegmentLocationIPs } from "./allowed-location-ips.ts";
+import { droppedByKilo, requestedLocationIPs, type SegmentLocationIPs } from "./allowed-location-ips.ts";
 import { tunnelAddress } from "./numbering.ts";
 import { compareBytes } from "./order.ts";
 import { topologyOf } from "./topology.test-kit.ts";
@@ -37,7 +37,7 @@ function summary(segment: Segment) {
     segment.leader.name,
     segment.tunnelAddress.text,
     texts(segment.allowedIPs).join(" "),
-    texts(segment.allowedLocationIPs).join(" "),
+    texts(requestedLocationIPs(segment.members)).join(" "),
   ];
 }
 
@@ -160,7 +160,10 @@ test("of overlapping allowed-location-ips, the last segment's is kept", () => {
       ownPrefixes: [prefix(`10.2.${i}.0/24`), hostPrefix(address(`192.168.0.${i + 1}`))],
       requested: list.map(prefix),
     }));
-    return filterLocationIPs(segments, []).kept.map(texts);
+    const dropped = new Set(
+      droppedByKilo(segments, []).map(({ segment, prefix }) => `${segment} ${prefix.text}`),
+    );
+    return lists.map((list, i) => list.filter((text) => !dropped.has(`s${i} ${text}`)));
   };
   assert.deepEqual(filter([ip(4)], [ip(5)], [ip(6), ip(7)]), [[ip(4)], [ip(5)], [ip(6), ip(7)]]);
   assert.deepEqual(filter([ip(4), ip(8)], [ip(5)], [ip(6), ip(7), ip(4)]), [
@@ -183,7 +186,7 @@ test("an allowed-location-ip is dropped if it starts inside a mesh prefix or ove
       },
     ];
     const taken = peers.map((text) => ({ peer: "p", prefix: prefix(text) }));
-    return filterLocationIPs(segments, taken).dropped.map(({ other }) => other);
+    return droppedByKilo(segments, taken).map(({ other }) => other);
   };
   assert.deepEqual(filter("192.168.0.0/24"), []);
   assert.deepEqual(filter("192.168.0.1/32"), ["192.168.0.1/32 of s"]);

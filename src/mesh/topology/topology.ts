@@ -9,7 +9,6 @@ import {
   hostPrefix,
   type InterfaceAddress,
   interfaceAddress,
-  networkOf,
   type Prefix,
 } from "../../ip/index.ts";
 import type { PublicKey, SocketEndpoint } from "../../wireguard/index.ts";
@@ -19,12 +18,6 @@ import type { ReadyNode, ReadyPeer } from "../facts/readiness.ts";
 import { type Mode, rulesFor } from "../kilo-compatibility.ts";
 import type { LearnedEndpoint, OwnHost } from "../options.ts";
 import { mapInSteps, type Steps } from "../steps.ts";
-import {
-  type DroppedLocationIP,
-  filterLocationIPs,
-  keepNestedLocationIPs,
-  requestedLocationIPs,
-} from "./allowed-location-ips.ts";
 import { findKeyDuplicates } from "./clones.ts";
 import {
   endpointChooser,
@@ -74,8 +67,6 @@ export interface Segment extends SegmentEndpoints {
   readonly tunnelAddress: Address;
   /** Each member's pod CIDRs and internal IPs, then the tunnel address. This must match Kilo's list. */
   readonly allowedIPs: readonly Prefix[];
-  /** Without conflicts, and sorted by text. */
-  readonly allowedLocationIPs: readonly Prefix[];
   /**
    * The leader has a keepalive, so it is presumed to be behind NAT, and its endpoint is not yet discovered.
    */
@@ -104,7 +95,6 @@ export interface Topology extends SegmentRules {
     /** The discovered or announced endpoint. If undefined, wait for the Peer's handshake. */
     readonly endpoint?: SocketEndpoint | undefined;
   })[];
-  readonly droppedLocationIPs: readonly DroppedLocationIP[];
   /** Segments for which the subnet has no address left. */
   readonly unnumbered: readonly string[];
 }
@@ -117,13 +107,10 @@ export function* buildTopology(input: TopologyInput): Steps<Topology> {
   yield;
   const numbered = yield* numberSegments(groups, input);
   yield;
-  const locationIPs = resolveLocationIPs(numbered, peers, input.mode);
   const names = new Set(numbered.map(({ name }) => name));
 
   const choose = endpointChooser(numbered, endpoints, input);
-  const segments = yield* mapInSteps(numbered, (draft, i) =>
-    completeSegment(draft, locationIPs.kept[i] ?? [], endpoints, choose(draft)),
-  );
+  const segments = yield* mapInSteps(numbered, (draft) => completeSegment(draft, endpoints, choose(draft)));
   const own = segments.find(({ members }) => members.some(({ name }) => name === input.hostname));
   const ownNode = own?.members.find(({ name }) => name === input.hostname);
   const leader = own !== undefined && own.leader === ownNode;
@@ -140,7 +127,6 @@ export function* buildTopology(input: TopologyInput): Steps<Topology> {
     wireguardIP: own && leader ? interfaceAddress(own.tunnelAddress, input.subnet.length) : undefined,
     peers: peers.map((peer) => ({ ...peer, endpoint: endpointOf(peer, endpoints) })),
     publishedEndpoints: endpoints.published,
-    droppedLocationIPs: locationIPs.dropped,
     unnumbered: [...groups.keys()].filter((name) => !names.has(name)),
   };
 }
@@ -218,41 +204,14 @@ function reservedPrefixes({ nodes, peers }: TopologyInput): Prefix[] {
   ];
 }
 
-function resolveLocationIPs(drafts: readonly Draft[], peers: readonly ExternalPeer[], mode: Mode) {
-  const hasNone = drafts.every(({ members }) =>
-    members.every((node) => node.allowedLocationIPs.length === 0),
-  );
-  if (hasNone) return { kept: [], dropped: [] };
-  if (rulesFor(mode).nestsLocationIPs)
-    return keepNestedLocationIPs(
-      drafts,
-      peers.map(({ facts }) => facts),
-    );
-  const segments = drafts.map(({ name, members, tunnelAddress }) => ({
-    name,
-    tunnelAddress,
-    ownPrefixes: members.flatMap(memberPrefixes),
-    requested: requestedLocationIPs(members),
-  }));
-  const taken = peers.flatMap(({ name, allowedIPs }) =>
-    allowedIPs.map((each) => ({ peer: name, prefix: networkOf(each) })),
-  );
-  return filterLocationIPs(segments, taken);
-}
-
 /**
  * The last segment built for each leader. Reusing an unchanged segment preserves its identity, on which the
- * per-segment caches of claims and route prefixes are keyed. This affects only speed, never the result.
+ * per-segment cache of claims is keyed. This affects only speed, never the result.
  */
 const lastSegmentByLeader = new WeakMap<ReadyNode, Segment>();
 
 /** Returns the previous object if nothing changed. The comparison must cover every field of `Segment`. */
-function completeSegment(
-  draft: Draft,
-  allowedLocationIPs: readonly Prefix[],
-  endpoints: EndpointSelector,
-  choice: SegmentEndpoints,
-): Segment {
+function completeSegment(draft: Draft, endpoints: EndpointSelector, choice: SegmentEndpoints): Segment {
   const { leader, members, tunnelAddress } = draft;
   const isUndiscovered = leader.persistentKeepalive > 0 && !endpoints.isDiscovered(leader.publicKey);
   const last = lastSegmentByLeader.get(leader);
@@ -265,12 +224,11 @@ function completeSegment(
     last.elected === draft.elected &&
     sameGateways(last.gateways, draft.gateways) &&
     sameEndpoints(last, choice) &&
-    sameItems(last.members, members) &&
-    sameItems(last.allowedLocationIPs, allowedLocationIPs)
+    sameItems(last.members, members)
   )
     return last;
   const allowedIPs = [...members.flatMap(memberPrefixes), hostPrefix(tunnelAddress)];
-  const segment = { ...draft, allowedIPs, allowedLocationIPs, isUndiscovered, ...choice };
+  const segment = { ...draft, allowedIPs, isUndiscovered, ...choice };
   lastSegmentByLeader.set(leader, segment);
   return segment;
 }

@@ -126,6 +126,12 @@ export class TracedMesh {
     return peer && { kind: "peer", name, addresses };
   }
 
+  /** The allowed-location-ips that these segments have won. */
+  locationIPsOf(segments: readonly Segment[]): Prefix[] {
+    const claims = segments.flatMap(this.#mesh.ownership.heldBy);
+    return claims.filter(({ kind }) => kind === "allowed-location-ip").map(({ prefix }) => prefix);
+  }
+
   /** Finds the owner of an address by the longest prefix, also among objects that are not ready. */
   addressTerminal(address: Address): Terminal {
     const { ownership } = this.#mesh;

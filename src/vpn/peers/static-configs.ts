@@ -7,6 +7,7 @@ import {
   planHost,
   planPeer,
   type ReadyPeer,
+  requestedLocationIPs,
   resolveAsServed,
   resolveMesh,
   type Segment,
@@ -71,8 +72,8 @@ export function exportNode(input: PlanInput, name: string): ExportedPeer {
   const mesh = meshAsServed(input, []);
   const segment = findLeader(mesh, name);
   const { publicKey, persistentKeepalive, endpoints } = segment.leader;
-  const allowedIPs = uniquePrefixes(segment.allowedIPs).filter((prefix) =>
-    mesh.ownership.isHeldBy(prefix, segment),
+  const allowedIPs = uniquePrefixes(segment.allowedIPs).filter(
+    (prefix) => mesh.ownership.claimOf(prefix)?.holder === segment,
   );
   const members = new Set(segment.members.map((node) => node.name));
   return {
@@ -163,10 +164,10 @@ function inKiloOrder(peers: readonly PeerConfig[], mesh: Mesh): ConfigFilePeer[]
   const { topology, ownership } = mesh;
   const byKey = new Map(peers.map((peer) => [peer.publicKey, peer]));
   const owners = [
-    ...topology.segments.filter(ownership.hasUsableKey).map(({ leader, allowedIPs, allowedLocationIPs }) => ({
+    ...topology.segments.filter(ownership.hasUsableKey).map(({ leader, allowedIPs, members }) => ({
       publicKey: leader.publicKey,
       endpoint: leader.endpoints[0],
-      allowedIPs: [...allowedIPs, ...allowedLocationIPs],
+      allowedIPs: [...allowedIPs, ...requestedLocationIPs(members)],
     })),
     ...topology.peers.filter(ownership.hasUsableKey).map(({ facts }) => facts),
   ];

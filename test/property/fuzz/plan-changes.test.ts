@@ -170,10 +170,13 @@ const NO_CHANGE = diffHost(EMPTY_HOST, EMPTY_HOST, { now: NOW });
 /** Whether `prefix` lies in `range`, and the most specific listed prefix around it is a Peer's network wider than `range`. */
 function isPartWithin({ topology: { peers, segments } }: Plan, prefix: Prefix, range: Prefix): boolean {
   const networks = peers.flatMap(({ facts }) => facts.allowedIPs);
-  const ofSegments = segments.flatMap(({ members, tunnelAddress, allowedLocationIPs }) => [
+  const ofSegments = segments.flatMap(({ members, tunnelAddress }) => [
     hostPrefix(tunnelAddress),
-    ...allowedLocationIPs,
-    ...members.flatMap(({ podCIDRs, hosts }) => [...podCIDRs, ...hosts]),
+    ...members.flatMap(({ podCIDRs, hosts, allowedLocationIPs }) => [
+      ...podCIDRs,
+      ...hosts,
+      ...allowedLocationIPs,
+    ]),
   ]);
   const [closest] = [...networks, ...ofSegments]
     .filter((listed) => containsPrefix(listed, prefix))
@@ -202,7 +205,9 @@ function deviceChange(before: Plan, after: Plan): DeviceChange {
 
 /** Returns the allowed IPs that nodes lost, except allowed-location-ips, which yield to Peers as in Kilo. */
 function lostByNodes(before: Plan, after: Plan): string[] {
-  const locationIPs = before.topology.segments.flatMap(({ allowedLocationIPs }) => allowedLocationIPs);
+  const locationIPs = before.topology.segments
+    .flatMap(({ members }) => members)
+    .flatMap(({ allowedLocationIPs }) => allowedLocationIPs);
   // A segment that announces no tunnel address yet avoids those of Peers, which can move later segments too.
   const provisional = before.topology.segments
     .filter(({ members, tunnelAddress }) =>

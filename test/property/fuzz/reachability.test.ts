@@ -268,8 +268,9 @@ function isMisdirectedInLocationIP(plane: DataPlane, { hops }: Trace, to: Addres
         tunnelAddress.text === to.text && leader.publicKey === ownNode?.publicKey,
     );
     const isListedInCycle = others.some(
-      ({ leader, allowedLocationIPs }) =>
-        cycle.includes(leader.name) && allowedLocationIPs.some((prefix) => containsAddress(prefix, to)),
+      ({ leader, members }) =>
+        cycle.includes(leader.name) &&
+        members.flatMap((node) => node.allowedLocationIPs).some((prefix) => containsAddress(prefix, to)),
     );
     return (isWrongInternalIP || isSharedKey) && isListedInCycle;
   });

@@ -4,8 +4,12 @@ import { spawnSync } from "node:child_process";
 import { test } from "node:test";
 import { key, node, peer } from "../../../src/mesh/fixtures.test-kit.ts";
 import type { Encapsulation, Granularity } from "../../../src/mesh/options.ts";
-import { candidateRouting } from "../../../src/mesh/topology/routes.ts";
-import { routeTexts, ruleTexts, topologyOf } from "../../../src/mesh/topology/topology.test-kit.ts";
+import {
+  routeTexts,
+  routingOf,
+  ruleTexts,
+  topologyOf,
+} from "../../../src/mesh/topology/topology.test-kit.ts";
 
 const MODEL = "test/property/oracle/kilo-routing-model.py";
 /** Enough for every combination of options to occur dozens of times. */
@@ -82,7 +86,7 @@ function runPlanner({ nodes, peers, granularity, host, local, encapsulate }: Mod
     ),
     peers: peers.map(({ name, allowedIPs }, i) => peer(name, { publicKey: key(i + 100), allowedIPs })),
   });
-  const candidates = candidateRouting(topology, { local, encapsulate, compatibility: "none" });
+  const candidates = routingOf(topology, { local, encapsulate, compatibility: "none" });
   return { routes: routeTexts(candidates), rules: ruleTexts(candidates) };
 }
 
@@ -99,7 +103,7 @@ function randomCase(random: Random): ModelCase {
   const nodes = names.map((name, i) => randomNode(random, name, i));
   const peers = Array.from({ length: random(4) }, (_, i) => ({
     name: `p${i}`,
-    allowedIPs: [`10.5.${i}.1/24`, `10.6.0.${i}/32`],
+    allowedIPs: [`10.5.${i}.0/24`, `10.6.0.${i}/32`],
   }));
   return {
     nodes,

@@ -4,13 +4,19 @@ import type { ReadyNode, ReadyPeer } from "../facts/readiness.ts";
 import { compareSeniority } from "../facts/seniority.ts";
 import { rulesFor } from "../kilo-compatibility.ts";
 import { memoizeByIdentity } from "../memoize.ts";
-import { locationIPOwners, type RouteOwner } from "../topology/routes.ts";
-import type { ExternalPeer, Segment, Topology } from "../topology/topology.ts";
+import type { Problem } from "../problems.ts";
+import type { ExternalPeer, Segment, Topology } from "./topology.ts";
 
 export type ClaimKind = "pod CIDR" | "internal IP" | "tunnel address" | "allowed-location-ip" | "allowed IP";
 
 /** The remote end of a WireGuard tunnel: a segment or an external Peer. */
 export type Holder = Segment | ExternalPeer;
+
+/** The object that a prefix belongs to. */
+export interface RouteOwner {
+  readonly kind: "Node" | "Peer";
+  readonly name: string;
+}
 
 export interface Claim {
   readonly prefix: Prefix;
@@ -36,17 +42,9 @@ interface MemberClaims {
   readonly claims: readonly Claim[];
 }
 
-const claimsByMember = memoizeByIdentity((segment: Segment): readonly MemberClaims[] => {
-  const locationIPs = locationIPsByNode(segment);
-  return segment.members.map((node) => {
-    const owner: RouteOwner = { kind: "Node", name: node.name };
-    const claim = (kind: ClaimKind, prefix: Prefix): Claim => ({
-      prefix,
-      kind,
-      owner,
-      claimant: node,
-      holder: segment,
-    });
+const claimsByMember = memoizeByIdentity((segment: Segment): readonly MemberClaims[] =>
+  segment.members.map((node) => {
+    const claim = claimBy(node, segment);
     const reachable = node.hosts.filter(({ base }) => !isLocal(base));
     return {
       node,
@@ -54,11 +52,23 @@ const claimsByMember = memoizeByIdentity((segment: Segment): readonly MemberClai
         ...node.podCIDRs.map((prefix) => claim("pod CIDR", prefix)),
         ...reachable.map((prefix) => claim("internal IP", prefix)),
         ...(segment.leader === node ? [claim("tunnel address", hostPrefix(segment.tunnelAddress))] : []),
-        ...(locationIPs.get(node) ?? []).map((prefix) => claim("allowed-location-ip", prefix)),
+        ...node.allowedLocationIPs.map((prefix) => claim("allowed-location-ip", prefix)),
       ],
     };
-  });
-});
+  }),
+);
+
+/** The claims of a segment's probe addresses. They are assigned around all other prefixes, so they always win. */
+export function probeClaims(segment: Segment): Claim[] {
+  return segment.gateways.map(({ node, probeAddress }) =>
+    claimBy(node, segment)("tunnel address", hostPrefix(probeAddress)),
+  );
+}
+
+function claimBy(claimant: ReadyNode, holder: Segment): (kind: ClaimKind, prefix: Prefix) => Claim {
+  const owner: RouteOwner = { kind: "Node", name: claimant.name };
+  return (kind, prefix) => ({ prefix, kind, owner, claimant, holder });
+}
 
 /**
  * In order of precedence: incumbents first. In a mixed mesh the topology has already given each text to the first
@@ -86,16 +96,10 @@ export function describeClaim({ kind, prefix, owner }: Claim): string {
   return `${kind} ${prefix.text} of ${owner.kind} ${owner.name}`;
 }
 
-function locationIPsByNode(segment: Segment): Map<ReadyNode, Prefix[]> {
-  const byNode = new Map<ReadyNode, Prefix[]>();
-  const owners = locationIPOwners(segment);
-  for (const prefix of segment.allowedLocationIPs) {
-    const node = owners.get(prefix.text) ?? segment.leader;
-    const prefixes = byNode.get(node);
-    if (prefixes === undefined) byNode.set(node, [prefix]);
-    else prefixes.push(prefix);
-  }
-  return byNode;
+/** @param why completes "it", as in `duplicates pod CIDR 10.2.1.0/24 of Node a` */
+export function lostClaimProblem(claim: Claim, why: string): Problem {
+  const reason = claim.kind === "allowed-location-ip" ? "location-ip-left-out" : "duplicate-prefix";
+  return { object: claim.owner, reason, message: `${describeClaim(claim)} is ignored: it ${why}` };
 }
 
 export function isSegment(holder: Holder): holder is Segment {
