@@ -118,7 +118,8 @@ export const SET_NAMES = [
  * - `location_ips`: this location's allowed-location-ips. Packets to them are masqueraded.
  * - `location_nodes`: this location's nodes, which are never masqueraded towards `location_ips`.
  * - `remote_internal`: destinations that may be reached only through the mesh. These are the subnet, remote pod
- *   CIDRs and internal IPs, and the ranges of Peers and of other locations.
+ *   CIDRs and internal IPs, and the ranges of Peers and of other locations. It may include `neighbour_pods`, which
+ *   have their own rule.
  * - `absent_internal`: the internal IPs and networks among them that the mesh cannot reach now.
  */
 export type SetName = (typeof SET_NAMES)[number];

@@ -50,8 +50,11 @@ export function barrierChains(
   const ownLinks = [...new Set([links.mesh, VXLAN_LINK, "lo"])].map((name) => `"${name}"`);
   const checks = [
     rule(`oifname { ${ownLinks.join(", ")} } accept`, "own links"),
-    ...perFamily(({ to, via, notVia }) => [
-      astray(`${to("remote_internal")} ${notVia("gateway_hops")}`, "not to a gateway"),
+    ...perFamily(({ to, notTo, via, notVia }) => [
+      astray(
+        `${to("remote_internal")} ${notVia("gateway_hops")} ${notTo("neighbour_pods")}`,
+        "not to a gateway",
+      ),
       astray(to("absent_internal"), "no way through the mesh"),
       astray(`${to("neighbour_pods")} ${notVia("neighbour_hops")}`, "not to a neighbour"),
       // On a route without a gateway, the next hop is the destination. That also holds for `default dev ppp0`.
@@ -96,12 +99,13 @@ export function barrierChains(
   ];
 }
 
-type Matches = Record<"to" | "via" | "notVia", (set: AnySetName) => string>;
+type Matches = Record<"to" | "notTo" | "via" | "notVia", (set: AnySetName) => string>;
 
 function matchesFor(family: Family): Matches {
   const ip = IP_KEYWORD[family];
   return {
     to: (set) => `${ip} daddr @${kernelSetName(set, family)}`,
+    notTo: (set) => `${ip} daddr != @${kernelSetName(set, family)}`,
     via: (set) => `rt ${ip} nexthop @${kernelSetName(set, family)}`,
     notVia: (set) => `rt ${ip} nexthop != @${kernelSetName(set, family)}`,
   };

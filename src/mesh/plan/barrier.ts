@@ -47,10 +47,15 @@ export function planBarrier({ addresses, topology, vicinity, nextHops, own }: Ba
   const link = segment && (linkFor(4) ?? linkFor(6) ?? "private");
   const link6 =
     neighbourPods.concat(vicinity.own?.podCIDRs ?? []).some(({ family }) => family === 6) && linkFor(6);
+  // `kg plan` prints the neighbours' pods in `remote_internal` too, on every host that may be a follower.
+  const isSoleGateway = topology.leader && standbys.length === 0;
   const hasIPv6Hops = hopsTo([...gateways, ...neighbours], 4).some(({ family }) => family === 6);
   return {
     sets: {
-      remote_internal: addresses.select(isRemote),
+      remote_internal: mergePrefixes([
+        ...addresses.select(isRemote),
+        ...(isSoleGateway ? [] : neighbourPods),
+      ]),
       absent_internal: addresses.select(({ forwarded }) => forwarded === "blocked"),
       // An excluded host keeps the routes that it had, and no longer knows its gateways.
       gateway_hops: segment === undefined ? mergePrefixes(vicinity.nearIPs) : allHopsTo(gateways),

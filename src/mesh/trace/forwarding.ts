@@ -74,7 +74,9 @@ export function isStoppedByBarrier(
     address !== undefined && inSet(firewall.sets[name] ?? [], address);
   const hop = nextHop && nextHop.family !== destination.family ? destination : nextHop;
   const isAstray =
-    (has("remote_internal", destination) && !has("gateway_hops", hop)) ||
+    (has("remote_internal", destination) &&
+      !has("gateway_hops", hop) &&
+      !has("neighbour_pods", destination)) ||
     has("absent_internal", destination) ||
     (has("neighbour_pods", destination) && !has("neighbour_hops", hop)) ||
     (has("own_pods", destination) && (!has("own_pods", hop) || link !== undefined));

@@ -36,7 +36,7 @@ const hops = (...hosts: number[]) =>
 
 const FIREWALL = firewallWith(
   {
-    remote_internal: nets("remote", "node", "absent", "trial"),
+    remote_internal: nets("remote", "node", "absent", "trial", "neighbour"),
     absent_internal: nets("absent", "trial"),
     gateway_hops: hops(LEADER),
     neighbour_pods: nets("neighbour"),
