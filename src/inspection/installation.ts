@@ -2,9 +2,11 @@ import {
   CONFIG_MAPS,
   DAEMON_SETS,
   type DaemonSetObject,
+  type Fields,
   fieldsOf,
-  isForbidden,
+  ignoreUnreadable,
   isNotFound,
+  itemsOf,
   type KubeClient,
 } from "../kube/index.ts";
 import { ACCEPT_CONFIG_MAP, type Acceptance, type MeshOptions, readAcceptance } from "../mesh/index.ts";
@@ -50,10 +52,7 @@ export async function readInstallation(
 
 /** A user who may only read Nodes and Peers can still use most commands. */
 function ifVisible<T>(request: Promise<T>): Promise<T | undefined> {
-  return request.catch((error: unknown) => {
-    if (isNotFound(error) || isForbidden(error)) return undefined;
-    throw error;
-  });
+  return request.catch(ignoreUnreadable);
 }
 
 /** Without `--daemonset`, falls back to the only DaemonSet in any namespace that has Kilomesh's or Kilo's label. */
@@ -77,8 +76,13 @@ async function findDaemonSet(
   return found?.items.length === 1 ? found.items[0] : undefined;
 }
 
-function commandLineOf(daemonSet: DaemonSetObject | undefined): string[] {
-  const { containers } = fieldsOf(fieldsOf(fieldsOf(daemonSet?.spec).template).spec);
-  const { command, args } = fieldsOf(Array.isArray(containers) ? containers[0] : undefined);
-  return [command, args].flat().filter((arg) => typeof arg === "string");
+/** The spec of the pods of a DaemonSet or Deployment. */
+export function podSpecOf(workload: unknown): Fields {
+  return fieldsOf(fieldsOf(fieldsOf(fieldsOf(workload).spec).template).spec);
+}
+
+/** The command and the arguments of the first container of those pods. */
+export function commandLineOf(workload: unknown): string[] {
+  const { command, args } = fieldsOf(itemsOf(podSpecOf(workload).containers)[0]);
+  return [...itemsOf(command), ...itemsOf(args)].map(String);
 }

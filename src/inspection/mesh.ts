@@ -15,6 +15,7 @@ import {
   fieldsOf,
   isExpired,
   isNotFound,
+  itemsOf,
   type KubeClient,
   NODES,
   PEERS,
@@ -275,11 +276,12 @@ function checkInTime(node: RawObject): number | undefined {
 }
 
 function checkInEntry({ metadata }: RawObject) {
-  const { managedFields } = fieldsOf(metadata);
-  return (Array.isArray(managedFields) ? managedFields : []).map(fieldsOf).find(({ fieldsV1 }) => {
-    const annotations = fieldsOf(fieldsOf(fieldsV1)["f:metadata"])["f:annotations"];
-    return `f:${ANNOTATIONS.lastSeen}` in fieldsOf(annotations);
-  });
+  return itemsOf(fieldsOf(metadata).managedFields)
+    .map(fieldsOf)
+    .find(({ fieldsV1 }) => {
+      const annotations = fieldsOf(fieldsOf(fieldsV1)["f:metadata"])["f:annotations"];
+      return `f:${ANNOTATIONS.lastSeen}` in fieldsOf(annotations);
+    });
 }
 
 const CHECK_IN_FIELDS = { "f:metadata": { "f:annotations": { [`f:${ANNOTATIONS.lastSeen}`]: {} } } };

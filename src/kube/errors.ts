@@ -66,3 +66,13 @@ export function isConflict(error: unknown): boolean {
 export function isForbidden(error: unknown): boolean {
   return error instanceof StatusError && error.status === 403;
 }
+
+/** For `catch`: a missing object or resource becomes undefined. */
+export function ignoreNotFound(error: unknown): undefined {
+  if (!isNotFound(error)) throw error;
+}
+
+/** For `catch`, where the caller can do without an object that is missing or that it may not read. */
+export function ignoreUnreadable(error: unknown): undefined {
+  if (!isForbidden(error)) ignoreNotFound(error);
+}

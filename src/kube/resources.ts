@@ -145,3 +145,11 @@ export function operationPath(operation: Operation): string {
   const part = subresource === undefined ? "" : `/${subresource}`;
   return `${root}${scope}/${resource.plural}${object}${part}`;
 }
+
+export const WEBHOOK_CONFIGURATIONS: Resource = {
+  group: "admissionregistration.k8s.io",
+  version: "v1",
+  plural: "validatingwebhookconfigurations",
+  kind: "ValidatingWebhookConfiguration",
+  namespaced: false,
+};

@@ -1,8 +1,8 @@
 import { runClusterMesh } from "../../clustermesh/index.ts";
 import { defineCommand, VERSION } from "../framework/command.ts";
-import { booleanFlag, listenFlag } from "../framework/flag-types.ts";
+import { booleanFlag } from "../framework/flag-types.ts";
 import type { Flag } from "../framework/flags.ts";
-import { AGENT_FLAGS } from "./flags.ts";
+import { AGENT_FLAGS, ENDPOINT_FLAGS } from "./flags.ts";
 
 /** Flags of the kilo-clustermesh-operator that have no effect here. Its manifests must keep working. */
 const IGNORED = new Map<string, Flag<string>>([
@@ -29,18 +29,7 @@ export const clustermesh = defineCommand({
       default: true,
       help: "Write only while holding the Lease in $POD_NAMESPACE",
     }),
-    metricsAddress: listenFlag({
-      name: "metrics-bind-address",
-      default: ":8080",
-      off: ["0", ""],
-      help: "Address of the metrics endpoint (plain HTTP); 0 disables it",
-    }),
-    healthAddress: listenFlag({
-      name: "health-probe-bind-address",
-      default: ":8081",
-      off: ["0", ""],
-      help: "Address of /healthz and /readyz; 0 disables them",
-    }),
+    ...ENDPOINT_FLAGS,
     acceptNamespace: AGENT_FLAGS.acceptNamespace,
     logLevel: AGENT_FLAGS.logLevel,
     metricsSecure: booleanFlag({

@@ -228,6 +228,22 @@ export const AGENT_FLAGS = {
   }),
 } as const;
 
+/** The HTTP endpoints of the two controllers. */
+export const ENDPOINT_FLAGS = {
+  metricsAddress: listenFlag({
+    name: "metrics-bind-address",
+    default: ":8080",
+    off: ["0", ""],
+    help: "Address of the metrics endpoint (plain HTTP); 0 disables it",
+  }),
+  healthAddress: listenFlag({
+    name: "health-probe-bind-address",
+    default: ":8081",
+    off: ["0", ""],
+    help: "Address of /healthz and /readyz; 0 disables them",
+  }),
+} as const;
+
 export function meshOptions(values: FlagValues<typeof TOPOLOGY_FLAGS>): MeshOptions {
   return {
     subnet: values.subnet,

@@ -7,13 +7,12 @@ import {
   booleanFlag,
   choiceFlag,
   integerFlag,
-  listenFlag,
   parseDuration,
   prefixesFlag,
   stringFlag,
 } from "../framework/flag-types.ts";
 import { type Flag, type FlagValues, flagError } from "../framework/flags.ts";
-import { AGENT_FLAGS } from "./flags.ts";
+import { AGENT_FLAGS, ENDPOINT_FLAGS } from "./flags.ts";
 
 const LABEL = "[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?";
 const DNS_LABEL = new RegExp(`^${LABEL}$`);
@@ -180,18 +179,7 @@ export const FLAGS = {
     help: "Join the mesh, but do not change Cilium's objects in this cluster",
   }),
   ...CILIUM_FLAGS,
-  metricsAddress: listenFlag({
-    name: "metrics-bind-address",
-    default: ":8080",
-    off: ["0", ""],
-    help: "Address of the metrics endpoint (plain HTTP); 0 disables it",
-  }),
-  healthAddress: listenFlag({
-    name: "health-probe-bind-address",
-    default: ":8081",
-    off: ["0", ""],
-    help: "Address of /healthz and /readyz; 0 disables them",
-  }),
+  ...ENDPOINT_FLAGS,
   logLevel: AGENT_FLAGS.logLevel,
   // The original's flags that have no effect here.
   nodeName: {

@@ -1,9 +1,10 @@
 /** Checks an object against its schema, and explains the first mistake. */
 import type { Static, TSchema } from "typebox";
 import { Check, Errors } from "typebox/schema";
+import { isMapping } from "../../kube/index.ts";
 import { describeFalseSpace } from "../../kube/yaml/index.ts";
 import { InputError } from "../../runtime/index.ts";
-import { isMapping, type Warn } from "./documents.ts";
+import type { Warn } from "./documents.ts";
 import { findUnknownFields, type JsonSchema, shownKey } from "./unknown-fields.ts";
 
 /** Returns the fields of `value` that the schema lists. @throws InputError naming the origin and the field */

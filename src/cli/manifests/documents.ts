@@ -1,4 +1,6 @@
 /** Splits a stream of YAML or JSON into objects as kubectl does, and expands lists. */
+
+import { isMapping } from "../../kube/index.ts";
 import { describeFalseSpace, parseYaml, YamlError } from "../../kube/yaml/index.ts";
 import { InputError } from "../../runtime/index.ts";
 
@@ -121,8 +123,4 @@ function textHint(text: string): string {
   if (/^NAME(SPACE)? /.test(text)) return "; run kubectl get with -o yaml";
   const falseSpace = describeFalseSpace(text);
   return falseSpace === undefined ? "" : `; replace ${falseSpace} with a space`;
-}
-
-export function isMapping(value: unknown): value is Mapping {
-  return typeof value === "object" && value !== null && !Array.isArray(value);
 }

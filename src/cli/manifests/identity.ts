@@ -1,10 +1,11 @@
 /** Checks the kind, API version and name of an object, and rejects what the API server would reject. */
 import { CLUSTER_MESH_GROUP, CLUSTER_MESH_VERSION } from "../../clustermesh/index.ts";
+import { isMapping } from "../../kube/index.ts";
 import { describeFalseSpace } from "../../kube/yaml/index.ts";
 import { fold, nearestWord } from "../../mesh/facts/near-misses/index.ts";
 import { quoted } from "../../mesh/index.ts";
 import { InputError } from "../../runtime/index.ts";
-import { type Document, isMapping } from "./documents.ts";
+import type { Document } from "./documents.ts";
 
 const KILO_API = `${CLUSTER_MESH_GROUP}/${CLUSTER_MESH_VERSION}`;
 

@@ -5,6 +5,7 @@ import {
   type ClusterMeshObject,
   namespaceOf,
 } from "../../clustermesh/index.ts";
+import { isMapping } from "../../kube/index.ts";
 import { decodeText } from "../../kube/yaml/index.ts";
 import { nearestWord } from "../../mesh/facts/near-misses/index.ts";
 import {
@@ -18,7 +19,7 @@ import {
 import { InputError } from "../../runtime/index.ts";
 import type { Io } from "../framework/io.ts";
 import { decode } from "./decode.ts";
-import { type Document, isMapping, readDocuments, type Warn } from "./documents.ts";
+import { type Document, readDocuments, type Warn } from "./documents.ts";
 import { expandPaths, sourceName } from "./files.ts";
 import { checkName, qualifiedKind, withGeneratedName } from "./identity.ts";
 import { ClusterMeshManifest, ConfigMapManifest, NodeManifest, PeerManifest } from "./schemas.ts";

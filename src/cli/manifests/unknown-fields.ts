@@ -1,8 +1,9 @@
 /** Finds the fields of an object that its schema lacks, and guesses what was meant. */
+
+import { isMapping } from "../../kube/index.ts";
 import { describeFalseSpace } from "../../kube/yaml/index.ts";
 import { fold, nearestWord } from "../../mesh/facts/near-misses/index.ts";
 import { quoted } from "../../mesh/index.ts";
-import { isMapping } from "./documents.ts";
 
 export type UnknownFieldRules = {
   /**

@@ -1,5 +1,5 @@
 /** Reads a cluster's CoreDNS, and finds what it lacks to resolve imported Services. It changes nothing. */
-import { CONFIG_MAPS, isForbidden, isNotFound, type KubeClient } from "../../kube/index.ts";
+import { CONFIG_MAPS, ignoreUnreadable, type KubeClient } from "../../kube/index.ts";
 import { shellQuote } from "../../text/index.ts";
 import { CLUSTERSET_DOMAIN, SERVICE_IMPORTS } from "../services/api/names.ts";
 import { serviceAccountUser } from "./account.ts";
@@ -103,10 +103,6 @@ async function mayReadImports(client: KubeClient, name: string, signal?: AbortSi
     if (!(await client.create(ACCESS_REVIEWS, review, { signal })).status?.allowed) return false;
   }
   return true;
-}
-
-function ignoreUnreadable(error: unknown): undefined {
-  if (!isNotFound(error) && !isForbidden(error)) throw error;
 }
 
 /** In the order in which to fix them: the Corefile edit breaks cluster DNS if it comes before the others. */

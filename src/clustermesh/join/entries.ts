@@ -1,6 +1,6 @@
 /** Builds each cluster's entry in the ClusterMesh, and checks that the controller would accept the result. */
 import { overlaps, type Prefix, parsePrefix } from "../../ip/index.ts";
-import { PEERS } from "../../kube/index.ts";
+import { ignoreNotFound, PEERS } from "../../kube/index.ts";
 import type { ClusterEntry, ClusterMeshObject } from "../api/types.ts";
 import { meshIdOf, planClusters } from "../plan/index.ts";
 import { assertHasNetworksOf, hasNetworksOf } from "./context-checks.ts";
@@ -12,7 +12,6 @@ import {
   type NetworkKind,
   networksOfKind,
 } from "./networks.ts";
-import { ignoreNotFound } from "./resources.ts";
 import { secretName } from "./secrets.ts";
 
 /** The data key of the kubeconfig in a Secret. */

@@ -1,5 +1,6 @@
 /** Plans the steps that add clusters to a mesh. */
 
+import { ignoreNotFound } from "../../kube/index.ts";
 import { multilineError } from "../../runtime/index.ts";
 import { CLUSTER_MESHES } from "../api/crd.ts";
 import { CLUSTER_UID, REJOIN } from "../api/names.ts";
@@ -38,7 +39,7 @@ import {
   type MeshRef,
   patchMeshSpec,
 } from "./members.ts";
-import { ignoreNotFound, NAMESPACES } from "./resources.ts";
+import { NAMESPACES } from "./resources.ts";
 import { kubeconfigSecret, readMeshState, secretName } from "./secrets.ts";
 import { planServices, type ServicesInput, type ServicesPlan } from "./services.ts";
 import { applyStep, hasPolicies, policySteps } from "./steps.ts";

@@ -1,6 +1,13 @@
 /** Plans the steps that take clusters out of a mesh and remove everything that joining created. */
 
-import { type KubeClient, KubeError, PEERS, type RawObject, StatusError } from "../../kube/index.ts";
+import {
+  ignoreNotFound,
+  type KubeClient,
+  KubeError,
+  PEERS,
+  type RawObject,
+  StatusError,
+} from "../../kube/index.ts";
 import type { Clock } from "../../runtime/index.ts";
 import { shellQuote } from "../../text/index.ts";
 import { CLUSTER_MESHES } from "../api/crd.ts";
@@ -21,7 +28,6 @@ import {
   patchMeshSpec,
   retryConflicts,
 } from "./members.ts";
-import { ignoreNotFound } from "./resources.ts";
 import { kubeconfigSecret, type MeshState, readMeshState, secretName, usedSecrets } from "./secrets.ts";
 import { hasServicesGrant, importsRemovalStep, serviceRevocations } from "./service-removal.ts";
 import { Deadline, type Removal, removals } from "./steps.ts";

@@ -1,10 +1,16 @@
 /** The types and lookups that `join`, `leave` and `status` share. */
-import { type ClusterConfig, isConflict, type KubeClient, sameValue } from "../../kube/index.ts";
+import {
+  type ClusterConfig,
+  ignoreNotFound,
+  isConflict,
+  type KubeClient,
+  sameValue,
+} from "../../kube/index.ts";
 import { CLUSTER_MESHES } from "../api/crd.ts";
 import { SERVICES_BACKUP } from "../api/names.ts";
 import type { ClusterMeshObject, ClusterMeshSpec } from "../api/types.ts";
 import type { ManagedObject } from "./account.ts";
-import { ignoreNotFound, NAMESPACES } from "./resources.ts";
+import { NAMESPACES } from "./resources.ts";
 
 const MAX_PATCH_ATTEMPTS = 5;
 

@@ -2,7 +2,7 @@
 
 import { projectNode } from "../../api/index.ts";
 import { mergePrefixes, networkOf, type Prefix, parseInterfaceAddress, parsePrefix } from "../../ip/index.ts";
-import { isForbidden, isNotFound, type KubeClient, NODES } from "../../kube/index.ts";
+import { ignoreUnreadable, type KubeClient, NODES } from "../../kube/index.ts";
 import { ANNOTATIONS, annotationsOf, type NodeObject } from "../../mesh/index.ts";
 import { PODS, SERVICE_CIDRS } from "./resources.ts";
 
@@ -144,10 +144,5 @@ function commandLine(spec: unknown): string[] {
 
 /** A resource that is not served or not readable is skipped as a source. */
 async function itemsOrNone<T>(list: Promise<{ readonly items: readonly T[] }>): Promise<readonly T[]> {
-  try {
-    return (await list).items;
-  } catch (error) {
-    if (isNotFound(error) || isForbidden(error)) return [];
-    throw error;
-  }
+  return (await list.catch(ignoreUnreadable))?.items ?? [];
 }

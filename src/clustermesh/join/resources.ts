@@ -1,5 +1,5 @@
 /** API resources that only this folder uses. */
-import { isNotFound, type RawObject, type Resource } from "../../kube/index.ts";
+import type { RawObject, Resource } from "../../kube/index.ts";
 
 const RBAC = "rbac.authorization.k8s.io";
 const ADMISSION = "admissionregistration.k8s.io";
@@ -55,11 +55,4 @@ interface AccessReview extends RawObject {
 
 function v1<T extends RawObject = RawObject>(group: string, kind: string, plural: string): Resource<T> {
   return { group, version: "v1", plural, kind, namespaced: false };
-}
-
-/**
- * For `catch`. An API server responds with 404 for a missing object, and for a resource it does not serve.
- */
-export function ignoreNotFound(error: unknown): undefined {
-  if (!isNotFound(error)) throw error;
 }

@@ -3,6 +3,7 @@ import { type AccessRule, COREDNS_ACCESS, SERVICES_ACCESS } from "../../api/inde
 import {
   CUSTOM_RESOURCE_DEFINITIONS,
   type CustomResourceDefinition,
+  ignoreNotFound,
   type KubeObject,
 } from "../../kube/index.ts";
 import { CLUSTER_MESH_CRD } from "../api/crd.ts";
@@ -18,7 +19,7 @@ import {
 } from "./account.ts";
 import { type CoreDns, coreDnsProblems, DNS_NAMESPACE, type DnsProblem, readCoreDns } from "./coredns.ts";
 import { type ClusterContext, isMesh, JoinError, type MembershipStep } from "./members.ts";
-import { CLUSTER_ROLE_BINDINGS, CLUSTER_ROLES, ignoreNotFound } from "./resources.ts";
+import { CLUSTER_ROLE_BINDINGS, CLUSTER_ROLES } from "./resources.ts";
 import type { MeshState } from "./secrets.ts";
 import { type OwnEntry, SERVICES_ROLE, servicePolicyObjects } from "./service-policies.ts";
 import { applyStep, policySteps } from "./steps.ts";

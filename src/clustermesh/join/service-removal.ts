@@ -2,7 +2,7 @@
  * Ends the sharing of Services in a cluster: removes the imported objects, then the hub's role and policies.
  * The CRDs and CoreDNS's role stay, because cluster DNS may depend on them. So do the users' ServiceExports.
  */
-import { fieldsOf, type KubeClient, type Resource } from "../../kube/index.ts";
+import { fieldsOf, ignoreNotFound, type KubeClient, type Resource } from "../../kube/index.ts";
 import { CLUSTER_MESHES } from "../api/crd.ts";
 import { SERVICE_CLUSTERS } from "../api/names.ts";
 import {
@@ -17,7 +17,6 @@ import { planServiceRemoval, projectExport } from "../services/plan/index.ts";
 import { clusterList, idOfEntry, sharedClustersOf } from "../sync/inventory.ts";
 import type { HubAccount } from "./account.ts";
 import { type ClusterContext, type MembershipStep, type MeshRef, retryConflicts } from "./members.ts";
-import { ignoreNotFound } from "./resources.ts";
 import { serviceRoleObjects, servicesOwner } from "./service-grants.ts";
 import { servicePolicyObjects } from "./service-policies.ts";
 import { type Deadline, type Removal, removals } from "./steps.ts";

@@ -1,5 +1,5 @@
 /** The steps that apply or remove one object, and the deadline for steps that wait for the controller. */
-import { StatusError } from "../../kube/index.ts";
+import { ignoreNotFound, StatusError } from "../../kube/index.ts";
 import { type Clock, sleep } from "../../runtime/index.ts";
 import type { ManagedObject } from "./account.ts";
 import {
@@ -10,7 +10,7 @@ import {
   removeObject,
 } from "./managed-objects.ts";
 import type { ClusterContext, MembershipStep } from "./members.ts";
-import { ADMISSION_POLICIES, ignoreNotFound } from "./resources.ts";
+import { ADMISSION_POLICIES } from "./resources.ts";
 
 export function applyStep({ name, client }: ClusterContext, object: ManagedObject): MembershipStep {
   return {

@@ -7,6 +7,7 @@ import {
   type PodObject,
 } from "../../kube/index.ts";
 import { Semaphore, sleep, systemClock } from "../../runtime/index.ts";
+import { podSelection } from "./pods.ts";
 
 export interface AgentDaemonSet {
   readonly client: Pick<KubeClient, "get" | "list" | "patch">;
@@ -95,9 +96,8 @@ function pendingNodes(pods: readonly PodObject[], total = 0): readonly string[] 
 }
 
 async function listPods({ client, namespace, name }: AgentDaemonSet): Promise<readonly PodObject[]> {
-  const { spec } = await client.get(DAEMON_SETS, name, { namespace });
-  const labels = Object.entries(spec?.selector?.matchLabels ?? {}).map(([key, value]) => `${key}=${value}`);
-  return (await client.list(PODS, { namespace, labelSelector: labels.join(",") })).items;
+  const daemonSet = await client.get(DAEMON_SETS, name, { namespace });
+  return (await client.list(PODS, { ...podSelection(daemonSet), namespace })).items;
 }
 
 function nodeName({ spec, metadata }: PodObject): string {

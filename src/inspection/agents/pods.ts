@@ -45,7 +45,7 @@ export async function listAgentPods(
 ): Promise<AgentPods> {
   try {
     daemonSet ??= await client.get(DAEMON_SETS, flags.daemonSet, { namespace: flags.namespace, signal });
-    const selection = selectionOf(daemonSet);
+    const selection = podSelection(daemonSet);
     const { items } = await client.list(PODS, { ...selection, limit: PAGE_SIZE, signal });
     return byNode(items.flatMap((pod) => agentPod(pod, selection.namespace) ?? []));
   } catch (error) {
@@ -74,7 +74,7 @@ export async function watchAgentPods(
     }
     if (signal.aborted) return;
   }
-  const selection = selectionOf(daemonSet);
+  const selection = podSelection(daemonSet);
   const report = () => pods.synced && onChange(() => byNode([...pods.items().values()]));
   const pods = createReflector<AgentPod, PodObject>({
     client,
@@ -96,7 +96,8 @@ export async function watchAgentPods(
   await pods.stop();
 }
 
-function selectionOf({ metadata: { namespace = "" }, spec }: DaemonSetObject) {
+/** The namespace and labels of a DaemonSet's pods. */
+export function podSelection({ metadata: { namespace = "" }, spec }: DaemonSetObject) {
   const labels = Object.entries(spec?.selector?.matchLabels ?? {}).map(([key, value]) => `${key}=${value}`);
   return { namespace, labelSelector: labels.join(",") };
 }

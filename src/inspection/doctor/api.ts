@@ -8,11 +8,13 @@ import {
   fieldsOf,
   isForbidden,
   isNotFound,
+  itemsOf,
   type KubeClient,
   KubeError,
   type KubeObject,
   type RawObject,
   type Resource,
+  WEBHOOK_CONFIGURATIONS,
 } from "../../kube/index.ts";
 import { ACCEPT_CONFIG_MAP } from "../../mesh/index.ts";
 import type {
@@ -22,20 +24,13 @@ import type {
   MemberCluster,
   Permission,
 } from "../../status/doctor/index.ts";
+import { commandLineOf, podSpecOf } from "../installation.ts";
 
 const SUBJECT_ACCESS_REVIEWS: Resource = {
   group: "authorization.k8s.io",
   version: "v1",
   plural: "subjectaccessreviews",
   kind: "SubjectAccessReview",
-  namespaced: false,
-};
-
-const WEBHOOK_CONFIGURATIONS: Resource = {
-  group: "admissionregistration.k8s.io",
-  version: "v1",
-  plural: "validatingwebhookconfigurations",
-  kind: "ValidatingWebhookConfiguration",
   namespaced: false,
 };
 
@@ -87,7 +82,7 @@ export class ApiEvidence {
       async () => {
         const { items } = await this.#client.list(WEBHOOK_CONFIGURATIONS);
         return items.flatMap((configuration) => {
-          const lifetimes = listIn(configuration, "webhooks")
+          const lifetimes = itemsOf(fieldsOf(configuration).webhooks)
             .filter((webhook) => String(fieldsOf(webhook).name).endsWith(`.${CLUSTER_MESHES.group}`))
             .map((webhook) => String(fieldsOf(fieldsOf(webhook).clientConfig).caBundle ?? ""))
             .flatMap((bundle) =>
@@ -180,11 +175,9 @@ function lifetimeOf(credential: { certificate?: string | undefined; token?: stri
 
 /** Undefined if the agents have a kubeconfig, which may hold any identity. Their own reports cover that case. */
 function serviceAccountOf(daemonSet: DaemonSetObject | undefined) {
-  const pod = fieldsOf(fieldsOf(fieldsOf(daemonSet?.spec).template).spec);
-  const [agent] = listIn(pod, "containers");
-  const commandLine = [...listIn(agent, "command"), ...listIn(agent, "args")];
-  if (agent === undefined || commandLine.some((word) => /^--?kubeconfig\b/.test(String(word))))
-    return undefined;
+  const pod = podSpecOf(daemonSet);
+  const hasKubeconfig = commandLineOf(daemonSet).some((word) => /^--?kubeconfig\b/.test(word));
+  if (itemsOf(pod.containers).length === 0 || hasKubeconfig) return undefined;
   return {
     namespace: daemonSet?.metadata.namespace ?? "",
     name: String(pod.serviceAccountName ?? "default"),
@@ -210,9 +203,4 @@ function agentPermissions(acceptNamespace: string): ResourceAttributes[] {
       });
     }),
   );
-}
-
-function listIn(object: unknown, field: string): readonly unknown[] {
-  const value = fieldsOf(object)[field];
-  return Array.isArray(value) ? value : [];
 }

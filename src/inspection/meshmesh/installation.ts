@@ -4,8 +4,7 @@ import { gunzipSync } from "node:zlib";
 import {
   CONFIG_MAPS,
   type ConfigMapObject,
-  fieldsOf,
-  isNotFound,
+  ignoreNotFound,
   type KubeClient,
   type KubeObject,
   LEASES,
@@ -15,6 +14,7 @@ import {
 import { decodeText } from "../../kube/yaml/index.ts";
 import { type MeshStatus, NAME, STATUS } from "../../meshmesh/model/index.ts";
 import { InputError, systemClock } from "../../runtime/index.ts";
+import { commandLineOf } from "../installation.ts";
 
 export interface Installation {
   readonly client: KubeClient;
@@ -28,10 +28,7 @@ export function find<T extends KubeObject>(
   resource: Resource<T>,
   name: string,
 ): Promise<T | undefined> {
-  return client.get(resource, name, options).catch((error) => {
-    if (isNotFound(error)) return undefined;
-    throw error;
-  });
+  return client.get(resource, name, options).catch(ignoreNotFound);
 }
 
 /** Undefined if the chart is not installed, or its pod has never published a status. */
@@ -97,11 +94,7 @@ const DEPLOYMENTS: Resource = {
 /** The `--name=value` flags of the Deployment, which exist even if its pod never started. */
 export async function deployedFlags(installation: Installation): Promise<ReadonlyMap<string, string>> {
   const deployment = await find(installation, DEPLOYMENTS, NAME);
-  const { containers } = fieldsOf(fieldsOf(fieldsOf(fieldsOf(deployment).spec).template).spec);
-  const { args } = fieldsOf(Array.isArray(containers) ? containers[0] : undefined);
-  const matches = (Array.isArray(args) ? args : []).map((arg) =>
-    /^--?([a-z-]+)(?:=(.*))?$/.exec(String(arg)),
-  );
+  const matches = commandLineOf(deployment).map((arg) => /^--?([a-z-]+)(?:=(.*))?$/.exec(arg));
   return new Map(matches.flatMap((match) => (match?.[1] ? [[match[1], match[2] ?? "true"]] : [])));
 }
 

@@ -3,6 +3,7 @@ import { dirname, resolve } from "node:path";
 import { fileErrorReason } from "../../runtime/index.ts";
 import { ConfigError } from "../errors.ts";
 import type { Fields } from "../json.ts";
+import { isMapping } from "../json.ts";
 import { describeFalseSpace, parseYaml, YamlError } from "../yaml/index.ts";
 import { type ConfigHost, CredentialFile } from "./cluster-config.ts";
 import { MAX_CONFIG_BYTES, TOO_LARGE } from "./read-file.ts";
@@ -165,8 +166,4 @@ export class Section {
     if (!isMapping(fields)) throw this.malformed(`${field} is not a mapping`);
     return new Section(this.origin, `${this.where} ${field}`.trim(), fields);
   }
-}
-
-function isMapping(value: unknown): value is Fields {
-  return typeof value === "object" && value !== null && !Array.isArray(value);
 }

@@ -2,7 +2,7 @@
 
 import { type Clock, sleep, systemClock, withTimeout } from "../../runtime/index.ts";
 import type { KubeClient } from "../client/client.ts";
-import { isConflict, isNotFound } from "../errors.ts";
+import { ignoreNotFound, isConflict } from "../errors.ts";
 import type { LeaseObject } from "../objects.ts";
 import { LEASES } from "../resources.ts";
 import { ApiRetryPolicy } from "../retry.ts";
@@ -144,10 +144,7 @@ class LeaseElector implements Elector {
 
   async #read(signal: AbortSignal): Promise<void> {
     const { client, namespace, name, identity } = this.#options;
-    const lease = await client.get(LEASES, name, { namespace, signal }).catch((error: unknown) => {
-      if (isNotFound(error)) return undefined;
-      throw error;
-    });
+    const lease = await client.get(LEASES, name, { namespace, signal }).catch(ignoreNotFound);
     this.#observe(lease);
     if (lease !== undefined && this.#observed.holder !== identity) this.#renewed = undefined;
   }

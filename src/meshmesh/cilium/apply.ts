@@ -1,5 +1,11 @@
 /** Sends the writes of a plan, and batches those that restart pods. */
-import { isNotFound, type KubeClient, type RawObject, type Resource, sameValue } from "../../kube/index.ts";
+import {
+  ignoreNotFound,
+  type KubeClient,
+  type RawObject,
+  type Resource,
+  sameValue,
+} from "../../kube/index.ts";
 import type { Clock } from "../../runtime/index.ts";
 import { FIELD_MANAGER } from "../model/index.ts";
 import { RESOURCES, targetOf } from "./objects.ts";
@@ -22,9 +28,7 @@ export async function applyCilium(
   for (const { target } of writes) {
     if (versions.has(target.name)) continue;
     const resource: Resource = RESOURCES[target.kind];
-    const live = await client.get(resource, target.name, { namespace }).catch((error: unknown) => {
-      if (!isNotFound(error)) throw error;
-    });
+    const live = await client.get(resource, target.name, { namespace }).catch(ignoreNotFound);
     if (!live || !sameValue(targetOf(target.kind, live), target)) return [];
     versions.set(target.name, live.metadata.resourceVersion);
   }

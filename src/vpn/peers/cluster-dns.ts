@@ -1,6 +1,13 @@
 import { SERVICES } from "../../clustermesh/index.ts";
 import { type Address, parseAddress } from "../../ip/index.ts";
-import { CONFIG_MAPS, fieldsOf, isForbidden, isNotFound, type KubeClient } from "../../kube/index.ts";
+import {
+  CONFIG_MAPS,
+  fieldsOf,
+  ignoreUnreadable,
+  isForbidden,
+  isNotFound,
+  type KubeClient,
+} from "../../kube/index.ts";
 import { InputError } from "../../runtime/index.ts";
 import type { ClientDns } from "./client-config.ts";
 
@@ -39,11 +46,8 @@ async function readDnsServer(client: KubeClient): Promise<Address> {
 
 /** The first zone of the `kubernetes` plugin in CoreDNS's configuration. */
 async function readClusterDomain(client: KubeClient): Promise<string | undefined> {
-  try {
-    const { data } = await client.get(CONFIG_MAPS, "coredns", { namespace: DNS_NAMESPACE });
-    return /^\s*kubernetes[ \t]+([a-z0-9][a-z0-9.-]*[a-z0-9])\.?\s/m.exec(data?.Corefile ?? "")?.[1];
-  } catch (error) {
-    if (isNotFound(error) || isForbidden(error)) return undefined;
-    throw error;
-  }
+  const config = await client
+    .get(CONFIG_MAPS, "coredns", { namespace: DNS_NAMESPACE })
+    .catch(ignoreUnreadable);
+  return /^\s*kubernetes[ \t]+([a-z0-9][a-z0-9.-]*[a-z0-9])\.?\s/m.exec(config?.data?.Corefile ?? "")?.[1];
 }

@@ -1,7 +1,7 @@
 /** What `kgctl peer list` shows about each Peer. No I/O. */
 
 import { projectPeer } from "../../api/index.ts";
-import { fieldsOf, type RawObject } from "../../kube/index.ts";
+import { fieldsOf, itemsOf, type RawObject } from "../../kube/index.ts";
 import { CLUSTERMESH_LABELS, compareBytes, type PlanInput, peerFacts, planHost } from "../../mesh/index.ts";
 import { PEER_WARNINGS } from "../../status/index.ts";
 import { shellQuote } from "../../text/index.ts";
@@ -66,8 +66,7 @@ export function managerOf({ metadata: { labels = {} } }: RawObject): PeerManager
 }
 
 function reportedRejections({ status }: RawObject): string[] {
-  const { conditions } = fieldsOf(status);
-  return (Array.isArray(conditions) ? conditions : [])
+  return itemsOf(fieldsOf(status).conditions)
     .map(fieldsOf)
     .filter((condition) => condition.type === "Accepted" && condition.status === "False")
     .map(({ message }) => `the agents report: ${String(message)}`);

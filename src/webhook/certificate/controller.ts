@@ -15,22 +15,14 @@ import {
   type RawObject,
   type Reflector,
   type ReflectorStatus,
-  type Resource,
   SECRETS,
   type SecretObject,
+  WEBHOOK_CONFIGURATIONS,
 } from "../../kube/index.ts";
 import type { KeyPair } from "../../pki/index.ts";
 import { type Clock, systemClock, WorkQueue } from "../../runtime/index.ts";
 import { createWarnOnce, type Logger, type WarnOnce } from "../../telemetry/index.ts";
 import { type IssuedCertificate, issueCertificate, renewalReason, withAuthority } from "./issue.ts";
-
-const CONFIGURATIONS: Resource = {
-  group: "admissionregistration.k8s.io",
-  version: "v1",
-  plural: "validatingwebhookconfigurations",
-  kind: "ValidatingWebhookConfiguration",
-  namespaced: false,
-};
 
 /** How often the certificate's expiry is checked when nothing else triggers a reconcile. */
 const RESYNC_INTERVAL_MS = 10 * 60_000;
@@ -110,7 +102,7 @@ export class CertificateController {
     });
     this.#configuration = createReflector<readonly WebhookEntry[]>({
       ...watched,
-      resource: CONFIGURATIONS,
+      resource: WEBHOOK_CONFIGURATIONS,
       project: projectWebhooks,
       onStatus: (status) => this.#onWatchStatus("ValidatingWebhookConfiguration", status),
     });
@@ -192,7 +184,7 @@ export class CertificateController {
         : [{ name: webhook.name, clientConfig: { caBundle: base64(caBundle) } }];
     });
     if (changed.length === 0) return;
-    await client.patch(CONFIGURATIONS, name, { webhooks: changed }, { kind: "strategic" });
+    await client.patch(WEBHOOK_CONFIGURATIONS, name, { webhooks: changed }, { kind: "strategic" });
   }
 
   /** The first certificate is served immediately, because there is no older one to use meanwhile. */

@@ -1,5 +1,6 @@
 import {
   createReflector,
+  ignoreNotFound,
   isExpired,
   isNotFound,
   type KubeClient,
@@ -228,8 +229,6 @@ async function sendWrite(
     return client[write.verb](resource, name, write.body, { ...options, kind: "merge" });
   await client
     .delete(resource, name, { ...options, resourceVersion: write.resourceVersion })
-    .catch((error) => {
-      if (!isNotFound(error)) throw error;
-    });
+    .catch(ignoreNotFound);
   return undefined;
 }
