@@ -23,7 +23,10 @@ export const PROBE_TABLE = 1109;
 /** Routes that apply only to WireGuard's own packets, to and from standbys. */
 export const UNDERLAY_TABLE = 1110;
 
-/** Evaluated before the main table (32766) and after the low numbers that administrators usually choose. */
+/**
+ * Evaluated before the main table (32766) and after the low numbers that administrators usually choose. The rules
+ * move ahead of a foreign one only if it diverts mesh traffic.
+ */
 export const RULE_PRIORITY = 11070;
 
 /**
@@ -45,6 +48,9 @@ export const VXLAN_LINK = "kilo-vxlan";
 
 /** The same name as in Kilo, so that pods stay connected when kg replaces Kilo's agent. */
 export const POD_BRIDGE = "kube-bridge";
+
+/** The kinds of link by which another VPN is recognised. */
+export const VPN_KINDS: readonly string[] = ["wireguard", "tun", "xfrm", "vti", "vti6", "ovpn", "ovpn-dco"];
 
 /** The registered port of VXLAN-GPE. */
 export const VXLAN_PORT = 4790;

@@ -37,6 +37,10 @@ export const PROBLEM_REASONS = {
   "endpoint-hidden":
     "A node behind NAT announces a private endpoint, and no other node has discovered its public one yet.",
   "endpoint-shared": "Two nodes announce the same endpoint, so only one of them can be reached.",
+  "foreign-route":
+    "Another program's route on this host overrides the mesh's route to a node or its pods. That traffic does not take the mesh, and is normally dropped.",
+  "foreign-rule":
+    "Another program's policy rule on this host takes mesh traffic away from the main table, and the agent cannot bypass it. That traffic is dropped, unless another VPN carries it to a node.",
   "gateway-is-own":
     "A route is skipped because its gateway is an address of this host. Check for a duplicate internal IP or an overlap with the subnet.",
   "granularity-differs": "A node announces a different granularity than this host uses.",

@@ -5,7 +5,13 @@
  * every policy rule, destination NAT and mark has chosen their route.
  */
 import type { Family } from "../../ip/index.ts";
-import { type AnySetName, type Firewall, type PacketException, VXLAN_LINK } from "../../mesh/index.ts";
+import {
+  type AnySetName,
+  type Firewall,
+  type PacketException,
+  VPN_KINDS,
+  VXLAN_LINK,
+} from "../../mesh/index.ts";
 import {
   FILTER_PRIORITY,
   type FixedChain,
@@ -15,8 +21,6 @@ import {
   rule,
   type TableLinks,
 } from "./chain.ts";
-
-const VPN_KINDS = ["wireguard", "tun", "xfrm", "vti", "vti6", "ovpn", "ovpn-dco"];
 
 /** Linux 5.1 and later know both. */
 const VPN_MATCHES = [

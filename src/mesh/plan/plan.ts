@@ -24,6 +24,7 @@ import {
 } from "../topology/topology.ts";
 import { planAddresses } from "./address-table.ts";
 import { planBarrier } from "./barrier.ts";
+import { withBypasses } from "./bypass-rules.ts";
 import { routeCiliumTunnels } from "./cilium-routes.ts";
 import { type DeviceOptions, inboundOnlyPeers, planDevice } from "./device.ts";
 import {
@@ -41,6 +42,7 @@ import {
 import { planDualStack } from "./dual-stack.ts";
 import { type Blocked, blockPods, planUnreachable } from "./fail-closed.ts";
 import { planFirewall } from "./firewall.ts";
+import { overridingRoutes } from "./foreign-routing.ts";
 import { type ForwardedPacket, forwardedPackets } from "./forwarded.ts";
 import { meshAddresses, probeAddressProblems, probeRouting } from "./gateway.ts";
 import { type Handover, planHandover } from "./handover.ts";
@@ -220,19 +222,22 @@ export function* planHostInSteps(input: PlanInput): Steps<Plan> {
     { nextHops, asLeader, asFollower },
   );
   yield;
+  const rules = [
+    ...routing.rules,
+    ...cilium.rules,
+    ...guard.rules,
+    ...probe.rules,
+    ...vxlan.rules,
+    ...outer.rules,
+  ];
+  const policy = withBypasses({ own: input.own, nodes: facts.nodes, topology, routes, rules });
+  yield;
   const state: HostState = {
     mesh,
     tunnel,
     ...dualStack.state,
     routes,
-    rules: uniqueRules([
-      ...routing.rules,
-      ...cilium.rules,
-      ...guard.rules,
-      ...probe.rules,
-      ...vxlan.rules,
-      ...outer.rules,
-    ]),
+    rules: uniqueRules(policy.rules),
     firewall: planFirewall({
       ...host,
       ...routing,
@@ -266,6 +271,8 @@ export function* planHostInSteps(input: PlanInput): Steps<Plan> {
       ),
       ...localNetworks.problems(routing.claims, routing.routes),
       ...unreachable.problems,
+      ...policy.problems,
+      ...overridingRoutes(topology, routes, input.own.foreign),
       ...overlay.problems,
       ...fitted.problems,
       ...nameProblems(unresolved),

@@ -58,6 +58,12 @@ export const PROBLEM_FIXES: Readonly<Record<ProblemReason, Advice>> = {
   "endpoint-shared": warning(
     "For nodes behind the same router, forward a separate port to each and set `force-endpoint`, or set `persistent-keepalive` so that they initiate the handshakes.",
   ),
+  "foreign-route": error(
+    "Remove that route on the host, or stop the program that adds it from routing the mesh's addresses.",
+  ),
+  "foreign-rule": warning(
+    "Nothing, if no packet for the mesh matches the rule. Otherwise put `ip rule add to PREFIX lookup main` before it for the pod and node networks.",
+  ),
   "gateway-is-own": error(
     "Give each node a unique internal IP outside `--subnet`, with `force-internal-ip`.",
   ),
