@@ -108,13 +108,16 @@ describe("output and exit codes of the release", () => {
     return current.status;
   }
 
-  /** 36eba79 has no fallback route for the allowed-location-ip, and no firewall entry for the Peers' addresses. */
+  /**
+   * Neither release has a firewall entry for a Peer's network or an allowed-location-ip. 36eba79 also has none for the
+   * Peers' single addresses, and no fallback route for the allowed-location-ip.
+   */
   function withoutNewBlocks(json: string): unknown {
-    if (!IS_FIRST_RELEASE) return JSON.parse(json);
-    const isPeer = (text: string) => ["10.5.0.1/32", "10.244.1.5/32", "192.0.2.80/32"].includes(text);
+    const single = IS_FIRST_RELEASE ? ["10.5.0.1/32", "10.244.1.5/32", "192.0.2.80/32"] : [];
+    const isPeer = (text: string) => ["10.5.0.0/24", "192.168.178.3/32", ...single].includes(text);
     type Item = { kind?: string; destination?: string; set?: string; add?: string[] };
     const isNew = ({ kind, destination, set, add }: Item) =>
-      (kind === "unreachable" && destination === "192.168.178.3/32") ||
+      (IS_FIRST_RELEASE && kind === "unreachable" && destination === "192.168.178.3/32") ||
       (set === "remote_internal" && add?.every(isPeer));
     return JSON.parse(json, (key, value) =>
       Array.isArray(value)
