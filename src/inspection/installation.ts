@@ -1,3 +1,4 @@
+/** Finds the agents' DaemonSet, and reads their settings from it. */
 import {
   CONFIG_MAPS,
   DAEMON_SETS,
@@ -38,21 +39,17 @@ export interface Installation {
   readonly accepts: Acceptance | undefined;
 }
 
+/** Skips what the user may not read, because most commands need only the Nodes and Peers. */
 export async function readInstallation(
   client: KubeClient,
   selection: InstallationSelection,
 ): Promise<Installation> {
   const daemonSet = await findDaemonSet(client, selection);
   const settings = selection.parseAgentSettings(commandLineOf(daemonSet));
-  const list = await ifVisible(
-    client.get(CONFIG_MAPS, ACCEPT_CONFIG_MAP, { namespace: settings.acceptNamespace }),
-  );
+  const list = await client
+    .get(CONFIG_MAPS, ACCEPT_CONFIG_MAP, { namespace: settings.acceptNamespace })
+    .catch(ignoreUnreadable);
   return { daemonSet, settings, accepts: list && readAcceptance(list.data ?? {}).acceptance };
-}
-
-/** A user who may only read Nodes and Peers can still use most commands. */
-function ifVisible<T>(request: Promise<T>): Promise<T | undefined> {
-  return request.catch(ignoreUnreadable);
 }
 
 /** Without `--daemonset`, falls back to the only DaemonSet in any namespace that has Kilomesh's or Kilo's label. */
@@ -66,13 +63,13 @@ async function findDaemonSet(
       throw new InputError(`cannot use --daemonset: there is no DaemonSet ${namespace}/${daemonSet}`);
     throw error;
   });
-  const named = await ifVisible(request);
+  const named = await request.catch(ignoreUnreadable);
   if (named !== undefined || isDaemonSetGiven) return named;
   const labelSelector =
     "app.kubernetes.io/name in (kilomesh,kilo),app.kubernetes.io/component notin (tunnel)";
-  const found = await ifVisible(
-    client.list(DAEMON_SETS, { labelSelector, namespace: isNamespaceGiven ? namespace : undefined }),
-  );
+  const found = await client
+    .list(DAEMON_SETS, { labelSelector, namespace: isNamespaceGiven ? namespace : undefined })
+    .catch(ignoreUnreadable);
   return found?.items.length === 1 ? found.items[0] : undefined;
 }
 

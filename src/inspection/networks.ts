@@ -2,8 +2,7 @@
 import { discoverNetworks } from "../clustermesh/index.ts";
 import { hostPrefix, networkOf, type Prefix, parseAddress, parsePrefix } from "../ip/index.ts";
 import type { KubeClient } from "../kube/index.ts";
-import type { PlanInput } from "../mesh/index.ts";
-import { meshMode, nodeFacts } from "../mesh/index.ts";
+import { meshMode, nodeFacts, type PlanInput } from "../mesh/index.ts";
 
 export interface UsedNetwork {
   readonly prefix: Prefix;

@@ -2,8 +2,7 @@
 import { existsSync, readFileSync } from "node:fs";
 import { networkInterfaces } from "node:os";
 import { projectPeer } from "../api/index.ts";
-import type { MeshSnapshot } from "../inspection/index.ts";
-import { type MeshSelection, readNetworks, usedAs } from "../inspection/index.ts";
+import { type MeshSelection, type MeshSnapshot, readNetworks, usedAs } from "../inspection/index.ts";
 import { interfaceAddress, networkOf, type Prefix, parsePrefix } from "../ip/index.ts";
 import type { KubeClient, RawObject } from "../kube/index.ts";
 import { peerFacts } from "../mesh/index.ts";

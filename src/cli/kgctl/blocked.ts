@@ -1,3 +1,4 @@
+/** `kgctl blocked list` and `kgctl blocked release`. */
 import { Agents, type BlockedItem, listBlocked, requestRelease } from "../../inspection/agents/index.ts";
 import { NODES } from "../../kube/index.ts";
 import { ANNOTATIONS } from "../../mesh/index.ts";

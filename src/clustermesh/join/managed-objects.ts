@@ -1,6 +1,5 @@
 /** Applies and removes the objects of a join. An annotation names their owner, and others' are left alone. */
-import type { KubeClient, KubeObject } from "../../kube/index.ts";
-import { ignoreNotFound } from "../../kube/index.ts";
+import { ignoreNotFound, type KubeClient, type KubeObject } from "../../kube/index.ts";
 import { JOINED_BY } from "../api/names.ts";
 import type { ManagedObject } from "./account.ts";
 import { JoinError } from "./members.ts";

@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { Failover } from "./failover.ts";
-import { DEFAULT_FAILOVER_OPTIONS, type FailoverView, MAX_RECORDED_EPOCH, type Member } from "./types.ts";
+import { DEFAULT_FAILOVER_OPTIONS } from "./options.test-kit.ts";
+import { type FailoverView, MAX_RECORDED_EPOCH, type Member } from "./types.ts";
 
 function viewOf(
   changes: Record<string, Partial<Member>> = {},

@@ -59,8 +59,6 @@ export interface FailoverOptions {
   readonly holdMs: number;
 }
 
-export const DEFAULT_FAILOVER_OPTIONS: FailoverOptions = { timeoutMs: 500, holdMs: 30_000 };
-
 /** A claim as it is kept on disk. */
 export interface StoredClaim {
   readonly node: string;

@@ -1,11 +1,9 @@
 /** Gathers the evidence about a cluster that `diagnose` turns into findings. */
-import type { KubeClient } from "../../kube/index.ts";
-import { ConfigError, isForbidden, KubeError, StatusError } from "../../kube/index.ts";
+import { ConfigError, isForbidden, type KubeClient, KubeError, StatusError } from "../../kube/index.ts";
 import { systemClock as clock } from "../../runtime/index.ts";
 import type { Evidence, UnreadableMesh } from "../../status/doctor/index.ts";
 import { Agents } from "../agents/client.ts";
-import type { MeshSnapshot } from "../mesh.ts";
-import { type MeshSelection, NoPeerCrdError, readMesh } from "../mesh.ts";
+import { type MeshSelection, type MeshSnapshot, NoPeerCrdError, readMesh } from "../mesh.ts";
 import { type AgentClient, askAgents } from "./agents.ts";
 import { ApiEvidence, userCredentials } from "./api.ts";
 import { readServicesEvidence } from "./services.ts";

@@ -1,3 +1,4 @@
+/** Edits the gossip keys in one cluster's Secret, and refuses an edit that would cut off another cluster. */
 import { keyId, parseKeyring } from "../../gossip/wire/index.ts";
 import { isConflict, SECRETS, type SecretObject } from "../../kube/index.ts";
 import { type ClusterRecord, KEYRING, type MeshStatus } from "../../meshmesh/model/index.ts";

@@ -2,8 +2,7 @@
 import { dirname, resolve } from "node:path";
 import { fileErrorReason } from "../../runtime/index.ts";
 import { ConfigError } from "../errors.ts";
-import type { Fields } from "../json.ts";
-import { isMapping } from "../json.ts";
+import { type Fields, isMapping } from "../json.ts";
 import { describeFalseSpace, parseYaml, YamlError } from "../yaml/index.ts";
 import { type ConfigHost, CredentialFile } from "./cluster-config.ts";
 import { MAX_CONFIG_BYTES, TOO_LARGE } from "./read-file.ts";

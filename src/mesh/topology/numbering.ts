@@ -17,12 +17,17 @@ import { type Mode, rulesFor } from "../kilo-compatibility.ts";
 import { nodeProblem, type Problem } from "../problems.ts";
 import { compareNames } from "./order.ts";
 import { type SegmentRules, segmentName } from "./segments.ts";
-import type { Segment } from "./topology.ts";
 
 interface UnnumberedSegment {
   readonly name: string;
   readonly members: readonly ReadyNode[];
   readonly leader: ReadyNode;
+}
+
+interface NumberedSegment {
+  readonly members: readonly ReadyNode[];
+  readonly elected: ReadyNode;
+  readonly tunnelAddress: Address;
 }
 
 export interface NumberingInput extends SegmentRules {
@@ -170,7 +175,7 @@ const MAX_NODES_REPORTED = 10;
  */
 export function tunnelAddressProblems(topology: {
   readonly subnet: Prefix;
-  readonly segments: readonly Pick<Segment, "members" | "elected" | "tunnelAddress">[];
+  readonly segments: readonly NumberedSegment[];
 }): Problem[] {
   const { subnet, segments } = topology;
   const owners = new Map(segments.map(({ tunnelAddress, elected }) => [tunnelAddress.text, elected]));

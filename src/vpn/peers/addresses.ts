@@ -1,4 +1,4 @@
-/** Finds the addresses that are in use in a cluster, and the free ones in a pool. No I/O. */
+/** Chooses the pools of a new Peer, and finds their free addresses. No I/O. */
 import { projectPeer } from "../../api/index.ts";
 import { type UsedNetwork, usedAs } from "../../inspection/index.ts";
 import {

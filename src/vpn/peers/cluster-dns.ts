@@ -1,3 +1,4 @@
+/** Finds the cluster's DNS server and domain, for the configuration of a client. */
 import { SERVICES } from "../../clustermesh/index.ts";
 import { type Address, parseAddress } from "../../ip/index.ts";
 import {

@@ -3,8 +3,9 @@
  * and an uplink. As in WireGuard, a gateway sends a location's traffic to the node that it takes for the leader, and
  * accepts it from no other.
  */
+
+import { DEFAULT_FAILOVER_OPTIONS } from "../../../src/health/failover/options.test-kit.ts";
 import {
-  DEFAULT_FAILOVER_OPTIONS,
   Failover,
   type FailoverOptions,
   type FailoverView,

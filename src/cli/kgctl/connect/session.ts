@@ -1,3 +1,4 @@
+/** Turns the flags of `kgctl connect` into a session. */
 import { generateKey, publicKeyOf } from "../../../linux/index.ts";
 import { InputError } from "../../../runtime/index.ts";
 import { createLogger } from "../../../telemetry/index.ts";

@@ -1,3 +1,4 @@
+/** `kgctl doctor`: gathers evidence and prints its diagnosis. */
 import { inspectCluster } from "../../../inspection/doctor/index.ts";
 import {
   type DoctorReport,

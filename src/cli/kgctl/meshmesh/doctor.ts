@@ -1,3 +1,4 @@
+/** `kgctl meshmesh doctor`: gathers evidence and prints its diagnosis. */
 import { diagnose, gatherEvidence, type Report } from "../../../inspection/meshmesh/index.ts";
 import type { Problem } from "../../../meshmesh/model/index.ts";
 import { defineAction } from "../../framework/command.ts";

@@ -1,3 +1,4 @@
+/** The flags that the commands of `kgctl meshmesh` share, and those of the installed pod. */
 import type { Installation } from "../../../inspection/meshmesh/index.ts";
 import { type CiliumOptions, NAME } from "../../../meshmesh/model/index.ts";
 import { errorMessage, InputError } from "../../../runtime/index.ts";

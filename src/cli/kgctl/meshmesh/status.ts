@@ -1,8 +1,13 @@
 /** `kgctl meshmesh status`. */
 
 import { activePod, readStatus } from "../../../inspection/meshmesh/index.ts";
-import type { ClusterStatus, MeshStatus, Problem } from "../../../meshmesh/model/index.ts";
-import { endpointText, linkText } from "../../../meshmesh/model/index.ts";
+import {
+  type ClusterStatus,
+  endpointText,
+  linkText,
+  type MeshStatus,
+  type Problem,
+} from "../../../meshmesh/model/index.ts";
 import { InputError } from "../../../runtime/index.ts";
 import { defineAction } from "../../framework/command.ts";
 import { EXIT } from "../../framework/errors.ts";

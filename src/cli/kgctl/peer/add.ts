@@ -1,3 +1,4 @@
+/** `kgctl peer add`: generates a key, creates a Peer and delivers its configuration. */
 import { readMesh, readNetworks, usedAs } from "../../../inspection/index.ts";
 import { familyBits, type InterfaceAddress, interfaceAddress } from "../../../ip/index.ts";
 import type { KubeClient } from "../../../kube/index.ts";

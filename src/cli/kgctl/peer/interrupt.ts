@@ -1,3 +1,4 @@
+/** Lets a command that creates a Peer undo its changes when it is interrupted. */
 import { InputError } from "../../../runtime/index.ts";
 
 export const STOP_SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP"] as const;

@@ -1,3 +1,4 @@
+/** The flags and the operand of `kgctl service`. */
 import { UsageError } from "../../framework/errors.ts";
 import { booleanFlag, durationFlag, OUTPUT_FLAG, optionalFlag } from "../../framework/flag-types.ts";
 import { CLUSTER_FLAGS } from "../clients.ts";

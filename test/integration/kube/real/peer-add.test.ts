@@ -8,8 +8,7 @@ import { createKubeClient, type KubeClient, NODES, PEERS } from "../../../../src
 import { executeLocally } from "../../../../src/lab/hosts/command.ts";
 import { K1, key, prefix, twoLocations } from "../../../../src/mesh/fixtures.test-kit.ts";
 import { CLUSTERMESH_LABELS } from "../../../../src/mesh/index.ts";
-import type { PeerSummary } from "../../../../src/vpn/peers/index.ts";
-import { type PeerClient, registerPeer } from "../../../../src/vpn/peers/index.ts";
+import { type PeerClient, type PeerSummary, registerPeer } from "../../../../src/vpn/peers/index.ts";
 import { read } from "../../../repo/checks/sources.ts";
 import { configOf, kubeconfigOf, type RealServer, startServer } from "./servers.ts";
 
