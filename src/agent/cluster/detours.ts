@@ -4,12 +4,12 @@
  */
 import { type Detour, DetourSearch } from "../../health/index.ts";
 import type { Address } from "../../ip/index.ts";
-import type { EchoRequest, TcpConnection } from "../../linux/index.ts";
+import type { TcpConnection } from "../../linux/index.ts";
 import { type HostState, hostRoutesTo, type Plan, type StaleNode } from "../../mesh/index.ts";
 import { WorkQueue } from "../../runtime/index.ts";
 import { SESSION_SECONDS } from "../../wireguard/index.ts";
 import type { AgentDependencies } from "../dependencies.ts";
-import { throughOf } from "../probe/local-targets.ts";
+import { echoRequest, type Probe, throughOf } from "../probe/addressing.ts";
 
 /** A connection attempt that gets no answer stays in the socket table for longer than this. */
 const POLL_MS = 5_000;
@@ -17,7 +17,7 @@ const POLL_MS = 5_000;
 /** One lost packet is no reason to take another way. The second timeout expires 3 s after the first SYN. */
 const MIN_TIMEOUTS = 2;
 
-const ECHO = { size: 64, dontFragment: false, timeoutMs: 1_500 };
+const ECHO_TIMEOUT_MS = 1_500;
 
 /** A working watch delivers this node's check-in every 30 s. */
 const SILENT_MS = 45_000;
@@ -44,7 +44,7 @@ export class DetourWatch {
   #searches = new Map<string, Search>();
   #servers: readonly Address[] = [];
   /** The planned routes into the mesh for the stale nodes' addresses. */
-  #through = new Map<string, EchoRequest["through"]>();
+  #through = new Map<string, Probe["through"]>();
   #wasPolling = false;
   #hasReconciled = false;
 
@@ -173,10 +173,11 @@ export class DetourWatch {
   }
 
   /** Outside the mesh an echo would be unencrypted, and would prove nothing about the mesh. */
-  async #answers(target: Address): Promise<boolean> {
-    const through = this.#through.get(target.text);
+  async #answers(address: Address): Promise<boolean> {
+    const through = this.#through.get(address.text);
     if (through === undefined) return false;
-    return (await this.#deps.prober.echo({ target, through, ...ECHO })).kind === "reply";
+    const request = echoRequest({ path: "tunnel", address, through }, ECHO_TIMEOUT_MS);
+    return (await this.#deps.prober.echo(request)).kind === "reply";
   }
 
   /** Any packet counts: a WireGuard session survives a short outage, so the next handshake may be minutes away. */

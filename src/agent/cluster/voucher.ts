@@ -1,6 +1,5 @@
 /** Probes the neighbours whose agents are late, and vouches for those whose kernels answer. */
 import { LateAgents } from "../../health/index.ts";
-import type { Address } from "../../ip/index.ts";
 import type { PathProber } from "../../linux/index.ts";
 import {
   ANNOTATIONS,
@@ -19,6 +18,7 @@ import {
 } from "../../mesh/index.ts";
 import { type Clock, every } from "../../runtime/index.ts";
 import type { ObjectCache } from "../dependencies.ts";
+import { directProbe, echoRequest, type Probe } from "../probe/addressing.ts";
 
 const POLL_MS = 2_000;
 const PROBE_TIMEOUT_MS = 1_500;
@@ -42,11 +42,8 @@ export interface VoucherOptions {
 
 interface Predecessor {
   readonly node: ReadyNode;
-  /** The address that must answer. `forwarding` uses the standby's probes, and undefined rules out a vouch. */
-  readonly target: Address | "forwarding" | undefined;
-  readonly through?: "mesh" | undefined;
-  /** Whether the target is behind the node, which must be seen to forward. */
-  readonly isForwarded?: boolean | undefined;
+  /** What must be answered. `forwarding` uses the standby's probes, and undefined rules out a vouch. */
+  readonly target: Probe | "forwarding" | undefined;
 }
 
 /** @returns a function that stops it */
@@ -55,12 +52,12 @@ export function startVoucher(options: VoucherOptions): () => void {
   const agents = new LateAgents();
   let announced: string | undefined;
 
-  const probe = async ({ target, through, isForwarded }: Predecessor) => {
+  const probe = async ({ target }: Predecessor) => {
     if (target === undefined) return false;
     if (target === "forwarding") return options.leaderForwards();
-    const request = { target, through, isForwarded, timeoutMs: PROBE_TIMEOUT_MS };
+    const request = echoRequest(target, PROBE_TIMEOUT_MS);
     if (prober.whyUnavailable() !== undefined) return prober.connect({ ...request, port });
-    return (await prober.echo({ ...request, size: 64, dontFragment: false })).kind === "reply";
+    return (await prober.echo(request)).kind === "reply";
   };
 
   return every(clock, POLL_MS, () => {
@@ -104,7 +101,10 @@ export function startVoucher(options: VoucherOptions): () => void {
 const predecessorsOf = memoizeByIdentity((topology: Topology): Predecessor[][] => {
   const { own, ownNode, segments, hasFailover, leader } = topology;
   if (!hasFailover || own === undefined || ownNode === undefined) return [];
-  const onLan = (node: ReadyNode) => ({ node, target: node.internalIPs[0]?.address });
+  const onLan = (node: ReadyNode) => ({
+    node,
+    target: node.internalIPs[0] && directProbe(node.internalIPs[0].address),
+  });
   const hasOutside = segments.length > 1 || topology.peers.length > 0;
   const member = (node: ReadyNode): Predecessor => {
     if (own.gateways.length === 0 || !hasOutside) return onLan(node);
@@ -123,8 +123,11 @@ const predecessorsOf = memoizeByIdentity((topology: Topology): Predecessor[][] =
 
 function remoteLeader({ gateways, leader, tunnelAddress }: Segment): Predecessor {
   const standby = gateways.find(({ node }) => node !== leader)?.node;
-  const target = standby ? standby.internalIPs[0]?.address : tunnelAddress;
-  return { node: leader, target, through: "mesh", isForwarded: standby !== undefined };
+  const address = standby ? standby.internalIPs[0]?.address : tunnelAddress;
+  return {
+    node: leader,
+    target: address && { path: standby ? "forwarded" : "tunnel", address, through: "mesh" },
+  };
 }
 
 /** The items before one in a ring, nearest first. */

@@ -2,7 +2,7 @@
 import type { Probe } from "../../health/index.ts";
 import { type Address, addressAt, containsAddress, type Family } from "../../ip/index.ts";
 import { linkLocalOf, type Segment } from "../../mesh/index.ts";
-import { isPodAddress } from "../probe/local-targets.ts";
+import { isPodAddress } from "../probe/addressing.ts";
 import type { HostSummary } from "../status/plan-summary.ts";
 import type { MeshView, WitnessAddresses } from "./view.ts";
 

@@ -11,6 +11,7 @@ import {
 import { WorkQueue } from "../../runtime/index.ts";
 import type { AgentDependencies } from "../dependencies.ts";
 import type { AgentOptions } from "../options.ts";
+import { echoRequest } from "../probe/addressing.ts";
 
 const PROBE_TIMEOUT_MS = 1_000;
 const ROUND_INTERVAL_MS = 2_000;
@@ -20,9 +21,6 @@ const PROBES_PER_ROUND = 16;
 
 /** About 10 s, which gives a neighbour's agent the time to add its route for the answer. */
 const ROUNDS_BEFORE_REPORT = 4;
-
-/** A ping is small in either family, so that a path's MTU does not matter. */
-const PING = { size: 64, dontFragment: false };
 
 export class VxlanTrialRunner {
   readonly #options: AgentOptions;
@@ -95,9 +93,12 @@ export class VxlanTrialRunner {
   /** TCP serves hosts that filter ICMP, and agents that may not send it. Any port will do, as a reset counts. */
   async #isAnswered({ source, target }: VxlanProbe, signal: AbortSignal): Promise<boolean> {
     const { prober } = this.#deps;
-    const request = { source, target, through: VXLAN_LINK, timeoutMs: PROBE_TIMEOUT_MS } as const;
+    const request = echoRequest(
+      { path: "ipip", address: target, source, through: VXLAN_LINK },
+      PROBE_TIMEOUT_MS,
+    );
     const answers = await Promise.all([
-      prober.echo({ ...request, ...PING }, signal).then(({ kind }) => kind === "reply"),
+      prober.echo(request, signal).then(({ kind }) => kind === "reply"),
       prober.connect({ ...request, port: VXLAN_PORT }, signal),
     ]);
     return answers.includes(true);

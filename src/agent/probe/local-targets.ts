@@ -1,14 +1,7 @@
 /** Builds the probes that start in the location's own network: to next hops, and through the leader. Pure. */
-import {
-  type Address,
-  addressAt,
-  containsAddress,
-  type Family,
-  hostPrefix,
-  type Prefix,
-} from "../../ip/index.ts";
-import { MAIN_TABLE, type Plan, type Route, type Segment, VXLAN_LINK } from "../../mesh/index.ts";
-import type { ProbeTarget } from "./targets.ts";
+import { type Address, addressAt, type Family, hostPrefix, type Prefix } from "../../ip/index.ts";
+import { MAIN_TABLE, type Plan, type Route, type Segment } from "../../mesh/index.ts";
+import { directProbe, isPodAddress, type ProbeTarget, throughOf } from "./addressing.ts";
 
 type Member = Segment["leader"];
 
@@ -39,7 +32,7 @@ export function hopTargets(context: Context, node: Member): HopTargets[] {
   const { ownNode, localMtu } = context;
   const directs = node.internalIPs
     .filter(({ address }) => internalIP(ownNode, address.family))
-    .map(({ address }): ProbeTarget => ({ path: "direct", node: node.name, address, mtu: localMtu }));
+    .map(({ address }): ProbeTarget => ({ ...directProbe(address), node: node.name, mtu: localMtu }));
   const [first] = directs;
   if (first === undefined) return [];
   const families = new Set([first.address.family, ...node.podCIDRs.map(({ family }) => family)]);
@@ -132,18 +125,8 @@ function podAddress({ plan, addresses, ownNode }: Context, family: Family): Addr
   );
 }
 
-export function isPodAddress({ podCIDRs }: Member, address: Address): boolean {
-  return podCIDRs.some((pods) => containsAddress(pods, address));
-}
-
 function internalIP({ internalIPs }: Member, family: Family): Address | undefined {
   return internalIPs.find(({ address }) => address.family === family)?.address;
-}
-
-/** The kernel does not report the outer destination of a VXLAN route as its gateway. */
-export function throughOf({ link, gateway }: Route): ProbeTarget["through"] {
-  if (link === "mesh") return link;
-  return link === "vxlan" || gateway === undefined ? VXLAN_LINK : gateway;
 }
 
 function mtuOf({ plan: { state }, localMtu }: Context, { link }: Route): number {

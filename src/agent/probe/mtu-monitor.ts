@@ -4,7 +4,7 @@
  * fragments single packets, so probes pass, but rejects the batches in which wireguard-go sends bulk traffic.
  */
 import { setMaxListeners } from "node:events";
-import { type Address, containsPrefix, familyBits } from "../../ip/index.ts";
+import type { Address } from "../../ip/index.ts";
 import type { HostDriver, Prober } from "../../linux/index.ts";
 import { configuredMtu, innerMtu, type Route, routeMtu } from "../../mesh/index.ts";
 import type { Clock } from "../../runtime/index.ts";
@@ -13,9 +13,9 @@ import type { PeerStatus, PublicKey } from "../../wireguard/index.ts";
 import type { AgentOptions } from "../options.ts";
 import type { PlanSummary } from "../status/plan-summary.ts";
 import type { TunnelMonitor } from "../wireguard/tunnel-monitor.ts";
+import { echoRequest, singleAddress, tunnelProbe } from "./addressing.ts";
 import { searchMtu } from "./mtu-search.ts";
-import { echoRequest } from "./rounds.ts";
-import { tunnelAddress, tunnelProbe } from "./targets.ts";
+import { tunnelAddress } from "./targets.ts";
 import { type MtuCheck, TunnelMtus } from "./tunnel-mtus.ts";
 
 export interface MtuMonitorDependencies {
@@ -94,19 +94,15 @@ export class MtuMonitor {
     const allowed = () => Math.min(configured, this.#learned(plan, endpoint, port, linkMtu));
     const largest = allowed();
 
-    // A stale node or a Peer that roams has no planned probe, but is known to be online here. An address in the
-    // subnet is best, because an internal IP may be routed outside the mesh.
-    const hosts = peer.allowedIPs.filter(({ family, length }) => length === familyBits(family));
-    const address =
-      tunnelAddress(plan, peer.publicKey) ??
-      (hosts.find((each) => containsPrefix(topology.subnet, each)) ?? hosts[0])?.base;
+    // A stale node or a Peer that roams has no planned probe, but is known to be online here.
+    const address = tunnelAddress(plan, peer.publicKey) ?? singleAddress(peer, topology);
     const probe = this.#options.probePaths && address ? tunnelProbe(topology, address) : undefined;
     let probeBytes = 0;
     const measured =
       probe &&
       (await searchMtu(
         async (size, timeoutMs) => {
-          const outcome = await prober.echo(echoRequest(probe, size, timeoutMs), this.#stop.signal);
+          const outcome = await prober.echo(echoRequest(probe, timeoutMs, size), this.#stop.signal);
           if (outcome.kind !== "error") probeBytes += size;
           return outcome.kind === "reply" ? outcome.rttMs : undefined;
         },

@@ -8,7 +8,7 @@
  * in a row belong to the smaller size is less than one in two million.
  */
 import { MIN_MTU, PADDING } from "../../mesh/index.ts";
-import { SMALL_BYTES } from "./rounds.ts";
+import { SMALL_BYTES } from "./addressing.ts";
 
 const PROVEN_PER_VOLLEY = 4;
 const MIN_LARGER_PER_VOLLEY = 6;

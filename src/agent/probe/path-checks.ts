@@ -10,8 +10,9 @@ import {
 } from "../../status/index.ts";
 import { formatEndpoint, type PublicKey } from "../../wireguard/index.ts";
 import type { PlanSummary } from "../status/plan-summary.ts";
+import { type Probe, type ProbeTarget, tunnelProbe } from "./addressing.ts";
 import type { HopTargets } from "./local-targets.ts";
-import { type Probe, type ProbeTarget, tunnelAddress, tunnelProbe } from "./targets.ts";
+import { tunnelAddress } from "./targets.ts";
 
 /** Silent tunnels outside the fixed samples that are probed in one round. */
 const MAX_SUSPECTS = 16;

@@ -8,8 +8,8 @@ import type { Logger } from "../../telemetry/index.ts";
 import type { PeerStatus } from "../../wireguard/index.ts";
 import type { AgentMetrics } from "../status/metrics.ts";
 import type { TunnelMonitor } from "../wireguard/tunnel-monitor.ts";
+import { echoRequest } from "./addressing.ts";
 import { type Check, type CheckedPlan, type CheckResult, type KeyedPath, PathChecks } from "./path-checks.ts";
-import { echoRequest, SMALL_BYTES } from "./rounds.ts";
 
 /** Linux gives up on a neighbour after 3 s. Both timeouts together fit in one round. */
 const ECHO_TIMEOUT_MS = 3_500;
@@ -127,7 +127,7 @@ export class PathMonitor {
   async #probe({ probe, isPeer }: Check): Promise<CheckResult> {
     const { prober } = this.#deps;
     const { signal } = this.#stop;
-    const request = echoRequest(probe, SMALL_BYTES, ECHO_TIMEOUT_MS);
+    const request = echoRequest(probe, ECHO_TIMEOUT_MS);
     const router = probe.path === "direct" ? prober.gatewayTo(probe.address)?.text : undefined;
     const echo = await prober.echo(request, signal);
     const error = echo.kind === "error" ? echo : undefined;

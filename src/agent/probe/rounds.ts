@@ -1,11 +1,9 @@
 /** Runs the rounds of `POST /probe`. All paths are probed at once, so a round takes about two seconds. */
-import type { EchoOutcome, EchoRequest, Prober } from "../../linux/index.ts";
+import type { EchoOutcome, Prober } from "../../linux/index.ts";
 import { type Clock, sleep } from "../../runtime/index.ts";
 import type { EchoError, EchoSummary, ProbeReport, ProbeResult } from "../../status/index.ts";
-import type { Probe, ProbeTarget, ProbeTargets } from "./targets.ts";
-
-/** The size of `ping`'s default packet. */
-export const SMALL_BYTES = 84;
+import { echoRequest, type ProbeTarget, SMALL_BYTES } from "./addressing.ts";
+import type { ProbeTargets } from "./targets.ts";
 
 /**
  * The first packet on an idle tunnel waits for a handshake. Full packets can be lost once in each direction
@@ -121,17 +119,8 @@ export class ProbeRounds {
   }
 
   #echo(target: ProbeTarget, size: number, timeoutMs: number, signal?: AbortSignal) {
-    return this.#deps.prober.echo(echoRequest(target, size, timeoutMs), signal);
+    return this.#deps.prober.echo(echoRequest(target, timeoutMs, size), signal);
   }
-}
-
-export function echoRequest(
-  { path, address, source, through }: Probe,
-  size: number,
-  timeoutMs: number,
-): EchoRequest {
-  const isForwarded = path === "forwarded";
-  return { target: address, source, through, isForwarded, size, dontFragment: true, timeoutMs };
 }
 
 function summarize(size: number, outcomes: readonly EchoOutcome[]): EchoSummary {

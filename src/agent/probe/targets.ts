@@ -4,34 +4,15 @@ import {
   addressAt,
   containsAddress,
   createPrefixIndex,
-  familyBits,
   hostPrefix,
   isLocal,
   isPublic,
 } from "../../ip/index.ts";
-import type { EchoRequest } from "../../linux/index.ts";
 import type { Plan, Topology } from "../../mesh/index.ts";
-import type { ProbePath } from "../../status/index.ts";
 import type { PublicKey } from "../../wireguard/index.ts";
 import { standbyPeers } from "../wireguard/standby-peers.ts";
-import { forwardedTargets, type HopTargets, hopTargets, isPodAddress, routeTo } from "./local-targets.ts";
-
-export interface Probe {
-  readonly path: ProbePath;
-  readonly address: Address;
-  readonly source?: Address | undefined;
-  /** The planned link or gateway. The probe is not sent if the host would choose another. */
-  readonly through?: EchoRequest["through"];
-}
-
-export interface ProbeTarget extends Probe {
-  readonly node: string;
-  readonly via?: string | undefined;
-  /** The largest packet that the path should carry. */
-  readonly mtu: number;
-  /** Whether to let the other end of the tunnel send first. True at exactly one end. */
-  readonly yields?: boolean | undefined;
-}
+import { isPodAddress, type ProbeTarget, singleAddress, tunnelProbe } from "./addressing.ts";
+import { forwardedTargets, type HopTargets, hopTargets, routeTo } from "./local-targets.ts";
 
 export interface ProbeTargets {
   /** For a round on request. */
@@ -164,11 +145,6 @@ export function tunnelAddress(
   );
 }
 
-export function tunnelProbe({ wireguardIP }: Topology, address: Address): Probe {
-  const source = wireguardIP?.address.family === address.family ? wireguardIP.address : undefined;
-  return { path: "tunnel", address, source, through: "mesh" };
-}
-
 /**
  * The address need not answer, because WireGuard acknowledges any packet with a keepalive. It is one of the
  * Peer's single addresses, or else the first of a private network, so that no third party is pinged.
@@ -184,11 +160,13 @@ function peerAddresses({ topology, state }: Plan): Map<PublicKey, Address | unde
   const owners = createPrefixIndex(
     all.flatMap(({ publicKey, allowedIPs }) => allowedIPs.map((prefix) => [prefix, publicKey] as const)),
   );
-  const addressOf = ({ publicKey, allowedIPs }: (typeof all)[number]) =>
-    allowedIPs.find(({ family, length }) => length === familyBits(family))?.base ??
-    allowedIPs
+  const addressOf = (peer: (typeof all)[number]) =>
+    singleAddress(peer, topology) ??
+    peer.allowedIPs
       .flatMap((prefix) => (prefix.length >= MIN_PRIVATE_LENGTH && addressAt(prefix, 1)) || [])
-      .find((to) => !isPublic(to) && !isLocal(to) && owners.covering(hostPrefix(to))[0]?.[1] === publicKey);
+      .find(
+        (to) => !isPublic(to) && !isLocal(to) && owners.covering(hostPrefix(to))[0]?.[1] === peer.publicKey,
+      );
   return new Map(
     all.filter(({ publicKey }) => fixed.has(publicKey)).map((peer) => [peer.publicKey, addressOf(peer)]),
   );
