@@ -259,6 +259,7 @@ async function start(options: AgentOptions, version: string, log: Logger, resour
       prober,
       clock,
       topology: () => agent.topology,
+      privateLink: () => agent.planSummary?.host.privateLink,
       leaderForwards: () => failover?.leaderForwards ?? false,
       onChange: (tags) => agent.setVouches(tags),
     }),

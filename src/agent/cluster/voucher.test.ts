@@ -34,6 +34,7 @@ async function vouches(
     prober: { echo, connect: connect ?? (async () => false), whyUnavailable: () => connect && "no NET_RAW" },
     clock,
     topology: () => topology,
+    privateLink: () => "eth0",
     leaderForwards: () => leaderForwards,
     onChange: (tags) => {
       announced = tags;

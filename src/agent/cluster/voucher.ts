@@ -34,6 +34,8 @@ export interface VoucherOptions {
   readonly prober: Pick<PathProber, "echo" | "connect" | "whyUnavailable">;
   readonly clock: Clock;
   readonly topology: () => Topology | undefined;
+  /** The link with the internal IP. */
+  readonly privateLink: () => string | undefined;
   /** Whether this node is a standby whose probes through the leader are answered. */
   readonly leaderForwards: () => boolean;
   /** Receives the tags to announce, whenever they change. */
@@ -42,8 +44,11 @@ export interface VoucherOptions {
 
 interface Predecessor {
   readonly node: ReadyNode;
-  /** What must be answered. `forwarding` uses the standby's probes, and undefined rules out a vouch. */
-  readonly target: Probe | "forwarding" | undefined;
+  /**
+   * What must be answered. `lan` is a probe of the node's internal IP, `forwarding` uses the standby's probes, and
+   * undefined rules out a vouch.
+   */
+  readonly target: Probe | "lan" | "forwarding" | undefined;
 }
 
 /** @returns a function that stops it */
@@ -52,10 +57,13 @@ export function startVoucher(options: VoucherOptions): () => void {
   const agents = new LateAgents();
   let announced: string | undefined;
 
-  const probe = async ({ target }: Predecessor) => {
-    if (target === undefined) return false;
+  const probe = async ({ ownNode }: Topology, { node, target }: Predecessor) => {
     if (target === "forwarding") return options.leaderForwards();
-    const request = echoRequest(target, PROBE_TIMEOUT_MS);
+    const address = node.internalIPs[0]?.address;
+    const chosen =
+      target === "lan" ? ownNode && address && directProbe(ownNode, options.privateLink(), address) : target;
+    if (chosen === undefined) return false;
+    const request = echoRequest(chosen, PROBE_TIMEOUT_MS);
     if (prober.whyUnavailable() !== undefined) return prober.connect({ ...request, port });
     return (await prober.echo(request)).kind === "reply";
   };
@@ -77,7 +85,8 @@ export function startVoucher(options: VoucherOptions): () => void {
     const wasVouched = ({ tag }: { tag: string }) => agentInfoOf(own).vouches.includes(tag);
     const found = agents.update(rings, clock.elapsed(), clock.now(), wasVouched);
     const late = found.filter(({ name }, index) => found.findIndex((each) => each.name === name) === index);
-    for (const each of late) void probe(each).then((isAnswered) => agents.recordProbe(each.name, isAnswered));
+    for (const each of late)
+      void probe(topology, each).then((isAnswered) => agents.recordProbe(each.name, isAnswered));
 
     // A machine that has joined again under another name answers for its old Node, which must make way.
     const tags = late
@@ -101,10 +110,7 @@ export function startVoucher(options: VoucherOptions): () => void {
 const predecessorsOf = memoizeByIdentity((topology: Topology): Predecessor[][] => {
   const { own, ownNode, segments, hasFailover, leader } = topology;
   if (!hasFailover || own === undefined || ownNode === undefined) return [];
-  const onLan = (node: ReadyNode) => ({
-    node,
-    target: node.internalIPs[0] && directProbe(node.internalIPs[0].address),
-  });
+  const onLan = (node: ReadyNode): Predecessor => ({ node, target: "lan" });
   const hasOutside = segments.length > 1 || topology.peers.length > 0;
   const member = (node: ReadyNode): Predecessor => {
     if (own.gateways.length === 0 || !hasOutside) return onLan(node);

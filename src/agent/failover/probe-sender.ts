@@ -1,6 +1,6 @@
 /** Sends the probes that the failover logic asks for, and collects their answers. */
 import type { Probe } from "../../health/index.ts";
-import type { EchoSockets, PathProber, RouteChecker } from "../../linux/index.ts";
+import type { ConnectRequest, EchoSockets, PathProber, RouteChecker } from "../../linux/index.ts";
 import { VXLAN_LINK } from "../../mesh/index.ts";
 import type { Clock } from "../../runtime/index.ts";
 import type { HostSummary } from "../status/plan-summary.ts";
@@ -34,7 +34,8 @@ export class ProbeSender {
   send(probe: Probe, mesh: MeshView, host: HostSummary): boolean {
     const { echoes, prober, port, clock } = this.#options;
     const path = probePath(probe, mesh, host);
-    if (path === undefined || !this.#isRouted(path, mesh, host)) return false;
+    const through = path && this.#checkRoute(path, mesh, host);
+    if (path === undefined || through === undefined) return false;
     const { target, source } = path;
     if (probe.path !== "leader-tcp") {
       const result = echoes.send(probe.id, target, source);
@@ -43,7 +44,7 @@ export class ProbeSender {
     this.#connecting += 1;
     const isForwarded = path.through === "leader";
     void prober
-      .connect({ target, source, port, isForwarded, timeoutMs: CONNECT_TIMEOUT_MS })
+      .connect({ target, source, through, port, isForwarded, timeoutMs: CONNECT_TIMEOUT_MS })
       .then((isAnswered) => {
         this.#connecting -= 1;
         if (isAnswered) this.#connected.push({ id: probe.id, at: clock.elapsed() });
@@ -66,18 +67,19 @@ export class ProbeSender {
 
   /**
    * Asked before every probe. With its route missing, a probe would follow the default route, unencrypted, and
-   * its loss would be blamed on the leader.
+   * its loss would be blamed on the leader. Returns the route if it is the required one.
    */
-  #isRouted(
+  #checkRoute(
     { target, source, through }: ProbePath,
     { own }: MeshView,
-    { privateLink }: HostSummary,
-  ): boolean {
+    { privateLink: lan = "" }: HostSummary,
+  ): ConnectRequest["through"] | undefined {
     const { routes, meshLink } = this.#options;
     const route = routes.route(target, source);
-    if (through === "mesh") return routes.usesLink(route, meshLink);
-    if (through === "private") return routes.usesLink(route, privateLink ?? "");
+    if (through === "mesh") return routes.usesLink(route, meshLink) ? through : undefined;
+    if (through === "private") return routes.usesLink(route, lan) ? { lan } : undefined;
+    if (route.gateway && isNextHopTo(own.leader, route.gateway)) return route.gateway;
     // The kernel does not report the outer destination of a VXLAN route as its gateway.
-    return (route.gateway && isNextHopTo(own.leader, route.gateway)) || routes.usesLink(route, VXLAN_LINK);
+    return routes.usesLink(route, VXLAN_LINK) ? VXLAN_LINK : undefined;
   }
 }

@@ -2,7 +2,7 @@
  * The addresses of a probe, and the route that it must take. The path checks, doctor's rounds, MTU discovery,
  * vouching and detours all build their probes here, and the prober checks that route before each packet. Pure.
  */
-import { type Address, containsAddress, containsPrefix, familyBits } from "../../ip/index.ts";
+import { type Address, containsAddress, containsPrefix, familyBits, networkOf } from "../../ip/index.ts";
 import type { EchoRequest } from "../../linux/index.ts";
 import { type Route, type Segment, type Topology, VXLAN_LINK } from "../../mesh/index.ts";
 import type { ProbePath } from "../../status/index.ts";
@@ -36,9 +36,17 @@ export function tunnelProbe({ wireguardIP }: Topology, address: Address): Probe 
   return { path: "tunnel", address, source, through: "mesh" };
 }
 
-/** A plain probe of a neighbour's internal IP. */
-export function directProbe(address: Address): Probe {
-  return { path: "direct", address };
+/**
+ * A plain probe of a neighbour's internal IP. If the link to a shared network is down, the default route would
+ * carry the probe to the Internet. The way to another network is the host's own affair.
+ */
+export function directProbe(
+  ownNode: Segment["leader"],
+  privateLink: string | undefined,
+  address: Address,
+): Probe {
+  const isOnLan = ownNode.internalIPs.some((own) => containsAddress(networkOf(own), address));
+  return { path: "direct", address, through: isOnLan && privateLink ? { lan: privateLink } : "any" };
 }
 
 /** One of a peer's single addresses. One in the subnet is best, because an internal IP may bypass the mesh. */

@@ -10,6 +10,8 @@ export interface Context {
   /** The addresses on all of the host's links. */
   readonly addresses: readonly Address[];
   readonly ownNode: Member;
+  /** The link with the internal IP. */
+  readonly privateLink: string | undefined;
   /** The MTU of pods, limited by the location's own link. */
   readonly localMtu: number;
 }
@@ -29,10 +31,16 @@ const POD_GATEWAY_LEVEL = 2;
 
 /** The first hop is that of the family of the nodes' own network. */
 export function hopTargets(context: Context, node: Member): HopTargets[] {
-  const { ownNode, localMtu } = context;
+  const { ownNode, privateLink, localMtu } = context;
   const directs = node.internalIPs
     .filter(({ address }) => internalIP(ownNode, address.family))
-    .map(({ address }): ProbeTarget => ({ ...directProbe(address), node: node.name, mtu: localMtu }));
+    .map(
+      ({ address }): ProbeTarget => ({
+        ...directProbe(ownNode, privateLink, address),
+        node: node.name,
+        mtu: localMtu,
+      }),
+    );
   const [first] = directs;
   if (first === undefined) return [];
   const families = new Set([first.address.family, ...node.podCIDRs.map(({ family }) => family)]);
@@ -67,7 +75,7 @@ function likePods(context: Context, node: Member, route: Route): ProbeTarget | u
     return { ...target, path, address: gateway, source, through: throughOf(route) };
   // The other node may have no pod address yet, but the request and the reply both carry this one.
   const address = internalIP(context.ownNode, family) && internalIP(node, family);
-  return address && { ...target, path, address, source };
+  return address && { ...target, path, address, source, through: { lan: context.privateLink ?? "" } };
 }
 
 /** A follower without a pod address can still test its leader as a next hop, at the leader's tunnel address. */

@@ -6,7 +6,7 @@ import { createFakeClock } from "../../runtime/fake-clock.test-kit.ts";
 import { ProbeRounds } from "./rounds.ts";
 
 const TARGETS = {
-  targets: [{ path: "tunnel", node: "b1", address: address("10.4.0.2"), mtu: 1420 }],
+  targets: [{ path: "tunnel", node: "b1", address: address("10.4.0.2"), through: "mesh", mtu: 1420 }],
   omitted: 0,
 } as const;
 const REPLY = { kind: "reply", rttMs: 10 } as const;

@@ -18,6 +18,7 @@ import { probeTargets } from "./targets.ts";
 function choose(hostname: string, sketch: InputSketch = {}, addresses = ["10.0.1.2"], privateMtu = 1500) {
   return probeTargets(planHost(planInput(hostname, sketch)), {
     addresses: addresses.map(address),
+    privateLink: "eth0",
     privateMtu,
   });
 }
@@ -93,6 +94,23 @@ describe("probeTargets", () => {
     assert.deepEqual(checked("always"), [
       "ipip fd00:244:1::1 > fd00:244::1 kilo-vxlan",
       "forwarded fd00:244:1::1 > fd00:244:2::1 kilo-vxlan",
+    ]);
+  });
+
+  it("keeps the probes of a neighbour's internal IP from the default route", () => {
+    const routes = (sketch: InputSketch) =>
+      choose("a2", sketch, ["10.0.1.2", "10.244.1.1"])
+        .targets.filter(({ node }) => node === "a1")
+        .map(({ path, through }) => [path, through]);
+    const lan = { lan: "eth0" };
+    assert.deepEqual(routes({}), [
+      ["direct", lan],
+      ["pod", lan],
+    ]);
+    const nodes = twoLocations({ a1: { internalIP: "10.0.1.1/32" }, a2: { internalIP: "10.0.1.2/32" } });
+    assert.deepEqual(routes({ nodes }), [
+      ["direct", "any"],
+      ["pod", lan],
     ]);
   });
 

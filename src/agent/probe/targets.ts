@@ -32,7 +32,8 @@ export interface ProbeTargets {
 export interface ProbingHost {
   /** The addresses on all of the host's links. */
   readonly addresses: readonly Address[];
-  /** The MTU of the link with the internal IP. */
+  /** The link with the internal IP, and its MTU. */
+  readonly privateLink: string | undefined;
   readonly privateMtu: number | undefined;
 }
 
@@ -80,6 +81,7 @@ export function probeTargets(plan: Plan, host: ProbingHost): ProbeTargets {
     plan,
     addresses: host.addresses,
     ownNode,
+    privateLink: host.privateLink,
     localMtu: Math.min(mtu, host.privateMtu ?? mtu),
   };
   const outward = sampled.map((segment) =>

@@ -88,6 +88,7 @@ export function summarizePlan(plan: Plan, observed: ObservedHost): PlanSummary {
     ),
     probes: probeTargets(plan, {
       addresses: facts.links.flatMap((link) => link.addresses.map(({ address }) => address)),
+      privateLink: discovered.privateLink,
       privateMtu: facts.links.find(({ name }) => name === discovered.privateLink)?.mtu,
     }),
     host: summarizeHost(plan, observed),

@@ -28,10 +28,13 @@ interface ProbeRequest extends ProbedTarget {
   /** A local address of the target's family. @default the route's preferred source */
   readonly source?: Address | undefined;
   /**
-   * The required route: over the WireGuard or VXLAN link, or to this gateway. The firewall guards only forwarded
-   * packets, so a probe whose route has been deleted would otherwise take the default route, unencrypted.
+   * The required route. A probe whose route has been deleted would otherwise take the default one, unencrypted.
+   * - `mesh`, `VXLAN_LINK`: over the WireGuard or VXLAN link.
+   * - An address: to this gateway.
+   * - `{ lan }`: without a gateway, or to a gateway on the link with this name.
+   * - `any`: the host's own route, for a packet between node addresses about which the plan knows nothing.
    */
-  readonly through?: "mesh" | typeof VXLAN_LINK | Address | undefined;
+  readonly through: "mesh" | typeof VXLAN_LINK | Address | { readonly lan: string } | "any";
   /** Counted from when the packet is sent. */
   readonly timeoutMs: number;
 }
@@ -153,9 +156,14 @@ class SocketProber implements PathProber {
   }
 
   #isRouted({ target, source, through }: ProbeRequest): boolean {
-    if (through === undefined) return true;
+    if (through === "any") return true;
     const route = this.#routes.route(target, source);
-    if (typeof through !== "string") return route.gateway?.text === through.text;
+    if (typeof through !== "string") {
+      if (!("lan" in through)) return route.gateway?.text === through.text;
+      return route.gateway === undefined
+        ? route.link !== undefined
+        : this.#routes.usesLink(route, through.lan);
+    }
     return this.#routes.usesLink(route, through === "mesh" ? (this.#options.meshLink ?? "") : through);
   }
 

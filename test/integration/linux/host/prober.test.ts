@@ -42,7 +42,14 @@ const FORGERIES = [
 describe("the prober", () => {
   const prober = createProber({ clock: systemClock, packetsPerSecond: 1_000 });
   const echo = (target: string, options: Partial<EchoRequest> = {}) =>
-    prober.echo({ target: address(target), size: 84, dontFragment: true, timeoutMs: 5_000, ...options });
+    prober.echo({
+      target: address(target),
+      through: "any",
+      size: 84,
+      dontFragment: true,
+      timeoutMs: 5_000,
+      ...options,
+    });
 
   before(() => {
     requireFreshNamespace();
@@ -106,6 +113,9 @@ describe("the prober", () => {
       assert.deepEqual(await echo(far, { through: address(far) }), refused);
       assert.deepEqual(await echo(far, { through: "mesh" }), refused);
       assert.deepEqual(await echo(unrouted, { through: "mesh" }), refused);
+      assert.equal((await echo(far, { source, through: { lan: "near" } })).kind, "reply");
+      assert.equal((await echo(router, { source, through: { lan: "lo" } })).kind, "reply");
+      assert.deepEqual(await echo(far, { through: { lan: "lo" } }), refused);
       const meshed = createProber({ clock: systemClock, packetsPerSecond: 1_000, meshLink: "near" });
       const request = {
         target: address(far),
@@ -120,7 +130,14 @@ describe("the prober", () => {
 
   for (const { router, far } of FAMILIES) {
     const source = address(router.replace(/1$/, "2"));
-    const request = { target: address(far), source, port: 1108, isForwarded: true, timeoutMs: 300 };
+    const request = {
+      target: address(far),
+      source,
+      through: address(router),
+      port: 1108,
+      isForwarded: true,
+      timeoutMs: 300,
+    };
 
     it(`takes no answer that a firewall makes in the name of ${far} for proof of the path`, async () => {
       assert.equal(await prober.connect({ ...request, timeoutMs: 5_000 }), true);
@@ -149,6 +166,7 @@ describe("the prober", () => {
         const patient = {
           ...request,
           target: address(target),
+          through: { lan: "near" },
           isForwarded: target === far,
           timeoutMs: 5_000,
         };
@@ -165,7 +183,13 @@ describe("the prober", () => {
     const clock = createFakeClock();
     const limited = createProber({ clock, packetsPerSecond: 10 });
     const stop = new AbortController();
-    const request = { target: address("10.9.9.9"), size: 84, dontFragment: true, timeoutMs: 1 };
+    const request = {
+      target: address("10.9.9.9"),
+      through: "any",
+      size: 84,
+      dontFragment: true,
+      timeoutMs: 1,
+    } as const;
     const outcomes = Promise.all(Array.from({ length: 10 }, () => limited.echo(request, stop.signal)));
     await clock.advance(500);
     stop.abort();
