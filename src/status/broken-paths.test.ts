@@ -2,7 +2,8 @@ import assert from "node:assert/strict";
 import { it } from "node:test";
 import { node } from "../mesh/fixtures.test-kit.ts";
 import { nodeFacts } from "../mesh/index.ts";
-import { areBothBehindNat, explainHop } from "./broken-paths.ts";
+import { explainHop } from "./broken-paths.ts";
+import { areBothBehindNat } from "./tunnel-loss.ts";
 
 it("a global IPv6 endpoint behind NAT is a direct path only for an end that has one too", () => {
   const behindNat = (name: string, endpoint: string) =>

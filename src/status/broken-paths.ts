@@ -1,6 +1,7 @@
 /** The paths that an agent has found broken, and their likely causes. `kgctl doctor` uses the same rules. */
-import { type Family, isPublic } from "../ip/index.ts";
-import { ANNOTATIONS, type NodeFacts, VXLAN_PORT } from "../mesh/index.ts";
+import type { Family } from "../ip/index.ts";
+import { ANNOTATIONS, VXLAN_PORT } from "../mesh/index.ts";
+import { lossFix, silentPeerFix, udpTarget } from "./tunnel-loss.ts";
 
 /** The result of an agent's continuous checks. It never affects readiness. */
 export interface PathStatus {
@@ -130,106 +131,53 @@ export interface TunnelSymptoms {
   readonly isInboundOnly: boolean;
 }
 
-const FIREWALLS = "in host firewalls, security groups and routers";
-
 export function explainTunnel(symptoms: TunnelSymptoms): Explanation {
-  const { to, candidates, betterLeader, port } = symptoms;
-  const endpoint = candidates.length > 1 ? candidates.join(" or ") : symptoms.endpoint;
-  const remote = `${to.kind === "Peer" ? "Peer " : ""}${to.name} (${endpoint ?? "no endpoint"})`;
-  const allow = `UDP to ${endpoint ?? "its WireGuard port"}`;
-  if (symptoms.isDeviceUnreadable) {
-    return {
-      cause: "device-unreadable",
-      message: `${remote} does not answer, and the local WireGuard device cannot be read`,
-      fix: "Check this node's readiness, and the log of its tunnel pod if it has one.",
-    };
-  }
-  if (symptoms.hasNoRoute) {
-    return {
-      cause: "no-route",
-      message: `packets for ${remote} are not routed to the WireGuard link`,
-      fix: "Remove the route or policy rule that covers the tunnel subnet, or choose another `mesh.subnet`.",
-    };
-  }
-  if (symptoms.isOneWay) {
-    const key = to.kind === "Peer" ? " Check that the preshared keys match." : "";
-    return {
-      cause: "replies-lost",
-      message: `WireGuard packets from ${remote} arrive, but no handshake completes`,
-      fix: `Allow outbound ${allow}, ${FIREWALLS}.${key}`,
-    };
-  }
-  if (to.kind === "Peer") {
-    return {
-      cause: "peer-silent",
-      message: `${remote} does not answer through WireGuard`,
-      fix: `Check that it is running with its current configuration, and allow ${allow}. If it is not always online, remove its \`spec.endpoint\`.`,
-    };
-  }
-  if (symptoms.areBothBehindNat) {
-    const lead = betterLeader
-      ? ` ${betterLeader} has an external address, and leads if you annotate it with ${ANNOTATIONS.leader}=true.`
-      : "";
-    return {
-      cause: "both-behind-nat",
-      message: `there is no direct path to ${remote}: both ends are behind NAT`,
-      fix: `Check that ${to.name} is running. ${natFix(to.name)}${lead}`,
-    };
-  }
-  if (symptoms.isInboundOnly) {
-    return {
-      cause: "no-inbound-handshake",
-      message: `${remote} has no endpoint that this node can reach, and its own handshakes do not arrive`,
-      fix: `Check that ${to.name} is running, and allow UDP from it to port ${port} of this node, ${FIREWALLS}.`,
-    };
-  }
-  return {
-    cause: "udp-blocked",
-    message: `${remote} does not answer through WireGuard`,
-    fix: `Check that ${to.name} is running, and allow ${allow} and the replies, ${FIREWALLS}. If the address is wrong, set its ${ANNOTATIONS.forceEndpoint} annotation.`,
+  const { to, endpoint, candidates, betterLeader, port } = symptoms;
+  const isPeer = to.kind === "Peer";
+  const endpoints = candidates.length > 1 ? candidates : [endpoint ?? "no endpoint"];
+  const remote = `${isPeer ? "Peer " : ""}${to.name} (${endpoints.join(" or ")})`;
+  const [here, there] = [`UDP port ${port}`, udpTarget(endpoints)];
+  const check = `Check that ${to.name} is running.`;
+  const lead = betterLeader
+    ? ` ${betterLeader} has an external address, and leads if you annotate it with ${ANNOTATIONS.leader}=true.`
+    : "";
+  const explanations: Record<TunnelCause, [message: string, fix: string]> = {
+    "device-unreadable": [
+      `${remote} does not answer, and the local WireGuard device cannot be read`,
+      "Check this node's readiness, and the log of its tunnel pod if it has one.",
+    ],
+    "no-route": [
+      `packets for ${remote} are not routed to the WireGuard link`,
+      "Remove the route or policy rule that covers the tunnel subnet, or choose another `mesh.subnet`.",
+    ],
+    "replies-lost": [
+      `WireGuard packets from ${remote} arrive, but no handshake completes`,
+      `${lossFix("outbound", "this node", here, there)}${isPeer ? " Check that the preshared keys match." : ""}`,
+    ],
+    "peer-silent": [`${remote} does not answer through WireGuard`, silentPeerFix(to.name, there)],
+    "both-behind-nat": [
+      `there is no direct path to ${remote}: both ends are behind NAT`,
+      `${check} ${lossFix("nat", to.name, there, here)}${lead}`,
+    ],
+    "no-inbound-handshake": [
+      `${remote} has no endpoint that this node can reach, and its own handshakes do not arrive`,
+      `${check} ${lossFix("inbound", "this node", here, there)}`,
+    ],
+    "udp-blocked": [
+      `${remote} does not answer through WireGuard`,
+      `${check} ${lossFix("unknown", to.name, there, here)}`,
+    ],
   };
+  const cause = tunnelCause(symptoms);
+  const [message, fix] = explanations[cause];
+  return { cause, message, fix };
 }
 
-export function natFix(node: string): string {
-  return `Forward a UDP port of the router to WireGuard's port on ${node}, and put the router's address and port in its ${ANNOTATIONS.forceEndpoint} annotation. Or give one end a public address, or both ends IPv6. In a cloud, or if a private network joins them, allow the port in its firewall.`;
-}
-
-export interface TunnelHistory {
-  /** Whether an end has been seen behind NAT. */
-  readonly isTranslated: boolean | undefined;
-  /** Whether the tunnel has worked between private addresses. */
-  readonly hasWorkedPrivately: boolean;
-}
-
-/** Two private endpoints may also share a network, which is assumed for nodes of one location. */
-export function areBothBehindNat(
-  a: NodeFacts | undefined,
-  b: NodeFacts | undefined,
-  history: TunnelHistory,
-): boolean {
-  if (a === undefined || b === undefined || history.hasWorkedPrivately) return false;
-  // A global IPv6 endpoint is of no use to an end that announces an IPv4 one.
-  const isHidden = (node: NodeFacts, other: NodeFacts) =>
-    node.declaresNoEndpoint ||
-    hasPrivateEndpoint(node) ||
-    (node.reportsNat && endpointFamily(node) === 6 && endpointFamily(other) === 4);
-  const areHidden = isHidden(a, b) && isHidden(b, a);
-  return (
-    areHidden && (a.location !== b.location || history.isTranslated === true || [a, b].some(isBehindNat))
-  );
-}
-
-function endpointFamily({ endpoints: [endpoint] }: NodeFacts): Family | undefined {
-  return endpoint?.kind === "address" ? endpoint.address.family : undefined;
-}
-
-export function isBehindNat(node: NodeFacts | undefined): boolean {
-  return (
-    node !== undefined &&
-    (node.declaresNoEndpoint || (node.persistentKeepalive > 0 && hasPrivateEndpoint(node)))
-  );
-}
-
-export function hasPrivateEndpoint({ endpoints: [endpoint] }: NodeFacts): boolean {
-  return endpoint?.kind === "address" && !isPublic(endpoint.address);
+function tunnelCause(symptoms: TunnelSymptoms): TunnelCause {
+  if (symptoms.isDeviceUnreadable) return "device-unreadable";
+  if (symptoms.hasNoRoute) return "no-route";
+  if (symptoms.isOneWay) return "replies-lost";
+  if (symptoms.to.kind === "Peer") return "peer-silent";
+  if (symptoms.areBothBehindNat) return "both-behind-nat";
+  return symptoms.isInboundOnly ? "no-inbound-handshake" : "udp-blocked";
 }

@@ -6,3 +6,4 @@ export * from "./failover-status.ts";
 export * from "./live-status.ts";
 export * from "./probe-report.ts";
 export * from "./problems.ts";
+export { areBothBehindNat } from "./tunnel-loss.ts";

@@ -113,7 +113,10 @@ describe("tunnels", () => {
     world.echo = losing();
     assert.deepEqual(await after(6), []);
     assert.equal(lines.length, 2);
-    assert.match(lines.join(""), /"warn".*b1 \([\d.]+:51820\).*allow UDP.*works again.*Node\/b1/s);
+    assert.match(
+      lines.join(""),
+      /"warn".*b1 \([\d.]+:51820\).*Allow inbound UDP port 51820 to [\d.]+ \(b1\).*works again.*Node\/b1/s,
+    );
   });
 
   it("ignores three lost rounds in a row", async () => {

@@ -5,16 +5,18 @@
  */
 import { isPublic } from "../../ip/index.ts";
 import { ANNOTATIONS, type NodeFacts } from "../../mesh/index.ts";
-import { shellQuote } from "../../text/index.ts";
 import { isSessionAlive, parseEndpoint } from "../../wireguard/index.ts";
+import type { LiveStatus, TunnelStatus } from "../live-status.ts";
 import {
   areBothBehindNat,
   hasPrivateEndpoint,
   isBehindNat,
-  natFix,
+  type Loss,
+  lossFix,
+  silentPeerFix,
   type TunnelHistory,
-} from "../broken-paths.ts";
-import type { LiveStatus, TunnelStatus } from "../live-status.ts";
+  udpTarget,
+} from "../tunnel-loss.ts";
 import { liveStatus, liveStatuses, type MeshEvidence } from "./evidence.ts";
 import { type Finding, groupBy, listOf, nodeObjects, uniqueSorted } from "./findings.ts";
 import { type Attribution, attribute, type Paths, type Suspect } from "./paths.ts";
@@ -99,12 +101,6 @@ export function isUndecided(ends: FailedTunnel, waitedMs: number): boolean {
   );
 }
 
-/**
- * Which packets are lost, relative to the suspect. With `nat`, neither end can be reached. With `unknown`, the
- * suspect's agent gave no counters. With `none`, the loss is not between the WireGuard devices.
- */
-type Loss = "inbound" | "outbound" | "both" | "nat" | "unknown" | "none";
-
 export function tunnelFindings(
   failed: readonly FailedTunnel[],
   nodes: ReadonlyMap<string, NodeFacts>,
@@ -155,58 +151,24 @@ function tunnelFinding({ node, role, failures }: Attribution<FailedTunnel, Loss>
   const names = uniqueSorted(ends.map(({ other }) => other.node));
   const others = listOf(names);
   const addressesOf = (end: "own" | "other") => ends.flatMap((each) => each[end].tunnel?.endpoint ?? []);
-  const [ownAddress, otherAddress] = [udpTarget(addressesOf("other")), udpTarget(addressesOf("own"))];
-  const finding = (cause: string, fix: string): Finding => ({
+  const arrives = (end: "own" | "other") =>
+    ends.every((each) => each[end].received) ? ", although the other direction works" : "";
+  const causes: Record<Loss, string> = {
+    inbound: `no handshake can complete: WireGuard packets from ${others} do not reach ${node}${arrives("other")}`,
+    outbound: `no handshake can complete: WireGuard packets from ${node} do not reach ${others}${arrives("own")}`,
+    both: `no handshake can complete: WireGuard packets between ${node} and ${others} are lost in both directions`,
+    unknown: `${node} does not answer ${others} through WireGuard, and its agent cannot tell in which direction packets are lost`,
+    nat: `no handshake can complete between ${node} and ${others}: both ends are behind NAT`,
+    none: `the tunnel between ${node} and ${others} does not answer pings, but no loss of WireGuard packets was seen`,
+  };
+  return {
     code: role === "none" ? "tunnel-no-reply" : "no-handshake",
     severity: "error",
     objects: nodeObjects(node),
-    cause,
-    fix,
+    cause: causes[role],
+    fix: lossFix(role, node, udpTarget(addressesOf("other")), udpTarget(addressesOf("own"))),
     details: role === "none" ? { nodes: names } : { direction: role === "nat" ? "both" : role, nodes: names },
-  });
-  const arrives = (end: "own" | "other") =>
-    ends.every((each) => each[end].received) ? ", although the other direction works" : "";
-  const places = "in host firewalls, security groups and routers";
-  switch (role) {
-    case "inbound":
-      return finding(
-        `no handshake can complete: WireGuard packets from ${others} do not reach ${node}${arrives("other")}`,
-        `Allow inbound ${ownAddress} (${node}), ${places}.`,
-      );
-    case "outbound":
-      return finding(
-        `no handshake can complete: WireGuard packets from ${node} do not reach ${others}${arrives("own")}`,
-        `Allow outbound ${otherAddress} from ${node}, ${places}.`,
-      );
-    case "both":
-      return finding(
-        `no handshake can complete: WireGuard packets between ${node} and ${others} are lost in both directions`,
-        `Allow inbound ${ownAddress} (${node}) and outbound ${otherAddress}, ${places}. If an address is wrong, set the node's ${ANNOTATIONS.forceEndpoint} annotation.`,
-      );
-    case "unknown":
-      return finding(
-        `${node} does not answer ${others} through WireGuard, and its agent cannot tell in which direction packets are lost`,
-        `Allow inbound ${ownAddress} (${node}) and the replies, ${places}.`,
-      );
-    case "nat":
-      return finding(
-        `no handshake can complete between ${node} and ${others}: both ends are behind NAT`,
-        natFix(node),
-      );
-    case "none":
-      return finding(
-        `the tunnel between ${node} and ${others} does not answer pings, but no loss of WireGuard packets was seen`,
-        "Allow ICMP and pod traffic on the WireGuard interface in the hosts' firewalls, and check that no other route covers the tunnel subnet. After a leader change, run this check again.",
-      );
-  }
-}
-
-/** `UDP port 51820 to 203.0.113.1 and 203.0.113.2`. */
-function udpTarget(texts: readonly string[]): string {
-  const endpoints = texts.flatMap((text) => parseEndpoint(text) ?? []);
-  const addresses = endpoints.map((each) => (each.kind === "name" ? each.name : each.address.text));
-  if (addresses.length === 0) return "UDP to WireGuard's port";
-  return `UDP port ${listOf(endpoints.map(({ port }) => String(port)))} to ${listOf(addresses)}`;
+  };
 }
 
 /** Such a tunnel answers while it is in use, and fails once the router has forgotten the idle flow. */
@@ -269,7 +231,7 @@ export function peerFindings(
     const cause = group.every(({ isHeard }) => isHeard)
       ? `the Peer's packets reach ${listOf(names)}, but the replies are lost or its preshared key differs`
       : `the Peer does not answer the handshakes of ${listOf(names)}`;
-    const allow = `allow inbound ${udpTarget([endpoint])}`;
+    const inbound = udpTarget([endpoint]);
     return {
       code: "peer-no-handshake",
       severity: cluster === undefined ? "warning" : "error",
@@ -277,8 +239,8 @@ export function peerFindings(
       cause,
       fix:
         cluster === undefined
-          ? `Check that the Peer is running with the current \`kgctl showconf peer ${shellQuote(name)}\`, and ${allow}. If it is not always online, remove its \`spec.endpoint\`.`
-          : `Run \`kgctl doctor\` in cluster ${cluster}, which the Peer belongs to, and ${allow} there.`,
+          ? silentPeerFix(name, inbound)
+          : `Run \`kgctl doctor\` in cluster ${cluster}, which the Peer belongs to, and allow inbound ${inbound} there.`,
       details: { nodes: uniqueSorted(names) },
     };
   });
