@@ -1,4 +1,7 @@
-/** The agent's control loop. Each reconcile observes, plans, applies, and ends by publishing a status. */
+/**
+ * Connects the agent's inputs to the writer, which decides what runs when. A reconcile is the writer's resync: it
+ * observes, plans, applies, and ends by publishing a status.
+ */
 import type { Address } from "../ip/index.ts";
 import type { Change } from "../kube/index.ts";
 import {
@@ -9,12 +12,13 @@ import {
   lastSeenOf,
   meshLevel,
   type NodeObject,
+  type PathChange,
   type PeerObject,
   type Plan,
   type Problem,
   type Topology,
 } from "../mesh/index.ts";
-import { errorMessage, exponentialBackoff, WorkQueue } from "../runtime/index.ts";
+import { errorMessage } from "../runtime/index.ts";
 import {
   type AgentStatus,
   agentStatus,
@@ -28,23 +32,17 @@ import { NodeWatch } from "./cluster/node-watch.ts";
 import { NodePublisher } from "./cluster/publisher.ts";
 import type { AgentDependencies } from "./dependencies.ts";
 import { VxlanTrialRunner } from "./host/vxlan-trial.ts";
-import { IncrementalUpdates, updateSummary } from "./incremental-updates.ts";
-import { LeaderSwitcher } from "./leader-switcher.ts";
 import type { AgentOptions } from "./options.ts";
 import { type ApplyResult, type ObservedHost, Reconciler } from "./reconciler.ts";
-import { type PlanSummary, summarizePlan } from "./status/plan-summary.ts";
+import { type PlanSummary, summarizePlan, updateSummary } from "./status/plan-summary.ts";
 import { LeaderEligibility } from "./wireguard/leader-eligibility.ts";
-
-/** Batches the events of one cause, such as a joining node, without letting a burst delay the reconcile. */
-const DEBOUNCE = { quietMs: 100, maxMs: 500 };
-
-const RETRY = { initialMs: 1_000, maxMs: 30_000, random: Math.random };
+import { DEBOUNCE, MeshWriter, type Resync } from "./writer.ts";
 
 /**
- * Reporting a switch blocks the event loop in a large mesh, so the device's change and the claim's messages go
- * first. The delay from the start of the switch applies if the device hangs.
+ * Reporting a failover blocks the event loop in a large mesh, so the device's change and the claim's messages go
+ * first. The delay from the start of the failover applies if the device hangs.
  */
-const REPORT_SWITCH = { afterEndMs: 50, afterStartMs: 500 };
+const REPORT_FAILOVER_MS = { started: 500, ended: 50 };
 
 /** Makes the queue retry a reconcile whose failures are already in the status. */
 class IncompleteApply extends Error {}
@@ -52,10 +50,8 @@ class IncompleteApply extends Error {}
 export class Agent {
   readonly #options: AgentOptions;
   readonly #deps: AgentDependencies;
-  readonly #queue: WorkQueue;
   readonly #reconciler: Reconciler;
-  readonly #switcher: LeaderSwitcher;
-  readonly #updates: IncrementalUpdates;
+  readonly #writer: MeshWriter;
   readonly #publisher: NodePublisher;
   readonly #nodeWatch: NodeWatch;
   readonly #detourWatch: DetourWatch;
@@ -77,27 +73,17 @@ export class Agent {
 
   constructor(options: AgentOptions, deps: AgentDependencies) {
     const { clock, nodes } = deps;
-    const enqueue = () => this.#queue.add();
+    const enqueue = () => this.#writer.requestResync();
     this.#options = options;
     this.#deps = deps;
-    this.#queue = new WorkQueue({
-      clock,
-      debounce: DEBOUNCE,
-      reconcile: (_key, signal) =>
-        this.#switcher.unlessPaused(() => this.#updates.supersede(() => this.#run(signal))),
-      retryPolicy: () => exponentialBackoff(RETRY),
-      onFailure: (error, retryInMs) => this.#handleFailure(error, retryInMs),
-    });
     this.#reconciler = new Reconciler(options, deps);
-    this.#switcher = new LeaderSwitcher(
+    this.#writer = new MeshWriter(
       {
         hostname: options.hostname,
-        reconcileAfter: (milliseconds) => this.#queue.addAfter(milliseconds),
-        onSwitch: () => {
-          this.#reconciler.invalidate();
-          this.#reportAfter(REPORT_SWITCH.afterStartMs);
-        },
-        onSwitched: () => this.#reportAfter(REPORT_SWITCH.afterEndMs),
+        resync: (resync) => this.#run(resync),
+        onResyncFailure: (error, retryInMs) => this.#handleFailure(error, retryInMs),
+        onFailover: (phase) => this.#reportAfter(REPORT_FAILOVER_MS[phase]),
+        onEndpoints: (changes) => this.#reportEndpoints(changes),
       },
       deps,
     );
@@ -105,31 +91,10 @@ export class Agent {
       nodes,
       clock,
       hostname: options.hostname,
-      onChange: (change) => this.#updates.nodeChanged(change),
+      onChange: (change) => (change ? this.#writer.handleChange({ ...change, kind: "node" }) : enqueue()),
     });
     this.#detourWatch = new DetourWatch(deps, enqueue);
     this.#vxlanTrial = new VxlanTrialRunner(options, deps, () => this.requestReconcile("VXLAN trial"));
-    this.#updates = new IncrementalUpdates(
-      {
-        debounce: DEBOUNCE,
-        reconciler: this.#reconciler,
-        tunnels: deps.tunnels,
-        requestReconcile: enqueue,
-        reconcileNow: () => this.#queue.addAfter(0),
-        onUpdate: (update) => {
-          this.#switcher.plan = update.plan;
-          this.#planSummary &&= updateSummary(this.#planSummary, update);
-        },
-        onApplied: (changes) =>
-          this.#publishStatus({
-            result: "applied",
-            changes: changes && summarizeChanges(changes),
-            failures: [],
-            kernelCalls: deps.host.mutations,
-          }),
-      },
-      deps,
-    );
     this.#publisher = new NodePublisher(deps, {
       onDue: enqueue,
       // Other nodes ignored our handshakes until they knew our key.
@@ -164,7 +129,7 @@ export class Agent {
 
   /** The topology of the last plan, with all switches since. Undefined until a plan has been applied. */
   get topology(): Topology | undefined {
-    return this.#planSummary && this.#switcher.plan?.topology;
+    return this.#planSummary && this.#writer.plan?.topology;
   }
 
   /** The listener is called after each reconcile and soon after a switch of leader. It must not throw or block. */
@@ -177,7 +142,7 @@ export class Agent {
    * attempt has failed and is left to the retries of the reconcile. Never rejects.
    */
   setClaims(claims: ClaimEpochs): Promise<void> {
-    return this.#switcher.setClaims(claims);
+    return this.#writer.setClaims(claims);
   }
 
   /**
@@ -185,7 +150,7 @@ export class Agent {
    * @param onReady called, possibly at once, when the claim would be applied without delay
    */
   prepareSwitch(node: string, onReady = () => {}): void {
-    this.#switcher.prepare(node, onReady);
+    this.#writer.prepareFailover(node, onReady);
   }
 
   /** Announces the late neighbours whose data plane works. */
@@ -197,29 +162,26 @@ export class Agent {
   /** Reconciles begin once the caches are synced. */
   start(): void {
     this.#stopHostWatch = this.#deps.host.watch((event) => {
-      this.#switcher.handleDrift(event);
       if (["routes", "rules", "overrun"].includes(event.kind)) this.#routeDrifts.seen += 1;
-      this.#queue.add();
+      this.#writer.handleDrift(event);
     });
     this.#nodeWatch.start();
     this.#detourWatch.start();
-    this.#deps.tunnels.start((keys) => this.#updates.tunnelsChanged(keys));
-    this.#queue.start();
-    this.#queue.add();
+    this.#deps.tunnels.start((keys) => {
+      if (keys === undefined) this.#writer.requestResync();
+      for (const publicKey of keys ?? []) this.#writer.handleChange({ kind: "tunnel", publicKey });
+    });
+    this.#writer.start();
+    this.#writer.requestResync();
   }
 
   /** Leaves the data plane and the annotations in place, so that the next agent takes over without loss. */
   async stop(): Promise<void> {
     this.#nodeWatch.stop();
     this.#stopHostWatch();
-    await Promise.all([
-      this.#switcher.stop(),
-      this.#queue.stop(),
-      this.#updates.stop(),
-      this.#detourWatch.stop(),
-    ]);
+    await Promise.all([this.#writer.stop(), this.#detourWatch.stop()]);
     this.#cancelReport();
-    await this.#reconciler.restoreApiServerRoutes();
+    await this.#writer.leaveRoutes(this.#reconciler.suspendedRoutes);
     await Promise.all([this.#deps.tunnels.stop(), this.#vxlanTrial.stop()]);
     await this.#publisher.stop();
   }
@@ -227,17 +189,16 @@ export class Agent {
   /** Requests a reconcile. The first one after the caches are synced is not debounced. */
   requestReconcile(reason: string): void {
     this.#deps.log.debug("reconcile requested", { reason });
-    if (!this.#hasReconciled && this.#isSynced) this.#queue.addAfter(0);
-    else this.#queue.add();
+    this.#writer.requestResync(!this.#hasReconciled && this.#isSynced ? 0 : undefined);
   }
 
   handleNodeEvent(change: Change<NodeObject>): void {
     this.#nodeWatch.handle(change);
-    if (change.kind !== "removed" && meshLevel([change.object]) < FAILOVER_LEVEL) this.#switcher.closeGate();
+    if (change.kind !== "removed" && meshLevel([change.object]) < FAILOVER_LEVEL) this.#writer.ignoreClaims();
   }
 
   handlePeerChange(change: { readonly previous: PeerObject; readonly object: PeerObject }): void {
-    this.#updates.peerChanged(change);
+    this.#writer.handleChange({ ...change, kind: "peer" });
   }
 
   handleWatchConnected(): void {
@@ -255,10 +216,10 @@ export class Agent {
     return nodes.synced && peers.synced && acceptance.known;
   }
 
-  async #run(signal: AbortSignal): Promise<void> {
+  async #run(resync: Resync): Promise<void> {
     try {
       // With incomplete caches, the plan would remove everything that has not been listed yet.
-      if (this.#isSynced) await this.#reconcile(signal);
+      if (this.#isSynced) await this.#reconcile(resync);
     } finally {
       // Every reconcile is a full resync, so the period starts again.
       this.#reconcileAfter(this.#options.resyncPeriod * 1000);
@@ -267,10 +228,10 @@ export class Agent {
 
   /** The added debounce period lets one reconcile serve both a resync and a check-in that is due with it. */
   #reconcileAfter(milliseconds: number): void {
-    this.#queue.addAfter(milliseconds + DEBOUNCE.quietMs);
+    this.#writer.requestResync(milliseconds + DEBOUNCE.quietMs);
   }
 
-  async #reconcile(signal: AbortSignal): Promise<void> {
+  async #reconcile(resync: Resync): Promise<void> {
     const { nodes, host, takeover, clock } = this.#deps;
     const { hostname } = this.#options;
     // Stay unready until the first reconcile ends, so that a rolling update waits for this node.
@@ -288,9 +249,8 @@ export class Agent {
     const lastContact = nodes.lastContactAt ?? clock.now();
     const localNode = this.#publisher.withPendingWrites(storedNode, lastContact);
     const drifts = this.#routeDrifts.seen;
-    const observed = await this.#reconciler.observe(localNode);
+    const observed = await this.#reconciler.observe(localNode, resync);
     await this.#detourWatch.prepare(observed.state);
-    this.#switcher.throwIfPaused();
     const liveness = this.#nodeWatch.liveness(observed.state);
 
     // Plan.
@@ -302,7 +262,7 @@ export class Agent {
       hasWireGuardFailure: !wasEligible,
     };
     const { detours, proxiedServers } = this.#detourWatch;
-    const { claims } = this.#switcher;
+    const { claims } = this.#writer;
     const isOnVxlanTrial = this.#vxlanTrial.isOnTrial(localNode);
     const view = {
       localNode,
@@ -314,16 +274,18 @@ export class Agent {
       detours,
       proxiedServers,
     };
-    const { plan, patch, version: checkInVersion } = this.#reconciler.plan(observed, view);
+    const {
+      plan,
+      patch,
+      version: checkInVersion,
+    } = await resync.compute(this.#reconciler.plan(observed, view, resync));
 
     // Apply.
-    const result = await this.#switcher.guard(plan, signal, (guarded) =>
-      this.#reconciler.apply(plan, observed, guarded),
-    );
-    // The switch that cancelled it has requested another reconcile.
-    if (result === undefined) return;
+    const result = await this.#reconciler.apply(plan, observed, resync);
     this.#routeDrifts.repaired = drifts;
-    this.#followUp(plan, result);
+    await resync.pause();
+    this.#followUp(this.#writer.plan ?? plan, result);
+    await resync.pause();
     // The conflicting route may be one of Kilo's.
     const refusals = result.problems.flatMap(({ reason, message }) =>
       reason === "route-refused" ? message : [],
@@ -342,7 +304,7 @@ export class Agent {
     const now = clock.elapsed();
     const mayPublish = this.#eligibility.record({ wasEligible, wireguardWorks, plan, storedNode }, now);
     if (mayPublish) this.#publisher.publish(storedNode, patch, checkInVersion);
-    if (wasEligible !== this.#eligibility.isEligible(now)) this.#queue.add();
+    if (wasEligible !== this.#eligibility.isEligible(now)) this.#writer.requestResync();
     this.#report({
       result: "applied",
       changes: changes && summarizeChanges(changes),
@@ -352,6 +314,18 @@ export class Agent {
     if (failures.length > 0) throw new IncompleteApply();
   }
 
+  #reportEndpoints(changes: readonly PathChange[]): void {
+    for (const change of changes) this.#planSummary &&= updateSummary(this.#planSummary, change);
+    const written = changes.flatMap(({ device }) => device ?? []);
+    const peers = written.flatMap(({ device }) => device?.peers ?? []);
+    this.#publishStatus({
+      result: "applied",
+      changes: written[0] && summarizeChanges({ ...written[0], device: { peers } }),
+      failures: [],
+      kernelCalls: this.#deps.host.mutations,
+    });
+  }
+
   #reportAfter(milliseconds: number): void {
     this.#cancelReport();
     this.#cancelReport = this.#deps.clock.after(milliseconds, () => this.#report());
@@ -359,7 +333,7 @@ export class Agent {
 
   /** Publishes the current plan. The subscribers count reconciles, so they are not told of a mere switch. */
   #report(reconcile?: ReconcileStatus): void {
-    const { plan } = this.#switcher;
+    const { plan } = this.#writer;
     if (plan === undefined || this.#lastReport === undefined) return;
     this.#planSummary = summarizePlan(plan, this.#lastReport.host);
     if (reconcile === undefined) this.#deps.tunnels.trackLeaders(plan.topology);

@@ -1,41 +1,33 @@
 /**
- * The observe, plan and apply steps of a reconcile. Each reconcile reads the whole host again, so the next
- * one repairs whatever a failed one left behind. Between reconciles, a plan that was applied without a failure
- * can be updated without reading the host.
+ * What a resync does around the writer's steps: it observes the host, collects the planner's input, and judges what
+ * failed. Each resync reads the whole host again, so the next one repairs whatever a failed one left behind.
  */
-import { createHash } from "node:crypto";
-import { setImmediate } from "node:timers/promises";
 import type { Liveness } from "../health/index.ts";
 import { type Address, networkOf } from "../ip/index.ts";
-import { type ApplyFailure, type HostFacts, isPortTaken } from "../linux/index.ts";
+import type { ApplyFailure, HostFacts } from "../linux/index.ts";
 import {
   type AgentPlan,
   apiServerAttempt,
   type DiscoveredAddresses,
   describeForeignRouting,
-  diffHost,
   type HostChanges,
   type HostState,
   hasTunnels,
   hostRoutesTo,
-  IncrementalPlanner,
   IPIP_LINK,
-  isEmptyChange,
-  type MeshChange,
   type NodeObject,
   type OwnAgentInfo,
   type OwnHost,
   overlayOf,
   type Plan,
   type PlanInput,
-  type PlanUpdate,
   type Problem,
   planAgent,
   type Route,
+  type Steps,
   VXLAN_LINK,
-  withoutRemovals,
 } from "../mesh/index.ts";
-import type { AppliedDevice, DeviceStatus } from "../wireguard/index.ts";
+import type { DeviceStatus } from "../wireguard/index.ts";
 import { PeerGracePeriod } from "./cluster/grace-periods.ts";
 import type { AgentDependencies } from "./dependencies.ts";
 import { AddressSelector, discoveryProblems } from "./host/addresses.ts";
@@ -46,9 +38,7 @@ import { HostError } from "./host/preconditions.ts";
 import { refusedRoutes } from "./host/refused-routes.ts";
 import type { AgentOptions } from "./options.ts";
 import { standbyFailures } from "./wireguard/standby-failures.ts";
-
-/** In a smaller mesh, a whole reconcile takes less time than one step takes in the largest. */
-const LARGE_MESH_NODES = 500;
+import { isDeviceFailure, type Resync } from "./writer.ts";
 
 export interface ObservedHost {
   /** Unix seconds. */
@@ -98,11 +88,6 @@ export class Reconciler {
   readonly #dualStack = new DualStackSupport();
   readonly #peerGracePeriod = new PeerGracePeriod();
   readonly #blockList: BlockListStore;
-  readonly #planner = new IncrementalPlanner((text) => createHash("sha256").update(text).digest("base64"));
-  /** The planner's last plan, unless something else has changed the host since. */
-  #current: { readonly plan: Plan; isApplied: boolean } | undefined;
-  /** Lets the diff distinguish an endpoint that the plan changed from one that WireGuard learned. */
-  #lastApplied: AppliedDevice | undefined;
   #lastExternalAddress: Address | undefined;
   #lastAddresses: readonly Address[] = [];
   /** Whether the route on which the API server last responded bypasses the mesh. */
@@ -118,25 +103,24 @@ export class Reconciler {
   }
 
   /** @throws HostError if the WireGuard link belongs to something else */
-  async observe(localNode: NodeObject): Promise<ObservedHost> {
+  async observe(localNode: NodeObject, resync: Resync): Promise<ObservedHost> {
     const { host, clock } = this.#deps;
-    this.invalidate();
     const now = Math.floor(clock.now() / 1000);
     const facts = await host.facts();
     const discovered = this.#addressSelector.select(localNode, facts);
     host.setPrivateLink(discovered.privateLink);
     const readAt = clock.elapsed();
     const state = await host.read();
-    await this.#yieldIfLarge();
+    await resync.pause();
     const device = deviceStatusOf(state);
     this.#checkLinkOwner(device);
     this.#deps.tunnels.observe(device, readAt);
     const blocked = await this.#blockList.planInput(localNode, state);
-    await this.#yieldIfLarge();
+    await resync.pause();
     return { now, facts, discovered, state, device, blocked };
   }
 
-  plan(observed: ObservedHost, view: ClusterView): AgentPlan {
+  *plan(observed: ObservedHost, view: ClusterView, resync: Resync): Steps<AgentPlan> {
     const { localNode, agent, lastContact, liveness, isOnVxlanTrial, claims, detours, proxiedServers } = view;
     const { nodes, peers, acceptance, publicKey, resolve, apiServer, clock } = this.#deps;
     const { hostname, mesh } = this.#options;
@@ -147,7 +131,7 @@ export class Reconciler {
     const serverRoutes = hostRoutesTo(state, servers);
     if (!isSilent) this.#contactBypassedMesh = serverRoutes.length === 0;
     const vxlan = { isNeeded: hostNeedsVxlan(localNode, discovered, mesh), isOnTrial: isOnVxlanTrial };
-    const planned = planAgent(
+    const planned = yield* planAgent(
       {
         hostname,
         now,
@@ -182,68 +166,26 @@ export class Reconciler {
         cniCompatibilityIP: overlayOf(mesh).announcedAddress(facts.links),
         lastContactBypassedMesh: this.#contactBypassedMesh,
       },
-      (input) => this.#planner.plan(input),
+      resync.plan,
     );
     const { plan } = planned;
     const suspended = this.#suspendedRoutes;
     for (const route of serverRoutes) suspended.set(route.destination.text, route);
     for (const { destination } of hostRoutesTo(plan.state, servers)) suspended.delete(destination.text);
     if (!isSilent) suspended.clear();
-    this.#current = { plan, isApplied: false };
     return planned;
   }
 
-  /** Call it before the agent exits. The next one can bypass these routes again, but could not recreate them. */
-  async restoreApiServerRoutes(): Promise<void> {
-    const setRoutes = [...this.#suspendedRoutes.values()];
-    if (setRoutes.length === 0) return;
-    const changes = { setRoutes, removeRoutes: [], addRules: [], removeRules: [] };
-    await this.#deps.host.apply(changes, new AbortController().signal);
+  /** To be restored before the agent exits. The next one can bypass these routes again, but could not recreate them. */
+  get suspendedRoutes(): readonly Route[] {
+    return [...this.#suspendedRoutes.values()];
   }
 
-  /** Makes the next change take a full reconcile. Call it after changing the host or the plan by other means. */
-  invalidate(): void {
-    this.#current = undefined;
-  }
-
-  /** Updates the applied plan for one change. Returns undefined if the change needs a reconcile. */
-  update(change: MeshChange, endpointProgress: OwnHost["endpointProgress"]): PlanUpdate | undefined {
-    const before = this.#current;
-    this.invalidate();
-    const update = before?.isApplied ? this.#planner.update(change, endpointProgress) : undefined;
-    if (update === undefined) return undefined;
-    const { plan } = update;
-    this.#current = { plan, isApplied: false };
-    return update;
-  }
-
-  /** Resolves to false if anything failed. A reconcile then repeats the operation and reports the failure. */
-  async applyUpdate({ plan, changes }: PlanUpdate, signal: AbortSignal): Promise<boolean> {
-    const failures = isEmptyChange(changes) ? [] : await this.#deps.host.apply(changes, signal);
-    if (failures.length > 0) return false;
-    this.#lastApplied = plan.state.mesh?.device;
-    this.#markApplied(plan);
-    return true;
-  }
-
-  #markApplied(plan: Plan): void {
-    if (this.#current?.plan === plan) this.#current.isApplied = true;
-  }
-
-  async apply(plan: Plan, observed: ObservedHost, signal: AbortSignal): Promise<ApplyResult> {
+  async apply(plan: Plan, observed: ObservedHost, resync: Resync): Promise<ApplyResult> {
     const { host, clock } = this.#deps;
-    const { now, state, facts, discovered } = observed;
-    await this.#yieldIfLarge();
-    const difference = diffHost(plan.state, state, { now, previous: this.#lastApplied });
-    const changes = plan.ready ? difference : withoutRemovals(difference, state);
-    await this.#yieldIfLarge();
+    const { state, facts, discovered } = observed;
     this.#dualStack.enableForwarding(host, plan);
-    const mutationsBefore = host.mutations;
-    const failures = isEmptyChange(changes) ? [] : await host.apply(changes, signal);
-    // An operation that keeps failing, such as a route that conflicts with a foreign one, is not a change.
-    const changed = !isEmptyChange(changes) && (failures.length === 0 || host.mutations > mutationsBefore);
-    const deviceFailures = failures.filter(({ part }) => part === "mesh" || part === "device");
-    if (deviceFailures.every(isPortTaken)) this.#lastApplied = plan.state.mesh?.device;
+    const { changes, failures } = await resync.write(observed);
     const isOutdated = this.#dualStack.record(failures);
     await this.#blockList.save(plan.blocked.list);
     const forwardFailures = await this.#deps.applyForwardRules(plan);
@@ -258,21 +200,20 @@ export class Reconciler {
         .map(({ message }) => message),
       ...forwardFailures,
     ];
-    if (messages.length + spare.failures.size === 0) this.#markApplied(plan);
+    resync.confirm({
+      hasWholePlan: messages.length === 0 && spare.failures.size === 0,
+      hasAllRoutes:
+        messages.length === 0 && refused.problems.every(({ reason }) => reason !== "route-refused"),
+    });
     return {
-      changes: changed ? withoutFailedWrites(changes, failures) : undefined,
+      changes: changes && withoutFailedWrites(changes, failures),
       failures: messages,
       problems: [...this.#blockList.problems, ...refused.problems, ...spare.problems],
-      wireguardWorks: deviceFailures.length === 0 || (await this.#isLinkUsable(plan)),
+      wireguardWorks: !failures.some(isDeviceFailure) || (await this.#isLinkUsable(plan)),
       addressChanged: this.#trackExternalAddress(discovered.external),
       lostAddresses: this.#trackAddresses(addressesOf(facts.links)),
       replanInMs: isOutdated ? 0 : this.#peerGracePeriod.nextExpiryInMs(clock.elapsed()),
     };
-  }
-
-  /** Lets failover probes and claims be handled between two long steps. */
-  async #yieldIfLarge(): Promise<void> {
-    if (this.#deps.nodes.items().size >= LARGE_MESH_NODES) await setImmediate();
   }
 
   /**

@@ -21,8 +21,14 @@ export * from "./blocked/recover.ts";
 export * from "./blocked/release-requests.ts";
 export * from "./changes/add-on-startup.ts";
 export * from "./changes/apply.ts";
-export { diffHost, isEmptyChange, routeKey, ruleKey, withoutRemovals } from "./changes/diff.ts";
-export * from "./changes/leader-switch.ts";
+export {
+  diffHost,
+  diffHostInSteps,
+  isEmptyChange,
+  routeKey,
+  ruleKey,
+  withoutRemovals,
+} from "./changes/diff.ts";
 export * from "./changes/startup.ts";
 export * from "./changes/takeover.ts";
 export * from "./facts/acceptance.ts";
@@ -52,8 +58,6 @@ export * from "./graph/formats.ts";
 export { defaultLayout, maxLinks, meshGraph } from "./graph/model.ts";
 export * from "./host-changes.ts";
 export * from "./host-state.ts";
-export { IncrementalPlanner, type MeshChange } from "./incremental/planner.ts";
-export type { PlanUpdate } from "./incremental/update.ts";
 export * from "./kilo-compatibility.ts";
 export { memoizeByIdentity } from "./memoize.ts";
 export * from "./names.ts";
@@ -61,6 +65,9 @@ export * from "./objects.ts";
 export * from "./options.ts";
 export { isAddOn, overlayOf } from "./overlay/index.ts";
 export { linkLocalOf, needsVxlan } from "./overlay/next-hops.ts";
+export * from "./paths/leaders.ts";
+export * from "./paths/replan.ts";
+export type { PathChange } from "./paths/table.ts";
 export * from "./plan/accept-rules.ts";
 export * from "./plan/agent.ts";
 export { apiServerAttempt } from "./plan/api-server-path.ts";

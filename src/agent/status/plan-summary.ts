@@ -5,6 +5,7 @@ import {
   compareSeniority,
   type EndpointCandidate,
   hasTunnels,
+  type PathChange,
   type Plan,
   remoteSegments,
   type Topology,
@@ -94,6 +95,18 @@ export function summarizePlan(plan: Plan, observed: ObservedHost): PlanSummary {
     host: summarizeHost(plan, observed),
     topology: { ...plan.topology, publishedEndpoints: new Map() },
   };
+}
+
+/** Replaces the parts that depend on endpoints. Summarizing the plan again would pass over the mesh. */
+export function updateSummary(summary: PlanSummary, { plan, tunnels }: PathChange): PlanSummary {
+  const candidates = new Map(summary.candidates);
+  for (const { peer, choice } of tunnels) {
+    if (choice !== undefined && choice.candidates.length > 1)
+      candidates.set(peer.publicKey, choice.candidates);
+    else candidates.delete(peer.publicKey);
+  }
+  const topology = { ...plan.topology, publishedEndpoints: summary.topology.publishedEndpoints };
+  return { ...summary, candidates, inboundOnly: plan.inboundOnlyPeers, topology };
 }
 
 /** Pods that connect to a public address appear with their node's address, or with that of its NAT. */

@@ -1,5 +1,5 @@
 /** Removes everything that kg created on a host, and nothing else. */
-import { IPIP_LINK, type Route, VXLAN_LINK } from "../../mesh/index.ts";
+import { finish, IPIP_LINK, type Route, VXLAN_LINK } from "../../mesh/index.ts";
 import type { ApplyFailure, DeviceDriver, FirewallDriver, LinkNames, Removal } from "../drivers.ts";
 import { failureOf } from "../failures.ts";
 import { listAddresses, removeAddressRequest } from "../links/addresses.ts";
@@ -59,7 +59,7 @@ interface NamedRoute {
 
 function listRoutes(host: CleanupDependencies): NamedRoute[] {
   const links = LinksByRole.read(host.socket, host.links);
-  return readOwnRoutes(host.socket, links).map((route) => {
+  return finish(readOwnRoutes(host.socket, links)).map((route) => {
     const name = route.link === undefined ? undefined : links.get(route.link)?.name;
     return { route, text: `route ${formatRoute(route, name)}` };
   });
@@ -80,7 +80,7 @@ function removeOwnRoutes(
   const links = LinksByRole.read(host.socket, host.links);
   const routes = named.map(({ route }) => route);
   failures.push(...removeRoutes(host.socket, links, routes));
-  const remaining = new Set(readOwnRoutes(host.socket, links).map((route) => route.destination.text));
+  const remaining = new Set(finish(readOwnRoutes(host.socket, links)).map((route) => route.destination.text));
   return named.filter(({ route }) => !remaining.has(route.destination.text)).map(({ text }) => text);
 }
 

@@ -11,11 +11,13 @@ import {
   type LinkChange,
   type LinkState,
   type MeshLink,
+  mapInSteps,
   type PathMtu,
   type Route,
   routeKey,
+  type Steps,
 } from "../../mesh/index.ts";
-import { systemClock } from "../../runtime/index.ts";
+import { Slices, systemClock } from "../../runtime/index.ts";
 import { type DeviceChange, type DeviceStatus, isEmptyDeviceChange } from "../../wireguard/index.ts";
 import { setBridgeMtu, withBridgeMtu } from "../cni/pod-bridge.ts";
 import type {
@@ -114,14 +116,9 @@ class Host implements HostDriver {
     ]);
     const links = LinksByRole.read(this.#socket, this.#links);
     const addresses = listAddresses(this.#socket);
-    const routes = readOwnRoutes(this.#socket, links);
-    this.#ownRouteKeys = new Set(routes.map(routeKey));
-    this.#pendingRouteKeys = new Set(
-      [...this.#pendingRouteKeys].filter((key) => !this.#ownRouteKeys.has(key)),
-    );
     this.#events?.resetAddresses(addresses);
-    this.#events?.expectRoutes(routes);
     for (const link of links) this.#events?.expectLink(link);
+    const routes = await new Slices(systemClock).run(this.#readRoutes(links));
     const tunnel = links.owned("tunnel");
     const vxlan = links.get("vxlan");
     const added = readHostAddresses(addresses, links.get("private"));
@@ -289,6 +286,16 @@ class Host implements HostDriver {
     if (!configured && isPortTaken(failures.at(-1)))
       await this.#configure({ ...change, listenPort: undefined }, name, failures, signal);
     return configured;
+  }
+
+  *#readRoutes(links: LinksByRole): Steps<Route[]> {
+    const routes = yield* readOwnRoutes(this.#socket, links);
+    const keys = new Set(yield* mapInSteps(routes, routeKey));
+    this.#ownRouteKeys = keys;
+    this.#pendingRouteKeys = new Set([...this.#pendingRouteKeys].filter((key) => !keys.has(key)));
+    yield;
+    this.#events?.expectRoutes(routes);
+    return routes;
   }
 
   async #readFirewall(): Promise<Firewall | undefined> {

@@ -98,6 +98,19 @@ export interface RouteFilter {
 
 /** Lists matching routes. Older kernels ignore dump filters, so this filters again. Throws NetlinkError. */
 export function listRoutes(socket: NetlinkSocket, filter: RouteFilter): KernelRoute[] {
+  const { family, table = 0 } = filter;
+  return dumpRoutes(socket, filter, (message) => {
+    const route = parseRoute(message);
+    return route?.family === family && (table === 0 || route.table === table) ? route : undefined;
+  });
+}
+
+/** Maps the message of each route whose header matches, and drops undefined results. Throws NetlinkError. */
+export function dumpRoutes<Result>(
+  socket: NetlinkSocket,
+  filter: RouteFilter,
+  read: (message: NetlinkMessage) => Result | undefined,
+): Result[] {
   const { family, protocol = 0, table = 0, selects } = filter;
   const payload = routeHeader({ family: familyNumber(family), table, protocol, scope: 0, type: 0 });
   if (table > 255) payload.attributeU32(RTA_TABLE, table);
@@ -105,10 +118,7 @@ export function listRoutes(socket: NetlinkSocket, filter: RouteFilter): KernelRo
   return socket.dumpAs(request, (message) => {
     if (protocol !== 0 && message.payload[5] !== protocol) return undefined;
     if (message.payload[5] === filter.exceptProtocol) return undefined;
-    if (selects?.(message.payload) === false) return undefined;
-    const route = parseRoute(message);
-    if (route === undefined || route.family !== family) return undefined;
-    return table === 0 || route.table === table ? route : undefined;
+    return selects?.(message.payload) === false ? undefined : read(message);
   });
 }
 

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { constants } from "node:os";
 import { test } from "node:test";
 import { parseAddress, parsePrefix } from "../../ip/index.ts";
-import { MAIN_TABLE, ROUTE_PROTOCOL, type Route } from "../../mesh/index.ts";
+import { finish, MAIN_TABLE, ROUTE_PROTOCOL, type Route } from "../../mesh/index.ts";
 import { LinkRoles, LinksByRole } from "../links/roles.ts";
 import {
   FakeAddon,
@@ -54,7 +54,7 @@ test("ignores routes in other tables or with another protocol", () => {
     { ...OLD, protocol: 4, metric: 3 },
   ];
   const kernel = fakeKernel([OLD, ...others], [], () => undefined);
-  const routes = readOwnRoutes(kernel.socket, kernel.links);
+  const routes = finish(readOwnRoutes(kernel.socket, kernel.links));
   assert.deepEqual(
     routes.map((own) => [own.destination.text, own.link, own.gateway?.text, own.table]),
     [["fd02::/64", "mesh", "fd04::2", MAIN_TABLE]],
@@ -63,14 +63,14 @@ test("ignores routes in other tables or with another protocol", () => {
 
 test("reads a route through a link without a role as having no link", () => {
   const kernel = fakeKernel([{ ...OLD, link: 99 }], [], () => undefined);
-  assert.equal(readOwnRoutes(kernel.socket, kernel.links)[0]?.link, undefined);
+  assert.equal(finish(readOwnRoutes(kernel.socket, kernel.links))[0]?.link, undefined);
 });
 
 test("reads no routes and does not fail if IPv6 is disabled", () => {
   const kernel = fakeKernel([], [], (message) =>
     message.payload[0] === 10 ? constants.errno.EAFNOSUPPORT : undefined,
   );
-  assert.deepEqual(readOwnRoutes(kernel.socket, kernel.links), []);
+  assert.deepEqual(finish(readOwnRoutes(kernel.socket, kernel.links)), []);
 });
 
 test("ignores the removal of a missing route, and reports other errors with the route", () => {

@@ -1,13 +1,15 @@
 /** Reads, sets and removes kg's routes, without ever replacing a foreign route. */
-import type { Address } from "../../ip/index.ts";
+import type { Address, Family } from "../../ip/index.ts";
 import {
   MAIN_TABLE,
+  mapInSteps,
   OVERLAY_TABLE,
   POLICY_TABLE,
   PROBE_TABLE,
   ROUTE_PROTOCOL,
   type Route,
   routeKey,
+  type Steps,
   UNDERLAY_TABLE,
 } from "../../mesh/index.ts";
 import type { ApplyFailure } from "../drivers.ts";
@@ -21,11 +23,13 @@ import {
   NLM_F_EXCL,
   NLM_F_REPLACE,
 } from "../netlink/index.ts";
-import { FAMILIES } from "../netlink/rtnetlink.ts";
+import { FAMILIES, familyOfNumber } from "../netlink/rtnetlink.ts";
 import {
   addRouteRequest,
+  dumpRoutes,
   type KernelRoute,
   listRoutes,
+  parseRoute,
   type RouteFilter,
   type RouteSpec,
   removeRouteRequest,
@@ -43,13 +47,22 @@ interface RouteJob {
 }
 
 /** Reads the routes with kg's protocol number in the tables that kg uses. Throws NetlinkError. */
-export function readOwnRoutes(socket: NetlinkSocket, links: LinksByRole): Route[] {
+export function* readOwnRoutes(socket: NetlinkSocket, links: LinksByRole): Steps<Route[]> {
   const underlayHop = underlayHops(socket, links.get("mesh")?.index);
-  return listOwn(socket).map((route) => {
+  // The dump cannot be interrupted, so the messages are parsed afterwards.
+  const messages = ofEachFamily((family) =>
+    dumpRoutes(socket, { family, protocol: ROUTE_PROTOCOL }, (message) =>
+      familyOfNumber(message.payload[0]) === family ? message : undefined,
+    ),
+  );
+  const routes = yield* mapInSteps(messages, (message): Route | undefined => {
+    const route = parseRoute(message);
+    if (route === undefined || !TABLES.includes(route.table)) return undefined;
     const { destination, table, metric } = route;
     const isUnderlay = table === UNDERLAY_TABLE && usesHop(route, underlayHop(destination));
     return isUnderlay ? { kind: "underlay", destination, table, metric } : fromKernel(route, links);
   });
+  return routes.filter((route) => route !== undefined);
 }
 
 /**
@@ -152,9 +165,13 @@ function listOwn(socket: NetlinkSocket): KernelRoute[] {
 
 /** Lists the matching routes of both address families. Throws NetlinkError. */
 export function listAllRoutes(socket: NetlinkSocket, filter: Omit<RouteFilter, "family">): KernelRoute[] {
+  return ofEachFamily((family) => listRoutes(socket, { ...filter, family }));
+}
+
+function ofEachFamily<Item>(list: (family: Family) => Item[]): Item[] {
   return FAMILIES.flatMap((family) => {
     try {
-      return listRoutes(socket, { ...filter, family });
+      return list(family);
     } catch (error) {
       // The address family is disabled, or the table has never been used.
       if (isNetlinkError(error, "ENOENT", "EAFNOSUPPORT", "EOPNOTSUPP")) return [];

@@ -1,4 +1,5 @@
 /** A common interface to the WireGuard kernel module and wireguard-go. */
+import { Slices, systemClock } from "../../runtime/index.ts";
 import type { DeviceChange, DeviceStatus, SecretKey } from "../../wireguard/index.ts";
 import { type Link, listLinks } from "../links/links.ts";
 import { NETLINK_ROUTE, NetlinkSocket } from "../netlink/index.ts";
@@ -44,13 +45,14 @@ export function userspaceBackend(name: string, options: UserspaceBackendOptions 
 /** Controls the kernel module through netlink. */
 export function kernelBackend(name: string): DeviceBackend {
   const device = new KernelDevice(name);
+  const read = () => new Slices(systemClock).run(device.read());
   return {
     kind: "kernel",
     ensure: async () => {
       // An existing link may not be a WireGuard device, in which case reading it throws.
-      if (!device.create()) device.read();
+      if (!device.create()) await read();
     },
-    read: async () => device.read(),
+    read,
     set: async (change, signal) => {
       signal.throwIfAborted();
       device.apply(change);

@@ -123,8 +123,10 @@ class WireguardDevice implements WireguardDriver {
   readonly #isOwnKey: (privateKey: SecretKey) => boolean;
   readonly #onWarning: (message: string) => void;
   readonly #removeStaleLinks: RemoveStaleLinks;
-  /** Initiating handshakes is a read-modify-write, so operations must not overlap. */
+  /** Initiating handshakes is a read-modify-write, so changes must not overlap. */
   readonly #lock = new Semaphore(1);
+  /** Overlapping reads that time out would make a device look hung too early. */
+  readonly #readLock = new Semaphore(1);
   /**
    * Some userspace implementations accept peers but report none. Checked once, after the first peers are
    * added.
@@ -156,8 +158,10 @@ class WireguardDevice implements WireguardDriver {
     }, signal);
   }
 
-  read(): Promise<DeviceStatus | undefined> {
-    return this.#serialize(() => this.#read());
+  /** Sees all earlier changes. Later ones do not wait for it, because a large device takes long to read. */
+  async read(): Promise<DeviceStatus | undefined> {
+    await this.#serialize(async () => {});
+    return this.#read();
   }
 
   apply(change: DeviceChange, signal: AbortSignal): Promise<void> {
@@ -202,7 +206,7 @@ class WireguardDevice implements WireguardDriver {
   }
 
   async #read(): Promise<DeviceStatus | undefined> {
-    const seen = await this.#backend.read();
+    const seen = await this.#readLock.run(() => this.#backend.read());
     if (seen === undefined) this.#reset();
     // A device without a key was recreated, so the configuration applied earlier no longer describes it.
     if (seen?.privateKey === undefined || this.#readback !== "unusable") return seen;

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import { addressAt, hostPrefix } from "../../ip/index.ts";
+import { finish } from "../../mesh/index.ts";
 import { ByteWriter, listAttributes, readAttributes, readU32 } from "../netlink/index.ts";
 import { endpoint, prefixes, publicKey, secretKey } from "./fixtures.test-kit.ts";
 import { decodeDevice, encodeGet, encodeSet } from "./genetlink.ts";
@@ -84,7 +85,7 @@ test("merges a peer that spans two dump messages, keeping its counters", () => {
   const continued = `24000100 ${"02".repeat(32)} 20000980 1c000080 06000100 02000000 08000200 0a020000 05000300 18000000`;
   const other = `24000100 ${"03".repeat(32)}`;
   const device = `24000300 ${"01".repeat(32)} 06000600 6cca0000 08000700 00000000`;
-  const read = decodeDevice([part([first], device), part([continued, other], device)]);
+  const read = finish(decodeDevice([part([first], device), part([continued, other], device)]));
   assert.equal(read.listenPort, 51820);
   assert.ok(read.privateKey?.equals(secretKey(1)));
   assert.equal(read.peers.length, 2);
@@ -127,7 +128,7 @@ test("splits a large change, and only the first part of a peer replaces its allo
   );
   assert.deepEqual(flags, [2, ...new Array(flags.length - 2).fill(4), 2]);
   // A dump has the same format as a set request.
-  const read = decodeDevice(payloads);
+  const read = finish(decodeDevice(payloads));
   assert.deepEqual(
     read.peers.map((peer) => peer.allowedIPs.length),
     [1000, 1],
@@ -137,7 +138,7 @@ test("splits a large change, and only the first part of a peer replaces its allo
 test("decodes arbitrary bytes without throwing", () => {
   fc.assert(
     fc.property(fc.array(fc.uint8Array({ maxLength: 200 }), { maxLength: 4 }), (parts) => {
-      assert.ok(Array.isArray(decodeDevice(parts).peers));
+      assert.ok(Array.isArray(finish(decodeDevice(parts)).peers));
     }),
   );
   const whole = part([
@@ -147,7 +148,7 @@ test("decodes arbitrary bytes without throwing", () => {
     fc.property(fc.nat(whole.length - 1), fc.nat(255), (at, value) => {
       const broken = Uint8Array.from(whole);
       broken[at] = value;
-      assert.ok(decodeDevice([broken]).peers.length <= 1);
+      assert.ok(finish(decodeDevice([broken])).peers.length <= 1);
     }),
   );
 });

@@ -2,6 +2,7 @@
  * Encodes and decodes messages of the generic netlink family `wireguard`, version 1 (linux/wireguard.h). A
  * payload is what follows the netlink header: command, version, two zero bytes, then attributes.
  */
+
 import {
   addressFromBytes,
   addressToBytes,
@@ -10,6 +11,7 @@ import {
   type Prefix,
   uniquePrefixes,
 } from "../../ip/index.ts";
+import type { Steps } from "../../mesh/index.ts";
 import {
   type DeviceChange,
   type DeviceStatus,
@@ -55,7 +57,7 @@ export function encodeSet(name: string, change: DeviceChange): Uint8Array[] {
  * Merges the messages of a dump. A peer that continues in the next message repeats its key there. Invalid
  * attributes are skipped.
  */
-export function decodeDevice(payloads: readonly Uint8Array[]): DeviceStatus {
+export function* decodeDevice(payloads: readonly Uint8Array[]): Steps<DeviceStatus> {
   let privateKey: SecretKey | undefined;
   let listenPort = 0;
   const peers = new Map<PublicKey, PeerStatus>();
@@ -64,6 +66,7 @@ export function decodeDevice(payloads: readonly Uint8Array[]): DeviceStatus {
     privateKey = readSecret(attributes.get(DEVICE_PRIVATE_KEY)) ?? privateKey;
     listenPort = readU16(attributes.get(DEVICE_LISTEN_PORT)) ?? listenPort;
     for (const entry of listAttributes(attributes.get(DEVICE_PEERS) ?? EMPTY)) mergePeer(peers, entry.data);
+    yield;
   }
   return { privateKey, listenPort, peers: [...peers.values()] };
 }

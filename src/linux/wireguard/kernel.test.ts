@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { constants } from "node:os";
 import { test } from "node:test";
+import { finish } from "../../mesh/index.ts";
 import {
   FakeAddon,
   type FakeDatagram,
@@ -87,7 +88,7 @@ test("creates a link of kind wireguard only if it is missing", () => {
 test("suggests modprobe if the kernel lacks WireGuard", () => {
   const expected = { code: "DEVICE_NO_KERNEL", message: /modprobe wireguard/ };
   assert.throws(() => new KernelDevice("kilo0", kernel({ create: EOPNOTSUPP }).addon).create(), expected);
-  assert.throws(() => new KernelDevice("kilo0", kernel({ family: ENOENT }).addon).read(), expected);
+  assert.throws(() => finish(new KernelDevice("kilo0", kernel({ family: ENOENT }).addon).read()), expected);
 });
 
 test("reads the device with a dump and resolves the family once", () => {
@@ -97,8 +98,8 @@ test("reads the device with a dump and resolves the family once", () => {
   });
   const { addon, requests } = kernel({}, parts);
   const device = new KernelDevice("kilo0", addon);
-  assert.equal(device.read()?.listenPort, 7);
-  assert.equal(device.read()?.peers[0]?.publicKey, publicKey(2));
+  assert.equal(finish(device.read())?.listenPort, 7);
+  assert.equal(finish(device.read())?.peers[0]?.publicKey, publicKey(2));
   assert.deepEqual(
     requests.map((request) => request.type),
     [CONTROLLER, FAMILY, FAMILY],
@@ -109,13 +110,13 @@ test("reads the device with a dump and resolves the family once", () => {
 });
 
 test("reads a missing device as undefined", () => {
-  assert.equal(new KernelDevice("kilo0", kernel({ get: ENODEV }).addon).read(), undefined);
+  assert.equal(finish(new KernelDevice("kilo0", kernel({ get: ENODEV }).addon).read()), undefined);
 });
 
 test("after the module is unloaded, reads no device and resolves the family again", () => {
   const { addon, requests } = kernel({ get: ENOENT });
   const device = new KernelDevice("kilo0", addon);
-  assert.deepEqual([device.read(), device.read()], [undefined, undefined]);
+  assert.deepEqual([finish(device.read()), finish(device.read())], [undefined, undefined]);
   assert.deepEqual(
     requests.map(({ type }) => type),
     [CONTROLLER, FAMILY, CONTROLLER, FAMILY],
@@ -145,7 +146,7 @@ test("removes only a WireGuard link, and ignores a missing one", () => {
 
 test("fails if a link of another kind has the name", () => {
   const device = new KernelDevice("br0", kernel({ get: EOPNOTSUPP }).addon);
-  assert.throws(() => device.read(), {
+  assert.throws(() => finish(device.read()), {
     code: "DEVICE_START",
     message: /cannot use br0: a link with this name exists/,
   });

@@ -1,6 +1,7 @@
 /**
  * A device of the WireGuard kernel module, created through rtnetlink and configured through generic netlink.
  */
+import type { Steps } from "../../mesh/index.ts";
 import type { DeviceChange, DeviceStatus } from "../../wireguard/index.ts";
 import { findLink, removeLinkRequest } from "../links/links.ts";
 import {
@@ -73,7 +74,7 @@ export class KernelDevice {
   }
 
   /** Returns undefined if the device does not exist. */
-  read(): DeviceStatus | undefined {
+  *read(): Steps<DeviceStatus | undefined> {
     const socket = this.#genericSocket();
     try {
       const parts = socket.dump({
@@ -81,7 +82,7 @@ export class KernelDevice {
         payload: encodeGet(this.#name),
         what: `read WireGuard device ${this.#name}`,
       });
-      return decodeDevice(parts.map((part) => part.payload));
+      return yield* decodeDevice(parts.map((part) => part.payload));
     } catch (error) {
       if (isNetlinkError(error, "ENODEV")) return undefined;
       // The module was unloaded, which removed the device. Reloading it changes the family ID, so close the

@@ -1,7 +1,7 @@
 /** A client for the UAPI socket of a userspace WireGuard device. Each request uses a new connection. */
 import { createConnection } from "node:net";
 import { join } from "node:path";
-import { systemClock, withTimeout } from "../../runtime/index.ts";
+import { Slices, systemClock, withTimeout } from "../../runtime/index.ts";
 import type { DeviceChange, DeviceStatus } from "../../wireguard/index.ts";
 import { DeviceError, errnoError } from "./errors.ts";
 import { decodeGet, decodeSetReply, encodeSet, GET_REQUEST } from "./uapi.ts";
@@ -29,7 +29,7 @@ export async function readUserspace(
   timeoutMs: number = REQUEST_TIMEOUT_MS,
 ): Promise<DeviceStatus | undefined> {
   const reply = await exchange(path, GET_REQUEST, signal, timeoutMs);
-  return reply === undefined ? undefined : decodeGet(reply);
+  return reply === undefined ? undefined : new Slices(systemClock).run(decodeGet(reply));
 }
 
 /** Throws `DeviceError`, with `DEVICE_BUSY_PORT` if the listen port is taken. */

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { inspect } from "node:util";
 import fc from "fast-check";
+import { finish } from "../../mesh/index.ts";
 import type { DeviceChange } from "../../wireguard/index.ts";
 import { DeviceError } from "./errors.ts";
 import { endpoint, prefixes, publicKey, secretKey } from "./fixtures.test-kit.ts";
@@ -70,7 +71,7 @@ const REPLY = [
 ].join("\n");
 
 test("decodes peers with learned state, sorts allowed IPs and ignores a zero preshared key", () => {
-  const device = decodeGet(REPLY);
+  const device = finish(decodeGet(REPLY));
   assert.equal(device.listenPort, 51820);
   assert.ok(device.privateKey?.equals(secretKey(1)));
   const [first, second] = device.peers;
@@ -89,14 +90,14 @@ test("decodes peers with learned state, sorts allowed IPs and ignores a zero pre
 });
 
 test("a repeated reply gives the same peers, and a changed counter is read again", () => {
-  const before = decodeGet(REPLY).peers;
-  const after = decodeGet(REPLY.replace("rx_bytes=12", "rx_bytes=13")).peers;
+  const before = finish(decodeGet(REPLY)).peers;
+  const after = finish(decodeGet(REPLY.replace("rx_bytes=12", "rx_bytes=13"))).peers;
   assert.deepEqual(after, [{ ...before[0], receivedBytes: 13 }, before[1]]);
   assert.equal(after[1], before[1]);
 });
 
 test("a new device has no key and no peers", () => {
-  assert.deepEqual(decodeGet(`private_key=${ZERO}\nerrno=0\n\n`), {
+  assert.deepEqual(finish(decodeGet(`private_key=${ZERO}\nerrno=0\n\n`)), {
     privateKey: undefined,
     listenPort: 0,
     peers: [],
@@ -107,14 +108,14 @@ test("returns errno as a positive number and fails if it is missing", () => {
   assert.equal(decodeSetReply("errno=0\n\n"), 0);
   assert.equal(decodeSetReply("errno=-98\n\n"), 98);
   assert.throws(() => decodeSetReply("\n\n"), { code: "DEVICE_REPLY" });
-  assert.throws(() => decodeGet("errno=1\n\n"), { code: "DEVICE_REFUSED", errno: 1 });
+  assert.throws(() => finish(decodeGet("errno=1\n\n")), { code: "DEVICE_REFUSED", errno: 1 });
 });
 
 test("rejects an invalid key without including it in the error", () => {
   const secret = "ab".repeat(31);
   for (const field of ["private_key", "public_key"]) {
     assert.throws(
-      () => decodeGet(`${field}=${secret}\nerrno=0\n\n`),
+      () => finish(decodeGet(`${field}=${secret}\nerrno=0\n\n`)),
       (error) =>
         error instanceof DeviceError && error.code === "DEVICE_REPLY" && !inspect(error).includes("abab"),
     );
@@ -135,7 +136,7 @@ test("decodes an arbitrary reply or throws a DeviceError", () => {
   fc.assert(
     fc.property(reply, (text) => {
       try {
-        const device = decodeGet(text);
+        const device = finish(decodeGet(text));
         assert.ok(device.peers.every((peer) => peer.publicKey.length === 44));
       } catch (error) {
         assert.ok(error instanceof DeviceError, String(error));

@@ -3,6 +3,7 @@
  * hex, not base64. Requests and replies end with an empty line.
  */
 import { comparePrefixes, type Prefix, parsePrefix, uniquePrefixes } from "../../ip/index.ts";
+import { mapInSteps, type Steps } from "../../mesh/index.ts";
 import {
   type DeviceChange,
   type DeviceStatus,
@@ -42,7 +43,7 @@ export function decodeSetReply(reply: string): number {
 }
 
 /** Skips unknown fields, for compatibility with newer devices. Throws `DeviceError`. */
-export function decodeGet(reply: string): DeviceStatus {
+export function* decodeGet(reply: string): Steps<DeviceStatus> {
   const errno = decodeSetReply(reply);
   if (errno !== 0)
     throw new DeviceError("DEVICE_REFUSED", `cannot read the device (errno ${errno})`, { errno });
@@ -52,15 +53,15 @@ export function decodeGet(reply: string): DeviceStatus {
     if (key === "private_key") device.privateKey = readSecretKey(value);
     else if (key === "listen_port") device.listenPort = readNumber(key, value);
   });
-  return { ...device, peers: readPeers(sections) };
+  return { ...device, peers: yield* readPeers(sections) };
 }
 
 /** The peers of the last reply, by their text. */
 let lastPeers: ReadonlyMap<string, readonly [text: string, peer: PeerStatus]> = new Map();
 
 /** Most tunnels are idle, so most of a reply repeats the last one. */
-function readPeers(sections: readonly string[]): PeerStatus[] {
-  if (sections.length > MAX_CACHED_VALUES) return sections.map(readPeer);
+function* readPeers(sections: readonly string[]): Steps<PeerStatus[]> {
+  if (sections.length > MAX_CACHED_VALUES) return yield* mapInSteps(sections, readPeer);
   const entries = sections.map((text) => lastPeers.get(text) ?? ([copyOf(text), readPeer(text)] as const));
   lastPeers = new Map(entries.map((entry) => [entry[0], entry]));
   return entries.map(([, peer]) => peer);

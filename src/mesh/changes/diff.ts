@@ -20,6 +20,7 @@ import {
   type Rule,
   setsOf,
 } from "../host-state.ts";
+import { finish, type Steps } from "../steps.ts";
 
 /**
  * Returns the changes that turn `actual` into `desired`. After they are applied, the next diff is empty.
@@ -28,11 +29,22 @@ import {
  * link is set down and an unused VXLAN link deleted, because the firewall no longer filters their packets.
  */
 export function diffHost(desired: HostState, actual: HostState, context: DiffContext): HostChanges {
+  return finish(diffHostInSteps(desired, actual, context));
+}
+
+export function* diffHostInSteps(
+  desired: HostState,
+  actual: HostState,
+  context: DiffContext,
+): Steps<HostChanges> {
   const routes = compareLists(desired.routes, actual.routes, routeKey, isSameRoute);
+  yield;
+  const device = diffMeshDevice(desired.mesh, actual.mesh, context);
+  yield;
   const rules = compareLists(desired.rules, actual.rules, ruleKey);
   return {
     mesh: desired.mesh && diffLink(desired.mesh, actual.mesh),
-    device: diffMeshDevice(desired.mesh, actual.mesh, context),
+    device,
     tunnel: diffIpipLink(desired, actual.tunnel),
     ...diffDualStack(desired, actual),
     setRoutes: routes.missing,

@@ -11,6 +11,7 @@ import {
 } from "../fixtures.test-kit.ts";
 import type { NodeObject } from "../objects.ts";
 import { planAgent } from "../plan/agent.ts";
+import { finish } from "../steps.ts";
 import { AGENT_LEVEL, agentInfoOf, claimEpochIn, formatAgentInfo } from "./agent-info.ts";
 import { locationOf } from "./annotations.ts";
 import { checkInPatch, withAnnotations } from "./own-annotations.ts";
@@ -27,11 +28,13 @@ const running = (node: NodeObject, version: string) =>
 function published({ recorded = 0, direct = 0, location = LOCATION, previous = VERSION, others = VERSION }) {
   const own = running(A1, recorded > 0 ? versionWithClaim(previous, recorded, location) : previous);
   const nodes = [own, ...OTHERS.map((node) => running(node, others))];
-  const { version } = planAgent(planInput("a1", { nodes, claims: new Map([["a1", direct]]) }), {
-    publicKey: K1,
-    agent: { version: "1.0.0", level: AGENT_LEVEL },
-    discovered: { external: address("198.51.100.1") },
-  });
+  const { version } = finish(
+    planAgent(planInput("a1", { nodes, claims: new Map([["a1", direct]]) }), {
+      publicKey: K1,
+      agent: { version: "1.0.0", level: AGENT_LEVEL },
+      discovered: { external: address("198.51.100.1") },
+    }),
+  );
   return claimEpochIn(agentInfoOf(running(A1, version)), LOCATION);
 }
 

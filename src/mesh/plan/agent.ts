@@ -25,10 +25,11 @@ import {
 import type { Mode } from "../kilo-compatibility.ts";
 import type { NodeObject } from "../objects.ts";
 import type { PlanInput } from "../options.ts";
+import type { Steps } from "../steps.ts";
 import { isApiServerStale, shouldBypassMesh } from "./api-server-path.ts";
 import { planMember } from "./clone.ts";
 import { detectsNat } from "./nat.ts";
-import { type Plan, planHost } from "./plan.ts";
+import type { Plan } from "./plan.ts";
 
 export interface AgentSelf {
   readonly publicKey: PublicKey;
@@ -49,10 +50,10 @@ export interface AgentPlan {
   readonly version: string;
 }
 
-export function planAgent(input: PlanInput, self: AgentSelf, planner = planMember): AgentPlan {
+export function* planAgent(input: PlanInput, self: AgentSelf, planner = planMember): Steps<AgentPlan> {
   const own = input.nodes.find(({ metadata }) => metadata.name === input.hostname);
   if (own === undefined)
-    return { plan: planHost(input), patch: undefined, version: formatAgentInfo(self.agent) };
+    return { plan: (yield* planner(input)).plan, patch: undefined, version: formatAgentInfo(self.agent) };
 
   const location = locationOf(own, input.options.topologyLabel) ?? "";
   const previous = agentInfoOf(own);
@@ -72,13 +73,14 @@ export function planAgent(input: PlanInput, self: AgentSelf, planner = planMembe
     liveness: input.liveness && withNodeAlive(input.liveness, input.hostname),
     nodes: replaceNode(input.nodes, withAnnotations(own, overlay)),
   };
+  yield;
   const path = {
     publicKey: self.publicKey,
     internalIP: announced.internalIP,
     lastContactBypassedMesh: self.lastContactBypassedMesh ?? false,
     isServerStale: isApiServerStale(checkedIn, mode),
   };
-  const { plan, keyAnnotation = self.publicKey } = planner({
+  const { plan, keyAnnotation = self.publicKey } = yield* planner({
     ...checkedIn,
     own: { ...input.own, apiServerBypassesMesh: shouldBypassMesh(own, path, input) },
   });

@@ -11,9 +11,9 @@ import { MAIN_TABLE, OVERLAY_TABLE, POLICY_TABLE, RULE_PRIORITY } from "../names
 import type { NodeObject } from "../objects.ts";
 import type { MeshOptions } from "../options.ts";
 import { isEncapsulated, nextHop, overlayOf } from "../overlay/index.ts";
+import type { PlannedRoute } from "../paths/gateway-routes.ts";
 import { nodeProblem, type Problem } from "../problems.ts";
 import { hasTunnels, remoteSegments, type Segment, type Topology } from "../topology/topology.ts";
-import type { PlannedRoute } from "./handover.ts";
 import type { OverlayInput } from "./overlay.ts";
 import { type Claim, describeClaim } from "./ownership.ts";
 

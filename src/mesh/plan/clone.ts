@@ -6,9 +6,10 @@ import { ANNOTATIONS, annotationsOf, WITHHELD_KEY_PREFIX } from "../facts/annota
 import { withAnnotations } from "../facts/own-annotations.ts";
 import { rulesFor } from "../kilo-compatibility.ts";
 import type { PlanInput } from "../options.ts";
+import type { Steps } from "../steps.ts";
 import { findIncumbents } from "../topology/clones.ts";
 import { resolveKeyOwners } from "./keys.ts";
-import { type Plan, planHost, resolveMesh } from "./plan.ts";
+import { type Plan, planHostInSteps, resolveMesh } from "./plan.ts";
 
 export interface MemberPlan {
   readonly plan: Plan;
@@ -17,8 +18,8 @@ export interface MemberPlan {
 }
 
 /** @param input with this host's real key on its Node */
-export function planMember(input: PlanInput): MemberPlan {
-  const plan = planHost(input);
+export function* planMember(input: PlanInput): Steps<MemberPlan> {
+  const plan = yield* planHostInSteps(input);
   const { hostname, own, options } = input;
   const isDuplicate = plan.problems.some(({ reason }) => reason === "duplicate-key");
   const node = isDuplicate ? input.nodes.find(({ metadata }) => metadata.name === hostname) : undefined;
@@ -26,7 +27,7 @@ export function planMember(input: PlanInput): MemberPlan {
 
   const keyAnnotation = `${WITHHELD_KEY_PREFIX}${annotationsOf(node)[ANNOTATIONS.key]}`;
   const withheld = withAnnotations(node, { [ANNOTATIONS.key]: keyAnnotation });
-  const excluded = planHost({
+  const excluded = yield* planHostInSteps({
     ...input,
     nodes: input.nodes.map((each) => (each === node ? withheld : each)),
   });

@@ -54,7 +54,7 @@ function gatewayPeers(
   extra: DeviceOptions["extraAllowedIPs"],
 ): PeerConfig[] {
   const keepaliveTo = tunnelKeepalive(topology, own);
-  const automatic = automaticKeepalive(topology, own);
+  const keepaliveOfPeer = peerKeepalive(topology, own);
   // A device cannot peer with its own key, even if another object owns that key.
   const ownKey = topology.ownNode?.publicKey;
   const ends = remoteEnds(topology).filter(
@@ -72,19 +72,26 @@ function gatewayPeers(
     })),
     ...peers.map((peer) => {
       const { facts, endpoint } = peer;
-      // The Peer's own setting comes first. One without an endpoint may be offline, and is left alone.
-      const keepalive = facts.persistentKeepalive || automatic(facts.endpoint && endpoint);
-      // Only a joined cluster knows the gateways that do not serve it.
-      const isKnown = facts.isFromClusterMesh || servesPeer(topology, facts);
       return {
         publicKey: facts.publicKey,
         presharedKey: facts.presharedKey,
         endpoint,
         allowedIPs: heldPrefixes(peer, ownership),
-        persistentKeepalive: isKnown ? keepalive : 0,
+        persistentKeepalive: keepaliveOfPeer(peer),
       };
     }),
   ];
+}
+
+/** Returns the keepalive of this host's tunnel to a Peer, or 0. */
+export function peerKeepalive(topology: Topology, own: OwnHost): (peer: Topology["peers"][number]) => number {
+  const automatic = automaticKeepalive(topology, own);
+  return ({ facts, endpoint }) => {
+    // Only a joined cluster knows the gateways that do not serve it.
+    if (!facts.isFromClusterMesh && !servesPeer(topology, facts)) return 0;
+    // The Peer's own setting comes first. One without an endpoint may be offline, and is left alone.
+    return facts.persistentKeepalive || automatic(facts.endpoint && endpoint);
+  };
 }
 
 /** Every gateway has its probe address, and the leader has the prefixes of its segment too. */

@@ -2,8 +2,8 @@
 import type { Address } from "../../ip/index.ts";
 import type { LinkRole, Route } from "../host-state.ts";
 import { MAIN_TABLE } from "../names.ts";
+import type { PlannedRoute } from "../paths/gateway-routes.ts";
 import { hasTunnels, type Topology } from "../topology/topology.ts";
-import type { PlannedRoute } from "./handover.ts";
 
 /** An undefined link is unknown, such as a pod's own interface. */
 export interface ForwardedPacket {

@@ -1,4 +1,5 @@
 /** A newer Node or Peer never takes the traffic of an incumbent, and is named in a problem. */
+
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { ANNOTATIONS } from "../facts/annotations.ts";
@@ -20,6 +21,7 @@ import {
   versionWithLevel,
 } from "../fixtures.test-kit.ts";
 import type { NodeObject, PeerObject } from "../objects.ts";
+import { finish } from "../steps.ts";
 import { segmentLeaders } from "../topology/leader.ts";
 import { planMember } from "./clone.ts";
 import { allowedIPs, endpointOf, plan, problems, routes, set, unreachable } from "./plan.test-kit.ts";
@@ -88,12 +90,15 @@ describe("a clone", () => {
     });
 
     it(`${name} withholds its key and has no tunnels`, () => {
-      const { plan: planned, keyAnnotation } = planMember(planInput("a0", { nodes: cluster(clone) }));
+      const { plan: planned, keyAnnotation } = finish(planMember(planInput("a0", { nodes: cluster(clone) })));
       assert.equal(keyAnnotation, `duplicate:${clone.key}`);
       assert.deepEqual([planned.ready, planned.state.mesh?.up, allowedIPs(planned)], [false, false, {}]);
       assert.deepEqual(problems(planned), ["Host a0: host-left-out", "Node a0: duplicate-key"]);
       for (const incumbent of ["a1", "a2", "b1"])
-        assert.equal(planMember(planInput(incumbent, { nodes: cluster(clone) })).keyAnnotation, undefined);
+        assert.equal(
+          finish(planMember(planInput(incumbent, { nodes: cluster(clone) }))).keyAnnotation,
+          undefined,
+        );
     });
 
     it(`${name} does not change the predicted leaders of the others`, () => {
@@ -117,7 +122,7 @@ describe("a clone", () => {
 
   it("joins once the older Node is stale, as after a host was renamed", () => {
     const nodes = cluster({ key: K3 }, { lastSeen: NOW - 61 });
-    const { plan: planned, keyAnnotation } = planMember(planInput("a0", { nodes }));
+    const { plan: planned, keyAnnotation } = finish(planMember(planInput("a0", { nodes })));
     assert.deepEqual([planned.ready, keyAnnotation], [true, undefined]);
     assert.equal(endpointOf(onA1(nodes), K3), "192.0.2.1:51820");
   });
@@ -127,7 +132,7 @@ describe("a clone", () => {
     const nodes = cluster(clone, { annotations: { "wireguard-ip": "" } });
     assert.deepEqual(leaders(onA1(nodes)), ["a1", "a0"]);
     assert.equal(endpointOf(onA1(nodes), K3), "192.0.2.1:51820");
-    assert.equal(planMember(planInput("a0", { nodes })).keyAnnotation, undefined);
+    assert.equal(finish(planMember(planInput("a0", { nodes }))).keyAnnotation, undefined);
   });
 
   it("is a follower if it would not lead, or if all agents pass it over", () => {
@@ -156,7 +161,8 @@ describe("a clone", () => {
 
   it("stays out beside Kilo too, unless it already leads", () => {
     const withheld = (annotations: NodeSketch["annotations"] = {}) =>
-      planMember(planInput("a0", { nodes: cluster({ key: K3, annotations }, { kilo: true }) })).keyAnnotation;
+      finish(planMember(planInput("a0", { nodes: cluster({ key: K3, annotations }, { kilo: true }) })))
+        .keyAnnotation;
     assert.deepEqual([withheld(), withheld(holding("10.4.0.1"))], [`duplicate:${K3}`, undefined]);
   });
 
@@ -182,7 +188,7 @@ describe("an older Peer", () => {
     const planned = onA1(cluster(), peers);
     assert.deepEqual(allowedIPs(planned), { [K3]: OF_B1 });
     assert.deepEqual(problems(planned), ["Peer lap: duplicate-key"]);
-    const member = planMember(planInput("b1", { nodes: cluster(), peers }));
+    const member = finish(planMember(planInput("b1", { nodes: cluster(), peers })));
     assert.deepEqual([member.keyAnnotation, member.plan.leader], [undefined, true]);
   });
 

@@ -11,6 +11,7 @@ import { rulesFor } from "../kilo-compatibility.ts";
 import type { Granularity, MeshOptions, PlanInput } from "../options.ts";
 import { isAddOn } from "../overlay/index.ts";
 import { NextHops } from "../overlay/next-hops.ts";
+import { type GatewayRoutes, planGatewayRoutes } from "../paths/gateway-routes.ts";
 import { type Problem, sortProblems } from "../problems.ts";
 import { finish, type Steps } from "../steps.ts";
 import { tunnelAddressProblems } from "../topology/numbering.ts";
@@ -45,7 +46,6 @@ import { planFirewall } from "./firewall.ts";
 import { overridingRoutes } from "./foreign-routing.ts";
 import { type ForwardedPacket, forwardedPackets } from "./forwarded.ts";
 import { meshAddresses, probeAddressProblems, probeRouting } from "./gateway.ts";
-import { type Handover, planHandover } from "./handover.ts";
 import { withoutInternalEndpoints } from "./internal-endpoints.ts";
 import { withoutClones } from "./keys.ts";
 import { LocalNetworks } from "./local-networks.ts";
@@ -80,7 +80,7 @@ export interface Plan {
   /** Whether this host leads its segment. */
   readonly leader: boolean;
   /** Undefined unless this host's segment has standbys. */
-  readonly handover?: Handover | undefined;
+  readonly gatewayRoutes?: GatewayRoutes | undefined;
   /** Peers that have no reachable endpoint, so they must initiate the handshake. */
   readonly inboundOnlyPeers: ReadonlySet<PublicKey>;
   readonly forwarded: readonly ForwardedPacket[];
@@ -217,7 +217,7 @@ export function* planHostInSteps(input: PlanInput): Steps<Plan> {
   yield;
   const outer = underlayRouting(topology, input.own, ownership.claims, planned, mesh?.device.listenPort);
   yield;
-  const { routes, handover } = planHandover(
+  const { routes, gatewayRoutes } = planGatewayRoutes(
     [...planned, ...probe.routes, ...vxlan.routes, ...outer.routes, ...staleMarks(extended)],
     { nextHops, asLeader, asFollower },
   );
@@ -255,7 +255,7 @@ export function* planHostInSteps(input: PlanInput): Steps<Plan> {
     topology: liveTopology,
     staleNodes,
     leader: topology.leader,
-    ...(handover && { handover }),
+    ...(gatewayRoutes && { gatewayRoutes }),
     inboundOnlyPeers: inboundOnlyPeers(liveTopology, input.own),
     forwarded: forwardedPackets(liveTopology, routing.routes),
     forwardsIPv6: dualStack.forwardsIPv6,

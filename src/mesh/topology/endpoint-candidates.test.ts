@@ -1,4 +1,5 @@
 /** The order of a leader's endpoints, and what the plan does with an internal IP that is one of them. */
+
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { formatEndpoint, type PublicKey } from "../../wireguard/index.ts";
@@ -23,6 +24,7 @@ import { planAgent } from "../plan/agent.ts";
 import { planPeer } from "../plan/external-peer.ts";
 import { drops, endpointOf, plan, routes, set } from "../plan/plan.test-kit.ts";
 import type { Plan } from "../plan/plan.ts";
+import { finish } from "../steps.ts";
 
 type Sketch = Partial<NodeSketch> & { readonly externalIPs?: readonly string[] };
 
@@ -308,7 +310,7 @@ describe("a host without a public address", () => {
   it("announces NAT once it is seen at a foreign address, and keeps announcing it", () => {
     const announced = (nodes: NodeObject[], hasWireGuardFailure = false) => {
       const self = { publicKey: K1, agent: { version, hasWireGuardFailure }, discovered: {} };
-      return planAgent(planInput("a", { nodes, own: hostOfA() }), self).version;
+      return finish(planAgent(planInput("a", { nodes, own: hostOfA() }), self)).version;
     };
     const seen = observer({ [K1]: "198.51.100.7" });
     assert.equal(announced([a(), observer()]), "test+level2");

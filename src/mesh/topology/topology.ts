@@ -102,7 +102,10 @@ export interface Topology extends SegmentRules {
 /** The result does not depend on the order of the nodes or Peers. */
 export function* buildTopology(input: TopologyInput): Steps<Topology> {
   const groups = groupBySegment(input.nodes, input);
-  const endpoints = new EndpointSelector({ ...input, published: publishedEndpoints(groups, input) });
+  const endpoints = new EndpointSelector({
+    ...input,
+    published: publishedEndpoints([...groups.values()], input),
+  });
   const peers = deduplicatePeers(input.peers, input.mode);
   yield;
   const numbered = yield* numberSegments(groups, input);
@@ -137,12 +140,12 @@ export function* buildTopology(input: TopologyInput): Steps<Topology> {
  * skipped unless they are local to this host too: they are routed through the mesh, so a laptop in an office
  * would displace the route to that office.
  */
-function publishedEndpoints(
-  groups: ReadonlyMap<string, readonly ReadyNode[]>,
-  { hostname, learned, connected = [] }: TopologyInput,
+export function publishedEndpoints(
+  groups: readonly (readonly ReadyNode[])[],
+  { hostname, learned, connected = [] }: Pick<TopologyInput, "hostname" | "learned" | "connected">,
 ): (readonly DiscoveredEndpoint[])[] {
   const known = new Set(learned.map(({ publicKey }) => publicKey));
-  return [...groups.values()].flatMap((members) => {
+  return groups.flatMap((members) => {
     const locationIPs = members.flatMap(({ allowedLocationIPs }) => allowedLocationIPs);
     const isBehindMesh = ({ endpoint: { address } }: DiscoveredEndpoint) => {
       const isIn = (prefixes: readonly Prefix[]) =>
@@ -213,14 +216,14 @@ const lastSegmentByLeader = new WeakMap<ReadyNode, Segment>();
 /** Returns the previous object if nothing changed. The comparison must cover every field of `Segment`. */
 function completeSegment(draft: Draft, endpoints: EndpointSelector, choice: SegmentEndpoints): Segment {
   const { leader, members, tunnelAddress } = draft;
-  const isUndiscovered = leader.persistentKeepalive > 0 && !endpoints.isDiscovered(leader.publicKey);
+  const undiscovered = isUndiscovered(leader, endpoints);
   const last = lastSegmentByLeader.get(leader);
   if (
     last !== undefined &&
     last.name === draft.name &&
     last.neighbourhood === draft.neighbourhood &&
     last.tunnelAddress.text === tunnelAddress.text &&
-    last.isUndiscovered === isUndiscovered &&
+    last.isUndiscovered === undiscovered &&
     last.elected === draft.elected &&
     sameGateways(last.gateways, draft.gateways) &&
     sameEndpoints(last, choice) &&
@@ -228,7 +231,7 @@ function completeSegment(draft: Draft, endpoints: EndpointSelector, choice: Segm
   )
     return last;
   const allowedIPs = [...members.flatMap(memberPrefixes), hostPrefix(tunnelAddress)];
-  const segment = { ...draft, allowedIPs, isUndiscovered, ...choice };
+  const segment = { ...draft, allowedIPs, isUndiscovered: undiscovered, ...choice };
   lastSegmentByLeader.set(leader, segment);
   return segment;
 }
@@ -243,7 +246,12 @@ function sameItems<T>(a: readonly T[], b: readonly T[]): boolean {
   return a.length === b.length && a.every((item, i) => item === b[i]);
 }
 
-function endpointOf({ facts }: ExternalPeer, endpoints: EndpointSelector): SocketEndpoint | undefined {
+/** See `Segment`. */
+export function isUndiscovered(leader: ReadyNode, endpoints: EndpointSelector): boolean {
+  return leader.persistentKeepalive > 0 && !endpoints.isDiscovered(leader.publicKey);
+}
+
+export function endpointOf({ facts }: ExternalPeer, endpoints: EndpointSelector): SocketEndpoint | undefined {
   return endpoints.select({ ...facts, announced: facts.endpoint, internalIPs: [] });
 }
 

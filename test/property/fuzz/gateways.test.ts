@@ -5,12 +5,14 @@ import fc from "fast-check";
 import { type Address, addressAt } from "../../../src/ip/index.ts";
 import { address, key } from "../../../src/mesh/fixtures.test-kit.ts";
 import {
+  newLeaders,
   type PeerObject,
   type Plan,
   type Route,
   routeKey,
   type Segment,
   servingGateway,
+  switchLeaders,
 } from "../../../src/mesh/index.ts";
 import { DataPlane } from "./data-plane.ts";
 import {
@@ -109,11 +111,13 @@ describe("a change of leader", () => {
           });
           assert.equal(leader.name, claimant);
           assert.deepEqual(rest(before), rest(after));
+          const switched = switchLeaders(before, newLeaders(before.topology, new Map([[claimant, 100]])))
+            ?.plan.state;
           assert.deepEqual(
-            routeTexts(before.handover?.routesFor(leader) ?? [], hostOf(scene, member)),
+            routeTexts(switched?.routes ?? [], hostOf(scene, member)),
             routeTexts(after.state.routes, hostOf(scene, member)),
           );
-          assert.deepEqual(before.handover?.addressesFor(leader), after.state.mesh?.addresses);
+          assert.deepEqual(switched?.mesh?.addresses, after.state.mesh?.addresses);
         }
       }
     });

@@ -8,9 +8,9 @@ import {
   diffHost,
   type HostState,
   isEmptyChange,
-  type LeaderSwitch,
   type MeshOptions,
   newLeaders,
+  type PathChange,
   type Plan,
   type PlanInput,
   planHost,
@@ -133,11 +133,11 @@ function inputOf(mesh: Mesh, hostname: string, claims: ReadonlyMap<string, numbe
   });
 }
 
-function switchTo(plan: Plan, claims: ReadonlyMap<string, number> | undefined): LeaderSwitch | undefined {
+function switchTo(plan: Plan, claims: ReadonlyMap<string, number> | undefined): PathChange | undefined {
   return switchLeaders(plan, newLeaders(plan.topology, claims));
 }
 
-function applySwitch(host: HostState, { routing, device }: LeaderSwitch): HostState {
+function applySwitch(host: HostState, { routing, device }: PathChange): HostState {
   return [...routing, ...(device ? [device] : [])].reduce(applyChanges, host);
 }
 

@@ -1,4 +1,5 @@
 /** Fuzzes netlink messages, WireGuard's generic netlink and UAPI replies, and nft's JSON listing. */
+
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import fc from "fast-check";
@@ -23,6 +24,7 @@ import { parseRule } from "../../../../src/linux/routes/rules.ts";
 import { DeviceError } from "../../../../src/linux/wireguard/errors.ts";
 import { decodeDevice } from "../../../../src/linux/wireguard/genetlink.ts";
 import { decodeGet, decodeSetReply } from "../../../../src/linux/wireguard/uapi.ts";
+import { finish } from "../../../../src/mesh/index.ts";
 import { DEVICE_PAYLOAD, LISTING, NETLINK_DATAGRAMS, UAPI_REPLY } from "../generators/kernel-samples.ts";
 import { mutatedBytes, mutatedText, NASTY_JSON } from "../generators/mutations.ts";
 import { runs } from "../runs.ts";
@@ -122,7 +124,7 @@ describe("a WireGuard device", () => {
   it("is decoded from generic netlink, or rejected with a DeviceError", () => {
     fc.assert(
       fc.property(fc.array(mutatedBytes([DEVICE_PAYLOAD]), { minLength: 1, maxLength: 3 }), (parts) => {
-        const device = onlyThrows(() => decodeDevice(parts), DeviceError);
+        const device = onlyThrows(() => finish(decodeDevice(parts)), DeviceError);
         for (const { allowedIPs } of device?.peers ?? []) {
           for (const { text } of allowedIPs) assert.equal(parsePrefix(text)?.text, text);
         }
@@ -136,9 +138,9 @@ describe("a WireGuard device", () => {
     fc.assert(
       fc.property(mutatedText([UAPI_REPLY, "errno=0\n\n", "errno=-98\n\n"]), (reply) => {
         onlyThrows(() => decodeSetReply(reply), DeviceError);
-        if (onlyThrows(() => decodeGet(reply), DeviceError) !== undefined) readable += 1;
+        if (onlyThrows(() => finish(decodeGet(reply)), DeviceError) !== undefined) readable += 1;
         try {
-          decodeGet(reply);
+          finish(decodeGet(reply));
         } catch (error) {
           assert.doesNotMatch(String(error), /[0-9a-f]{32}/);
         }
@@ -157,7 +159,7 @@ describe("a WireGuard device", () => {
       return `${peers.join("\n")}\nerrno=0\n\n`;
     };
     // The peers of the previous reply are cached, so an empty one comes in between.
-    const decode = (reply: string) => [decodeGet("errno=0\n\n"), decodeGet(reply)];
+    const decode = (reply: string) => [finish(decodeGet("errno=0\n\n")), finish(decodeGet(reply))];
     assertLinearTime(replyOf, decode, 500);
     const allowedOf = (size: number): string => {
       const lines = Array.from({ length: size }, (_, i) => `allowed_ip=10.${(i >> 8) & 255}.${i & 255}.0/24`);

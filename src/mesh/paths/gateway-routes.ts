@@ -1,6 +1,7 @@
 /**
- * Derives this host's routes and addresses under another leader from a finished plan, without planning the mesh
- * again. The rest of the state is the same under every leader, so a failover never waits for nftables.
+ * Points this host's routes at another gateway of its segment, without planning the mesh again. A route that leaves
+ * the segment names the path that it takes (`towards`), and gets its next hop from the gateway that leads. The
+ * firewall is the same under every leader, so a failover never waits for nftables.
  */
 import {
   type Address,
@@ -8,24 +9,23 @@ import {
   type Family,
   familyBits,
   hostPrefix,
-  type InterfaceAddress,
   type Prefix,
 } from "../../ip/index.ts";
 import type { ReadyNode } from "../facts/readiness.ts";
 import type { Route } from "../host-state.ts";
 import { MAIN_TABLE } from "../names.ts";
 import type { NextHop, NextHops } from "../overlay/next-hops.ts";
-import { meshAddresses } from "./gateway.ts";
-import { type Path, type SourceContext, withSources } from "./sources.ts";
+import { type Path, type SourceContext, withSources } from "../plan/sources.ts";
+import type { Topology } from "../topology/topology.ts";
 
-export interface Handover {
-  /**
-   * All routes of the host if this member of its segment led. The next plan may refine them by what only a leader
-   * knows: route MTUs, and the internal IPs that it uses as endpoints.
-   */
-  routesFor(leader: ReadyNode): readonly Route[];
-  /** The addresses of the mesh link. */
-  addressesFor(leader: ReadyNode): readonly InterfaceAddress[];
+export interface GatewayRoutes {
+  /** The gateway that led when `routes` were planned. */
+  readonly leader: string;
+  readonly routes: readonly Route[];
+  /** See `PlannedRoute`. One entry for each of `routes`. */
+  readonly towards: readonly (Address | undefined)[];
+  /** The link, next hop and sources of those routes while each gateway leads, by its name. */
+  readonly hops: ReadonlyMap<string, ByFamily<Path>>;
 }
 
 export interface PlannedRoute extends Route {
@@ -39,56 +39,45 @@ function hopsTo(node: ReadyNode, nextHops: NextHops): ByFamily<NextHop> {
   return { 4: nextHops.to(node, 4), 6: nextHops.to(node, 6) };
 }
 
-interface HandoverInput {
+interface HopContext {
   readonly nextHops: NextHops;
   readonly asLeader: SourceContext;
   readonly asFollower: SourceContext;
 }
 
-/** Returns the routes without their marks, and a `Handover` if this host's segment has standbys. */
-export function planHandover(
+/** Returns the routes without their marks, and `GatewayRoutes` if this host's segment has standbys. */
+export function planGatewayRoutes(
   planned: readonly PlannedRoute[],
-  input: HandoverInput,
-): { readonly routes: readonly Route[]; readonly handover?: Handover } {
-  const { topology } = input.asLeader;
-  if ((topology.own?.gateways.length ?? 0) === 0) return { routes: planned };
-  const targets = planned.map(({ towards }) => towards);
+  { nextHops, asLeader, asFollower }: HopContext,
+): { readonly routes: readonly Route[]; readonly gatewayRoutes?: GatewayRoutes } {
+  const { own, ownNode } = asLeader.topology;
+  if (own === undefined || own.gateways.length === 0) return { routes: planned };
+  const hopsOf = (node: ReadyNode): ByFamily<Path> => {
+    const [sources, hops] = node === ownNode ? [asLeader, MESH] : [asFollower, hopsTo(node, nextHops)];
+    return { 4: hops[4] && withSources(sources, hops[4], 4), 6: hops[6] && withSources(sources, hops[6], 6) };
+  };
   const routes = planned.map(({ towards: _, ...route }) => route);
-  return { routes, handover: createHandover(routes, targets, input) };
+  const towards = planned.map((route) => route.towards);
+  const hops = new Map(own.gateways.map(({ node }) => [node.name, hopsOf(node)]));
+  return { routes, gatewayRoutes: { leader: own.leader.name, routes, towards, hops } };
 }
 
-/** A function of its own, so that the result does not keep the marked routes in memory. */
-function createHandover(
-  routes: readonly Route[],
-  targets: readonly (Address | undefined)[],
-  input: HandoverInput,
-): Handover {
-  const { topology } = input.asLeader;
-  return {
-    routesFor: (leader) =>
-      leader.name === topology.own?.leader.name ? routes : reroute(routes, targets, leader, input),
-    addressesFor: (leader) => meshAddresses(topology, leader),
-  };
-}
-
-function reroute(
-  routes: readonly Route[],
-  targets: readonly (Address | undefined)[],
-  leader: ReadyNode,
-  { nextHops, asLeader, asFollower }: HandoverInput,
-): Route[] {
-  const { own, hostname, subnet } = asLeader.topology;
-  const leads = leader.name === hostname;
-  const sources = leads ? asLeader : asFollower;
-  const hops = leads ? { 4: MESH, 6: MESH } : hopsTo(leader, nextHops);
-  const paths = {
-    4: hops[4] && withSources(sources, hops[4], 4),
-    6: hops[6] && withSources(sources, hops[6], 6),
-  };
+/**
+ * All routes of the host while this gateway leads its segment. The next plan may refine them by what only a leader
+ * knows: route MTUs, and the internal IPs that it uses as endpoints.
+ */
+export function routesThrough(
+  leader: string,
+  { routes, towards, hops, leader: plannedLeader }: GatewayRoutes,
+  { own, hostname, subnet }: Topology,
+): readonly Route[] {
+  const paths = hops.get(leader);
+  if (paths === undefined || leader === plannedLeader) return routes;
+  const leads = leader === hostname;
   // Traffic waits for this loop, and the agent runs without the optimizing compiler, so it avoids spreads.
   const moved: Route[] = [];
   for (const [index, route] of routes.entries()) {
-    const target = targets[index];
+    const target = towards[index];
     const { kind, destination, table, metric } = route;
     const path = paths[destination.family];
     if (target === undefined) moved.push(route);
@@ -120,4 +109,4 @@ function intoTunnel(
   return { kind, destination, link: "mesh", gateway, source, table, metric };
 }
 
-const MESH: Path = { link: "mesh" };
+const MESH: ByFamily<Path> = { 4: { link: "mesh" }, 6: { link: "mesh" } };

@@ -1,15 +1,18 @@
-/** The full plan is the oracle for incremental updates and for reusing a plan. */
+/** The full plan is the oracle for replacing path records and for reusing a plan. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import fc from "fast-check";
 import { applyChanges } from "../../../src/mesh/changes/apply.test-kit.ts";
 import { K3, key, learned, NOW, node, planInput, twoLocations } from "../../../src/mesh/fixtures.test-kit.ts";
 import {
+  applyMeshChange,
+  type CurrentPlan,
   diffHost,
-  IncrementalPlanner,
+  finish,
   isEmptyChange,
   type Plan,
   type PlanInput,
+  replan,
 } from "../../../src/mesh/index.ts";
 import {
   agentMeshes,
@@ -26,38 +29,37 @@ import { runs } from "./runs.ts";
 
 /** Applies steps as the agent does, and compares the result of each with a plan from scratch. */
 class Subject {
-  readonly #planner = new IncrementalPlanner();
   #input: PlanInput;
-  #plan: Plan;
+  #current: CurrentPlan;
 
   constructor(input: PlanInput) {
     this.#input = input;
-    this.#plan = this.#planner.plan(input).plan;
+    this.#current = finish(replan(input, undefined, String));
   }
 
   /** Returns whether the step did without a full plan. */
   run(step: Step): boolean {
-    const before = this.#plan;
+    const before = this.#current.plan;
     const { input, change } = step(this.#input);
-    const update = change && this.#planner.update(change, input.own.endpointProgress);
-    const plan = update?.plan ?? this.#planner.plan(input).plan;
-    const expected = new IncrementalPlanner().plan(input).plan;
-    assert.deepEqual(comparable(plan), comparable(expected));
-    if (update !== undefined) {
-      const host = applyChanges(before.state, update.changes);
+    const replaced = change && applyMeshChange(this.#current, change, input.own.endpointProgress);
+    const next = replaced ?? finish(replan(input, this.#current, String));
+    const expected = finish(replan(input, undefined, String)).plan;
+    assert.deepEqual(comparable(next.plan), comparable(expected));
+    if (replaced !== undefined) {
+      const { routing, device } = replaced;
+      const host = [...routing, ...(device ? [device] : [])].reduce(applyChanges, before.state);
       assert.ok(isEmptyChange(diffHost(expected.state, host, { now: input.now })), "the host is outdated");
       const needed = diffHost(expected.state, before.state, { now: input.now });
-      assert.equal(update.changes.device?.peers.length, needed.device?.peers.length);
+      assert.equal(device?.device?.peers.length, needed.device?.peers.length);
     }
-    [this.#input, this.#plan] = [input, plan];
-    return plan.state.routes === before.state.routes;
+    [this.#input, this.#current] = [input, next];
+    return next.plan.state.routes === before.state.routes;
   }
 }
 
 /** A reused plan has the times of earlier check-ins. */
-function comparable({ handover, ...plan }: Plan): unknown {
-  const handovers = plan.topology.own?.gateways.map(({ node }) => handover?.routesFor(node));
-  const text = JSON.stringify({ ...plan, handovers }, (name, value) => {
+function comparable(plan: Plan): unknown {
+  const text = JSON.stringify(plan, (name, value) => {
     if (name === "lastSeen") return undefined;
     if (value instanceof Map) return Object.fromEntries(value);
     if (value instanceof Set) return [...value].sort();
@@ -66,7 +68,7 @@ function comparable({ handover, ...plan }: Plan): unknown {
   return JSON.parse(text);
 }
 
-describe("incremental planning", () => {
+describe("replacing the records of changed endpoints", () => {
   it("gives the same plan as planning from scratch, after any sequence of changes", () => {
     let [incremental, total] = [0, 0];
     const sequences = fc.array(steps(), { minLength: 1, maxLength: 20, size: "max" });
