@@ -8,9 +8,10 @@ import {
 } from "../wireguard/index.ts";
 import { AGENT_LEVEL, agentAnnotation, formatAgentInfo, recordedClaim } from "./facts/agent-info.ts";
 import { ANNOTATIONS } from "./facts/annotations.ts";
+import type { LearnedEndpoint } from "./facts/discovered-endpoints.ts";
 import { AGENT_ANNOTATION } from "./names.ts";
 import type { NodeObject, PeerObject } from "./objects.ts";
-import type { LearnedEndpoint, MeshOptions, OwnHost, PlanInput } from "./options.ts";
+import type { MeshOptions, OwnHost, PlanInput } from "./options.ts";
 
 export const NOW = 1_700_000_000;
 

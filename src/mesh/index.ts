@@ -37,6 +37,7 @@ export * from "./facts/annotation-meanings.ts";
 export {
   ANNOTATIONS,
   annotationsOf,
+  type Granularity,
   isNoneValue,
   lastSeenOf,
   locationOf,
@@ -44,6 +45,7 @@ export {
   readWithheldKey,
 } from "./facts/annotations.ts";
 export * from "./facts/discover-addresses.ts";
+export type { LearnedEndpoint } from "./facts/discovered-endpoints.ts";
 export { parseNode } from "./facts/mesh.ts";
 export * from "./facts/mode.ts";
 export * from "./facts/node.ts";

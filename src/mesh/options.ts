@@ -5,12 +5,13 @@ import type { PublicKey, SecretKey, SocketEndpoint } from "../wireguard/index.ts
 import type { BlockList } from "./blocked/list.ts";
 import type { ReleaseRequest } from "./blocked/release-requests.ts";
 import type { Acceptance } from "./facts/acceptance.ts";
+import type { Granularity } from "./facts/annotations.ts";
+import type { LearnedEndpoint } from "./facts/discovered-endpoints.ts";
 import type { MeshFacts } from "./facts/mesh.ts";
 import type { Rule } from "./host-state.ts";
 import type { NodeObject, PeerObject } from "./objects.ts";
 import type { Problem } from "./problems.ts";
 
-export type Granularity = "location" | "full" | "cross";
 export type Encapsulation = "never" | "crosssubnet" | "always";
 /** The CNI whose overlay carries packets inside a location. With `none`, Kilomesh routes them itself. */
 export type Compatibility = "none" | "flannel" | "cilium";
@@ -142,23 +143,6 @@ export interface HostLink {
   readonly addresses: readonly InterfaceAddress[];
   /** The UDP destination port of a VXLAN or Geneve link. */
   readonly port?: number | undefined;
-}
-
-/** An endpoint as this host's device reports it. */
-export interface LearnedEndpoint {
-  readonly publicKey: PublicKey;
-  readonly endpoint: SocketEndpoint;
-  /** Unix seconds. */
-  readonly latestHandshake: number;
-  /**
-   * When the peer's receive counter last increased, in Unix seconds. If undefined, only the session counts.
-   */
-  readonly lastReceivedAt?: number | undefined;
-  /**
-   * When the endpoint that other nodes publish for this peer last changed, in Unix seconds, or 0 if it never
-   * did. If undefined, silence alone makes the endpoint outdated.
-   */
-  readonly publishedSince?: number | undefined;
 }
 
 /** What the agent has found out about one tunnel. */

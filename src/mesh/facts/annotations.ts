@@ -9,7 +9,6 @@ import {
 import { type PublicKey, parsePublicKey } from "../../wireguard/index.ts";
 import { ANNOTATION_PREFIX } from "../names.ts";
 import type { NodeObject } from "../objects.ts";
-import type { Granularity } from "../options.ts";
 
 export const ANNOTATIONS = {
   endpoint: `${ANNOTATION_PREFIX}endpoint`,
@@ -63,6 +62,8 @@ export function readBareAddress(text: string): InterfaceAddress | undefined {
   const address = parseAddress(text);
   return address && interfaceAddress(address, address.family === 4 ? 32 : 128);
 }
+
+export type Granularity = "location" | "full" | "cross";
 
 export function readGranularity(text: string | undefined): Granularity | undefined {
   return text === "location" || text === "full" || text === "cross" ? text : undefined;

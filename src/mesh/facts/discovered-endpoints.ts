@@ -11,11 +11,27 @@ import {
   type SocketEndpoint,
   socketEndpoint,
 } from "../../wireguard/index.ts";
-import type { LearnedEndpoint } from "../options.ts";
 
 export interface DiscoveredEndpoint {
   readonly publicKey: PublicKey;
   readonly endpoint: SocketEndpoint;
+}
+
+/** An endpoint as this host's device reports it. */
+export interface LearnedEndpoint {
+  readonly publicKey: PublicKey;
+  readonly endpoint: SocketEndpoint;
+  /** Unix seconds. */
+  readonly latestHandshake: number;
+  /**
+   * When the peer's receive counter last increased, in Unix seconds. If undefined, only the session counts.
+   */
+  readonly lastReceivedAt?: number | undefined;
+  /**
+   * When the endpoint that other nodes publish for this peer last changed, in Unix seconds, or 0 if it never
+   * did. If undefined, silence alone makes the endpoint outdated.
+   */
+  readonly publishedSince?: number | undefined;
 }
 
 /**

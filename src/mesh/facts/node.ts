@@ -23,13 +23,13 @@ import {
 import { readReleaseRequests } from "../blocked/release-requests.ts";
 import { type CompatibilityRules, type Mode, rulesFor } from "../kilo-compatibility.ts";
 import type { NodeObject } from "../objects.ts";
-import type { Granularity } from "../options.ts";
 import { nodeProblem, type Problem, type ProblemReason, quoted } from "../problems.ts";
 import { agentInfoOf, claimEpochIn, type VxlanSupport } from "./agent-info.ts";
 import { ANNOTATION_MEANINGS } from "./annotation-meanings.ts";
 import {
   ANNOTATIONS,
   annotationsOf,
+  type Granularity,
   isFalseValue,
   isNoneValue,
   lastSeenOf,

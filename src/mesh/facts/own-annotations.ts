@@ -4,9 +4,8 @@ import { type Endpoint, formatEndpoint, parseEndpoint, socketEndpoint } from "..
 import { type Mode, rulesFor } from "../kilo-compatibility.ts";
 import { AGENT_ANNOTATION } from "../names.ts";
 import type { NodeObject } from "../objects.ts";
-import type { Granularity } from "../options.ts";
 import { agentAnnotation, announcedVersion } from "./agent-info.ts";
-import { ANNOTATIONS, annotationsOf, isNoneValue, readBareAddress } from "./annotations.ts";
+import { ANNOTATIONS, annotationsOf, type Granularity, isNoneValue, readBareAddress } from "./annotations.ts";
 import type { DiscoveredAddresses } from "./discover-addresses.ts";
 import { type DiscoveredEndpoint, formatDiscoveredEndpoints } from "./discovered-endpoints.ts";
 

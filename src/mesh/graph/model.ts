@@ -1,6 +1,6 @@
 /** The mesh as a graph of plain values, which the DOT, Mermaid and JSON writers share. */
 import { type Endpoint, formatEndpoint } from "../../wireguard/index.ts";
-import type { Granularity } from "../options.ts";
+import type { Granularity } from "../facts/annotations.ts";
 import { resolveKeyOwners } from "../plan/keys.ts";
 import { compareNames } from "../topology/order.ts";
 import { servingGateway } from "../topology/serving.ts";

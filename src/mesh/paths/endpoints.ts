@@ -7,8 +7,8 @@
  */
 import type { Address } from "../../ip/index.ts";
 import { type Endpoint, formatEndpoint, type PeerConfig, type PublicKey } from "../../wireguard/index.ts";
-import type { DiscoveredEndpoint } from "../facts/discovered-endpoints.ts";
-import type { EndpointProgress, LearnedEndpoint, PlanInput } from "../options.ts";
+import type { DiscoveredEndpoint, LearnedEndpoint } from "../facts/discovered-endpoints.ts";
+import type { EndpointProgress, PlanInput } from "../options.ts";
 import { inboundOnlyPeers, peerKeepalive } from "../plan/device.ts";
 import { autoMtu, expectedPathMtu } from "../plan/mtu.ts";
 import { endpointsToPublish, tunnelKeepalive } from "../plan/nat.ts";

@@ -2,13 +2,14 @@
 import { type Address, containsAddress, type InterfaceAddress, interfaceAddress } from "../../ip/index.ts";
 import type { PublicKey } from "../../wireguard/index.ts";
 import { FAILOVER_LEVEL } from "../facts/agent-info.ts";
+import type { Granularity } from "../facts/annotations.ts";
 import type { DiscoveredEndpoint } from "../facts/discovered-endpoints.ts";
 import { type MeshFacts, readMesh } from "../facts/mesh.ts";
 import type { NodeFacts } from "../facts/node.ts";
 import type { CniState, HostState, MeshLink } from "../host-state.ts";
 import type { Mode } from "../kilo-compatibility.ts";
 import { rulesFor } from "../kilo-compatibility.ts";
-import type { Granularity, MeshOptions, PlanInput } from "../options.ts";
+import type { MeshOptions, PlanInput } from "../options.ts";
 import { isAddOn } from "../overlay/index.ts";
 import { NextHops } from "../overlay/next-hops.ts";
 import { type GatewayRoutes, planGatewayRoutes } from "../paths/gateway-routes.ts";

@@ -2,9 +2,9 @@
 import assert from "node:assert/strict";
 import test from "node:test";
 import { publicKeyFromBytes } from "../../wireguard/index.ts";
+import type { Granularity } from "../facts/annotations.ts";
 import { node, planInput } from "../fixtures.test-kit.ts";
 import type { NodeObject } from "../objects.ts";
-import type { Granularity } from "../options.ts";
 import { planHost } from "./plan.ts";
 
 /** Four times the nodes take 4.5 times as long at n log n and 16 times at n². The limit allows for noise. */

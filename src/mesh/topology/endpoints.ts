@@ -15,9 +15,13 @@ import {
   type SocketEndpoint,
   socketEndpoint,
 } from "../../wireguard/index.ts";
-import { type DiscoveredEndpoint, isEndpointCurrent } from "../facts/discovered-endpoints.ts";
+import {
+  type DiscoveredEndpoint,
+  isEndpointCurrent,
+  type LearnedEndpoint,
+} from "../facts/discovered-endpoints.ts";
 import type { ReadyNode } from "../facts/readiness.ts";
-import type { LearnedEndpoint, Resolve } from "../options.ts";
+import type { Resolve } from "../options.ts";
 
 export interface EndpointSources {
   /** Endpoints that this host's device has learned, including those of expired sessions. */

@@ -1,8 +1,9 @@
 /** The route tables that Kilo produces for its test cluster, plus overlays and dual-stack cases. */
 import assert from "node:assert/strict";
 import test from "node:test";
+import type { Granularity } from "../facts/annotations.ts";
 import { key, kiloFixture, node, twoLocations } from "../fixtures.test-kit.ts";
-import type { Encapsulation, Granularity, MeshOptions } from "../options.ts";
+import type { Encapsulation, MeshOptions } from "../options.ts";
 import { routeTexts, routingOf, ruleTexts, topologyOf } from "./topology.test-kit.ts";
 
 function routing(hostname: string, options: Partial<MeshOptions>) {

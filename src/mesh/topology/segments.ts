@@ -2,10 +2,10 @@
  * Groups nodes into segments. Each segment has one leader, which holds the WireGuard tunnels to the others.
  */
 
+import type { Granularity } from "../facts/annotations.ts";
 import type { NodeFacts } from "../facts/node.ts";
 import type { ReadyNode } from "../facts/readiness.ts";
 import { type Mode, rulesFor } from "../kilo-compatibility.ts";
-import type { Granularity } from "../options.ts";
 import { compareBytes, compareNames } from "./order.ts";
 
 export interface SegmentRules {

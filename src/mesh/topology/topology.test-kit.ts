@@ -1,5 +1,6 @@
 /** Builds a topology without the later planning stages, and formats candidate routes as `ip route` does. */
 import { evaluateLiveness } from "../../health/index.ts";
+import type { LearnedEndpoint } from "../facts/discovered-endpoints.ts";
 import { meshMode } from "../facts/mode.ts";
 import { nodeFacts } from "../facts/node.ts";
 import { peerFacts } from "../facts/peer.ts";
@@ -8,7 +9,7 @@ import { meshOptions, NOW } from "../fixtures.test-kit.ts";
 import type { Mode } from "../kilo-compatibility.ts";
 import { POLICY_TABLE } from "../names.ts";
 import type { NodeObject, PeerObject } from "../objects.ts";
-import type { LearnedEndpoint, MeshOptions, Resolve } from "../options.ts";
+import type { MeshOptions, Resolve } from "../options.ts";
 import { finish } from "../steps.ts";
 import { nodeClaims, peerClaims } from "./claims.ts";
 import {

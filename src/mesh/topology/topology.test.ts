@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import test from "node:test";
 import { hostPrefix } from "../../ip/index.ts";
 import { formatEndpoint } from "../../wireguard/index.ts";
+import type { Granularity } from "../facts/annotations.ts";
 import {
   address,
   K1,
@@ -18,7 +19,6 @@ import {
   twoLocations,
 } from "../fixtures.test-kit.ts";
 import type { NodeObject } from "../objects.ts";
-import type { Granularity } from "../options.ts";
 import { droppedByKilo, requestedLocationIPs, type SegmentLocationIPs } from "./allowed-location-ips.ts";
 import { tunnelAddress } from "./numbering.ts";
 import { compareBytes } from "./order.ts";

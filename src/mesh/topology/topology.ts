@@ -12,11 +12,11 @@ import {
   type Prefix,
 } from "../../ip/index.ts";
 import type { PublicKey, SocketEndpoint } from "../../wireguard/index.ts";
-import type { DiscoveredEndpoint } from "../facts/discovered-endpoints.ts";
+import type { DiscoveredEndpoint, LearnedEndpoint } from "../facts/discovered-endpoints.ts";
 import type { NodeFacts } from "../facts/node.ts";
 import type { ReadyNode, ReadyPeer } from "../facts/readiness.ts";
 import { type Mode, rulesFor } from "../kilo-compatibility.ts";
-import type { LearnedEndpoint, OwnHost } from "../options.ts";
+import type { OwnHost } from "../options.ts";
 import { mapInSteps, type Steps } from "../steps.ts";
 import { findKeyDuplicates } from "./clones.ts";
 import {

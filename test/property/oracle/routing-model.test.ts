@@ -3,7 +3,8 @@ import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { test } from "node:test";
 import { key, node, peer } from "../../../src/mesh/fixtures.test-kit.ts";
-import type { Encapsulation, Granularity } from "../../../src/mesh/options.ts";
+import type { Granularity } from "../../../src/mesh/index.ts";
+import type { Encapsulation } from "../../../src/mesh/options.ts";
 import {
   routeTexts,
   routingOf,
