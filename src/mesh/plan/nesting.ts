@@ -15,6 +15,8 @@ const MAX_REPORTS_PER_PREFIX = 10;
 export interface Nesting {
   /** Maps each claim that is ignored to the one that contains it. */
   readonly displaced: ReadonlyMap<Claim, Claim>;
+  /** Maps each claim that is kept to the kept claims of other objects inside it, if there are any. */
+  readonly nested: ReadonlyMap<Claim, readonly Claim[]>;
   readonly problems: readonly Problem[];
 }
 
@@ -25,8 +27,8 @@ export interface Nesting {
 export function resolveNesting(claims: readonly Claim[], protectsIncumbents: boolean): Nesting {
   const displaced = new Map<Claim, Claim>();
   const problems: Problem[] = [];
-  const nested = [...claimsInside(claims)].sort(([a], [b]) => a.prefix.length - b.prefix.length);
-  for (const [outer, inside] of protectsIncumbents ? nested : []) {
+  const widestFirst = [...claimsInside(claims)].sort(([a], [b]) => a.prefix.length - b.prefix.length);
+  for (const [outer, inside] of protectsIncumbents ? widestFirst : []) {
     if (displaced.has(outer)) continue;
     for (const inner of intruders(outer, inside)) {
       if (displaced.has(inner)) continue;
@@ -34,13 +36,16 @@ export function resolveNesting(claims: readonly Claim[], protectsIncumbents: boo
       problems.push(lostClaimProblem(inner, `lies inside ${describeClaim(outer)}`));
     }
   }
-  for (const [outer, inside] of nested) {
-    if (displaced.has(outer)) continue;
-    const kept = inside.filter((inner) => !displaced.has(inner) && isWorthReporting(outer, inner));
-    const newest = kept.sort((a, b) => compareSeniority(b.claimant, a.claimant));
+  const nested = new Map<Claim, Claim[]>();
+  for (const [outer, inside] of widestFirst) {
+    const kept = displaced.has(outer) ? [] : inside.filter((inner) => !displaced.has(inner));
+    if (kept.length > 0) nested.set(outer, kept);
+    const newest = kept
+      .filter((inner) => isWorthReporting(outer, inner))
+      .sort((a, b) => compareSeniority(b.claimant, a.claimant));
     problems.push(...newest.slice(0, MAX_REPORTS_PER_PREFIX).map((inner) => nestedProblem(outer, inner)));
   }
-  return { displaced, problems };
+  return { displaced, nested, problems };
 }
 
 /**

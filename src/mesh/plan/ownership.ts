@@ -15,11 +15,11 @@ import { type Claim, describeClaim, type Holder, lostClaimProblem, peerClaims } 
 import { compareNames } from "../topology/order.ts";
 import type { Topology } from "../topology/topology.ts";
 import { type KeyOwnership, resolveKeyOwners } from "./keys.ts";
-import { resolveNesting } from "./nesting.ts";
+import { type Nesting, resolveNesting } from "./nesting.ts";
 
 export { type Claim, describeClaim, type Holder, isSegment, nodeClaims } from "../topology/claims.ts";
 
-export interface Ownership extends KeyOwnership {
+export interface Ownership extends KeyOwnership, Pick<Nesting, "nested"> {
   /** The winning claims, one per prefix. Omits probe addresses, and internal IPs that are not routed. */
   readonly claims: readonly Claim[];
   /** The winning claims that are reached through this holder's tunnel. */
@@ -73,6 +73,7 @@ export function resolveOwners(
     heldBy: (holder) => byHolder.get(holder) ?? [],
     claimOf: ({ text }) => owners.get(text),
     isInPodsOfIncumbent: ({ text }) => inPods.has(text),
+    nested: nesting.nested,
     hasUsableKey,
     problems: [...keyProblems, ...screened.problems, ...problems, ...nesting.problems],
   };

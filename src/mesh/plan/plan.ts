@@ -56,6 +56,7 @@ import { endpointsInPods, withoutShadowingPrefixes } from "./nesting.ts";
 import { cniRoutesNeighbours, outrankCniRoutes, planOverlay } from "./overlay.ts";
 import { nodeClaims, resolveOwners } from "./ownership.ts";
 import { hostRouting, uniqueRules } from "./routes.ts";
+import { withoutServedPrefixes } from "./served-prefixes.ts";
 import { endpointAsLeader, reachedDirectly, type SourceContext } from "./sources.ts";
 import { splitUnreachable } from "./split-ranges.ts";
 import {
@@ -234,7 +235,7 @@ export function* planHostInSteps(input: PlanInput): Steps<Plan> {
   const policy = withBypasses({ own: input.own, nodes: facts.nodes, topology, routes, rules });
   yield;
   const state: HostState = {
-    mesh,
+    mesh: mesh && withoutServedPrefixes(mesh, topology, ownership),
     tunnel,
     ...dualStack.state,
     routes,
