@@ -63,7 +63,7 @@ export const PROBLEM_REASONS = {
   "local-network-overlap":
     "An address of the mesh lies inside a network of the reported node, which cannot reach both users of that address.",
   "location-ip-over-underlay":
-    "An allowed-location-ip covers a tunnel endpoint, the API server, the gateway or a local network of this host. That part gets no route.",
+    "An allowed-location-ip covers a tunnel endpoint, the API server, the gateway, a local network or an address of this location. That part gets no route.",
   "location-ip-left-out":
     "An allowed-location-ip is an address of the mesh or part of a pod CIDR, or another location or a Peer has it. It is ignored.",
   "mss-clamp-unsupported":
@@ -84,7 +84,7 @@ export const PROBLEM_REASONS = {
     "A Peer from another cluster has a prefix that this cluster does not accept from that cluster. The prefix is ignored.",
   "peer-overlaps-mesh": "A Peer's allowed IPs overlap addresses of the mesh.",
   "peer-over-underlay":
-    "A Peer's allowed IP covers a tunnel endpoint, the API server, the gateway or a local network of this host. That part gets no route.",
+    "A Peer's allowed IP covers a tunnel endpoint, the API server, the gateway, a local network or an address of this location. That part gets no route.",
   "peer-too-large":
     "A Peer has too many allowed IPs. The excess ones are neither routed nor blocked, so traffic to them leaves unencrypted.",
   "peer-without-allowed-ips": "A Peer has no usable allowed IP. It is excluded from the mesh.",

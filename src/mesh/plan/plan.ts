@@ -56,7 +56,7 @@ import { endpointsInPods, withoutShadowingPrefixes } from "./nesting.ts";
 import { cniRoutesNeighbours, outrankCniRoutes, planOverlay } from "./overlay.ts";
 import { nodeClaims, resolveOwners } from "./ownership.ts";
 import { hostRouting, uniqueRules } from "./routes.ts";
-import { withoutServedPrefixes } from "./served-prefixes.ts";
+import { servedPrefixes, withoutServedPrefixes } from "./served-prefixes.ts";
 import { endpointAsLeader, reachedDirectly, type SourceContext } from "./sources.ts";
 import { splitUnreachable } from "./split-ranges.ts";
 import {
@@ -141,7 +141,11 @@ export function* planHostInSteps(input: PlanInput): Steps<Plan> {
   const asLeader = sourcesIf(endpointAsLeader(topology));
   const asFollower = sourcesIf(undefined);
   const vicinity = vicinityOf(facts, topology);
-  const underlay = new Underlay(topology, input.own, detouredAddresses(extended, input), vicinity.own);
+  const blocksNeighbours = cniRoutesNeighbours(input);
+  const underlay = new Underlay(topology, input.own, detouredAddresses(extended, input), {
+    node: vicinity.own,
+    served: servedPrefixes(topology, ownership, options, blocksNeighbours),
+  });
   yield;
   const candidates = withoutInternalEndpoints(
     withoutPodRules(candidateRouting(topology, ownership.heldBy, options, nextHops), followerIPs),
@@ -186,7 +190,7 @@ export function* planHostInSteps(input: PlanInput): Steps<Plan> {
     refused,
     blocked: input.blocked,
     now: input.now,
-    blocksNeighbours: cniRoutesNeighbours(input),
+    blocksNeighbours,
   });
   yield;
   // A split range has no fallback as a whole. On a leader without standbys, only the barrier protects its parts.

@@ -1,9 +1,21 @@
 /** A wider range elsewhere in the mesh takes nothing that a location serves itself. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { address, K1, K3, key, type NodeSketch, node, twoLocations } from "../fixtures.test-kit.ts";
-import { peerFor } from "../trace/forwarding.ts";
-import { plan } from "./plan.test-kit.ts";
+import {
+  address,
+  type InputSketch,
+  K1,
+  K3,
+  key,
+  laptopPeer,
+  type NodeSketch,
+  node,
+  prefix,
+  twoLocations,
+} from "../fixtures.test-kit.ts";
+import type { NodeObject, PeerObject } from "../objects.ts";
+import { peerFor, selectRoute } from "../trace/forwarding.ts";
+import { drops, plan, routes } from "./plan.test-kit.ts";
 import type { Plan } from "./plan.ts";
 
 const listing = (ranges: string, more: NodeSketch["annotations"] = {}) => ({
@@ -54,5 +66,65 @@ describe("another location's allowed IPs", () => {
     );
     const all = onA1.state.mesh?.device.peers.flatMap(({ allowedIPs }) => allowedIPs.map(({ text }) => text));
     assert.equal(new Set(all).size, all?.length, "WireGuard gives a prefix to only one peer");
+  });
+});
+
+describe("a remote range that contains a prefix of this location", () => {
+  const own = { connected: [prefix("10.0.1.0/24")], gateway: address("10.0.1.254") };
+
+  /** What a host does with a pod's packet, if its only routes are those to its LAN and the default route. */
+  function wayOf(destination: string, sketch: InputSketch, host = "a1") {
+    const planned = plan(host, { own, ...sketch });
+    const packet = { source: address("10.244.0.5"), destination: address(destination), inputLink: undefined };
+    const route = selectRoute(planned.state, [], packet);
+    if (route !== undefined) return "kind" in route && route.kind === "unicast" ? "mesh" : "unreachable";
+    return drops(planned, "pod", destination, "private", own.gateway.text) ? "dropped" : "default route";
+  }
+
+  it("leaves a nested allowed-location-ip to the default route", () => {
+    const inner = { a1: listing("192.168.7.0/24") };
+    for (const sketch of [
+      { nodes: twoLocations({ ...inner, b1: listing("192.168.0.0/16") }) },
+      { nodes: twoLocations(inner), peers: [laptopPeer({ allowedIPs: ["192.168.0.0/16"] })] },
+    ]) {
+      for (const host of ["a1", "a2"]) {
+        const ways = ["192.168.7.9", "192.168.8.9"].map((destination) => wayOf(destination, sketch, host));
+        assert.deepEqual(ways, ["default route", "mesh"]);
+      }
+    }
+  });
+
+  it("is not split if the host has a longer route of its own", () => {
+    const nodes = twoLocations({ a1: listing("192.168.7.0/24"), b1: listing("192.168.0.0/16") });
+    for (const networks of [
+      { ...own, routed: [prefix("192.168.4.0/22")] },
+      { connected: [prefix("192.168.7.0/24")] },
+    ])
+      assert.ok(
+        routes(plan("a1", { nodes, own: networks })).some((route) => route.startsWith("192.168.0.0/16")),
+      );
+  });
+
+  it("leaves a neighbour in another subnet reachable", () => {
+    const nodes = twoLocations({ a2: { internalIP: "172.16.9.2/24" }, b1: listing("172.16.0.0/16") });
+    assert.deepEqual(
+      [wayOf("172.16.9.2", { nodes }), wayOf("172.16.9.3", { nodes })],
+      ["default route", "mesh"],
+    );
+  });
+
+  it("leaves the neighbours' pods to a CNI that relies on the default route", () => {
+    const sketch = { nodes: twoLocations({ b1: listing("10.244.0.0/16") }), options: { local: false } };
+    assert.deepEqual([wayOf("10.244.1.5", sketch), wayOf("10.244.9.5", sketch)], ["default route", "mesh"]);
+  });
+
+  it("blocks nothing if it is an equal range that lost", () => {
+    const createdIn = <Created extends NodeObject | PeerObject>(year: number, object: Created): Created => ({
+      ...object,
+      metadata: { ...object.metadata, creationTimestamp: `${year}-01-01T00:00:00Z` },
+    });
+    const nodes = twoLocations({ a1: listing("192.168.7.0/24") }).map((object) => createdIn(2020, object));
+    const peers = [createdIn(2023, laptopPeer({ allowedIPs: ["192.168.7.0/24"] }))];
+    assert.equal(wayOf("192.168.7.9", { nodes, peers }), "default route");
   });
 });

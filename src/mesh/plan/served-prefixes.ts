@@ -7,9 +7,40 @@
  */
 import { comparePrefixes, mergePrefixes } from "../../ip/index.ts";
 import type { MeshLink } from "../host-state.ts";
+import type { MeshOptions } from "../options.ts";
 import { nearSegments, type Topology } from "../topology/topology.ts";
 import { type Claim, type Holder, isSegment, type Ownership } from "./ownership.ts";
 import { splitRanges } from "./split-ranges.ts";
+import type { Hole } from "./underlay.ts";
+
+/**
+ * The prefixes of this location that get no route from the mesh. The host may reach them by its default route.
+ * @param cniRoutesNeighbours whether another CNI has routes of its own to the neighbours' pods
+ */
+export function servedPrefixes(
+  topology: Topology,
+  { heldBy, claimOf }: Ownership,
+  { local, routeInternalIP }: MeshOptions,
+  cniRoutesNeighbours: boolean,
+): Hole[] {
+  const near = nearSegments(topology);
+  const holes: Hole[] = [];
+  for (const { kind, prefix, claimant } of near.flatMap(heldBy)) {
+    if (kind === "allowed-location-ip")
+      holes.push({ prefix, description: "an allowed-location-ip of this location" });
+    else if (kind === "pod CIDR" && !local && !cniRoutesNeighbours && claimant !== topology.ownNode)
+      holes.push({ prefix, description: "the pods of a neighbour" });
+  }
+  for (const node of near.flatMap(({ members }) => members)) {
+    for (const prefix of node === topology.ownNode ? [] : node.hosts) {
+      // Locations may reuse an address, but a neighbour must not take one from a Peer.
+      const claim = claimOf(prefix);
+      if (claim === undefined ? !routeInternalIP : claim.kind === "internal IP")
+        holes.push({ prefix, description: "a neighbour" });
+    }
+  }
+  return holes;
+}
 
 /**
  * Cuts the prefixes that have no peer on this device out of the allowed IPs of other locations. WireGuard then

@@ -11,9 +11,12 @@ import {
   createPrefixIndex,
   familyBits,
   hostPrefix,
+  isCatchAll,
+  networkOf,
   overlaps,
   type Prefix,
   type PrefixIndex,
+  subtractPrefixes,
   uniquePrefixes,
 } from "../../ip/index.ts";
 import { sameEndpoint } from "../../wireguard/index.ts";
@@ -34,11 +37,24 @@ export interface Hole {
   readonly owner?: Claimant | "host" | undefined;
 }
 
+/** Half of what a split range may have, which leaves room for the holes that a range cannot do without. */
+const MAX_SERVED_PARTS = 256;
+
+interface OwnLocation {
+  /** This host's node, even if it is excluded from the mesh. */
+  readonly node: NodeFacts | undefined;
+  /** See `servedPrefixes`. */
+  readonly served: readonly Hole[];
+}
+
 export class Underlay {
   readonly #mode: Mode;
   /** Tunnel endpoints, the API server and the default gateway. */
   readonly #protected: PrefixIndex<Hole>;
   readonly #essential: PrefixIndex<Hole>;
+  readonly #served: PrefixIndex<Hole>;
+  /** The host's networks. `kg plan` does not see the host, but the Node names one of them. */
+  readonly #knownNetworks: readonly Prefix[];
   readonly #routed: ReadonlySet<string>;
   readonly #foreignRoutes: readonly ForeignRoute[];
   readonly #servers: readonly Prefix[];
@@ -52,8 +68,7 @@ export class Underlay {
   /** The connected and the routed networks. A wider range takes over none of them, even if it is split. */
   readonly hostNetworks: readonly Prefix[];
 
-  /** @param node this host's, even if it is excluded from the mesh */
-  constructor(topology: Topology, own: OwnHost, detoured: readonly Prefix[] = [], node?: NodeFacts) {
+  constructor(topology: Topology, own: OwnHost, detoured: readonly Prefix[], { node, served }: OwnLocation) {
     const { apiServer = [], connected = [], apiServerBypassesMesh = false, gateway } = own;
     this.#mode = topology.mode;
     const essential = [
@@ -66,12 +81,14 @@ export class Underlay {
     ];
     this.#protected = indexOf([...tunnelEndpoints(topology, own), ...essential]);
     this.#essential = indexOf(essential);
+    this.#served = indexOf(served);
     this.#servers = apiServer.map(hostPrefix);
     this.detoured = detoured;
     const connectedTexts = new Set(connected.map(({ text }) => text));
     this.#routed = new Set(own.routed?.map(({ text }) => text).filter((text) => !connectedTexts.has(text)));
     this.#foreignRoutes = own.foreign?.routes ?? [];
     this.hostNetworks = uniquePrefixes([...connected, ...(own.routed ?? [])]);
+    this.#knownNetworks = own.connected ? this.hostNetworks : (node?.internalIPs ?? []).map(networkOf);
     this.#bypassed = new Set(
       [...(apiServerBypassesMesh ? this.#servers : []), ...detoured].map(({ text }) => text),
     );
@@ -90,14 +107,14 @@ export class Underlay {
    * network is safe because it wins the longest match. An equal one conflicts with the kernel's own route.
    */
   conflictWith(prefix: Prefix): string | undefined {
-    if (this.#connected.some(({ text }) => text === prefix.text)) return "it is a local network of this host";
-    return this.#capturedBy(prefix, this.#protected);
+    const holes = this.holesIn(prefix);
+    return holes === undefined ? "it is a local network of this host" : describeCapture(holes);
   }
 
   /** The same check for an allowed-location-ip. */
   conflictWithLocationIP(prefix: Prefix): string | undefined {
     if (rulesFor(this.#mode).protectsUnderlayFromLocationIPs) return this.conflictWith(prefix);
-    return this.#capturedBy(prefix, this.#essential);
+    return describeCapture(this.#captured(prefix, this.#essential));
   }
 
   /** Whether another program routes exactly this range. A single address of the mesh never gives way. */
@@ -118,10 +135,10 @@ export class Underlay {
     return !isTie || this.conflictWith(prefix) !== undefined;
   }
 
-  /** The addresses that a route for the prefix would capture. Undefined if it is a local network itself. */
+  /** What a route for the prefix would capture. Undefined if it is a local network itself. */
   holesIn(prefix: Prefix): Hole[] | undefined {
     const isLocal = this.#connected.some(({ text }) => text === prefix.text);
-    return isLocal ? undefined : this.#captured(prefix, this.#protected);
+    return isLocal ? undefined : [...this.#captured(prefix, this.#protected), ...this.#servedIn(prefix)];
   }
 
   /** The same for a node's pod CIDR, which gives way only to the announced endpoints of older nodes. */
@@ -170,9 +187,20 @@ export class Underlay {
     return [...this.#links, ...this.#servers];
   }
 
-  #capturedBy(prefix: Prefix, addresses: PrefixIndex<Hole>): string | undefined {
-    const [captured] = this.#captured(prefix, addresses);
-    return captured && `it contains ${describeHole(captured)}`;
+  /** Empty if they are too many to route the range around them. It then keeps its route, since a CNI's may be longer. */
+  #servedIn(range: Prefix): Hole[] {
+    const hasLongerRoute = (prefix: Prefix) =>
+      this.#knownNetworks.some((network) => network.length > range.length && containsPrefix(network, prefix));
+    const holes = (isCatchAll(range) ? [] : this.#served.within(range)).filter(
+      ([prefix]) => !hasLongerRoute(prefix),
+    );
+    const fits =
+      holes.length <= MAX_SERVED_PARTS &&
+      subtractPrefixes(
+        range,
+        holes.map(([prefix]) => prefix),
+      ).length <= MAX_SERVED_PARTS;
+    return fits ? holes.map(([, hole]) => hole) : [];
   }
 
   #captured(prefix: Prefix, addresses: PrefixIndex<Hole>): Hole[] {
@@ -183,6 +211,10 @@ export class Underlay {
   #isConnected(address: Address, length: number): boolean {
     return this.#connected.some((prefix) => prefix.length > length && containsAddress(prefix, address));
   }
+}
+
+function describeCapture([first]: readonly Hole[]): string | undefined {
+  return first && `it contains ${describeHole(first)}`;
 }
 
 export function describeHole({ prefix, description }: Hole): string {
