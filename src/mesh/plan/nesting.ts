@@ -4,10 +4,14 @@
  */
 import { createPrefixIndex, familyBits, hostPrefix, isCatchAll, type Prefix } from "../../ip/index.ts";
 import type { MeshFacts } from "../facts/mesh.ts";
+import type { NodeFacts } from "../facts/node.ts";
+import type { ReadyPeer } from "../facts/readiness.ts";
 import { compareSeniority, compareTenure, isOlder } from "../facts/seniority.ts";
+import type { MeshOptions } from "../options.ts";
 import { nodeProblem, type Problem } from "../problems.ts";
 import { type Claim, describeClaim, lostClaimProblem } from "../topology/claims.ts";
 import type { Topology } from "../topology/topology.ts";
+import { isLeftToCni, type Vicinity, vicinityOf } from "./vicinity.ts";
 
 /** One wide prefix may contain thousands of others, and each report can become an Event. */
 const MAX_REPORTS_PER_PREFIX = 10;
@@ -130,25 +134,39 @@ export function endpointsInPods({ segments }: Topology, claims: readonly Claim[]
  * Removes the unrouted prefixes that lie inside another node's pod CIDR. They would otherwise be blocked, like
  * all addresses of ignored and absent objects, and cut off that node's pods.
  * @param claims the winning claims
- * @param hostname keeps its prefixes, because its own pods use them and must fail closed
+ * @param host keeps its prefixes, because its own pods use them and must fail closed
  */
 export function withoutShadowingPrefixes(
   facts: MeshFacts,
   claims: readonly Claim[],
-  hostname?: string,
+  host?: { readonly topology: Topology; readonly options: MeshOptions },
 ): MeshFacts {
   const routed = new Set(claims.map(({ prefix }) => prefix.text));
   const pods = claims.filter(({ kind }) => kind === "pod CIDR");
-  const index = createPrefixIndex(pods.map(({ prefix }) => [prefix, true] as const));
-  const shadows = (prefix: Prefix) => !routed.has(prefix.text) && index.covering(prefix).length > 0;
+  const index = createPrefixIndex(pods.map(({ prefix, claimant }) => [prefix, claimant] as const));
+  const ownerAround = (prefix: Prefix) =>
+    routed.has(prefix.text) ? undefined : index.covering(prefix)[0]?.[1];
+  const shadows = (prefix: Prefix) => ownerAround(prefix) !== undefined;
   const without = (prefixes: readonly Prefix[]) => prefixes.filter((each) => !shadows(each));
+
+  let vicinity: Vicinity | undefined;
+  const isRoutedByCni = (node: NodeFacts | ReadyPeer | undefined) => {
+    if (host === undefined || host.options.local || node === undefined || !("podCIDRs" in node)) return false;
+    vicinity ??= vicinityOf(facts, host.topology);
+    return node.name === host.topology.hostname || isLeftToCni(node, vicinity, host.options);
+  };
+  // Another CNI has a route to every Node's pod CIDR. Inside a pod CIDR of this location, where the barrier lets the
+  // CNI's packets pass, that route would lead to a remote node unencrypted.
+  const mustStayBlocked = (node: NodeFacts, prefix: Prefix) =>
+    isRoutedByCni(ownerAround(prefix)) && !isRoutedByCni(node);
   return {
     ...facts,
-    nodes: facts.nodes.map((node) =>
-      node.name !== hostname && (node.podCIDRs.some(shadows) || node.hosts.some(shadows))
-        ? { ...node, podCIDRs: without(node.podCIDRs), hosts: without(node.hosts) }
-        : node,
-    ),
+    nodes: facts.nodes.map((node) => {
+      if (node.name === host?.topology.hostname || !(node.podCIDRs.some(shadows) || node.hosts.some(shadows)))
+        return node;
+      const podCIDRs = node.podCIDRs.filter((prefix) => !shadows(prefix) || mustStayBlocked(node, prefix));
+      return { ...node, podCIDRs, hosts: without(node.hosts) };
+    }),
     peers: facts.peers.map((peer) =>
       peer.allowedIPs.some(shadows) ? { ...peer, allowedIPs: without(peer.allowedIPs) } : peer,
     ),

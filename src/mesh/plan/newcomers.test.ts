@@ -24,7 +24,7 @@ import type { NodeObject, PeerObject } from "../objects.ts";
 import { finish } from "../steps.ts";
 import { segmentLeaders } from "../topology/leader.ts";
 import { planMember } from "./clone.ts";
-import { allowedIPs, endpointOf, plan, problems, routes, set, unreachable } from "./plan.test-kit.ts";
+import { allowedIPs, drops, endpointOf, plan, problems, routes, set, unreachable } from "./plan.test-kit.ts";
 import type { Plan } from "./plan.ts";
 
 const KN = key(9);
@@ -250,6 +250,15 @@ describe("a newer node", () => {
         for (const name of ["remote_internal", "absent_internal"] as const)
           assert.ok(!set(planned, name).some((text) => /^10\.244\.2\.(5|128)\//.test(text)), host);
       }
+    }
+  });
+
+  it("gets no packets from another CNI if its pod CIDR lies inside one that the CNI routes", () => {
+    for (const lastSeen of [NOW, NOW - 3600]) {
+      const nodes = cluster({ podCIDR: "10.244.1.128/25", lastSeen });
+      const planned = plan("a1", { nodes, options: { local: false, compatibility: "flannel" } });
+      const isDropped = (pod: string) => drops(planned, "pod", pod, "private", "10.0.1.254");
+      assert.deepEqual([isDropped("10.244.1.5"), isDropped("10.244.1.200")], [false, true]);
     }
   });
 

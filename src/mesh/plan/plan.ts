@@ -125,7 +125,7 @@ export function* planHostInSteps(input: PlanInput): Steps<Plan> {
   const extended = withStaleNodes(resolved, input);
   const { topology, ownership, staleNodes, added, followerIPs } = extended;
   yield;
-  const facts = withoutShadowingPrefixes(resolved.facts, ownership.claims, input.hostname);
+  const facts = withoutShadowingPrefixes(resolved.facts, ownership.claims, { topology, options });
   const ownAddresses = [
     ...(topology.ownNode?.internalIPs ?? []).map(({ address }) => address),
     ...(input.own.addresses ?? []),
