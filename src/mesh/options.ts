@@ -1,15 +1,13 @@
 /** The inputs of the planner. */
-import type { Detour, Liveness } from "../health/index.ts";
+import type { Detour } from "../health/index.ts";
 import type { Address, Family, InterfaceAddress, Prefix } from "../ip/index.ts";
 import type { PublicKey, SecretKey, SocketEndpoint } from "../wireguard/index.ts";
 import type { BlockList } from "./blocked/list.ts";
 import type { ReleaseRequest } from "./blocked/release-requests.ts";
-import type { Acceptance } from "./facts/acceptance.ts";
 import type { Granularity } from "./facts/annotations.ts";
 import type { LearnedEndpoint } from "./facts/discovered-endpoints.ts";
-import type { MeshFacts } from "./facts/mesh.ts";
+import type { MeshInput } from "./facts/mesh.ts";
 import type { Rule } from "./host-state.ts";
-import type { NodeObject, PeerObject } from "./objects.ts";
 import type { Problem } from "./problems.ts";
 
 export type Encapsulation = "never" | "crosssubnet" | "always";
@@ -159,22 +157,11 @@ export interface EndpointProgress {
   readonly skipped: ReadonlySet<string>;
 }
 
-export interface PlanInput {
-  readonly hostname: string;
-  /** Unix seconds. */
-  readonly now: number;
-  readonly nodes: readonly NodeObject[];
+export interface PlanInput extends MeshInput {
   /** The block list after the previous plan, and the current requests to release ranges from it. */
   readonly blocked?: { readonly list: BlockList; readonly requests: readonly ReleaseRequest[] } | undefined;
-  readonly peers: readonly PeerObject[];
-  /** Used instead of parsing `nodes` and `peers`, to plan an excerpt of the mesh. */
-  readonly facts?: MeshFacts | undefined;
-  /** The prefixes that this cluster accepts from other clusters. By default it accepts all. */
-  readonly accepts?: Acceptance | undefined;
   readonly options: MeshOptions;
   readonly own: OwnHost;
-  /** Which nodes are alive. @default each node's `last-seen` is compared with `now` */
-  readonly liveness?: Liveness | undefined;
   /** Gateway claims that this agent made or received directly. The Nodes may not show them yet. */
   readonly claims?: ReadonlyMap<string, number> | undefined;
   /** When the API server last responded, in Unix seconds. Only selects the route to it. @default now */

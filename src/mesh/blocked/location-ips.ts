@@ -6,10 +6,30 @@ import {
   type Prefix,
   uniquePrefixes,
 } from "../../ip/index.ts";
-import type { UnreachableInput } from "../plan/fail-closed.ts";
+import type { MeshFacts } from "../facts/mesh.ts";
+import type { Route } from "../host-state.ts";
+import type { MeshOptions } from "../options.ts";
 import { splitRanges } from "../plan/split-ranges.ts";
+import type { Underlay } from "../plan/underlay.ts";
 import { underlayEndpoints } from "../plan/underlay-endpoints.ts";
+import type { Vicinity } from "../plan/vicinity.ts";
+import type { Claim } from "../topology/claims.ts";
 import { neighbourhood } from "../topology/segments.ts";
+import type { Topology } from "../topology/topology.ts";
+
+export interface LocationIPsInput {
+  readonly facts: MeshFacts;
+  readonly vicinity: Vicinity;
+  readonly topology: Topology;
+  readonly options: MeshOptions;
+  readonly underlay: Underlay;
+  /** The winning claims. */
+  readonly claims: readonly Claim[];
+  /** The same, with each split range replaced by its parts. */
+  readonly routedClaims: readonly Claim[];
+  /** The host's unicast routes. */
+  readonly routes: readonly Route[];
+}
 
 export interface BlockedLocationIPs {
   /** Routed through the mesh now. A fallback route covers the moments when the link is down. */
@@ -24,7 +44,7 @@ export interface BlockedLocationIPs {
 
 const NONE: BlockedLocationIPs = { routed: [], down: [], guarded: [], parts: [] };
 
-export function blockedLocationIPs(input: UnreachableInput): BlockedLocationIPs {
+export function blockedLocationIPs(input: LocationIPsInput): BlockedLocationIPs {
   const { facts, vicinity, topology, options, underlay, claims, routedClaims, routes } = input;
   const remote = facts.nodes.filter((node) => node.allowedLocationIPs.length > 0 && !vicinity.isNear(node));
   if (options.blockLocationIPs === false || remote.length === 0) return NONE;

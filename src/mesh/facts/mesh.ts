@@ -1,10 +1,11 @@
 /** Parses all Node and Peer objects and decides which of them are in the mesh. */
-import { type ClockSkew, evaluateLiveness, findClockSkew } from "../../health/index.ts";
+import { type ClockSkew, evaluateLiveness, findClockSkew, type Liveness } from "../../health/index.ts";
 import { checkInTiming, type Mode, rulesFor } from "../kilo-compatibility.ts";
-import type { NodeObject } from "../objects.ts";
-import type { PlanInput } from "../options.ts";
+import type { NodeObject, PeerObject } from "../objects.ts";
 import { nodeProblem, type Problem } from "../problems.ts";
 import { mapInSteps, type Steps } from "../steps.ts";
+import type { Acceptance } from "./acceptance.ts";
+import type { Granularity } from "./annotations.ts";
 import { meshLevel, meshMode } from "./mode.ts";
 import { locationNearMisses, nodeNearMisses } from "./near-misses/index.ts";
 import { type NodeContext, type NodeFacts, nodeFacts } from "./node.ts";
@@ -18,6 +19,22 @@ import {
   whyPeerNotReady,
 } from "./readiness.ts";
 import { withoutVouched } from "./vouching.ts";
+
+/** The part of the planner's input that decides who is in the mesh. */
+export interface MeshInput {
+  readonly hostname: string;
+  /** Unix seconds. */
+  readonly now: number;
+  readonly nodes: readonly NodeObject[];
+  readonly peers: readonly PeerObject[];
+  /** Used instead of parsing `nodes` and `peers`, to plan an excerpt of the mesh. */
+  readonly facts?: MeshFacts | undefined;
+  /** The prefixes that this cluster accepts from other clusters. By default it accepts all. */
+  readonly accepts?: Acceptance | undefined;
+  readonly options: { readonly topologyLabel: string; readonly granularity: Granularity };
+  /** Which nodes are alive. @default each node's `last-seen` is compared with `now` */
+  readonly liveness?: Liveness | undefined;
+}
 
 export interface MeshFacts {
   readonly mode: Mode;
@@ -34,7 +51,7 @@ export interface MeshFacts {
   readonly problems: readonly Problem[];
 }
 
-export function* readMesh(input: PlanInput): Steps<MeshFacts> {
+export function* readMesh(input: MeshInput): Steps<MeshFacts> {
   if (input.facts !== undefined) return input.facts;
   const mode = meshMode(input.nodes);
   const level = meshLevel(input.nodes);
@@ -105,12 +122,12 @@ export function parseNode(node: NodeObject, context: NodeContext): ParsedNode {
 }
 
 /** Such a node numbers the segments differently, so no tunnel to it could work. */
-function announcesLocationInCross(node: NodeFacts, mode: Mode, { options }: PlanInput): boolean {
+function announcesLocationInCross(node: NodeFacts, mode: Mode, { options }: MeshInput): boolean {
   const isMismatch = options.granularity === "cross" && node.granularity === "location";
   return isMismatch && rulesFor(mode).respectsAnnouncedGranularity;
 }
 
-function granularityProblem(node: NodeFacts, mode: Mode, input: PlanInput): Problem | undefined {
+function granularityProblem(node: NodeFacts, mode: Mode, input: MeshInput): Problem | undefined {
   const configured = input.options.granularity;
   if (node.name === input.hostname || node.granularity === undefined || node.granularity === configured)
     return undefined;

@@ -22,32 +22,18 @@ import {
   subtracter,
   updateBlockList,
 } from "../blocked/list.ts";
-import { blockedLocationIPs } from "../blocked/location-ips.ts";
-import type { MeshFacts } from "../facts/mesh.ts";
+import { blockedLocationIPs, type LocationIPsInput } from "../blocked/location-ips.ts";
 import type { NodeFacts } from "../facts/node.ts";
 import type { Route, Rule } from "../host-state.ts";
 import { BLOCKED_METRIC, MAIN_TABLE, POLICY_TABLE, RULE_PRIORITY, UNREACHABLE_METRIC } from "../names.ts";
-import type { MeshOptions, PlanInput } from "../options.ts";
+import type { PlanInput } from "../options.ts";
 import { isAddOn } from "../overlay/index.ts";
 import type { Problem } from "../problems.ts";
-import type { Claim } from "../topology/claims.ts";
-import { hasTunnels, type Topology } from "../topology/topology.ts";
+import { hasTunnels } from "../topology/topology.ts";
 import { type AddressTable, isRemote } from "./address-table.ts";
-import type { Underlay } from "./underlay.ts";
-import { isLeftToCni, type Vicinity } from "./vicinity.ts";
+import { isLeftToCni } from "./vicinity.ts";
 
-export interface UnreachableInput extends Pick<PlanInput, "blocked" | "now"> {
-  readonly facts: MeshFacts;
-  readonly vicinity: Vicinity;
-  readonly topology: Topology;
-  readonly options: MeshOptions;
-  readonly underlay: Underlay;
-  /** The winning claims. */
-  readonly claims: readonly Claim[];
-  /** The same, with each split range replaced by its parts. */
-  readonly routedClaims: readonly Claim[];
-  /** The host's unicast routes. */
-  readonly routes: readonly Route[];
+export interface UnreachableInput extends LocationIPsInput, Pick<PlanInput, "blocked" | "now"> {
   /** See `HostRouting`. */
   readonly refused: readonly Prefix[];
   /**
