@@ -21,6 +21,10 @@ import type {
 /** A leader claims after this time, so that a newcomer cannot displace it. Agents that start together settle first. */
 const CONFIRM_MS = 10_000;
 
+/** How often a leader that is due to claim asks its standbys for a sign of life, and how long one counts. */
+const CONFIRM_HELLO_MS = 2_000;
+const HEARD_MS = 100;
+
 /** The least time between two claims of one node. */
 const CLAIM_INTERVAL_MS = 1_000;
 
@@ -60,6 +64,8 @@ export class Failover {
   #wakeAt = Number.POSITIVE_INFINITY;
   #leaderSince = NEVER;
   #needsConfirmation = false;
+  #confirmAt = NEVER;
+  #gatewayHeardAt = NEVER;
   #claimedAt = NEVER;
   #witnessChangedAt = NEVER;
   #obstructedSince: number | undefined;
@@ -129,6 +135,7 @@ export class Failover {
     detector.receive(from, message, now);
     disputes.receive(from, message, now);
     inquiries.receive(from, type, now);
+    if (context.view.local.gateways.includes(from)) this.#gatewayHeardAt = now;
     if (type === "prepared") handover.acknowledged(from);
     if (type === "prepare" && sender.member.isEligible) {
       this.#toPrepare.add(from);
@@ -159,12 +166,16 @@ export class Failover {
       const isStandby = this.#role === "standby";
       if (isStandby) parts.detector.poll(now);
       parts.announcer.poll(isStandby, now);
-      const confirmAt = this.#leaderSince + CONFIRM_MS;
+      if (this.#needsConfirmation && now >= this.#confirmAt) {
+        const { self, local } = parts.context.view;
+        for (const name of local.gateways) if (name !== self) parts.context.send(name, "hello");
+        this.#confirmAt = now + CONFIRM_HELLO_MS;
+      }
       this.#wakeAt = Math.min(
         parts.announcer.wakeAt,
         parts.disputes.poll(now),
         isStandby ? Math.min(parts.detector.wakeAt, parts.handover.wakeAt) : Number.POSITIVE_INFINITY,
-        this.#needsConfirmation && confirmAt > now ? confirmAt : Number.POSITIVE_INFINITY,
+        this.#needsConfirmation ? this.#confirmAt : Number.POSITIVE_INFINITY,
       );
     }
     const prepare = [...this.#toPrepare];
@@ -258,6 +269,7 @@ export class Failover {
     }
     if (context.leader !== previous.leader || this.#role !== previous.role) {
       this.#leaderSince = now;
+      this.#confirmAt = now + CONFIRM_MS;
       this.#obstructedSince = undefined;
       handover.reset();
       if (previous.role !== "off") this.#resetDetector(parts, previous.leader, now);
@@ -302,7 +314,10 @@ export class Failover {
     const isSettled = now - this.#leaderSince >= CONFIRM_MS && disputes.reportedEpoch(now) === 0;
     // Do not claim while failover messages are blocked: the claim overrides the election, and no standby could replace it.
     const { local } = context.view;
-    const isSafe = this.#role === "single" || announcer.messagesPass(now) || this.#claims.highest(local) > 0;
+    const messagesPass = announcer.messagesPass(now) || this.#claims.highest(local) > 0;
+    // A leader that is cut off would choose the same epoch as its successor, and could win the tie when it returns.
+    const isCutOff = announcer.hasLocalReply && now - this.#gatewayHeardAt >= HEARD_MS;
+    const isSafe = this.#role === "single" || (messagesPass && !isCutOff);
     return (this.#needsConfirmation && isSettled && isSafe) || disputes.mustClaim(now)
       ? "confirm"
       : undefined;

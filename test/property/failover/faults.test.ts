@@ -122,6 +122,21 @@ describe("a failed leader", () => {
   });
 });
 
+describe("a leader that is cut off before its first claim", () => {
+  it("does not take the lead from its successor when it returns", () => {
+    for (const seed of seeds(3)) {
+      const mesh = new Simulation({ sizes: [3, 2], seed });
+      mesh.run(6_000);
+      mesh.set("a1", { lan: "silent", noTunnels: true, noApi: true });
+      mesh.run(10_000);
+      mesh.set("a1", {});
+      mesh.run(10_000);
+      assert.deepEqual(mesh.takeovers, ["a2 failure"]);
+      for (const { name, leaders } of mesh.nodes) assert.equal(leaders.get("a"), "a2", name);
+    }
+  });
+});
+
 describe("a node that started alone", () => {
   it("is ready soon after it becomes a standby", () => {
     const mesh = new Simulation({ sizes: [2, 1] });
