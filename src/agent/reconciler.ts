@@ -187,7 +187,7 @@ export class Reconciler {
     this.#dualStack.enableForwarding(host, plan);
     const { changes, failures } = await resync.write(observed);
     const isOutdated = this.#dualStack.record(failures);
-    await this.#blockList.save(plan.blocked.list);
+    await this.#blockList.save(plan);
     const forwardFailures = await this.#deps.applyForwardRules(plan);
     const refused = refusedRoutes(failures, plan, facts.links);
     const spare = standbyFailures(failures, plan, state.mesh !== undefined);

@@ -1,5 +1,5 @@
 /** Wires the agent to the real host and API server. */
-import { lookup } from "node:dns/promises";
+import { getServers, lookup } from "node:dns/promises";
 import { join } from "node:path";
 import { parseAddress } from "../ip/index.ts";
 import {
@@ -21,7 +21,6 @@ import { connectKubernetes } from "./cluster/kubernetes.ts";
 import { startVoucher } from "./cluster/voucher.ts";
 import type { FailoverRunner } from "./failover/runner.ts";
 import { startFailover } from "./failover/start.ts";
-import { AddOnGuard } from "./host/add-on-guard.ts";
 import { hostnameAddresses } from "./host/addresses.ts";
 import { stateFiles, watchReleaseFile } from "./host/block-list.ts";
 import { ForwardRules } from "./host/forward-rules.ts";
@@ -29,7 +28,7 @@ import { ForwardWatch } from "./host/forward-watch.ts";
 import { KiloLeftovers } from "./host/kilo-leftovers.ts";
 import { lockLink, requireRoot } from "./host/preconditions.ts";
 import { createResolver } from "./host/resolver.ts";
-import { applyBootGuard, awaitFirstContact } from "./host/startup.ts";
+import { applyBootBlock, awaitFirstContact } from "./host/startup.ts";
 import { Takeover } from "./host/takeover.ts";
 import type { AgentOptions } from "./options.ts";
 import { MtuMonitor } from "./probe/mtu-monitor.ts";
@@ -168,9 +167,18 @@ async function start(options: AgentOptions, version: string, log: Logger, resour
     objects: async () => ({ nodes: [...nodes.items().values()], peers: [...peers.items().values()] }),
     isListening: true,
   });
-  const addOnGuard = new AddOnGuard(options, log);
-  await applyBootGuard({ host, log }, () => leftovers.hasRoutes());
-  await addOnGuard.apply(host, () => leftovers.hasRoutes());
+  const files = stateFiles(stateFolder);
+  const addressesIn = (texts: readonly string[]) => texts.flatMap((text) => parseAddress(text) ?? []);
+  await applyBootBlock({
+    host,
+    files,
+    options: options.mesh,
+    apiServer: addressesIn([serverHost ?? ""]),
+    apiServerPorts: kubernetes.serverPorts,
+    nameServers: addressesIn(getServers()),
+    hasKiloRoutes: () => leftovers.hasRoutes(),
+    log,
+  });
 
   const resolver = createResolver({
     lookup: lookUpAll,
@@ -209,7 +217,7 @@ async function start(options: AgentOptions, version: string, log: Logger, resour
     host,
     connections: createConnectionReader(),
     prober: backgroundProber,
-    stateFiles: stateFiles(stateFolder),
+    stateFiles: files,
     tunnels,
     applyForwardRules: (plan) => forwardRules.apply(plan),
     checkForwarding: (packets) => forwardWatch.update(packets),
@@ -226,12 +234,7 @@ async function start(options: AgentOptions, version: string, log: Logger, resour
     privateKey,
     publicKey,
     version,
-    subscribers: [
-      statusMetrics(metrics),
-      statusLogger(log),
-      events.subscriber,
-      () => void addOnGuard.record(agent?.planSummary?.topology.ownNode?.podCIDRs),
-    ],
+    subscribers: [statusMetrics(metrics), statusLogger(log), events.subscriber],
     clock,
     log,
     metrics,

@@ -19,8 +19,8 @@
 export { type BlockList, EMPTY_BLOCK_LIST } from "./blocked/list.ts";
 export * from "./blocked/recover.ts";
 export * from "./blocked/release-requests.ts";
-export * from "./changes/add-on-startup.ts";
 export * from "./changes/apply.ts";
+export * from "./changes/boot-block.ts";
 export {
   diffHost,
   diffHostInSteps,

@@ -1,4 +1,9 @@
-/** Keeps the block list in the state folder. A file error is reported, and never fails a reconcile. */
+/**
+ * Keeps the block list in the state folder. A file error is reported, and never fails a reconcile.
+ *
+ * The file also has the barrier's addresses, for the next boot. An older agent omits them when it rewrites the file,
+ * so they cannot outlive a rollback.
+ */
 import { watch } from "node:fs";
 import { readFile, rm } from "node:fs/promises";
 import { join } from "node:path";
@@ -10,13 +15,18 @@ import {
   addReleaseRequests,
   annotationsOf,
   type BlockList,
+  barrierOfList,
+  barrierToStore,
   EMPTY_BLOCK_LIST,
   type HostState,
+  NO_BARRIER,
   type NodeObject,
+  type Plan,
   type PlanInput,
   type Problem,
   readReleaseRequests,
   recoverBlockList,
+  type StoredBarrier,
 } from "../../mesh/index.ts";
 import { errorMessage } from "../../runtime/index.ts";
 import type { Logger } from "../../telemetry/index.ts";
@@ -26,6 +36,9 @@ const BLOCK_LIST_FILE = "blocked.json";
 
 /** Written by `kg blocked release`. Only the agent writes the list itself, so the two never race. */
 const RELEASE_FILE = "blocked-release";
+
+/** Older agents record in this file that an add-on host was in the mesh. */
+const OLD_ADD_ON_FILE = "pod-cidrs";
 
 const FORMAT_VERSION = 1;
 
@@ -69,6 +82,20 @@ export async function readBlockList(folder: string): Promise<BlockList> {
   }
 }
 
+/** A missing or unusable file counts as empty. The first reconcile reports the error. */
+export async function readLastBlocks(
+  files: StateFiles,
+): Promise<{ list: BlockList; barrier: StoredBarrier }> {
+  try {
+    const content = (await files.read(BLOCK_LIST_FILE)) ?? "";
+    const list = parseBlockList(content);
+    const { barrier } = fieldsOf(JSON.parse(content));
+    return { list, barrier: barrier === undefined ? barrierOfList(list) : parseBarrier(barrier) };
+  } catch {
+    return { list: EMPTY_BLOCK_LIST, barrier: NO_BARRIER };
+  }
+}
+
 /** Asks the agent to release the ranges. @throws HostError */
 export async function requestRelease(folder: string, ranges: readonly Prefix[], id: string): Promise<void> {
   const files = stateFiles(folder);
@@ -80,7 +107,8 @@ export async function requestRelease(folder: string, ranges: readonly Prefix[], 
 }
 
 export async function removeBlockList(folder: string): Promise<void> {
-  for (const name of [BLOCK_LIST_FILE, RELEASE_FILE]) await rm(join(folder, name), { force: true });
+  for (const name of [BLOCK_LIST_FILE, RELEASE_FILE, OLD_ADD_ON_FILE])
+    await rm(join(folder, name), { force: true });
 }
 
 export class BlockListStore {
@@ -88,6 +116,7 @@ export class BlockListStore {
   readonly #files: StateFiles;
   readonly #log: Logger;
   #list: BlockList | undefined;
+  #barrier: StoredBarrier | undefined;
   /** The content of the file, as far as this agent knows. */
   #stored: string | undefined;
   /** Outlasts a read error. Requests that seem to vanish would be carried out again when they return. */
@@ -125,10 +154,13 @@ export class BlockListStore {
    * Call this after the plan is applied. If a release were stored first, a crash could leave its route in the
    * kernel, and the next agent would recover the range from there.
    */
-  async save(list: BlockList): Promise<void> {
+  async save({ blocked: { list }, state: { firewall }, ready }: Plan): Promise<void> {
     this.#logChanges(this.#list ?? list, list);
     this.#list = list;
-    const content = formatBlockList(list);
+    // An excluded host keeps what it had, on disk as in the kernel.
+    if (ready && firewall) this.#barrier = barrierToStore(firewall);
+    this.#barrier ??= (await readLastBlocks(this.#files)).barrier;
+    const content = formatBlockList(list, this.#barrier);
     try {
       if (content !== this.#stored) await this.#files.write(BLOCK_LIST_FILE, content);
       this.#stored = content;
@@ -161,14 +193,17 @@ export class BlockListStore {
   }
 }
 
-function formatBlockList({ ranges, inUse, networks, handled, evicted }: BlockList): string {
+function formatBlockList(list: BlockList, { remote, ownPods, direct }: StoredBarrier): string {
+  const { ranges, inUse, networks, handled, evicted } = list;
+  const texts = (prefixes: readonly Prefix[]) => prefixes.map(({ text }) => text);
   const document = {
     version: FORMAT_VERSION,
     ranges: ranges.map(({ range, since }) => ({ range: range.text, since })),
-    inUse: inUse.map(({ text }) => text),
-    networks: networks.map(({ text }) => text),
+    inUse: texts(inUse),
+    networks: texts(networks),
     handled,
     evicted,
+    barrier: { remote: texts(remote), ownPods: texts(ownPods), direct: texts(direct) },
   };
   return `${JSON.stringify(document)}\n`;
 }
@@ -186,6 +221,12 @@ export function parseBlockList(content: string): BlockList {
     handled: listOf(handled).map(String),
     evicted: countOf(evicted),
   };
+}
+
+function parseBarrier(value: unknown): StoredBarrier {
+  const { remote, ownPods, direct } = fieldsOf(value);
+  const prefixes = (list: unknown) => listOf(list).flatMap((text) => parsePrefix(String(text)) ?? []);
+  return { remote: prefixes(remote), ownPods: prefixes(ownPods), direct: prefixes(direct) };
 }
 
 function listOf(value: unknown): readonly unknown[] {

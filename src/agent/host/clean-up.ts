@@ -23,7 +23,6 @@ import { healthPage, serveHttp } from "../../telemetry/index.ts";
 import { patchAnnotations } from "../cluster/kubernetes.ts";
 import { removeClaims } from "../failover/claim-store.ts";
 import type { AgentOptions } from "../options.ts";
-import { removeAddOnRecord } from "./add-on-guard.ts";
 import { removeBlockList } from "./block-list.ts";
 import { describeUncertain, KiloLeftovers } from "./kilo-leftovers.ts";
 import { HostError, isLinkLocked, requireRoot } from "./preconditions.ts";
@@ -80,7 +79,6 @@ export async function cleanUp(options: CleanUpOptions, print: Print, isListening
       leftovers === undefined || (await releaseKilo(kilo, leftovers, print)),
       await attempt(() => kilo.adoptCniFile(), print),
       await cleanCni(options, print),
-      await attempt(() => removeAddOnRecord(options.stateFolder), print),
       await attempt(() => removeBlockList(options.stateFolder), print),
       await attempt(() => removeClaims(options.stateFolder), print),
     ];

@@ -1,94 +1,15 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { parseAddress, parsePrefix } from "../../ip/index.ts";
+import { parseAddress } from "../../ip/index.ts";
 import { generateKey } from "../../linux/index.ts";
-import { createMemoryHost, type MemoryHost } from "../../linux/testing/index.ts";
+import { createMemoryHost } from "../../linux/testing/index.ts";
 import { createFakeClock } from "../../runtime/fake-clock.test-kit.ts";
 import { createLogger } from "../../telemetry/index.ts";
 import { type DeviceStatus, EMPTY_DEVICE } from "../../wireguard/index.ts";
 import { prefixOf } from "../testing/fake-cluster.test-kit.ts";
-import { AgentHarness, mockTimers, restoreTimers } from "../testing/harness.test-kit.ts";
-import { applyBootGuard, awaitFirstContact, NoContactError } from "./startup.ts";
+import { awaitFirstContact, NoContactError } from "./startup.ts";
 
 const log = createLogger({ level: "none" });
-
-describe("applyBootGuard", () => {
-  it("blocks traffic from the pod CIDR in the CNI file that survived the reboot", async () => {
-    const host = booted();
-    await applyBootGuard({ host, log });
-    const { routes, rules } = await host.read();
-    assert.deepEqual(
-      rules.map(({ from, to, table }) => [from?.text, to, table]),
-      [["10.244.0.0/24", undefined, 1107]],
-    );
-    assert.deepEqual(
-      routes.map(({ kind, destination, table }) => [kind, destination.text, table]),
-      [["unreachable", "0.0.0.0/0", 1107]],
-    );
-  });
-
-  it("also does so if kg tunnel has already created an empty link", async () => {
-    const host = booted();
-    await host.apply({ ...NOTHING, mesh: MAKE_LINK }, new AbortController().signal);
-    await applyBootGuard({ host, log });
-    const { routes, rules } = await host.read();
-    assert.deepEqual([routes.length, rules.length], [1, 1]);
-  });
-
-  it("changes nothing on a second start", async () => {
-    const host = booted();
-    await applyBootGuard({ host, log });
-    const { mutations } = host;
-    await applyBootGuard({ host, log });
-    assert.equal(host.mutations, mutations);
-  });
-
-  it("does nothing without a CNI file", async () => {
-    const host = createMemoryHost();
-    await applyBootGuard({ host, log });
-    assert.equal(host.mutations, 0);
-  });
-
-  it("is undone completely by the first reconcile", async () => {
-    mockTimers();
-    const [usual, guarded] = [new AgentHarness(), new AgentHarness()];
-    try {
-      guarded.host.cni = booted().cni;
-      await applyBootGuard({ host: guarded.host, log });
-      for (const harness of [usual, guarded]) await harness.converge();
-      const [{ routes, rules }, other] = [await guarded.host.read(), await usual.host.read()];
-      assert.deepEqual({ routes, rules }, { routes: other.routes, rules: other.rules });
-    } finally {
-      await Promise.all([usual.agent.stop(), guarded.agent.stop()]);
-      restoreTimers();
-    }
-  });
-
-  it("does nothing on a host whose mesh is already configured", async () => {
-    mockTimers();
-    const harness = new AgentHarness();
-    try {
-      await harness.converge();
-      const { mutations } = harness.host;
-      await applyBootGuard({ host: harness.host, log });
-      assert.equal(harness.host.mutations, mutations);
-    } finally {
-      await harness.agent.stop();
-      restoreTimers();
-    }
-  });
-});
-
-const NOTHING = { setRoutes: [], removeRoutes: [], addRules: [], removeRules: [] };
-const MAKE_LINK = { create: true, addAddresses: [], removeAddresses: [] };
-
-function booted(): MemoryHost {
-  const host = createMemoryHost();
-  const range = parsePrefix("10.244.0.0/24");
-  assert.ok(range);
-  host.cni = { ranges: [range], mtu: 1420 };
-  return host;
-}
 
 describe("awaitFirstContact with an unreachable API server", () => {
   it("fails if the host has only the empty link that kg tunnel creates", async () => {

@@ -1,10 +1,11 @@
 /** The host changes that the agent makes before its first reconcile, when it knows nothing about the mesh. */
 import type { Address } from "../../ip/index.ts";
 import type { HostDriver } from "../../linux/index.ts";
-import { blockPodsAfterBoot, type HostChanges, removeApiServerRoutes } from "../../mesh/index.ts";
+import { type BootInput, blockAfterBoot, type HostChanges, removeApiServerRoutes } from "../../mesh/index.ts";
 import { type Clock, sleep } from "../../runtime/index.ts";
 import type { Logger } from "../../telemetry/index.ts";
 import type { AgentDependencies } from "../dependencies.ts";
+import { readLastBlocks, type StateFiles } from "./block-list.ts";
 
 /**
  * Long enough for an API server or DNS server that starts with this host, and short enough for a terminal.
@@ -26,16 +27,18 @@ export interface StartupDependencies {
   readonly clock: Clock;
 }
 
-/**
- * After a reboot the kubelet can start pods from the CNI file on disk before any mesh route exists, and their
- * traffic would leave unencrypted. This blocks it until the first reconcile. A failure is only logged.
- */
-export async function applyBootGuard(
-  { host, log }: Pick<StartupDependencies, "host" | "log">,
-  hasKiloRoutes: () => boolean = () => false,
-): Promise<void> {
+export interface BootDependencies extends Omit<BootInput, "list" | "barrier" | "links"> {
+  readonly host: Pick<HostDriver, "read" | "facts" | "apply">;
+  readonly files: StateFiles;
+  readonly hasKiloRoutes: () => boolean;
+  readonly log: Logger;
+}
+
+/** Blocks mesh traffic until the first reconcile, if the host has just booted. A failure is only logged. */
+export async function applyBootBlock({ host, files, hasKiloRoutes, log, ...input }: BootDependencies) {
   try {
-    const changes = blockPodsAfterBoot(await host.read());
+    const [actual, { links }, stored] = await Promise.all([host.read(), host.facts(), readLastBlocks(files)]);
+    const changes = blockAfterBoot(actual, { ...input, ...stored, links });
     // A Kilo follower has no key and no route of ours, but its pods are running.
     if (changes === undefined || hasKiloRoutes()) return;
     await applyOrThrow(host, changes);
@@ -105,7 +108,7 @@ async function restoreRoutes({ host, log }: StartupDependencies, undo: HostChang
   }
 }
 
-async function applyOrThrow(host: StartupDependencies["host"], changes: HostChanges): Promise<void> {
+async function applyOrThrow(host: Pick<HostDriver, "apply">, changes: HostChanges): Promise<void> {
   const failures = await host.apply(changes, new AbortController().signal);
   if (failures.length > 0) throw new Error(failures.map(({ message }) => message).join("; "));
 }

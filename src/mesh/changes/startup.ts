@@ -1,41 +1,8 @@
 /** Changes that the agent makes at startup, before it has listed the cluster and can plan. */
-import {
-  type Address,
-  containsPrefix,
-  hostPrefix,
-  mergePrefixes,
-  parsePrefix,
-  subtractPrefixes,
-} from "../../ip/index.ts";
+import { type Address, containsPrefix, hostPrefix, mergePrefixes, subtractPrefixes } from "../../ip/index.ts";
 import type { HostChanges } from "../host-changes.ts";
 import type { HostState, Route } from "../host-state.ts";
 import { MAIN_TABLE, POLICY_TABLE, RULE_PRIORITY, UNREACHABLE_METRIC } from "../names.ts";
-
-const DEFAULT_ROUTES = ["0.0.0.0/0", "::/0"].map(parsePrefix).filter((prefix) => prefix !== undefined);
-
-/**
- * Blocks outgoing pod traffic on a host that has just booted. Returns undefined if the host has mesh state,
- * which already fails closed.
- *
- * The CNI file survives a reboot, so the kubelet starts pods at once, and their traffic to other locations
- * would follow the default route unencrypted. After this change, pods reach only this host and each other.
- * The first plan removes the block after installing its own routes. A host that is excluded from the mesh
- * keeps it.
- */
-export function blockPodsAfterBoot(actual: HostState): HostChanges | undefined {
-  const ranges = actual.cni?.ranges ?? [];
-  // `kg tunnel` creates the link before the agent starts, but a link without a key carries no traffic.
-  const hasMesh = actual.mesh?.device.privateKey !== undefined;
-  const isFresh = !hasMesh && actual.routes.length === 0 && actual.rules.length === 0;
-  if (!isFresh || ranges.length === 0) return undefined;
-  const families = new Set(ranges.map(({ family }) => family));
-  return {
-    setRoutes: DEFAULT_ROUTES.filter(({ family }) => families.has(family)).map(unreachable),
-    removeRoutes: [],
-    addRules: ranges.map((from) => ({ priority: RULE_PRIORITY, from, table: POLICY_TABLE })),
-    removeRules: [],
-  };
-}
 
 function unreachable(destination: Route["destination"]): Route {
   return { kind: "unreachable", destination, table: POLICY_TABLE, metric: UNREACHABLE_METRIC };

@@ -70,11 +70,13 @@ export function planBarrier({ addresses, topology, vicinity, nextHops, own }: Ba
     },
     remoteInternalLink: link,
     ...(link6 && link6 !== link && { remoteInternalLink6: link6 }),
-    controlPlanePorts: [...new Set([...CONTROL_PLANE_PORTS, ...(own.apiServerPorts ?? [])])].sort(
-      (a, b) => a - b,
-    ),
+    controlPlanePorts: controlPlanePorts(own.apiServerPorts),
     ...((hasIPv6Hops || isBridge(own)) && { allowsNoNextHop: true }),
   };
+}
+
+export function controlPlanePorts(apiServerPorts: readonly number[] = []): number[] {
+  return [...new Set([...CONTROL_PLANE_PORTS, ...apiServerPorts])].sort((a, b) => a - b);
 }
 
 /** Whether the private link is a bridge. With br_netfilter, the barrier then sees other machines' packets too. */

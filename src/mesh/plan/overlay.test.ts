@@ -1,14 +1,11 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { parseInterfaceAddress } from "../../ip/index.ts";
-import { blockCniAfterBoot } from "../changes/add-on-startup.ts";
 import {
   type InputSketch,
   laptopPeer,
-  meshOptions,
   NOW,
   node,
-  prefix,
   twoLocations,
 } from "../fixtures.test-kit.ts";
 import type { HostLink } from "../options.ts";
@@ -161,17 +158,4 @@ describe("problems with the CNI", () => {
   it("include a CNI that runs without --compatibility", () => {
     assert.deepEqual(reasons({}, flannelLink), ["cni-compatibility-unset"]);
   });
-});
-
-it("blocks pods and the CNI's overlay after a boot, but not on a host that has the mesh", () => {
-  const block = (actual: Parameters<typeof blockCniAfterBoot>[0]) =>
-    blockCniAfterBoot(actual, [prefix("10.244.0.0/24")], meshOptions(CILIUM), []);
-  const { addRules = [], firewall } = block({ routes: [], rules: [] }) ?? {};
-  assert.equal(addRules[0]?.from?.text, "10.244.0.0/24");
-  assert.ok(firewall?.kind === "replace");
-  assert.deepEqual(
-    [firewall.firewall.overlayPorts, firewall.firewall.sets.overlay_direct],
-    [[6081, 8472], []],
-  );
-  assert.equal(block(flannel("a2").state), undefined);
 });
