@@ -44,6 +44,8 @@ export interface AgentDependencies {
   readonly checkForwarding: (packets: readonly ForwardedPacket[]) => void;
   /** The MTUs found for tunnels, by allowed IP. It is given the host's routes, to resume after a restart. */
   readonly discoveredMtus?: ((routes: readonly Route[]) => ReadonlyMap<string, number>) | undefined;
+  /** See `OwnHost.lostGateways`. */
+  readonly lostGateways?: (() => readonly string[]) | undefined;
   readonly takeover?: Pick<Takeover, "adopt" | "release" | "problems"> | undefined;
   /** The last known addresses of a DNS name. Starts a lookup if one is due. */
   readonly resolve: (name: string) => readonly Address[];

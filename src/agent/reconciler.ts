@@ -278,6 +278,7 @@ export class Reconciler {
       family: facts.defaultRoute?.family,
       gateway: facts.defaultRoute?.gateway,
       apiServer: apiServer(),
+      lostGateways: this.#deps.lostGateways?.(),
       apiServerPorts: this.#deps.apiServerPorts,
       unavailable: this.#dualStack.unavailable,
     };

@@ -19,6 +19,7 @@ import { createLogger, type Logger, parseListen } from "../telemetry/index.ts";
 import { Agent } from "./agent.ts";
 import { connectKubernetes } from "./cluster/kubernetes.ts";
 import { startVoucher } from "./cluster/voucher.ts";
+import { GatewayWatch } from "./failover/gateway-watch.ts";
 import type { FailoverRunner } from "./failover/runner.ts";
 import { startFailover } from "./failover/start.ts";
 import { hostnameAddresses } from "./host/addresses.ts";
@@ -205,6 +206,16 @@ async function start(options: AgentOptions, version: string, log: Logger, resour
     const address = parseAddress(serverHost);
     return address === undefined ? resolver.resolve(serverHost) : [address];
   };
+  const gateways = new GatewayWatch({
+    topology: () => agent?.topology,
+    privateLink: () => agent?.planSummary?.host.privateLink,
+    nodes,
+    prober: backgroundProber,
+    closedPort: options.failoverPort,
+    clock,
+    onChange: () => agent?.requestReconcile("state of a gateway"),
+  });
+  resources.push(gateways.start());
 
   agent = new Agent(options, {
     nodes,
@@ -222,6 +233,7 @@ async function start(options: AgentOptions, version: string, log: Logger, resour
     applyForwardRules: (plan) => forwardRules.apply(plan),
     checkForwarding: (packets) => forwardWatch.update(packets),
     discoveredMtus: (routes) => mtus.limits(routes),
+    lostGateways: () => gateways.lost,
     takeover: new Takeover({
       hostname,
       leftovers,
@@ -246,6 +258,7 @@ async function start(options: AgentOptions, version: string, log: Logger, resour
       nodes,
       client,
       prober,
+      gateways,
       self: { name: hostname, privateKey, publicKey },
       forwarding: () => forwardWatch.status,
       metrics,

@@ -4,6 +4,7 @@ export * from "./clock-skew.ts";
 export * from "./cluster-tracker.ts";
 export * from "./detours.ts";
 export * from "./failover/failover.ts";
+export * from "./failover/gateway-port.ts";
 export * from "./failover/types.ts";
 export * from "./late-agents.ts";
 export * from "./liveness.ts";

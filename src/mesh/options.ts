@@ -92,6 +92,8 @@ export interface OwnHost {
   readonly proxiedApiServers?: readonly Address[] | undefined;
   /** By the name of a stale node. */
   readonly detours?: ReadonlyMap<string, Detour> | undefined;
+  /** The gateways of this location that have lost their state, and would forward unencrypted. */
+  readonly lostGateways?: readonly string[] | undefined;
   /** Problems that the agent found while it observed this host. */
   readonly problems?: readonly Problem[] | undefined;
   readonly unavailable?: Unavailable | undefined;

@@ -43,6 +43,8 @@ export const PROBLEM_REASONS = {
     "Another program's policy rule on this host takes mesh traffic away from the main table, and the agent cannot bypass it. That traffic is dropped, unless another VPN carries it to a node.",
   "gateway-is-own":
     "A route is skipped because its gateway is an address of this host. Check for a duplicate internal IP or an overlap with the subnet.",
+  "gateway-lost-state":
+    "A gateway of this location has closed its WireGuard port, as after a reboot. Traffic through it is dropped until it is back.",
   "granularity-differs": "A node announces a different granularity than this host uses.",
   "granularity-left-out":
     "A node announces granularity location in a mesh that uses cross. It is excluded until that changes.",

@@ -16,6 +16,7 @@ function setUp({
   addresses = ["10.1.0.2"],
   mayPing = true,
   mesh = viewAt("a2"),
+  lost = [] as string[],
 }) {
   const clock = createFakeClock();
   const sent: string[] = [];
@@ -33,6 +34,7 @@ function setUp({
       usesLink: (route, name) => LINKS[route.link ?? -1] === name,
     },
     prober: { connect: async ({ source, target }) => sent.push(`tcp ${source?.text} > ${target.text}`) > 0 },
+    gateways: { lost },
     clock,
     meshLink: "kilo0",
     port: 1108,
@@ -53,6 +55,11 @@ describe("ProbeSender", () => {
       assert.equal(send(THROUGH), true);
       assert.deepEqual(sent, [`echo ${addresses.at(-1)} > 10.4.0.2`]);
     }
+  });
+
+  it("counts a probe through a leader that has lost its state as unanswered, without sending it", () => {
+    const { send, sent } = setUp({ lost: ["a1"] });
+    assert.deepEqual([send(THROUGH), sent], [true, []]);
   });
 
   it("probes from an internal IP that is the endpoint, which the remote leader routes into the mesh", () => {

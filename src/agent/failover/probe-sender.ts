@@ -4,6 +4,7 @@ import type { ConnectRequest, EchoSockets, PathProber, RouteChecker } from "../.
 import { VXLAN_LINK } from "../../mesh/index.ts";
 import type { Clock } from "../../runtime/index.ts";
 import type { HostSummary } from "../status/plan-summary.ts";
+import type { GatewayWatch } from "./gateway-watch.ts";
 import { isNextHopTo, type ProbePath, probePath } from "./probe-paths.ts";
 import type { MeshView } from "./view.ts";
 
@@ -14,6 +15,7 @@ export interface ProbeSenderOptions {
   readonly echoes: Pick<EchoSockets, "send" | "collect" | "close">;
   readonly routes: Pick<RouteChecker, "route" | "usesLink">;
   readonly prober: Pick<PathProber, "connect">;
+  readonly gateways?: Pick<GatewayWatch, "lost"> | undefined;
   readonly clock: Clock;
   readonly meshLink: string;
   /** Nothing listens on this TCP port, so the remote kernel answers with a reset. */
@@ -32,10 +34,12 @@ export class ProbeSender {
 
   /** Returns whether the probe left this host. Without permission for ICMP sockets, all probes use TCP. */
   send(probe: Probe, mesh: MeshView, host: HostSummary): boolean {
-    const { echoes, prober, port, clock } = this.#options;
+    const { echoes, prober, gateways, port, clock } = this.#options;
     const path = probePath(probe, mesh, host);
     const through = path && this.#checkRoute(path, mesh, host);
     if (path === undefined || through === undefined) return false;
+    // The barrier would refuse the probe, but that is the leader's fault and must count against it.
+    if (path.through === "leader" && gateways?.lost.includes(mesh.own.leader.name)) return true;
     const { target, source } = path;
     if (probe.path !== "leader-tcp") {
       const result = echoes.send(probe.id, target, source);

@@ -8,6 +8,7 @@ import type { AgentMetrics } from "../status/metrics.ts";
 import type { Identity } from "./channel.ts";
 import { ClaimStore } from "./claim-store.ts";
 import { FailoverEvents } from "./events.ts";
+import type { GatewayWatch } from "./gateway-watch.ts";
 import { ProbeSender } from "./probe-sender.ts";
 import { FailoverReporter } from "./reporter.ts";
 import { FailoverRunner, type RunnerDependencies } from "./runner.ts";
@@ -17,6 +18,7 @@ interface Dependencies extends Pick<RunnerDependencies, "agent" | "nodes" | "for
   readonly self: Identity;
   readonly client: Pick<KubeClient, "create">;
   readonly prober: PathProber;
+  readonly gateways: GatewayWatch;
   readonly metrics: AgentMetrics;
 }
 
@@ -25,16 +27,19 @@ export async function startFailover(
   deps: Dependencies,
   resources: Resources,
 ): Promise<FailoverRunner> {
-  const { self, prober, metrics, clock, log } = deps;
+  const { self, prober, gateways, metrics, clock, log } = deps;
   const routes = new RouteChecker();
   const common = { routes, meshLink: options.interface, port: options.failoverPort };
-  const probes = new ProbeSender({ ...common, echoes: new EchoSockets(), prober, clock });
+  const probes = new ProbeSender({ ...common, echoes: new EchoSockets(), prober, gateways, clock });
   const transport = new Transport({
     ...common,
     self,
     metrics,
     clock,
-    onMessage: (from, message) => runner.handleMessage(from, message),
+    onMessage: (from, message) => {
+      gateways.heardFrom(from);
+      runner.handleMessage(from, message);
+    },
   });
   const store = new ClaimStore(stateFiles(options.stateFolder), clock, log);
   const events = new FailoverEvents(deps);

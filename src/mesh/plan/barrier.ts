@@ -33,8 +33,11 @@ export function planBarrier({ addresses, topology, vicinity, nextHops, own }: Ba
   const others = (nodes: readonly NodeFacts[]) => nodes.filter((node) => node !== topology.ownNode);
   const hopsTo = (nodes: readonly NodeFacts[], family: Family) =>
     nodes.flatMap((node) => nextHops.possible(node, family)).map(hostPrefix);
-  const allHopsTo = (nodes: readonly NodeFacts[]) =>
-    mergePrefixes([...hopsTo(nodes, 4), ...hopsTo(nodes, 6)]);
+  // The routes through a lost gateway stay, so the host still reaches the API server if the finding is wrong.
+  const allHopsTo = (nodes: readonly NodeFacts[]) => {
+    const usable = nodes.filter(({ name }) => !own.lostGateways?.includes(name));
+    return mergePrefixes([...hopsTo(usable, 4), ...hopsTo(usable, 6)]);
+  };
 
   const segment = topology.own;
   const standbys = segment?.gateways.map(({ node }) => node) ?? [];

@@ -26,6 +26,13 @@ export function ownHostProblems(facts: MeshFacts, topology: Topology, input: Pla
     exclusionProblem(facts, topology, input),
     ...unassignedInternalIPs(topology, input),
     refusedOption(facts, input),
+    ...(input.own.lostGateways ?? []).map((name) =>
+      nodeProblem(
+        name,
+        "gateway-lost-state",
+        "its WireGuard port has closed; dropping the traffic through it",
+      ),
+    ),
   ].filter((problem) => problem !== undefined);
 }
 

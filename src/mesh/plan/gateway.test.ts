@@ -47,6 +47,21 @@ function probeAddressOf(name: string, sketch = mesh()): string {
   return `${gateways.find(({ node }) => node.name === name)?.probeAddress.text}/32`;
 }
 
+it("sends nothing through a gateway that has lost its state, not even for its static Peers and its pods", () => {
+  for (const name of ["a2", "a4"]) {
+    const planned = (lostGateways: string[]) =>
+      plan(name, mesh({ peers: [laptopPeer()], own: { lostGateways } }, "a2"));
+    const [healthy, lost] = [planned([]), planned(["a1"])];
+    for (const to of ["10.5.0.1", "10.244.0.9"]) {
+      const verdicts = [healthy, lost].map((each) => drops(each, "pod", to, "private", "10.0.1.1"));
+      assert.deepEqual(verdicts, [false, true], `${name} to ${to}`);
+    }
+    assert.equal(drops(lost, "pod", "10.244.2.9", "private", "10.0.1.3"), false);
+    assert.deepEqual(routes(lost), routes(healthy));
+    assert.deepEqual(problems(lost), ["Node a1: gateway-lost-state"]);
+  }
+});
+
 describe("after a failover from a1 to a2", () => {
   const sketch = mesh({ peers: [laptopPeer()] }, "a2");
 

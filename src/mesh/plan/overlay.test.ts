@@ -1,13 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { parseInterfaceAddress } from "../../ip/index.ts";
-import {
-  type InputSketch,
-  laptopPeer,
-  NOW,
-  node,
-  twoLocations,
-} from "../fixtures.test-kit.ts";
+import { type InputSketch, laptopPeer, NOW, node, twoLocations } from "../fixtures.test-kit.ts";
 import type { HostLink } from "../options.ts";
 import { plan, problems, routes, unreachable } from "./plan.test-kit.ts";
 

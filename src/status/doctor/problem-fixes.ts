@@ -67,6 +67,9 @@ export const PROBLEM_FIXES: Readonly<Record<ProblemReason, Advice>> = {
   "gateway-is-own": error(
     "Give each node a unique internal IP outside `--subnet`, with `force-internal-ip`.",
   ),
+  "gateway-lost-state": error(
+    "Start that node's agent, which needs the API server. If it runs, allow its WireGuard port from the other nodes of its location.",
+  ),
   "granularity-differs": error("Start all agents with the same `--mesh-granularity`."),
   "granularity-left-out": error("Start that node's agent with the same `--mesh-granularity` as the others."),
   "host-bits-masked": warning(

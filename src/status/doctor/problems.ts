@@ -21,6 +21,7 @@ const RELATIVE: readonly ProblemReason[] = [
 /** What follows when a node's agent does not work. */
 const AGENT_SYMPTOMS: readonly ProblemReason[] = [
   "cni-link-missing",
+  "gateway-lost-state",
   "host-left-out",
   "node-late",
   "node-stale",

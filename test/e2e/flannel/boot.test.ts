@@ -11,7 +11,7 @@ import { flannelScenario } from "./scenario.ts";
 const NORTH = ["north-1", "north-2"];
 const SOUTH = ["south-1", "south-2"];
 
-/** Until its agent has a plan, a rebooted leader forwards its neighbours' probes by its default route. */
+/** Until its agent starts, a rebooted leader forwards its neighbours' probes by its default route. */
 function withoutProbes(packets: readonly string[]): string[] {
   const probe = /> 10\.4\.\d+\.\d+(: ICMP echo request|\.110[78]: Flags \[S\],)/;
   return packets.filter((packet) => !probe.test(packet));
@@ -39,10 +39,10 @@ describe("flanneld starts first after a reboot", () => {
     await cluster.connectLans();
   }
 
-  async function unencryptedPackets(): Promise<string[]> {
+  async function unencryptedPackets(): Promise<readonly string[]> {
     const capture = await captureUnencrypted(cluster.lab);
     await cluster.assertClosed(NORTH, SOUTH);
-    return withoutProbes(await capture.stop());
+    return capture.stop();
   }
 
   test("the agent stops the unencrypted packets without an API server", async () => {
