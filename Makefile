@@ -30,6 +30,7 @@ lint: node_modules/.package-lock.json ## Check formatting, lint rules, types and
 	$(BIN)/tsc -p .
 	$(BIN)/tsc -p src/dashboard/page
 	$(BIN)/knip
+	$(BIN)/knip --config knip.programs.json
 
 .PHONY: unit
 unit: node_modules/.package-lock.json ## Run unit and seeded property tests, and check import rules and generated files
