@@ -1,12 +1,5 @@
 /** CIDR prefixes in canonical form, and interface addresses. */
-import {
-  type Address,
-  compareAddresses,
-  type Family,
-  familyBits,
-  makeAddress,
-  parseAddress,
-} from "./address.ts";
+import { type Address, type Family, familyBits, makeAddress, parseAddress } from "./address.ts";
 
 /** A network. Host bits are always zero, so two prefixes are equal exactly when their texts are. */
 export interface Prefix {
@@ -99,7 +92,10 @@ export function overlaps(a: Prefix, b: Prefix): boolean {
 
 /** Sorts by family, base address and length, so a prefix precedes every prefix inside it. */
 export function comparePrefixes(a: Prefix, b: Prefix): number {
-  return compareAddresses(a.base, b.base) || a.length - b.length;
+  // The planner spends much of its time here, and the agent runs without a compiler that would inline a call.
+  const first = a.base.value;
+  const second = b.base.value;
+  return a.family - b.family || (first < second ? -1 : first > second ? 1 : a.length - b.length);
 }
 
 /** Returns the same object if no host bits are set, which is the common case. */

@@ -20,7 +20,7 @@ import {
   type Rule,
   setsOf,
 } from "../host-state.ts";
-import { finish, type Steps } from "../steps.ts";
+import { finish, mapInSteps, type Steps } from "../steps.ts";
 
 /**
  * Returns the changes that turn `actual` into `desired`. After they are applied, the next diff is empty.
@@ -37,7 +37,7 @@ export function* diffHostInSteps(
   actual: HostState,
   context: DiffContext,
 ): Steps<HostChanges> {
-  const routes = compareLists(desired.routes, actual.routes, routeKey, isSameRoute);
+  const routes = yield* compareRoutes(desired.routes, actual.routes);
   yield;
   const device = diffMeshDevice(desired.mesh, actual.mesh, context);
   yield;
@@ -164,22 +164,27 @@ interface Comparison<Item> {
   readonly surplus: Item[];
 }
 
-/** @param isSame compares two items that have the same key. By default they are equal. */
 function compareLists<Item>(
   desired: readonly Item[],
   actual: readonly Item[],
   keyOf: (item: Item) => string,
-  isSame: (desired: Item, existing: Item) => boolean = () => true,
 ): Comparison<Item> {
-  const unmatched = new Map<string, Item>();
-  for (const item of actual) unmatched.set(keyOf(item), item);
-  const missing = desired.filter((item) => {
-    const key = keyOf(item);
+  const unmatched = new Map(actual.map((item) => [keyOf(item), item]));
+  const missing = desired.filter((item) => !unmatched.delete(keyOf(item)));
+  return { missing, surplus: [...unmatched.values()] };
+}
+
+/** Unlike other items, two routes with the same key may differ. */
+function* compareRoutes(desired: readonly Route[], actual: readonly Route[]): Steps<Comparison<Route>> {
+  const unmatched = new Map<string, Route>();
+  yield* mapInSteps(actual, (route) => unmatched.set(routeKey(route), route));
+  const isPresent = yield* mapInSteps(desired, (route) => {
+    const key = routeKey(route);
     const existing = unmatched.get(key);
     unmatched.delete(key);
-    return existing === undefined || !isSame(item, existing);
+    return existing !== undefined && isSameRoute(route, existing);
   });
-  return { missing, surplus: [...unmatched.values()] };
+  return { missing: desired.filter((_, at) => !isPresent[at]), surplus: [...unmatched.values()] };
 }
 
 /** The kernel holds at most one route for each key. */

@@ -156,7 +156,7 @@ function reroute(
   from: LinkState,
   to: LinkState,
 ): HostChanges[] {
-  const { replaced, rest } = compareRoutes(before, after);
+  const { replaced, rest } = pairRoutes(before, after);
   const link = { create: false, addAddresses: [], removeAddresses: [] };
   const without = ({ addresses }: LinkState, other: LinkState) =>
     addresses.filter((address) => !other.addresses.map(addressKey).includes(addressKey(address)));
@@ -173,7 +173,7 @@ function reroute(
  * The lists have nearly the same destinations in the same order. Pairing those up is several times faster than
  * `diffHost`, which then compares only the few others.
  */
-function compareRoutes(before: readonly Route[], after: readonly Route[]) {
+function pairRoutes(before: readonly Route[], after: readonly Route[]) {
   const replaced: Route[] = [];
   const unpaired: Route[] = [];
   let next = 0;

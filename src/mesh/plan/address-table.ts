@@ -7,6 +7,7 @@
  *
  * No entry depends on which gateway leads, so a failover never waits for nftables.
  */
+
 import {
   createPrefixIndex,
   familyBits,
@@ -22,6 +23,7 @@ import type { Route } from "../host-state.ts";
 import { BLOCKED_METRIC, MAIN_TABLE } from "../names.ts";
 import type { MeshOptions, OwnHost } from "../options.ts";
 import { isAddOn } from "../overlay/index.ts";
+import { mapInSteps, type Steps } from "../steps.ts";
 import { type Claim, isSegment } from "../topology/claims.ts";
 import type { Topology } from "../topology/topology.ts";
 import type { AddressException } from "./exceptions.ts";
@@ -84,13 +86,13 @@ export class AddressTable {
   }
 
   /** All addresses whose entry matches, merged. */
-  select(matches: Matcher): Prefix[] {
+  *select(matches: Matcher): Steps<Prefix[]> {
     const parts: Prefix[] = [];
-    for (const entry of this.#entries.values()) {
-      if (!matches(entry)) continue;
+    yield* mapInSteps([...this.#entries.values()].filter(matches), (entry) => {
       if (isSingleAddress(entry.prefix)) parts.push(entry.prefix);
       else for (const part of this.withoutOthers(entry.prefix, matches)) parts.push(part);
-    }
+    });
+    yield;
     return mergePrefixes(parts);
   }
 
@@ -115,10 +117,14 @@ export class AddressTable {
   }
 }
 
-export function planAddresses(input: AddressTableInput): AddressTable {
+export function* planAddresses(input: AddressTableInput): Steps<AddressTable> {
   const table = new AddressTable();
-  table.set([...fallbackEntries(input), ...routedEntries(input), ...cniEntries(input)]);
+  table.set(fallbackEntries(input));
+  yield;
+  table.set([...routedEntries(input), ...cniEntries(input)]);
+  yield;
   table.set(hostEntries(input, table));
+  yield;
   table.set(unroutedEntries(input, table));
   return table;
 }

@@ -1,9 +1,11 @@
 /** Renders the address table as the sets of the firewall's barrier. See `BARRIER_SET_NAMES` for what they do. */
+
 import { type Family, hostPrefix, mergePrefixes, type Prefix } from "../../ip/index.ts";
 import type { NodeFacts } from "../facts/node.ts";
 import type { BARRIER_SET_NAMES, Firewall, LinkRole } from "../host-state.ts";
 import type { OwnHost } from "../options.ts";
 import type { NextHops } from "../overlay/next-hops.ts";
+import type { Steps } from "../steps.ts";
 import { hasTunnels, type Topology } from "../topology/topology.ts";
 import { type AddressTable, isRemote } from "./address-table.ts";
 import { isException } from "./exceptions.ts";
@@ -29,7 +31,7 @@ export interface BarrierInput {
   readonly own: OwnHost;
 }
 
-export function planBarrier({ addresses, topology, vicinity, nextHops, own }: BarrierInput): Barrier {
+export function* planBarrier({ addresses, topology, vicinity, nextHops, own }: BarrierInput): Steps<Barrier> {
   const others = (nodes: readonly NodeFacts[]) => nodes.filter((node) => node !== topology.ownNode);
   const hopsTo = (nodes: readonly NodeFacts[], family: Family) =>
     nodes.flatMap((node) => nextHops.possible(node, family)).map(hostPrefix);
@@ -42,7 +44,7 @@ export function planBarrier({ addresses, topology, vicinity, nextHops, own }: Ba
   const segment = topology.own;
   const standbys = segment?.gateways.map(({ node }) => node) ?? [];
   const gateways = others(standbys.length > 0 || segment === undefined ? standbys : [segment.leader]);
-  const neighbourPods = addresses.select(({ forwarded }) => forwarded === "neighbour");
+  const neighbourPods = yield* addresses.select(({ forwarded }) => forwarded === "neighbour");
   const neighbours = neighbourPods.length === 0 ? [] : others(nextHops.nodes);
 
   const linkFor = (family: Family): LinkRole | undefined =>
@@ -56,20 +58,20 @@ export function planBarrier({ addresses, topology, vicinity, nextHops, own }: Ba
   return {
     sets: {
       remote_internal: mergePrefixes([
-        ...addresses.select(isRemote),
+        ...(yield* addresses.select(isRemote)),
         ...(isSoleGateway ? [] : neighbourPods),
       ]),
-      absent_internal: addresses.select(({ forwarded }) => forwarded === "blocked"),
+      absent_internal: yield* addresses.select(({ forwarded }) => forwarded === "blocked"),
       // An excluded host keeps the routes that it had, and no longer knows its gateways.
       gateway_hops: segment === undefined ? mergePrefixes(vicinity.nearIPs) : allHopsTo(gateways),
       neighbour_pods: neighbourPods,
       neighbour_hops: allHopsTo(neighbours),
-      own_pods: addresses.select(({ forwarded }) => forwarded === "own-pods"),
-      remote_nodes: addresses.select(({ kind }) => kind === "node"),
-      host_direct: addresses.select(
+      own_pods: yield* addresses.select(({ forwarded }) => forwarded === "own-pods"),
+      remote_nodes: yield* addresses.select(({ kind }) => kind === "node"),
+      host_direct: yield* addresses.select(
         (entry) => isRemote(entry) && isException(entry.host) && entry.host !== "established",
       ),
-      trial_new: addresses.select(({ host }) => host === "established"),
+      trial_new: yield* addresses.select(({ host }) => host === "established"),
     },
     remoteInternalLink: link,
     ...(link6 && link6 !== link && { remoteInternalLink6: link6 }),

@@ -6,10 +6,12 @@
  * 2. Of the claims for the same prefix, one wins.
  * 3. Nested prefixes are all kept and the longest match wins, except where `resolveNesting` protects an incumbent.
  */
+
 import type { Prefix } from "../../ip/index.ts";
 import { compareTenure, isOlder } from "../facts/seniority.ts";
 import { rulesFor } from "../kilo-compatibility.ts";
 import type { Problem } from "../problems.ts";
+import type { Steps } from "../steps.ts";
 import { screenLocationIPs } from "../topology/allowed-location-ips.ts";
 import { type Claim, describeClaim, type Holder, lostClaimProblem, peerClaims } from "../topology/claims.ts";
 import { compareNames } from "../topology/order.ts";
@@ -36,11 +38,11 @@ export interface OwnershipRules {
 }
 
 /** @param claimed the result of `nodeClaims` */
-export function resolveOwners(
+export function* resolveOwners(
   topology: Topology,
   claimed: readonly Claim[],
   rules: OwnershipRules,
-): Ownership {
+): Steps<Ownership> {
   const { hasUsableKey, problems: keyProblems } = resolveKeyOwners(topology);
   const isRouted = ({ kind }: Claim): boolean => rules.routeInternalIP || kind !== "internal IP";
   const nodes = [...claimed.filter(isRouted), ...claimed.filter((claim) => !isRouted(claim))];
@@ -50,10 +52,13 @@ export function resolveOwners(
     topology,
     prefersNodesOverPeers ? nodes.concat(peers) : peers.concat(nodes),
   );
+  yield;
   const contending = screened.claims.filter(({ holder }) => hasUsableKey(holder));
   const { owners, problems } = resolveDuplicates(contending, prefersIncumbents, isRouted);
+  yield;
 
   const nesting = resolveNesting([...owners.values()], prefersIncumbents);
+  yield;
   const inPods = new Set<string>();
   for (const [{ prefix }, outer] of nesting.displaced) {
     owners.delete(prefix.text);

@@ -1,6 +1,8 @@
 /** Finds the Peers whose routes a host cannot install. */
+
 import { createPrefixIndex, type Prefix } from "../../ip/index.ts";
 import { type Problem, peerProblem } from "../problems.ts";
+import { finish } from "../steps.ts";
 import type { Topology } from "../topology/topology.ts";
 import { nodeClaims, resolveOwners } from "./ownership.ts";
 
@@ -10,7 +12,7 @@ import { nodeClaims, resolveOwners } from "./ownership.ts";
  * its Peer. It returns undefined for any other route.
  */
 export function peerRouteProblems(topology: Topology) {
-  const { claims } = resolveOwners(topology, nodeClaims(topology), { routeInternalIP: true });
+  const { claims } = finish(resolveOwners(topology, nodeClaims(topology), { routeInternalIP: true }));
   const owners = createPrefixIndex(claims.map(({ prefix, owner }) => [prefix, owner] as const));
   return (destination: Prefix, message: string): Problem | undefined => {
     const owner = owners.covering(destination)[0]?.[1];

@@ -54,7 +54,7 @@ import { fitRoutes, linkMtu, podBridgeMtu } from "./mtu.ts";
 import { endpointsToPublish } from "./nat.ts";
 import { endpointsInPods, withoutShadowingPrefixes } from "./nesting.ts";
 import { cniRoutesNeighbours, outrankCniRoutes, planOverlay } from "./overlay.ts";
-import { nodeClaims, resolveOwners } from "./ownership.ts";
+import { type Claim, nodeClaims, resolveOwners } from "./ownership.ts";
 import { hostRouting, uniqueRules } from "./routes.ts";
 import { servedPrefixes, withoutServedPrefixes } from "./served-prefixes.ts";
 import { endpointAsLeader, reachedDirectly, type SourceContext } from "./sources.ts";
@@ -122,7 +122,7 @@ export function* planHostInSteps(input: PlanInput): Steps<Plan> {
   const resolved = yield* resolveMeshInSteps(input);
   yield;
   const { options, topology: liveTopology, problems } = resolved;
-  const extended = withStaleNodes(resolved, input);
+  const extended = yield* withStaleNodes(resolved, input);
   const { topology, ownership, staleNodes, added, followerIPs } = extended;
   yield;
   const facts = withoutShadowingPrefixes(resolved.facts, ownership.claims, { topology, options });
@@ -154,7 +154,7 @@ export function* planHostInSteps(input: PlanInput): Steps<Plan> {
   );
   yield;
   const localNetworks = new LocalNetworks(topology, ownership, input.own);
-  const filtered = hostRouting(localNetworks.protect(candidates), {
+  const filtered = yield* hostRouting(localNetworks.protect(candidates), {
     ownership,
     ownAddresses,
     nearAddresses: nextHops.nodes.flatMap(({ internalIPs }) => internalIPs).map(({ address }) => address),
@@ -199,10 +199,10 @@ export function* planHostInSteps(input: PlanInput): Steps<Plan> {
   const { needed } = unreachable;
   const host = { facts, vicinity, topology, liveTopology, options, underlay, own: input.own };
   yield;
-  const addresses = planAddresses({ ...host, ...routing, fallbacks, needed });
+  const addresses = yield* planAddresses({ ...host, ...routing, fallbacks, needed });
   yield;
   const guard = blockPods(host, addresses, needed, followerIPs);
-  const barrier = planBarrier({ ...host, addresses, nextHops });
+  const barrier = yield* planBarrier({ ...host, addresses, nextHops });
   yield;
   const sized = { ...input, own: { ...input.own, mtu: linkMtu(facts, vicinity, input) } };
   const overlayInput = { input: sized, facts, topology, vicinity, options };
@@ -221,7 +221,13 @@ export function* planHostInSteps(input: PlanInput): Steps<Plan> {
   const vxlan = planVxlanTrial(liveTopology, new NextHops(liveTopology, options, input.own), input.own);
   const planned = outrankCniRoutes([...fitted.routes, ...fallbacks, ...guard.routes], overlayInput);
   yield;
-  const outer = underlayRouting(topology, input.own, ownership.claims, planned, mesh?.device.listenPort);
+  const outer = yield* underlayRouting(
+    topology,
+    input.own,
+    ownership.claims,
+    planned,
+    mesh?.device.listenPort,
+  );
   yield;
   const { routes, gatewayRoutes } = planGatewayRoutes(
     [...planned, ...probe.routes, ...vxlan.routes, ...outer.routes, ...staleMarks(extended)],
@@ -255,15 +261,20 @@ export function* planHostInSteps(input: PlanInput): Steps<Plan> {
     cni: cniState(facts, sized),
   };
   yield;
-  return {
+  const forwarded = forwardedPackets(liveTopology, routing.routes);
+  yield;
+  const discoveredEndpoints = endpointsToPublish(liveTopology, input);
+  const inboundOnly = inboundOnlyPeers(liveTopology, input.own);
+  yield;
+  const plan = {
     state,
     mode: facts.mode,
     topology: liveTopology,
     staleNodes,
     leader: topology.leader,
     ...(gatewayRoutes && { gatewayRoutes }),
-    inboundOnlyPeers: inboundOnlyPeers(liveTopology, input.own),
-    forwarded: forwardedPackets(liveTopology, routing.routes),
+    inboundOnlyPeers: inboundOnly,
+    forwarded,
     forwardsIPv6: dualStack.forwardsIPv6,
     ...(vxlan.trial && { vxlanTrial: vxlan.trial }),
     blocked: unreachable.blocked,
@@ -286,14 +297,22 @@ export function* planHostInSteps(input: PlanInput): Steps<Plan> {
       ...ownHostProblems(facts, topology, input),
     ]),
     unresolved,
-    get nested() {
-      return nestedPrefixes(ownership.claims);
-    },
     counts: { nodes: facts.readyNodes.length, peers: facts.readyPeers.length },
     published: {
       wireguardIP: addressToAnnounce(facts, topology, input),
-      discoveredEndpoints: endpointsToPublish(liveTopology, input),
+      discoveredEndpoints,
       granularity: options.granularity,
+    },
+  };
+  return withNested(plan, ownership.claims);
+}
+
+/** A function of its own, so that the getter keeps neither the input nor the intermediate results in memory. */
+function withNested(plan: Omit<Plan, "nested">, claims: readonly Claim[]): Plan {
+  return {
+    ...plan,
+    get nested() {
+      return nestedPrefixes(claims);
     },
   };
 }
@@ -332,7 +351,7 @@ function* resolveMeshInSteps(input: PlanInput) {
   });
   const claimed = nodeClaims(topology);
   yield;
-  const ownership = resolveOwners(topology, claimed, options);
+  const ownership = yield* resolveOwners(topology, claimed, options);
   yield;
   const problems = [
     ...facts.problems,

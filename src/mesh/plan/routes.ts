@@ -2,6 +2,7 @@
  * Filters the routes to the winning claims down to those that this host can install. It drops those that the
  * kernel would reject, and splits or drops those that would capture the underlay or the host's own addresses.
  */
+
 import {
   type Address,
   containsAddress,
@@ -17,6 +18,7 @@ import type { Rule } from "../host-state.ts";
 import { RULE_PRIORITY } from "../names.ts";
 import type { PlannedRoute } from "../paths/gateway-routes.ts";
 import { nodeProblem, type Problem, type ProblemReason } from "../problems.ts";
+import { mapInSteps, type Steps } from "../steps.ts";
 import type { CandidateRoute, CandidateRouting } from "../topology/routes.ts";
 import { type Claim, describeClaim, isSegment, type Ownership } from "./ownership.ts";
 import { type Path, type SourceContext, usableSources } from "./sources.ts";
@@ -54,9 +56,9 @@ export interface HostRouting {
 }
 
 /** Keeps the order of the candidates and removes duplicate routes. */
-export function hostRouting(candidates: CandidateRouting, rules: RoutingContext): HostRouting {
+export function* hostRouting(candidates: CandidateRouting, rules: RoutingContext): Steps<HostRouting> {
   const filter = new RouteFilter(rules);
-  for (const route of candidates.routes) filter.add(route);
+  yield* mapInSteps(candidates.routes, (route) => filter.add(route));
   const claims = filter.addRanges(rules.blockable);
   const policies = candidates.rules.map((rule): Rule => ({ priority: RULE_PRIORITY, ...rule }));
   return {

@@ -5,6 +5,7 @@
  * They are added to a finished topology of the live nodes. So they change no election, tunnel address or owner,
  * and agents that drop them still agree with this one on everything else.
  */
+
 import {
   type Address,
   addressAt,
@@ -22,6 +23,7 @@ import type { Route } from "../host-state.ts";
 import { rulesFor } from "../kilo-compatibility.ts";
 import { POLICY_TABLE, STALE_METRIC } from "../names.ts";
 import type { MeshOptions, PlanInput } from "../options.ts";
+import type { Steps } from "../steps.ts";
 import { endpointChooser } from "../topology/endpoint-candidates.ts";
 import { EndpointSelector } from "../topology/endpoints.ts";
 import { compareNames } from "../topology/order.ts";
@@ -62,25 +64,28 @@ export interface ExtendedMesh extends Pick<LiveMesh, "topology" | "ownership"> {
  * only their internal IPs, and only for the traffic of hosts. A follower receives packets over the LAN, even after a
  * reboot. It would then answer pods by its default route, unencrypted.
  */
-export function withStaleNodes(mesh: LiveMesh, input: PlanInput): ExtendedMesh {
+export function* withStaleNodes(mesh: LiveMesh, input: PlanInput): Steps<ExtendedMesh> {
   const { facts, options, topology: live } = mesh;
   if (facts.staleNodes.length === 0 || live.own === undefined || !rulesFor(facts.mode).keepsStaleNodes)
     return { topology: live, ownership: mesh.ownership, staleNodes: [], added: new Set(), followerIPs: [] };
 
   const kept = new KeptPrefixes(mesh);
+  yield;
   const groups = groupBySegment(kept.nodes, live);
   const joined = live.segments.map((segment) => withFollowers(segment, groups.get(segment.name) ?? [], kept));
   for (const { name } of live.segments) groups.delete(name);
   const down = segmentsThatAreDown(groups, kept, live, input);
   const topology = { ...live, segments: [...joined, ...down], own: joined[live.segments.indexOf(live.own)] };
 
+  yield;
   const added = new Set(kept.nodes.map(({ name }) => name));
   const claims = nodeClaims(topology).filter(({ owner, claimant, holder, kind, prefix }) => {
     if (!added.has(owner.name)) return true;
     const isLeader = isSegment(holder) && holder.leader === claimant;
     return kept.ownerOf(prefix) === claimant && (isLeader || kind === "internal IP");
   });
-  const ownership = resolveOwners(topology, claims, options);
+  yield;
+  const ownership = yield* resolveOwners(topology, claims, options);
   const stale = new Set(facts.staleNodes.map(({ name }) => name));
   const staleNodes = remoteSegments(topology).flatMap((segment) =>
     segment.members

@@ -6,9 +6,11 @@
  * A policy rule therefore sends WireGuard's own packets to a table that routes these endpoints as the host would
  * without Kilomesh. No other traffic is affected.
  */
+
 import {
   type Address,
   createPrefixIndex,
+  familyBits,
   hostPrefix,
   makePrefix,
   type Prefix,
@@ -17,6 +19,7 @@ import {
 import type { Route, Rule } from "../host-state.ts";
 import { MAIN_TABLE, RULE_PRIORITY, UNDERLAY_TABLE } from "../names.ts";
 import type { OwnHost } from "../options.ts";
+import { mapInSteps, type Steps } from "../steps.ts";
 import type { TunnelEnd } from "../topology/endpoint-candidates.ts";
 import { ownGateway, remoteSegments, type Topology } from "../topology/topology.ts";
 import type { Claim } from "./ownership.ts";
@@ -26,28 +29,35 @@ import type { Claim } from "./ownership.ts";
  * @param planned the host's other routes
  * @param port the device's listen port
  */
-export function underlayRouting(
+export function* underlayRouting(
   topology: Topology,
   own: OwnHost,
   claims: readonly Claim[],
   planned: readonly Route[],
   port: number | undefined,
-): { readonly routes: readonly Route[]; readonly rules: readonly Rule[] } {
+): Steps<{ readonly routes: readonly Route[]; readonly rules: readonly Rule[] }> {
   const hasStandbys = ownGateway(topology) !== undefined;
   const endpoints = remoteSegments(topology)
     .flatMap(({ ends, gateways }) => (hasStandbys || gateways.length > 0 ? ends : []))
     .flatMap((end) => possibleAddresses(end, own));
   if (port === undefined || endpoints.length === 0) return { routes: [], rules: [] };
 
-  const captured = createPrefixIndex([
-    ...claims.map(({ prefix }) => [prefix, true] as const),
-    ...planned.flatMap(({ table, destination }) =>
-      table === MAIN_TABLE ? [[destination, true] as const] : [],
-    ),
+  const captured = uniquePrefixes([
+    ...claims.map(({ prefix }) => prefix),
+    ...planned.filter(({ table }) => table === MAIN_TABLE).map(({ destination }) => destination),
   ]);
-  const destinations = uniquePrefixes(endpoints.map(hostPrefix)).filter((host) =>
-    captured.covering(host).some(([{ length }]) => length > 0),
+  yield;
+  // Most are single addresses, which need no sorted index.
+  const texts = new Set(captured.map(({ text }) => text));
+  const ranges = captured.filter(({ family, length }) => length > 0 && length < familyBits(family));
+  const index = createPrefixIndex(ranges.map((range) => [range, true]));
+  const hosts = uniquePrefixes(endpoints.map(hostPrefix));
+  yield;
+  const isCaptured = yield* mapInSteps(
+    hosts,
+    (host) => texts.has(host.text) || index.covering(host).length > 0,
   );
+  const destinations = hosts.filter((_, at) => isCaptured[at]);
   const rule = { priority: RULE_PRIORITY, sourcePort: port, table: UNDERLAY_TABLE };
   const ownIPs = (topology.ownNode?.hosts ?? []).filter(({ family }) => family === 4);
   return {
