@@ -6,7 +6,7 @@ import { type LinkAddress, listAddresses } from "../links/addresses.ts";
 import { isHostAddress } from "../links/host-addresses.ts";
 import { type Link, listLinks } from "../links/links.ts";
 import type { NetlinkSocket } from "../netlink/index.ts";
-import type { KernelRoute } from "../routes/codec.ts";
+import { type KernelRoute, kernelMetric } from "../routes/codec.ts";
 import { listForeignRoutes, toForeignRoute } from "../routes/foreign.ts";
 import { readForeignRules } from "../routes/rules.ts";
 
@@ -46,7 +46,7 @@ function findDefaultRoute(
 ): HostFacts["defaultRoute"] {
   const candidates = routes
     .filter(({ table, destination }) => table === MAIN_TABLE && destination.length === 0)
-    .sort((a, b) => a.family - b.family || a.metric - b.metric);
+    .sort((a, b) => a.family - b.family || kernelMetric(a) - kernelMetric(b));
   for (const { family, gateway, mtu, link: index } of candidates) {
     const link = links.find((each) => each.index === index);
     if (link !== undefined && names.roleOf(link.name) !== "mesh")

@@ -7,7 +7,7 @@ import { MAIN_TABLE } from "../../mesh/index.ts";
 import { errorMessage } from "../../runtime/index.ts";
 import { listLinks } from "../links/links.ts";
 import type { NetlinkSocket } from "../netlink/index.ts";
-import { listAllRoutes } from "../routes/routes.ts";
+import { listAllRoutes } from "../routes/codec.ts";
 
 /** /proc/sys is read-only in a container without privileges, so the chart mounts the host's. */
 const HOST_SETTINGS = "/host/proc/sys/net/ipv6/conf";

@@ -12,6 +12,7 @@ import {
   align,
   ByteWriter,
   eachAttribute,
+  isNetlinkError,
   type NetlinkMessage,
   type NetlinkRequest,
   type NetlinkSocket,
@@ -20,6 +21,7 @@ import {
   readU32,
 } from "../netlink/index.ts";
 import {
+  FAMILIES,
   familyNumber,
   familyOfNumber,
   RTM_DELROUTE,
@@ -66,7 +68,7 @@ export interface KernelRoute {
   readonly family: Family;
   readonly table: number;
   readonly destination: Prefix;
-  /** Lower is preferred. The IPv6 default of 1024 is mapped to 0. */
+  /** The IPv6 default of 1024 is mapped to 0, so order routes by `kernelMetric`. */
   readonly metric: number;
   readonly protocol: number;
   /** `other`: blackhole, prohibit, local, … */
@@ -119,6 +121,23 @@ export function dumpRoutes<Result>(
     if (protocol !== 0 && message.payload[5] !== protocol) return undefined;
     if (message.payload[5] === filter.exceptProtocol) return undefined;
     return selects?.(message.payload) === false ? undefined : read(message);
+  });
+}
+
+/** Lists the matching routes of both address families. Throws NetlinkError. */
+export function listAllRoutes(socket: NetlinkSocket, filter: Omit<RouteFilter, "family">): KernelRoute[] {
+  return ofEachFamily((family) => listRoutes(socket, { ...filter, family }));
+}
+
+export function ofEachFamily<Item>(list: (family: Family) => Item[]): Item[] {
+  return FAMILIES.flatMap((family) => {
+    try {
+      return list(family);
+    } catch (error) {
+      // The address family is disabled, or the table has never been used.
+      if (isNetlinkError(error, "ENOENT", "EAFNOSUPPORT", "EOPNOTSUPP")) return [];
+      throw error;
+    }
   });
 }
 
@@ -303,7 +322,7 @@ function routePayload(route: RouteSpec, scope: number, type: number): ByteWriter
   });
   payload.attribute(RTA_DST, addressToBytes(destination.base));
   payload.attributeU32(RTA_TABLE, route.table);
-  payload.attributeU32(RTA_PRIORITY, metricToKernel(destination.family, route.metric));
+  payload.attributeU32(RTA_PRIORITY, kernelMetric(route));
   const { gateway } = route;
   if (gateway?.family === destination.family) payload.attribute(RTA_GATEWAY, addressToBytes(gateway));
   else if (gateway !== undefined)
@@ -343,8 +362,9 @@ function typeOf(route: RouteSpec): number {
   return route.kind === "unicast" ? RTN_UNICAST : RTN_UNREACHABLE;
 }
 
-export function metricToKernel(family: Family, metric: number): number {
-  return family === 6 && metric === 0 ? V6_DEFAULT_METRIC : metric;
+/** The metric by which the kernel orders routes. */
+export function kernelMetric({ destination, metric }: Pick<KernelRoute, "destination" | "metric">): number {
+  return destination.family === 6 && metric === 0 ? V6_DEFAULT_METRIC : metric;
 }
 
 function metricFromKernel(family: Family, metric: number): number {

@@ -2,8 +2,7 @@
 import { type ForeignRoute, LOCAL_TABLE, ROUTE_PROTOCOL } from "../../mesh/index.ts";
 import type { Clock } from "../../runtime/index.ts";
 import type { NetlinkSocket } from "../netlink/index.ts";
-import { type KernelRoute, metricToKernel } from "./codec.ts";
-import { listAllRoutes } from "./routes.ts";
+import { type KernelRoute, kernelMetric, listAllRoutes } from "./codec.ts";
 
 /**
  * The limit for each table and protocol, which allows one route per node of the largest cluster. A full BGP
@@ -28,11 +27,11 @@ export function listForeignRoutes(socket: NetlinkSocket): KernelRoute[] {
 
 /** @param linkNames by interface index */
 export function toForeignRoute(route: KernelRoute, linkNames: ReadonlyMap<number, string>): ForeignRoute {
-  const { family, destination, table, metric, kind, link } = route;
+  const { destination, table, kind, link } = route;
   return {
     destination,
     table,
-    metric: metricToKernel(family, metric),
+    metric: kernelMetric(route),
     link: kind === "unicast" ? linkNames.get(route.firstHop?.link ?? link ?? 0) : undefined,
   };
 }

@@ -19,8 +19,8 @@ import {
   NLM_F_CREATE,
   NLM_F_REPLACE,
 } from "../netlink/index.ts";
-import { addRouteRequest, isPlain, type KernelRoute, type RouteSpec } from "./codec.ts";
-import { formatRoute, listAllRoutes } from "./routes.ts";
+import { addRouteRequest, isPlain, type KernelRoute, listAllRoutes, type RouteSpec } from "./codec.ts";
+import { formatRoute } from "./routes.ts";
 import { adoptRuleRequests, listUnmarkedRules } from "./rules.ts";
 
 const RTPROT_KERNEL = 2;

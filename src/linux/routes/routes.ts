@@ -1,5 +1,5 @@
 /** Reads, sets and removes kg's routes, without ever replacing a foreign route. */
-import type { Address, Family } from "../../ip/index.ts";
+import type { Address } from "../../ip/index.ts";
 import {
   MAIN_TABLE,
   mapInSteps,
@@ -23,18 +23,19 @@ import {
   NLM_F_EXCL,
   NLM_F_REPLACE,
 } from "../netlink/index.ts";
-import { FAMILIES, familyOfNumber } from "../netlink/rtnetlink.ts";
+import { familyOfNumber } from "../netlink/rtnetlink.ts";
 import {
   addRouteRequest,
   dumpRoutes,
   type KernelRoute,
-  listRoutes,
+  listAllRoutes,
+  ofEachFamily,
   parseRoute,
-  type RouteFilter,
   type RouteSpec,
   removeRouteRequest,
   setDestination,
 } from "./codec.ts";
+import { listForeignRoutes } from "./foreign.ts";
 import { underlayHops, usesHop } from "./underlay.ts";
 
 const TABLES: readonly number[] = [MAIN_TABLE, POLICY_TABLE, OVERLAY_TABLE, PROBE_TABLE, UNDERLAY_TABLE];
@@ -163,23 +164,6 @@ function listOwn(socket: NetlinkSocket): KernelRoute[] {
   return listAllRoutes(socket, { protocol: ROUTE_PROTOCOL }).filter((route) => TABLES.includes(route.table));
 }
 
-/** Lists the matching routes of both address families. Throws NetlinkError. */
-export function listAllRoutes(socket: NetlinkSocket, filter: Omit<RouteFilter, "family">): KernelRoute[] {
-  return ofEachFamily((family) => listRoutes(socket, { ...filter, family }));
-}
-
-function ofEachFamily<Item>(list: (family: Family) => Item[]): Item[] {
-  return FAMILIES.flatMap((family) => {
-    try {
-      return list(family);
-    } catch (error) {
-      // The address family is disabled, or the table has never been used.
-      if (isNetlinkError(error, "ENOENT", "EAFNOSUPPORT", "EOPNOTSUPP")) return [];
-      throw error;
-    }
-  });
-}
-
 /** Blackhole and multipath routes become unicast routes without a link, which match no desired route. */
 function fromKernel(route: KernelRoute, links: LinksByRole): Route {
   const isUnsupported = route.kind === "other" || route.complex;
@@ -288,18 +272,9 @@ function deleteAndAdd(socket: NetlinkSocket, job: RouteJob, old: KernelRoute): E
   return added?.error;
 }
 
-/** Dumps each affected family and table once, to describe the conflicting routes. */
 function reportForeign(socket: NetlinkSocket, jobs: readonly RouteJob[]): ApplyFailure[] {
-  const conflictingKeys = new Set(jobs.map((job) => routeKey(job.route)));
-  const found = new Map<string, KernelRoute>();
-  const tables = new Set(jobs.map((job) => `${job.route.destination.family} ${job.route.table}`));
-  for (const entry of tables) {
-    const [family, table] = entry.split(" ").map(Number);
-    for (const route of listRoutes(socket, { family: family === 6 ? 6 : 4, table: table ?? 0 })) {
-      const key = routeKey(route);
-      if (conflictingKeys.has(key)) found.set(key, route);
-    }
-  }
+  const others = jobs.length === 0 ? [] : listForeignRoutes(socket);
+  const found = new Map(others.map((route) => [routeKey(route), route]));
   return jobs.map((job) => {
     const other = found.get(routeKey(job.route));
     const name = other === undefined ? "a foreign route" : `the foreign route ${describeForeign(other)}`;

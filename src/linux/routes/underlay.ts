@@ -2,7 +2,7 @@
 import { createPrefixIndex, type Prefix, type PrefixIndex } from "../../ip/index.ts";
 import { MAIN_TABLE, ROUTE_PROTOCOL } from "../../mesh/index.ts";
 import type { NetlinkSocket } from "../netlink/index.ts";
-import { type KernelRoute, listRoutes, type RouteSpec } from "./codec.ts";
+import { type KernelRoute, kernelMetric, listRoutes, type RouteSpec } from "./codec.ts";
 
 export type UnderlayHop = Pick<RouteSpec, "kind" | "link" | "gateway" | "source" | "mtu">;
 
@@ -29,7 +29,7 @@ export function underlayHops(
     const [best] = tables[family]
       .covering(destination)
       .map(([, route]) => route)
-      .sort((a, b) => b.destination.length - a.destination.length || a.metric - b.metric);
+      .sort((a, b) => b.destination.length - a.destination.length || kernelMetric(a) - kernelMetric(b));
     if (best?.kind !== "unicast") return NO_ROUTE;
     const { link, gateway } = best.firstHop ?? best;
     return link === undefined

@@ -123,6 +123,11 @@ describe("beside other programs' routing", () => {
     assert.ok(texts.includes("192.168.0.0/16"));
   });
 
+  it("prefers an IPv6 default route with a low metric to one with the kernel's default", async () => {
+    ipBatch(["route del default", "route add ::/0 via fd00::7", "route add ::/0 via fd00::8 metric 100"]);
+    assert.equal((await host.facts()).defaultRoute?.gateway?.text, "fd00::8");
+  });
+
   it("reports a new rule, and a new route near the mesh's", async () => {
     const kinds = listenTo(host);
     await reconcile();
