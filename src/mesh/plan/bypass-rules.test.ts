@@ -193,6 +193,15 @@ test("a thousand nodes with scattered addresses need only a few bypasses", () =>
   assert.ok(rules.length <= 8, `${rules.length} rules`);
   assert.equal(send("172.20.37.2", { from: NODE }), "254 mesh");
   assert.equal(send("172.20.37.3", { from: NODE }), "100 eth1");
+
+  // A tailnet also has a route for each machine that is not a node, and their addresses are mixed.
+  const machines = Array.from({ length: 1_000 }, (_, i) =>
+    route(`172.20.${(i * 37) % 251}.${1 + (i % 250)}/32`, 52, "tailscale0"),
+  );
+  const tailnet = host([rule(5270, 52)], machines, { nodes: [...twoLocations(), ...remote] });
+  assert.equal(tailnet.send("172.20.37.2", { from: POD }), "254 mesh");
+  assert.equal(tailnet.send("172.20.74.3", { from: POD }), "52 tailscale0");
+  assert.ok(tailnet.rules.length <= 8, `${tailnet.rules.length} rules`);
 });
 
 test("a route in the main table is reported if it wins against ours for pods or nodes", () => {

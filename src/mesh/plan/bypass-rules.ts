@@ -28,6 +28,7 @@ import type { HostState, Rule } from "../host-state.ts";
 import { LOCAL_TABLE, MAIN_TABLE, RULE_PRIORITY, VPN_KINDS } from "../names.ts";
 import type { ForeignRouting, ForeignRule, OwnHost } from "../options.ts";
 import type { Problem } from "../problems.ts";
+import type { Steps } from "../steps.ts";
 import type { Topology } from "../topology/topology.ts";
 import {
   indexByDestination,
@@ -48,7 +49,7 @@ export interface BypassInput extends Pick<HostState, "routes" | "rules"> {
 }
 
 /** Returns the planned rules together with the bypasses, and reports the foreign rules that get none. */
-export function withBypasses(input: BypassInput): { rules: readonly Rule[]; problems: Problem[] } {
+export function* withBypasses(input: BypassInput): Steps<{ rules: readonly Rule[]; problems: Problem[] }> {
   const { foreign = { routes: [], rules: [] } } = input.own;
   const tables = new Set(foreign.routes.map(({ table }) => table));
   // A rule with `oif` matches only sockets that were bound to a link on purpose.
@@ -62,6 +63,7 @@ export function withBypasses(input: BypassInput): { rules: readonly Rule[]; prob
   const bypasses: Rule[] = [];
   const problems: Problem[] = [];
   for (const rule of candidates) {
+    yield;
     const diversion = destinations.divertedBy(rule);
     if (diversion === undefined) continue;
     const wanted = bypassesOf(rule, diversion, input);
@@ -125,9 +127,11 @@ class MeshDestinations {
     );
     const planned = textsOf(this.#prefixes);
     const pods = indexOf([topology.subnet, ...nodes.flatMap(({ podCIDRs }) => podCIDRs)]);
+    const ours = indexOf(this.#prefixes);
     this.#others = [
       ...mainRoutes(foreign).map(({ destination }) => destination),
-      ...(own.routed ?? []),
+      // A bypass could take a network of another table only by a wider route of ours.
+      ...(own.routed ?? []).filter((prefix) => !planned.has(prefix.text) && ours.covering(prefix).length > 0),
     ].filter((prefix) => !planned.has(prefix.text) && pods.covering(prefix).length === 0);
   }
 

@@ -242,7 +242,7 @@ export function* planHostInSteps(input: PlanInput): Steps<Plan> {
     ...vxlan.rules,
     ...outer.rules,
   ];
-  const policy = withBypasses({ own: input.own, nodes: facts.nodes, topology, routes, rules });
+  const policy = yield* withBypasses({ own: input.own, nodes: facts.nodes, topology, routes, rules });
   yield;
   const state: HostState = {
     mesh: mesh && withoutServedPrefixes(mesh, topology, ownership),
