@@ -12,8 +12,8 @@ import type { MeshOptions } from "../options.ts";
 import { splitRanges } from "../plan/split-ranges.ts";
 import type { Underlay } from "../plan/underlay.ts";
 import { underlayEndpoints } from "../plan/underlay-endpoints.ts";
-import type { Vicinity } from "../plan/vicinity.ts";
-import type { Claim } from "../topology/claims.ts";
+import { routedSegments, type Vicinity } from "../plan/vicinity.ts";
+import { type Claim, isSegment } from "../topology/claims.ts";
 import { neighbourhood } from "../topology/segments.ts";
 import type { Topology } from "../topology/topology.ts";
 
@@ -56,8 +56,11 @@ export function blockedLocationIPs(input: LocationIPsInput): BlockedLocationIPs 
     ...underlay.local,
     ...facts.nodes.filter(vicinity.isNear).flatMap((node) => node.allowedLocationIPs),
   ];
-  const live = new Set(topology.segments.flatMap(({ members }) => members.map(({ name }) => name)));
-  const winning = new Set(claims.map(({ prefix }) => prefix.text));
+  const reached = routedSegments(routedClaims, routes);
+  const segments = topology.segments.filter(({ name }) => reached.has(name));
+  const live = new Set(segments.flatMap(({ members }) => members.map(({ name }) => name)));
+  const usable = claims.filter(({ holder }) => !isSegment(holder) || reached.has(holder.name));
+  const winning = new Set(usable.map(({ prefix }) => prefix.text));
   const wanted = uniquePrefixes(
     remote
       .filter((node) => !optedOut.has(neighbourhood(node, topology)))

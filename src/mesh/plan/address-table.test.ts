@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import test from "node:test";
 import { removeApiServerRoutes } from "../changes/startup.ts";
-import { address, laptopPeer, NOW, prefix, twoLocations } from "../fixtures.test-kit.ts";
+import { address, K1, laptopPeer, NOW, prefix, twoLocations } from "../fixtures.test-kit.ts";
 import { drops, plan, set, unreachable } from "./plan.test-kit.ts";
 import type { Plan } from "./plan.ts";
 
@@ -87,4 +87,21 @@ test("an unknown CNI that routes the location may put any of its pods anywhere",
   const planned = plan("a1", { options: { cni: false, local: false } });
   for (const to of ["10.244.0.9", "10.244.1.9"]) assert.deepEqual(viaRouter(planned, to), ["pod", "host"]);
   assert.deepEqual(viaRouter(planned, "10.244.2.9"), []);
+});
+
+test("a host that is excluded from the mesh forwards nothing to other locations by its default route", () => {
+  const nodes = twoLocations({
+    a2: { annotations: { key: "duplicate:" } },
+    b1: { annotations: { "allowed-location-ips": "192.168.50.0/24" } },
+  });
+  const planned = plan("a2", { nodes });
+  assert.equal(planned.ready, false);
+  assert.deepEqual(viaRouter(planned, "192.168.50.9"), []);
+  assert.deepEqual(viaRouter(planned, "10.0.2.1"), ["host"]);
+});
+
+test("nothing is forwarded by the default route to a location whose key is a duplicate", () => {
+  const nodes = twoLocations({ b1: { key: K1, annotations: { "allowed-location-ips": "192.168.50.0/24" } } });
+  assert.deepEqual(viaRouter(plan("a1", { nodes }), "192.168.50.9"), []);
+  assert.deepEqual(viaRouter(plan("a1", { nodes }), "10.0.2.1"), ["host"]);
 });

@@ -30,7 +30,7 @@ import type { AddressException } from "./exceptions.ts";
 import { unconfirmedInternalIPs } from "./internal-endpoints.ts";
 import type { Underlay } from "./underlay.ts";
 import { underlayEndpoints } from "./underlay-endpoints.ts";
-import { internalPrefixes, isLeftToCni, type Vicinity } from "./vicinity.ts";
+import { internalPrefixes, isLeftToCni, routedSegments, type Vicinity } from "./vicinity.ts";
 
 /**
  * - `own-pods`: only to a pod of this node.
@@ -249,11 +249,14 @@ export function isRemote({ forwarded }: AddressEntry): boolean {
   return forwarded === "mesh" || forwarded === "blocked";
 }
 
-/** The internal IPs of remote nodes that are not ready, are behind NAT and have not answered yet, or have a detour. */
+/** The internal IPs of remote nodes that have no route, are behind NAT and have not answered yet, or have a detour. */
 function absentInternalIPs(input: AddressTableInput): Prefix[] {
   const { options, liveTopology: topology, facts, vicinity, underlay } = input;
   if (!options.routeInternalIP) return [];
-  const reachable = topology.segments.filter(({ isUndiscovered }) => !isUndiscovered);
+  const routed = routedSegments(input.claims, input.routes);
+  const reachable = topology.segments.filter(
+    ({ name, isUndiscovered }) => routed.has(name) && !isUndiscovered,
+  );
   const ready = new Set(reachable.flatMap(({ members }) => members.map(({ name }) => name)));
   const absent = facts.nodes.filter((node) => !ready.has(node.name) && !vicinity.isNear(node));
   const endpoints = new Set(

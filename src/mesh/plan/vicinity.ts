@@ -2,8 +2,10 @@
 import { hostPrefix, isLocal, type Prefix } from "../../ip/index.ts";
 import type { MeshFacts } from "../facts/mesh.ts";
 import { directEndpoints, type NodeFacts } from "../facts/node.ts";
+import type { Route } from "../host-state.ts";
 import type { MeshOptions } from "../options.ts";
 import { isAddOn } from "../overlay/index.ts";
+import { type Claim, isSegment } from "../topology/claims.ts";
 import { neighbourhood } from "../topology/segments.ts";
 import type { Topology } from "../topology/topology.ts";
 
@@ -44,6 +46,18 @@ export function isLeftToCni(
 ): boolean {
   if (node === own || options.local) return false;
   return isAddOn(options) ? !isRemote(node) : isNear(node) || node.location === own?.location;
+}
+
+/**
+ * The names of the segments to which this host has a route. A live segment has none if its key is a duplicate, or
+ * if this host is excluded from the mesh. Its addresses must then fail closed like those of a stale one.
+ */
+export function routedSegments(claims: readonly Claim[], routes: readonly Route[]): ReadonlySet<string> {
+  const routed = new Set(routes.map(({ destination }) => destination.text));
+  const names = new Set<string>();
+  for (const { holder, prefix } of claims)
+    if (isSegment(holder) && routed.has(prefix.text)) names.add(holder.name);
+  return names;
 }
 
 /** The internal IPs of the nodes, except loopback and link-local ones. */
