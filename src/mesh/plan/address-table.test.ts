@@ -105,3 +105,8 @@ test("nothing is forwarded by the default route to a location whose key is a dup
   assert.deepEqual(viaRouter(plan("a1", { nodes }), "192.168.50.9"), []);
   assert.deepEqual(viaRouter(plan("a1", { nodes }), "10.0.2.1"), ["host"]);
 });
+
+test("an endpoint inside this node's pod CIDR does not take its pods out of the barrier", () => {
+  const nodes = twoLocations({ b1: { endpoint: "10.244.0.5:51820" } });
+  assert.deepEqual(viaRouter(plan("a1", { nodes }), "10.244.0.9"), []);
+});

@@ -171,10 +171,13 @@ export class Underlay {
     return this.#servers.some(overlapsPrefix) || this.#links.some(overlapsPrefix);
   }
 
-  /** Whether this node's own pod CIDR contains nothing else that the host needs. */
+  /**
+   * Whether this node's own pod CIDR contains nothing else that the host needs. Endpoints do not count, or any node
+   * could take these pods out of the barrier by announcing one.
+   */
   isFreeForPods(prefix: Prefix): boolean {
     const isTaken = this.networks.some((network) => overlaps(network, prefix));
-    return prefix.length > 0 && !isTaken && this.#protected.within(prefix).length === 0;
+    return prefix.length > 0 && !isTaken && this.#essential.within(prefix).length === 0;
   }
 
   /** The tunnel endpoints and the API server's addresses inside the prefix. */
