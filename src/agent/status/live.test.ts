@@ -6,7 +6,7 @@ import { createFakeClock } from "../../runtime/fake-clock.test-kit.ts";
 import type { DeviceStatus, PeerStatus, PublicKey, SecretKey } from "../../wireguard/index.ts";
 import type { AgentOptions } from "../options.ts";
 import { NO_TARGETS } from "../probe/targets.ts";
-import { monitorOf } from "../wireguard/peers.test-kit.ts";
+import { endpointAt, monitorOf } from "../wireguard/peers.test-kit.ts";
 import { LiveReader } from "./live.ts";
 import { createAgentMetrics } from "./metrics.ts";
 
@@ -44,7 +44,12 @@ function setUp(nodes = new Map([[key(1), "b1"]]), peers = new Map([[key(2), "lap
   const monitor = monitorOf(readDevice, clock);
   const probes = NO_TARGETS;
   const reader = new LiveReader({ mesh: meshOptions(), interface: "kilo0" } as AgentOptions, {
-    tunnels: { read: () => monitor.read(), unresponsive: new Set([key(1)]) },
+    tunnels: {
+      read: () => monitor.read(),
+      unresponsive: new Set([key(1)]),
+      candidatesOf: (publicKey) =>
+        (publicKey === key(1) ? [1, 2] : [3]).map((n) => ({ endpoint: endpointAt(n), source: "annotation" })),
+    },
     wireguard: "kernel",
     plan: () => ({
       mtu: 1420,
@@ -70,6 +75,7 @@ describe("LiveReader", () => {
       {
         publicKey: key(1),
         owner: { kind: "Node", name: "b1" },
+        candidates: ["0.0.0.1:51820", "0.0.0.2:51820"],
         ...COUNTERS,
         inboundOnly: false,
         unresponsive: true,

@@ -8,14 +8,17 @@ import type {
   ForwardingStatus,
   LiveStatus,
   PathStatus,
+  TunnelOwner,
+  TunnelStatus,
 } from "../../status/index.ts";
+import { formatEndpoint, type PeerStatus, type PublicKey } from "../../wireguard/index.ts";
 import type { AgentOptions } from "../options.ts";
 import type { TunnelMonitor } from "../wireguard/tunnel-monitor.ts";
 import { type AgentMetrics, setTunnelMetrics, TUNNEL_METRIC_PREFIX } from "./metrics.ts";
-import { isNodeOrPod, type PlanSummary, tunnelStatus } from "./plan-summary.ts";
+import { isNodeOrPod, type PlanSummary } from "./plan-summary.ts";
 
 export interface LiveDependencies {
-  readonly tunnels: Pick<TunnelMonitor, "read" | "unresponsive">;
+  readonly tunnels: Pick<TunnelMonitor, "read" | "unresponsive" | "candidatesOf">;
   readonly wireguard: DeviceDriver["kind"];
   readonly plan: () => PlanSummary | undefined;
   readonly api: () => ApiStatus;
@@ -109,13 +112,12 @@ export class LiveReader {
     try {
       const device = await this.#deps.tunnels.read();
       const plan = this.#deps.plan();
-      const { unresponsive } = this.#deps.tunnels;
       if (device !== undefined) {
         const select = (isStandby: boolean) =>
           device.peers
             .filter(({ publicKey }) => !plan?.stale?.has(publicKey))
             .filter(({ publicKey }) => (plan?.standby?.has(publicKey) === true) === isStandby)
-            .map((peer) => tunnelStatus(peer, plan, unresponsive));
+            .map((peer) => tunnelStatus(peer, plan, this.#deps.tunnels));
         const standbyTunnels = select(true);
         return { tunnels: select(false), ...(standbyTunnels.length > 0 && { standbyTunnels }) };
       }
@@ -128,4 +130,33 @@ export class LiveReader {
       return { tunnels: [], tunnelsError: errorMessage(error) };
     }
   }
+}
+
+/** Copies field by field, because the device's peer also has the preshared key. */
+function tunnelStatus(
+  peer: PeerStatus,
+  plan: PlanSummary | undefined,
+  tunnels: LiveDependencies["tunnels"],
+): TunnelStatus {
+  const { publicKey, endpoint, latestHandshake, receivedBytes, sentBytes, persistentKeepalive } = peer;
+  const candidates = tunnels.candidatesOf(publicKey).map((each) => formatEndpoint(each.endpoint));
+  return {
+    publicKey,
+    owner: plan && ownerOf(publicKey, plan),
+    endpoint: endpoint && formatEndpoint(endpoint),
+    candidates: candidates.length > 1 ? candidates : undefined,
+    latestHandshake,
+    receivedBytes,
+    sentBytes,
+    persistentKeepalive,
+    inboundOnly: plan?.inboundOnly.has(publicKey) ?? false,
+    unresponsive: tunnels.unresponsive.has(publicKey),
+  };
+}
+
+function ownerOf(publicKey: PublicKey, { nodes, peers, standby }: PlanSummary): TunnelOwner | undefined {
+  const node = nodes.get(publicKey);
+  if (node !== undefined) return { kind: "Node", name: node };
+  const peer = peers.get(publicKey);
+  return peer === undefined ? standby?.get(publicKey) : { kind: "Peer", name: peer };
 }

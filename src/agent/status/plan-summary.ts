@@ -3,15 +3,14 @@ import { type Address, containsAddress } from "../../ip/index.ts";
 import {
   type Claimant,
   compareSeniority,
-  type EndpointCandidate,
   hasTunnels,
   type PathChange,
   type Plan,
   remoteSegments,
   type Topology,
 } from "../../mesh/index.ts";
-import type { TunnelOwner, TunnelStatus } from "../../status/index.ts";
-import { formatEndpoint, type PeerStatus, type PublicKey } from "../../wireguard/index.ts";
+import type { TunnelOwner } from "../../status/index.ts";
+import type { PublicKey } from "../../wireguard/index.ts";
 import { type ProbeTargets, probeTargets } from "../probe/targets.ts";
 import type { ObservedHost } from "../reconciler.ts";
 import { staleTunnels, standbyPeers } from "../wireguard/standby-peers.ts";
@@ -28,8 +27,6 @@ export interface PlanSummary {
   /** The tunnels to stale nodes. The problem `node-stale` reports those, so they are not listed as failing too. */
   readonly stale?: ReadonlyMap<PublicKey, string>;
   readonly inboundOnly: ReadonlySet<PublicKey>;
-  /** Only the tunnels that have more than one. */
-  readonly candidates?: ReadonlyMap<PublicKey, readonly EndpointCandidate[]>;
   readonly probes: ProbeTargets;
   readonly host: HostSummary;
   /** Without `publishedEndpoints`. The planner caches the segments and their nodes anyway. */
@@ -82,11 +79,6 @@ export function summarizePlan(plan: Plan, observed: ObservedHost): PlanSummary {
     ]),
     stale: staleTunnels(plan),
     inboundOnly: plan.inboundOnlyPeers,
-    candidates: new Map(
-      ends
-        .filter(({ candidates }) => candidates.length > 1)
-        .map((each) => [each.node.publicKey, each.candidates]),
-    ),
     probes: probeTargets(plan, {
       addresses: facts.links.flatMap((link) => link.addresses.map(({ address }) => address)),
       privateLink: discovered.privateLink,
@@ -98,15 +90,9 @@ export function summarizePlan(plan: Plan, observed: ObservedHost): PlanSummary {
 }
 
 /** Replaces the parts that depend on endpoints. Summarizing the plan again would pass over the mesh. */
-export function updateSummary(summary: PlanSummary, { plan, tunnels }: PathChange): PlanSummary {
-  const candidates = new Map(summary.candidates);
-  for (const { peer, choice } of tunnels) {
-    if (choice !== undefined && choice.candidates.length > 1)
-      candidates.set(peer.publicKey, choice.candidates);
-    else candidates.delete(peer.publicKey);
-  }
+export function updateSummary(summary: PlanSummary, { plan }: PathChange): PlanSummary {
   const topology = { ...plan.topology, publishedEndpoints: summary.topology.publishedEndpoints };
-  return { ...summary, candidates, inboundOnly: plan.inboundOnlyPeers, topology };
+  return { ...summary, inboundOnly: plan.inboundOnlyPeers, topology };
 }
 
 /** Pods that connect to a public address appear with their node's address, or with that of its NAT. */
@@ -125,32 +111,4 @@ type KeyOwner = Claimant & { readonly publicKey: PublicKey };
 function namesByKey(owners: readonly KeyOwner[]): Map<PublicKey, string> {
   const newestFirst = owners.toSorted((a, b) => compareSeniority(b, a));
   return new Map(newestFirst.map(({ name, publicKey }) => [publicKey, name]));
-}
-
-/** Copies field by field, because the device's peer also has the preshared key. */
-export function tunnelStatus(
-  peer: PeerStatus,
-  plan: PlanSummary | undefined,
-  unresponsive: ReadonlySet<PublicKey> | undefined,
-): TunnelStatus {
-  const { publicKey, endpoint, latestHandshake, receivedBytes, sentBytes, persistentKeepalive } = peer;
-  return {
-    publicKey,
-    owner: plan && ownerOf(publicKey, plan),
-    endpoint: endpoint && formatEndpoint(endpoint),
-    candidates: plan?.candidates?.get(publicKey)?.map((candidate) => formatEndpoint(candidate.endpoint)),
-    latestHandshake,
-    receivedBytes,
-    sentBytes,
-    persistentKeepalive,
-    inboundOnly: plan?.inboundOnly.has(publicKey) ?? false,
-    unresponsive: unresponsive?.has(publicKey),
-  };
-}
-
-function ownerOf(publicKey: PublicKey, { nodes, peers, standby }: PlanSummary): TunnelOwner | undefined {
-  const node = nodes.get(publicKey);
-  if (node !== undefined) return { kind: "Node", name: node };
-  const peer = peers.get(publicKey);
-  return peer === undefined ? standby?.get(publicKey) : { kind: "Peer", name: peer };
 }

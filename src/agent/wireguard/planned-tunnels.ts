@@ -3,7 +3,7 @@
  * which are unresponsive, when to plan again, and how closely the device must be watched. Pure.
  */
 import type { TunnelRecord, TunnelRecords } from "../../health/index.ts";
-import { type EndpointChoice, type EndpointProgress, remoteEnds, type Topology } from "../../mesh/index.ts";
+import { type EndpointChoice, remoteEnds, type Topology } from "../../mesh/index.ts";
 import {
   type AppliedPeer,
   type PublicKey,
@@ -106,7 +106,7 @@ export class PlannedTunnels {
     return this.#unresponsive;
   }
 
-  get progress(): ReadonlyMap<PublicKey, EndpointProgress> {
+  get rotations(): ReadonlyMap<PublicKey, EndpointRotation> {
     return this.#rotations;
   }
 

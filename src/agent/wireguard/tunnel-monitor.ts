@@ -13,6 +13,7 @@
 import { NEVER, recordReading, type TunnelRecords } from "../../health/index.ts";
 import type { createDeviceDriver, HostDriver } from "../../linux/index.ts";
 import type {
+  EndpointCandidate,
   EndpointChoice,
   EndpointProgress,
   HostChanges,
@@ -96,12 +97,17 @@ export class TunnelMonitor {
 
   /** Which endpoints have answered or failed, as of the last poll or resync. */
   get progress(): ReadonlyMap<PublicKey, EndpointProgress> {
-    return this.#planned.progress;
+    return this.#planned.rotations;
   }
 
   /** The endpoints that WireGuard has learned, as of the last resync. */
   get learned(): LearnedEndpoint[] {
     return this.#learned.list();
+  }
+
+  /** The endpoints that are tried in turn. Empty for a Peer. */
+  candidatesOf(publicKey: PublicKey): readonly EndpointCandidate[] {
+    return this.#planned.rotations.get(publicKey)?.candidates ?? [];
   }
 
   /**
