@@ -147,7 +147,8 @@ export class DetourWatch {
       byAddress.get(each.remote.text)?.push(each);
     // After a pause, the result covers the time in which no node was stale.
     const mayBeFiltered = (await connections.hasFilteredPackets()) && wasPolling;
-    if (searches.some(({ node }) => node.isReplacedLeader)) await this.#deps.tunnels.read();
+    // The way around the mesh must be found even if the device responds too late.
+    if (searches.some(({ node }) => node.isReplacedLeader)) await this.#deps.tunnels.read().catch(() => {});
 
     const observe = async ({ node, search }: Search) => {
       const own = node.addresses.flatMap(({ text }) => byAddress.get(text) ?? []);

@@ -71,6 +71,22 @@ describe("the way back of a stale node", () => {
     assert.ok(isRouted());
   });
 
+  it("leaves the mesh for a replaced leader that connects from outside, although the device is slow", async () => {
+    harness.cluster.setNode(nodeOf(B2));
+    await pass(100);
+    assert.ok(isRouted());
+    const { host } = harness;
+    const readDevice = host.readDevice.bind(host);
+    host.readDevice = () => new Promise((resolve) => setTimeout(() => resolve(readDevice()), 3_000));
+    harness.connections = [fromB1("accepting", 40_000, 2)];
+    await pass(15);
+    // Lets the last reading end, so that the agent can stop.
+    host.readDevice = readDevice;
+    const wasRouted = isRouted();
+    await pass(4);
+    assert.equal(wasRouted, false);
+  });
+
   it("returns to the mesh if outside does not work either, or is no longer used", async () => {
     await pass(100);
     const states: boolean[] = [];
