@@ -59,7 +59,7 @@ const DROP_IPV4_TUNNEL = `nft 'add table ip cut; add chain ip cut i { type filte
   add rule ip cut i udp dport 51820 drop'`;
 
 const RECORD_PORTS = `nft 'add table ip sent; add set ip sent ports { type inet_service; flags dynamic; };
-  add chain ip sent p { type filter hook postrouting priority 0; };
+  add chain ip sent p { type filter hook postrouting priority 10; };
   add rule ip sent p ip daddr 192.168.2.11 add @ports { tcp dport }'`;
 
 const endpointsOf = (network: Network, host: string) => network.sh(host, "wg show kilo0 endpoints");
