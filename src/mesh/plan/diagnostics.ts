@@ -2,9 +2,17 @@
  * Diagnostics that do not affect the planned state: exclusions, unresolved names and overlapping addresses.
  */
 
-import { createPrefixIndex, familyBits, overlaps, type Prefix, type PrefixIndex } from "../../ip/index.ts";
+import {
+  createPrefixIndex,
+  familyBits,
+  hostPrefix,
+  overlaps,
+  type Prefix,
+  type PrefixIndex,
+} from "../../ip/index.ts";
 import { type Endpoint, formatEndpoint } from "../../wireguard/index.ts";
 import type { MeshFacts } from "../facts/mesh.ts";
+import { isOlder } from "../facts/seniority.ts";
 import { rulesFor } from "../kilo-compatibility.ts";
 import type { MeshOptions, PlanInput, Resolve } from "../options.ts";
 import { nodeProblem, type Problem, type ProblemReason, peerProblem } from "../problems.ts";
@@ -210,6 +218,23 @@ export function subnetOverlaps(
   const more = conflicts.length > 1 ? ` and ${conflicts.length - 1} more` : "";
   const message = `subnet ${subnet.text} overlaps ${first}${more}`;
   return [{ object: { kind: "Option", name: "subnet" }, reason: "subnet-overlaps", message }];
+}
+
+/**
+ * Reports the leaders whose endpoint is routed to another node's pods, because they are not older than that node.
+ * @param claims the winning claims
+ */
+export function endpointsInPods({ segments }: Topology, claims: readonly Claim[]): Problem[] {
+  const index = indexOf(claims.filter(({ kind }) => kind === "pod CIDR"));
+  return segments.flatMap(({ leader }) => {
+    const [endpoint] = leader.endpoints;
+    if (endpoint?.kind !== "address") return [];
+    const { address } = endpoint;
+    const claim = index.covering(hostPrefix(address))[0]?.[1];
+    if (claim === undefined || claim.claimant === leader || isOlder(leader, claim.claimant)) return [];
+    const message = `its endpoint ${address.text} cannot be reached: it lies inside ${describeClaim(claim)}`;
+    return nodeProblem(leader.name, "duplicate-prefix", message);
+  });
 }
 
 /** Reports every node that announces the same endpoint as another. */

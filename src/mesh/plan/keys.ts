@@ -6,12 +6,7 @@ import { compareAge, compareTenure } from "../facts/seniority.ts";
 import { rulesFor } from "../kilo-compatibility.ts";
 import type { PlanInput } from "../options.ts";
 import type { Problem, ProblemObject } from "../problems.ts";
-import {
-  contendingPeers,
-  DUPLICATES_FOLLOW_LEVEL,
-  findAddressDuplicates,
-  findClones,
-} from "../topology/clones.ts";
+import { contendingPeers, passOverDuplicates } from "../topology/clones.ts";
 import type { TunnelEnd } from "../topology/endpoint-candidates.ts";
 import { electLeader } from "../topology/leader.ts";
 import { compareNames } from "../topology/order.ts";
@@ -20,26 +15,21 @@ import type { ExternalPeer, Segment, Topology } from "../topology/topology.ts";
 const EXCLUDED = "is excluded from the mesh";
 const CANNOT_LEAD = "cannot lead its location";
 
-/** Keeps clones and nodes with a neighbour's address out of the election, and explains the keys that agents withhold. */
+/** Applies `passOverDuplicates`, and reports the clones that it excludes and those that withhold their key. */
 export function withoutClones(facts: MeshFacts, { options, resolve }: PlanInput): MeshFacts {
-  const { mode, level, readyPeers } = facts;
-  const problems = [...facts.problems, ...withheldKeyProblems(facts)];
-  if (!rulesFor(mode).prefersIncumbents) return { ...facts, problems };
-  const rules = { mode, granularity: options.granularity };
-  const demoted =
-    level >= DUPLICATES_FOLLOW_LEVEL ? findAddressDuplicates(facts.readyNodes, rules) : undefined;
-  const readyNodes = facts.readyNodes.map((node) =>
-    demoted?.has(node) ? { ...node, cannotLead: true } : node,
+  const { mode, level, readyNodes, readyPeers } = facts;
+  const rules = { mode, level, granularity: options.granularity };
+  const { admitted, excluded } = passOverDuplicates(readyNodes, readyPeers, rules, (members) =>
+    electLeader(members, mode, resolve),
   );
-  const clones = findClones(readyNodes, readyPeers, rules, (members) => electLeader(members, mode, resolve));
-  const admitted = readyNodes.flatMap((node) => {
-    const clone = clones.get(node);
-    if (clone === undefined) return node;
-    if (clone.canFollow && level >= DUPLICATES_FOLLOW_LEVEL) return { ...node, cannotLead: true };
-    problems.push(duplicateKey({ kind: "Node", name: node.name }, clone.incumbent, EXCLUDED));
-    return [];
-  });
-  return { ...facts, readyNodes: admitted, problems };
+  const problems = [...excluded].map(([{ name }, owner]) =>
+    duplicateKey({ kind: "Node", name }, owner, EXCLUDED),
+  );
+  return {
+    ...facts,
+    readyNodes: admitted,
+    problems: [...facts.problems, ...withheldKeyProblems(facts), ...problems],
+  };
 }
 
 function withheldKeyProblems({ nodes, readyNodes, readyPeers }: MeshFacts): Problem[] {

@@ -2,13 +2,13 @@
  * Resolves and reports prefixes that lie inside a prefix of another object. The longest match wins, unless
  * that would give a newcomer a part of a pod CIDR, or give a new node an address of a Peer's network.
  */
-import { createPrefixIndex, familyBits, hostPrefix, isCatchAll, type Prefix } from "../../ip/index.ts";
+import { createPrefixIndex, familyBits, isCatchAll, type Prefix } from "../../ip/index.ts";
 import type { MeshFacts } from "../facts/mesh.ts";
 import type { NodeFacts } from "../facts/node.ts";
 import type { ReadyPeer } from "../facts/readiness.ts";
 import { compareSeniority, compareTenure, isOlder } from "../facts/seniority.ts";
 import type { MeshOptions } from "../options.ts";
-import { nodeProblem, type Problem } from "../problems.ts";
+import type { Problem } from "../problems.ts";
 import { type Claim, describeClaim, lostClaimProblem } from "../topology/claims.ts";
 import type { Topology } from "../topology/topology.ts";
 import { isLeftToCni, type Vicinity, vicinityOf } from "./vicinity.ts";
@@ -110,24 +110,6 @@ function nestedProblem(outer: Claim, inner: Claim): Problem {
   const newcomer = compareTenure(inner.claimant, outer.claimant) < 0 ? outer : inner;
   const message = `${describeClaim(inner)} lies inside ${describeClaim(outer)}; the longer prefix wins`;
   return { object: newcomer.owner, reason: "prefix-nested", message };
-}
-
-/**
- * Reports the leaders whose endpoint is routed to another node's pods, because they are not older than that node.
- * @param claims the winning claims
- */
-export function endpointsInPods({ segments }: Topology, claims: readonly Claim[]): Problem[] {
-  const pods = claims.filter(({ kind }) => kind === "pod CIDR");
-  const index = createPrefixIndex(pods.map((claim) => [claim.prefix, claim] as const));
-  return segments.flatMap(({ leader }) => {
-    const [endpoint] = leader.endpoints;
-    if (endpoint?.kind !== "address") return [];
-    const { address } = endpoint;
-    const claim = index.covering(hostPrefix(address))[0]?.[1];
-    if (claim === undefined || claim.claimant === leader || isOlder(leader, claim.claimant)) return [];
-    const message = `its endpoint ${address.text} cannot be reached: it lies inside ${describeClaim(claim)}`;
-    return nodeProblem(leader.name, "duplicate-prefix", message);
-  });
 }
 
 /**

@@ -30,6 +30,7 @@ import { withBypasses } from "./bypass-rules.ts";
 import { routeCiliumTunnels } from "./cilium-routes.ts";
 import { type DeviceOptions, inboundOnlyPeers, planDevice } from "./device.ts";
 import {
+  endpointsInPods,
   type NestedPrefix,
   nameProblems,
   nestedPrefixes,
@@ -52,7 +53,7 @@ import { withoutClones } from "./keys.ts";
 import { LocalNetworks } from "./local-networks.ts";
 import { fitRoutes, linkMtu, podBridgeMtu } from "./mtu.ts";
 import { endpointsToPublish } from "./nat.ts";
-import { endpointsInPods, withoutShadowingPrefixes } from "./nesting.ts";
+import { withoutShadowingPrefixes } from "./nesting.ts";
 import { cniRoutesNeighbours, outrankCniRoutes, planOverlay } from "./overlay.ts";
 import { type Claim, nodeClaims, resolveOwners } from "./ownership.ts";
 import { hostRouting, uniqueRules } from "./routes.ts";

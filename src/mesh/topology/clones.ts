@@ -8,14 +8,15 @@ import { createPrefixIndex, isLocal } from "../../ip/index.ts";
 import type { PublicKey } from "../../wireguard/index.ts";
 import type { ReadyNode, ReadyPeer } from "../facts/readiness.ts";
 import { compareAge, compareSeniority, compareTenure, isOlder } from "../facts/seniority.ts";
+import { rulesFor } from "../kilo-compatibility.ts";
 import type { ProblemObject } from "../problems.ts";
 import { compareNames } from "./order.ts";
 import { groupBySegment, type SegmentRules } from "./segments.ts";
 
 /** From this level on, all agents pass over a duplicate in the election. Before, a clone's agent has to stay out. */
-export const DUPLICATES_FOLLOW_LEVEL = 2;
+const DUPLICATES_FOLLOW_LEVEL = 2;
 
-export interface Clone {
+interface Clone {
   /** The owner of the key. */
   readonly incumbent: ProblemObject;
   /** Whether its segment has another leader once the clone counts as unable to lead. */
@@ -25,13 +26,46 @@ export interface Clone {
 /** Receives the members of one segment, sorted by name. */
 type Election = (members: readonly ReadyNode[]) => ReadyNode;
 
+export interface Admission {
+  /** The nodes that stay in the mesh. A duplicate among them is marked `cannotLead` if all agents agree on that. */
+  readonly admitted: readonly ReadyNode[];
+  /** Maps each of the other nodes to the owner of its key. */
+  readonly excluded: ReadonlyMap<ReadyNode, ProblemObject>;
+}
+
+/**
+ * Keeps clones, and nodes with a neighbour's address, out of the election.
+ * @param rules with the level that all agents support
+ */
+export function passOverDuplicates(
+  nodes: readonly ReadyNode[],
+  peers: readonly ReadyPeer[],
+  rules: SegmentRules & { readonly level: number },
+  elect: Election,
+): Admission {
+  const excluded = new Map<ReadyNode, ProblemObject>();
+  if (!rulesFor(rules.mode).prefersIncumbents) return { admitted: nodes, excluded };
+  const canDemote = rules.level >= DUPLICATES_FOLLOW_LEVEL;
+  const demoted = findAddressDuplicates(canDemote ? nodes : [], rules);
+  const candidates = nodes.map((node) => (demoted.has(node) ? { ...node, cannotLead: true } : node));
+  const clones = findClones(candidates, peers, rules, elect);
+  const admitted = candidates.flatMap((node) => {
+    const clone = clones.get(node);
+    if (clone === undefined) return node;
+    if (clone.canFollow && canDemote) return { ...node, cannotLead: true };
+    excluded.set(node, clone.incumbent);
+    return [];
+  });
+  return { admitted, excluded };
+}
+
 /**
  * Returns the clones that would win the election of their segment.
  *
  * A clone that is the only member with a tunnel address is not returned. It already leads, and older agents
  * keep electing it, so `resolveOwners` decides whether it gets tunnels.
  */
-export function findClones(
+function findClones(
   nodes: readonly ReadyNode[],
   peers: readonly ReadyPeer[],
   rules: SegmentRules,
@@ -100,7 +134,7 @@ export function contendingPeers(nodes: readonly ReadyNode[], peers: readonly Rea
  * Finds the nodes with an internal IP or a pod CIDR that an older member of their segment has. As a leader, such
  * a node would deliver that member's packets to itself, or be a next hop that the member cannot use.
  */
-export function findAddressDuplicates(nodes: readonly ReadyNode[], rules: SegmentRules): Set<ReadyNode> {
+function findAddressDuplicates(nodes: readonly ReadyNode[], rules: SegmentRules): Set<ReadyNode> {
   const duplicates = new Set<ReadyNode>();
   const prefixesOf = ({ podCIDRs, hosts }: ReadyNode) => [
     ...podCIDRs,

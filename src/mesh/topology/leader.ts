@@ -5,7 +5,7 @@ import type { NodeFacts } from "../facts/node.ts";
 import type { ReadyNode } from "../facts/readiness.ts";
 import { type Mode, rulesFor } from "../kilo-compatibility.ts";
 import type { Resolve } from "../options.ts";
-import { DUPLICATES_FOLLOW_LEVEL, findAddressDuplicates, findClones } from "./clones.ts";
+import { passOverDuplicates } from "./clones.ts";
 import { groupBySegment, type SegmentRules } from "./segments.ts";
 
 /**
@@ -57,7 +57,7 @@ export interface SegmentWithLeader {
 
 /**
  * Predicts the segments and leaders that a cluster's agents choose, for callers outside that cluster. Nodes
- * without a key and clones that would lead are skipped. Stale nodes are members, but lead only if the whole segment is stale. DNS names
+ * without a key and excluded clones are skipped. Stale nodes are members, but lead only if the whole segment is stale. DNS names
  * are not resolved, so in a mixed mesh the result can differ if an endpoint is a name.
  */
 export function segmentLeaders(
@@ -68,15 +68,9 @@ export function segmentLeaders(
   const elect = (members: readonly ReadyNode[]) => electLeader(members, rules.mode, () => undefined);
   const isFresh = (node: NodeFacts) => !stale.has(node.name);
   const keyed = nodes.filter(hasKey);
-  const demotes = keyed.every(({ level }) => level >= DUPLICATES_FOLLOW_LEVEL);
-  const demoted = findAddressDuplicates(demotes ? keyed.filter(isFresh) : [], rules);
-  const withKey = keyed.map((node) => (demoted.has(node) ? { ...node, cannotLead: true } : node));
-  const live = rulesFor(rules.mode).prefersIncumbents ? withKey.filter(isFresh) : [];
-  const clones = findClones(live, [], rules, elect);
-  const groups = groupBySegment(
-    withKey.filter((node) => !clones.has(node)),
-    rules,
-  );
+  const level = keyed.reduce((lowest, node) => Math.min(lowest, node.level), Number.POSITIVE_INFINITY);
+  const { admitted } = passOverDuplicates(keyed.filter(isFresh), [], { ...rules, level }, elect);
+  const groups = groupBySegment([...admitted, ...keyed.filter((node) => !isFresh(node))], rules);
   return [...groups].map(([name, members]) => {
     const candidates = prefer(members, isFresh);
     const leader = elect(candidates);
