@@ -1,7 +1,7 @@
 /** Plans a1 beside the rules of other programs, and follows packets through a model of the kernel's rules. */
 import assert from "node:assert/strict";
 import test from "node:test";
-import { containsAddress } from "../../ip/index.ts";
+import { containsAddress, parseInterfaceAddress } from "../../ip/index.ts";
 import { publicKeyFromBytes } from "../../wireguard/index.ts";
 import { ruleKey } from "../changes/diff.ts";
 import {
@@ -22,7 +22,15 @@ import { plan } from "./plan.test-kit.ts";
 
 const NODE = "10.0.1.1";
 const POD = "10.244.0.5";
-const LINKS = [{ name: "tailscale0", kind: "tun", up: true, mtu: 1280, addresses: [] }];
+const LINKS = [
+  { name: "tailscale0", kind: "tun", up: true, mtu: 1280, addresses: [] },
+  {
+    name: "guest0",
+    up: true,
+    mtu: 1500,
+    addresses: [parseInterfaceAddress("172.30.0.1/24") ?? assert.fail()],
+  },
+];
 
 function route(destination: string, table: number, link: string | undefined, metric = 0): ForeignRoute {
   return { destination: prefix(destination), table, link, metric };
@@ -92,6 +100,15 @@ test("source routing no longer takes packets for pods, nodes and Peers, but keep
     assert.equal(send("10.244.1.5", packet), "254 private");
     for (const to of ["10.0.1.77", "10.0.2.2", "10.9.0.1", "10.200.0.1", "203.0.113.1"])
       assert.equal(send(to, packet), "100 eth1", to);
+    assert.deepEqual(reports, []);
+  }
+});
+
+test("a rule that keeps another network away from the cluster stays in force", () => {
+  for (const selector of [{ inputName: "guest0" }, { from: prefix("172.30.0.0/24") }]) {
+    const { send, reports } = host([rule(100, 100, selector)], [DEFAULT_IN_100]);
+    for (const to of ["10.244.0.5", "10.244.1.5", "10.244.2.5"])
+      assert.equal(send(to, { from: "172.30.0.9", iif: "guest0" }), "100 eth1");
     assert.deepEqual(reports, []);
   }
 });

@@ -18,7 +18,10 @@ import {
   halvesOf,
   hostPrefix,
   isCatchAll,
+  isLocal,
   makePrefix,
+  networkOf,
+  overlaps,
   type Prefix,
   subtractPrefixes,
   uniquePrefixes,
@@ -64,6 +67,7 @@ export function* withBypasses(input: BypassInput): Steps<{ rules: readonly Rule[
   const problems: Problem[] = [];
   for (const rule of candidates) {
     yield;
+    if (isForOtherNetwork(rule, input)) continue;
     const diversion = destinations.divertedBy(rule);
     if (diversion === undefined) continue;
     const wanted = bypassesOf(rule, diversion, input);
@@ -83,6 +87,21 @@ export function* withBypasses(input: BypassInput): Steps<{ rules: readonly Rule[
     });
   }
   return { rules: [...ownRulesBefore(bypassed, input), ...bypasses], problems };
+}
+
+/**
+ * Whether the rule selects only senders outside the mesh, such as a guest network. It may be meant to keep them away
+ * from the cluster, so a bypass must not let them in.
+ */
+function isForOtherNetwork({ from, inputName }: ForeignRule, input: BypassInput): boolean {
+  const { own, nodes, routes } = input;
+  const isInMesh = (prefix: Prefix) =>
+    nodes.some(({ podCIDRs, hosts }) => [...podCIDRs, ...hosts].some((each) => overlaps(each, prefix))) ||
+    routes.some(({ table, destination }) => table === MAIN_TABLE && overlaps(destination, prefix));
+  if (from && !isInMesh(from) && !hostAddresses(input).some(({ text }) => text === from.text)) return true;
+  const addresses = own.links?.find(({ name }) => name === inputName && name !== "lo")?.addresses ?? [];
+  const networks = addresses.filter(({ address }) => !isLocal(address)).map(networkOf);
+  return networks.length > 0 && !networks.some(isInMesh);
 }
 
 /** A prefix in which all routes of ours have at least `routeLength` bits. */
