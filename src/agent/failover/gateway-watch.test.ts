@@ -74,6 +74,15 @@ describe("a gateway's WireGuard port", () => {
     assert.deepEqual(changes, ["a1", ""]);
   });
 
+  it("counts although the gateway's last check-in lies in the future", async (t) => {
+    const { gateway, watch, run } = await follower(t);
+    gateway.checkIn(NOW + 600);
+    await run(5);
+    gateway.close();
+    await run(3);
+    assert.deepEqual(watch.lost, ["a1"]);
+  });
+
   it("does not count as open while the host is off", async (t) => {
     const { gateway, watch, run } = await follower(t);
     await run(5);

@@ -34,6 +34,7 @@ interface Watched {
   socket?: Socket | undefined;
   /** Whether the last probe was sent, and has not been refused. */
   isSilent?: boolean;
+  lastSeen?: number;
 }
 
 export class GatewayWatch {
@@ -75,7 +76,10 @@ export class GatewayWatch {
     );
     for (const gateway of this.#watched) {
       const node = nodes.items().get(gateway.name);
-      if (node) gateway.port.agentHeard(lastSeenOf(node));
+      const lastSeen = node ? lastSeenOf(node) : 0;
+      // The gateway's clock may be ahead, so an old check-in can look like a new one.
+      if (lastSeen !== gateway.lastSeen) gateway.port.agentHeard(lastSeen);
+      gateway.lastSeen = lastSeen;
       if (gateway.isSilent) void this.#recordSilence(gateway);
       this.#probe(gateway);
     }

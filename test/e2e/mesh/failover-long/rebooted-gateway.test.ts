@@ -19,8 +19,8 @@ const IPV4 = { sizes: { a: 3, b: 1 }, scenario: phone({ public: "198.51.100.200"
 const VARIANTS: Record<string, MeshOptions> = {
   "with a standby": { ...IPV4, flags: [NO_FAILBACK] },
   "without a standby": { ...IPV4, flags: ["--failover=false"] },
-  "with IPIP": { ...IPV4, scenario: { ...IPV4.scenario, kg: ["--failover=false", "--encapsulate=always"] } },
   "with only IPv6": { scenario: IPV6_ONLY, flags: ["--failover=false"] },
+  "with VXLAN": { scenario: { ...IPV6_ONLY, kg: ["--failover=false", "--encapsulate=always"] } },
 };
 
 /** Long enough for a2 to see a1's port open, and for several probes after that. */
