@@ -65,7 +65,7 @@ export { memoizeByIdentity } from "./memoize.ts";
 export * from "./names.ts";
 export * from "./objects.ts";
 export * from "./options.ts";
-export { isAddOn, overlayOf } from "./overlay/index.ts";
+export { overlayOf } from "./overlay/index.ts";
 export { linkLocalOf, needsVxlan } from "./overlay/next-hops.ts";
 export * from "./paths/leaders.ts";
 export * from "./paths/replan.ts";

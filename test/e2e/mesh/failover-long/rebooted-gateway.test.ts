@@ -78,7 +78,8 @@ for (const [name, options] of Object.entries(VARIANTS)) {
     await restoreApi();
     await Promise.all([a1.startKg(), lab.host("a3").startKg()]);
     await network.assertReachable("pod-a2 -> pod-*");
-    assert.equal(await isLost(), false);
+    // The barrier does not restrict the VXLAN link, so its traffic may return before the problem clears.
+    await eventually(async () => assert.equal(await isLost(), false), 10_000);
     assert.deepEqual(findLeaks(await capture.stop(), network.plan), []);
   });
 }
