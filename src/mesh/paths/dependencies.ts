@@ -1,4 +1,4 @@
-/** Answers, without a pass over the mesh, whether an endpoint can affect anything besides its own path. */
+/** Answers, without a pass over the mesh, which paths a key concerns, and whether its endpoints affect anything else. */
 import {
   type Address,
   createPrefixIndex,
@@ -7,22 +7,18 @@ import {
   mergePrefixes,
   networkOf,
   type Prefix,
+  type PrefixIndex,
 } from "../../ip/index.ts";
-import type { PublicKey } from "../../wireguard/index.ts";
+import { type Endpoint, formatEndpoint, type PublicKey } from "../../wireguard/index.ts";
 import type { MeshFacts } from "../facts/mesh.ts";
+import type { ReadyNode } from "../facts/readiness.ts";
 import type { PlanInput } from "../options.ts";
+import { isSegment } from "../plan/ownership.ts";
 import type { Plan } from "../plan/plan.ts";
-import type { Steps } from "../steps.ts";
-
-export interface Dependencies {
-  /** Whether the address lies in anything that the host routes, blocks or is connected to. */
-  isInRoutedRange(address: Address): boolean;
-  /**
-   * Whether other paths depend on the endpoints of this key, or the other way round. That is so if another object
-   * has the key or one of its node's addresses, and for a node outside the topology, which may keep a tunnel.
-   */
-  isEntangled(publicKey: PublicKey): boolean;
-}
+import { mapInSteps, type Steps } from "../steps.ts";
+import { compareBytes } from "../topology/order.ts";
+import type { Segment, Topology } from "../topology/topology.ts";
+import { findByName, type PathOwner } from "./table.ts";
 
 type Facts = Pick<MeshFacts, "nodes" | "peers">;
 
@@ -31,16 +27,71 @@ export function* findDependencies(plan: Plan, facts: Facts, input: PlanInput): S
   yield;
   const contested = contestedKeys(plan, facts);
   yield;
-  return dependenciesOf(ranges, new Set([...contested, ...keysThatShareAddresses(facts, input)]));
+  const dependencies = new Dependencies(ranges, [...contested, ...keysThatShareAddresses(facts, input)]);
+  const { segments, peers } = plan.topology;
+  yield* mapInSteps([...segments, ...peers], (owner) => dependencies.add(owner));
+  return dependencies;
 }
 
-/** A function of its own, so that the result does not keep the planner's input in memory. */
-function dependenciesOf(ranges: readonly Prefix[], entangled: ReadonlySet<PublicKey>): Dependencies {
-  const index = createPrefixIndex(ranges.map((range) => [range, true]));
-  return {
-    isInRoutedRange: (address) => isLocal(address) || index.covering(hostPrefix(address)).length > 0,
-    isEntangled: (publicKey) => entangled.has(publicKey),
-  };
+/** It only ever learns more. What no longer holds can cost a full plan, but never gives a wrong one. */
+export class Dependencies {
+  readonly #ranges: PrefixIndex<true>;
+  readonly #entangled: ReadonlySet<PublicKey>;
+  /** The names of segments and Peers, by key. */
+  readonly #owners = new Map<PublicKey, string>();
+  /** The names of the segments in which a node reports an endpoint for the key. */
+  readonly #reporters = new Map<PublicKey, Set<string>>();
+  /** The name of the node that has announced an endpoint, or "" if several have. */
+  readonly #announcers = new Map<string, string>();
+
+  constructor(ranges: readonly Prefix[], entangled: readonly PublicKey[]) {
+    this.#ranges = createPrefixIndex(ranges.map((range) => [range, true]));
+    this.#entangled = new Set(entangled);
+  }
+
+  add(owner: PathOwner): void {
+    if (!isSegment(owner)) this.#owners.set(owner.facts.publicKey, owner.name);
+    else for (const node of owner.members) this.addNode(node, owner);
+  }
+
+  /** Call it again with a node whose endpoints or reports have changed. */
+  addNode({ name, publicKey, endpoints, discoveredEndpoints }: ReadyNode, segment: Segment): void {
+    this.#owners.set(publicKey, segment.name);
+    for (const text of endpoints.map(formatEndpoint))
+      this.#announcers.set(text, (this.#announcers.get(text) ?? name) === name ? name : "");
+    for (const { publicKey } of discoveredEndpoints)
+      this.#reporters.set(publicKey, (this.#reporters.get(publicKey) ?? new Set<string>()).add(segment.name));
+  }
+
+  /** Whether the address lies in anything that the host routes, blocks or is connected to. */
+  isInRoutedRange(address: Address): boolean {
+    return isLocal(address) || this.#ranges.covering(hostPrefix(address)).length > 0;
+  }
+
+  /**
+   * Whether other paths depend on the endpoints of this key, or the other way round. That is so if another object
+   * has the key or one of its node's addresses, and for a node outside the topology, which may keep a tunnel.
+   */
+  isEntangled(publicKey: PublicKey): boolean {
+    return this.#entangled.has(publicKey);
+  }
+
+  isAnnouncedBySeveral(endpoint: Endpoint): boolean {
+    return this.#announcers.get(formatEndpoint(endpoint)) === "";
+  }
+
+  ownersOf(keys: Iterable<PublicKey>, topology: Topology): PathOwner[] {
+    const names = [...new Set([...keys].flatMap((key) => this.#owners.get(key) ?? []))];
+    return names.flatMap(
+      (name) => findByName(topology.segments, name) ?? findByName(topology.peers, name) ?? [],
+    );
+  }
+
+  /** In the order of the topology, in which the planner reads their reports. */
+  reportersOf(keys: Iterable<PublicKey>, { segments }: Topology): Segment[] {
+    const names = new Set([...keys].flatMap((key) => [...(this.#reporters.get(key) ?? [])]));
+    return [...names].sort(compareBytes).flatMap((name) => findByName(segments, name) ?? []);
+  }
 }
 
 /** Includes the objects that are not ready, because their addresses are blocked. */

@@ -73,11 +73,11 @@ export function replaceEndpoints(
   change: EndpointChange,
 ): (PathChange & { readonly keys: ReadonlySet<PublicKey> }) | undefined {
   const plan = change.owner ? replacePaths(old, [pathOf(old, change.owner)]).plan : old;
+  const { dependencies } = context;
   const keys = new Set(change.keys);
-  const owners = ownersOf(plan.topology, keys);
+  const owners = dependencies.ownersOf(keys, plan.topology);
   for (const key of owners.flatMap(tunnelKeys)) keys.add(key);
-  if (keys.size > MAX_KEYS || [...keys].some((key) => context.dependencies.isEntangled(key)))
-    return undefined;
+  if (keys.size > MAX_KEYS || [...keys].some((key) => dependencies.isEntangled(key))) return undefined;
 
   const { now, learned, progress } = change.tunnels;
   const observed = {
@@ -85,10 +85,15 @@ export function replaceEndpoints(
     endpointProgress: progress,
   };
   const input = { ...context.input, now, own: { ...context.input.own, ...observed } };
-  const { selector, reporters } = selectorFor(keys, plan.topology, input);
+  // Where others see this host matters to every path.
+  const read = new Set([
+    ...keys,
+    ...[input.own.publicKey ?? [], plan.topology.ownNode?.publicKey ?? []].flat(),
+  ]);
+  const selector = selectorFor(read, dependencies.reportersOf(read, plan.topology), input);
   const records = newRecords(plan, owners, selector, input);
 
-  const before = ownersOf(old.topology, keys);
+  const before = dependencies.ownersOf(keys, old.topology);
   const after = records.map(({ owner }) => owner);
   if (!isSame(before.map(routingOf), after.map(routingOf))) return undefined;
   const [was, is] = [addressesOf(before, context.tunnels, input), addressesOf(after, change.tunnels, input)];
@@ -100,15 +105,11 @@ export function replaceEndpoints(
     records,
   );
   const { topology, published } = replaced.plan;
-  const names = new Set([...after, ...reporters].map(({ name }) => name));
-  const isAffected = ({ name }: PathOwner) => names.has(name);
-  const affected = {
-    segments: topology.segments.filter(isAffected),
-    peers: topology.peers.filter(isAffected),
-  };
-  const ofKeys = (all: readonly DiscoveredEndpoint[]) => all.filter(({ publicKey }) => keys.has(publicKey));
-  const toPublish = endpointsToPublish({ ...topology, ...affected }, input);
-  return isSame(ofKeys(toPublish), ofKeys(published.discoveredEndpoints)) ? { ...replaced, keys } : undefined;
+  const affected = [...dependencies.ownersOf(keys, topology), ...dependencies.reportersOf(keys, topology)];
+  const segments = [...new Set(affected.filter(isSegment))];
+  const peers = affected.flatMap((owner) => (isSegment(owner) ? [] : owner));
+  const toPublish = ofKeys(endpointsToPublish({ ...topology, segments, peers }, input), keys);
+  return isSame(toPublish, ofKeys(published.discoveredEndpoints, keys)) ? { ...replaced, keys } : undefined;
 }
 
 /** Whether no route, firewall entry or MTU depends on these addresses being endpoints. */
@@ -126,15 +127,6 @@ export function areHarmless(
   return addresses.every((address, at) => fits(expectedPathMtu(paths[at], address)));
 }
 
-function ownersOf({ segments, peers }: Topology, keys: ReadonlySet<PublicKey>): PathOwner[] {
-  if (keys.size === 0) return [];
-  const hasKey = ({ publicKey }: { readonly publicKey: PublicKey }) => keys.has(publicKey);
-  return [
-    ...segments.filter(({ members }) => members.some(hasKey)),
-    ...peers.filter(({ facts }) => hasKey(facts)),
-  ];
-}
-
 function tunnelKeys(owner: PathOwner): PublicKey[] {
   const holders = isSegment(owner)
     ? [owner.leader, ...owner.gateways.map(({ node }) => node)]
@@ -142,17 +134,16 @@ function tunnelKeys(owner: PathOwner): PublicKey[] {
   return holders.map(({ publicKey }) => publicKey);
 }
 
-/** A selector that knows only these keys and this host's own, and the segments that report on them. */
-function selectorFor(keys: ReadonlySet<PublicKey>, topology: Topology, input: PlanInput) {
+/** A selector that knows only these keys. */
+function selectorFor(keys: ReadonlySet<PublicKey>, reporters: readonly Segment[], input: PlanInput) {
   const { own, hostname, resolve, now } = input;
-  const ownKeys = [own.publicKey, topology.ownNode?.publicKey];
-  const isWanted = ({ publicKey }: DiscoveredEndpoint) => keys.has(publicKey) || ownKeys.includes(publicKey);
-  const reports = ({ discoveredEndpoints }: Segment["leader"]) => discoveredEndpoints.some(isWanted);
-  const reporters = keys.size === 0 ? [] : topology.segments.filter(({ members }) => members.some(reports));
   const groups = reporters.map(({ members }) => members);
-  const published = publishedEndpoints(groups, { ...own, hostname }).map((all) => all.filter(isWanted));
-  const selector = new EndpointSelector({ ...own, ownKey: own.publicKey, published, resolve, now });
-  return { selector, reporters };
+  const published = publishedEndpoints(groups, { ...own, hostname }).map((all) => ofKeys(all, keys));
+  return new EndpointSelector({ ...own, ownKey: own.publicKey, published, resolve, now });
+}
+
+function ofKeys(all: readonly DiscoveredEndpoint[], keys: ReadonlySet<PublicKey>): DiscoveredEndpoint[] {
+  return all.filter(({ publicKey }) => keys.has(publicKey));
 }
 
 function newRecords(

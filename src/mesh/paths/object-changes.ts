@@ -7,6 +7,7 @@ import type { NodeContext, NodeFacts } from "../facts/node.ts";
 import { peerFacts } from "../facts/peer.ts";
 import type { ReadyNode } from "../facts/readiness.ts";
 import type { NodeObject, PeerObject } from "../objects.ts";
+import { isSegment } from "../plan/ownership.ts";
 import type { Plan } from "../plan/plan.ts";
 import { selectGateways } from "../topology/gateways.ts";
 import { segmentName } from "../topology/segments.ts";
@@ -49,6 +50,7 @@ export function readNodeChange(
   if (segment === undefined || old === undefined) return undefined;
   const node = { ...old, ...fields };
   const owner = withNode(segment, node);
+  context.dependencies.addNode(node, owner);
   const hasMoved = !isSame(old.endpoints, endpoints);
   const reports = changedReports(old, node);
   const isHarmless =
@@ -92,13 +94,11 @@ function withNode(segment: Segment, node: ReadyNode): Segment {
 /** An endpoint that two nodes announce is reported as a problem. */
 function isHarmlessMove(old: ReadyNode, node: ReadyNode, plan: Plan, context: ObjectContext): boolean {
   const both = [...old.endpoints, ...node.endpoints];
-  const isOneOfBoth = (endpoint: Endpoint) => both.some((each) => sameEndpoint(each, endpoint));
-  const shares = (other: ReadyNode) => other !== old && other.endpoints.some(isOneOfBoth);
   const addresses = both.flatMap((endpoint) => (endpoint.kind === "address" ? endpoint.address : []));
   return (
     ranksTheSame(old.endpoints[0], node.endpoints[0]) &&
     areHarmless(addresses, plan, context) &&
-    !plan.topology.segments.some(({ members }) => members.some(shares))
+    !both.some((endpoint) => context.dependencies.isAnnouncedBySeveral(endpoint))
   );
 }
 
@@ -121,14 +121,16 @@ function keepsGateways(
 function isHarmlessReport(
   publicKey: PublicKey,
   address: Address | undefined,
-  { topology: { own, ownNode, segments } }: Plan,
+  { topology }: Plan,
   { dependencies }: ObjectContext,
 ): boolean {
-  if (publicKey === ownNode?.publicKey || publicKey === own?.leader.publicKey) return false;
+  if (publicKey === topology.ownNode?.publicKey || publicKey === topology.own?.leader.publicKey) return false;
   if (address === undefined || !dependencies.isInRoutedRange(address)) return true;
   const hasAddress = (node: ReadyNode) =>
     node.publicKey === publicKey && node.hosts.some(({ base }) => base.text === address.text);
-  return segments.some(({ members }) => members.some(hasAddress));
+  return dependencies
+    .ownersOf([publicKey], topology)
+    .some((owner) => isSegment(owner) && owner.members.some(hasAddress));
 }
 
 /** The keys whose reported endpoint differs, each with the new one. */

@@ -79,7 +79,8 @@ export function* replan(
   };
   const dependencies = yield* findDependencies(plan, facts, recorded);
   yield;
-  const deviceEndpoints = own.deviceEndpoints?.filter(dependencies.isInRoutedRange) ?? [];
+  const deviceEndpoints =
+    own.deviceEndpoints?.filter((address) => dependencies.isInRoutedRange(address)) ?? [];
   const host = { ...own, learned: [], endpointProgress: undefined, deviceEndpoints: [] };
   const kept = { ...recorded, nodes: [], peers: [], liveness: undefined, own: host };
   return {
@@ -136,7 +137,8 @@ function* isUnchanged(basis: PlanBasis, input: PlanInput, fingerprint: Fingerpri
   if (Math.abs(input.now - firstUpdatedAt) >= MAX_AGE_SECONDS) return false;
   if (!isSame(basis.fingerprint, fingerprint)) return false;
   yield;
-  const deviceEndpoints = input.own.deviceEndpoints?.filter(dependencies.isInRoutedRange) ?? [];
+  const deviceEndpoints =
+    input.own.deviceEndpoints?.filter((address) => dependencies.isInRoutedRange(address)) ?? [];
   yield;
   return isSame(basis.deviceEndpoints, deviceEndpoints) && basis.lookups.areUnchanged(input);
 }
