@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { afterEach, beforeEach, describe, it } from "node:test";
+import { afterEach, beforeEach, describe, it, mock } from "node:test";
 import { AGENT_ANNOTATION, agentAnnotation, type NodeObject } from "../../mesh/index.ts";
 import { keyOf, nodeOf } from "../testing/fake-cluster.test-kit.ts";
 import { AgentHarness, mockTimers, restoreTimers } from "../testing/harness.test-kit.ts";
@@ -157,6 +157,38 @@ describe("a claim", () => {
     }
     assert.deepEqual([harness.agent.status.notReady, harness.warnings()], [[], []]);
   });
+
+  for (const [claimant, reads, expected] of [
+    ["b2", 1, ["mesh", "b2"]],
+    ["a2", 2, ["10.0.1.2", "b1"]],
+  ] as const) {
+    it(`of ${claimant} is applied in the middle of planning, and that plan does not undo it`, async () => {
+      const harness = await converged();
+      const { host, agent } = harness;
+      const before = host.counters.reads;
+      const seen: unknown[] = [];
+      // The planner looks up path MTUs in its later steps.
+      mock.method(host, "pathMtus").mock.mockImplementationOnce(() => {
+        void agent
+          .setClaims(claims({ [claimant]: 1 }))
+          .then(() => seen.push([wayToB(harness), leaderOfB(harness)]));
+        return [];
+      });
+      const apply = host.apply.bind(host);
+      host.apply = async (changes, signal) => {
+        const failures = await apply(changes, signal);
+        if (seen.length > 0) seen.push([wayToB(harness), leaderOfB(harness)]);
+        return failures;
+      };
+      harness.cluster.setNode(member("B", 5));
+      await harness.advance(200);
+      assert.deepEqual(seen, [expected], "the plan stands still");
+      for (let waited = 0; waited < 3_000 && seen.length < 2; waited += 10) await harness.advance(10);
+      assert.deepEqual(seen, [expected, expected]);
+      assert.equal(wayToB(harness, "10.244.25.0/24"), expected[0]);
+      assert.equal(host.counters.reads - before, reads, "only new routes make it read the host again");
+    });
+  }
 
   it("checks for foreign routes after another program has changed routes", async () => {
     const harness = await converged();

@@ -276,3 +276,15 @@ test("with --create-interface=false, cleanup does not touch a device that has an
   );
   assert.equal(backend.device, device);
 });
+
+test("a change does not wait for a slow read, and a read sees earlier changes", async () => {
+  const backend = new FakeBackend();
+  const driver = createDriverWithBackend({ name: "kilo0" }, backend);
+  void driver.apply(FULL_CONFIG, signal);
+  assert.equal((await driver.read())?.peers.length, FULL_CONFIG.peers.length);
+  backend.readDelay = 10;
+  const reading = driver.read().then(() => "read");
+  const changing = driver.apply({ peers: [{ kind: "remove", publicKey: publicKey(2) }] }, signal);
+  assert.equal(await Promise.race([reading, changing.then(() => "change")]), "change");
+  await reading;
+});

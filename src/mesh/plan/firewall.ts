@@ -1,4 +1,5 @@
 /** Plans the contents of the nftables sets. See `SetName` for what each set does. */
+
 import {
   type Address,
   containsPrefix,
@@ -12,6 +13,7 @@ import type { Firewall, IpipLink, Route, VxlanLink } from "../host-state.ts";
 import { MAIN_TABLE, POLICY_TABLE } from "../names.ts";
 import type { MeshOptions } from "../options.ts";
 import { isEncapsulated, usesIpip } from "../overlay/index.ts";
+import type { Steps } from "../steps.ts";
 import { type Claim, isSegment } from "../topology/claims.ts";
 import { hasTunnels, nearSegments, ownGateway, type Segment, type Topology } from "../topology/topology.ts";
 import type { Barrier } from "./barrier.ts";
@@ -45,15 +47,18 @@ interface CniOverlay {
   readonly direct: readonly Prefix[];
 }
 
-export function planFirewall(input: FirewallInput): Firewall {
+export function* planFirewall(input: FirewallInput): Steps<Firewall> {
   const planner = new FirewallPlanner(input);
   const { cni, vicinity, options, topology, barrier } = input;
   const isGateway = ownGateway(topology) !== undefined;
+  yield;
+  const keepSource = planner.keepSource();
+  yield;
   return {
     ...barrier,
     sets: {
       masquerade_from: mergePrefixes([...planner.ownPods(), ...planner.peerPrefixes()]),
-      keep_source: mergePrefixes(planner.keepSource()),
+      keep_source: mergePrefixes(keepSource),
       location_ips: mergePrefixes(planner.locationIPs()),
       // Includes stale nodes: a location's nodes must reach each other while the API server is down.
       location_nodes: mergePrefixes([...input.vicinity.nearIPs, ...planner.outerAddresses()]),

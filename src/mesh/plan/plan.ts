@@ -251,7 +251,7 @@ export function* planHostInSteps(input: PlanInput): Steps<Plan> {
     ...dualStack.state,
     routes,
     rules: uniqueRules(policy.rules),
-    firewall: planFirewall({
+    firewall: yield* planFirewall({
       ...host,
       ...routing,
       barrier,

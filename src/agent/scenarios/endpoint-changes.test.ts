@@ -67,6 +67,19 @@ describe("a change of endpoint", () => {
     assert.equal(harness.endpointOf(keyOf(3)), "203.0.113.7:4000");
   });
 
+  it("is written before a resync that is due reads the host", async () => {
+    const { host } = harness;
+    const read = host.read.bind(host);
+    const endpoints: unknown[] = [];
+    host.read = () => {
+      endpoints.push(harness.endpointOf(keyOf(3)));
+      return read();
+    };
+    harness.agent.requestReconcile("another event");
+    await move("203.0.113.7:4000");
+    assert.deepEqual(endpoints, ["203.0.113.7:4000"]);
+  });
+
   it("does not postpone the resync, which repairs drift that caused no event", async () => {
     const read = mock.method(harness.host, "read");
     for (let port = 1; port <= 35; port++) await move(`203.0.113.7:${port}`);
