@@ -181,7 +181,7 @@ export class Agent {
     this.#stopHostWatch();
     await Promise.all([this.#writer.stop(), this.#detourWatch.stop()]);
     this.#cancelReport();
-    await this.#writer.leaveRoutes(this.#reconciler.suspendedRoutes);
+    await this.#writer.writeWithoutPlan(this.#reconciler.restoreApiServerRoutes());
     await Promise.all([this.#deps.tunnels.stop(), this.#vxlanTrial.stop()]);
     await this.#publisher.stop();
   }
@@ -241,6 +241,7 @@ export class Agent {
     // Observe.
     const storedNode = nodes.items().get(hostname);
     if (storedNode === undefined) {
+      await this.#writer.writeWithoutPlan(await this.#reconciler.bypassSilentApiServer(this.proxiedServers));
       const message = `there is no Node object "${hostname}"; is --hostname the name of this host's Node?`;
       return this.#publishStatus({ result: "node-missing", message });
     }

@@ -24,6 +24,7 @@ import {
   type Problem,
   planAgent,
   type Route,
+  removeApiServerRoutes,
   type Steps,
   VXLAN_LINK,
 } from "../mesh/index.ts";
@@ -176,9 +177,24 @@ export class Reconciler {
     return planned;
   }
 
-  /** To be restored before the agent exits. The next one can bypass these routes again, but could not recreate them. */
-  get suspendedRoutes(): readonly Route[] {
-    return [...this.#suspendedRoutes.values()];
+  /** For a host whose Node is gone. The others have dropped its key, and its kubelet must be able to register again. */
+  async bypassSilentApiServer(proxied: readonly Address[]): Promise<HostChanges | undefined> {
+    const { host, nodes, apiServer, clock } = this.#deps;
+    if (apiServerAttempt((clock.now() - (nodes.lastContactAt ?? clock.now())) / 1000) === 0) return undefined;
+    const state = await host.read();
+    for (const route of hostRoutesTo(state, [...apiServer(), ...proxied]))
+      this.#suspendedRoutes.set(route.destination.text, route);
+    return removeApiServerRoutes(state, apiServer(), proxied);
+  }
+
+  /** Write this before the agent exits. The next one can bypass these routes again, but could not recreate them. */
+  restoreApiServerRoutes(): HostChanges {
+    return {
+      setRoutes: [...this.#suspendedRoutes.values()],
+      removeRoutes: [],
+      addRules: [],
+      removeRules: [],
+    };
   }
 
   async apply(plan: Plan, observed: ObservedHost, resync: Resync): Promise<ApplyResult> {

@@ -26,7 +26,6 @@ import {
   type PathChange,
   type Plan,
   type PlanInput,
-  type Route,
   replan,
   type Steps,
   switchLeaders,
@@ -166,12 +165,11 @@ export class MeshWriter {
     await this.#lastFailover;
   }
 
-  /** Adds routes that the plan lacks. Call it after `stop`, or the next resync removes them. */
-  async leaveRoutes(setRoutes: readonly Route[]): Promise<void> {
-    await this.#write(
-      { setRoutes, removeRoutes: [], addRules: [], removeRules: [] },
-      new AbortController().signal,
-    );
+  /** For the way to the API server while there is nothing to plan. The next resync that plans undoes it. */
+  async writeWithoutPlan(changes: HostChanges | undefined): Promise<void> {
+    if (changes === undefined) return;
+    this.#distrustRoutes();
+    await this.#write(changes, new AbortController().signal);
   }
 
   /** @param withinMs by default, the request is debounced */

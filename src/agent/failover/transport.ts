@@ -89,7 +89,7 @@ export class Transport {
     if (datagram) socket?.send(datagram, this.#options.port, address.text);
   }
 
-  /** Undefined if the packet would not enter WireGuard. The firewall guards only forwarded packets. */
+  /** Undefined if the packet would not enter WireGuard. The barrier would let it take a next hop in the location. */
   #tunnelTo(target: Address): Socket | undefined {
     const { routes, meshLink } = this.#options;
     const source = this.#mesh?.controlAddress;

@@ -66,6 +66,16 @@ describe("the route to an API server in another location", () => {
     assert.ok(harness.peer(keyOf(3)), "it leads now");
   });
 
+  it("bypasses the mesh once its Node is deleted and the others drop its key", async () => {
+    await harness.converge();
+    await harness.advance(30_000);
+    assert.ok(throughMesh());
+    harness.cluster.removeNode("a1");
+    await run(150, () => false);
+    assert.equal(throughMesh(), false);
+    assert.equal(harness.cluster.connection, "up");
+  });
+
   it("alternates during an outage, and nothing else changes", async () => {
     await harness.converge();
     const applied = harness.applied.length;
