@@ -110,3 +110,10 @@ test("an endpoint inside this node's pod CIDR does not take its pods out of the 
   const nodes = twoLocations({ b1: { endpoint: "10.244.0.5:51820" } });
   assert.deepEqual(viaRouter(plan("a1", { nodes }), "10.244.0.9"), []);
 });
+
+test("etcd stays reachable on a node whose unrouted internal IP lies in a Peer's range", () => {
+  const peers = [laptopPeer({ allowedIPs: ["10.0.2.0/24"] })];
+  const planned = plan("a2", { peers, options: { routeInternalIP: false } });
+  assert.deepEqual(set(planned, "remote_nodes"), ["10.0.2.1/32"]);
+  assert.deepEqual(viaRouter(planned, "10.0.2.1"), []);
+});
