@@ -1,5 +1,6 @@
 /** Builds a blueprint's namespaces, links and routers. It is independent of Kubernetes and WireGuard. */
 import { createHash } from "node:crypto";
+import { Semaphore } from "../../runtime/index.ts";
 import { LabError } from "../errors.ts";
 import { run, runIp, runIpIsolated } from "../hosts/command.ts";
 import {
@@ -31,6 +32,8 @@ export class Underlay {
   /** The near ends of links that are cut. */
   readonly #cutLinks = new Set<string>();
   readonly #pathMtus = new Map<string, PathMtu>();
+  /** Routing the internet names every uplink, and fails if one of them is being replaced, cut or restored. */
+  readonly #rewiring = new Semaphore(1);
   #lastTable = FIRST_TABLE;
   #destroyed = false;
   readonly #init: string;
@@ -78,16 +81,20 @@ export class Underlay {
    * stays down across reboots.
    */
   async cut({ near }: LinkPlan): Promise<void> {
-    this.#cutLinks.add(keyOf(near));
-    await runIp(this.namespace(near.namespace), [`link set dev ${near.link} down`]);
+    await this.#rewiring.run(async () => {
+      this.#cutLinks.add(keyOf(near));
+      await runIp(this.namespace(near.namespace), [`link set dev ${near.link} down`]);
+    });
   }
 
   /** Undoes `cut`. */
   async restore({ near }: LinkPlan): Promise<void> {
-    this.#cutLinks.delete(keyOf(near));
-    // Look the link up again, because its addresses may have changed.
-    const link = this.#links.find((candidate) => keyOf(candidate.near) === keyOf(near));
-    await runIp(this.namespace(near.namespace), link?.near.commands ?? []);
+    await this.#rewiring.run(async () => {
+      this.#cutLinks.delete(keyOf(near));
+      // Look the link up again, because its addresses may have changed.
+      const link = this.#links.find((candidate) => keyOf(candidate.near) === keyOf(near));
+      await runIp(this.namespace(near.namespace), link?.near.commands ?? []);
+    });
     await this.#routeInternet();
   }
 
@@ -160,6 +167,12 @@ export class Underlay {
   async reboot(name: string): Promise<void> {
     const plan = this.blueprint.namespaces.find((candidate) => candidate.name === name);
     if (plan === undefined) throw new LabError("missing", `cannot reboot ${name}: no such host`);
+    await this.#rewiring.run(() => this.#rebuild(plan));
+    await this.#routeInternet();
+  }
+
+  async #rebuild(plan: NamespacePlan): Promise<void> {
+    const { name } = plan;
     await this.namespace(name).destroy();
     await this.#createNamespace(plan);
     const links = this.linksOf(name);
@@ -170,7 +183,6 @@ export class Underlay {
       const other = link.near.namespace === name ? link.far : link.near;
       if (!this.#cutLinks.has(keyOf(other))) await runIp(this.namespace(other.namespace), other.commands);
     }
-    await this.#routeInternet();
   }
 
   /** The path on the machine of one of a host's `DISK_FOLDERS`. */
@@ -188,11 +200,13 @@ export class Underlay {
     return this.#links.find((link) => link.near.namespace === INTERNET && link.far.namespace === name);
   }
 
-  async #routeInternet(): Promise<void> {
-    const uplinks = this.#links
-      .filter((link) => link.near.namespace === INTERNET)
-      .filter((link) => !this.#cutLinks.has(keyOf(link.near)));
-    await runIp(this.namespace(INTERNET), internetRoutes(uplinks, this.#pathMtus));
+  #routeInternet(): Promise<void> {
+    return this.#rewiring.run(async () => {
+      const uplinks = this.#links
+        .filter((link) => link.near.namespace === INTERNET)
+        .filter((link) => !this.#cutLinks.has(keyOf(link.near)));
+      await runIp(this.namespace(INTERNET), internetRoutes(uplinks, this.#pathMtus));
+    });
   }
 
   async #createNamespace(plan: NamespacePlan): Promise<void> {
