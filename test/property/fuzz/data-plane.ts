@@ -1,19 +1,21 @@
 /**
- * Forwards packets hop by hop according to each host's plan. Unlike `src/mesh/trace`, which has only the
+ * Forwards packets hop by hop through the kernels of a cluster's hosts. Unlike `src/mesh/trace`, which has only the
  * objects, it knows the real sites and links, so it notices when a plan relies on a wrong annotation.
  */
-import { type Address, networkOf, type Prefix } from "../../../src/ip/index.ts";
-import type { HostState, LinkRole, Plan, Route } from "../../../src/mesh/index.ts";
-import { isStoppedByBarrier, peerFor, selectRoute } from "../../../src/mesh/trace/forwarding.ts";
+import { type Address, containsAddress } from "../../../src/ip/index.ts";
+import { type HostState, MAIN_TABLE } from "../../../src/mesh/index.ts";
 import type { PublicKey } from "../../../src/wireguard/index.ts";
 import {
   type Cluster,
   ciliumIP,
   type Objects,
   planAt,
+  routerOf,
   type SimulatedHost,
   shareLan,
 } from "./generators/clusters.ts";
+import { bestRoute, type Flow, type Interference, Kernel, type KernelRoute, LINKS } from "./kernel/host.ts";
+import type { Packet, Transport } from "./kernel/nftables.ts";
 
 /** A packet's outcome and the hosts it passed through. */
 export interface Trace {
@@ -22,254 +24,229 @@ export interface Trace {
    * - `blocked`: dropped by an unreachable route, the firewall or WireGuard.
    * - `lost`: sent to a next hop that does not exist or cannot be reached.
    * - `peer`: entered the tunnel to an external Peer.
-   * - `out`: left the last host unencrypted through its uplink.
+   * - `out`: left the last host unencrypted, for a router.
    */
   readonly end: "delivered" | "blocked" | "lost" | "peer" | "out" | "loop";
   readonly hops: readonly string[];
   readonly reason: string;
 }
 
-/** The link on which a packet arrived, or `none` if the host sent it. */
-type Input = LinkRole | "pod" | "none";
+/** The reason of a packet that nftables has dropped. */
+export const FIREWALL = "the firewall";
 
-/** A planned route, or one that the kernel or the CNI provides. */
-interface FibEntry {
-  readonly destination: Prefix;
-  readonly metric: number;
-  readonly to: "route" | "pods" | "lan" | "mesh" | "overlay" | "uplink";
-  readonly route?: Route | undefined;
-  readonly host?: SimulatedHost | undefined;
-}
+/** Where a packet comes from: a pod, a tunnel, or the host itself. */
+export type Origin = "pod" | "mesh" | "host";
 
-export class DataPlane {
-  readonly plans: ReadonlyMap<string, Plan>;
-  /** The hosts to whose pods a CNI has routes, which it derives from the Node objects. */
-  readonly routedByCni: readonly SimulatedHost[];
-  readonly #cluster: Cluster;
+export const UDP: Transport = { protocol: "udp", sourcePort: 40_000, port: 9 };
 
-  /** @param planOf replaces the plans, for hosts that have different views of the cluster */
-  constructor(
-    cluster: Cluster,
-    objects: Objects,
-    planOf = (host: SimulatedHost) => planAt(host, cluster, objects),
-  ) {
-    this.#cluster = cluster;
-    this.plans = new Map(cluster.hosts.map((host) => [host.name, planOf(host)]));
-    this.routedByCni = cluster.hosts.filter(({ name }) => this.hasPods(name, objects));
-  }
+/** A data message starts with its type and three zero bytes. */
+export const WIREGUARD: Transport = {
+  protocol: "udp",
+  sourcePort: 51820,
+  port: 51820,
+  payload: [4, 0, 0, 0],
+};
 
-  /** Sends a packet that comes from a pod, from a tunnel, or from the host itself. */
-  send(from: SimulatedHost, source: Address, destination: Address, input: Input = "pod"): Trace {
-    return new Packet(this, this.#cluster, source, destination).travel(from, input);
-  }
-
-  hostNamed(name: string | undefined): SimulatedHost | undefined {
-    return this.#cluster.hosts.find((host) => host.name === name);
-  }
-
-  /** Whether the host's Node object exists and still has the pod CIDR that its pods use. */
-  hasPods(name: string, { nodes }: Objects): boolean {
-    const spec = nodes.find(({ metadata }) => metadata.name === name)?.spec;
-    return spec?.podCIDR === this.hostNamed(name)?.podCIDR.text;
-  }
-
-  state(host: SimulatedHost): HostState {
-    return this.plans.get(host.name)?.state ?? { routes: [], rules: [] };
-  }
-}
+const VXLAN: Transport = { protocol: "udp", sourcePort: 40_000, port: 8472, payload: [8, 0, 0, 0] };
 
 /** More hops than any valid path has, even while nodes disagree about their leaders. */
 const MAX_HOPS = 8;
 
-class Packet {
-  readonly #plane: DataPlane;
+type End = Omit<Trace, "hops">;
+
+/** The next host, and the link on which the packet arrives there. */
+interface Hop {
+  readonly kernel: Kernel;
+  readonly link: string;
+}
+
+export class DataPlane {
   readonly #cluster: Cluster;
-  readonly #source: Address;
-  readonly #destination: Address;
-  readonly #hops: string[] = [];
+  readonly #kernels: readonly Kernel[];
 
-  constructor(plane: DataPlane, cluster: Cluster, source: Address, destination: Address) {
-    this.#plane = plane;
+  constructor(
+    cluster: Cluster,
+    stateOf: (host: SimulatedHost) => HostState,
+    interferenceOn: (host: SimulatedHost) => Interference | undefined = () => undefined,
+  ) {
     this.#cluster = cluster;
-    this.#source = source;
-    this.#destination = destination;
+    this.#kernels = cluster.hosts.map(
+      (host) => new Kernel(host, stateOf(host), cluster.options, this.#cniRoutes(host), interferenceOn(host)),
+    );
   }
 
-  travel(from: SimulatedHost, firstInput: Input): Trace {
-    let host = from;
-    let input = firstInput;
-    while (this.#hops.length < MAX_HOPS) {
-      this.#hops.push(host.name);
-      const step = this.#step(host, input);
-      if ("end" in step) return step;
-      host = step.host;
-      input = step.input;
+  /** @param source undefined lets the host choose one */
+  send(
+    from: SimulatedHost,
+    source: Address | undefined,
+    destination: Address,
+    origin: Origin = "pod",
+    transport = UDP,
+  ): Trace {
+    const link = { pod: LINKS.pods, mesh: LINKS.mesh, host: undefined }[origin];
+    return this.#travel(this.#kernelOf(from), { transport, source, destination }, link);
+  }
+
+  #travel(first: Kernel, flow: Flow, firstLink: string | undefined): Trace {
+    let [kernel, link] = [first, firstLink];
+    let packet = withSource(kernel, flow);
+    const hops: string[] = [];
+    while (hops.length < MAX_HOPS) {
+      hops.push(kernel.host.name);
+      const departure = depart(kernel, packet, link);
+      if ("end" in departure) return { end: departure.end, reason: departure.reason, hops };
+      packet = departure.packet;
+      const next = this.#cross(kernel, packet, departure.route);
+      if ("end" in next) return { end: next.end, reason: next.reason, hops };
+      ({ kernel, link } = next);
     }
-    return this.#finish("loop", "too many hops");
+    return { end: "loop", reason: "too many hops", hops };
   }
 
-  #step(host: SimulatedHost, input: Input): Trace | { host: SimulatedHost; input: Input } {
-    const destination = this.#destination;
-    if (this.#isOwn(host, destination)) return this.#finish("delivered", "to the host");
-    const entry = this.#lookUp(host, this.#source, destination, input);
-    if (entry.to === "pods") return this.#finish("delivered", "to a pod");
-    if (entry.route?.kind === "unreachable")
-      return this.#finish("blocked", `unreachable ${entry.destination.text}`);
-    const { firewall } = this.#plane.state(host);
-    const nextHop = entry.to === "uplink" ? undefined : (entry.route?.gateway ?? destination);
-    if (isStoppedByBarrier(firewall, destination, { link: linkOf(entry, host), nextHop }, input !== "none"))
-      return this.#finish("blocked", "the firewall");
-    if (entry.to === "uplink") return this.#viaDefaultRoute(host, destination);
-    if (entry.to === "overlay" && entry.host !== undefined) return { host: entry.host, input: "tunnel" };
-    if (entry.to === "mesh" || entry.route?.link === "mesh") return this.#throughTunnel(host);
-    if (entry.to === "lan") return this.#toNeighbour(host, destination);
-    const gateway = entry.route?.gateway;
-    if (gateway === undefined) return this.#toNeighbour(host, destination);
-    return entry.route?.link === "tunnel"
-      ? this.#encapsulated(host, gateway)
-      : this.#toNeighbour(host, gateway);
+  #cross(from: Kernel, packet: Packet, { link, gateway, host }: KernelRoute): End | Hop {
+    if (link === LINKS.pods) return { end: "delivered", reason: "to a pod" };
+    if (link === LINKS.mesh) return this.#throughTunnel(from, packet);
+    if (host !== undefined) return this.#throughOverlay(from, host);
+    const nextHop = gateway ?? packet.destination;
+    if (link === from.tunnelLink || link === LINKS.vxlan) return this.#encapsulated(from, nextHop, link);
+    if (link === LINKS.uplink) return { end: "out", reason: "through the uplink" };
+    // A site's router reaches all of the site's hosts, on any of its LANs.
+    const isRouted = nextHop.text === routerOf(from.host).text;
+    const kernel = this.#kernels.find(({ host: other }) =>
+      isRouted
+        ? other.site === from.host.site && other.internalIP?.address.text === packet.destination.text
+        : other !== from.host &&
+          shareLan(from.host, other) &&
+          other.internalIP?.address.text === nextHop.text,
+    );
+    if (kernel !== undefined) return { kernel, link: LINKS.private };
+    if (isRouted) return { end: "out", reason: "through the site's router" };
+    return { end: "lost", reason: `no host on the LAN has ${nextHop.text}` };
   }
 
   /**
    * WireGuard picks the peer by longest match and needs a path for the outer packet. The receiver then checks
    * the source against its allowed IPs.
    */
-  #throughTunnel(host: SimulatedHost): Trace | { host: SimulatedHost; input: Input } {
-    const peer = keyFor(this.#plane.state(host), this.#destination);
-    if (peer === undefined) return this.#finish("blocked", "no peer has a matching allowed IP");
-    const far = this.#cluster.hosts.find(({ publicKey }) => publicKey === peer);
-    if (far === undefined) return this.#finish("peer", "an external Peer's tunnel");
-    if (!this.#canInitiate(host, far) && !this.#canInitiate(far, host))
-      return this.#finish("lost", "no endpoint reaches it");
-    if (keyFor(this.#plane.state(far), this.#source) !== host.publicKey) {
-      return this.#finish("blocked", `${far.name} does not allow this source from that peer`);
-    }
-    return { host: far, input: "mesh" };
+  #throughTunnel(from: Kernel, { source, destination }: Packet): End | Hop {
+    const key = keyFor(from.state, destination);
+    if (key === undefined) return { end: "blocked", reason: "no peer has a matching allowed IP" };
+    const holders = this.#kernels.filter((other) => other !== from && other.host.publicKey === key);
+    if (holders.length === 0) return { end: "peer", reason: "an external Peer's tunnel" };
+    const far =
+      holders.find((other) => canInitiate(from, other)) ?? holders.find((other) => canInitiate(other, from));
+    if (far === undefined) return { end: "lost", reason: "no endpoint reaches it" };
+    if (keyFor(far.state, source) === from.host.publicKey) return { kernel: far, link: LINKS.mesh };
+    return { end: "blocked", reason: `${far.host.name} does not allow ${source.text} from that peer` };
   }
 
-  /** Whether `from` has an endpoint for `to` that it can reach outside every tunnel. */
-  #canInitiate(from: SimulatedHost, to: SimulatedHost): boolean {
-    const peer = this.#plane
-      .state(from)
-      .mesh?.device.peers.find(({ publicKey }) => publicKey === to.publicKey);
-    const endpoint = peer?.endpoint;
-    const port = this.#plane.state(to).mesh?.device.listenPort;
-    const source = from.publicIP ?? from.internalIP?.address;
-    if (endpoint === undefined || endpoint.port !== port || source === undefined) return false;
-    const isThere =
-      endpoint.address.text === to.publicIP?.text ||
-      (endpoint.address.text === to.internalIP?.address.text && from.site === to.site);
-    return isThere && this.#leavesOutside(from, source, endpoint.address);
+  /** Another CNI knows no locations, and sends plain VXLAN to the nodes of other sites too. */
+  #throughOverlay(from: Kernel, far: SimulatedHost): End | Hop {
+    const hop = { kernel: this.#kernelOf(far), link: LINKS.overlay };
+    if (far.site === from.host.site) return hop;
+    const destination = far.internalIP?.address ?? far.publicIP ?? far.podCIDR.base;
+    const { end, reason, hops } = this.#travel(
+      from,
+      { transport: VXLAN, source: undefined, destination },
+      undefined,
+    );
+    if (end !== "delivered") return { end, reason: `the CNI's packet to ${destination.text}: ${reason}` };
+    return hops.at(-1) === far.name ? hop : { end: "lost", reason: "another host has the node's address" };
   }
 
-  /** IPIP or the CNI's overlay, whose outer packets travel between hosts of one site. */
-  #encapsulated(host: SimulatedHost, gateway: Address): Trace | { host: SimulatedHost; input: Input } {
+  /** IPIP, VXLAN or the CNI's overlay, whose outer packets travel between hosts of one site. */
+  #encapsulated(from: Kernel, gateway: Address, link: string): End | Hop {
     const { compatibility } = this.#cluster.options;
-    const neighbours = this.#cluster.hosts.filter((other) => other.site === host.site && other !== host);
-    const far = neighbours.find((other) => {
-      if (compatibility === "flannel") return other.podCIDR.base.text === gateway.text;
-      if (compatibility === "cilium") return ciliumIP(other).text === gateway.text;
-      return other.internalIP?.address.text === gateway.text;
+    const kernel = this.#kernels.find(({ host }) => {
+      const own = { flannel: host.podCIDR.base, cilium: ciliumIP(host), none: host.internalIP?.address };
+      return host.site === from.host.site && host !== from.host && own[compatibility]?.text === gateway.text;
     });
-    if (far === undefined) return this.#finish("lost", `no host of ${host.site} is ${gateway.text}`);
-    const source = host.internalIP?.address ?? this.#source;
-    if (compatibility === "none" && !this.#leavesOutside(host, source, gateway)) {
-      return this.#finish("lost", `the outer packet to ${gateway.text} is routed into a tunnel or dropped`);
-    }
-    return { host: far, input: "tunnel" };
+    if (kernel === undefined) return { end: "lost", reason: `no host of the site is ${gateway.text}` };
+    if (compatibility === "none" && !leavesOutside(from, gateway, { protocol: "ipip" }))
+      return {
+        end: "lost",
+        reason: `the outer packet to ${gateway.text} is routed into a tunnel or dropped`,
+      };
+    return { kernel, link };
   }
 
-  #toNeighbour(host: SimulatedHost, neighbour: Address): Trace | { host: SimulatedHost; input: Input } {
-    const far = this.#cluster.hosts.find(
-      (other) => other !== host && shareLan(host, other) && other.internalIP?.address.text === neighbour.text,
-    );
-    if (far === undefined) return this.#finish("lost", `no host on the LAN has ${neighbour.text}`);
-    return { host: far, input: "private" };
-  }
-
-  /** A site's router reaches all of the site's hosts, on any of its LANs. */
-  #viaDefaultRoute(host: SimulatedHost, destination: Address): Trace | { host: SimulatedHost; input: Input } {
-    const near = this.#cluster.hosts.find(
-      ({ site, internalIP }) => site === host.site && internalIP?.address.text === destination.text,
-    );
-    return near === undefined
-      ? this.#finish("out", "by the default route")
-      : { host: near, input: "private" };
-  }
-
-  #leavesOutside(host: SimulatedHost, source: Address, destination: Address): boolean {
-    const { to } = this.#lookUp(host, source, destination, "none");
-    return to === "uplink" || to === "lan";
-  }
-
-  #lookUp(host: SimulatedHost, source: Address, destination: Address, input: Input): FibEntry {
-    const inputLink = input === "pod" || input === "none" ? undefined : input;
-    const found = selectRoute(this.#plane.state(host), this.#baseRoutes(host), {
-      source,
-      destination,
-      inputLink,
-    });
-    if (found === undefined) return uplinkOf(destination);
-    return "to" in found
-      ? found
-      : { destination: found.destination, metric: found.metric, to: "route", route: found };
-  }
-
-  /** The routes that kg does not add: local pods, the LAN, the WireGuard subnet and the CNI's overlay. */
-  #baseRoutes(host: SimulatedHost): FibEntry[] {
+  /** With `--local=false`, another CNI carries pod traffic within a site. flannel and Cilium also route other sites. */
+  #cniRoutes(from: SimulatedHost): KernelRoute[] {
     const { options, hosts } = this.#cluster;
-    const plan = this.#plane.plans.get(host.name);
-    const entries: FibEntry[] = [{ destination: host.podCIDR, metric: 0, to: "pods" }];
-    if (host.internalIP !== undefined)
-      entries.push({ destination: networkOf(host.internalIP), metric: 0, to: "lan" });
-    const [meshAddress] = plan?.state.mesh?.addresses ?? [];
-    if (meshAddress !== undefined)
-      entries.push({ destination: networkOf(meshAddress), metric: 0, to: "mesh" });
-    if (options.local) return entries;
-    const others = hosts.filter((other) => other.site === host.site && other !== host);
-    const ownPods = plan?.topology.ownNode?.podCIDRs[0]?.text;
-    // flannel and Cilium also have routes to the pods of other sites, which would leave unencrypted.
-    const remote =
-      options.compatibility === "none"
-        ? []
-        : this.#plane.routedByCni.filter(
-            (other) => other.site !== host.site && other.podCIDR.text !== ownPods,
-          );
-    return [
-      ...entries,
-      ...others.map((other) => carriedByCni(host, other)),
-      ...remote.map(({ podCIDR }): FibEntry => ({ destination: podCIDR, metric: 0, to: "uplink" })),
-    ];
+    if (options.local) return [];
+    const near = hosts.filter((host) => host !== from && host.site === from.site);
+    const remote = hosts.filter((host) => host.site !== from.site && options.compatibility !== "none");
+    return [...near, ...remote].map((host) => {
+      // The mesh takes precedence if a host has no internal IP.
+      const metric = near.includes(host) && !(host.internalIP && from.internalIP) ? 1 : 0;
+      return { destination: host.podCIDR, table: MAIN_TABLE, metric, link: LINKS.overlay, host };
+    });
   }
 
-  #isOwn(host: SimulatedHost, { text }: Address): boolean {
-    const tunnel = this.#plane.state(host).mesh?.addresses ?? [];
-    const own = [host.publicIP, host.internalIP?.address, ...tunnel.map(({ address }) => address)];
-    return own.some((address) => address?.text === text);
-  }
-
-  #finish(end: Trace["end"], reason: string): Trace {
-    return { end, reason, hops: [...this.#hops] };
+  #kernelOf({ name }: SimulatedHost): Kernel {
+    const kernel = this.#kernels.find(({ host }) => host.name === name);
+    if (kernel === undefined) throw new RangeError(`the cluster has no host ${name}`);
+    return kernel;
   }
 }
 
-/** An overlay carries pod traffic within a site. The mesh takes precedence if a host has no internal IP. */
-function carriedByCni(host: SimulatedHost, other: SimulatedHost): FibEntry {
-  const isSecond = host.internalIP === undefined || other.internalIP === undefined;
-  return { destination: other.podCIDR, metric: isSecond ? 1 : 0, to: "overlay", host: other };
+/** Plans every host from the same objects. */
+export function planCluster(cluster: Cluster, objects: Objects) {
+  const plans = new Map(cluster.hosts.map((host) => [host.name, planAt(host, cluster, objects)]));
+  const plane = new DataPlane(cluster, ({ name }) => plans.get(name)?.state ?? { routes: [], rules: [] });
+  return { plans, plane };
 }
 
-function uplinkOf(destination: Address): FibEntry {
-  return { destination: networkOf({ address: destination, length: 0, text: "" }), metric: 0, to: "uplink" };
+function withSource(kernel: Kernel, flow: Flow): Packet {
+  const route = flow.source ? undefined : kernel.route(flow, undefined);
+  const source = flow.source ?? route?.source ?? kernel.addressOn(route?.link);
+  return { transport: flow.transport, source, destination: flow.destination };
 }
 
-/** As in most clouds, a host has one physical link, so its LAN is also its uplink. */
-function linkOf({ to, route }: FibEntry, { internalIP }: SimulatedHost): LinkRole | undefined {
-  if (route !== undefined) return route.link;
-  if (to === "lan" || (to === "uplink" && internalIP !== undefined)) return "private";
-  return to === "mesh" ? "mesh" : undefined;
+/** Routes and filters a packet on one host. @param link undefined for the host's own packets */
+function depart(
+  kernel: Kernel,
+  packet: Packet,
+  link: string | undefined,
+): End | { readonly packet: Packet; readonly route: KernelRoute } {
+  const blocked: End = { end: "blocked", reason: FIREWALL };
+  if (kernel.isLocal(packet.destination)) {
+    const isAccepted = link === undefined || kernel.filter(["prerouting", "input"], packet, link);
+    return isAccepted ? { end: "delivered", reason: "to the host" } : blocked;
+  }
+  const route = kernel.route(packet, link);
+  if (route?.link === undefined) return { end: "blocked", reason: `unreachable ${route?.destination.text}` };
+  const hooks = link === undefined ? (["output"] as const) : (["prerouting", "forward"] as const);
+  const leaving = kernel.filter([...hooks, "postrouting"], packet, link, route);
+  return leaving ? { packet: leaving, route } : blocked;
 }
 
+/** Whether `from` has an endpoint for `to` that it can reach outside every tunnel. */
+function canInitiate(from: Kernel, to: Kernel): boolean {
+  const { publicKey, publicIP, internalIP, site } = to.host;
+  const endpoint = from.state.mesh?.device.peers.find((peer) => peer.publicKey === publicKey)?.endpoint;
+  if (!from.hasTunnels || !to.hasTunnels || endpoint === undefined) return false;
+  const { text } = endpoint.address;
+  const isThere = text === publicIP?.text || (text === internalIP?.address.text && from.host.site === site);
+  const isListening = endpoint.port === to.state.mesh?.device.listenPort;
+  return isThere && isListening && leavesOutside(from, endpoint.address, WIREGUARD);
+}
+
+function leavesOutside(kernel: Kernel, destination: Address, transport: Transport): boolean {
+  const departure = depart(
+    kernel,
+    withSource(kernel, { transport, source: undefined, destination }),
+    undefined,
+  );
+  return "route" in departure && [LINKS.uplink, LINKS.private].some((link) => link === departure.route.link);
+}
+
+/** The peer that WireGuard sends to for this destination, and the only one that it accepts this source from. */
 function keyFor({ mesh }: HostState, address: Address): PublicKey | undefined {
-  return peerFor(mesh?.device.peers ?? [], address)?.publicKey;
+  const routes = (mesh?.device.peers ?? []).flatMap(({ publicKey, allowedIPs }) =>
+    allowedIPs
+      .filter((destination) => containsAddress(destination, address))
+      .map((destination) => ({ destination, table: 0, metric: 0, publicKey })),
+  );
+  return bestRoute(routes, 0, address)?.publicKey;
 }

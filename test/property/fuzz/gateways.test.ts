@@ -14,7 +14,7 @@ import {
   servingGateway,
   switchLeaders,
 } from "../../../src/mesh/index.ts";
-import { DataPlane } from "./data-plane.ts";
+import { DataPlane, planCluster } from "./data-plane.ts";
 import {
   type Cluster,
   clusters,
@@ -29,6 +29,7 @@ import { runs } from "./runs.ts";
 interface Scene {
   readonly cluster: Cluster;
   readonly objects: Objects;
+  readonly plans: ReadonlyMap<string, Plan>;
   readonly plane: DataPlane;
   readonly segments: readonly Segment[];
   /** An address of the only Peer. */
@@ -45,9 +46,9 @@ function scenes(): fc.Arbitrary<Scene> {
       spec: { publicKey: key(80), allowedIPs: [`${laptop.text}/${laptop.family === 4 ? 32 : 128}`] },
     };
     const objects = { ...objectsOf(cluster), peers: [peer] };
-    const plane = new DataPlane(cluster, objects);
-    const segments = [...plane.plans.values()][0]?.topology.segments ?? [];
-    return { cluster, objects, plane, segments, laptop };
+    const { plans, plane } = planCluster(cluster, objects);
+    const segments = [...plans.values()][0]?.topology.segments ?? [];
+    return { cluster, objects, plans, plane, segments, laptop };
   });
 }
 
@@ -55,8 +56,8 @@ function forAll(holds: (scene: Scene) => void, count = 25): void {
   fc.assert(fc.property(scenes(), holds), runs(count));
 }
 
-function hostOf({ plane }: Scene, { name }: { readonly name: string }): SimulatedHost {
-  return plane.hostNamed(name) ?? assert.fail(`no host ${name}`);
+function hostOf({ cluster }: Scene, { name }: { readonly name: string }): SimulatedHost {
+  return cluster.hosts.find((host) => host.name === name) ?? assert.fail(`no host ${name}`);
 }
 
 /** The plan of a host that has received a winning claim of this node. */
@@ -99,7 +100,7 @@ describe("a change of leader", () => {
     forAll((scene) => {
       for (const [segment, claimant] of candidates(scene)) {
         for (const member of segment.members) {
-          const before = scene.plane.plans.get(member.name) ?? assert.fail();
+          const before = scene.plans.get(member.name) ?? assert.fail();
           const after = planUnder(claimant, hostOf(scene, member), scene);
           const leader = after.topology.own?.leader ?? assert.fail();
           const rest = ({ state: { routes: _, mesh, ...state }, forwardsIPv6, published }: Plan) => ({
@@ -127,14 +128,14 @@ describe("a change of leader", () => {
     const informed = fc.array(fc.boolean(), { minLength: 8, maxLength: 8 });
     fc.assert(
       fc.property(scenes(), informed, (scene, knows) => {
-        const { cluster, objects, segments, laptop } = scene;
+        const { cluster, plans, segments, laptop } = scene;
         const inside = [...cluster.hosts.map(podOf), ...segments.map((each) => each.tunnelAddress), laptop];
         for (const [, claimant] of candidates(scene)) {
-          const plane = new DataPlane(cluster, objects, (host) =>
-            host.name === claimant || knows[cluster.hosts.indexOf(host)]
-              ? planUnder(claimant, host, scene)
-              : planAt(host, cluster, objects),
-          );
+          const plane = new DataPlane(cluster, (host) => {
+            const isInformed = host.name === claimant || knows[cluster.hosts.indexOf(host)];
+            return (isInformed ? planUnder(claimant, host, scene) : (plans.get(host.name) ?? assert.fail()))
+              .state;
+          });
           for (const from of cluster.hosts) {
             for (const to of inside) {
               const trace = plane.send(from, podOf(from), to);
@@ -155,9 +156,9 @@ describe("opening the gate", () => {
       const peers = scene.objects.peers.map((peer) => ({ ...peer, metadata: { name: "laptop" } }));
       const [closed, open] = ([2, 3] as const).map((level) => {
         const cluster = { ...scene.cluster, hosts, level };
-        const plane = new DataPlane(cluster, { ...objectsOf(cluster), peers });
+        const { plans, plane } = planCluster(cluster, { ...objectsOf(cluster), peers });
         return hosts.flatMap((from) => [
-          plane.plans.get(from.name)?.published.wireguardIP,
+          plans.get(from.name)?.published.wireguardIP,
           ...targetsOf(scene).map((to) => {
             const { end, hops } = plane.send(from, podOf(from), to);
             return `${to.text} ${end} ${hops.join()}`;
@@ -172,9 +173,9 @@ describe("opening the gate", () => {
 describe("a Peer", () => {
   it("exchanges packets with every pod through the gateway that serves it", () => {
     forAll((scene) => {
-      const { plane, laptop } = scene;
+      const { plans, plane, laptop } = scene;
       for (const segment of scene.segments) {
-        const [peer] = plane.plans.get(segment.leader.name)?.topology.peers ?? [];
+        const [peer] = plans.get(segment.leader.name)?.topology.peers ?? [];
         const gateway = hostOf(scene, servingGateway(segment, peer?.facts ?? assert.fail()));
         for (const host of segment.members.map((member) => hostOf(scene, member))) {
           const request = plane.send(gateway, laptop, podOf(host), "mesh");
@@ -199,8 +200,8 @@ describe("a gateway with a public address", () => {
       );
       for (const from of ends.filter(({ host }) => host.publicIP !== undefined)) {
         for (const to of ends.filter(({ segment }) => segment !== from.segment)) {
-          const there = scene.plane.send(from.host, from.address, to.address, "none");
-          const back = scene.plane.send(to.host, to.address, from.address, "none");
+          const there = scene.plane.send(from.host, from.address, to.address, "host");
+          const back = scene.plane.send(to.host, to.address, from.address, "host");
           const names = [from.host.name, to.host.name];
           assert.deepEqual([there.end, there.hops], ["delivered", names], there.reason);
           assert.deepEqual([back.end, back.hops], ["delivered", names.toReversed()], back.reason);

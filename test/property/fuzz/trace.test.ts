@@ -5,7 +5,7 @@ import fc from "fast-check";
 import { planInput } from "../../../src/mesh/fixtures.test-kit.ts";
 import { TracedMesh, tracePath } from "../../../src/mesh/trace/index.ts";
 import { DataPlane } from "./data-plane.ts";
-import { clusters, objectsOf, podOf } from "./generators/clusters.ts";
+import { clusters, objectsOf, planAt, podOf } from "./generators/clusters.ts";
 import { runs } from "./runs.ts";
 
 describe("a trace between two pods", () => {
@@ -13,7 +13,7 @@ describe("a trace between two pods", () => {
     fc.assert(
       fc.property(clusters(), (cluster) => {
         const objects = objectsOf(cluster);
-        const plane = new DataPlane(cluster, objects);
+        const plane = new DataPlane(cluster, (host) => planAt(host, cluster, objects).state);
         const mesh = new TracedMesh(planInput("", { ...objects, options: cluster.options }));
         for (const from of cluster.hosts) {
           for (const to of cluster.hosts) {

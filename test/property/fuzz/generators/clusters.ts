@@ -2,6 +2,7 @@
 import fc from "fast-check";
 import {
   type Address,
+  addressAt,
   containsAddress,
   type InterfaceAddress,
   networkOf,
@@ -23,6 +24,7 @@ import {
   type NodeObject,
   type PeerObject,
   type Plan,
+  type PlanInput,
   planHost,
 } from "../../../../src/mesh/index.ts";
 import type { PublicKey } from "../../../../src/wireguard/index.ts";
@@ -44,6 +46,10 @@ export interface SimulatedHost {
   readonly cordoned: boolean;
   /** A network that only this host's site can reach directly. */
   readonly locationIP?: Prefix | undefined;
+  /** The networks that an administrator has routed through the site's router. */
+  readonly routed?: readonly Prefix[] | undefined;
+  /** A policy rule that sends these packets to the site's router. */
+  readonly foreignRule?: { readonly priority: number; readonly from?: Prefix | undefined } | undefined;
 }
 
 export interface Cluster {
@@ -122,24 +128,38 @@ export function objectsOf({ hosts, options, level }: Cluster): Objects {
 }
 
 /** Returns one host's plan, before any endpoint has been learned from a handshake. */
-export function planAt(
-  host: SimulatedHost,
-  { options }: Cluster,
-  { nodes, peers }: Objects,
-  claims?: ClaimEpochs,
-): Plan {
+export function planAt(host: SimulatedHost, cluster: Cluster, objects: Objects, claims?: ClaimEpochs): Plan {
+  return planHost({ ...inputAt(host, cluster, objects), claims });
+}
+
+export function inputAt(host: SimulatedHost, { options }: Cluster, { nodes, peers }: Objects): PlanInput {
   const addresses = [host.publicIP, host.internalIP?.address].filter((own) => own !== undefined);
   const connected = host.internalIP === undefined ? [] : [networkOf(host.internalIP)];
-  return planHost({
+  const gateway = defaultGateway(host);
+  return {
     hostname: host.name,
     now: NOW,
     nodes,
     peers,
     options,
-    claims,
-    own: { mtu: 1420, learned: [], addresses, connected },
+    own: { mtu: 1420, learned: [], addresses, connected, gateway, family: gateway.family },
     resolve: () => undefined,
-  });
+  };
+}
+
+/** Half of the public hosts have a link of their own to the internet. The others' LAN carries the default route. */
+export function hasUplink({ name, publicIP, internalIP }: SimulatedHost): boolean {
+  return internalIP === undefined || (publicIP !== undefined && /[13579]$/.test(name));
+}
+
+export function defaultGateway(host: SimulatedHost): Address {
+  return routerOf(hasUplink(host) ? { ...host, internalIP: undefined } : host);
+}
+
+/** The router on the host's LAN, or else its provider's. */
+export function routerOf({ internalIP, podCIDR }: SimulatedHost): Address {
+  const provider = address(podCIDR.family === 4 ? "198.51.100.1" : "2001:db8:ff::1");
+  return (internalIP && addressAt(networkOf(internalIP), 254)) ?? provider;
 }
 
 /** Returns the address of a pod on the host. */
