@@ -75,6 +75,7 @@ export const SUITES = {
       "src",
       "test/repo/checks",
       "test/property/failover",
+      "test/property/faults",
       "test/property/fuzz",
       "test/property/networks",
     ],
@@ -175,6 +176,13 @@ export const SUITES = {
   "fault-table-long": { ...LAB, full: true, paths: ["test/e2e/mesh/fault-table-long"] },
   "networks-long": { ...LAB_WITH_RELEASES, full: true, minutes: 120, paths: ["test/e2e/mesh/networks-long"] },
   "failover-long": { ...LAB_WITH_RELEASES, full: true, paths: ["test/e2e/mesh/failover-long"] },
+  "overlapping-faults": {
+    ...LAB,
+    full: true,
+    weight: 3,
+    minutes: 120,
+    paths: ["test/e2e/mesh/overlapping-faults"],
+  },
   "compatibility-36eba79": {
     ...COMPATIBILITY,
     full: true,

@@ -13,6 +13,8 @@ export interface CaptureOptions {
   readonly link?: string | undefined;
   /** pcap filter (pcap-filter(7)). @default everything */
   readonly filter?: string | undefined;
+  /** Start each line with Unix seconds instead of the time of day. */
+  readonly unixTime?: boolean | undefined;
   /** A new file for tcpdump's output. */
   readonly log: string;
 }
@@ -31,7 +33,7 @@ export class Capture {
     const tcpdump = await Daemon.start({
       name: `tcpdump on ${options.target.name}`,
       target: options.target,
-      command: [...command, options.filter ?? ""],
+      command: [...command, ...(options.unixTime ? ["-tt"] : []), options.filter ?? ""],
       log: options.log,
     });
     for (let tries = 0; tries < scaledTimeout(1500); tries += 1) {
@@ -46,7 +48,7 @@ export class Capture {
   packets(): string[] {
     return readFileSync(this.#tcpdump.log, "utf8")
       .split("\n")
-      .filter((line) => /^\d\d:\d\d:\d\d\./.test(line));
+      .filter((line) => /^[\d:]{8,}\./.test(line));
   }
 
   /**

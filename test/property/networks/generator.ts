@@ -1,8 +1,7 @@
 /** Draws a small home or cloud network from a seed, as a scenario file for the lab. Pure. */
-import { seededRandom } from "../../../src/gossip/virtual-clock.test-kit.ts";
-
 import type { FileHost, FileSite, ScenarioFile } from "../../../src/lab/scenario/file/schema.ts";
 import { type FamilyName, NAT_KINDS } from "../../../src/lab/scenario/scenario.ts";
+import { Dice } from "../dice.ts";
 
 type FileNode = Extract<FileHost, { pods?: number }>;
 
@@ -72,31 +71,6 @@ const GRANULARITIES = ["location", "location", "location", "full", "full", "cros
 const COMMON_LAN = "192.168.1";
 
 const WIREGUARD_PORT = 51820;
-
-class Dice {
-  readonly #next: () => number;
-
-  constructor(seed: number) {
-    this.#next = seededRandom(seed);
-  }
-
-  chance(probability: number): boolean {
-    return this.#next() < probability;
-  }
-
-  below(limit: number): number {
-    return Math.floor(this.#next() * limit);
-  }
-
-  pick<T>(items: readonly T[]): T {
-    return items[this.below(items.length)] as T;
-  }
-
-  shuffle<T>(items: readonly T[]): T[] {
-    const rest = [...items];
-    return items.flatMap(() => rest.splice(this.below(rest.length), 1));
-  }
-}
 
 interface SiteDraft {
   readonly name: string;

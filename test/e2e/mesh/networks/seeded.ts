@@ -23,7 +23,7 @@ import {
   type ProbedPath,
   type Verdict,
 } from "../../../property/networks/verdict.ts";
-import { Network } from "./support.ts";
+import { Network, saveState } from "./support.ts";
 
 /** Agents report a broken path within 30 s, so a false alarm can take as long to appear. */
 const QUIET_MS = 30_000;
@@ -65,20 +65,6 @@ export async function runSeed(seed: number): Promise<Outcome> {
 
 function isSound({ faults, falseAlarms }: Verdict): boolean {
   return faults.length === 0 && falseAlarms.length === 0;
-}
-
-const SHOW_HOST =
-  "ip -br address; ip route show table all | grep -vE '^(local|broadcast|multicast|anycast|fe80)'; ip rule; wg show";
-
-/** Saves each node's network configuration, annotations and agent log. */
-async function saveState(network: Network, file: string): Promise<void> {
-  const { items } = await network.lab.controlPlane.objects();
-  const nodes = network.lab.nodes.map(async (node) => {
-    const { stdout } = await node.execute(["sh", "-c", SHOW_HOST]);
-    const annotations = items.find(({ metadata }) => metadata.name === node.name)?.metadata.annotations;
-    return `# ${node.name}\n${stdout}${dump(annotations, { lineWidth: -1 })}${network.log(node.name)}`;
-  });
-  writeFileSync(file, (await Promise.all(nodes)).join("\n"));
 }
 
 /** Pods send between the joins, so that a leak while the mesh forms is captured. */

@@ -1,8 +1,9 @@
 /** Runs a scenario file in this process, so that a test can act on its hosts between checks. */
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { dump } from "js-yaml";
 import {
   type Capture,
   connectPeers,
@@ -131,4 +132,18 @@ export async function eventually<T>(check: () => T | Promise<T>, timeout = 30_00
     }
     await sleep(250);
   }
+}
+
+const SHOW_HOST =
+  "ip -br address; ip route show table all | grep -vE '^(local|broadcast|multicast|anycast|fe80)'; ip rule; wg show";
+
+/** Saves each node's network configuration, annotations and agent log. */
+export async function saveState(network: Network, file: string): Promise<void> {
+  const { items } = await network.lab.controlPlane.objects();
+  const nodes = network.lab.nodes.map(async (node) => {
+    const { stdout } = await node.execute(["sh", "-c", SHOW_HOST]);
+    const annotations = items.find(({ metadata }) => metadata.name === node.name)?.metadata.annotations;
+    return `# ${node.name}\n${stdout}${dump(annotations, { lineWidth: -1 })}${network.log(node.name)}`;
+  });
+  writeFileSync(file, (await Promise.all(nodes)).join("\n"));
 }
