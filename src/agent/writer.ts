@@ -7,7 +7,7 @@
  * 3. A resync reads the host, plans the mesh and writes the difference. It runs in slices, and stands still between
  *    two of them while a failover is announced or being written.
  *
- * The first two neither read the host nor pass over the mesh. Whatever they cannot do or fail to do is left to a
+ * The first two neither read the host nor plan the mesh. Whatever they cannot do or fail to do is left to a
  * resync. A failover cancels a resync that could undo it, and that resync starts again.
  */
 import { createHash } from "node:crypto";
