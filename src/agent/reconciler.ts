@@ -110,6 +110,7 @@ export class Reconciler {
     const facts = await host.facts();
     const discovered = this.#addressSelector.select(localNode, facts);
     host.setPrivateLink(discovered.privateLink);
+    await resync.pause();
     const readAt = clock.elapsed();
     const state = await host.read();
     await resync.pause();

@@ -77,7 +77,7 @@ export interface Resync {
   pause(): Promise<void>;
   compute<Result>(steps: Steps<Result>): Promise<Result>;
   plan(input: PlanInput): Steps<CurrentPlan>;
-  /** Makes the result of `plan` the current plan, and writes what the observed host lacks. */
+  /** Writes what the observed host lacks of the result of `plan`, which becomes the current plan. */
   write(observed: { readonly state: HostState; readonly now: number }): Promise<Written>;
   /** Says what the failures of `write` mean for later changes of paths. */
   confirm(outcome: { readonly hasWholePlan: boolean; readonly hasAllRoutes: boolean }): void;
@@ -92,7 +92,7 @@ export interface Written {
 /** The resync in progress, until it has written. */
 interface Running {
   readonly cancel: AbortController;
-  /** Defined from the moment that its plan is the current one. */
+  /** Defined once it compares its plan with the host. */
   writing?: Promise<Written>;
 }
 
@@ -391,7 +391,7 @@ export class MeshWriter {
         const next = planned.claims === this.#claims ? planned.next : this.#withCurrentLeaders(planned.next);
         if (next === undefined) running.cancel.abort();
         signal.throwIfAborted();
-        running.writing = this.#writePlan(next ?? planned.next, observed, slices, signal);
+        running.writing = this.#writePlan(next ?? planned.next, observed, slices, running.cancel);
         return running.writing.finally(() => {
           this.#running = undefined;
         });
@@ -416,19 +416,24 @@ export class MeshWriter {
     next: CurrentPlan,
     { state, now }: Parameters<Resync["write"]>[0],
     slices: Slices,
-    signal: AbortSignal,
+    cancel: AbortController,
   ): Promise<Written> {
     const { plan } = next;
     const { host } = this.#deps;
+    const claims = this.#claims;
+    // Until the difference is known, a failover still starts from the plan that the host has.
+    const steps = diffHostInSteps(plan.state, state, { now, previous: this.#appliedDevice });
+    const difference = await slices.run(steps, () => cancel.signal.throwIfAborted());
+    if (claims !== this.#claims && newLeaders(plan.topology, this.#claims).size > 0) cancel.abort();
+    cancel.signal.throwIfAborted();
+
+    const changes = plan.ready ? difference : withoutRemovals(difference, state);
     this.#current = next;
     this.#prepared = undefined;
     this.#ignoresClaims = false;
-    this.#ownsRoutes = false;
-    const steps = diffHostInSteps(plan.state, state, { now, previous: this.#appliedDevice });
-    const difference = await slices.run(steps, () => signal.throwIfAborted());
-    const changes = plan.ready ? difference : withoutRemovals(difference, state);
+    if (changes.setRoutes.length > 0) this.#ownsRoutes = false;
     const mutations = host.mutations;
-    const failures = await this.#write(changes, signal);
+    const failures = await this.#write(changes, cancel.signal);
     if (failures.filter(isDeviceFailure).every(isPortTaken)) this.#appliedDevice = plan.state.mesh?.device;
     // An operation that keeps failing, such as a route that conflicts with a foreign one, is not a change.
     const hasChanged = !isEmptyChange(changes) && (failures.length === 0 || host.mutations > mutations);

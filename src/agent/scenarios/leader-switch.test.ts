@@ -210,6 +210,18 @@ describe("a claim", () => {
     assert.equal(await skipsCheck({ a2: 3 }), false, "the reconcile read the routes before that change");
   });
 
+  it("skips that check during a resync that changes no route", async () => {
+    const harness = await converged();
+    const resume = holdNextApply(harness);
+    harness.host.device = { ...harness.device, listenPort: 1 };
+    harness.agent.requestReconcile("resync");
+    await harness.advance(200);
+    const before = harness.applied.length;
+    await harness.agent.setClaims(claims({ a2: 1 }));
+    resume();
+    assert.ok(harness.applied.slice(before).some(({ replacesOwnRoutes }) => replacesOwnRoutes));
+  });
+
   it("is reported and repaired at once if the driver throws", async () => {
     const harness = await converged();
     const { host } = harness;

@@ -56,6 +56,7 @@ export function* readOwnRoutes(socket: NetlinkSocket, links: LinksByRole): Steps
       familyOfNumber(message.payload[0]) === family ? message : undefined,
     ),
   );
+  yield;
   const routes = yield* mapInSteps(messages, (message): Route | undefined => {
     const route = parseRoute(message);
     if (route === undefined || !TABLES.includes(route.table)) return undefined;
