@@ -12,12 +12,15 @@ export interface FakeAgentSettings {
   /** The measured agent's. */
   readonly publicKey: PublicKey;
   readonly port: number;
+  /** Kept open on every address. The agent takes a neighbouring gateway with a closed one for rebooted. */
+  readonly wireguardPort?: number | undefined;
   /** The index of each node, and the address on which it listens. */
   readonly nodes: readonly (readonly [index: number, address: string])[];
 }
 
 /** Runs until the process ends. */
-export function serveAgents({ publicKey, port, nodes }: FakeAgentSettings): void {
+export function serveAgents({ publicKey, port, wireguardPort, nodes }: FakeAgentSettings): void {
+  if (wireguardPort !== undefined) createSocket("udp4").bind(wireguardPort);
   for (const [index, address] of nodes) {
     const channel = new Channel({ name: nameOf(index), ...keysOf(index) });
     const socket = createSocket("udp4").bind(port, address);

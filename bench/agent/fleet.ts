@@ -39,6 +39,9 @@ export const FLEET_AGENTS = "--fleet-agents";
 /** The default of `--failover-port`. */
 const FAILOVER_PORT = 1108;
 
+/** The default of `--port`. */
+const WIREGUARD_PORT = 51_820;
+
 type Kg = Awaited<ReturnType<LabHost["startDaemon"]>>;
 
 const API = { address: "203.0.113.2", port: 6443 };
@@ -293,12 +296,12 @@ export class Fleet {
       .slice(1, NODES_PER_LOCATION)
       .map((index) => [index, internalAddress(index)] as const);
     const publicKey = this.logged("generated a private key")[0]?.publicKey as PublicKey;
-    const program = (name: string, nodes: FakeAgentSettings["nodes"]) => {
-      const settings: FakeAgentSettings = { publicKey, port: FAILOVER_PORT, nodes };
+    const program = (name: string, nodes: FakeAgentSettings["nodes"], wireguardPort?: number) => {
+      const settings: FakeAgentSettings = { publicKey, port: FAILOVER_PORT, wireguardPort, nodes };
       return [...benchProgram(FLEET_AGENTS), this.#lab.state.write(`${name}.json`, JSON.stringify(settings))];
     };
     await this.host.startDaemon("gateways", [...IN_FAR_END, ...program("gateways", remote)]);
-    await this.#lab.host(NEIGHBOURS).startDaemon("agents", program("neighbours", local));
+    await this.#lab.host(NEIGHBOURS).startDaemon("agents", program("neighbours", local, WIREGUARD_PORT));
   }
 
   async #waitForServer(): Promise<void> {
