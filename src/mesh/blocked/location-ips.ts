@@ -55,7 +55,7 @@ export function blockedLocationIPs(input: LocationIPsInput): BlockedLocationIPs 
   const ownNetworks = [
     ...underlay.local,
     ...facts.nodes.filter(vicinity.isNear).flatMap((node) => node.allowedLocationIPs),
-  ];
+  ].filter(({ length }) => length > 0);
   const reached = routedSegments(routedClaims, routes);
   const segments = topology.segments.filter(({ name }) => reached.has(name));
   const live = new Set(segments.flatMap(({ members }) => members.map(({ name }) => name)));

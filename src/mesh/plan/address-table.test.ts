@@ -112,8 +112,18 @@ test("an endpoint inside this node's pod CIDR does not take its pods out of the 
 });
 
 test("etcd stays reachable on a node whose unrouted internal IP lies in a Peer's range", () => {
-  const peers = [laptopPeer({ allowedIPs: ["10.0.2.0/24"] })];
-  const planned = plan("a2", { peers, options: { routeInternalIP: false } });
-  assert.deepEqual(set(planned, "remote_nodes"), ["10.0.2.1/32"]);
-  assert.deepEqual(viaRouter(planned, "10.0.2.1"), []);
+  for (const range of ["10.0.2.0/24", "10.0.2.1/32"]) {
+    const peers = [laptopPeer({ allowedIPs: [range] })];
+    const planned = plan("a2", { peers, options: { routeInternalIP: false } });
+    assert.deepEqual(set(planned, "remote_nodes"), ["10.0.2.1/32"], range);
+    assert.deepEqual(viaRouter(planned, "10.0.2.1"), []);
+  }
+});
+
+test("a default route in this location's allowed-location-ips does not unblock a location that is down", () => {
+  const nodes = twoLocations({
+    a1: { annotations: { "allowed-location-ips": "0.0.0.0/0" } },
+    b1: { lastSeen: NOW - 3600, annotations: { "allowed-location-ips": "192.168.50.0/24" } },
+  });
+  assert.deepEqual(viaRouter(plan("a1", { nodes }), "192.168.50.9"), []);
 });

@@ -216,10 +216,11 @@ function unroutedEntries(input: AddressTableInput, table: AddressTable): Address
       return { kind: "node", route: "none", forwarded, host: cover?.host ?? host };
     });
 
-  // A node may run etcd even if only a wider range leads to it.
+  // A node may run etcd even if only the route of a Peer or of a location's network leads to it.
   for (const prefix of input.options.routeInternalIP ? [] : internalPrefixes(facts.nodes)) {
     const cover = table.lookup(prefix);
-    if (cover?.host === "mesh" && cover.kind === "network") entries.push({ ...cover, prefix, kind: "node" });
+    const isPod = cover?.kind === "pods" && !isSingleAddress(cover.prefix);
+    if (cover?.host === "mesh" && !isPod) entries.push({ ...cover, prefix, kind: "node" });
   }
   for (const prefix of needed) {
     const unrouted = { kind: "network", route: "none", forwarded: "mesh" } as const;
