@@ -111,11 +111,18 @@ test("an endpoint inside this node's pod CIDR does not take its pods out of the 
   assert.deepEqual(viaRouter(plan("a1", { nodes }), "10.244.0.9"), []);
 });
 
-test("etcd stays reachable on a node whose unrouted internal IP lies in a Peer's range", () => {
-  for (const range of ["10.0.2.0/24", "10.0.2.1/32"]) {
-    const peers = [laptopPeer({ allowedIPs: [range] })];
-    const planned = plan("a2", { peers, options: { routeInternalIP: false } });
-    assert.deepEqual(set(planned, "remote_nodes"), ["10.0.2.1/32"], range);
+test("etcd stays reachable on a node whose internal IP is routed to a Peer", () => {
+  const unrouted = plan("a2", {
+    peers: [laptopPeer({ allowedIPs: ["10.0.2.0/24"] })],
+    options: { routeInternalIP: false },
+  });
+  // Beside Kilo, a Peer wins a prefix that a node also has.
+  const lost = plan("a2", {
+    peers: [laptopPeer({ allowedIPs: ["10.0.2.1/32"] })],
+    nodes: twoLocations({ b1: { kilo: true } }),
+  });
+  for (const planned of [unrouted, lost]) {
+    assert.deepEqual(set(planned, "remote_nodes"), ["10.0.2.1/32"]);
     assert.deepEqual(viaRouter(planned, "10.0.2.1"), []);
   }
 });

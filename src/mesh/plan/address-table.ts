@@ -125,7 +125,7 @@ export function* planAddresses(input: AddressTableInput): Steps<AddressTable> {
   yield;
   table.set(hostEntries(input, table));
   yield;
-  table.set(unroutedEntries(input, table));
+  table.set([...coveredNodeEntries(input, table), ...unroutedEntries(input, table)]);
   return table;
 }
 
@@ -194,6 +194,17 @@ function hostEntries({ own, vicinity, underlay }: AddressTableInput, table: Addr
   ];
 }
 
+/** A node may run etcd even if the route to its internal IP is that of a Peer or of a location's network. */
+function coveredNodeEntries({ facts }: AddressTableInput, table: AddressTable): AddressEntry[] {
+  return internalPrefixes(facts.nodes).flatMap((prefix) => {
+    const cover = table.lookup(prefix);
+    if (cover?.host !== "mesh" || cover.kind === "node") return [];
+    return cover.kind === "network" || isSingleAddress(cover.prefix)
+      ? { ...cover, prefix, kind: "node" }
+      : [];
+  });
+}
+
 /**
  * The mesh's addresses that have no route of their own. Nothing is forwarded to them outside the mesh, but the
  * host must stay able to reach them, unless one of our wider routes covers them.
@@ -216,12 +227,6 @@ function unroutedEntries(input: AddressTableInput, table: AddressTable): Address
       return { kind: "node", route: "none", forwarded, host: cover?.host ?? host };
     });
 
-  // A node may run etcd even if only the route of a Peer or of a location's network leads to it.
-  for (const prefix of input.options.routeInternalIP ? [] : internalPrefixes(facts.nodes)) {
-    const cover = table.lookup(prefix);
-    const isPod = cover?.kind === "pods" && !isSingleAddress(cover.prefix);
-    if (cover?.host === "mesh" && !isPod) entries.push({ ...cover, prefix, kind: "node" });
-  }
   for (const prefix of needed) {
     const unrouted = { kind: "network", route: "none", forwarded: "mesh" } as const;
     add(prefix, (cover) => ({ ...unrouted, host: cover ? "mesh" : "needed-range" }));

@@ -200,7 +200,7 @@ export class LeakModel {
     return owners.every((owner) => {
       // `endpoint`: beside Kilo and older agents, a private endpoint counts as working without an answer.
       const isEndpoint = owner.publicIP === undefined && (this.#isMixed || cluster.level === 1);
-      const isAbsent = isOwn && (this.#mayBeExcluded(owner) || this.#mayBeExcluded(host));
+      const isAbsent = isOwn && (this.#mayLackRoute(owner) || this.#mayLackRoute(host));
       return !this.#isUnannounced(owner) && !isEndpoint && !isAbsent;
     });
   }
@@ -238,7 +238,7 @@ export class LeakModel {
     const inside = [...needed, ...networks.map(({ base }) => base)];
     const isClosed = (range: Prefix) => isBlocked || !inside.some((address) => contains(range, address));
     // An allowed-location-ip without a route leaves its addresses to a Peer's range around it.
-    const mayLackRoute = [host, ...listed].some((node) => this.#mayBeExcluded(node));
+    const mayLackRoute = [host, ...listed].some((node) => this.#mayLackRoute(node));
     return ranges.some(isClosed) && (!mayLackRoute || ranges.every(isClosed));
   }
 
@@ -258,6 +258,11 @@ export class LeakModel {
       (other) => other && node.locationIP && overlaps(other, node.locationIP),
     );
     return this.#has(node, "deleted") || (this.#isMixed && isOverlapping);
+  }
+
+  /** A node has no route in the mesh if the leader of its site has no tunnel. */
+  #mayLackRoute({ site }: SimulatedHost): boolean {
+    return this.hosts.some((host) => host.site === site && this.#mayBeExcluded(host));
   }
 
   /** Whether the node may be out of the mesh, or have lost its tunnel to another object. */
