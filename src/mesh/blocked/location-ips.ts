@@ -84,7 +84,9 @@ export function blockedLocationIPs(input: LocationIPsInput): BlockedLocationIPs 
   const podCIDRs = [options.subnet, ...facts.nodes.flatMap((node) => node.podCIDRs)];
   const taken = indexOf([
     ...podCIDRs,
-    ...claims.flatMap(({ kind, prefix }) => (kind === "allowed IP" && prefix.length > 0 ? [prefix] : [])),
+    ...claims.flatMap(({ kind, prefix }) =>
+      kind === "allowed IP" && prefix.length > 0 && !underlay.isRoutedNetwork(prefix) ? [prefix] : [],
+    ),
     ...options.serviceCIDRs,
   ]);
   const isConnected = (prefix: Prefix) => underlay.local.some((own) => containsPrefix(own, prefix));

@@ -134,3 +134,15 @@ test("a default route in this location's allowed-location-ips does not unblock a
   });
   assert.deepEqual(viaRouter(plan("a1", { nodes }), "192.168.50.9"), []);
 });
+
+test("a Peer's range that stays the host's routed network does not unblock a location that is down", () => {
+  const planned = plan("a1", {
+    nodes: twoLocations({
+      b1: { lastSeen: NOW - 3600, annotations: { "allowed-location-ips": "172.20.0.0/16" } },
+    }),
+    peers: WIDE,
+    own: { routed: [prefix("172.16.0.0/12")] },
+  });
+  assert.deepEqual(viaRouter(planned, "172.20.0.1"), []);
+  assert.deepEqual(viaRouter(planned, "172.21.0.1"), ["pod", "host"]);
+});
