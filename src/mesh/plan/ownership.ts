@@ -64,10 +64,11 @@ export function* resolveOwners(
     owners.delete(prefix.text);
     if (outer.kind === "pod CIDR") inPods.add(prefix.text);
   }
-  // A location without a usable key is cut off from the others, but its nodes still reach each other.
+  // A location without a usable key is cut off from the others, but its nodes still reach each other, and
+  // give none of their own addresses to a peer.
   const { own } = topology;
   for (const claim of own && !hasUsableKey(own) ? screened.claims : []) {
-    if (claim.holder === own && isRouted(claim) && !owners.has(claim.prefix.text))
+    if (claim.holder === own && isRouted(claim) && owners.get(claim.prefix.text)?.holder !== own)
       owners.set(claim.prefix.text, claim);
   }
 

@@ -2,7 +2,13 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import fc from "fast-check";
-import { containsAddress, containsPrefix, familyBits, hostPrefix } from "../../../src/ip/index.ts";
+import {
+  containsAddress,
+  containsPrefix,
+  familyBits,
+  hostPrefix,
+  subtractPrefixes,
+} from "../../../src/ip/index.ts";
 import { type Plan, planPeer, routeKey } from "../../../src/mesh/index.ts";
 import { type FuzzMesh, fuzzMeshes, hostnames, inputOf, planOf } from "./generators/meshes.ts";
 import { runs } from "./runs.ts";
@@ -96,12 +102,22 @@ describe("the plan of any host", () => {
   });
 
   it("routes only allowed IPs into the mesh, and never a peer's endpoint through that peer", () => {
-    everyPlan(({ state }, mesh) => {
+    everyPlan(({ state, topology }, mesh) => {
       const peers = state.mesh?.device.peers ?? [];
       const allowed = peers.flatMap(({ allowedIPs }) => allowedIPs);
       const routed = state.routes.filter(({ link }) => link === "mesh").map(({ destination }) => destination);
+      // A range is cut around the addresses that have no peer on this device, so that WireGuard drops them.
+      const withoutPeer = topology.segments
+        .filter(
+          ({ neighbourhood, leader }) =>
+            neighbourhood === topology.own?.neighbourhood || leader.publicKey === topology.ownNode?.publicKey,
+        )
+        .flatMap(({ members, tunnelAddress }) => [
+          hostPrefix(tunnelAddress),
+          ...members.flatMap((node) => [...node.podCIDRs, ...node.hosts, ...node.allowedLocationIPs]),
+        ]);
       for (const prefix of routed) {
-        const isAllowed = allowed.some((each) => containsPrefix(each, prefix));
+        const isAllowed = subtractPrefixes(prefix, [...allowed, ...withoutPeer]).length === 0;
         assert.ok(isAllowed, `${prefix.text} is routed, but is in no allowed IP of any peer`);
       }
       for (const { endpoint, allowedIPs } of peers) {

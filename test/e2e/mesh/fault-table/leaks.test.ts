@@ -107,7 +107,9 @@ describe("no pod traffic leaves unencrypted", () => {
     const node = mesh.host("s1");
     const seen = await leaksAfter(async () => {
       await runIp(node.target, ["route add 203.0.113.99/32 via 192.0.2.1 dev eth0 onlink"]);
-      await node.execute(["ping", "-c", "1", "-W", "0.2", "203.0.113.99"]);
+      // The barrier refuses the ping until the agent has seen the route.
+      const ping = "while ping -c 1 -W 0.2 203.0.113.99 2>&1 | grep -q permitted; do sleep 0.1; done";
+      await node.execute(["timeout", "20", "sh", "-c", ping]);
       await runIp(node.target, ["route del 203.0.113.99/32"]);
     });
     assert.equal(seen.length, 1, "the host's own ping follows the administrator's route");
