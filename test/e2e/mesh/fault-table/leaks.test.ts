@@ -107,12 +107,15 @@ describe("no pod traffic leaves unencrypted", () => {
     const node = mesh.host("s1");
     const seen = await leaksAfter(async () => {
       await runIp(node.target, ["route add 203.0.113.99/32 via 192.0.2.1 dev eth0 onlink"]);
-      // The barrier refuses the ping until the agent has seen the route.
-      const ping = "while ping -c 1 -W 0.2 203.0.113.99 2>&1 | grep -q permitted; do sleep 0.1; done";
-      await node.execute(["timeout", "20", "sh", "-c", ping]);
+      // The barrier drops the ping until the agent has seen the route.
+      for (let attempt = 0; attempt < 20 && packets().length === 0; attempt++)
+        await node.execute(["ping", "-c", "1", "-W", "1", "203.0.113.99"]);
       await runIp(node.target, ["route del 203.0.113.99/32"]);
+      // The next test kills the agent, which must first take the address back.
+      const isBack = "nft get element inet kilomesh remote_internal4 { 203.0.113.99 }";
+      await node.run(["timeout", "60", "sh", "-c", `until ${isBack}; do sleep 0.2; done`]);
     });
-    assert.equal(seen.length, 1, "the host's own ping follows the administrator's route");
+    assert.notEqual(seen.length, 0, "the host's own ping follows the administrator's route");
   });
 
   test("when the agents are killed and their WireGuard links are then deleted", async () => {
