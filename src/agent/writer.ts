@@ -123,6 +123,8 @@ export class MeshWriter {
   #lastFailover: Promise<void> = Promise.resolve();
   /** Until then, a resync stands still. */
   #urgentUntil = 0;
+  /** How much longer it may. A resync that starts again inherits this, or a series of failovers would starve it. */
+  #patienceMs = MAX_WAIT_MS;
 
   readonly #pending = new Map<string, MeshChange>();
   #resyncAt = NEVER;
@@ -329,6 +331,7 @@ export class MeshWriter {
     } finally {
       signal.removeEventListener("abort", stop);
       this.#running = undefined;
+      if (!running.cancel.signal.aborted) this.#patienceMs = MAX_WAIT_MS;
       for (const resolve of waiting) resolve();
     }
   }
@@ -364,14 +367,13 @@ export class MeshWriter {
     const { clock } = this.#deps;
     const { signal } = running.cancel;
     let slices = new Slices(clock);
-    let patienceMs = MAX_WAIT_MS;
     let planned: { readonly next: CurrentPlan; readonly claims: PlanInput["claims"] } | undefined;
     const giveWay = async () => {
       // What follows a write reports it, and is neither delayed nor cancelled.
       if (running.writing !== undefined) return;
-      while (patienceMs > 0 && clock.elapsed() < this.#urgentUntil) {
+      while (this.#patienceMs > 0 && clock.elapsed() < this.#urgentUntil) {
         const waitMs = Math.min(WAIT_STEP_MS, this.#urgentUntil - clock.elapsed());
-        patienceMs -= waitMs;
+        this.#patienceMs -= waitMs;
         await sleep(clock, waitMs, signal);
         slices = new Slices(clock);
       }

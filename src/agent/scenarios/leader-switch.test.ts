@@ -190,6 +190,16 @@ describe("a claim", () => {
     });
   }
 
+  it("delays a reconcile for only 3 s, although each of a series restarts it", async () => {
+    const harness = await converged();
+    harness.cluster.setNode(member("B", 5));
+    for (let epoch = 1; epoch <= 10; epoch++) {
+      await harness.agent.setClaims(claims({ [`a${2 + (epoch % 2)}`]: epoch }));
+      await harness.advance(400);
+    }
+    assert.equal(wayToB(harness, "10.244.25.0/24"), "10.0.1.2");
+  });
+
   it("checks for foreign routes after another program has changed routes", async () => {
     const harness = await converged();
     const skipsCheck = async (epochs: Record<string, number>) => {
