@@ -252,7 +252,6 @@ export class Agent {
     const drifts = this.#routeDrifts.seen;
     const observed = await this.#reconciler.observe(localNode, resync);
     await this.#detourWatch.prepare(observed.state);
-    const liveness = this.#nodeWatch.liveness(observed.state);
 
     // Plan.
     const wasEligible = this.#eligibility.isEligible(clock.elapsed());
@@ -262,24 +261,17 @@ export class Agent {
       vouches: this.#vouches ?? agentInfoOf(localNode).vouches,
       hasWireGuardFailure: !wasEligible,
     };
-    const { detours, proxiedServers } = this.#detourWatch;
-    const { claims } = this.#writer;
-    const isOnVxlanTrial = this.#vxlanTrial.isOnTrial(localNode);
     const view = {
       localNode,
       agent,
       lastContact,
-      liveness,
-      isOnVxlanTrial,
-      claims,
-      detours,
-      proxiedServers,
+      liveness: () => this.#nodeWatch.liveness(observed.state),
+      isOnVxlanTrial: this.#vxlanTrial.isOnTrial(localNode),
+      claims: this.#writer.claims,
+      detours: this.#detourWatch.detours,
+      proxiedServers: this.proxiedServers,
     };
-    const {
-      plan,
-      patch,
-      version: checkInVersion,
-    } = await resync.compute(this.#reconciler.plan(observed, view, resync));
+    const { plan, patch, version } = await resync.compute(this.#reconciler.plan(observed, view, resync));
 
     // Apply.
     const result = await this.#reconciler.apply(plan, observed, resync);
@@ -304,7 +296,7 @@ export class Agent {
     };
     const now = clock.elapsed();
     const mayPublish = this.#eligibility.record({ wasEligible, wireguardWorks, plan, storedNode }, now);
-    if (mayPublish) this.#publisher.publish(storedNode, patch, checkInVersion);
+    if (mayPublish) this.#publisher.publish(storedNode, patch, version);
     if (wasEligible !== this.#eligibility.isEligible(now)) this.#writer.requestResync();
     this.#report({
       result: "applied",

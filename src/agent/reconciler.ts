@@ -59,7 +59,8 @@ export interface ClusterView {
   readonly agent: OwnAgentInfo;
   /** When the API server last responded, in Unix milliseconds. */
   readonly lastContact: number;
-  readonly liveness: Liveness;
+  /** Called in the step that reads the cached Nodes, so that both describe the same moment. */
+  readonly liveness: () => Liveness;
   readonly isOnVxlanTrial: boolean;
   readonly claims?: PlanInput["claims"];
   readonly detours: OwnHost["detours"];
@@ -156,7 +157,7 @@ export class Reconciler {
             ...mssClampProblems(state, hostname),
           ],
         },
-        liveness,
+        liveness: liveness(),
         claims,
         apiServerLastContact: lastContactSeconds,
         resolve,

@@ -31,6 +31,18 @@ describe("AgentLivenessTracker", () => {
     assert.equal(tracker.peek(watchAt(NOW + 300)).isAlive(node, "timestamp"), false);
   });
 
+  it("gives the planner the same answers while events arrive between its steps", () => {
+    const tracker = new AgentLivenessTracker();
+    tracker.recordCheckIn("deleted", NOW - 10);
+    const liveness = tracker.evaluate(watchAt(NOW));
+    tracker.forget("deleted");
+    tracker.recordCheckIn("returned", NOW);
+    assert.deepEqual(
+      ["deleted", "returned"].map((name) => liveness.isAlive({ name, lastSeen: NOW - HOUR }, "receipt")),
+      [true, false],
+    );
+  });
+
   it("adopts configured nodes, except the Node that a renamed machine left behind", () => {
     const lastSeen = NOW - HOUR;
     const nodes = [

@@ -73,13 +73,12 @@ export class AgentLivenessTracker {
     }
   }
 
-  /**
-   * The liveness to plan with. Call it once per reconcile, and use the result before recording more events.
-   */
+  /** The liveness to plan with. Call it once per reconcile. Events during the plan do not change the result. */
   evaluate({ now, lastContact, localLastSeen }: WatchState): Liveness {
     const time = referenceTime(lastContact, localLastSeen);
     const outage = this.#outages.update(time, localLastSeen);
-    return evaluateLiveness({ now, lastContact, referenceTime: time, outage, receivedAt: this.#receivedAt });
+    const receivedAt = new Map(this.#receivedAt);
+    return evaluateLiveness({ now, lastContact, referenceTime: time, outage, receivedAt });
   }
 
   /** Liveness without the grace period after an outage, to decide whether to reconcile. Changes no state. */
