@@ -11,6 +11,7 @@ import {
   FAILOVER_LEVEL,
   lastSeenOf,
   meshLevel,
+  NO_CHANGES,
   type NodeObject,
   type PathChange,
   type PeerObject,
@@ -33,8 +34,8 @@ import { NodePublisher } from "./cluster/publisher.ts";
 import type { AgentDependencies } from "./dependencies.ts";
 import { VxlanTrialRunner } from "./host/vxlan-trial.ts";
 import type { AgentOptions } from "./options.ts";
-import { type ApplyResult, type ObservedHost, Reconciler } from "./reconciler.ts";
-import { type PlanSummary, summarizePlan, updateSummary } from "./status/plan-summary.ts";
+import { type ApplyResult, Reconciler } from "./reconciler.ts";
+import { type HostLinks, type PlanSummary, summarizePlan, updateSummary } from "./status/plan-summary.ts";
 import { LeaderEligibility } from "./wireguard/leader-eligibility.ts";
 import { DEBOUNCE, MeshWriter, type Resync } from "./writer.ts";
 
@@ -67,7 +68,7 @@ export class Agent {
   /** Counts the times that another program changed the routes or rules, and how many of them were repaired. */
   readonly #routeDrifts = { seen: 0, repaired: 0 };
   /** What the last reconcile reported besides the plan, for reporting a switch. */
-  #lastReport: { readonly host: ObservedHost; readonly problems: readonly Problem[] } | undefined;
+  #lastReport: { readonly host: HostLinks; readonly problems: readonly Problem[] } | undefined;
   #cancelReport = () => {};
   readonly #topologyListeners: ((topology: Topology) => void)[] = [];
 
@@ -290,8 +291,7 @@ export class Agent {
     const { changes, failures, wireguardWorks } = result;
     this.#wireguardWorks = wireguardWorks;
     this.#lastReport = {
-      // The routes and peers are large, and the summary does not use them.
-      host: { ...observed, state: { routes: [], rules: [] }, device: undefined },
+      host: { facts: observed.facts, discovered: observed.discovered },
       problems: [...result.problems, ...this.#vxlanTrial.problems, ...(takeover?.problems ?? [])],
     };
     const now = clock.elapsed();
@@ -308,12 +308,11 @@ export class Agent {
   }
 
   #reportEndpoints(changes: readonly PathChange[]): void {
-    for (const change of changes) this.#planSummary &&= updateSummary(this.#planSummary, change);
-    const written = changes.flatMap(({ device }) => device ?? []);
-    const peers = written.flatMap(({ device }) => device?.peers ?? []);
+    for (const { plan } of changes) this.#planSummary &&= updateSummary(this.#planSummary, plan);
+    const peers = changes.flatMap(({ device }) => device?.device?.peers ?? []);
     this.#publishStatus({
       result: "applied",
-      changes: written[0] && summarizeChanges({ ...written[0], device: { peers } }),
+      changes: peers.length === 0 ? undefined : summarizeChanges({ ...NO_CHANGES, device: { peers } }),
       failures: [],
       kernelCalls: this.#deps.host.mutations,
     });

@@ -15,6 +15,7 @@ import {
   hasTunnels,
   hostRoutesTo,
   IPIP_LINK,
+  NO_CHANGES,
   type NodeObject,
   type OwnAgentInfo,
   type OwnHost,
@@ -47,7 +48,6 @@ export interface ObservedHost {
   readonly facts: HostFacts;
   readonly discovered: DiscoveredAddresses;
   readonly state: HostState;
-  readonly device: DeviceStatus | undefined;
   readonly blocked: PlanInput["blocked"];
 }
 
@@ -120,7 +120,7 @@ export class Reconciler {
     this.#deps.tunnels.observe(device, readAt);
     const blocked = await this.#blockList.planInput(localNode, state);
     await resync.pause();
-    return { now, facts, discovered, state, device, blocked };
+    return { now, facts, discovered, state, blocked };
   }
 
   *plan(observed: ObservedHost, view: ClusterView, resync: Resync): Steps<AgentPlan> {
@@ -191,12 +191,7 @@ export class Reconciler {
 
   /** Write this before the agent exits. The next one can bypass these routes again, but could not recreate them. */
   restoreApiServerRoutes(): HostChanges {
-    return {
-      setRoutes: [...this.#suspendedRoutes.values()],
-      removeRoutes: [],
-      addRules: [],
-      removeRules: [],
-    };
+    return { ...NO_CHANGES, setRoutes: [...this.#suspendedRoutes.values()] };
   }
 
   async apply(plan: Plan, observed: ObservedHost, resync: Resync): Promise<ApplyResult> {
@@ -272,7 +267,7 @@ export class Reconciler {
     return lost;
   }
 
-  #describeHost({ facts, discovered, device }: ObservedHost): OwnHost {
+  #describeHost({ facts, discovered, state }: ObservedHost): OwnHost {
     const { publicKey, privateKey, apiServer } = this.#deps;
     const { interface: meshLink } = this.#options;
     const isOwnLink = (name: string) => [meshLink, IPIP_LINK, VXLAN_LINK].includes(name);
@@ -285,7 +280,7 @@ export class Reconciler {
       privateKey,
       ...describeMtus(facts, this.#options, this.#deps.host),
       learned: this.#deps.tunnels.learned,
-      deviceEndpoints: (device?.peers ?? []).flatMap(({ endpoint }) => (endpoint ? [endpoint.address] : [])),
+      deviceEndpoints: (state.mesh?.device.peers ?? []).flatMap(({ endpoint }) => endpoint?.address ?? []),
       addresses: addressesOf(otherLinks),
       location: privateLink && internalIP && { address: internalIP.address, mtu: privateLink.mtu },
       connected: otherLinks.flatMap(({ name, addresses }) =>

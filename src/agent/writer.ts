@@ -71,11 +71,12 @@ export interface WriterOptions {
   readonly onEndpoints: (changes: readonly PathChange[]) => void;
 }
 
-/** The steps of one resync. They throw if it has been cancelled. */
+/** The steps of one resync. Until it has written, they throw if it has been cancelled. */
 export interface Resync {
   /** Lets other work run if the current slice is over. */
   pause(): Promise<void>;
   compute<Result>(steps: Steps<Result>): Promise<Result>;
+  /** Reuses the current plan where it can, and keeps the result for `write`. */
   plan(input: PlanInput): Steps<CurrentPlan>;
   /** Writes what the observed host lacks of the result of `plan`, which becomes the current plan. */
   write(observed: { readonly state: HostState; readonly now: number }): Promise<Written>;
@@ -117,16 +118,19 @@ export class MeshWriter {
   #claims: ClaimEpochs = new Map();
   /** An agent without failover has appeared since the last resync, so claims no longer count. */
   #ignoresClaims = false;
+  /** The failover that `prepareFailover` has computed. It is valid only for that plan and those leaders. */
   #prepared: { plan: Plan; leaders: NewLeaders; change: PathChange | undefined } | undefined;
   /** The queue of routes. The device driver has its own. */
   #routing: Promise<unknown> = Promise.resolve();
   #lastFailover: Promise<void> = Promise.resolve();
-  /** Until then, a resync stands still. */
+  /** A resync stands still until this time, so that it does not compete with a failover for the event loop. */
   #urgentUntil = 0;
-  /** How much longer it may. A resync that starts again inherits this, or a series of failovers would starve it. */
+  /** How much longer it may stand still. A restart inherits this, or a series of failovers would starve it. */
   #patienceMs = MAX_WAIT_MS;
 
+  /** The changes of endpoints that are waiting, one for each object or tunnel. */
   readonly #pending = new Map<string, MeshChange>();
+  /** The queue also runs for changes of endpoints, so this says when a run includes a resync. */
   #resyncAt = NEVER;
   #running: Running | undefined;
   /** Called when a resync that has not begun yet has ended. */
@@ -160,6 +164,7 @@ export class MeshWriter {
 
   async stop(): Promise<void> {
     const queue = this.#queue.stop();
+    this.#running?.cancel.abort();
     await this.#routing;
     this.#stopped.abort();
     await queue;
@@ -260,11 +265,11 @@ export class MeshWriter {
       return this.#lastFailover;
     }
 
-    // A resync that is writing could restore the old leader. One that is not follows the claims when it writes,
-    // but would take the routes that it has read for the old leader's, and write them all again.
+    // A resync that is writing could restore the old leader. One that is still planning follows the new claims when
+    // it writes. But if routes change, its reading of them is outdated, and it would write them all a second time.
     const isHalfWritten = this.#running?.writing !== undefined;
     if (isHalfWritten || change.routing.length > 0) this.#running?.cancel.abort();
-    // Without a basis, because problems and MTUs are still those under the old leader.
+    // Problems and MTUs are still those under the old leader. Dropping the basis makes the next resync plan afresh.
     this.#current = { plan: change.plan };
     this.#prepared = undefined;
     this.#options.onFailover("started");
@@ -304,7 +309,7 @@ export class MeshWriter {
   async #work(signal: AbortSignal): Promise<void> {
     const { clock } = this.#deps;
     if (!(await this.#changeEndpoints(signal))) this.#resyncAt = 0;
-    // The queue has dropped its timer for this run.
+    // Each run of the queue cancels all of its timers, so a resync that is not due yet needs a new one.
     if (this.#resyncAt > clock.elapsed()) {
       if (this.#resyncAt !== NEVER) this.#queue.addAfter(this.#resyncAt - clock.elapsed());
       return;
@@ -312,8 +317,6 @@ export class MeshWriter {
 
     signal.throwIfAborted();
     const running: Running = { cancel: new AbortController() };
-    const stop = () => running.cancel.abort(signal.reason);
-    signal.addEventListener("abort", stop);
     const waiting = this.#afterResync.splice(0);
     this.#running = running;
     this.#resyncAt = NEVER;
@@ -326,10 +329,10 @@ export class MeshWriter {
     } catch (error) {
       this.#resyncAt = 0;
       if (signal.aborted || !running.cancel.signal.aborted) throw error;
+      // Cancelled by a failover, which is no failure: it starts again without backoff.
       this.#afterResync.push(...waiting.splice(0));
       this.#queue.addAfter(0);
     } finally {
-      signal.removeEventListener("abort", stop);
       this.#running = undefined;
       if (!running.cancel.signal.aborted) this.#patienceMs = MAX_WAIT_MS;
       for (const resolve of waiting) resolve();
@@ -353,7 +356,7 @@ export class MeshWriter {
         this.#current = { plan: change.plan, basis: change.basis };
         if ((await this.#writePaths(change, signal)).length > 0) break;
         this.#appliedDevice = change.plan.state.mesh?.device;
-        tunnels.patch(change.plan.topology, change.tunnels);
+        tunnels.patch(change);
         written.push(change);
       }
     } catch (error) {
@@ -366,7 +369,7 @@ export class MeshWriter {
   #stepsOf(running: Running): Resync {
     const { clock } = this.#deps;
     const { signal } = running.cancel;
-    let slices = new Slices(clock);
+    const slices = new Slices(clock);
     let planned: { readonly next: CurrentPlan; readonly claims: PlanInput["claims"] } | undefined;
     const giveWay = async () => {
       // What follows a write reports it, and is neither delayed nor cancelled.
@@ -375,7 +378,6 @@ export class MeshWriter {
         const waitMs = Math.min(WAIT_STEP_MS, this.#urgentUntil - clock.elapsed());
         this.#patienceMs -= waitMs;
         await sleep(clock, waitMs, signal);
-        slices = new Slices(clock);
       }
       signal.throwIfAborted();
     };
@@ -458,7 +460,7 @@ export class MeshWriter {
     return (await Promise.all([rerouted, device ? write(device) : []])).flat();
   }
 
-  /** The only place that changes the running mesh. */
+  /** The only place that changes the configuration of the running mesh. */
   async #write(changes: HostChanges, signal: AbortSignal): Promise<readonly ApplyFailure[]> {
     return isEmptyChange(changes) ? [] : this.#deps.host.apply(changes, signal);
   }

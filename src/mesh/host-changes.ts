@@ -32,6 +32,8 @@ export interface HostChanges {
   readonly cni?: CniState | undefined;
 }
 
+export const NO_CHANGES: HostChanges = { setRoutes: [], removeRoutes: [], addRules: [], removeRules: [] };
+
 export type VxlanChange = VxlanLink | "remove";
 
 export interface LinkChange {

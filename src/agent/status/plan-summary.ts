@@ -1,10 +1,9 @@
-/** What the HTTP routes need from the last plan, which is itself too large to keep. Pure. */
+/** What the status, the probes and failover look up in the last plan. Computing it passes over the mesh. Pure. */
 import { type Address, containsAddress } from "../../ip/index.ts";
 import {
   type Claimant,
   compareSeniority,
   hasTunnels,
-  type PathChange,
   type Plan,
   remoteSegments,
   type Topology,
@@ -29,9 +28,11 @@ export interface PlanSummary {
   readonly inboundOnly: ReadonlySet<PublicKey>;
   readonly probes: ProbeTargets;
   readonly host: HostSummary;
-  /** Without `publishedEndpoints`. The planner caches the segments and their nodes anyway. */
   readonly topology: Topology;
 }
+
+/** The small part of an observed host, without its routes and peers. */
+export type HostLinks = Pick<ObservedHost, "facts" | "discovered">;
 
 /** What failover probes need to know about the host. */
 export interface HostSummary {
@@ -45,7 +46,7 @@ export interface HostSummary {
   readonly hasPodGateways: boolean;
 }
 
-function summarizeHost({ state }: Plan, { facts, discovered: { privateLink } }: ObservedHost): HostSummary {
+function summarizeHost({ state }: Plan, { facts, discovered: { privateLink } }: HostLinks): HostSummary {
   const addresses = [...facts.links.flatMap((link) => link.addresses), ...(state.addresses ?? [])];
   return {
     addresses: addresses.map(({ address }) => address),
@@ -55,7 +56,7 @@ function summarizeHost({ state }: Plan, { facts, discovered: { privateLink } }: 
   };
 }
 
-export function summarizePlan(plan: Plan, observed: ObservedHost): PlanSummary {
+export function summarizePlan(plan: Plan, observed: HostLinks): PlanSummary {
   const { facts, discovered } = observed;
   const { topology } = plan;
   const ends = remoteSegments(topology).flatMap((segment) => segment.ends);
@@ -85,14 +86,13 @@ export function summarizePlan(plan: Plan, observed: ObservedHost): PlanSummary {
       privateMtu: facts.links.find(({ name }) => name === discovered.privateLink)?.mtu,
     }),
     host: summarizeHost(plan, observed),
-    topology: { ...plan.topology, publishedEndpoints: new Map() },
+    topology,
   };
 }
 
-/** Replaces the parts that depend on endpoints. Summarizing the plan again would pass over the mesh. */
-export function updateSummary(summary: PlanSummary, { plan }: PathChange): PlanSummary {
-  const topology = { ...plan.topology, publishedEndpoints: summary.topology.publishedEndpoints };
-  return { ...summary, inboundOnly: plan.inboundOnlyPeers, topology };
+/** Replaces the parts that depend on endpoints. */
+export function updateSummary(summary: PlanSummary, { topology, inboundOnlyPeers }: Plan): PlanSummary {
+  return { ...summary, topology, inboundOnly: inboundOnlyPeers };
 }
 
 /** Pods that connect to a public address appear with their node's address, or with that of its NAT. */

@@ -14,16 +14,16 @@ import { NEVER, recordReading, type TunnelRecords } from "../../health/index.ts"
 import type { createDeviceDriver, HostDriver } from "../../linux/index.ts";
 import type {
   EndpointCandidate,
-  EndpointChoice,
   EndpointProgress,
   HostChanges,
   LearnedEndpoint,
+  PathChange,
   Plan,
   Topology,
 } from "../../mesh/index.ts";
 import { type Clock, WorkQueue } from "../../runtime/index.ts";
 import type { Logger } from "../../telemetry/index.ts";
-import type { DeviceStatus, PeerConfig, PublicKey } from "../../wireguard/index.ts";
+import type { DeviceStatus, PublicKey } from "../../wireguard/index.ts";
 import type { AgentMetrics } from "../status/metrics.ts";
 import { LearnedEndpoints } from "./learned-endpoints.ts";
 import { PlannedTunnels } from "./planned-tunnels.ts";
@@ -44,15 +44,6 @@ const PACES = {
 
 /** A hung wireguard-go must not stall the path checks or the status, which is how one finds out about it. */
 const READ_TIMEOUT_MS = 2_000;
-
-/** One peer that was planned again without the rest of the device. */
-export interface TunnelPatch {
-  readonly peer: PeerConfig;
-  /** Undefined for a Peer. */
-  readonly choice?: EndpointChoice | undefined;
-  readonly isInboundOnly: boolean;
-  readonly hasMoved: boolean;
-}
 
 export interface TunnelMonitorDependencies {
   readonly host: Pick<HostDriver, "readDevice">;
@@ -170,8 +161,8 @@ export class TunnelMonitor {
   }
 
   /** Like `track` for a few peers. It polls only if one of them needs it. */
-  patch({ publishedEndpoints }: Topology, tunnels: readonly TunnelPatch[]): void {
-    this.#learned.recordReports(publishedEndpoints, this.#unixSeconds);
+  patch({ plan, tunnels }: PathChange): void {
+    this.#learned.recordReports(plan.topology.publishedEndpoints, this.#unixSeconds);
     for (const { peer, choice, isInboundOnly, hasMoved } of tunnels) {
       const now = this.#deps.clock.elapsed();
       const { needsContact, needsPoll } = this.#planned.patch(peer, isInboundOnly, choice, now);

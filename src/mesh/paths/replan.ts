@@ -14,7 +14,7 @@ import type { EndpointProgress, PlanInput } from "../options.ts";
 import { type MemberPlan, planMember } from "../plan/clone.ts";
 import type { Plan } from "../plan/plan.ts";
 import { mapInSteps, type Steps } from "../steps.ts";
-import { findDependencies } from "./dependencies.ts";
+import { type Dependencies, findDependencies } from "./dependencies.ts";
 import { replaceEndpoints, type Tunnels } from "./endpoints.ts";
 import { type Digest, type Fingerprint, fingerprintOf, Lookups, nodeText, peerText } from "./fingerprint.ts";
 import { type ObjectChange, type ObjectContext, readNodeChange, readPeerChange } from "./object-changes.ts";
@@ -41,6 +41,7 @@ interface PlanBasis extends ObjectContext {
   readonly lookups: Lookups;
   /** The addresses in routed ranges that the device sent to. */
   readonly deviceEndpoints: readonly Address[];
+  /** When a changed object first updated the plan, in Unix seconds. */
   readonly firstUpdatedAt?: number;
 }
 
@@ -79,8 +80,7 @@ export function* replan(
   };
   const dependencies = yield* findDependencies(plan, facts, recorded);
   yield;
-  const deviceEndpoints =
-    own.deviceEndpoints?.filter((address) => dependencies.isInRoutedRange(address)) ?? [];
+  const deviceEndpoints = routedEndpoints(recorded, dependencies);
   const host = { ...own, learned: [], endpointProgress: undefined, deviceEndpoints: [] };
   const kept = { ...recorded, nodes: [], peers: [], liveness: undefined, own: host };
   return {
@@ -137,10 +137,13 @@ function* isUnchanged(basis: PlanBasis, input: PlanInput, fingerprint: Fingerpri
   if (Math.abs(input.now - firstUpdatedAt) >= MAX_AGE_SECONDS) return false;
   if (!isSame(basis.fingerprint, fingerprint)) return false;
   yield;
-  const deviceEndpoints =
-    input.own.deviceEndpoints?.filter((address) => dependencies.isInRoutedRange(address)) ?? [];
+  const deviceEndpoints = routedEndpoints(input, dependencies);
   yield;
   return isSame(basis.deviceEndpoints, deviceEndpoints) && basis.lookups.areUnchanged(input);
+}
+
+function routedEndpoints({ own }: PlanInput, dependencies: Dependencies): Address[] {
+  return own.deviceEndpoints?.filter((address) => dependencies.isInRoutedRange(address)) ?? [];
 }
 
 /** Times matter to the planner only through the predicates that this compares. */

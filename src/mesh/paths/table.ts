@@ -9,7 +9,7 @@
 import { interfaceAddress } from "../../ip/index.ts";
 import { diffDevice, type PeerConfig, type PublicKey, sameEndpoint } from "../../wireguard/index.ts";
 import { addressKey, diffHost, isEmptyChange, toDeviceStatus } from "../changes/diff.ts";
-import type { HostChanges } from "../host-changes.ts";
+import { type HostChanges, NO_CHANGES } from "../host-changes.ts";
 import type { LinkState, Route } from "../host-state.ts";
 import { meshAddresses } from "../plan/gateway.ts";
 import { isSegment } from "../plan/ownership.ts";
@@ -54,8 +54,6 @@ export interface ReplacedTunnel {
   /** Whether the configured endpoint changed. */
   readonly hasMoved: boolean;
 }
-
-const NO_CHANGES: HostChanges = { setRoutes: [], removeRoutes: [], addRules: [], removeRules: [] };
 
 export function pathOf(plan: Plan, owner: PathOwner): PathRecord {
   const keys = isSegment(owner) ? owner.ends.map(({ node }) => node.publicKey) : [owner.facts.publicKey];
