@@ -19,7 +19,7 @@ import {
 } from "../fixtures.test-kit.ts";
 import { MAIN_TABLE } from "../names.ts";
 import { planPeer } from "./external-peer.ts";
-import { allowedIPs, plan, problems, routes, set, unreachable } from "./plan.test-kit.ts";
+import { allowedIPs, drops, plan, problems, routes, set, unreachable } from "./plan.test-kit.ts";
 import type { Plan } from "./plan.ts";
 
 const office = (...allowedIPs: string[]) => [
@@ -191,6 +191,23 @@ test("a pod CIDR gives way to the endpoint of an older node only", () => {
   const onInternalIP = withC1(2023, "10.244.3.0/24", "10.0.2.1:1");
   assert.equal(lookUp(onInternalIP, "10.0.2.1"), "10.4.0.2");
   assert.deepEqual(problems(onInternalIP), ["Node c1: duplicate-prefix"]);
+});
+
+test("an older node's endpoint inside this node's pod CIDR does not cut off its pods", () => {
+  const all = twoLocations({ b1: { endpoint: "10.244.0.200:51820" } }).map((each) => {
+    const creationTimestamp = `${each.metadata.name === "b1" ? 2020 : 2023}-01-01T00:00:00Z`;
+    return { ...each, metadata: { ...each.metadata, creationTimestamp } };
+  });
+  const planned = plan("a1", {
+    nodes: all,
+    own: { connected: ["10.0.1.0/24", "10.244.0.0/24"].map(prefix) },
+  });
+  // A longer prefix would win against the route of the pod bridge, whatever its metric.
+  assert.deepEqual(
+    unreachable(planned).filter((text) => text.startsWith("10.244.0.")),
+    ["10.244.0.0/24"],
+  );
+  assert.equal(drops(planned, "host", "10.244.0.9", undefined), false);
 });
 
 test("a Peer's file routes no leader's endpoint through another leader", () => {

@@ -69,7 +69,8 @@ export function splitUnreachable(
 ): readonly Route[] {
   const holesByText = new Map<string, readonly Hole[]>();
   for (const node of nodes) {
-    for (const prefix of node.podCIDRs) {
+    // The parts of this node's pod CIDR would be longer than the route of its bridge, and cut off its pods.
+    for (const prefix of node.podCIDRs.filter((pods) => !underlay.overlapsLocal(pods))) {
       const holes = underlay.holesInPods(prefix, node);
       if (holes.length > 0 && holes.length <= MAX_PARTS_PER_RANGE) holesByText.set(prefix.text, holes);
     }
