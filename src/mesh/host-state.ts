@@ -134,8 +134,8 @@ export type SetName = (typeof SET_NAMES)[number];
 export const ADD_ON_SET_NAMES = ["via_mesh", "overlay_direct", "leader_gateways"] as const;
 
 /**
- * The sets of the barrier, which checks the way of every packet to a mesh address. Only a table that the agent writes
- * before its first plan lacks them.
+ * The sets of the barrier, which checks the way of every packet to a mesh address. Only the table of an older agent
+ * lacks them.
  *
  * - `gateway_hops`: the next hops through which `remote_internal` may be reached, besides our own links.
  * - `neighbour_pods`: the pods of this location's other nodes, which may be reached only through `neighbour_hops`.

@@ -61,7 +61,8 @@ export function barrierChains(
       ),
       astray(to("absent_internal"), "no way through the mesh"),
       astray(`${to("neighbour_pods")} ${notVia("neighbour_hops")}`, "not to a neighbour"),
-      // On a route without a gateway, the next hop is the destination. That also holds for `default dev ppp0`.
+      // The route to a pod has no gateway, so its next hop is the pod itself. A default route without a gateway
+      // looks the same, so the link must be Ethernet, unlike `ppp0`, and must not be the private one.
       rule(
         `${to("own_pods")} ${via("own_pods")} meta oiftype ether ${links.private ? `oifname != "${links.private}" ` : ""}accept`,
         "to a pod",
@@ -71,7 +72,7 @@ export function barrierChains(
   ];
   const drop = rule("counter drop", "never in clear to other locations");
   const exceptions = [
-    // A standby's tunnel may end at a mesh address on the same link.
+    // A standby's tunnel may end at a mesh address on the same link, which it must find by neighbour discovery.
     ...(families.includes(6) ? [allow("icmpv6 type 133-137 ip6 hoplimit 255", "neighbour-discovery")] : []),
     ...perFamily(({ via }) =>
       (firewall.allowsNoNextHop && onPrivateLink ? (["remote_internal", "neighbour_pods"] as const) : []).map(
@@ -82,7 +83,8 @@ export function barrierChains(
     drop,
   ];
   const hostExceptions = [
-    // A type up to 4 and three zero bytes (white paper, section 5.4). A VXLAN header has the same zeros.
+    // A WireGuard message starts with a type from 1 to 4 and three zero bytes (white paper, section 5.4). The type
+    // must be checked too, because a VXLAN header has the same zeros.
     allow("meta l4proto udp @th,64,8 1-4 @th,72,24 0", "wireguard"),
     ...perFamily(({ to }) => [
       allow(to("host_direct"), "host_direct"),

@@ -51,7 +51,9 @@ export interface AddressEntry {
   readonly kind: Kind;
   /** The route that we install for it in the main table. */
   readonly route: "unicast" | "unreachable" | "none";
+  /** For the packets of pods and of other machines. */
   readonly forwarded: Verdict;
+  /** For the host's own packets. */
   readonly host: Verdict;
 }
 
@@ -117,6 +119,7 @@ export class AddressTable {
   }
 }
 
+/** A later entry replaces an earlier one with the same prefix. */
 export function* planAddresses(input: AddressTableInput): Steps<AddressTable> {
   const table = new AddressTable();
   table.set(fallbackEntries(input));
@@ -132,12 +135,13 @@ export function* planAddresses(input: AddressTableInput): Steps<AddressTable> {
 function fallbackEntries({ facts, options, fallbacks }: AddressTableInput): AddressEntry[] {
   const podCIDRs = new Set(facts.nodes.flatMap((node) => node.podCIDRs.map(({ text }) => text)));
   return fallbacks.map(({ destination, metric }) => {
+    // The block list has the pod CIDRs of deleted Nodes.
     const isDeleted = metric === BLOCKED_METRIC;
     const isPods = isDeleted || (podCIDRs.has(destination.text) && isPlausiblePodCIDR(destination));
     // Another CNI may give a deleted Node's range to a new one. Its route then overrides our fallback.
     const verdict = isDeleted && !options.local ? "other-cni" : "mesh";
     const entry = entryFor(destination, isPods ? "pods" : "network", "unreachable", verdict);
-    // A network that has a route gets another entry below.
+    // A network is blocked unless it has a route too, in which case `routedEntries` replaces this entry.
     return isPods || destination.text === options.subnet.text ? entry : { ...entry, forwarded: "blocked" };
   });
 }

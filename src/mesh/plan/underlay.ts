@@ -1,8 +1,8 @@
 /**
  * The destinations that this host must reach outside the mesh: tunnel endpoints, the API server, its default
- * gateway and its local networks. A mesh route over one of them would send WireGuard's packets into a tunnel, or stop the agent
- * from learning that the bad prefix was removed. Followers protect their leader's tunnel endpoints too, so
- * that they do not send it traffic that it refuses to route.
+ * gateway and its local networks. A mesh route over one of them would send WireGuard's packets into a tunnel, or
+ * stop the agent from learning that the bad prefix was removed. Followers protect their leader's tunnel endpoints
+ * too, so that they do not send it traffic that it refuses to route.
  */
 import {
   type Address,
@@ -190,7 +190,10 @@ export class Underlay {
     return [...this.#links, ...this.#servers];
   }
 
-  /** Empty if they are too many to route the range around them. It then keeps its route, since a CNI's may be longer. */
+  /**
+   * This location's prefixes that a route for the range would capture. Empty if they are too many to route the range
+   * around them. The range then keeps its one route, because the CNI may have longer routes to them.
+   */
   #servedIn(range: Prefix): Hole[] {
     const hasLongerRoute = (prefix: Prefix) =>
       this.#knownNetworks.some((network) => network.length > range.length && containsPrefix(network, prefix));

@@ -18,7 +18,7 @@ export interface Vicinity {
    * that has no agent yet, which the CNI already reaches in add-on mode.
    */
   isRemote(node: NodeFacts): boolean;
-  /** The usable internal IPs of those nodes. */
+  /** The usable internal IPs of the nodes in this host's neighbourhood. */
   readonly nearIPs: readonly Prefix[];
   /** The addresses at which nodes are reached outside the mesh, keyed by address text. */
   readonly endpointAddresses: ReadonlyMap<string, Prefix>;
