@@ -21,6 +21,24 @@ export function createPrefixIndex<Value>(entries: Iterable<PrefixEntry<Value>>):
   return new SortedPrefixIndex(entries);
 }
 
+/** An index of prefixes that have no values. */
+export function indexPrefixes(prefixes: readonly Prefix[]): PrefixIndex<true> {
+  return createPrefixIndex(prefixes.map((prefix) => [prefix, true]));
+}
+
+/** An index of the values by their `prefix` field. */
+export function indexByPrefix<Value extends { readonly prefix: Prefix }>(
+  values: readonly Value[],
+): PrefixIndex<Value> {
+  return createPrefixIndex(values.map((value) => [value.prefix, value]));
+}
+
+/** Returns a function that tells whether one of the prefixes contains its argument. */
+export function coveredBy(prefixes: readonly Prefix[]): (prefix: Prefix) => boolean {
+  const index = indexPrefixes(prefixes);
+  return (prefix) => index.covering(prefix).length > 0;
+}
+
 /** One distinct prefix. Prefixes are either nested or disjoint, so they form a forest. */
 interface TreeNode<Value> {
   readonly prefix: Prefix;

@@ -29,6 +29,11 @@ export function uniquePrefixes(prefixes: Iterable<Prefix>): Prefix[] {
   return [...prefixes].filter(({ text }) => seen.size < seen.add(text).size);
 }
 
+/** The canonical texts of prefixes or addresses, for exact lookups. */
+export function textsOf(values: readonly { readonly text: string }[]): Set<string> {
+  return new Set(values.map(({ text }) => text));
+}
+
 /** Joins the last two prefixes while they are the two halves of one network. */
 function joinSiblings(sorted: Prefix[]): void {
   for (;;) {

@@ -51,6 +51,11 @@ export function hostPrefix(address: Address): Prefix {
   return makePrefix(address, familyBits(address.family));
 }
 
+/** Whether the prefix is a single address. */
+export function isHostPrefix({ family, length }: Prefix): boolean {
+  return length === familyBits(family);
+}
+
 export function networkOf({ address, length, text }: InterfaceAddress): Prefix {
   const base = withoutHostBits(address, length);
   return { family: address.family, base, length, text: base === address ? text : `${base.text}/${length}` };

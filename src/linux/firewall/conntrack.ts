@@ -3,13 +3,7 @@
  * of a flow only, and every further packet renews the entry, so a client that keeps its port would never get a reply.
  * The numbers are from linux/netfilter/nfnetlink_conntrack.h and nf_conntrack_common.h.
  */
-import {
-  type Address,
-  addressFromBytes,
-  createPrefixIndex,
-  hostPrefix,
-  type Prefix,
-} from "../../ip/index.ts";
+import { addressFromBytes, coveredBy, hostPrefix, type Prefix } from "../../ip/index.ts";
 import type { Firewall } from "../../mesh/index.ts";
 import {
   ByteWriter,
@@ -45,9 +39,9 @@ const GENERIC_HEADER = 4;
  */
 export function deleteUnmasqueradedFlows({ sets }: Firewall, addon?: NetlinkAddon): void {
   if (sets.masquerade_from.length + sets.location_ips.length === 0) return;
-  const isMasqueraded = matcher(sets.masquerade_from);
-  const keepsSource = matcher(sets.keep_source);
-  const isLocationIP = matcher(sets.location_ips);
+  const isMasqueraded = coveredBy(sets.masquerade_from);
+  const keepsSource = coveredBy(sets.keep_source);
+  const isLocationIP = coveredBy(sets.location_ips);
   const select = ({ payload }: NetlinkMessage) => {
     const entry = readAttributes(payload.subarray(GENERIC_HEADER));
     // The status is big-endian. Older kernels ignore the filter in the request.
@@ -71,14 +65,11 @@ export function deleteUnmasqueradedFlows({ sets }: Firewall, addon?: NetlinkAddo
   }
 }
 
-function sourceOf(tuple: Uint8Array | undefined): Address | undefined {
+/** The source address of a tuple, as a host prefix. */
+function sourceOf(tuple: Uint8Array | undefined): Prefix | undefined {
   const ip = tuple && readAttributes(tuple).get(CTA_TUPLE_IP);
   const addresses = ip && readAttributes(ip);
   const bytes = addresses?.get(CTA_IP_V4_SRC) ?? addresses?.get(CTA_IP_V6_SRC);
-  return bytes && addressFromBytes(bytes);
-}
-
-function matcher(prefixes: readonly Prefix[]): (address: Address) => boolean {
-  const index = createPrefixIndex(prefixes.map((prefix) => [prefix, true] as const));
-  return (address) => index.covering(hostPrefix(address)).length > 0;
+  const address = bytes && addressFromBytes(bytes);
+  return address && hostPrefix(address);
 }

@@ -2,7 +2,7 @@
 import {
   type Address,
   addressToBytes,
-  createPrefixIndex,
+  coveredBy,
   type Family,
   familyBits,
   hostPrefix,
@@ -129,8 +129,8 @@ export class PathMtus {
     if (changed !== "all" && changed.length === 0) return [];
     const addresses = [...this.#entries.values()].map(({ address }) => address);
     if (changed === "all") return addresses;
-    const index = createPrefixIndex(changed.map((prefix) => [prefix, true] as const));
-    return addresses.filter((address) => index.covering(hostPrefix(address)).length > 0);
+    const isChanged = coveredBy(changed);
+    return addresses.filter((address) => isChanged(hostPrefix(address)));
   }
 
   /** Returns whether a result changed. */

@@ -8,10 +8,12 @@
 import {
   comparePrefixes,
   createPrefixIndex,
+  indexPrefixes,
   isCatchAll,
   mergePrefixes,
   type Prefix,
   subtractPrefixes,
+  textsOf,
   uniquePrefixes,
 } from "../../ip/index.ts";
 import type { NodeFacts } from "../facts/node.ts";
@@ -72,9 +74,9 @@ export function updateBlockList(previous: BlockList, update: BlockListUpdate): B
   const peerPrefixes = facts.peers.flatMap((peer) => peer.allowedIPs).filter(isClaim);
   const claims = [...locationIPs, ...peerPrefixes];
 
-  const known = new Set(previous.networks.map(({ text }) => text));
+  const known = textsOf(previous.networks);
   const isNew = ({ text }: Prefix) => !known.has(text);
-  const unrouted = new Set(refused.map(({ text }) => text));
+  const unrouted = textsOf(refused);
   const newClaims = claims.filter((claim) => isNew(claim) && !unrouted.has(claim.text));
   const pending = requests?.filter(({ text }) => !previous.handled.includes(text)) ?? [];
   const inUse = mergePrefixes(podCIDRs.filter(isPlausiblePodCIDR));
@@ -84,7 +86,7 @@ export function updateBlockList(previous: BlockList, update: BlockListUpdate): B
     [...inUse, ...locationIPs.filter(isNew)],
   );
   const candidates = [...without(previous.ranges, newClaims), ...gone];
-  const inside = createPrefixIndex(claims.map((claim) => [claim, claim] as const));
+  const inside = indexPrefixes(claims);
   const all = merged(
     without(candidates, [
       ...assigned,
@@ -95,7 +97,7 @@ export function updateBlockList(previous: BlockList, update: BlockListUpdate): B
   const ranges = newest(all);
 
   const podRanges = [...inUse, ...ranges.map(({ range }) => range)];
-  const pods = createPrefixIndex(podRanges.map((range) => [range, true] as const));
+  const pods = indexPrefixes(podRanges);
   const overlapping = peerPrefixes.filter(
     (prefix) => pods.within(prefix).length + pods.covering(prefix).length > 0,
   );
@@ -124,7 +126,7 @@ function without(ranges: readonly BlockedRange[], holes: readonly Prefix[]): Blo
 
 /** Returns a function that cuts the holes out of a prefix, in time that does not grow with the other holes. */
 export function subtracter(holes: readonly Prefix[]): (prefix: Prefix) => Prefix[] {
-  const index = createPrefixIndex(holes.map((hole) => [hole, hole] as const));
+  const index = indexPrefixes(holes);
   return (prefix) =>
     subtractPrefixes(
       prefix,

@@ -1,7 +1,8 @@
 /** Decides how the allowed-location-ips of other locations fail closed. */
 import {
   containsPrefix,
-  createPrefixIndex,
+  coveredBy,
+  indexPrefixes,
   isCatchAll,
   type Prefix,
   uniquePrefixes,
@@ -72,17 +73,17 @@ export function blockedLocationIPs(input: LocationIPsInput): BlockedLocationIPs 
   );
 
   const hasRoute = new Set(routes.map(({ destination }) => destination.text));
-  const isWanted = indexOf(wanted);
+  const isWanted = coveredBy(wanted);
   const routed = routedClaims
     .filter(({ kind, prefix }) => kind === "allowed-location-ip" && hasRoute.has(prefix.text))
     .map(({ prefix }) => prefix)
-    .filter((prefix) => isWanted.covering(prefix).length > 0 && underlay.conflictWith(prefix) === undefined);
+    .filter((prefix) => isWanted(prefix) && underlay.conflictWith(prefix) === undefined);
   const unserved = wanted.filter(({ text }) => !winning.has(text));
   if (unserved.length === 0) return { ...NONE, routed };
 
   // A stale node's annotation must not take addresses away from a pod CIDR or a Peer.
   const podCIDRs = [options.subnet, ...facts.nodes.flatMap((node) => node.podCIDRs)];
-  const taken = indexOf([
+  const isTaken = coveredBy([
     ...podCIDRs,
     ...claims.flatMap(({ kind, prefix }) =>
       kind === "allowed IP" && prefix.length > 0 && !underlay.isRoutedNetwork(prefix) ? [prefix] : [],
@@ -90,7 +91,7 @@ export function blockedLocationIPs(input: LocationIPsInput): BlockedLocationIPs 
     ...options.serviceCIDRs,
   ]);
   const isConnected = (prefix: Prefix) => underlay.local.some((own) => containsPrefix(own, prefix));
-  const needed = indexOf(
+  const needed = indexPrefixes(
     [
       ...underlayEndpoints(facts, topology),
       // A stale node has to reach the API server in order to return, and either end may be a node's address.
@@ -102,7 +103,7 @@ export function blockedLocationIPs(input: LocationIPsInput): BlockedLocationIPs 
     ].filter((prefix) => !isConnected(prefix)),
   );
   const free = unserved
-    .filter((prefix) => taken.covering(prefix).length === 0 && !underlay.isRoutedNetwork(prefix))
+    .filter((prefix) => !isTaken(prefix) && !underlay.isRoutedNetwork(prefix))
     .map((prefix) => ({
       prefix,
       holes: [
@@ -118,8 +119,4 @@ export function blockedLocationIPs(input: LocationIPsInput): BlockedLocationIPs 
     guarded: withHoles.map(({ prefix }) => prefix),
     parts: [...splitRanges(withHoles, others).values()].flat(),
   };
-}
-
-function indexOf(prefixes: readonly Prefix[]) {
-  return createPrefixIndex(prefixes.map((prefix) => [prefix, true] as const));
 }

@@ -1,5 +1,12 @@
 /** Completes a stored block list from the kernel, where the previous agent may have left more. */
-import { createPrefixIndex, familyBits, hostPrefix, mergePrefixes, type Prefix } from "../../ip/index.ts";
+import {
+  coveredBy,
+  hostPrefix,
+  indexPrefixes,
+  isHostPrefix,
+  mergePrefixes,
+  type Prefix,
+} from "../../ip/index.ts";
 import type { HostState } from "../host-state.ts";
 import { BLOCKED_METRIC, MAIN_TABLE } from "../names.ts";
 import { type BlockList, isPlausiblePodCIDR } from "./list.ts";
@@ -28,12 +35,12 @@ function podCIDRFilter(
   stored: BlockList,
   { mesh, routes, firewall }: HostState,
 ): (prefix: Prefix) => boolean {
-  const hosts = indexOf([
+  const hosts = indexPrefixes([
     ...(mesh?.addresses ?? []).map(({ address }) => hostPrefix(address)),
     ...routes
       .filter(({ kind, table }) => kind === "unicast" && table === MAIN_TABLE)
       .map(({ destination }) => destination)
-      .filter(({ length, family }) => length === familyBits(family)),
+      .filter(isHostPrefix),
   ]);
   const isNetwork = coveredBy(stored.networks);
   const isPeer = coveredBy(
@@ -48,13 +55,4 @@ function podCIDRFilter(
     !isNetwork(prefix) &&
     isListed(prefix) &&
     !isPeer(prefix);
-}
-
-function indexOf(prefixes: readonly Prefix[]) {
-  return createPrefixIndex(prefixes.map((prefix) => [prefix, true] as const));
-}
-
-function coveredBy(prefixes: readonly Prefix[]): (prefix: Prefix) => boolean {
-  const index = indexOf(prefixes);
-  return (prefix) => index.covering(prefix).length > 0;
 }

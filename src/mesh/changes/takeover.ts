@@ -6,10 +6,11 @@ import {
   type Address,
   addressAt,
   containsAddress,
-  familyBits,
   hostPrefix,
   type InterfaceAddress,
+  isHostPrefix,
   type Prefix,
+  textsOf,
 } from "../../ip/index.ts";
 import { type NodeFacts, nodeFacts } from "../facts/node.ts";
 import { peerFacts } from "../facts/peer.ts";
@@ -160,7 +161,7 @@ function hasKiloShape(route: StaticRoute, options: TakeoverOptions): boolean {
   const { destination, link, gateway, source, onlink } = route;
   // The host's own default route is often static and onlink, and removing it would cut the host off.
   if (destination.length === 0 || onlink !== (gateway !== undefined)) return false;
-  if (isPolicyRoute(route)) return onlink && isHost(destination) && TUNNELS.includes(link);
+  if (isPolicyRoute(route)) return onlink && isHostPrefix(destination) && TUNNELS.includes(link);
   if (route.table !== MAIN_TABLE) return false;
   if (link === options.interface)
     return gateway === undefined || containsAddress(options.mesh.subnet, gateway);
@@ -180,7 +181,7 @@ function provesKilo(route: StaticRoute, options: TakeoverOptions): boolean {
 
 /** Kilo's rules lead to one internal IP, from either the local pods or the WireGuard link. */
 function hasKiloRuleShape({ table, from, to, inputLink }: UnmarkedRule, options: TakeoverOptions): boolean {
-  if (table !== POLICY_TABLE || to === undefined || !isHost(to)) return false;
+  if (table !== POLICY_TABLE || to === undefined || !isHostPrefix(to)) return false;
   return from === undefined ? inputLink === options.interface : inputLink === undefined;
 }
 
@@ -198,7 +199,7 @@ function judge(route: StaticRoute, known: KnownAddresses, options: TakeoverOptio
   const isThroughNode = known.gateways.has(via);
   if (!isRouted || !isThroughNode) return isRouted || isThroughNode ? "uncertain" : "foreign";
   // Without the Nodes, a remote pod CIDR looks like a local one, which someone else routes in this mode.
-  const mayBeLocal = known.unrouted === undefined && !options.mesh.local && !isHost(destination);
+  const mayBeLocal = known.unrouted === undefined && !options.mesh.local && !isHostPrefix(destination);
   return mayBeLocal && link !== FLANNEL_LINK ? "uncertain" : "kilo";
 }
 
@@ -228,7 +229,7 @@ function knownAddresses(
   const isNear = (node: NodeFacts) =>
     node === own || (mesh.granularity !== "full" && node.location === own?.location && node.hosts.length > 0);
   const podCIDRs = nodes.flatMap((node) => node.podCIDRs);
-  const ownPodCIDRs = own?.podCIDRs ?? natDestinations.filter((prefix) => !isHost(prefix));
+  const ownPodCIDRs = own?.podCIDRs ?? natDestinations.filter((prefix) => !isHostPrefix(prefix));
   const gateways = [
     ...nodes.map((node) => node.cniCompatibilityIP),
     // Under flannel the gateway is the network address of a pod CIDR. An internal IP is its own base.
@@ -247,7 +248,7 @@ function knownAddresses(
   const toLeader = proofs.filter(({ destination }) => isTunnelAddress(destination, options));
   const announced = nodes.flatMap((node) => node.endpoints);
   return {
-    destinations: texts([
+    destinations: textsOf([
       ...meshed.flatMap((node) => [...node.podCIDRs, ...node.hosts, ...node.allowedLocationIPs]),
       ...(objects?.peers ?? []).flatMap((peer) => peerFacts(peer).facts.allowedIPs),
       ...allowedIPs,
@@ -259,8 +260,8 @@ function knownAddresses(
       ...endpoints,
       ...announced.map((each) => ("address" in each ? each.address : undefined)),
     ]),
-    unrouted: own && texts(unrouted),
-    flannelRoutes: texts(
+    unrouted: own && textsOf(unrouted),
+    flannelRoutes: textsOf(
       mesh.compatibility === "flannel" ? podCIDRs.filter(({ family }) => family === 4) : [],
     ),
     // With `--local=false` Kilo assigns none, and Calico may assign the same one.
@@ -268,12 +269,8 @@ function knownAddresses(
   };
 }
 
-function texts(prefixes: readonly Prefix[]): Set<string> {
-  return new Set(prefixes.map(({ text }) => text));
-}
-
 function hostTexts(addresses: readonly (Address | undefined)[]): Set<string> {
-  return texts(addresses.flatMap((address) => (address === undefined ? [] : hostPrefix(address))));
+  return textsOf(addresses.flatMap((address) => (address === undefined ? [] : hostPrefix(address))));
 }
 
 function isPolicyRoute({ table }: StaticRoute): boolean {
@@ -281,9 +278,5 @@ function isPolicyRoute({ table }: StaticRoute): boolean {
 }
 
 function isTunnelAddress(prefix: Prefix, { mesh }: TakeoverOptions): boolean {
-  return isHost(prefix) && containsAddress(mesh.subnet, prefix.base);
-}
-
-function isHost({ family, length }: Prefix): boolean {
-  return length === familyBits(family);
+  return isHostPrefix(prefix) && containsAddress(mesh.subnet, prefix.base);
 }

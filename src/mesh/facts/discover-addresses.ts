@@ -7,6 +7,7 @@ import {
   isLocal,
   isPublic,
   type Prefix,
+  textsOf,
 } from "../../ip/index.ts";
 
 export interface DiscoveryLink {
@@ -158,7 +159,7 @@ function choose(
 }
 
 function internalIPsOnForeignLinks({ links, defaultRoute, nodeInternalIPs = [] }: DiscoveryFacts) {
-  const texts = new Set(nodeInternalIPs.filter((address) => !isLocal(address)).map(({ text }) => text));
+  const texts = textsOf(nodeInternalIPs.filter((address) => !isLocal(address)));
   return links
     .filter((link) => link.up && !isOwnLink(link, defaultRoute?.link) && !POD_NETWORK_NAMES.test(link.name))
     .flatMap(({ name, kind, loopback, addresses }) => {

@@ -9,13 +9,14 @@
  */
 
 import {
-  createPrefixIndex,
-  familyBits,
   hostPrefix,
+  indexByPrefix,
+  isHostPrefix,
   mergePrefixes,
   type Prefix,
   type PrefixIndex,
   subtractPrefixes,
+  textsOf,
 } from "../../ip/index.ts";
 import { isPlausiblePodCIDR } from "../blocked/list.ts";
 import type { MeshFacts } from "../facts/mesh.ts";
@@ -91,7 +92,7 @@ export class AddressTable {
   *select(matches: Matcher): Steps<Prefix[]> {
     const parts: Prefix[] = [];
     yield* mapInSteps([...this.#entries.values()].filter(matches), (entry) => {
-      if (isSingleAddress(entry.prefix)) parts.push(entry.prefix);
+      if (isHostPrefix(entry.prefix)) parts.push(entry.prefix);
       else for (const part of this.withoutOthers(entry.prefix, matches)) parts.push(part);
     });
     yield;
@@ -114,7 +115,7 @@ export class AddressTable {
   }
 
   get #sorted(): PrefixIndex<AddressEntry> {
-    this.#index ??= createPrefixIndex([...this.#entries.values()].map((entry) => [entry.prefix, entry]));
+    this.#index ??= indexByPrefix([...this.#entries.values()]);
     return this.#index;
   }
 }
@@ -133,7 +134,7 @@ export function* planAddresses(input: AddressTableInput): Steps<AddressTable> {
 }
 
 function fallbackEntries({ facts, options, fallbacks }: AddressTableInput): AddressEntry[] {
-  const podCIDRs = new Set(facts.nodes.flatMap((node) => node.podCIDRs.map(({ text }) => text)));
+  const podCIDRs = textsOf(facts.nodes.flatMap((node) => node.podCIDRs));
   return fallbacks.map(({ destination, metric }) => {
     // The block list has the pod CIDRs of deleted Nodes.
     const isDeleted = metric === BLOCKED_METRIC;
@@ -180,7 +181,7 @@ function cniEntries({ facts, vicinity, options, underlay }: AddressTableInput): 
 function kindOf({ kind, prefix, holder }: Claim): Kind {
   if (kind === "internal IP") return "node";
   const isPodCIDR = kind === "pod CIDR" || (!isSegment(holder) && holder.facts.isFromClusterMesh);
-  return isSingleAddress(prefix) || (isPodCIDR && isPlausiblePodCIDR(prefix)) ? "pods" : "network";
+  return isHostPrefix(prefix) || (isPodCIDR && isPlausiblePodCIDR(prefix)) ? "pods" : "network";
 }
 
 /**
@@ -203,9 +204,7 @@ function coveredNodeEntries({ facts }: AddressTableInput, table: AddressTable): 
   return internalPrefixes(facts.nodes).flatMap((prefix) => {
     const cover = table.lookup(prefix);
     if (cover?.host !== "mesh" || cover.kind === "node") return [];
-    return cover.kind === "network" || isSingleAddress(cover.prefix)
-      ? { ...cover, prefix, kind: "node" }
-      : [];
+    return cover.kind === "network" || isHostPrefix(cover.prefix) ? { ...cover, prefix, kind: "node" } : [];
   });
 }
 
@@ -274,9 +273,7 @@ function absentInternalIPs(input: AddressTableInput): Prefix[] {
   );
   const ready = new Set(reachable.flatMap(({ members }) => members.map(({ name }) => name)));
   const absent = facts.nodes.filter((node) => !ready.has(node.name) && !vicinity.isNear(node));
-  const endpoints = new Set(
-    absent.length === 0 ? [] : underlayEndpoints(facts, topology).map(({ text }) => text),
-  );
+  const endpoints = textsOf(absent.length === 0 ? [] : underlayEndpoints(facts, topology));
   return [
     // On a local network the address may belong to another machine, such as the router.
     ...internalPrefixes(absent).filter(({ text, base }) => !endpoints.has(text) && !underlay.isOnLink(base)),
@@ -292,8 +289,4 @@ function entryFor(prefix: Prefix, kind: Kind, route: AddressEntry["route"], verd
 
 function exempt(prefix: Prefix, exception: AddressException): AddressEntry {
   return entryFor(prefix, "network", "none", exception);
-}
-
-function isSingleAddress({ family, length }: Prefix): boolean {
-  return length === familyBits(family);
 }

@@ -14,9 +14,10 @@
 import {
   comparePrefixes,
   containsPrefix,
-  createPrefixIndex,
+  coveredBy,
   halvesOf,
   hostPrefix,
+  indexPrefixes,
   isCatchAll,
   isLocal,
   makePrefix,
@@ -24,6 +25,7 @@ import {
   overlaps,
   type Prefix,
   subtractPrefixes,
+  textsOf,
   uniquePrefixes,
 } from "../../ip/index.ts";
 import type { NodeFacts } from "../facts/node.ts";
@@ -145,13 +147,13 @@ class MeshDestinations {
       own.links?.filter(({ kind = "" }) => VPN_KINDS.includes(kind)).map(({ name }) => name),
     );
     const planned = textsOf(this.#prefixes);
-    const pods = indexOf([topology.subnet, ...nodes.flatMap(({ podCIDRs }) => podCIDRs)]);
-    const ours = indexOf(this.#prefixes);
+    const isInPods = coveredBy([topology.subnet, ...nodes.flatMap(({ podCIDRs }) => podCIDRs)]);
+    const isInOurs = coveredBy(this.#prefixes);
     this.#others = [
       ...mainRoutes(foreign).map(({ destination }) => destination),
       // A bypass could take a network of another table only by a wider route of ours.
-      ...(own.routed ?? []).filter((prefix) => !planned.has(prefix.text) && ours.covering(prefix).length > 0),
-    ].filter((prefix) => !planned.has(prefix.text) && pods.covering(prefix).length === 0);
+      ...(own.routed ?? []).filter((prefix) => !planned.has(prefix.text) && isInOurs(prefix)),
+    ].filter((prefix) => !planned.has(prefix.text) && !isInPods(prefix));
   }
 
   divertedBy(rule: ForeignRule): Diversion | undefined {
@@ -269,7 +271,7 @@ function hostAddresses({ own, topology: { ownNode } }: BypassInput): Prefix[] {
  * could not tell the two apart.
  */
 function cover(prefixes: readonly Prefix[], obstacles: readonly Prefix[]): Span[] {
-  const index = indexOf(obstacles);
+  const index = indexPrefixes(obstacles);
   const inside = (prefix: Prefix) => index.within(prefix).map(([obstacle]) => obstacle);
   const pieces = prefixes
     .flatMap((whole) =>
@@ -293,12 +295,4 @@ function cover(prefixes: readonly Prefix[], obstacles: readonly Prefix[]): Span[
     );
   };
   return join(pieces);
-}
-
-function indexOf(prefixes: readonly Prefix[]) {
-  return createPrefixIndex(prefixes.map((prefix) => [prefix, true] as const));
-}
-
-function textsOf(prefixes: readonly Prefix[]): ReadonlySet<string> {
-  return new Set(prefixes.map(({ text }) => text));
 }

@@ -4,11 +4,13 @@
 
 import {
   createPrefixIndex,
-  familyBits,
   hostPrefix,
+  indexByPrefix,
+  isHostPrefix,
   overlaps,
   type Prefix,
   type PrefixIndex,
+  textsOf,
 } from "../../ip/index.ts";
 import { type Endpoint, formatEndpoint } from "../../wireguard/index.ts";
 import type { MeshFacts } from "../facts/mesh.ts";
@@ -76,7 +78,7 @@ function excludes(hostname: string): (problem: Problem) => boolean {
 
 function unassignedInternalIPs({ ownNode }: Topology, { hostname, own }: PlanInput): Problem[] {
   if (own.addresses === undefined) return [];
-  const assigned = new Set(own.addresses.map(({ text }) => text));
+  const assigned = textsOf(own.addresses);
   const missing = (ownNode?.internalIPs ?? []).filter(({ address }) => !assigned.has(address.text));
   return missing.map(({ address }) => {
     return nodeProblem(
@@ -155,12 +157,13 @@ export interface NestedPrefix {
 }
 
 export function nestedPrefixes(claims: readonly Claim[]): NestedPrefix[] {
-  const index = indexOf(claims);
-  const wide = claims.filter(({ prefix }) => prefix.length < familyBits(prefix.family));
+  const index = indexByPrefix(claims);
+  const wide = claims.filter(({ prefix }) => !isHostPrefix(prefix));
   return wide.flatMap((outer) => {
-    const inside = claimsWithin(index, outer.prefix).filter(
-      (claim) => claim !== outer && claim.holder !== outer.holder,
-    );
+    const inside = index
+      .within(outer.prefix)
+      .map(([, claim]) => claim)
+      .filter((claim) => claim !== outer && claim.holder !== outer.holder);
     const [inner] = inside;
     if (inner === undefined) return [];
     return [
@@ -179,7 +182,7 @@ export function nestedPrefixes(claims: readonly Claim[]): NestedPrefix[] {
 export function peerOverlaps(claims: readonly Claim[], subnet: Prefix): Problem[] {
   const peers = claims.filter(({ owner, prefix }) => owner.kind === "Peer" && prefix.length > 0);
   if (peers.length === 0) return [];
-  const nodes = indexOf(claims.filter(({ owner }) => owner.kind === "Node"));
+  const nodes = indexByPrefix(claims.filter(({ owner }) => owner.kind === "Node"));
   const subnetIndex = createPrefixIndex([[subnet, `the subnet of tunnel addresses, ${subnet.text}`]]);
   return peers.flatMap(({ owner, prefix }) => {
     const inSubnet = overlapping(subnetIndex, prefix);
@@ -207,7 +210,7 @@ export function subnetOverlaps(
     claim.kind !== "tunnel address" &&
     (claim.kind !== "allowed-location-ip" || claimOf(claim.prefix) === claim);
   const conflicts = [
-    ...overlapping(indexOf(claims.filter(overlapsSubnet)), subnet).map(describeClaim),
+    ...overlapping(indexByPrefix(claims.filter(overlapsSubnet)), subnet).map(describeClaim),
     ...overlapping(
       createPrefixIndex(serviceCIDRs.map((prefix) => [prefix, `service CIDR ${prefix.text}`])),
       subnet,
@@ -225,7 +228,7 @@ export function subnetOverlaps(
  * @param claims the winning claims
  */
 export function endpointsInPods({ segments }: Topology, claims: readonly Claim[]): Problem[] {
-  const index = indexOf(claims.filter(({ kind }) => kind === "pod CIDR"));
+  const index = indexByPrefix(claims.filter(({ kind }) => kind === "pod CIDR"));
   return segments.flatMap(({ leader }) => {
     const [endpoint] = leader.endpoints;
     if (endpoint?.kind !== "address") return [];
@@ -262,14 +265,6 @@ export function sharedEndpoints({ segments }: Topology): Problem[] {
     }
   }
   return [...shared.values()];
-}
-
-function indexOf(claims: readonly Claim[]): PrefixIndex<Claim> {
-  return createPrefixIndex(claims.map((claim) => [claim.prefix, claim] as const));
-}
-
-function claimsWithin(index: PrefixIndex<Claim>, prefix: Prefix): Claim[] {
-  return index.within(prefix).map(([, claim]) => claim);
 }
 
 /** The distinct values whose prefixes overlap `prefix`. */

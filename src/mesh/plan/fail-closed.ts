@@ -7,11 +7,12 @@
 import {
   comparePrefixes,
   containsPrefix,
-  createPrefixIndex,
   hostPrefix,
+  indexPrefixes,
   isCatchAll,
   mergePrefixes,
   type Prefix,
+  textsOf,
   uniquePrefixes,
 } from "../../ip/index.ts";
 import {
@@ -86,10 +87,8 @@ export function planUnreachable(input: UnreachableInput): UnreachablePlan {
   const peerPrefixes = facts.peers
     .flatMap((peer) => peer.allowedIPs)
     .filter((prefix) => prefix.length > 0 && !isInOwnPods(prefix));
-  const nodeAddresses = createPrefixIndex(
-    (peerPrefixes.length === 0 ? [] : facts.nodes)
-      .flatMap(underlayAddresses)
-      .map((prefix) => [prefix, true] as const),
+  const nodeAddresses = indexPrefixes(
+    peerPrefixes.length === 0 ? [] : facts.nodes.flatMap(underlayAddresses),
   );
   const isNeeded = (prefix: Prefix) =>
     nodeAddresses.within(prefix).length > 0 || underlay.conflictWith(prefix) !== undefined;
@@ -157,10 +156,6 @@ function planBlockList(input: UnreachableInput, podCIDRs: readonly Prefix[]) {
 
 function unreachableRoute(destination: Prefix): Route {
   return { kind: "unreachable", destination, table: MAIN_TABLE, metric: UNREACHABLE_METRIC };
-}
-
-function textsOf(prefixes: readonly Prefix[]): ReadonlySet<string> {
-  return new Set(prefixes.map(({ text }) => text));
 }
 
 function underlayAddresses({ endpoints, hosts }: NodeFacts): Prefix[] {

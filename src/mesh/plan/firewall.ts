@@ -7,6 +7,7 @@ import {
   mergePrefixes,
   type Prefix,
   subtractPrefixes,
+  textsOf,
 } from "../../ip/index.ts";
 import type { MeshFacts } from "../facts/mesh.ts";
 import type { Firewall, IpipLink, Route, VxlanLink } from "../host-state.ts";
@@ -94,12 +95,12 @@ class FirewallPlanner {
     this.#routed = new Set(main.map(({ destination }) => destination.text));
     this.#near = new Set(nearSegments(input.topology));
     const liveNear = nearSegments(input.liveTopology).flatMap(({ allowedIPs }) => allowedIPs);
-    this.#liveNear = new Set(liveNear.map(({ text }) => text));
+    this.#liveNear = textsOf(liveNear);
     const members = new Set(
       nearSegments(input.liveTopology).flatMap(({ members }) => members.map(({ name }) => name)),
     );
     const stale = input.facts.staleNodes.filter(({ name }) => !members.has(name));
-    this.#stale = new Set(stale.flatMap(({ hosts }) => hosts).map(({ text }) => text));
+    this.#stale = textsOf(stale.flatMap(({ hosts }) => hosts));
   }
 
   ownPods(): readonly Prefix[] {

@@ -2,7 +2,7 @@
  * Internal IPs that are also endpoints. WireGuard's own packets follow the routing table, so such an address
  * must not be routed into the tunnel. Until it has answered, it gets no other traffic either.
  */
-import { containsAddress, hostPrefix, isPublic, type Prefix } from "../../ip/index.ts";
+import { containsAddress, hostPrefix, isPublic, type Prefix, textsOf } from "../../ip/index.ts";
 import type { OwnHost } from "../options.ts";
 import { internalEndpointOf } from "../topology/endpoint-candidates.ts";
 import { announcesInternalIP, endpointOwner } from "../topology/endpoints.ts";
@@ -76,7 +76,7 @@ function unconfirmedSegments(topology: Topology): Segment[] {
     internalEndpoint !== undefined && internalEndpoint !== "confirmed";
   if (!remote.some(isUnconfirmed)) return [];
   const others = remote.filter(({ internalEndpoint }) => internalEndpoint === "confirmed");
-  const inUse = new Set(others.flatMap(internalPrefixOf).map(({ text }) => text));
+  const inUse = textsOf(others.flatMap(internalPrefixOf));
   return remote.filter(
     (segment) => isUnconfirmed(segment) && internalPrefixOf(segment).every(({ text }) => !inUse.has(text)),
   );

@@ -2,7 +2,7 @@
  * Resolves and reports prefixes that lie inside a prefix of another object. The longest match wins, unless
  * that would give a newcomer a part of a pod CIDR, or give a new node an address of a Peer's network.
  */
-import { createPrefixIndex, familyBits, isCatchAll, type Prefix } from "../../ip/index.ts";
+import { indexByPrefix, isCatchAll, isHostPrefix, type Prefix } from "../../ip/index.ts";
 import type { MeshFacts } from "../facts/mesh.ts";
 import type { NodeFacts } from "../facts/node.ts";
 import type { ReadyPeer } from "../facts/readiness.ts";
@@ -57,8 +57,8 @@ export function resolveNesting(claims: readonly Claim[], protectsIncumbents: boo
  * conflict, except for an allowed-location-ip inside the node's own pod CIDR.
  */
 function claimsInside(claims: readonly Claim[]): Map<Claim, Claim[]> {
-  const wide = claims.filter(({ prefix }) => prefix.length > 0 && prefix.length < familyBits(prefix.family));
-  const index = createPrefixIndex(wide.map((claim) => [claim.prefix, claim] as const));
+  const wide = claims.filter(({ prefix }) => prefix.length > 0 && !isHostPrefix(prefix));
+  const index = indexByPrefix(wide);
   const inside = new Map<Claim, Claim[]>();
   for (const inner of claims) {
     for (const [, outer] of index.covering(inner.prefix)) {
@@ -124,10 +124,9 @@ export function withoutShadowingPrefixes(
   host?: { readonly topology: Topology; readonly options: MeshOptions },
 ): MeshFacts {
   const routed = new Set(claims.map(({ prefix }) => prefix.text));
-  const pods = claims.filter(({ kind }) => kind === "pod CIDR");
-  const index = createPrefixIndex(pods.map(({ prefix, claimant }) => [prefix, claimant] as const));
+  const pods = indexByPrefix(claims.filter(({ kind }) => kind === "pod CIDR"));
   const ownerAround = (prefix: Prefix) =>
-    routed.has(prefix.text) ? undefined : index.covering(prefix)[0]?.[1];
+    routed.has(prefix.text) ? undefined : pods.covering(prefix)[0]?.[1].claimant;
   const shadows = (prefix: Prefix) => ownerAround(prefix) !== undefined;
   const without = (prefixes: readonly Prefix[]) => prefixes.filter((each) => !shadows(each));
 

@@ -1,5 +1,5 @@
 /** Plans this host's part of the overlay, and the routes that take remote pods over from another CNI. */
-import { addressAt, familyBits, halvesOf, hostPrefix, interfaceAddress } from "../../ip/index.ts";
+import { addressAt, halvesOf, hostPrefix, interfaceAddress, isHostPrefix } from "../../ip/index.ts";
 import type { MeshFacts } from "../facts/mesh.ts";
 import type { NodeFacts } from "../facts/node.ts";
 import type { IpipLink, Route } from "../host-state.ts";
@@ -134,7 +134,7 @@ export function outrankCniRoutes(
   const existing = new Set(main.map(({ destination, metric }) => `${destination.text} ${metric}`));
   return routes.flatMap((route) => {
     const { table, destination, metric } = route;
-    const canSplit = table === MAIN_TABLE && destination.length < familyBits(destination.family);
+    const canSplit = table === MAIN_TABLE && !isHostPrefix(destination);
     if (!canSplit || !isRemote(destination.text)) return [route];
     // A half that something else claims was the longer prefix before, so it keeps its own route.
     return halvesOf(destination)

@@ -1,6 +1,6 @@
 /** Finds the Peers whose routes a host cannot install. */
 
-import { createPrefixIndex, type Prefix } from "../../ip/index.ts";
+import { indexByPrefix, type Prefix } from "../../ip/index.ts";
 import { type Problem, peerProblem } from "../problems.ts";
 import { finish } from "../steps.ts";
 import type { Topology } from "../topology/topology.ts";
@@ -13,9 +13,9 @@ import { nodeClaims, resolveOwners } from "./ownership.ts";
  */
 export function peerRouteProblems(topology: Topology) {
   const { claims } = finish(resolveOwners(topology, nodeClaims(topology), { routeInternalIP: true }));
-  const owners = createPrefixIndex(claims.map(({ prefix, owner }) => [prefix, owner] as const));
+  const owners = indexByPrefix(claims);
   return (destination: Prefix, message: string): Problem | undefined => {
-    const owner = owners.covering(destination)[0]?.[1];
+    const owner = owners.covering(destination)[0]?.[1].owner;
     return owner?.kind === "Peer" ? peerProblem(owner.name, "route-refused", message) : undefined;
   };
 }

@@ -7,9 +7,10 @@ import {
   type Address,
   containsAddress,
   containsPrefix,
-  familyBits,
   isCatchAll,
+  isHostPrefix,
   type Prefix,
+  textsOf,
   uniquePrefixes,
 } from "../../ip/index.ts";
 import { ruleKey } from "../changes/diff.ts";
@@ -102,8 +103,8 @@ class RouteFilter {
     this.#underlay = underlay;
     this.#tunnelEndpoints = rules.tunnelEndpoints;
     this.#ownPods = ownPods;
-    this.#ownAddresses = new Set(ownAddresses.map(({ text }) => text));
-    this.#nearAddresses = new Set(nearAddresses.map(({ text }) => text));
+    this.#ownAddresses = textsOf(ownAddresses);
+    this.#nearAddresses = textsOf(nearAddresses);
     this.#withUsableSources = usableSources(rules);
   }
 
@@ -153,7 +154,7 @@ class RouteFilter {
       return this.#refuse(candidate, destination, gatewayIsOwn(destination, candidate.gateway));
     }
     if (claim === undefined) return !this.#ownership.isInPodsOfIncumbent(destination);
-    const isHost = destination.length === familyBits(destination.family);
+    const isHost = isHostPrefix(destination);
     if (isHost && this.#ownAddresses.has(destination.base.text)) return false;
     if (isHost && isNodesOwnEndpoint(candidate, destination)) return false;
     const leader = isHost ? this.#tunnelEndpoints.get(destination.base.text) : undefined;

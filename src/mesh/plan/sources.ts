@@ -2,7 +2,7 @@
  * Chooses the source addresses of the host's own packets. Other locations must accept the address from the
  * tunnel, and route the replies back through it.
  */
-import { type Address, addressAt, type Family, hostPrefix } from "../../ip/index.ts";
+import { type Address, addressAt, type Family, hostPrefix, textsOf } from "../../ip/index.ts";
 import type { Route } from "../host-state.ts";
 import { rulesFor } from "../kilo-compatibility.ts";
 import type { MeshOptions } from "../options.ts";
@@ -61,8 +61,8 @@ export function usableSources({
   assigned,
   reachedDirectly,
 }: Pick<SourceContext, "assigned" | "reachedDirectly">): (path: Path) => Path {
-  const local = assigned && new Set(assigned.map(({ text }) => text));
-  const direct = new Set(reachedDirectly.map(({ text }) => text));
+  const local = assigned && textsOf(assigned);
+  const direct = textsOf(reachedDirectly);
   const ifAssigned = (address: Address | undefined) =>
     address && (local?.has(address.text) ?? true) ? address : undefined;
   return ({ link, gateway, source, outerSource }) => ({

@@ -2,7 +2,7 @@
  * Routes a range around the addresses inside it that must stay outside the mesh. The parts are ordinary
  * routes, so those addresses keep following the host's own routes, whatever they are.
  */
-import { createPrefixIndex, type Prefix, subtractPrefixes } from "../../ip/index.ts";
+import { indexPrefixes, type Prefix, subtractPrefixes } from "../../ip/index.ts";
 import type { MeshFacts } from "../facts/mesh.ts";
 import type { Route } from "../host-state.ts";
 import { MAIN_TABLE, UNREACHABLE_METRIC } from "../names.ts";
@@ -29,7 +29,7 @@ export function splitRanges<Split extends Range<Pick<Hole, "prefix">>>(
   ranges: readonly Split[],
   others: readonly Prefix[],
 ): Map<Split, Prefix[]> {
-  const index = createPrefixIndex(others.map((prefix) => [prefix, true] as const));
+  const index = indexPrefixes(others);
   const split = new Map<Split, Prefix[]>();
   let total = 0;
   for (const range of ranges) {

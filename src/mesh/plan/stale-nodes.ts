@@ -11,10 +11,11 @@ import {
   addressAt,
   comparePrefixes,
   containsAddress,
-  createPrefixIndex,
   hostPrefix,
+  indexPrefixes,
   type Prefix,
   type PrefixIndex,
+  textsOf,
 } from "../../ip/index.ts";
 import type { DeviceConfig, PeerConfig, PublicKey } from "../../wireguard/index.ts";
 import type { MeshFacts } from "../facts/mesh.ts";
@@ -122,7 +123,7 @@ export function withReplacedLeaders(
       .filter(({ name }) => own.detours?.get(name)?.usesOwnTunnel)
       .map(({ publicKey, addresses }) => [publicKey, addresses.map(hostPrefix)]),
   );
-  const movedTexts = new Set([...moved.values()].flat().map(({ text }) => text));
+  const movedTexts = textsOf([...moved.values()].flat());
   const added = replaced
     .filter(({ isMember }) => !isMember)
     .map(({ publicKey }): PeerConfig => ({ publicKey, allowedIPs: [], persistentKeepalive: 0 }));
@@ -146,7 +147,7 @@ export function staleMarks({ ownership, added }: ExtendedMesh): Route[] {
 
 /** Pods reach a stale neighbour without encapsulation, because it may have lost its end of the IPIP link. */
 export function withoutPodRules(routing: CandidateRouting, followerIPs: readonly Prefix[]): CandidateRouting {
-  const stale = new Set(followerIPs.map(({ text }) => text));
+  const stale = textsOf(followerIPs);
   const rules = routing.rules.filter(({ from, to }) => from === undefined || !stale.has(to.text));
   return { routes: routing.routes, rules };
 }
@@ -247,9 +248,9 @@ class KeptPrefixes {
     const names = new Set(stale.map(({ name }) => name));
     const others = facts.nodes.filter(({ name }) => !names.has(name));
     const ofOthers = others.flatMap(({ podCIDRs, hosts }) => [...podCIDRs, ...hosts]);
-    this.#ofOtherNodes = indexOf(ofOthers);
+    this.#ofOtherNodes = indexPrefixes(ofOthers);
     this.#subnet = topology.subnet;
-    this.#inUse = indexOf([
+    this.#inUse = indexPrefixes([
       ...ofOthers,
       ...ownership.claims.map(({ prefix }) => prefix),
       ...addressesInUse(topology).map(hostPrefix),
@@ -303,8 +304,4 @@ function addressesInUse({ segments, peers }: Topology): Address[] {
     ...endpoints.flatMap(({ endpoint }) => endpoint?.address ?? []),
     ...segments.flatMap(({ gateways }) => gateways.map(({ probeAddress }) => probeAddress)),
   ];
-}
-
-function indexOf(prefixes: readonly Prefix[]): PrefixIndex<true> {
-  return createPrefixIndex(prefixes.map((prefix) => [prefix, true] as const));
 }

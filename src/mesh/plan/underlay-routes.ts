@@ -9,11 +9,12 @@
 
 import {
   type Address,
-  createPrefixIndex,
-  familyBits,
+  coveredBy,
   hostPrefix,
+  isHostPrefix,
   makePrefix,
   type Prefix,
+  textsOf,
   uniquePrefixes,
 } from "../../ip/index.ts";
 import type { Route, Rule } from "../host-state.ts";
@@ -48,15 +49,11 @@ export function* underlayRouting(
   ]);
   yield;
   // Most are single addresses, which need no sorted index.
-  const texts = new Set(captured.map(({ text }) => text));
-  const ranges = captured.filter(({ family, length }) => length > 0 && length < familyBits(family));
-  const index = createPrefixIndex(ranges.map((range) => [range, true]));
+  const texts = textsOf(captured);
+  const isInRange = coveredBy(captured.filter((prefix) => prefix.length > 0 && !isHostPrefix(prefix)));
   const hosts = uniquePrefixes(endpoints.map(hostPrefix));
   yield;
-  const isCaptured = yield* mapInSteps(
-    hosts,
-    (host) => texts.has(host.text) || index.covering(host).length > 0,
-  );
+  const isCaptured = yield* mapInSteps(hosts, (host) => texts.has(host.text) || isInRange(host));
   const destinations = hosts.filter((_, at) => isCaptured[at]);
   const rule = { priority: RULE_PRIORITY, sourcePort: port, table: UNDERLAY_TABLE };
   const ownIPs = (topology.ownNode?.hosts ?? []).filter(({ family }) => family === 4);

@@ -8,15 +8,16 @@ import {
   type Address,
   containsAddress,
   containsPrefix,
-  createPrefixIndex,
-  familyBits,
   hostPrefix,
+  indexByPrefix,
   isCatchAll,
+  isHostPrefix,
   networkOf,
   overlaps,
   type Prefix,
   type PrefixIndex,
   subtractPrefixes,
+  textsOf,
   uniquePrefixes,
 } from "../../ip/index.ts";
 import { sameEndpoint } from "../../wireguard/index.ts";
@@ -79,19 +80,17 @@ export class Underlay {
         ? [{ prefix: hostPrefix(gateway), description: "the default gateway", owner: "host" } as const]
         : []),
     ];
-    this.#protected = indexOf([...tunnelEndpoints(topology, own), ...essential]);
-    this.#essential = indexOf(essential);
-    this.#served = indexOf(served);
+    this.#protected = indexByPrefix([...tunnelEndpoints(topology, own), ...essential]);
+    this.#essential = indexByPrefix(essential);
+    this.#served = indexByPrefix(served);
     this.#servers = apiServer.map(hostPrefix);
     this.detoured = detoured;
-    const connectedTexts = new Set(connected.map(({ text }) => text));
+    const connectedTexts = textsOf(connected);
     this.#routed = new Set(own.routed?.map(({ text }) => text).filter((text) => !connectedTexts.has(text)));
     this.#foreignRoutes = own.foreign?.routes ?? [];
     this.hostNetworks = uniquePrefixes([...connected, ...(own.routed ?? [])]);
     this.#knownNetworks = own.connected ? this.hostNetworks : (node?.internalIPs ?? []).map(networkOf);
-    this.#bypassed = new Set(
-      [...(apiServerBypassesMesh ? this.#servers : []), ...detoured].map(({ text }) => text),
-    );
+    this.#bypassed = textsOf([...(apiServerBypassesMesh ? this.#servers : []), ...detoured]);
     this.#links = connected;
     // A pod CIDR that was mistakenly set to the LAN contains the node's address or its gateway.
     const isPodNetwork = (network: Prefix) =>
@@ -118,8 +117,8 @@ export class Underlay {
   }
 
   /** Whether another program routes exactly this range. A single address of the mesh never gives way. */
-  isRoutedNetwork({ family, length, text }: Prefix): boolean {
-    return length < familyBits(family) && this.#routed.has(text);
+  isRoutedNetwork(prefix: Prefix): boolean {
+    return !isHostPrefix(prefix) && this.#routed.has(prefix.text);
   }
 
   /**
@@ -224,11 +223,7 @@ function describeCapture([first]: readonly Hole[]): string | undefined {
 }
 
 export function describeHole({ prefix, description }: Hole): string {
-  return `${description} (${prefix.length === familyBits(prefix.family) ? prefix.base.text : prefix.text})`;
-}
-
-function indexOf(addresses: readonly Hole[]): PrefixIndex<Hole> {
-  return createPrefixIndex(addresses.map((entry) => [entry.prefix, entry] as const));
+  return `${description} (${isHostPrefix(prefix) ? prefix.base.text : prefix.text})`;
 }
 
 /**

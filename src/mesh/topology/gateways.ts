@@ -6,9 +6,9 @@ import {
   type Address,
   addressAt,
   containsPrefix,
-  createPrefixIndex,
   familyBits,
   hostPrefix,
+  indexPrefixes,
   type Prefix,
 } from "../../ip/index.ts";
 import type { NodeFacts } from "../facts/node.ts";
@@ -134,7 +134,7 @@ export function assignProbeAddresses(
   const count = first - 1;
   const used = new Set(Array.from(taken, ({ text }) => text));
   const inside = reserved.filter((prefix) => prefix.length > subnet.length && containsPrefix(subnet, prefix));
-  const others = createPrefixIndex(inside.map((prefix) => [prefix, true] as const));
+  const others = indexPrefixes(inside);
   // Steps of one would walk through a reserved prefix, and queue the nodes up behind it in order of age. An odd
   // step visits every position, and the golden ratio spreads the visits evenly.
   const stride = Math.floor(first * 0.618) | 1;

@@ -5,7 +5,7 @@ import {
   type Address,
   addressAt,
   containsAddress,
-  familyBits,
+  isHostPrefix,
   lastAddress,
   overlaps,
   type Prefix,
@@ -118,7 +118,7 @@ function reservedPositions(
   const newest = newcomers.sort(compareTenure).at(-1);
   if (newest === undefined) return [];
   const usedBy = (owner: Claimant, prefixes: readonly Prefix[]) =>
-    isOlder(owner, newest) ? prefixes.filter(({ length, family }) => length === familyBits(family)) : [];
+    isOlder(owner, newest) ? prefixes.filter(isHostPrefix) : [];
   const used = [
     ...segments.flatMap(({ members }) => members.flatMap((node) => usedBy(node, node.hosts))),
     ...peers.flatMap((peer) => usedBy(peer, peer.allowedIPs)),
