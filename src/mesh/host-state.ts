@@ -6,6 +6,7 @@
  */
 import type { Address, InterfaceAddress, Prefix } from "../ip/index.ts";
 import type { DeviceConfig, DeviceStatus } from "../wireguard/index.ts";
+import { UNREACHABLE_METRIC } from "./names.ts";
 
 /**
  * `mesh` is the WireGuard link, `private` the link with the internal IP, and `tunnel` the overlay's link, which
@@ -83,6 +84,10 @@ export interface Route {
   readonly metric: number;
   /** Set if the path to the destination's peer is too small for the MTU of the link. */
   readonly mtu?: number | undefined;
+}
+
+export function unreachableRoute(destination: Prefix, table: number, metric = UNREACHABLE_METRIC): Route {
+  return { kind: "unreachable", destination, table, metric };
 }
 
 /** A policy routing rule, identified by all of its fields. */

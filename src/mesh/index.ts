@@ -58,6 +58,7 @@ export { type Claimant, compareAge, compareSeniority } from "./facts/seniority.t
 export * from "./facts/vouching.ts";
 export * from "./graph/formats.ts";
 export { defaultLayout, maxLinks, meshGraph } from "./graph/model.ts";
+export * from "./group-by.ts";
 export * from "./host-changes.ts";
 export * from "./host-state.ts";
 export * from "./kilo-compatibility.ts";

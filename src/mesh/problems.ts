@@ -1,5 +1,6 @@
 /** Problems found while planning. Logs, Events, metrics and `kg plan` all use the same reason codes. */
 import { printable, unicodeEscape } from "../text/index.ts";
+import { groupBy } from "./group-by.ts";
 
 /** The meaning and the consequence of each reason. The codes are public: alerts and docs refer to them. */
 export const PROBLEM_REASONS = {
@@ -141,6 +142,10 @@ export function nodeProblem(name: string, reason: ProblemReason, message: string
   return { object: { kind: "Node", name }, reason, message };
 }
 
+export function hostProblem(name: string, reason: ProblemReason, message: string): Problem {
+  return { object: { kind: "Host", name }, reason, message };
+}
+
 export function peerProblem(name: string, reason: ProblemReason, message: string, field?: string): Problem {
   const problem = { object: { kind: "Peer", name }, reason, message } as const;
   return field === undefined ? problem : { ...problem, field };
@@ -168,13 +173,7 @@ export function sortProblems(problems: readonly Problem[]): Problem[] {
   const byText = new Map<string, Problem>();
   for (const problem of problems) byText.set(sortKey(problem), problem);
   const sorted = [...byText].sort(([a], [b]) => (a < b ? -1 : 1)).map(([, problem]) => problem);
-  const groups = new Map<string, Problem[]>();
-  for (const problem of sorted) {
-    const key = [problem.object.kind, problem.object.name, problem.reason].join("\0");
-    const group = groups.get(key);
-    if (group === undefined) groups.set(key, [problem]);
-    else group.push(problem);
-  }
+  const groups = groupBy(sorted, ({ object, reason }) => [object.kind, object.name, reason].join("\0"));
   return [...groups.values()].flatMap(truncateGroup);
 }
 

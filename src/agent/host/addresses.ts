@@ -6,6 +6,7 @@ import {
   annotationsOf,
   type DiscoveredAddresses,
   discoverAddresses,
+  hostProblem,
   isPodAddress,
   type NodeObject,
   nodeAddresses,
@@ -94,13 +95,8 @@ export function discoveryProblems(
   const isForced = annotationsOf(localNode)[ANNOTATIONS.forceInternalIP] !== undefined;
   if (internalCIDRs.length === 0 || internalIP !== undefined || external === undefined || isForced) return [];
   const ranges = internalCIDRs.map(({ text }) => text).join(",");
-  return [
-    {
-      object: { kind: "Host", name: localNode.metadata.name },
-      reason: "internal-cidr-unmatched",
-      message: `no private address of this host is in --internal-cidr=${ranges}, so the node has no internal IP`,
-    },
-  ];
+  const message = `no private address of this host is in --internal-cidr=${ranges}, so the node has no internal IP`;
+  return [hostProblem(localNode.metadata.name, "internal-cidr-unmatched", message)];
 }
 
 /** An address is displaced from when another is selected in its place until it is published again. */

@@ -1,6 +1,13 @@
 /** Collects what the planner needs to know about this host in order to choose MTUs. */
 import type { HostDriver, HostFacts } from "../../linux/index.ts";
-import { autoMtu, type HostState, type OwnHost, POD_BRIDGE, type Problem } from "../../mesh/index.ts";
+import {
+  autoMtu,
+  type HostState,
+  hostProblem,
+  type OwnHost,
+  POD_BRIDGE,
+  type Problem,
+} from "../../mesh/index.ts";
 import type { AgentOptions } from "../options.ts";
 
 /** An explicit `--mtu` replaces what the links and routes suggest, so none is looked up. */
@@ -19,5 +26,5 @@ export function describeMtus(
 export function mssClampProblems({ firewall }: HostState, hostname: string): Problem[] {
   if (!firewall?.lacksMssClamp) return [];
   const message = "the kernel or nft rejected the rules that clamp the TCP MSS";
-  return [{ object: { kind: "Host", name: hostname }, reason: "mss-clamp-unsupported", message }];
+  return [hostProblem(hostname, "mss-clamp-unsupported", message)];
 }

@@ -1,5 +1,6 @@
 /** Probes the neighbours over the VXLAN link until all have answered. See `src/mesh/plan/vxlan-trial.ts`. */
 import {
+  hostProblem,
   type NodeObject,
   type Problem,
   startsVxlanTrial,
@@ -64,7 +65,7 @@ export class VxlanTrialRunner {
     const [node] = [...this.#results].find(([, result]) => Number(result) >= ROUNDS_BEFORE_REPORT) ?? [];
     if (node === undefined) return [];
     const message = `Node ${node} does not answer over VXLAN, so this host keeps its routes without encapsulation; allow UDP port ${VXLAN_PORT} between the nodes of the location`;
-    return [{ object: { kind: "Host", name: this.#options.hostname }, reason: "vxlan-unanswered", message }];
+    return [hostProblem(this.#options.hostname, "vxlan-unanswered", message)];
   }
 
   stop(): Promise<void> {

@@ -6,7 +6,7 @@
  * static routes through that link. Removing the link removes them too.
  */
 import { readFileSync } from "node:fs";
-import { type Address, type Family, networkOf, type Prefix } from "../../ip/index.ts";
+import { type Address, FAMILIES, type Family, networkOf, type Prefix } from "../../ip/index.ts";
 import { type HostChanges, type HostState, MAIN_TABLE, type Route, routeKey } from "../../mesh/index.ts";
 import type { ApplyFailure } from "../drivers.ts";
 import { failureOf } from "../failures.ts";
@@ -17,7 +17,6 @@ import { finishLink, prepareLink } from "../links/change.ts";
 import { aliasRequest, findLink, type Link, listLinks } from "../links/links.ts";
 import { LinkRoles } from "../links/roles.ts";
 import { isNetlinkError, NETLINK_ROUTE, NetlinkSocket, NLM_F_CREATE, NLM_F_EXCL } from "../netlink/index.ts";
-import { FAMILIES } from "../netlink/rtnetlink.ts";
 import { addRouteRequest, type KernelRoute, listRoutes, removeRouteRequest } from "../routes/codec.ts";
 import type { WireguardDriver } from "../wireguard/driver.ts";
 import { DeviceError } from "../wireguard/errors.ts";

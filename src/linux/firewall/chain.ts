@@ -13,8 +13,6 @@ import { type AnySetName, NFT_TABLE } from "../../mesh/index.ts";
 export const TABLE_FAMILY = "inet";
 export const TABLE = `${TABLE_FAMILY} ${NFT_TABLE}`;
 
-export const FAMILIES: readonly Family[] = [4, 6];
-
 /** The nft keyword for the header of each address family. */
 export const IP_KEYWORD = { 4: "ip", 6: "ip6" } as const;
 

@@ -1,6 +1,7 @@
 /** Parses the output of `nft -j list table inet kilomesh`. */
 import {
   type Address,
+  FAMILIES,
   type Family,
   familyBits,
   makeAddress,
@@ -10,8 +11,8 @@ import {
   parseAddress,
   parsePrefix,
 } from "../../ip/index.ts";
-import { ALL_SET_NAMES, type AnySetName, type Firewall, SET_NAMES } from "../../mesh/index.ts";
-import { FAMILIES, type FixedChain, IP_KEYWORD, kernelSetName, type TableLinks } from "./chain.ts";
+import { ALL_SET_NAMES, type AnySetName, type Firewall, groupBy, SET_NAMES } from "../../mesh/index.ts";
+import { type FixedChain, IP_KEYWORD, kernelSetName, type TableLinks } from "./chain.ts";
 import { FirewallError } from "./errors.ts";
 import { fixedChains } from "./rules.ts";
 import { readSettings, SETTINGS_CHAIN } from "./settings.ts";
@@ -50,10 +51,12 @@ export function readFirewall(entries: readonly ListingEntry[]): ListedTable | un
   const chains = entriesOfKind(entries, "chain");
   if (!chains.some(({ name }) => name === SETTINGS_CHAIN)) return { firewall: { sets } };
 
-  const comments = commentsByChain(entriesOfKind(entries, "rule"));
-  const { settings, links } = readSettings(comments.get(SETTINGS_CHAIN) ?? []);
+  const rules = groupBy(entriesOfKind(entries, "rule"), ({ chain }) => chain);
+  const commentsOf = (chain: unknown) =>
+    rules.get(chain)?.map(({ comment }) => (typeof comment === "string" ? comment : "")) ?? [];
+  const { settings, links } = readSettings(commentsOf(SETTINGS_CHAIN));
   const firewall = { sets, ...settings };
-  const listed = chains.map((chain) => listedChainKey(chain, comments.get(chain.name) ?? []));
+  const listed = chains.map((chain) => listedChainKey(chain, commentsOf(chain.name)));
   const isIntact =
     entriesOfKind(entries, "set").length === Object.keys(sets).length * FAMILIES.length &&
     fixedChains(firewall, links).map(expectedChainKey).sort().join() === listed.sort().join();
@@ -70,18 +73,6 @@ function expectedChainKey({ name, hook, rules }: FixedChain): string {
 function listedChainKey(chain: ListingEntry, comments: readonly string[]): string {
   const head = [chain.name, chain.type, chain.hook, chain.prio, chain.policy].map(scalar);
   return JSON.stringify([...head, ...comments]);
-}
-
-/** The rule comments of each chain, in order. */
-function commentsByChain(rules: readonly ListingEntry[]): Map<unknown, string[]> {
-  const byChain = new Map<unknown, string[]>();
-  for (const { chain, comment } of rules) {
-    const text = typeof comment === "string" ? comment : "";
-    const others = byChain.get(chain);
-    if (others === undefined) byChain.set(chain, [text]);
-    else others.push(text);
-  }
-  return byChain;
 }
 
 /** Maps everything but strings and numbers to null. kg's table has no other attribute types. */

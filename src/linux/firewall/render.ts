@@ -1,15 +1,7 @@
 /** Renders input for `nft -f -`. */
-import { comparePrefixes, type Family, type Prefix } from "../../ip/index.ts";
+import { comparePrefixes, FAMILIES, type Family, type Prefix } from "../../ip/index.ts";
 import { type Firewall, type SetChange, setsOf } from "../../mesh/index.ts";
-import {
-  FAMILIES,
-  type FixedChain,
-  type Hook,
-  IP_KEYWORD,
-  kernelSetName,
-  TABLE,
-  type TableLinks,
-} from "./chain.ts";
+import { type FixedChain, type Hook, IP_KEYWORD, kernelSetName, TABLE, type TableLinks } from "./chain.ts";
 import { fixedChains, VXLAN_LOCK, VXLAN_LOCK_TABLE } from "./rules.ts";
 
 const REMOVE_VXLAN_LOCK = [`add table ${VXLAN_LOCK_TABLE}`, `delete table ${VXLAN_LOCK_TABLE}`];

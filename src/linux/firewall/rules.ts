@@ -2,11 +2,10 @@
  * The chains and rules of kg's nftables table. Their number is fixed: everything that grows with the mesh is
  * in sets.
  */
-import type { Family } from "../../ip/index.ts";
+import { FAMILIES, type Family } from "../../ip/index.ts";
 import { type AnySetName, type Firewall, SET_NAMES, type SetName, VXLAN_PORT } from "../../mesh/index.ts";
 import { barrierChains } from "./barrier.ts";
 import {
-  FAMILIES,
   FILTER_PRIORITY,
   type FixedChain,
   type FixedRule,

@@ -29,9 +29,6 @@ export const RTNLGRP_IPV4_NETCONF = 24;
 const AF_INET = 2;
 const AF_INET6 = 10;
 
-/** Both families, IPv4 first. */
-export const FAMILIES: readonly Family[] = [4, 6];
-
 export function familyNumber(family: Family): number {
   return family === 4 ? AF_INET : AF_INET6;
 }

@@ -2,6 +2,7 @@
 import {
   type Address,
   addressToBytes,
+  FAMILIES,
   type Family,
   familyBits,
   makeAddress,
@@ -21,7 +22,6 @@ import {
   readU32,
 } from "../netlink/index.ts";
 import {
-  FAMILIES,
   familyNumber,
   familyOfNumber,
   RTM_DELROUTE,

@@ -1,5 +1,12 @@
 /** Reads policy routing rules, and adds and removes kg's. All fields identify a rule, so there is no update. */
-import { addressToBytes, type Family, familyBits, makePrefix, type Prefix } from "../../ip/index.ts";
+import {
+  addressToBytes,
+  FAMILIES,
+  type Family,
+  familyBits,
+  makePrefix,
+  type Prefix,
+} from "../../ip/index.ts";
 import { type ForeignRule, ROUTE_PROTOCOL, type Rule, type UnmarkedRule } from "../../mesh/index.ts";
 import type { ApplyFailure, LinkNames } from "../drivers.ts";
 import { createFailure, failureOf } from "../failures.ts";
@@ -16,7 +23,6 @@ import {
   readU32,
 } from "../netlink/index.ts";
 import {
-  FAMILIES,
   familyNumber,
   familyOfNumber,
   RTM_DELRULE,

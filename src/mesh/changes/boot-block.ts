@@ -7,6 +7,7 @@
  */
 import {
   type Address,
+  FAMILIES,
   hostPrefix,
   makeAddress,
   makePrefix,
@@ -22,8 +23,9 @@ import {
   type Firewall,
   type HostState,
   SET_NAMES,
+  unreachableRoute,
 } from "../host-state.ts";
-import { POD_BRIDGE, POLICY_TABLE, RULE_PRIORITY, UNREACHABLE_METRIC } from "../names.ts";
+import { POD_BRIDGE, POLICY_TABLE, RULE_PRIORITY } from "../names.ts";
 import type { HostLink, MeshOptions } from "../options.ts";
 import { isAddOn, overlayOf } from "../overlay/index.ts";
 import { controlPlanePorts } from "../plan/barrier.ts";
@@ -61,7 +63,7 @@ export interface BootInput {
   readonly nameServers: readonly Address[];
 }
 
-const EVERYTHING = ([4, 6] as const).map((family) => makePrefix(makeAddress(family, 0n), 0));
+const EVERYTHING = FAMILIES.map((family) => makePrefix(makeAddress(family, 0n), 0));
 
 /**
  * Undefined if the host has mesh state, which fails closed already, or if nothing shows that it was in the mesh. A
@@ -100,10 +102,8 @@ export function blockAfterBoot(actual: HostState, input: BootInput): HostChanges
     }),
   };
   const desired: HostState = {
-    routes: EVERYTHING.filter((all) => sources.some(({ family }) => family === all.family)).map(
-      (destination) => {
-        return { kind: "unreachable", destination, table: POLICY_TABLE, metric: UNREACHABLE_METRIC };
-      },
+    routes: EVERYTHING.filter((all) => sources.some(({ family }) => family === all.family)).map((all) =>
+      unreachableRoute(all, POLICY_TABLE),
     ),
     rules: sources.map((from) => ({ priority: RULE_PRIORITY, from, table: POLICY_TABLE })),
     firewall,

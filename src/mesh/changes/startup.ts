@@ -1,12 +1,8 @@
 /** Changes that the agent makes at startup, before it has listed the cluster and can plan. */
 import { type Address, containsPrefix, hostPrefix, mergePrefixes, subtractPrefixes } from "../../ip/index.ts";
 import type { HostChanges } from "../host-changes.ts";
-import type { HostState, Route } from "../host-state.ts";
-import { MAIN_TABLE, POLICY_TABLE, RULE_PRIORITY, UNREACHABLE_METRIC } from "../names.ts";
-
-function unreachable(destination: Route["destination"]): Route {
-  return { kind: "unreachable", destination, table: POLICY_TABLE, metric: UNREACHABLE_METRIC };
-}
+import { type HostState, type Route, unreachableRoute } from "../host-state.ts";
+import { MAIN_TABLE, POLICY_TABLE, RULE_PRIORITY } from "../names.ts";
 
 /**
  * Removes the mesh's host routes to the API server, or returns undefined if there are none. Pods lose their way to
@@ -43,7 +39,7 @@ export function removeApiServerRoutes(
       .filter(({ family }) => family === to.family)
       .map((from) => ({ priority: RULE_PRIORITY, from, to, table: POLICY_TABLE })),
   );
-  const forPods = addRules.map(({ to }) => unreachable(to));
+  const forPods = addRules.map(({ to }) => unreachableRoute(to, POLICY_TABLE));
   const direct = host.firewall?.sets.host_direct;
   const add = [...apiServer, ...proxied]
     .map(hostPrefix)

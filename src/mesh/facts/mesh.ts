@@ -2,7 +2,7 @@
 import { type ClockSkew, evaluateLiveness, findClockSkew, type Liveness } from "../../health/index.ts";
 import { checkInTiming, type Mode, rulesFor } from "../kilo-compatibility.ts";
 import type { NodeObject, PeerObject } from "../objects.ts";
-import { nodeProblem, type Problem } from "../problems.ts";
+import { hostProblem, nodeProblem, type Problem } from "../problems.ts";
 import { mapInSteps, type Steps } from "../steps.ts";
 import type { Acceptance } from "./acceptance.ts";
 import type { Granularity } from "./annotations.ts";
@@ -151,5 +151,5 @@ function clockProblem({ name, seconds }: ClockSkew, hostname: string): Problem {
   const reason = seconds < 0 ? "clock-behind" : "clock-ahead";
   if (name !== hostname) return nodeProblem(name, reason, `its clock is ${distance} this host's`);
   const message = `this host's clock is ${distance} those of most other nodes`;
-  return { object: { kind: "Host", name }, reason, message };
+  return hostProblem(name, reason, message);
 }

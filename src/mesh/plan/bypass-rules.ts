@@ -32,7 +32,7 @@ import type { NodeFacts } from "../facts/node.ts";
 import type { HostState, Rule } from "../host-state.ts";
 import { LOCAL_TABLE, MAIN_TABLE, RULE_PRIORITY, VPN_KINDS } from "../names.ts";
 import type { ForeignRouting, ForeignRule, OwnHost } from "../options.ts";
-import type { Problem } from "../problems.ts";
+import { hostProblem, type Problem } from "../problems.ts";
 import type { Steps } from "../steps.ts";
 import type { Topology } from "../topology/topology.ts";
 import {
@@ -82,11 +82,7 @@ export function* withBypasses(input: BypassInput): Steps<{ rules: readonly Rule[
     if (remark === undefined) continue;
     const subject = `the IPv${rule.family} rule with priority ${rule.priority}`;
     const message = `${subject} sends mesh traffic to table ${rule.table} and over ${diversion.link}; ${remark}`;
-    problems.push({
-      object: { kind: "Host", name: input.topology.hostname },
-      reason: "foreign-rule",
-      message,
-    });
+    problems.push(hostProblem(input.topology.hostname, "foreign-rule", message));
   }
   return { rules: [...ownRulesBefore(bypassed, input), ...bypasses], problems };
 }

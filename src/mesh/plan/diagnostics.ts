@@ -17,7 +17,7 @@ import type { MeshFacts } from "../facts/mesh.ts";
 import { isOlder } from "../facts/seniority.ts";
 import { rulesFor } from "../kilo-compatibility.ts";
 import type { MeshOptions, PlanInput, Resolve } from "../options.ts";
-import { nodeProblem, type Problem, type ProblemReason, peerProblem } from "../problems.ts";
+import { hostProblem, nodeProblem, type Problem, type ProblemReason, peerProblem } from "../problems.ts";
 import { type Claim, describeClaim, type RouteOwner } from "../topology/claims.ts";
 import { segmentName } from "../topology/segments.ts";
 import type { Topology } from "../topology/topology.ts";
@@ -52,15 +52,13 @@ function exclusionProblem(
   { hostname }: PlanInput,
 ): Problem | undefined {
   if (topology.own !== undefined) return undefined;
-  const object = { kind: "Host", name: hostname } as const;
   const own = facts.nodes.find(({ name }) => name === hostname);
-  if (own === undefined)
-    return { object, reason: "host-unknown", message: `no Node object is named ${hostname}` };
+  if (own === undefined) return hostProblem(hostname, "host-unknown", `no Node object is named ${hostname}`);
   const segment = segmentName(own, topology.granularity);
   const cause = topology.unnumbered.includes(segment)
     ? `its segment ${segment} has no tunnel address`
     : (facts.problems.find(excludes(hostname))?.message ?? "its Node object is not ready");
-  return { object, reason: "host-left-out", message: cause };
+  return hostProblem(hostname, "host-left-out", cause);
 }
 
 const EXCLUSION_REASONS: readonly ProblemReason[] = [
@@ -220,7 +218,7 @@ export function subnetOverlaps(
   if (first === undefined) return [];
   const more = conflicts.length > 1 ? ` and ${conflicts.length - 1} more` : "";
   const message = `subnet ${subnet.text} overlaps ${first}${more}`;
-  return [{ object: { kind: "Option", name: "subnet" }, reason: "subnet-overlaps", message }];
+  return [optionProblem("subnet", "subnet-overlaps", message)];
 }
 
 /**

@@ -3,7 +3,7 @@
  * next hop, source addresses and IPv6 forwarding. None of them is essential to the other family, so one that
  * the kernel refuses is reported as a problem and the plan does without it.
  */
-import { type Address, type Family, parsePrefix } from "../../ip/index.ts";
+import { type Address, FAMILIES, type Family, parsePrefix } from "../../ip/index.ts";
 import type { NodeFacts } from "../facts/node.ts";
 import type { HostAddress, HostState, Route, VxlanLink } from "../host-state.ts";
 import { rulesFor } from "../kilo-compatibility.ts";
@@ -11,12 +11,10 @@ import { MAIN_TABLE } from "../names.ts";
 import type { OwnHost, PlanInput } from "../options.ts";
 import { internalIPOf, isAddOn, overlayOf } from "../overlay/index.ts";
 import { DUAL_STACK_LEVEL, type NextHops, needsEncapsulation, primaryIP } from "../overlay/next-hops.ts";
-import { nodeProblem, type Problem, type ProblemReason } from "../problems.ts";
+import { hostProblem, nodeProblem, type Problem, type ProblemReason } from "../problems.ts";
 import { hasTunnels, ownGateway, type Topology } from "../topology/topology.ts";
 import { peerRouteProblems } from "./peer-routes.ts";
 import { fallbackSources, type SourceContext } from "./sources.ts";
-
-const FAMILIES = [4, 6] as const;
 
 /** The IP, UDP (8) and VXLAN (8) headers, by outer family. VXLAN-GPE has no Ethernet header. */
 const VXLAN_OVERHEAD = { 4: 36, 6: 56 } as const;
@@ -129,8 +127,7 @@ function unroutedNodes({ segments, mode }: Topology): Problem[] {
 
 function hostProblems(context: DualStackInput, routes: readonly Route[]): Problem[] {
   const { hostname, own } = context.input;
-  const problem = (reason: ProblemReason) => (message: string) =>
-    ({ object: { kind: "Host", name: hostname }, reason, message }) as const;
+  const problem = (reason: ProblemReason) => (message: string) => hostProblem(hostname, reason, message);
   const unavailable = Object.values(own.unavailable ?? {});
   if (
     own.mtu < MIN_IPV6_MTU &&
@@ -162,7 +159,7 @@ function withoutSource({ hostname, subnet, segments }: Topology, routes: readonl
   if (other === undefined) return [];
   const family = subnet.family === 4 ? "IPv6" : "IPv4";
   const message = `cannot reach ${family} internal IPs such as that of Node ${other.name}, because this host has no ${family} address that the mesh routes`;
-  return [{ object: { kind: "Host", name: hostname }, reason: "source-address-missing", message }];
+  return [hostProblem(hostname, "source-address-missing", message)];
 }
 
 function besideKilo({ input, topology: { ownNode, mode }, nextHops }: DualStackInput): string[] {

@@ -25,11 +25,11 @@ import {
 } from "../blocked/list.ts";
 import { blockedLocationIPs, type LocationIPsInput } from "../blocked/location-ips.ts";
 import type { NodeFacts } from "../facts/node.ts";
-import type { Route, Rule } from "../host-state.ts";
-import { BLOCKED_METRIC, MAIN_TABLE, POLICY_TABLE, RULE_PRIORITY, UNREACHABLE_METRIC } from "../names.ts";
+import { type Route, type Rule, unreachableRoute } from "../host-state.ts";
+import { BLOCKED_METRIC, MAIN_TABLE, POLICY_TABLE, RULE_PRIORITY } from "../names.ts";
 import type { PlanInput } from "../options.ts";
 import { isAddOn } from "../overlay/index.ts";
-import type { Problem } from "../problems.ts";
+import { hostProblem, type Problem } from "../problems.ts";
 import { hasTunnels } from "../topology/topology.ts";
 import { type AddressTable, isRemote } from "./address-table.ts";
 import { isLeftToCni } from "./vicinity.ts";
@@ -111,7 +111,7 @@ export function planUnreachable(input: UnreachableInput): UnreachablePlan {
   ];
   const { list, routes: listRoutes, problems } = planBlockList(input, podCIDRs);
   return {
-    routes: [...blocked.map(unreachableRoute), ...listRoutes],
+    routes: [...blocked.map((prefix) => unreachableRoute(prefix, MAIN_TABLE)), ...listRoutes],
     needed: uniquePrefixes(rest.filter(({ text }) => !blockedTexts.has(text))).sort(comparePrefixes),
     blocked: { list, locationIPs: [...locationIPs.down, ...locationIPs.guarded].sort(comparePrefixes) },
     problems,
@@ -140,22 +140,13 @@ function planBlockList(input: UnreachableInput, podCIDRs: readonly Prefix[]) {
     ...ranges.flatMap((range) => underlay.protectedWithin(range)),
     ...(ranges.length === 0 ? [] : facts.nodes).flatMap(underlayAddresses),
   ]);
-  const full: Problem = {
-    object: { kind: "Host", name: topology.hostname },
-    reason: "block-list-full",
-    message: `the block list has reached ${MAX_BLOCKED_RANGES} ranges, and the oldest are no longer blocked`,
-  };
+  const isFull = list.evicted > 0 && ranges.length === MAX_BLOCKED_RANGES;
+  const message = `the block list has reached ${MAX_BLOCKED_RANGES} ranges, and the oldest are no longer blocked`;
   return {
     list,
-    routes: ranges
-      .flatMap(withoutNeeded)
-      .map((range) => ({ ...unreachableRoute(range), metric: BLOCKED_METRIC })),
-    problems: list.evicted > 0 && ranges.length === MAX_BLOCKED_RANGES ? [full] : [],
+    routes: ranges.flatMap(withoutNeeded).map((range) => unreachableRoute(range, MAIN_TABLE, BLOCKED_METRIC)),
+    problems: isFull ? [hostProblem(topology.hostname, "block-list-full", message)] : [],
   };
-}
-
-function unreachableRoute(destination: Prefix): Route {
-  return { kind: "unreachable", destination, table: MAIN_TABLE, metric: UNREACHABLE_METRIC };
 }
 
 function underlayAddresses({ endpoints, hosts }: NodeFacts): Prefix[] {
@@ -193,7 +184,7 @@ export function blockPods(
   );
   const blocked = [...mergePrefixes(ranges.flatMap(unroutedParts)), ...forHosts];
   return {
-    routes: blocked.map((destination) => ({ ...unreachableRoute(destination), table: POLICY_TABLE })),
+    routes: blocked.map((destination) => unreachableRoute(destination, POLICY_TABLE)),
     rules: [...forPods, ...forPeers],
   };
 }

@@ -11,7 +11,7 @@ import {
 import type { Route } from "../host-state.ts";
 import { MAIN_TABLE, POD_BRIDGE } from "../names.ts";
 import type { ForeignRoute, ForeignRouting, ForeignRule, HostLink, OwnHost } from "../options.ts";
-import type { Problem } from "../problems.ts";
+import { hostProblem, type Problem } from "../problems.ts";
 import type { Topology } from "../topology/topology.ts";
 
 /**
@@ -61,7 +61,7 @@ export function overridingRoutes(
         if (length < prefix.length || (length === destination.length && compareWithOwn(route) >= 0)) continue;
         const over = route.link === undefined ? "" : ` over ${route.link}`;
         const message = `another program's route to ${destination.text}${over} overrides the mesh's route to Node ${node.name}`;
-        problems.push({ object: { kind: "Host", name: hostname }, reason: "foreign-route", message });
+        problems.push(hostProblem(hostname, "foreign-route", message));
       }
     }
   }

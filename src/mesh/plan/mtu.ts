@@ -20,7 +20,7 @@ import type { NodeFacts } from "../facts/node.ts";
 import type { MeshLink, Route } from "../host-state.ts";
 import { MAIN_TABLE } from "../names.ts";
 import type { OwnHost, PathMtu, PlanInput } from "../options.ts";
-import type { Problem } from "../problems.ts";
+import { hostProblem, type Problem } from "../problems.ts";
 import { compareBytes } from "../topology/order.ts";
 import { segmentName } from "../topology/segments.ts";
 import type { Vicinity } from "./vicinity.ts";
@@ -122,9 +122,8 @@ export function fitRoutes(
 ): FittedRoutes {
   if (mesh === undefined) return { routes, problems: [] };
   const { limits, messages } = peerLimits(mesh, own);
-  const object = { kind: "Host", name: hostname } as const;
-  const problems = [...(isLeader ? [] : smallLocation(own)), ...messages].map(
-    (message): Problem => ({ object, reason: "underlay-mtu-too-small", message }),
+  const problems = [...(isLeader ? [] : smallLocation(own)), ...messages].map((message) =>
+    hostProblem(hostname, "underlay-mtu-too-small", message),
   );
   if (limits.size === 0) return { routes, problems };
 

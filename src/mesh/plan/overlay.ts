@@ -7,7 +7,7 @@ import { MAIN_TABLE } from "../names.ts";
 import type { HostLink, MeshOptions, OwnHost, PlanInput } from "../options.ts";
 import { ipv4Of, isAddOn, linkNamed, OVERLAYS, overlayOf, usesIpip, usesTunnel } from "../overlay/index.ts";
 import type { OverlayProblem } from "../overlay/overlay.ts";
-import type { Problem } from "../problems.ts";
+import { hostProblem, type Problem } from "../problems.ts";
 import type { Topology } from "../topology/topology.ts";
 import type { FirewallInput } from "./firewall.ts";
 import type { Vicinity } from "./vicinity.ts";
@@ -51,7 +51,7 @@ export function planOverlay(context: OverlayInput): OverlayPlan {
     tunnel: planIpipLink(topology.ownNode, options, own),
     cni: isAddOn(options) ? cniOverlay(context) : undefined,
     waitingFor: usesTunnel(options) ? missing : undefined,
-    problems: problems.map((problem) => ({ object: { kind: "Host", name: hostname }, ...problem })),
+    problems: problems.map(({ reason, message }) => hostProblem(hostname, reason, message)),
   };
 }
 

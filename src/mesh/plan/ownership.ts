@@ -9,6 +9,7 @@
 
 import type { Prefix } from "../../ip/index.ts";
 import { compareTenure, isOlder } from "../facts/seniority.ts";
+import { groupBy } from "../group-by.ts";
 import { rulesFor } from "../kilo-compatibility.ts";
 import type { Problem } from "../problems.ts";
 import type { Steps } from "../steps.ts";
@@ -73,7 +74,7 @@ export function* resolveOwners(
   }
 
   const claims = [...owners.values()];
-  const byHolder = groupByHolder(claims);
+  const byHolder = groupBy(claims, ({ holder }) => holder);
   return {
     claims,
     heldBy: (holder) => byHolder.get(holder) ?? [],
@@ -151,14 +152,4 @@ function duplicateProblem(winner: Claim, loser: Claim): Problem {
     loser.kind !== "allowed-location-ip" &&
     !isOlder(winner.claimant, loser.claimant);
   return isTakenByPeer ? { ...problem, object: winner.owner } : problem;
-}
-
-function groupByHolder(claims: readonly Claim[]): Map<Holder, Claim[]> {
-  const groups = new Map<Holder, Claim[]>();
-  for (const claim of claims) {
-    const group = groups.get(claim.holder);
-    if (group === undefined) groups.set(claim.holder, [claim]);
-    else group.push(claim);
-  }
-  return groups;
 }

@@ -4,8 +4,8 @@
  */
 import { indexPrefixes, type Prefix, subtractPrefixes } from "../../ip/index.ts";
 import type { MeshFacts } from "../facts/mesh.ts";
-import type { Route } from "../host-state.ts";
-import { MAIN_TABLE, UNREACHABLE_METRIC } from "../names.ts";
+import { type Route, unreachableRoute } from "../host-state.ts";
+import { MAIN_TABLE } from "../names.ts";
 import { describeHole, type Hole, type Underlay } from "./underlay.ts";
 
 /** One address costs a route per bit of difference in length: 16 in an IPv4 /16, and 80 in an IPv6 /48. */
@@ -80,8 +80,7 @@ export function splitUnreachable(
     const holes = holesByText.get(route.destination.text) ?? [];
     return without(route.destination, holes).map((destination) => ({ ...route, destination }));
   });
-  for (const destination of fallbacks)
-    parts.push({ kind: "unreachable", destination, table: MAIN_TABLE, metric: UNREACHABLE_METRIC });
+  for (const destination of fallbacks) parts.push(unreachableRoute(destination, MAIN_TABLE));
   return [...new Map(parts.map((route) => [route.destination.text, route])).values()];
 }
 

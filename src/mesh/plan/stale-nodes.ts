@@ -20,7 +20,7 @@ import {
 import type { DeviceConfig, PeerConfig, PublicKey } from "../../wireguard/index.ts";
 import type { MeshFacts } from "../facts/mesh.ts";
 import type { ReadyNode } from "../facts/readiness.ts";
-import type { Route } from "../host-state.ts";
+import { type Route, unreachableRoute } from "../host-state.ts";
 import { rulesFor } from "../kilo-compatibility.ts";
 import { POLICY_TABLE, STALE_METRIC } from "../names.ts";
 import type { MeshOptions, PlanInput } from "../options.ts";
@@ -141,8 +141,7 @@ export function withReplacedLeaders(
 export function staleMarks({ ownership, added }: ExtendedMesh): Route[] {
   return (added.size === 0 ? [] : ownership.claims)
     .filter(({ kind, owner }) => kind === "pod CIDR" && added.has(owner.name))
-    .map(({ prefix }) => hostPrefix(prefix.base))
-    .map((destination) => ({ kind: "unreachable", destination, table: POLICY_TABLE, metric: STALE_METRIC }));
+    .map(({ prefix }) => unreachableRoute(hostPrefix(prefix.base), POLICY_TABLE, STALE_METRIC));
 }
 
 /** Pods reach a stale neighbour without encapsulation, because it may have lost its end of the IPIP link. */

@@ -5,6 +5,7 @@
 import type { Granularity } from "../facts/annotations.ts";
 import type { NodeFacts } from "../facts/node.ts";
 import type { ReadyNode } from "../facts/readiness.ts";
+import { groupBy } from "../group-by.ts";
 import { type Mode, rulesFor } from "../kilo-compatibility.ts";
 import { compareBytes, compareNames } from "./order.ts";
 
@@ -15,13 +16,7 @@ export interface SegmentRules {
 
 /** Segments and their members are sorted by name, so `location:…` precedes `node:…`. */
 export function groupBySegment(nodes: readonly ReadyNode[], rules: SegmentRules): Map<string, ReadyNode[]> {
-  const groups = new Map<string, ReadyNode[]>();
-  for (const node of [...nodes].sort(compareNames)) {
-    const name = segmentName(node, rules.granularity);
-    const members = groups.get(name);
-    if (members === undefined) groups.set(name, [node]);
-    else members.push(node);
-  }
+  const groups = groupBy(nodes.toSorted(compareNames), (node) => segmentName(node, rules.granularity));
   return new Map([...groups].sort(([a], [b]) => compareBytes(a, b)));
 }
 
