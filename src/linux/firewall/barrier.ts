@@ -4,23 +4,8 @@
  * It runs on the postrouting hook, before source NAT. That hook sees forwarded packets and the host's own, after
  * every policy rule, destination NAT and mark has chosen their route.
  */
-import type { Family } from "../../ip/index.ts";
-import {
-  type AnySetName,
-  type Firewall,
-  type PacketException,
-  VPN_KINDS,
-  VXLAN_LINK,
-} from "../../mesh/index.ts";
-import {
-  FILTER_PRIORITY,
-  type FixedChain,
-  type FixedRule,
-  IP_KEYWORD,
-  kernelSetName,
-  rule,
-  type TableLinks,
-} from "./chain.ts";
+import { type Firewall, type PacketException, VPN_KINDS, VXLAN_LINK } from "../../mesh/index.ts";
+import { type FixedChain, filterHook, IPV6, type Matches, rule, type TableLinks } from "./chain.ts";
 
 /** Linux 5.1 and later know both. */
 const VPN_MATCHES = [
@@ -38,13 +23,11 @@ export function rejectsLinkKinds(stderr: string): boolean {
 
 export function barrierChains(
   firewall: Firewall,
-  families: readonly Family[],
+  families: readonly Matches[],
   links: TableLinks,
 ): FixedChain[] {
   if (firewall.controlPlanePorts === undefined) return [];
   const ports = `{ ${firewall.controlPlanePorts.join(", ")} }`;
-  const perFamily = (create: (matches: Matches) => FixedRule[]) =>
-    families.flatMap((family) => create(matchesFor(family)));
   const astray = (match: string, description: string) => rule(`${match} goto exceptions`, description);
   const allow = (match: string, name: PacketException | "established" | "host_direct") =>
     rule(`${match} counter accept`, `exception ${name}`);
@@ -54,7 +37,7 @@ export function barrierChains(
   const ownLinks = [...new Set([links.mesh, VXLAN_LINK, "lo"])].map((name) => `"${name}"`);
   const checks = [
     rule(`oifname { ${ownLinks.join(", ")} } accept`, "own links"),
-    ...perFamily(({ to, notTo, via, notVia }) => [
+    ...families.flatMap(({ to, notTo, via, notVia }) => [
       astray(
         `${to("remote_internal")} ${notVia("gateway_hops")} ${notTo("neighbour_pods")}`,
         "not to a gateway",
@@ -73,8 +56,10 @@ export function barrierChains(
   const drop = rule("counter drop", "never in clear to other locations");
   const exceptions = [
     // A standby's tunnel may end at a mesh address on the same link, which it must find by neighbour discovery.
-    ...(families.includes(6) ? [allow("icmpv6 type 133-137 ip6 hoplimit 255", "neighbour-discovery")] : []),
-    ...perFamily(({ via }) =>
+    ...(families.includes(IPV6)
+      ? [allow("icmpv6 type 133-137 ip6 hoplimit 255", "neighbour-discovery")]
+      : []),
+    ...families.flatMap(({ via }) =>
       (firewall.allowsNoNextHop && onPrivateLink ? (["remote_internal", "neighbour_pods"] as const) : []).map(
         (set) => allow(`${onPrivateLink} ${via(set)}`, "no-next-hop"),
       ),
@@ -86,7 +71,7 @@ export function barrierChains(
     // A WireGuard message starts with a type from 1 to 4 and three zero bytes (white paper, section 5.4). The type
     // must be checked too, because a VXLAN header has the same zeros.
     allow("meta l4proto udp @th,64,8 1-4 @th,72,24 0", "wireguard"),
-    ...perFamily(({ to }) => [
+    ...families.flatMap(({ to }) => [
       allow(to("host_direct"), "host_direct"),
       allow(`${to("remote_nodes")} tcp dport ${ports}`, "control-plane"),
       allow(`${to("remote_nodes")} tcp sport ${ports}`, "control-plane"),
@@ -97,22 +82,6 @@ export function barrierChains(
   return [
     { name: "host_exceptions", rules: hostExceptions },
     { name: "exceptions", rules: exceptions },
-    {
-      name: "barrier",
-      hook: { type: "filter", name: "postrouting", priority: FILTER_PRIORITY },
-      rules: checks,
-    },
+    { name: "barrier", hook: filterHook("postrouting"), rules: checks },
   ];
-}
-
-type Matches = Record<"to" | "notTo" | "via" | "notVia", (set: AnySetName) => string>;
-
-function matchesFor(family: Family): Matches {
-  const ip = IP_KEYWORD[family];
-  return {
-    to: (set) => `${ip} daddr @${kernelSetName(set, family)}`,
-    notTo: (set) => `${ip} daddr != @${kernelSetName(set, family)}`,
-    via: (set) => `rt ${ip} nexthop @${kernelSetName(set, family)}`,
-    notVia: (set) => `rt ${ip} nexthop != @${kernelSetName(set, family)}`,
-  };
 }

@@ -43,6 +43,10 @@ export interface Hook {
   readonly priority: number;
 }
 
+export function filterHook(name: Hook["name"], priority = FILTER_PRIORITY): Hook {
+  return { type: "filter", name, priority };
+}
+
 export interface FixedRule {
   /** Without the comment. */
   readonly text: string;
@@ -53,6 +57,25 @@ export interface FixedRule {
 export function kernelSetName(set: AnySetName, family: Family): string {
   return `${set}${family}`;
 }
+
+/** Expressions that match a packet's source, destination or next hop against a set, for one address family. */
+function matchesFor(family: Family) {
+  const ip = IP_KEYWORD[family];
+  const match = (expression: string) => (set: AnySetName) => `${expression} @${kernelSetName(set, family)}`;
+  return {
+    ip,
+    from: match(`${ip} saddr`),
+    notFrom: match(`${ip} saddr !=`),
+    to: match(`${ip} daddr`),
+    notTo: match(`${ip} daddr !=`),
+    via: match(`rt ${ip} nexthop`),
+    notVia: match(`rt ${ip} nexthop !=`),
+  };
+}
+
+export type Matches = ReturnType<typeof matchesFor>;
+export const IPV4 = matchesFor(4);
+export const IPV6 = matchesFor(6);
 
 /** Eight hex digits are enough to distinguish versions of a rule. The digest is not a security measure. */
 export function rule(text: string, description: string): FixedRule {

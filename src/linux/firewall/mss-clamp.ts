@@ -1,6 +1,6 @@
 /** The chains that clamp the TCP MSS, so that connections fit their path even where ICMP errors are dropped. */
 import { POD_BRIDGE } from "../../mesh/index.ts";
-import { type FixedChain, MANGLE_PRIORITY, rule, type TableLinks } from "./chain.ts";
+import { type FixedChain, filterHook, MANGLE_PRIORITY, rule, type TableLinks } from "./chain.ts";
 
 /** The prefix of the encapsulation links. */
 const OWN_LINKS = "kilo-";
@@ -39,7 +39,7 @@ export function mssClampChains({ mesh, tunnel }: TableLinks): FixedChain[] {
     },
     {
       name: "mss_forward",
-      hook: { type: "filter", name: "forward", priority: MANGLE_PRIORITY },
+      hook: filterHook("forward", MANGLE_PRIORITY),
       rules: [rule("tcp flags & (syn | rst) == syn jump mss_clamp", "TCP handshakes")],
     },
   ];

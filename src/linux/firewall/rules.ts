@@ -2,17 +2,17 @@
  * The chains and rules of kg's nftables table. Their number is fixed: everything that grows with the mesh is
  * in sets.
  */
-import { FAMILIES, type Family } from "../../ip/index.ts";
-import { type AnySetName, type Firewall, SET_NAMES, type SetName, VXLAN_PORT } from "../../mesh/index.ts";
+import { type AnySetName, type Firewall, SET_NAMES, VXLAN_PORT } from "../../mesh/index.ts";
 import { barrierChains } from "./barrier.ts";
 import {
   FILTER_PRIORITY,
   type FixedChain,
   type FixedRule,
-  type Hook,
-  IP_KEYWORD,
-  kernelSetName,
+  filterHook,
+  IPV4,
+  IPV6,
   MANGLE_PRIORITY,
+  type Matches,
   rule,
   TABLE,
   type TableLinks,
@@ -26,10 +26,12 @@ const SOURCE_NAT_PRIORITY = 100;
 /** kube-proxy marks packets that it will masquerade with 0x4000, and the portmap CNI plugin with 0x2000. */
 const MASQUERADE_MARKS = "0x6000";
 
+const BOTH_FAMILIES = [IPV4, IPV6];
+
 export function fixedChains(firewall: Firewall, links: TableLinks): FixedChain[] {
   const { overlayPorts, sets } = firewall;
   const { mesh } = links;
-  const families: Family[] = hasIPv6(firewall) ? [4, 6] : [4];
+  const families = hasIPv6(firewall) ? BOTH_FAMILIES : [IPV4];
   const postrouting: FixedChain = {
     name: "postrouting",
     // In add-on mode the chain must run before the CNI's, which has the standard priority.
@@ -42,14 +44,14 @@ export function fixedChains(firewall: Firewall, links: TableLinks): FixedChain[]
   };
   const prerouting: FixedChain = {
     name: "prerouting",
-    hook: { type: "filter", name: "prerouting", priority: MANGLE_PRIORITY },
+    hook: filterHook("prerouting", MANGLE_PRIORITY),
     rules: families.map((family) => asymmetricReplyRule(family, mesh)),
   };
   return [
     settingsChain(firewall, links),
     postrouting,
     ...barrierChains(firewall, families, links),
-    ...(firewall.guardsTunnel ? [INPUT] : []),
+    ...(firewall.guardsTunnel ? [tunnelChain()] : []),
     ...(overlayPorts ? overlayChains(overlayPorts, mesh) : []),
     ...(firewall.guardsVxlan ? vxlanChains() : []),
     ...(sets.transit ? [transitChain(families, mesh)] : []),
@@ -57,12 +59,6 @@ export function fixedChains(firewall: Firewall, links: TableLinks): FixedChain[]
     ...(firewall.lacksMssClamp ? [] : mssClampChains(links)),
   ];
 }
-
-const INPUT: FixedChain = {
-  name: "input",
-  hook: { type: "filter", name: "input", priority: FILTER_PRIORITY },
-  rules: [tunnelRule()],
-};
 
 /** IPv6 rules exist only while a set has an IPv6 prefix, so an IPv4 mesh never affects IPv6 traffic. */
 export function hasIPv6({ sets }: Firewall): boolean {
@@ -80,17 +76,12 @@ export function hasIPv6({ sets }: Firewall): boolean {
  *
  * `fully-random` avoids source port collisions when many pods query one resolver at once.
  */
-function masqueradeRules(family: Family): FixedRule[] {
-  const ip = IP_KEYWORD[family];
-  const set = (name: SetName): string => `@${kernelSetName(name, family)}`;
+function masqueradeRules({ from, notFrom, to }: Matches): FixedRule[] {
   return [
-    rule(`${ip} daddr ${set("keep_source")} return`, "known destinations see the true source"),
+    rule(`${to("keep_source")} return`, "known destinations see the true source"),
+    rule(`${from("masquerade_from")} masquerade fully-random`, "own pods and peers to the outside"),
     rule(
-      `${ip} saddr ${set("masquerade_from")} masquerade fully-random`,
-      "own pods and peers to the outside",
-    ),
-    rule(
-      `${ip} daddr ${set("location_ips")} ${ip} saddr != ${set("location_nodes")} fib saddr . oif type != local masquerade fully-random`,
+      `${to("location_ips")} ${notFrom("location_nodes")} fib saddr . oif type != local masquerade fully-random`,
       "others to this location",
     ),
   ];
@@ -103,11 +94,10 @@ function masqueradeRules(family: Family): FixedRule[] {
  *
  * Both ends must be addresses that the mesh routes, or the reply would have no way back.
  */
-function pinSourceRules(family: Family): FixedRule[] {
-  const ip = IP_KEYWORD[family];
-  const pin = (from: AnySetName, to: AnySetName, description: string) =>
+function pinSourceRules({ ip, from, to }: Matches): FixedRule[] {
+  const pin = (source: AnySetName, destination: AnySetName, description: string) =>
     rule(
-      `${ip} saddr @${kernelSetName(from, family)} ${ip} daddr @${kernelSetName(to, family)} meta mark & ${MASQUERADE_MARKS} == 0 snat ${ip} to ${ip} saddr`,
+      `${from(source)} ${to(destination)} meta mark & ${MASQUERADE_MARKS} == 0 snat ${ip} to ${ip} saddr`,
       description,
     );
   return [
@@ -126,35 +116,26 @@ function overlayChains(ports: readonly number[], meshLink: string): FixedChain[]
   if (ports.length === 0) return [];
   const isOverlay = `udp dport { ${ports.join(", ")} }`;
   const jump = (match: string) => rule(`${match} jump overlay`, `overlay ports ${ports.join(" ")}`);
-  const hook = (name: Hook["name"]): Hook => ({ type: "filter", name, priority: FILTER_PRIORITY });
-  const direct = (family: Family) => `@${kernelSetName("overlay_direct", family)}`;
-  const allowed = FAMILIES.flatMap((family) => {
-    const ip = IP_KEYWORD[family];
-    return [
-      rule(`${ip} daddr ${direct(family)} return`, "overlay packets in this location"),
-      // The output link proves nothing on a follower, where it often carries the default route too.
-      rule(
-        `rt ${ip} nexthop @${kernelSetName("leader_gateways", family)} return`,
-        "overlay packets via the leader",
-      ),
-    ];
-  });
+  const allowed = BOTH_FAMILIES.flatMap(({ to, via }) => [
+    rule(`${to("overlay_direct")} return`, "overlay packets in this location"),
+    // The output link proves nothing on a follower, where it often carries the default route too.
+    rule(`${via("leader_gateways")} return`, "overlay packets via the leader"),
+  ]);
   allowed.push(rule(`oifname "${meshLink}" return`, "overlay packets in WireGuard"));
   return [
     { name: "overlay", rules: [...allowed, rule("counter drop", "unencrypted overlay packets")] },
-    { name: "overlay_output", hook: hook("output"), rules: [jump(isOverlay)] },
+    { name: "overlay_output", hook: filterHook("output"), rules: [jump(isOverlay)] },
     {
       name: "overlay_forward",
-      hook: hook("forward"),
-      rules: FAMILIES.map((family) => jump(`${isOverlay} ${IP_KEYWORD[family]} saddr ${direct(family)}`)),
+      hook: filterHook("forward"),
+      rules: BOTH_FAMILIES.map(({ from }) => jump(`${isOverlay} ${from("overlay_direct")}`)),
     },
   ];
 }
 
 /** Must come first, because the `keep_source` rule would otherwise match these packets. */
-function masqueradeNodesRule(family: Family, link: string): FixedRule {
-  const ip = IP_KEYWORD[family];
-  const text = `${ip} saddr @${kernelSetName("location_nodes", family)} oifname "${link}" masquerade fully-random`;
+function masqueradeNodesRule({ from }: Matches, link: string): FixedRule {
+  const text = `${from("location_nodes")} oifname "${link}" masquerade fully-random`;
   return rule(text, "nodes whose addresses are not known elsewhere");
 }
 
@@ -163,25 +144,18 @@ function masqueradeNodesRule(family: Family, link: string): FixedRule {
  * in mid-stream, or if it still has their entries from an earlier term with outdated TCP windows. Untracked
  * packets pass kube-proxy's rule against invalid ones. The nodes at both ends still track and filter them.
  */
-function transitChain(families: readonly Family[], link: string): FixedChain {
-  const rules = families.flatMap((family) => {
-    const ip = IP_KEYWORD[family];
-    const set = (name: AnySetName) => `@${kernelSetName(name, family)}`;
-    const untrack = (match: string, description: string) =>
-      rule(`ct state invalid ${match} notrack`, description);
-    return [
-      untrack(`iifname "${link}" ${ip} daddr ${set("transit")}`, "moved connections from the mesh"),
-      untrack(`oifname "${link}" ${ip} saddr ${set("transit")}`, "moved connections to the mesh"),
-      // A machine with a static route to this gateway gets its replies directly from the leader.
-      ...(["gateway_hops", "neighbour_hops"] as const).map((hops) =>
-        untrack(
-          `${ip} saddr ${set("location_ips")} rt ${ip} nexthop ${set(hops)}`,
-          "allowed-location-ips via another gateway",
-        ),
-      ),
-    ];
-  });
-  return { name: "transit", hook: { type: "filter", name: "forward", priority: MANGLE_PRIORITY }, rules };
+function transitChain(families: readonly Matches[], link: string): FixedChain {
+  const untrack = (match: string, description: string) =>
+    rule(`ct state invalid ${match} notrack`, description);
+  const rules = families.flatMap(({ from, to, via }) => [
+    untrack(`iifname "${link}" ${to("transit")}`, "moved connections from the mesh"),
+    untrack(`oifname "${link}" ${from("transit")}`, "moved connections to the mesh"),
+    // A machine with a static route to this gateway gets its replies directly from the leader.
+    ...(["gateway_hops", "neighbour_hops"] as const).map((hops) =>
+      untrack(`${from("location_ips")} ${via(hops)}`, "allowed-location-ips via another gateway"),
+    ),
+  ]);
+  return { name: "transit", hook: filterHook("forward", MANGLE_PRIORITY), rules };
 }
 
 /**
@@ -189,9 +163,8 @@ function transitChain(families: readonly Family[], link: string): FixedChain {
  * link is a reply to a request that bypassed this host. The rule matches only unknown connections: Kilo
  * followers send their requests through the leader, which must track those connections in full.
  */
-function asymmetricReplyRule(family: Family, link: string): FixedRule {
-  const ip = IP_KEYWORD[family];
-  const text = `iifname "${link}" ${ip} saddr != @${kernelSetName("keep_source", family)} ${ip} daddr @${kernelSetName("location_nodes", family)} fib daddr type != local ct state invalid notrack`;
+function asymmetricReplyRule({ notFrom, to }: Matches, link: string): FixedRule {
+  const text = `iifname "${link}" ${notFrom("keep_source")} ${to("location_nodes")} fib daddr type != local ct state invalid notrack`;
   return rule(text, "answers to what did not pass here");
 }
 
@@ -199,10 +172,13 @@ function asymmetricReplyRule(family: Family, link: string): FixedRule {
  * IPIP is IP protocol 4 (RFC 2003), and is sent between the internal IPs of nodes. IPIP packets to other
  * addresses of this host belong to other tunnels and are not filtered.
  */
-function tunnelRule(): FixedRule {
-  const nodes = `@${kernelSetName("location_nodes", 4)}`;
-  const text = `ip protocol 4 ip daddr ${nodes} ip saddr != ${nodes} counter drop`;
-  return rule(text, "encapsulated packets of strangers");
+function tunnelChain(): FixedChain {
+  const text = `ip protocol 4 ${IPV4.to("location_nodes")} ${IPV4.notFrom("location_nodes")} counter drop`;
+  return {
+    name: "input",
+    hook: filterHook("input"),
+    rules: [rule(text, "encapsulated packets of strangers")],
+  };
 }
 
 /**
@@ -217,29 +193,20 @@ const VXLAN_CHECKED = "6b67:0";
  */
 function vxlanChains(): FixedChain[] {
   const isVxlan = `udp dport ${VXLAN_PORT}`;
-  const nodes = (family: Family, side: "saddr" | "daddr") =>
-    `${IP_KEYWORD[family]} ${side} @${kernelSetName("location_nodes", family)}`;
-  const accept = (family: Family) =>
+  const accept = ({ from, to }: Matches) =>
     rule(
-      `${isVxlan} ${nodes(family, "saddr")} ${nodes(family, "daddr")} meta priority set ${VXLAN_CHECKED} accept`,
+      `${isVxlan} ${from("location_nodes")} ${to("location_nodes")} meta priority set ${VXLAN_CHECKED} accept`,
       "VXLAN packets from this location",
     );
-  const forwarded = (family: Family) =>
-    rule(
-      `${isVxlan} ${nodes(family, "daddr")} ct direction original counter drop`,
-      "forwarded VXLAN packets",
-    );
+  const forwarded = ({ to }: Matches) =>
+    rule(`${isVxlan} ${to("location_nodes")} ct direction original counter drop`, "forwarded VXLAN packets");
+  const input = [
+    ...BOTH_FAMILIES.map(accept),
+    rule(`${isVxlan} counter drop`, "VXLAN packets from elsewhere"),
+  ];
   return [
-    {
-      name: "vxlan_input",
-      hook: { type: "filter", name: "input", priority: FILTER_PRIORITY },
-      rules: [...FAMILIES.map(accept), rule(`${isVxlan} counter drop`, "VXLAN packets from elsewhere")],
-    },
-    {
-      name: "vxlan_forward",
-      hook: { type: "filter", name: "forward", priority: FILTER_PRIORITY },
-      rules: FAMILIES.map(forwarded),
-    },
+    { name: "vxlan_input", hook: filterHook("input"), rules: input },
+    { name: "vxlan_forward", hook: filterHook("forward"), rules: BOTH_FAMILIES.map(forwarded) },
   ];
 }
 
@@ -251,7 +218,7 @@ export const VXLAN_LOCK_TABLE = `${TABLE}_vxlan`;
  */
 export const VXLAN_LOCK: FixedChain = {
   name: "input",
-  hook: { type: "filter", name: "input", priority: FILTER_PRIORITY + 1 },
+  hook: filterHook("input", FILTER_PRIORITY + 1),
   rules: [
     rule(`udp dport ${VXLAN_PORT} meta priority != ${VXLAN_CHECKED} counter drop`, "unchecked VXLAN packets"),
   ],
