@@ -58,12 +58,14 @@ export interface AddressEntry {
   readonly host: Verdict;
 }
 
-export interface AddressTableInput {
+/** A host whose unicast routes are decided. The address table and the firewall are both planned from it. */
+export interface RoutedHost {
   readonly facts: MeshFacts;
   readonly vicinity: Vicinity;
   readonly topology: Topology;
   /** Without the stale nodes. */
   readonly liveTopology: Topology;
+  /** The effective options from `resolveMesh`. */
   readonly options: MeshOptions;
   readonly own: OwnHost;
   readonly underlay: Underlay;
@@ -71,7 +73,10 @@ export interface AddressTableInput {
   readonly claims: readonly Claim[];
   /** The host's unicast routes, before add-on mode splits those to pod CIDRs. */
   readonly routes: readonly Route[];
-  /** Its `unreachable` routes. */
+}
+
+interface AddressTableInput extends RoutedHost {
+  /** The host's `unreachable` routes. */
   readonly fallbacks: readonly Route[];
   /** The mesh's ranges that get no `unreachable` route, because the host needs something inside them. */
   readonly needed: readonly Prefix[];

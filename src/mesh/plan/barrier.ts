@@ -6,10 +6,9 @@ import type { BARRIER_SET_NAMES, Firewall, LinkRole } from "../host-state.ts";
 import type { OwnHost } from "../options.ts";
 import type { NextHops } from "../overlay/next-hops.ts";
 import type { Steps } from "../steps.ts";
-import { hasTunnels, type Topology } from "../topology/topology.ts";
-import { type AddressTable, isRemote } from "./address-table.ts";
+import { hasTunnels } from "../topology/topology.ts";
+import { type AddressTable, isRemote, type RoutedHost } from "./address-table.ts";
 import { isException } from "./exceptions.ts";
-import type { Vicinity } from "./vicinity.ts";
 
 /**
  * The usual ports of etcd, the API server and RKE2's supervisor. The agent knows neither etcd's members nor the
@@ -23,12 +22,9 @@ export interface Barrier extends Omit<Firewall, "sets"> {
   readonly sets: Readonly<Record<BarrierSetName, readonly Prefix[]>>;
 }
 
-export interface BarrierInput {
+interface BarrierInput extends RoutedHost {
   readonly addresses: AddressTable;
-  readonly topology: Topology;
-  readonly vicinity: Vicinity;
   readonly nextHops: NextHops;
-  readonly own: OwnHost;
 }
 
 export function* planBarrier({ addresses, topology, vicinity, nextHops, own }: BarrierInput): Steps<Barrier> {

@@ -9,31 +9,16 @@ import {
   subtractPrefixes,
   textsOf,
 } from "../../ip/index.ts";
-import type { MeshFacts } from "../facts/mesh.ts";
 import type { Firewall, IpipLink, Route, VxlanLink } from "../host-state.ts";
 import { MAIN_TABLE, POLICY_TABLE } from "../names.ts";
-import type { MeshOptions } from "../options.ts";
 import { isEncapsulated, usesIpip } from "../overlay/index.ts";
 import type { Steps } from "../steps.ts";
 import { type Claim, isSegment } from "../topology/claims.ts";
-import { hasTunnels, nearSegments, ownGateway, type Segment, type Topology } from "../topology/topology.ts";
+import { hasTunnels, nearSegments, ownGateway, type Segment } from "../topology/topology.ts";
+import type { RoutedHost } from "./address-table.ts";
 import type { Barrier } from "./barrier.ts";
-import type { Underlay } from "./underlay.ts";
-import type { Vicinity } from "./vicinity.ts";
 
-export interface FirewallInput {
-  readonly facts: MeshFacts;
-  readonly vicinity: Vicinity;
-  readonly topology: Topology;
-  /** Without the stale nodes. */
-  readonly liveTopology: Topology;
-  /** The winning claims. */
-  readonly claims: readonly Claim[];
-  /** The host's unicast routes, before add-on mode splits those to pod CIDRs. */
-  readonly routes: readonly Route[];
-  /** The effective options from `resolveMesh`. */
-  readonly options: MeshOptions;
-  readonly underlay: Underlay;
+export interface FirewallInput extends RoutedHost {
   readonly barrier: Barrier;
   readonly tunnel: IpipLink | undefined;
   readonly vxlan?: VxlanLink | undefined;

@@ -198,9 +198,9 @@ export function* planHostInSteps(input: PlanInput): Steps<Plan> {
   const parts = topology.leader && !ownGateway(topology) ? [] : routing.parts;
   const fallbacks = splitUnreachable(unreachable.routes, facts, underlay, parts);
   const { needed } = unreachable;
-  const host = { facts, vicinity, topology, liveTopology, options, underlay, own: input.own };
+  const host = { ...routing, facts, vicinity, topology, liveTopology, options, underlay, own: input.own };
   yield;
-  const addresses = yield* planAddresses({ ...host, ...routing, fallbacks, needed });
+  const addresses = yield* planAddresses({ ...host, fallbacks, needed });
   yield;
   const guard = blockPods(host, addresses, needed, followerIPs);
   const barrier = yield* planBarrier({ ...host, addresses, nextHops });
@@ -253,7 +253,6 @@ export function* planHostInSteps(input: PlanInput): Steps<Plan> {
     rules: uniqueRules(policy.rules),
     firewall: yield* planFirewall({
       ...host,
-      ...routing,
       barrier,
       tunnel,
       vxlan: dualStack.state.vxlan,

@@ -57,14 +57,13 @@ export interface HostRouting {
 }
 
 /** Keeps the order of the candidates and removes duplicate routes. */
-export function* hostRouting(candidates: CandidateRouting, rules: RoutingContext): Steps<HostRouting> {
-  const filter = new RouteFilter(rules);
+export function* hostRouting(candidates: CandidateRouting, context: RoutingContext): Steps<HostRouting> {
+  const filter = new RouteFilter(context);
   yield* mapInSteps(candidates.routes, (route) => filter.add(route));
-  const claims = filter.addRanges(rules.blockable);
-  const policies = candidates.rules.map((rule): Rule => ({ priority: RULE_PRIORITY, ...rule }));
+  const claims = filter.addRanges();
   return {
     routes: [...filter.routes.values()],
-    rules: policies,
+    rules: candidates.rules.map((rule) => ({ priority: RULE_PRIORITY, ...rule })),
     claims,
     parts: filter.parts,
     refused: uniquePrefixes(filter.refused),
@@ -88,24 +87,19 @@ class RouteFilter {
   readonly parts: Prefix[] = [];
   readonly refused: Prefix[] = [];
   readonly problems: Problem[] = [];
-  readonly #ownership: Ownership;
+  readonly #context: RoutingContext;
   readonly #ownAddresses: ReadonlySet<string>;
   readonly #nearAddresses: ReadonlySet<string>;
-  readonly #ownPods: readonly Prefix[];
   readonly #withUsableSources: (path: Path) => Path;
-  readonly #tunnelEndpoints: ReadonlyMap<string, Claimant>;
   readonly #underlay: Underlay;
   readonly #ranges = new Map<Claim, CapturingRange>();
 
-  constructor(rules: RoutingContext) {
-    const { ownership, ownAddresses, nearAddresses, ownPods, underlay } = rules;
-    this.#ownership = ownership;
-    this.#underlay = underlay;
-    this.#tunnelEndpoints = rules.tunnelEndpoints;
-    this.#ownPods = ownPods;
-    this.#ownAddresses = textsOf(ownAddresses);
-    this.#nearAddresses = textsOf(nearAddresses);
-    this.#withUsableSources = usableSources(rules);
+  constructor(context: RoutingContext) {
+    this.#context = context;
+    this.#underlay = context.underlay;
+    this.#ownAddresses = textsOf(context.ownAddresses);
+    this.#nearAddresses = textsOf(context.nearAddresses);
+    this.#withUsableSources = usableSources(context);
   }
 
   add(candidate: CandidateRoute): void {
@@ -113,8 +107,9 @@ class RouteFilter {
   }
 
   /** Routes the parts of the ranges that `add` held back, and returns the claims with those parts. */
-  addRanges(blockable: RoutingContext["blockable"]): readonly Claim[] {
-    const { claims } = this.#ownership;
+  addRanges(): readonly Claim[] {
+    const { ownership, blockable } = this.#context;
+    const { claims, claimOf } = ownership;
     if (this.#ranges.size === 0) return claims;
     const { hostNetworks } = this.#underlay;
     const others = [...claims.map(({ prefix }) => prefix), ...blockable(), ...hostNetworks];
@@ -128,7 +123,7 @@ class RouteFilter {
       const parts = split.get(range);
       const reason = SPLIT_REASONS[claim.kind] ?? "route-to-endpoint";
       const networks = hostNetworks.filter(
-        (network) => containsPrefix(claim.prefix, network) && !this.#ownership.claimOf(network),
+        (network) => containsPrefix(claim.prefix, network) && !claimOf(network),
       );
       const refusal = parts ? { reason, message: describeSplit(range, networks) } : range.refusal;
       this.#refuse(range.candidate, claim.prefix, refusal);
@@ -153,11 +148,11 @@ class RouteFilter {
     if (candidate.gateway !== undefined && this.#ownAddresses.has(candidate.gateway.text)) {
       return this.#refuse(candidate, destination, gatewayIsOwn(destination, candidate.gateway));
     }
-    if (claim === undefined) return !this.#ownership.isInPodsOfIncumbent(destination);
+    if (claim === undefined) return !this.#context.ownership.isInPodsOfIncumbent(destination);
     const isHost = isHostPrefix(destination);
     if (isHost && this.#ownAddresses.has(destination.base.text)) return false;
     if (isHost && isNodesOwnEndpoint(candidate, destination)) return false;
-    const leader = isHost ? this.#tunnelEndpoints.get(destination.base.text) : undefined;
+    const leader = isHost ? this.#context.tunnelEndpoints.get(destination.base.text) : undefined;
     if (leader !== undefined && !this.#acceptsEndpointOf(leader, claim, candidate)) return false;
     if (this.#underlay.bypassesMesh(destination)) return false;
     const refusal = refusalOf(candidate, destination, isHost) ?? this.#underlayRefusal(claim);
@@ -197,7 +192,7 @@ class RouteFilter {
   }
 
   #isInOwnPods(destination: Prefix): boolean {
-    return this.#ownPods.some((pods) => containsPrefix(pods, destination));
+    return this.#context.ownPods.some((pods) => containsPrefix(pods, destination));
   }
 
   #refuse(candidate: CandidateRoute, destination: Prefix, { reason, message }: Refusal): false {
