@@ -127,7 +127,9 @@ export class DetourWatch {
   /** Returns whether it found a new one. */
   async #findServers(matches: (connection: TcpConnection) => boolean): Promise<boolean> {
     const { connections, apiServerPorts } = this.#deps;
-    const found = await connections.read((each) => apiServerPorts.includes(each.remotePort) && matches(each));
+    // Connections to port 443 say nothing about the API server.
+    const ports = apiServerPorts.filter((port) => port !== 443);
+    const found = await connections.read((each) => ports.includes(each.remotePort) && matches(each));
     const known = this.#servers;
     const all = new Map([...known, ...found.map(({ remote }) => remote)].map((each) => [each.text, each]));
     this.#servers = [...all.values()].slice(0, MAX_SERVERS);

@@ -163,10 +163,9 @@ function hostOf(server: string): string | undefined {
   return hostname === "" ? undefined : hostname.replace(/^\[|\]$/g, "");
 }
 
-/** A URL has no `port` for 443, which suits: connections to that port say nothing about the API server. */
+/** A URL has no `port` for 443. */
 function portsOf(server: string): number[] {
-  const { port } = new URL(server);
-  return port === "" ? [API_SERVER_PORT] : [API_SERVER_PORT, Number(port)];
+  return [API_SERVER_PORT, Number(new URL(server).port || 443)];
 }
 
 /** `null` removes an annotation. */

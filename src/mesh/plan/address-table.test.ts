@@ -74,8 +74,8 @@ test("only the host reaches a node that has no mesh route, or an API server that
 });
 
 test("the barrier knows the API server's port, and opens its address when a starting agent removes the route", () => {
-  const planned = plan("a2", { own: { apiServerPorts: [6443, 16443] } });
-  assert.deepEqual(planned.state.firewall?.controlPlanePorts, [2379, 2380, 6443, 9345, 16443]);
+  const planned = plan("a2", { own: { apiServerPorts: [6443, 8443] } });
+  assert.deepEqual(planned.state.firewall?.controlPlanePorts, [2379, 2380, 6443, 8443, 9345, 16443, 19001]);
   assert.deepEqual(set(planned, "remote_nodes"), ["10.0.2.1/32"]);
   assert.deepEqual(removeApiServerRoutes(planned.state, [address("10.0.2.1")])?.firewall, {
     kind: "elements",

@@ -4,6 +4,7 @@ import { type Family, hostPrefix, mergePrefixes, type Prefix } from "../../ip/in
 import type { NodeFacts } from "../facts/node.ts";
 import type { BARRIER_SET_NAMES, Firewall, LinkRole } from "../host-state.ts";
 import type { OwnHost } from "../options.ts";
+import { overlayOf } from "../overlay/index.ts";
 import type { NextHops } from "../overlay/next-hops.ts";
 import type { Steps } from "../steps.ts";
 import { hasTunnels } from "../topology/topology.ts";
@@ -11,10 +12,10 @@ import { type AddressTable, isRemote, type RoutedHost } from "./address-table.ts
 import { isException } from "./exceptions.ts";
 
 /**
- * The usual ports of etcd, the API server and RKE2's supervisor. The agent knows neither etcd's members nor the
+ * The usual ports of etcd, the API server, RKE2's supervisor, and MicroK8s's API server and dqlite. The agent knows neither etcd's members nor the
  * servers behind a proxy on its host, and if it lost them it could never remove the barrier.
  */
-const CONTROL_PLANE_PORTS = [2379, 2380, 6443, 9345];
+const CONTROL_PLANE_PORTS = [2379, 2380, 6443, 9345, 16443, 19001];
 
 type BarrierSetName = (typeof BARRIER_SET_NAMES)[number] | "remote_internal" | "absent_internal";
 
@@ -27,7 +28,8 @@ interface BarrierInput extends RoutedHost {
   readonly nextHops: NextHops;
 }
 
-export function* planBarrier({ addresses, topology, vicinity, nextHops, own }: BarrierInput): Steps<Barrier> {
+export function* planBarrier(input: BarrierInput): Steps<Barrier> {
+  const { addresses, topology, vicinity, nextHops, options, own } = input;
   const others = (nodes: readonly NodeFacts[]) => nodes.filter((node) => node !== topology.ownNode);
   const hopsTo = (nodes: readonly NodeFacts[], family: Family) =>
     nodes.flatMap((node) => nextHops.possible(node, family)).map(hostPrefix);
@@ -51,6 +53,13 @@ export function* planBarrier({ addresses, topology, vicinity, nextHops, own }: B
   // `kg plan` prints the neighbours' pods in `remote_internal` too, on every host that may be a follower.
   const isSoleGateway = topology.leader && standbys.length === 0;
   const hasIPv6Hops = hopsTo([...gateways, ...neighbours], 4).some(({ family }) => family === 6);
+  // Cilium routes its proxies' packets to itself. It then forwards or encapsulates them, and they are checked again.
+  const cilium = overlayOf(options).announcedAddress(own.links ?? []);
+  const gatewayHops = [
+    // An excluded host keeps the routes that it had, and no longer knows its gateways.
+    ...(segment === undefined ? vicinity.nearIPs : allHopsTo(gateways)),
+    ...(cilium ? [hostPrefix(cilium.address)] : []),
+  ];
   return {
     sets: {
       remote_internal: mergePrefixes([
@@ -58,8 +67,7 @@ export function* planBarrier({ addresses, topology, vicinity, nextHops, own }: B
         ...(isSoleGateway ? [] : neighbourPods),
       ]),
       absent_internal: yield* addresses.select(({ forwarded }) => forwarded === "blocked"),
-      // An excluded host keeps the routes that it had, and no longer knows its gateways.
-      gateway_hops: segment === undefined ? mergePrefixes(vicinity.nearIPs) : allHopsTo(gateways),
+      gateway_hops: mergePrefixes(gatewayHops),
       neighbour_pods: neighbourPods,
       neighbour_hops: allHopsTo(neighbours),
       own_pods: yield* addresses.select(({ forwarded }) => forwarded === "own-pods"),

@@ -3,7 +3,7 @@ import { describe, it } from "node:test";
 import { parseInterfaceAddress } from "../../ip/index.ts";
 import { type InputSketch, laptopPeer, NOW, node, twoLocations } from "../fixtures.test-kit.ts";
 import type { HostLink } from "../options.ts";
-import { plan, problems, routes, unreachable } from "./plan.test-kit.ts";
+import { drops, plan, problems, routes, unreachable } from "./plan.test-kit.ts";
 
 const FLANNEL = { compatibility: "flannel", cni: false, local: false, encapsulate: "always" } as const;
 const CILIUM = { ...FLANNEL, compatibility: "cilium" } as const;
@@ -89,6 +89,12 @@ describe("routes in add-on mode", () => {
 });
 
 describe("the CNI's link", () => {
+  it("may take the packets of Cilium's proxies, which a rule of Cilium's sends there", () => {
+    const planned = plan("a2", { options: CILIUM, own: { links: [link("cilium_host", "10.244.1.9/32")] } });
+    assert.equal(drops(planned, "host", "10.244.2.5", undefined, "10.244.1.9"), false);
+    assert.equal(drops(planned, "host", "10.244.2.5", "private", "10.0.1.254"), true);
+  });
+
   for (const [state, links] of [
     ["does not exist", []],
     ["is down", [link("flannel.1", "10.244.1.0/32", { up: false })]],

@@ -10,6 +10,7 @@ import { MAIN_TABLE, POLICY_TABLE } from "../names.ts";
 import { internalIPOf, nextHop, type OverlayOptions } from "../overlay/index.ts";
 import { type NextHop, NextHops, primaryIP } from "../overlay/next-hops.ts";
 import { type Claim, type Holder, probeClaims, type RouteOwner } from "./claims.ts";
+import { compareNames } from "./order.ts";
 import { servingGateway } from "./serving.ts";
 import {
   hasTunnels,
@@ -149,7 +150,15 @@ class Router implements CandidateRouting {
 
   /** What is reached through another segment's tunnel address. */
   #claimsBehind(segment: Segment): Claim[] {
-    return segment === this.#own ? [] : this.#heldBy(segment).filter((claim) => !isTunnelAddress(claim));
+    return segment === this.#own ? [] : this.#claimsOf(segment).filter((claim) => !isTunnelAddress(claim));
+  }
+
+  /** In the order in which `kg plan` prints their routes: by node name, with the allowed-location-ips last. */
+  #claimsOf(segment: Segment): Claim[] {
+    const isRange = ({ kind }: Claim) => Number(kind === "allowed-location-ip");
+    return this.#heldBy(segment).toSorted(
+      (a, b) => isRange(a) - isRange(b) || compareNames(a.owner, b.owner),
+    );
   }
 
   /** External Peers are routed directly to the mesh link of the gateway that serves them. */
@@ -167,7 +176,7 @@ class Router implements CandidateRouting {
   /** Routes the pod CIDRs of neighbours, and also their internal IPs if packets to them are encapsulated. */
   #addNeighbours(): void {
     const neighbours = new Map(this.#neighbours().map((node) => [node.name, node]));
-    for (const claim of nearSegments(this.#topology).flatMap(this.#heldBy)) {
+    for (const claim of nearSegments(this.#topology).flatMap((segment) => this.#claimsOf(segment))) {
       const node = claim.kind === "pod CIDR" ? neighbours.get(claim.owner.name) : undefined;
       if (node !== undefined) this.#addInLocation(claim, this.#nextHops.to(node, claim.prefix.family));
     }

@@ -129,7 +129,14 @@ describe("released and current agents", () => {
     const { items } = await lab.controlPlane.objects();
     const changing = /^(resourceVersion|managedFields|status)$|\/(last-seen|agent|discovered-endpoints)$/;
     return {
-      hosts: await Promise.all(lab.nodes.map((node) => node.run(["sh", "-ec", script]))),
+      hosts: await Promise.all(
+        lab.nodes.map(async (node) => {
+          const state = await node.run(["sh", "-ec", script]);
+          // The releases remove the fallback route of the node's own pods once the bridge has an address.
+          const ownPods = /^(\S+) dev kube-bridge proto kernel scope link src/m.exec(state)?.[1];
+          return state.replace(`unreachable ${ownPods} proto 171 metric 4000000000 \n`, "");
+        }),
+      ),
       objects: JSON.parse(JSON.stringify(items, (key, value) => (changing.test(key) ? undefined : value))),
     };
   }

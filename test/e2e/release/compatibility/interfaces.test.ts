@@ -4,6 +4,7 @@ import { cpSync, existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, wri
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, test } from "node:test";
+import { BARRIER_SET_NAMES } from "../../../../src/mesh/index.ts";
 import { objectsOf, renderChart } from "../../../repo/charts/render.ts";
 import { assertExtends, assertIncludes, CURRENT, IS_FIRST_RELEASE, RELEASED, run } from "./released.ts";
 
@@ -109,7 +110,7 @@ describe("output and exit codes of the release", () => {
   }
 
   /**
-   * Neither release has a firewall entry for a Peer's network or an allowed-location-ip. 36eba79 also has none for the
+   * Neither release has the barrier's sets, or a firewall entry for a Peer's network or an allowed-location-ip. 36eba79 also has none for the
    * Peers' single addresses, and no fallback route for the allowed-location-ip.
    */
   function withoutNewBlocks(json: string): unknown {
@@ -118,6 +119,7 @@ describe("output and exit codes of the release", () => {
     type Item = { kind?: string; destination?: string; set?: string; add?: string[] };
     const isNew = ({ kind, destination, set, add }: Item) =>
       (IS_FIRST_RELEASE && kind === "unreachable" && destination === "192.168.178.3/32") ||
+      (BARRIER_SET_NAMES as readonly unknown[]).includes(set) ||
       (set === "remote_internal" && add?.every(isPeer));
     return JSON.parse(json, (key, value) =>
       Array.isArray(value)

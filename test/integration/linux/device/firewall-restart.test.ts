@@ -21,7 +21,7 @@ test("a restarted follower recognizes its table once it has discovered its priva
 
   const links = new LinkRoles({ mesh: "kilo0" });
   const second = createFirewallDriver({ links });
-  assert.equal(await second.read(), undefined, "the guard's link has no role yet");
+  assert.deepEqual(await second.read(), { ...firewall, outdated: true }, "the private link has no role yet");
   links.set("private", "eth0");
   assert.deepEqual(await second.read(), firewall);
   await second.remove();
