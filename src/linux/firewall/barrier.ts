@@ -75,7 +75,8 @@ export function barrierChains(
       allow(to("host_direct"), "host_direct"),
       allow(`${to("remote_nodes")} tcp dport ${ports}`, "control-plane"),
       allow(`${to("remote_nodes")} tcp sport ${ports}`, "control-plane"),
-      allow(`${to("trial_new")} ct state established`, "established"),
+      // The reply to a ping or datagram that came through the mesh is "established" too, and proves nothing.
+      allow(`${to("trial_new")} meta l4proto tcp ct state established`, "established"),
     ]),
     ...(firewall.lacksLinkKinds ? OLD_VPN_MATCHES : VPN_MATCHES).map((match) => allow(match, "other-vpn")),
   ];

@@ -57,7 +57,8 @@ it("sends nothing through a gateway that has lost its state, not even for its st
       assert.deepEqual(verdicts, [false, true], `${name} to ${to}`);
     }
     assert.equal(drops(lost, "pod", "10.244.2.9", "private", "10.0.1.3"), false);
-    assert.deepEqual(routes(lost), routes(healthy));
+    const withdrawn = routes(healthy).filter((route) => !routes(lost).includes(route));
+    assert.deepEqual(withdrawn, ["10.5.0.1/32 via 10.0.1.1 private"], "in case the firewall is flushed too");
     assert.deepEqual(problems(lost), ["Node a1: gateway-lost-state"]);
   }
 });

@@ -1,15 +1,21 @@
 /** Plans one host: its desired state, the annotations to publish, and the problems to report. */
-import { type Address, containsAddress, type InterfaceAddress, interfaceAddress } from "../../ip/index.ts";
+import {
+  type Address,
+  containsAddress,
+  type InterfaceAddress,
+  interfaceAddress,
+  textsOf,
+} from "../../ip/index.ts";
 import type { PublicKey } from "../../wireguard/index.ts";
 import { FAILOVER_LEVEL } from "../facts/agent-info.ts";
 import type { Granularity } from "../facts/annotations.ts";
 import type { DiscoveredEndpoint } from "../facts/discovered-endpoints.ts";
 import { type MeshFacts, readMesh } from "../facts/mesh.ts";
 import type { NodeFacts } from "../facts/node.ts";
-import type { CniState, HostState, MeshLink } from "../host-state.ts";
+import type { CniState, HostState, MeshLink, Route } from "../host-state.ts";
 import type { Mode } from "../kilo-compatibility.ts";
 import { rulesFor } from "../kilo-compatibility.ts";
-import type { MeshOptions, PlanInput } from "../options.ts";
+import type { MeshOptions, OwnHost, PlanInput } from "../options.ts";
 import { isAddOn } from "../overlay/index.ts";
 import { NextHops } from "../overlay/next-hops.ts";
 import { type GatewayRoutes, planGatewayRoutes } from "../paths/gateway-routes.ts";
@@ -55,7 +61,7 @@ import { fitRoutes, linkMtu, podBridgeMtu } from "./mtu.ts";
 import { endpointsToPublish } from "./nat.ts";
 import { withoutShadowingPrefixes } from "./nesting.ts";
 import { cniRoutesNeighbours, outrankCniRoutes, planOverlay } from "./overlay.ts";
-import { type Claim, nodeClaims, resolveOwners } from "./ownership.ts";
+import { type Claim, nodeClaims, type Ownership, resolveOwners } from "./ownership.ts";
 import { hostRouting, uniqueRules } from "./routes.ts";
 import { servedPrefixes, withoutServedPrefixes } from "./served-prefixes.ts";
 import { endpointAsLeader, reachedDirectly, type SourceContext } from "./sources.ts";
@@ -211,7 +217,10 @@ export function* planHostInSteps(input: PlanInput): Steps<Plan> {
   const { tunnel, waitingFor } = overlay;
   const cilium = routeCiliumTunnels(overlayInput, ownership.claims, routing.routes);
   // The firewall is planned as if these routes existed, so that their traffic cannot take the default route.
-  const usable = [...routing.routes, ...cilium.routes].filter(({ link }) => !waitingFor || link !== "tunnel");
+  const isLost = lostPeerRoutes(nextHops, ownership, input.own);
+  const usable = [...routing.routes, ...cilium.routes].filter(
+    (route) => (!waitingFor || route.link !== "tunnel") && !isLost(route),
+  );
   const unresolved = unresolvedNames(liveTopology, input.resolve);
   yield;
   const mesh = meshLink(extended, sized, cilium.allowedIPs);
@@ -384,6 +393,27 @@ function addressToAnnounce(
     own === undefined ||
     (own.tunnelAddress.text === announced.text && own.elected.tunnelAddress?.text !== announced.text);
   return isStillNeeded ? interfaceAddress(announced, subnet.length) : undefined;
+}
+
+/**
+ * Selects the routes to Peers through a gateway that has lost its state. No failover moves them, so they give way to
+ * their fallbacks, which drop the traffic even while the firewall is missing.
+ */
+function lostPeerRoutes(
+  nextHops: NextHops,
+  ownership: Ownership,
+  { lostGateways = [], apiServer = [] }: OwnHost,
+) {
+  const lost =
+    lostGateways.length === 0 ? [] : nextHops.nodes.filter(({ name }) => lostGateways.includes(name));
+  const hops = textsOf(
+    lost.flatMap((node) => [...nextHops.possible(node, 4), ...nextHops.possible(node, 6)]),
+  );
+  return ({ gateway, destination }: Route) =>
+    gateway !== undefined &&
+    hops.has(gateway.text) &&
+    ownership.claimOf(destination)?.kind === "allowed IP" &&
+    !apiServer.some((address) => containsAddress(destination, address));
 }
 
 /** Maps the endpoint address of each remote leader to that leader. */

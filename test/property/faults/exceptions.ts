@@ -72,6 +72,19 @@ const EXCEPTIONS: Readonly<Record<string, (packet: ClearPacket, timeline: Timeli
     );
   },
 
+  // Hosts of two sites that are put into one location exchange packets like neighbours.
+  "sent to a node of the same location": ({ sender, destination, time }, { faults, grace }) => {
+    const target = NODES.find(({ internalIP }) => internalIP === destination);
+    const wasMoved = (node: SiteNode) => {
+      const hindrances = faults.filter(({ fault }) => hinders(fault, sender) || hinders(fault, node));
+      return faults.some(
+        ({ fault, began, ended }) =>
+          isOn(node, fault, ["annotate-node"]) && began <= time && !hadTime(ended, time, hindrances, grace),
+      );
+    };
+    return target !== undefined && wasMoved(sender) && wasMoved(target);
+  },
+
   // Agents that lost the API server meanwhile learn of the new Node only after their backoff.
   "sent to the internal IP of a deleted Node": ({ destination, time }, { faults }) => {
     const node = NODES.find(({ internalIP }) => internalIP === destination);
