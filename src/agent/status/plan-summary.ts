@@ -1,4 +1,7 @@
-/** What the status, the probes and failover look up in the last plan. Computing it passes over the mesh. Pure. */
+/**
+ * Summarizes the last plan for the status pages, the probes and failover. The summary is kept between reconciles,
+ * because computing it takes time in proportion to the number of nodes. This module is pure.
+ */
 import { type Address, containsAddress } from "../../ip/index.ts";
 import {
   type Claimant,

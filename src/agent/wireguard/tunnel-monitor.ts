@@ -216,7 +216,7 @@ export class TunnelMonitor {
     this.#records = recordReading(this.#records, peers, this.#readAt, this.#unixSeconds);
   }
 
-  /** A request during a poll waits for the pause after it, so that slow polls do not run back to back. */
+  /** If a poll is running, the next one is scheduled only when it ends, so that slow polls do not run back to back. */
   #requestPoll(delayMs: number): void {
     if (this.#polling === "no") this.#queue.addAfter(delayMs);
     else this.#polling = "and-again";

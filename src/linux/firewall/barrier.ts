@@ -55,7 +55,8 @@ export function barrierChains(
   ];
   const drop = rule("counter drop", "never in clear to other locations");
   const exceptions = [
-    // A standby's tunnel may end at a mesh address on the same link, which it must find by neighbour discovery.
+    // A WireGuard endpoint on the same link may have an address that the mesh routes. Without IPv6 neighbour
+    // discovery, the two hosts could not resolve each other's MAC addresses.
     ...(families.includes(IPV6)
       ? [allow("icmpv6 type 133-137 ip6 hoplimit 255", "neighbour-discovery")]
       : []),

@@ -203,7 +203,7 @@ function listRules(socket: NetlinkSocket, selects = (_message: NetlinkMessage) =
         )
         .filter((rule) => rule.family === family);
     } catch (error) {
-      // The address family or policy routing is disabled.
+      // A kernel without this address family, or without policy routing, has no rules to list.
       if (isNetlinkError(error, "EAFNOSUPPORT", "EOPNOTSUPP")) return [];
       throw error;
     }

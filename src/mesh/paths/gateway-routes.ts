@@ -88,7 +88,7 @@ export function routesThrough(
       moved.push({ kind, destination, link, gateway, source, outerSource, table, metric });
     }
   }
-  // A node that holds the segment's own tunnel address has no route to it.
+  // The leader and the elected node have the segment's tunnel address on their own link, so they get no route to it.
   const toLeader = paths[subnet.family];
   if (own === undefined || toLeader === undefined || leads || own.elected.name === hostname) return moved;
   const destination = hostPrefix(own.tunnelAddress);

@@ -110,7 +110,7 @@ interface Span {
 
 /** The destinations that a foreign rule takes away from the main table. */
 interface Diversion {
-  /** One of the links that their packets leave by. */
+  /** A link to which the rule diverts packets, to name in the problem's message. */
   readonly link: string;
   readonly spans: readonly Span[];
   /** Node addresses that the host reaches over another VPN. Its own packets keep that path. */

@@ -12,7 +12,7 @@ function routing(hostname: string, options: Partial<MeshOptions>) {
   return routingOf(topology, { local, encapsulate, compatibility });
 }
 
-/** Both Peers list this network, with different host bits. */
+/** One route for each of two Peers, whose allowed IPs are the same network once their host bits are cleared. */
 const PEERS = ["10.5.0.0/24", "10.5.0.0/24"];
 
 /** Appends the same suffix to each destination. */

@@ -122,7 +122,7 @@ class Router implements CandidateRouting {
   /** A leader routes remote segments via their tunnel addresses. */
   routeAsLeader(): void {
     for (const segment of remoteSegments(this.#topology)) {
-      // The device has no peer with its own key.
+      // A remote leader with a duplicate of this node's key cannot be a WireGuard peer, so it gets no routes.
       if (segment.leader.publicKey === this.#node.publicKey) continue;
       const details = this.#detailsOf(segment);
       // The link's connected route covers these. With routes of their own, a handover only replaces routes.
