@@ -177,6 +177,7 @@ async function start(options: AgentOptions, version: string, log: Logger, resour
     apiServer: addressesIn([serverHost ?? ""]),
     apiServerPorts: kubernetes.serverPorts,
     nameServers: addressesIn(getServers()),
+    connections: createConnectionReader(),
     hasKiloRoutes: () => leftovers.hasRoutes(),
     log,
   });

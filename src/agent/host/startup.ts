@@ -1,6 +1,6 @@
 /** The host changes that the agent makes before its first reconcile, when it knows nothing about the mesh. */
 import type { Address } from "../../ip/index.ts";
-import type { HostDriver } from "../../linux/index.ts";
+import type { ConnectionReader, HostDriver } from "../../linux/index.ts";
 import { type BootInput, blockAfterBoot, type HostChanges, removeApiServerRoutes } from "../../mesh/index.ts";
 import { type Clock, sleep } from "../../runtime/index.ts";
 import type { Logger } from "../../telemetry/index.ts";
@@ -27,7 +27,8 @@ export interface StartupDependencies {
   readonly clock: Clock;
 }
 
-export interface BootDependencies extends Omit<BootInput, "list" | "barrier" | "links"> {
+export interface BootDependencies extends Omit<BootInput, "list" | "barrier" | "links" | "connected"> {
+  readonly connections: Pick<ConnectionReader, "read">;
   readonly host: Pick<HostDriver, "read" | "facts" | "apply">;
   readonly files: StateFiles;
   readonly hasKiloRoutes: () => boolean;
@@ -35,10 +36,13 @@ export interface BootDependencies extends Omit<BootInput, "list" | "barrier" | "
 }
 
 /** Blocks mesh traffic until the first reconcile, if the host has just booted. A failure is only logged. */
-export async function applyBootBlock({ host, files, hasKiloRoutes, log, ...input }: BootDependencies) {
+export async function applyBootBlock(deps: BootDependencies) {
+  const { host, files, connections, hasKiloRoutes, log, ...input } = deps;
   try {
     const [actual, { links }, stored] = await Promise.all([host.read(), host.facts(), readLastBlocks(files)]);
-    const changes = blockAfterBoot(actual, { ...input, ...stored, links });
+    const open = await connections.read(({ state, timeouts }) => state === "established" && timeouts === 0);
+    const connected = open.map(({ remote }) => remote);
+    const changes = blockAfterBoot(actual, { ...input, ...stored, links, connected });
     // A Kilo follower has no key and no route of ours, but its pods are running.
     if (changes === undefined || hasKiloRoutes()) return;
     await applyOrThrow(host, changes);

@@ -58,6 +58,7 @@ describe("after a reboot", () => {
       apiServer: [],
       apiServerPorts: [443],
       nameServers: [],
+      connections: { read: async () => [] },
       hasKiloRoutes: () => false,
       log: createLogger({ level: "none" }),
       ...overrides,
@@ -105,6 +106,20 @@ describe("after a reboot", () => {
       ["tunnel"],
     );
     assert.ok([443, 2379, 2380].every((port) => firewall?.controlPlanePorts?.includes(port)));
+  });
+
+  it("the host keeps a datastore or proxy that it already reaches outside the mesh", async () => {
+    await join();
+    const open = [
+      { remote: address(PLACES.phone), remotePort: 5432, state: "established", timeouts: 0 },
+      { remote: address(PLACES.internet), remotePort: 443, state: "established", timeouts: 0 },
+      { remote: address(PLACES.remoteNode), remotePort: 3128, state: "connecting", timeouts: 0 },
+    ] as const;
+    const host = rebooted();
+    const first = await start(host, { connections: { read: async (isWanted) => open.filter(isWanted) } });
+    assert.deepEqual(placesIn(first.firewall?.sets.host_direct), ["phone"]);
+    const whileReconnecting = await start(host);
+    assert.deepEqual(placesIn(whileReconnecting.firewall?.sets.host_direct), ["phone"]);
   });
 
   it("the file of an older agent closes the pod ranges, and the CNI file alone the host's own", async () => {

@@ -61,6 +61,8 @@ export interface BootInput {
   readonly apiServer: readonly Address[];
   readonly apiServerPorts: readonly number[];
   readonly nameServers: readonly Address[];
+  /** The other ends of the host's established TCP connections. */
+  readonly connected: readonly Address[];
 }
 
 const EVERYTHING = FAMILIES.map((family) => makePrefix(makeAddress(family, 0n), 0));
@@ -85,6 +87,15 @@ export function blockAfterBoot(actual: HostState, input: BootInput): HostChanges
   const remote = [options.subnet, ...barrier.remote].flatMap(withoutLocal).flatMap(subtracter(ownPods));
   // etcd and the API server may have moved too, to any address that is not a pod's.
   const servers = EVERYTHING.flatMap(subtracter([options.subnet, ...sources]));
+  // Without tunnels, an open connection works outside the mesh. It may lead to a proxy, or to the datastore of an
+  // API server on this host. What an earlier start spared stays open, because a client may be reconnecting.
+  const outsideMesh = subtracter(remote);
+  const inUse = input.connected.map(hostPrefix).filter((host) => outsideMesh(host).length === 0);
+  const needed = [
+    ...input.nameServers.map(hostPrefix),
+    ...inUse,
+    ...(actual.firewall?.sets.host_direct ?? []),
+  ];
 
   const names = [...SET_NAMES, ...BARRIER_SET_NAMES, ...(isAddOn(options) ? ADD_ON_SET_NAMES : [])];
   const firewall: Firewall = {
@@ -93,7 +104,7 @@ export function blockAfterBoot(actual: HostState, input: BootInput): HostChanges
       remote_internal: mergePrefixes(remote),
       own_pods: ownPods,
       remote_nodes: mergePrefixes([...servers, ...input.apiServer.map(hostPrefix)]),
-      host_direct: mergePrefixes([...barrier.direct, ...input.nameServers.map(hostPrefix)]),
+      host_direct: mergePrefixes([...barrier.direct, ...needed]),
     },
     controlPlanePorts: controlPlanePorts(input.apiServerPorts),
     // Cilium encapsulates pod traffic without consulting the routes.
