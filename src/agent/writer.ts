@@ -269,6 +269,11 @@ export class MeshWriter {
     // it writes. But if routes change, its reading of them is outdated, and it would write them all a second time.
     const isHalfWritten = this.#running?.writing !== undefined;
     if (isHalfWritten || change.routing.length > 0) this.#running?.cancel.abort();
+    // A gateway that claims soon after its reboot is not a next hop in the barrier yet, and only a resync adds it.
+    const isBarred = plan.problems.some(
+      ({ reason, object }) =>
+        reason === "gateway-lost-state" && [...leaders.values()].some(({ name }) => name === object.name),
+    );
     // Problems and MTUs are still those under the old leader. Dropping the basis makes the next resync plan afresh.
     this.#current = { plan: change.plan };
     this.#prepared = undefined;
@@ -283,7 +288,7 @@ export class MeshWriter {
       if (error === undefined) log.info("switched to a new leader", fields);
       else log.warn("cannot switch to a new leader at once; reconciling", { ...fields, error });
       if (error !== undefined) this.#distrustRoutes();
-      this.#holdResyncFor(error !== undefined || isHalfWritten ? 0 : followUpInMs);
+      this.#holdResyncFor(error !== undefined || isHalfWritten || isBarred ? 0 : followUpInMs);
       this.#options.onFailover("ended");
     });
     return this.#lastFailover;

@@ -69,6 +69,19 @@ describe("a claim", () => {
   beforeEach(mockTimers);
   afterEach(restoreTimers);
 
+  it("of a gateway that has just rebooted opens the barrier for it at once", async () => {
+    const harness = await converged();
+    const hops = async () => (await harness.host.read()).firewall?.sets.gateway_hops?.map(({ text }) => text);
+    harness.lostGateways = ["a2", "a3"];
+    harness.agent.requestReconcile("state of a gateway");
+    await harness.advance(1_000);
+    assert.deepEqual(await hops(), []);
+    harness.lostGateways = ["a3"];
+    await harness.agent.setClaims(claims({ a2: 1 }));
+    await harness.advance(200);
+    assert.deepEqual(await hops(), ["10.0.1.2/32"]);
+  });
+
   it("is applied without a timer or a read, and the later reconcile changes nothing", async () => {
     const harness = await converged();
     const { reads } = harness.host.counters;

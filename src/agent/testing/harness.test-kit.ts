@@ -119,6 +119,8 @@ export class AgentHarness {
   /** The addresses that answer pings, and those that answer TCP connection attempts. */
   readonly pingable = new Set<string>();
   readonly connectable = new Set<string>();
+  /** The gateways whose WireGuard port has closed. */
+  lostGateways: readonly string[] = [];
   #lastKeepalivePeriod = 0;
   agent: Agent;
   tunnels: TunnelMonitor;
@@ -260,6 +262,7 @@ export class AgentHarness {
       resolve: this.#options.resolve ?? (() => []),
       applyForwardRules: async () => [],
       checkForwarding: () => {},
+      lostGateways: () => this.lostGateways,
       apiServer: () => this.#options.apiServer ?? [],
       apiServerPorts: [6443],
       connections: {
