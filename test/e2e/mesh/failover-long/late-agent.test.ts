@@ -4,6 +4,7 @@ import { after, before, describe, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { AgentStatus } from "../../../../src/status/index.ts";
 import { assertNoLoss, FailoverMesh } from "../failover/support.ts";
+import { eventually } from "../networks/support.ts";
 
 describe("a node whose agent is late", () => {
   let mesh: FailoverMesh;
@@ -21,13 +22,16 @@ describe("a node whose agent is late", () => {
     }, [mesh.pod("a3"), mesh.pod("b1")]);
     assertNoLoss(disruption);
     assert.equal(await mesh.leader("a", "c1"), "a1");
-    const status: AgentStatus = JSON.parse(await mesh.network.page("a3", "/status"));
-    const problems = status.mesh?.problems ?? [];
-    const liveness = problems.filter(({ reason }) => reason === "node-late" || reason === "node-stale");
-    assert.deepEqual(liveness.map(({ object, reason }) => `${object.name} ${reason}`).sort(), [
-      "a1 node-late",
-      "b1 node-late",
-      "c2 node-stale",
-    ]);
+    // An agent whose own check-in is 2 s late suspects an outage, and gives the others another minute.
+    await eventually(async () => {
+      const status: AgentStatus = JSON.parse(await mesh.network.page("a3", "/status"));
+      const problems = status.mesh?.problems ?? [];
+      const liveness = problems.filter(({ reason }) => reason === "node-late" || reason === "node-stale");
+      assert.deepEqual(liveness.map(({ object, reason }) => `${object.name} ${reason}`).sort(), [
+        "a1 node-late",
+        "b1 node-late",
+        "c2 node-stale",
+      ]);
+    }, 70_000);
   });
 });
