@@ -72,7 +72,7 @@ describe("changes beside flanneld", () => {
     for (const node of north()) await node.run(["ip", "route", "flush", "protocol", `${ROUTE_PROTOCOL}`]);
     await cluster.assertClosed(["north-1", "north-2"], ["south-1", "south-2"]);
     // A standby drops the pods' packets before flannel can encapsulate them.
-    assert.notEqual(await drops(host("north-2"), "forward"), 0);
+    assert.notEqual(await drops(host("north-2"), "exceptions"), 0);
     await cluster.startAgents(north());
     // Only routes protect the traffic to Peers, so none may be sent before they are back.
     for (const node of north()) await waitForMetric(node, "kilomesh_applies_total", 1);
@@ -140,7 +140,7 @@ async function waitForMetric(node: LabHost, name: string, minimum: number): Prom
   assert.ok(await pollUntil(isReached, { timeoutMs: 60_000, intervalMs: 300 }), `${name} on ${node.name}`);
 }
 
-async function drops(node: LabHost, name: "overlay" | "forward"): Promise<number> {
+async function drops(node: LabHost, name: "overlay" | "exceptions"): Promise<number> {
   const chain = await node.run(["nft", `list chain inet kilomesh ${name}`]);
   return Number(/counter packets (\d+)/.exec(chain)?.[1] ?? assert.fail(chain));
 }
