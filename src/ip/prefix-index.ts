@@ -21,7 +21,7 @@ export function createPrefixIndex<Value>(entries: Iterable<PrefixEntry<Value>>):
   return new SortedPrefixIndex(entries);
 }
 
-/** An index of prefixes that have no values. */
+/** Indexes prefixes, to look up which of them contain another or lie inside it. */
 export function indexPrefixes(prefixes: readonly Prefix[]): PrefixIndex<true> {
   return createPrefixIndex(prefixes.map((prefix) => [prefix, true]));
 }

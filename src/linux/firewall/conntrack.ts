@@ -65,7 +65,7 @@ export function deleteUnmasqueradedFlows({ sets }: Firewall, addon?: NetlinkAddo
   }
 }
 
-/** The source address of a tuple, as a host prefix. */
+/** The source address of one direction of a conntrack entry, as a /32 or /128. */
 function sourceOf(tuple: Uint8Array | undefined): Prefix | undefined {
   const ip = tuple && readAttributes(tuple).get(CTA_TUPLE_IP);
   const addresses = ip && readAttributes(ip);
