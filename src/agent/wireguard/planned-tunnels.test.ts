@@ -38,6 +38,17 @@ describe("handshake retries", () => {
     assert.deepEqual(retry, [key(1), key(3), key(5)]);
   });
 
+  it("go to eight peers in one poll, and to others in the next", () => {
+    const silent = Array.from({ length: 100 }, (_, index) => peer(index + 10, 0));
+    const { poll } = setUp(...silent);
+    const polls = Array.from({ length: 5 }, () => poll(silent).retry);
+    assert.deepEqual(
+      polls.map(({ length }) => length),
+      [8, 8, 8, 8, 0],
+    );
+    assert.equal(new Set(polls.slice(0, 2).flat()).size, 16);
+  });
+
   it("end after four polls, until they are restarted", () => {
     const { tunnels, poll } = setUp(peer(1, 0));
     const retries = () => Array.from({ length: 6 }, () => poll([peer(1, 0)]).retry.length);

@@ -19,6 +19,12 @@ import { standbyPeers } from "./standby-peers.ts";
  */
 const MAX_RETRIES = 4;
 
+/**
+ * A retry removes the peer, for which the kernel waits for an RCU grace period while it holds the machine-wide RTNL
+ * lock (`wg_peer_remove` in drivers/net/wireguard/peer.c). The other peers wait for WireGuard's own retry.
+ */
+const MAX_RETRIES_PER_POLL = 8;
+
 /** A standby may stay unreachable for good, for example if a firewall admits only the leader. */
 const STANDBY_HANDSHAKE_POLLS = 15;
 
@@ -95,6 +101,7 @@ export class PlannedTunnels {
   /** Only tunnels to nodes have candidates. */
   #rotations = new Map<PublicKey, EndpointRotation>();
   #unresponsive = new Set<PublicKey>();
+  #retried: PublicKey[] = [];
   #hasPlan = false;
 
   get isEmpty(): boolean {
@@ -213,6 +220,20 @@ export class PlannedTunnels {
       if (!tunnel.isStandby || tunnel.polls < STANDBY_HANDSHAKE_POLLS) isWaiting = true;
       if (!tunnel.isInboundOnly && ++tunnel.retries <= MAX_RETRIES) retry.push(publicKey);
     }
-    return { retry, hasEndpointChanged, isWaiting: isWaiting || this.#unresponsive.size > 0 };
+    return {
+      retry: this.#takeTurn(retry),
+      hasEndpointChanged,
+      isWaiting: isWaiting || this.#unresponsive.size > 0,
+    };
+  }
+
+  /** Tunnels that carry traffic come first. Those that had the last turn come last, because they may be dead. */
+  #takeTurn(due: readonly PublicKey[]): PublicKey[] {
+    const rank = (key: PublicKey) => Number(this.isStandby(key)) + 2 * Number(this.#retried.includes(key));
+    this.#retried =
+      due.length <= MAX_RETRIES_PER_POLL
+        ? [...due]
+        : due.toSorted((a, b) => rank(a) - rank(b)).slice(0, MAX_RETRIES_PER_POLL);
+    return this.#retried;
   }
 }

@@ -79,27 +79,30 @@ function isShieldedFromInternet(addresses: readonly Address[]): boolean {
 export const MAX_REPORTERS = 3;
 
 /** About 90 kB. Kubernetes limits all annotations of an object to 256 kB. */
-const MAX_DETECTED_ENDPOINTS = 1_000;
+const MAX_PUBLISHED_ENDPOINTS = 1_000;
 
 /** The `discovered-endpoints` of this host, sorted by key. */
 export function endpointsToPublish(topology: Topology, { own, now }: PlanInput): DiscoveredEndpoint[] {
   const nodes = topology.segments.flatMap(({ members }) => members);
   // Only between leaders does every node publish, which Kilo relies on. Standbys would multiply that by nine.
   const standbys = standbyTunnels(topology);
-  const annotated = [
-    ...nodes.filter(({ publicKey }) => !standbys.has(publicKey)),
-    ...topology.peers.map(({ facts }) => facts),
-  ].filter(({ persistentKeepalive }) => persistentKeepalive > 0);
-  const roaming = [...annotated, ...translatedGateways(topology, nodes, own)];
-  const keepalives = new Map(roaming.map((owner) => [owner.publicKey, keepaliveOf(owner)]));
-  const all = [
-    ...publishableEndpoints(own.learned, keepalives, now),
-    ...endpointsForFollowers(topology, own),
+  const roaming = [
+    ...nodes.filter((node) => node.persistentKeepalive > 0 && !standbys.has(node.publicKey)),
+    ...translatedGateways(topology, nodes, own),
+    ...topology.peers.flatMap(({ facts }) => (facts.persistentKeepalive > 0 ? facts : [])),
   ];
-  return [...new Map(all.map((entry) => [entry.publicKey, entry])).values()].sort(byKey);
+  const keepalives = new Map(roaming.map((owner) => [owner.publicKey, keepaliveOf(owner)]));
+  const forFollowers = endpointsForFollowers(topology, own);
+  const all = [...publishableEndpoints(own.learned, keepalives, now), ...forFollowers];
+  const entries = new Map(all.map((entry) => [entry.publicKey, entry]));
+  // The limit drops Peers first, then standbys, and last what the followers need for their routes.
+  const byNeed = new Set(
+    [...forFollowers, ...roaming].flatMap(({ publicKey }) => entries.get(publicKey) ?? []),
+  );
+  return [...byNeed].slice(0, MAX_PUBLISHED_ENDPOINTS).sort(byKey);
 }
 
-/** The remote gateways that this host sees behind NAT, unless enough other nodes already report them. */
+/** The remote gateways that this host sees behind NAT, unless enough other nodes report them. Standbys come last. */
 function translatedGateways(topology: Topology, nodes: readonly ReadyNode[], own: OwnHost): ReadyNode[] {
   if (!hasTunnels(topology) || own.endpointProgress === undefined) return [];
   const reporters = new Map<PublicKey, number>();
@@ -110,14 +113,12 @@ function translatedGateways(topology: Topology, nodes: readonly ReadyNode[], own
   }
   const learned = new Map(own.learned.map(({ publicKey, endpoint }) => [publicKey, endpoint]));
   const segments = remoteSegments(topology);
-  // The limit drops standbys before the nodes that usually lead.
   return [
     ...segments.map(({ elected }) => elected),
     ...segments.flatMap(({ ends, elected }) => ends.flatMap(({ node }) => (node === elected ? [] : node))),
   ]
     .filter((node) => isTranslated(node, learned.get(node.publicKey)))
-    .filter(({ publicKey }) => (reporters.get(publicKey) ?? 0) < MAX_REPORTERS)
-    .slice(0, MAX_DETECTED_ENDPOINTS);
+    .filter(({ publicKey }) => (reporters.get(publicKey) ?? 0) < MAX_REPORTERS);
 }
 
 function isTranslated(node: ReadyNode, seen: SocketEndpoint | undefined): boolean {

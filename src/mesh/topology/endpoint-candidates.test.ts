@@ -334,6 +334,22 @@ describe("a public host", () => {
     assert.deepEqual([count(reporters.slice(1)), count(reporters)], [1, 0]);
   });
 
+  it("publishes 1,000 endpoints at most, and those of nodes before those of Peers", () => {
+    const keys = Array.from(
+      { length: 1_200 },
+      (_, i) => Buffer.alloc(32, `${i}.`).toString("base64") as typeof K2,
+    );
+    const peers = keys.map((publicKey, i) => ({
+      metadata: { name: `laptop-${i}` },
+      spec: { publicKey, allowedIPs: [`10.5.${i >> 8}.${i & 255}/32`], persistentKeepalive: 10 },
+    }));
+    const seen = [...keys, K2].map((each, i) => learned(each, `198.51.100.8:${4_000 + i}`, 5));
+    const own = { learned: seen, endpointProgress: new Map() };
+    const { discoveredEndpoints } = plan("c", { nodes: [b(), observer()], peers, own }).published;
+    assert.equal(discoveredEndpoints.length, 1_000);
+    assert.ok(discoveredEndpoints.some(({ publicKey }) => publicKey === K2));
+  });
+
   it("does not recreate a Peer behind NAT to retry its private endpoint, which would end its new session", () => {
     const peers = [
       laptopPeer({ persistentKeepalive: 2, endpoint: { dnsOrIP: { ip: "192.168.2.11" }, port: 7 } }),
